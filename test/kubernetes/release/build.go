@@ -7,7 +7,15 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 )
+
+// compilerFlags shorten the first build. The programs are stripped, so debugging information is wasted. The end-to-end tests mostly wait, so
+// optimising them is too. The last pattern that matches a package applies.
+var compilerFlags = []string{"-trimpath", "-gcflags=all=-dwarf=false", "-gcflags=k8s.io/kubernetes/test/e2e/...=-dwarf=false -N -l"}
+
+// compilerEnv lets the compiler and the linker use more memory to collect garbage less often.
+var compilerEnv = []string{"GOGC=400", "GOMEMLIMIT=4GiB"}
 
 // build runs a go command in a module's directory to build a program, unless the command and the sources are unchanged since the last
 // build. Go's own cache drops entries unused for five days, and even a hit takes seconds per program.
@@ -25,7 +33,7 @@ func (p Programs) build(ctx context.Context, program, source, verb string, args 
 	if verb != "install" {
 		args = append([]string{"-o", p.Path(program)}, args...)
 	}
-	if err := command(ctx, source, []string{"GOBIN=" + p.Dir}, "go", append([]string{verb, "-trimpath"}, args...)...); err != nil {
+	if err := command(ctx, source, append([]string{"GOBIN=" + p.Dir}, compilerEnv...), "go", slices.Concat([]string{verb}, compilerFlags, args)...); err != nil {
 		return err
 	}
 	return os.WriteFile(kept, []byte(key), 0o644)
