@@ -26,27 +26,27 @@ func (a *Agent) abandonLaunch(ctx context.Context) {
 
 func (a *Agent) abandon(ctx context.Context) error {
 	reading, cancel := context.WithTimeout(ctx, abandonTimeout/4)
-	o, err := a.readLaunchConfig(reading) // fails, as the boot did
+	launch, err := a.readLaunchConfig(reading) // fails, as the boot did
 	cancel()
-	if o.metadata == nil {
+	if launch.metadata == nil {
 		return err
 	}
-	self, err := o.metadata.Instance(ctx)
+	self, err := launch.metadata.Instance(ctx)
 	if err != nil {
 		return err
 	}
-	clients, err := a.locate(ctx, o)
+	clients, err := a.connect(ctx, launch)
 	if err != nil {
 		return err
 	}
-	if shared, err := a.shared(ctx, clients, o); err == nil {
-		o.asked = config.Resolve(slices.Concat(o.image, shared, o.own)...).Readable
+	if cluster, err := a.readStoreLayer(ctx, clients, launch); err == nil {
+		launch.config = config.Resolve(slices.Concat(launch.image, cluster, launch.userData)...).Readable
 	}
-	hook := o.asked.Lifecycle.LaunchHook
+	hook := launch.config.Lifecycle.LaunchHook
 	if hook == "" {
 		return errors.New("no readable configuration layer sets lifecycle.launchHook")
 	}
-	tags, _, err := o.metadata.Tags(ctx)
+	tags, _, err := launch.metadata.Tags(ctx)
 	if err != nil {
 		a.Logger.Debug("tags", "error", err) // Auto Scaling knows the group, too
 	}

@@ -12,15 +12,15 @@ import (
 	"rekindle/agent/store"
 )
 
-// wrapUpTimeout bounds the work after a boot. Only the agent's shutdown waits for it.
-const wrapUpTimeout = time.Minute
+// afterBootTimeout bounds the work after a boot. Only the agent's shutdown waits for it.
+const afterBootTimeout = time.Minute
 
-// wrapUp does the background work after a boot. It records the running versions if the whole plan was applied, flushes the cache,
-// prunes objects that the store no longer lists, and uploads the boot timeline.
-func (a *Agent) wrapUp(n *node.Node, timeline *progress.Timeline, whole bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), wrapUpTimeout)
+// afterBoot runs in the background. It records the running versions if the plan was applied completely, flushes the cache, prunes
+// objects that the store no longer lists, and uploads the boot timeline.
+func (a *Agent) afterBoot(n *node.Node, timeline *progress.Timeline, complete bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), afterBootTimeout)
 	defer cancel()
-	if whole {
+	if complete {
 		a.restarts.RecordRunning(ctx, n)
 		a.Spawn(func(ctx context.Context) { a.restarts.AwaitHealthy(ctx, n) })
 	}
@@ -28,13 +28,24 @@ func (a *Agent) wrapUp(n *node.Node, timeline *progress.Timeline, whole bool) {
 		a.Logger.Warn("cannot flush the asset cache: after a power failure the next boot fetches the assets again", "error", err)
 	}
 	a.restarts.PruneAssets(ctx, n)
-	if err := record(ctx, n, timeline); err != nil {
+	if err := uploadTimeline(ctx, n, timeline); err != nil {
 		a.Logger.Info("boot record", "error", err)
 	}
 }
 
-// record uploads the boot timeline to the store, where it outlives the node. A missing permission does not fail the node.
-func record(ctx context.Context, n *node.Node, timeline *progress.Timeline) error {
+// saveTimeline writes the boot timeline to the node's disk.
+func (a *Agent) saveTimeline(timeline *progress.Timeline) {
+	path, err := a.Host.Path(TimelinePath)
+	if err == nil {
+		err = timeline.Save(path)
+	}
+	if err != nil {
+		a.Logger.Warn("cannot save the timeline", "path", TimelinePath, "error", err)
+	}
+}
+
+// uploadTimeline uploads the boot timeline to the store, where it outlives the node. A missing permission does not fail the node.
+func uploadTimeline(ctx context.Context, n *node.Node, timeline *progress.Timeline) error {
 	key := path.Join("nodes", n.Facts.Instance.ID, "boot.json")
 	data, err := timeline.Snapshot().MarshalJSON()
 	if err != nil {
@@ -42,9 +53,9 @@ func record(ctx context.Context, n *node.Node, timeline *progress.Timeline) erro
 	}
 	_, err = n.Records.Put(ctx, key, data, "")
 	if errors.Is(err, store.ErrConflict) { // left by an earlier boot
-		var was store.Version
-		if _, was, err = n.Records.Get(ctx, key); err == nil {
-			_, err = n.Records.Put(ctx, key, data, was)
+		var previous store.Version
+		if _, previous, err = n.Records.Get(ctx, key); err == nil {
+			_, err = n.Records.Put(ctx, key, data, previous)
 		}
 	}
 	if err != nil {

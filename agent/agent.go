@@ -12,9 +12,11 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/discovery/finder"
 	"rekindle/agent/host"
+	"rekindle/agent/images"
 	"rekindle/agent/join"
 	"rekindle/agent/join/signer"
 	"rekindle/agent/kubelet"
+	"rekindle/agent/lifecycle"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
@@ -39,8 +41,8 @@ func Run(ctx context.Context, options Options) (err error) {
 	a.Metrics = status.NewMetrics(a.Recorder, join.Reasons()...)
 	if a.Once {
 		a.Recorder.SetOnce() // so the status does not treat the agent's exit as a problem
-		a.serving.Do(func() {})
-		a.searching.Do(func() {})
+		a.servicesOnce.Do(func() {})
+		a.discoveryOnce.Do(func() {})
 		a.launch.Off()
 	}
 	defer func() { err = errors.Join(err, a.Recorder.Close()) }()
@@ -61,8 +63,8 @@ func Run(ctx context.Context, options Options) (err error) {
 // boot loads the configuration, gathers facts, makes the plan and applies it. It is idempotent.
 func (a *Agent) boot(ctx context.Context) (*node.Node, error) {
 	n, err := a.load(ctx)
-	if err == nil && warmed(n) {
-		if err = a.warm(ctx, n); err == nil {
+	if err == nil && lifecycle.InWarmPool(n) {
+		if err = a.launch.AwaitService(ctx, n); err == nil {
 			n, err = a.load(ctx) // hours may have passed
 		}
 	}
@@ -74,7 +76,7 @@ func (a *Agent) boot(ctx context.Context) (*node.Node, error) {
 		if err := kubelet.ForgetResources(ctx, a.Base, n); err != nil {
 			a.Logger.Warn("cannot check the kubelet's CPU and memory manager state", "error", err)
 		}
-		a.serve(n)
+		a.startServices(n)
 	}
 	a.restarts.TryFromBoot(ctx, n)
 	n.Engine.RestartLock, n.Seen = a.restarts.RestartLock(n), restart.Newest(n.Objects)
@@ -91,9 +93,9 @@ func (a *Agent) sync(ctx context.Context, n *node.Node) (err error) {
 		return err
 	}
 	a.Network.Set(n.Want.Network, nil)
-	a.searching.Do(func() { finder.Start(a.Base, n) })
+	a.discoveryOnce.Do(func() { finder.Start(a.Base, n) })
 	if (&signer.Signer{Base: a.Base}).Served() {
-		a.serve(n)
+		a.startServices(n)
 	}
 	n.Report, err = n.Engine.Apply(ctx, n.Want)
 	if err == nil {
@@ -143,11 +145,11 @@ func (a *Agent) bootUntilReady(ctx context.Context) (*node.Node, error) {
 	stage := ""
 	for failures := 0; ; failures++ {
 		n, err := a.attempt(ctx, stage)
-		hopeless := a.launch.Tried(err)
+		abandon := a.launch.Tried(err)
 		if err == nil || a.Once || ctx.Err() != nil {
 			return n, err
 		}
-		if hopeless {
+		if abandon {
 			a.abandonLaunch(ctx)
 		}
 		reason, _ := reasons.Of(err)
@@ -157,7 +159,7 @@ func (a *Agent) bootUntilReady(ctx context.Context) (*node.Node, error) {
 		select {
 		case <-ctx.Done():
 			return nil, err
-		case <-a.again:
+		case <-a.hangup:
 		case <-time.After(wait):
 		}
 	}
@@ -167,24 +169,25 @@ func (a *Agent) bootUntilReady(ctx context.Context) (*node.Node, error) {
 func (a *Agent) attempt(ctx context.Context, stage string) (*node.Node, error) {
 	timeline := progress.NewTimeline("boot", a.Recorder.Snapshot().Boot.Started)
 	ctx = progress.WithWaits(progress.WithTimeline(ctx, timeline), a.Recorder)
-	a.Recorder.Booting(stage)
-	a.notify("STATUS=booting")
+	a.readiness.Booting(stage)
 	n, err := a.boot(ctx)
 	timeline.Root.Done(err)
 	a.Recorder.Fetched(timeline.Snapshot().Root.Total())
 	timeline.Identify(a.Recorder.Snapshot().Identity)
-	a.save(timeline)
+	a.saveTimeline(timeline)
 	if err != nil && ctx.Err() != nil {
 		return nil, fmt.Errorf("the boot was interrupted: %w", err)
 	}
 	if err != nil && !errors.Is(err, apply.ErrNoRestartLock) { // only restarts are pending, and the next resync retries the lock
-		a.failed(err)
+		a.readiness.Failed(err)
 		if restart.FailedToStart(err) {
 			a.restarts.RollBack(ctx, n, err)
 		}
 		return nil, err
 	}
-	a.booted(n, timeline, err)
+	a.readiness.Booted(n, timeline, a.reportQueued(err))
+	booted := *n // the next apply changes n
+	a.Background.Go(func() { a.afterBoot(&booted, timeline, err == nil) })
 	return n, nil
 }
 
@@ -208,54 +211,56 @@ func (a *Agent) resyncLoop(ctx context.Context, n *node.Node) error {
 		}
 		select {
 		case <-ctx.Done():
-			a.notify("STOPPING=1")
+			a.readiness.Stopping()
 			return nil
-		case <-a.again:
+		case <-a.hangup:
 		case <-a.Wake:
 		case <-time.After(pause - pause/10 + rand.N(pause/5)): // 10% jitter, so nodes do not resync in lockstep
 		}
 		if a.RestartAgent.Load() {
 			continue
 		}
-		if a.repair(progress.WithWaits(ctx, a.Recorder), n) == nil {
+		if a.resync(progress.WithWaits(ctx, a.Recorder), n) == nil {
 			failures = 0
 		} else {
 			failures++
 		}
-		if !a.RestartAgent.Load() && a.published(ctx, n) {
+		if !a.RestartAgent.Load() && a.needsReload(ctx, n) {
 			return ErrRestart
 		}
 	}
-	a.started(n) // otherwise systemd treats the exit as a failure
+	a.readiness.Started(n) // otherwise systemd treats the exit as a failure
 	return ErrRestart
 }
 
-// repair gathers facts, makes the plan and applies it. An error means that it should be retried soon.
-func (a *Agent) repair(ctx context.Context, n *node.Node) error {
-	seen, err := n.Again(ctx)
+// resync gathers facts, makes the plan and applies it. An error means that it should be retried soon.
+func (a *Agent) resync(ctx context.Context, n *node.Node) error {
+	observed, err := n.Again(ctx)
 	if err == nil {
-		n.Facts = seen
+		n.Facts = observed
 		err = a.resolveNetworkMode(ctx, n.Inputs)
 	}
 	if err == nil {
 		err = a.sync(ctx, n)
 	}
 	if err == nil {
-		err = a.keepImages(ctx, n)
+		var imported []apply.Change
+		imported, err = images.Reimport(ctx, a.Host, n.Want, a.Logger)
+		n.Report.Changes = append(n.Report.Changes, imported...)
 	}
 	if ctx.Err() != nil {
 		return err
 	}
-	whole := err == nil
-	err = a.queued(err)
-	a.updateReadiness(func(s *readiness) { s.plan = err })
+	complete := err == nil
+	err = a.reportQueued(err)
+	a.readiness.Resynced(err)
 	if err != nil {
 		a.Logger.Error("resync", "error", err)
 	}
 	if restart.FailedToStart(err) {
 		a.restarts.RollBack(ctx, n, err)
 	}
-	if whole {
+	if complete {
 		a.restarts.RecordRunning(ctx, n)
 		if err := a.restarts.MarkHealthy(ctx, n); err != nil {
 			a.Logger.Info("cannot mark this node healthy: other nodes keep waiting for it", "error", err)

@@ -40,28 +40,29 @@ const observeTimeout = 15 * time.Second
 // Observe returns the facts that `rekindle facts` prints. If the store is unreadable, it continues without cluster.yaml.
 func Observe(ctx context.Context, options Options) (facts.Facts, error) {
 	a := newAgent(options)
-	o, err := a.readLaunchConfig(ctx)
+	launch, err := a.readLaunchConfig(ctx)
 	if err != nil {
 		return facts.Facts{}, err
 	}
-	clients, err := a.locate(ctx, o)
+	clients, err := a.connect(ctx, launch)
 	if err != nil {
 		return facts.Facts{}, err
 	}
-	asked := o.asked
-	if shared, err := a.shared(ctx, clients, o); err != nil {
+	cfg := launch.config
+	if cluster, err := a.readStoreLayer(ctx, clients, launch); err != nil {
 		a.Logger.Warn("continuing without the store's configuration", "error", err)
-	} else if asked, err = a.resolve(slices.Concat(o.image, shared, o.own)...); err != nil {
+	} else if cfg, err = a.resolve(slices.Concat(launch.image, cluster, launch.userData)...); err != nil {
 		return facts.Facts{}, err
 	}
-	asked.Timeouts.Role = min(asked.Timeouts.Role, observeTimeout)
-	return a.Observer(o.meta, clients, asked).First(ctx, o.metadata)
+	cfg.Timeouts.Role = min(cfg.Timeouts.Role, observeTimeout)
+	return a.Observer(launch.imds, clients, cfg).First(ctx, launch.metadata)
 }
 
-func (a *Agent) shared(ctx context.Context, clients *aws.Clients, o launchConfig) ([]config.Layer, error) {
+// readStoreLayer opens the store and returns its cluster.yaml, or gives up after observeTimeout.
+func (a *Agent) readStoreLayer(ctx context.Context, clients *aws.Clients, launch launchConfig) ([]config.Layer, error) {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	objects, err := a.openStore(ctx, clients, o.asked)
+	objects, err := a.openStore(ctx, clients, launch.config)
 	if err != nil {
 		return nil, err
 	}

@@ -34,58 +34,59 @@ import (
 // IMDS provides the region and user-data, user-data names the store, and the store has the rest.
 func (a *Agent) load(ctx context.Context) (*node.Node, error) {
 	in := new(node.Inputs)
-	o, err := a.readLaunchConfig(ctx)
+	launch, err := a.readLaunchConfig(ctx)
 	if err != nil {
 		return nil, reasons.FromLaunch(err)
 	}
-	if in.Clients, err = a.locate(ctx, o); err != nil {
+	if in.Clients, err = a.connect(ctx, launch); err != nil {
 		return nil, err
 	}
-	ahead := new(store.Prefetcher)
-	if ahead.Store, err = node.OpenRecords(o.asked.Store, in.Clients.S3(o.asked.AWS.Region), o.asked); err == nil { // an error is reported below, once the configuration is complete
-		ahead.Prefetch(ctx, rollout.Key, podnet.RecordKey, gossip.KeyringKey, discovery.SeedsKey)
-		in.Records = ahead
+	records := new(store.Prefetcher)
+	// Read the records in the background. An error is reported below, once the configuration is complete.
+	if records.Store, err = node.OpenRecords(launch.config.Store, in.Clients.S3(launch.config.AWS.Region), launch.config); err == nil {
+		records.Prefetch(ctx, rollout.Key, podnet.RecordKey, gossip.KeyringKey, discovery.SeedsKey)
+		in.Records = records
 	}
-	if in.Objects, err = a.openStore(ctx, in.Clients, o.asked); err != nil {
+	if in.Objects, err = a.openStore(ctx, in.Clients, launch.config); err != nil {
 		return nil, err
 	}
-	before, err := a.restarts.AdoptPrevious(ctx, in.Objects, in.Records)
-	if err == nil && before {
-		in.Objects, err = a.openStore(ctx, in.Clients, o.asked)
+	adopted, err := a.restarts.AdoptPrevious(ctx, in.Objects, in.Records)
+	if err == nil && adopted {
+		in.Objects, err = a.openStore(ctx, in.Clients, launch.config)
 	}
 	if err != nil {
 		return nil, err
 	}
-	shared, err := a.storeLayer(ctx, in.Objects)
+	cluster, err := a.storeLayer(ctx, in.Objects)
 	if err != nil {
 		return nil, err
 	}
-	asked, err := a.resolve(slices.Concat(o.image, shared, o.own)...)
+	cfg, err := a.resolve(slices.Concat(launch.image, cluster, launch.userData)...)
 	if err != nil {
 		return nil, err
 	}
-	if asked.Store != o.asked.Store {
-		ahead = new(store.Prefetcher)
+	if cfg.Store != launch.config.Store {
+		records = new(store.Prefetcher)
 	}
-	if ahead.Store, err = node.OpenRecords(asked.Store, in.Clients.S3(asked.AWS.Region), asked); err != nil {
+	if records.Store, err = node.OpenRecords(cfg.Store, in.Clients.S3(cfg.AWS.Region), cfg); err != nil {
 		return nil, err
 	}
-	in.Records = ahead
-	in.Observer = a.Observer(o.meta, in.Clients, asked)
-	if in.Facts, err = in.First(ctx, o.metadata); err != nil {
+	in.Records = records
+	in.Observer = a.Observer(launch.imds, in.Clients, cfg)
+	if in.Facts, err = in.First(ctx, launch.metadata); err != nil {
 		return nil, err
 	}
-	if in.Config, err = node.ResolveConfig(*asked, in.Facts); err != nil {
+	if in.Config, err = node.ResolveConfig(*cfg, in.Facts); err != nil {
 		return nil, err
 	}
 	if err := a.reportProblems(node.Overlaps(&in.Config, in.Facts)); err != nil {
 		return nil, err
 	}
-	a.identify(in)
-	if in.Role, err = a.role(ctx, in.Objects, in.Config.Role); err != nil {
+	a.reportIdentity(in)
+	if in.Role, err = a.loadRole(ctx, in.Objects, in.Config.Role); err != nil {
 		return nil, err
 	}
-	ahead.Prefetch(ctx, append(recordKeys(in), rollout.Key)...) // the plan needs the current running versions
+	records.Prefetch(ctx, append(recordKeys(in), rollout.Key)...) // the plan needs the current running versions
 	if err := a.resolveNetworkMode(ctx, in); err != nil {
 		return nil, err
 	}
@@ -94,55 +95,55 @@ func (a *Agent) load(ctx context.Context) (*node.Node, error) {
 
 // launchConfig is what the agent knows before it opens the store.
 type launchConfig struct {
-	asked      *config.Config
-	image, own []config.Layer // the lowest and highest layers; the store's cluster.yaml goes between them
-	meta       *aws.IMDS
-	metadata   *facts.Metadata
+	config          *config.Config
+	image, userData []config.Layer // the lowest and highest layers; the store's cluster.yaml goes between them
+	imds            *aws.IMDS
+	metadata        *facts.Metadata
 }
 
 // readLaunchConfig reads the image's configuration and user-data. On error it still returns the readable part.
-func (a *Agent) readLaunchConfig(ctx context.Context) (o launchConfig, err error) {
-	if o.image, err = a.imageLayers(); err != nil {
-		return o, err
+func (a *Agent) readLaunchConfig(ctx context.Context) (launch launchConfig, err error) {
+	if launch.image, err = a.imageLayers(); err != nil {
+		return launch, err
 	}
-	o.asked, err = a.resolve(o.image...)
-	o.meta = aws.NewIMDS(aws.IMDSOptions{Endpoint: o.asked.AWS.Endpoints["imds"], Timeout: o.asked.Timeouts.Metadata, Logger: a.Logger})
-	o.metadata = facts.NewMetadata(o.meta)
+	launch.config, err = a.resolve(launch.image...)
+	launch.imds = aws.NewIMDS(aws.IMDSOptions{Endpoint: launch.config.AWS.Endpoints["imds"], Timeout: launch.config.Timeouts.Metadata, Logger: a.Logger})
+	launch.metadata = facts.NewMetadata(launch.imds)
 	if err != nil {
-		return o, err
+		return launch, err
 	}
-	if o.own, err = a.userData(ctx, o.metadata, o.asked.Timeouts.Role); err != nil {
-		o.asked = config.Resolve(slices.Concat(o.image, o.own)...).Readable
-		return o, err
+	if launch.userData, err = a.userData(ctx, launch.metadata, launch.config.Timeouts.Role); err != nil {
+		launch.config = config.Resolve(slices.Concat(launch.image, launch.userData)...).Readable
+		return launch, err
 	}
-	o.asked, err = a.resolve(slices.Concat(o.image, o.own)...)
-	return o, err
+	launch.config, err = a.resolve(slices.Concat(launch.image, launch.userData)...)
+	return launch, err
 }
 
-// locate determines the node's region and creates AWS clients for it.
-func (a *Agent) locate(ctx context.Context, o launchConfig) (_ *aws.Clients, err error) {
+// connect determines the node's region and creates AWS clients for it.
+func (a *Agent) connect(ctx context.Context, launch launchConfig) (_ *aws.Clients, err error) {
 	ctx, span := progress.Step(ctx, "imds: identity")
 	defer func() { span.Done(err) }()
-	self, err := o.metadata.Instance(ctx)
+	self, err := launch.metadata.Instance(ctx)
 	if err != nil {
 		return nil, err
 	}
-	asked := o.asked
+	cfg := launch.config
 	return aws.New(ctx, aws.Options{Region: self.Region, Partition: self.Partition, DNSSuffix: self.DNSSuffix,
-		Endpoints: asked.AWS.Endpoints, PathStyle: asked.AWS.PathStyle, IMDS: o.meta, Logger: a.Logger,
+		Endpoints: cfg.AWS.Endpoints, PathStyle: cfg.AWS.PathStyle, IMDS: launch.imds, Logger: a.Logger,
 		UserAgent: "rekindle/" + a.Version})
 }
 
 // openStore opens the store and its mirrors.
-func (a *Agent) openStore(ctx context.Context, clients *aws.Clients, asked *config.Config) (_ *assets.Store, err error) {
+func (a *Agent) openStore(ctx context.Context, clients *aws.Clients, cfg *config.Config) (_ *assets.Store, err error) {
 	ctx, span := progress.Step(ctx, "store")
 	defer func() { span.Done(err) }()
-	options, err := a.StoreOptions(clients, asked, node.CacheDir)
+	options, err := a.StoreOptions(clients, cfg, node.CacheDir)
 	if err != nil {
 		return nil, reasons.FromLaunch(err) // publishing to the store cannot fix the store's location
 	}
 	options.SyncLater, options.Refused = true, a.restarts.Refused()
-	ctx, cancel := context.WithTimeout(ctx, asked.Timeouts.Assets)
+	ctx, cancel := context.WithTimeout(ctx, cfg.Timeouts.Assets)
 	defer cancel()
 	objects, err := assets.Open(ctx, options)
 	if err != nil {
@@ -163,8 +164,8 @@ func (a *Agent) storeLayer(ctx context.Context, objects *assets.Store) ([]config
 	return []config.Layer{{Name: objects.State().Source + "/" + node.ClusterFile, Data: data}}, nil
 }
 
-// role loads the role and applies the store's overlay.
-func (a *Agent) role(ctx context.Context, objects *assets.Store, name string) (role roles.Role, err error) {
+// loadRole loads the role and applies the store's overlay.
+func (a *Agent) loadRole(ctx context.Context, objects *assets.Store, name string) (role roles.Role, err error) {
 	ctx, span := progress.Step(ctx, "role")
 	defer func() { span.Done(err) }()
 	if err := objects.Prefetch(ctx, "roles"); err != nil {
@@ -199,10 +200,10 @@ func (a *Agent) buildEngine(in *node.Inputs) (err error) {
 		return err
 	}
 	in.Engine = &apply.Engine{
-		Host: a.Host, Units: a.Units, Assets: &objects{store: in.Objects}, Etcd: member.Preparer{Reconciler: in.Reconciler},
+		Host: a.Host, Units: a.Units, Assets: &node.Assets{Store: in.Objects}, Etcd: member.Preparer{Reconciler: in.Reconciler},
 		Secrets: &secrets.Reader{Records: in.Records, S3: func() *s3.Client { return in.Clients.S3(in.Config.AWS.Region) },
-			Parameter: func(ctx context.Context, ask *ssm.GetParameterInput, options ...func(*ssm.Options)) (*ssm.GetParameterOutput, error) {
-				return in.Clients.SSM().GetParameter(ctx, ask, options...)
+			Parameter: func(ctx context.Context, input *ssm.GetParameterInput, options ...func(*ssm.Options)) (*ssm.GetParameterOutput, error) {
+				return in.Clients.SSM().GetParameter(ctx, input, options...)
 			}, Path: a.Host.Path},
 		Unpack: func(ctx context.Context, archive, dir string) error {
 			return assets.Unpack(ctx, archive, dir, assets.Limits{})

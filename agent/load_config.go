@@ -52,11 +52,12 @@ func (a *Agent) userData(ctx context.Context, metadata *facts.Metadata, timeout 
 	if err := a.reportProblems(problems); err != nil {
 		return layers, err
 	}
-	given, err := a.handedOver(ctx, kind == config.KindScript, timeout)
-	return append(layers, given...), err
+	up, err := a.upLayers(ctx, kind == config.KindScript, timeout)
+	return append(layers, up...), err
 }
 
-func (a *Agent) handedOver(ctx context.Context, expected bool, timeout time.Duration) ([]config.Layer, error) {
+// upLayers returns the layers from `rekindle up`. If a script is expected to call it, upLayers waits for that.
+func (a *Agent) upLayers(ctx context.Context, expected bool, timeout time.Duration) ([]config.Layer, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for first := true; ; first = false {

@@ -17,8 +17,8 @@ import (
 // The timeout and retry interval for reading the pod network's owner from the store. A node that boots during a store outage should not
 // wait long for an answer that it can get later.
 const (
-	askNetworkTimeout = 15 * time.Second
-	askNetworkPause   = time.Minute
+	networkOwnerTimeout = 15 * time.Second
+	networkOwnerRetry   = time.Minute
 )
 
 // resolveNetworkMode resolves network.mode auto to a mode that the node then keeps, because a change would disconnect running pods.
@@ -31,7 +31,7 @@ func (a *Agent) resolveNetworkMode(ctx context.Context, in *node.Inputs) (err er
 	if *mode == "auto" {
 		ctx, span := progress.Step(ctx, "network: mode")
 		defer func() { span.Done(err) }()
-		ours, err := a.ownsPodNetwork(ctx, in)
+		managed, err := a.ownsPodNetwork(ctx, in)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -41,15 +41,15 @@ func (a *Agent) resolveNetworkMode(ctx context.Context, in *node.Inputs) (err er
 			a.Recorder.Warn(reasons.PodNetworkUnknown, "", reasons.Message(err))
 			a.resyncLater()
 		}
-		if !ours {
+		if !managed {
 			*mode = facts.ModeNone
 		}
 	}
-	settled, err := in.Facts.Instance.PodNetwork(*mode, in.Config.Node.IPFamily)
+	resolved, err := in.Facts.Instance.PodNetwork(*mode, in.Config.Node.IPFamily)
 	if err != nil {
 		return reasons.Fail(reasons.ConfigInvalid, "", err)
 	}
-	*mode = settled
+	*mode = resolved
 	return nil
 }
 
@@ -62,10 +62,10 @@ func (a *Agent) ownsPodNetwork(ctx context.Context, in *node.Inputs) (bool, erro
 		}
 	}
 	// Nodes with a CA key are masters or run etcd, and may write to the store. Read-only commands must not.
-	say := a.Recorder != nil && slices.ContainsFunc(in.Role.Authorities, func(authority roles.Authority) bool { return authority.Key != "" })
-	ctx, cancel := context.WithTimeout(ctx, askNetworkTimeout)
+	mayWrite := a.Recorder != nil && slices.ContainsFunc(in.Role.Authorities, func(authority roles.Authority) bool { return authority.Key != "" })
+	ctx, cancel := context.WithTimeout(ctx, networkOwnerTimeout)
 	defer cancel()
-	return podnet.Managed(ctx, in.Records, say)
+	return podnet.Managed(ctx, in.Records, mayWrite)
 }
 
 // resyncLater schedules a resync. It does nothing outside a running agent.
@@ -74,7 +74,7 @@ func (a *Agent) resyncLater() {
 		return
 	}
 	a.Spawn(func(ctx context.Context) {
-		if sleep.For(ctx, askNetworkPause) == nil {
+		if sleep.For(ctx, networkOwnerRetry) == nil {
 			a.Resync()
 		}
 	})

@@ -19,13 +19,13 @@ import (
 	"rekindle/roles"
 )
 
-// deaf is a store that refuses all reads while it is closed.
-type deaf struct {
+// deniedStore is a store that refuses all reads while it is closed.
+type deniedStore struct {
 	store.Store
 	closed bool
 }
 
-func (d *deaf) Get(ctx context.Context, key string) ([]byte, store.Version, error) {
+func (d *deniedStore) Get(ctx context.Context, key string) ([]byte, store.Version, error) {
 	if d.closed {
 		return nil, "", errors.New("403")
 	}
@@ -39,19 +39,19 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 	return all
 }
 
-func TestSettleNetwork(t *testing.T) {
+func TestResolveNetworkMode(t *testing.T) {
 	p := newAgent(Options{Root: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
 	const name = "i-0abc"
 	p.Recorder = status.NewRecorder(filepath.Join(t.TempDir(), "status.json"), "test", p.Logger)
 	defer p.Recorder.Close()
-	records := &deaf{Store: store.NewDir(t.TempDir())}
-	made := func(mode string, pods ...string) *node.Inputs {
+	records := &deniedStore{Store: store.NewDir(t.TempDir())}
+	inputs := func(mode string, pods ...string) *node.Inputs {
 		in := &node.Inputs{Config: *config.Default(), Records: records, Role: roles.Role{Authorities: []roles.Authority{{Key: "/ca.key"}}}}
 		in.Config.Network.Mode = mode
 		in.Facts = facts.Facts{Instance: facts.Instance{ID: name, Prefixes: prefixes(pods...)}}
 		return in
 	}
-	settles := func(in *node.Inputs, want string) {
+	resolves := func(in *node.Inputs, want string) {
 		t.Helper()
 		if err := p.resolveNetworkMode(t.Context(), in); err != nil || in.Config.Network.Mode != want {
 			t.Errorf("mode %s, %v, want %s", in.Config.Network.Mode, err, want)
@@ -63,28 +63,28 @@ func TestSettleNetwork(t *testing.T) {
 	}
 
 	records.closed = true
-	late := made("auto", "10.0.3.16/28")
-	settles(late, "none")
+	late := inputs("auto", "10.0.3.16/28")
+	resolves(late, "none")
 	records.closed = false
-	settles(late, "vpc")
+	resolves(late, "vpc")
 	late.Facts.Instance.Prefixes = nil
 	if err := p.resolveNetworkMode(t.Context(), late); err == nil || !strings.Contains(err.Error(), "Ipv4PrefixCount") {
 		t.Errorf("prefixes that went while pods used them: %v", err)
 	}
-	settles(made("auto"), "overlay")
-	settles(made("none", "10.0.3.16/28"), "none")
+	resolves(inputs("auto"), "overlay")
+	resolves(inputs("none", "10.0.3.16/28"), "none")
 
 	// A second cluster, whose masters predate the record.
 	records.Store = store.NewDir(t.TempDir())
 	if _, err := records.Put(t.Context(), "discovery/seeds.json", []byte("{}"), ""); err != nil {
 		t.Fatal(err)
 	}
-	settles(made("auto", "10.0.3.16/28"), "none")
-	settles(made("overlay"), "overlay")
+	resolves(inputs("auto", "10.0.3.16/28"), "none")
+	resolves(inputs("overlay"), "overlay")
 }
 
 // A node whose pod network is already configured does not need the store.
-func TestSettleNetworkAfterReboot(t *testing.T) {
+func TestResolveNetworkModeAfterReboot(t *testing.T) {
 	p := newAgent(Options{Root: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
 	const name = "i-0abc"
 	if err := p.Host.MkdirAll(filepath.Dir(podnet.ConfigPath)); err != nil {
@@ -97,7 +97,7 @@ func TestSettleNetworkAfterReboot(t *testing.T) {
 	if _, err := p.Host.Write(t.Context(), host.File{Path: podnet.ConfigPath, Mode: 0o644, Content: config}); err != nil {
 		t.Fatal(err)
 	}
-	in := &node.Inputs{Records: &deaf{closed: true}, Facts: facts.Facts{Instance: facts.Instance{ID: name}}}
+	in := &node.Inputs{Records: &deniedStore{closed: true}, Facts: facts.Facts{Instance: facts.Instance{ID: name}}}
 	in.Config.Network.Mode = "auto"
 	if err := p.resolveNetworkMode(t.Context(), in); err != nil || in.Config.Network.Mode != "overlay" || in.NetworkUnknown {
 		t.Errorf("mode %s, %v", in.Config.Network.Mode, err)

@@ -30,8 +30,8 @@ func (a *Agent) lock() (unlock func(), err error) {
 	}
 	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		err = errors.Join(err, file.Close())
-		return nil, reasons.Fail(reasons.ApplyFailed, "see what it does: rekindle status",
-			fmt.Errorf("another rekindle runs on this node already: %s: %w", lockPath, err))
+		return nil, reasons.Fail(reasons.ApplyFailed, "run `rekindle status` to see what it is doing",
+			fmt.Errorf("another agent is already running on this node: %s: %w", lockPath, err))
 	}
 	return func() { _ = file.Close() }, nil
 }

@@ -10,6 +10,7 @@ import (
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/lifecycle"
 	"rekindle/agent/node"
+	"rekindle/agent/readiness"
 	"rekindle/agent/restart"
 	"rekindle/agent/volumes"
 )
@@ -35,23 +36,20 @@ type Options struct {
 // Agent is one run of the agent on one node.
 type Agent struct {
 	*node.Base
-	console     io.Writer
-	again       <-chan os.Signal // each signal triggers a resync
-	lastConsole string           // the subject of the last console line
-	tracker     readinessTracker
+	hangup <-chan os.Signal // each signal triggers a resync
 
-	members  *member.Members
-	restarts *restart.Coordinator
-	volumes  *volumes.Manager
-
+	readiness *readiness.Tracker
+	members   *member.Members
+	restarts  *restart.Coordinator
+	volumes   *volumes.Manager
 	launch    *lifecycle.Launch
-	serving   sync.Once
-	searching sync.Once
+
+	servicesOnce, discoveryOnce sync.Once
 }
 
 func newAgent(o Options) *Agent {
 	b := node.New(o.Root, o.Version, o.Units, o.Logger, o.Once)
 	m := &member.Members{Base: b}
-	return &Agent{Base: b, console: o.Console, again: o.Again, members: m, restarts: &restart.Coordinator{Base: b, Members: m},
-		launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b)}
+	return &Agent{Base: b, hangup: o.Again, readiness: &readiness.Tracker{Base: b, Console: o.Console}, members: m,
+		restarts: &restart.Coordinator{Base: b, Members: m}, launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b)}
 }

@@ -16,9 +16,9 @@ import (
 // ErrRestart means that the caller must restart the agent so that it picks up another edition of the store.
 var ErrRestart = errors.New("the agent restarts with another edition of the store")
 
-// published reports whether the agent should restart because the store's edition changes this node's plan. It ignores an unusable
+// needsReload reports whether the agent should restart because the store's edition changes this node's plan. It ignores an unusable
 // edition, since an agent that fails at startup would leave the node unmanaged.
-func (a *Agent) published(ctx context.Context, n *node.Node) bool {
+func (a *Agent) needsReload(ctx context.Context, n *node.Node) bool {
 	if n.Config.Rollout.Mode != config.RolloutAuto {
 		return false
 	}
@@ -28,36 +28,36 @@ func (a *Agent) published(ctx context.Context, n *node.Node) bool {
 	if err == nil && (objects.State().Stale != "" || objects.State().Unverified) {
 		return false // a file-by-file upload may be incomplete
 	}
-	now := ""
+	edition := ""
 	if err == nil {
-		now = restart.Edition(objects)
-		a.restarts.ForgetRefused(ctx, n, now)
+		edition = restart.Edition(objects)
+		a.restarts.ForgetRefused(ctx, n, edition)
 	}
-	if now != "" && now == n.Seen {
+	if edition != "" && edition == n.Seen {
 		a.Recorder.Resolve(reasons.ChangeUnusable) // the change was reverted
 		return false
 	}
-	differs := false
+	changed := false
 	if err == nil {
-		differs, err = a.differs(ctx, n)
-		differs = differs || n.Objects.State().Refused != "" // a node that rolled back moves on to the current edition
+		changed, err = a.planChanged(ctx, n)
+		changed = changed || n.Objects.State().Refused != "" // a node that rolled back moves on to the current edition
 	}
 	switch {
-	case ctx.Err() != nil, errors.Is(err, errClosed):
+	case ctx.Err() != nil, errors.Is(err, errWindowClosed):
 	case err != nil:
 		a.Recorder.SetWarnings(reasons.ChangeUnusable, "", reasons.Message(err))
 	default:
 		a.Recorder.Resolve(reasons.ChangeUnusable)
-		n.Seen = now
+		n.Seen = edition
 	}
-	return differs && err == nil
+	return changed && err == nil
 }
 
-// errClosed means that the rollout window is closed.
-var errClosed = errors.New("the window is closed")
+// errWindowClosed means that the rollout window is closed.
+var errWindowClosed = errors.New("the window is closed")
 
-// differs reports whether a restarted agent would get a different plan or configuration. If so, it prefetches the assets.
-func (a *Agent) differs(ctx context.Context, n *node.Node) (bool, error) {
+// planChanged reports whether a restarted agent would get a different plan or configuration. If so, it prefetches the assets.
+func (a *Agent) planChanged(ctx context.Context, n *node.Node) (bool, error) {
 	next, err := a.load(ctx)
 	if err != nil {
 		return false, err
@@ -66,13 +66,13 @@ func (a *Agent) differs(ctx context.Context, n *node.Node) (bool, error) {
 		return false, nil
 	}
 	if !next.Config.Rollout.Open(time.Now()) {
-		return false, errClosed
+		return false, errWindowClosed
 	}
 	want, err := a.plan(ctx, next)
 	if err != nil || reflect.DeepEqual(next.Config, n.Config) && digest(want) == digest(n.Want) {
 		return false, err
 	}
-	if err := a.fetchAhead(ctx, next, want); err != nil {
+	if err := next.Prefetch(ctx, want); err != nil {
 		return false, fmt.Errorf("its assets: %w", err)
 	}
 	a.Logger.Info("a new edition is published: the agent restarts and applies it in this node's turn")

@@ -4,23 +4,21 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/assets"
-	"rekindle/agent/host"
-	"rekindle/agent/log"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
+	"rekindle/agent/restart"
 	"rekindle/agent/status"
 )
 
-// identify records the node's identity in the status.
-func (a *Agent) identify(in *node.Inputs) {
+// reportIdentity records the node's identity in the status.
+func (a *Agent) reportIdentity(in *node.Inputs) {
 	self := in.Facts.Instance
 	name, _ := self.NodeName(in.Config.Node.Name) // plan.Make rejects an invalid name
 	a.Recorder.SetIdentity(status.Identity{Cluster: in.Config.Cluster, Role: in.Config.Role, Instance: self.ID, Node: name,
@@ -112,45 +110,19 @@ func (a *Agent) reportRenewals(report apply.Report) {
 	}
 }
 
-func (a *Agent) failed(err error) {
-	a.Recorder.Fail(err)
-	now := a.Recorder.Snapshot()
-	a.printConsole(status.ConsoleFailed(now, time.Since(now.Boot.Started)), string(now.Reason)+now.Message)
-	a.Logger.Error(now.Message, log.MessageID(log.MessageFailed), "reason", now.Reason, "hint", now.Hint)
-	a.notify("STATUS=failed: " + string(now.Reason))
-}
-
-// notify sends the agent's state to systemd. Without systemd it does nothing.
-func (a *Agent) notify(state string) {
-	if err := host.Notify(state); err != nil {
-		a.Logger.Debug("notify", "error", err)
-	}
-}
-
 // alive blocks when the status recorder is deadlocked, so the watchdog notices. Every wait and step goes through the recorder.
 func (a *Agent) alive() error {
 	a.Recorder.Snapshot()
 	return nil
 }
 
-// printConsole writes a line unless the previous one had the same subject, so repeated failures do not flood the console.
-func (a *Agent) printConsole(line, about string) {
-	if a.console == nil || about == a.lastConsole {
-		return
+// reportQueued turns restart.ErrQueued into a warning, since waiting behind other nodes is not a failure. It returns other errors
+// unchanged.
+func (a *Agent) reportQueued(err error) error {
+	if !errors.Is(err, restart.ErrQueued) {
+		a.Recorder.Resolve(reasons.TurnAwaited)
+		return err
 	}
-	a.lastConsole = about
-	if _, err := fmt.Fprintln(a.console, line); err != nil {
-		a.Logger.Debug("console", "error", err)
-	}
-}
-
-// save writes the timeline to the node's disk.
-func (a *Agent) save(timeline *progress.Timeline) {
-	path, err := a.Host.Path(TimelinePath)
-	if err == nil {
-		err = timeline.Save(path)
-	}
-	if err != nil {
-		a.Logger.Warn("cannot save the timeline", "path", TimelinePath, "error", err)
-	}
+	a.Recorder.SetWarnings(reasons.TurnAwaited, "", reasons.Message(err))
+	return nil
 }

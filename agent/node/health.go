@@ -29,17 +29,17 @@ func (b *Base) Healthy(ctx context.Context, n *Node) error {
 	return errors.Join(append(errs, b.APIHealthy(ctx, n.Want))...)
 }
 
-// apiAnswer caches the last probe of the local API server. Several loops poll it, some twice a second, and a starting API server should
+// apiProbe caches the last probe of the local API server. Several loops poll it, some twice a second, and a starting API server should
 // not spend its time on their TLS handshakes.
-type apiAnswer struct {
+type apiProbe struct {
 	mu   sync.Mutex
 	from string
 	at   time.Time
 	err  error
 }
 
-// answerLife is how long a probe result is cached.
-const answerLife = 400 * time.Millisecond
+// probeCacheTime is how long a probe result is cached.
+const probeCacheTime = 400 * time.Millisecond
 
 // APIHealthy returns an error if the local API server is not ready. The result may be cached.
 func (b *Base) APIHealthy(ctx context.Context, want *plan.Plan) error {
@@ -50,17 +50,17 @@ func (b *Base) APIHealthy(ctx context.Context, want *plan.Plan) error {
 	last := &b.api
 	last.mu.Lock()
 	defer last.mu.Unlock()
-	if last.from == server && time.Since(last.at) < answerLife {
+	if last.from == server && time.Since(last.at) < probeCacheTime {
 		return last.err
 	}
-	err := b.askAPI(ctx, server)
+	err := b.probeAPI(ctx, server)
 	if ctx.Err() == nil { // do not cache this caller's cancellation
 		last.from, last.at, last.err = server, time.Now(), err
 	}
 	return err
 }
 
-func (b *Base) askAPI(ctx context.Context, server string) error {
+func (b *Base) probeAPI(ctx context.Context, server string) error {
 	trusted, err := b.Host.Read(AuthorityFiles["kubernetes"])
 	if err != nil {
 		return err

@@ -18,9 +18,9 @@ import (
 
 // Concurrent health checks share a few API server requests. A canceled caller does not affect the result for the others.
 func TestAPIServerIsAskedLittle(t *testing.T) {
-	var asked atomic.Int64
+	var cfg atomic.Int64
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if asked.Add(1) == 1 {
+		if cfg.Add(1) == 1 {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 	}))
@@ -38,8 +38,8 @@ func TestAPIServerIsAskedLittle(t *testing.T) {
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := b.APIHealthy(ended, want); err == nil || asked.Load() > 0 {
-		t.Fatalf("%v after %d requests", err, asked.Load())
+	if err := b.APIHealthy(ended, want); err == nil || cfg.Load() > 0 {
+		t.Fatalf("%v after %d requests", err, cfg.Load())
 	}
 	start := time.Now()
 	if err := b.APIHealthy(t.Context(), want); err == nil {
@@ -48,16 +48,16 @@ func TestAPIServerIsAskedLittle(t *testing.T) {
 	var wait sync.WaitGroup
 	for range 200 {
 		wait.Go(func() {
-			if err := b.APIHealthy(t.Context(), want); err != nil && asked.Load() > 1 {
+			if err := b.APIHealthy(t.Context(), want); err != nil && cfg.Load() > 1 {
 				t.Error(err)
 			}
 		})
 	}
 	wait.Wait()
-	if most := 1 + int64(time.Since(start)/answerLife); asked.Load() > most {
-		t.Errorf("%d requests, want at most %d", asked.Load(), most)
+	if most := 1 + int64(time.Since(start)/probeCacheTime); cfg.Load() > most {
+		t.Errorf("%d requests, want at most %d", cfg.Load(), most)
 	}
 	for b.APIHealthy(t.Context(), want) != nil {
-		time.Sleep(answerLife / 10)
+		time.Sleep(probeCacheTime / 10)
 	}
 }

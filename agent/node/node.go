@@ -58,7 +58,7 @@ type Base struct {
 	Others  *latest.Value[[]discovery.PeerStatus] // all nodes, this one among them
 	Applied *latest.Value[*plan.Plan]             // the last plan whose files are in place; set again at every resync
 
-	api apiAnswer
+	api apiProbe
 
 	Ending atomic.Bool // the instance is about to shut down, so other nodes should send it no new work
 
@@ -102,8 +102,8 @@ type Inputs struct {
 }
 
 // Plan makes the node's plan from a configuration and the current facts.
-func (n *Node) Plan(asked config.Config) (*plan.Plan, error) {
-	return plan.Make(plan.Input{Config: asked, Role: n.Role, Facts: n.Facts, Manifest: n.digests()})
+func (n *Node) Plan(cfg config.Config) (*plan.Plan, error) {
+	return plan.Make(plan.Input{Config: cfg, Role: n.Role, Facts: n.Facts, Manifest: n.digests()})
 }
 
 // ShutsDown reports whether the machine is shutting down. An agent that merely restarts must not announce that it is leaving.

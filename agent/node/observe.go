@@ -18,22 +18,23 @@ type Observer struct {
 	Meta    *aws.IMDS
 }
 
-func (b *Base) Observer(meta *aws.IMDS, clients *aws.Clients, asked *config.Config) *Observer {
+// Observer returns an Observer for this machine.
+func (b *Base) Observer(meta *aws.IMDS, clients *aws.Clients, cfg *config.Config) *Observer {
 	o := &Observer{Meta: meta}
-	kept, _ := b.Host.Path(facts.SoftwarePath) // only a cache: without it the next boot probes again
+	cache, _ := b.Host.Path(facts.SoftwarePath) // only a cache: without it the next boot probes again
 	o.sources = facts.Sources{
 		EC2: func(context.Context, facts.Instance) (ec2.DescribeTagsAPIClient, error) {
 			return describeTags(clients.EC2().DescribeTags), nil
 		},
 		// A simulated node shares the machine's network, so Links is set only for a real one, below.
-		Software: &facts.Software{File: kept},
+		Software: &facts.Software{File: cache},
 		System:   facts.System{Root: b.Host.Root()},
 	}
 	if filepath.Clean(b.Host.Root()) == "/" {
 		o.sources.Links = facts.Netlink{}
 	}
-	o.options = facts.Options{Cluster: asked.Cluster, Role: asked.Role, MetadataTimeout: asked.Timeouts.Metadata,
-		RoleTimeout: asked.Timeouts.Role, NetworkTimeout: asked.Timeouts.Network, Logger: b.Logger}
+	o.options = facts.Options{Cluster: cfg.Cluster, Role: cfg.Role, MetadataTimeout: cfg.Timeouts.Metadata,
+		RoleTimeout: cfg.Timeouts.Role, NetworkTimeout: cfg.Timeouts.Network, Logger: b.Logger}
 	return o
 }
 
@@ -53,6 +54,7 @@ func (o *Observer) Again(ctx context.Context) (facts.Facts, error) {
 // itself stays out of interfaces.
 type describeTags func(context.Context, *ec2.DescribeTagsInput, ...func(*ec2.Options)) (*ec2.DescribeTagsOutput, error)
 
+// DescribeTags implements ec2.DescribeTagsAPIClient.
 func (d describeTags) DescribeTags(
 	ctx context.Context, in *ec2.DescribeTagsInput, options ...func(*ec2.Options),
 ) (*ec2.DescribeTagsOutput, error) {

@@ -96,27 +96,27 @@ var AuthorityFiles = map[string]string{
 }
 
 // ResolveConfig adds the cluster and role from the tags to the configuration. It fails if they conflict or the result is incomplete.
-func ResolveConfig(asked config.Config, seen facts.Facts) (config.Config, error) {
-	if seen.Tags.Role != "" {
-		asked.Role = seen.Tags.Role
+func ResolveConfig(cfg config.Config, observed facts.Facts) (config.Config, error) {
+	if observed.Tags.Role != "" {
+		cfg.Role = observed.Tags.Role
 	}
-	switch tagged := seen.Tags.Cluster; {
-	case asked.Cluster == "":
-		asked.Cluster = tagged
-	case tagged != "" && tagged != asked.Cluster:
-		return asked, reasons.Fail(reasons.ConfigInvalid, "correct the tag, or `cluster` in the configuration",
-			fmt.Errorf("the tags say that this is a node of cluster %s, the configuration says %s", tagged, asked.Cluster))
+	switch tagged := observed.Tags.Cluster; {
+	case cfg.Cluster == "":
+		cfg.Cluster = tagged
+	case tagged != "" && tagged != cfg.Cluster:
+		return cfg, reasons.Fail(reasons.ConfigInvalid, "correct the tag, or `cluster` in the configuration",
+			fmt.Errorf("the tags say that this is a node of cluster %s, the configuration says %s", tagged, cfg.Cluster))
 	}
-	if err := asked.Complete().Err(); err != nil {
-		return asked, reasons.Fail(reasons.ConfigInvalid, "", err)
+	if err := cfg.Complete().Err(); err != nil {
+		return cfg, reasons.Fail(reasons.ConfigInvalid, "", err)
 	}
-	return asked, nil
+	return cfg, nil
 }
 
 // Overlaps returns a warning for each cluster network that overlaps the VPC. Such clusters work as long as nothing needs the addresses
 // that pods or Services shadow.
-func Overlaps(asked *config.Config, seen facts.Facts) config.Problems {
-	problems := asked.Overlaps(seen.Instance.VPCCIDRs)
+func Overlaps(cfg *config.Config, observed facts.Facts) config.Problems {
+	problems := cfg.Overlaps(observed.Instance.VPCCIDRs)
 	for i := range problems {
 		problems[i].Warning = true
 	}

@@ -18,14 +18,14 @@ import (
 )
 
 // StoreOptions returns the options for opening the store and its mirrors.
-func (b *Base) StoreOptions(clients *aws.Clients, asked *config.Config, cacheDir string) (o assets.Options, err error) {
-	if asked.Store == "" {
+func (b *Base) StoreOptions(clients *aws.Clients, cfg *config.Config, cacheDir string) (o assets.Options, err error) {
+	if cfg.Store == "" {
 		return o, reasons.Fail(reasons.ConfigInvalid, "set `store: s3://BUCKET/PREFIX` in user-data or "+ConfigDir,
 			errors.New("no layer of the configuration names the store"))
 	}
 	var sources []assets.Source // mirrors first, then the store, which alone determines what is published
-	newS3 := func(string) *s3.Client { return clients.S3(asked.AWS.Region) }
-	for _, place := range append(slices.Clone(asked.Mirrors), asked.Store) {
+	newS3 := func(string) *s3.Client { return clients.S3(cfg.AWS.Region) }
+	for _, place := range append(slices.Clone(cfg.Mirrors), cfg.Store) {
 		source, err := assets.ParseSource(place, newS3, &http.Client{})
 		if err != nil {
 			return o, reasons.Fail(reasons.ConfigInvalid, "correct `store` or `mirrors`", err)
@@ -36,14 +36,14 @@ func (b *Base) StoreOptions(clients *aws.Clients, asked *config.Config, cacheDir
 	if err != nil {
 		return o, err
 	}
-	return assets.Options{Sources: sources, Authority: sources[len(sources)-1], CacheDir: cache, PublicKey: asked.Assets.PublicKey,
-		Unverified: asked.Assets.Unverified, Parallel: asked.Assets.Parallel, ReadTimeout: asked.Assets.ReadTimeout,
+	return assets.Options{Sources: sources, Authority: sources[len(sources)-1], CacheDir: cache, PublicKey: cfg.Assets.PublicKey,
+		Unverified: cfg.Assets.Unverified, Parallel: cfg.Assets.Parallel, ReadTimeout: cfg.Assets.ReadTimeout,
 		Logger: b.Logger}, nil
 }
 
 // OpenRecords opens a store's records, which only S3 and directories support. Private keys and etcd backups are encrypted with their
 // configured KMS keys. Without a key the bucket's default applies, so stores without KMS work.
-func OpenRecords(place string, client *s3.Client, asked *config.Config) (store.Store, error) {
+func OpenRecords(place string, client *s3.Client, cfg *config.Config) (store.Store, error) {
 	if dir, ok := strings.CutPrefix(place, "dir://"); ok {
 		return store.NewDir(dir), nil
 	}
@@ -54,11 +54,11 @@ func OpenRecords(place string, client *s3.Client, asked *config.Config) (store.S
 	}
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	var options []store.S3Option
-	if key := asked.PKI.KMSKey; key != "" {
+	if key := cfg.PKI.KMSKey; key != "" {
 		options = append(options, store.EncryptUnder("pki/private/", key))
 	}
-	if key := asked.Etcd.Backup.KMSKey; key != "" {
-		for _, cluster := range asked.Etcd.Clusters {
+	if key := cfg.Etcd.Backup.KMSKey; key != "" {
+		for _, cluster := range cfg.Etcd.Clusters {
 			options = append(options, store.EncryptUnder(backup.Prefix(cluster), key))
 		}
 	}

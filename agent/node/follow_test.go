@@ -1,4 +1,4 @@
-package agent
+package node
 
 import (
 	"context"
@@ -24,19 +24,19 @@ func TestWhenTheServerChanges(t *testing.T) {
 			}
 		}
 		write("old")
-		a := newAgent(Options{Root: root})
+		b := New(root, "test", nil, nil, false)
 		ctx, stop := context.WithCancel(t.Context())
-		go a.whenChanged(ctx, kube.NodeConfig, []byte("old"), stop)
-		a.Applied.Set(nil, nil)
+		go b.whenChanged(ctx, kube.NodeConfig, []byte("old"), stop)
+		b.Applied.Set(nil, nil)
 		synctest.Wait()
 		if ctx.Err() != nil {
-			t.Fatal("it began anew though nothing changed")
+			t.Fatal("reconnected although nothing changed")
 		}
 		write("new")
-		a.Applied.Set(nil, nil)
+		b.Applied.Set(nil, nil)
 		synctest.Wait()
 		if ctx.Err() == nil {
-			t.Error("it still asks the old server")
+			t.Error("still connected to the old server")
 		}
 	})
 }

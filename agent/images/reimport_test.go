@@ -1,4 +1,4 @@
-package agent
+package images
 
 import (
 	"os"
@@ -6,8 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rekindle/agent/images"
-	"rekindle/agent/node"
+	"rekindle/agent/host"
 	"rekindle/agent/plan"
 )
 
@@ -28,9 +27,9 @@ esac
 func TestLostImagesAreDrift(t *testing.T) {
 	root := t.TempDir()
 	for path, content := range map[string]string{
-		images.Program:                   fakeCtr,
-		images.Dir + "/app.tar":          "layers",
-		"/var/lib/rekindle/applied.json": `{"version":1,"assets":{"` + images.Dir + `/app.tar":{"sha256":"ab"}}}`,
+		Program:                          fakeCtr,
+		Dir + "/app.tar":                 "layers",
+		"/var/lib/rekindle/applied.json": `{"version":1,"assets":{"` + Dir + `/app.tar":{"sha256":"ab"}}}`,
 	} {
 		real := filepath.Join(root, path)
 		if err := os.MkdirAll(filepath.Dir(real), 0o755); err != nil {
@@ -40,15 +39,14 @@ func TestLostImagesAreDrift(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a := newAgent(Options{Root: root})
-	keep := func(units ...plan.Unit) string {
+	reimport := func(units ...plan.Unit) string {
 		t.Helper()
-		n := &node.Node{Want: &plan.Plan{Units: units}}
-		if err := a.keepImages(t.Context(), n); err != nil {
+		imported, err := Reimport(t.Context(), host.New(root), &plan.Plan{Units: units}, nil)
+		if err != nil {
 			t.Fatal(err)
 		}
 		var changes []string
-		for _, c := range n.Report.Changes {
+		for _, c := range imported {
 			if !c.Drift {
 				t.Errorf("no drift: %v", c)
 			}
@@ -56,20 +54,20 @@ func TestLostImagesAreDrift(t *testing.T) {
 		}
 		return strings.Join(changes, "; ")
 	}
-	ours := plan.Unit{Name: imagesUnit, State: plan.Started}
-	if got := keep(plan.Unit{Name: "import-my-way.service", State: plan.Started}); got != "" {
+	builtin := plan.Unit{Name: importUnit, State: plan.Started}
+	if got := reimport(plan.Unit{Name: "import-my-way.service", State: plan.Started}); got != "" {
 		t.Errorf("without the unit: %s", got)
 	}
-	if got := keep(ours); !strings.Contains(got, images.Dir+"/app.tar") {
+	if got := reimport(builtin); !strings.Contains(got, Dir+"/app.tar") {
 		t.Errorf("lost: %q", got)
 	}
-	if got := keep(ours); got != "" {
+	if got := reimport(builtin); got != "" {
 		t.Errorf("again: %s", got)
 	}
 	if err := os.Remove(filepath.Join(root, "imported")); err != nil {
 		t.Fatal(err)
 	}
-	if got := keep(ours); !strings.Contains(got, images.Dir+"/app.tar") {
+	if got := reimport(builtin); !strings.Contains(got, Dir+"/app.tar") {
 		t.Errorf("lost again: %q", got)
 	}
 }

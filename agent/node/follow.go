@@ -1,0 +1,48 @@
+package node
+
+import (
+	"bytes"
+	"context"
+
+	"rekindle/agent/kube"
+	"rekindle/agent/sleep"
+)
+
+// FollowOwnNode keeps b.OwnNode up to date until ctx ends. On a node that has booted before, it can start before the plan's files are
+// in place, so it reconnects when the kubeconfig changes.
+func (b *Base) FollowOwnNode(ctx context.Context, n *Node) {
+	for {
+		config, err := b.Host.Read(kube.NodeConfig)
+		var client *kube.Client
+		if err == nil {
+			client, err = b.Client(n, kube.NodeConfig)
+		}
+		if err == nil {
+			following, stop := context.WithCancel(ctx)
+			go b.whenChanged(following, kube.NodeConfig, config, stop)
+			kube.Follow(following, client, kube.Nodes, "", n.Want.Node, b.Logger, b.OwnNode.Set)
+			stop()
+		} else {
+			b.OwnNode.Set(nil, err)
+		}
+		if sleep.For(ctx, RetryPause) != nil {
+			return
+		}
+	}
+}
+
+// whenChanged calls do and returns once an apply has changed the file's content. It also returns when ctx ends.
+func (b *Base) whenChanged(ctx context.Context, path string, was []byte, do func()) {
+	for {
+		_, applied, _ := b.Applied.Get()
+		if now, err := b.Host.Read(path); err == nil && !bytes.Equal(now, was) {
+			do()
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-applied:
+		}
+	}
+}
