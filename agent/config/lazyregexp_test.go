@@ -24,9 +24,9 @@ func TestPatternsAreCompiledLate(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, file := range files {
-		if text, err := os.ReadFile(file); err != nil || !strings.HasSuffix(file, "_test.go") && file != "pattern.go" &&
+		if text, err := os.ReadFile(file); err != nil || !strings.HasSuffix(file, "_test.go") && file != "lazyregexp.go" &&
 			strings.Contains(string(text), "regexp.MustCompile") {
-			t.Errorf("%s: use expression instead of regexp.MustCompile: %v", file, err)
+			t.Errorf("%s: use lazyRegexp instead of regexp.MustCompile: %v", file, err)
 		}
 	}
 }
