@@ -10,7 +10,10 @@
 // docs/config.md (a test enforces this) and a case to testdata.
 package config
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Config is what the operator asked for. The zero value is not valid: see Default.
 type Config struct {
@@ -88,245 +91,10 @@ type AWS struct {
 	PathStyle bool `yaml:"pathStyle,omitempty"`
 }
 
-// Kubernetes holds the settings that all nodes of the cluster share.
-type Kubernetes struct {
-	// Version is the Kubernetes version, "1.37.2"; minors 1.34 to 1.37 are known (OldestMinor, NewestMinor).
-	Version string `yaml:"version,omitempty"`
-	// APIEndpoint is the API server's URL as nodes use it. Default: https://api.internal.<cluster>:6443.
-	APIEndpoint string `yaml:"apiEndpoint,omitempty"`
-	// ServiceCIDRs and PodCIDRs each hold one network, or one per IP family. Load sets defaults according to node.ipFamily.
-	ServiceCIDRs []string `yaml:"serviceCIDRs,omitempty"`
-	PodCIDRs     []string `yaml:"podCIDRs,omitempty"`
-	// ClusterDNS defaults to the tenth address of each service network.
-	ClusterDNS    []string `yaml:"clusterDNS,omitempty"`
-	ClusterDomain string   `yaml:"clusterDomain,omitempty"`
-	// ServiceAccountIssuers are accepted in service account tokens; new tokens use the first. Empty: a cluster-internal name.
-	ServiceAccountIssuers []string `yaml:"serviceAccountIssuers,omitempty"`
-	// EncryptionKeys are the ARNs of KMS keys for Secrets in etcd: the first encrypts new ones, and all decrypt. Unencrypted may come first.
-	EncryptionKeys []string `yaml:"encryptionKeys,omitempty"`
-	// ImageRepository is where the control plane's images come from.
-	ImageRepository string          `yaml:"imageRepository,omitempty"`
-	FeatureGates    map[string]bool `yaml:"featureGates,omitempty" keys:"feature gate"`
-
-	APIServer         Component `yaml:"apiServer,omitempty"`
-	ControllerManager Component `yaml:"controllerManager,omitempty"`
-	Scheduler         Component `yaml:"scheduler,omitempty"`
-	Proxy             Component `yaml:"proxy,omitempty"`
-
-	DNS DNS `yaml:"dns,omitempty"`
-}
-
-// DNS is the cluster's CoreDNS, a built-in add-on.
-type DNS struct {
-	// Disabled omits CoreDNS, and removes it if the agent installed it.
-	Disabled bool `yaml:"disabled,omitempty"`
-	// Image overrides the image derived from kubernetes.imageRepository.
-	Image string `yaml:"image,omitempty" is:"image"`
-	// Replicas is the number of CoreDNS pods (1 to 100).
-	Replicas int `yaml:"replicas,omitempty"`
-}
-
-// Component is a static pod of the control plane, or kube-proxy.
-type Component struct {
-	// Disabled omits the component (for instance kube-proxy when Cilium replaces it).
-	Disabled bool `yaml:"disabled,omitempty"`
-	// Image overrides the image derived from ImageRepository and Version.
-	Image string `yaml:"image,omitempty" is:"image"`
-	// ExtraArgs adds flags without their dashes; an empty string value is passed as "--name=", null removes a default.
-	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
-}
-
-// Node configures how this node registers with Kubernetes.
-type Node struct {
-	// Name is "instance-id" or "private-dns-name".
-	Name string `yaml:"name,omitempty" oneof:"instance-id private-dns-name"`
-	// IPFamily is "ipv4", "ipv6" or "dual".
-	IPFamily string            `yaml:"ipFamily,omitempty" oneof:"ipv4 ipv6 dual"`
-	Labels   map[string]string `yaml:"labels,omitempty"`
-	Taints   []Taint           `yaml:"taints,omitempty"`
-	// MaxPods overrides the number derived from the instance type's ENI limits (1 to 1000).
-	MaxPods int `yaml:"maxPods,omitempty"`
-	// ENIPods derives max pods from the ENI limits (Amazon VPC CNI). Without it the default is 110.
-	ENIPods bool `yaml:"eniPods,omitempty"`
-}
-
-// Taint is registered by the kubelet with the node.
-type Taint struct {
-	Key    string `yaml:"key"`
-	Value  string `yaml:"value,omitempty"`
-	Effect string `yaml:"effect" oneof:"NoSchedule PreferNoSchedule NoExecute"`
-}
-
-// Kubelet configures the kubelet.
-type Kubelet struct {
-	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
-	// Config is a fragment of KubeletConfiguration; it becomes a drop-in that the kubelet merges last.
-	Config map[string]any `yaml:"config,omitempty"`
-}
-
-// Containerd configures containerd.
-type Containerd struct {
-	// SandboxImage is pinned in containerd and never garbage-collected. Load derives it from kubernetes.imageRepository.
-	SandboxImage string `yaml:"sandboxImage,omitempty"`
-	// Registries are written as certs.d/<host>/hosts.toml.
-	Registries []Registry `yaml:"registries,omitempty"`
-	// Config is TOML merged over the role's config.toml.
-	Config string `yaml:"config,omitempty"`
-}
-
-// Registry sends pulls from one registry host to mirrors.
-type Registry struct {
-	// Host is the registry's name in image references, "registry.k8s.io", or "_default" for all others.
-	Host    string   `yaml:"host"`
-	Server  string   `yaml:"server,omitempty"`
-	Mirrors []Mirror `yaml:"mirrors,omitempty"`
-}
-
-// Mirror is one registry mirror.
-type Mirror struct {
-	URL          string `yaml:"url"`
-	OverridePath bool   `yaml:"overridePath,omitempty"`
-	SkipVerify   bool   `yaml:"skipVerify,omitempty"`
-	CA           string `yaml:"ca,omitempty"` // path of a CA bundle on the node
-}
-
-// Etcd describes the etcd clusters that a master (or a dedicated etcd node) runs.
-type Etcd struct {
-	// Clusters are "main" and, when events have a cluster of their own, "events".
-	Clusters []string `yaml:"clusters,omitempty" oneof:"main events"`
-	// Version is the etcd version, "3.6.16".
-	Version string `yaml:"version,omitempty"`
-	// RunAs is "pod" (static pod) or "unit" (systemd unit).
-	RunAs string `yaml:"runAs,omitempty" oneof:"pod unit"`
-	// Endpoints are client URLs of etcd on dedicated nodes. Empty: etcd runs on the masters.
-	Endpoints []string `yaml:"endpoints,omitempty"`
-	Image     string   `yaml:"image,omitempty" is:"image"`
-	// Plaintext serves etcd without TLS. It is only for test setups on loopback.
-	Plaintext bool               `yaml:"plaintext,omitempty"`
-	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
-	// QuotaBytes is --quota-backend-bytes (64 MiB to 64 GiB; default 8 GiB).
-	QuotaBytes int64      `yaml:"quotaBytes,omitempty"`
-	Backup     EtcdBackup `yaml:"backup,omitempty"`
-}
-
-// EtcdBackup configures backups of etcd to the store.
-type EtcdBackup struct {
-	// Disabled turns backups off. Existing backups can still be restored.
-	Disabled bool `yaml:"disabled,omitempty"`
-	// Interval is the time between two full backups (1m to 24h).
-	Interval time.Duration `yaml:"interval,omitempty" within:"1m 24h"`
-	// Deltas is how often new writes are uploaded as a delta (1s to 10m).
-	Deltas time.Duration `yaml:"deltas,omitempty" within:"1s 10m"`
-	// NoDeltas stores full backups only.
-	NoDeltas bool `yaml:"noDeltas,omitempty"`
-	// Drill is how often a test restore runs (1h to 720h).
-	Drill time.Duration `yaml:"drill,omitempty" within:"1h 720h"`
-	// Keep is the retention policy.
-	Keep EtcdKeep `yaml:"keep,omitempty"`
-	// SpoolDir holds a snapshot during its upload. It needs as much space as etcd's database.
-	SpoolDir string `yaml:"spoolDir,omitempty"`
-	// KMSKey encrypts backups and deltas in the store (SSE-KMS): a key's ARN or id, or an alias. They hold every Secret. Empty: the bucket's
-	// own default encryption.
-	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
-}
-
-// EtcdKeep sets how long to keep all backups, the last of each hour, and the last of each day.
-type EtcdKeep struct {
-	All    time.Duration `yaml:"all,omitempty" within:"10m 720h"`
-	Hourly time.Duration `yaml:"hourly,omitempty" within:"1h 8760h"`
-	Daily  time.Duration `yaml:"daily,omitempty" within:"24h 87600h"`
-}
-
-// Network configures where pods get their addresses and what they may reach.
-type Network struct {
-	// Mode is "auto", "vpc" (addresses of the VPC, from the prefixes of the instance's interface), "overlay" (addresses of
-	// kubernetes.podCIDRs, carried between nodes by VXLAN) or "none" (the cluster has its own CNI plugin).
-	Mode string `yaml:"mode,omitempty" oneof:"auto vpc overlay none"`
-	// PodMetadata lets pods reach the instance metadata service, and with it the credentials of the node's role.
-	PodMetadata bool `yaml:"podMetadata,omitempty"`
-}
-
-// Discovery configures how nodes find each other.
-type Discovery struct {
-	// Mode is "auto" (gossip, plus Route 53 if the zone is reachable), "gossip" (without Route 53) or "route53"
-	// (without gossip: masters are found by seeds and DNS).
-	Mode string `yaml:"mode,omitempty" oneof:"auto gossip route53"`
-	// ZoneID is the Route 53 private zone, exported as ZONE_ID. ZoneName selects the zone by name instead. If neither is set, the agent
-	// uses the private zone with the longest name that covers the cluster's DNS names.
-	ZoneID   string `yaml:"zoneID,omitempty"`
-	ZoneName string `yaml:"zoneName,omitempty" is:"zone"`
-	// Masters are static addresses of masters, for networks with no other means of discovery.
-	Masters []string `yaml:"masters,omitempty"`
-	Gossip  Gossip   `yaml:"gossip,omitempty"`
-}
-
-// Gossip configures the membership protocol between nodes.
-type Gossip struct {
-	// Port is where every node listens, for UDP and TCP.
-	Port int `yaml:"port,omitempty" within:"1 65535"`
-	// Members selects the nodes that take part: "all" or "masters".
-	Members string `yaml:"members,omitempty" oneof:"all masters"`
-	// Keyring holds the keys. Empty: discovery/keyring.json in the store, which the first master creates.
-	Keyring Ref `yaml:"keyring,omitempty"`
-}
-
-// APIProxy configures the node-local proxy to the API servers.
-type APIProxy struct {
-	// Mode is "auto" (on nodes without an API server whose kubernetes.apiEndpoint is the cluster's own name) or "off".
-	Mode string `yaml:"mode,omitempty" oneof:"auto off"`
-}
-
-// PKI configures the cluster's CAs and the certificates they sign.
-type PKI struct {
-	// KMSKey encrypts the CAs' private keys in the store (SSE-KMS): a key's ARN or id, or an alias. Empty: the
-	// bucket's own default encryption.
-	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
-	// Seal also encrypts the keys client-side, with a data key wrapped by KMS. It requires KMSKey.
-	Seal bool `yaml:"seal,omitempty"`
-	// KeyAlgorithm applies to new keys and uses kubeadm's names: ECDSA-P256, ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096.
-	KeyAlgorithm string `yaml:"keyAlgorithm,omitempty" oneof:"ECDSA-P256 ECDSA-P384 RSA-2048 RSA-3072 RSA-4096"`
-	// Life is how long a component's certificate is valid (1h to 8760h); it is renewed after two thirds of it.
-	Life time.Duration `yaml:"life,omitempty" within:"1h 8760h"`
-	// AuthorityLife is the lifetime of CAs that the agent creates (8760h to 262800h).
-	AuthorityLife time.Duration `yaml:"authorityLife,omitempty" within:"8760h 262800h"`
-	// Names are additional DNS names and IP addresses of the API server, such as a load balancer's.
-	Names []string `yaml:"names,omitempty"`
-	// Authorities are operator-provided CAs, used instead of the store's, by name: kubernetes, etcd, front-proxy, service-account.
-	Authorities map[string]AuthorityRefs `yaml:"authorities,omitempty"`
-}
-
-// AuthorityRefs points to an operator-provided CA.
-type AuthorityRefs struct {
-	// Certificate is a PEM bundle. The first certificate signs; the others are only trusted. service-account has none.
-	Certificate Ref `yaml:"certificate,omitempty"`
-	// Key is the private key, PEM. It is read on masters only.
-	Key Ref `yaml:"key,omitempty"`
-}
-
-// Join configures which instances get certificates from the masters, and where.
-type Join struct {
-	// Port is where masters listen.
-	Port int `yaml:"port,omitempty" within:"1 65535"`
-	// IAMRoles are the names or ARNs of the IAM roles whose instances may join. Empty: no instance may join.
-	IAMRoles []string `yaml:"iamRoles,omitempty"`
-	// Roles are the roles, by tag, whose instances may join.
-	Roles []string `yaml:"roles,omitempty"`
-}
-
 // Metrics configures where the agent serves metrics.
 type Metrics struct {
 	// Listen is "address:port"; "off" disables metrics.
 	Listen string `yaml:"listen,omitempty"`
-}
-
-// Rollout configures when running nodes apply published changes, and how many do so at once.
-type Rollout struct {
-	// Mode is "auto" (running nodes apply changes in a rolling update) or "restart" (only when the agent starts).
-	Mode string `yaml:"mode,omitempty" oneof:"auto restart"`
-	// Window is the maintenance window, in UTC: "02:00-05:00" every day, "sat:22:00-sun:04:00" every week. Empty: at any time.
-	Window string `yaml:"window,omitempty"`
-	// WavePercent is the share of non-control-plane Nodes that may restart their kubelets at once (1 to 100). One Node always may.
-	WavePercent int `yaml:"wavePercent,omitempty" within:"1 100"`
 }
 
 // Lifecycle configures the integration with the instance's Auto Scaling group.
@@ -341,6 +109,14 @@ type Lifecycle struct {
 	DrainOnRebalance bool `yaml:"drainOnRebalance,omitempty"`
 }
 
+// Addresses selects, by tag, pools of addresses from which a node claims an unused one.
+type Addresses struct {
+	// ElasticIP is a tag of elastic IP addresses, "KEY=VALUE". The node associates one of them with itself. Empty: none.
+	ElasticIP string `yaml:"elasticIP,omitempty" is:"tag"`
+	// NetworkInterface is a tag of network interfaces, "KEY=VALUE". The node attaches one in its zone and serves on it. Empty: none.
+	NetworkInterface string `yaml:"networkInterface,omitempty" is:"tag"`
+}
+
 // Health configures what the agent does about an unhealthy node.
 type Health struct {
 	// Mode is "off", "report", "repair" or "replace". Each mode includes the previous ones.
@@ -349,32 +125,19 @@ type Health struct {
 	ReplaceAfter time.Duration `yaml:"replaceAfter,omitempty" within:"10m 24h"`
 }
 
-// File is an operator-provided file. Exactly one of Content and From is set.
-type File struct {
-	Path string `yaml:"path"`
-	// Mode is octal text, "0644".
-	Mode    string `yaml:"mode,omitempty" is:"mode"`
-	Content string `yaml:"content,omitempty"`
-	// Template renders Content with text/template, as role files are.
-	Template bool `yaml:"template,omitempty"`
-	// From reads the content when the plan is applied, so a secret never enters the plan.
-	From Ref `yaml:"from,omitempty"`
-}
+// Values of health.mode. Each mode includes the previous ones.
+const (
+	HealthOff     = "off"
+	HealthReport  = "report"  // failing checks show in the status and in the Node
+	HealthRepair  = "repair"  // unresponsive units are restarted
+	HealthReplace = "replace" // the Auto Scaling group replaces the instance if restarts do not help
+)
 
-// Patch is a JSON merge patch (RFC 7386, a mapping) or a JSON patch (RFC 6902, a list) for a rendered YAML file.
-type Patch struct {
-	Path  string `yaml:"path"`
-	Patch any    `yaml:"patch"`
-}
+var healthModes = []string{HealthOff, HealthReport, HealthRepair, HealthReplace}
 
-// Unit is an extra systemd unit.
-type Unit struct {
-	Name    string `yaml:"name" is:"unit"`
-	Content string `yaml:"content,omitempty"` // empty: the unit exists in the image
-	// Drop-ins, by file name, "10-limits.conf".
-	DropIns map[string]string `yaml:"dropIns,omitempty" keys:"drop-in"`
-	// State is "started" (default), "enabled" or "stopped".
-	State string `yaml:"state,omitempty" oneof:"started enabled stopped"`
+// Does reports whether the configured mode includes mode.
+func (h Health) Does(mode string) bool {
+	return slices.Index(healthModes, h.Mode) >= slices.Index(healthModes, mode)
 }
 
 // Timeouts bound the waits of a boot.

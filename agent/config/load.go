@@ -2,7 +2,6 @@ package config
 
 import (
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -109,10 +108,4 @@ func (c *Config) Complete() Problems {
 	need("store", c.Store, "set it in user-data or in /etc/rekindle: s3://BUCKET/PREFIX")
 	need("kubernetes.version", c.Kubernetes.Version, "set it in the store's cluster.yaml or in user-data")
 	return ps
-}
-
-// under reports whether path is inside parent.
-func under(path, parent string) bool {
-	rest, ok := strings.CutPrefix(path, parent)
-	return ok && rest != "" && (parent == "" || rest[0] == '.' || rest[0] == '[')
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // Problem is one mistake in one layer, with what to do about it.
@@ -132,4 +134,53 @@ func (ps Problems) sorted() Problems {
 			cmp.Compare(a.Path, b.Path), cmp.Compare(a.Message, b.Message))
 	})
 	return slices.Compact(ps)
+}
+
+// source is the text of one layer and its position in the operator's file.
+type source struct {
+	layer string
+	file  string
+	skip  int // lines of the file before the text
+	lines []string
+	hide  bool // it contains a secret, so no line is shown
+}
+
+func newSource(l Layer) *source {
+	s := &source{layer: l.Name, file: l.file, skip: l.skip}
+	if s.file == "" {
+		s.file = l.Name
+	}
+	text := strings.ReplaceAll(string(l.Data), "\r\n", "\n")
+	s.hide = secretKind(text) != ""
+	// Count a lone carriage return as a line break, as YAML does.
+	s.lines = strings.Split(strings.ReplaceAll(text, "\r", "\n"), "\n")
+	return s
+}
+
+// at completes a problem with the position (counted in the text) and the source line.
+func (s *source) at(line, column int, p Problem) Problem {
+	p.File = s.file
+	if line > 0 {
+		p.Line, p.Column = line+s.skip, max(column, 1)
+		if line <= len(s.lines) && !s.hide && !secretName.MatchString(s.lines[line-1]) {
+			p.source = clip(s.lines[line-1], 160)
+		}
+	}
+	return p
+}
+
+// clip shortens text that goes into a message.
+func clip(text string, limit int) string {
+	if utf8.RuneCountInString(text) <= limit {
+		return text
+	}
+	return string([]rune(text)[:limit]) + "..."
+}
+
+// quote shortens and quotes text for an error message. It redacts secrets.
+func quote(text string) string {
+	if secretKind(text) != "" {
+		return "(a secret)"
+	}
+	return strconv.Quote(clip(text, 60))
 }

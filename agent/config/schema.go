@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -146,3 +147,32 @@ func walk(v reflect.Value, path string, tag reflect.StructTag, visit func(path s
 
 // at returns the path of a list item.
 func at(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }
+
+// join appends a key to a path: `.key`, or `["a.key"]` where a dot would be ambiguous.
+func join(path, key string) string {
+	key = clip(key, 120)
+	plain := key != "" && !strings.ContainsFunc(key, func(r rune) bool {
+		return !(r == '_' || r == '-' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z')
+	})
+	switch {
+	case !plain:
+		return fmt.Sprintf("%s[%q]", path, key)
+	case path == "":
+		return key
+	}
+	return path + "." + key
+}
+
+// parent returns path without its last element.
+func parent(path string) string {
+	if strings.HasSuffix(path, `"]`) {
+		return path[:max(strings.LastIndex(path, `["`), 0)]
+	}
+	return path[:max(strings.LastIndexAny(path, ".["), 0)]
+}
+
+// under reports whether path is inside parent.
+func under(path, parent string) bool {
+	rest, ok := strings.CutPrefix(path, parent)
+	return ok && rest != "" && (parent == "" || rest[0] == '.' || rest[0] == '[')
+}

@@ -8,6 +8,32 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
+// Containerd configures containerd.
+type Containerd struct {
+	// SandboxImage is pinned in containerd and never garbage-collected. Load derives it from kubernetes.imageRepository.
+	SandboxImage string `yaml:"sandboxImage,omitempty"`
+	// Registries are written as certs.d/<host>/hosts.toml.
+	Registries []Registry `yaml:"registries,omitempty"`
+	// Config is TOML merged over the role's config.toml.
+	Config string `yaml:"config,omitempty"`
+}
+
+// Registry sends pulls from one registry host to mirrors.
+type Registry struct {
+	// Host is the registry's name in image references, "registry.k8s.io", or "_default" for all others.
+	Host    string   `yaml:"host"`
+	Server  string   `yaml:"server,omitempty"`
+	Mirrors []Mirror `yaml:"mirrors,omitempty"`
+}
+
+// Mirror is one registry mirror.
+type Mirror struct {
+	URL          string `yaml:"url"`
+	OverridePath bool   `yaml:"overridePath,omitempty"`
+	SkipVerify   bool   `yaml:"skipVerify,omitempty"`
+	CA           string `yaml:"ca,omitempty"` // path of a CA bundle on the node
+}
+
 func (v *validator) containerd() {
 	c := v.config.Containerd
 	if v.isSet("containerd.sandboxImage") { // otherwise it follows from imageRepository, which is checked

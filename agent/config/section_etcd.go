@@ -4,7 +4,55 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
+
+// Etcd describes the etcd clusters that a master (or a dedicated etcd node) runs.
+type Etcd struct {
+	// Clusters are "main" and, when events have a cluster of their own, "events".
+	Clusters []string `yaml:"clusters,omitempty" oneof:"main events"`
+	// Version is the etcd version, "3.6.16".
+	Version string `yaml:"version,omitempty"`
+	// RunAs is "pod" (static pod) or "unit" (systemd unit).
+	RunAs string `yaml:"runAs,omitempty" oneof:"pod unit"`
+	// Endpoints are client URLs of etcd on dedicated nodes. Empty: etcd runs on the masters.
+	Endpoints []string `yaml:"endpoints,omitempty"`
+	Image     string   `yaml:"image,omitempty" is:"image"`
+	// Plaintext serves etcd without TLS. It is only for test setups on loopback.
+	Plaintext bool               `yaml:"plaintext,omitempty"`
+	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
+	// QuotaBytes is --quota-backend-bytes (64 MiB to 64 GiB; default 8 GiB).
+	QuotaBytes int64      `yaml:"quotaBytes,omitempty"`
+	Backup     EtcdBackup `yaml:"backup,omitempty"`
+}
+
+// EtcdBackup configures backups of etcd to the store.
+type EtcdBackup struct {
+	// Disabled turns backups off. Existing backups can still be restored.
+	Disabled bool `yaml:"disabled,omitempty"`
+	// Interval is the time between two full backups (1m to 24h).
+	Interval time.Duration `yaml:"interval,omitempty" within:"1m 24h"`
+	// Deltas is how often new writes are uploaded as a delta (1s to 10m).
+	Deltas time.Duration `yaml:"deltas,omitempty" within:"1s 10m"`
+	// NoDeltas stores full backups only.
+	NoDeltas bool `yaml:"noDeltas,omitempty"`
+	// Drill is how often a test restore runs (1h to 720h).
+	Drill time.Duration `yaml:"drill,omitempty" within:"1h 720h"`
+	// Keep is the retention policy.
+	Keep EtcdKeep `yaml:"keep,omitempty"`
+	// SpoolDir holds a snapshot during its upload. It needs as much space as etcd's database.
+	SpoolDir string `yaml:"spoolDir,omitempty"`
+	// KMSKey encrypts backups and deltas in the store (SSE-KMS): a key's ARN or id, or an alias. They hold every Secret. Empty: the bucket's
+	// own default encryption.
+	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
+}
+
+// EtcdKeep sets how long to keep all backups, the last of each hour, and the last of each day.
+type EtcdKeep struct {
+	All    time.Duration `yaml:"all,omitempty" within:"10m 720h"`
+	Hourly time.Duration `yaml:"hourly,omitempty" within:"1h 8760h"`
+	Daily  time.Duration `yaml:"daily,omitempty" within:"24h 87600h"`
+}
 
 func (v *validator) etcd() {
 	e := v.config.Etcd

@@ -1,11 +1,40 @@
 package config
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"text/template/parse"
 )
+
+// File is an operator-provided file. Exactly one of Content and From is set.
+type File struct {
+	Path string `yaml:"path"`
+	// Mode is octal text, "0644".
+	Mode    string `yaml:"mode,omitempty" is:"mode"`
+	Content string `yaml:"content,omitempty"`
+	// Template renders Content with text/template, as role files are.
+	Template bool `yaml:"template,omitempty"`
+	// From reads the content when the plan is applied, so a secret never enters the plan.
+	From Ref `yaml:"from,omitempty"`
+}
+
+// Patch is a JSON merge patch (RFC 7386, a mapping) or a JSON patch (RFC 6902, a list) for a rendered YAML file.
+type Patch struct {
+	Path  string `yaml:"path"`
+	Patch any    `yaml:"patch"`
+}
+
+// Unit is an extra systemd unit.
+type Unit struct {
+	Name    string `yaml:"name" is:"unit"`
+	Content string `yaml:"content,omitempty"` // empty: the unit exists in the image
+	// Drop-ins, by file name, "10-limits.conf".
+	DropIns map[string]string `yaml:"dropIns,omitempty" keys:"drop-in"`
+	// State is "started" (default), "enabled" or "stopped".
+	State string `yaml:"state,omitempty" oneof:"started enabled stopped"`
+}
 
 // filePath validates the path of a file on the node.
 func (v *validator) filePath(path, text string) bool {
@@ -64,5 +93,77 @@ func (v *validator) template(path, text string) {
 	t.Mode = parse.SkipFuncCheck
 	if _, err := t.Parse(text, "", "", map[string]*parse.Tree{}); err != nil {
 		v.bad(path, strings.TrimPrefix(err.Error(), "template: "), "correct the template, or remove `template: true`")
+	}
+}
+
+func (v *validator) patch(path string, p Patch) {
+	v.filePath(path+".path", p.Path)
+	switch body := p.Patch.(type) {
+	case nil:
+		v.bad(path+".patch", "no patch", "write a mapping (JSON merge patch) or a list of operations (JSON patch)")
+	case map[string]any:
+	case []any:
+		for i, item := range body {
+			v.operation(at(path+".patch", i), item)
+		}
+	default:
+		v.bad(path+".patch", "neither a mapping nor a list", "write a mapping (JSON merge patch) or a list of operations (JSON patch)")
+	}
+}
+
+func (v *validator) operation(path string, item any) {
+	op, ok := item.(map[string]any)
+	if !ok {
+		v.bad(path, "not an operation", "write {op: replace, path: /spec/hostNetwork, value: true}")
+		return
+	}
+	verb, _ := op["op"].(string)
+	where, isText := op["path"].(string)
+	needs := map[string]string{"add": "value", "replace": "value", "test": "value", "move": "from", "copy": "from", "remove": ""}
+	need, known := needs[verb]
+	switch _, has := op[need]; {
+	case !known:
+		v.bad(path+".op", fmt.Sprintf("unknown operation %v", clip(fmt.Sprint(op["op"]), 40)), "write add, remove, replace, move, copy or test")
+	case !isText || where != "" && where[0] != '/':
+		v.bad(path+".path", "not a JSON pointer", "write it like /spec/containers/0/image")
+	case need != "" && !has:
+		v.bad(path, "the operation "+verb+" without "+need, "set "+need)
+	}
+}
+
+var unitName = lazyRegexp(`^[A-Za-z0-9:_.\\-]+(@[A-Za-z0-9:_.\\-]*)?\.(service|socket|timer|mount|automount|swap|path|target|slice)$`)
+
+func (v *validator) units() {
+	c := v.config
+	for i, u := range c.Units {
+		path := at("units", i)
+		if u.Name == "" {
+			v.bad(path+".name", "a unit without a name", "write it with its suffix, for instance x.service")
+		}
+		v.section(path+".content", u.Content)
+		for name, text := range u.DropIns {
+			v.section(join(path+".dropIns", name), text)
+		}
+	}
+	unique(v, "units", c.Units, func(u Unit) string { return u.Name }, ".name")
+	for name, value := range c.Sysctls {
+		if path := join("sysctls", name); v.singleLine(path, value) && strings.TrimSpace(value) == "" {
+			v.bad(path, "no value", "write one, or null to keep the role's value")
+		}
+	}
+	unique(v, "modules", c.Modules, func(m string) string { return m }, "")
+}
+
+// section checks that a unit file begins with a section header. systemd ignores earlier lines and warns only in the journal.
+func (v *validator) section(path, text string) {
+	for line := range strings.Lines(text) {
+		switch t := strings.TrimSpace(line); {
+		case t == "", t[0] == '#', t[0] == ';':
+		case t[0] == '[' && t[len(t)-1] == ']':
+			return
+		default:
+			v.bad(path, "a line before the first section: "+quote(t), "begin with [Unit] or [Service]")
+			return
+		}
 	}
 }

@@ -8,6 +8,54 @@ import (
 // OldestMinor to NewestMinor are the Kubernetes minors that the built-in roles are written and tested for.
 const OldestMinor, NewestMinor = 34, 37
 
+// Kubernetes holds the settings that all nodes of the cluster share.
+type Kubernetes struct {
+	// Version is the Kubernetes version, "1.37.2"; minors 1.34 to 1.37 are known (OldestMinor, NewestMinor).
+	Version string `yaml:"version,omitempty"`
+	// APIEndpoint is the API server's URL as nodes use it. Default: https://api.internal.<cluster>:6443.
+	APIEndpoint string `yaml:"apiEndpoint,omitempty"`
+	// ServiceCIDRs and PodCIDRs each hold one network, or one per IP family. Load sets defaults according to node.ipFamily.
+	ServiceCIDRs []string `yaml:"serviceCIDRs,omitempty"`
+	PodCIDRs     []string `yaml:"podCIDRs,omitempty"`
+	// ClusterDNS defaults to the tenth address of each service network.
+	ClusterDNS    []string `yaml:"clusterDNS,omitempty"`
+	ClusterDomain string   `yaml:"clusterDomain,omitempty"`
+	// ServiceAccountIssuers are accepted in service account tokens; new tokens use the first. Empty: a cluster-internal name.
+	ServiceAccountIssuers []string `yaml:"serviceAccountIssuers,omitempty"`
+	// EncryptionKeys are the ARNs of KMS keys for Secrets in etcd: the first encrypts new ones, and all decrypt. Unencrypted may come first.
+	EncryptionKeys []string `yaml:"encryptionKeys,omitempty"`
+	// ImageRepository is where the control plane's images come from.
+	ImageRepository string          `yaml:"imageRepository,omitempty"`
+	FeatureGates    map[string]bool `yaml:"featureGates,omitempty" keys:"feature gate"`
+
+	APIServer         Component `yaml:"apiServer,omitempty"`
+	ControllerManager Component `yaml:"controllerManager,omitempty"`
+	Scheduler         Component `yaml:"scheduler,omitempty"`
+	Proxy             Component `yaml:"proxy,omitempty"`
+
+	DNS DNS `yaml:"dns,omitempty"`
+}
+
+// DNS is the cluster's CoreDNS, a built-in add-on.
+type DNS struct {
+	// Disabled omits CoreDNS, and removes it if the agent installed it.
+	Disabled bool `yaml:"disabled,omitempty"`
+	// Image overrides the image derived from kubernetes.imageRepository.
+	Image string `yaml:"image,omitempty" is:"image"`
+	// Replicas is the number of CoreDNS pods (1 to 100).
+	Replicas int `yaml:"replicas,omitempty"`
+}
+
+// Component is a static pod of the control plane, or kube-proxy.
+type Component struct {
+	// Disabled omits the component (for instance kube-proxy when Cilium replaces it).
+	Disabled bool `yaml:"disabled,omitempty"`
+	// Image overrides the image derived from ImageRepository and Version.
+	Image string `yaml:"image,omitempty" is:"image"`
+	// ExtraArgs adds flags without their dashes; an empty string value is passed as "--name=", null removes a default.
+	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
+}
+
 var (
 	version  = lazyRegexp(`^[0-9]+\.[0-9]+\.(0|[1-9][0-9]*)(-(alpha|beta|rc)\.[0-9]+)?$`)
 	flagName = lazyRegexp(`^[a-z0-9][A-Za-z0-9.-]*$`)
@@ -76,5 +124,33 @@ func (v *validator) flags(path string, args map[string]*string) {
 		case value != nil:
 			v.singleLine(own, *value)
 		}
+	}
+}
+
+// Unencrypted, as the first entry of kubernetes.encryptionKeys, turns off encryption of new Secrets.
+const Unencrypted = "none"
+
+// keyARN matches a KMS key ARN. Aliases are rejected: they can be repointed, which would hide which key encrypted which Secrets.
+var keyARN = lazyRegexp(`^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/` + keyID + `$`)
+
+func (v *validator) encryption(k *Kubernetes) {
+	const path, own = "kubernetes.encryptionKeys", "encryption-provider-config"
+	for i, key := range k.EncryptionKeys {
+		switch {
+		case key == Unencrypted && (i > 0 || len(k.EncryptionKeys) == 1):
+			v.bad(at(path, i), "none must come first, followed by the keys that still decrypt", "write none first and a key after it, or leave encryptionKeys out")
+		case key != Unencrypted && !keyARN.MatchString(key):
+			v.bad(at(path, i), "not the ARN of a KMS key: "+quote(key),
+				"write arn:PARTITION:kms:REGION:ACCOUNT:key/ID, which aws kms describe-key prints; an alias can be repointed to another key")
+		}
+	}
+	unique(v, path, k.EncryptionKeys, func(key string) string { return key }, "")
+	if _, given := k.APIServer.ExtraArgs[own]; given && len(k.EncryptionKeys) > 0 {
+		v.bad(path, "kubernetes.apiServer.extraArgs has "+own+" as well", "remove encryptionKeys; to switch, first decrypt all Secrets with your own configuration")
+	}
+	// The masters read etcd to learn which keys are in use. In the wrong etcd they would find none.
+	overrides := k.APIServer.ExtraArgs["etcd-servers-overrides"]
+	if len(k.EncryptionKeys) > 0 && (k.APIServer.ExtraArgs["etcd-servers"] != nil || overrides != nil && strings.Contains(*overrides, "/secrets#")) {
+		v.bad(path, "kubernetes.apiServer.extraArgs stores Secrets in an etcd that the agent does not know", "name it in etcd.endpoints instead")
 	}
 }

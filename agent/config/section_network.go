@@ -7,6 +7,45 @@ import (
 	"strings"
 )
 
+// Network configures where pods get their addresses and what they may reach.
+type Network struct {
+	// Mode is "auto", "vpc" (addresses of the VPC, from the prefixes of the instance's interface), "overlay" (addresses of
+	// kubernetes.podCIDRs, carried between nodes by VXLAN) or "none" (the cluster has its own CNI plugin).
+	Mode string `yaml:"mode,omitempty" oneof:"auto vpc overlay none"`
+	// PodMetadata lets pods reach the instance metadata service, and with it the credentials of the node's role.
+	PodMetadata bool `yaml:"podMetadata,omitempty"`
+}
+
+// Discovery configures how nodes find each other.
+type Discovery struct {
+	// Mode is "auto" (gossip, plus Route 53 if the zone is reachable), "gossip" (without Route 53) or "route53"
+	// (without gossip: masters are found by seeds and DNS).
+	Mode string `yaml:"mode,omitempty" oneof:"auto gossip route53"`
+	// ZoneID is the Route 53 private zone, exported as ZONE_ID. ZoneName selects the zone by name instead. If neither is set, the agent
+	// uses the private zone with the longest name that covers the cluster's DNS names.
+	ZoneID   string `yaml:"zoneID,omitempty"`
+	ZoneName string `yaml:"zoneName,omitempty" is:"zone"`
+	// Masters are static addresses of masters, for networks with no other means of discovery.
+	Masters []string `yaml:"masters,omitempty"`
+	Gossip  Gossip   `yaml:"gossip,omitempty"`
+}
+
+// Gossip configures the membership protocol between nodes.
+type Gossip struct {
+	// Port is where every node listens, for UDP and TCP.
+	Port int `yaml:"port,omitempty" within:"1 65535"`
+	// Members selects the nodes that take part: "all" or "masters".
+	Members string `yaml:"members,omitempty" oneof:"all masters"`
+	// Keyring holds the keys. Empty: discovery/keyring.json in the store, which the first master creates.
+	Keyring Ref `yaml:"keyring,omitempty"`
+}
+
+// APIProxy configures the node-local proxy to the API servers.
+type APIProxy struct {
+	// Mode is "auto" (on nodes without an API server whose kubernetes.apiEndpoint is the cluster's own name) or "off".
+	Mode string `yaml:"mode,omitempty" oneof:"auto off"`
+}
+
 func (v *validator) networks() {
 	k := &v.config.Kubernetes
 	services := v.cidrs("kubernetes.serviceCIDRs", k.ServiceCIDRs)

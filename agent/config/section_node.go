@@ -8,6 +8,34 @@ import (
 	kubeletapis "k8s.io/kubelet/pkg/apis"
 )
 
+// Node configures how this node registers with Kubernetes.
+type Node struct {
+	// Name is "instance-id" or "private-dns-name".
+	Name string `yaml:"name,omitempty" oneof:"instance-id private-dns-name"`
+	// IPFamily is "ipv4", "ipv6" or "dual".
+	IPFamily string            `yaml:"ipFamily,omitempty" oneof:"ipv4 ipv6 dual"`
+	Labels   map[string]string `yaml:"labels,omitempty"`
+	Taints   []Taint           `yaml:"taints,omitempty"`
+	// MaxPods overrides the number derived from the instance type's ENI limits (1 to 1000).
+	MaxPods int `yaml:"maxPods,omitempty"`
+	// ENIPods derives max pods from the ENI limits (Amazon VPC CNI). Without it the default is 110.
+	ENIPods bool `yaml:"eniPods,omitempty"`
+}
+
+// Taint is registered by the kubelet with the node.
+type Taint struct {
+	Key    string `yaml:"key"`
+	Value  string `yaml:"value,omitempty"`
+	Effect string `yaml:"effect" oneof:"NoSchedule PreferNoSchedule NoExecute"`
+}
+
+// Kubelet configures the kubelet.
+type Kubelet struct {
+	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
+	// Config is a fragment of KubeletConfiguration; it becomes a drop-in that the kubelet merges last.
+	Config map[string]any `yaml:"config,omitempty"`
+}
+
 func (v *validator) node() {
 	n := v.config.Node
 	if n.MaxPods < 0 || n.MaxPods > 1000 {

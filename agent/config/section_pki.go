@@ -7,6 +7,33 @@ import (
 	"time"
 )
 
+// PKI configures the cluster's CAs and the certificates they sign.
+type PKI struct {
+	// KMSKey encrypts the CAs' private keys in the store (SSE-KMS): a key's ARN or id, or an alias. Empty: the
+	// bucket's own default encryption.
+	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
+	// Seal also encrypts the keys client-side, with a data key wrapped by KMS. It requires KMSKey.
+	Seal bool `yaml:"seal,omitempty"`
+	// KeyAlgorithm applies to new keys and uses kubeadm's names: ECDSA-P256, ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096.
+	KeyAlgorithm string `yaml:"keyAlgorithm,omitempty" oneof:"ECDSA-P256 ECDSA-P384 RSA-2048 RSA-3072 RSA-4096"`
+	// Life is how long a component's certificate is valid (1h to 8760h); it is renewed after two thirds of it.
+	Life time.Duration `yaml:"life,omitempty" within:"1h 8760h"`
+	// AuthorityLife is the lifetime of CAs that the agent creates (8760h to 262800h).
+	AuthorityLife time.Duration `yaml:"authorityLife,omitempty" within:"8760h 262800h"`
+	// Names are additional DNS names and IP addresses of the API server, such as a load balancer's.
+	Names []string `yaml:"names,omitempty"`
+	// Authorities are operator-provided CAs, used instead of the store's, by name: kubernetes, etcd, front-proxy, service-account.
+	Authorities map[string]AuthorityRefs `yaml:"authorities,omitempty"`
+}
+
+// AuthorityRefs points to an operator-provided CA.
+type AuthorityRefs struct {
+	// Certificate is a PEM bundle. The first certificate signs; the others are only trusted. service-account has none.
+	Certificate Ref `yaml:"certificate,omitempty"`
+	// Key is the private key, PEM. It is read on masters only.
+	Key Ref `yaml:"key,omitempty"`
+}
+
 // authorities lists the CAs that the operator may provide. The names duplicate agent/pki's, because that package depends on this one.
 var authorities = []string{"kubernetes", "etcd", "front-proxy", "service-account"}
 

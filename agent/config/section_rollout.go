@@ -7,6 +7,16 @@ import (
 	"time"
 )
 
+// Rollout configures when running nodes apply published changes, and how many do so at once.
+type Rollout struct {
+	// Mode is "auto" (running nodes apply changes in a rolling update) or "restart" (only when the agent starts).
+	Mode string `yaml:"mode,omitempty" oneof:"auto restart"`
+	// Window is the maintenance window, in UTC: "02:00-05:00" every day, "sat:22:00-sun:04:00" every week. Empty: at any time.
+	Window string `yaml:"window,omitempty"`
+	// WavePercent is the share of non-control-plane Nodes that may restart their kubelets at once (1 to 100). One Node always may.
+	WavePercent int `yaml:"wavePercent,omitempty" within:"1 100"`
+}
+
 // Window is a daily or weekly period in which nodes may apply published changes. The zero value is always open.
 type Window struct {
 	from, to, every time.Duration // from and to count from midnight, or from Sunday 00:00 if weekly

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"mime"
 	"mime/quotedprintable"
+	"slices"
 	"strings"
 )
 
@@ -57,6 +59,187 @@ func (r *reader) mime(l Layer, depth int) ([]Layer, Kind) {
 		return nil, KindScript // all parts are for cloud-init
 	}
 	return layers, KindMIME
+}
+
+// entity is a part, or the whole message: its headers and its body.
+type entity struct {
+	headers map[string]string // by lower-case name
+	lines   map[string]int    // line number of each header
+	body    Layer
+	broken  int // the line that is neither a header nor empty, or 0
+}
+
+// entity reads one part (part is "" for the whole message). others counts the parts in it that are not rekindle configuration.
+func (r *reader) entity(l Layer, part string, depth int) (layers []Layer, others int) {
+	e := splitHeaders(l)
+	kind, boundary := e.contentType()
+	says := func(text string) string {
+		if part == "" {
+			return "MIME: " + text
+		}
+		return "MIME " + part + ": " + text
+	}
+	switch {
+	case strings.HasPrefix(kind, "multipart/"):
+		if e.broken > 0 {
+			r.fail(l, e.broken, 1, says("no empty line after the headers"), "put an empty line before this one")
+			return nil, 0
+		}
+		if depth >= maxNesting {
+			r.fail(l, 1, 1, says(fmt.Sprintf("multiparts nested more than %d deep", maxNesting)), "use one multipart with all parts")
+			return nil, 0
+		}
+		return r.multipart(e, boundary, says, depth)
+	case kind == PartType:
+		if layer, ok := r.leaf(l, e, part, says); ok {
+			return []Layer{layer}, 0
+		}
+		return nil, 0
+	case strings.Contains(kind, "rekindle"):
+		r.fail(l, e.lines["content-type"], 1, says("unknown content type "+quote(kind)), "write Content-Type: "+PartType)
+		return nil, 0
+	case bytes.Contains(bytes.ToLower(l.Data), []byte("vnd.rekindle+yaml")) && e.headers["content-type"] == "":
+		r.fail(l, 1, 1, says("its headers do not follow the boundary line"), "remove everything before Content-Type, including empty lines")
+		return nil, 0
+	case e.headers["content-type"] == "":
+		p := Problem{Message: says("no Content-Type, so the part is ignored"), Remedy: "write Content-Type: " + PartType + " and an empty line first, if it is configuration", Warning: true}
+		r.problems = append(r.problems, newSource(l).at(1, 1, p))
+	}
+	return nil, 1
+}
+
+// isDelimiter reports whether line looks like a MIME boundary, as opposed to YAML's "---".
+func isDelimiter(line string) bool {
+	line = strings.TrimRight(line, " \t\r\n")
+	return len(line) > 2 && strings.HasPrefix(line, "--") && line != "---" && !strings.HasPrefix(line, "--- ")
+}
+
+// multipart splits the body at its boundary lines and reads each part.
+func (r *reader) multipart(e entity, boundary string, says func(string) string, depth int) (layers []Layer, others int) {
+	l := e.body
+	if boundary == "" {
+		r.fail(Layer{Name: l.Name, file: l.file}, 0, 0, says("multipart without a boundary"), `write Content-Type: multipart/mixed; boundary="BOUNDARY"`)
+		return nil, 0
+	}
+	var parts []Layer
+	lines := slices.Collect(bytes.Lines(l.Data))
+	begun, closed := -1, false // begun is the line after the boundary
+	end := func(n int) {
+		part := l
+		part.Data, part.skip = bytes.Join(lines[begun:n], nil), l.skip+begun
+		parts = append(parts, part)
+	}
+	for n, line := range lines {
+		switch text := strings.TrimRight(string(line), " \t\r\n"); {
+		case text == "--"+boundary, text == "--"+boundary+"--":
+			if begun >= 0 {
+				end(n)
+				// The line break before a boundary belongs to the boundary. In a gzip part it would be trailing garbage.
+				part := &parts[len(parts)-1]
+				part.Data = bytes.TrimSuffix(part.Data, []byte("\n"))
+				if bytes.HasSuffix(line, []byte("\r\n")) {
+					part.Data = bytes.TrimSuffix(part.Data, []byte("\r"))
+				}
+			}
+			if closed {
+				r.fail(l, n+1, 1, says("a boundary after the closing one"), "remove the two dashes at the end of the earlier boundary line")
+			}
+			if begun = n + 1; text != "--"+boundary {
+				begun, closed = -1, true
+			}
+		case isDelimiter(text) && resembles(text, boundary):
+			r.fail(l, n+1, 1, says("the line "+quote(text)+" is not the boundary"), "write --"+clip(boundary, 70)+", with two more dashes after the last part")
+		}
+	}
+	switch {
+	case begun < 0 && len(parts) == 0 && !closed:
+		meant := slices.IndexFunc(lines, func(line []byte) bool { return isDelimiter(string(line)) })
+		r.fail(l, meant+1, 1, says("the boundary "+quote("--"+boundary)+" does not occur"),
+			"the lines between the parts must be --BOUNDARY, with the BOUNDARY of the Content-Type header")
+		return nil, 0
+	case begun >= 0:
+		end(len(lines))
+		r.fail(l, len(lines), 1, says("the closing boundary is missing: the user-data may be cut off"), "end with the line --"+clip(boundary, 70)+"--")
+	}
+	for _, part := range parts {
+		r.parts++
+		if r.parts > maxParts {
+			r.fail(part, 1, 1, says(fmt.Sprintf("more than %d parts", maxParts)), "merge parts")
+			break
+		}
+		got, ignored := r.entity(part, fmt.Sprintf("part %d", r.parts), depth+1)
+		layers, others = append(layers, got...), others+ignored
+	}
+	return layers, others
+}
+
+// resembles reports whether line is a misspelt boundary rather than a line that happens to begin with dashes.
+func resembles(line, boundary string) bool {
+	const marks = "-= \t"
+	core := strings.Trim(boundary, marks)
+	return core != "" && strings.EqualFold(strings.Trim(line, marks), core)
+}
+
+// splitHeaders reads headers up to the empty line. If that is missing, the body starts at the first non-header line.
+func splitHeaders(l Layer) entity {
+	e := entity{headers: map[string]string{}, lines: map[string]int{}, body: l}
+	rest, n, last := l.Data, 0, ""
+	for len(rest) > 0 {
+		raw, after, _ := bytes.Cut(rest, []byte("\n"))
+		line := strings.TrimRight(string(raw), " \t\r")
+		n++
+		if line == "" {
+			rest = after
+			break
+		}
+		if folded(line) && last != "" {
+			e.headers[last] += " " + strings.TrimSpace(line)
+			rest = after
+			continue
+		}
+		if !header.MatchString(line) {
+			e.broken = n
+			n--
+			break
+		}
+		name, value, _ := strings.Cut(line, ":")
+		last = strings.ToLower(name)
+		if _, twice := e.headers[last]; !twice {
+			e.headers[last], e.lines[last] = strings.TrimSpace(value), n
+		}
+		rest = after
+	}
+	e.body.Data, e.body.skip = rest, l.skip+n
+	return e
+}
+
+var boundaryParam = lazyRegexp(`(?i);\s*boundary\s*=\s*("([^"]*)"|[^;\s]+)`)
+
+// contentType returns the lower-case media type and the boundary. Like cloud-init, it accepts a boundary that lacks required quotes
+// (`boundary====x`).
+func (e entity) contentType() (kind, boundary string) {
+	text := e.headers["content-type"]
+	if kind, params, err := mime.ParseMediaType(text); err == nil {
+		return kind, params["boundary"]
+	}
+	kind, _, _ = strings.Cut(text, ";")
+	if m := boundaryParam.FindStringSubmatch(text); m != nil {
+		boundary = strings.Trim(m[1], `"`)
+	}
+	return strings.ToLower(strings.TrimSpace(kind)), boundary
+}
+
+func (e entity) filename() string {
+	_, params, err := mime.ParseMediaType(e.headers["content-disposition"])
+	if err != nil {
+		return ""
+	}
+	return strings.Map(func(c rune) rune {
+		if c < ' ' || c == 0x7f {
+			return -1
+		}
+		return c
+	}, params["filename"])
 }
 
 // leaf decodes a configuration part into a YAML layer.

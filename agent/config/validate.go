@@ -2,10 +2,13 @@ package config
 
 import (
 	"fmt"
+	"net"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/validation"
+	"aead.dev/minisign"
 )
 
 // validator checks the values after all layers are merged. Missing values are not errors here: see Complete.
@@ -70,14 +73,6 @@ func (v *validator) add(path string, key bool, p Problem) {
 	}
 	p.File = "defaults"
 	v.problems = append(v.problems, p)
-}
-
-// parent returns path without its last element.
-func parent(path string) string {
-	if strings.HasSuffix(path, `"]`) {
-		return path[:max(strings.LastIndex(path, `["`), 0)]
-	}
-	return path[:max(strings.LastIndexAny(path, ".["), 0)]
 }
 
 func (v *validator) isSet(path string) bool {
@@ -147,18 +142,52 @@ func (v *validator) general() {
 	}
 }
 
-// domain validates a DNS name, including the limit of 63 characters per label.
-func (v *validator) domain(path, name string) {
-	if name == "" {
+func (v *validator) assets() {
+	a := v.config.Assets
+	if a.PublicKey == "" || secretKind(a.PublicKey) != "" {
 		return
 	}
-	why := first(validation.IsDNS1123Subdomain(name))
-	for label := range strings.SplitSeq(name, ".") {
-		if why == "" && len(label) > 63 {
-			why = "a label is longer than 63 characters"
+	var key minisign.PublicKey
+	if err := key.UnmarshalText([]byte(a.PublicKey)); err != nil || strings.ContainsAny(a.PublicKey, "\n ") {
+		v.bad("assets.publicKey", "not a minisign public key: "+quote(a.PublicKey), "write the second line of minisign.pub, 56 characters that begin with RW")
+	}
+	if a.Unverified {
+		v.bad("assets.unverified", "unverified and publicKey are mutually exclusive", "remove one of them")
+	}
+}
+
+// services lists the AWS services whose endpoints can be overridden.
+var services = []string{"s3", "ec2", "autoscaling", "sts", "ssm", "kms", "route53", "imds"}
+
+func (v *validator) aws() {
+	for name, text := range v.config.AWS.Endpoints {
+		path := join("aws.endpoints", name)
+		if !slices.Contains(services, name) {
+			v.badKey(path, "unknown service "+quote(name), "the services are "+strings.Join(services, ", "))
+			continue
+		}
+		u := v.endpoint(path, text, []string{"https", "http"}, true)
+		if u != nil && u.Scheme == "http" && name != "imds" && !loopback(u.Hostname()) {
+			v.warn(path, "http:// leaves responses unprotected in transit", "use https://")
 		}
 	}
-	if why != "" {
-		v.bad(path, "not a DNS name: "+quote(name), "write lower-case letters, digits and dashes, in labels of at most 63 characters joined by dots")
+}
+
+func (v *validator) metrics() {
+	const remedy = "write ADDRESS:PORT, for instance 127.0.0.1:3989, or off"
+	listen := v.config.Metrics.Listen
+	if listen == "off" {
+		return
+	}
+	name, port, err := net.SplitHostPort(listen)
+	switch {
+	case err != nil || !isPort(port):
+		v.bad("metrics.listen", "not an address with a port: "+quote(listen), remedy)
+	case name == "":
+		v.bad("metrics.listen", "no address in "+quote(listen), "write 0.0.0.0:"+port+" or [::]:"+port+" for every address of the node")
+	case name != "localhost" && !isAddress(name):
+		v.bad("metrics.listen", "not an IP address: "+quote(name), remedy)
+	case port == strconv.Itoa(v.config.Join.Port):
+		v.bad("metrics.listen", "port "+port+" is already used by join.port", "choose another one")
 	}
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"net/netip"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -139,4 +140,58 @@ func (v *validator) image(path, ref string) {
 	case tag == "" && !digested, tag == "latest" && !digested:
 		v.warn(path, "the image is not pinned to a version", "add :TAG or @sha256:DIGEST")
 	}
+}
+
+// domain validates a DNS name, including the limit of 63 characters per label.
+func (v *validator) domain(path, name string) {
+	if name == "" {
+		return
+	}
+	why := first(validation.IsDNS1123Subdomain(name))
+	for label := range strings.SplitSeq(name, ".") {
+		if why == "" && len(label) > 63 {
+			why = "a label is longer than 63 characters"
+		}
+	}
+	if why != "" {
+		v.bad(path, "not a DNS name: "+quote(name), "write lower-case letters, digits and dashes, in labels of at most 63 characters joined by dots")
+	}
+}
+
+func loopback(name string) bool {
+	return name == "localhost" || strings.HasPrefix(name, "127.") || name == "::1"
+}
+
+func isAddress(text string) bool {
+	_, err := netip.ParseAddr(text)
+	return err == nil
+}
+
+var parameter = lazyRegexp(`^/[A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*$`)
+
+// valid reports whether the reference has a form that agent/secrets supports.
+func (r Ref) valid() bool {
+	scheme, rest, _ := strings.Cut(string(r), ":")
+	switch {
+	case scheme == "s3" && strings.HasPrefix(rest, "//"):
+		b, key, _ := strings.Cut(rest[2:], "/")
+		return bucket.MatchString(b) && relative(key)
+	case scheme == "s3":
+		return relative(rest)
+	case scheme == "ssm":
+		return parameter.MatchString(rest) && len(rest) <= 1011
+	}
+	return scheme == "file" && absolute(rest)
+}
+
+var bucket = lazyRegexp(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+
+// relative reports whether p is a clean relative path or key that does not escape its base.
+func relative(p string) bool {
+	return p != "" && path.Clean("/"+p) == "/"+p && !strings.ContainsAny(p, "\n\r\x00")
+}
+
+// absolute reports whether p is a clean absolute file path.
+func absolute(p string) bool {
+	return len(p) > 1 && p[0] == '/' && path.Clean(p) == p && !strings.ContainsAny(p, "\n\r\x00")
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"go.yaml.in/yaml/v4"
@@ -187,6 +188,64 @@ func (d *decoder) mapping(n *yaml.Node, p destination) bool {
 	return true
 }
 
+type mapEntry struct{ key, value *yaml.Node }
+
+// entries returns the entries of a mapping, with merge keys (`<<`) resolved and each key once.
+func (d *decoder) entries(n *yaml.Node, p destination) ([]mapEntry, bool) {
+	if n.Kind != yaml.MappingNode {
+		d.report(n, p.path, "want a mapping, got "+describe(n), "write `key: value` lines under it, indented by two spaces")
+		return nil, false
+	}
+	var out, merged []mapEntry
+	seen := map[string]int{}
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key, value := n.Content[i], n.Content[i+1]
+		if key.Kind == yaml.AliasNode {
+			key = key.Alias
+		}
+		switch {
+		case key.ShortTag() == "!!merge":
+			merged = append(merged, d.mergedEntries(value, p)...)
+		case key.Kind != yaml.ScalarNode:
+			d.report(key, p.path, "a key that is "+describe(key), "write the key as text")
+		case seen[key.Value] > 0:
+			d.report(key, join(p.path, key.Value), "duplicate key "+quote(key.Value)+", first on line "+
+				strconv.Itoa(seen[key.Value]+d.source.skip), "keep one of them")
+		default:
+			seen[key.Value] = key.Line
+			out = append(out, mapEntry{key, value})
+		}
+	}
+	for _, m := range merged {
+		if seen[m.key.Value] == 0 {
+			seen[m.key.Value] = m.key.Line
+			out = append(out, m)
+		}
+	}
+	return out, true
+}
+
+// mergedEntries returns the entries of the mapping or mappings under a merge key. Earlier mappings win.
+func (d *decoder) mergedEntries(n *yaml.Node, p destination) []mapEntry {
+	p.depth++
+	at := n
+	if n = d.resolve(n, p); n == nil {
+		return nil
+	}
+	var out []mapEntry
+	switch n.Kind {
+	case yaml.MappingNode:
+		out, _ = d.entries(n, p)
+	case yaml.SequenceNode:
+		for _, item := range n.Content {
+			out = append(out, d.mergedEntries(item, p)...)
+		}
+	default:
+		d.report(at, p.path, "a merge key (<<) with "+describe(n), "merge a mapping, or a list of mappings")
+	}
+	return out
+}
+
 func (d *decoder) isNull(n *yaml.Node) bool {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
@@ -217,4 +276,29 @@ func (d *decoder) list(n *yaml.Node, p destination) bool {
 	}
 	p.into.Set(out)
 	return true
+}
+
+// describe describes a YAML node for an error message.
+func describe(n *yaml.Node) string {
+	if n.Kind == yaml.AliasNode {
+		n = n.Alias
+	}
+	switch n.Kind {
+	case yaml.MappingNode:
+		return "a mapping"
+	case yaml.SequenceNode:
+		return "a list"
+	}
+	switch tag := n.ShortTag(); tag {
+	case "!!null":
+		return "nothing"
+	case "!!bool":
+		return "the boolean " + n.Value
+	case "!!int", "!!float":
+		return "the number " + clip(n.Value, 40)
+	case "!!str", "!!timestamp":
+		return "the text " + quote(n.Value)
+	default:
+		return "the tag " + clip(tag, 40)
+	}
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -97,4 +99,37 @@ func (s *source) syntax(err error) Problem {
 		p.Remedy = "define the anchor before it is used, or quote the value"
 	}
 	return s.at(line, column, p)
+}
+
+var utf8BOM = []byte("\xef\xbb\xbf")
+
+// text checks that data is UTF-8 text without control characters, and drops a byte order mark.
+func (s *source) text(data []byte) ([]byte, *Problem) {
+	data = bytes.TrimPrefix(data, utf8BOM)
+	for i := 0; i < len(data); {
+		r, size := utf8.DecodeRune(data[i:])
+		bad := ""
+		switch {
+		case r == utf8.RuneError && size == 1:
+			bad = "not UTF-8"
+		case r < ' ' && r != '\n' && r != '\r' && r != '\t', r == 0x7f:
+			bad = "control character"
+		}
+		if bad != "" {
+			line, column := position(data, i)
+			p := s.at(line, column, Problem{Message: fmt.Sprintf("%s (byte 0x%02x)", bad, data[i]),
+				Remedy: "save the file as UTF-8 text; compressed user-data must be gzip"})
+			p.source = ""
+			return nil, &p
+		}
+		i += size
+	}
+	return data, nil
+}
+
+// position returns the 1-based line and column of a byte offset.
+func position(data []byte, offset int) (line, column int) {
+	before := data[:offset]
+	line = bytes.Count(before, []byte("\n")) + 1
+	return line, utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:]) + 1
 }

@@ -1,13 +1,20 @@
 package config
 
 import (
-	"net"
-	"net/netip"
-	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 )
+
+// Join configures which instances get certificates from the masters, and where.
+type Join struct {
+	// Port is where masters listen.
+	Port int `yaml:"port,omitempty" within:"1 65535"`
+	// IAMRoles are the names or ARNs of the IAM roles whose instances may join. Empty: no instance may join.
+	IAMRoles []string `yaml:"iamRoles,omitempty"`
+	// Roles are the roles, by tag, whose instances may join.
+	Roles []string `yaml:"roles,omitempty"`
+}
 
 // Valid IAM role names and ARNs. (IAM User Guide, "IAM and AWS STS quotas")
 var (
@@ -54,28 +61,4 @@ func notARole(text string) (message, remedy string) {
 		return "a role name with its path", "write the name alone, or the whole ARN"
 	}
 	return "not an IAM role", "write its name (at most 64 letters, digits and +=,.@_-) or arn:PARTITION:iam::ACCOUNT:role/NAME"
-}
-
-func (v *validator) metrics() {
-	const remedy = "write ADDRESS:PORT, for instance 127.0.0.1:3989, or off"
-	listen := v.config.Metrics.Listen
-	if listen == "off" {
-		return
-	}
-	name, port, err := net.SplitHostPort(listen)
-	switch {
-	case err != nil || !isPort(port):
-		v.bad("metrics.listen", "not an address with a port: "+quote(listen), remedy)
-	case name == "":
-		v.bad("metrics.listen", "no address in "+quote(listen), "write 0.0.0.0:"+port+" or [::]:"+port+" for every address of the node")
-	case name != "localhost" && !isAddress(name):
-		v.bad("metrics.listen", "not an IP address: "+quote(name), remedy)
-	case port == strconv.Itoa(v.config.Join.Port):
-		v.bad("metrics.listen", "port "+port+" is already used by join.port", "choose another one")
-	}
-}
-
-func isAddress(text string) bool {
-	_, err := netip.ParseAddr(text)
-	return err == nil
 }
