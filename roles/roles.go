@@ -5,7 +5,10 @@
 // golden case in agent/plan/testdata.
 package roles
 
-import "io/fs"
+import (
+	"embed"
+	"io/fs"
+)
 
 // Role is a loaded role. Its texts are templates; agent/plan renders them.
 type Role struct {
@@ -30,6 +33,14 @@ type Role struct {
 	// Digest identifies the exact role: sha256 over all that was loaded.
 	Digest string
 }
+
+// "all:" keeps files whose names begin with a dot or an underscore, which go:embed leaves out otherwise.
+//
+//go:embed all:base all:common all:etcd all:master all:minion all:loadbalancer
+var builtin embed.FS
+
+// Builtin returns the roles that come with the agent.
+func Builtin() fs.FS { return builtin }
 
 // Taint is registered by the kubelet with the node.
 type Taint struct {

@@ -45,23 +45,3 @@ func (i Instance) PodPrefixes(family string) []netip.Prefix {
 		return p.Addr().Is4() && family == "ipv6" || p.Addr().Is6() && family != "ipv6" && family != "dual"
 	})
 }
-
-// MaxPrefixPods returns how many pods fit into the prefixes. The host-local plugin reserves three addresses of each IPv4 network: the
-// network address, the gateway and the last one. kube-proxy uses the host network and needs none. The result is capped as in MaxPods.
-func MaxPrefixPods(prefixes []netip.Prefix, cpus int) int {
-	four, six := 0, 0
-	for _, p := range prefixes {
-		if host := p.Addr().BitLen() - p.Bits(); host > 10 {
-			six = maxPodsCap(cpus) // more addresses than any node needs
-		} else if p.Addr().Is4() {
-			four += 1<<host - 3
-		} else {
-			six += 1<<host - 2
-		}
-	}
-	addresses := max(four, six)
-	if four > 0 && six > 0 { // each pod needs one address of each family
-		addresses = min(four, six)
-	}
-	return max(1, min(addresses+1, maxPodsCap(cpus)))
-}

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -120,23 +119,6 @@ func checkPaths(p *Plan) (errs []error) {
 			errs = append(errs, problem("unit "+u.Name, "is defined twice: keep one"))
 		}
 		seen[u.Name] = true
-	}
-	return errs
-}
-
-var sysctlName = regexp.MustCompile(`^-?[A-Za-z0-9_*-]+([./][A-Za-z0-9_*-]+)+$`)
-
-// checkSysctls validates a sysctl.d(5) file.
-func checkSysctls(text string) (errs []error) {
-	for i, line := range strings.Split(text, "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' || line[0] == ';' {
-			continue
-		}
-		name, value, found := strings.Cut(line, "=")
-		if name = strings.TrimSpace(name); !found || !sysctlName.MatchString(name) || strings.TrimSpace(value) == "" {
-			errs = append(errs, problem(lineAt(i+1), "%q is not a setting: write name = value", line))
-		}
 	}
 	return errs
 }

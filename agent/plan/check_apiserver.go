@@ -8,66 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// kubeconfig is the subset of the kubeconfig format that belongs on a node. It omits the fields for secrets. Importing client-go's type
-// would add 15 MB.
-type kubeconfig struct {
-	APIVersion     string         `json:"apiVersion"`
-	Kind           string         `json:"kind"`
-	CurrentContext string         `json:"current-context"`
-	Preferences    map[string]any `json:"preferences,omitempty"`
-	Clusters       []struct {
-		Name    string `json:"name"`
-		Cluster struct {
-			Server               string `json:"server"`
-			CertificateAuthority string `json:"certificate-authority"`
-			TLSServerName        string `json:"tls-server-name,omitempty"`
-		} `json:"cluster"`
-	} `json:"clusters"`
-	Contexts []struct {
-		Name    string `json:"name"`
-		Context struct {
-			Cluster   string `json:"cluster"`
-			User      string `json:"user"`
-			Namespace string `json:"namespace,omitempty"`
-		} `json:"context"`
-	} `json:"contexts"`
-	Users []struct {
-		Name string `json:"name"`
-		User struct {
-			ClientCertificate string         `json:"client-certificate,omitempty"`
-			ClientKey         string         `json:"client-key,omitempty"`
-			TokenFile         string         `json:"tokenFile,omitempty"`
-			Exec              map[string]any `json:"exec,omitempty"`
-		} `json:"user"`
-	} `json:"users"`
-}
-
-// check verifies that the current context exists and that each context refers to a defined cluster and user.
-func (k *kubeconfig) check() (errs []error) {
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	found := false
-	for _, c := range k.Contexts {
-		found = found || c.Name == k.CurrentContext
-		cluster, user := false, false
-		for _, x := range k.Clusters {
-			cluster = cluster || x.Name == c.Context.Cluster
-		}
-		for _, x := range k.Users {
-			user = user || x.Name == c.Context.User
-		}
-		if !cluster {
-			bad("context %s names cluster %q, which is not defined", c.Name, c.Context.Cluster)
-		}
-		if !user {
-			bad("context %s names user %q, which is not defined", c.Name, c.Context.User)
-		}
-	}
-	if !found {
-		bad("current-context %q is not defined", k.CurrentContext)
-	}
-	return errs
-}
-
 // auditPolicy is audit.k8s.io/v1 Policy, whose Go type lives in the API server's module.
 type auditPolicy struct {
 	APIVersion        string         `json:"apiVersion"`

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strconv"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -73,36 +71,4 @@ func certName(name string) bool {
 		return a.Zone() == ""
 	}
 	return len(validation.IsDNS1123Subdomain(name)) == 0 || len(validation.IsWildcardDNS1123Subdomain(name)) == 0
-}
-
-// checkInputs validates the Inputs and Exclusive fields of files, which control restarts.
-func checkInputs(p *Plan) (errs []error) {
-	reads := map[string][]string{}
-	for _, f := range p.Files {
-		reads[f.Path] = f.Inputs
-	}
-	for _, f := range p.Files {
-		marked := strings.Contains(f.Content, InputsMark)
-		switch {
-		case marked && len(f.Inputs) == 0:
-			errs = append(errs, problem(f.Path, "has %s and no inputs: list the inputs under files in role.yaml, or remove it", InputsMark))
-		case !marked && len(f.Inputs) > 0:
-			errs = append(errs, problem(f.Path, "has inputs and nowhere to put their digest: write %s into it, in a static pod as "+
-				"annotation rekindle/inputs: %q", InputsMark, InputsMark))
-		case leadsTo(f.Path, f.Inputs, reads, len(p.Files)):
-			errs = append(errs, problem(f.Path, "its inputs lead back to itself: remove one of them"))
-		}
-		if f.Exclusive != "" && !slices.ContainsFunc(p.Units, func(u Unit) bool { return u.Name == f.Exclusive }) {
-			errs = append(errs, problem(f.Path, "exclusive: %s is not a unit of the plan: name the one that restarts something when the "+
-				"file changes", f.Exclusive))
-		}
-	}
-	return errs
-}
-
-// leadsTo reports whether goal is reachable by following inputs for at most depth steps.
-func leadsTo(goal string, from []string, reads map[string][]string, depth int) bool {
-	return depth > 0 && slices.ContainsFunc(from, func(in string) bool {
-		return in == goal || leadsTo(goal, reads[in], reads, depth-1)
-	})
 }

@@ -1,13 +1,29 @@
 package plan
 
 import (
-	"cmp"
 	"maps"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 )
+
+var sysctlName = regexp.MustCompile(`^-?[A-Za-z0-9_*-]+([./][A-Za-z0-9_*-]+)+$`)
+
+// checkSysctls validates a sysctl.d(5) file.
+func checkSysctls(text string) (errs []error) {
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' || line[0] == ';' {
+			continue
+		}
+		name, value, found := strings.Cut(line, "=")
+		if name = strings.TrimSpace(name); !found || !sysctlName.MatchString(name) || strings.TrimSpace(value) == "" {
+			errs = append(errs, problem(lineAt(i+1), "%q is not a setting: write name = value", line))
+		}
+	}
+	return errs
+}
 
 // tunables are the sysctl values that a kubelet with protectKernelDefaults requires in order to start
 // (setupKernelTunables in pkg/kubelet/cm/container_manager_linux.go of Kubernetes).
@@ -41,8 +57,6 @@ func checkTunables(p *Plan) (errs []error) {
 }
 
 type setting struct{ value, file string }
-
-func byPath(a, b File) int { return cmp.Compare(a.Path, b.Path) }
 
 var protects = regexp.MustCompile(`(?m)^protectKernelDefaults: (true|false)$`)
 

@@ -2,7 +2,10 @@ package plan
 
 import (
 	"cmp"
+	_ "embed"
+	"path"
 	"slices"
+	"strings"
 
 	"rekindle/agent/config"
 )
@@ -69,3 +72,47 @@ var removedFlags = []removedFlag{
 // newFields maps KubeletConfiguration fields to the minor that introduced them. An older kubelet ignores them and only logs a warning.
 // (Source: a comparison of k8s.io/kubelet v0.34 to v0.37.)
 var newFields = map[string]int{"memoryReservationPolicy": 36, "tlsCurvePreferences": 36, "defaultPodSysctls": 37}
+
+// flagNames are the flags of the components of Kubernetes 1.34 and 1.37, all in one list; a "*" stands for a part of a
+// name. See internal/flaggen.
+//
+//go:embed flags.txt
+var flagNames string
+
+// knownFlags returns the lines of flagNames.
+func knownFlags() []string { return strings.Fields(flagNames) }
+
+// unknownFlags warns of extra arguments that no component knows: a misspelt flag keeps its component from starting. It
+// is only a warning, because the operator may use a custom image.
+func (m *maker) unknownFlags() {
+	known := knownFlags()
+	for component, settings := range components(m.config) {
+		for _, name := range keys(settings.ExtraArgs) {
+			if settings.ExtraArgs[name] == nil || slices.ContainsFunc(known, func(k string) bool { ok, _ := path.Match(k, name); return ok }) {
+				continue
+			}
+			if gone := slices.ContainsFunc(removedFlags, func(r removedFlag) bool { return r.flag == name }); gone {
+				continue // checkVersion gives a better message
+			}
+			hint := ""
+			if near := nearest(name, known); near != "" {
+				hint = ", did you mean " + near + "?"
+			}
+			m.warn("%s extraArgs.%s: no component of Kubernetes 1.%d to 1.%d has this flag%s", component, name, config.OldestMinor, config.NewestMinor, hint)
+		}
+	}
+}
+
+// nearest returns the known name with the smallest edit distance, or "" if none is close.
+func nearest(name string, known []string) string {
+	best, least := "", max(1, len(name)/5)+1
+	for _, k := range known {
+		if len(name)-len(k) >= least || len(k)-len(name) >= least {
+			continue
+		}
+		if d := config.EditDistance(name, k); d < least {
+			best, least = k, d
+		}
+	}
+	return best
+}

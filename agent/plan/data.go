@@ -2,12 +2,7 @@ package plan
 
 import (
 	"net/netip"
-	"net/url"
-	"slices"
 	"strconv"
-	"strings"
-
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
@@ -113,93 +108,10 @@ type EtcdCluster struct {
 	Digest string
 }
 
-// kubernetes derives the cluster's template data.
-func (m *maker) kubernetes() Kubernetes {
-	c, node, controlPlane := m.config, m.data.Node, m.data.controlPlane
-	k := Kubernetes{Version: strings.TrimPrefix(c.Kubernetes.Version, "v"), APIPort: 6443}
-	v, err := version.ParseSemantic(k.Version)
-	switch {
-	case err != nil:
-		m.fail(problem("kubernetes.version", "%q is not a version: write it like 1.37.2", c.Kubernetes.Version))
-	case v.Major() != 1 || v.Minor() < config.OldestMinor || v.Minor() > config.NewestMinor:
-		m.fail(problem("kubernetes.version", "%s is not between 1.%d and 1.%d: use a known minor, or another agent",
-			k.Version, config.OldestMinor, config.NewestMinor))
-	default:
-		k.Minor = int(v.Minor())
-	}
-
-	k.APIEndpoint = c.APIURL()
-	if u, err := url.Parse(k.APIEndpoint); err != nil || u.Scheme != "https" || u.Hostname() == "" {
-		m.fail(problem("kubernetes.apiEndpoint", "%q is not an API server URL: write https://<host>:<port>", k.APIEndpoint))
-	}
-	if arg := c.Kubernetes.APIServer.ExtraArgs["secure-port"]; arg != nil {
-		k.APIPort, err = strconv.Atoi(*arg)
-		if err != nil || k.APIPort < 1 || k.APIPort > 65535 {
-			m.fail(problem("kubernetes.apiServer.extraArgs.secure-port", "%q is not a port", *arg))
-		}
-	}
-	k.LocalEndpoint = "https://" + hostPort(node.IP, k.APIPort)
-	k.Server = k.APIEndpoint
-	if controlPlane {
-		k.Server = k.LocalEndpoint // the local API server is never older than this kubelet
-	}
-	var gates []string
-	for _, name := range keys(c.Kubernetes.FeatureGates) {
-		gates = append(gates, name+"="+strconv.FormatBool(c.Kubernetes.FeatureGates[name]))
-	}
-	k.FeatureGates = strings.Join(gates, ",")
-	k.DNSAddresses = dnsAddresses(c.Kubernetes)
-	k.ServerNames = serverNames(c, node, m.in.Facts.Instance, k.APIEndpoint)
-	k.AuthenticatorURL = "https://" + hostPort(node.IP, c.Join.Port) + "/v1/tokenreview"
-	k.PodIdentityURL = "http://" + PodIdentity(c).String() + "/v1/credentials"
-	if i := slices.IndexFunc(c.Kubernetes.EncryptionKeys, func(key string) bool { return key != config.Unencrypted }); i >= 0 && !c.Kubernetes.APIServer.Disabled {
-		k.KMSKey = c.Kubernetes.EncryptionKeys[i]
-	}
-	k.AnonymousHealth = anonymousHealth(c.Kubernetes.APIServer.ExtraArgs)
-	// Pods with VPC addresses need no per-node CIDRs.
-	k.NodeCIDRs = !c.Node.ENIPods && len(c.Kubernetes.PodCIDRs) > 0
-	if controlPlane && len(c.Kubernetes.ServiceCIDRs) > 0 {
-		service, err := netip.ParsePrefix(c.Kubernetes.ServiceCIDRs[0])
-		own, errIP := netip.ParseAddr(node.IP)
-		if err == nil && errIP == nil && service.Addr().Is4() != own.Is4() {
-			m.fail(problem("kubernetes.serviceCIDRs[0]", "%s is not in the IP family of the node's address %s, and the API "+
-				"server would not start: put the other first, or set node.ipFamily", service, own))
-		}
-	}
-	return k
-}
-
-// dnsAddresses returns the clusterDNS addresses that a Service can use. It skips others, such as a node-local cache.
-func dnsAddresses(k config.Kubernetes) (addresses []string) {
-	for _, text := range k.ServiceCIDRs {
-		network, err := netip.ParsePrefix(text)
-		if err != nil {
-			continue // already reported by config.Load
-		}
-		i := slices.IndexFunc(k.ClusterDNS, func(text string) bool {
-			address, err := netip.ParseAddr(text)
-			return err == nil && network.Contains(address)
-		})
-		if i >= 0 {
-			addresses = append(addresses, k.ClusterDNS[i])
-		}
-	}
-	return addresses
-}
-
 // hostPort joins host and port for a URL, with brackets around IPv6.
 func hostPort(host string, port int) string {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return netip.AddrPortFrom(addr, uint16(port)).String()
 	}
 	return host + ":" + strconv.Itoa(port)
-}
-
-// PodIdentity returns the address at which every node's agent serves pod credentials. It is the IP that EKS uses, one of the few to which
-// the AWS SDKs send a token without TLS.
-func PodIdentity(c *config.Config) netip.AddrPort {
-	if c.Node.IPFamily == "ipv6" {
-		return netip.MustParseAddrPort("[fd00:ec2::23]:3990")
-	}
-	return netip.MustParseAddrPort("169.254.170.23:3990")
 }

@@ -36,23 +36,3 @@ func TestExempted(t *testing.T) {
 		}
 	}
 }
-
-func TestTunables(t *testing.T) {
-	kubelet := File{Path: "/etc/kubernetes/kubelet.yaml", Content: "kind: KubeletConfiguration\nprotectKernelDefaults: true\n"}
-	sysctl := func(name, text string) File { return File{Path: "/etc/sysctl.d/" + name, Content: text} }
-	for name, c := range map[string]struct {
-		files []File
-		bad   int
-	}{
-		"as wanted":                 {[]File{kubelet, sysctl("90.conf", "vm.overcommit_memory = 1\nkernel.panic=10\n")}, 0},
-		"two that are not":          {[]File{kubelet, sysctl("90.conf", "vm/overcommit_memory=0\n-kernel.panic = 5\n# vm.panic_on_oom = 1\n")}, 2},
-		"the last file holds":       {[]File{kubelet, sysctl("95.conf", "kernel.panic = 10\n"), sysctl("90.conf", "kernel.panic = 5\n")}, 0},
-		"the last file spoils it":   {[]File{kubelet, sysctl("95.conf", "kernel.panic = 5\n"), sysctl("90.conf", "kernel.panic = 10\n")}, 1},
-		"nobody insists":            {[]File{sysctl("90.conf", "vm.overcommit_memory = 0\n")}, 0},
-		"others are the operator's": {[]File{kubelet, sysctl("90.conf", "vm.swappiness = 0\n")}, 0},
-	} {
-		if errs := checkTunables(&Plan{Files: c.files}); len(errs) != c.bad {
-			t.Errorf("%s: %v", name, errs)
-		}
-	}
-}

@@ -118,6 +118,20 @@ func (m *maker) etcd() {
 	}
 }
 
+// etcdDomain returns the DNS suffix of an etcd cluster's members. Each cluster needs its own: members move independently with their
+// volumes, so two members named after the same instance can end up on different nodes.
+func etcdDomain(name, cluster string) string { return name + ".etcd.internal." + cluster }
+
+// PeerURLOf returns the peer URL of the named member.
+func (e Etcd) PeerURLOf(member string) string { return e.urlOf(member, e.PeerPort) }
+
+// ClientURLOf returns the client URL of the named member.
+func (e Etcd) ClientURLOf(member string) string { return e.urlOf(member, e.ClientPort) }
+
+func (e Etcd) urlOf(member string, port int) string {
+	return e.Scheme + "://" + hostPort(member+"."+e.Domain, port)
+}
+
 // etcdBase returns the part of etcd's configuration file that follows from configuration and facts.
 func (m *maker) etcdBase(c EtcdCluster) map[string]any {
 	e, n := m.data.Etcd, m.data.Node

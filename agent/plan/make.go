@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -185,6 +186,13 @@ func (m *maker) when(where, text string) bool {
 	return ok
 }
 
+// text renders a template of one line.
+func (m *maker) text(where, text string) string {
+	out, err := m.render.template(where, text)
+	m.fail(err)
+	return strings.TrimSpace(out)
+}
+
 func (m *maker) mode(where, text string) Mode {
 	mode, err := ParseMode(text)
 	if err != nil {
@@ -208,11 +216,36 @@ func (m *maker) files() {
 	}
 }
 
-// fileInputs turns the files' globs into paths, once all paths are known.
-func (m *maker) fileInputs() {
-	for i, f := range m.plan.Files {
-		m.plan.Files[i].Inputs = slices.DeleteFunc(m.inputs(f.Inputs), func(in string) bool { return in == f.Path })
+// units sets the start order: first the operator's mounts, swaps and slices, which the role's units may need; then the role's units in
+// their order; then the operator's remaining units.
+func (m *maker) units() {
+	var first, units []Unit
+	for _, u := range m.in.Role.Units {
+		where := "role " + m.in.Role.Name + ": unit " + u.Name
+		if !m.when(where, u.When) {
+			continue
+		}
+		units = append(units, Unit{
+			Name: u.Name, State: cmp.Or(u.State, Started), Enable: u.Enable, Reload: u.Reload, Exclusive: u.Exclusive,
+			Inputs: m.inputs(m.globs(where, u.Inputs)),
+		})
 	}
+	for _, u := range m.config.Units {
+		unit := Unit{Name: u.Name, State: cmp.Or(u.State, Started)}
+		// systemd cannot enable a unit without an [Install] section.
+		unit.Enable = unit.State != Stopped && (u.Content == "" || strings.Contains("\n"+u.Content, "\n[Install]"))
+		unit.Inputs = m.inputs([]string{path.Join(unitsDir, u.Name), path.Join(unitsDir, u.Name+".d", "*")})
+		switch i := slices.IndexFunc(units, func(old Unit) bool { return old.Name == u.Name }); {
+		case i >= 0: // naming a unit of the role adds drop-ins to it or changes its state; it keeps its place
+			units[i].State = unit.State
+			units[i].Inputs = slices.Compact(slices.Sorted(slices.Values(append(units[i].Inputs, unit.Inputs...))))
+		case slices.Contains([]string{".mount", ".automount", ".swap", ".slice"}, path.Ext(u.Name)):
+			first = append(first, unit)
+		default:
+			units = append(units, unit)
+		}
+	}
+	m.plan.Units = slices.Concat(first, units)
 }
 
 // sort orders the plan's entries by path. Units keep their start order.
@@ -228,5 +261,12 @@ func (m *maker) sort() {
 	m.plan.Warnings = slices.Compact(m.plan.Warnings)
 }
 
+func byPath(a, b File) int { return cmp.Compare(a.Path, b.Path) }
+
 // keys returns the sorted keys of m.
 func keys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// problem returns an error prefixed with its location: a configuration field, a fact, or a file and line of the plan.
+func problem(where, format string, args ...any) error {
+	return fmt.Errorf("%s: "+format, append([]any{where}, args...)...)
+}

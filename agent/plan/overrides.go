@@ -2,11 +2,15 @@ package plan
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/pelletier/go-toml/v2"
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	"sigs.k8s.io/yaml"
 
 	"rekindle/agent/config"
 )
@@ -51,75 +55,6 @@ func (m *maker) put(origin string, f File) {
 // find returns the index of a file in the plan, or -1.
 func (m *maker) find(name string) int {
 	return slices.IndexFunc(m.plan.Files, func(f File) bool { return f.Path == name })
-}
-
-// containerd merges the operator's TOML over the role's config.toml and writes the registries.
-func (m *maker) containerd() {
-	i := m.find(containerdConfig)
-	if i < 0 {
-		return // a role without containerd
-	}
-	if text := m.config.Containerd.Config; strings.TrimSpace(text) != "" {
-		merged, err := mergeTOML(m.plan.Files[i].Content, text)
-		if err != nil {
-			m.fail(problem("containerd.config", "%w", err))
-			return
-		}
-		m.plan.Files[i].Content = merged
-	}
-	for _, r := range m.config.Containerd.Registries {
-		m.put("containerd.registries", File{Path: path.Join("/etc/containerd/certs.d", r.Host, "hosts.toml"), Mode: 0o644, Content: hostsTOML(r)})
-	}
-}
-
-// mergeTOML merges tables recursively and replaces all other values.
-func mergeTOML(base, over string) (string, error) {
-	var a, b map[string]any
-	if err := toml.Unmarshal([]byte(base), &a); err != nil {
-		return "", tomlError(err)
-	}
-	if err := toml.Unmarshal([]byte(over), &b); err != nil {
-		return "", tomlError(err)
-	}
-	out, err := toml.Marshal(mergeMaps(a, b))
-	return string(out), err
-}
-
-func mergeMaps(a, b map[string]any) map[string]any {
-	for key, value := range b {
-		inner, ok := value.(map[string]any)
-		if below, both := a[key].(map[string]any); ok && both {
-			a[key] = mergeMaps(below, inner)
-			continue
-		}
-		a[key] = value
-	}
-	return a
-}
-
-// hostsTOML builds the file without an encoder, because containerd tries the hosts in the order of the file.
-func hostsTOML(r config.Registry) string {
-	var b strings.Builder
-	str := func(text string) string {
-		quoted, _ := toJSON(text) // a JSON string is a TOML basic string
-		return quoted
-	}
-	if r.Server != "" {
-		b.WriteString("server = " + str(r.Server) + "\n")
-	}
-	for _, mirror := range r.Mirrors {
-		b.WriteString("\n[host." + str(mirror.URL) + "]\n  capabilities = [\"pull\", \"resolve\"]\n")
-		if mirror.OverridePath {
-			b.WriteString("  override_path = true\n")
-		}
-		if mirror.SkipVerify {
-			b.WriteString("  skip_verify = true\n")
-		}
-		if mirror.CA != "" {
-			b.WriteString("  ca = " + str(mirror.CA) + "\n")
-		}
-	}
-	return strings.TrimPrefix(b.String(), "\n")
 }
 
 func (m *maker) staticPod(name string, pod map[string]any) {
@@ -179,6 +114,48 @@ func (m *maker) patch(p config.Patch) {
 	m.origins[p.Path] += " and from patches"
 }
 
+// applyPatch changes a YAML document by a JSON merge patch (a mapping, RFC 7386) or a JSON patch (a list, RFC 6902).
+func applyPatch(document string, patch any) (string, error) {
+	doc, err := yaml.YAMLToJSON([]byte(document))
+	if err != nil {
+		return "", fmt.Errorf("the file is not a YAML document: %w", err)
+	}
+	if len(doc) == 0 || doc[0] != '{' {
+		return "", errors.New("the file is not a YAML mapping: give the whole file under files instead")
+	}
+	change, err := json.Marshal(patch)
+	if err != nil {
+		return "", err
+	}
+	switch patch.(type) {
+	case map[string]any:
+		doc, err = jsonpatch.MergePatch(doc, change)
+	case []any:
+		var ops jsonpatch.Patch
+		if ops, err = jsonpatch.DecodePatch(change); err == nil {
+			doc, err = ops.Apply(doc)
+		}
+	default:
+		return "", fmt.Errorf("a %T is not a patch: give a mapping (merge patch) or a list of operations (JSON patch)", patch)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%w: compare it with the file that `rekindle plan` prints", err)
+	}
+	out, err := yaml.JSONToYAML(doc)
+	return string(out), err
+}
+
+// isYAML reports whether a file is a YAML mapping that a patch can change.
+func isYAML(name, content string) bool {
+	switch path.Ext(name) {
+	case ".yaml", ".yml":
+		return true
+	case ".conf":
+		return strings.HasPrefix(content, "apiVersion:")
+	}
+	return false
+}
+
 func (m *maker) yamlFiles() (names []string) {
 	for _, f := range m.plan.Files {
 		if isYAML(f.Path, f.Content) {
@@ -187,98 +164,4 @@ func (m *maker) yamlFiles() (names []string) {
 	}
 	slices.Sort(names)
 	return names
-}
-
-// units sets the start order: first the operator's mounts, swaps and slices, which the role's units may need; then the role's units in
-// their order; then the operator's remaining units.
-func (m *maker) units() {
-	var first, units []Unit
-	for _, u := range m.in.Role.Units {
-		where := "role " + m.in.Role.Name + ": unit " + u.Name
-		if !m.when(where, u.When) {
-			continue
-		}
-		units = append(units, Unit{
-			Name: u.Name, State: cmp.Or(u.State, Started), Enable: u.Enable, Reload: u.Reload, Exclusive: u.Exclusive,
-			Inputs: m.inputs(m.globs(where, u.Inputs)),
-		})
-	}
-	for _, u := range m.config.Units {
-		unit := Unit{Name: u.Name, State: cmp.Or(u.State, Started)}
-		// systemd cannot enable a unit without an [Install] section.
-		unit.Enable = unit.State != Stopped && (u.Content == "" || strings.Contains("\n"+u.Content, "\n[Install]"))
-		unit.Inputs = m.inputs([]string{path.Join(unitsDir, u.Name), path.Join(unitsDir, u.Name+".d", "*")})
-		switch i := slices.IndexFunc(units, func(old Unit) bool { return old.Name == u.Name }); {
-		case i >= 0: // naming a unit of the role adds drop-ins to it or changes its state; it keeps its place
-			units[i].State = unit.State
-			units[i].Inputs = slices.Compact(slices.Sorted(slices.Values(append(units[i].Inputs, unit.Inputs...))))
-		case slices.Contains([]string{".mount", ".automount", ".swap", ".slice"}, path.Ext(u.Name)):
-			first = append(first, unit)
-		default:
-			units = append(units, unit)
-		}
-	}
-	m.plan.Units = slices.Concat(first, units)
-}
-
-// inputs returns the paths of the plan that the globs match.
-func (m *maker) inputs(globs []string) (all []string) {
-	if m.paths == nil {
-		m.paths = m.plan.paths()
-	}
-	for _, glob := range globs {
-		literal := glob
-		if i := strings.IndexAny(glob, `*?[\`); i >= 0 {
-			literal = glob[:i]
-		}
-		first, _ := slices.BinarySearch(m.paths, literal)
-		for _, name := range m.paths[first:] {
-			if !strings.HasPrefix(name, literal) {
-				break
-			}
-			if ok, _ := path.Match(glob, name); ok {
-				all = append(all, name)
-			}
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// paths returns the sorted paths that the plan writes.
-func (p *Plan) paths() (all []string) {
-	for _, o := range p.outputs() {
-		all = append(all, o.path)
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// output is a file that a plan writes, or, if tree is set, a directory that an archive is unpacked into.
-type output struct {
-	what, path string
-	tree       bool
-}
-
-func (p *Plan) outputs() (all []output) {
-	for _, f := range p.Files {
-		all = append(all, output{"file", f.Path, false})
-	}
-	for _, a := range p.Assets {
-		all = append(all, output{"asset", a.Path, a.Unpack})
-	}
-	for _, a := range p.Authorities {
-		for _, name := range []string{a.Path, a.Key, a.Signer} {
-			if name != "" {
-				all = append(all, output{"authority " + a.Name, name, false})
-			}
-		}
-	}
-	for _, c := range p.Certs {
-		all = append(all, output{"cert", c.Path, false})
-		if c.Key != "" {
-			all = append(all, output{"key of cert " + c.Path, c.Key, false})
-		}
-	}
-	return all
 }

@@ -1,10 +1,13 @@
 package plan
 
 import (
-	"path"
+	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
+	"rekindle/agent/config"
+	"rekindle/agent/facts"
 	"rekindle/roles"
 )
 
@@ -69,24 +72,77 @@ func (m *maker) joinRequest(where string, c roles.Cert) (join string) {
 	return c.Join
 }
 
-// text renders a template of one line.
-func (m *maker) text(where, text string) string {
-	out, err := m.render.template(where, text)
-	m.fail(err)
-	return strings.TrimSpace(out)
+// serverNames returns the names by which clients reach this node's API server: the in-cluster names, the API endpoint, the node's own
+// names and addresses, and pki.names.
+func serverNames(c *config.Config, n Node, i facts.Instance, endpoint string) []string {
+	names := []string{
+		"kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." + c.Kubernetes.ClusterDomain,
+		"api.internal." + c.Cluster,
+	}
+	if u, err := url.Parse(endpoint); err == nil {
+		names = append(names, u.Hostname())
+	}
+	names = append(names, n.Name, i.PrivateDNSName, "localhost")
+	for _, text := range c.Kubernetes.ServiceCIDRs {
+		// The service "kubernetes" has the first address of each network.
+		if network, err := netip.ParsePrefix(text); err == nil {
+			names = append(names, network.Masked().Addr().Next().String())
+		}
+	}
+	names = append(names, n.IPs...)
+	names = append(names, "127.0.0.1", "::1")
+	return distinct(append(names, c.PKI.Names...))
 }
 
-// globs renders the inputs of a file or unit and drops empty results.
-func (m *maker) globs(where string, texts []string) (globs []string) {
-	for _, text := range texts {
-		glob := m.text(where+": inputs", text)
-		if glob == "" {
+// otherAddresses returns the IPv4 addresses of all interfaces if the node attaches one by tag, since clients connect to that address.
+func otherAddresses(c *config.Config, m facts.Machine) (names []string) {
+	if c.Addresses.NetworkInterface == "" {
+		return nil
+	}
+	for _, i := range m.Interfaces {
+		for _, a := range i.Addresses {
+			if a.Addr().Is4() && a.Addr().IsGlobalUnicast() {
+				names = append(names, a.Addr().String())
+			}
+		}
+	}
+	return names
+}
+
+// etcdNames returns the names by which clients and peers reach this node's members: the advertised name; a wildcard, because a member
+// that moves here with its volume keeps its name; all configured endpoint names, since any may be this node's; and the node's own names
+// and addresses.
+func etcdNames(c *config.Config, n Node, i facts.Instance) []string {
+	var names []string
+	for _, name := range c.Etcd.Clusters {
+		domain := etcdDomain(name, c.Cluster)
+		names = append(names, i.ID+"."+domain, "*."+domain)
+	}
+	for _, endpoint := range c.Etcd.Endpoints {
+		u, err := url.Parse(endpoint)
+		if err != nil {
 			continue
 		}
-		if _, err := path.Match(glob, ""); err != nil {
-			m.fail(problem(where+": inputs", "%q: %w", glob, err))
+		if _, err := netip.ParseAddr(u.Hostname()); err != nil {
+			names = append(names, u.Hostname())
 		}
-		globs = append(globs, glob)
 	}
-	return globs
+	names = append(names, n.Name, i.PrivateDNSName, "localhost")
+	names = append(names, n.IPs...)
+	return distinct(append(names, "127.0.0.1", "::1"))
+}
+
+// distinct normalizes names and addresses and drops duplicates, preserving order.
+func distinct(names []string) []string {
+	var all []string
+	for _, name := range names {
+		name = strings.ToLower(strings.TrimSpace(name))
+		if a, err := netip.ParseAddr(name); err == nil {
+			name = a.Unmap().String()
+		}
+		if name != "" && !slices.Contains(all, name) {
+			all = append(all, name)
+		}
+	}
+	return all
 }

@@ -6,6 +6,7 @@ package plan
 
 import (
 	"fmt"
+	"io"
 	"net/netip"
 	"strconv"
 
@@ -177,4 +178,27 @@ type Unit struct {
 	Reload bool `yaml:"reload,omitempty"`
 	// Exclusive lets only one node in the cluster restart the unit at a time.
 	Exclusive bool `yaml:"exclusive,omitempty"`
+}
+
+// Print writes the plan as YAML, contents as literal blocks. The same plan prints the same bytes.
+func Print(w io.Writer, p *Plan) error {
+	text, err := yaml.Dump(p, yaml.WithLineWidth(-1), yaml.WithQuotePreference(yaml.QuoteDouble))
+	if err != nil {
+		return fmt.Errorf("plan: %w", err)
+	}
+	_, err = w.Write(text)
+	return err
+}
+
+// Read reads what Print wrote.
+func Read(r io.Reader) (*Plan, error) {
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return nil, fmt.Errorf("plan: %w", err)
+	}
+	var p Plan
+	if err := yaml.Load(text, &p, yaml.WithKnownFields()); err != nil {
+		return nil, fmt.Errorf("plan: %w: print it again with `rekindle plan`", err)
+	}
+	return &p, nil
 }

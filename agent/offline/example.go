@@ -1,0 +1,46 @@
+package offline
+
+import (
+	"net/netip"
+
+	"rekindle/agent/config"
+	"rekindle/agent/facts"
+)
+
+// Example returns facts that every role renders with. `rekindle check` uses them by default.
+func Example() facts.Facts {
+	return facts.Facts{
+		Instance: facts.Instance{
+			ID: "i-0123456789abcdef0", Type: "m6i.large", ImageID: "ami-0123456789abcdef0", AccountID: "123456789012",
+			Region: "cn-north-1", Zone: "cn-north-1a", ZoneID: "cnn1-az1", Partition: "aws-cn", DNSSuffix: "amazonaws.com.cn",
+			PrivateDNSName: "ip-10-0-1-20.cn-north-1.compute.internal", PrivateIPv4: netip.MustParseAddr("10.0.1.20"),
+			IPv6: netip.MustParseAddr("2400:7fc0:1::20"), MAC: "0a:00:00:00:00:01",
+			SubnetCIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.1.0/24")}, // no VPC CIDRs, so no overlaps are reported
+			Lifecycle:   "on-demand", TargetLifecycleState: "InService",
+		},
+		Machine: facts.Machine{
+			Hostname: "ip-10-0-1-20", Kernel: "6.12.0", Arch: "amd64", CPUs: 2, MemoryBytes: 8 << 30, StorageBytes: 40 << 30, CgroupV2: true,
+			Interfaces: []facts.Interface{{Name: "ens5", MAC: "0a:00:00:00:00:01", MTU: 9001, Up: true,
+				Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.1.20/24")}}},
+			DefaultRoute: &facts.Route{Interface: "ens5", Gateway: netip.MustParseAddr("10.0.1.1"), MTU: 9001},
+			ResolvConf:   "/etc/resolv.conf",
+			ENI:          &facts.ENILimits{Interfaces: 3, IPv4PerInterface: 10},
+		},
+	}
+}
+
+// newestVersion is the newest Kubernetes that the roles are made for.
+const newestVersion = "1.37.2"
+
+// complete fills in what another layer would give, so that the roles render.
+func complete(asked *config.Config) {
+	if asked.Cluster == "" {
+		asked.Cluster = "example"
+	}
+	if asked.Kubernetes.Version == "" {
+		asked.Kubernetes.Version = newestVersion
+	}
+	if len(asked.Join.IAMRoles) == 0 {
+		asked.Join.IAMRoles = []string{"example"}
+	}
+}

@@ -1,0 +1,98 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"rekindle/agent/config"
+)
+
+// containerd merges the operator's TOML over the role's config.toml and writes the registries.
+func (m *maker) containerd() {
+	i := m.find(containerdConfig)
+	if i < 0 {
+		return // a role without containerd
+	}
+	if text := m.config.Containerd.Config; strings.TrimSpace(text) != "" {
+		merged, err := mergeTOML(m.plan.Files[i].Content, text)
+		if err != nil {
+			m.fail(problem("containerd.config", "%w", err))
+			return
+		}
+		m.plan.Files[i].Content = merged
+	}
+	for _, r := range m.config.Containerd.Registries {
+		m.put("containerd.registries", File{Path: path.Join("/etc/containerd/certs.d", r.Host, "hosts.toml"), Mode: 0o644, Content: hostsTOML(r)})
+	}
+}
+
+// mergeTOML merges tables recursively and replaces all other values.
+func mergeTOML(base, over string) (string, error) {
+	var a, b map[string]any
+	if err := toml.Unmarshal([]byte(base), &a); err != nil {
+		return "", tomlError(err)
+	}
+	if err := toml.Unmarshal([]byte(over), &b); err != nil {
+		return "", tomlError(err)
+	}
+	out, err := toml.Marshal(mergeMaps(a, b))
+	return string(out), err
+}
+
+func mergeMaps(a, b map[string]any) map[string]any {
+	for key, value := range b {
+		inner, ok := value.(map[string]any)
+		if below, both := a[key].(map[string]any); ok && both {
+			a[key] = mergeMaps(below, inner)
+			continue
+		}
+		a[key] = value
+	}
+	return a
+}
+
+// hostsTOML builds the file without an encoder, because containerd tries the hosts in the order of the file.
+func hostsTOML(r config.Registry) string {
+	var b strings.Builder
+	str := func(text string) string {
+		quoted, _ := toJSON(text) // a JSON string is a TOML basic string
+		return quoted
+	}
+	if r.Server != "" {
+		b.WriteString("server = " + str(r.Server) + "\n")
+	}
+	for _, mirror := range r.Mirrors {
+		b.WriteString("\n[host." + str(mirror.URL) + "]\n  capabilities = [\"pull\", \"resolve\"]\n")
+		if mirror.OverridePath {
+			b.WriteString("  override_path = true\n")
+		}
+		if mirror.SkipVerify {
+			b.WriteString("  skip_verify = true\n")
+		}
+		if mirror.CA != "" {
+			b.WriteString("  ca = " + str(mirror.CA) + "\n")
+		}
+	}
+	return strings.TrimPrefix(b.String(), "\n")
+}
+
+func checkTOML(text string) []error {
+	var v map[string]any
+	if err := toml.Unmarshal([]byte(text), &v); err != nil {
+		return []error{tomlError(err)}
+	}
+	return nil
+}
+
+// tomlError prefixes err with its position.
+func tomlError(err error) error {
+	if e, ok := errors.AsType[*toml.DecodeError](err); ok {
+		line, column := e.Position()
+		return problem(fmt.Sprintf("line %d:%d", line, column), "%s", e.Error())
+	}
+	return err
+}
