@@ -2,9 +2,6 @@ package roles
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -47,8 +44,6 @@ type manifest struct {
 	Certs       []yaml.Node       `yaml:"certs"`
 	Files       []yaml.Node       `yaml:"files"`
 	Units       []yaml.Node       `yaml:"units"`
-
-	text []byte
 }
 
 // manifest reads a role's role.yaml; found is false when the layer has none.
@@ -64,7 +59,6 @@ func (l layer) manifest(role string) (m manifest, found bool, err error) {
 	if len(bytes.TrimSpace(text)) > 0 {
 		err = yaml.Load(text, &m, yaml.WithKnownFields())
 	}
-	m.text = text
 	if err != nil {
 		return m, true, withPosition(path.Join(l.name, name), err)
 	}
@@ -153,9 +147,6 @@ func isDesktopJunk(name string) bool {
 
 // withPosition prefixes each YAML error with its file, line and column.
 func withPosition(source string, err error) error {
-	if err == nil {
-		return nil
-	}
 	var all []error
 	if many, ok := errors.AsType[*yaml.LoadErrors](err); ok {
 		for _, e := range many.Errors {
@@ -171,23 +162,4 @@ func withPosition(source string, err error) error {
 
 func at(source string, e *yaml.LoadError) error {
 	return fmt.Errorf("%s:%d:%d: %s", source, e.Mark.Line, e.Mark.Column, e.Message)
-}
-
-// digest hashes all the inputs of a role, in order, each prefixed with its length.
-func digest(parts []part) string {
-	h := sha256.New()
-	add := func(text string) {
-		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(text))))
-		h.Write([]byte(text))
-	}
-	for _, p := range parts {
-		add(p.role)
-		add(p.layer)
-		add(string(p.manifest.text))
-		for _, f := range slices.Concat(p.files, p.partials) {
-			add(f.Source)
-			add(f.Text)
-		}
-	}
-	return hex.EncodeToString(h.Sum(nil))
 }

@@ -32,7 +32,6 @@ func Load(builtin, overlay fs.FS, name string) (Role, error) {
 		return Role{}, fmt.Errorf("role %s: %w", name, err)
 	}
 	role.Extends = l.order[:len(l.order)-1]
-	role.Digest = digest(l.parts)
 	slices.SortFunc(role.Dirs, func(a, b Dir) int { return strings.Compare(a.Path, b.Path) })
 	slices.SortFunc(role.Files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	return role, nil
@@ -91,19 +90,13 @@ func (l *loader) load(name string, by []string) {
 	var parts []part
 	found := false
 	for _, layer := range l.layers {
-		m, ok, err := layer.manifest(name)
-		if err != nil {
+		m, ok, manifestErr := layer.manifest(name)
+		files, filesErr := layer.files(name)
+		partials, partialsErr := layer.partials(name)
+		if err := errors.Join(manifestErr, filesErr, partialsErr); err != nil {
 			l.errs = append(l.errs, err)
 		}
-		found = found || ok || err != nil
-		files, err := layer.files(name)
-		if err != nil {
-			l.errs = append(l.errs, err)
-		}
-		partials, err := layer.partials(name)
-		if err != nil {
-			l.errs = append(l.errs, err)
-		}
+		found = found || ok || manifestErr != nil
 		parts = append(parts, part{role: name, layer: layer.name, manifest: m, files: files, partials: partials})
 	}
 	if !found {

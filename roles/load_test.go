@@ -136,36 +136,6 @@ func TestOverlayPKI(t *testing.T) {
 	}
 }
 
-func TestDigest(t *testing.T) {
-	plain, err := Load(small, nil, "worker")
-	if err != nil {
-		t.Fatal(err)
-	}
-	digests := map[string]bool{plain.Digest: true}
-	for i, overlay := range []map[string]string{
-		{"base/rootfs/etc/y": "changed"},
-		{"base/rootfs/etc/new": ""},
-		{"worker/role.yaml": "labels: {b: c}"},
-		{"base/partials/q.tmpl": "x"},
-	} {
-		role, err := Load(small, tree(overlay), "worker")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if digests[role.Digest] {
-			t.Errorf("overlay %d has the digest of another role", i)
-		}
-		digests[role.Digest] = true
-	}
-	again, err := Load(small, tree(nil), "worker")
-	if err != nil || again.Digest == "" {
-		t.Fatal(err)
-	}
-	if third, _ := Load(small, tree(map[string]string{"unrelated/role.yaml": "description: x"}), "worker"); third.Digest != again.Digest {
-		t.Error("a role that is not part of it changed the digest")
-	}
-}
-
 func TestLoadRefuses(t *testing.T) {
 	for name, test := range map[string]struct {
 		role    string

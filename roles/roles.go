@@ -6,6 +6,7 @@
 package roles
 
 import (
+	"cmp"
 	"embed"
 	"io/fs"
 )
@@ -30,8 +31,6 @@ type Role struct {
 	Authorities []Authority
 	Certs       []Cert
 	Units       []Unit // in the order in which they are started
-	// Digest identifies the exact role: sha256 over all that was loaded.
-	Digest string
 }
 
 // "all:" keeps files whose names begin with a dot or an underscore, which go:embed leaves out otherwise.
@@ -72,12 +71,7 @@ type Asset struct {
 }
 
 // Key returns the name by which an overlay refers to the asset.
-func (a Asset) Key() string {
-	if a.Name != "" {
-		return a.Name
-	}
-	return a.Path
-}
+func (a Asset) Key() string { return cmp.Or(a.Name, a.Path) }
 
 // The syntaxes of a file.
 const (
@@ -142,6 +136,3 @@ type Unit struct {
 	Before string `yaml:"before,omitempty"`
 	When   string `yaml:"when,omitempty"`
 }
-
-// FS is where built-in roles and overlays are read from: <role>/role.yaml and <role>/rootfs/...
-type FS = fs.FS
