@@ -76,7 +76,7 @@ func TestOrigins(t *testing.T) {
 	want := map[string]string{"cluster": "high:1", "mirrors": "high:3", "mirrors[0]": "high:3", "env": "low:2", "env.A": "low:2"}
 	got := map[string]string{}
 	for path, o := range r.origins {
-		got[path] = o.source.layer + ":" + string(rune('0'+o.line))
+		got[path] = o.source.file + ":" + string(rune('0'+o.line))
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("origins are %v, want %v", got, want)
@@ -98,8 +98,8 @@ func TestProblemsPointToTheLayer(t *testing.T) {
 	if len(errs) != 1 || errs[0].File != "high" || errs[0].Line != 2 || errs[0].Column != 25 {
 		t.Errorf("problems are %v", problems)
 	}
-	if !errors.Is(problems.Err(), ErrInvalid) {
-		t.Error("the error is not ErrInvalid")
+	if _, ok := errors.AsType[Problems](problems.Err()); !ok {
+		t.Error("the error does not hold the problems")
 	}
 }
 

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -111,12 +110,6 @@ func (ps Problems) Err() error {
 	return nil
 }
 
-// Is makes errors.Is(err, ErrInvalid) true of a list with errors.
-func (ps Problems) Is(target error) bool { return target == ErrInvalid && len(ps.Errors()) > 0 }
-
-// ErrInvalid matches any Problems that contains an error.
-var ErrInvalid = errors.New("configuration is not valid")
-
 func (ps Problems) only(warning bool) Problems {
 	var out Problems
 	for _, p := range ps {
@@ -138,7 +131,6 @@ func (ps Problems) sorted() Problems {
 
 // source is the text of one layer and its position in the operator's file.
 type source struct {
-	layer string
 	file  string
 	skip  int // lines of the file before the text
 	lines []string
@@ -146,10 +138,7 @@ type source struct {
 }
 
 func newSource(l Layer) *source {
-	s := &source{layer: l.Name, file: l.file, skip: l.skip}
-	if s.file == "" {
-		s.file = l.Name
-	}
+	s := &source{file: cmp.Or(l.file, l.Name), skip: l.skip}
 	text := strings.ReplaceAll(string(l.Data), "\r\n", "\n")
 	s.hide = secretKind(text) != ""
 	// Count a lone carriage return as a line break, as YAML does.

@@ -34,11 +34,7 @@ func Paths() []string {
 		switch t.Kind() {
 		case reflect.Struct:
 			for _, f := range fieldsOf(t) {
-				name := f.name
-				if path != "" {
-					name = path + "." + name
-				}
-				walk(t.Field(f.index).Type, name)
+				walk(t.Field(f.index).Type, join(path, f.name))
 			}
 			return
 		case reflect.Slice:

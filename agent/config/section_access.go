@@ -66,6 +66,6 @@ func (v *validator) access() {
 			v.bad(path+".role", "not the ARN of an IAM role: "+quote(pods.Role), "write arn:PARTITION:iam::ACCOUNT:role/NAME")
 		}
 	}
-	unique(v, "access.pods", v.config.Access.Pods, func(p PodRole) string { return p.ServiceAccount }, ".serviceAccount")
-	unique(v, "access.iam", v.config.Access.IAM, func(i IAMIdentity) string { return i.ARN }, ".arn")
+	uniqueBy(v, "access.pods", v.config.Access.Pods, func(p PodRole) string { return p.ServiceAccount }, ".serviceAccount")
+	uniqueBy(v, "access.iam", v.config.Access.IAM, func(i IAMIdentity) string { return i.ARN }, ".arn")
 }

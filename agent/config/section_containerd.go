@@ -57,7 +57,7 @@ func (v *validator) containerd() {
 			v.mirror(at(path+".mirrors", j), m)
 		}
 	}
-	unique(v, "containerd.registries", c.Registries, func(r Registry) string { return r.Host }, ".host")
+	uniqueBy(v, "containerd.registries", c.Registries, func(r Registry) string { return r.Host }, ".host")
 	var parsed map[string]any
 	if err := toml.Unmarshal([]byte(c.Config), &parsed); err != nil {
 		where := ""

@@ -59,7 +59,7 @@ func (v *validator) etcd() {
 	if !slices.Contains(e.Clusters, "main") {
 		v.bad("etcd.clusters", "main is missing", "write [main] or [main, events]")
 	}
-	unique(v, "etcd.clusters", e.Clusters, func(c string) string { return c }, "")
+	v.unique("etcd.clusters", e.Clusters)
 	if e.Version != "" {
 		if major, minor, ok := v.semver("etcd.version", e.Version, "3.6.16"); ok && (major != 3 || minor < 5 || minor > 7) {
 			v.bad("etcd.version", fmt.Sprintf("etcd %d.%d is not known to this agent", major, minor), "write a version from 3.5 to 3.7, all three numbers")
@@ -76,7 +76,7 @@ func (v *validator) etcd() {
 			v.bad(path, "no port in "+quote(text), "write "+clip(text, 80)+":2379")
 		}
 	}
-	unique(v, "etcd.endpoints", e.Endpoints, func(u string) string { return strings.TrimSuffix(u, "/") }, "")
+	uniqueBy(v, "etcd.endpoints", e.Endpoints, func(u string) string { return strings.TrimSuffix(u, "/") }, "")
 	switch q := e.QuotaBytes; {
 	case q == 0 && !v.isSet("etcd.quotaBytes"):
 	case q < 64<<20 || q > 64<<30:

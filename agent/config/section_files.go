@@ -37,7 +37,7 @@ type Unit struct {
 }
 
 // filePath validates the path of a file on the node.
-func (v *validator) filePath(path, text string) bool {
+func (v *validator) filePath(path, text string) {
 	switch {
 	case text == "":
 		v.bad(path, "no path", "write the absolute path of a file")
@@ -51,10 +51,7 @@ func (v *validator) filePath(path, text string) bool {
 		v.bad(path, "not a clean path: "+quote(text), "write it without empty or . elements")
 	case slices.Contains([]string{"proc", "sys", "dev"}, strings.SplitN(text, "/", 3)[1]):
 		v.bad(path, quote(text)+" is not on a disk", "use sysctls, modules or a unit")
-	default:
-		return true
 	}
-	return false
 }
 
 func (v *validator) files() {
@@ -76,7 +73,7 @@ func (v *validator) files() {
 			v.template(path+".content", f.Content)
 		}
 	}
-	unique(v, "files", c.Files, func(f File) string { return f.Path }, ".path")
+	uniqueBy(v, "files", c.Files, func(f File) string { return f.Path }, ".path")
 	for i, p := range c.Patches {
 		v.patch(at("patches", i), p)
 	}
@@ -97,17 +94,18 @@ func (v *validator) template(path, text string) {
 }
 
 func (v *validator) patch(path string, p Patch) {
+	const remedy = "write a mapping (JSON merge patch) or a list of operations (JSON patch)"
 	v.filePath(path+".path", p.Path)
 	switch body := p.Patch.(type) {
 	case nil:
-		v.bad(path+".patch", "no patch", "write a mapping (JSON merge patch) or a list of operations (JSON patch)")
+		v.bad(path+".patch", "no patch", remedy)
 	case map[string]any:
 	case []any:
 		for i, item := range body {
 			v.operation(at(path+".patch", i), item)
 		}
 	default:
-		v.bad(path+".patch", "neither a mapping nor a list", "write a mapping (JSON merge patch) or a list of operations (JSON patch)")
+		v.bad(path+".patch", "neither a mapping nor a list", remedy)
 	}
 }
 
@@ -145,13 +143,13 @@ func (v *validator) units() {
 			v.section(join(path+".dropIns", name), text)
 		}
 	}
-	unique(v, "units", c.Units, func(u Unit) string { return u.Name }, ".name")
+	uniqueBy(v, "units", c.Units, func(u Unit) string { return u.Name }, ".name")
 	for name, value := range c.Sysctls {
 		if path := join("sysctls", name); v.singleLine(path, value) && strings.TrimSpace(value) == "" {
 			v.bad(path, "no value", "write one, or null to keep the role's value")
 		}
 	}
-	unique(v, "modules", c.Modules, func(m string) string { return m }, "")
+	v.unique("modules", c.Modules)
 }
 
 // section checks that a unit file begins with a section header. systemd ignores earlier lines and warns only in the journal.

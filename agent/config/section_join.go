@@ -31,7 +31,7 @@ func (v *validator) join() {
 			v.bad(at("join.iamRoles", i), message+": "+quote(role), remedy)
 		}
 	}
-	unique(v, "join.iamRoles", j.IAMRoles, func(role string) string { return role }, "")
+	v.unique("join.iamRoles", j.IAMRoles)
 	if len(j.IAMRoles) > 0 && len(j.Roles) == 0 {
 		v.bad("join.roles", "no role may join, whatever join.iamRoles says", "write [minion], or leave it out")
 	}
@@ -43,7 +43,7 @@ func (v *validator) join() {
 			v.warn(path, "masters sign their own certificates and do not need to join", "remove it")
 		}
 	}
-	unique(v, "join.roles", j.Roles, func(role string) string { return role }, "")
+	v.unique("join.roles", j.Roles)
 }
 
 // notARole explains what the operator mistook for an IAM role. Joining matches on the role session that STS reports for a node.

@@ -90,7 +90,7 @@ func (v *validator) kubernetes() {
 	for i, issuer := range k.ServiceAccountIssuers {
 		v.endpoint(at("kubernetes.serviceAccountIssuers", i), issuer, []string{"https"}, true)
 	}
-	unique(v, "kubernetes.serviceAccountIssuers", k.ServiceAccountIssuers, func(issuer string) string { return issuer }, "")
+	v.unique("kubernetes.serviceAccountIssuers", k.ServiceAccountIssuers)
 	v.encryption(k)
 	switch repository := k.ImageRepository; {
 	case repository == "":
@@ -144,7 +144,7 @@ func (v *validator) encryption(k *Kubernetes) {
 				"write arn:PARTITION:kms:REGION:ACCOUNT:key/ID, which aws kms describe-key prints; an alias can be repointed to another key")
 		}
 	}
-	unique(v, path, k.EncryptionKeys, func(key string) string { return key }, "")
+	v.unique(path, k.EncryptionKeys)
 	if _, given := k.APIServer.ExtraArgs[own]; given && len(k.EncryptionKeys) > 0 {
 		v.bad(path, "kubernetes.apiServer.extraArgs has "+own+" as well", "remove encryptionKeys; to switch, first decrypt all Secrets with your own configuration")
 	}

@@ -204,5 +204,5 @@ func (v *validator) discovery() {
 			v.bad(at("discovery.masters", i), "not an address: "+quote(m), "write an IP address or a host name, with :PORT if it is not the default; IPv6 with a port in brackets")
 		}
 	}
-	unique(v, "discovery.masters", d.Masters, func(m string) string { return m }, "")
+	v.unique("discovery.masters", d.Masters)
 }

@@ -45,7 +45,7 @@ func (v *validator) node() {
 	}
 	for key, value := range n.Labels {
 		path := join("node.labels", key)
-		if why := first(validation.IsQualifiedName(key)); why != "" {
+		if len(validation.IsQualifiedName(key)) > 0 {
 			v.badKey(path, "not a label key: "+quote(key), "write [PREFIX/]NAME: a DNS name, and at most 63 letters, digits, dashes, dots and underscores")
 		} else if !KubeletMaySetLabel(key) {
 			v.badKey(path, "the kubelet may not give itself this label, and does not start with it", "use a prefix of your own or node.kubernetes.io; the masters set node-role.kubernetes.io")
@@ -57,7 +57,7 @@ func (v *validator) node() {
 	for i, t := range n.Taints {
 		v.taint(at("node.taints", i), t)
 	}
-	unique(v, "node.taints", n.Taints, func(t Taint) string {
+	uniqueBy(v, "node.taints", n.Taints, func(t Taint) string {
 		if t.Key == "" {
 			return ""
 		}

@@ -65,7 +65,7 @@ func (v *validator) pki() {
 	for i, name := range p.Names {
 		v.certName(at("pki.names", i), name)
 	}
-	unique(v, "pki.names", p.Names, func(name string) string {
+	uniqueBy(v, "pki.names", p.Names, func(name string) string {
 		if a, err := netip.ParseAddr(name); err == nil {
 			return a.String()
 		}
@@ -114,7 +114,7 @@ func (v *validator) certName(path, name string) {
 	switch {
 	case name == "":
 		v.bad(path, "an empty name", "remove it")
-	case strings.Contains(name, "://"), strings.Contains(name, ":"), strings.Contains(name, "/"):
+	case strings.ContainsAny(name, ":/"):
 		v.bad(path, "not a name or an address: "+quote(name), "write it without scheme, port, brackets and path")
 	case strings.Contains(strings.TrimPrefix(name, "*."), "*"):
 		v.bad(path, "a wildcard that is not the first label: "+quote(name), "write *.DOMAIN, or every name")

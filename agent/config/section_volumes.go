@@ -53,7 +53,7 @@ func (v *validator) volumes() {
 		}
 		paths = append(paths, e.Path)
 	}
-	unique(v, "volumes.instanceStore", c.InstanceStore, func(path string) string { return path }, "")
+	v.unique("volumes.instanceStore", c.InstanceStore)
 }
 
 func (v *validator) mountPoint(path, text string) {

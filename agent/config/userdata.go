@@ -43,7 +43,7 @@ func Read(name string, data []byte) ([]Layer, Kind, Problems) {
 			Message: fmt.Sprintf("%d bytes; EC2 accepts at most %d", len(data), maxUserData),
 			Remedy:  "move what all nodes share into cluster.yaml in the store, and large files into objects named with `from:`; gzip helps too"})
 	}
-	layers, kind := r.read(Layer{Name: name, Data: data, file: name}, 0)
+	layers, kind := r.read(Layer{Name: name, Data: data, file: name})
 	return layers, kind, r.problems.sorted()
 }
 
@@ -59,7 +59,7 @@ func (r *reader) fail(l Layer, line, column int, message, remedy string) {
 }
 
 // read unwraps the nested forms of l and returns the layers inside.
-func (r *reader) read(l Layer, depth int) ([]Layer, Kind) {
+func (r *reader) read(l Layer) ([]Layer, Kind) {
 	l, ok := r.unwrap(l)
 	if !ok {
 		return nil, KindNone
@@ -77,7 +77,7 @@ func (r *reader) read(l Layer, depth int) ([]Layer, Kind) {
 		r.unknownForm(l)
 		return nil, KindNone
 	case KindMIME:
-		return r.mime(l, depth)
+		return r.mime(l)
 	case KindEnv:
 		return r.envLines(l), KindEnv
 	case KindYAML:

@@ -43,7 +43,7 @@ func isMIME(data []byte) bool {
 func folded(line string) bool { return line != "" && (line[0] == ' ' || line[0] == '\t') }
 
 // mime reads a whole message.
-func (r *reader) mime(l Layer, depth int) ([]Layer, Kind) {
+func (r *reader) mime(l Layer) ([]Layer, Kind) {
 	if text := bytes.TrimLeft(l.Data, " \t\r\n"); len(text) < len(l.Data) {
 		r.fail(l, 1, 1, "MIME: an empty line before the headers", "begin with the line that says Content-Type")
 		l.skip += bytes.Count(l.Data[:len(l.Data)-len(text)], []byte("\n"))
@@ -54,7 +54,7 @@ func (r *reader) mime(l Layer, depth int) ([]Layer, Kind) {
 			`begin with "MIME-Version: 1.0", "Content-Type: multipart/mixed; boundary=..." and an empty line`)
 		return nil, KindMIME
 	}
-	layers, others := r.entity(l, "", depth)
+	layers, others := r.entity(l, "", 0)
 	if len(layers) == 0 && others > 0 && len(r.problems.Errors()) == 0 {
 		return nil, KindScript // all parts are for cloud-init
 	}
@@ -73,36 +73,28 @@ type entity struct {
 func (r *reader) entity(l Layer, part string, depth int) (layers []Layer, others int) {
 	e := splitHeaders(l)
 	kind, boundary := e.contentType()
-	says := func(text string) string {
-		if part == "" {
-			return "MIME: " + text
-		}
-		return "MIME " + part + ": " + text
-	}
+	prefix := strings.TrimSpace("MIME "+part) + ": " // of messages
 	switch {
 	case strings.HasPrefix(kind, "multipart/"):
 		if e.broken > 0 {
-			r.fail(l, e.broken, 1, says("no empty line after the headers"), "put an empty line before this one")
+			r.fail(l, e.broken, 1, prefix+"no empty line after the headers", "put an empty line before this one")
 			return nil, 0
 		}
 		if depth >= maxNesting {
-			r.fail(l, 1, 1, says(fmt.Sprintf("multiparts nested more than %d deep", maxNesting)), "use one multipart with all parts")
+			r.fail(l, 1, 1, prefix+fmt.Sprintf("multiparts nested more than %d deep", maxNesting), "use one multipart with all parts")
 			return nil, 0
 		}
-		return r.multipart(e, boundary, says, depth)
+		return r.multipart(e, boundary, prefix, depth)
 	case kind == PartType:
-		if layer, ok := r.leaf(l, e, part, says); ok {
-			return []Layer{layer}, 0
-		}
-		return nil, 0
+		return r.leaf(l, e, part, prefix), 0
 	case strings.Contains(kind, "rekindle"):
-		r.fail(l, e.lines["content-type"], 1, says("unknown content type "+quote(kind)), "write Content-Type: "+PartType)
+		r.fail(l, e.lines["content-type"], 1, prefix+"unknown content type "+quote(kind), "write Content-Type: "+PartType)
 		return nil, 0
 	case bytes.Contains(bytes.ToLower(l.Data), []byte("vnd.rekindle+yaml")) && e.headers["content-type"] == "":
-		r.fail(l, 1, 1, says("its headers do not follow the boundary line"), "remove everything before Content-Type, including empty lines")
+		r.fail(l, 1, 1, prefix+"its headers do not follow the boundary line", "remove everything before Content-Type, including empty lines")
 		return nil, 0
 	case e.headers["content-type"] == "":
-		p := Problem{Message: says("no Content-Type, so the part is ignored"), Remedy: "write Content-Type: " + PartType + " and an empty line first, if it is configuration", Warning: true}
+		p := Problem{Message: prefix + "no Content-Type, so the part is ignored", Remedy: "write Content-Type: " + PartType + " and an empty line first, if it is configuration", Warning: true}
 		r.problems = append(r.problems, newSource(l).at(1, 1, p))
 	}
 	return nil, 1
@@ -115,10 +107,10 @@ func isDelimiter(line string) bool {
 }
 
 // multipart splits the body at its boundary lines and reads each part.
-func (r *reader) multipart(e entity, boundary string, says func(string) string, depth int) (layers []Layer, others int) {
+func (r *reader) multipart(e entity, boundary, prefix string, depth int) (layers []Layer, others int) {
 	l := e.body
 	if boundary == "" {
-		r.fail(Layer{Name: l.Name, file: l.file}, 0, 0, says("multipart without a boundary"), `write Content-Type: multipart/mixed; boundary="BOUNDARY"`)
+		r.fail(Layer{Name: l.Name, file: l.file}, 0, 0, prefix+"multipart without a boundary", `write Content-Type: multipart/mixed; boundary="BOUNDARY"`)
 		return nil, 0
 	}
 	var parts []Layer
@@ -142,29 +134,29 @@ func (r *reader) multipart(e entity, boundary string, says func(string) string, 
 				}
 			}
 			if closed {
-				r.fail(l, n+1, 1, says("a boundary after the closing one"), "remove the two dashes at the end of the earlier boundary line")
+				r.fail(l, n+1, 1, prefix+"a boundary after the closing one", "remove the two dashes at the end of the earlier boundary line")
 			}
 			if begun = n + 1; text != "--"+boundary {
 				begun, closed = -1, true
 			}
 		case isDelimiter(text) && resembles(text, boundary):
-			r.fail(l, n+1, 1, says("the line "+quote(text)+" is not the boundary"), "write --"+clip(boundary, 70)+", with two more dashes after the last part")
+			r.fail(l, n+1, 1, prefix+"the line "+quote(text)+" is not the boundary", "write --"+clip(boundary, 70)+", with two more dashes after the last part")
 		}
 	}
 	switch {
 	case begun < 0 && len(parts) == 0 && !closed:
 		meant := slices.IndexFunc(lines, func(line []byte) bool { return isDelimiter(string(line)) })
-		r.fail(l, meant+1, 1, says("the boundary "+quote("--"+boundary)+" does not occur"),
+		r.fail(l, meant+1, 1, prefix+"the boundary "+quote("--"+boundary)+" does not occur",
 			"the lines between the parts must be --BOUNDARY, with the BOUNDARY of the Content-Type header")
 		return nil, 0
 	case begun >= 0:
 		end(len(lines))
-		r.fail(l, len(lines), 1, says("the closing boundary is missing: the user-data may be cut off"), "end with the line --"+clip(boundary, 70)+"--")
+		r.fail(l, len(lines), 1, prefix+"the closing boundary is missing: the user-data may be cut off", "end with the line --"+clip(boundary, 70)+"--")
 	}
 	for _, part := range parts {
 		r.parts++
 		if r.parts > maxParts {
-			r.fail(part, 1, 1, says(fmt.Sprintf("more than %d parts", maxParts)), "merge parts")
+			r.fail(part, 1, 1, prefix+fmt.Sprintf("more than %d parts", maxParts), "merge parts")
 			break
 		}
 		got, ignored := r.entity(part, fmt.Sprintf("part %d", r.parts), depth+1)
@@ -242,8 +234,8 @@ func (e entity) filename() string {
 	}, params["filename"])
 }
 
-// leaf decodes a configuration part into a YAML layer.
-func (r *reader) leaf(l Layer, e entity, part string, says func(string) string) (Layer, bool) {
+// leaf decodes a configuration part into one YAML layer, or none on error.
+func (r *reader) leaf(l Layer, e entity, part, prefix string) []Layer {
 	broken := e.broken
 	for name, n := range e.lines {
 		// `cluster: NAME` right under the headers looks like one of them.
@@ -252,8 +244,8 @@ func (r *reader) leaf(l Layer, e entity, part string, says func(string) string) 
 		}
 	}
 	if broken > 0 {
-		r.fail(l, broken, 1, says("no empty line between its headers and its content"), "put an empty line before this one")
-		return l, false
+		r.fail(l, broken, 1, prefix+"no empty line between its headers and its content", "put an empty line before this one")
+		return nil
 	}
 	body := e.body
 	body.Name = strings.TrimSpace(r.file + " " + part)
@@ -273,9 +265,9 @@ func (r *reader) leaf(l Layer, e entity, part string, says func(string) string) 
 		err = fmt.Errorf("unknown encoding")
 	}
 	if err != nil {
-		r.fail(l, e.lines["content-transfer-encoding"], 1, says("Content-Transfer-Encoding "+quote(encoding)+": "+err.Error()),
+		r.fail(l, e.lines["content-transfer-encoding"], 1, prefix+"Content-Transfer-Encoding "+quote(encoding)+": "+err.Error(),
 			"encode it again, or send plain text (8bit)")
-		return l, false
+		return nil
 	}
 	if data != nil {
 		body.file = body.Name
@@ -284,15 +276,15 @@ func (r *reader) leaf(l Layer, e entity, part string, says func(string) string) 
 	wrapped := body.file
 	body, ok := r.unwrap(body)
 	if !ok {
-		return l, false
+		return nil
 	}
 	if body.file != wrapped {
 		body.file = body.Name + " (decoded)"
 	}
 	others := map[Kind]string{KindEnv: "KEY=VALUE lines", KindMIME: "another MIME message", KindScript: "a script or cloud-config"}
 	if other := others[detect(body.Data)]; other != "" {
-		r.fail(body, 1, 1, says("want YAML, got "+other), "write YAML, or give the part the correct content type")
-		return l, false
+		r.fail(body, 1, 1, prefix+"want YAML, got "+other, "write YAML, or give the part the correct content type")
+		return nil
 	}
-	return body, true // the decoder reports invalid YAML
+	return []Layer{body} // the decoder reports invalid YAML
 }

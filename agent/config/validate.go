@@ -80,8 +80,13 @@ func (v *validator) isSet(path string) bool {
 	return ok
 }
 
-// unique reports items with duplicate keys. Empty keys are left to other checks.
-func unique[T any](v *validator, list string, items []T, key func(T) string, field string) {
+// unique reports duplicates in a list of strings.
+func (v *validator) unique(list string, items []string) {
+	uniqueBy(v, list, items, func(item string) string { return item }, "")
+}
+
+// uniqueBy reports items with duplicate keys, at their field. Empty keys are left to other checks.
+func uniqueBy[T any](v *validator, list string, items []T, key func(T) string, field string) {
 	first := map[string]int{}
 	for i, item := range items {
 		k := key(item)
@@ -109,14 +114,6 @@ func (v *validator) singleLine(path, value string) bool {
 	return true
 }
 
-// first returns the first of apimachinery's validation messages, or "".
-func first(problems []string) string {
-	if len(problems) == 0 {
-		return ""
-	}
-	return problems[0]
-}
-
 func (v *validator) general() {
 	c := v.config
 	v.domain("cluster", c.Cluster)
@@ -132,7 +129,7 @@ func (v *validator) general() {
 	for i, m := range c.Mirrors {
 		v.location(at("mirrors", i), m, "s3", "https", "http", "dir")
 	}
-	unique(v, "mirrors", c.Mirrors, func(m string) string { return strings.TrimRight(m, "/") }, "")
+	uniqueBy(v, "mirrors", c.Mirrors, func(m string) string { return strings.TrimRight(m, "/") }, "")
 	for name, value := range c.Env {
 		v.singleLine(join("env", name), value)
 		if value != "" && secretName.MatchString(name) {

@@ -144,16 +144,8 @@ func (v *validator) image(path, ref string) {
 
 // domain validates a DNS name, including the limit of 63 characters per label.
 func (v *validator) domain(path, name string) {
-	if name == "" {
-		return
-	}
-	why := first(validation.IsDNS1123Subdomain(name))
-	for label := range strings.SplitSeq(name, ".") {
-		if why == "" && len(label) > 63 {
-			why = "a label is longer than 63 characters"
-		}
-	}
-	if why != "" {
+	longLabel := slices.ContainsFunc(strings.Split(name, "."), func(label string) bool { return len(label) > 63 })
+	if name != "" && (longLabel || len(validation.IsDNS1123Subdomain(name)) > 0) {
 		v.bad(path, "not a DNS name: "+quote(name), "write lower-case letters, digits and dashes, in labels of at most 63 characters joined by dots")
 	}
 }

@@ -53,9 +53,7 @@ func (d *decoder) report(n *yaml.Node, path, message, remedy string) {
 // resolve follows an alias and counts the node against the limits. It returns nil once they are exceeded.
 func (d *decoder) resolve(n *yaml.Node, p destination) *yaml.Node {
 	at := n
-	if n.Kind == yaml.AliasNode {
-		n = n.Alias
-	}
+	n = unalias(n)
 	d.nodes++
 	d.bytes += len(n.Value)
 	switch {
@@ -79,7 +77,7 @@ func (d *decoder) value(n *yaml.Node, p destination) bool {
 	if n = d.resolve(n, p); n == nil {
 		return false
 	}
-	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" && p.into.Kind() != reflect.Pointer && p.into.Kind() != reflect.Interface {
+	if isNull(n) && p.into.Kind() != reflect.Pointer && p.into.Kind() != reflect.Interface {
 		d.forget(p.path)
 		if p.reset.IsValid() {
 			p.into.Set(p.reset)
@@ -123,7 +121,7 @@ func (d *decoder) remember(n *yaml.Node, p destination) {
 		return
 	}
 	d.set = true
-	o := origin{source: d.source, line: n.Line, column: n.Column, keyLine: n.Line, keyColumn: n.Column, null: d.isNull(n)}
+	o := origin{source: d.source, line: n.Line, column: n.Column, keyLine: n.Line, keyColumn: n.Column, null: isNull(n)}
 	if p.key != nil {
 		o.keyLine, o.keyColumn = p.key.Line, p.key.Column
 	}
@@ -174,7 +172,7 @@ func (d *decoder) mapping(n *yaml.Node, p destination) bool {
 		if old := p.into.MapIndex(key); old.IsValid() {
 			child.into.Set(old)
 		}
-		if elem.Kind() != reflect.Interface && elem.Kind() != reflect.Pointer && d.isNull(pair.value) {
+		if elem.Kind() != reflect.Interface && elem.Kind() != reflect.Pointer && isNull(pair.value) {
 			d.forget(child.path)
 			delete(d.origins, child.path)
 			p.into.SetMapIndex(key, reflect.Value{})
@@ -199,10 +197,7 @@ func (d *decoder) entries(n *yaml.Node, p destination) ([]mapEntry, bool) {
 	var out, merged []mapEntry
 	seen := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
-		if key.Kind == yaml.AliasNode {
-			key = key.Alias
-		}
+		key, value := unalias(n.Content[i]), n.Content[i+1]
 		switch {
 		case key.ShortTag() == "!!merge":
 			merged = append(merged, d.mergedEntries(value, p)...)
@@ -246,10 +241,16 @@ func (d *decoder) mergedEntries(n *yaml.Node, p destination) []mapEntry {
 	return out
 }
 
-func (d *decoder) isNull(n *yaml.Node) bool {
+// unalias returns the node that n refers to, or n itself if it is not an alias.
+func unalias(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
-		n = n.Alias
+		return n.Alias
 	}
+	return n
+}
+
+func isNull(n *yaml.Node) bool {
+	n = unalias(n)
 	return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null"
 }
 
@@ -266,7 +267,7 @@ func (d *decoder) list(n *yaml.Node, p destination) bool {
 	out := reflect.MakeSlice(p.into.Type(), 0, len(n.Content))
 	for i, item := range n.Content {
 		child := destination{into: reflect.New(p.into.Type().Elem()).Elem(), path: at(p.path, i), depth: p.depth + 1}
-		if d.isNull(item) && child.into.Kind() != reflect.Interface {
+		if isNull(item) && child.into.Kind() != reflect.Interface {
 			d.report(item, child.path, "empty item", "remove it, or give it a value")
 			continue
 		}
@@ -280,9 +281,7 @@ func (d *decoder) list(n *yaml.Node, p destination) bool {
 
 // describe describes a YAML node for an error message.
 func describe(n *yaml.Node) string {
-	if n.Kind == yaml.AliasNode {
-		n = n.Alias
-	}
+	n = unalias(n)
 	switch n.Kind {
 	case yaml.MappingNode:
 		return "a mapping"

@@ -46,7 +46,7 @@ const pasteArtifacts = "\u00a0\u200b\u202f\u2060\ufeff\u201c\u201d\u201e\u2018\u
 func hasPasteArtifacts(value string) bool { return value != strings.Trim(value, pasteArtifacts) }
 
 func (d *decoder) optional(n *yaml.Node, p destination) bool {
-	if d.isNull(n) {
+	if isNull(n) {
 		p.into.SetZero()
 		return true
 	}
