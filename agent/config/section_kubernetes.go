@@ -5,12 +5,18 @@ import (
 	"strings"
 )
 
-// OldestMinor to NewestMinor are the Kubernetes minors that the built-in roles are written and tested for.
-const OldestMinor, NewestMinor = 34, 37
+// The Kubernetes versions that the built-in roles are written and tested for. This is the only list of them.
+//
+// To add a minor: change these, regenerate agent/plan/flags.txt (see flaggen), and review agent/plan/check_version.go and coreDNSVersion.
+const (
+	OldestMinor, NewestMinor = 34, 37
+	// ExampleVersion is a release of NewestMinor, for messages and for offline checks of files that set no version.
+	ExampleVersion = "1.37.2"
+)
 
 // Kubernetes holds the settings that all nodes of the cluster share.
 type Kubernetes struct {
-	// Version is the Kubernetes version, "1.37.2"; minors 1.34 to 1.37 are known (OldestMinor, NewestMinor).
+	// Version is the Kubernetes version, "1.37.2". Its minor must be from OldestMinor to NewestMinor.
 	Version string `yaml:"version,omitempty"`
 	// APIEndpoint is the API server's URL as nodes use it. Default: https://api.internal.<cluster>:6443.
 	APIEndpoint string `yaml:"apiEndpoint,omitempty"`
@@ -77,7 +83,7 @@ func (v *validator) semver(path, text, example string) (major, minor int, ok boo
 func (v *validator) kubernetes() {
 	k := &v.config.Kubernetes
 	if k.Version != "" {
-		major, minor, ok := v.semver("kubernetes.version", k.Version, "1.37.2")
+		major, minor, ok := v.semver("kubernetes.version", k.Version, ExampleVersion)
 		if ok && (major != 1 || minor < OldestMinor || minor > NewestMinor) {
 			v.bad("kubernetes.version", fmt.Sprintf("Kubernetes %d.%d is not known to this agent", major, minor),
 				fmt.Sprintf("write a version from 1.%d to 1.%d, or use another release of rekindle", OldestMinor, NewestMinor))

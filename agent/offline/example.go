@@ -29,16 +29,13 @@ func Example() facts.Facts {
 	}
 }
 
-// newestVersion is the newest Kubernetes that the roles are made for.
-const newestVersion = "1.37.2"
-
 // complete fills in what another layer would give, so that the roles render.
 func complete(asked *config.Config) {
 	if asked.Cluster == "" {
 		asked.Cluster = "example"
 	}
 	if asked.Kubernetes.Version == "" {
-		asked.Kubernetes.Version = newestVersion
+		asked.Kubernetes.Version = config.ExampleVersion
 	}
 	if len(asked.Join.IAMRoles) == 0 {
 		asked.Join.IAMRoles = []string{"example"}

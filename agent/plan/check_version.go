@@ -73,7 +73,7 @@ var removedFlags = []removedFlag{
 // (Source: a comparison of k8s.io/kubelet v0.34 to v0.37.)
 var newFields = map[string]int{"memoryReservationPolicy": 36, "tlsCurvePreferences": 36, "defaultPodSysctls": 37}
 
-// flagNames are the flags of the components of Kubernetes 1.34 and 1.37, all in one list; a "*" stands for a part of a
+// flagNames are the flags of all components in the oldest and the newest supported minor, in one list. A "*" stands for a part of a
 // name. See internal/flaggen.
 //
 //go:embed flags.txt

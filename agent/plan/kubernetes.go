@@ -19,7 +19,7 @@ func (m *maker) kubernetes() Kubernetes {
 	v, err := version.ParseSemantic(k.Version)
 	switch {
 	case err != nil:
-		m.fail(problem("kubernetes.version", "%q is not a version: write it like 1.37.2", c.Kubernetes.Version))
+		m.fail(problem("kubernetes.version", "%q is not a version: write it like %s", c.Kubernetes.Version, config.ExampleVersion))
 	case v.Major() != 1 || v.Minor() < config.OldestMinor || v.Minor() > config.NewestMinor:
 		m.fail(problem("kubernetes.version", "%s is not between 1.%d and 1.%d: use a known minor, or another agent",
 			k.Version, config.OldestMinor, config.NewestMinor))
