@@ -12,10 +12,7 @@ import (
 // Check returns every problem that would keep a plan from working. It checks paths and duplicates, and decodes each Kubernetes object,
 // unit, TOML file and sysctl file at least as strictly as its consumer on the node.
 func Check(p *Plan) []error {
-	var errs []error
-	errs = append(errs, checkPaths(p)...)
-	errs = append(errs, checkPKI(p)...)
-	errs = append(errs, checkInputs(p)...)
+	errs := slices.Concat(checkPaths(p), checkPKI(p), checkInputs(p))
 	var reading sync.WaitGroup
 	found := make([][]error, len(p.Files))
 	for i, f := range p.Files {
@@ -29,9 +26,7 @@ func Check(p *Plan) []error {
 			errs = append(errs, problem(f.Path, "%w", err))
 		}
 	}
-	errs = append(errs, checkUnits(p)...)
-	errs = append(errs, checkTunables(p)...)
-	return errs
+	return slices.Concat(errs, checkUnits(p), checkTunables(p))
 }
 
 // checkFile picks a checker based on the file's path.

@@ -3,8 +3,6 @@ package plan
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -14,8 +12,6 @@ import (
 	kubeletv1 "k8s.io/kubelet/config/v1"
 	kubeletv1beta1 "k8s.io/kubelet/config/v1beta1"
 )
-
-const kubeletDropIns = "/etc/kubernetes/kubelet.conf.d"
 
 // checkDropIn validates a kubelet configuration drop-in. The kubelet loads only files that end in .conf.
 func checkDropIn(name, text string) []error {
@@ -67,7 +63,7 @@ func checkQuantities(k *kubeletv1beta1.KubeletConfiguration) (errs []error) {
 		{"evictionHard", k.EvictionHard, true}, {"evictionSoft", k.EvictionSoft, true}, {"evictionMinimumReclaim", k.EvictionMinimumReclaim, true},
 		{"systemReserved", k.SystemReserved, false}, {"kubeReserved", k.KubeReserved, false},
 	} {
-		for _, name := range slices.Sorted(maps.Keys(of.values)) {
+		for _, name := range keys(of.values) {
 			check(of.name+"."+name, of.values[name], of.share)
 		}
 	}

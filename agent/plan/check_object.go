@@ -63,13 +63,7 @@ func decode(text string) (any, []error) {
 		return object, errs
 	}
 	switch o := object.(type) {
-	case *kubeconfig:
-		errs = o.check()
-	case *auditPolicy:
-		errs = o.check()
-	case *authenticationConfig:
-		errs = o.check()
-	case *encryptionConfig:
+	case interface{ check() []error }:
 		errs = o.check()
 	case *kubeletv1beta1.KubeletConfiguration:
 		errs = checkKubelet(o)
@@ -132,8 +126,8 @@ func lineOfField(text, field string) int {
 	return line
 }
 
-// kubeconfig is the subset of the kubeconfig format that belongs on a node. It omits the fields for secrets. Importing client-go's type
-// would add 15 MB.
+// kubeconfig is the subset of the kubeconfig format that belongs on a node. Unlike client-go's type it has no fields for secrets, so
+// strict decoding rejects them.
 type kubeconfig struct {
 	APIVersion     string         `json:"apiVersion"`
 	Kind           string         `json:"kind"`

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"strconv"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"rekindle/roles"
@@ -56,8 +54,7 @@ func checkCert(c Cert, held map[string]Authority) (errs []error) {
 			bad("name %q is neither a DNS name nor an IP address", name)
 		}
 	}
-	var life metav1.Duration
-	if err := life.UnmarshalJSON([]byte(strconv.Quote(c.Life))); err != nil || life.Duration <= 0 {
+	if life, err := nanoseconds(c.Life); err != nil || life <= 0 {
 		bad("life %q is not a duration: write it like 720h0m0s", c.Life)
 	}
 	if u, err := url.Parse(c.Kubeconfig); c.Kubeconfig != "" && (err != nil || u.Scheme != "https" || u.Hostname() == "") {

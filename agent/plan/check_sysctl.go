@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -47,7 +46,7 @@ func checkTunables(p *Plan) (errs []error) {
 			set[name] = setting{strings.TrimSpace(value), f.Path}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(tunables)) {
+	for _, name := range keys(tunables) {
 		if now, ok := set[name]; ok && now.value != tunables[name] {
 			errs = append(errs, problem(now.file, "%s = %s: the kubelet starts with %s only: leave it out, or set kubelet.config.protectKernelDefaults to false",
 				name, now.value, tunables[name]))

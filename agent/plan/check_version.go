@@ -91,7 +91,7 @@ func (m *maker) unknownFlags() {
 			if settings.ExtraArgs[name] == nil || slices.ContainsFunc(known, func(k string) bool { ok, _ := path.Match(k, name); return ok }) {
 				continue
 			}
-			if gone := slices.ContainsFunc(removedFlags, func(r removedFlag) bool { return r.flag == name }); gone {
+			if slices.ContainsFunc(removedFlags, func(r removedFlag) bool { return r.flag == name }) {
 				continue // checkVersion gives a better message
 			}
 			hint := ""

@@ -29,8 +29,10 @@ func Diff(w io.Writer, old, now *Plan, color bool) (changed bool, err error) {
 		if had && has && a == b {
 			continue
 		}
-		mark := map[bool]string{true: "~ ", false: "+ "}[had]
-		if !has {
+		mark := "~ "
+		if !had {
+			mark = "+ "
+		} else if !has {
 			mark = "- "
 		}
 		paint("1", mark+key)

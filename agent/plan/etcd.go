@@ -214,17 +214,24 @@ func extraEtcd(base map[string]any, name string, text *string) error {
 	}
 	switch plain := strings.TrimPrefix(name, "experimental-"); {
 	case slices.Contains(etcdDurationFlags, plain):
-		var d metav1.Duration
-		if err := d.UnmarshalJSON([]byte(strconv.Quote(*text))); err != nil {
+		d, err := nanoseconds(*text)
+		if err != nil {
 			return problem(where, "%q is not a duration: write it like 5s", *text)
 		}
-		section[key] = int(d.Nanoseconds())
+		section[key] = d
 	case slices.Contains(etcdListFlags, key):
 		section[key] = strings.Split(*text, ",")
 	default:
 		section[key] = scalar(*text)
 	}
 	return nil
+}
+
+// nanoseconds parses a duration such as "5s". It uses metav1, because this package must not import time.
+func nanoseconds(text string) (int, error) {
+	var d metav1.Duration
+	err := d.UnmarshalJSON([]byte(strconv.Quote(text)))
+	return int(d.Nanoseconds()), err
 }
 
 // scalar converts a flag value to an integer or a boolean if possible.

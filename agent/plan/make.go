@@ -15,6 +15,16 @@ import (
 	"rekindle/roles"
 )
 
+// Paths that have a meaning to the plan.
+const (
+	manifestsDir      = "/etc/kubernetes/manifests"
+	apiServerManifest = manifestsDir + "/kube-apiserver.yaml"
+	kubeletConfig     = "/var/lib/kubelet/config.yaml"
+	kubeletDropIns    = "/etc/kubernetes/kubelet.conf.d"
+	containerdConfig  = "/etc/containerd/config.toml"
+	unitsDir          = "/etc/systemd/system"
+)
+
 // Input is all that a plan depends on.
 type Input struct {
 	Config config.Config // complete: the result of config.Load
@@ -59,7 +69,7 @@ type maker struct {
 }
 
 func newMaker(in Input) *maker {
-	return &maker{in: in, origins: map[string]string{}, config: &in.Config, plan: &Plan{Cluster: in.Config.Cluster, Role: in.Role.Name}}
+	return &maker{in: in, origins: map[string]string{}, config: &in.Config, plan: &Plan{Role: in.Role.Name}}
 }
 
 // make derives the template data, adds the role's entries and then the operator's, and validates the result.
@@ -125,13 +135,11 @@ func (m *maker) warn(format string, args ...any) {
 // gather derives the template data.
 func (m *maker) gather() {
 	c, f, role := m.config, m.in.Facts, m.in.Role
-	if m.plan.Cluster == "" {
-		m.plan.Cluster = f.Tags.Cluster
-	}
-	if m.plan.Cluster == "" {
+	c.Cluster = cmp.Or(c.Cluster, f.Tags.Cluster)
+	if c.Cluster == "" {
 		m.fail(problem("cluster", "no name: set cluster in the configuration, or tag the instance with rekindle:cluster"))
 	}
-	c.Cluster = m.plan.Cluster
+	m.plan.Cluster = c.Cluster
 	d := &Data{
 		Cluster: c.Cluster, Role: role.Name,
 		Instance: f.Instance, Machine: f.Machine, Config: *c,
@@ -165,10 +173,6 @@ func (m *maker) gather() {
 func (m *maker) hasKubelet() bool {
 	return slices.ContainsFunc(m.in.Role.Files, func(f roles.File) bool { return f.Path == kubeletConfig })
 }
-
-const kubeletConfig = "/var/lib/kubelet/config.yaml"
-
-const apiServerManifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 func (m *maker) dirs() {
 	for _, d := range m.in.Role.Dirs {

@@ -15,12 +15,6 @@ import (
 	"rekindle/agent/config"
 )
 
-const (
-	manifestsDir     = "/etc/kubernetes/manifests"
-	unitsDir         = "/etc/systemd/system"
-	containerdConfig = "/etc/containerd/config.toml"
-)
-
 // addOperatorConfig adds the configuration's files, static pods, units and containerd settings to the role's, then applies patches.
 func (m *maker) addOperatorConfig() {
 	m.containerd()

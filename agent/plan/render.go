@@ -3,9 +3,7 @@ package plan
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 	"text/template"
 
@@ -124,18 +122,19 @@ func (r *renderer) withPosition(err error) error {
 	if inner := strings.LastIndex(what, "template: "); inner >= 0 && templateError.MatchString(what[inner:]) {
 		return r.withPosition(errors.New(what[inner:]))
 	}
-	if key := missingKey.FindStringSubmatch(what); key != nil && strings.Contains(at, ".Env") {
+	switch key := missingKey.FindStringSubmatch(what); {
+	case key == nil:
+		return problem(where, "%s: %s", at, what)
+	case strings.Contains(at, ".Env"):
 		return r.undefined(where, key[1])
-	}
-	if key := missingKey.FindStringSubmatch(what); key != nil {
+	default:
 		return problem(where, "%s: there is no %q", at, key[1])
 	}
-	return problem(where, "%s: %s", at, what)
 }
 
 func (r *renderer) undefined(where, name string) error {
 	return problem(where, "%s is not defined: set env.%s in the configuration, or use one of %s", name, name,
-		strings.Join(slices.Sorted(maps.Keys(r.data.Env)), ", "))
+		strings.Join(keys(r.data.Env), ", "))
 }
 
 var percentName = regexp.MustCompile(`%%([A-Za-z_][A-Za-z0-9_]*)%%`)
