@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -56,20 +57,14 @@ func (s System) disk(name string, mounted map[string][]string) (Disk, bool) {
 		Path:       "/dev/" + name,
 		Bytes:      sectors * 512, // sysfs always counts 512-byte sectors
 		Model:      attribute(dir, "device/model"),
-		Serial:     attribute(dir, "device/serial"),
+		Serial:     cmp.Or(attribute(dir, "device/serial"), attribute(dir, "serial")), // NVMe, virtio
 		Rotational: attribute(dir, "queue/rotational") == "1",
 		Mounts:     slices.Clone(mounted[attribute(dir, "dev")]),
-	}
-	if d.Serial == "" {
-		d.Serial = attribute(dir, "serial") // virtio has it here
 	}
 	if d.Model == modelEBS {
 		d.VolumeID = volumeID(d.Serial)
 	}
-	partitions, err := filepath.Glob(filepath.Join(dir, name+"*", "partition"))
-	if err != nil {
-		return d, true // only for a malformed pattern
-	}
+	partitions, _ := filepath.Glob(filepath.Join(dir, name+"*", "partition")) // fails only for a malformed pattern
 	for _, p := range partitions {
 		part := filepath.Dir(p)
 		d.Partitions = append(d.Partitions, filepath.Base(part))

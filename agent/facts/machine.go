@@ -1,8 +1,6 @@
 package facts
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -102,9 +100,8 @@ func (s System) resolvConf() string {
 
 // onlyLoopback reports whether every nameserver of a resolv.conf is on this machine's loopback.
 func onlyLoopback(conf []byte) bool {
-	lines := bufio.NewScanner(bytes.NewReader(conf))
-	for lines.Scan() {
-		fields := strings.Fields(lines.Text())
+	for line := range strings.Lines(string(conf)) {
+		fields := strings.Fields(line)
 		if len(fields) >= 2 && fields[0] == "nameserver" && !strings.HasPrefix(fields[1], "127.") && fields[1] != "::1" {
 			return false
 		}

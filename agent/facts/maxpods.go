@@ -2,8 +2,8 @@ package facts
 
 import (
 	_ "embed"
+	"fmt"
 	"net/netip"
-	"strconv"
 	"strings"
 )
 
@@ -19,24 +19,12 @@ const MaxPodsUnknown = 110
 
 // LimitsOf returns the ENI limits of an instance type, or nil if the type is unknown.
 func LimitsOf(instanceType string) *ENILimits {
-	if instanceType == "" {
+	var limits ENILimits
+	_, rest, _ := strings.Cut(eniTable, "\n"+instanceType+" ")
+	if _, err := fmt.Sscanf(rest, "%d %d", &limits.Interfaces, &limits.IPv4PerInterface); err != nil {
 		return nil
 	}
-	_, rest, found := strings.Cut(eniTable, "\n"+instanceType+" ")
-	if !found {
-		return nil
-	}
-	line, _, _ := strings.Cut(rest, "\n")
-	interfaces, addresses, _ := strings.Cut(line, " ")
-	n, err := strconv.Atoi(interfaces)
-	if err != nil {
-		return nil
-	}
-	m, err := strconv.Atoi(addresses)
-	if err != nil {
-		return nil
-	}
-	return &ENILimits{Interfaces: n, IPv4PerInterface: m}
+	return &limits
 }
 
 // MaxPods returns how many pods the Amazon VPC CNI plugin has addresses for. Each interface keeps one address for itself, and two

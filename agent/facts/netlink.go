@@ -1,11 +1,13 @@
 package facts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -41,7 +43,7 @@ func (Netlink) List() ([]Interface, *Route, error) {
 			if route.MTU == 0 {
 				route.MTU = a.MTU
 			}
-		} else if !carriesNode(l) {
+		} else if !isNodeLink(l) {
 			continue
 		}
 		interfaces = append(interfaces, Interface{
@@ -54,15 +56,9 @@ func (Netlink) List() ([]Interface, *Route, error) {
 	return interfaces, route, nil
 }
 
-func carriesNode(l netlink.Link) bool {
-	if l.Attrs().Flags&net.FlagLoopback != 0 {
-		return false
-	}
-	switch l.Type() {
-	case "device", "bond", "vlan":
-		return true
-	}
-	return false
+// isNodeLink reports whether a link carries the node's own traffic.
+func isNodeLink(l netlink.Link) bool {
+	return l.Attrs().Flags&net.FlagLoopback == 0 && slices.Contains([]string{"device", "bond", "vlan"}, l.Type())
 }
 
 // isUp reports whether the link is up. Virtual devices report "unknown" instead of "up".
@@ -98,33 +94,27 @@ func prefix(n *net.IPNet) (netip.Prefix, bool) {
 
 // defaultRoute picks the default route with the lowest metric, IPv4 before IPv6: an instance with several interfaces
 // has several (awslabs/amazon-eks-ami #1678).
-func defaultRoute(routes []netlink.Route) (index int, best *Route) {
-	var bestRoute *netlink.Route
-	for n := range routes {
-		r := &routes[n]
-		if !isDefault(r) || r.Type != unix.RTN_UNICAST || hop(r) == 0 {
-			continue
+func defaultRoute(routes []netlink.Route) (index int, route *Route) {
+	var defaults []netlink.Route
+	for _, r := range routes {
+		if len(r.MultiPath) > 0 { // use the first next hop
+			r.LinkIndex, r.Gw = r.MultiPath[0].LinkIndex, r.MultiPath[0].Gw
 		}
-		if bestRoute == nil || family(r) < family(bestRoute) ||
-			family(r) == family(bestRoute) && r.Priority < bestRoute.Priority {
-			bestRoute = r
+		if isDefault(r) && r.Type == unix.RTN_UNICAST && r.LinkIndex != 0 {
+			defaults = append(defaults, r)
 		}
 	}
-	if bestRoute == nil {
+	if len(defaults) == 0 {
 		return 0, nil
 	}
-	gw := bestRoute.Gw
-	if len(bestRoute.MultiPath) > 0 {
-		gw = bestRoute.MultiPath[0].Gw
-	}
-	best = &Route{MTU: bestRoute.MTU}
-	if addr, ok := netip.AddrFromSlice(gw); ok {
-		best.Gateway = addr.Unmap()
-	}
-	return hop(bestRoute), best
+	best := slices.MinFunc(defaults, func(a, b netlink.Route) int {
+		return cmp.Or(cmp.Compare(familyRank(a), familyRank(b)), cmp.Compare(a.Priority, b.Priority))
+	})
+	gateway, _ := netip.AddrFromSlice(best.Gw) // zero if the route has none
+	return best.LinkIndex, &Route{Gateway: gateway.Unmap(), MTU: best.MTU}
 }
 
-func isDefault(r *netlink.Route) bool {
+func isDefault(r netlink.Route) bool {
 	if r.Dst == nil {
 		return true
 	}
@@ -132,15 +122,8 @@ func isDefault(r *netlink.Route) bool {
 	return ones == 0 && r.Dst.IP.IsUnspecified()
 }
 
-func hop(r *netlink.Route) int {
-	if len(r.MultiPath) > 0 {
-		return r.MultiPath[0].LinkIndex
-	}
-	return r.LinkIndex
-}
-
-// family orders IPv4 before IPv6.
-func family(r *netlink.Route) int {
+// familyRank orders IPv4 before IPv6.
+func familyRank(r netlink.Route) int {
 	if r.Family == unix.AF_INET {
 		return 0
 	}

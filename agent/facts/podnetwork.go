@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // The modes of a node's pod network, as config.Network.Mode names them.
@@ -32,7 +33,7 @@ func (i Instance) PodNetwork(mode, family string) (string, error) {
 		return ModeOverlay, nil
 	}
 	return "", fmt.Errorf("network.mode is vpc, but the primary interface has no %s prefix; set %sPrefixCount of the interface in the "+
-		"launch template and launch again, or set network.mode to overlay", missing, map[string]string{"IPv4": "Ipv4", "IPv6": "Ipv6"}[missing])
+		"launch template and launch again, or set network.mode to overlay", missing, strings.Replace(missing, "IP", "Ip", 1))
 }
 
 func (i Instance) hasPrefix(family func(netip.Addr) bool) bool {

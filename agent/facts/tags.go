@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,11 +60,8 @@ func ParseTags(tags map[string]string) (cluster, role string, err error) {
 	}
 	cluster, clusterErr := resolveClaims("cluster", clusters)
 	role, roleErr := resolveClaims("role", roles)
-	switch {
-	case clusterErr != nil:
-		return "", "", clusterErr
-	case roleErr != nil:
-		return "", "", roleErr
+	if err := cmp.Or(clusterErr, roleErr); err != nil {
+		return "", "", err
 	}
 	return cluster, role, nil
 }
