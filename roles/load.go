@@ -79,9 +79,9 @@ type loader struct {
 }
 
 // load loads the roles that a role extends, then the role itself, built-in before overlay. Each role is loaded only once.
-func (l *loader) load(name string, by []string) {
-	if slices.Contains(by, name) {
-		l.errs = append(l.errs, fmt.Errorf("roles extend each other in a cycle: %s", strings.Join(append(by, name), " -> ")))
+func (l *loader) load(name string, chain []string) {
+	if slices.Contains(chain, name) {
+		l.errs = append(l.errs, fmt.Errorf("roles extend each other in a cycle: %s", strings.Join(append(chain, name), " -> ")))
 		return
 	}
 	if slices.Contains(l.order, name) {
@@ -100,16 +100,16 @@ func (l *loader) load(name string, by []string) {
 		parts = append(parts, part{role: name, layer: layer.name, manifest: m, files: files, partials: partials})
 	}
 	if !found {
-		who := "role " + name
-		if len(by) > 0 {
-			who += ", which " + by[len(by)-1] + " extends,"
+		subject := "role " + name
+		if len(chain) > 0 {
+			subject += ", which " + chain[len(chain)-1] + " extends,"
 		}
-		l.errs = append(l.errs, fmt.Errorf("%s has no role.yaml: add it, or remove the role", who))
+		l.errs = append(l.errs, fmt.Errorf("%s has no role.yaml: add it, or remove the role", subject))
 		return
 	}
 	for _, p := range parts {
 		for _, parent := range p.manifest.Extends {
-			l.load(parent, append(slices.Clone(by), name))
+			l.load(parent, append(slices.Clone(chain), name))
 		}
 	}
 	l.order = append(l.order, name)

@@ -106,12 +106,12 @@ func merge[T any](s *manifestErrors, list []T, nodes []yaml.Node, key func(T) st
 			s.errs = append(s.errs, withPosition(s.source, err))
 			continue
 		}
-		var fresh T
-		if err := node.Load(&fresh, yaml.WithKnownFields()); err != nil {
+		var entry T
+		if err := node.Load(&entry, yaml.WithKnownFields()); err != nil {
 			s.errs = append(s.errs, withPosition(s.source, err))
 			continue
 		}
-		name := key(fresh)
+		name := key(entry)
 		if name == "" {
 			s.at(node, fmt.Errorf("an entry without a name or path"))
 			continue
@@ -128,13 +128,13 @@ func merge[T any](s *manifestErrors, list []T, nodes []yaml.Node, key func(T) st
 			}
 			s.check(node, name, list[at])
 		default:
-			at, err := place(list, fresh)
+			at, err := place(list, entry)
 			if err != nil {
 				s.at(node, fmt.Errorf("%s %w", name, err))
 				continue
 			}
-			list = slices.Insert(list, at, fresh)
-			s.check(node, name, fresh)
+			list = slices.Insert(list, at, entry)
+			s.check(node, name, entry)
 		}
 	}
 	return list

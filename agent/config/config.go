@@ -5,9 +5,17 @@
 //
 // A Config holds references to secrets (Ref), never secrets; secret_test.go enforces it.
 //
-// To add a field: declare it here with a comment and validation tags (see values.go), and put its default in default.go. Checks that tags
-// cannot express go in the file for its section (network.go, node.go, etcd.go, ...; validate.go calls them). Then add a row to
-// docs/config.md (a test enforces this) and a case to testdata.
+// The files, in the order in which input passes through them:
+//
+//	userdata*.go  split user-data into layers: gzip and base64, MIME multipart, KEY=VALUE lines
+//	load.go       merges the layers over defaults.go
+//	yaml_*.go     parse one layer and decode it into Config, recording where each value was set
+//	validate*.go  check the merged values: struct tags, URLs, and the small sections that config.go declares
+//	section_*.go  declare and check one large section each
+//	problem.go    reports each mistake with its line, column and remedy
+//
+// To add a field: declare it in its section with a comment and validation tags (see validate_tags.go), and put its default in defaults.go.
+// Checks that tags cannot express go in the section's file. Then add a row to docs/config.md (a test enforces this) and a case to testdata.
 package config
 
 import (

@@ -87,14 +87,14 @@ func (c *Config) derive() {
 }
 
 // networks returns the networks that match the node's IP families.
-func (c *Config) networks(four, six string) []string {
+func (c *Config) networks(ipv4, ipv6 string) []string {
 	switch c.Node.IPFamily {
 	case "ipv4":
-		return []string{four}
+		return []string{ipv4}
 	case "ipv6":
-		return []string{six}
+		return []string{ipv6}
 	}
-	return []string{four, six}
+	return []string{ipv4, ipv6}
 }
 
 // tenthAddress returns the network's base address plus ten. Replacing the last octet with 10 would be wrong for networks that do not

@@ -51,7 +51,7 @@ func Load(layers ...Layer) (*Config, Problems) {
 func Resolve(layers ...Layer) Result {
 	r := Result{origins: map[string]origin{}}
 	c := Default()
-	whole := true
+	complete := true
 	for _, l := range layers {
 		s := newSource(l)
 		root, problems := l.root, Problems(nil)
@@ -65,14 +65,14 @@ func Resolve(layers ...Layer) Result {
 		d := decoder{source: s, origins: r.origins}
 		d.layer(root, c)
 		r.Problems = append(r.Problems, d.problems...)
-		whole = whole && !d.exhausted
+		complete = complete && !d.overLimit
 		if d.set && !slices.Contains(r.Sources, l.Name) {
 			r.Sources = append(r.Sources, l.Name)
 		}
 	}
 	c.derive()
-	v := validator{config: c, origins: r.origins, decoding: r.Problems}
-	if whole { // validating a truncated configuration would be misleading
+	v := validator{config: c, origins: r.origins, decodeProblems: r.Problems}
+	if complete { // validating a truncated configuration would be misleading
 		v.all()
 	}
 	r.Problems = append(r.Problems, v.problems...).sorted()

@@ -131,16 +131,16 @@ func (ps Problems) sorted() Problems {
 
 // source is the text of one layer and its position in the operator's file.
 type source struct {
-	file  string
-	skip  int // lines of the file before the text
-	lines []string
-	hide  bool // it contains a secret, so no line is shown
+	file      string
+	skip      int // lines of the file before the text
+	lines     []string
+	hasSecret bool // it contains a secret, so no line is shown
 }
 
 func newSource(l Layer) *source {
 	s := &source{file: cmp.Or(l.file, l.Name), skip: l.skip}
 	text := strings.ReplaceAll(string(l.Data), "\r\n", "\n")
-	s.hide = secretKind(text) != ""
+	s.hasSecret = secretKind(text) != ""
 	// Count a lone carriage return as a line break, as YAML does.
 	s.lines = strings.Split(strings.ReplaceAll(text, "\r", "\n"), "\n")
 	return s
@@ -151,15 +151,15 @@ func (s *source) at(line, column int, p Problem) Problem {
 	p.File = s.file
 	if line > 0 {
 		p.Line, p.Column = line+s.skip, max(column, 1)
-		if line <= len(s.lines) && !s.hide && !secretName.MatchString(s.lines[line-1]) {
-			p.source = clip(s.lines[line-1], 160)
+		if line <= len(s.lines) && !s.hasSecret && !secretName.MatchString(s.lines[line-1]) {
+			p.source = truncate(s.lines[line-1], 160)
 		}
 	}
 	return p
 }
 
-// clip shortens text that goes into a message.
-func clip(text string, limit int) string {
+// truncate shortens text that goes into a message.
+func truncate(text string, limit int) string {
 	if utf8.RuneCountInString(text) <= limit {
 		return text
 	}
@@ -171,5 +171,5 @@ func quote(text string) string {
 	if secretKind(text) != "" {
 		return "(a secret)"
 	}
-	return strconv.Quote(clip(text, 60))
+	return strconv.Quote(truncate(text, 60))
 }

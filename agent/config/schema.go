@@ -34,7 +34,7 @@ func Paths() []string {
 		switch t.Kind() {
 		case reflect.Struct:
 			for _, f := range fieldsOf(t) {
-				walk(t.Field(f.index).Type, join(path, f.name))
+				walk(t.Field(f.index).Type, childPath(path, f.name))
 			}
 			return
 		case reflect.Slice:
@@ -61,10 +61,10 @@ func Paths() []string {
 func suggest(name, path string, fields []field) string {
 	best, distance := "", 3
 	for _, f := range fields {
-		if fold(f.name) == fold(name) {
+		if normalizeKey(f.name) == normalizeKey(name) {
 			return "did you mean " + f.name + "? Keys are case-sensitive"
 		}
-		if n := EditDistance(fold(f.name), fold(name)); n < min(distance, len(f.name)/2+1) {
+		if n := EditDistance(normalizeKey(f.name), normalizeKey(name)); n < min(distance, len(f.name)/2+1) {
 			best, distance = f.name, n
 		}
 	}
@@ -74,11 +74,11 @@ func suggest(name, path string, fields []field) string {
 	var elsewhere []string
 	for _, p := range Paths() {
 		last := strings.TrimSuffix(strings.TrimSuffix(p, ".*"), "[]")
-		if i := strings.LastIndexByte(last, '.'); fold(last[i+1:]) == fold(name) && !strings.Contains(last, "[]") && !strings.Contains(last, "*") {
+		if i := strings.LastIndexByte(last, '.'); normalizeKey(last[i+1:]) == normalizeKey(name) && !strings.Contains(last, "[]") && !strings.Contains(last, "*") {
 			elsewhere = append(elsewhere, last)
 		}
 		// Paths has no entry for a section such as kubernetes, so match the first path element too.
-		if first, _, ok := strings.Cut(last, "."); ok && path != "" && fold(first) == fold(name) && !slices.Contains(elsewhere, first) {
+		if first, _, ok := strings.Cut(last, "."); ok && path != "" && normalizeKey(first) == normalizeKey(name) && !slices.Contains(elsewhere, first) {
 			elsewhere = append(elsewhere, first)
 		}
 	}
@@ -92,9 +92,9 @@ func suggest(name, path string, fields []field) string {
 	return "remove it; the keys here are " + strings.Join(names, ", ")
 }
 
-// fold makes service_cidrs, service-cidrs and serviceCIDRs the same.
-func fold(name string) string {
-	return strings.ToLower(strings.NewReplacer("_", "", "-", "").Replace(clip(name, 40)))
+// normalizeKey makes service_cidrs, service-cidrs and serviceCIDRs the same.
+func normalizeKey(name string) string {
+	return strings.ToLower(strings.NewReplacer("_", "", "-", "").Replace(truncate(name, 40)))
 }
 
 // EditDistance returns the Levenshtein distance between a and b, in bytes.
@@ -128,25 +128,25 @@ func walk(v reflect.Value, path string, tag reflect.StructTag, visit func(path s
 		}
 	case reflect.Struct:
 		for _, f := range fieldsOf(v.Type()) {
-			walk(v.Field(f.index), join(path, f.name), v.Type().Field(f.index).Tag, visit)
+			walk(v.Field(f.index), childPath(path, f.name), v.Type().Field(f.index).Tag, visit)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			walk(v.Index(i), at(path, i), tag, visit)
+			walk(v.Index(i), itemPath(path, i), tag, visit)
 		}
 	case reflect.Map:
 		for _, key := range v.MapKeys() {
-			walk(v.MapIndex(key), join(path, key.String()), "", visit)
+			walk(v.MapIndex(key), childPath(path, key.String()), "", visit)
 		}
 	}
 }
 
-// at returns the path of a list item.
-func at(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }
+// itemPath returns the path of a list item.
+func itemPath(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }
 
-// join appends a key to a path: `.key`, or `["a.key"]` where a dot would be ambiguous.
-func join(path, key string) string {
-	key = clip(key, 120)
+// childPath appends a key to a path: `.key`, or `["a.key"]` where a dot would be ambiguous.
+func childPath(path, key string) string {
+	key = truncate(key, 120)
 	plain := key != "" && !strings.ContainsFunc(key, func(r rune) bool {
 		return !(r == '_' || r == '-' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z')
 	})
@@ -159,16 +159,16 @@ func join(path, key string) string {
 	return path + "." + key
 }
 
-// parent returns path without its last element.
-func parent(path string) string {
+// parentPath returns path without its last element.
+func parentPath(path string) string {
 	if strings.HasSuffix(path, `"]`) {
 		return path[:max(strings.LastIndex(path, `["`), 0)]
 	}
 	return path[:max(strings.LastIndexAny(path, ".["), 0)]
 }
 
-// under reports whether path is inside parent.
-func under(path, parent string) bool {
+// isUnder reports whether path is inside parent.
+func isUnder(path, parent string) bool {
 	rest, ok := strings.CutPrefix(path, parent)
 	return ok && rest != "" && (parent == "" || rest[0] == '.' || rest[0] == '[')
 }

@@ -36,34 +36,34 @@ var userARN = lazyRegexp(`^arn:aws[a-z-]*:iam::[0-9]{12}:user/([!-~]*/)?[A-Za-z0
 
 func (v *validator) access() {
 	for i, identity := range v.config.Access.IAM {
-		path := at("access.iam", i)
+		path := itemPath("access.iam", i)
 		if !roleARN.MatchString(identity.ARN) && !userARN.MatchString(identity.ARN) {
 			remedy := "write arn:PARTITION:iam::ACCOUNT:role/NAME or arn:PARTITION:iam::ACCOUNT:user/NAME"
 			if m := sessionARN.FindStringSubmatch(identity.ARN); m != nil {
 				remedy = "it is a session; write the ARN of its role " + m[1]
 			}
-			v.bad(path+".arn", "not the ARN of an IAM role or user: "+quote(identity.ARN), remedy)
+			v.fail(path+".arn", "not the ARN of an IAM role or user: "+quote(identity.ARN), remedy)
 		}
 		if strings.HasPrefix(identity.User, "system:") {
-			v.bad(path+".user", "names that begin with system: belong to Kubernetes: "+quote(identity.User), "choose another one, and grant permissions through groups")
+			v.fail(path+".user", "names that begin with system: belong to Kubernetes: "+quote(identity.User), "choose another one, and grant permissions through groups")
 		}
 		if len(identity.Groups) == 0 && identity.User == "" {
 			v.warn(path, "it has no groups, so it has no permissions until its long user name is bound to a role", "add groups, or a user name")
 		}
 		for j, group := range identity.Groups {
 			if strings.TrimSpace(group) == "" || group == "system:nodes" {
-				v.bad(at(path+".groups", j), "not a valid group for users: "+quote(group), "write a group that your RoleBindings name, or system:masters")
+				v.fail(itemPath(path+".groups", j), "not a valid group for users: "+quote(group), "write a group that your RoleBindings name, or system:masters")
 			}
 		}
 	}
 	for i, pods := range v.config.Access.Pods {
-		path := at("access.pods", i)
+		path := itemPath("access.pods", i)
 		namespace, name, _ := strings.Cut(pods.ServiceAccount, "/")
 		if len(validation.IsDNS1123Label(namespace)) > 0 || len(validation.IsDNS1123Subdomain(name)) > 0 {
-			v.bad(path+".serviceAccount", "not a service account: "+quote(pods.ServiceAccount), "write NAMESPACE/NAME, for instance shop/reader")
+			v.fail(path+".serviceAccount", "not a service account: "+quote(pods.ServiceAccount), "write NAMESPACE/NAME, for instance shop/reader")
 		}
 		if !roleARN.MatchString(pods.Role) {
-			v.bad(path+".role", "not the ARN of an IAM role: "+quote(pods.Role), "write arn:PARTITION:iam::ACCOUNT:role/NAME")
+			v.fail(path+".role", "not the ARN of an IAM role: "+quote(pods.Role), "write arn:PARTITION:iam::ACCOUNT:role/NAME")
 		}
 	}
 	uniqueBy(v, "access.pods", v.config.Access.Pods, func(p PodRole) string { return p.ServiceAccount }, ".serviceAccount")

@@ -40,21 +40,21 @@ func (v *validator) containerd() {
 		v.image("containerd.sandboxImage", c.SandboxImage)
 	}
 	for i, r := range c.Registries {
-		path := at("containerd.registries", i)
+		path := itemPath("containerd.registries", i)
 		switch {
 		case r.Host == "":
-			v.bad(path+".host", "a registry without a host", "write the registry's name as it appears in image references, or _default")
+			v.fail(path+".host", "a registry without a host", "write the registry's name as it appears in image references, or _default")
 		case r.Host != "_default" && !isHost(r.Host):
-			v.bad(path+".host", "not a registry host: "+quote(r.Host), "write HOST or HOST:PORT without scheme and path, or _default")
+			v.fail(path+".host", "not a registry host: "+quote(r.Host), "write HOST or HOST:PORT without scheme and path, or _default")
 		}
 		if r.Server != "" {
 			v.endpoint(path+".server", r.Server, []string{"https", "http"}, true)
 		}
 		if r.Server == "" && len(r.Mirrors) == 0 {
-			v.bad(path, "a registry without mirrors", "add mirrors, or remove it")
+			v.fail(path, "a registry without mirrors", "add mirrors, or remove it")
 		}
 		for j, m := range r.Mirrors {
-			v.mirror(at(path+".mirrors", j), m)
+			v.mirror(itemPath(path+".mirrors", j), m)
 		}
 	}
 	uniqueBy(v, "containerd.registries", c.Registries, func(r Registry) string { return r.Host }, ".host")
@@ -65,14 +65,14 @@ func (v *validator) containerd() {
 			line, column := e.Position()
 			where = fmt.Sprintf("line %d, column %d of the value: ", line, column)
 		}
-		v.bad("containerd.config", "not TOML: "+where+strings.TrimPrefix(err.Error(), "toml: "), "correct it; quote strings with double quotes")
+		v.fail("containerd.config", "not TOML: "+where+strings.TrimPrefix(err.Error(), "toml: "), "correct it; quote strings with double quotes")
 	}
 }
 
 func (v *validator) mirror(path string, m Mirror) {
 	if m.URL == "" {
-		v.bad(path+".url", "a mirror without a URL", "write https://HOST")
-	} else if u := v.endpoint(path+".url", m.URL, []string{"https", "http"}, true); u != nil && u.Scheme == "http" && !loopback(u.Hostname()) {
+		v.fail(path+".url", "a mirror without a URL", "write https://HOST")
+	} else if u := v.endpoint(path+".url", m.URL, []string{"https", "http"}, true); u != nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
 		v.warn(path+".url", "http:// lets an on-path attacker replace images that are pulled by tag", "use https://, with ca for a private CA")
 	}
 	if m.SkipVerify {

@@ -40,46 +40,46 @@ type Unit struct {
 func (v *validator) filePath(path, text string) {
 	switch {
 	case text == "":
-		v.bad(path, "no path", "write the absolute path of a file")
+		v.fail(path, "no path", "write the absolute path of a file")
 	case text[0] != '/':
-		v.bad(path, "a relative path: "+quote(text), "write it from the root: /"+clip(text, 60))
+		v.fail(path, "a relative path: "+quote(text), "write it from the root: /"+truncate(text, 60))
 	case slices.Contains(strings.Split(text, "/"), ".."):
-		v.bad(path, "a path with ..: "+quote(text), "write it without")
+		v.fail(path, "a path with ..: "+quote(text), "write it without")
 	case strings.HasSuffix(text, "/"):
-		v.bad(path, "a directory: "+quote(text), "write the path of a file")
-	case !absolute(text):
-		v.bad(path, "not a clean path: "+quote(text), "write it without empty or . elements")
+		v.fail(path, "a directory: "+quote(text), "write the path of a file")
+	case !isCleanAbsolute(text):
+		v.fail(path, "not a clean path: "+quote(text), "write it without empty or . elements")
 	case slices.Contains([]string{"proc", "sys", "dev"}, strings.SplitN(text, "/", 3)[1]):
-		v.bad(path, quote(text)+" is not on a disk", "use sysctls, modules or a unit")
+		v.fail(path, quote(text)+" is not on a disk", "use sysctls, modules or a unit")
 	}
 }
 
 func (v *validator) files() {
 	c := v.config
 	for i, f := range c.Files {
-		path := at("files", i)
+		path := itemPath("files", i)
 		v.filePath(path+".path", f.Path)
 		if n, err := strconv.ParseUint(f.Mode, 8, 32); err == nil && n&0o002 != 0 {
 			v.warn(path+".mode", "everybody on the node may write this file", `write "0644" or less`)
 		}
 		switch {
 		case f.Content != "" && f.From != "":
-			v.bad(path+".from", "content and from are mutually exclusive", "remove one of them")
+			v.fail(path+".from", "content and from are mutually exclusive", "remove one of them")
 		case f.Content == "" && f.From == "" && (!v.isSet(path+".content") || v.origins[path+".content"].null):
-			v.bad(path, "a file without content", `set content (content: "" for an empty file) or from`)
+			v.fail(path, "a file without content", `set content (content: "" for an empty file) or from`)
 		case f.From != "" && f.Template:
-			v.bad(path+".template", "a file read with from cannot be a template", "remove template, or set content")
+			v.fail(path+".template", "a file read with from cannot be a template", "remove template, or set content")
 		case f.Template:
 			v.template(path+".content", f.Content)
 		}
 	}
 	uniqueBy(v, "files", c.Files, func(f File) string { return f.Path }, ".path")
 	for i, p := range c.Patches {
-		v.patch(at("patches", i), p)
+		v.patch(itemPath("patches", i), p)
 	}
 	for name, pod := range c.StaticPods {
 		if pod["kind"] != "Pod" || pod["apiVersion"] != "v1" {
-			v.bad(join("staticPods", name), "not a pod", "begin it with apiVersion: v1 and kind: Pod")
+			v.fail(childPath("staticPods", name), "not a pod", "begin it with apiVersion: v1 and kind: Pod")
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (v *validator) template(path, text string) {
 	t := parse.New("content")
 	t.Mode = parse.SkipFuncCheck
 	if _, err := t.Parse(text, "", "", map[string]*parse.Tree{}); err != nil {
-		v.bad(path, strings.TrimPrefix(err.Error(), "template: "), "correct the template, or remove `template: true`")
+		v.fail(path, strings.TrimPrefix(err.Error(), "template: "), "correct the template, or remove `template: true`")
 	}
 }
 
@@ -98,21 +98,21 @@ func (v *validator) patch(path string, p Patch) {
 	v.filePath(path+".path", p.Path)
 	switch body := p.Patch.(type) {
 	case nil:
-		v.bad(path+".patch", "no patch", remedy)
+		v.fail(path+".patch", "no patch", remedy)
 	case map[string]any:
 	case []any:
 		for i, item := range body {
-			v.operation(at(path+".patch", i), item)
+			v.operation(itemPath(path+".patch", i), item)
 		}
 	default:
-		v.bad(path+".patch", "neither a mapping nor a list", remedy)
+		v.fail(path+".patch", "neither a mapping nor a list", remedy)
 	}
 }
 
 func (v *validator) operation(path string, item any) {
 	op, ok := item.(map[string]any)
 	if !ok {
-		v.bad(path, "not an operation", "write {op: replace, path: /spec/hostNetwork, value: true}")
+		v.fail(path, "not an operation", "write {op: replace, path: /spec/hostNetwork, value: true}")
 		return
 	}
 	verb, _ := op["op"].(string)
@@ -121,11 +121,11 @@ func (v *validator) operation(path string, item any) {
 	need, known := needs[verb]
 	switch _, has := op[need]; {
 	case !known:
-		v.bad(path+".op", fmt.Sprintf("unknown operation %v", clip(fmt.Sprint(op["op"]), 40)), "write add, remove, replace, move, copy or test")
+		v.fail(path+".op", fmt.Sprintf("unknown operation %v", truncate(fmt.Sprint(op["op"]), 40)), "write add, remove, replace, move, copy or test")
 	case !isText || where != "" && where[0] != '/':
-		v.bad(path+".path", "not a JSON pointer", "write it like /spec/containers/0/image")
+		v.fail(path+".path", "not a JSON pointer", "write it like /spec/containers/0/image")
 	case need != "" && !has:
-		v.bad(path, "the operation "+verb+" without "+need, "set "+need)
+		v.fail(path, "the operation "+verb+" without "+need, "set "+need)
 	}
 }
 
@@ -134,33 +134,33 @@ var unitName = lazyRegexp(`^[A-Za-z0-9:_.\\-]+(@[A-Za-z0-9:_.\\-]*)?\.(service|s
 func (v *validator) units() {
 	c := v.config
 	for i, u := range c.Units {
-		path := at("units", i)
+		path := itemPath("units", i)
 		if u.Name == "" {
-			v.bad(path+".name", "a unit without a name", "write it with its suffix, for instance x.service")
+			v.fail(path+".name", "a unit without a name", "write it with its suffix, for instance x.service")
 		}
-		v.section(path+".content", u.Content)
+		v.unitFile(path+".content", u.Content)
 		for name, text := range u.DropIns {
-			v.section(join(path+".dropIns", name), text)
+			v.unitFile(childPath(path+".dropIns", name), text)
 		}
 	}
 	uniqueBy(v, "units", c.Units, func(u Unit) string { return u.Name }, ".name")
 	for name, value := range c.Sysctls {
-		if path := join("sysctls", name); v.singleLine(path, value) && strings.TrimSpace(value) == "" {
-			v.bad(path, "no value", "write one, or null to keep the role's value")
+		if path := childPath("sysctls", name); v.singleLine(path, value) && strings.TrimSpace(value) == "" {
+			v.fail(path, "no value", "write one, or null to keep the role's value")
 		}
 	}
 	v.unique("modules", c.Modules)
 }
 
-// section checks that a unit file begins with a section header. systemd ignores earlier lines and warns only in the journal.
-func (v *validator) section(path, text string) {
+// unitFile checks that a unit file begins with a section header. systemd ignores earlier lines and warns only in the journal.
+func (v *validator) unitFile(path, text string) {
 	for line := range strings.Lines(text) {
 		switch t := strings.TrimSpace(line); {
 		case t == "", t[0] == '#', t[0] == ';':
 		case t[0] == '[' && t[len(t)-1] == ']':
 			return
 		default:
-			v.bad(path, "a line before the first section: "+quote(t), "begin with [Unit] or [Service]")
+			v.fail(path, "a line before the first section: "+quote(t), "begin with [Unit] or [Service]")
 			return
 		}
 	}

@@ -28,17 +28,17 @@ func (v *validator) join() {
 	for i, role := range j.IAMRoles {
 		if !roleName.MatchString(role) && !roleARN.MatchString(role) {
 			message, remedy := notARole(role)
-			v.bad(at("join.iamRoles", i), message+": "+quote(role), remedy)
+			v.fail(itemPath("join.iamRoles", i), message+": "+quote(role), remedy)
 		}
 	}
 	v.unique("join.iamRoles", j.IAMRoles)
 	if len(j.IAMRoles) > 0 && len(j.Roles) == 0 {
-		v.bad("join.roles", "no role may join, whatever join.iamRoles says", "write [minion], or leave it out")
+		v.fail("join.roles", "no role may join, whatever join.iamRoles says", "write [minion], or leave it out")
 	}
 	for i, role := range j.Roles {
-		path := at("join.roles", i)
+		path := itemPath("join.roles", i)
 		if len(validation.IsDNS1123Label(role)) > 0 {
-			v.bad(path, "not a role name: "+quote(role), "write a role as instances are tagged with it, for instance minion")
+			v.fail(path, "not a role name: "+quote(role), "write a role as instances are tagged with it, for instance minion")
 		} else if role == "master" {
 			v.warn(path, "masters sign their own certificates and do not need to join", "remove it")
 		}

@@ -63,20 +63,20 @@ type Component struct {
 }
 
 var (
-	version  = lazyRegexp(`^[0-9]+\.[0-9]+\.(0|[1-9][0-9]*)(-(alpha|beta|rc)\.[0-9]+)?$`)
-	flagName = lazyRegexp(`^[a-z0-9][A-Za-z0-9.-]*$`)
+	semverPattern = lazyRegexp(`^[0-9]+\.[0-9]+\.(0|[1-9][0-9]*)(-(alpha|beta|rc)\.[0-9]+)?$`)
+	flagName      = lazyRegexp(`^[a-z0-9][A-Za-z0-9.-]*$`)
 )
 
 // semver returns the major and minor version. It reports a problem if text does not parse.
 func (v *validator) semver(path, text, example string) (major, minor int, ok bool) {
-	if _, err := fmt.Sscanf(text, "%d.%d.", &major, &minor); err == nil && version.MatchString(text) {
+	if _, err := fmt.Sscanf(text, "%d.%d.", &major, &minor); err == nil && semverPattern.MatchString(text) {
 		return major, minor, true
 	}
 	remedy := "write all three numbers, for instance " + example
-	if t := strings.TrimPrefix(text, "v"); t != text && version.MatchString(t) {
+	if t := strings.TrimPrefix(text, "v"); t != text && semverPattern.MatchString(t) {
 		remedy = "leave the v out: " + t
 	}
-	v.bad(path, "not a version: "+quote(text), remedy)
+	v.fail(path, "not a version: "+quote(text), remedy)
 	return 0, 0, false
 }
 
@@ -85,7 +85,7 @@ func (v *validator) kubernetes() {
 	if k.Version != "" {
 		major, minor, ok := v.semver("kubernetes.version", k.Version, ExampleVersion)
 		if ok && (major != 1 || minor < OldestMinor || minor > NewestMinor) {
-			v.bad("kubernetes.version", fmt.Sprintf("Kubernetes %d.%d is not known to this agent", major, minor),
+			v.fail("kubernetes.version", fmt.Sprintf("Kubernetes %d.%d is not known to this agent", major, minor),
 				fmt.Sprintf("write a version from 1.%d to 1.%d, or use another release of rekindle", OldestMinor, NewestMinor))
 		}
 	}
@@ -94,23 +94,23 @@ func (v *validator) kubernetes() {
 	}
 	v.domain("kubernetes.clusterDomain", k.ClusterDomain)
 	for i, issuer := range k.ServiceAccountIssuers {
-		v.endpoint(at("kubernetes.serviceAccountIssuers", i), issuer, []string{"https"}, true)
+		v.endpoint(itemPath("kubernetes.serviceAccountIssuers", i), issuer, []string{"https"}, true)
 	}
 	v.unique("kubernetes.serviceAccountIssuers", k.ServiceAccountIssuers)
 	v.encryption(k)
 	switch repository := k.ImageRepository; {
 	case repository == "":
 	case strings.Contains(repository, "://"):
-		v.bad("kubernetes.imageRepository", "an image repository must not have a scheme: "+quote(repository), "remove the scheme and ://")
+		v.fail("kubernetes.imageRepository", "an image repository must not have a scheme: "+quote(repository), "remove the scheme and ://")
 	case !imageName.MatchString(repository):
-		v.bad("kubernetes.imageRepository", "not an image repository: "+quote(repository), "write HOST/PATH without a tag and without a slash at the end")
+		v.fail("kubernetes.imageRepository", "not an image repository: "+quote(repository), "write HOST/PATH without a tag and without a slash at the end")
 	}
 	if n := k.DNS.Replicas; n < 1 || n > 100 {
-		v.bad("kubernetes.dns.replicas", fmt.Sprintf("%d is not between 1 and 100", n), "write 2, or disabled: true to have none")
+		v.fail("kubernetes.dns.replicas", fmt.Sprintf("%d is not between 1 and 100", n), "write 2, or disabled: true to have none")
 	}
 	for key, want := range map[string]string{"kind": "KubeletConfiguration", "apiVersion": "kubelet.config.k8s.io/v1beta1"} {
 		if got, ok := v.config.Kubelet.Config[key]; ok && got != want {
-			v.bad("kubelet.config."+key, fmt.Sprintf("want %s, got %v", want, got), "leave it out")
+			v.fail("kubelet.config."+key, fmt.Sprintf("want %s, got %v", want, got), "leave it out")
 		}
 	}
 }
@@ -118,17 +118,17 @@ func (v *validator) kubernetes() {
 // flags checks the names of a component's arguments.
 func (v *validator) flags(path string, args map[string]*string) {
 	for name, value := range args {
-		switch own := join(path, name); {
+		switch flagPath := childPath(path, name); {
 		case strings.HasPrefix(name, "-"):
-			v.badKey(own, "a flag with its dashes: "+quote(name), "write "+strings.TrimLeft(name, "-"))
+			v.failKey(flagPath, "a flag with its dashes: "+quote(name), "write "+strings.TrimLeft(name, "-"))
 		case strings.Contains(name, "="):
-			v.badKey(own, "a flag with its value: "+quote(name), "write NAME: VALUE")
+			v.failKey(flagPath, "a flag with its value: "+quote(name), "write NAME: VALUE")
 		case strings.Contains(name, "_"):
-			v.badKey(own, "a flag with underscores: "+quote(name), "write "+strings.ReplaceAll(name, "_", "-"))
+			v.failKey(flagPath, "a flag with underscores: "+quote(name), "write "+strings.ReplaceAll(name, "_", "-"))
 		case !flagName.MatchString(name):
-			v.badKey(own, "not a flag name: "+quote(name), "write its name without dashes, for instance v")
+			v.failKey(flagPath, "not a flag name: "+quote(name), "write its name without dashes, for instance v")
 		case value != nil:
-			v.singleLine(own, *value)
+			v.singleLine(flagPath, *value)
 		}
 	}
 }
@@ -140,23 +140,23 @@ const Unencrypted = "none"
 var keyARN = lazyRegexp(`^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/` + keyID + `$`)
 
 func (v *validator) encryption(k *Kubernetes) {
-	const path, own = "kubernetes.encryptionKeys", "encryption-provider-config"
+	const path, providerFlag = "kubernetes.encryptionKeys", "encryption-provider-config"
 	for i, key := range k.EncryptionKeys {
 		switch {
 		case key == Unencrypted && (i > 0 || len(k.EncryptionKeys) == 1):
-			v.bad(at(path, i), "none must come first, followed by the keys that still decrypt", "write none first and a key after it, or leave encryptionKeys out")
+			v.fail(itemPath(path, i), "none must come first, followed by the keys that still decrypt", "write none first and a key after it, or leave encryptionKeys out")
 		case key != Unencrypted && !keyARN.MatchString(key):
-			v.bad(at(path, i), "not the ARN of a KMS key: "+quote(key),
+			v.fail(itemPath(path, i), "not the ARN of a KMS key: "+quote(key),
 				"write arn:PARTITION:kms:REGION:ACCOUNT:key/ID, which aws kms describe-key prints; an alias can be repointed to another key")
 		}
 	}
 	v.unique(path, k.EncryptionKeys)
-	if _, given := k.APIServer.ExtraArgs[own]; given && len(k.EncryptionKeys) > 0 {
-		v.bad(path, "kubernetes.apiServer.extraArgs has "+own+" as well", "remove encryptionKeys; to switch, first decrypt all Secrets with your own configuration")
+	if _, given := k.APIServer.ExtraArgs[providerFlag]; given && len(k.EncryptionKeys) > 0 {
+		v.fail(path, "kubernetes.apiServer.extraArgs has "+providerFlag+" as well", "remove encryptionKeys; to switch, first decrypt all Secrets with your own configuration")
 	}
 	// The masters read etcd to learn which keys are in use. In the wrong etcd they would find none.
 	overrides := k.APIServer.ExtraArgs["etcd-servers-overrides"]
 	if len(k.EncryptionKeys) > 0 && (k.APIServer.ExtraArgs["etcd-servers"] != nil || overrides != nil && strings.Contains(*overrides, "/secrets#")) {
-		v.bad(path, "kubernetes.apiServer.extraArgs stores Secrets in an etcd that the agent does not know", "name it in etcd.endpoints instead")
+		v.fail(path, "kubernetes.apiServer.extraArgs stores Secrets in an etcd that the agent does not know", "name it in etcd.endpoints instead")
 	}
 }

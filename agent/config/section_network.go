@@ -51,23 +51,23 @@ func (v *validator) networks() {
 	services := v.cidrs("kubernetes.serviceCIDRs", k.ServiceCIDRs)
 	pods := v.cidrs("kubernetes.podCIDRs", k.PodCIDRs)
 	for i, s := range services {
-		path := at("kubernetes.serviceCIDRs", i)
+		path := itemPath("kubernetes.serviceCIDRs", i)
 		switch {
 		case !s.IsValid():
 		case s.Addr().Is4() && s.Bits() > 28, s.Addr().Is6() && s.Bits() > 124:
-			v.bad(path, s.String()+" has no room for the DNS service, the tenth address", "write a network of at least 16 addresses")
+			v.fail(path, s.String()+" has no room for the DNS service, the tenth address", "write a network of at least 16 addresses")
 		case s.Addr().Is4() && s.Bits() < 8, s.Addr().Is6() && s.Bits() < 64:
-			v.bad(path, s.String()+" is larger than the API server accepts", "write /8 or smaller (IPv4), /64 or smaller (IPv6)")
+			v.fail(path, s.String()+" is larger than the API server accepts", "write /8 or smaller (IPv4), /64 or smaller (IPv6)")
 		}
 		for j, p := range pods {
 			if s.IsValid() && p.IsValid() && s.Overlaps(p) {
-				v.bad(at("kubernetes.podCIDRs", j), fmt.Sprintf("%s overlaps with the service network %s", p, s),
+				v.fail(itemPath("kubernetes.podCIDRs", j), fmt.Sprintf("%s overlaps with the service network %s", p, s),
 					"choose networks that share no address")
 			}
 		}
 	}
 	for i, p := range pods {
-		v.podNetwork(at("kubernetes.podCIDRs", i), p)
+		v.podNetwork(itemPath("kubernetes.podCIDRs", i), p)
 	}
 	v.clusterDNS(services)
 	v.podMode()
@@ -77,7 +77,7 @@ func (v *validator) networks() {
 func (v *validator) podMode() {
 	mode := v.config.Network.Mode
 	if v.config.Node.ENIPods && (mode == "vpc" || mode == "overlay") {
-		v.bad("network.mode", mode+" conflicts with the pod network of the Amazon VPC CNI plugin, which node.eniPods implies",
+		v.fail("network.mode", mode+" conflicts with the pod network of the Amazon VPC CNI plugin, which node.eniPods implies",
 			"leave node.eniPods out, or write none")
 	}
 	if v.config.Network.PodMetadata && mode == "none" {
@@ -88,8 +88,8 @@ func (v *validator) podMode() {
 // podNetwork checks that p can be split into per-node networks. The controller manager does not start otherwise.
 func (v *validator) podNetwork(path string, p netip.Prefix) {
 	args := v.config.Kubernetes.ControllerManager.ExtraArgs
-	for _, own := range []string{"allocate-node-cidrs", "node-cidr-mask-size", "node-cidr-mask-size-ipv4", "node-cidr-mask-size-ipv6"} {
-		if args[own] != nil {
+	for _, flag := range []string{"allocate-node-cidrs", "node-cidr-mask-size", "node-cidr-mask-size-ipv4", "node-cidr-mask-size-ipv6"} {
+		if args[flag] != nil {
 			return
 		}
 	}
@@ -97,10 +97,10 @@ func (v *validator) podNetwork(path string, p netip.Prefix) {
 		return
 	}
 	if p.Addr().Is4() && (p.Bits() > 24 || p.Bits() < 8) {
-		v.bad(path, p.String()+" cannot be divided into a /24 for each node", "write a network from /8 to /24")
+		v.fail(path, p.String()+" cannot be divided into a /24 for each node", "write a network from /8 to /24")
 	}
 	if p.Addr().Is6() && (p.Bits() > 64 || p.Bits() < 48) {
-		v.bad(path, p.String()+" cannot be divided into a /64 for each node", "write a network from /48 to /64")
+		v.fail(path, p.String()+" cannot be divided into a /64 for each node", "write a network from /48 to /64")
 	}
 }
 
@@ -108,7 +108,7 @@ func (v *validator) podNetwork(path string, p netip.Prefix) {
 func (v *validator) cidrs(list string, texts []string) []netip.Prefix {
 	v4, v6 := v.config.Node.IPFamily != "ipv6", v.config.Node.IPFamily != "ipv4"
 	out := make([]netip.Prefix, len(texts))
-	var fours, sixes int
+	var ipv4Count, ipv6Count int
 	for i, text := range texts {
 		p, err := netip.ParsePrefix(text)
 		switch {
@@ -117,32 +117,32 @@ func (v *validator) cidrs(list string, texts []string) []netip.Prefix {
 			if a, e := netip.ParseAddr(text); e == nil {
 				remedy = fmt.Sprintf("add the prefix length: %s/%d", a, a.BitLen()-16)
 			}
-			v.bad(at(list, i), "not a network: "+quote(text), remedy)
+			v.fail(itemPath(list, i), "not a network: "+quote(text), remedy)
 			continue
 		case p.Addr().Is4In6():
-			v.bad(at(list, i), "an IPv4 address written as IPv6: "+quote(text), "write it as IPv4")
+			v.fail(itemPath(list, i), "an IPv4 address written as IPv6: "+quote(text), "write it as IPv4")
 			continue
 		case p != p.Masked():
-			v.bad(at(list, i), quote(text)+" has bits set after its prefix", "write "+p.Masked().String())
+			v.fail(itemPath(list, i), quote(text)+" has bits set after its prefix", "write "+p.Masked().String())
 		}
 		out[i] = p.Masked()
 		if p.Addr().Is4() {
-			fours++
+			ipv4Count++
 		} else {
-			sixes++
+			ipv6Count++
 		}
 		switch {
 		case p.Addr().Is4() && !v4:
-			v.bad(at(list, i), "an IPv4 network, but node.ipFamily is ipv6", "write an IPv6 network, or set node.ipFamily to ipv4 or dual")
+			v.fail(itemPath(list, i), "an IPv4 network, but node.ipFamily is ipv6", "write an IPv6 network, or set node.ipFamily to ipv4 or dual")
 		case p.Addr().Is6() && !v6:
-			v.bad(at(list, i), "an IPv6 network, but node.ipFamily is ipv4", "write an IPv4 network, or set node.ipFamily to ipv6 or dual")
-		case fours > 1 || sixes > 1:
-			v.bad(at(list, i), "a second network of the same IP family", "write one network, or one of each family")
+			v.fail(itemPath(list, i), "an IPv6 network, but node.ipFamily is ipv4", "write an IPv4 network, or set node.ipFamily to ipv6 or dual")
+		case ipv4Count > 1 || ipv6Count > 1:
+			v.fail(itemPath(list, i), "a second network of the same IP family", "write one network, or one of each family")
 		}
 	}
 	valid := !slices.Contains(out, netip.Prefix{})
-	if v4 && v6 && valid && len(texts) > 0 && (fours == 0 || sixes == 0) {
-		v.bad(list, "one IP family only, but node.ipFamily is dual", "write one network of each family")
+	if v4 && v6 && valid && len(texts) > 0 && (ipv4Count == 0 || ipv6Count == 0) {
+		v.fail(list, "one IP family only, but node.ipFamily is dual", "write one network of each family")
 	}
 	return out
 }
@@ -150,14 +150,14 @@ func (v *validator) cidrs(list string, texts []string) []netip.Prefix {
 func (v *validator) clusterDNS(services []netip.Prefix) {
 	servers := v.config.Kubernetes.ClusterDNS
 	if len(servers) > 3 {
-		v.bad("kubernetes.clusterDNS", fmt.Sprintf("%d name servers; resolvers use at most 3", len(servers)), "write at most 3")
+		v.fail("kubernetes.clusterDNS", fmt.Sprintf("%d name servers; resolvers use at most 3", len(servers)), "write at most 3")
 	}
 	for i, text := range servers {
-		path := at("kubernetes.clusterDNS", i)
+		path := itemPath("kubernetes.clusterDNS", i)
 		a, err := netip.ParseAddr(text)
 		switch {
 		case err != nil:
-			v.bad(path, "not an IP address: "+quote(text), "write the address of the DNS service")
+			v.fail(path, "not an IP address: "+quote(text), "write the address of the DNS service")
 		case a.IsLinkLocalUnicast(): // a node-local cache
 		case v.isSet(path) && !slices.ContainsFunc(services, func(s netip.Prefix) bool { return s.IsValid() && s.Contains(a) }):
 			v.warn(path, a.String()+" is not in a service network", "leave clusterDNS out for the tenth address of each service network")
@@ -174,7 +174,7 @@ func (c *Config) Overlaps(vpc []netip.Prefix) Problems {
 			p, err := netip.ParsePrefix(text)
 			for _, n := range vpc {
 				if err == nil && p.Overlaps(n) {
-					ps = append(ps, Problem{Path: at(list, i), Message: fmt.Sprintf("%s overlaps with the VPC's %s", p, n),
+					ps = append(ps, Problem{Path: itemPath(list, i), Message: fmt.Sprintf("%s overlaps with the VPC's %s", p, n),
 						Remedy: "choose a network that shares no address with the VPC, its peers and its transit gateways"})
 				}
 			}
@@ -192,16 +192,16 @@ func (v *validator) discovery() {
 	if d.ZoneID != "" && !zoneID.MatchString(d.ZoneID) {
 		remedy := "write the hosted zone's id, for instance Z0123456789ABCDEFGHIJ"
 		if rest, ok := strings.CutPrefix(d.ZoneID, "/hostedzone/"); ok {
-			remedy = "write " + clip(rest, 40)
+			remedy = "write " + truncate(rest, 40)
 		}
-		v.bad("discovery.zoneID", "not a Route 53 zone id: "+quote(d.ZoneID), remedy)
+		v.fail("discovery.zoneID", "not a Route 53 zone id: "+quote(d.ZoneID), remedy)
 	}
 	if d.Gossip.Port == v.config.Join.Port {
-		v.bad("discovery.gossip.port", fmt.Sprintf("%d is already used by join.port", d.Gossip.Port), "choose another port for one of them")
+		v.fail("discovery.gossip.port", fmt.Sprintf("%d is already used by join.port", d.Gossip.Port), "choose another port for one of them")
 	}
 	for i, m := range d.Masters {
 		if !isHost(m) {
-			v.bad(at("discovery.masters", i), "not an address: "+quote(m), "write an IP address or a host name, with :PORT if it is not the default; IPv6 with a port in brackets")
+			v.fail(itemPath("discovery.masters", i), "not an address: "+quote(m), "write an IP address or a host name, with :PORT if it is not the default; IPv6 with a port in brackets")
 		}
 	}
 	v.unique("discovery.masters", d.Masters)

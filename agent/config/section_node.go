@@ -39,23 +39,23 @@ type Kubelet struct {
 func (v *validator) node() {
 	n := v.config.Node
 	if n.MaxPods < 0 || n.MaxPods > 1000 {
-		v.bad("node.maxPods", fmt.Sprintf("%d is out of range", n.MaxPods), "write 1 to 1000, or leave it out")
+		v.fail("node.maxPods", fmt.Sprintf("%d is out of range", n.MaxPods), "write 1 to 1000, or leave it out")
 	} else if n.MaxPods == 0 && v.isSet("node.maxPods") && !v.origins["node.maxPods"].null {
-		v.bad("node.maxPods", "a node without pods", "write 1 to 1000, or leave it out")
+		v.fail("node.maxPods", "a node without pods", "write 1 to 1000, or leave it out")
 	}
 	for key, value := range n.Labels {
-		path := join("node.labels", key)
+		path := childPath("node.labels", key)
 		if len(validation.IsQualifiedName(key)) > 0 {
-			v.badKey(path, "not a label key: "+quote(key), "write [PREFIX/]NAME: a DNS name, and at most 63 letters, digits, dashes, dots and underscores")
+			v.failKey(path, "not a label key: "+quote(key), "write [PREFIX/]NAME: a DNS name, and at most 63 letters, digits, dashes, dots and underscores")
 		} else if !KubeletMaySetLabel(key) {
-			v.badKey(path, "the kubelet may not give itself this label, and does not start with it", "use a prefix of your own or node.kubernetes.io; the masters set node-role.kubernetes.io")
+			v.failKey(path, "the kubelet may not give itself this label, and does not start with it", "use a prefix of your own or node.kubernetes.io; the masters set node-role.kubernetes.io")
 		}
 		if len(validation.IsValidLabelValue(value)) > 0 {
-			v.bad(path, "not a label value: "+quote(value), "write at most 63 letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit")
+			v.fail(path, "not a label value: "+quote(value), "write at most 63 letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit")
 		}
 	}
 	for i, t := range n.Taints {
-		v.taint(at("node.taints", i), t)
+		v.taint(itemPath("node.taints", i), t)
 	}
 	uniqueBy(v, "node.taints", n.Taints, func(t Taint) string {
 		if t.Key == "" {
@@ -67,15 +67,15 @@ func (v *validator) node() {
 
 func (v *validator) taint(path string, t Taint) {
 	if t.Key == "" {
-		v.bad(path+".key", "a taint without a key", "set it")
+		v.fail(path+".key", "a taint without a key", "set it")
 	} else if len(validation.IsQualifiedName(t.Key)) > 0 {
-		v.bad(path+".key", "not a taint key: "+quote(t.Key), "write [PREFIX/]NAME: a DNS name, and at most 63 letters, digits, dashes, dots and underscores")
+		v.fail(path+".key", "not a taint key: "+quote(t.Key), "write [PREFIX/]NAME: a DNS name, and at most 63 letters, digits, dashes, dots and underscores")
 	}
 	if len(validation.IsValidLabelValue(t.Value)) > 0 {
-		v.bad(path+".value", "not a taint value: "+quote(t.Value), "write at most 63 letters, digits, dashes, dots and underscores")
+		v.fail(path+".value", "not a taint value: "+quote(t.Value), "write at most 63 letters, digits, dashes, dots and underscores")
 	}
 	if t.Effect == "" {
-		v.bad(path+".effect", "a taint without an effect", "write NoSchedule, PreferNoSchedule or NoExecute")
+		v.fail(path+".effect", "a taint without an effect", "write NoSchedule, PreferNoSchedule or NoExecute")
 	}
 }
 
@@ -83,6 +83,6 @@ func (v *validator) taint(path string, t Taint) {
 // Kubernetes domains.
 func KubeletMaySetLabel(key string) bool {
 	prefix, _, prefixed := strings.Cut(key, "/")
-	own := strings.HasSuffix("."+prefix, ".kubernetes.io") || strings.HasSuffix("."+prefix, ".k8s.io")
-	return !prefixed || !own || kubeletapis.IsKubeletLabel(key)
+	reserved := strings.HasSuffix("."+prefix, ".kubernetes.io") || strings.HasSuffix("."+prefix, ".k8s.io")
+	return !prefixed || !reserved || kubeletapis.IsKubeletLabel(key)
 }

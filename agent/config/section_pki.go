@@ -48,22 +48,22 @@ const minCALifeFactor = 4
 
 func (v *validator) pki() {
 	p := v.config.PKI
-	v.sealing(p)
+	v.seal(p)
 	if p.KeyAlgorithm == "" {
-		v.bad("pki.keyAlgorithm", "no algorithm", "write ECDSA-P256 or ECDSA-P384 or RSA-2048 or RSA-3072 or RSA-4096, or leave it out")
+		v.fail("pki.keyAlgorithm", "no algorithm", "write ECDSA-P256 or ECDSA-P384 or RSA-2048 or RSA-3072 or RSA-4096, or leave it out")
 	}
 	const year = 365 * day
 	if p.Life <= year && p.AuthorityLife >= year && p.AuthorityLife < minCALifeFactor*p.Life {
-		v.bad("pki.authorityLife", p.AuthorityLife.String()+" is too short for certificates that live "+p.Life.String(),
+		v.fail("pki.authorityLife", p.AuthorityLife.String()+" is too short for certificates that live "+p.Life.String(),
 			"write at least "+(minCALifeFactor*p.Life).String()+", so that a CA can be replaced in time")
 	}
 	// A certificate is due for renewal with a third of its lifetime left, and the daemon checks it on every resync.
 	if p.Life >= time.Hour && p.Life < 6*v.config.Timeouts.Resync {
-		v.bad("pki.life", p.Life.String()+" leaves no time to renew: the agent checks every "+v.config.Timeouts.Resync.String(),
+		v.fail("pki.life", p.Life.String()+" leaves no time to renew: the agent checks every "+v.config.Timeouts.Resync.String(),
 			"write at least "+(6*v.config.Timeouts.Resync).String()+", or a shorter timeouts.resync")
 	}
 	for i, name := range p.Names {
-		v.certName(at("pki.names", i), name)
+		v.certName(itemPath("pki.names", i), name)
 	}
 	uniqueBy(v, "pki.names", p.Names, func(name string) string {
 		if a, err := netip.ParseAddr(name); err == nil {
@@ -72,17 +72,17 @@ func (v *validator) pki() {
 		return strings.ToLower(name)
 	}, "")
 	for name, refs := range p.Authorities {
-		v.authority(join("pki.authorities", name), name, refs)
+		v.authority(childPath("pki.authorities", name), name, refs)
 	}
 }
 
-// sealing checks that pki.kmsKey is usable for pki.seal.
-func (v *validator) sealing(p PKI) {
+// seal checks that pki.kmsKey is usable for pki.seal.
+func (v *validator) seal(p PKI) {
 	switch {
 	case p.Seal && p.KMSKey == "":
-		v.bad("pki.seal", "nothing to seal with", "set pki.kmsKey, too")
+		v.fail("pki.seal", "nothing to seal with", "set pki.kmsKey, too")
 	case p.Seal && strings.Contains(p.KMSKey, "alias/aws/"):
-		v.bad("pki.kmsKey", quote(p.KMSKey)+" can only be used by AWS services", "create a customer managed key to seal with, or remove pki.seal")
+		v.fail("pki.kmsKey", quote(p.KMSKey)+" can only be used by AWS services", "create a customer managed key to seal with, or remove pki.seal")
 	}
 }
 
@@ -95,11 +95,11 @@ func (v *validator) kmsKey(path, key string) {
 		if id, ok := strings.CutPrefix(key, "key/"); ok && kmsKey.MatchString(id) {
 			remedy = "write " + id
 		} else if kmsKey.MatchString("alias/" + key) {
-			remedy = "write the key's ARN or id, or for an alias alias/" + clip(key, 60)
+			remedy = "write the key's ARN or id, or for an alias alias/" + truncate(key, 60)
 		}
-		v.bad(path, "not a KMS key: "+quote(key), remedy)
+		v.fail(path, "not a KMS key: "+quote(key), remedy)
 	case m[2] != "" && v.config.AWS.Region != "" && m[2] != v.config.AWS.Region:
-		v.bad(path, "a key in "+m[2]+" for a store in "+v.config.AWS.Region, "name a key of the bucket's region")
+		v.fail(path, "a key in "+m[2]+" for a store in "+v.config.AWS.Region, "name a key of the bucket's region")
 	}
 }
 
@@ -107,19 +107,19 @@ func (v *validator) kmsKey(path, key string) {
 func (v *validator) certName(path, name string) {
 	if a, err := netip.ParseAddr(name); err == nil {
 		if a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.Is4In6() {
-			v.bad(path, "not an address of a server: "+quote(name), "write the address that clients use")
+			v.fail(path, "not an address of a server: "+quote(name), "write the address that clients use")
 		}
 		return
 	}
 	switch {
 	case name == "":
-		v.bad(path, "an empty name", "remove it")
+		v.fail(path, "an empty name", "remove it")
 	case strings.ContainsAny(name, ":/"):
-		v.bad(path, "not a name or an address: "+quote(name), "write it without scheme, port, brackets and path")
+		v.fail(path, "not a name or an address: "+quote(name), "write it without scheme, port, brackets and path")
 	case strings.Contains(strings.TrimPrefix(name, "*."), "*"):
-		v.bad(path, "a wildcard that is not the first label: "+quote(name), "write *.DOMAIN, or every name")
+		v.fail(path, "a wildcard that is not the first label: "+quote(name), "write *.DOMAIN, or every name")
 	case strings.Trim(name, "0123456789.") == "":
-		v.bad(path, "not an address: "+quote(name), "write four numbers from 0 to 255")
+		v.fail(path, "not an address: "+quote(name), "write four numbers from 0 to 255")
 	default:
 		v.domain(path, strings.TrimPrefix(name, "*."))
 	}
@@ -129,23 +129,23 @@ func (v *validator) authority(path, name string, refs AuthorityRefs) {
 	if !slices.Contains(authorities, name) {
 		remedy := "the authorities are " + strings.Join(authorities, ", ")
 		for _, known := range authorities {
-			if EditDistance(fold(known), fold(name)) < 3 {
+			if EditDistance(normalizeKey(known), normalizeKey(name)) < 3 {
 				remedy = "did you mean " + known + "?"
 			}
 		}
-		v.badKey(path, "unknown authority "+quote(name), remedy)
+		v.failKey(path, "unknown authority "+quote(name), remedy)
 		return
 	}
 	switch {
 	case name == "service-account" && refs.Certificate != "":
-		v.bad(path+".certificate", "service-account is a key pair and has no certificate", "remove it; key is enough")
+		v.fail(path+".certificate", "service-account is a key pair and has no certificate", "remove it; key is enough")
 	case name != "service-account" && refs.Certificate == "":
-		v.bad(path, "an authority without certificate", "set certificate to a reference, for instance s3:pki/"+name+".crt")
+		v.fail(path, "an authority without certificate", "set certificate to a reference, for instance s3:pki/"+name+".crt")
 	}
 	switch {
 	case refs.Key == "":
-		v.bad(path, "an authority without key", "set key to a reference, for instance ssm:/"+name+"-key: masters sign with it")
+		v.fail(path, "an authority without key", "set key to a reference, for instance ssm:/"+name+"-key: masters sign with it")
 	case refs.Key == refs.Certificate:
-		v.bad(path+".key", "certificate and key are read from the same place", "store the key separately: every node reads the certificate")
+		v.fail(path+".key", "certificate and key are read from the same place", "store the key separately: every node reads the certificate")
 	}
 }

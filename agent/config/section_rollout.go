@@ -19,7 +19,7 @@ type Rollout struct {
 
 // Window is a daily or weekly period in which nodes may apply published changes. The zero value is always open.
 type Window struct {
-	from, to, every time.Duration // from and to count from midnight, or from Sunday 00:00 if weekly
+	from, to, period time.Duration // from and to count from midnight, or from Sunday 00:00 if weekly
 }
 
 const day = 24 * time.Hour
@@ -39,9 +39,9 @@ func ParseWindow(text string) (w Window, err error) {
 	if found == nil || (found[1] == "") != (found[3] == "") {
 		return w, fmt.Errorf("%q is not a valid window", text)
 	}
-	w.every = day
+	w.period = day
 	if found[1] != "" {
-		w.every = 7 * day
+		w.period = 7 * day
 	}
 	for _, end := range []struct {
 		at          *time.Duration
@@ -68,12 +68,12 @@ func ParseWindow(text string) (w Window, err error) {
 
 // Open reports whether t is in the window.
 func (w Window) Open(t time.Time) bool {
-	if w.every == 0 {
+	if w.period == 0 {
 		return true
 	}
 	t = t.UTC()
 	at := time.Duration(t.Hour())*time.Hour + time.Duration(t.Minute())*time.Minute
-	if w.every > day {
+	if w.period > day {
 		at += time.Duration(t.Weekday()) * day
 	}
 	if w.from < w.to {
@@ -84,7 +84,7 @@ func (w Window) Open(t time.Time) bool {
 
 func (v *validator) window() {
 	if _, err := ParseWindow(v.config.Rollout.Window); err != nil {
-		v.bad("rollout.window", err.Error(), "write times in UTC, 02:00-05:00 for every day or sat:22:00-sun:04:00 for every week")
+		v.fail("rollout.window", err.Error(), "write times in UTC, 02:00-05:00 for every day or sat:22:00-sun:04:00 for every week")
 	}
 }
 

@@ -34,22 +34,22 @@ func (v *validator) volumes() {
 	c := v.config.Volumes
 	paths := slices.Clone(c.InstanceStore)
 	for i, path := range c.InstanceStore {
-		v.mountPoint(at("volumes.instanceStore", i), path)
+		v.mountPoint(itemPath("volumes.instanceStore", i), path)
 	}
 	for i, e := range c.EBS {
-		path := at("volumes.ebs", i)
+		path := itemPath("volumes.ebs", i)
 		v.mountPoint(path+".path", e.Path)
 		key, _, _ := strings.Cut(e.Tag, "=")
 		if key == "" || strings.ContainsAny(e.Tag, "*?\\") {
-			v.bad(path+".tag", "not a tag: "+quote(e.Tag), "write KEY or KEY=VALUE: rekindle:volume=etcd-main")
+			v.fail(path+".tag", "not a tag: "+quote(e.Tag), "write KEY or KEY=VALUE: rekindle:volume=etcd-main")
 		}
 		for j, other := range c.EBS[:i] {
 			if o, value, _ := strings.Cut(other.Tag, "="); o == key && (value == "" || e.Tag == key || other.Tag == e.Tag) {
-				v.bad(path+".tag", "also finds the volumes of "+at("volumes.ebs", j), "give the volumes of each path a value of their own: "+cmp.Or(key, "KEY")+"=VALUE")
+				v.fail(path+".tag", "also finds the volumes of "+itemPath("volumes.ebs", j), "give the volumes of each path a value of their own: "+cmp.Or(key, "KEY")+"=VALUE")
 			}
 		}
 		if slices.Contains(paths, e.Path) {
-			v.bad(path+".path", quote(e.Path)+" is already used by another volume", "write another path")
+			v.fail(path+".path", quote(e.Path)+" is already used by another volume", "write another path")
 		}
 		paths = append(paths, e.Path)
 	}
@@ -58,6 +58,6 @@ func (v *validator) volumes() {
 
 func (v *validator) mountPoint(path, text string) {
 	if !mountPoint.MatchString(text) || strings.HasPrefix(text+"/", agentStateDir+"/") || strings.HasPrefix(agentStateDir, text+"/") {
-		v.bad(path, "nothing can be mounted there: "+quote(text), "write a directory below /var or /opt, for instance /var/lib/etcd/main")
+		v.fail(path, "nothing can be mounted there: "+quote(text), "write a directory below /var or /opt, for instance /var/lib/etcd/main")
 	}
 }

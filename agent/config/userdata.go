@@ -37,7 +37,7 @@ func UserData(data []byte) ([]Layer, Kind, Problems) { return Read("user-data", 
 
 // Read is like UserData, but uses name in messages, for instance for a file or standard input.
 func Read(name string, data []byte) ([]Layer, Kind, Problems) {
-	r := reader{file: name}
+	r := userDataReader{file: name}
 	if len(data) > maxUserData {
 		r.problems = append(r.problems, Problem{File: name, Warning: true,
 			Message: fmt.Sprintf("%d bytes; EC2 accepts at most %d", len(data), maxUserData),
@@ -47,19 +47,19 @@ func Read(name string, data []byte) ([]Layer, Kind, Problems) {
 	return layers, kind, r.problems.sorted()
 }
 
-// reader collects problems over the nested forms.
-type reader struct {
+// userDataReader collects problems over the nested forms.
+type userDataReader struct {
 	file     string
 	problems Problems
 	parts    int // numbers the parts across nesting, in order of appearance
 }
 
-func (r *reader) fail(l Layer, line, column int, message, remedy string) {
+func (r *userDataReader) fail(l Layer, line, column int, message, remedy string) {
 	r.problems = append(r.problems, newSource(l).at(line, column, Problem{Message: message, Remedy: remedy}))
 }
 
 // read unwraps the nested forms of l and returns the layers inside.
-func (r *reader) read(l Layer) ([]Layer, Kind) {
+func (r *userDataReader) read(l Layer) ([]Layer, Kind) {
 	l, ok := r.unwrap(l)
 	if !ok {
 		return nil, KindNone
@@ -87,13 +87,13 @@ func (r *reader) read(l Layer) ([]Layer, Kind) {
 	}
 }
 
-// scripts are the first lines that cloud-init acts on.
-var scripts = []string{"#!", "#cloud-config", "#cloud-boothook", "#include", "#part-handler", "#upstart-job", "## template:"}
+// scriptPrefixes are the first lines that cloud-init acts on.
+var scriptPrefixes = []string{"#!", "#cloud-config", "#cloud-boothook", "#include", "#part-handler", "#upstart-job", "## template:"}
 
 var (
-	header   = lazyRegexp(`^[!-9;-~]+:`)
-	envLine  = lazyRegexp(`^[ \t]*(export[ \t]+)?[A-Za-z_][A-Za-z0-9_]*=`)
-	yamlLine = lazyRegexp(`^([ \t]*[{\[]|---|%|- |[ \t]*(<<|[?*&!]|"[^"]*"|'[^']*'|[^\s#=:<\[{][^#=:]*)[ \t]*:([ \t]|$)|[ \t]*[?*&!])`)
+	headerLine = lazyRegexp(`^[!-9;-~]+:`)
+	envLine    = lazyRegexp(`^[ \t]*(export[ \t]+)?[A-Za-z_][A-Za-z0-9_]*=`)
+	yamlLine   = lazyRegexp(`^([ \t]*[{\[]|---|%|- |[ \t]*(<<|[?*&!]|"[^"]*"|'[^']*'|[^\s#=:<\[{][^#=:]*)[ \t]*:([ \t]|$)|[ \t]*[?*&!])`)
 )
 
 // detect returns the form of data that is neither compressed nor encoded, or "" if it is unknown.
@@ -101,7 +101,7 @@ func detect(data []byte) Kind {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return KindNone
 	}
-	for _, first := range scripts {
+	for _, first := range scriptPrefixes {
 		if bytes.HasPrefix(data, []byte(first)) {
 			return KindScript
 		}
@@ -125,7 +125,7 @@ func detect(data []byte) Kind {
 }
 
 // unknownForm reports unrecognized user-data and lists the accepted forms.
-func (r *reader) unknownForm(l Layer) {
+func (r *userDataReader) unknownForm(l Layer) {
 	if _, bad := newSource(l).text(l.Data); bad != nil {
 		r.problems = append(r.problems, *bad)
 		return

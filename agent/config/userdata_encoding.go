@@ -16,7 +16,7 @@ const maxWraps = 4
 var gzipMagic = []byte{0x1f, 0x8b}
 
 // unwrap decompresses and decodes until neither gzip nor base64 is left. Positions then refer to the decoded text.
-func (r *reader) unwrap(l Layer) (Layer, bool) {
+func (r *userDataReader) unwrap(l Layer) (Layer, bool) {
 	for range maxWraps {
 		l.Data = bytes.TrimPrefix(l.Data, utf8BOM)
 		switch {
@@ -33,7 +33,7 @@ func (r *reader) unwrap(l Layer) (Layer, bool) {
 		case isMIME(l.Data) || !looksLikeBase64(l.Data):
 			return l, true
 		default:
-			data, err := decode64(l.Data)
+			data, err := decodeBase64(l.Data)
 			if err == nil && isKnownForm(data, maxWraps) {
 				l = decoded(l, data)
 				continue
@@ -105,8 +105,8 @@ func looksLikeBase64(data []byte) bool {
 	return len(bytes.Trim(data, " \t\r\n")) > 0 && len(bytes.Trim(data, characters+" \t\r\n")) == 0
 }
 
-// decode64 decodes either alphabet, with or without padding, broken into lines or not.
-func decode64(data []byte) ([]byte, error) {
+// decodeBase64 decodes either alphabet, with or without padding, broken into lines or not.
+func decodeBase64(data []byte) ([]byte, error) {
 	text := strings.NewReplacer(" ", "", "\t", "", "\r", "", "\n", "", "-", "+", "_", "/").Replace(string(data))
 	text = strings.TrimRight(text, "=")
 	return base64.RawStdEncoding.DecodeString(text)
@@ -118,7 +118,7 @@ func isKnownForm(data []byte, wraps int) bool {
 		return true
 	}
 	if wraps > 0 && looksLikeBase64(data) {
-		if inner, err := decode64(data); err == nil && isKnownForm(inner, wraps-1) {
+		if inner, err := decodeBase64(data); err == nil && isKnownForm(inner, wraps-1) {
 			return true
 		}
 	}

@@ -16,10 +16,10 @@ type assignment struct {
 	column, valueColumn int // of the name and of the value
 }
 
-var assign = lazyRegexp(`^([ \t]*(?:export[ \t]+)?)([A-Za-z_][A-Za-z0-9_]*)=(.*)$`)
+var assignmentLine = lazyRegexp(`^([ \t]*(?:export[ \t]+)?)([A-Za-z_][A-Za-z0-9_]*)=(.*)$`)
 
 // envLines reads the legacy NAME=VALUE form. It supports comments, `export` and shell quoting, but no expansion.
-func (r *reader) envLines(l Layer) []Layer {
+func (r *userDataReader) envLines(l Layer) []Layer {
 	data, bad := newSource(l).text(l.Data)
 	if bad != nil {
 		r.problems = append(r.problems, *bad)
@@ -34,7 +34,7 @@ func (r *reader) envLines(l Layer) []Layer {
 		if t := strings.TrimLeft(line, " \t"); t == "" || t[0] == '#' {
 			continue
 		}
-		m := assign.FindStringSubmatch(line)
+		m := assignmentLine.FindStringSubmatch(line)
 		if m == nil {
 			r.fail(l, n, 1, "neither NAME=VALUE nor a comment", "the first line makes this the KEY=VALUE form; use that form throughout, or use only YAML")
 			continue
@@ -77,7 +77,7 @@ func unquote(text string) (value, problem, remedy string) {
 			case c == '\\' && mark == '"' && i+1 < len(text) && strings.IndexByte("\"\\$`", text[i+1]) >= 0:
 				i++
 				b.WriteByte(text[i])
-			case mark == '"' && (c == '`' || c == '$' && expands(text[i:])):
+			case mark == '"' && (c == '`' || c == '$' && isExpansion(text[i:])):
 				return "", "the shell's expansion is not available here", "write the value itself, or put it between single quotes"
 			default:
 				b.WriteByte(c)
@@ -93,7 +93,7 @@ func unquote(text string) (value, problem, remedy string) {
 	switch {
 	case strings.HasSuffix(text, `\`):
 		return "", "a line cannot be continued", "write the value on one line"
-	case strings.ContainsRune(text, '`'), strings.Contains(text, "$") && expands(text[strings.IndexByte(text, '$'):]):
+	case strings.ContainsRune(text, '`'), strings.Contains(text, "$") && isExpansion(text[strings.IndexByte(text, '$'):]):
 		return "", "the shell's expansion is not available here", "write the value itself, or put it between single quotes"
 	case strings.ContainsAny(text, " \t\"'"):
 		return "", "a space or a quote in an unquoted value", "put the value between quotes"
@@ -101,7 +101,7 @@ func unquote(text string) (value, problem, remedy string) {
 	return text, "", ""
 }
 
-func expands(text string) bool {
+func isExpansion(text string) bool {
 	return len(text) > 1 && (text[1] == '(' || text[1] == '{' || text[1] == '_' || text[1] >= 'a' && text[1] <= 'z' || text[1] >= 'A' && text[1] <= 'Z')
 }
 
@@ -123,44 +123,44 @@ var legacyFields = map[string]string{
 
 // Legacy variables that locate the store.
 var (
-	buckets  = []string{"ASSETS_BUCKET", "S3_BUCKET", "BUCKET"}
-	prefixes = []string{"ASSETS_PREFIX", "S3_PREFIX", "PREFIX"}
+	bucketVariables = []string{"ASSETS_BUCKET", "S3_BUCKET", "BUCKET"}
+	prefixVariables = []string{"ASSETS_PREFIX", "S3_PREFIX", "PREFIX"}
 )
 
 var versionLike = lazyRegexp(`^v?[0-9]+\.[0-9]+\.[0-9]+([-+][0-9A-Za-z.-]+)?$`)
 
 // translate builds the equivalent YAML tree. Each node keeps the position of its source line.
-func (r *reader) translate(l Layer, all []assignment) *yaml.Node {
+func (r *userDataReader) translate(l Layer, all []assignment) *yaml.Node {
 	root := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Line: 1, Column: 1}
-	by := map[string]assignment{}
+	byName := map[string]assignment{}
 	for _, a := range all {
-		by[a.name] = a
+		byName[a.name] = a
 	}
 	for _, a := range all {
 		path, known := legacyFields[a.name]
 		if !known {
-			set(root, "env."+a.name, a, a.value)
+			setPath(root, "env."+a.name, a, a.value)
 		}
 		switch {
 		case a.value == "" && known: // treat an empty template variable as unset
 		case known:
-			if !set(root, path, a, normalize(path, a.value)) {
+			if !setPath(root, path, a, normalize(path, a.value)) {
 				r.fail(l, a.line, a.column, a.name+": "+path+" is set by an earlier line", "keep one of them")
 			}
 		case a.name == "KUBERNETES_RELEASE":
 			// In older stores this names the release directory. Use it as the version if it looks like one.
 			switch {
-			case by["KUBERNETES_VERSION"].value != "":
+			case byName["KUBERNETES_VERSION"].value != "":
 			case versionLike.MatchString(a.value):
-				set(root, "kubernetes.version", a, strings.TrimPrefix(a.value, "v"))
+				setPath(root, "kubernetes.version", a, strings.TrimPrefix(a.value, "v"))
 			default:
 				r.warn(l, a, a.name+" is not a version, so it is only exported to scripts", "set KUBERNETES_VERSION")
 			}
-		case slices.Contains(buckets, a.name) && a.value != "":
-			if by["STORE"].value == "" && by["STORE_URL"].value == "" {
-				set(root, "store", a, storeOf(a.value, by))
+		case slices.Contains(bucketVariables, a.name) && a.value != "":
+			if byName["STORE"].value == "" && byName["STORE_URL"].value == "" {
+				setPath(root, "store", a, storeURL(a.value, byName))
 			}
-		case slices.Contains(prefixes, a.name):
+		case slices.Contains(prefixVariables, a.name):
 		default:
 			r.warn(l, a, a.name+" has no field of its own, so it is only exported to scripts and templates",
 				"remove it if nothing reads it, or see the KEY=VALUE table in docs/config.md")
@@ -169,15 +169,15 @@ func (r *reader) translate(l Layer, all []assignment) *yaml.Node {
 	return root
 }
 
-func (r *reader) warn(l Layer, a assignment, message, remedy string) {
+func (r *userDataReader) warn(l Layer, a assignment, message, remedy string) {
 	r.problems = append(r.problems, newSource(l).at(a.line, a.column, Problem{Message: message, Remedy: remedy, Warning: true}))
 }
 
-// storeOf builds the store URL from a bucket, with or without scheme, and an optional prefix variable.
-func storeOf(bucket string, by map[string]assignment) string {
+// storeURL builds the store URL from a bucket, with or without scheme, and an optional prefix variable.
+func storeURL(bucket string, byName map[string]assignment) string {
 	store := "s3://" + strings.Trim(strings.TrimPrefix(bucket, "s3://"), "/")
-	for _, name := range prefixes {
-		if prefix := strings.Trim(by[name].value, "/"); prefix != "" {
+	for _, name := range prefixVariables {
+		if prefix := strings.Trim(byName[name].value, "/"); prefix != "" {
 			return store + "/" + prefix
 		}
 	}
@@ -205,19 +205,19 @@ func normalize(path, value string) string {
 	return value
 }
 
-// set stores a value at a dotted path in a mapping. It returns false if the path is already set.
-func set(n *yaml.Node, path string, a assignment, value string) bool {
-	name, rest, deeper := strings.Cut(path, ".")
+// setPath stores a value at a dotted path in a mapping. It returns false if the path is already set.
+func setPath(n *yaml.Node, path string, a assignment, value string) bool {
+	name, rest, nested := strings.Cut(path, ".")
 	for i := 0; i < len(n.Content); i += 2 {
 		if n.Content[i].Value == name {
-			return deeper && set(n.Content[i+1], rest, a, value)
+			return nested && setPath(n.Content[i+1], rest, a, value)
 		}
 	}
-	below := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value, Style: yaml.DoubleQuotedStyle, Line: a.line, Column: a.valueColumn}
-	if deeper {
-		below = &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Line: a.line, Column: a.column}
-		set(below, rest, a, value)
+	child := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value, Style: yaml.DoubleQuotedStyle, Line: a.line, Column: a.valueColumn}
+	if nested {
+		child = &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Line: a.line, Column: a.column}
+		setPath(child, rest, a, value)
 	}
-	n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: name, Line: a.line, Column: a.column}, below)
+	n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: name, Line: a.line, Column: a.column}, child)
 	return true
 }

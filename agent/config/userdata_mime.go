@@ -31,7 +31,7 @@ func isMIME(data []byte) bool {
 		line = strings.TrimRight(line, "\r\n")
 		name, _, ok := strings.Cut(strings.ToLower(line), ":")
 		switch {
-		case line == "" || !ok && !folded(line):
+		case line == "" || !ok && !isContinuation(line):
 			return false
 		case name == "mime-version", name == "content-type", name == "content-transfer-encoding":
 			return true
@@ -40,10 +40,10 @@ func isMIME(data []byte) bool {
 	return false
 }
 
-func folded(line string) bool { return line != "" && (line[0] == ' ' || line[0] == '\t') }
+func isContinuation(line string) bool { return line != "" && (line[0] == ' ' || line[0] == '\t') }
 
 // mime reads a whole message.
-func (r *reader) mime(l Layer) ([]Layer, Kind) {
+func (r *userDataReader) mime(l Layer) ([]Layer, Kind) {
 	if text := bytes.TrimLeft(l.Data, " \t\r\n"); len(text) < len(l.Data) {
 		r.fail(l, 1, 1, "MIME: an empty line before the headers", "begin with the line that says Content-Type")
 		l.skip += bytes.Count(l.Data[:len(l.Data)-len(text)], []byte("\n"))
@@ -54,30 +54,30 @@ func (r *reader) mime(l Layer) ([]Layer, Kind) {
 			`begin with "MIME-Version: 1.0", "Content-Type: multipart/mixed; boundary=..." and an empty line`)
 		return nil, KindMIME
 	}
-	layers, others := r.entity(l, "", 0)
+	layers, others := r.readEntity(l, "", 0)
 	if len(layers) == 0 && others > 0 && len(r.problems.Errors()) == 0 {
 		return nil, KindScript // all parts are for cloud-init
 	}
 	return layers, KindMIME
 }
 
-// entity is a part, or the whole message: its headers and its body.
-type entity struct {
+// mimeEntity is a part, or the whole message: its headers and its body.
+type mimeEntity struct {
 	headers map[string]string // by lower-case name
 	lines   map[string]int    // line number of each header
 	body    Layer
-	broken  int // the line that is neither a header nor empty, or 0
+	badLine int // the line that is neither a header nor empty, or 0
 }
 
-// entity reads one part (part is "" for the whole message). others counts the parts in it that are not rekindle configuration.
-func (r *reader) entity(l Layer, part string, depth int) (layers []Layer, others int) {
+// readEntity reads one part (part is "" for the whole message). others counts the parts in it that are not rekindle configuration.
+func (r *userDataReader) readEntity(l Layer, part string, depth int) (layers []Layer, others int) {
 	e := splitHeaders(l)
 	kind, boundary := e.contentType()
 	prefix := strings.TrimSpace("MIME "+part) + ": " // of messages
 	switch {
 	case strings.HasPrefix(kind, "multipart/"):
-		if e.broken > 0 {
-			r.fail(l, e.broken, 1, prefix+"no empty line after the headers", "put an empty line before this one")
+		if e.badLine > 0 {
+			r.fail(l, e.badLine, 1, prefix+"no empty line after the headers", "put an empty line before this one")
 			return nil, 0
 		}
 		if depth >= maxNesting {
@@ -86,7 +86,7 @@ func (r *reader) entity(l Layer, part string, depth int) (layers []Layer, others
 		}
 		return r.multipart(e, boundary, prefix, depth)
 	case kind == PartType:
-		return r.leaf(l, e, part, prefix), 0
+		return r.configPart(l, e, part, prefix), 0
 	case strings.Contains(kind, "rekindle"):
 		r.fail(l, e.lines["content-type"], 1, prefix+"unknown content type "+quote(kind), "write Content-Type: "+PartType)
 		return nil, 0
@@ -107,7 +107,7 @@ func isDelimiter(line string) bool {
 }
 
 // multipart splits the body at its boundary lines and reads each part.
-func (r *reader) multipart(e entity, boundary, prefix string, depth int) (layers []Layer, others int) {
+func (r *userDataReader) multipart(e mimeEntity, boundary, prefix string, depth int) (layers []Layer, others int) {
 	l := e.body
 	if boundary == "" {
 		r.fail(Layer{Name: l.Name, file: l.file}, 0, 0, prefix+"multipart without a boundary", `write Content-Type: multipart/mixed; boundary="BOUNDARY"`)
@@ -115,16 +115,16 @@ func (r *reader) multipart(e entity, boundary, prefix string, depth int) (layers
 	}
 	var parts []Layer
 	lines := slices.Collect(bytes.Lines(l.Data))
-	begun, closed := -1, false // begun is the line after the boundary
+	start, closed := -1, false // start is the open part's first line, or -1
 	end := func(n int) {
 		part := l
-		part.Data, part.skip = bytes.Join(lines[begun:n], nil), l.skip+begun
+		part.Data, part.skip = bytes.Join(lines[start:n], nil), l.skip+start
 		parts = append(parts, part)
 	}
 	for n, line := range lines {
 		switch text := strings.TrimRight(string(line), " \t\r\n"); {
 		case text == "--"+boundary, text == "--"+boundary+"--":
-			if begun >= 0 {
+			if start >= 0 {
 				end(n)
 				// The line break before a boundary belongs to the boundary. In a gzip part it would be trailing garbage.
 				part := &parts[len(parts)-1]
@@ -136,22 +136,22 @@ func (r *reader) multipart(e entity, boundary, prefix string, depth int) (layers
 			if closed {
 				r.fail(l, n+1, 1, prefix+"a boundary after the closing one", "remove the two dashes at the end of the earlier boundary line")
 			}
-			if begun = n + 1; text != "--"+boundary {
-				begun, closed = -1, true
+			if start = n + 1; text != "--"+boundary {
+				start, closed = -1, true
 			}
-		case isDelimiter(text) && resembles(text, boundary):
-			r.fail(l, n+1, 1, prefix+"the line "+quote(text)+" is not the boundary", "write --"+clip(boundary, 70)+", with two more dashes after the last part")
+		case isDelimiter(text) && isMisspeltBoundary(text, boundary):
+			r.fail(l, n+1, 1, prefix+"the line "+quote(text)+" is not the boundary", "write --"+truncate(boundary, 70)+", with two more dashes after the last part")
 		}
 	}
 	switch {
-	case begun < 0 && len(parts) == 0 && !closed:
-		meant := slices.IndexFunc(lines, func(line []byte) bool { return isDelimiter(string(line)) })
-		r.fail(l, meant+1, 1, prefix+"the boundary "+quote("--"+boundary)+" does not occur",
+	case start < 0 && len(parts) == 0 && !closed:
+		candidate := slices.IndexFunc(lines, func(line []byte) bool { return isDelimiter(string(line)) })
+		r.fail(l, candidate+1, 1, prefix+"the boundary "+quote("--"+boundary)+" does not occur",
 			"the lines between the parts must be --BOUNDARY, with the BOUNDARY of the Content-Type header")
 		return nil, 0
-	case begun >= 0:
+	case start >= 0:
 		end(len(lines))
-		r.fail(l, len(lines), 1, prefix+"the closing boundary is missing: the user-data may be cut off", "end with the line --"+clip(boundary, 70)+"--")
+		r.fail(l, len(lines), 1, prefix+"the closing boundary is missing: the user-data may be cut off", "end with the line --"+truncate(boundary, 70)+"--")
 	}
 	for _, part := range parts {
 		r.parts++
@@ -159,22 +159,22 @@ func (r *reader) multipart(e entity, boundary, prefix string, depth int) (layers
 			r.fail(part, 1, 1, prefix+fmt.Sprintf("more than %d parts", maxParts), "merge parts")
 			break
 		}
-		got, ignored := r.entity(part, fmt.Sprintf("part %d", r.parts), depth+1)
+		got, ignored := r.readEntity(part, fmt.Sprintf("part %d", r.parts), depth+1)
 		layers, others = append(layers, got...), others+ignored
 	}
 	return layers, others
 }
 
-// resembles reports whether line is a misspelt boundary rather than a line that happens to begin with dashes.
-func resembles(line, boundary string) bool {
+// isMisspeltBoundary reports whether line is a misspelt boundary rather than a line that happens to begin with dashes.
+func isMisspeltBoundary(line, boundary string) bool {
 	const marks = "-= \t"
 	core := strings.Trim(boundary, marks)
 	return core != "" && strings.EqualFold(strings.Trim(line, marks), core)
 }
 
 // splitHeaders reads headers up to the empty line. If that is missing, the body starts at the first non-header line.
-func splitHeaders(l Layer) entity {
-	e := entity{headers: map[string]string{}, lines: map[string]int{}, body: l}
+func splitHeaders(l Layer) mimeEntity {
+	e := mimeEntity{headers: map[string]string{}, lines: map[string]int{}, body: l}
 	rest, n, last := l.Data, 0, ""
 	for len(rest) > 0 {
 		raw, after, _ := bytes.Cut(rest, []byte("\n"))
@@ -184,19 +184,19 @@ func splitHeaders(l Layer) entity {
 			rest = after
 			break
 		}
-		if folded(line) && last != "" {
+		if isContinuation(line) && last != "" {
 			e.headers[last] += " " + strings.TrimSpace(line)
 			rest = after
 			continue
 		}
-		if !header.MatchString(line) {
-			e.broken = n
+		if !headerLine.MatchString(line) {
+			e.badLine = n
 			n--
 			break
 		}
 		name, value, _ := strings.Cut(line, ":")
 		last = strings.ToLower(name)
-		if _, twice := e.headers[last]; !twice {
+		if _, duplicate := e.headers[last]; !duplicate {
 			e.headers[last], e.lines[last] = strings.TrimSpace(value), n
 		}
 		rest = after
@@ -209,7 +209,7 @@ var boundaryParam = lazyRegexp(`(?i);\s*boundary\s*=\s*("([^"]*)"|[^;\s]+)`)
 
 // contentType returns the lower-case media type and the boundary. Like cloud-init, it accepts a boundary that lacks required quotes
 // (`boundary====x`).
-func (e entity) contentType() (kind, boundary string) {
+func (e mimeEntity) contentType() (kind, boundary string) {
 	text := e.headers["content-type"]
 	if kind, params, err := mime.ParseMediaType(text); err == nil {
 		return kind, params["boundary"]
@@ -221,7 +221,7 @@ func (e entity) contentType() (kind, boundary string) {
 	return strings.ToLower(strings.TrimSpace(kind)), boundary
 }
 
-func (e entity) filename() string {
+func (e mimeEntity) filename() string {
 	_, params, err := mime.ParseMediaType(e.headers["content-disposition"])
 	if err != nil {
 		return ""
@@ -234,23 +234,23 @@ func (e entity) filename() string {
 	}, params["filename"])
 }
 
-// leaf decodes a configuration part into one YAML layer, or none on error.
-func (r *reader) leaf(l Layer, e entity, part, prefix string) []Layer {
-	broken := e.broken
+// configPart decodes a configuration part into one YAML layer, or none on error.
+func (r *userDataReader) configPart(l Layer, e mimeEntity, part, prefix string) []Layer {
+	badLine := e.badLine
 	for name, n := range e.lines {
 		// `cluster: NAME` right under the headers looks like one of them.
-		if !strings.HasPrefix(name, "content-") && !strings.HasPrefix(name, "x-") && name != "mime-version" && part != "" && (broken == 0 || n < broken) {
-			broken = n
+		if !strings.HasPrefix(name, "content-") && !strings.HasPrefix(name, "x-") && name != "mime-version" && part != "" && (badLine == 0 || n < badLine) {
+			badLine = n
 		}
 	}
-	if broken > 0 {
-		r.fail(l, broken, 1, prefix+"no empty line between its headers and its content", "put an empty line before this one")
+	if badLine > 0 {
+		r.fail(l, badLine, 1, prefix+"no empty line between its headers and its content", "put an empty line before this one")
 		return nil
 	}
 	body := e.body
 	body.Name = strings.TrimSpace(r.file + " " + part)
 	if name := e.filename(); name != "" {
-		body.Name += " (" + clip(name, 60) + ")"
+		body.Name += " (" + truncate(name, 60) + ")"
 	}
 	encoding := strings.ToLower(e.headers["content-transfer-encoding"])
 	var data []byte
@@ -258,7 +258,7 @@ func (r *reader) leaf(l Layer, e entity, part, prefix string) []Layer {
 	switch encoding {
 	case "", "7bit", "8bit", "binary":
 	case "base64":
-		data, err = decode64(body.Data)
+		data, err = decodeBase64(body.Data)
 	case "quoted-printable":
 		data, err = io.ReadAll(io.LimitReader(quotedprintable.NewReader(bytes.NewReader(body.Data)), maxLayer+1))
 	default:

@@ -13,10 +13,10 @@ import (
 
 // validator checks the values after all layers are merged. Missing values are not errors here: see Complete.
 type validator struct {
-	config   *Config
-	origins  map[string]origin
-	decoding Problems // from the decoder; follow-on problems are suppressed
-	problems Problems
+	config         *Config
+	origins        map[string]origin
+	decodeProblems Problems // from the decoder; follow-on problems are suppressed
+	problems       Problems
 }
 
 func (v *validator) all() {
@@ -40,7 +40,7 @@ func (v *validator) all() {
 	v.units()
 }
 
-func (v *validator) bad(path, message, remedy string) {
+func (v *validator) fail(path, message, remedy string) {
 	v.add(path, false, Problem{Message: message, Remedy: remedy})
 }
 
@@ -48,20 +48,20 @@ func (v *validator) warn(path, message, remedy string) {
 	v.add(path, false, Problem{Message: message, Remedy: remedy, Warning: true})
 }
 
-// badKey is like bad, but points at the key instead of the value.
-func (v *validator) badKey(path, message, remedy string) {
+// failKey is like fail, but points at the key instead of the value.
+func (v *validator) failKey(path, message, remedy string) {
 	v.add(path, true, Problem{Message: message, Remedy: remedy})
 }
 
 func (v *validator) add(path string, key bool, p Problem) {
-	for _, d := range v.decoding {
-		if d.Path != "" && !d.Warning && (d.Path == path || under(path, d.Path) || under(d.Path, path)) {
+	for _, d := range v.decodeProblems {
+		if d.Path != "" && !d.Warning && (d.Path == path || isUnder(path, d.Path) || isUnder(d.Path, path)) {
 			return
 		}
 	}
 	p.Path = path
 	// If no layer set the value, use the position of the nearest parent that was set.
-	for at := path; at != ""; at = parent(at) {
+	for at := path; at != ""; at = parentPath(at) {
 		if o, ok := v.origins[at]; ok {
 			line, column := o.line, o.column
 			if key && at == path {
@@ -93,8 +93,8 @@ func uniqueBy[T any](v *validator, list string, items []T, key func(T) string, f
 		if k == "" {
 			continue
 		}
-		if j, twice := first[k]; twice {
-			v.bad(at(list, i)+field, quote(k)+" is in the list twice, first as item "+fmt.Sprint(j), "keep one of them")
+		if j, duplicate := first[k]; duplicate {
+			v.fail(itemPath(list, i)+field, quote(k)+" is in the list twice, first as item "+fmt.Sprint(j), "keep one of them")
 			continue
 		}
 		first[k] = i
@@ -104,11 +104,11 @@ func uniqueBy[T any](v *validator, list string, items []T, key func(T) string, f
 // singleLine checks that value fits on one line of an environment file or a command line.
 func (v *validator) singleLine(path, value string) bool {
 	if strings.ContainsAny(value, "\n\r") {
-		v.bad(path, "more than one line", "write one line")
+		v.fail(path, "more than one line", "write one line")
 		return false
 	}
 	if strings.Contains(value, "\x00") {
-		v.bad(path, "it has a zero byte", `leave out \0`)
+		v.fail(path, "it has a zero byte", `leave out \0`)
 		return false
 	}
 	return true
@@ -118,22 +118,22 @@ func (v *validator) general() {
 	c := v.config
 	v.domain("cluster", c.Cluster)
 	if len(c.Cluster) > 200 {
-		v.bad("cluster", "longer than 200 characters", "the names of its API servers must still fit into DNS")
+		v.fail("cluster", "longer than 200 characters", "the names of its API servers must still fit into DNS")
 	}
 	if v.singleLine("environment", c.Environment) && len(c.Environment) > 256 {
-		v.bad("environment", "longer than 256 bytes", "write a short name")
+		v.fail("environment", "longer than 256 bytes", "write a short name")
 	}
 	if c.Store != "" {
 		v.location("store", c.Store, "s3", "dir")
 	}
 	for i, m := range c.Mirrors {
-		v.location(at("mirrors", i), m, "s3", "https", "http", "dir")
+		v.location(itemPath("mirrors", i), m, "s3", "https", "http", "dir")
 	}
 	uniqueBy(v, "mirrors", c.Mirrors, func(m string) string { return strings.TrimRight(m, "/") }, "")
 	for name, value := range c.Env {
-		v.singleLine(join("env", name), value)
+		v.singleLine(childPath("env", name), value)
 		if value != "" && secretName.MatchString(name) {
-			v.warn(join("env", name), "the name suggests a secret, and everyone on the node can read the environment",
+			v.warn(childPath("env", name), "the name suggests a secret, and everyone on the node can read the environment",
 				"write a file with `from:` instead")
 		}
 	}
@@ -146,25 +146,25 @@ func (v *validator) assets() {
 	}
 	var key minisign.PublicKey
 	if err := key.UnmarshalText([]byte(a.PublicKey)); err != nil || strings.ContainsAny(a.PublicKey, "\n ") {
-		v.bad("assets.publicKey", "not a minisign public key: "+quote(a.PublicKey), "write the second line of minisign.pub, 56 characters that begin with RW")
+		v.fail("assets.publicKey", "not a minisign public key: "+quote(a.PublicKey), "write the second line of minisign.pub, 56 characters that begin with RW")
 	}
 	if a.Unverified {
-		v.bad("assets.unverified", "unverified and publicKey are mutually exclusive", "remove one of them")
+		v.fail("assets.unverified", "unverified and publicKey are mutually exclusive", "remove one of them")
 	}
 }
 
-// services lists the AWS services whose endpoints can be overridden.
-var services = []string{"s3", "ec2", "autoscaling", "sts", "ssm", "kms", "route53", "imds"}
+// awsServices lists the AWS services whose endpoints can be overridden.
+var awsServices = []string{"s3", "ec2", "autoscaling", "sts", "ssm", "kms", "route53", "imds"}
 
 func (v *validator) aws() {
 	for name, text := range v.config.AWS.Endpoints {
-		path := join("aws.endpoints", name)
-		if !slices.Contains(services, name) {
-			v.badKey(path, "unknown service "+quote(name), "the services are "+strings.Join(services, ", "))
+		path := childPath("aws.endpoints", name)
+		if !slices.Contains(awsServices, name) {
+			v.failKey(path, "unknown service "+quote(name), "the services are "+strings.Join(awsServices, ", "))
 			continue
 		}
 		u := v.endpoint(path, text, []string{"https", "http"}, true)
-		if u != nil && u.Scheme == "http" && name != "imds" && !loopback(u.Hostname()) {
+		if u != nil && u.Scheme == "http" && name != "imds" && !isLoopback(u.Hostname()) {
 			v.warn(path, "http:// leaves responses unprotected in transit", "use https://")
 		}
 	}
@@ -179,12 +179,12 @@ func (v *validator) metrics() {
 	name, port, err := net.SplitHostPort(listen)
 	switch {
 	case err != nil || !isPort(port):
-		v.bad("metrics.listen", "not an address with a port: "+quote(listen), remedy)
+		v.fail("metrics.listen", "not an address with a port: "+quote(listen), remedy)
 	case name == "":
-		v.bad("metrics.listen", "no address in "+quote(listen), "write 0.0.0.0:"+port+" or [::]:"+port+" for every address of the node")
+		v.fail("metrics.listen", "no address in "+quote(listen), "write 0.0.0.0:"+port+" or [::]:"+port+" for every address of the node")
 	case name != "localhost" && !isAddress(name):
-		v.bad("metrics.listen", "not an IP address: "+quote(name), remedy)
+		v.fail("metrics.listen", "not an IP address: "+quote(name), remedy)
 	case port == strconv.Itoa(v.config.Join.Port):
-		v.bad("metrics.listen", "port "+port+" is already used by join.port", "choose another one")
+		v.fail("metrics.listen", "port "+port+" is already used by join.port", "choose another one")
 	}
 }

@@ -63,13 +63,13 @@ func (v *validator) value(path string, value reflect.Value, tag reflect.StructTa
 		v.flags(path, x)
 	case Ref:
 		if x != "" && secretKind(string(x)) == "" && !x.valid() {
-			v.bad(path, "not a reference: "+quote(string(x)), "write s3:path/in/store, s3://bucket/key, ssm:/parameter or file:/path")
+			v.fail(path, "not a reference: "+quote(string(x)), "write s3:path/in/store, s3://bucket/key, ssm:/parameter or file:/path")
 		}
 	}
 	if kind, ok := stringFormats[tag.Get("keys")]; ok && value.Kind() == reflect.Map {
 		for _, key := range value.MapKeys() {
 			if name := key.String(); !kind.matches(name) {
-				v.badKey(join(path, name), "not "+kind.name+": "+quote(name), kind.remedy)
+				v.failKey(childPath(path, name), "not "+kind.name+": "+quote(name), kind.remedy)
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func (v *validator) value(path string, value reflect.Value, tag reflect.StructTa
 
 func (v *validator) text(path, text string, tag reflect.StructTag) {
 	if what := secretKind(text); what != "" {
-		v.bad(path, "contains "+what, "user-data and stores' cluster.yaml must not contain secrets: put it in SSM or the store and point to it with `from:`")
+		v.fail(path, "contains "+what, "user-data and stores' cluster.yaml must not contain secrets: put it in SSM or the store and point to it with `from:`")
 	}
 	if words := strings.Fields(tag.Get("oneof")); len(words) > 0 {
 		v.oneOf(path, text, words)
@@ -93,7 +93,7 @@ func (v *validator) text(path, text string, tag reflect.StructTag) {
 		v.kmsKey(path, text)
 	default:
 		if !stringFormats[kind].matches(text) {
-			v.bad(path, "not "+stringFormats[kind].name+": "+quote(text), stringFormats[kind].remedy)
+			v.fail(path, "not "+stringFormats[kind].name+": "+quote(text), stringFormats[kind].remedy)
 		}
 	}
 }
@@ -108,23 +108,23 @@ func (v *validator) oneOf(path, value string, choices []string) {
 			remedy = "did you mean " + c + "?"
 		}
 	}
-	v.bad(path, "unknown value "+quote(value), remedy)
+	v.fail(path, "unknown value "+quote(value), remedy)
 }
 
 // within checks that value is in range. Malformed limits reject every value, including the default.
 func (v *validator) within(path string, value reflect.Value, limits string) {
 	low, high, _ := strings.Cut(limits, " ")
 	if d, ok := value.Interface().(time.Duration); ok {
-		least, _ := time.ParseDuration(low)
-		most, _ := time.ParseDuration(high)
-		if d < least || d > most {
-			v.bad(path, fmt.Sprintf("%s is out of range", d), fmt.Sprintf("write a duration from %s to %s", least, most))
+		minimum, _ := time.ParseDuration(low)
+		maximum, _ := time.ParseDuration(high)
+		if d < minimum || d > maximum {
+			v.fail(path, fmt.Sprintf("%s is out of range", d), fmt.Sprintf("write a duration from %s to %s", minimum, maximum))
 		}
 		return
 	}
-	least, _ := strconv.ParseInt(low, 10, 64)
-	most, _ := strconv.ParseInt(high, 10, 64)
-	if n := value.Int(); n < least || n > most {
-		v.bad(path, fmt.Sprintf("%d is out of range", n), fmt.Sprintf("write %d to %d", least, most))
+	minimum, _ := strconv.ParseInt(low, 10, 64)
+	maximum, _ := strconv.ParseInt(high, 10, 64)
+	if n := value.Int(); n < minimum || n > maximum {
+		v.fail(path, fmt.Sprintf("%d is out of range", n), fmt.Sprintf("write %d to %d", minimum, maximum))
 	}
 }

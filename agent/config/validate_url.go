@@ -28,27 +28,27 @@ func (v *validator) location(path, text string, schemes ...string) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		v.bad(path, "not a URL: "+quote(text), remedy)
+		v.fail(path, "not a URL: "+quote(text), remedy)
 		return
 	case !slices.Contains(schemes, u.Scheme):
-		v.bad(path, "unknown scheme in "+quote(u.Redacted()), remedy)
+		v.fail(path, "unknown scheme in "+quote(u.Redacted()), remedy)
 		return
 	case v.rejectURLExtras(path, u):
 		return
 	}
 	p := strings.TrimSuffix(u.Path, "/")
 	switch {
-	case p != "" && !absolute(p):
-		v.bad(path, "the path "+quote(u.Path)+" has empty, . or .. elements", "write it without them")
+	case p != "" && !isCleanAbsolute(p):
+		v.fail(path, "the path "+quote(u.Path)+" has empty, . or .. elements", "write it without them")
 	case u.Scheme == "dir" && u.Host != "":
-		v.bad(path, "dir:// with two slashes names a host", "write dir:///"+clip(u.Host+u.Path, 100))
+		v.fail(path, "dir:// with two slashes names a host", "write dir:///"+truncate(u.Host+u.Path, 100))
 	case u.Scheme == "dir" && p == "":
-		v.bad(path, "no directory", remedy)
-	case u.Scheme == "s3" && (!bucket.MatchString(u.Host) || strings.Contains(u.Host, "..")):
-		v.bad(path, "not a bucket name: "+quote(u.Host), "write 3 to 63 lower-case letters, digits, dots and dashes")
+		v.fail(path, "no directory", remedy)
+	case u.Scheme == "s3" && (!bucketName.MatchString(u.Host) || strings.Contains(u.Host, "..")):
+		v.fail(path, "not a bucket name: "+quote(u.Host), "write 3 to 63 lower-case letters, digits, dots and dashes")
 	case u.Scheme == "https" || u.Scheme == "http":
 		if !isHost(u.Host) {
-			v.bad(path, "no host in "+quote(text), remedy)
+			v.fail(path, "no host in "+quote(text), remedy)
 		} else if u.Scheme == "http" && v.config.Assets.PublicKey == "" {
 			v.warn(path, "http:// without a signed manifest: an on-path attacker can replace every binary", "use https://, or sign the manifest and set assets.publicKey")
 		}
@@ -60,12 +60,12 @@ func (v *validator) rejectURLExtras(path string, u *url.URL) bool {
 	switch {
 	case u.User != nil:
 		n := len(v.problems)
-		v.bad(path, "a URL with a user or a password", "remove it: configuration must not contain secrets")
+		v.fail(path, "a URL with a user or a password", "remove it: configuration must not contain secrets")
 		for i := n; i < len(v.problems); i++ {
 			v.problems[i].source = ""
 		}
 	case u.RawQuery != "" || u.Fragment != "" || u.ForceQuery:
-		v.bad(path, "a URL with a query or a fragment", "remove what follows ? or #")
+		v.fail(path, "a URL with a query or a fragment", "remove what follows ? or #")
 	default:
 		return false
 	}
@@ -77,12 +77,12 @@ func (v *validator) endpoint(path, text string, schemes []string, withPath bool)
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.Host == "" || !isHost(u.Host):
-		v.bad(path, "not a URL: "+quote(text), "write "+schemes[0]+"://HOST:PORT")
+		v.fail(path, "not a URL: "+quote(text), "write "+schemes[0]+"://HOST:PORT")
 	case !slices.Contains(schemes, u.Scheme):
-		v.bad(path, "unknown scheme in "+quote(u.Redacted()), "write "+strings.Join(schemes, ":// or ")+"://")
+		v.fail(path, "unknown scheme in "+quote(u.Redacted()), "write "+strings.Join(schemes, ":// or ")+"://")
 	case v.rejectURLExtras(path, u):
 	case !withPath && u.Path != "" && u.Path != "/":
-		v.bad(path, "a URL with a path", "remove "+clip(u.Path, 60))
+		v.fail(path, "a URL with a path", "remove "+truncate(u.Path, 60))
 	default:
 		return u
 	}
@@ -128,15 +128,15 @@ func (v *validator) image(path, ref string) {
 	if i := strings.LastIndexByte(name, ':'); i > strings.LastIndexByte(name, '/') {
 		name, tag = name[:i], name[i+1:]
 		if !imageTag.MatchString(tag) {
-			v.bad(path, "not an image tag: "+quote(tag), "write REPOSITORY/NAME:TAG")
+			v.fail(path, "not an image tag: "+quote(tag), "write REPOSITORY/NAME:TAG")
 			return
 		}
 	}
 	switch {
 	case strings.Contains(ref, "://"):
-		v.bad(path, "an image reference must not have a scheme: "+quote(ref), "remove the scheme and ://")
+		v.fail(path, "an image reference must not have a scheme: "+quote(ref), "remove the scheme and ://")
 	case !imageName.MatchString(name) || digested && !digest.MatchString(sum):
-		v.bad(path, "not an image reference: "+quote(ref), "write REPOSITORY/NAME:TAG or REPOSITORY/NAME@sha256:DIGEST")
+		v.fail(path, "not an image reference: "+quote(ref), "write REPOSITORY/NAME:TAG or REPOSITORY/NAME@sha256:DIGEST")
 	case tag == "" && !digested, tag == "latest" && !digested:
 		v.warn(path, "the image is not pinned to a version", "add :TAG or @sha256:DIGEST")
 	}
@@ -146,11 +146,11 @@ func (v *validator) image(path, ref string) {
 func (v *validator) domain(path, name string) {
 	longLabel := slices.ContainsFunc(strings.Split(name, "."), func(label string) bool { return len(label) > 63 })
 	if name != "" && (longLabel || len(validation.IsDNS1123Subdomain(name)) > 0) {
-		v.bad(path, "not a DNS name: "+quote(name), "write lower-case letters, digits and dashes, in labels of at most 63 characters joined by dots")
+		v.fail(path, "not a DNS name: "+quote(name), "write lower-case letters, digits and dashes, in labels of at most 63 characters joined by dots")
 	}
 }
 
-func loopback(name string) bool {
+func isLoopback(name string) bool {
 	return name == "localhost" || strings.HasPrefix(name, "127.") || name == "::1"
 }
 
@@ -159,7 +159,7 @@ func isAddress(text string) bool {
 	return err == nil
 }
 
-var parameter = lazyRegexp(`^/[A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*$`)
+var ssmParameter = lazyRegexp(`^/[A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*$`)
 
 // valid reports whether the reference has a form that agent/secrets supports.
 func (r Ref) valid() bool {
@@ -167,23 +167,23 @@ func (r Ref) valid() bool {
 	switch {
 	case scheme == "s3" && strings.HasPrefix(rest, "//"):
 		b, key, _ := strings.Cut(rest[2:], "/")
-		return bucket.MatchString(b) && relative(key)
+		return bucketName.MatchString(b) && isCleanRelative(key)
 	case scheme == "s3":
-		return relative(rest)
+		return isCleanRelative(rest)
 	case scheme == "ssm":
-		return parameter.MatchString(rest) && len(rest) <= 1011
+		return ssmParameter.MatchString(rest) && len(rest) <= 1011
 	}
-	return scheme == "file" && absolute(rest)
+	return scheme == "file" && isCleanAbsolute(rest)
 }
 
-var bucket = lazyRegexp(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+var bucketName = lazyRegexp(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 
-// relative reports whether p is a clean relative path or key that does not escape its base.
-func relative(p string) bool {
+// isCleanRelative reports whether p is a clean relative path or key that does not escape its base.
+func isCleanRelative(p string) bool {
 	return p != "" && path.Clean("/"+p) == "/"+p && !strings.ContainsAny(p, "\n\r\x00")
 }
 
-// absolute reports whether p is a clean absolute file path.
-func absolute(p string) bool {
+// isCleanAbsolute reports whether p is a clean absolute file path.
+func isCleanAbsolute(p string) bool {
 	return len(p) > 1 && p[0] == '/' && path.Clean(p) == p && !strings.ContainsAny(p, "\n\r\x00")
 }

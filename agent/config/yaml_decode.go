@@ -20,7 +20,7 @@ type decoder struct {
 
 	// Aliases are expanded in place. These counters keep a few lines from expanding to gigabytes.
 	nodes, bytes int
-	exhausted    bool
+	overLimit    bool
 }
 
 const (
@@ -35,7 +35,7 @@ type destination struct {
 	path        string
 	key         *yaml.Node
 	depth       int
-	loose       bool // a map entry: a string may be written as a number
+	anyScalar   bool // a map entry: a string may be written as a number
 }
 
 func (d *decoder) layer(root *yaml.Node, c *Config) {
@@ -57,17 +57,17 @@ func (d *decoder) resolve(n *yaml.Node, p destination) *yaml.Node {
 	d.nodes++
 	d.bytes += len(n.Value)
 	switch {
-	case d.exhausted:
+	case d.overLimit:
 		return nil
 	case p.depth > maxDepth:
-		d.report(at, clip(p.path, 80), "nested more than 64 deep, or an alias that contains itself", "write it out")
+		d.report(at, truncate(p.path, 80), "nested more than 64 deep, or an alias that contains itself", "write it out")
 	case d.nodes > maxNodes || d.bytes > maxBytes:
-		d.report(at, clip(p.path, 80), "too large: more than 50,000 values or 4 MiB",
+		d.report(at, truncate(p.path, 80), "too large: more than 50,000 values or 4 MiB",
 			"take values out of this file; an alias counts at its expanded size")
 	default:
 		return n
 	}
-	d.exhausted = true
+	d.overLimit = true
 	return nil
 }
 
@@ -78,13 +78,13 @@ func (d *decoder) value(n *yaml.Node, p destination) bool {
 		return false
 	}
 	if isNull(n) && p.into.Kind() != reflect.Pointer && p.into.Kind() != reflect.Interface {
-		d.forget(p.path)
+		d.clearOrigins(p.path)
 		if p.reset.IsValid() {
 			p.into.Set(p.reset)
 		} else {
 			p.into.SetZero()
 		}
-		d.remember(at, p)
+		d.recordOrigin(at, p)
 		return true
 	}
 	ok := false
@@ -111,12 +111,12 @@ func (d *decoder) value(n *yaml.Node, p destination) bool {
 		panic("config: a field of type " + p.into.Type().String() + " at " + p.path + " has no decoder")
 	}
 	if ok {
-		d.remember(at, p)
+		d.recordOrigin(at, p)
 	}
 	return ok
 }
 
-func (d *decoder) remember(n *yaml.Node, p destination) {
+func (d *decoder) recordOrigin(n *yaml.Node, p destination) {
 	if p.path == "" {
 		return
 	}
@@ -128,10 +128,10 @@ func (d *decoder) remember(n *yaml.Node, p destination) {
 	d.origins[p.path] = o
 }
 
-// forget drops the origins recorded under a value that is about to be replaced.
-func (d *decoder) forget(path string) {
+// clearOrigins drops the origins recorded under a value that is about to be replaced.
+func (d *decoder) clearOrigins(path string) {
 	if _, ok := d.origins[path]; ok {
-		maps.DeleteFunc(d.origins, func(k string, _ origin) bool { return under(k, path) })
+		maps.DeleteFunc(d.origins, func(k string, _ origin) bool { return isUnder(k, path) })
 	}
 }
 
@@ -145,10 +145,10 @@ func (d *decoder) structure(n *yaml.Node, p destination) bool {
 		name := pair.key.Value
 		i := slices.IndexFunc(fields, func(f field) bool { return f.name == name })
 		if i < 0 {
-			d.report(pair.key, join(p.path, name), "unknown key "+quote(name), suggest(name, p.path, fields))
+			d.report(pair.key, childPath(p.path, name), "unknown key "+quote(name), suggest(name, p.path, fields))
 			continue
 		}
-		child := destination{into: p.into.Field(fields[i].index), path: join(p.path, name), key: pair.key, depth: p.depth + 1}
+		child := destination{into: p.into.Field(fields[i].index), path: childPath(p.path, name), key: pair.key, depth: p.depth + 1}
 		if p.reset.IsValid() {
 			child.reset = p.reset.Field(fields[i].index)
 		}
@@ -168,12 +168,12 @@ func (d *decoder) mapping(n *yaml.Node, p destination) bool {
 	elem := p.into.Type().Elem()
 	for _, pair := range pairs {
 		key := reflect.ValueOf(pair.key.Value)
-		child := destination{into: reflect.New(elem).Elem(), path: join(p.path, pair.key.Value), key: pair.key, depth: p.depth + 1, loose: true}
+		child := destination{into: reflect.New(elem).Elem(), path: childPath(p.path, pair.key.Value), key: pair.key, depth: p.depth + 1, anyScalar: true}
 		if old := p.into.MapIndex(key); old.IsValid() {
 			child.into.Set(old)
 		}
 		if elem.Kind() != reflect.Interface && elem.Kind() != reflect.Pointer && isNull(pair.value) {
-			d.forget(child.path)
+			d.clearOrigins(child.path)
 			delete(d.origins, child.path)
 			p.into.SetMapIndex(key, reflect.Value{})
 			d.set = true
@@ -204,7 +204,7 @@ func (d *decoder) entries(n *yaml.Node, p destination) ([]mapEntry, bool) {
 		case key.Kind != yaml.ScalarNode:
 			d.report(key, p.path, "a key that is "+describe(key), "write the key as text")
 		case seen[key.Value] > 0:
-			d.report(key, join(p.path, key.Value), "duplicate key "+quote(key.Value)+", first on line "+
+			d.report(key, childPath(p.path, key.Value), "duplicate key "+quote(key.Value)+", first on line "+
 				strconv.Itoa(seen[key.Value]+d.source.skip), "keep one of them")
 		default:
 			seen[key.Value] = key.Line
@@ -258,15 +258,15 @@ func (d *decoder) list(n *yaml.Node, p destination) bool {
 	if n.Kind != yaml.SequenceNode {
 		remedy := "write a list: `- ITEM` on a line of its own"
 		if n.Kind == yaml.ScalarNode {
-			remedy = "write it as a list: [" + clip(n.Value, 40) + "]"
+			remedy = "write it as a list: [" + truncate(n.Value, 40) + "]"
 		}
 		d.report(n, p.path, "want a list, got "+describe(n), remedy)
 		return false
 	}
-	d.forget(p.path)
+	d.clearOrigins(p.path)
 	out := reflect.MakeSlice(p.into.Type(), 0, len(n.Content))
 	for i, item := range n.Content {
-		child := destination{into: reflect.New(p.into.Type().Elem()).Elem(), path: at(p.path, i), depth: p.depth + 1}
+		child := destination{into: reflect.New(p.into.Type().Elem()).Elem(), path: itemPath(p.path, i), depth: p.depth + 1}
 		if isNull(item) && child.into.Kind() != reflect.Interface {
 			d.report(item, child.path, "empty item", "remove it, or give it a value")
 			continue
@@ -294,10 +294,10 @@ func describe(n *yaml.Node) string {
 	case "!!bool":
 		return "the boolean " + n.Value
 	case "!!int", "!!float":
-		return "the number " + clip(n.Value, 40)
+		return "the number " + truncate(n.Value, 40)
 	case "!!str", "!!timestamp":
 		return "the text " + quote(n.Value)
 	default:
-		return "the tag " + clip(tag, 40)
+		return "the tag " + truncate(tag, 40)
 	}
 }

@@ -53,12 +53,12 @@ func (s *source) parse(data []byte) (*yaml.Node, Problems) {
 	return doc.Content[0], nil
 }
 
-var surrogates = lazyRegexp(`\\\\|\\u[dD][89abAB]..\\u[dD][c-fC-F]..`)
+var surrogatePair = lazyRegexp(`\\\\|\\u[dD][89abAB]..\\u[dD][c-fC-F]..`)
 
 // decodeSurrogates replaces JSON's escaped UTF-16 surrogate pairs, which YAML does not support, with the characters they encode. It skips
 // escaped backslashes.
 func decodeSurrogates(data []byte) []byte {
-	return surrogates.compiled().ReplaceAllFunc(data, func(found []byte) []byte {
+	return surrogatePair.compiled().ReplaceAllFunc(data, func(found []byte) []byte {
 		var text string
 		if len(found) < 12 || json.Unmarshal([]byte(`"`+string(found)+`"`), &text) != nil {
 			return found

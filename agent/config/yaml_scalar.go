@@ -20,7 +20,7 @@ func (d *decoder) text(n *yaml.Node, p destination) bool {
 	switch n.ShortTag() {
 	case "!!str", "!!timestamp":
 	case "!!bool", "!!int", "!!float":
-		if !p.loose {
+		if !p.anyScalar {
 			d.report(n, p.path, "want text, got "+describe(n), `quote it: "`+n.Value+`"`)
 			return false
 		}
@@ -28,7 +28,7 @@ func (d *decoder) text(n *yaml.Node, p destination) bool {
 		d.report(n, p.path, "want text, got "+describe(n), "remove the tag")
 		return false
 	}
-	if (!p.loose || machineReadMaps.MatchString(p.path)) && hasPasteArtifacts(n.Value) {
+	if (!p.anyScalar || machineReadMaps.MatchString(p.path)) && hasPasteArtifacts(n.Value) {
 		d.report(n, p.path, "a no-break space or typographic quotes around "+quote(strings.Trim(n.Value, pasteArtifacts)),
 			"retype the value: these characters come from a word processor or a web page")
 		return false
@@ -71,8 +71,8 @@ func (d *decoder) boolean(n *yaml.Node, p destination) bool {
 var decimal = lazyRegexp(`^[-+]?(0|[1-9][0-9]*)$`)
 
 func (d *decoder) integer(n *yaml.Node, p destination) bool {
-	whole := n.Kind == yaml.ScalarNode && n.ShortTag() == "!!float" && decimal.MatchString(n.Value) // too large for the library
-	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!int" && !whole {
+	huge := n.Kind == yaml.ScalarNode && n.ShortTag() == "!!float" && decimal.MatchString(n.Value) // too large for the library
+	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!int" && !huge {
 		d.report(n, p.path, "want a whole number, got "+describe(n), "write digits only, without quotes or unit")
 		return false
 	}
@@ -83,7 +83,7 @@ func (d *decoder) integer(n *yaml.Node, p destination) bool {
 	}
 	v, err := strconv.ParseInt(n.Value, 10, p.into.Type().Bits())
 	if err != nil {
-		d.report(n, p.path, "the number "+clip(n.Value, 40)+" is out of range", "write a number with fewer digits")
+		d.report(n, p.path, "the number "+truncate(n.Value, 40)+" is out of range", "write a number with fewer digits")
 		return false
 	}
 	p.into.SetInt(v)
@@ -98,7 +98,7 @@ func (d *decoder) duration(n *yaml.Node, p destination) bool {
 	v, err := time.ParseDuration(n.Value)
 	switch {
 	case n.ShortTag() == "!!int" || n.ShortTag() == "!!float":
-		d.report(n, p.path, "the duration "+clip(n.Value, 40)+" has no unit", "add one: "+clip(n.Value, 40)+"s")
+		d.report(n, p.path, "the duration "+truncate(n.Value, 40)+" has no unit", "add one: "+truncate(n.Value, 40)+"s")
 		return false
 	case err != nil:
 		d.report(n, p.path, "want a duration, got "+describe(n), "write for instance 30s, 5m or 1h30m; the units are ms, s, m and h")
@@ -116,7 +116,7 @@ func (d *decoder) freeForm(n *yaml.Node, p destination) bool {
 	case yaml.MappingNode:
 		before, merged := into.Interface().(map[string]any)
 		if !merged {
-			d.forget(p.path)
+			d.clearOrigins(p.path)
 		}
 		p.into = reflect.ValueOf(&before).Elem()
 		d.mapping(n, p)
@@ -128,7 +128,7 @@ func (d *decoder) freeForm(n *yaml.Node, p destination) bool {
 		if !ok {
 			return false
 		}
-		d.forget(p.path)
+		d.clearOrigins(p.path)
 		p.into = reflect.New(into.Type()).Elem()
 		if v != nil {
 			p.into.Set(reflect.ValueOf(v))

@@ -85,7 +85,7 @@ func (m *Metadata) get(ctx context.Context, key string) (string, error) {
 	return v.data, v.err
 }
 
-func (m *Metadata) forget(key string) {
+func (m *Metadata) invalidate(key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.cache, key)
@@ -114,7 +114,7 @@ func (m *Metadata) required(ctx context.Context, key string) (string, error) {
 			return "", reasons.Fail(reasons.IMDSUnreached, "stop and start the instance if IMDS does not recover",
 				fmt.Errorf("imds: %s: %w", key, err))
 		}
-		m.forget(key)
+		m.invalidate(key)
 		data, err = m.get(ctx, key)
 	}
 	return data, err
@@ -164,7 +164,7 @@ func (m *Metadata) Instance(ctx context.Context) (Instance, error) {
 // TargetLifecycleState returns the instance's target Auto Scaling state, or "". It bypasses the cache.
 func (m *Metadata) TargetLifecycleState(ctx context.Context) (string, error) {
 	const key = "meta-data/autoscaling/target-lifecycle-state"
-	m.forget(key)
+	m.invalidate(key)
 	state, err := m.optional(ctx, key)
 	return strings.TrimSpace(state), err
 }

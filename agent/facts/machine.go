@@ -84,18 +84,18 @@ const resolvedUpstreams = "/run/systemd/resolve/resolv.conf"
 // resolvConf returns the node path of the resolver file for pods. systemd-resolved's stub on 127.0.0.53 is unreachable from a pod, and
 // CoreDNS would forward to itself. resolved lists the real servers in another file.
 func (s System) resolvConf() string {
-	const usual = "/etc/resolv.conf"
-	data, err := os.ReadFile(s.root(usual))
+	const standard = "/etc/resolv.conf"
+	data, err := os.ReadFile(s.root(standard))
 	if err != nil {
 		return ""
 	}
 	if !onlyLoopback(data) {
-		return usual
+		return standard
 	}
 	if upstreams, err := os.ReadFile(s.root(resolvedUpstreams)); err == nil && !onlyLoopback(upstreams) {
 		return resolvedUpstreams
 	}
-	return usual
+	return standard
 }
 
 // onlyLoopback reports whether every nameserver of a resolv.conf is on this machine's loopback.

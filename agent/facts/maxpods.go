@@ -40,19 +40,19 @@ func MaxPods(limits *ENILimits, cpus int) (pods int, known bool) {
 // MaxPrefixPods returns how many pods fit into the prefixes. The host-local plugin reserves three addresses of each IPv4 network: the
 // network address, the gateway and the last one. kube-proxy uses the host network and needs none. The result is capped as in MaxPods.
 func MaxPrefixPods(prefixes []netip.Prefix, cpus int) int {
-	four, six := 0, 0
+	ipv4, ipv6 := 0, 0
 	for _, p := range prefixes {
 		if host := p.Addr().BitLen() - p.Bits(); host > 10 {
-			six = maxPodsCap(cpus) // more addresses than any node needs
+			ipv6 = maxPodsCap(cpus) // more addresses than any node needs
 		} else if p.Addr().Is4() {
-			four += 1<<host - 3
+			ipv4 += 1<<host - 3
 		} else {
-			six += 1<<host - 2
+			ipv6 += 1<<host - 2
 		}
 	}
-	addresses := max(four, six)
-	if four > 0 && six > 0 { // each pod needs one address of each family
-		addresses = min(four, six)
+	addresses := max(ipv4, ipv6)
+	if ipv4 > 0 && ipv6 > 0 { // each pod needs one address of each family
+		addresses = min(ipv4, ipv6)
 	}
 	return max(1, min(addresses+1, maxPodsCap(cpus)))
 }

@@ -29,7 +29,7 @@ type Links interface {
 // kernel notifications. ctx bounds the wait.
 func WaitNetwork(ctx context.Context, links Links) ([]Interface, *Route, error) {
 	interfaces, route, err := links.List()
-	if err == nil && networkLacks(interfaces, route) == "" {
+	if err == nil && missingNetwork(interfaces, route) == "" {
 		return interfaces, route, nil
 	}
 	defer progress.Waiting(ctx, "network", "link, address and default route")()
@@ -63,8 +63,8 @@ func watchNetwork(ctx context.Context, links Links) ([]Interface, *Route, error)
 		if err != nil {
 			return nil, nil, fmt.Errorf("network: %w", err)
 		}
-		lacks := networkLacks(interfaces, route)
-		if lacks == "" {
+		missing := missingNetwork(interfaces, route)
+		if missing == "" {
 			return interfaces, route, nil
 		}
 		select {
@@ -80,13 +80,13 @@ func watchNetwork(ctx context.Context, links Links) ([]Interface, *Route, error)
 		case ctx.Err() != nil:
 			return nil, nil, fmt.Errorf("network: %w", reasons.Fail(reasons.NetworkDown,
 				"look at `networkctl status`; DHCP must give the primary interface an address and a route",
-				fmt.Errorf("%s: %w", lacks, ctx.Err())))
+				fmt.Errorf("%s: %w", missing, ctx.Err())))
 		}
 	}
 }
 
-// networkLacks names what is missing, or "".
-func networkLacks(interfaces []Interface, route *Route) string {
+// missingNetwork names what is missing, or "".
+func missingNetwork(interfaces []Interface, route *Route) string {
 	if route == nil {
 		return "no default route"
 	}

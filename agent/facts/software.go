@@ -46,9 +46,9 @@ func (s *Software) Versions(ctx context.Context, system System) map[string]strin
 	defer s.save()
 	versions := map[string]string{}
 	var mu sync.Mutex
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, name := range softwareNames {
-		running.Go(func() {
+		wg.Go(func() {
 			if version := s.version(ctx, system, name); version != "" {
 				mu.Lock()
 				defer mu.Unlock()
@@ -56,7 +56,7 @@ func (s *Software) Versions(ctx context.Context, system System) map[string]strin
 			}
 		})
 	}
-	running.Wait()
+	wg.Wait()
 	if len(versions) == 0 {
 		return nil
 	}
@@ -93,14 +93,14 @@ func (s *Software) save() {
 
 func (s *Software) version(ctx context.Context, system System, name string) string {
 	for _, dir := range softwareDirs {
-		place := filepath.Join(dir, name)
-		path := system.root(place)
+		relPath := filepath.Join(dir, name)
+		path := system.root(relPath)
 		info, err := os.Stat(path)
 		if err != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
 			continue
 		}
 		s.mu.Lock()
-		known, ok := s.known[place]
+		known, ok := s.known[relPath]
 		s.mu.Unlock()
 		if ok && known.Size == info.Size() && known.Time.Equal(info.ModTime()) {
 			return known.Version
@@ -110,7 +110,7 @@ func (s *Software) version(ctx context.Context, system System, name string) stri
 			return "unknown" // not cached
 		}
 		s.mu.Lock()
-		s.known[place], s.saved = program{info.Size(), info.ModTime().UTC(), version}, false
+		s.known[relPath], s.saved = program{info.Size(), info.ModTime().UTC(), version}, false
 		s.mu.Unlock()
 		return version
 	}

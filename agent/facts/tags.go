@@ -115,11 +115,11 @@ type tagReader struct {
 func (r *tagReader) read(ctx context.Context) (Tags, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	began, pause, waited := time.Now(), tagMinPause, func() {}
-	defer func() { waited() }()
+	start, pause, endWait := time.Now(), tagMinPause, func() {}
+	defer func() { endWait() }()
 	for first := true; ; first = false {
 		tags, err := r.poll(ctx)
-		if err == nil && r.enough(tags) {
+		if err == nil && r.hasRequired(tags) {
 			return tags, nil
 		}
 		if final, ok := errors.AsType[*reasons.Error](err); ok && final.Reason == reasons.RoleUnknown {
@@ -129,14 +129,14 @@ func (r *tagReader) read(ctx context.Context) (Tags, error) {
 			return Tags{}, err
 		}
 		if first {
-			waited = progress.Waiting(ctx, "tags: "+r.wanted(), "a tag of "+r.instance+" that names it")
+			endWait = progress.Waiting(ctx, "tags: "+r.wanted(), "a tag of "+r.instance+" that names it")
 			r.log.Info("waiting for tags", "instance", r.instance, "wanted", r.wanted(), "source", tags.Source, "err", err)
 		}
 		switch cause := sleep.For(ctx, pause); {
 		case errors.Is(ctx.Err(), context.Canceled):
 			return Tags{}, fmt.Errorf("tags: %w", cause)
 		case cause != nil:
-			return Tags{}, r.timeoutError(tags, err, time.Since(began))
+			return Tags{}, r.timeoutError(tags, err, time.Since(start))
 		}
 		pause = min(pause*3/2, tagMaxPause)
 	}
@@ -180,7 +180,7 @@ func (r *tagReader) fromEC2(ctx context.Context) (all map[string]string, err err
 	return describeTags(ctx, r.client, r.instance)
 }
 
-func (r *tagReader) enough(t Tags) bool {
+func (r *tagReader) hasRequired(t Tags) bool {
 	return (!r.needCluster || t.Cluster != "") && (!r.needRole || t.Role != "")
 }
 
@@ -209,18 +209,18 @@ func (r *tagReader) wanted() string {
 }
 
 // timeoutError describes which tags are missing, where they were read, and how many were found.
-func (r *tagReader) timeoutError(t Tags, err error, waited time.Duration) error {
-	waited = waited.Round(time.Second)
+func (r *tagReader) timeoutError(t Tags, err error, elapsed time.Duration) error {
+	elapsed = elapsed.Round(time.Second)
 	if err != nil {
-		return fmt.Errorf("tags: no %s after %s: %w", r.wanted(), waited, err)
+		return fmt.Errorf("tags: no %s after %s: %w", r.wanted(), elapsed, err)
 	}
-	var lacks, hints []string
+	var missing, hints []string
 	if r.needCluster && t.Cluster == "" {
-		lacks = append(lacks, "no cluster (rekindle:cluster, KubernetesCluster, kubernetes.io/cluster/NAME)")
+		missing = append(missing, "no cluster (rekindle:cluster, KubernetesCluster, kubernetes.io/cluster/NAME)")
 		hints = append(hints, "rekindle:cluster")
 	}
 	if r.needRole && t.Role == "" {
-		lacks = append(lacks, "no role (rekindle:role, k8s.io/role/{master,control-plane,node})")
+		missing = append(missing, "no role (rekindle:role, k8s.io/role/{master,control-plane,node})")
 		hints = append(hints, "rekindle:role")
 	}
 	source := map[string]string{"imds": "IMDS", "ec2": "EC2", "": "IMDS, which does not serve tags"}[t.Source]
@@ -228,14 +228,14 @@ func (r *tagReader) timeoutError(t Tags, err error, waited time.Duration) error 
 		fmt.Sprintf("tag the instance with %s (propagated from its Auto Scaling group), or set it in user-data",
 			strings.Join(hints, " and ")),
 		fmt.Errorf("tags: %s among the %d tags of %s after %s, according to %s",
-			strings.Join(lacks, " and "), len(t.All), r.instance, waited, source))
+			strings.Join(missing, " and "), len(t.All), r.instance, elapsed, source))
 }
 
 // Tags returns the instance's tags from IMDS, bypassing the cache. enabled is false if instance-metadata-tags is off or there are no
 // tags: IMDS returns 404 in both cases.
 func (m *Metadata) Tags(ctx context.Context) (all map[string]string, enabled bool, err error) {
 	const list = "meta-data/tags/instance"
-	m.forget(list)
+	m.invalidate(list)
 	keys, err := m.optional(ctx, list)
 	if err != nil || strings.TrimSpace(keys) == "" {
 		return nil, false, err
@@ -246,7 +246,7 @@ func (m *Metadata) Tags(ctx context.Context) (all map[string]string, enabled boo
 	group.SetLimit(parallelKeys)
 	for key := range strings.SplitSeq(strings.TrimSpace(keys), "\n") {
 		group.Go(func() error {
-			m.forget(list + "/" + key)
+			m.invalidate(list + "/" + key)
 			value, err := m.get(ctx, list+"/"+key)
 			if errors.Is(err, aws.ErrNotFound) {
 				return nil // removed since the listing

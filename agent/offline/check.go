@@ -22,19 +22,19 @@ type Finding struct {
 	Warnings []string // the role renders, but the result may be unexpected
 }
 
-// Check validates a user-data file and then renders the given role, the file's own role, or all roles. It makes no requests: seen
-// describes the node to render for. Settings that the file may leave to other layers get example values.
-func Check(name string, data []byte, role string, overlay fs.FS, seen facts.Facts) (config.Problems, []Finding) {
-	asked, problems := config.Check(name, data)
-	if asked == nil {
+// Check validates a user-data file and then renders the given role, the file's own role, or all roles. It makes no requests:
+// nodeFacts describes the node to render for. Settings that the file may leave to other layers get example values.
+func Check(name string, data []byte, role string, overlay fs.FS, nodeFacts facts.Facts) (config.Problems, []Finding) {
+	cfg, problems := config.Check(name, data)
+	if cfg == nil {
 		return problems, nil
 	}
-	complete(asked)
-	for _, overlap := range node.Overlaps(asked, seen) {
+	fillExampleValues(cfg)
+	for _, overlap := range node.Overlaps(cfg, nodeFacts) {
 		overlap.File = name
 		problems = append(problems, overlap)
 	}
-	names := []string{cmp.Or(role, asked.Role)}
+	names := []string{cmp.Or(role, cfg.Role)}
 	var findings []Finding
 	if names[0] == "" {
 		var err error
@@ -43,29 +43,29 @@ func Check(name string, data []byte, role string, overlay fs.FS, seen facts.Fact
 		}
 	}
 	for _, name := range names {
-		if warnings, errs := render(*asked, name, overlay, seen); len(errs)+len(warnings) > 0 {
+		if warnings, errs := render(*cfg, name, overlay, nodeFacts); len(errs)+len(warnings) > 0 {
 			findings = append(findings, Finding{name, errs, warnings})
 		}
 	}
 	return problems, findings
 }
 
-func render(asked config.Config, name string, overlay fs.FS, seen facts.Facts) (warnings []string, errs []error) {
+func render(cfg config.Config, name string, overlay fs.FS, nodeFacts facts.Facts) (warnings []string, errs []error) {
 	role, err := roles.Load(roles.Builtin(), overlay, name)
 	if err != nil {
 		return nil, []error{err}
 	}
-	asked.Role = name
-	want, err := plan.Make(plan.Input{Config: asked, Role: role, Facts: seen})
+	cfg.Role = name
+	p, err := plan.Make(plan.Input{Config: cfg, Role: role, Facts: nodeFacts})
 	if err != nil {
-		return nil, split(err)
+		return nil, unjoin(err)
 	}
 	// An offline check never has a manifest, so drop that warning.
-	return slices.DeleteFunc(want.Warnings, func(text string) bool { return strings.HasPrefix(text, plan.NoManifest) }), nil
+	return slices.DeleteFunc(p.Warnings, func(text string) bool { return strings.HasPrefix(text, plan.NoManifest) }), nil
 }
 
-// split takes joined errors apart.
-func split(err error) []error {
+// unjoin takes joined errors apart.
+func unjoin(err error) []error {
 	var joined interface{ Unwrap() []error }
 	if errors.As(err, &joined) {
 		return joined.Unwrap()

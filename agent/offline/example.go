@@ -29,15 +29,15 @@ func Example() facts.Facts {
 	}
 }
 
-// complete fills in what another layer would give, so that the roles render.
-func complete(asked *config.Config) {
-	if asked.Cluster == "" {
-		asked.Cluster = "example"
+// fillExampleValues fills in what another layer would give, so that the roles render.
+func fillExampleValues(cfg *config.Config) {
+	if cfg.Cluster == "" {
+		cfg.Cluster = "example"
 	}
-	if asked.Kubernetes.Version == "" {
-		asked.Kubernetes.Version = config.ExampleVersion
+	if cfg.Kubernetes.Version == "" {
+		cfg.Kubernetes.Version = config.ExampleVersion
 	}
-	if len(asked.Join.IAMRoles) == 0 {
-		asked.Join.IAMRoles = []string{"example"}
+	if len(cfg.Join.IAMRoles) == 0 {
+		cfg.Join.IAMRoles = []string{"example"}
 	}
 }

@@ -23,11 +23,11 @@ type Offline struct {
 
 // Plan makes the plan that the node would make.
 func (o Offline) Plan() (*plan.Plan, error) {
-	asked, err := o.read()
+	cfg, err := o.read()
 	if err != nil {
 		return nil, err
 	}
-	in, err := o.input(*asked)
+	in, err := o.input(*cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -36,46 +36,46 @@ func (o Offline) Plan() (*plan.Plan, error) {
 
 // Draft is like Plan, but fills in settings that other layers usually provide. It also returns the files' own configuration.
 func (o Offline) Draft() (*config.Config, *plan.Plan, error) {
-	asked, in, err := o.Input()
+	cfg, in, err := o.Input()
 	if err != nil {
-		return asked, nil, err
+		return cfg, nil, err
 	}
-	want, err := plan.Make(in)
-	return asked, want, err
+	p, err := plan.Make(in)
+	return cfg, p, err
 }
 
 // Input returns the files' own configuration and the input for Draft's plan.
-func (o Offline) Input() (asked *config.Config, in plan.Input, err error) {
-	if asked, err = o.read(); err != nil {
+func (o Offline) Input() (cfg *config.Config, in plan.Input, err error) {
+	if cfg, err = o.read(); err != nil {
 		return nil, in, err
 	}
-	whole := *asked
-	complete(&whole)
-	in, err = o.input(whole)
-	return asked, in, err
+	filled := *cfg
+	fillExampleValues(&filled)
+	in, err = o.input(filled)
+	return cfg, in, err
 }
 
 func (o Offline) read() (*config.Config, error) {
-	asked, problems := config.Load(o.Layers...)
-	return asked, append(o.Problems, problems...).Err()
+	cfg, problems := config.Load(o.Layers...)
+	return cfg, append(o.Problems, problems...).Err()
 }
 
-func (o Offline) input(asked config.Config) (in plan.Input, err error) {
+func (o Offline) input(cfg config.Config) (in plan.Input, err error) {
 	if o.Role != "" {
 		o.Facts.Tags.Role = o.Role
 	}
-	if asked.Store == "" {
-		asked.Store = "s3://unknown" // a laptop needs none, and no template shows it
+	if cfg.Store == "" {
+		cfg.Store = "s3://unknown" // a laptop needs none, and no template shows it
 	}
-	complete, err := node.ResolveConfig(asked, o.Facts)
+	resolved, err := node.ResolveConfig(cfg, o.Facts)
 	if err != nil {
 		return in, err
 	}
-	role, err := roles.Load(roles.Builtin(), o.Overlay, complete.Role)
+	role, err := roles.Load(roles.Builtin(), o.Overlay, resolved.Role)
 	if err != nil {
 		return in, err
 	}
-	in = plan.Input{Config: complete, Role: role, Facts: o.Facts}
+	in = plan.Input{Config: resolved, Role: role, Facts: o.Facts}
 	if o.Manifest != nil {
 		in.Manifest = map[string]string{}
 		for _, object := range o.Manifest.Objects {

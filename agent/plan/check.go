@@ -13,14 +13,14 @@ import (
 // unit, TOML file and sysctl file at least as strictly as its consumer on the node.
 func Check(p *Plan) []error {
 	errs := slices.Concat(checkPaths(p), checkPKI(p), checkInputs(p))
-	var reading sync.WaitGroup
+	var wg sync.WaitGroup
 	found := make([][]error, len(p.Files))
 	for i, f := range p.Files {
 		if f.From == "" { // otherwise the content is unknown until the plan is applied
-			reading.Go(func() { found[i] = checkFile(f) })
+			wg.Go(func() { found[i] = checkFile(f) })
 		}
 	}
-	reading.Wait()
+	wg.Wait()
 	for i, f := range p.Files {
 		for _, err := range found[i] {
 			errs = append(errs, problem(f.Path, "%w", err))
@@ -33,7 +33,7 @@ func Check(p *Plan) []error {
 func checkFile(f File) []error {
 	switch dir, name := path.Split(f.Path); {
 	case strings.HasPrefix(dir, kubeletDropIns+"/"):
-		return checkDropIn(name, f.Content)
+		return checkKubeletDropIn(name, f.Content)
 	case strings.HasPrefix(dir, manifestsDir+"/"):
 		if strings.HasPrefix(name, ".") {
 			return []error{problem(name, "the kubelet ignores files that begin with a dot: rename it")}

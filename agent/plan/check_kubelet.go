@@ -13,8 +13,8 @@ import (
 	kubeletv1beta1 "k8s.io/kubelet/config/v1beta1"
 )
 
-// checkDropIn validates a kubelet configuration drop-in. The kubelet loads only files that end in .conf.
-func checkDropIn(name, text string) []error {
+// checkKubeletDropIn validates a kubelet configuration drop-in. The kubelet loads only files that end in .conf.
+func checkKubeletDropIn(name, text string) []error {
 	object, errs := decode(text)
 	if _, ok := object.(*kubeletv1beta1.KubeletConfiguration); !ok && len(errs) == 0 {
 		return []error{errors.New("is not a kubelet.config.k8s.io/v1beta1 KubeletConfiguration: the kubelet would not start with it")}
@@ -41,8 +41,8 @@ func checkKubelet(k *kubeletv1beta1.KubeletConfiguration) (errs []error) {
 
 // checkQuantities finds malformed quantities and percentages, which keep the kubelet from starting.
 func checkQuantities(k *kubeletv1beta1.KubeletConfiguration) (errs []error) {
-	check := func(where, value string, share bool) {
-		if number, percent := strings.CutSuffix(value, "%"); share && percent {
+	check := func(where, value string, allowPercent bool) {
+		if number, percent := strings.CutSuffix(value, "%"); allowPercent && percent {
 			if v, err := strconv.ParseFloat(number, 32); err != nil || v < 0 || v > 100 {
 				errs = append(errs, fmt.Errorf("%s %q: write a percentage such as 7.5%%", where, value))
 			}
@@ -55,23 +55,23 @@ func checkQuantities(k *kubeletv1beta1.KubeletConfiguration) (errs []error) {
 	if k.ContainerLogMaxSize != "" {
 		check("containerLogMaxSize", k.ContainerLogMaxSize, false)
 	}
-	for _, of := range []struct {
-		name   string
-		values map[string]string
-		share  bool
+	for _, group := range []struct {
+		name         string
+		values       map[string]string
+		allowPercent bool
 	}{
 		{"evictionHard", k.EvictionHard, true}, {"evictionSoft", k.EvictionSoft, true}, {"evictionMinimumReclaim", k.EvictionMinimumReclaim, true},
 		{"systemReserved", k.SystemReserved, false}, {"kubeReserved", k.KubeReserved, false},
 	} {
-		for _, name := range keys(of.values) {
-			check(of.name+"."+name, of.values[name], of.share)
+		for _, name := range keys(group.values) {
+			check(group.name+"."+name, group.values[name], group.allowPercent)
 		}
 	}
 	return errs
 }
 
-// checkProviders finds credential provider settings that the kubelet rejects.
-func checkProviders(c *kubeletv1.CredentialProviderConfig) (errs []error) {
+// checkCredentialProviders finds credential provider settings that the kubelet rejects.
+func checkCredentialProviders(c *kubeletv1.CredentialProviderConfig) (errs []error) {
 	for i, p := range c.Providers {
 		switch {
 		case p.Name == "" || strings.ContainsAny(p.Name, "/ "):

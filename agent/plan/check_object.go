@@ -68,7 +68,7 @@ func decode(text string) (any, []error) {
 	case *kubeletv1beta1.KubeletConfiguration:
 		errs = checkKubelet(o)
 	case *kubeletv1.CredentialProviderConfig:
-		errs = checkProviders(o)
+		errs = checkCredentialProviders(o)
 	}
 	return object, errs
 }

@@ -12,30 +12,30 @@ import (
 
 // checkPKI validates the plan's CAs and certificates.
 func checkPKI(p *Plan) (errs []error) {
-	held := map[string]Authority{}
+	authorities := map[string]Authority{}
 	for _, a := range p.Authorities {
-		if _, twice := held[a.Name]; twice {
+		if _, duplicate := authorities[a.Name]; duplicate {
 			errs = append(errs, problem("authority "+a.Name, "is defined twice: keep one"))
 		}
-		held[a.Name] = a
+		authorities[a.Name] = a
 		if err := (roles.Authority{Name: a.Name, Path: a.Path, Key: a.Key, Signer: a.Signer}).Check(); err != nil {
 			errs = append(errs, problem("authority "+a.Name, "%w", err))
 		}
 	}
-	asked := map[string]string{}
+	requestedBy := map[string]string{}
 	for _, c := range p.Certs {
-		if other := asked[c.Join]; c.Join != "" && other != "" {
+		if other := requestedBy[c.Join]; c.Join != "" && other != "" {
 			errs = append(errs, problem("cert "+c.Path, "a master signs %s only once per node, and %s already requests it: remove one", c.Join, other))
 		}
-		asked[c.Join] = c.Path
-		for _, err := range checkCert(c, held) {
+		requestedBy[c.Join] = c.Path
+		for _, err := range checkCert(c, authorities) {
 			errs = append(errs, problem("cert "+c.Path, "%w", err))
 		}
 	}
 	return errs
 }
 
-func checkCert(c Cert, held map[string]Authority) (errs []error) {
+func checkCert(c Cert, authorities map[string]Authority) (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if err := (roles.Cert{
 		Path: c.Path, Key: c.Key, Authority: c.Authority, CommonName: c.CommonName, Organizations: c.Organizations,
@@ -43,14 +43,14 @@ func checkCert(c Cert, held map[string]Authority) (errs []error) {
 	}).Check(); err != nil {
 		errs = append(errs, err)
 	}
-	switch a, ok := held[c.Authority]; {
+	switch a, ok := authorities[c.Authority]; {
 	case !ok:
 		bad("authority %s is not held by the node", c.Authority)
 	case a.Key == "" && c.Join == "":
 		bad("cannot be signed: the node does not hold the key of authority %s, and join is not set", c.Authority)
 	}
 	for _, name := range c.Names {
-		if !certName(name) {
+		if !isCertName(name) {
 			bad("name %q is neither a DNS name nor an IP address", name)
 		}
 	}
@@ -63,7 +63,7 @@ func checkCert(c Cert, held map[string]Authority) (errs []error) {
 	return errs
 }
 
-func certName(name string) bool {
+func isCertName(name string) bool {
 	if a, err := netip.ParseAddr(name); err == nil {
 		return a.Zone() == ""
 	}

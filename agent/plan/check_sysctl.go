@@ -47,9 +47,9 @@ func checkTunables(p *Plan) (errs []error) {
 		}
 	}
 	for _, name := range keys(tunables) {
-		if now, ok := set[name]; ok && now.value != tunables[name] {
-			errs = append(errs, problem(now.file, "%s = %s: the kubelet starts with %s only: leave it out, or set kubelet.config.protectKernelDefaults to false",
-				name, now.value, tunables[name]))
+		if got, ok := set[name]; ok && got.value != tunables[name] {
+			errs = append(errs, problem(got.file, "%s = %s: the kubelet starts with %s only: leave it out, or set kubelet.config.protectKernelDefaults to false",
+				name, got.value, tunables[name]))
 		}
 	}
 	return errs
@@ -57,17 +57,17 @@ func checkTunables(p *Plan) (errs []error) {
 
 type setting struct{ value, file string }
 
-var protects = regexp.MustCompile(`(?m)^protectKernelDefaults: (true|false)$`)
+var protectKernelDefaults = regexp.MustCompile(`(?m)^protectKernelDefaults: (true|false)$`)
 
 // protectsKernelDefaults reports whether the kubelet has protectKernelDefaults set. Drop-ins override the main file in name order.
-func protectsKernelDefaults(p *Plan) (so bool) {
+func protectsKernelDefaults(p *Plan) (enabled bool) {
 	files := slices.SortedFunc(slices.Values(p.Files), byPath)
 	for _, dropIn := range []bool{false, true} {
 		for _, f := range files {
-			if found := protects.FindStringSubmatch(f.Content); found != nil && (path.Dir(f.Path) == kubeletDropIns) == dropIn {
-				so = found[1] == "true"
+			if found := protectKernelDefaults.FindStringSubmatch(f.Content); found != nil && (path.Dir(f.Path) == kubeletDropIns) == dropIn {
+				enabled = found[1] == "true"
 			}
 		}
 	}
-	return so
+	return enabled
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 )
 
-// sections maps each unit type to the section it may have besides Unit, Install and "X-" sections.
-var sections = map[string]string{
+// unitSections maps each unit type to the section it may have besides Unit, Install and "X-" sections.
+var unitSections = map[string]string{
 	".service": "Service", ".socket": "Socket", ".timer": "Timer", ".mount": "Mount", ".automount": "Automount",
 	".swap": "Swap", ".path": "Path", ".slice": "Slice", ".scope": "Scope", ".target": "", ".device": "",
 }
@@ -20,7 +20,7 @@ var directive = regexp.MustCompile(`^(X-.+|[A-Z][A-Za-z0-9]*)$`)
 
 // checkUnitFile validates a unit or a drop-in. systemd ignores unknown settings, with a warning that is easy to miss at boot.
 func checkUnitFile(name, text string, dropIn bool) (errs []error) {
-	own, known := sections[path.Ext(name)]
+	typeSection, known := unitSections[path.Ext(name)]
 	if !known {
 		return []error{fmt.Errorf("%q is not a unit type: use .service, .mount, .timer, ...", path.Ext(name))}
 	}
@@ -34,7 +34,7 @@ func checkUnitFile(name, text string, dropIn bool) (errs []error) {
 		has[o.Section+"."+o.Name] = true
 		switch {
 		case strings.HasPrefix(o.Section, "X-"):
-		case o.Section != "Unit" && o.Section != "Install" && o.Section != own:
+		case o.Section != "Unit" && o.Section != "Install" && o.Section != typeSection:
 			errs = append(errs, problem(find(o.Section, ""), "[%s] has no meaning in a %s: correct the section's name",
 				o.Section, strings.TrimPrefix(path.Ext(name), ".")))
 		case !directive.MatchString(o.Name):
@@ -48,7 +48,7 @@ func checkUnitFile(name, text string, dropIn bool) (errs []error) {
 	if len(options) == 0 {
 		errs = append(errs, fmt.Errorf("has no setting: remove the file"))
 	}
-	if own == "Service" && !dropIn && !has["Service.ExecStart"] && !has["Service.ExecStop"] && !has["Unit.SuccessAction"] {
+	if typeSection == "Service" && !dropIn && !has["Service.ExecStart"] && !has["Service.ExecStop"] && !has["Unit.SuccessAction"] {
 		errs = append(errs, fmt.Errorf("has no ExecStart: systemd refuses to load it"))
 	}
 	return errs
@@ -66,7 +66,7 @@ func checkExec(value string) error {
 // checkUnits validates the type and state of each unit.
 func checkUnits(p *Plan) (errs []error) {
 	for _, u := range p.Units {
-		if _, known := sections[path.Ext(u.Name)]; !known {
+		if _, known := unitSections[path.Ext(u.Name)]; !known {
 			errs = append(errs, problem("unit "+u.Name, "%q is not a unit type: use .service, .mount, .timer, ...", path.Ext(u.Name)))
 		}
 		if !slices.Contains([]string{Started, Enabled, Stopped}, u.State) {

@@ -16,10 +16,10 @@ func checkVersion(d *Data) (errs []error) {
 	minor := d.Kubernetes.Minor
 	for component, settings := range components(&d.Config) {
 		for name, value := range settings.ExtraArgs {
-			for _, gone := range removedFlags {
-				if value != nil && gone.component == component && gone.flag == name && minor >= gone.minor {
+			for _, removed := range removedFlags {
+				if value != nil && removed.component == component && removed.flag == name && minor >= removed.minor {
 					errs = append(errs, problem(component+" extraArgs."+name, "Kubernetes 1.%d does not know it and would not start: %s",
-						minor, gone.remedy))
+						minor, removed.remedy))
 				}
 			}
 		}
@@ -82,9 +82,9 @@ var flagNames string
 // knownFlags returns the lines of flagNames.
 func knownFlags() []string { return strings.Fields(flagNames) }
 
-// unknownFlags warns of extra arguments that no component knows: a misspelt flag keeps its component from starting. It
+// warnUnknownFlags warns of extra arguments that no component knows: a misspelt flag keeps its component from starting. It
 // is only a warning, because the operator may use a custom image.
-func (m *maker) unknownFlags() {
+func (m *maker) warnUnknownFlags() {
 	known := knownFlags()
 	for component, settings := range components(m.config) {
 		for _, name := range keys(settings.ExtraArgs) {
@@ -95,7 +95,7 @@ func (m *maker) unknownFlags() {
 				continue // checkVersion gives a better message
 			}
 			hint := ""
-			if near := nearest(name, known); near != "" {
+			if near := closestName(name, known); near != "" {
 				hint = ", did you mean " + near + "?"
 			}
 			m.warn("%s extraArgs.%s: no component of Kubernetes 1.%d to 1.%d has this flag%s", component, name, config.OldestMinor, config.NewestMinor, hint)
@@ -103,8 +103,8 @@ func (m *maker) unknownFlags() {
 	}
 }
 
-// nearest returns the known name with the smallest edit distance, or "" if none is close.
-func nearest(name string, known []string) string {
+// closestName returns the known name with the smallest edit distance, or "" if none is close.
+func closestName(name string, known []string) string {
 	best, least := "", max(1, len(name)/5)+1
 	for _, k := range known {
 		if len(name)-len(k) >= least || len(k)-len(name) >= least {

@@ -46,8 +46,8 @@ func mergeTOML(base, over string) (string, error) {
 func mergeMaps(a, b map[string]any) map[string]any {
 	for key, value := range b {
 		inner, ok := value.(map[string]any)
-		if below, both := a[key].(map[string]any); ok && both {
-			a[key] = mergeMaps(below, inner)
+		if base, both := a[key].(map[string]any); ok && both {
+			a[key] = mergeMaps(base, inner)
 			continue
 		}
 		a[key] = value

@@ -13,7 +13,7 @@ import (
 
 // Diff writes the differences between two plans, item by item in boot order, with three lines of context. It reports whether the plans
 // differ.
-func Diff(w io.Writer, old, now *Plan, color bool) (changed bool, err error) {
+func Diff(w io.Writer, old, next *Plan, color bool) (changed bool, err error) {
 	var out bytes.Buffer
 	paint := func(code, line string) {
 		if color {
@@ -22,7 +22,7 @@ func Diff(w io.Writer, old, now *Plan, color bool) (changed bool, err error) {
 		out.WriteString(line + "\n")
 	}
 	colors := map[byte]string{'+': "32", '-': "31", '@': "36", ' ': "0"}
-	before, after := items(old), items(now)
+	before, after := items(old), items(next)
 	for _, key := range union(before, after) {
 		a, had := lookup(before, key)
 		b, has := lookup(after, key)
@@ -36,7 +36,7 @@ func Diff(w io.Writer, old, now *Plan, color bool) (changed bool, err error) {
 			mark = "- "
 		}
 		paint("1", mark+key)
-		for _, line := range hunks(split(a), split(b), 3) {
+		for _, line := range unifiedDiff(splitLines(a), splitLines(b), 3) {
 			paint(colors[line[0]], strings.TrimSuffix(line, "\n"))
 		}
 	}
@@ -121,14 +121,14 @@ func union(before, after []item) []string {
 	return keys
 }
 
-// hunks returns the unified diff of a and b, with around lines of context.
-func hunks(a, b []string, around int) []string {
-	text, _ := difflib.GetUnifiedDiffString(difflib.UnifiedDiff{A: a, B: b, Context: around}) // writing to memory cannot fail
+// unifiedDiff returns the unified diff of a and b, with contextLines lines of context.
+func unifiedDiff(a, b []string, contextLines int) []string {
+	text, _ := difflib.GetUnifiedDiffString(difflib.UnifiedDiff{A: a, B: b, Context: contextLines}) // writing to memory cannot fail
 	return slices.Collect(strings.Lines(text))
 }
 
-// split returns the newline-terminated lines of text. It marks a missing final newline.
-func split(text string) []string {
+// splitLines returns the newline-terminated lines of text. It marks a missing final newline.
+func splitLines(text string) []string {
 	if text == "" {
 		return nil
 	}

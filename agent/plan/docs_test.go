@@ -44,7 +44,7 @@ func TestDocs(t *testing.T) {
 	for _, name := range []string{"master-aws", "etcd-aws"} {
 		in := readCase(t, name)
 		m := maker{in: in, config: &in.Config, plan: &Plan{}}
-		m.gather()
+		m.deriveData()
 		for variable := range m.data.Env {
 			need("environment name", "`"+variable+"`")
 		}

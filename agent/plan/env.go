@@ -71,25 +71,25 @@ func addr(a netip.Addr) string {
 	return a.String()
 }
 
-var envBare = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]*$`)
+var needsNoQuotes = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]*$`)
 
 // envQuote quotes a value so that a shell and systemd's EnvironmentFile= read the same. Within double quotes both
 // let a backslash escape exactly these four characters (systemd.exec(5), POSIX shell 2.2.3).
 func envQuote(value string) string {
-	if envBare.MatchString(value) {
+	if needsNoQuotes.MatchString(value) {
 		return value
 	}
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, `$`, `\$`, "`", "\\`").Replace(value) + `"`
 }
 
-// proxies are the variables that send requests through a proxy, as Go's programs and curl read them.
-var proxies = []string{"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "all_proxy"}
+// proxyVariables are the variables that send requests through a proxy, as Go's programs and curl read them.
+var proxyVariables = []string{"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "all_proxy"}
 
 // envWithNoProxy returns the configured env. If that sets a proxy, it adds cluster-internal destinations to NO_PROXY: a kubelet that
 // contacts the API server through a proxy gets no response, or a login page.
 func envWithNoProxy(d *Data) map[string]string {
 	env := d.Config.Env
-	if !slices.ContainsFunc(proxies, func(name string) bool { return env[name] != "" }) {
+	if !slices.ContainsFunc(proxyVariables, func(name string) bool { return env[name] != "" }) {
 		return env
 	}
 	env = maps.Clone(env)
@@ -105,9 +105,9 @@ func envWithNoProxy(d *Data) map[string]string {
 		if slices.Contains(all, "*") {
 			continue
 		}
-		for _, own := range noProxyHosts(d) {
-			if !slices.Contains(all, own) {
-				all = append(all, own)
+		for _, host := range noProxyHosts(d) {
+			if !slices.Contains(all, host) {
+				all = append(all, host)
 			}
 		}
 		env[name] = strings.Join(all, ",")

@@ -42,7 +42,7 @@ func (m *maker) etcdData() EtcdData {
 	if !slices.ContainsFunc(m.in.Role.Units, func(u roles.Unit) bool { return u.Name == "kubelet.service" }) {
 		e.RunAs = "unit"
 	}
-	e.ServerNames = etcdNames(m.config, n, m.in.Facts.Instance)
+	e.ServerNames = etcdServerNames(m.config, n, m.in.Facts.Instance)
 	e.Servers = slices.Clone(c.Endpoints)
 	if slices.Contains(c.Clusters, "events") {
 		for _, endpoint := range c.Endpoints {
@@ -170,7 +170,7 @@ func (m *maker) etcdBase(c EtcdCluster) map[string]any {
 		}
 	}
 	for _, name := range keys(m.config.Etcd.ExtraArgs) {
-		m.fail(extraEtcd(base, name, m.config.Etcd.ExtraArgs[name]))
+		m.fail(setEtcdFlag(base, name, m.config.Etcd.ExtraArgs[name]))
 	}
 	return base
 }
@@ -191,8 +191,8 @@ var etcdDurationFlags = []string{"backend-batch-interval", "grpc-keepalive-min-t
 // etcdListFlags are YAML sequences in the file.
 var etcdListFlags = []string{"cipher-suites", "allowed-cn", "allowed-hostname"}
 
-// extraEtcd puts one of the operator's flags into the file: etcd ignores flags when --config-file is set.
-func extraEtcd(base map[string]any, name string, text *string) error {
+// setEtcdFlag puts one of the operator's flags into the file: etcd ignores flags when --config-file is set.
+func setEtcdFlag(base map[string]any, name string, text *string) error {
 	where := "etcd.extraArgs." + name
 	if slices.Contains(etcdManagedFlags, name) {
 		return problem(where, "the agent decides it when the member starts: remove it")

@@ -70,7 +70,7 @@ func TestWordsShell(t *testing.T) {
 func TestFunctions(t *testing.T) {
 	in := readCase(t, "events")
 	m := maker{in: in, origins: map[string]string{}, config: &in.Config, plan: &Plan{}}
-	m.gather()
+	m.deriveData()
 	m.assets()
 	if len(m.errs) > 0 {
 		t.Fatal(m.errs)

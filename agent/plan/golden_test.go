@@ -43,7 +43,7 @@ func TestGolden(t *testing.T) {
 				t.Fatal(err)
 			}
 			if string(want) != got.String() {
-				lines := hunks(split(string(want)), split(got.String()), 3)
+				lines := unifiedDiff(splitLines(string(want)), splitLines(got.String()), 3)
 				t.Errorf("plan differs from %s (-want +got):\n%s", golden, strings.Join(lines, "\n"))
 			}
 

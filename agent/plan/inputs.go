@@ -92,9 +92,9 @@ func (p *Plan) outputs() (all []output) {
 
 // checkInputs validates the Inputs and Exclusive fields of files, which control restarts.
 func checkInputs(p *Plan) (errs []error) {
-	reads := map[string][]string{}
+	inputsOf := map[string][]string{}
 	for _, f := range p.Files {
-		reads[f.Path] = f.Inputs
+		inputsOf[f.Path] = f.Inputs
 	}
 	for _, f := range p.Files {
 		marked := strings.Contains(f.Content, InputsMark)
@@ -104,7 +104,7 @@ func checkInputs(p *Plan) (errs []error) {
 		case !marked && len(f.Inputs) > 0:
 			errs = append(errs, problem(f.Path, "has inputs and nowhere to put their digest: write %s into it, in a static pod as "+
 				"annotation rekindle/inputs: %q", InputsMark, InputsMark))
-		case leadsTo(f.Path, f.Inputs, reads, len(p.Files)):
+		case reachable(f.Path, f.Inputs, inputsOf, len(p.Files)):
 			errs = append(errs, problem(f.Path, "its inputs lead back to itself: remove one of them"))
 		}
 		if f.Exclusive != "" && !slices.ContainsFunc(p.Units, func(u Unit) bool { return u.Name == f.Exclusive }) {
@@ -115,9 +115,9 @@ func checkInputs(p *Plan) (errs []error) {
 	return errs
 }
 
-// leadsTo reports whether goal is reachable by following inputs for at most depth steps.
-func leadsTo(goal string, from []string, reads map[string][]string, depth int) bool {
+// reachable reports whether goal is reachable by following inputs for at most depth steps.
+func reachable(goal string, from []string, inputsOf map[string][]string, depth int) bool {
 	return depth > 0 && slices.ContainsFunc(from, func(in string) bool {
-		return in == goal || leadsTo(goal, reads[in], reads, depth-1)
+		return in == goal || reachable(goal, inputsOf[in], inputsOf, depth-1)
 	})
 }

@@ -48,7 +48,7 @@ func (m *maker) kubernetes() Kubernetes {
 	}
 	k.FeatureGates = strings.Join(gates, ",")
 	k.DNSAddresses = dnsAddresses(c.Kubernetes)
-	k.ServerNames = serverNames(c, node, m.in.Facts.Instance, k.APIEndpoint)
+	k.ServerNames = apiServerNames(c, node, m.in.Facts.Instance, k.APIEndpoint)
 	k.AuthenticatorURL = "https://" + hostPort(node.IP, c.Join.Port) + "/v1/tokenreview"
 	k.PodIdentityURL = "http://" + PodIdentity(c).String() + "/v1/credentials"
 	if i := slices.IndexFunc(c.Kubernetes.EncryptionKeys, func(key string) bool { return key != config.Unencrypted }); i >= 0 && !c.Kubernetes.APIServer.Disabled {
@@ -59,10 +59,10 @@ func (m *maker) kubernetes() Kubernetes {
 	k.NodeCIDRs = !c.Node.ENIPods && len(c.Kubernetes.PodCIDRs) > 0
 	if controlPlane && len(c.Kubernetes.ServiceCIDRs) > 0 {
 		service, err := netip.ParsePrefix(c.Kubernetes.ServiceCIDRs[0])
-		own, errIP := netip.ParseAddr(node.IP)
-		if err == nil && errIP == nil && service.Addr().Is4() != own.Is4() {
+		nodeIP, errIP := netip.ParseAddr(node.IP)
+		if err == nil && errIP == nil && service.Addr().Is4() != nodeIP.Is4() {
 			m.fail(problem("kubernetes.serviceCIDRs[0]", "%s is not in the IP family of the node's address %s, and the API "+
-				"server would not start: put the other first, or set node.ipFamily", service, own))
+				"server would not start: put the other first, or set node.ipFamily", service, nodeIP))
 		}
 	}
 	return k

@@ -49,7 +49,7 @@ func Make(in Input) (*Plan, error) {
 // Render renders a template from outside the role, such as an add-on, like a role file. source names it in errors.
 func Render(in Input, source, text string) (string, error) {
 	m := newMaker(in)
-	m.gather()
+	m.deriveData()
 	if err := errors.Join(m.errs...); err != nil {
 		return "", err
 	}
@@ -74,7 +74,7 @@ func newMaker(in Input) *maker {
 
 // make derives the template data, adds the role's entries and then the operator's, and validates the result.
 func (m *maker) make() {
-	m.gather()
+	m.deriveData()
 	m.assets()
 	m.dirs()
 	m.etcd()
@@ -87,7 +87,7 @@ func (m *maker) make() {
 	m.addOperatorConfig()
 	m.fileInputs()
 	m.units()
-	m.unknownFlags()
+	m.warnUnknownFlags()
 	m.sort()
 	if len(m.errs) == 0 {
 		for _, err := range Check(m.plan) {
@@ -132,8 +132,8 @@ func (m *maker) warn(format string, args ...any) {
 	m.plan.Warnings = append(m.plan.Warnings, fmt.Sprintf(format, args...))
 }
 
-// gather derives the template data.
-func (m *maker) gather() {
+// deriveData derives the template data.
+func (m *maker) deriveData() {
 	c, f, role := m.config, m.in.Facts, m.in.Role
 	c.Cluster = cmp.Or(c.Cluster, f.Tags.Cluster)
 	if c.Cluster == "" {
@@ -155,7 +155,7 @@ func (m *maker) gather() {
 		m.plan.Network = network(c, f, d.Node.PodNetwork)
 	}
 	d.Kubernetes = m.kubernetes()
-	d.Kubernetes.ServerNames = distinct(append(d.Kubernetes.ServerNames, otherAddresses(c, f.Machine)...))
+	d.Kubernetes.ServerNames = distinct(append(d.Kubernetes.ServerNames, interfaceAddresses(c, f.Machine)...))
 	d.Etcd = m.etcdData()
 	d.Node.RestartPause = restartPause(d)
 	d.Config.Env = envWithNoProxy(d)

@@ -72,9 +72,9 @@ func (m *maker) joinRequest(where string, c roles.Cert) (join string) {
 	return c.Join
 }
 
-// serverNames returns the names by which clients reach this node's API server: the in-cluster names, the API endpoint, the node's own
+// apiServerNames returns the names by which clients reach this node's API server: the in-cluster names, the API endpoint, the node's own
 // names and addresses, and pki.names.
-func serverNames(c *config.Config, n Node, i facts.Instance, endpoint string) []string {
+func apiServerNames(c *config.Config, n Node, i facts.Instance, endpoint string) []string {
 	names := []string{
 		"kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." + c.Kubernetes.ClusterDomain,
 		"api.internal." + c.Cluster,
@@ -94,8 +94,8 @@ func serverNames(c *config.Config, n Node, i facts.Instance, endpoint string) []
 	return distinct(append(names, c.PKI.Names...))
 }
 
-// otherAddresses returns the IPv4 addresses of all interfaces if the node attaches one by tag, since clients connect to that address.
-func otherAddresses(c *config.Config, m facts.Machine) (names []string) {
+// interfaceAddresses returns the IPv4 addresses of all interfaces if the node attaches one by tag, since clients connect to that address.
+func interfaceAddresses(c *config.Config, m facts.Machine) (names []string) {
 	if c.Addresses.NetworkInterface == "" {
 		return nil
 	}
@@ -109,10 +109,10 @@ func otherAddresses(c *config.Config, m facts.Machine) (names []string) {
 	return names
 }
 
-// etcdNames returns the names by which clients and peers reach this node's members: the advertised name; a wildcard, because a member
+// etcdServerNames returns the names by which clients and peers reach this node's members: the advertised name; a wildcard, because a member
 // that moves here with its volume keeps its name; all configured endpoint names, since any may be this node's; and the node's own names
 // and addresses.
-func etcdNames(c *config.Config, n Node, i facts.Instance) []string {
+func etcdServerNames(c *config.Config, n Node, i facts.Instance) []string {
 	var names []string
 	for _, name := range c.Etcd.Clusters {
 		domain := etcdDomain(name, c.Cluster)

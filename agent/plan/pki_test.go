@@ -29,7 +29,7 @@ func TestRotationNeutral(t *testing.T) {
 	in.Config.PKI.Authorities = map[string]config.AuthorityRefs{"etcd": {Certificate: "s3:new.crt", Key: "s3:new.key"}}
 	in.Config.PKI.KMSKey, in.Config.PKI.Seal, in.Config.PKI.KeyAlgorithm, in.Config.PKI.AuthorityLife = "", true, "RSA-2048", 1
 	if after := printed(t, in); after != before {
-		t.Errorf("the plan changed:\n%s", strings.Join(hunks(split(before), split(after), 1), "\n"))
+		t.Errorf("the plan changed:\n%s", strings.Join(unifiedDiff(splitLines(before), splitLines(after), 1), "\n"))
 	}
 	in.Config.PKI.Life++
 	if printed(t, in) == before {
@@ -255,7 +255,7 @@ func TestCheckPKI(t *testing.T) {
 		"authority etcd: is defined twice", `authority own: authority "own" is not known`,
 		"cert /a: cannot be signed", "cert /b: authority front-proxy is not held", `cert /b: life "a month"`,
 		`cert /c: usage "root"`, `cert /c: life "-1h"`, "cert /d/e: no commonName", "/d/e: is under /d",
-		"/b: is defined twice, as cert and as key of cert /d/e", "/f: has inputs and nowhere to put their digest",
+		"/b: is defined twice, as cert and as key of cert /d/e", "/f: has inputs but no placeholder for their digest",
 	} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("lacks %q:\n%s", want, &text)
