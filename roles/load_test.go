@@ -151,7 +151,7 @@ func TestLoadRefuses(t *testing.T) {
 		"wrong type":         {"worker", map[string]string{"worker/role.yaml": "units:\n- name: x.service\n  enable: maybe\n"}, []string{"overlay/worker/role.yaml:3:"}},
 		"no YAML":            {"worker", map[string]string{"worker/role.yaml": "a: [\n"}, []string{"overlay/worker/role.yaml:"}},
 		"entry without name": {"worker", map[string]string{"worker/role.yaml": "dirs:\n- mode: \"0700\"\n"}, []string{"overlay/worker/role.yaml:2:3", "without a name or path"}},
-		"removes nothing":    {"worker", map[string]string{"worker/role.yaml": "units:\n- {name: no.service, remove: true}\n"}, []string{"removes no.service, which is not there"}},
+		"removes nothing":    {"worker", map[string]string{"worker/role.yaml": "units:\n- {name: no.service, remove: true}\n"}, []string{"removes no.service, which is not defined"}},
 		"before nothing":     {"worker", map[string]string{"worker/role.yaml": "units:\n- {name: a.service, before: no.service}\n"}, []string{"before no.service"}},
 		"file without text":  {"worker", map[string]string{"worker/role.yaml": "files:\n- {path: /etc/nothing, mode: \"0600\"}\n"}, []string{"/etc/nothing has no text", "overlay/worker/rootfs"}},
 		"asset of nothing":   {"worker", map[string]string{"worker/role.yaml": "assets:\n- {path: /bin/q}\n"}, []string{"asset /bin/q", "names no object"}},
@@ -189,7 +189,7 @@ func TestLoadRefuses(t *testing.T) {
 			"base/role.yaml":   "certs:\n- {path: /p, commonName: x, authority: etcd, usages: [client]}\n",
 			"worker/role.yaml": "certs:\n- {path: /p, usages: [server]}\n",
 		}, []string{"overlay/worker/role.yaml:2:3: /p", "needs names"}},
-		"removes no cert": {"worker", map[string]string{"worker/role.yaml": "certs:\n- {path: /p, remove: true}\n"}, []string{"removes /p, which is not there"}},
+		"removes no cert": {"worker", map[string]string{"worker/role.yaml": "certs:\n- {path: /p, remove: true}\n"}, []string{"removes /p, which is not defined"}},
 		"two mistakes": {"worker", map[string]string{"worker/rootfs/dev/x": "x", "base/role.yaml": "dirs:\n- {path: /nope, remove: true}\n", "base/rootfs/sys/y": "y"},
 			[]string{"/dev/x", "/sys/y"}},
 	} {

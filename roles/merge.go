@@ -119,7 +119,7 @@ func merge[T any](s *manifestErrors, list []T, nodes []yaml.Node, key func(T) st
 		at := slices.IndexFunc(list, func(old T) bool { return key(old) == name })
 		switch {
 		case remove && at < 0:
-			s.at(node, fmt.Errorf("removes %s, which is not there: drop the entry", name))
+			s.at(node, fmt.Errorf("removes %s, which is not defined: drop the entry", name))
 		case remove:
 			list = slices.Delete(list, at, at+1)
 		case at >= 0:
@@ -160,7 +160,7 @@ func beforeUnit(list []Unit, u Unit) (int, error) {
 	}
 	at := slices.IndexFunc(list, func(other Unit) bool { return other.Name == u.Before })
 	if at < 0 {
-		return 0, fmt.Errorf("comes before %s, which is not there", u.Before)
+		return 0, fmt.Errorf("comes before %s, which is not defined", u.Before)
 	}
 	return at, nil
 }

@@ -44,13 +44,13 @@ func (v *validator) filePath(path, text string) {
 	case text[0] != '/':
 		v.fail(path, "a relative path: "+quote(text), "write it from the root: /"+truncate(text, 60))
 	case slices.Contains(strings.Split(text, "/"), ".."):
-		v.fail(path, "a path with ..: "+quote(text), "write it without")
+		v.fail(path, "a path with ..: "+quote(text), "remove the .. elements")
 	case strings.HasSuffix(text, "/"):
 		v.fail(path, "a directory: "+quote(text), "write the path of a file")
 	case !isCleanAbsolute(text):
 		v.fail(path, "not a clean path: "+quote(text), "write it without empty or . elements")
 	case slices.Contains([]string{"proc", "sys", "dev"}, strings.SplitN(text, "/", 3)[1]):
-		v.fail(path, quote(text)+" is not on a disk", "use sysctls, modules or a unit")
+		v.fail(path, quote(text)+" is in a kernel file system", "use sysctls, modules or a unit")
 	}
 }
 
@@ -60,7 +60,7 @@ func (v *validator) files() {
 		path := itemPath("files", i)
 		v.filePath(path+".path", f.Path)
 		if n, err := strconv.ParseUint(f.Mode, 8, 32); err == nil && n&0o002 != 0 {
-			v.warn(path+".mode", "everybody on the node may write this file", `write "0644" or less`)
+			v.warn(path+".mode", "the file is world-writable", `write "0644" or less`)
 		}
 		switch {
 		case f.Content != "" && f.From != "":

@@ -33,7 +33,7 @@ func (v *validator) join() {
 	}
 	v.unique("join.iamRoles", j.IAMRoles)
 	if len(j.IAMRoles) > 0 && len(j.Roles) == 0 {
-		v.fail("join.roles", "no role may join, whatever join.iamRoles says", "write [minion], or leave it out")
+		v.fail("join.roles", "no role may join, regardless of join.iamRoles", "write [minion], or leave it out")
 	}
 	for i, role := range j.Roles {
 		path := itemPath("join.roles", i)

@@ -41,14 +41,14 @@ func (v *validator) node() {
 	if n.MaxPods < 0 || n.MaxPods > 1000 {
 		v.fail("node.maxPods", fmt.Sprintf("%d is out of range", n.MaxPods), "write 1 to 1000, or leave it out")
 	} else if n.MaxPods == 0 && v.isSet("node.maxPods") && !v.origins["node.maxPods"].null {
-		v.fail("node.maxPods", "a node without pods", "write 1 to 1000, or leave it out")
+		v.fail("node.maxPods", "0 allows no pods", "write 1 to 1000, or leave it out")
 	}
 	for key, value := range n.Labels {
 		path := childPath("node.labels", key)
 		if len(validation.IsQualifiedName(key)) > 0 {
 			v.failKey(path, "not a label key: "+quote(key), "write [PREFIX/]NAME: a DNS name, and at most 63 letters, digits, dashes, dots and underscores")
 		} else if !KubeletMaySetLabel(key) {
-			v.failKey(path, "the kubelet may not give itself this label, and does not start with it", "use a prefix of your own or node.kubernetes.io; the masters set node-role.kubernetes.io")
+			v.failKey(path, "the kubelet may not set this label and would refuse to start", "use a prefix of your own or node.kubernetes.io; the masters set node-role.kubernetes.io")
 		}
 		if len(validation.IsValidLabelValue(value)) > 0 {
 			v.fail(path, "not a label value: "+quote(value), "write at most 63 letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit")

@@ -80,7 +80,7 @@ func (v *validator) pki() {
 func (v *validator) seal(p PKI) {
 	switch {
 	case p.Seal && p.KMSKey == "":
-		v.fail("pki.seal", "nothing to seal with", "set pki.kmsKey, too")
+		v.fail("pki.seal", "sealing requires a KMS key", "set pki.kmsKey, too")
 	case p.Seal && strings.Contains(p.KMSKey, "alias/aws/"):
 		v.fail("pki.kmsKey", quote(p.KMSKey)+" can only be used by AWS services", "create a customer managed key to seal with, or remove pki.seal")
 	}

@@ -45,7 +45,7 @@ func (v *validator) volumes() {
 		}
 		for j, other := range c.EBS[:i] {
 			if o, value, _ := strings.Cut(other.Tag, "="); o == key && (value == "" || e.Tag == key || other.Tag == e.Tag) {
-				v.fail(path+".tag", "also finds the volumes of "+itemPath("volumes.ebs", j), "give the volumes of each path a value of their own: "+cmp.Or(key, "KEY")+"=VALUE")
+				v.fail(path+".tag", "also matches the volumes of "+itemPath("volumes.ebs", j), "give the volumes of each path a value of their own: "+cmp.Or(key, "KEY")+"=VALUE")
 			}
 		}
 		if slices.Contains(paths, e.Path) {
@@ -58,6 +58,6 @@ func (v *validator) volumes() {
 
 func (v *validator) mountPoint(path, text string) {
 	if !mountPoint.MatchString(text) || strings.HasPrefix(text+"/", agentStateDir+"/") || strings.HasPrefix(agentStateDir, text+"/") {
-		v.fail(path, "nothing can be mounted there: "+quote(text), "write a directory below /var or /opt, for instance /var/lib/etcd/main")
+		v.fail(path, "not a valid mount point: "+quote(text), "write a directory below /var or /opt, for instance /var/lib/etcd/main")
 	}
 }

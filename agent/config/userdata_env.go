@@ -78,7 +78,7 @@ func unquote(text string) (value, problem, remedy string) {
 				i++
 				b.WriteByte(text[i])
 			case mark == '"' && (c == '`' || c == '$' && isExpansion(text[i:])):
-				return "", "the shell's expansion is not available here", "write the value itself, or put it between single quotes"
+				return "", "shell expansion is not supported", "write the value itself, or put it between single quotes"
 			default:
 				b.WriteByte(c)
 			}
@@ -94,7 +94,7 @@ func unquote(text string) (value, problem, remedy string) {
 	case strings.HasSuffix(text, `\`):
 		return "", "a line cannot be continued", "write the value on one line"
 	case strings.ContainsRune(text, '`'), strings.Contains(text, "$") && isExpansion(text[strings.IndexByte(text, '$'):]):
-		return "", "the shell's expansion is not available here", "write the value itself, or put it between single quotes"
+		return "", "shell expansion is not supported", "write the value itself, or put it between single quotes"
 	case strings.ContainsAny(text, " \t\"'"):
 		return "", "a space or a quote in an unquoted value", "put the value between quotes"
 	}

@@ -45,7 +45,7 @@ func isContinuation(line string) bool { return line != "" && (line[0] == ' ' || 
 // mime reads a whole message.
 func (r *userDataReader) mime(l Layer) ([]Layer, Kind) {
 	if text := bytes.TrimLeft(l.Data, " \t\r\n"); len(text) < len(l.Data) {
-		r.fail(l, 1, 1, "MIME: an empty line before the headers", "begin with the line that says Content-Type")
+		r.fail(l, 1, 1, "MIME: an empty line before the headers", "begin with the Content-Type header")
 		l.skip += bytes.Count(l.Data[:len(l.Data)-len(text)], []byte("\n"))
 		l.Data = text
 	}

@@ -108,7 +108,7 @@ func (v *validator) singleLine(path, value string) bool {
 		return false
 	}
 	if strings.Contains(value, "\x00") {
-		v.fail(path, "it has a zero byte", `leave out \0`)
+		v.fail(path, "contains a NUL byte", `leave out \0`)
 		return false
 	}
 	return true

@@ -80,7 +80,7 @@ func (v *validator) value(path string, value reflect.Value, tag reflect.StructTa
 
 func (v *validator) text(path, text string, tag reflect.StructTag) {
 	if what := secretKind(text); what != "" {
-		v.fail(path, "contains "+what, "user-data and stores' cluster.yaml must not contain secrets: put it in SSM or the store and point to it with `from:`")
+		v.fail(path, "contains "+what, "user-data and the store's cluster.yaml must not contain secrets: put it in SSM or the store and point to it with `from:`")
 	}
 	if words := strings.Fields(tag.Get("oneof")); len(words) > 0 {
 		v.oneOf(path, text, words)

@@ -60,7 +60,7 @@ func (d *decoder) resolve(n *yaml.Node, p destination) *yaml.Node {
 	case d.overLimit:
 		return nil
 	case p.depth > maxDepth:
-		d.report(at, truncate(p.path, 80), "nested more than 64 deep, or an alias that contains itself", "write it out")
+		d.report(at, truncate(p.path, 80), "nested more than 64 deep, or an alias that contains itself", "flatten it, or replace the alias with its value")
 	case d.nodes > maxNodes || d.bytes > maxBytes:
 		d.report(at, truncate(p.path, 80), "too large: more than 50,000 values or 4 MiB",
 			"take values out of this file; an alias counts at its expanded size")

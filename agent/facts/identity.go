@@ -44,7 +44,7 @@ func (i Instance) NodeIPs(family string) ([]netip.Addr, error) {
 	case "dual":
 		want = []netip.Addr{i.PrivateIPv4, i.IPv6}
 	default:
-		return nil, fmt.Errorf("node IP: %q is none of ipv4, ipv6, dual", family)
+		return nil, fmt.Errorf("node IP: %q is not one of ipv4, ipv6, dual", family)
 	}
 	for n, a := range want {
 		if !a.IsValid() {

@@ -48,7 +48,7 @@ func checkTunables(p *Plan) (errs []error) {
 	}
 	for _, name := range keys(tunables) {
 		if got, ok := set[name]; ok && got.value != tunables[name] {
-			errs = append(errs, problem(got.file, "%s = %s: the kubelet starts with %s only: leave it out, or set kubelet.config.protectKernelDefaults to false",
+			errs = append(errs, problem(got.file, "%s = %s: the kubelet requires %s: leave it out, or set kubelet.config.protectKernelDefaults to false",
 				name, got.value, tunables[name]))
 		}
 	}

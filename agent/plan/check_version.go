@@ -18,7 +18,7 @@ func checkVersion(d *Data) (errs []error) {
 		for name, value := range settings.ExtraArgs {
 			for _, removed := range removedFlags {
 				if value != nil && removed.component == component && removed.flag == name && minor >= removed.minor {
-					errs = append(errs, problem(component+" extraArgs."+name, "Kubernetes 1.%d does not know it and would not start: %s",
+					errs = append(errs, problem(component+" extraArgs."+name, "Kubernetes 1.%d does not have this flag and would not start: %s",
 						minor, removed.remedy))
 				}
 			}
@@ -26,7 +26,7 @@ func checkVersion(d *Data) (errs []error) {
 	}
 	for field, since := range newFields {
 		if _, set := d.Config.Kubelet.Config[field]; set && minor < since {
-			errs = append(errs, problem("kubelet.config."+field, "exists from Kubernetes 1.%d on, and this node runs 1.%d: remove it",
+			errs = append(errs, problem("kubelet.config."+field, "requires Kubernetes 1.%d or later, but this node runs 1.%d: remove it",
 				since, minor))
 		}
 	}
@@ -54,7 +54,7 @@ type removedFlag struct {
 var removedFlags = []removedFlag{
 	{"kubelet", "pod-infra-container-image", 35, "remove it, containerd.sandboxImage pins the image"}, // kubernetes#133779
 	{"kubelet", "cloud-config", 34, "remove it, the cloud controller reads its own"},                  // kubernetes#130161
-	{"kubelet", "container-runtime", 27, "remove it, there is only the remote one"},
+	{"kubelet", "container-runtime", 27, "remove it, remote is the only runtime"},
 	{"kubelet", "network-plugin", 24, "remove it, containerd loads CNI plugins"},
 	{"kubelet", "cni-bin-dir", 24, "remove it, containerd loads CNI plugins"},
 	{"kubelet", "cni-conf-dir", 24, "remove it, containerd loads CNI plugins"},
@@ -63,7 +63,7 @@ var removedFlags = []removedFlag{
 	{"kube-apiserver", "cloud-config", 33, "remove it, the cloud controller reads its own"},
 	{"kube-apiserver", "insecure-port", 24, "remove it"},
 	{"kube-apiserver", "service-account-api-audiences", 25, "use api-audiences"},
-	{"kube-controller-manager", "pod-eviction-timeout", 27, "remove it, taints decide"},
+	{"kube-controller-manager", "pod-eviction-timeout", 27, "remove it, taint-based eviction replaces it"},
 	{"kube-controller-manager", "enable-taint-manager", 27, "remove it, it is always on"},
 	{"kube-controller-manager", "horizontal-pod-autoscaler-downscale-delay", 31, "use horizontal-pod-autoscaler-downscale-stabilization"},
 	{"kube-scheduler", "policy-config-file", 23, "use a KubeSchedulerConfiguration with config"},

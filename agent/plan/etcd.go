@@ -195,7 +195,7 @@ var etcdListFlags = []string{"cipher-suites", "allowed-cn", "allowed-hostname"}
 func setEtcdFlag(base map[string]any, name string, text *string) error {
 	where := "etcd.extraArgs." + name
 	if slices.Contains(etcdManagedFlags, name) {
-		return problem(where, "the agent decides it when the member starts: remove it")
+		return problem(where, "the agent sets it when the member starts: remove it")
 	}
 	section, key := base, name
 	for prefix, in := range map[string]string{"peer-": "peer-transport-security", "": "client-transport-security"} {

@@ -102,7 +102,7 @@ func checkInputs(p *Plan) (errs []error) {
 		case marked && len(f.Inputs) == 0:
 			errs = append(errs, problem(f.Path, "has %s and no inputs: list the inputs under files in role.yaml, or remove it", InputsMark))
 		case !marked && len(f.Inputs) > 0:
-			errs = append(errs, problem(f.Path, "has inputs and nowhere to put their digest: write %s into it, in a static pod as "+
+			errs = append(errs, problem(f.Path, "has inputs but no placeholder for their digest: write %s into it, in a static pod as "+
 				"annotation rekindle/inputs: %q", InputsMark, InputsMark))
 		case reachable(f.Path, f.Inputs, inputsOf, len(p.Files)):
 			errs = append(errs, problem(f.Path, "its inputs lead back to itself: remove one of them"))

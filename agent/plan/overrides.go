@@ -54,7 +54,7 @@ func (m *maker) find(name string) int {
 func (m *maker) staticPod(name string, pod map[string]any) {
 	file := path.Join(manifestsDir, name+".yaml")
 	if m.find(file) >= 0 {
-		m.fail(problem("staticPods."+name, "the role has %s already: patch it, or choose another name", file))
+		m.fail(problem("staticPods."+name, "the role already has %s: patch it, or choose another name", file))
 		return
 	}
 	if !m.hasKubelet() {

@@ -86,7 +86,7 @@ func TestMakeRefuses(t *testing.T) {
 				in.Config.Kubernetes.Version = "1.34.0"
 				in.Config.Kubelet.Config = map[string]any{"tlsCurvePreferences": []any{29}}
 			},
-			want: []string{"kubelet.config.tlsCurvePreferences", "from Kubernetes 1.36 on"},
+			want: []string{"kubelet.config.tlsCurvePreferences", "requires Kubernetes 1.36 or later"},
 		},
 		"flag that the version has no more": {
 			edit: func(in *Input) {
@@ -210,7 +210,7 @@ func TestMakeRefuses(t *testing.T) {
 		},
 		"etcd flag that the agent decides": {
 			edit: func(in *Input) { in.Config.Etcd.ExtraArgs = map[string]*string{"initial-cluster-state": arg("new")} },
-			want: []string{"etcd.extraArgs.initial-cluster-state", "the agent decides it"},
+			want: []string{"etcd.extraArgs.initial-cluster-state", "the agent sets it"},
 		},
 		"etcd flag that is not a duration": {
 			edit: func(in *Input) { in.Config.Etcd.ExtraArgs = map[string]*string{"corrupt-check-time": arg("1 hour")} },
@@ -297,7 +297,7 @@ func TestMakeRefuses(t *testing.T) {
 					in.Role.Files[i].Text = strings.ReplaceAll(f.Text, InputsMark, "none")
 				}
 			},
-			want: []string{apiServerManifest + ": has inputs and nowhere to put their digest", "annotation rekindle/inputs"},
+			want: []string{apiServerManifest + ": has inputs but no placeholder for their digest", "annotation rekindle/inputs"},
 		},
 		"mark without inputs": {
 			edit: func(in *Input) { in.Config.Files = []config.File{{Path: "/etc/x", Content: "a @inputs@\n"}} },
