@@ -106,12 +106,12 @@ func merge[T any](s *manifestErrors, list []T, nodes []yaml.Node, key func(T) st
 			s.errs = append(s.errs, withPosition(s.source, err))
 			continue
 		}
-		var fresh T
-		if err := node.Load(&fresh, yaml.WithKnownFields()); err != nil {
+		var entry T
+		if err := node.Load(&entry, yaml.WithKnownFields()); err != nil {
 			s.errs = append(s.errs, withPosition(s.source, err))
 			continue
 		}
-		name := key(fresh)
+		name := key(entry)
 		if name == "" {
 			s.at(node, fmt.Errorf("an entry without a name or path"))
 			continue
@@ -119,7 +119,7 @@ func merge[T any](s *manifestErrors, list []T, nodes []yaml.Node, key func(T) st
 		at := slices.IndexFunc(list, func(old T) bool { return key(old) == name })
 		switch {
 		case remove && at < 0:
-			s.at(node, fmt.Errorf("removes %s, which is not there: drop the entry", name))
+			s.at(node, fmt.Errorf("removes %s, which is not defined: drop the entry", name))
 		case remove:
 			list = slices.Delete(list, at, at+1)
 		case at >= 0:
@@ -128,13 +128,13 @@ func merge[T any](s *manifestErrors, list []T, nodes []yaml.Node, key func(T) st
 			}
 			s.check(node, name, list[at])
 		default:
-			at, err := place(list, fresh)
+			at, err := place(list, entry)
 			if err != nil {
 				s.at(node, fmt.Errorf("%s %w", name, err))
 				continue
 			}
-			list = slices.Insert(list, at, fresh)
-			s.check(node, name, fresh)
+			list = slices.Insert(list, at, entry)
+			s.check(node, name, entry)
 		}
 	}
 	return list
@@ -160,7 +160,7 @@ func beforeUnit(list []Unit, u Unit) (int, error) {
 	}
 	at := slices.IndexFunc(list, func(other Unit) bool { return other.Name == u.Before })
 	if at < 0 {
-		return 0, fmt.Errorf("comes before %s, which is not there", u.Before)
+		return 0, fmt.Errorf("comes before %s, which is not defined", u.Before)
 	}
 	return at, nil
 }

@@ -5,7 +5,11 @@
 // golden case in agent/plan/testdata.
 package roles
 
-import "io/fs"
+import (
+	"cmp"
+	"embed"
+	"io/fs"
+)
 
 // Role is a loaded role. Its texts are templates; agent/plan renders them.
 type Role struct {
@@ -27,9 +31,15 @@ type Role struct {
 	Authorities []Authority
 	Certs       []Cert
 	Units       []Unit // in the order in which they are started
-	// Digest identifies the exact role: sha256 over all that was loaded.
-	Digest string
 }
+
+// "all:" keeps files whose names begin with a dot or an underscore, which go:embed leaves out otherwise.
+//
+//go:embed all:base all:common all:etcd all:master all:minion all:loadbalancer
+var builtin embed.FS
+
+// Builtin returns the roles that come with the agent.
+func Builtin() fs.FS { return builtin }
 
 // Taint is registered by the kubelet with the node.
 type Taint struct {
@@ -61,12 +71,7 @@ type Asset struct {
 }
 
 // Key returns the name by which an overlay refers to the asset.
-func (a Asset) Key() string {
-	if a.Name != "" {
-		return a.Name
-	}
-	return a.Path
-}
+func (a Asset) Key() string { return cmp.Or(a.Name, a.Path) }
 
 // The syntaxes of a file.
 const (
@@ -131,6 +136,3 @@ type Unit struct {
 	Before string `yaml:"before,omitempty"`
 	When   string `yaml:"when,omitempty"`
 }
-
-// FS is where built-in roles and overlays are read from: <role>/role.yaml and <role>/rootfs/...
-type FS = fs.FS

@@ -2,11 +2,12 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // Problem is one mistake in one layer, with what to do about it.
@@ -109,12 +110,6 @@ func (ps Problems) Err() error {
 	return nil
 }
 
-// Is makes errors.Is(err, ErrInvalid) true of a list with errors.
-func (ps Problems) Is(target error) bool { return target == ErrInvalid && len(ps.Errors()) > 0 }
-
-// ErrInvalid matches any Problems that contains an error.
-var ErrInvalid = errors.New("configuration is not valid")
-
 func (ps Problems) only(warning bool) Problems {
 	var out Problems
 	for _, p := range ps {
@@ -132,4 +127,49 @@ func (ps Problems) sorted() Problems {
 			cmp.Compare(a.Path, b.Path), cmp.Compare(a.Message, b.Message))
 	})
 	return slices.Compact(ps)
+}
+
+// source is the text of one layer and its position in the operator's file.
+type source struct {
+	file      string
+	skip      int // lines of the file before the text
+	lines     []string
+	hasSecret bool // it contains a secret, so no line is shown
+}
+
+func newSource(l Layer) *source {
+	s := &source{file: cmp.Or(l.file, l.Name), skip: l.skip}
+	text := strings.ReplaceAll(string(l.Data), "\r\n", "\n")
+	s.hasSecret = secretKind(text) != ""
+	// Count a lone carriage return as a line break, as YAML does.
+	s.lines = strings.Split(strings.ReplaceAll(text, "\r", "\n"), "\n")
+	return s
+}
+
+// at completes a problem with the position (counted in the text) and the source line.
+func (s *source) at(line, column int, p Problem) Problem {
+	p.File = s.file
+	if line > 0 {
+		p.Line, p.Column = line+s.skip, max(column, 1)
+		if line <= len(s.lines) && !s.hasSecret && !secretName.MatchString(s.lines[line-1]) {
+			p.source = truncate(s.lines[line-1], 160)
+		}
+	}
+	return p
+}
+
+// truncate shortens text that goes into a message.
+func truncate(text string, limit int) string {
+	if utf8.RuneCountInString(text) <= limit {
+		return text
+	}
+	return string([]rune(text)[:limit]) + "..."
+}
+
+// quote shortens and quotes text for an error message. It redacts secrets.
+func quote(text string) string {
+	if secretKind(text) != "" {
+		return "(a secret)"
+	}
+	return strconv.Quote(truncate(text, 60))
 }

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,33 +12,28 @@ import (
 // Check returns every problem that would keep a plan from working. It checks paths and duplicates, and decodes each Kubernetes object,
 // unit, TOML file and sysctl file at least as strictly as its consumer on the node.
 func Check(p *Plan) []error {
-	var errs []error
-	errs = append(errs, checkPaths(p)...)
-	errs = append(errs, checkPKI(p)...)
-	errs = append(errs, checkInputs(p)...)
-	var reading sync.WaitGroup
+	errs := slices.Concat(checkPaths(p), checkPKI(p), checkInputs(p))
+	var wg sync.WaitGroup
 	found := make([][]error, len(p.Files))
 	for i, f := range p.Files {
 		if f.From == "" { // otherwise the content is unknown until the plan is applied
-			reading.Go(func() { found[i] = checkFile(f) })
+			wg.Go(func() { found[i] = checkFile(f) })
 		}
 	}
-	reading.Wait()
+	wg.Wait()
 	for i, f := range p.Files {
 		for _, err := range found[i] {
 			errs = append(errs, problem(f.Path, "%w", err))
 		}
 	}
-	errs = append(errs, checkUnits(p)...)
-	errs = append(errs, checkTunables(p)...)
-	return errs
+	return slices.Concat(errs, checkUnits(p), checkTunables(p))
 }
 
 // checkFile picks a checker based on the file's path.
 func checkFile(f File) []error {
 	switch dir, name := path.Split(f.Path); {
 	case strings.HasPrefix(dir, kubeletDropIns+"/"):
-		return checkDropIn(name, f.Content)
+		return checkKubeletDropIn(name, f.Content)
 	case strings.HasPrefix(dir, manifestsDir+"/"):
 		if strings.HasPrefix(name, ".") {
 			return []error{problem(name, "the kubelet ignores files that begin with a dot: rename it")}
@@ -120,23 +114,6 @@ func checkPaths(p *Plan) (errs []error) {
 			errs = append(errs, problem("unit "+u.Name, "is defined twice: keep one"))
 		}
 		seen[u.Name] = true
-	}
-	return errs
-}
-
-var sysctlName = regexp.MustCompile(`^-?[A-Za-z0-9_*-]+([./][A-Za-z0-9_*-]+)+$`)
-
-// checkSysctls validates a sysctl.d(5) file.
-func checkSysctls(text string) (errs []error) {
-	for i, line := range strings.Split(text, "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' || line[0] == ';' {
-			continue
-		}
-		name, value, found := strings.Cut(line, "=")
-		if name = strings.TrimSpace(name); !found || !sysctlName.MatchString(name) || strings.TrimSpace(value) == "" {
-			errs = append(errs, problem(lineAt(i+1), "%q is not a setting: write name = value", line))
-		}
 	}
 	return errs
 }

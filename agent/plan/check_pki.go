@@ -4,11 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"slices"
-	"strconv"
-	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"rekindle/roles"
@@ -16,30 +12,30 @@ import (
 
 // checkPKI validates the plan's CAs and certificates.
 func checkPKI(p *Plan) (errs []error) {
-	held := map[string]Authority{}
+	authorities := map[string]Authority{}
 	for _, a := range p.Authorities {
-		if _, twice := held[a.Name]; twice {
+		if _, duplicate := authorities[a.Name]; duplicate {
 			errs = append(errs, problem("authority "+a.Name, "is defined twice: keep one"))
 		}
-		held[a.Name] = a
+		authorities[a.Name] = a
 		if err := (roles.Authority{Name: a.Name, Path: a.Path, Key: a.Key, Signer: a.Signer}).Check(); err != nil {
 			errs = append(errs, problem("authority "+a.Name, "%w", err))
 		}
 	}
-	asked := map[string]string{}
+	requestedBy := map[string]string{}
 	for _, c := range p.Certs {
-		if other := asked[c.Join]; c.Join != "" && other != "" {
+		if other := requestedBy[c.Join]; c.Join != "" && other != "" {
 			errs = append(errs, problem("cert "+c.Path, "a master signs %s only once per node, and %s already requests it: remove one", c.Join, other))
 		}
-		asked[c.Join] = c.Path
-		for _, err := range checkCert(c, held) {
+		requestedBy[c.Join] = c.Path
+		for _, err := range checkCert(c, authorities) {
 			errs = append(errs, problem("cert "+c.Path, "%w", err))
 		}
 	}
 	return errs
 }
 
-func checkCert(c Cert, held map[string]Authority) (errs []error) {
+func checkCert(c Cert, authorities map[string]Authority) (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if err := (roles.Cert{
 		Path: c.Path, Key: c.Key, Authority: c.Authority, CommonName: c.CommonName, Organizations: c.Organizations,
@@ -47,19 +43,18 @@ func checkCert(c Cert, held map[string]Authority) (errs []error) {
 	}).Check(); err != nil {
 		errs = append(errs, err)
 	}
-	switch a, ok := held[c.Authority]; {
+	switch a, ok := authorities[c.Authority]; {
 	case !ok:
 		bad("authority %s is not held by the node", c.Authority)
 	case a.Key == "" && c.Join == "":
 		bad("cannot be signed: the node does not hold the key of authority %s, and join is not set", c.Authority)
 	}
 	for _, name := range c.Names {
-		if !certName(name) {
+		if !isCertName(name) {
 			bad("name %q is neither a DNS name nor an IP address", name)
 		}
 	}
-	var life metav1.Duration
-	if err := life.UnmarshalJSON([]byte(strconv.Quote(c.Life))); err != nil || life.Duration <= 0 {
+	if life, err := nanoseconds(c.Life); err != nil || life <= 0 {
 		bad("life %q is not a duration: write it like 720h0m0s", c.Life)
 	}
 	if u, err := url.Parse(c.Kubeconfig); c.Kubeconfig != "" && (err != nil || u.Scheme != "https" || u.Hostname() == "") {
@@ -68,41 +63,9 @@ func checkCert(c Cert, held map[string]Authority) (errs []error) {
 	return errs
 }
 
-func certName(name string) bool {
+func isCertName(name string) bool {
 	if a, err := netip.ParseAddr(name); err == nil {
 		return a.Zone() == ""
 	}
 	return len(validation.IsDNS1123Subdomain(name)) == 0 || len(validation.IsWildcardDNS1123Subdomain(name)) == 0
-}
-
-// checkInputs validates the Inputs and Exclusive fields of files, which control restarts.
-func checkInputs(p *Plan) (errs []error) {
-	reads := map[string][]string{}
-	for _, f := range p.Files {
-		reads[f.Path] = f.Inputs
-	}
-	for _, f := range p.Files {
-		marked := strings.Contains(f.Content, InputsMark)
-		switch {
-		case marked && len(f.Inputs) == 0:
-			errs = append(errs, problem(f.Path, "has %s and no inputs: list the inputs under files in role.yaml, or remove it", InputsMark))
-		case !marked && len(f.Inputs) > 0:
-			errs = append(errs, problem(f.Path, "has inputs and nowhere to put their digest: write %s into it, in a static pod as "+
-				"annotation rekindle/inputs: %q", InputsMark, InputsMark))
-		case leadsTo(f.Path, f.Inputs, reads, len(p.Files)):
-			errs = append(errs, problem(f.Path, "its inputs lead back to itself: remove one of them"))
-		}
-		if f.Exclusive != "" && !slices.ContainsFunc(p.Units, func(u Unit) bool { return u.Name == f.Exclusive }) {
-			errs = append(errs, problem(f.Path, "exclusive: %s is not a unit of the plan: name the one that restarts something when the "+
-				"file changes", f.Exclusive))
-		}
-	}
-	return errs
-}
-
-// leadsTo reports whether goal is reachable by following inputs for at most depth steps.
-func leadsTo(goal string, from []string, reads map[string][]string, depth int) bool {
-	return depth > 0 && slices.ContainsFunc(from, func(in string) bool {
-		return in == goal || leadsTo(goal, reads[in], reads, depth-1)
-	})
 }

@@ -2,7 +2,10 @@ package plan
 
 import (
 	"cmp"
+	_ "embed"
+	"path"
 	"slices"
+	"strings"
 
 	"rekindle/agent/config"
 )
@@ -13,17 +16,17 @@ func checkVersion(d *Data) (errs []error) {
 	minor := d.Kubernetes.Minor
 	for component, settings := range components(&d.Config) {
 		for name, value := range settings.ExtraArgs {
-			for _, gone := range removedFlags {
-				if value != nil && gone.component == component && gone.flag == name && minor >= gone.minor {
-					errs = append(errs, problem(component+" extraArgs."+name, "Kubernetes 1.%d does not know it and would not start: %s",
-						minor, gone.remedy))
+			for _, removed := range removedFlags {
+				if value != nil && removed.component == component && removed.flag == name && minor >= removed.minor {
+					errs = append(errs, problem(component+" extraArgs."+name, "Kubernetes 1.%d does not have this flag and would not start: %s",
+						minor, removed.remedy))
 				}
 			}
 		}
 	}
 	for field, since := range newFields {
 		if _, set := d.Config.Kubelet.Config[field]; set && minor < since {
-			errs = append(errs, problem("kubelet.config."+field, "exists from Kubernetes 1.%d on, and this node runs 1.%d: remove it",
+			errs = append(errs, problem("kubelet.config."+field, "requires Kubernetes 1.%d or later, but this node runs 1.%d: remove it",
 				since, minor))
 		}
 	}
@@ -51,7 +54,7 @@ type removedFlag struct {
 var removedFlags = []removedFlag{
 	{"kubelet", "pod-infra-container-image", 35, "remove it, containerd.sandboxImage pins the image"}, // kubernetes#133779
 	{"kubelet", "cloud-config", 34, "remove it, the cloud controller reads its own"},                  // kubernetes#130161
-	{"kubelet", "container-runtime", 27, "remove it, there is only the remote one"},
+	{"kubelet", "container-runtime", 27, "remove it, remote is the only runtime"},
 	{"kubelet", "network-plugin", 24, "remove it, containerd loads CNI plugins"},
 	{"kubelet", "cni-bin-dir", 24, "remove it, containerd loads CNI plugins"},
 	{"kubelet", "cni-conf-dir", 24, "remove it, containerd loads CNI plugins"},
@@ -60,7 +63,7 @@ var removedFlags = []removedFlag{
 	{"kube-apiserver", "cloud-config", 33, "remove it, the cloud controller reads its own"},
 	{"kube-apiserver", "insecure-port", 24, "remove it"},
 	{"kube-apiserver", "service-account-api-audiences", 25, "use api-audiences"},
-	{"kube-controller-manager", "pod-eviction-timeout", 27, "remove it, taints decide"},
+	{"kube-controller-manager", "pod-eviction-timeout", 27, "remove it, taint-based eviction replaces it"},
 	{"kube-controller-manager", "enable-taint-manager", 27, "remove it, it is always on"},
 	{"kube-controller-manager", "horizontal-pod-autoscaler-downscale-delay", 31, "use horizontal-pod-autoscaler-downscale-stabilization"},
 	{"kube-scheduler", "policy-config-file", 23, "use a KubeSchedulerConfiguration with config"},
@@ -69,3 +72,47 @@ var removedFlags = []removedFlag{
 // newFields maps KubeletConfiguration fields to the minor that introduced them. An older kubelet ignores them and only logs a warning.
 // (Source: a comparison of k8s.io/kubelet v0.34 to v0.37.)
 var newFields = map[string]int{"memoryReservationPolicy": 36, "tlsCurvePreferences": 36, "defaultPodSysctls": 37}
+
+// flagNames are the flags of all components in the oldest and the newest supported minor, in one list. A "*" stands for a part of a
+// name. See internal/flaggen.
+//
+//go:embed flags.txt
+var flagNames string
+
+// knownFlags returns the lines of flagNames.
+func knownFlags() []string { return strings.Fields(flagNames) }
+
+// warnUnknownFlags warns of extra arguments that no component knows: a misspelt flag keeps its component from starting. It
+// is only a warning, because the operator may use a custom image.
+func (m *maker) warnUnknownFlags() {
+	known := knownFlags()
+	for component, settings := range components(m.config) {
+		for _, name := range keys(settings.ExtraArgs) {
+			if settings.ExtraArgs[name] == nil || slices.ContainsFunc(known, func(k string) bool { ok, _ := path.Match(k, name); return ok }) {
+				continue
+			}
+			if slices.ContainsFunc(removedFlags, func(r removedFlag) bool { return r.flag == name }) {
+				continue // checkVersion gives a better message
+			}
+			hint := ""
+			if near := closestName(name, known); near != "" {
+				hint = ", did you mean " + near + "?"
+			}
+			m.warn("%s extraArgs.%s: no component of Kubernetes 1.%d to 1.%d has this flag%s", component, name, config.OldestMinor, config.NewestMinor, hint)
+		}
+	}
+}
+
+// closestName returns the known name with the smallest edit distance, or "" if none is close.
+func closestName(name string, known []string) string {
+	best, least := "", max(1, len(name)/5)+1
+	for _, k := range known {
+		if len(name)-len(k) >= least || len(k)-len(name) >= least {
+			continue
+		}
+		if d := config.EditDistance(name, k); d < least {
+			best, least = k, d
+		}
+	}
+	return best
+}

@@ -42,7 +42,7 @@ func (m *maker) etcdData() EtcdData {
 	if !slices.ContainsFunc(m.in.Role.Units, func(u roles.Unit) bool { return u.Name == "kubelet.service" }) {
 		e.RunAs = "unit"
 	}
-	e.ServerNames = etcdNames(m.config, n, m.in.Facts.Instance)
+	e.ServerNames = etcdServerNames(m.config, n, m.in.Facts.Instance)
 	e.Servers = slices.Clone(c.Endpoints)
 	if slices.Contains(c.Clusters, "events") {
 		for _, endpoint := range c.Endpoints {
@@ -118,6 +118,20 @@ func (m *maker) etcd() {
 	}
 }
 
+// etcdDomain returns the DNS suffix of an etcd cluster's members. Each cluster needs its own: members move independently with their
+// volumes, so two members named after the same instance can end up on different nodes.
+func etcdDomain(name, cluster string) string { return name + ".etcd.internal." + cluster }
+
+// PeerURLOf returns the peer URL of the named member.
+func (e Etcd) PeerURLOf(member string) string { return e.urlOf(member, e.PeerPort) }
+
+// ClientURLOf returns the client URL of the named member.
+func (e Etcd) ClientURLOf(member string) string { return e.urlOf(member, e.ClientPort) }
+
+func (e Etcd) urlOf(member string, port int) string {
+	return e.Scheme + "://" + hostPort(member+"."+e.Domain, port)
+}
+
 // etcdBase returns the part of etcd's configuration file that follows from configuration and facts.
 func (m *maker) etcdBase(c EtcdCluster) map[string]any {
 	e, n := m.data.Etcd, m.data.Node
@@ -156,7 +170,7 @@ func (m *maker) etcdBase(c EtcdCluster) map[string]any {
 		}
 	}
 	for _, name := range keys(m.config.Etcd.ExtraArgs) {
-		m.fail(extraEtcd(base, name, m.config.Etcd.ExtraArgs[name]))
+		m.fail(setEtcdFlag(base, name, m.config.Etcd.ExtraArgs[name]))
 	}
 	return base
 }
@@ -177,11 +191,11 @@ var etcdDurationFlags = []string{"backend-batch-interval", "grpc-keepalive-min-t
 // etcdListFlags are YAML sequences in the file.
 var etcdListFlags = []string{"cipher-suites", "allowed-cn", "allowed-hostname"}
 
-// extraEtcd puts one of the operator's flags into the file: etcd ignores flags when --config-file is set.
-func extraEtcd(base map[string]any, name string, text *string) error {
+// setEtcdFlag puts one of the operator's flags into the file: etcd ignores flags when --config-file is set.
+func setEtcdFlag(base map[string]any, name string, text *string) error {
 	where := "etcd.extraArgs." + name
 	if slices.Contains(etcdManagedFlags, name) {
-		return problem(where, "the agent decides it when the member starts: remove it")
+		return problem(where, "the agent sets it when the member starts: remove it")
 	}
 	section, key := base, name
 	for prefix, in := range map[string]string{"peer-": "peer-transport-security", "": "client-transport-security"} {
@@ -200,17 +214,24 @@ func extraEtcd(base map[string]any, name string, text *string) error {
 	}
 	switch plain := strings.TrimPrefix(name, "experimental-"); {
 	case slices.Contains(etcdDurationFlags, plain):
-		var d metav1.Duration
-		if err := d.UnmarshalJSON([]byte(strconv.Quote(*text))); err != nil {
+		d, err := nanoseconds(*text)
+		if err != nil {
 			return problem(where, "%q is not a duration: write it like 5s", *text)
 		}
-		section[key] = int(d.Nanoseconds())
+		section[key] = d
 	case slices.Contains(etcdListFlags, key):
 		section[key] = strings.Split(*text, ",")
 	default:
 		section[key] = scalar(*text)
 	}
 	return nil
+}
+
+// nanoseconds parses a duration such as "5s". It uses metav1, because this package must not import time.
+func nanoseconds(text string) (int, error) {
+	var d metav1.Duration
+	err := d.UnmarshalJSON([]byte(strconv.Quote(text)))
+	return int(d.Nanoseconds()), err
 }
 
 // scalar converts a flag value to an integer or a boolean if possible.

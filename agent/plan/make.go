@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -12,6 +13,16 @@ import (
 	"rekindle/agent/facts"
 	"rekindle/agent/reasons"
 	"rekindle/roles"
+)
+
+// Paths that have a meaning to the plan.
+const (
+	manifestsDir      = "/etc/kubernetes/manifests"
+	apiServerManifest = manifestsDir + "/kube-apiserver.yaml"
+	kubeletConfig     = "/var/lib/kubelet/config.yaml"
+	kubeletDropIns    = "/etc/kubernetes/kubelet.conf.d"
+	containerdConfig  = "/etc/containerd/config.toml"
+	unitsDir          = "/etc/systemd/system"
 )
 
 // Input is all that a plan depends on.
@@ -38,7 +49,7 @@ func Make(in Input) (*Plan, error) {
 // Render renders a template from outside the role, such as an add-on, like a role file. source names it in errors.
 func Render(in Input, source, text string) (string, error) {
 	m := newMaker(in)
-	m.gather()
+	m.deriveData()
 	if err := errors.Join(m.errs...); err != nil {
 		return "", err
 	}
@@ -58,12 +69,12 @@ type maker struct {
 }
 
 func newMaker(in Input) *maker {
-	return &maker{in: in, origins: map[string]string{}, config: &in.Config, plan: &Plan{Cluster: in.Config.Cluster, Role: in.Role.Name}}
+	return &maker{in: in, origins: map[string]string{}, config: &in.Config, plan: &Plan{Role: in.Role.Name}}
 }
 
 // make derives the template data, adds the role's entries and then the operator's, and validates the result.
 func (m *maker) make() {
-	m.gather()
+	m.deriveData()
 	m.assets()
 	m.dirs()
 	m.etcd()
@@ -76,7 +87,7 @@ func (m *maker) make() {
 	m.addOperatorConfig()
 	m.fileInputs()
 	m.units()
-	m.unknownFlags()
+	m.warnUnknownFlags()
 	m.sort()
 	if len(m.errs) == 0 {
 		for _, err := range Check(m.plan) {
@@ -121,16 +132,14 @@ func (m *maker) warn(format string, args ...any) {
 	m.plan.Warnings = append(m.plan.Warnings, fmt.Sprintf(format, args...))
 }
 
-// gather derives the template data.
-func (m *maker) gather() {
+// deriveData derives the template data.
+func (m *maker) deriveData() {
 	c, f, role := m.config, m.in.Facts, m.in.Role
-	if m.plan.Cluster == "" {
-		m.plan.Cluster = f.Tags.Cluster
-	}
-	if m.plan.Cluster == "" {
+	c.Cluster = cmp.Or(c.Cluster, f.Tags.Cluster)
+	if c.Cluster == "" {
 		m.fail(problem("cluster", "no name: set cluster in the configuration, or tag the instance with rekindle:cluster"))
 	}
-	c.Cluster = m.plan.Cluster
+	m.plan.Cluster = c.Cluster
 	d := &Data{
 		Cluster: c.Cluster, Role: role.Name,
 		Instance: f.Instance, Machine: f.Machine, Config: *c,
@@ -146,7 +155,7 @@ func (m *maker) gather() {
 		m.plan.Network = network(c, f, d.Node.PodNetwork)
 	}
 	d.Kubernetes = m.kubernetes()
-	d.Kubernetes.ServerNames = distinct(append(d.Kubernetes.ServerNames, otherAddresses(c, f.Machine)...))
+	d.Kubernetes.ServerNames = distinct(append(d.Kubernetes.ServerNames, interfaceAddresses(c, f.Machine)...))
 	d.Etcd = m.etcdData()
 	d.Node.RestartPause = restartPause(d)
 	d.Config.Env = envWithNoProxy(d)
@@ -165,10 +174,6 @@ func (m *maker) hasKubelet() bool {
 	return slices.ContainsFunc(m.in.Role.Files, func(f roles.File) bool { return f.Path == kubeletConfig })
 }
 
-const kubeletConfig = "/var/lib/kubelet/config.yaml"
-
-const apiServerManifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
-
 func (m *maker) dirs() {
 	for _, d := range m.in.Role.Dirs {
 		where := "role " + m.in.Role.Name + ": dir " + d.Path
@@ -183,6 +188,13 @@ func (m *maker) when(where, text string) bool {
 	ok, err := m.render.when(where, text)
 	m.fail(err)
 	return ok
+}
+
+// text renders a template of one line.
+func (m *maker) text(where, text string) string {
+	out, err := m.render.template(where, text)
+	m.fail(err)
+	return strings.TrimSpace(out)
 }
 
 func (m *maker) mode(where, text string) Mode {
@@ -208,11 +220,36 @@ func (m *maker) files() {
 	}
 }
 
-// fileInputs turns the files' globs into paths, once all paths are known.
-func (m *maker) fileInputs() {
-	for i, f := range m.plan.Files {
-		m.plan.Files[i].Inputs = slices.DeleteFunc(m.inputs(f.Inputs), func(in string) bool { return in == f.Path })
+// units sets the start order: first the operator's mounts, swaps and slices, which the role's units may need; then the role's units in
+// their order; then the operator's remaining units.
+func (m *maker) units() {
+	var first, units []Unit
+	for _, u := range m.in.Role.Units {
+		where := "role " + m.in.Role.Name + ": unit " + u.Name
+		if !m.when(where, u.When) {
+			continue
+		}
+		units = append(units, Unit{
+			Name: u.Name, State: cmp.Or(u.State, Started), Enable: u.Enable, Reload: u.Reload, Exclusive: u.Exclusive,
+			Inputs: m.inputs(m.globs(where, u.Inputs)),
+		})
 	}
+	for _, u := range m.config.Units {
+		unit := Unit{Name: u.Name, State: cmp.Or(u.State, Started)}
+		// systemd cannot enable a unit without an [Install] section.
+		unit.Enable = unit.State != Stopped && (u.Content == "" || strings.Contains("\n"+u.Content, "\n[Install]"))
+		unit.Inputs = m.inputs([]string{path.Join(unitsDir, u.Name), path.Join(unitsDir, u.Name+".d", "*")})
+		switch i := slices.IndexFunc(units, func(old Unit) bool { return old.Name == u.Name }); {
+		case i >= 0: // naming a unit of the role adds drop-ins to it or changes its state; it keeps its place
+			units[i].State = unit.State
+			units[i].Inputs = slices.Compact(slices.Sorted(slices.Values(append(units[i].Inputs, unit.Inputs...))))
+		case slices.Contains([]string{".mount", ".automount", ".swap", ".slice"}, path.Ext(u.Name)):
+			first = append(first, unit)
+		default:
+			units = append(units, unit)
+		}
+	}
+	m.plan.Units = slices.Concat(first, units)
 }
 
 // sort orders the plan's entries by path. Units keep their start order.
@@ -228,5 +265,12 @@ func (m *maker) sort() {
 	m.plan.Warnings = slices.Compact(m.plan.Warnings)
 }
 
+func byPath(a, b File) int { return cmp.Compare(a.Path, b.Path) }
+
 // keys returns the sorted keys of m.
 func keys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// problem returns an error prefixed with its location: a configuration field, a fact, or a file and line of the plan.
+func problem(where, format string, args ...any) error {
+	return fmt.Errorf("%s: "+format, append([]any{where}, args...)...)
+}

@@ -1,0 +1,71 @@
+package config
+
+import (
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// Access maps IAM identities to Kubernetes users, and service accounts to IAM roles.
+type Access struct {
+	// IAM lists the IAM identities that may authenticate to the API server.
+	IAM []IAMIdentity `yaml:"iam,omitempty"`
+	// Pods lists the service accounts whose pods get their own IAM role.
+	Pods []PodRole `yaml:"pods,omitempty"`
+}
+
+// PodRole is the IAM role of a service account's pods.
+type PodRole struct {
+	// ServiceAccount is NAMESPACE/NAME.
+	ServiceAccount string `yaml:"serviceAccount,omitempty"`
+	// Role is the ARN of the IAM role.
+	Role string `yaml:"role,omitempty"`
+}
+
+// IAMIdentity maps an IAM role or user to a Kubernetes user and groups.
+type IAMIdentity struct {
+	// ARN identifies the role or user: arn:aws:iam::123456789012:role/developers.
+	ARN string `yaml:"arn,omitempty"`
+	// User is the name for RBAC and audit logs. It defaults to the ARN returned by STS, which for a role ends in the session name.
+	User string `yaml:"user,omitempty"`
+	// Groups are for RBAC. Members of system:masters may do everything.
+	Groups []string `yaml:"groups,omitempty"`
+}
+
+var userARN = lazyRegexp(`^arn:aws[a-z-]*:iam::[0-9]{12}:user/([!-~]*/)?[A-Za-z0-9_+=,.@-]{1,64}$`)
+
+func (v *validator) access() {
+	for i, identity := range v.config.Access.IAM {
+		path := itemPath("access.iam", i)
+		if !roleARN.MatchString(identity.ARN) && !userARN.MatchString(identity.ARN) {
+			remedy := "write arn:PARTITION:iam::ACCOUNT:role/NAME or arn:PARTITION:iam::ACCOUNT:user/NAME"
+			if m := sessionARN.FindStringSubmatch(identity.ARN); m != nil {
+				remedy = "it is a session; write the ARN of its role " + m[1]
+			}
+			v.fail(path+".arn", "not the ARN of an IAM role or user: "+quote(identity.ARN), remedy)
+		}
+		if strings.HasPrefix(identity.User, "system:") {
+			v.fail(path+".user", "names that begin with system: belong to Kubernetes: "+quote(identity.User), "choose another one, and grant permissions through groups")
+		}
+		if len(identity.Groups) == 0 && identity.User == "" {
+			v.warn(path, "it has no groups, so it has no permissions until its long user name is bound to a role", "add groups, or a user name")
+		}
+		for j, group := range identity.Groups {
+			if strings.TrimSpace(group) == "" || group == "system:nodes" {
+				v.fail(itemPath(path+".groups", j), "not a valid group for users: "+quote(group), "write a group that your RoleBindings name, or system:masters")
+			}
+		}
+	}
+	for i, pods := range v.config.Access.Pods {
+		path := itemPath("access.pods", i)
+		namespace, name, _ := strings.Cut(pods.ServiceAccount, "/")
+		if len(validation.IsDNS1123Label(namespace)) > 0 || len(validation.IsDNS1123Subdomain(name)) > 0 {
+			v.fail(path+".serviceAccount", "not a service account: "+quote(pods.ServiceAccount), "write NAMESPACE/NAME, for instance shop/reader")
+		}
+		if !roleARN.MatchString(pods.Role) {
+			v.fail(path+".role", "not the ARN of an IAM role: "+quote(pods.Role), "write arn:PARTITION:iam::ACCOUNT:role/NAME")
+		}
+	}
+	uniqueBy(v, "access.pods", v.config.Access.Pods, func(p PodRole) string { return p.ServiceAccount }, ".serviceAccount")
+	uniqueBy(v, "access.iam", v.config.Access.IAM, func(i IAMIdentity) string { return i.ARN }, ".arn")
+}

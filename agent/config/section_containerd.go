@@ -1,0 +1,84 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+)
+
+// Containerd configures containerd.
+type Containerd struct {
+	// SandboxImage is pinned in containerd and never garbage-collected. Load derives it from kubernetes.imageRepository.
+	SandboxImage string `yaml:"sandboxImage,omitempty"`
+	// Registries are written as certs.d/<host>/hosts.toml.
+	Registries []Registry `yaml:"registries,omitempty"`
+	// Config is TOML merged over the role's config.toml.
+	Config string `yaml:"config,omitempty"`
+}
+
+// Registry sends pulls from one registry host to mirrors.
+type Registry struct {
+	// Host is the registry's name in image references, "registry.k8s.io", or "_default" for all others.
+	Host    string   `yaml:"host"`
+	Server  string   `yaml:"server,omitempty"`
+	Mirrors []Mirror `yaml:"mirrors,omitempty"`
+}
+
+// Mirror is one registry mirror.
+type Mirror struct {
+	URL          string `yaml:"url"`
+	OverridePath bool   `yaml:"overridePath,omitempty"`
+	SkipVerify   bool   `yaml:"skipVerify,omitempty"`
+	CA           string `yaml:"ca,omitempty"` // path of a CA bundle on the node
+}
+
+func (v *validator) containerd() {
+	c := v.config.Containerd
+	if v.isSet("containerd.sandboxImage") { // otherwise it follows from imageRepository, which is checked
+		v.image("containerd.sandboxImage", c.SandboxImage)
+	}
+	for i, r := range c.Registries {
+		path := itemPath("containerd.registries", i)
+		switch {
+		case r.Host == "":
+			v.fail(path+".host", "a registry without a host", "write the registry's name as it appears in image references, or _default")
+		case r.Host != "_default" && !isHost(r.Host):
+			v.fail(path+".host", "not a registry host: "+quote(r.Host), "write HOST or HOST:PORT without scheme and path, or _default")
+		}
+		if r.Server != "" {
+			v.endpoint(path+".server", r.Server, []string{"https", "http"}, true)
+		}
+		if r.Server == "" && len(r.Mirrors) == 0 {
+			v.fail(path, "a registry without mirrors", "add mirrors, or remove it")
+		}
+		for j, m := range r.Mirrors {
+			v.mirror(itemPath(path+".mirrors", j), m)
+		}
+	}
+	uniqueBy(v, "containerd.registries", c.Registries, func(r Registry) string { return r.Host }, ".host")
+	var parsed map[string]any
+	if err := toml.Unmarshal([]byte(c.Config), &parsed); err != nil {
+		where := ""
+		if e, ok := errors.AsType[*toml.DecodeError](err); ok {
+			line, column := e.Position()
+			where = fmt.Sprintf("line %d, column %d of the value: ", line, column)
+		}
+		v.fail("containerd.config", "not TOML: "+where+strings.TrimPrefix(err.Error(), "toml: "), "correct it; quote strings with double quotes")
+	}
+}
+
+func (v *validator) mirror(path string, m Mirror) {
+	if m.URL == "" {
+		v.fail(path+".url", "a mirror without a URL", "write https://HOST")
+	} else if u := v.endpoint(path+".url", m.URL, []string{"https", "http"}, true); u != nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
+		v.warn(path+".url", "http:// lets an on-path attacker replace images that are pulled by tag", "use https://, with ca for a private CA")
+	}
+	if m.SkipVerify {
+		v.warn(path+".skipVerify", "the mirror's certificate is not verified", "set ca instead")
+	}
+	if m.CA != "" {
+		v.filePath(path+".ca", m.CA)
+	}
+}

@@ -1,0 +1,162 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+)
+
+// The Kubernetes versions that the built-in roles are written and tested for. This is the only list of them.
+//
+// To add a minor: change these, regenerate agent/plan/flags.txt (see flaggen), and review agent/plan/check_version.go and coreDNSVersion.
+const (
+	OldestMinor, NewestMinor = 34, 37
+	// ExampleVersion is a release of NewestMinor, for messages and for offline checks of files that set no version.
+	ExampleVersion = "1.37.2"
+)
+
+// Kubernetes holds the settings that all nodes of the cluster share.
+type Kubernetes struct {
+	// Version is the Kubernetes version, "1.37.2". Its minor must be from OldestMinor to NewestMinor.
+	Version string `yaml:"version,omitempty"`
+	// APIEndpoint is the API server's URL as nodes use it. Default: https://api.internal.<cluster>:6443.
+	APIEndpoint string `yaml:"apiEndpoint,omitempty"`
+	// ServiceCIDRs and PodCIDRs each hold one network, or one per IP family. Load sets defaults according to node.ipFamily.
+	ServiceCIDRs []string `yaml:"serviceCIDRs,omitempty"`
+	PodCIDRs     []string `yaml:"podCIDRs,omitempty"`
+	// ClusterDNS defaults to the tenth address of each service network.
+	ClusterDNS    []string `yaml:"clusterDNS,omitempty"`
+	ClusterDomain string   `yaml:"clusterDomain,omitempty"`
+	// ServiceAccountIssuers are accepted in service account tokens; new tokens use the first. Empty: a cluster-internal name.
+	ServiceAccountIssuers []string `yaml:"serviceAccountIssuers,omitempty"`
+	// EncryptionKeys are the ARNs of KMS keys for Secrets in etcd: the first encrypts new ones, and all decrypt. Unencrypted may come first.
+	EncryptionKeys []string `yaml:"encryptionKeys,omitempty"`
+	// ImageRepository is where the control plane's images come from.
+	ImageRepository string          `yaml:"imageRepository,omitempty"`
+	FeatureGates    map[string]bool `yaml:"featureGates,omitempty" keys:"feature gate"`
+
+	APIServer         Component `yaml:"apiServer,omitempty"`
+	ControllerManager Component `yaml:"controllerManager,omitempty"`
+	Scheduler         Component `yaml:"scheduler,omitempty"`
+	Proxy             Component `yaml:"proxy,omitempty"`
+
+	DNS DNS `yaml:"dns,omitempty"`
+}
+
+// DNS is the cluster's CoreDNS, a built-in add-on.
+type DNS struct {
+	// Disabled omits CoreDNS, and removes it if the agent installed it.
+	Disabled bool `yaml:"disabled,omitempty"`
+	// Image overrides the image derived from kubernetes.imageRepository.
+	Image string `yaml:"image,omitempty" is:"image"`
+	// Replicas is the number of CoreDNS pods (1 to 100).
+	Replicas int `yaml:"replicas,omitempty"`
+}
+
+// Component is a static pod of the control plane, or kube-proxy.
+type Component struct {
+	// Disabled omits the component (for instance kube-proxy when Cilium replaces it).
+	Disabled bool `yaml:"disabled,omitempty"`
+	// Image overrides the image derived from ImageRepository and Version.
+	Image string `yaml:"image,omitempty" is:"image"`
+	// ExtraArgs adds flags without their dashes; an empty string value is passed as "--name=", null removes a default.
+	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
+}
+
+var (
+	semverPattern = lazyRegexp(`^[0-9]+\.[0-9]+\.(0|[1-9][0-9]*)(-(alpha|beta|rc)\.[0-9]+)?$`)
+	flagName      = lazyRegexp(`^[a-z0-9][A-Za-z0-9.-]*$`)
+)
+
+// semver returns the major and minor version. It reports a problem if text does not parse.
+func (v *validator) semver(path, text, example string) (major, minor int, ok bool) {
+	if _, err := fmt.Sscanf(text, "%d.%d.", &major, &minor); err == nil && semverPattern.MatchString(text) {
+		return major, minor, true
+	}
+	remedy := "write all three numbers, for instance " + example
+	if t := strings.TrimPrefix(text, "v"); t != text && semverPattern.MatchString(t) {
+		remedy = "leave the v out: " + t
+	}
+	v.fail(path, "not a version: "+quote(text), remedy)
+	return 0, 0, false
+}
+
+func (v *validator) kubernetes() {
+	k := &v.config.Kubernetes
+	if k.Version != "" {
+		major, minor, ok := v.semver("kubernetes.version", k.Version, ExampleVersion)
+		if ok && (major != 1 || minor < OldestMinor || minor > NewestMinor) {
+			v.fail("kubernetes.version", fmt.Sprintf("Kubernetes %d.%d is not known to this agent", major, minor),
+				fmt.Sprintf("write a version from 1.%d to 1.%d, or use another release of rekindle", OldestMinor, NewestMinor))
+		}
+	}
+	if k.APIEndpoint != "" {
+		v.endpoint("kubernetes.apiEndpoint", k.APIEndpoint, []string{"https"}, false)
+	}
+	v.domain("kubernetes.clusterDomain", k.ClusterDomain)
+	for i, issuer := range k.ServiceAccountIssuers {
+		v.endpoint(itemPath("kubernetes.serviceAccountIssuers", i), issuer, []string{"https"}, true)
+	}
+	v.unique("kubernetes.serviceAccountIssuers", k.ServiceAccountIssuers)
+	v.encryption(k)
+	switch repository := k.ImageRepository; {
+	case repository == "":
+	case strings.Contains(repository, "://"):
+		v.fail("kubernetes.imageRepository", "an image repository must not have a scheme: "+quote(repository), "remove the scheme and ://")
+	case !imageName.MatchString(repository):
+		v.fail("kubernetes.imageRepository", "not an image repository: "+quote(repository), "write HOST/PATH without a tag and without a slash at the end")
+	}
+	if n := k.DNS.Replicas; n < 1 || n > 100 {
+		v.fail("kubernetes.dns.replicas", fmt.Sprintf("%d is not between 1 and 100", n), "write 2, or disabled: true to have none")
+	}
+	for key, want := range map[string]string{"kind": "KubeletConfiguration", "apiVersion": "kubelet.config.k8s.io/v1beta1"} {
+		if got, ok := v.config.Kubelet.Config[key]; ok && got != want {
+			v.fail("kubelet.config."+key, fmt.Sprintf("want %s, got %v", want, got), "leave it out")
+		}
+	}
+}
+
+// flags checks the names of a component's arguments.
+func (v *validator) flags(path string, args map[string]*string) {
+	for name, value := range args {
+		switch flagPath := childPath(path, name); {
+		case strings.HasPrefix(name, "-"):
+			v.failKey(flagPath, "a flag with its dashes: "+quote(name), "write "+strings.TrimLeft(name, "-"))
+		case strings.Contains(name, "="):
+			v.failKey(flagPath, "a flag with its value: "+quote(name), "write NAME: VALUE")
+		case strings.Contains(name, "_"):
+			v.failKey(flagPath, "a flag with underscores: "+quote(name), "write "+strings.ReplaceAll(name, "_", "-"))
+		case !flagName.MatchString(name):
+			v.failKey(flagPath, "not a flag name: "+quote(name), "write its name without dashes, for instance v")
+		case value != nil:
+			v.singleLine(flagPath, *value)
+		}
+	}
+}
+
+// Unencrypted, as the first entry of kubernetes.encryptionKeys, turns off encryption of new Secrets.
+const Unencrypted = "none"
+
+// keyARN matches a KMS key ARN. Aliases are rejected: they can be repointed, which would hide which key encrypted which Secrets.
+var keyARN = lazyRegexp(`^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/` + keyID + `$`)
+
+func (v *validator) encryption(k *Kubernetes) {
+	const path, providerFlag = "kubernetes.encryptionKeys", "encryption-provider-config"
+	for i, key := range k.EncryptionKeys {
+		switch {
+		case key == Unencrypted && (i > 0 || len(k.EncryptionKeys) == 1):
+			v.fail(itemPath(path, i), "none must come first, followed by the keys that still decrypt", "write none first and a key after it, or leave encryptionKeys out")
+		case key != Unencrypted && !keyARN.MatchString(key):
+			v.fail(itemPath(path, i), "not the ARN of a KMS key: "+quote(key),
+				"write arn:PARTITION:kms:REGION:ACCOUNT:key/ID, which aws kms describe-key prints; an alias can be repointed to another key")
+		}
+	}
+	v.unique(path, k.EncryptionKeys)
+	if _, given := k.APIServer.ExtraArgs[providerFlag]; given && len(k.EncryptionKeys) > 0 {
+		v.fail(path, "kubernetes.apiServer.extraArgs has "+providerFlag+" as well", "remove encryptionKeys; to switch, first decrypt all Secrets with your own configuration")
+	}
+	// The masters read etcd to learn which keys are in use. In the wrong etcd they would find none.
+	overrides := k.APIServer.ExtraArgs["etcd-servers-overrides"]
+	if len(k.EncryptionKeys) > 0 && (k.APIServer.ExtraArgs["etcd-servers"] != nil || overrides != nil && strings.Contains(*overrides, "/secrets#")) {
+		v.fail(path, "kubernetes.apiServer.extraArgs stores Secrets in an etcd that the agent does not know", "name it in etcd.endpoints instead")
+	}
+}

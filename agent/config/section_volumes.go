@@ -1,0 +1,63 @@
+package config
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// Volumes configures the node's disks other than the root volume.
+type Volumes struct {
+	// EBS are volumes that the agent finds by their tags, attaches and mounts. They outlive the instance.
+	EBS []EBSVolume `yaml:"ebs,omitempty"`
+	// InstanceStore lists directories to put on the instance store, if there is one. Their content is lost when the instance stops.
+	InstanceStore []string `yaml:"instanceStore,omitempty"`
+}
+
+// EBSVolume describes a volume that each node attaches and mounts for itself.
+type EBSVolume struct {
+	// Tag selects the volume: KEY or KEY=VALUE. The volume must also have the cluster tag and be in the node's zone.
+	Tag string `yaml:"tag"`
+	// Path is the mount point. Paths under /var/lib/etcd apply only to nodes with an etcd member.
+	Path string `yaml:"path"`
+	// FileSystem is used to format a blank volume: "ext4" (default) or "xfs".
+	FileSystem string `yaml:"fileSystem,omitempty" oneof:"ext4 xfs"`
+}
+
+// mountPoint matches paths that the agent may write to and that have no characters special to systemd.
+var mountPoint = lazyRegexp(`^/(var|opt)(/[A-Za-z0-9_][A-Za-z0-9._-]*)+$`)
+
+// agentStateDir must be readable before anything is mounted.
+const agentStateDir = "/var/lib/rekindle"
+
+func (v *validator) volumes() {
+	c := v.config.Volumes
+	paths := slices.Clone(c.InstanceStore)
+	for i, path := range c.InstanceStore {
+		v.mountPoint(itemPath("volumes.instanceStore", i), path)
+	}
+	for i, e := range c.EBS {
+		path := itemPath("volumes.ebs", i)
+		v.mountPoint(path+".path", e.Path)
+		key, _, _ := strings.Cut(e.Tag, "=")
+		if key == "" || strings.ContainsAny(e.Tag, "*?\\") {
+			v.fail(path+".tag", "not a tag: "+quote(e.Tag), "write KEY or KEY=VALUE: rekindle:volume=etcd-main")
+		}
+		for j, other := range c.EBS[:i] {
+			if o, value, _ := strings.Cut(other.Tag, "="); o == key && (value == "" || e.Tag == key || other.Tag == e.Tag) {
+				v.fail(path+".tag", "also matches the volumes of "+itemPath("volumes.ebs", j), "give the volumes of each path a value of their own: "+cmp.Or(key, "KEY")+"=VALUE")
+			}
+		}
+		if slices.Contains(paths, e.Path) {
+			v.fail(path+".path", quote(e.Path)+" is already used by another volume", "write another path")
+		}
+		paths = append(paths, e.Path)
+	}
+	v.unique("volumes.instanceStore", c.InstanceStore)
+}
+
+func (v *validator) mountPoint(path, text string) {
+	if !mountPoint.MatchString(text) || strings.HasPrefix(text+"/", agentStateDir+"/") || strings.HasPrefix(agentStateDir, text+"/") {
+		v.fail(path, "not a valid mount point: "+quote(text), "write a directory below /var or /opt, for instance /var/lib/etcd/main")
+	}
+}
