@@ -13,10 +13,10 @@ import (
 	"testing"
 )
 
-// declared returns the reasons in wire.go and the HTTP statuses that their comments specify.
+// declared returns the reasons in protocol.go and the HTTP statuses that their comments specify.
 func declared(t *testing.T) (names []string, statuses map[string]int) {
 	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "wire.go", nil, parser.ParseComments)
+	file, err := parser.ParseFile(token.NewFileSet(), "protocol.go", nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,14 +34,14 @@ func declared(t *testing.T) (names []string, statuses map[string]int) {
 		status, _, _ := strings.Cut(spec.Comment.Text(), ":")
 		status, _, _ = strings.Cut(strings.TrimSpace(status), " ")
 		if statuses[text], err = strconv.Atoi(status); err != nil {
-			t.Errorf("wire.go: %s: %v", text, err)
+			t.Errorf("protocol.go: %s: %v", text, err)
 		}
 		return true
 	})
 	return names, statuses
 }
 
-// TestDocs: docs/join.md explains every reason, in the order of wire.go and with its status, and names every limit.
+// TestDocs: docs/join.md explains every reason, in the order of protocol.go and with its status, and names every limit.
 func TestDocs(t *testing.T) {
 	data, err := os.ReadFile("../../docs/join.md")
 	if err != nil {
@@ -52,7 +52,7 @@ func TestDocs(t *testing.T) {
 		t.Fatalf("%d reasons, and %d have an answer", len(names), len(answers))
 	}
 	if all := Reasons(); !slices.Equal(all, names) {
-		t.Errorf("Reasons() has %v, want those that wire.go declares: %v", all, names)
+		t.Errorf("Reasons() has %v, want those that protocol.go declares: %v", all, names)
 	}
 	var rows []string
 	for _, row := range regexp.MustCompile("(?m)^\\| `([A-Z][A-Za-z]+)` \\| ([0-9]+) \\| (.+) \\| (.+) \\|$").FindAllStringSubmatch(string(data), -1) {
