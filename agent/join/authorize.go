@@ -1,8 +1,13 @@
 package join
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
+
+	"rekindle/agent/pki"
 )
 
 // allowedRoles returns the names of the IAM roles whose instances may join.
@@ -53,4 +58,76 @@ func (s *Server) admit(arn, instance string) error {
 		return refuse(NotAnInstance, "%.200q", arn)
 	}
 	return nil
+}
+
+// verifyInstance checks with EC2 that the instance is running, belongs to the cluster and owns the request's source address.
+func (s *Server) verifyInstance(ctx context.Context, a *attempt) (Instance, error) {
+	i, found, err := s.lookups.find(ctx, a.body.Instance)
+	switch {
+	case err != nil:
+		return Instance{}, err
+	case !found || i.ID != a.body.Instance:
+		return Instance{}, refuse(UnknownInstance, "EC2 does not know it, or not yet")
+	case i.State != "running" && i.State != "pending": // a fast node joins while EC2 still reports it as pending
+		return Instance{}, refuse(NotRunning, "it is %s", i.State)
+	}
+	cluster, role, err := s.o.Tags(i.Tags)
+	switch {
+	case err != nil:
+		return Instance{}, refuse(UntaggedCluster, "%w", err)
+	case cluster != s.o.Cluster:
+		return Instance{}, refuse(UntaggedCluster, "its tags say cluster %q", cluster)
+	case !slices.Contains(s.o.Roles, role):
+		return Instance{}, refuse(UntaggedRole, "its tags say role %q", role)
+	case !i.hasAddress(a.from):
+		return Instance{}, refuse(WrongAddress, "its addresses are %v and %v", i.Addresses, i.Public)
+	}
+	return i, nil
+}
+
+// Identities that the API server recognises in client certificates: https://kubernetes.io/docs/reference/access-authn-authz/node/
+const (
+	nodePrefix = "system:node:"
+	nodeGroup  = "system:nodes"
+	proxyUser  = "system:kube-proxy"
+)
+
+// specs builds a certificate spec for each request from EC2's data, and checks that the CSR matches it. Only the public key is copied
+// from a CSR into a certificate.
+func specs(b Body, csrs []*pki.CSR, i Instance, life time.Duration) ([]pki.Spec, error) {
+	all := make([]pki.Spec, len(csrs))
+	for n, csr := range csrs {
+		spec := pki.Spec{Life: life, Usages: []string{pki.Client}}
+		switch b.Requests[n].Name {
+		case KubeProxy:
+			spec.CommonName = proxyUser
+		case KubeletServing:
+			spec.Usages = []string{pki.Server}
+			spec.Names = allowedNames(csr.Names, i)
+			fallthrough
+		default:
+			if !slices.Contains(i.Names, b.Node) {
+				return nil, refuse(WrongSubject, "node %.80q is not one of the instance's names %q", b.Node, i.Names)
+			}
+			spec.CommonName, spec.Organizations = nodePrefix+b.Node, []string{nodeGroup}
+		}
+		if err := csr.Matches(spec); err != nil {
+			return nil, refuse(WrongSubject, "%s: %.400s", b.Requests[n].Name, err)
+		}
+		if err := spec.Check(); err != nil {
+			return nil, refuse(WrongSubject, "%s: %w", b.Requests[n].Name, err)
+		}
+		all[n] = spec
+	}
+	return all, nil
+}
+
+// allowedNames returns the requested names and addresses that belong to the instance. It excludes public addresses, which are NAT
+// addresses, are not used to reach kubelets and can move to another instance.
+func allowedNames(asked []string, i Instance) []string {
+	own := slices.Clone(i.Names)
+	for _, address := range i.Addresses {
+		own = append(own, address.String())
+	}
+	return slices.DeleteFunc(own, func(name string) bool { return !slices.Contains(asked, name) })
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strconv"
 	"time"
 
@@ -79,31 +78,6 @@ func (s *Server) verifyAndSign(ctx context.Context, a *attempt, w http.ResponseW
 		return nil, err
 	}
 	return s.sign(ctx, specs, csrs)
-}
-
-// verifyInstance checks with EC2 that the instance is running, belongs to the cluster and owns the request's source address.
-func (s *Server) verifyInstance(ctx context.Context, a *attempt) (Instance, error) {
-	i, found, err := s.lookups.find(ctx, a.body.Instance)
-	switch {
-	case err != nil:
-		return Instance{}, err
-	case !found || i.ID != a.body.Instance:
-		return Instance{}, refuse(UnknownInstance, "EC2 does not know it, or not yet")
-	case i.State != "running" && i.State != "pending": // a fast node joins while EC2 still reports it as pending
-		return Instance{}, refuse(NotRunning, "it is %s", i.State)
-	}
-	cluster, role, err := s.o.Tags(i.Tags)
-	switch {
-	case err != nil:
-		return Instance{}, refuse(UntaggedCluster, "%w", err)
-	case cluster != s.o.Cluster:
-		return Instance{}, refuse(UntaggedCluster, "its tags say cluster %q", cluster)
-	case !slices.Contains(s.o.Roles, role):
-		return Instance{}, refuse(UntaggedRole, "its tags say role %q", role)
-	case !i.hasAddress(a.from):
-		return Instance{}, refuse(WrongAddress, "its addresses are %v and %v", i.Addresses, i.Public)
-	}
-	return i, nil
 }
 
 func (s *Server) sign(ctx context.Context, specs []pki.Spec, csrs []*pki.CSR) ([]*x509.Certificate, error) {

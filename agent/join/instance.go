@@ -85,3 +85,8 @@ func add(to *[]netip.Addr, text *string) netip.Addr {
 	}
 	return address
 }
+
+// hasAddress reports whether address belongs to the instance.
+func (i Instance) hasAddress(address netip.Addr) bool {
+	return slices.Contains(i.Addresses, address) || slices.Contains(i.Public, address)
+}

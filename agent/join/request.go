@@ -6,6 +6,8 @@ import (
 	"net/http"
 
 	"sigs.k8s.io/json"
+
+	"rekindle/agent/pki"
 )
 
 // Limits on the fields of a request body. Lengths are in bytes.
@@ -61,4 +63,17 @@ func validateRequests(requests []Request) error {
 		asked[r.Name] = true
 	}
 	return nil
+}
+
+// parseCSRs checks that each CSR is signed by its own key, that the key is strong enough, and that it requests only names.
+func parseCSRs(requests []Request) ([]*pki.CSR, error) {
+	csrs := make([]*pki.CSR, len(requests))
+	for i, r := range requests {
+		csr, err := pki.ParseCSR(r.CSR)
+		if err != nil {
+			return nil, refuse(BadCSR, "%s: %w", r.Name, err)
+		}
+		csrs[i] = csr
+	}
+	return csrs, nil
 }

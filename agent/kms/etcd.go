@@ -4,13 +4,19 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"net"
 	"path"
+	"strconv"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"rekindle/agent/config"
+	"rekindle/agent/node"
+	"rekindle/agent/pki"
 )
 
 // How the API server stores what it encrypts (apiserver, encryptionconfig and kmsv2/v2/api.proto). The last part of kmsPrefix is the provider's name
@@ -79,4 +85,23 @@ func read(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found m
 		}
 		revision = cmp.Or(revision, answer.Header.Revision)
 	}
+}
+
+// dial connects to etcd as the API server of this node does.
+func dial(ctx context.Context, b *node.Base, n *node.Node) (*clientv3.Client, error) {
+	c := clientv3.Config{Context: ctx, Endpoints: n.Config.Etcd.Endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
+	for _, member := range n.Want.Etcd {
+		if member.Name == "main" && len(c.Endpoints) == 0 {
+			c.Endpoints = []string{member.Scheme + "://" + net.JoinHostPort(member.Address, strconv.Itoa(member.ClientPort))}
+		}
+	}
+	var err error
+	if !n.Config.Etcd.Plaintext {
+		const pair = "/etc/kubernetes/pki/apiserver-etcd-client"
+		c.TLS, err = pki.ClientTLS(b.Host.Read, pair+".crt", pair+".key", node.AuthorityFiles[pki.Etcd])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return clientv3.New(c)
 }

@@ -7,20 +7,15 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"rekindle/agent/config"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
-	"rekindle/agent/pki"
 	"rekindle/agent/rollout"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
@@ -80,25 +75,6 @@ func NewRewriter(b *node.Base, n *node.Node) *Rewriter {
 // Count returns a new, unregistered rekindle_secrets metric.
 func Count() *prometheus.GaugeVec {
 	return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "rekindle_secrets", Help: "Secrets in etcd, by the KMS key that encrypts them."}, []string{"key"})
-}
-
-// dial connects to etcd as the API server of this node does.
-func dial(ctx context.Context, b *node.Base, n *node.Node) (*clientv3.Client, error) {
-	c := clientv3.Config{Context: ctx, Endpoints: n.Config.Etcd.Endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
-	for _, member := range n.Want.Etcd {
-		if member.Name == "main" && len(c.Endpoints) == 0 {
-			c.Endpoints = []string{member.Scheme + "://" + net.JoinHostPort(member.Address, strconv.Itoa(member.ClientPort))}
-		}
-	}
-	var err error
-	if !n.Config.Etcd.Plaintext {
-		const pair = "/etc/kubernetes/pki/apiserver-etcd-client"
-		c.TLS, err = pki.ClientTLS(b.Host.Read, pair+".crt", pair+".key", node.AuthorityFiles[pki.Etcd])
-	}
-	if err != nil {
-		return nil, err
-	}
-	return clientv3.New(c)
 }
 
 // Run scans and rewrites Secrets until ctx ends.

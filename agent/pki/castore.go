@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -97,6 +95,23 @@ func (v *CAStore) Public(ctx context.Context, name string) (*Authority, error) {
 			"delete the object: a master recreates it on its next check", err))
 	}
 	return a, checkValidity(a)
+}
+
+// Signer returns an authority with its key, and its cluster's name, for an operator with read access. Unlike Private, it never writes
+// to the store.
+func (v *CAStore) Signer(ctx context.Context, name string) (a *Authority, cluster string, err error) {
+	record, err := v.record(ctx, name)
+	if errors.Is(err, ErrAbsent) {
+		return nil, "", reasons.Fail(reasons.PKIBlocked, "launch a master first, or correct the store's address; if pki.authorities refers to an "+
+			"authority elsewhere, give --config with the cluster.yaml that has the reference", err)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	if a, err = record.Authority(); err != nil {
+		return nil, "", err
+	}
+	return a, record.Cluster, checkValidity(a)
 }
 
 // Record returns an authority's stored record without unsealing its keys, or ErrAbsent.
@@ -210,13 +225,6 @@ func (v *CAStore) warn(name, text string) {
 	if _, told := v.warned.LoadOrStore(name+text, true); !told && v.Logger != nil {
 		v.Logger.Warn(text, "authority", name)
 	}
-}
-
-func validateName(name string) error {
-	if !slices.Contains(Names, name) {
-		return fmt.Errorf("authority %q: must be one of %s", name, strings.Join(Names, ", "))
-	}
-	return nil
 }
 
 // checkValidity rejects an authority that is expired or not yet valid, since its certificates would not be accepted.

@@ -1,15 +1,11 @@
 package pki
 
 import (
-	"bytes"
 	"context"
-	"crypto"
 	"errors"
 	"fmt"
-	"slices"
 
 	"rekindle/agent/config"
-	"rekindle/agent/reasons"
 )
 
 // ExternalSource provides the authorities that the operator manages externally, and delegates the rest to Next.
@@ -73,54 +69,4 @@ func (b *ExternalSource) fetch(ctx context.Context, refs config.AuthorityRefs, p
 	}
 	key, err = b.Read(ctx, string(refs.Key))
 	return trusted, key, err
-}
-
-// Parse builds an authority from its PEM files. trusted may be nil for ServiceAccount, whose public key is derived from the private
-// key. key may be nil on nodes that only verify. The generation that matches the key comes first, regardless of the order in the file.
-func Parse(name string, trusted, key []byte) (*Authority, error) {
-	a := &Authority{Name: name}
-	var err error
-	if key != nil {
-		if a.Key, err = ParseKey(key); err != nil {
-			return nil, err
-		}
-	}
-	switch {
-	case name != ServiceAccount:
-		a.Certificates, err = ParseCertificates(trusted)
-	case len(bytes.TrimSpace(trusted)) > 0:
-		a.Keys, err = ParsePublicKeys(trusted)
-	}
-	if err != nil {
-		return nil, err
-	}
-	a.order()
-	return a, a.validate()
-}
-
-// order moves the generation that matches the key to the front. If none matches, validate reports it.
-func (a *Authority) order() {
-	if a.Key == nil {
-		return
-	}
-	if a.Name == ServiceAccount {
-		own := a.Key.Public()
-		a.Keys = slices.DeleteFunc(a.Keys, func(k crypto.PublicKey) bool { return keyMatches(a.Key, k) })
-		a.Keys = slices.Insert(a.Keys, 0, own)
-		return
-	}
-	for i, certificate := range a.Certificates {
-		if keyMatches(a.Key, certificate.PublicKey) {
-			a.Certificates = slices.Insert(slices.Delete(a.Certificates, i, i+1), 0, certificate)
-			return
-		}
-	}
-}
-
-// blocked gives an error the reason PKIBlocked, unless it has one.
-func blocked(hint string, err error) error {
-	if _, ok := errors.AsType[*reasons.Error](err); ok {
-		return err
-	}
-	return reasons.Fail(reasons.PKIBlocked, hint, err)
 }

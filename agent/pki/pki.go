@@ -14,6 +14,11 @@ import (
 	"crypto"
 	"crypto/x509"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rekindle/agent/reasons"
 )
 
 // The authorities.
@@ -62,4 +67,19 @@ type Joiner interface {
 	// Join returns a DER certificate for each request, in order. It waits for a master until ctx is done. Both the master's serving
 	// certificate and the results must chain to roots.
 	Join(ctx context.Context, roots []*x509.Certificate, requests []Request) ([][]byte, error)
+}
+
+// blocked gives an error the reason PKIBlocked, unless it has one.
+func blocked(hint string, err error) error {
+	if _, ok := errors.AsType[*reasons.Error](err); ok {
+		return err
+	}
+	return reasons.Fail(reasons.PKIBlocked, hint, err)
+}
+
+func validateName(name string) error {
+	if !slices.Contains(Names, name) {
+		return fmt.Errorf("authority %q: must be one of %s", name, strings.Join(Names, ", "))
+	}
+	return nil
 }

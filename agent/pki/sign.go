@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
+	"strings"
 	"time"
 
 	"rekindle/agent/reasons"
@@ -91,4 +92,22 @@ func keyID(public crypto.PublicKey) ([]byte, error) {
 	}
 	sum := sha256.Sum256(der)
 	return sum[:20], nil
+}
+
+// IssueUser returns a new PEM client certificate and key that identify a user to the API server, and the expiry time.
+func IssueUser(authority *Authority, name string, groups []string, life time.Duration, algorithm string) (certificate, key []byte, until time.Time, err error) {
+	if name == "" || strings.HasPrefix(name, "system:") {
+		return nil, nil, until, fmt.Errorf("user %q: give a person's name; names that begin with system: are Kubernetes' own", name)
+	}
+	private, err := NewKey(algorithm)
+	if err != nil {
+		return nil, nil, until, err
+	}
+	spec := Spec{CommonName: name, Organizations: groups, Usages: []string{Client}, Life: life}
+	issued, err := Issue(authority, spec, private.Public(), time.Now())
+	if err != nil {
+		return nil, nil, until, err
+	}
+	key, err = keyPEM(private)
+	return leafPEM(issued), key, issued.NotAfter, err
 }
