@@ -11,13 +11,13 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/hex"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"slices"
 	"strings"
 	"time"
+
+	"k8s.io/client-go/util/keyutil"
 )
 
 // MinRSA is the smallest RSA key that is accepted, in bits: Go's TLS refuses smaller ones.
@@ -41,7 +41,7 @@ func (a *Authority) KeyPEM() ([]byte, error) {
 	if a.Key == nil {
 		return nil, fmt.Errorf("authority %s: this node does not hold its key", a.Name)
 	}
-	data, err := keyPEM(a.Key)
+	data, err := keyutil.MarshalPrivateKeyToPEM(a.Key)
 	if err != nil {
 		return nil, fmt.Errorf("authority %s: %w", a.Name, err)
 	}
@@ -54,7 +54,7 @@ func (a *Authority) Fingerprint() string {
 	case len(a.Certificates) > 0:
 		return fingerprint(a.Certificates[0])
 	case len(a.Keys) > 0:
-		return keyFingerprint(a.Keys[0])
+		return hex.EncodeToString(keyHash(a.Keys[0]))
 	}
 	return ""
 }
@@ -164,13 +164,14 @@ func fingerprint(certificate *x509.Certificate) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func keyFingerprint(public crypto.PublicKey) string {
-	block, _ := pem.Decode(publicPEM(public))
-	if block == nil {
-		return ""
+// keyHash returns the SHA-256 of a public key in PKIX form, or nil if the key cannot be encoded.
+func keyHash(public crypto.PublicKey) []byte {
+	der, err := x509.MarshalPKIXPublicKey(public)
+	if err != nil {
+		return nil
 	}
-	sum := sha256.Sum256(block.Bytes)
-	return hex.EncodeToString(sum[:])
+	sum := sha256.Sum256(der)
+	return sum[:]
 }
 
 // Algorithms lists the supported algorithms for new keys, using kubeadm's names.
@@ -227,16 +228,13 @@ func withKey(name string, key crypto.Signer, life time.Duration, now time.Time) 
 }
 
 func selfSigned(commonName string, key crypto.Signer, life time.Duration, now time.Time) (*x509.Certificate, error) {
-	serial := make([]byte, 16)
-	_, _ = rand.Read(serial) // never fails: crypto/rand aborts the process instead
-	// CreateCertificate adds the SubjectKeyId, which chain building needs when two generations share a subject.
+	// CreateCertificate adds a random SerialNumber, and the SubjectKeyId that chain building needs when two generations share a subject.
 	template := &x509.Certificate{
-		SerialNumber: new(big.Int).SetBytes(serial),
-		Subject:      pkix.Name{CommonName: commonName},
-		DNSNames:     []string{commonName}, // as in kubeadm
-		NotBefore:    now.Add(-backdate).UTC(),
-		NotAfter:     now.Add(life).UTC(),
-		KeyUsage:     x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageCertSign,
+		Subject:   pkix.Name{CommonName: commonName},
+		DNSNames:  []string{commonName}, // as in kubeadm
+		NotBefore: now.Add(-backdate).UTC(),
+		NotAfter:  now.Add(life).UTC(),
+		KeyUsage:  x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageCertSign,
 
 		BasicConstraintsValid: true,
 		IsCA:                  true,
@@ -258,17 +256,23 @@ func Parse(name string, trusted, key []byte) (*Authority, error) {
 			return nil, err
 		}
 	}
-	switch {
-	case name != ServiceAccount:
-		a.Certificates, err = ParseCertificates(trusted)
-	case len(bytes.TrimSpace(trusted)) > 0:
-		a.Keys, err = ParsePublicKeys(trusted)
-	}
-	if err != nil {
-		return nil, err
+	if name != ServiceAccount || len(bytes.TrimSpace(trusted)) > 0 {
+		if err := a.parseBundle(trusted); err != nil {
+			return nil, err
+		}
 	}
 	a.order()
 	return a, a.validate()
+}
+
+// parseBundle sets the certificates, or ServiceAccount's public keys. It is the inverse of CertificatePEM.
+func (a *Authority) parseBundle(data []byte) (err error) {
+	if a.Name == ServiceAccount {
+		a.Keys, err = ParsePublicKeys(data)
+	} else {
+		a.Certificates, err = ParseCertificates(data)
+	}
+	return err
 }
 
 // order moves the generation that matches the key to the front. If none matches, validate reports it.

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/client-go/util/keyutil"
+
 	"rekindle/agent/reasons"
 )
 
@@ -245,7 +247,7 @@ func FuzzParsePEM(f *testing.F) {
 			}
 		}
 		if key, err := ParseKey(data); err == nil {
-			text, err := keyPEM(key)
+			text, err := keyutil.MarshalPrivateKeyToPEM(key)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
+	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 )
 
@@ -209,7 +210,7 @@ func (v *CAStore) pause(ctx context.Context, try int, name string) error {
 	}
 	defer progress.Waiting(ctx, "pki: "+name, "another master writes it, too")()
 	select {
-	case <-time.After(rand.N(min(maxPause, 50*time.Millisecond<<try))):
+	case <-time.After(rand.N(sleep.Backoff(try, 50*time.Millisecond, maxPause))):
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("authority %s: %w", name, context.Cause(ctx))

@@ -37,16 +37,16 @@ func (b *ExternalSource) read(ctx context.Context, name string, refs config.Auth
 	if err := validateName(name); err != nil {
 		return nil, fmt.Errorf("pki.authorities.%s: %w", name, err)
 	}
-	var a *Authority
 	trusted, key, err := b.fetch(ctx, refs, private)
-	if err == nil {
-		if a, err = Parse(name, trusted, key); err == nil {
-			err = checkValidity(a)
-		}
-		err = blocked("correct what the reference points to", err)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("pki.authorities.%s: %w", name, err)
+	}
+	a, err := Parse(name, trusted, key)
+	if err == nil {
+		err = checkValidity(a)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("pki.authorities.%s: %w", name, blocked("correct what the reference points to", err))
 	}
 	return a, nil
 }

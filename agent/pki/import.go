@@ -14,7 +14,6 @@ import (
 
 // layout lists the files in which a tool stores an authority. All existing certificates are imported, but only the first existing key.
 type layout struct {
-	tool         string
 	authority    string
 	certificates []string
 	keys         []string
@@ -23,12 +22,14 @@ type layout struct {
 // layouts covers kubeadm (/etc/kubernetes/pki) and kube-aws (credentials/). kube-aws uses one CA for everything, unless a separate
 // worker-ca signs kubelet certificates. Its early versions signed service account tokens with the API server's key.
 var layouts = []layout{
-	{"kubeadm", Kubernetes, []string{"ca.crt"}, []string{"ca.key"}},
-	{"kubeadm", Etcd, []string{"etcd/ca.crt"}, []string{"etcd/ca.key"}},
-	{"kubeadm", FrontProxy, []string{"front-proxy-ca.crt"}, []string{"front-proxy-ca.key"}},
-	{"kubeadm", ServiceAccount, []string{"sa.pub"}, []string{"sa.key"}},
-	{"kube-aws", Kubernetes, []string{"ca.pem", "worker-ca.pem"}, []string{"ca-key.pem", "worker-ca-key.pem"}},
-	{"kube-aws", ServiceAccount, nil, []string{"service-account-key.pem", "apiserver-key.pem"}},
+	// kubeadm
+	{Kubernetes, []string{"ca.crt"}, []string{"ca.key"}},
+	{Etcd, []string{"etcd/ca.crt"}, []string{"etcd/ca.key"}},
+	{FrontProxy, []string{"front-proxy-ca.crt"}, []string{"front-proxy-ca.key"}},
+	{ServiceAccount, []string{"sa.pub"}, []string{"sa.key"}},
+	// kube-aws
+	{Kubernetes, []string{"ca.pem", "worker-ca.pem"}, []string{"ca-key.pem", "worker-ca-key.pem"}},
+	{ServiceAccount, nil, []string{"service-account-key.pem", "apiserver-key.pem"}},
 }
 
 // kubeAWSEtcd is the etcd trust bundle of kube-aws. It has no key of its own.

@@ -74,13 +74,7 @@ func loadAuthority(want plan.Authority, read func(path string) ([]byte, error)) 
 		}
 	}
 	found := &Authority{Name: want.Name}
-	if want.Name == ServiceAccount {
-		found.Keys, err = ParsePublicKeys(a.certPEM)
-	} else {
-		found.Certificates, err = ParseCertificates(a.certPEM)
-	}
-	if err != nil {
-		a.broken = err
+	if a.broken = found.parseBundle(a.certPEM); a.broken != nil {
 		return a, nil
 	}
 	a.disk = found

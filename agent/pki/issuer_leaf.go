@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/client-go/util/keyutil"
+
 	"rekindle/agent/plan"
 )
 
@@ -110,7 +112,7 @@ func (b *batch) sign() error {
 
 // accept replaces the old certificate, unless the new one is no better.
 func (b *batch) accept(leaf *leafState, cert *x509.Certificate, key crypto.Signer) error {
-	private, err := keyPEM(key)
+	private, err := keyutil.MarshalPrivateKeyToPEM(key)
 	if err != nil {
 		return err
 	}

@@ -3,8 +3,6 @@ package pki
 import (
 	"bytes"
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -146,20 +144,6 @@ func eachBlock(data []byte, see func(*pem.Block) error) error {
 		return errDamaged
 	}
 	return nil
-}
-
-func keyPEM(key crypto.Signer) ([]byte, error) {
-	switch key := key.(type) {
-	case *ecdsa.PrivateKey:
-		der, err := x509.MarshalECPrivateKey(key)
-		if err != nil {
-			return nil, errors.New("the private key cannot be encoded")
-		}
-		return pem.EncodeToMemory(&pem.Block{Type: ecBlock, Bytes: der}), nil
-	case *rsa.PrivateKey:
-		return pem.EncodeToMemory(&pem.Block{Type: rsaBlock, Bytes: x509.MarshalPKCS1PrivateKey(key)}), nil
-	}
-	return nil, fmt.Errorf("a private key of type %T: use ECDSA or RSA", key)
 }
 
 // publicPEM encodes a key accepted by validatePublicKey. It returns nil if the key cannot be encoded.

@@ -171,12 +171,11 @@ func (r *Record) validate() error {
 func (r *Record) generation(i int) (*Authority, error) {
 	g := r.Generations[i]
 	a := &Authority{Name: r.Name}
-	var err error
+	bundle := g.Certificate
 	if r.Name == ServiceAccount {
-		a.Keys, err = ParsePublicKeys([]byte(g.PublicKey))
-	} else {
-		a.Certificates, err = ParseCertificates([]byte(g.Certificate))
+		bundle = g.PublicKey
 	}
+	err := a.parseBundle([]byte(bundle))
 	switch {
 	case err != nil:
 		return nil, err

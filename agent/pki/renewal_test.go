@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"k8s.io/client-go/util/keyutil"
 )
 
 // testLeaf returns a valid leaf that authority issued at the given time.
@@ -16,7 +18,7 @@ func testLeaf(t testing.TB, authority *Authority, spec Spec, at time.Time) Leaf 
 	if err != nil {
 		t.Fatal(err)
 	}
-	private, err := keyPEM(key)
+	private, err := keyutil.MarshalPrivateKeyToPEM(key)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,11 +9,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
-	"github.com/aws/aws-sdk-go-v2/service/kms/types"
+	"github.com/aws/smithy-go"
 
-	explain "rekindle/agent/aws"
+	"rekindle/agent/aws"
 	"rekindle/agent/reasons"
 )
 
@@ -70,7 +70,7 @@ func (s *Sealer) seal(ctx context.Context, r *Record, keyID string) (*Record, er
 	}
 	nonce := make([]byte, gcm.NonceSize())
 	_, _ = rand.Read(nonce)
-	out.Sealed = &Sealed{KMSKey: aws.ToString(wrapped.KeyId), DataKey: wrapped.CiphertextBlob, Nonce: nonce}
+	out.Sealed = &Sealed{KMSKey: awssdk.ToString(wrapped.KeyId), DataKey: wrapped.CiphertextBlob, Nonce: nonce}
 	out.Sealed.Keys = gcm.Seal(nil, nonce, plain, additionalData(out))
 	return out, nil
 }
@@ -153,27 +153,23 @@ func additionalData(r *Record) []byte {
 
 // sealError adds a reason and a hint to a KMS error.
 func sealError(err error, action, key string) error {
-	var (
-		disabled *types.DisabledException
-		state    *types.KMSInvalidStateException
-		missing  *types.NotFoundException
-		invalid  *types.InvalidCiphertextException
-		other    *types.IncorrectKeyException
-	)
-	hint := ""
+	var code, hint string
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
+		code = api.ErrorCode()
+	}
 	switch {
-	case explain.Denied(err):
+	case aws.Denied(err):
 		hint = "allow " + action + " on " + key + " to the role that runs this, in its policy and in the key's"
-	case errors.As(err, &disabled):
+	case code == "DisabledException":
 		hint = "enable the key: aws kms enable-key --key-id " + key
-	case errors.As(err, &state):
+	case code == "KMSInvalidStateException":
 		hint = "the key cannot be used in its state: if it is pending deletion, run aws kms cancel-key-deletion --key-id " + key
-	case errors.As(err, &missing):
+	case code == "NotFoundException":
 		hint = "the key is not in this account and region: correct pki.kmsKey, and name the region with aws.region"
-	case errors.As(err, &invalid), errors.As(err, &other):
+	case code == "InvalidCiphertextException", code == "IncorrectKeyException":
 		hint = "the record was sealed for another cluster or authority, or changed: restore an older version of the object"
 	default:
-		return explain.Explain(err)
+		return aws.Explain(err)
 	}
 	return reasons.Fail(reasons.PKIBlocked, hint, err)
 }

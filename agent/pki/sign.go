@@ -4,11 +4,13 @@ import (
 	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/sha256"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
+
+	"k8s.io/client-go/util/keyutil"
 
 	"rekindle/agent/reasons"
 )
@@ -32,9 +34,9 @@ func Issue(authority *Authority, spec Spec, public crypto.PublicKey, now time.Ti
 	if err := checkCATime(authority.Name, ca, now); err != nil {
 		return nil, err
 	}
-	id, err := keyID(public)
-	if err != nil {
-		return nil, err
+	hash := keyHash(public)
+	if hash == nil {
+		return nil, errors.New("the public key cannot be encoded")
 	}
 	template := &x509.Certificate{ // CreateCertificate generates a random SerialNumber that conforms to RFC 5280
 		Subject:               spec.subject(),
@@ -43,7 +45,7 @@ func Issue(authority *Authority, spec Spec, public crypto.PublicKey, now time.Ti
 		KeyUsage:              keyUsage(public),
 		ExtKeyUsage:           spec.extKeyUsage(),
 		BasicConstraintsValid: true,
-		SubjectKeyId:          id,
+		SubjectKeyId:          hash[:20], // RFC 7093, method 1
 		AuthorityKeyId:        ca.SubjectKeyId,
 	}
 	template.DNSNames, template.IPAddresses = spec.names()
@@ -62,15 +64,15 @@ func Issue(authority *Authority, spec Spec, public crypto.PublicKey, now time.Ti
 
 // checkCATime returns an error if the CA certificate is expired or not yet valid.
 func checkCATime(name string, ca *x509.Certificate, now time.Time) error {
-	var err error
 	switch {
 	case now.Before(ca.NotBefore.Add(-skew)):
 		return reasons.Fail(reasons.PKIBlocked, "set this node's clock: chronyc tracking",
 			fmt.Errorf("authority %s: valid only from %s, and this node's clock says %s", name, formatTime(ca.NotBefore), formatTime(now)))
 	case !now.Before(ca.NotAfter):
-		err = fmt.Errorf("authority %s: it expired on %s", name, formatTime(ca.NotAfter))
+		return reasons.Fail(reasons.PKIBlocked, "replace it: rekindle pki rotate STORE begin "+name+", then promote --force",
+			fmt.Errorf("authority %s: it expired on %s", name, formatTime(ca.NotAfter)))
 	}
-	return reasons.Fail(reasons.PKIBlocked, "replace it: rekindle pki rotate STORE begin "+name+", then promote --force", err)
+	return nil
 }
 
 // formatTime formats a time for messages.
@@ -82,16 +84,6 @@ func keyUsage(public crypto.PublicKey) x509.KeyUsage {
 		return x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment
 	}
 	return x509.KeyUsageDigitalSignature
-}
-
-// keyID returns the key identifier of a public key (RFC 7093, method 1).
-func keyID(public crypto.PublicKey) ([]byte, error) {
-	der, err := x509.MarshalPKIXPublicKey(public)
-	if err != nil {
-		return nil, err
-	}
-	sum := sha256.Sum256(der)
-	return sum[:20], nil
 }
 
 // IssueUser returns a new PEM client certificate and key that identify a user to the API server, and the expiry time.
@@ -108,6 +100,6 @@ func IssueUser(authority *Authority, name string, groups []string, life time.Dur
 	if err != nil {
 		return nil, nil, until, err
 	}
-	key, err = keyPEM(private)
+	key, err = keyutil.MarshalPrivateKeyToPEM(private)
 	return leafPEM(issued), key, issued.NotAfter, err
 }
