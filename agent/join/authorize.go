@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws/arn"
+
 	"rekindle/agent/pki"
 )
 
@@ -19,14 +21,14 @@ func allowedRoles(roles []string, partition, account string) (map[string]bool, e
 	for _, role := range roles {
 		name := role
 		if strings.Contains(role, ":") {
-			fields := strings.SplitN(role, ":", 6)
-			if len(fields) != 6 || fields[0] != "arn" || fields[2] != "iam" || !strings.HasPrefix(fields[5], "role/") {
+			parsed, err := arn.Parse(role)
+			if err != nil || parsed.Service != "iam" || !strings.HasPrefix(parsed.Resource, "role/") {
 				return nil, fmt.Errorf("join.iamRoles: %q is neither the name nor the ARN of an IAM role", role)
 			}
-			if fields[1] != partition || fields[4] != account {
+			if parsed.Partition != partition || parsed.AccountID != account {
 				continue // callers from other partitions or accounts are rejected before the role check
 			}
-			name = fields[5]
+			name = parsed.Resource
 		}
 		name = name[strings.LastIndex(name, "/")+1:]
 		if name == "" {
@@ -39,23 +41,23 @@ func allowedRoles(roles []string, partition, account string) (map[string]bool, e
 
 // admit checks that the caller is the given instance and has an allowed IAM role. EC2 uses the instance ID as the session name, so
 // these roles must trust only EC2 (docs/join.md).
-func (s *Server) admit(arn, instance string) error {
+func (s *Server) admit(caller, instance string) error {
 	// arn:<partition>:sts::<account>:assumed-role/<role>/<session>
-	fields := strings.SplitN(arn, ":", 6)
+	parsed, err := arn.Parse(caller)
 	switch {
-	case len(fields) != 6 || fields[0] != "arn":
-		return refuse(WrongRole, "%.200q is not an ARN", arn)
-	case fields[1] != s.o.Partition:
-		return refuse(ForeignPartition, "%.200q", arn)
-	case fields[4] != s.o.Account:
-		return refuse(ForeignAccount, "%.200q", arn)
+	case err != nil:
+		return refuse(WrongRole, "%.200q is not an ARN", caller)
+	case parsed.Partition != s.o.Partition:
+		return refuse(ForeignPartition, "%.200q", caller)
+	case parsed.AccountID != s.o.Account:
+		return refuse(ForeignAccount, "%.200q", caller)
 	}
-	parts := strings.Split(fields[5], "/")
-	if fields[2] != "sts" || len(parts) != 3 || parts[0] != "assumed-role" || !s.iamRoles[parts[1]] {
-		return refuse(WrongRole, "%.200q", arn)
+	parts := strings.Split(parsed.Resource, "/")
+	if parsed.Service != "sts" || len(parts) != 3 || parts[0] != "assumed-role" || !s.iamRoles[parts[1]] {
+		return refuse(WrongRole, "%.200q", caller)
 	}
 	if !instanceID.MatchString(instance) || parts[2] != instance {
-		return refuse(NotAnInstance, "%.200q", arn)
+		return refuse(NotAnInstance, "%.200q", caller)
 	}
 	return nil
 }

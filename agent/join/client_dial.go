@@ -9,6 +9,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"rekindle/agent/sleep"
 )
 
 const (
@@ -83,7 +85,7 @@ func (s *joinSession) dial(ctx context.Context, address string) (net.Conn, error
 func (s *joinSession) handshake(ctx context.Context, conn net.Conn, last bool) (*tls.Conn, error) {
 	limit := lastHandshake
 	if !last {
-		limit = min(firstHandshake<<min(s.rounds-1, 8), lastHandshake)
+		limit = sleep.Backoff(s.rounds-1, firstHandshake, lastHandshake)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

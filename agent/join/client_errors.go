@@ -123,8 +123,7 @@ func (s *joinSession) finalError(ctx context.Context) error {
 	return reasons.Fail(reason, hint, fmt.Errorf("join: %w: %s", ended, cmp.Or(s.summary(), errUnreached.Error())))
 }
 
-// diagnose returns the reason and hint to report while the node has no certificates. It uses the most informative failure: a refusal,
-// then a failed handshake, then Busy.
+// diagnose returns the reason and hint to report while the node has no certificates. It uses the most informative failure.
 func (s *joinSession) diagnose() (reasons.Reason, string) {
 	if s.localErr != nil {
 		reason, hint := reasons.Of(s.localErr)
@@ -140,33 +139,41 @@ func (s *joinSession) diagnose() (reasons.Reason, string) {
 	var hint string
 	best := 0
 	for _, address := range s.known {
-		if text, weight := hintFor(s.last[address]); weight > best {
-			hint, best = text, weight
+		if text, rank := hintFor(s.last[address]); rank > best {
+			hint, best = text, rank
 		}
 	}
-	if best == 3 {
+	if best == rankRefused {
 		return reasons.JoinRefused, hint
 	}
 	return reasons.JoinUnreached, cmp.Or(hint, reasons.JoinUnreached.Hint())
 }
 
-func hintFor(err error) (hint string, weight int) {
+// The ranks of failures, from the least to the most informative.
+const (
+	rankBusy = iota + 1
+	rankHandshake
+	rankRefused
+)
+
+// hintFor returns the hint for a master's failure and its rank, which is 0 if there is no hint.
+func hintFor(err error) (hint string, rank int) {
 	r, ok := errors.AsType[*refusedError](err)
 	kind, _ := kindOf(err)
 	switch {
 	case ok && kind == refusal4xx:
-		return cmp.Or(hints[r.Reason], reasons.JoinRefused.Hint()), 3
+		return cmp.Or(hints[r.Reason], reasons.JoinRefused.Hint()), rankRefused
 	case ok:
-		return hints[r.Reason], 1
+		return hints[r.Reason], rankBusy
 	}
 	if _, ok := errors.AsType[*clockError](err); ok {
-		return hints[Late], 2
+		return hints[Late], rankHandshake
 	}
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	_, other := errors.AsType[x509.HostnameError](err)
 	if unknown || other {
 		return "that address is not a master of this cluster, or the cluster's authority was replaced: look at " +
-			"discovery/seeds.json and discovery.masters", 2
+			"discovery/seeds.json and discovery.masters", rankHandshake
 	}
 	return "", 0
 }

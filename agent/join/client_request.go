@@ -24,7 +24,7 @@ const (
 
 // validNonce reports whether a nonce is safe to sign as a header value.
 func validNonce(nonce string) bool {
-	return nonce != "" && len(nonce) <= 128 && !strings.ContainsFunc(nonce, func(r rune) bool { return r < '!' || r > '~' })
+	return nonce != "" && len(nonce) <= maxNonce && !strings.ContainsFunc(nonce, func(r rune) bool { return r < '!' || r > '~' })
 }
 
 // tryMaster runs the protocol with one master and closes the connection. The last candidate gets the longest handshake timeout.

@@ -15,6 +15,7 @@ import (
 
 	"rekindle/agent/pki"
 	"rekindle/agent/progress"
+	"rekindle/agent/sleep"
 )
 
 // maxCandidates limits the number of masters to try, however many discovery returns.
@@ -112,14 +113,14 @@ func (s *joinSession) backoff(err error) time.Duration {
 	if kind != s.kind {
 		s.kind, s.inARow = kind, 0
 	}
-	n := min(s.inARow, 16)
+	n := s.inARow
 	s.inARow++
 	switch kind {
 	case busy:
-		return least + rand.N(min(firstBusyPause<<n, lastBusyPause))
+		return least + rand.N(sleep.Backoff(n, firstBusyPause, lastBusyPause))
 	case refusal4xx:
-		d := min(firstRefusedPause<<n, lastRefusedPause)
+		d := sleep.Backoff(n, firstRefusedPause, lastRefusedPause)
 		return max(least, d/2+rand.N(d/2))
 	}
-	return max(least, rand.N(min(firstPause<<n, lastPause)))
+	return max(least, rand.N(sleep.Backoff(n, firstPause, lastPause)))
 }

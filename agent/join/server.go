@@ -88,9 +88,9 @@ func NewServer(o ServerOptions) (*Server, error) {
 	o.Limits = o.Limits.withDefaults()
 	sts := &url.URL{Scheme: o.STS.Scheme, Host: o.STS.Host, Path: cmp.Or(o.STS.Path, "/")}
 	return &Server{
-		o: o, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), http: stsClient(o.HTTP, o.Limits.Verifications), sts: sts, iamRoles: roles,
-		proofs: newProofParser(sts, o.Region, signedHeaders), iamAuth: newIAMAuthenticator(sts, o), nonces: newNonces(o.Cluster), gate: newGate(o.Limits), conns: newConnLimiter(o.Limits),
-		lookups: newLookups(o.Instances),
+		o: o, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), http: stsClient(o.HTTP, o.Limits.Verifications), sts: sts,
+		iamRoles: roles, proofs: newProofParser(sts, o.Region, signedHeaders), iamAuth: newIAMAuthenticator(sts, o), nonces: newNonces(o.Cluster),
+		gate: newGate(o.Limits), conns: newConnLimiter(o.Limits), lookups: newLookups(o.Instances),
 	}, nil
 }
 

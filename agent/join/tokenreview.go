@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -142,10 +143,8 @@ func (s *Server) authenticate(ctx context.Context, token string) (user authentic
 	if !ok {
 		return user, refuse(WrongRole, "%.200q is not in access.iam", arn)
 	}
-	user = authentication.UserInfo{Username: identity.User, UID: arn, Groups: identity.Groups, Extra: map[string]authentication.ExtraValue{"arn": {arn}}}
-	if user.Username == "" {
-		user.Username = arn
-	}
+	user = authentication.UserInfo{Username: cmp.Or(identity.User, arn), UID: arn, Groups: identity.Groups,
+		Extra: map[string]authentication.ExtraValue{"arn": {arn}}}
 	s.log.Info("access granted", "arn", arn, "user", user.Username, "groups", user.Groups)
 	return user, nil
 }
