@@ -98,32 +98,32 @@ const accessTimeout = 30 * time.Second
 
 // Node opens this node's store and finds its member of the given etcd cluster. It changes only the asset cache.
 func Node(ctx context.Context, options agent.Options, cluster string) (*Access, error) {
-	opening, cancel := context.WithTimeoutCause(ctx, accessTimeout,
+	loadCtx, cancel := context.WithTimeoutCause(ctx, accessTimeout,
 		fmt.Errorf("not loaded within %s: give --store s3://BUCKET/PREFIX, or see what the node waits for: rekindle status", accessTimeout))
 	defer cancel()
-	looked, err := agent.Inspect(opening, options)
+	loaded, err := agent.Inspect(loadCtx, options)
 	if err != nil {
-		if opening.Err() != nil && ctx.Err() == nil {
-			err = fmt.Errorf("%w (%w)", context.Cause(opening), err)
+		if loadCtx.Err() != nil && ctx.Err() == nil {
+			err = fmt.Errorf("%w (%w)", context.Cause(loadCtx), err)
 		}
 		return nil, fmt.Errorf("this node's configuration: %w", err)
 	}
-	n := looked.Node
+	n := loaded.Node
 	out := &Access{
 		Place: n.Config.Store, Store: n.Records, Cluster: n.Config.Cluster, Instance: n.Facts.Instance.ID,
-		Instances: ec2States(n.Clients), Path: looked.Host.Path,
+		Instances: ec2States(n.Clients), Path: loaded.Host.Path,
 	}
-	if out.Spool, err = looked.Host.Path(n.Config.Etcd.Backup.SpoolDir); err != nil {
+	if out.Spool, err = loaded.Host.Path(n.Config.Etcd.Backup.SpoolDir); err != nil {
 		return nil, err
 	}
-	reach := &member.Members{Base: looked.Base}
-	for _, carried := range n.Want.Etcd {
-		if carried.Name != cluster {
+	members := &member.Members{Base: loaded.Base}
+	for _, planned := range n.Want.Etcd {
+		if planned.Name != cluster {
 			continue
 		}
-		out.Member = &carried
+		out.Member = &planned
 		out.Dial = func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error) {
-			return reach.Dial(ctx, n.Inputs, carried, endpoints)
+			return members.Dial(ctx, n.Inputs, planned, endpoints)
 		}
 	}
 	return out, nil
@@ -143,14 +143,14 @@ func NodeKeys(ctx context.Context, options agent.Options) (*Keys, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, accessTimeout,
 		fmt.Errorf("not loaded within %s: see what the node waits for: rekindle status", accessTimeout))
 	defer cancel()
-	looked, err := agent.Load(ctx, options)
+	loaded, err := agent.Load(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("this node's configuration: %w", cmp.Or(context.Cause(ctx), err))
 	}
-	k := &Keys{Place: looked.Config.Store, Store: looked.Records}
-	if ref := looked.Config.Discovery.Gossip.Keyring; ref != "" {
+	k := &Keys{Place: loaded.Config.Store, Store: loaded.Records}
+	if ref := loaded.Config.Discovery.Gossip.Keyring; ref != "" {
 		k.Place, k.External = string(ref), true
 	}
-	k.Ring, k.Version, err = finder.ReadKeys(ctx, looked.Base, looked.Node)
+	k.Ring, k.Version, err = finder.ReadKeys(ctx, loaded.Base, loaded.Node)
 	return k, err
 }

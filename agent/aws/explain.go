@@ -81,7 +81,7 @@ func Explain(err error) error {
 	case throttled(c.code):
 		return reasons.Fail(c.unreachableReason(), "the account's request rate limit is exceeded: find the responsible client in "+
 			"CloudTrail; the agent tries again", err)
-	case unanswered(err):
+	case isNetworkError(err):
 		return reasons.Fail(c.unreachableReason(), "nothing answers from this subnet: check the route table, the security groups "+
 			"and the VPC endpoint of "+cmp.Or(c.service, "the service"), err)
 	}
@@ -187,8 +187,8 @@ func throttled(code string) bool {
 	return ok
 }
 
-// unanswered reports whether err is a network failure rather than an error response.
-func unanswered(err error) bool {
+// isNetworkError reports whether err is a network failure rather than an error response.
+func isNetworkError(err error) bool {
 	if errors.Is(err, context.Canceled) {
 		return false
 	}

@@ -27,11 +27,11 @@ const (
 	imdsIPv4 = "http://169.254.169.254"
 	imdsIPv6 = "http://[fd00:ec2::254]"
 
-	imdsTimeout  = 2 * time.Minute       // default of IMDSOptions.Timeout
-	imdsAttempt  = 2 * time.Second       // one request; IMDS answers within milliseconds or not at all
-	imdsMinPause = 50 * time.Millisecond // before the first retry
-	imdsMaxPause = 1 * time.Second       // a boot should not sleep long after IMDS came up
-	imdsMaxBody  = 1 << 20               // user-data is at most 16 KiB
+	imdsTimeout        = 2 * time.Minute       // default of IMDSOptions.Timeout
+	imdsAttemptTimeout = 2 * time.Second       // one request; IMDS answers within milliseconds or not at all
+	imdsMinBackoff     = 50 * time.Millisecond // previous the first retry
+	imdsMaxBackoff     = 1 * time.Second       // a boot should not sleep long after IMDS came up
+	imdsMaxBody        = 1 << 20               // user-data is at most 16 KiB
 )
 
 // ErrNotFound means that IMDS returned 404: the key does not currently exist.
@@ -117,37 +117,37 @@ func (m *IMDS) Get(ctx context.Context, key string) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
-	began, waited := time.Now(), func() {}
-	defer func() { waited() }()
-	var before error // from the previous attempt
+	began, endWait := time.Now(), func() {}
+	defer func() { endWait() }()
+	var previous error // from the previous attempt
 	for attempt := 1; ; attempt++ {
 		data, err := m.try(ctx, key)
 		if err == nil || errors.Is(err, ErrNotFound) {
 			return data, err
 		}
-		if ctx.Err() != nil && before != nil {
-			err = before // this attempt was interrupted, so its error is less informative
+		if ctx.Err() != nil && previous != nil {
+			err = previous // this attempt was interrupted, so its error is less informative
 		}
-		before = err
-		final, ok := errors.AsType[*imdsError](err)
-		if ok && !final.retryable() {
-			return nil, fmt.Errorf("imds: %s: %w", key, final.explain())
+		previous = err
+		failure, ok := errors.AsType[*imdsError](err)
+		if ok && !failure.retryable() {
+			return nil, fmt.Errorf("imds: %s: %w", key, failure.explain())
 		}
 		if attempt == 1 {
-			waited = progress.Waiting(ctx, "imds", "an answer from "+m.endpoints[0].url)
+			endWait = progress.Waiting(ctx, "imds", "an answer from "+m.endpoints[0].url)
 			m.log.Info("waiting for IMDS", "endpoint", m.endpoints[0].url, "err", err)
 		}
-		if ok && final.status == http.StatusUnauthorized && attempt == 1 {
+		if ok && failure.status == http.StatusUnauthorized && attempt == 1 {
 			continue // the token expired or IMDS restarted; the client has dropped the token, so retry immediately
 		}
-		if sleep.For(ctx, sleep.Backoff(attempt-1, imdsMinPause, imdsMaxPause)) == nil {
+		if sleep.For(ctx, sleep.Backoff(attempt-1, imdsMinBackoff, imdsMaxBackoff)) == nil {
 			continue
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return nil, fmt.Errorf("imds: %s: %w", key, context.Cause(ctx))
 		}
 		if ok {
-			err = final.explain()
+			err = failure.explain()
 		}
 		return nil, fmt.Errorf("imds: %s: %w after %s and %d attempts: %w",
 			key, context.DeadlineExceeded, time.Since(began).Round(time.Millisecond), attempt, err)
@@ -161,8 +161,8 @@ func (m *IMDS) try(ctx context.Context, key string) (data []byte, err error) {
 	for i := range m.endpoints {
 		n := (first + i) % len(m.endpoints)
 		data, err = m.endpoints[n].get(ctx, key)
-		refused, answered := errors.AsType[*imdsError](err)
-		if err == nil || errors.Is(err, ErrNotFound) || answered && refused.status != 0 {
+		failure, answered := errors.AsType[*imdsError](err)
+		if err == nil || errors.Is(err, ErrNotFound) || answered && failure.status != 0 {
 			m.preferred.Store(int32(n))
 			return data, err
 		}
@@ -211,7 +211,7 @@ func (m *IMDS) waitForRole(ctx context.Context, key string) ([]byte, error) {
 	ctx, cancel := context.WithDeadline(ctx, m.roleUntil())
 	defer cancel()
 	defer progress.Waiting(ctx, "imds: role", "credentials of an instance profile")()
-	for n := 0; sleep.For(ctx, sleep.Backoff(n, imdsMinPause, imdsMaxPause)) == nil; n++ {
+	for n := 0; sleep.For(ctx, sleep.Backoff(n, imdsMinBackoff, imdsMaxBackoff)) == nil; n++ {
 		data, err := m.Get(ctx, key)
 		if err == nil || ctx.Err() == nil && !errors.Is(err, ErrNotFound) {
 			return data, err

@@ -150,7 +150,7 @@ func TestLastAttemptIsNoWitness(t *testing.T) {
 		defer cancel()
 		end, _ := ctx.Deadline()
 		f.before = func(req *http.Request) (*http.Response, error) {
-			whole := time.Until(end) >= imdsAttempt
+			whole := time.Until(end) >= imdsAttemptTimeout
 			return hang(req, whole) // the last one does not even connect
 		}
 		_, err := m.Get(ctx, "user-data")

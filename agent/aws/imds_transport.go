@@ -20,14 +20,14 @@ import (
 type tracingClient struct{ transport http.RoundTripper }
 
 // Do implements imds.HTTPClient.
-func (p *tracingClient) Do(req *http.Request) (*http.Response, error) {
+func (c *tracingClient) Do(req *http.Request) (*http.Response, error) {
 	var connected atomic.Bool
-	ctx, cancel := context.WithTimeout(req.Context(), imdsAttempt)
+	ctx, cancel := context.WithTimeout(req.Context(), imdsAttemptTimeout)
 	defer cancel()
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	})
-	resp, err := p.roundTrip(req.WithContext(traced))
+	resp, err := c.roundTrip(req.WithContext(traced))
 	seen := &imdsError{
 		url: req.URL.Scheme + "://" + req.URL.Host, method: req.Method, connected: connected.Load(), err: err,
 	}
@@ -44,8 +44,8 @@ func (p *tracingClient) Do(req *http.Request) (*http.Response, error) {
 }
 
 // roundTrip reads the whole body, so that the deadline covers it.
-func (p *tracingClient) roundTrip(req *http.Request) (*http.Response, error) {
-	resp, err := p.transport.RoundTrip(req)
+func (c *tracingClient) roundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
@@ -80,36 +80,36 @@ type imdsError struct {
 	err       error
 }
 
-func (r *imdsError) Error() string {
-	if r.status != 0 {
-		return fmt.Sprintf("%s %s: HTTP %d", r.method, r.url, r.status)
+func (e *imdsError) Error() string {
+	if e.status != 0 {
+		return fmt.Sprintf("%s %s: HTTP %d", e.method, e.url, e.status)
 	}
-	return fmt.Sprintf("%s: %v", r.url, r.err)
+	return fmt.Sprintf("%s: %v", e.url, e.err)
 }
 
-func (r *imdsError) Unwrap() error { return r.err }
+func (e *imdsError) Unwrap() error { return e.err }
 
 // retryable reports whether another attempt may succeed. 403 means that IMDS is disabled, and 400 indicates a bug in the agent.
-func (r *imdsError) retryable() bool {
-	return r.status != http.StatusForbidden && r.status != http.StatusBadRequest
+func (e *imdsError) retryable() bool {
+	return e.status != http.StatusForbidden && e.status != http.StatusBadRequest
 }
 
-func (r *imdsError) explain() error {
+func (e *imdsError) explain() error {
 	switch {
 	// The connection succeeded but the token never arrived. IMDS sends it with a TTL of HttpPutResponseHopLimit, and a container
 	// bridge uses up one hop.
-	case r.method == http.MethodPut && r.status == 0 && r.connected && errors.Is(r.err, context.DeadlineExceeded):
+	case e.method == http.MethodPut && e.status == 0 && e.connected && errors.Is(e.err, context.DeadlineExceeded):
 		return unreached("raise HttpPutResponseHopLimit: aws ec2 modify-instance-metadata-options "+
 			"--instance-id ID --http-put-response-hop-limit 2, or run the agent in the host's network",
-			fmt.Errorf("IMDS accepts connections but its session token never arrives: %w", r))
-	case r.status == http.StatusForbidden:
+			fmt.Errorf("IMDS accepts connections but its session token never arrives: %w", e))
+	case e.status == http.StatusForbidden:
 		return unreached("turn the metadata service on: aws ec2 modify-instance-metadata-options "+
-			"--instance-id ID --http-endpoint enabled", fmt.Errorf("IMDS is turned off for this instance: %w", r))
-	case r.status != 0:
-		return unreached("IMDS is failing; if this persists, stop and start the instance", r)
+			"--instance-id ID --http-endpoint enabled", fmt.Errorf("IMDS is turned off for this instance: %w", e))
+	case e.status != 0:
+		return unreached("IMDS is failing; if this persists, stop and start the instance", e)
 	}
 	return unreached("check that the instance has its metadata endpoint enabled, and that no firewall or route blocks "+
-		"its link-local address", r)
+		"its link-local address", e)
 }
 
 func unreached(hint string, err error) error {

@@ -53,11 +53,11 @@ func Instances(ctx context.Context, describe DescribeInstances, ids []string) (f
 	}
 	found = map[string]types.Instance{}
 	var mu sync.Mutex
-	group, asking := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentQueries)
 	for _, id := range ids {
 		group.Go(func() error {
-			one, err := instances(asking, describe, &ec2.DescribeInstancesInput{InstanceIds: []string{id}})
+			one, err := instances(groupCtx, describe, &ec2.DescribeInstancesInput{InstanceIds: []string{id}})
 			mu.Lock()
 			defer mu.Unlock()
 			switch {

@@ -19,7 +19,7 @@ const (
 )
 
 // newHTTPClient returns a client whose connections time out when idle. It uses the SDK's client type so that AWS_CA_BUNDLE works.
-func newHTTPClient(silence time.Duration) *awshttp.BuildableClient {
+func newHTTPClient(idle time.Duration) *awshttp.BuildableClient {
 	dialer := &net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}
 	return awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 		t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -27,12 +27,12 @@ func newHTTPClient(silence time.Duration) *awshttp.BuildableClient {
 			if err != nil {
 				return nil, err
 			}
-			return &idleTimeoutConn{Conn: conn, silence: silence}, nil
+			return &idleTimeoutConn{Conn: conn, idle: idle}, nil
 		}
 		t.ForceAttemptHTTP2 = false // S3 has no HTTP/2, and a second protocol stack costs memory
 		t.TLSHandshakeTimeout = dialTimeout
 		t.MaxIdleConnsPerHost = 32 // assets are fetched in parallel
-		t.IdleConnTimeout = silence
+		t.IdleConnTimeout = idle
 	})
 }
 
@@ -64,19 +64,19 @@ func (p plainBodies) Do(req *http.Request) (*http.Response, error) {
 // does not time out.
 type idleTimeoutConn struct {
 	net.Conn
-	silence time.Duration
+	idle time.Duration
 }
 
-func (w *idleTimeoutConn) Read(p []byte) (int, error) {
-	if err := w.SetReadDeadline(time.Now().Add(w.silence)); err != nil {
+func (c *idleTimeoutConn) Read(p []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(c.idle)); err != nil {
 		return 0, err
 	}
-	return w.Conn.Read(p)
+	return c.Conn.Read(p)
 }
 
-func (w *idleTimeoutConn) Write(p []byte) (int, error) {
-	if err := w.SetDeadline(time.Now().Add(w.silence)); err != nil {
+func (c *idleTimeoutConn) Write(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.idle)); err != nil {
 		return 0, err
 	}
-	return w.Conn.Write(p)
+	return c.Conn.Write(p)
 }

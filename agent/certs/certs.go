@@ -85,11 +85,11 @@ func (c *Certs) Hold(ctx context.Context, p *plan.Plan, dry bool) ([]apply.Held,
 // sealer returns a Sealer that decrypts sealed CAs, and seals new ones if configured to.
 func sealer(in *node.Inputs) *pki.Sealer {
 	s := &pki.Sealer{
-		Encrypt: func(ctx context.Context, ask *kms.EncryptInput, options ...func(*kms.Options)) (*kms.EncryptOutput, error) {
-			return in.Clients.KMS().Encrypt(ctx, ask, options...)
+		Encrypt: func(ctx context.Context, input *kms.EncryptInput, options ...func(*kms.Options)) (*kms.EncryptOutput, error) {
+			return in.Clients.KMS().Encrypt(ctx, input, options...)
 		},
-		Decrypt: func(ctx context.Context, ask *kms.DecryptInput, options ...func(*kms.Options)) (*kms.DecryptOutput, error) {
-			return in.Clients.KMS().Decrypt(ctx, ask, options...)
+		Decrypt: func(ctx context.Context, input *kms.DecryptInput, options ...func(*kms.Options)) (*kms.DecryptOutput, error) {
+			return in.Clients.KMS().Decrypt(ctx, input, options...)
 		},
 	}
 	if in.Config.PKI.Seal {

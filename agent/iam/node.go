@@ -25,12 +25,12 @@ type Node struct {
 
 // Draft plans a node from its configuration files. The caller sets Partition and Untagged.
 func Draft(files offline.Offline) (Node, error) {
-	asked, in, err := files.Input()
+	cfg, in, err := files.Input()
 	if err != nil {
 		return Node{}, err
 	}
 	want, err := plan.Make(in)
-	return Node{Config: *asked, Role: in.Role, Plan: want}, err
+	return Node{Config: *cfg, Role: in.Role, Plan: want}, err
 }
 
 // Policy returns the policy of the node's role.
@@ -42,35 +42,35 @@ func (n Node) Policy() Policy {
 	if bucket, ok := BucketOf(n.Partition, n.Config.Store); ok {
 		if trusted {
 			p.allow([]string{bucket.ARN}, "s3:ListBucket", "s3:ListBucketVersions")
-			p.allow(bucket.below("*"), "s3:GetObject")
-			p.allow(bucket.below("discovery/*", "etcd/*", "locks/*", "nodes/*", "pki/*"), "s3:PutObject")
+			p.allow(bucket.objects("*"), "s3:GetObject")
+			p.allow(bucket.objects("discovery/*", "etcd/*", "locks/*", "nodes/*", "pki/*"), "s3:PutObject")
 		} else {
 			p.allow([]string{bucket.ARN}, "s3:ListBucket")
-			p.allow(bucket.below("cluster.yaml", "manifest.*", "objects/*", "roles/*", "pki/public/*", "discovery/*", "nodes/*"), "s3:GetObject")
-			n.unverified(&p, bucket)
-			p.allow(bucket.below("nodes/*"), "s3:PutObject")
+			p.allow(bucket.objects("cluster.yaml", "manifest.*", "objects/*", "roles/*", "pki/public/*", "discovery/*", "nodes/*"), "s3:GetObject")
+			n.allowUnverified(&p, bucket)
+			p.allow(bucket.objects("nodes/*"), "s3:PutObject")
 		}
 		if len(n.Plan.Etcd) > 0 {
-			p.allow(bucket.below("etcd/*"), "s3:AbortMultipartUpload")
-			p.allow(bucket.below("etcd/*/backups/*", "etcd/*/selftest-*"), "s3:DeleteObject", "s3:DeleteObjectVersion")
+			p.allow(bucket.objects("etcd/*"), "s3:AbortMultipartUpload")
+			p.allow(bucket.objects("etcd/*/backups/*", "etcd/*/selftest-*"), "s3:DeleteObject", "s3:DeleteObjectVersion")
 		}
 	}
 	for _, mirror := range n.Config.Mirrors {
 		if bucket, ok := BucketOf(n.Partition, mirror); ok {
 			p.allow([]string{bucket.ARN}, "s3:ListBucket")
-			p.allow(bucket.below("manifest.*", "objects/*"), "s3:GetObject")
-			n.unverified(&p, bucket)
+			p.allow(bucket.objects("manifest.*", "objects/*"), "s3:GetObject")
+			n.allowUnverified(&p, bucket)
 		}
 	}
-	n.references(&p)
+	n.allowReferences(&p)
 	if signs {
-		n.key(&p, n.Config.PKI.KMSKey, n.Config.PKI.Seal)
+		n.allowKMSKey(&p, n.Config.PKI.KMSKey, n.Config.PKI.Seal)
 	}
 	if len(n.Plan.Etcd) > 0 && n.Config.Etcd.Backup.KMSKey != n.Config.PKI.KMSKey {
-		n.key(&p, n.Config.Etcd.Backup.KMSKey, false)
+		n.allowKMSKey(&p, n.Config.Etcd.Backup.KMSKey, false)
 	}
 	if serves {
-		n.encryption(&p)
+		n.allowEncryptionKeys(&p)
 	}
 	if trusted {
 		p.allow(all, "ec2:DescribeInstances")
@@ -84,18 +84,18 @@ func (n Node) Policy() Policy {
 		}
 		p.allow(arns, "sts:AssumeRole", "sts:TagSession")
 	}
-	n.scaling(&p, serves)
-	n.own(&p)
+	n.allowAutoScaling(&p, serves)
+	n.allowTagged(&p)
 	if serves {
-		n.zone(&p)
+		n.allowRoute53(&p)
 	}
 	return p
 }
 
 var all = []string{"*"}
 
-// unverified allows the assets of a prefix without a manifest, which are stored under their own names.
-func (n Node) unverified(p *Policy, bucket Bucket) {
+// allowUnverified allows the assets of a prefix without a manifest, which are stored under their own names.
+func (n Node) allowUnverified(p *Policy, bucket Bucket) {
 	if !n.Config.Assets.Unverified {
 		return
 	}
@@ -106,23 +106,23 @@ func (n Node) unverified(p *Policy, bucket Bucket) {
 			paths = append(paths, path)
 		}
 	}
-	p.allow(bucket.below(paths...), "s3:GetObject")
+	p.allow(bucket.objects(paths...), "s3:GetObject")
 }
 
 // templateAction stands for a version or an architecture in the name of an asset.
 var templateAction = regexp.MustCompile(`\{\{.*?\}\}`)
 
-// references allows the secrets and files that the configuration refers to.
-func (n Node) references(p *Policy) {
+// allowReferences allows the secrets and files that the configuration refers to.
+func (n Node) allowReferences(p *Policy) {
 	refs := []config.Ref{n.Config.Discovery.Gossip.Keyring}
 	for _, file := range n.Config.Files {
 		refs = append(refs, file.From)
 	}
 	for _, a := range n.Plan.Authorities {
-		brought := n.Config.PKI.Authorities[a.Name]
-		refs = append(refs, brought.Certificate)
+		external := n.Config.PKI.Authorities[a.Name]
+		refs = append(refs, external.Certificate)
 		if a.Key != "" {
-			refs = append(refs, brought.Key)
+			refs = append(refs, external.Key)
 		}
 	}
 	var objects, parameters []string
@@ -131,7 +131,7 @@ func (n Node) references(p *Policy) {
 			objects = append(objects, "arn:"+n.Partition+":s3:::"+object)
 		} else if path, ok := strings.CutPrefix(string(ref), "s3:"); ok {
 			if bucket, ok := BucketOf(n.Partition, n.Config.Store); ok {
-				objects = append(objects, bucket.below(path)...)
+				objects = append(objects, bucket.objects(path)...)
 			}
 		} else if name, ok := strings.CutPrefix(string(ref), "ssm:"); ok {
 			parameters = append(parameters, n.arn("ssm", "parameter"+name))
@@ -145,8 +145,8 @@ func (n Node) references(p *Policy) {
 	}
 }
 
-// key allows a KMS key, given as an ARN, an ID or an alias.
-func (n Node) key(p *Policy, name string, seals bool) {
+// allowKMSKey allows a KMS key, given as an ARN, an ID or an alias.
+func (n Node) allowKMSKey(p *Policy, name string, seals bool) {
 	if name == "" {
 		return
 	}
@@ -154,27 +154,27 @@ func (n Node) key(p *Policy, name string, seals bool) {
 	if seals {
 		actions = append(actions, "kms:Encrypt")
 	}
-	whose, id := n.arn("kms", ""), name
+	prefix, id := n.arn("kms", ""), name
 	if i := strings.LastIndexByte(name, ':'); i >= 0 {
-		whose, id = name[:i+1], name[i+1:]
+		prefix, id = name[:i+1], name[i+1:]
 	}
 	if strings.HasPrefix(id, "alias/") { // a policy cannot name an alias as its resource
-		p.allow([]string{whose + "key/*"}, actions...).when("ForAnyValue:StringEquals", "kms:ResourceAliases", id)
+		p.allow([]string{prefix + "key/*"}, actions...).when("ForAnyValue:StringEquals", "kms:ResourceAliases", id)
 		return
 	}
-	p.allow([]string{whose + "key/" + strings.TrimPrefix(id, "key/")}, actions...)
+	p.allow([]string{prefix + "key/" + strings.TrimPrefix(id, "key/")}, actions...)
 }
 
-// encryption allows the keys of Secrets. An old key may also encrypt, because the plugin uses it until the new one works.
-func (n Node) encryption(p *Policy) {
+// allowEncryptionKeys allows the keys of Secrets. An old key may also encrypt, because the plugin uses it until the new one works.
+func (n Node) allowEncryptionKeys(p *Policy) {
 	keys := slices.DeleteFunc(slices.Clone(n.Config.Kubernetes.EncryptionKeys), func(key string) bool { return key == config.Unencrypted })
 	if len(keys) > 0 {
 		p.allow(keys, "kms:Decrypt", "kms:Encrypt")
 	}
 }
 
-// scaling allows lifecycle hooks, and lets masters replace instances.
-func (n Node) scaling(p *Policy, serves bool) {
+// allowAutoScaling allows lifecycle hooks, and lets masters replace instances.
+func (n Node) allowAutoScaling(p *Policy, serves bool) {
 	hooks := n.Config.Lifecycle.LaunchHook+n.Config.Lifecycle.TerminationHook != ""
 	replaces := serves && n.Config.Health.Does(config.HealthReplace)
 	groups := []string{n.arn("autoscaling", "autoScalingGroup:*:autoScalingGroupName/*")}
@@ -192,8 +192,8 @@ func (n Node) scaling(p *Policy, serves bool) {
 	}
 }
 
-// own allows the addresses, interfaces and volumes that the node claims by tag.
-func (n Node) own(p *Policy) {
+// allowTagged allows the addresses, interfaces and volumes that the node claims by tag.
+func (n Node) allowTagged(p *Policy) {
 	instances := n.arn("ec2", "instance/*")
 	tagged := func(resource, action, tag string) {
 		key, value, _ := strings.Cut(tag, "=")
@@ -218,8 +218,8 @@ func (n Node) own(p *Policy) {
 	}
 }
 
-// zone allows the Route 53 zone, if the configuration names one.
-func (n Node) zone(p *Policy) {
+// allowRoute53 allows the Route 53 zone, if the configuration names one.
+func (n Node) allowRoute53(p *Policy) {
 	d := n.Config.Discovery
 	if d.Mode == "gossip" || d.Mode != "route53" && d.ZoneID+d.ZoneName == "" {
 		return

@@ -47,7 +47,7 @@ func BucketOf(partition, place string) (Bucket, bool) {
 	return Bucket{"arn:" + partition + ":s3:::" + name, prefix}, ok
 }
 
-func (b Bucket) below(paths ...string) (all []string) {
+func (b Bucket) objects(paths ...string) (all []string) {
 	for _, path := range paths {
 		all = append(all, b.ARN+"/"+b.Prefix+path)
 	}
@@ -58,7 +58,7 @@ func (b Bucket) below(paths ...string) (all []string) {
 // nor the records that say which etcd cluster is the present one.
 func ForBucket(b Bucket) Policy {
 	return Policy{Version: "2012-10-17", Statement: []Statement{
-		{Effect: "Deny", Principal: "*", Action: []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}, Resource: b.below("pki/*", "etcd/*/lineage.json")},
+		{Effect: "Deny", Principal: "*", Action: []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}, Resource: b.objects("pki/*", "etcd/*/lineage.json")},
 		{Effect: "Deny", Principal: "*", Action: []string{"s3:*"}, Resource: []string{b.ARN, b.ARN + "/*"},
 			Condition: map[string]map[string]string{"Bool": {"aws:SecureTransport": "false"}}},
 	}}
@@ -68,11 +68,11 @@ func ForBucket(b Bucket) Policy {
 func ForKey(roles []string) Policy {
 	var accounts []string
 	for _, role := range roles {
-		if whose, _, ok := strings.Cut(role, ":role/"); ok && !slices.Contains(accounts, whose+":root") {
-			accounts = append(accounts, whose+":root")
+		if prefix, _, ok := strings.Cut(role, ":role/"); ok && !slices.Contains(accounts, prefix+":root") {
+			accounts = append(accounts, prefix+":root")
 		}
 	}
-	aws := func(who []string) map[string][]string { return map[string][]string{"AWS": who} }
+	aws := func(principals []string) map[string][]string { return map[string][]string{"AWS": principals} }
 	return Policy{Version: "2012-10-17", Statement: []Statement{
 		{Effect: "Allow", Principal: aws(accounts), Action: []string{"kms:*"}, Resource: all},
 		{Effect: "Allow", Principal: aws(roles), Action: []string{"kms:Encrypt", "kms:Decrypt", "kms:GenerateDataKey"}, Resource: all},

@@ -154,7 +154,7 @@ var attacks = []struct {
 		x.signed = func(h map[string]string) { h[BodyHeader] = emptyDigest }
 	}},
 	{"altered date", Altered, true, func(_ *testing.T, x *exchange) {
-		x.proof = setParameter("X-Amz-Date", x.at.UTC().Add(time.Second).Format(signTime))
+		x.proof = setParameter("X-Amz-Date", x.at.UTC().Add(time.Second).Format(amzDateLayout))
 	}},
 	{"altered life", Altered, true, func(_ *testing.T, x *exchange) { x.proof = setParameter("X-Amz-Expires", "900") }},
 	{"altered signature", Altered, true, func(_ *testing.T, x *exchange) {

@@ -126,10 +126,10 @@ func specs(b Body, csrs []*pki.CSR, i Instance, life time.Duration) ([]pki.Spec,
 
 // allowedNames returns the requested names and addresses that belong to the instance. It excludes public addresses, which are NAT
 // addresses, are not used to reach kubelets and can move to another instance.
-func allowedNames(asked []string, i Instance) []string {
+func allowedNames(requested []string, i Instance) []string {
 	own := slices.Clone(i.Names)
 	for _, address := range i.Addresses {
 		own = append(own, address.String())
 	}
-	return slices.DeleteFunc(own, func(name string) bool { return !slices.Contains(asked, name) })
+	return slices.DeleteFunc(own, func(name string) bool { return !slices.Contains(requested, name) })
 }

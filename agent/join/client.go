@@ -52,7 +52,7 @@ func (c *Client) Join(ctx context.Context, roots []*x509.Certificate, requests [
 	for s.waiting(ctx, "one of the masters"); ; s.reportWait(ctx) {
 		certificates, err := s.round(ctx)
 		if err == nil {
-			s.log.Info("a master signed", "master", s.latest, "certificates", len(certificates), "took", time.Since(began))
+			s.log.Info("a master signed", "master", s.current, "certificates", len(certificates), "took", time.Since(began))
 			return certificates, nil
 		}
 		select {
@@ -70,7 +70,7 @@ func (s *joinSession) round(ctx context.Context) ([][]byte, error) {
 		return nil, err
 	}
 	s.rounds++
-	verdict := errUnreached
+	roundErr := errUnreached
 	for left := s.order(); len(left) > 0; {
 		conn, address, rest := s.connect(ctx, left)
 		if conn == nil {
@@ -81,19 +81,19 @@ func (s *joinSession) round(ctx context.Context) ([][]byte, error) {
 		if err == nil {
 			return certificates, nil
 		}
-		if own, ok := errors.AsType[*localError](err); ok {
-			s.localErr = own
+		if local, ok := errors.AsType[*localError](err); ok {
+			s.localErr = local
 			return nil, err
 		}
 		s.recordFailure(ctx, address, err)
 		if r, ok := errors.AsType[*refusedError](err); ok {
-			verdict = err
+			roundErr = err
 			if r.Reason != Unavailable { // only Unavailable is specific to this master's access to AWS
 				break
 			}
 		}
 	}
-	return nil, verdict
+	return nil, roundErr
 }
 
 // refreshMasters updates the list of masters. If discovery fails, it keeps the previous list.
@@ -104,7 +104,7 @@ func (s *joinSession) refreshMasters(ctx context.Context) error {
 		s.setMasters(masters)
 	}
 	switch {
-	case len(s.known) > 0:
+	case len(s.candidates) > 0:
 		return nil
 	case err != nil:
 		s.localErr = &localError{"masters", err}

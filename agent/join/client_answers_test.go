@@ -60,9 +60,9 @@ func TestClientBusy(t *testing.T) {
 				t.Errorf("pause %d is %v; the master asked for 7 s", i, pause)
 			}
 		}
-		k, r := s.seeker(t), parseRefusal(&http.Response{StatusCode: 429, Header: http.Header{"Retry-After": {"86400"}}},
+		k, r := s.session(t), parseRefusal(&http.Response{StatusCode: 429, Header: http.Header{"Retry-After": {"86400"}}},
 			[]byte(`{"reason":"Busy"}`))
-		if pause := k.backoff(r); pause < maxRetryAfter || pause > maxRetryAfter+firstBusyPause {
+		if pause := k.backoff(r); pause < maxRetryAfter || pause > maxRetryAfter+minBusyBackoff {
 			t.Errorf("a master that asks for a day gets %v", pause)
 		}
 	})
@@ -74,10 +74,10 @@ func TestClientUnavailable(t *testing.T) {
 		s := newScene(t)
 		down := func(*http.Request, Body) *refusedError { return no(Unavailable) }
 		masters := []string{"10.0.0.1:3988", "10.0.0.2:3988"}
-		k := s.seeker(t)
+		k := s.session(t)
 		k.setMasters(masters)
-		one := s.add(t, k.known[0], &fakeMaster{refuse: down}) // tried first
-		other := s.add(t, k.known[1], &fakeMaster{})
+		one := s.add(t, k.candidates[0], &fakeMaster{refuse: down}) // tried first
+		other := s.add(t, k.candidates[1], &fakeMaster{})
 		if took := s.mustJoin(t, time.Minute); took > time.Millisecond || one.joins.Load() != 1 {
 			t.Errorf("took %v, asked the first master %d times", took, one.joins.Load())
 		}
@@ -251,7 +251,7 @@ func TestClientNotTheProtocol(t *testing.T) {
 		"a page":           {&fakeMaster{raw: text(200, "<html>")}, "not JSON"},
 		"an error page":    {&fakeMaster{raw: text(502, "<html>")}, "it answered 502 but is not a join server"},
 		"a redirect":       {&fakeMaster{raw: text(307, "")}, "it answered 307"},
-		"without end":      {&fakeMaster{raw: text(200, strings.Repeat(" ", maxAnswer+10))}, "not JSON"},
+		"without end":      {&fakeMaster{raw: text(200, strings.Repeat(" ", maxResponse+10))}, "not JSON"},
 		"a hang":           {&fakeMaster{raw: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }}, "nonce: no answer in time"},
 		"a cut connection": {&fakeMaster{raw: func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }}, "nonce: unexpected EOF"},
 		"version 2":        {challenge(func(c *Challenge) { c.Version = 2 }), "version 2"},

@@ -22,7 +22,7 @@ const (
 	// The handshake timeout starts short, so that a node quickly skips a hung master. A master serving thousands of nodes needs longer,
 	// and a node that gives up loses its place in the accept queue. The timeout therefore grows each round, and the last candidate always
 	// gets the maximum.
-	firstHandshake, lastHandshake = 2 * time.Second, 16 * time.Second
+	minHandshakeTimeout, maxHandshakeTimeout = 2 * time.Second, 16 * time.Second
 )
 
 // connect returns a connection to the first reachable master, and the remaining candidates. conn is nil if no master is reachable.
@@ -83,9 +83,9 @@ func (s *joinSession) dial(ctx context.Context, address string) (net.Conn, error
 
 // handshake makes sure that the other end is a master of this cluster.
 func (s *joinSession) handshake(ctx context.Context, conn net.Conn, last bool) (*tls.Conn, error) {
-	limit := lastHandshake
+	limit := maxHandshakeTimeout
 	if !last {
-		limit = sleep.Backoff(s.rounds-1, firstHandshake, lastHandshake)
+		limit = sleep.Backoff(s.rounds-1, minHandshakeTimeout, maxHandshakeTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -74,9 +74,9 @@ func oneLine(text string, most int) string {
 
 // Failure kinds, which determine the backoff.
 const (
-	unreached  = "unreached"
-	busy       = "busy"
-	refusal4xx = "refused"
+	kindUnreachable = "unreached"
+	kindBusy        = "busy"
+	kindRefused     = "refused"
 )
 
 // kindOf returns the kind of a round's failure and the minimum delay that the master requested.
@@ -84,13 +84,13 @@ func kindOf(err error) (kind string, least time.Duration) {
 	r, ok := errors.AsType[*refusedError](err)
 	switch {
 	case !ok:
-		return unreached, 0
+		return kindUnreachable, 0
 	case r.Reason == Busy || r.code >= 500:
-		return busy, r.after
+		return kindBusy, r.after
 	case r.Reason == BadNonce || r.Reason == Replayed:
-		return unreached, r.after // the master restarted between the requests; the node is not at fault
+		return kindUnreachable, r.after // the master restarted between the requests; the node is not at fault
 	}
-	return refusal4xx, r.after
+	return kindRefused, r.after
 }
 
 // summary explains in one line why there are no certificates yet.
@@ -98,12 +98,12 @@ func (s *joinSession) summary() string {
 	switch {
 	case s.localErr != nil:
 		return s.localErr.what + ": " + reasons.Message(s.localErr.err)
-	case len(s.known) == 0:
+	case len(s.candidates) == 0:
 		return errNoMaster.Error()
 	}
 	var each []string
-	for _, address := range s.known {
-		if err := s.last[address]; err != nil {
+	for _, address := range s.candidates {
+		if err := s.lastErr[address]; err != nil {
 			each = append(each, address+": "+err.Error())
 		}
 	}
@@ -132,14 +132,14 @@ func (s *joinSession) diagnose() (reasons.Reason, string) {
 		}
 		return reason, hint
 	}
-	if len(s.known) == 0 {
+	if len(s.candidates) == 0 {
 		return reasons.JoinUnreached,
 			"start a master: it announces itself in discovery/seeds.json of the store; or name one in discovery.masters"
 	}
 	var hint string
 	best := 0
-	for _, address := range s.known {
-		if text, rank := hintFor(s.last[address]); rank > best {
+	for _, address := range s.candidates {
+		if text, rank := hintFor(s.lastErr[address]); rank > best {
 			hint, best = text, rank
 		}
 	}
@@ -161,7 +161,7 @@ func hintFor(err error) (hint string, rank int) {
 	r, ok := errors.AsType[*refusedError](err)
 	kind, _ := kindOf(err)
 	switch {
-	case ok && kind == refusal4xx:
+	case ok && kind == kindRefused:
 		return cmp.Or(hints[r.Reason], reasons.JoinRefused.Hint()), rankRefused
 	case ok:
 		return hints[r.Reason], rankBusy

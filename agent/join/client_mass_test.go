@@ -35,9 +35,9 @@ func TestClientMassStart(t *testing.T) {
 	const nodes, rate = 120, 3
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)
-		gate := &admission{rate: rate, left: rate, since: time.Now()}
+		requestLimiter := &admission{rate: rate, left: rate, since: time.Now()}
 		m := s.add(t, "10.0.0.4:3988", &fakeMaster{refuse: func(*http.Request, Body) *refusedError {
-			if gate.admit() {
+			if requestLimiter.admit() {
 				return nil
 			}
 			r := no(Busy)
@@ -58,7 +58,7 @@ func TestClientMassStart(t *testing.T) {
 		all.Wait()
 		took, joins := time.Since(began), m.joins.Load()
 		t.Logf("%d nodes at %d/s: the last after %v, %d requests", nodes, rate, took, joins)
-		if ideal := nodes / rate * time.Second; took > 2*ideal+2*lastBusyPause {
+		if ideal := nodes / rate * time.Second; took > 2*ideal+2*maxBusyBackoff {
 			t.Errorf("the last node had its certificates after %v", took)
 		}
 		if joins > 10*nodes {
@@ -71,7 +71,7 @@ func TestClientMassStart(t *testing.T) {
 func TestClientMassPauses(t *testing.T) {
 	const nodes, rate = 2000, 50
 	synctest.Test(t, func(t *testing.T) {
-		gate := &admission{rate: rate, left: rate, since: time.Now()}
+		requestLimiter := &admission{rate: rate, left: rate, since: time.Now()}
 		asked, worst := atomic.Int32{}, atomic.Int32{} // total requests, and the peak per second
 		second := map[int]int32{}
 		var mu sync.Mutex
@@ -91,7 +91,7 @@ func TestClientMassPauses(t *testing.T) {
 						worst.Store(second[n])
 					}
 					mu.Unlock()
-					if gate.admit() {
+					if requestLimiter.admit() {
 						return
 					}
 					time.Sleep(k.backoff(r))

@@ -63,10 +63,10 @@ func TestClientPassesByWhatIsDown(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScene(t)
 				s.add(t, "10.0.0.9:3988", &fakeMaster{})
-				first := s.seeker(t).rank("10.0.0.9:3988")
+				first := s.session(t).rank("10.0.0.9:3988")
 				for n := 0; len(s.masters) < 2; n++ { // find an address that is tried first
 					address := fmt.Sprintf("10.1.0.%d:3988", n)
-					if s.seeker(t).rank(address) < first {
+					if s.session(t).rank(address) < first {
 						s.masters = append(s.masters, address)
 						s.put(address, dead(t))
 					}
@@ -112,7 +112,7 @@ func TestClientWaitsInLine(t *testing.T) {
 	})
 }
 
-func (s *scene) seeker(t *testing.T) *joinSession {
+func (s *scene) session(t *testing.T) *joinSession {
 	t.Helper()
 	k, err := s.client.newJoinSession(s.authority.Certificates, s.requests)
 	if err != nil {
@@ -125,9 +125,9 @@ func TestClientManyDeadSeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)
 		s.add(t, "10.0.0.9:3988", &fakeMaster{})
-		living := s.seeker(t).rank("10.0.0.9:3988")
+		living := s.session(t).rank("10.0.0.9:3988")
 		for n := 0; len(s.masters) < 32; n++ { // all of these are tried before the live master
-			if address := fmt.Sprintf("10.1.%d.%d:3988", n>>8, n&255); s.seeker(t).rank(address) < living {
+			if address := fmt.Sprintf("10.1.%d.%d:3988", n>>8, n&255); s.session(t).rank(address) < living {
 				s.masters = append(s.masters, address)
 				s.put(address, hole)
 			}
@@ -142,16 +142,16 @@ func TestClientSpreads(t *testing.T) {
 	s := newScene(t, "10.0.0.1:3988", "10.0.0.2:3988", "10.0.0.3:3988", "10.0.0.1:3988", "no port")
 	first := map[string]int{}
 	for n := range 3000 {
-		k := s.seeker(t)
+		k := s.session(t)
 		k.Client = &Client{Instance: fmt.Sprintf("i-%d", n)}
 		k.setMasters(s.masters)
-		if len(k.known) != 3 {
-			t.Fatalf("known: %q", k.known)
+		if len(k.candidates) != 3 {
+			t.Fatalf("known: %q", k.candidates)
 		}
 		first[k.order()[0]]++
-		k.recordFailure(t.Context(), k.known[0], errUnreached)
-		if order := k.order(); order[2] != k.known[0] {
-			t.Fatalf("%s failed and is asked before others: %q", k.known[0], order)
+		k.recordFailure(t.Context(), k.candidates[0], errUnreached)
+		if order := k.order(); order[2] != k.candidates[0] {
+			t.Fatalf("%s failed and is asked before others: %q", k.candidates[0], order)
 		}
 	}
 	for master, n := range first {

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	challengeLimit = 10 * time.Second // for the nonce, which the master issues locally
-	answerLimit    = 30 * time.Second // for the join, which requires calls to STS and EC2
-	maxAnswer      = 1 << 20          // bytes
+	nonceTimeout = 10 * time.Second // for the nonce, which the master issues locally
+	joinTimeout  = 30 * time.Second // for the join, which requires calls to STS and EC2
+	maxResponse  = 1 << 20          // bytes
 )
 
 // validNonce reports whether a nonce is safe to sign as a header value.
@@ -30,15 +30,15 @@ func validNonce(nonce string) bool {
 // tryMaster runs the protocol with one master and closes the connection. The last candidate gets the longest handshake timeout.
 func (s *joinSession) tryMaster(ctx context.Context, conn net.Conn, address string, last bool) ([][]byte, error) {
 	defer conn.Close()
-	s.latest = address
+	s.current = address
 	secure, err := s.handshake(ctx, conn, last)
 	if err != nil {
 		return nil, err
 	}
 	// Send both requests over this connection, bypassing net/http's pool. Behind a load balancer, a second connection may reach a
 	// different master, which would reject the nonce.
-	line := &masterConn{conn: secure, reader: bufio.NewReader(secure), host: ServerName(s.Cluster)}
-	challenge, err := line.challenge(ctx)
+	master := &masterConn{conn: secure, reader: bufio.NewReader(secure), host: ServerName(s.Cluster)}
+	challenge, err := master.challenge(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (s *joinSession) tryMaster(ctx context.Context, conn net.Conn, address stri
 		return nil, &localError{"proof", err}
 	}
 	var answer Certificates
-	if err := line.call(ctx, answerLimit, http.MethodPost, JoinPath, body, url, &answer); err != nil {
+	if err := master.call(ctx, joinTimeout, http.MethodPost, JoinPath, body, url, &answer); err != nil {
 		return nil, fmt.Errorf("join: %w", err)
 	}
 	if err := s.verify(answer.Certificates, time.Now()); err != nil {
@@ -85,9 +85,9 @@ type masterConn struct {
 	host   string
 }
 
-func (l *masterConn) challenge(ctx context.Context) (Challenge, error) {
+func (m *masterConn) challenge(ctx context.Context) (Challenge, error) {
 	var c Challenge
-	if err := l.call(ctx, challengeLimit, http.MethodGet, NoncePath, nil, "", &c); err != nil {
+	if err := m.call(ctx, nonceTimeout, http.MethodGet, NoncePath, nil, "", &c); err != nil {
 		return c, fmt.Errorf("nonce: %w", err)
 	}
 	switch {
@@ -102,10 +102,10 @@ func (l *masterConn) challenge(ctx context.Context) (Challenge, error) {
 }
 
 // call sends one request and decodes the response. It returns a *refusedError if the master refuses.
-func (l *masterConn) call(ctx context.Context, limit time.Duration, method, path string, body []byte, proof string, answer any) error {
+func (m *masterConn) call(ctx context.Context, limit time.Duration, method, path string, body []byte, proof string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, "https://"+l.host+path, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, "https://"+m.host+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -113,17 +113,17 @@ func (l *masterConn) call(ctx context.Context, limit time.Duration, method, path
 		request.Header.Set(ProofHeader, proof)
 		request.Header.Set("Content-Type", "application/json")
 	}
-	stop := context.AfterFunc(ctx, func() { _ = l.conn.SetDeadline(time.Unix(1, 0)) }) // interrupts the blocking I/O below
+	stop := context.AfterFunc(ctx, func() { _ = m.conn.SetDeadline(time.Unix(1, 0)) }) // interrupts the blocking I/O below
 	defer stop()
-	if err := request.Write(l.conn); err != nil {
+	if err := request.Write(m.conn); err != nil {
 		return stripAddresses(err)
 	}
-	response, err := http.ReadResponse(l.reader, request)
+	response, err := http.ReadResponse(m.reader, request)
 	if err != nil {
 		return stripAddresses(err)
 	}
 	defer response.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
 	if err != nil {
 		return stripAddresses(err)
 	}

@@ -74,9 +74,9 @@ func TestDocs(t *testing.T) {
 	for _, text := range []string{
 		fmt.Sprintf("verifies %d requests at once and lets %d more wait", l.Verifications, l.Queue),
 		fmt.Sprintf("keeps %d connections open", l.PerAddress), fmt.Sprintf("serves %d connections at once", l.Connections),
-		fmt.Sprintf("closed after %.0f s", newConnLimiter(l).life.Seconds()), fmt.Sprintf("longer than %.0f s", maxWait.Seconds()),
+		fmt.Sprintf("closed after %.0f s", newConnLimiter(l).lifetime.Seconds()), fmt.Sprintf("longer than %.0f s", maxWait.Seconds()),
 		fmt.Sprintf("A request ends after %.0f s", l.Deadline.Seconds()),
-		fmt.Sprintf("up to %d instances", lookupSize), "TCP 3988", "ec2:DescribeInstances",
+		fmt.Sprintf("up to %d instances", batchSize), "TCP 3988", "ec2:DescribeInstances",
 	} {
 		if !strings.Contains(strings.Join(strings.Fields(string(data)), " "), text) {
 			t.Errorf("docs/join.md lacks %q", text)

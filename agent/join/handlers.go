@@ -24,7 +24,7 @@ type attempt struct {
 // verifyAndSign validates a join request and issues its certificates. The cheapest checks run first, and AWS is called only after
 // everything that can be checked locally has passed.
 func (s *Server) verifyAndSign(ctx context.Context, a *attempt, w http.ResponseWriter, r *http.Request) ([]*x509.Certificate, error) {
-	leave, err := s.gate.enter()
+	leave, err := s.requests.enter()
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (s *Server) verifyAndSign(ctx context.Context, a *attempt, w http.ResponseW
 		return nil, err
 	}
 
-	done, err := s.gate.acquire(ctx)
+	done, err := s.requests.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -96,11 +96,11 @@ func (s *Server) sign(ctx context.Context, specs []pki.Spec, csrs []*pki.CSR) ([
 
 func (s *Server) serveNonce(w http.ResponseWriter, r *http.Request) {
 	began, from := time.Now(), addressOf(r.RemoteAddr)
-	if err := s.gate.rateLimit(from, began); err != nil {
+	if err := s.requests.rateLimit(from, began); err != nil {
 		s.refuse(w, &attempt{from: from}, began, err)
 		return
 	}
-	write(w, http.StatusOK, Challenge{Version: Protocol, Nonce: s.nonces.issue(), Time: time.Now().UTC()})
+	writeJSON(w, http.StatusOK, Challenge{Version: Protocol, Nonce: s.nonces.issue(), Time: time.Now().UTC()})
 }
 
 func (s *Server) serveJoin(w http.ResponseWriter, r *http.Request) {
@@ -109,7 +109,7 @@ func (s *Server) serveJoin(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	a := &attempt{from: addressOf(r.RemoteAddr)}
 	w.Header().Set("Connection", "close") // a node joins once every few weeks; free the slot for others
-	err := s.gate.rateLimit(a.from, began)
+	err := s.requests.rateLimit(a.from, began)
 	var certificates []*x509.Certificate
 	if err == nil {
 		certificates, err = s.verifyAndSign(ctx, a, w, r)
@@ -133,7 +133,7 @@ func (s *Server) serveJoin(w http.ResponseWriter, r *http.Request) {
 	s.o.Observe(Granted, a.body.Instance, took)
 	s.log.Info("join granted", "instance", a.body.Instance, "node", a.body.Node, "address", a.from, "cluster", s.o.Cluster,
 		"serials", serials, "notAfter", certificates[0].NotAfter, "took", took.Round(time.Millisecond))
-	write(w, http.StatusOK, answer)
+	writeJSON(w, http.StatusOK, answer)
 }
 
 // refuse sends, logs and counts a refusal. It never logs the proof or the message from STS.
@@ -142,17 +142,17 @@ func (s *Server) refuse(w http.ResponseWriter, a *attempt, began time.Time, err 
 	s.o.Observe(reason, a.body.Instance, time.Since(began))
 	s.logRefusal(reason, why, a)
 	if reason == Busy || reason == Unavailable {
-		w.Header().Set("Retry-After", strconv.Itoa(s.gate.retryAfter()))
+		w.Header().Set("Retry-After", strconv.Itoa(s.requests.retryAfter()))
 	}
-	write(w, answers[reason].status, Refusal{Reason: reason, Message: answers[reason].message})
+	writeJSON(w, answers[reason].status, Refusal{Reason: reason, Message: answers[reason].message})
 }
 
 // logRefusal logs a refusal. Busy refusals would flood the log under load, so they are limited to one line per second.
 func (s *Server) logRefusal(reason Reason, why error, a *attempt) {
 	attrs := []any{"reason", string(reason), "instance", a.body.Instance, "address", a.from, "cluster", s.o.Cluster, "err", why}
 	if reason == Busy {
-		now, told := time.Now().Unix(), s.busyLoggedAt.Load()
-		if now == told || !s.busyLoggedAt.CompareAndSwap(told, now) {
+		now, last := time.Now().Unix(), s.busyLoggedAt.Load()
+		if now == last || !s.busyLoggedAt.CompareAndSwap(last, now) {
 			s.busy.Add(1)
 			return
 		}
@@ -161,8 +161,8 @@ func (s *Server) logRefusal(reason Reason, why error, a *attempt) {
 	s.log.Warn("join refused", attrs...)
 }
 
-// write sends a JSON response. It ignores errors, which mean that the client is gone.
-func write(w http.ResponseWriter, status int, v any) {
+// writeJSON sends a JSON response. It ignores errors, which mean that the client is gone.
+func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)

@@ -117,7 +117,7 @@ func TestGivenUp(t *testing.T) {
 		m := newMaster(t, func(o *ServerOptions) { o.Limits.Verifications = 1 })
 		ctx, hangUp := context.WithCancel(t.Context())
 		if waits == "for its turn" {
-			done, err := m.gate.acquire(ctx)
+			done, err := m.requests.acquire(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -55,17 +55,17 @@ func InstanceOf(i types.Instance, region string) Instance {
 	for _, t := range i.Tags {
 		instance.Tags[awssdk.ToString(t.Key)] = awssdk.ToString(t.Value)
 	}
-	primary := add(&instance.Addresses, i.PrivateIpAddress)
-	add(&instance.Public, i.PublicIpAddress)
-	add(&instance.Addresses, i.Ipv6Address)
-	for _, card := range i.NetworkInterfaces {
-		add(&instance.Addresses, card.PrivateIpAddress)
-		for _, a := range card.Ipv6Addresses {
-			add(&instance.Addresses, a.Ipv6Address)
+	primary := addAddress(&instance.Addresses, i.PrivateIpAddress)
+	addAddress(&instance.Public, i.PublicIpAddress)
+	addAddress(&instance.Addresses, i.Ipv6Address)
+	for _, eni := range i.NetworkInterfaces {
+		addAddress(&instance.Addresses, eni.PrivateIpAddress)
+		for _, a := range eni.Ipv6Addresses {
+			addAddress(&instance.Addresses, a.Ipv6Address)
 		}
-		if card.Association != nil {
-			add(&instance.Public, card.Association.PublicIp)
-			add(&instance.Public, card.Association.CarrierIp)
+		if eni.Association != nil {
+			addAddress(&instance.Public, eni.Association.PublicIp)
+			addAddress(&instance.Public, eni.Association.CarrierIp)
 		}
 	}
 	resource := i.PrivateDnsNameOptions != nil && i.PrivateDnsNameOptions.HostnameType == types.HostnameTypeResourceName
@@ -73,8 +73,8 @@ func InstanceOf(i types.Instance, region string) Instance {
 	return instance
 }
 
-// add parses an address, appends it unless it is already present, and returns it.
-func add(to *[]netip.Addr, text *string) netip.Addr {
+// addAddress parses an address, appends it unless it is already present, and returns it.
+func addAddress(to *[]netip.Addr, text *string) netip.Addr {
 	address, err := netip.ParseAddr(awssdk.ToString(text))
 	if err != nil {
 		return netip.Addr{}

@@ -47,34 +47,34 @@ const (
 	maxWait = 15 * time.Second
 )
 
-// gate rate-limits and queues requests.
-type gate struct {
+// requestLimiter rate-limits and queues requests.
+type requestLimiter struct {
 	limits Limits
 	slots  chan struct{} // semaphore for verifications
 
 	mu         sync.Mutex
 	inFlight   int // requests being read, waiting or verified
 	throughput throughput
-	visitors   map[netip.Addr]*rate.Limiter
+	perAddress map[netip.Addr]*rate.Limiter
 }
 
-func newGate(l Limits) *gate {
-	return &gate{
-		limits: l, slots: make(chan struct{}, l.Verifications), throughput: throughput{rate: initialThroughput}, visitors: map[netip.Addr]*rate.Limiter{},
+func newRequestLimiter(l Limits) *requestLimiter {
+	return &requestLimiter{
+		limits: l, slots: make(chan struct{}, l.Verifications), throughput: throughput{rate: initialThroughput}, perAddress: map[netip.Addr]*rate.Limiter{},
 	}
 }
 
 // rateLimit counts a request and refuses it if its address is over the limit.
-func (g *gate) rateLimit(from netip.Addr, now time.Time) error {
+func (g *requestLimiter) rateLimit(from netip.Addr, now time.Time) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	b := g.visitors[from]
+	b := g.perAddress[from]
 	if b == nil {
-		if len(g.visitors) >= g.limits.Addresses {
+		if len(g.perAddress) >= g.limits.Addresses {
 			g.evict(now)
 		}
 		b = rate.NewLimiter(rate.Limit(g.limits.Rate), g.limits.Burst)
-		g.visitors[from] = b
+		g.perAddress[from] = b
 	}
 	if !b.AllowN(now, 1) {
 		return refuse(Busy, "more than %g requests a second from this address", g.limits.Rate)
@@ -84,22 +84,22 @@ func (g *gate) rateLimit(from netip.Addr, now time.Time) error {
 
 // evict samples a few addresses and drops the one with the most tokens. A client with more addresses than are tracked can evade the
 // per-address limit, but the global limits still apply.
-func (g *gate) evict(now time.Time) {
+func (g *requestLimiter) evict(now time.Time) {
 	var fullest netip.Addr
-	most, looked := -1.0, 0
-	for address, b := range g.visitors { // starts at a random entry
+	most, sampled := -1.0, 0
+	for address, b := range g.perAddress { // starts at a random entry
 		if tokens := b.TokensAt(now); tokens > most {
 			fullest, most = address, tokens
 		}
-		if looked++; looked == 16 {
+		if sampled++; sampled == 16 {
 			break
 		}
 	}
-	delete(g.visitors, fullest)
+	delete(g.perAddress, fullest)
 }
 
 // enter admits a request before its body is read, unless the queue is full. The caller must call leave.
-func (g *gate) enter() (leave func(), err error) {
+func (g *requestLimiter) enter() (leave func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	waiting := g.inFlight - g.limits.Verifications
@@ -115,7 +115,7 @@ func (g *gate) enter() (leave func(), err error) {
 }
 
 // acquire waits for a verification slot. The caller must call done.
-func (g *gate) acquire(ctx context.Context) (done func(), err error) {
+func (g *requestLimiter) acquire(ctx context.Context) (done func(), err error) {
 	select {
 	case g.slots <- struct{}{}:
 	case <-ctx.Done():
@@ -131,7 +131,7 @@ func (g *gate) acquire(ctx context.Context) (done func(), err error) {
 
 // retryAfter returns the Retry-After value in seconds: the time to drain the current queue, plus jitter. It errs on the short side,
 // because an early retry is cheap, while a late one leaves the node waiting and the master idle.
-func (g *gate) retryAfter() int {
+func (g *requestLimiter) retryAfter() int {
 	g.mu.Lock()
 	wait := g.throughput.wait(g.inFlight)
 	g.mu.Unlock()
@@ -157,22 +157,22 @@ type throughput struct {
 }
 
 // completed counts a finished request, but only while others are waiting. On an idle server, completions measure demand, not capacity.
-func (p *throughput) completed(now time.Time, waiting bool) {
+func (t *throughput) completed(now time.Time, waiting bool) {
 	switch {
 	case !waiting:
-		p.since, p.done = time.Time{}, 0
-	case p.since.IsZero():
-		p.since = now
+		t.since, t.done = time.Time{}, 0
+	case t.since.IsZero():
+		t.since = now
 	default:
-		p.done++
-		if took := now.Sub(p.since); took >= throughputWindow {
-			p.rate = max(minThroughput, (p.rate+float64(p.done)/took.Seconds())/2)
-			p.since, p.done = now, 0
+		t.done++
+		if took := now.Sub(t.since); took >= throughputWindow {
+			t.rate = max(minThroughput, (t.rate+float64(t.done)/took.Seconds())/2)
+			t.since, t.done = now, 0
 		}
 	}
 }
 
 // wait estimates the time to serve the given number of requests.
-func (p *throughput) wait(requests int) time.Duration {
-	return time.Duration(float64(requests) / p.rate * float64(time.Second))
+func (t *throughput) wait(requests int) time.Duration {
+	return time.Duration(float64(requests) / t.rate * float64(time.Second))
 }

@@ -17,7 +17,7 @@ import (
 
 func TestOneAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(Limits{}.withDefaults())
+		g := newRequestLimiter(Limits{}.withDefaults())
 		loud, quiet := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 		for range 10 {
 			wantRefusal(t, "burst", g.rateLimit(loud, time.Now()), Granted)
@@ -38,7 +38,7 @@ func TestOneAddress(t *testing.T) {
 // The rate limiter tracks a bounded number of addresses, and quiet ones do not evict a noisy one.
 func TestManyAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(Limits{Addresses: 100}.withDefaults())
+		g := newRequestLimiter(Limits{Addresses: 100}.withDefaults())
 		loud := netip.MustParseAddr("10.0.0.1")
 		for range 10 {
 			wantRefusal(t, "burst", g.rateLimit(loud, time.Now()), Granted)
@@ -49,8 +49,8 @@ func TestManyAddresses(t *testing.T) {
 			wantRefusal(t, "new", g.rateLimit(address, time.Now()), Granted)
 		}
 		wantRefusal(t, "the loud one", g.rateLimit(loud, time.Now()), Busy)
-		if len(g.visitors) > 100 {
-			t.Errorf("%d addresses are remembered", len(g.visitors))
+		if len(g.perAddress) > 100 {
+			t.Errorf("%d addresses are remembered", len(g.perAddress))
 		}
 	})
 }
@@ -98,8 +98,8 @@ func TestQueue(t *testing.T) {
 		for w := range answers {
 			x.want(t, w, Granted)
 		}
-		if m.InFlight() != 0 || len(m.gate.slots) != 0 {
-			t.Errorf("%d inside, %d slots taken", m.InFlight(), len(m.gate.slots))
+		if m.InFlight() != 0 || len(m.requests.slots) != 0 {
+			t.Errorf("%d inside, %d slots taken", m.InFlight(), len(m.requests.slots))
 		}
 	})
 }
@@ -140,7 +140,7 @@ func (blackHole) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestRetryAfter(t *testing.T) {
-	g := newGate(Limits{}.withDefaults())
+	g := newRequestLimiter(Limits{}.withDefaults())
 	bounds := func(low, high int) {
 		t.Helper()
 		seen := map[int]bool{}
@@ -168,7 +168,7 @@ func TestRetryAfter(t *testing.T) {
 // The gate measures throughput as completions per second while requests are queued, rather than by latency or arrival rate.
 func TestPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(Limits{Verifications: 10}.withDefaults())
+		g := newRequestLimiter(Limits{Verifications: 10}.withDefaults())
 		serve := func(each time.Duration, inside, batches int) {
 			g.inFlight = inside
 			for range batches {
@@ -205,7 +205,7 @@ func TestPace(t *testing.T) {
 
 // The gate rejects a request that would time out in the queue, but always admits enough to fill the verification slots.
 func TestLongWaits(t *testing.T) {
-	g := newGate(Limits{Verifications: 20, Queue: 1000}.withDefaults())
+	g := newRequestLimiter(Limits{Verifications: 20, Queue: 1000}.withDefaults())
 	enter := func() (n int) {
 		for g.inFlight = 0; ; n++ {
 			if _, err := g.enter(); err != nil {

@@ -9,9 +9,9 @@ import (
 
 // connLimiter limits open connections across all listeners, in total and per address.
 type connLimiter struct {
-	slots chan struct{} // semaphore for open connections
-	each  int
-	life  time.Duration
+	slots      chan struct{} // semaphore for open connections
+	perAddress int
+	lifetime   time.Duration
 
 	mu   sync.Mutex
 	open map[netip.Addr]int
@@ -19,28 +19,28 @@ type connLimiter struct {
 
 func newConnLimiter(l Limits) *connLimiter {
 	return &connLimiter{
-		slots: make(chan struct{}, l.Connections), each: l.PerAddress, open: map[netip.Addr]int{},
+		slots: make(chan struct{}, l.Connections), perAddress: l.PerAddress, open: map[netip.Addr]int{},
 		// The longest a node may take for its two requests. Without a maximum lifetime, queued connections could wait forever.
-		life: 2*headerTime + idleTime + readTime + l.Deadline,
+		lifetime: 2*headerTimeout + idleTimeout + readTimeout + l.Deadline,
 	}
 }
 
 // acquire reserves a connection for an address and reports whether it succeeded. If so, the caller must call release.
-func (r *connLimiter) acquire(from netip.Addr) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.open[from] >= r.each {
+func (l *connLimiter) acquire(from netip.Addr) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open[from] >= l.perAddress {
 		return false
 	}
-	r.open[from]++
+	l.open[from]++
 	return true
 }
 
-func (r *connLimiter) release(from netip.Addr) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.open[from]--; r.open[from] == 0 {
-		delete(r.open, from)
+func (l *connLimiter) release(from netip.Addr) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open[from]--; l.open[from] == 0 {
+		delete(l.open, from)
 	}
 }
 
@@ -93,7 +93,7 @@ func (l *limitListener) Close() error {
 }
 
 func (l *limitListener) count(conn net.Conn, from netip.Addr) net.Conn {
-	end := time.AfterFunc(l.conns.life, func() { conn.Close() }) // the server then sees an error and closes the wrapper
+	end := time.AfterFunc(l.conns.lifetime, func() { conn.Close() }) // the server then sees an error and closes the wrapper
 	return &limitedConn{Conn: conn, done: sync.OnceFunc(func() {
 		end.Stop()
 		l.conns.release(from)

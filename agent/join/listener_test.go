@@ -118,8 +118,8 @@ func TestSilentCrowd(t *testing.T) {
 		if err := node.Handshake(); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took != headerTime {
-			t.Errorf("a node waited for %s, want %s", took, headerTime)
+		if took := time.Since(began); took != headerTimeout {
+			t.Errorf("a node waited for %s, want %s", took, headerTimeout)
 		}
 		node.Close()
 		cancel()

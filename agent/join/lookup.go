@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// lookupPause is how long a batch waits to fill, and lookupSize is its maximum size. EC2 allows an account only a few
+	// batchDelay is how long a batch waits to fill, and batchSize is its maximum size. EC2 allows an account only a few
 	// DescribeInstances calls per second, regardless of their size.
-	lookupPause = 30 * time.Millisecond
-	lookupSize  = 100
+	batchDelay = 30 * time.Millisecond
+	batchSize  = 100
 	// lookupTimeout bounds one batch, including the wait for the previous one.
 	lookupTimeout = 20 * time.Second
 )
 
-// lookups queries instances in batches, one batch at a time.
-type lookups struct {
-	ask    func(ctx context.Context, ids []string) (map[string]Instance, error)
-	flight chan struct{} // held while a query is in flight
+// instanceBatcher queries instances in batches, one batch at a time.
+type instanceBatcher struct {
+	describe func(ctx context.Context, ids []string) (map[string]Instance, error)
+	inFlight chan struct{} // held while a query is in flight
 
 	mu   sync.Mutex
 	next *batch // the batch that accepts new IDs, if any
@@ -40,14 +40,14 @@ type batch struct {
 	err   error
 }
 
-func newLookups(ask func(ctx context.Context, ids []string) (map[string]Instance, error)) *lookups {
-	return &lookups{ask: ask, flight: make(chan struct{}, 1)}
+func newInstanceBatcher(describe func(ctx context.Context, ids []string) (map[string]Instance, error)) *instanceBatcher {
+	return &instanceBatcher{describe: describe, inFlight: make(chan struct{}, 1)}
 }
 
 // find returns an instance and whether EC2 knows it. It stops waiting when ctx is done.
-func (l *lookups) find(ctx context.Context, id string) (Instance, bool, error) {
-	b := l.enqueue(ctx, id)
-	defer l.leave(b)
+func (q *instanceBatcher) find(ctx context.Context, id string) (Instance, bool, error) {
+	b := q.enqueue(ctx, id)
+	defer q.leave(b)
 	select {
 	case <-ctx.Done():
 		return Instance{}, false, context.Cause(ctx)
@@ -58,52 +58,52 @@ func (l *lookups) find(ctx context.Context, id string) (Instance, bool, error) {
 }
 
 // enqueue adds id to the next batch.
-func (l *lookups) enqueue(ctx context.Context, id string) *batch {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	b := l.next
+func (q *instanceBatcher) enqueue(ctx context.Context, id string) *batch {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	b := q.next
 	if b == nil {
 		b = &batch{ids: map[string]struct{}{}, full: make(chan struct{}), done: make(chan struct{})}
 		// The batch is shared, so it must outlive the caller that started it.
 		b.ctx, b.cancel = context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
-		l.next = b
-		l.wg.Go(func() { l.run(b) })
+		q.next = b
+		q.wg.Go(func() { q.run(b) })
 	}
 	b.ids[id] = struct{}{}
 	b.waiting++
-	if len(b.ids) == lookupSize {
+	if len(b.ids) == batchSize {
 		close(b.full)
-		l.next = nil
+		q.next = nil
 	}
 	return b
 }
 
-func (l *lookups) leave(b *batch) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (q *instanceBatcher) leave(b *batch) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	if b.waiting--; b.waiting == 0 {
 		b.cancel()
-		if l.next == b {
-			l.next = nil
+		if q.next == b {
+			q.next = nil
 		}
 	}
 }
 
-func (l *lookups) run(b *batch) {
+func (q *instanceBatcher) run(b *batch) {
 	defer close(b.done)
 	select {
 	case <-b.full:
 	case <-b.ctx.Done():
-	case <-time.After(lookupPause):
+	case <-time.After(batchDelay):
 	}
 	select {
-	case l.flight <- struct{}{}:
-		defer func() { <-l.flight }()
+	case q.inFlight <- struct{}{}:
+		defer func() { <-q.inFlight }()
 	case <-b.ctx.Done():
 	}
-	ids := l.closeBatch(b)
+	ids := q.closeBatch(b)
 	if b.err = b.ctx.Err(); b.err == nil {
-		b.found, b.err = l.ask(b.ctx, ids)
+		b.found, b.err = q.describe(b.ctx, ids)
 	}
 	if errors.Is(b.err, context.DeadlineExceeded) {
 		b.err = errors.New("ec2: no answer within " + lookupTimeout.String())
@@ -111,11 +111,11 @@ func (l *lookups) run(b *batch) {
 }
 
 // closeBatch closes the batch to new callers and returns its IDs.
-func (l *lookups) closeBatch(b *batch) []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.next == b {
-		l.next = nil
+func (q *instanceBatcher) closeBatch(b *batch) []string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next == b {
+		q.next = nil
 	}
 	return slices.Collect(maps.Keys(b.ids))
 }

@@ -47,7 +47,7 @@ func (f *fleet) ask(ctx context.Context, ids []string) (map[string]Instance, err
 func TestLookupsAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{latency: 200 * time.Millisecond}
-		l := newLookups(f.ask)
+		l := newInstanceBatcher(f.ask)
 		began := time.Now()
 		var wg sync.WaitGroup
 		for n := range 250 {
@@ -72,12 +72,12 @@ func TestLookupsAreBatched(t *testing.T) {
 func TestLookupAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{latency: 100 * time.Millisecond}
-		l := newLookups(f.ask)
+		l := newInstanceBatcher(f.ask)
 		began := time.Now()
 		if _, ok, err := l.find(t.Context(), "i-1"); !ok || err != nil {
 			t.Error(ok, err)
 		}
-		if took := time.Since(began); took != lookupPause+f.latency {
+		if took := time.Since(began); took != batchDelay+f.latency {
 			t.Errorf("took %s", took)
 		}
 		if _, ok, err := l.find(t.Context(), "x-1"); ok || err != nil {
@@ -97,7 +97,7 @@ func TestLookupAlone(t *testing.T) {
 func TestLookupOfManyForOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{}
-		l := newLookups(f.ask)
+		l := newInstanceBatcher(f.ask)
 		var wg sync.WaitGroup
 		for range 300 {
 			wg.Go(func() {
@@ -117,7 +117,7 @@ func TestLookupOfManyForOne(t *testing.T) {
 func TestLookupsOutliveTheFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{latency: time.Second}
-		l := newLookups(f.ask)
+		l := newInstanceBatcher(f.ask)
 		first, leave := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer leave()
 		var wg sync.WaitGroup

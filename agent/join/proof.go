@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	signTime = "20060102T150405Z"
+	amzDateLayout = "20060102T150405Z"
 	// maxSkew is how far the node's signing time may be from the master's clock.
 	maxSkew = 5 * time.Minute
 	// maxExpires is the STS limit. STS accepts every presigned URL for this long regardless of X-Amz-Expires
@@ -123,7 +123,7 @@ func checkSigningTime(query url.Values, now time.Time) error {
 
 func signedAt(query url.Values) (time.Time, error) {
 	date := query.Get("X-Amz-Date")
-	signed, err := time.Parse(signTime, date)
+	signed, err := time.Parse(amzDateLayout, date)
 	if err != nil {
 		return signed, refuse(BadProof, "the proof's X-Amz-Date is not a valid time")
 	}

@@ -33,9 +33,9 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 // decode parses a body strictly. It rejects JSON that parsers could disagree on: duplicate keys, keys in the wrong case and trailing data.
 func decode(data []byte) (Body, error) {
 	var b Body
-	doubts, err := json.UnmarshalStrict(data, &b)
-	if err == nil && len(doubts) > 0 {
-		err = doubts[0]
+	strictErrs, err := json.UnmarshalStrict(data, &b)
+	if err == nil && len(strictErrs) > 0 {
+		err = strictErrs[0]
 	}
 	switch {
 	case err != nil:
@@ -52,15 +52,15 @@ func decode(data []byte) (Body, error) {
 
 // validateRequests rejects unknown and duplicate certificate names.
 func validateRequests(requests []Request) error {
-	asked := map[string]bool{}
+	seen := map[string]bool{}
 	for _, r := range requests {
 		if _, ok := usages[r.Name]; !ok {
 			return refuse(UnknownRequest, "request %.40q", r.Name)
 		}
-		if asked[r.Name] {
+		if seen[r.Name] {
 			return refuse(Malformed, "request %s twice", r.Name)
 		}
-		asked[r.Name] = true
+		seen[r.Name] = true
 	}
 	return nil
 }

@@ -60,9 +60,9 @@ type Server struct {
 	proofs       proofParser
 	iamAuth      *iamAuthenticator
 	nonces       *nonces
-	gate         *gate
+	requests     *requestLimiter
 	conns        *connLimiter
-	lookups      *lookups
+	lookups      *instanceBatcher
 	busy         atomic.Int64 // Busy refusals that were not logged
 	busyLoggedAt atomic.Int64 // Unix time of the last logged Busy refusal
 }
@@ -90,14 +90,14 @@ func NewServer(o ServerOptions) (*Server, error) {
 	return &Server{
 		o: o, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), http: stsClient(o.HTTP, o.Limits.Verifications), sts: sts,
 		iamRoles: roles, proofs: newProofParser(sts, o.Region, signedHeaders), iamAuth: newIAMAuthenticator(sts, o), nonces: newNonces(o.Cluster),
-		gate: newGate(o.Limits), conns: newConnLimiter(o.Limits), lookups: newLookups(o.Instances),
+		requests: newRequestLimiter(o.Limits), conns: newConnLimiter(o.Limits), lookups: newInstanceBatcher(o.Instances),
 	}, nil
 }
 
 // stsClient returns a client that reuses only from's transport, without redirects or cookies.
 func stsClient(from *http.Client, parallel int) *http.Client {
 	client := &http.Client{
-		Timeout:       stsTime,
+		Timeout:       stsTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	if from != nil && from.Transport != nil {
@@ -124,17 +124,17 @@ func (s *Server) Handler() http.Handler {
 
 // InFlight returns the number of join requests in progress, including queued ones.
 func (s *Server) InFlight() int {
-	s.gate.mu.Lock()
-	defer s.gate.mu.Unlock()
-	return s.gate.inFlight
+	s.requests.mu.Lock()
+	defer s.requests.mu.Unlock()
+	return s.requests.inFlight
 }
 
 // Client timeouts. A request is at most 72 KiB, and a slow client holds a connection that others need.
 const (
-	headerTime = 5 * time.Second
-	readTime   = 10 * time.Second
-	idleTime   = 15 * time.Second // between the nonce and the request the node gets its credentials from IMDS
-	closeTime  = 5 * time.Second  // for in-flight requests at shutdown
+	headerTimeout   = 5 * time.Second
+	readTimeout     = 10 * time.Second
+	idleTimeout     = 15 * time.Second // between the nonce and the request the node gets its credentials from IMDS
+	shutdownTimeout = 5 * time.Second  // for in-flight requests at shutdown
 )
 
 // Serve serves on the listeners until ctx is done, and then returns nil. If a listener fails, it closes all of them and returns the error.
@@ -150,7 +150,7 @@ func (s *Server) Serve(
 		serving.Go(func() { stop(server.ServeTLS(limited, "", "")) })
 	}
 	<-running.Done()
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	if server.Shutdown(grace) != nil {
 		server.Close()
@@ -172,10 +172,10 @@ func (s *Server) http1(ctx context.Context, certificate func(*tls.ClientHelloInf
 		Handler:           s.Handler(),
 		TLSConfig:         &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: certificate, SessionTicketsDisabled: true, ClientAuth: tls.RequestClientCert},
 		Protocols:         &protocols,
-		ReadHeaderTimeout: headerTime,
-		ReadTimeout:       readTime,
-		WriteTimeout:      readTime + s.o.Limits.Deadline,
-		IdleTimeout:       idleTime,
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       readTimeout,
+		WriteTimeout:      readTimeout + s.o.Limits.Deadline,
+		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    2 * MaxProof,
 		BaseContext:       func(net.Listener) context.Context { return context.WithoutCancel(ctx) },
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // scanners and broken handshakes

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	stsTime      = 10 * time.Second // per request
-	maxSTSAnswer = 64 << 10
+	stsTimeout     = 10 * time.Second // per request
+	maxSTSResponse = 64 << 10
 )
 
 // identify verifies the proof with STS and returns the caller's ARN.
@@ -25,7 +25,7 @@ const (
 //
 // headers holds the signed headers other than Host.
 func (s *Server) identify(ctx context.Context, p proof, headers map[string]string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, stsTime)
+	ctx, cancel := context.WithTimeout(ctx, stsTimeout)
 	defer cancel()
 	target := *s.sts
 	target.RawQuery = p.query.Encode()
@@ -45,12 +45,12 @@ func (s *Server) identify(ctx context.Context, p proof, headers map[string]strin
 	if res.StatusCode >= 300 && res.StatusCode < 400 {
 		return "", refuse(Redirected, "sts: status %d", res.StatusCode)
 	}
-	data, err := io.ReadAll(io.LimitReader(res.Body, maxSTSAnswer+1))
+	data, err := io.ReadAll(io.LimitReader(res.Body, maxSTSResponse+1))
 	if err != nil {
 		return "", fmt.Errorf("sts: %w", withoutURL(err))
 	}
-	if len(data) > maxSTSAnswer {
-		return "", fmt.Errorf("sts: an answer of more than %d bytes", maxSTSAnswer)
+	if len(data) > maxSTSResponse {
+		return "", fmt.Errorf("sts: an answer of more than %d bytes", maxSTSResponse)
 	}
 	if res.StatusCode != http.StatusOK {
 		return "", stsError(res.StatusCode, data)

@@ -56,7 +56,7 @@ func TestAnswersOfSTS(t *testing.T) {
 		{"no ARN", stsAnswer(200, strings.Replace(good, goodARN, "", 1)), Unavailable},
 		{"another account", stsAnswer(200, strings.Replace(good, "<Account>1", "<Account>2", 1)), Unavailable},
 		{"cut off", stsAnswer(200, good[:len(good)-5]), Unavailable},
-		{"endless", stsAnswer(200, good+strings.Repeat(" ", maxSTSAnswer)), Unavailable},
+		{"endless", stsAnswer(200, good+strings.Repeat(" ", maxSTSResponse)), Unavailable},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			x := newMaster(t).exchange(t)

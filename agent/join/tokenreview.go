@@ -31,13 +31,13 @@ const (
 
 // iamAuthenticator holds the IAM identities that may use the API server.
 type iamAuthenticator struct {
-	known  map[string]config.IAMIdentity // keyed by principal
-	proofs []proofParser                 // for each endpoint that tokens may be signed for
-	slots  chan struct{}
+	identities map[string]config.IAMIdentity // keyed by principal
+	proofs     []proofParser                 // for each endpoint that tokens may be signed for
+	slots      chan struct{}
 }
 
 func newIAMAuthenticator(sts *url.URL, o ServerOptions) *iamAuthenticator {
-	p := &iamAuthenticator{known: map[string]config.IAMIdentity{}, slots: make(chan struct{}, maxReviews)}
+	p := &iamAuthenticator{identities: map[string]config.IAMIdentity{}, slots: make(chan struct{}, maxReviews)}
 	for _, endpoint := range []*url.URL{sts, o.PublicSTS} {
 		if endpoint != nil {
 			parser := newProofParser(endpoint, o.Region, "host;"+clusterIDHeader)
@@ -46,20 +46,20 @@ func newIAMAuthenticator(sts *url.URL, o ServerOptions) *iamAuthenticator {
 		}
 	}
 	for _, identity := range o.IAMIdentities {
-		p.known[principal(identity.ARN)] = identity
+		p.identities[principal(identity.ARN)] = identity
 	}
 	return p
 }
 
 // read parses a token that was signed for one of the endpoints. For any other endpoint it returns WrongHost.
-func (p *iamAuthenticator) read(text string) (found proof, err error) {
-	for i, parser := range p.proofs {
-		read, wrong := parser.read(text)
-		if reason, _ := reasonOf(wrong); reason != WrongHost {
-			return read, wrong
+func (a *iamAuthenticator) read(text string) (found proof, err error) {
+	for i, parser := range a.proofs {
+		read, parseErr := parser.read(text)
+		if reason, _ := reasonOf(parseErr); reason != WrongHost {
+			return read, parseErr
 		}
 		if i == 0 {
-			err = wrong
+			err = parseErr
 		}
 	}
 	return found, err
@@ -87,7 +87,7 @@ func principal(arn string) string {
 // serveReview serves TokenReviews for the local API server. Other clients get 404.
 func (s *Server) serveReview(w http.ResponseWriter, r *http.Request) {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	if !ok || addressOf(local.String()) != addressOf(r.RemoteAddr) || len(s.iamAuth.known) == 0 {
+	if !ok || addressOf(local.String()) != addressOf(r.RemoteAddr) || len(s.iamAuth.identities) == 0 {
 		http.NotFound(w, r)
 		return
 	}
@@ -109,7 +109,7 @@ func (s *Server) serveReview(w http.ResponseWriter, r *http.Request) {
 			answer.Status.Authenticated, answer.Status.User = true, user
 		}
 	}
-	write(w, http.StatusOK, answer)
+	writeJSON(w, http.StatusOK, answer)
 }
 
 // authenticate returns the user that a token belongs to.
@@ -139,7 +139,7 @@ func (s *Server) authenticate(ctx context.Context, token string) (user authentic
 	if err != nil {
 		return user, err
 	}
-	identity, ok := s.iamAuth.known[principal(arn)]
+	identity, ok := s.iamAuth.identities[principal(arn)]
 	if !ok {
 		return user, refuse(WrongRole, "%.200q is not in access.iam", arn)
 	}

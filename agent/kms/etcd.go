@@ -32,11 +32,11 @@ const unknown = "unknown"
 
 // keyOf returns the KMS key of a value in etcd, or config.Unencrypted.
 func keyOf(value []byte) string {
-	rest, ours := bytes.CutPrefix(value, []byte(kmsPrefix))
-	if !ours && !bytes.HasPrefix(value, []byte(encryptedPrefix)) {
+	rest, byPlugin := bytes.CutPrefix(value, []byte(kmsPrefix))
+	if !byPlugin && !bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		return config.Unencrypted
 	}
-	for ours && len(rest) > 0 {
+	for byPlugin && len(rest) > 0 {
 		field, kind, n := protowire.ConsumeTag(rest)
 		if n < 0 {
 			break
@@ -60,15 +60,15 @@ func keyOf(value []byte) string {
 // secret names a Secret.
 type secret struct{ namespace, name string }
 
-// page is how many Secrets are read at once. Each may have a MiB.
-const page = 50
+// pageSize is how many Secrets are read at once. Each may have a MiB.
+const pageSize = 50
 
-// read counts the Secrets in etcd by key, at one revision, and returns those that do not have the wanted key.
-func read(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found map[string]int, others []secret, err error) {
+// scan counts the Secrets in etcd by key, at one revision, and returns those that do not have the wanted key.
+func scan(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found map[string]int, stale []secret, err error) {
 	prefix = path.Join("/", prefix, "secrets") + "/"
 	end, from, revision := clientv3.GetPrefixRangeEnd(prefix), prefix, int64(0)
 	for found = map[string]int{}; ; {
-		answer, err := etcd.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithRev(revision))
+		answer, err := etcd.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(pageSize), clientv3.WithRev(revision))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -76,12 +76,12 @@ func read(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found m
 			key := keyOf(kv.Value)
 			found[key]++
 			if namespace, name, ok := strings.Cut(strings.TrimPrefix(string(kv.Key), prefix), "/"); ok && key != wanted {
-				others = append(others, secret{namespace, name})
+				stale = append(stale, secret{namespace, name})
 			}
 			from = string(kv.Key) + "\x00"
 		}
 		if !answer.More {
-			return found, others, nil
+			return found, stale, nil
 		}
 		revision = cmp.Or(revision, answer.Header.Revision)
 	}

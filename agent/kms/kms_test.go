@@ -146,18 +146,18 @@ func TestRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 2*page + 1 {
+	for i := range 2*pageSize + 1 {
 		put("secrets/shop/a"+strings.Repeat("x", i), stored("old"))
 	}
 	put("secrets/shop/new", stored("new"))
 	put("secrets/web/plain", stored("none"))
 	put("configmaps/shop/settings", stored("none"))
-	found, others, err := read(t.Context(), client, "registry/", "new")
-	if err != nil || !maps.Equal(found, map[string]int{"old": 2*page + 1, "new": 1, "none": 1}) || len(others) != 2*page+2 {
-		t.Errorf("%v, %d others, %v", found, len(others), err)
+	found, stale, err := scan(t.Context(), client, "registry/", "new")
+	if err != nil || !maps.Equal(found, map[string]int{"old": 2*pageSize + 1, "new": 1, "none": 1}) || len(stale) != 2*pageSize+2 {
+		t.Errorf("%v, %d others, %v", found, len(stale), err)
 	}
-	if !slices.Contains(others, secret{"web", "plain"}) {
-		t.Error(others)
+	if !slices.Contains(stale, secret{"web", "plain"}) {
+		t.Error(stale)
 	}
 }
 
@@ -170,17 +170,17 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{secrets: map[string]string{}}
-	w.Rewriter = &Rewriter{self: "i-a", every: 10 * time.Minute, records: store.NewDir(t.TempDir()), logger: slog.New(slog.DiscardHandler),
+	w.Rewriter = &Rewriter{self: "i-a", interval: 10 * time.Minute, records: store.NewDir(t.TempDir()), logger: slog.New(slog.DiscardHandler),
 		count: Count(),
-		read: func(_ context.Context, wanted string) (map[string]int, []secret, error) {
+		scan: func(_ context.Context, wanted string) (map[string]int, []secret, error) {
 			w.reads++
-			found, others := map[string]int{}, []secret(nil)
+			found, stale := map[string]int{}, []secret(nil)
 			for name, key := range w.secrets {
 				if found[key]++; key != wanted {
-					others = append(others, secret{"shop", name})
+					stale = append(stale, secret{"shop", name})
 				}
 			}
-			return found, others, nil
+			return found, stale, nil
 		}}
 	return w
 }
@@ -195,8 +195,8 @@ func TestRewriter(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		own := "none"
-		w.touch = func(_ context.Context, _ *kube.Client, s secret) error { w.secrets[s.name] = own; return nil }
+		custom := "none"
+		w.touch = func(_ context.Context, _ *kube.Client, s secret) error { w.secrets[s.name] = custom; return nil }
 		expect := func(when string, under, keys string) {
 			t.Helper()
 			record, err := rollout.Read(t.Context(), w.records)
@@ -206,7 +206,7 @@ func TestRewriter(t *testing.T) {
 		}
 		w.secrets["a"] = "none"
 		pass := func() {
-			time.Sleep(w.every)
+			time.Sleep(w.interval)
 			if err := w.pass(t.Context(), nil); err != nil {
 				t.Fatal(err)
 			}
@@ -217,7 +217,7 @@ func TestRewriter(t *testing.T) {
 		}
 		tell("i-a", "k1")
 		tell("i-b", "none")
-		own = "k1"
+		custom = "k1"
 		pass()
 		expect("another master writes plain Secrets", "none", "k1")
 		tell("i-b", "k1")
@@ -229,7 +229,7 @@ func TestRewriter(t *testing.T) {
 		if w.reads != reads {
 			t.Error("Secrets are read again though all is done")
 		}
-		own = "k2"
+		custom = "k2"
 		tell("i-a", "k2")
 		tell("i-b", "k2")
 		pass()
@@ -238,7 +238,7 @@ func TestRewriter(t *testing.T) {
 		expect("an API server may still use the old key", "k2", "k2 k1")
 		pass()
 		expect("later", "k2", "k2")
-		own = "none"
+		custom = "none"
 		tell("i-a", "none")
 		tell("i-b", "none")
 		pass()
@@ -247,14 +247,14 @@ func TestRewriter(t *testing.T) {
 		pass()
 		expect("later", "none", "")
 		w.secrets["a"] = "k1" // somebody restored an old backup
-		time.Sleep(rescanEvery)
+		time.Sleep(rescanInterval)
 		pass()
 		if w.secrets["a"] != "none" {
 			t.Errorf("of an older backup there is a Secret under %s", w.secrets["a"])
 		}
 		tell("i-a", "none")
 		pass()
-		own = "k3"
+		custom = "k3"
 		tell("i-a", "k3")
 		tell("i-b", "k3")
 		pass()

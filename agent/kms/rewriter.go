@@ -25,46 +25,46 @@ const (
 	// releaseAfter is how long a key must be unused before it may leave the configuration. An API server reloads its configuration within a minute,
 	// and encrypts with an old key for three more at most.
 	releaseAfter = 5 * time.Minute
-	// rescanEvery is the interval of scans when all Secrets have the right key. They find what an older backup brought back.
-	rescanEvery = time.Hour
+	// rescanInterval is the interval of scans when all Secrets have the right key. They find what an older backup brought back.
+	rescanInterval = time.Hour
 	// passTimeout limits one scan with its rewrites. The next pass continues with the rest.
 	passTimeout = 10 * time.Minute
 )
 
 // Rewriter moves existing Secrets to the key that the API servers encrypt new ones with.
 type Rewriter struct {
-	self    string
-	every   time.Duration
-	records store.Records
-	// read scans etcd, and touch makes the API server write a Secret again unchanged.
-	read   func(ctx context.Context, wanted string) (map[string]int, []secret, error)
+	self     string
+	interval time.Duration
+	records  store.Records
+	// scan reads the Secrets in etcd, and touch makes the API server write a Secret again unchanged.
+	scan   func(ctx context.Context, wanted string) (map[string]int, []secret, error)
 	touch  func(ctx context.Context, client *kube.Client, s secret) error
 	count  *prometheus.GaugeVec
 	logger *slog.Logger
 
 	unusedSince map[string]time.Time // by key: the first of the consecutive scans that found no Secret with it
-	done        time.Time            // the last scan that found nothing to do
-	doneKey     string               // the key that all Secrets had then
+	settledAt   time.Time            // the last scan that found nothing to do
+	settledKey  string               // the key that all Secrets had then
 }
 
 // NewRewriter returns a master's Rewriter, and registers its metric.
 func NewRewriter(b *node.Base, n *node.Node) *Rewriter {
-	r := &Rewriter{self: n.Facts.Instance.ID, every: n.Config.Timeouts.Resync, records: n.Records, logger: b.Logger,
+	r := &Rewriter{self: n.Facts.Instance.ID, interval: n.Config.Timeouts.Resync, records: n.Records, logger: b.Logger,
 		count: Count(),
 		touch: func(ctx context.Context, client *kube.Client, s secret) error {
 			return client.Patch(ctx, kube.Secrets, s.namespace, s.name, struct{}{}, "")
 		},
-		read: func(ctx context.Context, wanted string) (map[string]int, []secret, error) {
+		scan: func(ctx context.Context, wanted string) (map[string]int, []secret, error) {
 			etcd, err := dial(ctx, b, n)
 			if err != nil {
 				return nil, nil, err
 			}
 			prefix := "/registry"
-			if own := n.Config.Kubernetes.APIServer.ExtraArgs["etcd-prefix"]; own != nil {
-				prefix = *own
+			if custom := n.Config.Kubernetes.APIServer.ExtraArgs["etcd-prefix"]; custom != nil {
+				prefix = *custom
 			}
-			found, others, err := read(ctx, etcd, prefix, wanted)
-			return found, others, errors.Join(err, etcd.Close())
+			found, stale, err := scan(ctx, etcd, prefix, wanted)
+			return found, stale, errors.Join(err, etcd.Close())
 		}}
 	if registry := b.Metrics.Registry(); registry != nil {
 		registry.MustRegister(r.count)
@@ -80,12 +80,12 @@ func Count() *prometheus.GaugeVec {
 // Run scans and rewrites Secrets until ctx ends.
 func (r *Rewriter) Run(ctx context.Context, client *kube.Client) {
 	defer r.count.Reset()
-	r.unusedSince, r.done = nil, time.Time{}
+	r.unusedSince, r.settledAt = nil, time.Time{}
 	for {
 		if err := r.pass(ctx, client); err != nil && ctx.Err() == nil {
-			r.logger.Warn("not all Secrets have the current encryption key yet; trying again", "pause", r.every, "error", err)
+			r.logger.Warn("not all Secrets have the current encryption key yet; trying again", "pause", r.interval, "error", err)
 		}
-		if sleep.For(ctx, r.every) != nil {
+		if sleep.For(ctx, r.interval) != nil {
 			return
 		}
 	}
@@ -99,17 +99,17 @@ func (r *Rewriter) pass(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 	wanted := record.Servers[r.self].Encryption
-	if wanted == "" || wanted == r.doneKey && time.Since(r.done) < rescanEvery && slices.Equal(record.EncryptionKeys, kmsKeys(wanted)) {
+	if wanted == "" || wanted == r.settledKey && time.Since(r.settledAt) < rescanInterval && slices.Equal(record.EncryptionKeys, kmsKeys(wanted)) {
 		return nil
 	}
 	before := r.unusedSince
-	r.unusedSince, r.done = map[string]time.Time{}, time.Time{}
+	r.unusedSince, r.settledAt = map[string]time.Time{}, time.Time{}
 	for _, s := range record.APIServers() {
 		if s.Encryption != wanted {
 			return nil // that API server would undo the rewrites
 		}
 	}
-	found, others, err := r.read(ctx, wanted)
+	found, stale, err := r.scan(ctx, wanted)
 	if err != nil {
 		return fmt.Errorf("etcd: %w", err)
 	}
@@ -129,12 +129,12 @@ func (r *Rewriter) pass(ctx context.Context, client *kube.Client) error {
 	if err := rollout.UpdateKeys(ctx, r.records, kmsKeys(slices.Sorted(maps.Keys(found))...), unused); err != nil {
 		return err
 	}
-	if len(others) == 0 {
-		r.done, r.doneKey = time.Now(), wanted
+	if len(stale) == 0 {
+		r.settledAt, r.settledKey = time.Now(), wanted
 		return nil
 	}
-	r.logger.Info("rewriting Secrets", "key", wanted, "count", len(others))
-	return r.rewrite(ctx, client, others)
+	r.logger.Info("rewriting Secrets", "key", wanted, "count", len(stale))
+	return r.rewrite(ctx, client, stale)
 }
 
 // kmsKeys drops the names that stand for no KMS key.

@@ -51,9 +51,9 @@ func (e Entry) Merge(file []byte) ([]byte, error) {
 	}
 	user := e.User + "@" + e.Cluster
 	c.APIVersion, c.Kind, c.CurrentContext = "v1", "Config", user
-	c.Clusters = put(c.Clusters, api.NamedCluster{Name: e.Cluster, Cluster: api.Cluster{Server: e.Server, CertificateAuthorityData: e.CA}},
+	c.Clusters = upsert(c.Clusters, api.NamedCluster{Name: e.Cluster, Cluster: api.Cluster{Server: e.Server, CertificateAuthorityData: e.CA}},
 		func(n api.NamedCluster) string { return n.Name })
-	c.AuthInfos = put(c.AuthInfos, api.NamedAuthInfo{Name: user, AuthInfo: e.authInfo()},
+	c.AuthInfos = upsert(c.AuthInfos, api.NamedAuthInfo{Name: user, AuthInfo: e.authInfo()},
 		func(n api.NamedAuthInfo) string { return n.Name })
 	context := api.NamedContext{Name: user, Context: api.Context{Cluster: e.Cluster, AuthInfo: user}}
 	for _, old := range c.Contexts {
@@ -61,12 +61,12 @@ func (e Entry) Merge(file []byte) ([]byte, error) {
 			context.Context.Namespace = old.Context.Namespace // set by `kubectl config set-context --current --namespace`
 		}
 	}
-	c.Contexts = put(c.Contexts, context, func(n api.NamedContext) string { return n.Name })
+	c.Contexts = upsert(c.Contexts, context, func(n api.NamedContext) string { return n.Name })
 	return yaml.Marshal(c)
 }
 
-// put replaces the entry of the same name, or adds it.
-func put[T any](all []T, entry T, name func(T) string) []T {
+// upsert replaces the entry of the same name, or adds it.
+func upsert[T any](all []T, entry T, name func(T) string) []T {
 	i := slices.IndexFunc(all, func(old T) bool { return name(old) == name(entry) })
 	if i < 0 {
 		return append(all, entry)
@@ -109,13 +109,13 @@ func (e Entry) Write(path string) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	part := path + ".new"
-	defer os.Remove(part) //nolint:errcheck // it was renamed, or its content is of no use
-	if err := os.WriteFile(part, content, mode); err != nil {
+	temp := path + ".new"
+	defer os.Remove(temp) //nolint:errcheck // it was renamed, or its content is of no use
+	if err := os.WriteFile(temp, content, mode); err != nil {
 		return err
 	}
-	if err := errors.Join(os.Chmod(part, mode), fsync.Path(part)); err != nil {
+	if err := errors.Join(os.Chmod(temp, mode), fsync.Path(temp)); err != nil {
 		return err
 	}
-	return os.Rename(part, path)
+	return os.Rename(temp, path)
 }

@@ -29,14 +29,14 @@ func (e Entry) Reach(ctx context.Context, servers []string) (string, error) {
 	defer transport.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	answers := make([]chan error, len(servers))
+	results := make([]chan error, len(servers))
 	for i, server := range servers {
-		answers[i] = make(chan error, 1)
-		go func() { answers[i] <- probeVersion(ctx, transport, server) }()
+		results[i] = make(chan error, 1)
+		go func() { results[i] <- probeVersion(ctx, transport, server) }()
 	}
 	var errs []error
 	for i, server := range servers {
-		err := <-answers[i]
+		err := <-results[i]
 		if err == nil {
 			return server, nil
 		}
@@ -68,15 +68,15 @@ func probeVersion(ctx context.Context, transport *http.Transport, server string)
 
 // Server normalises user input to an API server URL. Input without a scheme defaults to https and port 6443.
 func Server(text string) (string, error) {
-	typed := strings.Contains(text, "://")
-	if !typed {
+	hasScheme := strings.Contains(text, "://")
+	if !hasScheme {
 		text = "https://" + text
 	}
 	u, err := url.Parse(strings.TrimRight(text, "/"))
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
 		return "", fmt.Errorf("server %q: write https://HOST:PORT", text)
 	}
-	if u.Port() == "" && !typed {
+	if u.Port() == "" && !hasScheme {
 		u.Host += ":6443"
 	}
 	return u.String(), nil

@@ -27,10 +27,10 @@ const MinRSA = 2048
 func (a *Authority) CertificatePEM() []byte {
 	var out bytes.Buffer
 	for _, certificate := range a.Certificates {
-		out.Write(leafPEM(certificate))
+		out.Write(encodeCertificate(certificate))
 	}
 	for _, key := range a.Keys {
-		out.Write(publicPEM(key))
+		out.Write(encodePublicKey(key))
 	}
 	return out.Bytes()
 }

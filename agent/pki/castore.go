@@ -32,7 +32,7 @@ type CAStore struct {
 	// Seal opens sealed records, and seals new ones if it has a key. Nil disables both.
 	Seal *Sealer
 	// Evidence returns another place that shows the authority exists, such as this node's disk, or "". Evidence means that the record
-	// was lost from the store, and prevents creating a new authority. It may be nil.
+	// version lost from the store, and prevents creating a new authority. It may be nil.
 	Evidence func(ctx context.Context, name string) (place string, err error)
 	// DedicatedEtcd means that etcd runs on its own nodes. They start before any master, so an etcd cluster that has served is evidence
 	// of the etcd CA only.
@@ -49,16 +49,16 @@ type CAStore struct {
 // maxWriteAttempts limits the attempts at a write that conflicts with another master's.
 const maxWriteAttempts = 8
 
-// maxPause is the longest delay between attempts.
-const maxPause = 400 * time.Millisecond
+// maxBackoff is the longest delay between attempts.
+const maxBackoff = 400 * time.Millisecond
 
 // Private implements Source. It creates the authority if it never existed. It fails if the record is unreadable, or missing despite
 // evidence that it existed. It also rewrites the public bundle if that is out of date.
-func (v *CAStore) Private(ctx context.Context, name string) (*Authority, error) {
-	record, err := v.record(ctx, name)
+func (s *CAStore) Private(ctx context.Context, name string) (*Authority, error) {
+	record, err := s.record(ctx, name)
 	created := errors.Is(err, ErrAbsent)
 	if created {
-		record, err = v.create(ctx, name)
+		record, err = s.create(ctx, name)
 	}
 	if err != nil {
 		return nil, err
@@ -71,19 +71,19 @@ func (v *CAStore) Private(ctx context.Context, name string) (*Authority, error) 
 		return nil, err
 	}
 	if created { // most likely there is no public part yet
-		if _, err := v.Records.Put(ctx, PublicKey(name), a.CertificatePEM(), ""); !errors.Is(err, store.ErrConflict) {
+		if _, err := s.Records.Put(ctx, PublicKey(name), a.CertificatePEM(), ""); !errors.Is(err, store.ErrConflict) {
 			return a, storeError(err)
 		}
 	}
-	return a, v.Publish(ctx, a)
+	return a, s.Publish(ctx, a)
 }
 
 // Public implements Source.
-func (v *CAStore) Public(ctx context.Context, name string) (*Authority, error) {
+func (s *CAStore) Public(ctx context.Context, name string) (*Authority, error) {
 	if err := validateName(name); err != nil {
 		return nil, err
 	}
-	data, _, err := v.Records.Get(ctx, PublicKey(name))
+	data, _, err := s.Records.Get(ctx, PublicKey(name))
 	if errors.Is(err, store.ErrAbsent) {
 		return nil, fmt.Errorf("%s: %w", PublicKey(name), ErrAbsent)
 	}
@@ -100,8 +100,8 @@ func (v *CAStore) Public(ctx context.Context, name string) (*Authority, error) {
 
 // Signer returns an authority with its key, and its cluster's name, for an operator with read access. Unlike Private, it never writes
 // to the store.
-func (v *CAStore) Signer(ctx context.Context, name string) (a *Authority, cluster string, err error) {
-	record, err := v.record(ctx, name)
+func (s *CAStore) Signer(ctx context.Context, name string) (a *Authority, cluster string, err error) {
+	record, err := s.record(ctx, name)
 	if errors.Is(err, ErrAbsent) {
 		return nil, "", reasons.Fail(reasons.PKIBlocked, "launch a master first, or correct the store's address; if pki.authorities refers to an "+
 			"authority elsewhere, give --config with the cluster.yaml that has the reference", err)
@@ -116,48 +116,48 @@ func (v *CAStore) Signer(ctx context.Context, name string) (a *Authority, cluste
 }
 
 // Record returns an authority's stored record without unsealing its keys, or ErrAbsent.
-func (v *CAStore) Record(ctx context.Context, name string) (*Record, error) {
-	record, _, err := v.get(ctx, name)
+func (s *CAStore) Record(ctx context.Context, name string) (*Record, error) {
+	record, _, err := s.get(ctx, name)
 	return record, err
 }
 
 // record is like Record but unseals the keys.
-func (v *CAStore) record(ctx context.Context, name string) (*Record, error) {
-	record, _, err := v.get(ctx, name)
+func (s *CAStore) record(ctx context.Context, name string) (*Record, error) {
+	record, _, err := s.get(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	return v.Seal.open(ctx, record)
+	return s.Seal.open(ctx, record)
 }
 
-func (v *CAStore) get(ctx context.Context, name string) (*Record, store.Version, error) {
+func (s *CAStore) get(ctx context.Context, name string) (*Record, store.Version, error) {
 	if err := validateName(name); err != nil {
 		return nil, "", err
 	}
-	data, version, err := v.Records.Get(ctx, PrivateKey(name))
+	data, version, err := s.Records.Get(ctx, PrivateKey(name))
 	if errors.Is(err, store.ErrAbsent) {
 		return nil, "", fmt.Errorf("%s: %w", PrivateKey(name), ErrAbsent)
 	}
 	if err != nil {
 		return nil, "", storeError(err)
 	}
-	record, err := parseRecord(data, v.Cluster, name)
-	if err == nil && record.Sealed == nil && v.Seal.seals() {
-		v.warn(name, "the authority's key is unsealed in the store: run `rekindle pki seal STORE`")
+	record, err := parseRecord(data, s.Cluster, name)
+	if err == nil && record.Sealed == nil && s.Seal.seals() {
+		s.warnOnce(name, "the authority's key is unsealed in the store: run `rekindle pki seal STORE`")
 	}
 	return record, version, err
 }
 
-// put writes a record if the stored version is still was. It seals the record with the configured key, or else with the key that
+// put writes a record if the stored one still has the given version. It seals the record with the configured key, or else with the key that
 // sealed it before, if any.
-func (v *CAStore) put(ctx context.Context, record *Record, was store.Version, before *Sealed) error {
+func (s *CAStore) put(ctx context.Context, record *Record, version store.Version, before *Sealed) error {
 	name := record.Name
 	var err error
 	switch {
-	case v.Seal.seals():
-		record, err = v.Seal.seal(ctx, record, v.Seal.KeyID)
+	case s.Seal.seals():
+		record, err = s.Seal.seal(ctx, record, s.Seal.KeyID)
 	case before != nil:
-		record, err = v.Seal.seal(ctx, record, before.KMSKey)
+		record, err = s.Seal.seal(ctx, record, before.KMSKey)
 	}
 	if err != nil {
 		return fmt.Errorf("authority %s: %w", name, err)
@@ -166,7 +166,7 @@ func (v *CAStore) put(ctx context.Context, record *Record, was store.Version, be
 	if err != nil {
 		return err
 	}
-	_, err = v.Records.Put(ctx, PrivateKey(name), data, was)
+	_, err = s.Records.Put(ctx, PrivateKey(name), data, version)
 	if errors.Is(err, store.ErrConflict) {
 		return err
 	}
@@ -175,56 +175,56 @@ func (v *CAStore) put(ctx context.Context, record *Record, was store.Version, be
 
 // Publish updates pki/public/ to match the record. It reads the public object before the record: a writer that changes the record
 // later also changes the object, which makes this write conflict.
-func (v *CAStore) Publish(ctx context.Context, a *Authority) error {
+func (s *CAStore) Publish(ctx context.Context, a *Authority) error {
 	key := PublicKey(a.Name)
 	for try := range maxWriteAttempts {
-		if err := v.pause(ctx, try, a.Name); err != nil {
+		if err := s.backoff(ctx, try, a.Name); err != nil {
 			return err
 		}
-		now, version, err := v.Records.Get(ctx, key)
+		current, version, err := s.Records.Get(ctx, key)
 		if err != nil && !errors.Is(err, store.ErrAbsent) {
 			return storeError(err)
 		}
-		if bytes.Equal(now, a.CertificatePEM()) {
+		if bytes.Equal(current, a.CertificatePEM()) {
 			return nil
 		}
-		record, _, err := v.get(ctx, a.Name)
+		record, _, err := s.get(ctx, a.Name)
 		if err != nil {
 			return err
 		}
 		if a, err = record.Authority(); err != nil {
 			return err
 		}
-		_, err = v.Records.Put(ctx, key, a.CertificatePEM(), version)
+		_, err = s.Records.Put(ctx, key, a.CertificatePEM(), version)
 		if !errors.Is(err, store.ErrConflict) {
 			return storeError(err)
 		}
 	}
-	return v.contended(key)
+	return s.conflictError(key)
 }
 
-// pause backs off before every attempt except the first.
-func (v *CAStore) pause(ctx context.Context, try int, name string) error {
+// backoff backs off before every attempt except the first.
+func (s *CAStore) backoff(ctx context.Context, try int, name string) error {
 	if try == 0 {
 		return nil
 	}
 	defer progress.Waiting(ctx, "pki: "+name, "another master writes it, too")()
 	select {
-	case <-time.After(rand.N(sleep.Backoff(try, 50*time.Millisecond, maxPause))):
+	case <-time.After(rand.N(sleep.Backoff(try, 50*time.Millisecond, maxBackoff))):
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("authority %s: %w", name, context.Cause(ctx))
 	}
 }
 
-func (v *CAStore) contended(key string) error {
+func (s *CAStore) conflictError(key string) error {
 	return reasons.Fail(reasons.PKIBlocked, "run it again; if this persists, check what else writes to the store",
 		fmt.Errorf("%s: changed by somebody else %d times in a row", key, maxWriteAttempts))
 }
 
-func (v *CAStore) warn(name, text string) {
-	if _, told := v.warned.LoadOrStore(name+text, true); !told && v.Logger != nil {
-		v.Logger.Warn(text, "authority", name)
+func (s *CAStore) warnOnce(name, text string) {
+	if _, logged := s.warned.LoadOrStore(name+text, true); !logged && s.Logger != nil {
+		s.Logger.Warn(text, "authority", name)
 	}
 }
 

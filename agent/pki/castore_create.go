@@ -20,83 +20,83 @@ import (
 const probeKey = "pki/private/conditional-writes"
 
 // create generates an authority that is missing from the store, unless there is evidence that it existed.
-func (v *CAStore) create(ctx context.Context, name string) (*Record, error) {
-	return v.createRecord(ctx, name, func() (*Authority, error) {
-		if err := v.mayCreate(ctx, name); err != nil {
+func (s *CAStore) create(ctx context.Context, name string) (*Record, error) {
+	return s.createRecord(ctx, name, func() (*Authority, error) {
+		if err := s.checkNeverExisted(ctx, name); err != nil {
 			return nil, err
 		}
-		return New(name, v.Algorithm, v.AuthorityLife, time.Now())
+		return New(name, s.Algorithm, s.AuthorityLife, time.Now())
 	})
 }
 
 // createRecord writes an authority's first record and returns the record that ends up in the store. That may be this node's after a
-// lost response, or another node's after a conflict. Write retries reuse the result of make.
-func (v *CAStore) createRecord(ctx context.Context, name string, make func() (*Authority, error)) (*Record, error) {
-	var own *Record
+// lost response, or another node's after a conflict. Write retries reuse the result of newAuthority.
+func (s *CAStore) createRecord(ctx context.Context, name string, newAuthority func() (*Authority, error)) (*Record, error) {
+	var initial *Record
 	for try := range maxWriteAttempts {
-		if err := v.pause(ctx, try, name); err != nil {
+		if err := s.backoff(ctx, try, name); err != nil {
 			return nil, err
 		}
 		if try > 0 {
-			if record, err := v.record(ctx, name); !errors.Is(err, ErrAbsent) {
-				v.logCreated(own, record)
+			if record, err := s.record(ctx, name); !errors.Is(err, ErrAbsent) {
+				s.logCreated(initial, record)
 				return record, err
 			}
 		}
-		if own == nil {
+		if initial == nil {
 			var err error
-			if own, err = v.initialRecord(ctx, make); errors.Is(err, errAppeared) {
+			if initial, err = s.initialRecord(ctx, newAuthority); errors.Is(err, errCreatedMeanwhile) {
 				continue
 			} else if err != nil {
 				return nil, err
 			}
 		}
-		err := v.put(ctx, own, "", nil)
+		err := s.put(ctx, initial, "", nil)
 		if err == nil {
-			v.logCreated(own, own)
-			return own, nil
+			s.logCreated(initial, initial)
+			return initial, nil
 		}
 		if !errors.Is(err, store.ErrConflict) {
 			return nil, err
 		}
 	}
-	return nil, v.contended(PrivateKey(name))
+	return nil, s.conflictError(PrivateKey(name))
 }
 
-func (v *CAStore) logCreated(own, record *Record) {
-	if own == nil || record == nil || v.Logger == nil {
+func (s *CAStore) logCreated(initial, record *Record) {
+	if initial == nil || record == nil || s.Logger == nil {
 		return
 	}
-	if own.Holder.Nonce == record.Holder.Nonce {
-		v.Logger.Info("authority created", "authority", record.Name)
+	if initial.Writer.Nonce == record.Writer.Nonce {
+		s.Logger.Info("authority created", "authority", record.Name)
 	} else {
-		v.Logger.Info("authority created by another writer", "authority", record.Name, "instance", record.Holder.Instance)
+		s.Logger.Info("authority created by another writer", "authority", record.Name, "instance", record.Writer.Instance)
 	}
 }
 
 // initialRecord builds the first record, after verifying that the store honours conditional writes.
-func (v *CAStore) initialRecord(ctx context.Context, make func() (*Authority, error)) (*Record, error) {
-	if v.Cluster == "" {
+func (s *CAStore) initialRecord(ctx context.Context, newAuthority func() (*Authority, error)) (*Record, error) {
+	if s.Cluster == "" {
 		return nil, errors.New("the cluster's name is not known, so no authority can be made for it")
 	}
-	a, err := make()
+	a, err := newAuthority()
 	if err != nil {
 		return nil, err
 	}
-	if err := v.probe(ctx); err != nil {
+	if err := s.probe(ctx); err != nil {
 		return nil, err
 	}
-	return newRecord(v.Cluster, v.Instance, a, time.Now())
+	return newRecord(s.Cluster, s.Instance, a, time.Now())
 }
 
 // probe checks once that the store honours conditional writes. Some S3-compatible stores ignore the header, which would let two
 // masters each create an authority. The probe object holds no data and is left in place, so no delete is needed.
-func (v *CAStore) probe(ctx context.Context) error {
-	if v.probed.Load() {
+func (s *CAStore) probe(ctx context.Context) error {
+	if s.probed.Load() {
 		return nil
 	}
-	_, err, _ := v.shared.Do(probeKey, func() (any, error) { return nil, store.SelfTest(ctx, v.Records, probeKey) })
-	v.probed.Store(err == nil)
+	_, err, _ := s.shared.Do(probeKey, func() (any, error) { return nil, store.SelfTest(ctx, s.Records, probeKey) })
+	s.probed.Store(err == nil)
 	if errors.Is(err, store.ErrUnconditional) {
 		return reasons.Fail(reasons.PKIBlocked, "use a store that honours If-None-Match, such as S3",
 			fmt.Errorf("%w, so it cannot keep two masters from creating an authority each", err))
@@ -107,21 +107,21 @@ func (v *CAStore) probe(ctx context.Context) error {
 	return nil
 }
 
-// errAppeared means that another master created the record during the search for evidence.
-var errAppeared = errors.New("the authority appeared meanwhile")
+// errCreatedMeanwhile means that another master created the record during the search for evidence.
+var errCreatedMeanwhile = errors.New("the authority appeared meanwhile")
 
-// mayCreate looks for signs that the cluster has, or had, such an authority: a second one would lock every node out.
-func (v *CAStore) mayCreate(ctx context.Context, name string) error {
-	if v.Force {
+// checkNeverExisted looks for signs that the cluster has, or had, such an authority: a second one would lock every node out.
+func (s *CAStore) checkNeverExisted(ctx context.Context, name string) error {
+	if s.Force {
 		return nil
 	}
-	why, err := v.evidence(ctx, name)
+	why, err := s.evidence(ctx, name)
 	if err != nil || why == "" {
 		return err
 	}
 	// The evidence may come from a master that created the authority after this node found it missing.
-	if _, _, err := v.get(ctx, name); !errors.Is(err, ErrAbsent) {
-		return errAppeared
+	if _, _, err := s.get(ctx, name); !errors.Is(err, ErrAbsent) {
+		return errCreatedMeanwhile
 	}
 	return reasons.Fail(reasons.PKIBlocked, "bring it back with `rekindle pki import DIR STORE`, from "+
 		"/etc/kubernetes/pki of a master or an older version of the object; only if it is lost for good, and every node is "+
@@ -130,16 +130,16 @@ func (v *CAStore) mayCreate(ctx context.Context, name string) error {
 }
 
 // evidence checks all sources of evidence concurrently, because each adds a round trip to the first boot.
-func (v *CAStore) evidence(ctx context.Context, name string) (string, error) {
-	asked := []func(ctx context.Context, name string) (string, error){v.externalEvidence, v.publicEvidence, v.versionEvidence}
-	if name == Etcd || !v.DedicatedEtcd {
-		asked = append(asked, v.etcdEvidence)
+func (s *CAStore) evidence(ctx context.Context, name string) (string, error) {
+	checks := []func(ctx context.Context, name string) (string, error){s.externalEvidence, s.publicEvidence, s.versionEvidence}
+	if name == Etcd || !s.DedicatedEtcd {
+		checks = append(checks, s.etcdEvidence)
 	}
-	found := make([]string, len(asked))
+	found := make([]string, len(checks))
 	group, ctx := errgroup.WithContext(ctx)
-	for i, ask := range asked {
+	for i, check := range checks {
 		group.Go(func() (err error) {
-			found[i], err = ask(ctx, name)
+			found[i], err = check(ctx, name)
 			return err
 		})
 	}
@@ -147,11 +147,11 @@ func (v *CAStore) evidence(ctx context.Context, name string) (string, error) {
 	return cmp.Or(found...), err
 }
 
-func (v *CAStore) externalEvidence(ctx context.Context, name string) (string, error) {
-	if v.Evidence == nil {
+func (s *CAStore) externalEvidence(ctx context.Context, name string) (string, error) {
+	if s.Evidence == nil {
 		return "", nil
 	}
-	place, err := v.Evidence(ctx, name)
+	place, err := s.Evidence(ctx, name)
 	if err != nil {
 		return "", fmt.Errorf("authority %s: %w", name, err)
 	}
@@ -161,8 +161,8 @@ func (v *CAStore) externalEvidence(ctx context.Context, name string) (string, er
 	return place, nil
 }
 
-func (v *CAStore) publicEvidence(ctx context.Context, name string) (string, error) {
-	_, _, err := v.Records.Get(ctx, PublicKey(name))
+func (s *CAStore) publicEvidence(ctx context.Context, name string) (string, error) {
+	_, _, err := s.Records.Get(ctx, PublicKey(name))
 	if errors.Is(err, store.ErrAbsent) {
 		return "", nil
 	}
@@ -173,8 +173,8 @@ func (v *CAStore) publicEvidence(ctx context.Context, name string) (string, erro
 }
 
 // versionEvidence looks for a deleted record in a versioned bucket. The check is skipped without permission to list versions.
-func (v *CAStore) versionEvidence(ctx context.Context, name string) (string, error) {
-	versions, ok := v.Records.(interface {
+func (s *CAStore) versionEvidence(ctx context.Context, name string) (string, error) {
+	versions, ok := s.Records.(interface {
 		Trace(ctx context.Context, prefix string) (bool, error)
 	})
 	if !ok {
@@ -195,20 +195,20 @@ const maxListedKeys = 1000
 
 // etcdEvidence checks whether an etcd cluster has ever served. A lineage that is still being created does not count, because the etcd
 // step of a first boot runs concurrently.
-func (v *CAStore) etcdEvidence(ctx context.Context, _ string) (string, error) {
-	key, err, _ := v.shared.Do("etcd/", func() (any, error) { return v.served(ctx) })
+func (s *CAStore) etcdEvidence(ctx context.Context, _ string) (string, error) {
+	key, err, _ := s.shared.Do("etcd/", func() (any, error) { return s.findEtcdData(ctx) })
 	return key.(string), err
 }
 
-func (v *CAStore) served(ctx context.Context) (string, error) {
-	keys, err := v.Records.List(ctx, "etcd/", maxListedKeys)
+func (s *CAStore) findEtcdData(ctx context.Context) (string, error) {
+	keys, err := s.Records.List(ctx, "etcd/", maxListedKeys)
 	if err != nil {
 		return "", storeError(err)
 	}
 	for _, key := range keys {
 		switch {
 		case strings.HasSuffix(key, "/lineage.json"):
-			if lived, err := v.hasServed(ctx, key); lived || err != nil {
+			if ok, err := s.hasServed(ctx, key); ok || err != nil {
 				return key + " is", err
 			}
 		case strings.Contains(key, "/selftest-"): // left behind by a test of conditional writes
@@ -220,8 +220,8 @@ func (v *CAStore) served(ctx context.Context) (string, error) {
 }
 
 // hasServed reports whether the cluster of a lineage (see package etcd) has ever served. An unparsable lineage counts as served.
-func (v *CAStore) hasServed(ctx context.Context, key string) (bool, error) {
-	data, _, err := v.Records.Get(ctx, key)
+func (s *CAStore) hasServed(ctx context.Context, key string) (bool, error) {
+	data, _, err := s.Records.Get(ctx, key)
 	if errors.Is(err, store.ErrAbsent) {
 		return false, nil
 	}

@@ -147,7 +147,7 @@ func (u *unreliable) List(ctx context.Context, prefix string, limit int) ([]stri
 	return u.memory.List(ctx, prefix, limit)
 }
 
-func testVault(records store.Records) *CAStore {
+func testCAStore(records store.Records) *CAStore {
 	return &CAStore{Cluster: "prod", Instance: "i-1", Records: records, Algorithm: "ECDSA-P256",
 		AuthorityLife: 24 * 365 * time.Hour}
 }
@@ -193,7 +193,7 @@ func raceOnce(t *testing.T, seed uint64, faults map[string]int) {
 		if written := count(shared.puts, PrivateKey(name)); written != 1 {
 			t.Errorf("seed %d: %s was written %d times", seed, PrivateKey(name), written)
 		}
-		if public, err := testVault(shared).Public(t.Context(), name); err != nil || public.Fingerprint() != one.Fingerprint() {
+		if public, err := testCAStore(shared).Public(t.Context(), name); err != nil || public.Fingerprint() != one.Fingerprint() {
 			t.Errorf("seed %d: the public part of %s is another's: %v", seed, name, err)
 		}
 	}
@@ -206,15 +206,15 @@ func raceOnce(t *testing.T, seed uint64, faults map[string]int) {
 
 // bootstrap requests all authorities concurrently, as a boot does, and retries each until it succeeds. It then marks etcd as serving.
 func bootstrap(t *testing.T, records store.Records, instance string) map[string]*Authority {
-	vault := testVault(records)
-	vault.Instance = instance
+	caStore := testCAStore(records)
+	caStore.Instance = instance
 	have := map[string]*Authority{}
 	var mu sync.Mutex
 	var each sync.WaitGroup
 	for _, name := range Names {
 		each.Go(func() {
 			for range 200 {
-				a, err := vault.Private(t.Context(), name)
+				a, err := caStore.Private(t.Context(), name)
 				if err == nil {
 					mu.Lock()
 					have[name] = a

@@ -66,27 +66,27 @@ func wantReason(t *testing.T, err error, reason reasons.Reason, hint string) {
 func TestVaultOverADirectory(t *testing.T) {
 	records := store.NewDir(t.TempDir())
 	for _, name := range Names {
-		vault := testVault(records)
-		if _, err := vault.Public(t.Context(), name); !errors.Is(err, ErrAbsent) {
+		caStore := testCAStore(records)
+		if _, err := caStore.Public(t.Context(), name); !errors.Is(err, ErrAbsent) {
 			t.Errorf("%s: before it exists: %v", name, err)
 		}
-		a, err := vault.Private(t.Context(), name)
+		a, err := caStore.Private(t.Context(), name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		again, err := testVault(records).Private(t.Context(), name)
+		again, err := testCAStore(records).Private(t.Context(), name)
 		if err != nil || again.Fingerprint() != a.Fingerprint() || !keyMatches(again.Key, a.Key.Public()) {
 			t.Errorf("%s: read again: %v", name, err)
 		}
-		public, err := vault.Public(t.Context(), name)
+		public, err := caStore.Public(t.Context(), name)
 		if err != nil || public.Key != nil || public.Fingerprint() != a.Fingerprint() {
 			t.Errorf("%s: public: %v", name, err)
 		}
 	}
-	if _, err := testVault(records).Private(t.Context(), "kubelet"); err == nil {
+	if _, err := testCAStore(records).Private(t.Context(), "kubelet"); err == nil {
 		t.Error("made an authority that does not exist")
 	}
-	if _, err := testVault(store.NewDir("/nowhere")).Private(t.Context(), Etcd); errors.Is(err, ErrAbsent) || err == nil {
+	if _, err := testCAStore(store.NewDir("/nowhere")).Private(t.Context(), Etcd); errors.Is(err, ErrAbsent) || err == nil {
 		t.Errorf("a store that is not there: %v", err)
 	}
 }
@@ -96,7 +96,7 @@ func TestUnknownIsNeverCreated(t *testing.T) {
 	for _, key := range []string{PrivateKey(Etcd), PublicKey(Etcd), "etcd/main/lineage.json"} {
 		records := &scripted{memory: newMemory(), get: map[string]error{key: errServer}}
 		records.records["etcd/main/lineage.json"] = `{"state":"creating"}`
-		_, err := testVault(records).Private(t.Context(), Etcd)
+		_, err := testCAStore(records).Private(t.Context(), Etcd)
 		wantReason(t, err, reasons.StoreUnreached, "")
 		if len(records.puts) != 0 {
 			t.Errorf("%s unreadable: wrote %v", key, records.puts)
@@ -126,9 +126,9 @@ func TestEvidence(t *testing.T) {
 			for key, text := range test.records {
 				records.records[key] = text
 			}
-			vault := testVault(records)
-			vault.Evidence = func(context.Context, string) (string, error) { return test.disk, nil }
-			_, err := vault.Private(t.Context(), Etcd)
+			caStore := testCAStore(records)
+			caStore.Evidence = func(context.Context, string) (string, error) { return test.disk, nil }
+			_, err := caStore.Private(t.Context(), Etcd)
 			wantError(t, err, test.want)
 			if test.want == "" {
 				return
@@ -137,26 +137,26 @@ func TestEvidence(t *testing.T) {
 			if len(records.puts) != 0 {
 				t.Errorf("wrote %v", records.puts)
 			}
-			vault.Force = true
-			if _, err := vault.Private(t.Context(), Etcd); err != nil {
+			caStore.Force = true
+			if _, err := caStore.Private(t.Context(), Etcd); err != nil {
 				t.Errorf("anyway: %v", err)
 			}
 		})
 	}
 	records := newMemory()
 	records.records["etcd/main/lineage.json"] = `{"state":"running"}`
-	vault := testVault(records)
-	_, err := vault.Private(t.Context(), Kubernetes)
+	caStore := testCAStore(records)
+	_, err := caStore.Private(t.Context(), Kubernetes)
 	wantError(t, err, "etcd/main/lineage.json is")
-	vault.DedicatedEtcd = true
-	if _, err := vault.Private(t.Context(), Kubernetes); err != nil {
+	caStore.DedicatedEtcd = true
+	if _, err := caStore.Private(t.Context(), Kubernetes); err != nil {
 		t.Errorf("the first master beside nodes of etcd's own: %v", err)
 	}
-	_, err = vault.Private(t.Context(), Etcd)
+	_, err = caStore.Private(t.Context(), Etcd)
 	wantError(t, err, "etcd/main/lineage.json is")
-	vault = testVault(newMemory())
-	vault.Evidence = func(context.Context, string) (string, error) { return "", errServer }
-	if _, err := vault.Private(t.Context(), Etcd); !errors.Is(err, errServer) {
+	caStore = testCAStore(newMemory())
+	caStore.Evidence = func(context.Context, string) (string, error) { return "", errServer }
+	if _, err := caStore.Private(t.Context(), Etcd); !errors.Is(err, errServer) {
 		t.Errorf("evidence that cannot be looked at: %v", err)
 	}
 }
@@ -165,7 +165,7 @@ func TestEvidence(t *testing.T) {
 func TestEvidenceThatAnotherMasterJustMade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := newMemory()
-		other := testVault(shared)
+		other := testCAStore(shared)
 		late := &scripted{memory: shared}
 		var once sync.Once
 		late.before = func(verb, key string) {
@@ -179,7 +179,7 @@ func TestEvidenceThatAnotherMasterJustMade(t *testing.T) {
 				shared.records["etcd/main/lineage.json"] = `{"state":"running"}`
 			})
 		}
-		a, err := testVault(late).Private(t.Context(), Etcd)
+		a, err := testCAStore(late).Private(t.Context(), Etcd)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -204,15 +204,15 @@ func TestLostResponses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				records := &scripted{memory: newMemory(), put: map[string][]error{PrivateKey(Etcd): test.put}}
-				vault := testVault(records)
-				_, err := vault.Private(t.Context(), Etcd)
+				caStore := testCAStore(records)
+				_, err := caStore.Private(t.Context(), Etcd)
 				if (err == nil) != test.want {
 					t.Errorf("first: %v", err)
 				}
 				if reason, _ := reasons.Of(err); err != nil && reason == reasons.Unknown {
 					t.Errorf("no reason: %v", err)
 				}
-				if _, err := vault.Private(t.Context(), Etcd); err != nil {
+				if _, err := caStore.Private(t.Context(), Etcd); err != nil {
 					t.Errorf("second: %v", err)
 				}
 				if n := count(records.puts, PrivateKey(Etcd)); n != 1 {
@@ -226,7 +226,7 @@ func TestLostResponses(t *testing.T) {
 func TestStoreThatIgnoresConditions(t *testing.T) {
 	records := newMemory()
 	records.ignores = true
-	_, err := testVault(records).Private(t.Context(), Etcd)
+	_, err := testCAStore(records).Private(t.Context(), Etcd)
 	wantReason(t, err, reasons.PKIBlocked, "honours If-None-Match")
 	if count(records.puts, PrivateKey(Etcd)) != 0 {
 		t.Error("an authority was written all the same")
@@ -236,8 +236,8 @@ func TestStoreThatIgnoresConditions(t *testing.T) {
 // The public record is rewritten only when it is missing, modified or from an older generation.
 func TestPublicFollowsPrivate(t *testing.T) {
 	records := newMemory()
-	vault := testVault(records)
-	a, err := vault.Private(t.Context(), Kubernetes)
+	caStore := testCAStore(records)
+	a, err := caStore.Private(t.Context(), Kubernetes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,10 +247,10 @@ func TestPublicFollowsPrivate(t *testing.T) {
 			delete(records.records, PublicKey(Kubernetes))
 		}
 		if text == "garbage" {
-			_, err := vault.Public(t.Context(), Kubernetes)
+			_, err := caStore.Public(t.Context(), Kubernetes)
 			wantReason(t, err, reasons.PKIBlocked, "delete the object")
 		}
-		if _, err := vault.Private(t.Context(), Kubernetes); err != nil {
+		if _, err := caStore.Private(t.Context(), Kubernetes); err != nil {
 			t.Error(err)
 		}
 		if !bytes.Equal([]byte(records.records[PublicKey(Kubernetes)]), a.CertificatePEM()) {
@@ -258,7 +258,7 @@ func TestPublicFollowsPrivate(t *testing.T) {
 		}
 	}
 	before := len(records.puts)
-	if _, err := vault.Private(t.Context(), Kubernetes); err != nil || len(records.puts) != before {
+	if _, err := caStore.Private(t.Context(), Kubernetes); err != nil || len(records.puts) != before {
 		t.Errorf("wrote %v without need, error %v", records.puts[before:], err)
 	}
 }
@@ -267,7 +267,7 @@ func TestPublicFollowsPrivate(t *testing.T) {
 func TestPublishDoesNotGoBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := newMemory()
-		operator := testVault(shared)
+		operator := testCAStore(shared)
 		stale, err := operator.Private(t.Context(), Kubernetes)
 		if err != nil {
 			t.Fatal(err)
@@ -287,21 +287,21 @@ func TestPublishDoesNotGoBack(t *testing.T) {
 func TestExpiredAuthority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		records := newMemory()
-		vault := testVault(records)
-		if _, err := vault.Private(t.Context(), Kubernetes); err != nil {
+		caStore := testCAStore(records)
+		if _, err := caStore.Private(t.Context(), Kubernetes); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(vault.AuthorityLife + time.Second)
-		_, err := vault.Private(t.Context(), Kubernetes)
+		time.Sleep(caStore.AuthorityLife + time.Second)
+		_, err := caStore.Private(t.Context(), Kubernetes)
 		wantReason(t, err, reasons.PKIBlocked, "rekindle pki rotate STORE begin kubernetes")
-		_, err = vault.Public(t.Context(), Kubernetes)
+		_, err = caStore.Public(t.Context(), Kubernetes)
 		wantReason(t, err, reasons.PKIBlocked, "check the node's clock")
 		for _, step := range []string{StepBegin, StepPromote, StepFinish} {
-			if _, err := vault.Rotate(t.Context(), Kubernetes, step, Guard{Settle: time.Hour, Life: time.Hour, Force: true}); err != nil {
+			if _, err := caStore.Rotate(t.Context(), Kubernetes, step, Guard{Settle: time.Hour, Life: time.Hour, Force: true}); err != nil {
 				t.Fatalf("%s: %v", step, err)
 			}
 		}
-		if _, err := vault.Private(t.Context(), Kubernetes); err != nil {
+		if _, err := caStore.Private(t.Context(), Kubernetes); err != nil {
 			t.Errorf("after the rotation: %v", err)
 		}
 	})
@@ -309,14 +309,14 @@ func TestExpiredAuthority(t *testing.T) {
 
 func TestWarnsOnceOfAnUnsealedRecord(t *testing.T) {
 	records := newMemory()
-	if _, err := testVault(records).Private(t.Context(), Etcd); err != nil {
+	if _, err := testCAStore(records).Private(t.Context(), Etcd); err != nil {
 		t.Fatal(err)
 	}
 	var said bytes.Buffer
-	vault := testVault(records)
-	vault.Seal, vault.Logger = newKMS().sealer(), slog.New(slog.NewTextHandler(&said, nil))
+	caStore := testCAStore(records)
+	caStore.Seal, caStore.Logger = newKMS().sealer(), slog.New(slog.NewTextHandler(&said, nil))
 	for range 3 {
-		if _, err := vault.Private(t.Context(), Etcd); err != nil {
+		if _, err := caStore.Private(t.Context(), Etcd); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -375,7 +375,7 @@ func TestADeletedAuthorityIsNotReplaced(t *testing.T) {
 		"no answer":                  {versioned{err: errServer}, reasons.StoreUnreached},
 	} {
 		test.bucket.memory = newMemory()
-		_, err := testVault(&test.bucket).Private(t.Context(), Kubernetes)
+		_, err := testCAStore(&test.bucket).Private(t.Context(), Kubernetes)
 		if test.want != "" {
 			wantReason(t, err, test.want, "")
 		}

@@ -22,12 +22,12 @@ const (
 var Steps = []string{StepBegin, StepPromote, StepFinish, StepAbort}
 
 // Rotate performs one step of an authority's rotation and returns the updated record.
-func (v *CAStore) Rotate(ctx context.Context, name, step string, guard Guard) (*Record, error) {
-	return v.change(ctx, name, func(record *Record) (*Record, error) {
+func (s *CAStore) Rotate(ctx context.Context, name, step string, guard Guard) (*Record, error) {
+	return s.update(ctx, name, func(record *Record) (*Record, error) {
 		now := time.Now()
 		switch step {
 		case StepBegin:
-			fresh, err := New(name, v.Algorithm, v.AuthorityLife, now)
+			fresh, err := New(name, s.Algorithm, s.AuthorityLife, now)
 			if err != nil {
 				return nil, err
 			}
@@ -43,38 +43,38 @@ func (v *CAStore) Rotate(ctx context.Context, name, step string, guard Guard) (*
 	})
 }
 
-// Reseal seals an authority's record with the sealer's key. It skips a record that is already sealed, unless again is set.
-func (v *CAStore) Reseal(ctx context.Context, name string, again bool) (changed bool, err error) {
-	if !v.Seal.seals() {
+// Reseal seals an authority's record with the sealer's key. It skips a record that is already sealed, unless force is set.
+func (s *CAStore) Reseal(ctx context.Context, name string, force bool) (changed bool, err error) {
+	if !s.Seal.seals() {
 		return false, reasons.Fail(reasons.PKIBlocked, "give --kms-key, or set pki.kmsKey in cluster.yaml",
 			errors.New("seal: no KMS key is configured"))
 	}
-	now, err := v.Record(ctx, name)
+	current, err := s.Record(ctx, name)
 	if err != nil {
 		return false, err
 	}
-	if now.Sealed != nil && !again {
+	if current.Sealed != nil && !force {
 		return false, nil
 	}
-	_, err = v.change(ctx, name, func(record *Record) (*Record, error) { return record.clone(), nil })
+	_, err = s.update(ctx, name, func(record *Record) (*Record, error) { return record.clone(), nil })
 	return err == nil, err
 }
 
-// change replaces a record by compare-and-swap.
-func (v *CAStore) change(ctx context.Context, name string, to func(*Record) (*Record, error)) (*Record, error) {
-	mark := nonce()
+// update replaces a record by compare-and-swap.
+func (s *CAStore) update(ctx context.Context, name string, to func(*Record) (*Record, error)) (*Record, error) {
+	writeID := nonce()
 	for try := range maxWriteAttempts {
-		if err := v.pause(ctx, try, name); err != nil {
+		if err := s.backoff(ctx, try, name); err != nil {
 			return nil, err
 		}
-		record, version, err := v.get(ctx, name)
+		record, version, err := s.get(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		if record.Holder.Nonce == mark { // the response to an earlier try was lost
-			return v.published(ctx, record)
+		if record.Writer.Nonce == writeID { // the response to an earlier try was lost
+			return s.publishRecord(ctx, record)
 		}
-		plain, err := v.Seal.open(ctx, record)
+		plain, err := s.Seal.open(ctx, record)
 		if err != nil {
 			return nil, err
 		}
@@ -82,25 +82,25 @@ func (v *CAStore) change(ctx context.Context, name string, to func(*Record) (*Re
 		if err != nil {
 			return nil, err
 		}
-		next.Holder = Writer{Instance: v.Instance, Nonce: mark}
+		next.Writer = Writer{Instance: s.Instance, Nonce: writeID}
 		if err := next.validate(); err != nil {
 			return nil, err
 		}
-		err = v.put(ctx, next, version, record.Sealed)
+		err = s.put(ctx, next, version, record.Sealed)
 		if err == nil {
-			return v.published(ctx, next)
+			return s.publishRecord(ctx, next)
 		}
 		if !errors.Is(err, store.ErrConflict) {
 			return nil, err
 		}
 	}
-	return nil, v.contended(PrivateKey(name))
+	return nil, s.conflictError(PrivateKey(name))
 }
 
-func (v *CAStore) published(ctx context.Context, record *Record) (*Record, error) {
+func (s *CAStore) publishRecord(ctx context.Context, record *Record) (*Record, error) {
 	a, err := record.Authority()
 	if err != nil {
 		return nil, err
 	}
-	return record, v.Publish(ctx, a)
+	return record, s.Publish(ctx, a)
 }

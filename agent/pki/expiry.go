@@ -84,17 +84,17 @@ func certificateOf(file string, v Verdict) Certificate {
 	return one
 }
 
-// authorityNotice is how long before expiry a CA becomes due for rotation, capped at a third of its lifetime. A rotation takes as long
+// rotationLeadTime is how long before expiry a CA becomes due for rotation, capped at a third of its lifetime. A rotation takes as long
 // as the lifetime of the longest-lived certificate that the CA signed.
-const authorityNotice = 90 * 24 * time.Hour
+const rotationLeadTime = 90 * 24 * time.Hour
 
 // authorityOf describes the certificate that an authority signs with.
 func authorityOf(file string, ca *x509.Certificate, now time.Time) Certificate {
 	one := Certificate{Name: nameOf(file), Path: file, State: Good, Expires: ca.NotAfter.UTC()}
-	switch notice := min(authorityNotice, ca.NotAfter.Sub(ca.NotBefore)/3); {
+	switch lead := min(rotationLeadTime, ca.NotAfter.Sub(ca.NotBefore)/3); {
 	case !now.Before(ca.NotAfter):
 		one.State, one.Problem = Bad, "it expired"
-	case !now.Before(ca.NotAfter.Add(-notice)):
+	case !now.Before(ca.NotAfter.Add(-lead)):
 		one.State, one.Problem = Due, "it should be replaced: rekindle pki rotate"
 	}
 	return one

@@ -26,18 +26,18 @@ const maxDepth = 3
 
 // Survey checks every certificate in kubeadm's and the kubelet's directories, including those that the agent did not write.
 func Survey(files Files, now time.Time) (*Expiry, error) {
-	s := survey{files: files, now: now, result: &Expiry{}}
-	for _, look := range []struct {
-		dir   string
-		depth int
-		kinds []string
+	s := scanner{files: files, now: now, result: &Expiry{}}
+	for _, root := range []struct {
+		dir        string
+		depth      int
+		extensions []string
 	}{
 		{kubernetesDir, 0, []string{".conf"}},
 		{pkiDir, maxDepth, []string{".crt", ".pem", ".key"}},
 		{kubeletDir, maxDepth, []string{".crt", ".pem", ".key"}},
 		{joinDir, 0, []string{".crt", ".key"}},
 	} {
-		if err := s.walk(look.dir, look.depth, look.kinds); err != nil {
+		if err := s.walk(root.dir, root.depth, root.extensions); err != nil {
 			return nil, err
 		}
 	}
@@ -46,7 +46,7 @@ func Survey(files Files, now time.Time) (*Expiry, error) {
 			return nil, err
 		}
 	}
-	s.dropCopies()
+	s.dropDuplicates()
 	for _, found := range s.found {
 		if err := s.leaf(found); err != nil {
 			return nil, err
@@ -58,7 +58,7 @@ func Survey(files Files, now time.Time) (*Expiry, error) {
 	return s.result, nil
 }
 
-type survey struct {
+type scanner struct {
 	files   Files
 	now     time.Time
 	found   []string
@@ -68,13 +68,13 @@ type survey struct {
 
 // bundle is a file of trusted CA certificates.
 type bundle struct {
-	path  string
-	certs []*x509.Certificate
-	keyed bool // the signing key is stored next to it
-	copy  bool // duplicates a bundle that has the key
+	path      string
+	certs     []*x509.Certificate
+	hasKey    bool // the signing key is stored next to it
+	duplicate bool // duplicates a bundle that has the key
 }
 
-func (s *survey) walk(dir string, depth int, kinds []string) error {
+func (s *scanner) walk(dir string, depth int, extensions []string) error {
 	names, err := s.files.List(dir)
 	if err != nil {
 		return err
@@ -87,10 +87,10 @@ func (s *survey) walk(dir string, depth int, kinds []string) error {
 		}
 		switch {
 		case entry.Kind == apply.KindDir && depth > 0:
-			if err := s.walk(file, depth-1, kinds); err != nil {
+			if err := s.walk(file, depth-1, extensions); err != nil {
 				return err
 			}
-		case entry.Kind != apply.KindDir && entry.Kind != apply.KindOther && slices.Contains(kinds, path.Ext(name)):
+		case entry.Kind != apply.KindDir && entry.Kind != apply.KindOther && slices.Contains(extensions, path.Ext(name)):
 			s.found = append(s.found, file)
 		}
 	}
@@ -98,7 +98,7 @@ func (s *survey) walk(dir string, depth int, kinds []string) error {
 }
 
 // read returns a file's content, or nil if it does not exist.
-func (s *survey) read(file string) ([]byte, error) {
+func (s *scanner) read(file string) ([]byte, error) {
 	data, err := s.files.Read(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -107,7 +107,7 @@ func (s *survey) read(file string) ([]byte, error) {
 }
 
 // authority records file if it is a CA bundle.
-func (s *survey) authority(file string) error {
+func (s *scanner) authority(file string) error {
 	if path.Ext(file) == ".conf" || path.Ext(file) == ".key" {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (s *survey) authority(file string) error {
 	if err != nil {
 		return err
 	}
-	s.bundles = append(s.bundles, bundle{path: file, certs: certs, keyed: key != nil})
+	s.bundles = append(s.bundles, bundle{path: file, certs: certs, hasKey: key != nil})
 	if key != nil { // only nodes that sign have it
 		if signer, err := ParseKey(key); err != nil {
 			one.State, one.Problem = Bad, err.Error()
@@ -141,18 +141,18 @@ func (s *survey) authority(file string) error {
 	return nil
 }
 
-// dropCopies omits files that only duplicate the signing certificate of another bundle that has the key (plan.Authority.Signer).
-func (s *survey) dropCopies() {
+// dropDuplicates omits files that only duplicate the signing certificate of another bundle that has the key (plan.Authority.Signer).
+func (s *scanner) dropDuplicates() {
 	for i, b := range s.bundles {
-		if !b.keyed && slices.ContainsFunc(s.bundles, func(o bundle) bool { return o.keyed && slices.ContainsFunc(o.certs, b.certs[0].Equal) }) {
-			s.bundles[i].copy = true
+		if !b.hasKey && slices.ContainsFunc(s.bundles, func(o bundle) bool { return o.hasKey && slices.ContainsFunc(o.certs, b.certs[0].Equal) }) {
+			s.bundles[i].duplicate = true
 			s.result.Authorities = slices.DeleteFunc(s.result.Authorities, func(c Certificate) bool { return c.Path == b.path })
 		}
 	}
 }
 
 // leaf records file unless it is a CA bundle.
-func (s *survey) leaf(file string) error {
+func (s *scanner) leaf(file string) error {
 	if slices.ContainsFunc(s.bundles, func(b bundle) bool { return b.path == file }) {
 		return nil
 	}
@@ -161,17 +161,17 @@ func (s *survey) leaf(file string) error {
 		return err
 	}
 	var leaf Leaf
-	var broken error
+	var parseErr error
 	switch path.Ext(file) {
 	case ".conf":
-		if leaf.Certificate, leaf.Key, broken = ParseKubeconfig(data); broken == nil && leaf.Certificate == nil {
+		if leaf.Certificate, leaf.Key, parseErr = ParseKubeconfig(data); parseErr == nil && leaf.Certificate == nil {
 			return nil // no embedded certificate
 		}
 	case ".key":
 		return s.checkOrphanKey(file)
 	default:
-		leaf.Certificate, leaf.Key, broken = split(data)
-		if broken == nil && len(leaf.Certificate) == 0 && len(bytes.TrimSpace(data)) > 0 {
+		leaf.Certificate, leaf.Key, parseErr = splitPEM(data)
+		if parseErr == nil && len(leaf.Certificate) == 0 && len(bytes.TrimSpace(data)) > 0 {
 			return nil // a key in a .pem
 		}
 		if len(leaf.Key) == 0 {
@@ -181,19 +181,19 @@ func (s *survey) leaf(file string) error {
 		}
 	}
 	one := s.evaluate(file, leaf)
-	if broken != nil {
-		one.State, one.Problem = Bad, broken.Error()
+	if parseErr != nil {
+		one.State, one.Problem = Bad, parseErr.Error()
 	}
 	s.result.Certificates = append(s.result.Certificates, one)
 	return nil
 }
 
 // evaluate finds the CA that signed the certificate and evaluates the certificate against it.
-func (s *survey) evaluate(file string, leaf Leaf) Certificate {
+func (s *scanner) evaluate(file string, leaf Leaf) Certificate {
 	authority := ""
 	if certs, err := ParseCertificates(leaf.Certificate); err == nil {
 		for _, b := range s.bundles {
-			if !b.copy && issuerOf(certs[0], b.certs) != nil {
+			if !b.duplicate && issuerOf(certs[0], b.certs) != nil {
 				leaf.Trusted, authority = b.certs, nameOf(b.path)
 				break
 			}
@@ -205,7 +205,7 @@ func (s *survey) evaluate(file string, leaf Leaf) Certificate {
 }
 
 // checkOrphanKey reports a key whose certificate is missing. Service account keys need no certificate.
-func (s *survey) checkOrphanKey(file string) error {
+func (s *scanner) checkOrphanKey(file string) error {
 	base := strings.TrimSuffix(file, ".key")
 	for _, ext := range []string{".crt", ".pem", ".pub"} {
 		if slices.Contains(s.found, base+ext) {

@@ -16,28 +16,28 @@ type ExternalSource struct {
 }
 
 // Private implements Source. External authorities are never created or written to the store.
-func (b *ExternalSource) Private(ctx context.Context, name string) (*Authority, error) {
-	refs, ok := b.Refs[name]
+func (e *ExternalSource) Private(ctx context.Context, name string) (*Authority, error) {
+	refs, ok := e.Refs[name]
 	if !ok {
-		return b.Next.Private(ctx, name)
+		return e.Next.Private(ctx, name)
 	}
-	return b.read(ctx, name, refs, true)
+	return e.read(ctx, name, refs, true)
 }
 
 // Public implements Source.
-func (b *ExternalSource) Public(ctx context.Context, name string) (*Authority, error) {
-	refs, ok := b.Refs[name]
+func (e *ExternalSource) Public(ctx context.Context, name string) (*Authority, error) {
+	refs, ok := e.Refs[name]
 	if !ok {
-		return b.Next.Public(ctx, name)
+		return e.Next.Public(ctx, name)
 	}
-	return b.read(ctx, name, refs, false)
+	return e.read(ctx, name, refs, false)
 }
 
-func (b *ExternalSource) read(ctx context.Context, name string, refs config.AuthorityRefs, private bool) (*Authority, error) {
+func (e *ExternalSource) read(ctx context.Context, name string, refs config.AuthorityRefs, private bool) (*Authority, error) {
 	if err := validateName(name); err != nil {
 		return nil, fmt.Errorf("pki.authorities.%s: %w", name, err)
 	}
-	trusted, key, err := b.fetch(ctx, refs, private)
+	trusted, key, err := e.fetch(ctx, refs, private)
 	if err != nil {
 		return nil, fmt.Errorf("pki.authorities.%s: %w", name, err)
 	}
@@ -52,9 +52,9 @@ func (b *ExternalSource) read(ctx context.Context, name string, refs config.Auth
 }
 
 // fetch reads the referenced bundle and, if private is set, the key. A result without a reference is nil.
-func (b *ExternalSource) fetch(ctx context.Context, refs config.AuthorityRefs, private bool) (trusted, key []byte, err error) {
+func (e *ExternalSource) fetch(ctx context.Context, refs config.AuthorityRefs, private bool) (trusted, key []byte, err error) {
 	if refs.Certificate != "" {
-		if trusted, err = b.Read(ctx, string(refs.Certificate)); err != nil {
+		if trusted, err = e.Read(ctx, string(refs.Certificate)); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -67,6 +67,6 @@ func (b *ExternalSource) fetch(ctx context.Context, refs config.AuthorityRefs, p
 	if refs.Key == "" {
 		return nil, nil, blocked("set `key` beside it", errors.New("no key is referred to, and masters need it to sign"))
 	}
-	key, err = b.Read(ctx, string(refs.Key))
+	key, err = e.Read(ctx, string(refs.Key))
 	return trusted, key, err
 }

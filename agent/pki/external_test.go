@@ -46,7 +46,7 @@ func TestBrought(t *testing.T) {
 		records := newMemory()
 		with := func(certificate, key config.Ref) *ExternalSource {
 			refs := config.AuthorityRefs{Certificate: certificate, Key: key}
-			return &ExternalSource{Refs: map[string]config.AuthorityRefs{Kubernetes: refs, ServiceAccount: refs}, Read: read, Next: testVault(records)}
+			return &ExternalSource{Refs: map[string]config.AuthorityRefs{Kubernetes: refs, ServiceAccount: refs}, Read: read, Next: testCAStore(records)}
 		}
 		a, err := with("file:/ca.crt", "file:/ca.key").Private(t.Context(), Kubernetes)
 		if err != nil || a.Fingerprint() != now.Fingerprint() || len(a.Certificates) != 2 || !keyMatches(a.Key, now.Key.Public()) {

@@ -44,7 +44,7 @@ type Import struct {
 // FindImports reads and validates the authorities in a kubeadm or kube-aws directory. If only is not nil, it selects which to read.
 // All errors are reported together, and notes explains any skipped files.
 func FindImports(dir fs.FS, only []string, now time.Time) (found []Import, notes []string, err error) {
-	var mistakes []error
+	var errs []error
 	for _, l := range layouts {
 		if only != nil && !slices.Contains(only, l.authority) {
 			continue
@@ -52,10 +52,10 @@ func FindImports(dir fs.FS, only []string, now time.Time) (found []Import, notes
 		one, err := l.read(dir, now)
 		switch {
 		case err != nil:
-			mistakes = append(mistakes, err)
+			errs = append(errs, err)
 		case one == nil:
 		case slices.ContainsFunc(found, func(i Import) bool { return i.Name == one.Name }):
-			mistakes = append(mistakes, blocked("keep only one tool's files in the directory",
+			errs = append(errs, blocked("keep only one tool's files in the directory",
 				fmt.Errorf("%s: found under kubeadm's names and under kube-aws's", one.Name)))
 		default:
 			found = append(found, *one)
@@ -63,10 +63,10 @@ func FindImports(dir fs.FS, only []string, now time.Time) (found []Import, notes
 	}
 	if only == nil || slices.Contains(only, Etcd) {
 		note, err := noteEtcd(dir, found)
-		mistakes = append(mistakes, err)
+		errs = append(errs, err)
 		notes = append(notes, note...)
 	}
-	if err := errors.Join(mistakes...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return nil, nil, err
 	}
 	if len(found) == 0 {
@@ -175,44 +175,44 @@ func noteEtcd(dir fs.FS, found []Import) ([]string, error) {
 }
 
 // CheckImport reports whether the store already holds this authority. It fails if the store holds a different one with that name.
-func (v *CAStore) CheckImport(ctx context.Context, a *Authority) (there bool, err error) {
-	record, err := v.Record(ctx, a.Name)
+func (s *CAStore) CheckImport(ctx context.Context, a *Authority) (stored bool, err error) {
+	record, err := s.Record(ctx, a.Name)
 	if errors.Is(err, ErrAbsent) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	return true, v.same(record, a)
+	return true, s.checkSame(record, a)
 }
 
-func (v *CAStore) same(record *Record, a *Authority) error {
-	now, err := record.Authority()
+func (s *CAStore) checkSame(record *Record, a *Authority) error {
+	stored, err := record.Authority()
 	if err != nil {
 		return err
 	}
-	if now.Fingerprint() == a.Fingerprint() {
+	if stored.Fingerprint() == a.Fingerprint() {
 		return nil
 	}
 	return reasons.Fail(reasons.PKIBlocked, "two authorities of one cluster lock its nodes out: to replace the one in "+
 		"the store, `rekindle pki rotate STORE begin "+a.Name+"`; to bring another cluster's, use a store of its own",
-		fmt.Errorf("authority %s: the store has %s since %s, and this is %s", a.Name, now.Fingerprint(),
+		fmt.Errorf("authority %s: the store has %s since %s, and this is %s", a.Name, stored.Fingerprint(),
 			record.Created.Format(time.RFC3339), a.Fingerprint()))
 }
 
 // Import stores an authority unless it is already stored. It fails if the store holds a different one with that name.
-func (v *CAStore) Import(ctx context.Context, a *Authority) (created bool, err error) {
-	record, err := v.Record(ctx, a.Name)
+func (s *CAStore) Import(ctx context.Context, a *Authority) (created bool, err error) {
+	record, err := s.Record(ctx, a.Name)
 	if created = errors.Is(err, ErrAbsent); created {
-		record, err = v.createRecord(ctx, a.Name, func() (*Authority, error) { return a, nil })
+		record, err = s.createRecord(ctx, a.Name, func() (*Authority, error) { return a, nil })
 	}
 	if err == nil {
-		err = v.same(record, a)
+		err = s.checkSame(record, a)
 	}
 	if err != nil {
 		return false, err
 	}
-	_, err = v.published(ctx, record) // also repairs the public bundle of an existing authority
+	_, err = s.publishRecord(ctx, record) // also repairs the public bundle of an existing authority
 	return created, err
 }
 

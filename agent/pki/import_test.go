@@ -104,22 +104,22 @@ func TestImportOrder(t *testing.T) {
 func TestImport(t *testing.T) {
 	records := newMemory()
 	records.records["etcd/main/lineage.json"] = `{"state":"running"}` // imports are for existing clusters
-	vault := testVault(records)
+	caStore := testCAStore(records)
 	mine, err := New(Kubernetes, "ECDSA-P256", year, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, want := range []bool{true, false} {
-		if created, err := vault.Import(t.Context(), mine); err != nil || created != want {
+		if created, err := caStore.Import(t.Context(), mine); err != nil || created != want {
 			t.Errorf("import %d: created %v, error %v", i, created, err)
 		}
 	}
-	if a, err := vault.Private(t.Context(), Kubernetes); err != nil || a.Fingerprint() != mine.Fingerprint() {
+	if a, err := caStore.Private(t.Context(), Kubernetes); err != nil || a.Fingerprint() != mine.Fingerprint() {
 		t.Errorf("afterwards: %v", err)
 	}
 	other := made(t, Kubernetes)
 	before := slices.Clone(records.puts)
-	_, err = vault.Import(t.Context(), other)
+	_, err = caStore.Import(t.Context(), other)
 	wantError(t, err, mine.Fingerprint())
 	wantError(t, err, other.Fingerprint())
 	wantReason(t, err, reasons.PKIBlocked, "rekindle pki rotate STORE begin kubernetes")
@@ -127,10 +127,10 @@ func TestImport(t *testing.T) {
 		t.Errorf("wrote %v", records.puts[len(before):])
 	}
 	unreadable := &scripted{memory: newMemory(), get: map[string]error{PrivateKey(Kubernetes): errServer}}
-	if _, err := testVault(unreadable).Import(t.Context(), mine); !errors.Is(err, errServer) || len(unreadable.puts) != 0 {
+	if _, err := testCAStore(unreadable).Import(t.Context(), mine); !errors.Is(err, errServer) || len(unreadable.puts) != 0 {
 		t.Errorf("a store that cannot be read: %v, wrote %v", err, unreadable.puts)
 	}
-	nameless := testVault(newMemory())
+	nameless := testCAStore(newMemory())
 	nameless.Cluster = ""
 	if _, err := nameless.Import(t.Context(), mine); err == nil {
 		t.Error("imported for no cluster")

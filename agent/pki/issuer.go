@@ -38,8 +38,8 @@ const defaultTimeout = 15 * time.Minute
 const maxWait = time.Minute
 
 // Hold returns every file of the plan's authorities and certificates (see apply.Certs).
-func (h *Issuer) Hold(ctx context.Context, p *plan.Plan, dry bool) ([]apply.Held, []string, error) {
-	b := batch{Issuer: h, dry: dry, log: cmp.Or(h.Logger, slog.New(slog.DiscardHandler)), authorities: map[string]*authorityState{}}
+func (i *Issuer) Hold(ctx context.Context, p *plan.Plan, dry bool) ([]apply.Held, []string, error) {
+	b := batch{Issuer: i, dry: dry, log: cmp.Or(i.Logger, slog.New(slog.DiscardHandler)), authorities: map[string]*authorityState{}}
 	err := b.fetch(ctx, p.Authorities)
 	if err == nil {
 		err = b.loadLeaves(p.Certs)
@@ -57,8 +57,8 @@ func (h *Issuer) Hold(ctx context.Context, p *plan.Plan, dry bool) ([]apply.Held
 	if err != nil {
 		return nil, b.warnings, err
 	}
-	if h.Observe != nil && !dry {
-		h.Observe(b.inventory())
+	if i.Observe != nil && !dry {
+		i.Observe(b.inventory())
 	}
 	return held, b.warnings, nil
 }
@@ -77,14 +77,14 @@ type batch struct {
 // warn adds a warning for the engine to log and display.
 func (b *batch) warn(text string) { b.warnings = append(b.warnings, text) }
 
-func (h *Issuer) timeout() time.Duration { return cmp.Or(h.Timeout, defaultTimeout) }
+func (i *Issuer) timeout() time.Duration { return cmp.Or(i.Timeout, defaultTimeout) }
 
 // file returns a file's content, or nil if path is empty or does not exist.
-func (h *Issuer) file(path string) ([]byte, error) {
+func (i *Issuer) file(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := h.Read(path)
+	data, err := i.Read(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil

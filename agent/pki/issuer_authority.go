@@ -23,7 +23,7 @@ type authorityState struct {
 	// The state on disk: the file contents (nil if missing), the parsed authority (nil if unreadable) and any parse error.
 	certPEM, keyPEM, signerPEM []byte
 	disk                       *Authority
-	broken                     error
+	parseErr                   error
 
 	desired *Authority // the desired state; nil in a dry run with nothing on disk
 	warning string
@@ -74,34 +74,34 @@ func loadAuthority(want plan.Authority, read func(path string) ([]byte, error)) 
 		}
 	}
 	found := &Authority{Name: want.Name}
-	if a.broken = found.parseBundle(a.certPEM); a.broken != nil {
+	if a.parseErr = found.parseBundle(a.certPEM); a.parseErr != nil {
 		return a, nil
 	}
 	a.disk = found
 	if want.Key != "" {
-		found.Key, a.broken = ParseKey(a.keyPEM)
+		found.Key, a.parseErr = ParseKey(a.keyPEM)
 	}
 	return a, nil
 }
 
 // refresh fetches the authority from the source. If that fails, it falls back to a usable copy on disk.
 func (b *batch) refresh(ctx context.Context, a *authorityState) error {
-	limit, alone := b.timeout(), a.checkDisk()
-	if alone == nil {
+	limit, diskErr := b.timeout(), a.checkDisk()
+	if diskErr == nil {
 		limit = min(limit, maxWait)
 	}
 	name := "pki: " + a.want.Name
-	asking, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s: timed out after %s: %w", name, limit, context.DeadlineExceeded))
+	fetchCtx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s: timed out after %s: %w", name, limit, context.DeadlineExceeded))
 	defer cancel()
-	wait := progress.WaitingOn(asking, name, "the authority, from the store")
+	wait := progress.WaitingOn(fetchCtx, name, "the authority, from the store")
 	defer wait.Done()
-	fresh, err := b.read(asking, a, wait)
+	fetched, err := b.read(fetchCtx, a, wait)
 	switch {
 	case err == nil:
-		return a.adopt(fresh)
+		return a.adopt(fetched)
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case alone != nil:
+	case diskErr != nil:
 		return fmt.Errorf("authority %s: %w", a.want.Name, err)
 	}
 	a.desired = a.disk
@@ -111,8 +111,8 @@ func (b *batch) refresh(ctx context.Context, a *authorityState) error {
 
 // checkDisk returns an error if the copy on disk is unusable without the store.
 func (a *authorityState) checkDisk() error {
-	if a.broken != nil {
-		return a.broken
+	if a.parseErr != nil {
+		return a.parseErr
 	}
 	return a.disk.Check(time.Now())
 }
@@ -123,9 +123,9 @@ func (b *batch) read(ctx context.Context, a *authorityState, wait *progress.Ongo
 		return b.Source.Private(ctx, a.want.Name)
 	}
 	for n := 0; ; n++ {
-		fresh, err := b.Source.Public(ctx, a.want.Name)
+		fetched, err := b.Source.Public(ctx, a.want.Name)
 		if !errors.Is(err, ErrAbsent) || a.disk != nil { // with a copy on disk, it was already created, so waiting is pointless
-			return fresh, err
+			return fetched, err
 		}
 		wait.Update(err.Error())
 		if sleep.For(ctx, sleep.Backoff(n, time.Second, 8*time.Second)) != nil {
@@ -137,23 +137,23 @@ func (b *batch) read(ctx context.Context, a *authorityState, wait *progress.Ongo
 
 // adopt accepts the source's authority, unless that would move a master to another cluster. After a rotation, the source either shares
 // a certificate with the disk or lists the disk's fingerprint as retired. A node without the key accepts any authority, with a warning.
-func (a *authorityState) adopt(fresh *Authority) error {
-	if a.want.Key != "" && fresh.Key == nil {
+func (a *authorityState) adopt(fetched *Authority) error {
+	if a.want.Key != "" && fetched.Key == nil {
 		return fmt.Errorf("authority %s: it came without its key", a.want.Name)
 	}
-	if err := fresh.validate(); err != nil {
+	if err := fetched.validate(); err != nil {
 		return fmt.Errorf("authority %s: %w", a.want.Name, err)
 	}
-	if a.disk != nil && !related(a.disk, fresh) && !slices.Contains(fresh.Retired, a.disk.Fingerprint()) {
+	if a.disk != nil && !related(a.disk, fetched) && !slices.Contains(fetched.Retired, a.disk.Fingerprint()) {
 		err := fmt.Errorf("authority %s: the store has another one (%.16s) than %s (%.16s)",
-			a.want.Name, fresh.Fingerprint(), a.want.Path, a.disk.Fingerprint())
+			a.want.Name, fetched.Fingerprint(), a.want.Path, a.disk.Fingerprint())
 		if a.want.Key != "" {
 			return reasons.Fail(reasons.PKIBlocked, "correct `store`, or put the cluster's authority back; if it was replaced by "+
 				"hand, move "+a.want.Path+" away", err)
 		}
 		a.warning = err.Error() + ": using the one from the store"
 	}
-	a.desired = fresh
+	a.desired = fetched
 	return nil
 }
 
@@ -174,15 +174,15 @@ func related(a, b *Authority) bool {
 }
 
 // changeReason returns why a file must be written, or "" if it is up to date.
-func (a *authorityState) changeReason(disk, fresh []byte) string {
+func (a *authorityState) changeReason(disk, fetched []byte) string {
 	switch {
 	case disk == nil:
 		return "none yet"
 	case len(bytes.TrimSpace(disk)) == 0:
 		return "its file is empty"
-	case bytes.Equal(disk, fresh):
+	case bytes.Equal(disk, fetched):
 		return ""
-	case a.broken != nil:
+	case a.parseErr != nil:
 		return "its file is damaged"
 	}
 	return "it differs from the cluster's"

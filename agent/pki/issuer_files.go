@@ -74,7 +74,7 @@ func (a *authorityState) signer() []byte {
 	if a.desired == nil || len(a.desired.Certificates) == 0 {
 		return nil
 	}
-	return leafPEM(a.desired.Certificates[0])
+	return encodeCertificate(a.desired.Certificates[0])
 }
 
 // content returns the certificate's file and, if it changed, the reason.
@@ -110,27 +110,27 @@ func (b *batch) readBack(held []apply.Held) error {
 		if !fresh[a.want.Path] && !fresh[a.want.Key] {
 			continue
 		}
-		again, err := loadAuthority(a.want, read)
+		reloaded, err := loadAuthority(a.want, read)
 		if err == nil {
-			err = again.broken
+			err = reloaded.parseErr
 		}
 		if err == nil {
-			err = again.disk.validate()
+			err = reloaded.disk.validate()
 		}
 		if err != nil {
 			return fmt.Errorf("pki: authority %s: read back: %w", a.want.Name, err)
 		}
 	}
 	for _, leaf := range b.leaves {
-		again := *leaf
+		reloaded := *leaf
 		if !fresh[leaf.Path] {
 			continue
 		}
-		if err := again.load(read); err != nil {
+		if err := reloaded.load(read); err != nil {
 			return fmt.Errorf("pki: certificate %s: read back: %w", leaf.Path, err)
 		}
-		if again.verdict.State == Bad {
-			return fmt.Errorf("pki: certificate %s: read back: %s", leaf.Path, again.verdict.Why)
+		if reloaded.verdict.State == Bad {
+			return fmt.Errorf("pki: certificate %s: read back: %s", leaf.Path, reloaded.verdict.Why)
 		}
 	}
 	return nil

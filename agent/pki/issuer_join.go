@@ -16,24 +16,24 @@ import (
 func (b *batch) join(ctx context.Context) error {
 	var errs []error
 	for _, name := range Names {
-		var asking []*leafState
+		var pending []*leafState
 		for _, leaf := range b.leaves {
 			if leaf.Join != "" && leaf.Authority == name && leaf.verdict.State != Good {
-				asking = append(asking, leaf)
+				pending = append(pending, leaf)
 			}
 		}
-		if len(asking) > 0 {
-			errs = append(errs, b.request(ctx, b.authorities[name].desired.Certificates, asking))
+		if len(pending) > 0 {
+			errs = append(errs, b.request(ctx, b.authorities[name].desired.Certificates, pending))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (b *batch) request(ctx context.Context, roots []*x509.Certificate, asking []*leafState) error {
-	keys := make([]crypto.Signer, len(asking))
-	requests := make([]Request, len(asking))
+func (b *batch) request(ctx context.Context, roots []*x509.Certificate, pending []*leafState) error {
+	keys := make([]crypto.Signer, len(pending))
+	requests := make([]Request, len(pending))
 	limit := min(b.timeout(), maxWait)
-	for i, leaf := range asking {
+	for i, leaf := range pending {
 		if leaf.verdict.State == Bad {
 			limit = b.timeout()
 		}
@@ -48,10 +48,10 @@ func (b *batch) request(ctx context.Context, roots []*x509.Certificate, asking [
 	}
 	signed, err := b.send(ctx, limit, roots, requests)
 	if err != nil {
-		return b.joinFailed(asking, err)
+		return b.joinFailed(pending, err)
 	}
 	var errs []error
-	for i, leaf := range asking {
+	for i, leaf := range pending {
 		if err := b.acceptSigned(leaf, signed[i], keys[i]); err != nil {
 			errs = append(errs, b.renewalFailed(leaf, err))
 		}
@@ -61,9 +61,9 @@ func (b *batch) request(ctx context.Context, roots []*x509.Certificate, asking [
 
 // joinFailed handles a failed join request. Certificates that are still usable get a warning. The others share one error, since the
 // cause is the same.
-func (b *batch) joinFailed(asking []*leafState, err error) error {
+func (b *batch) joinFailed(pending []*leafState, err error) error {
 	var bad []*leafState
-	for _, leaf := range asking {
+	for _, leaf := range pending {
 		if leaf.verdict.State == Bad {
 			bad = append(bad, leaf)
 		} else if err := b.renewalFailed(leaf, err); err != nil {
@@ -84,10 +84,10 @@ func (b *batch) send(ctx context.Context, limit time.Duration, roots []*x509.Cer
 	if b.Issuer.Join == nil {
 		return nil, errors.New("this node neither signs it nor knows how to ask a master")
 	}
-	sending, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("join: timed out after %s: %w", limit, context.DeadlineExceeded))
+	sendCtx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("join: timed out after %s: %w", limit, context.DeadlineExceeded))
 	defer cancel()
-	defer progress.Waiting(sending, "pki: join", "a master that signs this node's certificates")()
-	signed, err := b.Issuer.Join.Join(sending, roots, requests)
+	defer progress.Waiting(sendCtx, "pki: join", "a master that signs this node's certificates")()
+	signed, err := b.Issuer.Join.Join(sendCtx, roots, requests)
 	switch {
 	case err != nil:
 		return nil, err // even on timeout, because err includes the masters' responses

@@ -54,26 +54,26 @@ func (l *leafState) load(read func(path string) ([]byte, error)) error {
 	if err != nil {
 		return err
 	}
-	var broken error
+	var parseErr error
 	switch {
 	case l.Cert.Key != "":
 		l.Certificate = data
 		l.Leaf.Key, err = read(l.Cert.Key)
 	case data == nil:
 	case l.Kubeconfig != "":
-		l.Certificate, l.Leaf.Key, broken = ParseKubeconfig(data)
-		if broken == nil && (l.Certificate == nil || l.Leaf.Key == nil) {
-			broken = errors.New("kubeconfig: it embeds no certificate, or no key")
+		l.Certificate, l.Leaf.Key, parseErr = ParseKubeconfig(data)
+		if parseErr == nil && (l.Certificate == nil || l.Leaf.Key == nil) {
+			parseErr = errors.New("kubeconfig: it embeds no certificate, or no key")
 		}
 	default:
-		l.Certificate, l.Leaf.Key, broken = split(data)
+		l.Certificate, l.Leaf.Key, parseErr = splitPEM(data)
 	}
 	if err != nil {
 		return err
 	}
 	l.verdict = Evaluate(l.Leaf, time.Now())
-	if broken != nil {
-		l.verdict = Verdict{State: Bad, Why: broken.Error()}
+	if parseErr != nil {
+		l.verdict = Verdict{State: Bad, Why: parseErr.Error()}
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (b *batch) accept(leaf *leafState, cert *x509.Certificate, key crypto.Signe
 		return err
 	}
 	fresh := leaf.Leaf
-	fresh.Certificate, fresh.Key = leafPEM(cert), private
+	fresh.Certificate, fresh.Key = encodeCertificate(cert), private
 	verdict := Evaluate(fresh, time.Now())
 	early := time.Now().Before(cert.NotBefore)
 	switch {
@@ -150,14 +150,14 @@ func (b *batch) renewalFailed(leaf *leafState, err error) error {
 // warnExpiring warns about CAs that expire within a certificate's normal lifetime. New certificates are then cut short and expire
 // with the CA.
 func (b *batch) warnExpiring() {
-	ending := map[string]bool{}
+	warned := map[string]bool{}
 	for _, leaf := range b.leaves {
 		a := leaf.authority
-		if a.desired.Key == nil || len(a.desired.Certificates) == 0 || ending[a.want.Name] {
+		if a.desired.Key == nil || len(a.desired.Certificates) == 0 || warned[a.want.Name] {
 			continue
 		}
 		if ca := a.desired.Certificates[0]; time.Now().Add(leaf.Spec.Life).After(ca.NotAfter) {
-			ending[a.want.Name] = true
+			warned[a.want.Name] = true
 			b.warn(fmt.Sprintf("authority %s: it expires on %s, and every certificate with it: replace it: rekindle pki rotate STORE begin %[1]s",
 				a.want.Name, formatTime(ca.NotAfter)))
 		}

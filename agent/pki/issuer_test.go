@@ -303,7 +303,7 @@ func TestHoldKeepsKeysSecret(t *testing.T) {
 	for path, content := range disk {
 		cut := maps.Clone(disk)
 		cut[path] = content[:2*len(content)/3]
-		_, key, _ := split(content)
+		_, key, _ := splitPEM(content)
 		line := "no key in this file"
 		if lines := strings.Split(string(key), "\n"); len(lines) > 1 {
 			line = lines[1]

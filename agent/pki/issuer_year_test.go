@@ -29,7 +29,7 @@ type yearNode struct {
 	name    string
 	plan    *plan.Plan
 	disk    testDisk
-	holder  *Issuer
+	issuer  *Issuer
 	phase   time.Duration // resync offset within the hour
 	off     []window
 	issued  map[string][]time.Duration // issue times by path
@@ -57,7 +57,7 @@ func newYear(t *testing.T, source *testSource) []*yearNode {
 	add := func(name string, p *plan.Plan, off ...window) {
 		node := &yearNode{name: name, plan: p, disk: testDisk{}, off: off, issued: map[string][]time.Duration{}}
 		node.phase = time.Duration(len(nodes)) * 11 * time.Minute
-		node.holder = &Issuer{Source: source, Read: node.disk.read, Instance: name, Timeout: 10 * time.Minute}
+		node.issuer = &Issuer{Source: source, Read: node.disk.read, Instance: name, Timeout: 10 * time.Minute}
 		nodes = append(nodes, node)
 	}
 	master := newMaster(t, source, minionPlan())
@@ -67,7 +67,7 @@ func newYear(t *testing.T, source *testSource) []*yearNode {
 	add("i-1b", minionPlan(), window{50 * testDay, 110 * testDay})
 	add("i-1c", minionPlan(), window{175 * testDay, 235 * testDay}) // off for the whole rotation
 	for _, node := range nodes[2:] {
-		node.holder.Join = master
+		node.issuer.Join = master
 	}
 	return nodes
 }
@@ -81,7 +81,7 @@ func TestYear(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := newSource(t)
 		nodes := newYear(t, source)
-		master := nodes[2].holder.Join.(*testMaster)
+		master := nodes[2].issuer.Join.(*testMaster)
 		began := time.Now()
 		old := source.authorities[Kubernetes]
 		next := testAuthority(t, Kubernetes, 3650*testDay, began)
@@ -123,7 +123,7 @@ func (n *yearNode) resync(t *testing.T, at time.Duration) {
 		n.running = false
 		return
 	}
-	held, warnings, err := n.holder.Hold(t.Context(), n.plan, false)
+	held, warnings, err := n.issuer.Hold(t.Context(), n.plan, false)
 	if err != nil {
 		if n.running {
 			t.Errorf("day %d: %s: %v", at/testDay, n.name, err)

@@ -118,9 +118,9 @@ func parseKeyBlock(block *pem.Block) (crypto.Signer, error) {
 
 var errDamaged = errors.New("it is not PEM, or cut off")
 
-// eachBlock calls see for every PEM block and ignores text before a block. A truncated block or trailing text is an error, so that a
+// eachBlock calls visit for every PEM block and ignores text before a block. A truncated block or trailing text is an error, so that a
 // partially written file is not mistaken for a shorter one.
-func eachBlock(data []byte, see func(*pem.Block) error) error {
+func eachBlock(data []byte, visit func(*pem.Block) error) error {
 	if len(data) > maxPEM {
 		return fmt.Errorf("%d bytes: the limit is %d", len(data), maxPEM)
 	}
@@ -134,7 +134,7 @@ func eachBlock(data []byte, see func(*pem.Block) error) error {
 		if block == nil {
 			return errDamaged
 		}
-		if err := see(block); err != nil {
+		if err := visit(block); err != nil {
 			return err
 		}
 		data = rest
@@ -146,8 +146,8 @@ func eachBlock(data []byte, see func(*pem.Block) error) error {
 	return nil
 }
 
-// publicPEM encodes a key accepted by validatePublicKey. It returns nil if the key cannot be encoded.
-func publicPEM(public crypto.PublicKey) []byte {
+// encodePublicKey encodes a key accepted by validatePublicKey. It returns nil if the key cannot be encoded.
+func encodePublicKey(public crypto.PublicKey) []byte {
 	der, err := x509.MarshalPKIXPublicKey(public)
 	if err != nil {
 		return nil
@@ -155,13 +155,13 @@ func publicPEM(public crypto.PublicKey) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: publicBlock, Bytes: der})
 }
 
-// leafPEM encodes a certificate as PEM.
-func leafPEM(cert *x509.Certificate) []byte {
+// encodeCertificate encodes a certificate as PEM.
+func encodeCertificate(cert *x509.Certificate) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: cert.Raw})
 }
 
-// split separates the certificates from the key in a combined file, such as kubelet-client-current.pem.
-func split(data []byte) (certs, key []byte, err error) {
+// splitPEM separates the certificates from the key in a combined file, such as kubelet-client-current.pem.
+func splitPEM(data []byte) (certs, key []byte, err error) {
 	var certificates, others bytes.Buffer
 	err = eachBlock(data, func(block *pem.Block) error {
 		into := &others

@@ -26,7 +26,7 @@ type Record struct {
 	Name    string    `json:"name"`
 	Cluster string    `json:"cluster"`
 	Created time.Time `json:"created"`
-	Holder  Writer    `json:"holder"`
+	Writer  Writer    `json:"holder"`
 	// Rotation is nil unless a rotation is in progress.
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// Generations holds all trusted generations. The first one signs.
@@ -75,13 +75,13 @@ func PublicKey(name string) string {
 func newRecord(cluster, instance string, a *Authority, now time.Time) (*Record, error) {
 	r := &Record{
 		Version: recordVersion, Name: a.Name, Cluster: cluster, Created: now.UTC().Truncate(time.Second),
-		Holder: Writer{Instance: instance, Nonce: nonce()},
+		Writer: Writer{Instance: instance, Nonce: nonce()},
 	}
 	for _, certificate := range a.Certificates {
-		r.Generations = append(r.Generations, Generation{Certificate: string(leafPEM(certificate))})
+		r.Generations = append(r.Generations, Generation{Certificate: string(encodeCertificate(certificate))})
 	}
 	for _, key := range a.Keys {
-		r.Generations = append(r.Generations, Generation{PublicKey: string(publicPEM(key))})
+		r.Generations = append(r.Generations, Generation{PublicKey: string(encodePublicKey(key))})
 	}
 	private, err := a.KeyPEM()
 	if err != nil {
@@ -148,7 +148,7 @@ func (r *Record) validate() error {
 		return err
 	}
 	switch {
-	case r.Holder.Nonce == "":
+	case r.Writer.Nonce == "":
 		return errors.New("it has no holder")
 	case len(r.Generations) == 0 || len(r.Generations) > maxGenerations:
 		return fmt.Errorf("%d generations: want 1 to %d", len(r.Generations), maxGenerations)

@@ -78,7 +78,7 @@ func TestRefusedRecords(t *testing.T) {
 		"another cluster": {func(r *Record) { r.Cluster = "dev" }, `the record of cluster "dev" in the store of "prod"`, "a store of its own"},
 		"another name":    {func(r *Record) { r.Name = Etcd }, `the record of authority "etcd"`, "older version"},
 		"a newer version": {func(r *Record) { r.Version = 2 }, "a record of version 2; this agent knows 1", "newer one"},
-		"no holder":       {func(r *Record) { r.Holder = Writer{} }, "no holder", "older version"},
+		"no holder":       {func(r *Record) { r.Writer = Writer{} }, "no holder", "older version"},
 		"no generation":   {func(r *Record) { r.Generations = nil }, "0 generations", "older version"},
 		"no key":          {func(r *Record) { r.Generations[0].Key = "" }, "no private key", "older version"},
 		"another's key":   {func(r *Record) { r.Generations[0].Key = KeyText(key) }, "does not fit", "older version"},

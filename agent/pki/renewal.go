@@ -132,8 +132,8 @@ func issuerOf(cert *x509.Certificate, trusted []*x509.Certificate) *x509.Certifi
 // renewAt returns a certificate's renewal time: two thirds into its actual or configured lifetime, whichever is shorter. It adds up to
 // 5% of the lifetime as jitter, so that nodes launched together do not renew together.
 func renewAt(cert *x509.Certificate, life time.Duration, seed string) time.Time {
-	if own := cert.NotAfter.Sub(cert.NotBefore); life <= 0 || own < life {
-		life = own
+	if actual := cert.NotAfter.Sub(cert.NotBefore); life <= 0 || actual < life {
+		life = actual
 	}
 	share := 1.0
 	if sum := sha256.Sum256([]byte(seed)); seed != "" {

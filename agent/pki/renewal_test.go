@@ -22,7 +22,7 @@ func testLeaf(t testing.TB, authority *Authority, spec Spec, at time.Time) Leaf 
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Leaf{Certificate: leafPEM(cert), Key: private, Spec: spec, Trusted: authority.Certificates, Seed: "i-1 /a.crt"}
+	return Leaf{Certificate: encodeCertificate(cert), Key: private, Spec: spec, Trusted: authority.Certificates, Seed: "i-1 /a.crt"}
 }
 
 func TestJudge(t *testing.T) {

@@ -70,7 +70,7 @@ func (r *Record) begin(fresh *Authority, now time.Time) (*Record, error) {
 	if len(r.Generations) == maxGenerations {
 		return nil, errors.New("begin: too many generations")
 	}
-	added, err := newRecord(r.Cluster, r.Holder.Instance, fresh, now)
+	added, err := newRecord(r.Cluster, r.Writer.Instance, fresh, now)
 	if err != nil {
 		return nil, fmt.Errorf("begin: %w", err)
 	}
@@ -86,7 +86,7 @@ func (r *Record) promote(guard Guard, now time.Time) (*Record, error) {
 		return nil, r.wrongStep("promote")
 	}
 	if left := guard.Settle - now.Sub(r.Rotation.Since); left > 0 && !guard.Force {
-		return nil, refuse("promote", left, "nodes that do not trust the new generation yet would refuse what it signs",
+		return nil, tooEarly("promote", left, "nodes that do not trust the new generation yet would refuse what it signs",
 			fmt.Sprintf("wait until every node has resynced, at %s", now.Add(left).UTC().Format(time.RFC3339)))
 	}
 	at, err := r.find(r.Rotation.Other)
@@ -110,7 +110,7 @@ func (r *Record) finish(guard Guard, now time.Time) (*Record, error) {
 		return nil, r.wrongStep("finish")
 	}
 	if left := guard.Life - now.Sub(r.Rotation.Since); left > 0 && !guard.Force {
-		return nil, refuse("finish", left, "certificates and tokens that the old generation signed would be refused",
+		return nil, tooEarly("finish", left, "certificates and tokens that the old generation signed would be refused",
 			fmt.Sprintf("wait until the last of them has been renewed, at %s", now.Add(left).UTC().Format(time.RFC3339)))
 	}
 	out, err := r.without(r.Rotation.Other)
@@ -155,7 +155,7 @@ func (r *Record) wrongStep(step string) error {
 // ErrTooEarly means that a rotation step was refused but will be allowed later.
 var ErrTooEarly = errors.New("too early")
 
-func refuse(step string, left time.Duration, breaks, remedy string) error {
+func tooEarly(step string, left time.Duration, consequence, remedy string) error {
 	return reasons.Fail(reasons.PKIBlocked, remedy+"; or give --force to accept this",
-		fmt.Errorf("%s: %w by %s: %s", step, ErrTooEarly, left.Round(time.Second), breaks))
+		fmt.Errorf("%s: %w by %s: %s", step, ErrTooEarly, left.Round(time.Second), consequence))
 }

@@ -127,29 +127,29 @@ func TestGuards(t *testing.T) {
 func TestRotateOverABadNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		records := &scripted{memory: newMemory(), put: map[string][]error{}}
-		vault := testVault(records)
-		if _, err := vault.Private(t.Context(), Etcd); err != nil {
+		caStore := testCAStore(records)
+		if _, err := caStore.Private(t.Context(), Etcd); err != nil {
 			t.Fatal(err)
 		}
 		records.put[PrivateKey(Etcd)] = []error{store.ErrConflict, store.ErrConflict}
-		if _, err := vault.Rotate(t.Context(), Etcd, StepBegin, guard); err != nil {
+		if _, err := caStore.Rotate(t.Context(), Etcd, StepBegin, guard); err != nil {
 			t.Fatal(err)
 		}
 		records.put[PrivateKey(Etcd)] = []error{&lostConflict{}}
-		record, err := vault.Rotate(t.Context(), Etcd, StepPromote, Guard{Force: true})
+		record, err := caStore.Rotate(t.Context(), Etcd, StepPromote, Guard{Force: true})
 		if err != nil || record.Rotation.Step != Promoted {
 			t.Fatalf("%+v, error %v", record, err)
 		}
 		records.put[PrivateKey(Etcd)] = []error{errServer}
-		_, err = vault.Rotate(t.Context(), Etcd, StepFinish, Guard{Force: true})
+		_, err = caStore.Rotate(t.Context(), Etcd, StepFinish, Guard{Force: true})
 		wantReason(t, err, reasons.StoreUnreached, "")
 		if n := count(records.puts, PrivateKey(Etcd)); n != 3 {
 			t.Errorf("written %d times, want 3: created, begun, promoted", n)
 		}
-		if _, err := vault.Rotate(t.Context(), Etcd, "pause", guard); err == nil {
+		if _, err := caStore.Rotate(t.Context(), Etcd, "pause", guard); err == nil {
 			t.Error("took a step that does not exist")
 		}
-		if _, err := vault.Rotate(t.Context(), FrontProxy, StepBegin, guard); !errors.Is(err, ErrAbsent) {
+		if _, err := caStore.Rotate(t.Context(), FrontProxy, StepBegin, guard); !errors.Is(err, ErrAbsent) {
 			t.Errorf("rotated what is not there: %v", err)
 		}
 	})

@@ -53,7 +53,7 @@ func (k *fakeKMS) decrypt(_ context.Context, in *kms.DecryptInput, _ ...func(*km
 
 func TestSealedRecord(t *testing.T) {
 	records, box := newMemory(), newKMS()
-	sealing := testVault(records)
+	sealing := testCAStore(records)
 	sealing.Seal = box.sealer()
 	a, err := sealing.Private(t.Context(), Etcd)
 	if err != nil {
@@ -69,7 +69,7 @@ func TestSealedRecord(t *testing.T) {
 			t.Errorf("wrapped %d bytes under %v", len(in.Plaintext), in.EncryptionContext)
 		}
 	}
-	plain := testVault(records) // has no KMS key configured, but can still unseal
+	plain := testCAStore(records) // has no KMS key configured, but can still unseal
 	plain.Seal = &Sealer{Encrypt: box.encrypt, Decrypt: box.decrypt}
 	again, err := plain.Private(t.Context(), Etcd)
 	if err != nil || !keyMatches(again.Key, a.Key.Public()) {
@@ -81,34 +81,34 @@ func TestSealedRecord(t *testing.T) {
 	if strings.Contains(records.records[PrivateKey(Etcd)], "PRIVATE KEY") {
 		t.Error("a rotation without a configured seal left the keys in clear")
 	}
-	_, err = testVault(records).Private(t.Context(), Etcd)
+	_, err = testCAStore(records).Private(t.Context(), Etcd)
 	wantReason(t, err, reasons.PKIBlocked, "let this node reach KMS")
 }
 
 func TestReseal(t *testing.T) {
 	records, box := newMemory(), newKMS()
-	a, err := testVault(records).Private(t.Context(), ServiceAccount)
+	a, err := testCAStore(records).Private(t.Context(), ServiceAccount)
 	if err != nil {
 		t.Fatal(err)
 	}
-	vault := testVault(records)
-	vault.Seal = box.sealer()
+	caStore := testCAStore(records)
+	caStore.Seal = box.sealer()
 	for i, want := range []bool{true, false} {
-		if changed, err := vault.Reseal(t.Context(), ServiceAccount, false); err != nil || changed != want {
+		if changed, err := caStore.Reseal(t.Context(), ServiceAccount, false); err != nil || changed != want {
 			t.Errorf("seal %d: changed %v, error %v", i, changed, err)
 		}
 	}
 	before := records.records[PrivateKey(ServiceAccount)]
-	if changed, err := vault.Reseal(t.Context(), ServiceAccount, true); err != nil || !changed || records.records[PrivateKey(ServiceAccount)] == before {
+	if changed, err := caStore.Reseal(t.Context(), ServiceAccount, true); err != nil || !changed || records.records[PrivateKey(ServiceAccount)] == before {
 		t.Errorf("again: changed %v, error %v", changed, err)
 	}
-	if b, err := vault.Private(t.Context(), ServiceAccount); err != nil || !keyMatches(b.Key, a.Key.Public()) {
+	if b, err := caStore.Private(t.Context(), ServiceAccount); err != nil || !keyMatches(b.Key, a.Key.Public()) {
 		t.Errorf("opened: %v", err)
 	}
-	if _, err := vault.Reseal(t.Context(), Etcd, false); !errors.Is(err, ErrAbsent) {
+	if _, err := caStore.Reseal(t.Context(), Etcd, false); !errors.Is(err, ErrAbsent) {
 		t.Errorf("what is not there: %v", err)
 	}
-	_, err = testVault(records).Reseal(t.Context(), ServiceAccount, false)
+	_, err = testCAStore(records).Reseal(t.Context(), ServiceAccount, false)
 	wantReason(t, err, reasons.PKIBlocked, "--kms-key")
 }
 
@@ -180,8 +180,8 @@ func TestSealErrors(t *testing.T) {
 	}
 	box := newKMS()
 	box.refuses = &smithy.GenericAPIError{Code: "AccessDeniedException"}
-	vault := testVault(newMemory())
-	vault.Seal = box.sealer()
-	_, err := vault.Private(t.Context(), Etcd)
+	caStore := testCAStore(newMemory())
+	caStore.Seal = box.sealer()
+	_, err := caStore.Private(t.Context(), Etcd)
 	wantReason(t, err, reasons.PKIBlocked, "kms:Encrypt on alias/pki")
 }

@@ -101,5 +101,5 @@ func IssueUser(authority *Authority, name string, groups []string, life time.Dur
 		return nil, nil, until, err
 	}
 	key, err = keyutil.MarshalPrivateKeyToPEM(private)
-	return leafPEM(issued), key, issued.NotAfter, err
+	return encodeCertificate(issued), key, issued.NotAfter, err
 }

@@ -120,11 +120,11 @@ func canonical(names []string) []string {
 		}
 		result = append(result, strings.ToLower(name))
 	}
-	return set(result)
+	return sortedSet(result)
 }
 
-// set sorts and deduplicates texts.
-func set(texts []string) []string {
+// sortedSet sorts and deduplicates texts.
+func sortedSet(texts []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(texts)))
 }
 
@@ -133,7 +133,7 @@ func (s Spec) differs(subject pkix.Name, names []string) string {
 	switch {
 	case subject.CommonName != s.CommonName:
 		return "common name"
-	case !slices.Equal(set(subject.Organization), set(s.Organizations)):
+	case !slices.Equal(sortedSet(subject.Organization), sortedSet(s.Organizations)):
 		return "organizations"
 	case len(subject.Names) != len(subject.Organization)+min(1, len(subject.CommonName)):
 		return "subject" // it has attributes that no spec can ask for

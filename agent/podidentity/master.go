@@ -49,11 +49,11 @@ func (m *Master) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if refusal != nil {
 		m.Logger.Warn("a pod gets no credentials", "reason", refusal.Code, "error", refusal.Message, "address", r.RemoteAddr)
 	}
-	answer(w, credentials, refusal)
+	respond(w, credentials, refusal)
 }
 
-// answer writes a response, which has the same form for SDKs and nodes.
-func answer(w http.ResponseWriter, credentials *Credentials, refusal *Refusal) {
+// respond writes a response, which has the same form for SDKs and nodes.
+func respond(w http.ResponseWriter, credentials *Credentials, refusal *Refusal) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	if refusal != nil {
@@ -69,11 +69,11 @@ func (m *Master) credentials(r *http.Request) (*Credentials, *Refusal) {
 	if refusal != nil {
 		return nil, refusal
 	}
-	var ask Request
-	if err := json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(&ask); err != nil || ask.Token == "" {
+	var input Request
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(&input); err != nil || input.Token == "" {
 		return nil, refuse("NotUnderstood", "the request has no token")
 	}
-	review, err := m.Review(r.Context(), authentication.TokenReviewSpec{Token: ask.Token, Audiences: []string{audience}})
+	review, err := m.Review(r.Context(), authentication.TokenReviewSpec{Token: input.Token, Audiences: []string{audience}})
 	if err != nil {
 		return nil, refuse("Unavailable", "TokenReview: %v", err)
 	}
@@ -120,11 +120,11 @@ func (m *Master) node(r *http.Request) (string, *Refusal) {
 }
 
 func (m *Master) assume(ctx context.Context, role, session string, tags map[string]string) (*Credentials, *Refusal) {
-	ask := &sts.AssumeRoleInput{RoleArn: &role, RoleSessionName: &session, DurationSeconds: aws.Int32(sessionSeconds)}
+	input := &sts.AssumeRoleInput{RoleArn: &role, RoleSessionName: &session, DurationSeconds: aws.Int32(sessionSeconds)}
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		ask.Tags = append(ask.Tags, types.Tag{Key: aws.String(key), Value: aws.String(tags[key])})
+		input.Tags = append(input.Tags, types.Tag{Key: aws.String(key), Value: aws.String(tags[key])})
 	}
-	out, err := m.Assume(ctx, ask)
+	out, err := m.Assume(ctx, input)
 	if refused, ok := errors.AsType[smithy.APIError](err); ok && strings.HasPrefix(refused.ErrorCode(), "AccessDenied") {
 		return nil, refuse("RoleRefused", "%s: %s: its trust policy, and the policy of the masters, have to allow sts:AssumeRole and sts:TagSession",
 			role, refused.ErrorCode())

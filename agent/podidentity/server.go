@@ -68,29 +68,29 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	token := strings.TrimSpace(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
 	if token == "" {
-		answer(w, nil, refuse("BadToken", "the request has no token: does the pod have AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE?"))
+		respond(w, nil, refuse("BadToken", "the request has no token: does the pod have AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE?"))
 		return
 	}
 	address, _, _ := net.SplitHostPort(r.RemoteAddr)
 	credentials, refusal := s.lookup(r.Context(), address, token)
-	answer(w, credentials, refusal)
+	respond(w, credentials, refusal)
 }
 
 // lookup returns a token's credentials. While no master answers, it returns cached ones until they expire.
 func (s *Server) lookup(ctx context.Context, address, token string) (*Credentials, *Refusal) {
 	key := fmt.Sprintf("%x", sha256.Sum256([]byte(token)))
 	var cached *Credentials
-	var impatient <-chan time.Time
+	var timeout <-chan time.Time
 	if found, ok := s.credentials.Get(key); ok && time.Now().Before(found.(*Credentials).Expiration) {
 		if cached = found.(*Credentials); time.Until(cached.Expiration) > refreshBefore {
 			return cached, nil
 		}
-		impatient = time.After(refreshWait)
+		timeout = time.After(refreshWait)
 	}
 	// The request outlives this caller: its retry, or another process of the pod, gets the result.
 	done := s.requests.DoChan(key, func() (any, error) { return s.refresh(context.WithoutCancel(ctx), address, key, token) })
 	select {
-	case <-impatient:
+	case <-timeout:
 		return cached, nil
 	case result := <-done:
 		refusal, refused := errors.AsType[*Refusal](result.Err)
@@ -116,7 +116,7 @@ func (s *Server) refresh(ctx context.Context, address, key, token string) (*Cred
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*masterTimeout)
 	defer cancel()
-	credentials, err := s.ask(ctx, token)
+	credentials, err := s.fetch(ctx, token)
 	if err == nil {
 		s.credentials.Add(key, credentials)
 		return credentials, nil
@@ -132,8 +132,8 @@ func (s *Server) refresh(ctx context.Context, address, key, token string) (*Cred
 	return nil, refusal
 }
 
-// ask tries the masters in order until one gives a final answer.
-func (s *Server) ask(ctx context.Context, token string) (*Credentials, error) {
+// fetch tries the masters in order until one gives a final answer.
+func (s *Server) fetch(ctx context.Context, token string) (*Credentials, error) {
 	masters, err := s.masters(ctx)
 	if err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func (s *Server) ask(ctx context.Context, token string) (*Credentials, error) {
 	}
 	errs := []error{errors.New("no master answered")}
 	for _, master := range masters {
-		credentials, err := askOne(ctx, client, master, body)
+		credentials, err := fetchFrom(ctx, client, master, body)
 		if refusal := (*Refusal)(nil); err == nil || errors.As(err, &refusal) && !refusal.temporary() {
 			return credentials, err
 		}
@@ -158,7 +158,7 @@ func (s *Server) ask(ctx context.Context, token string) (*Credentials, error) {
 	return nil, errors.Join(errs...)
 }
 
-func askOne(ctx context.Context, client *http.Client, master string, body []byte) (*Credentials, error) {
+func fetchFrom(ctx context.Context, client *http.Client, master string, body []byte) (*Credentials, error) {
 	ctx, cancel := context.WithTimeout(ctx, masterTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+master+Path, bytes.NewReader(body))

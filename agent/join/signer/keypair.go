@@ -12,9 +12,9 @@ type keyPair[T any] struct {
 	certificate, key string // paths
 	parse            func(certificate, key []byte) (T, error)
 
-	mu    sync.Mutex
-	known [2][]byte
-	made  *T
+	mu     sync.Mutex
+	raw    [2][]byte
+	parsed *T
 }
 
 // get returns the parsed key pair, which is shared and must not be modified. It is safe for concurrent use.
@@ -30,13 +30,13 @@ func (p *keyPair[T]) get() (T, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.made != nil && bytes.Equal(p.known[0], certificate) && bytes.Equal(p.known[1], key) {
-		return *p.made, nil
+	if p.parsed != nil && bytes.Equal(p.raw[0], certificate) && bytes.Equal(p.raw[1], key) {
+		return *p.parsed, nil
 	}
-	made, err := p.parse(certificate, key)
+	parsed, err := p.parse(certificate, key)
 	if err != nil {
 		return none, err
 	}
-	p.known, p.made = [2][]byte{certificate, key}, &made
-	return made, nil
+	p.raw, p.parsed = [2][]byte{certificate, key}, &parsed
+	return parsed, nil
 }

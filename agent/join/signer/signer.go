@@ -34,24 +34,24 @@ const (
 
 // The delays after a failed and a successful announcement.
 const (
-	announcePause = time.Minute
-	announceAgain = 30 * time.Minute
+	announceRetry    = time.Minute
+	announceInterval = 30 * time.Minute
 )
 
 // Start starts serving if the node's plan makes it a signer.
-func (j *Signer) Start(n *node.Node) {
+func (s *Signer) Start(n *node.Node) {
 	signer, signs := signingCA(n.Want)
 	if !signs {
 		return
 	}
-	j.Spawn(func(ctx context.Context) { j.serveJoins(ctx, n, signer) })
-	j.Spawn(func(ctx context.Context) { j.announce(ctx, n) })
+	s.Spawn(func(ctx context.Context) { s.run(ctx, n, signer) })
+	s.Spawn(func(ctx context.Context) { s.announce(ctx, n) })
 }
 
 // Served reports whether this machine has served joins before. If so, the agent resumes immediately, so that joining nodes are not
 // delayed by an apply that waits for the restart lock.
-func (j *Signer) Served() bool {
-	_, err := j.joinCertificate().get()
+func (s *Signer) Served() bool {
+	_, err := s.joinCertificate().get()
 	return err == nil
 }
 
@@ -64,40 +64,40 @@ func signingCA(want *plan.Plan) (plan.Authority, bool) {
 	return want.Authorities[i], true
 }
 
-// serveJoins runs the join server until ctx is done. It retries on errors, such as a port in use.
-func (j *Signer) serveJoins(ctx context.Context, n *node.Node, signer plan.Authority) {
+// run runs the join server until ctx is done. It retries on errors, such as a port in use.
+func (s *Signer) run(ctx context.Context, n *node.Node, signer plan.Authority) {
 	for {
-		err := j.serveJoin(ctx, n, signer)
+		err := s.serve(ctx, n, signer)
 		if ctx.Err() != nil {
 			return
 		}
-		j.Recorder.JoinOff(err)
-		j.Logger.Error("joins are not served", "error", err)
+		s.Recorder.JoinOff(err)
+		s.Logger.Error("joins are not served", "error", err)
 		if sleep.For(ctx, node.RetryPause) != nil {
 			return
 		}
 	}
 }
 
-// serveJoin runs one server on all of the node's addresses, so that they share its limits.
-func (j *Signer) serveJoin(ctx context.Context, n *node.Node, signer plan.Authority) error {
+// serve runs one server on all of the node's addresses, so that they share its limits.
+func (s *Signer) serve(ctx context.Context, n *node.Node, signer plan.Authority) error {
 	sts, err := n.Clients.STSEndpoint(ctx)
 	if err != nil {
 		return err
 	}
 	public, err := n.Clients.PublicSTSEndpoint(ctx)
 	if err != nil { // nodes can still join
-		j.Logger.Warn("IAM authentication only accepts tokens signed for the masters' own STS endpoint", "error", err)
+		s.Logger.Warn("IAM authentication only accepts tokens signed for the masters' own STS endpoint", "error", err)
 	}
 	self := n.Facts.Instance
 	authority := &keyPair[*pki.Authority]{
-		read: j.Host.Read, certificate: signer.Path, key: signer.Key,
+		read: s.Host.Read, certificate: signer.Path, key: signer.Key,
 		parse: func(certificates, key []byte) (*pki.Authority, error) {
 			return pki.Parse(signer.Name, certificates, key)
 		},
 	}
-	own, more := j.joinCertificate(), map[string]http.Handler{}
-	handler := podidentity.ForMaster(j.Base, n, func(context.Context) ([]*x509.Certificate, error) {
+	serving, extra := s.joinCertificate(), map[string]http.Handler{}
+	handler := podidentity.ForMaster(s.Base, n, func(context.Context) ([]*x509.Certificate, error) {
 		a, err := authority.get()
 		if err != nil {
 			return nil, err
@@ -105,7 +105,7 @@ func (j *Signer) serveJoin(ctx context.Context, n *node.Node, signer plan.Author
 		return a.Certificates, nil
 	})
 	if handler != nil {
-		more[podidentity.Path] = handler
+		extra[podidentity.Path] = handler
 	}
 	server, err := join.NewServer(join.ServerOptions{
 		Cluster: n.Config.Cluster, Account: self.AccountID, Partition: self.Partition, Region: self.Region,
@@ -113,11 +113,11 @@ func (j *Signer) serveJoin(ctx context.Context, n *node.Node, signer plan.Author
 		Instances: join.DescribeInstances(n.Clients.DescribeMany, self.Region),
 		Tags:      facts.ParseTags,
 		Authority: func(context.Context) (*pki.Authority, error) { return authority.get() },
-		Life:      n.Config.PKI.Life, IAMRoles: n.Config.Join.IAMRoles, Roles: n.Config.Join.Roles, IAMIdentities: n.Config.Access.IAM, ExtraHandlers: more,
+		Life:      n.Config.PKI.Life, IAMRoles: n.Config.Join.IAMRoles, Roles: n.Config.Join.Roles, IAMIdentities: n.Config.Access.IAM, ExtraHandlers: extra,
 		Observe: func(reason join.Reason, instance string, took time.Duration) {
-			j.Metrics.Joined(string(reason), instance, took)
+			s.Metrics.Joined(string(reason), instance, took)
 		},
-		Logger: j.Logger,
+		Logger: s.Logger,
 	})
 	if err != nil {
 		return err
@@ -126,16 +126,16 @@ func (j *Signer) serveJoin(ctx context.Context, n *node.Node, signer plan.Author
 	if err != nil {
 		return fmt.Errorf("join server: %w", err)
 	}
-	j.Recorder.JoinServing(where)
-	j.Metrics.JoinInFlight(server.InFlight)
-	j.Logger.Info("signing certificates for nodes that join", "address", where)
-	return server.Serve(ctx, listeners, func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return own.get() })
+	s.Recorder.JoinServing(where)
+	s.Metrics.JoinInFlight(server.InFlight)
+	s.Logger.Info("signing certificates for nodes that join", "address", where)
+	return server.Serve(ctx, listeners, func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return serving.get() })
 }
 
 // joinCertificate returns the join server's serving certificate.
-func (j *Signer) joinCertificate() *keyPair[*tls.Certificate] {
+func (s *Signer) joinCertificate() *keyPair[*tls.Certificate] {
 	return &keyPair[*tls.Certificate]{
-		read: j.Host.Read, certificate: joinCertPath, key: joinKeyPath,
+		read: s.Host.Read, certificate: joinCertPath, key: joinKeyPath,
 		parse: func(certificate, key []byte) (*tls.Certificate, error) {
 			pair, err := tls.X509KeyPair(certificate, key)
 			return &pair, err
@@ -161,12 +161,12 @@ func listen(ctx context.Context, at []netip.Addr, port int) (all []net.Listener,
 }
 
 // announce periodically publishes this master's address in the store, to keep its seed fresh.
-func (j *Signer) announce(ctx context.Context, n *node.Node) {
+func (s *Signer) announce(ctx context.Context, n *node.Node) {
 	self := discovery.Seed{Instance: n.Facts.Instance.ID, Addresses: n.Addresses(), JoinPort: n.Config.Join.Port}
-	for next := announceAgain; ; next = announceAgain {
+	for next := announceInterval; ; next = announceInterval {
 		if err := discovery.Announce(ctx, n.Records, self); err != nil && ctx.Err() == nil {
-			j.Logger.Warn("this master could not announce itself; new nodes find it only by discovery.masters", "error", err)
-			next = announcePause
+			s.Logger.Warn("this master could not announce itself; new nodes find it only by discovery.masters", "error", err)
+			next = announceRetry
 		}
 		if sleep.For(ctx, next) != nil {
 			return
