@@ -63,7 +63,7 @@ func Explain(err error) error {
 	case c.keyHint() != "":
 		return reasons.Fail(c.denied(), c.keyHint(), err)
 	case c.code == "InvalidObjectState":
-		return reasons.Fail(c.denied(), "a lifecycle rule has archived the object: bring it back with `aws s3api restore-object`, and exclude the "+
+		return reasons.Fail(c.denied(), "a lifecycle rule has archived the object: restore it with `aws s3api restore-object`, and exclude the "+
 			"store from that rule", err)
 	case slices.Contains(deniedCodes, c.code) || c.status == 403:
 		hint := "allow " + c.action() + " to the instance's role"

@@ -55,7 +55,7 @@ func (c *Clients) ProveIdentity(ctx context.Context, headers map[string]string, 
 	}
 	// The signer leaves some headers out (User-Agent) and moves others into the URL (X-Amz-*).
 	if got := u.Query().Get("X-Amz-SignedHeaders"); got != strings.Join(want, ";") {
-		return "", fmt.Errorf("aws: proof of identity: of the headers %v only %s can be signed", slices.Sorted(maps.Keys(headers)), got)
+		return "", fmt.Errorf("aws: proof of identity: cannot sign all of the headers %v, only %s", slices.Sorted(maps.Keys(headers)), got)
 	}
 	return signed, nil
 }
@@ -81,7 +81,7 @@ func (c *Clients) stsEndpoint(ctx context.Context, p sts.EndpointParameters) (*u
 	p.Region, p.UseGlobalEndpoint = &o.Region, aws.Bool(false)
 	found, err := o.EndpointResolverV2.ResolveEndpoint(ctx, p)
 	if err != nil {
-		return nil, fmt.Errorf("aws: endpoint of sts in %s: %w", o.Region, err)
+		return nil, fmt.Errorf("aws: STS endpoint in %s: %w", o.Region, err)
 	}
 	u := found.URI
 	if u.Path == "" {

@@ -92,7 +92,7 @@ func instances(ctx context.Context, describe DescribeInstances, in *ec2.Describe
 		for _, r := range out.Reservations {
 			for _, i := range r.Instances {
 				if i.InstanceId == nil {
-					return nil, errors.New("ec2:DescribeInstances: an instance without id")
+					return nil, errors.New("ec2:DescribeInstances: an instance has no ID")
 				}
 				if i.State == nil {
 					i.State = new(types.InstanceState) // an empty state triggers no action

@@ -1,8 +1,7 @@
-// Package iam says what a cluster's nodes may do in AWS, as the policies that IAM, S3 and KMS take: what their configuration needs, and
-// nothing else.
+// Package iam generates least-privilege IAM, bucket and key policies from a cluster's configuration.
 //
-// When the agent makes a new call to AWS, add it here: test/lab boots nodes that have no other rights, and test/rights compares what the nodes of
-// other tests ask for with the policies for their configurations.
+// When the agent makes a new call to AWS, add it here: test/lab boots nodes with only these permissions, and test/rights checks the calls
+// that nodes make in other tests against these policies.
 package iam
 
 import (
@@ -10,7 +9,7 @@ import (
 	"strings"
 )
 
-// Policy is a document as AWS reads it.
+// Policy is an AWS policy document.
 type Policy struct {
 	Version   string
 	Statement []Statement
@@ -19,7 +18,7 @@ type Policy struct {
 // Statement allows or denies actions.
 type Statement struct {
 	Effect    string
-	Principal any `json:",omitempty"` // "*" or {"AWS": [...]}; not in the policy of a role
+	Principal any `json:",omitempty"` // "*" or {"AWS": [...]}; absent in a role's policy
 	Action    []string
 	Resource  []string
 	Condition map[string]map[string]string `json:",omitempty"`
@@ -34,10 +33,10 @@ func (s *Statement) when(operator, key, value string) {
 	s.Condition = map[string]map[string]string{operator: {key: value}}
 }
 
-// Bucket is where a store lies: an ARN, and what its keys begin with.
+// Bucket is a store's location: the bucket's ARN and the key prefix.
 type Bucket struct{ ARN, Prefix string }
 
-// BucketOf takes s3://bucket/a/b apart. Directories and web servers need no rights: they are no buckets.
+// BucketOf parses s3://bucket/a/b. It returns false for directories and web servers, which need no permissions.
 func BucketOf(partition, place string) (Bucket, bool) {
 	rest, ok := strings.CutPrefix(place, "s3://")
 	name, prefix, _ := strings.Cut(strings.TrimRight(rest, "/"), "/")
@@ -54,8 +53,7 @@ func (b Bucket) objects(paths ...string) (all []string) {
 	return all
 }
 
-// ForBucket is the policy of the store's bucket: whatever else somebody may do, they reach it by TLS only, and delete neither the authorities
-// nor the records that say which etcd cluster is the present one.
+// ForBucket returns the policy of the store's bucket. It requires TLS, and denies everyone the deletion of authorities and etcd lineages.
 func ForBucket(b Bucket) Policy {
 	return Policy{Version: "2012-10-17", Statement: []Statement{
 		{Effect: "Deny", Principal: "*", Action: []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}, Resource: b.objects("pki/*", "etcd/*/lineage.json")},
@@ -64,7 +62,7 @@ func ForBucket(b Bucket) Policy {
 	}}
 }
 
-// ForKey is the policy of a KMS key that these roles use, and that their accounts administer.
+// ForKey returns the policy of a KMS key that the roles use and their accounts administer.
 func ForKey(roles []string) Policy {
 	var accounts []string
 	for _, role := range roles {

@@ -25,7 +25,7 @@ type Client struct {
 	Masters func(ctx context.Context) ([]string, error)
 	// Prove presigns a GetCallerIdentity request with the given signing time and signed headers.
 	Prove func(ctx context.Context, headers map[string]string, at time.Time) (url string, err error)
-	// Dial overrides the dialer in tests.
+	// Dial overrides the default dialer. It may be nil.
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger *slog.Logger
 }

@@ -92,7 +92,7 @@ func (m *masterConn) challenge(ctx context.Context) (Challenge, error) {
 	}
 	switch {
 	case c.Version != Protocol:
-		return c, fmt.Errorf("nonce: it speaks version %d of the protocol, and this agent speaks %d", c.Version, Protocol)
+		return c, fmt.Errorf("nonce: it speaks version %d of the protocol, but this agent speaks %d", c.Version, Protocol)
 	case !validNonce(c.Nonce):
 		return c, fmt.Errorf("nonce: %.40q cannot be signed", c.Nonce)
 	case c.Time.IsZero():

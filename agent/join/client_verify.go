@@ -43,11 +43,11 @@ func (s *joinSession) verifyOne(name string, csr *pki.CSR, der []byte, now time.
 	case certificate.IsCA:
 		return fmt.Errorf("it is a CA certificate")
 	case certificate.Subject.CommonName != csr.CommonName:
-		return fmt.Errorf("it is for %q, and %q was asked for", certificate.Subject.CommonName, csr.CommonName)
+		return fmt.Errorf("it is for %q, but %q was requested", certificate.Subject.CommonName, csr.CommonName)
 	case !sameSet(certificate.Subject.Organization, csr.Organizations):
-		return fmt.Errorf("its organizations are %q, and %q were asked for", certificate.Subject.Organization, csr.Organizations)
+		return fmt.Errorf("its organizations are %q, but %q were requested", certificate.Subject.Organization, csr.Organizations)
 	case !slices.Equal(names, csr.Names):
-		return fmt.Errorf("its names are %q, and %q were asked for", names, csr.Names)
+		return fmt.Errorf("its names are %q, but %q were requested", names, csr.Names)
 	}
 	usage, known := usages[name]
 	if !known {

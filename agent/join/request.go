@@ -41,7 +41,7 @@ func decode(data []byte) (Body, error) {
 	case err != nil:
 		return Body{}, refuse(Malformed, "body: %.200s", err)
 	case b.Version != Protocol:
-		return Body{}, refuse(Malformed, "protocol version %d, and this master speaks %d", b.Version, Protocol)
+		return Body{}, refuse(Malformed, "protocol version %d, but this master speaks %d", b.Version, Protocol)
 	case len(b.Cluster) > maxName, len(b.Node) > maxName, len(b.Instance) > maxInstance, len(b.Nonce) > maxNonce:
 		return Body{}, refuse(Malformed, "a value is too long")
 	case len(b.Requests) == 0, len(b.Requests) > maxRequests:

@@ -60,7 +60,7 @@ func keyOf(value []byte) string {
 // secret names a Secret.
 type secret struct{ namespace, name string }
 
-// pageSize is how many Secrets are read at once. Each may have a MiB.
+// pageSize is how many Secrets are read at once. Each can be up to 1 MiB.
 const pageSize = 50
 
 // scan counts the Secrets in etcd by key, at one revision, and returns those that do not have the wanted key.

@@ -86,7 +86,7 @@ func (p *Plugin) Decrypt(ctx context.Context, _ string, request *service.Decrypt
 	return out.Plaintext, nil
 }
 
-// Serve answers at a socket until ctx ends. It calls ready once it listens.
+// Serve serves on a Unix socket until ctx ends. It calls ready once it listens.
 func (p *Plugin) Serve(ctx context.Context, socket string, ready func() error) error {
 	if err := os.Remove(socket); err != nil && !errors.Is(err, os.ErrNotExist) { // left by a plugin that was killed
 		return err

@@ -25,7 +25,7 @@ const (
 	// releaseAfter is how long a key must be unused before it may leave the configuration. An API server reloads its configuration within a minute,
 	// and encrypts with an old key for three more at most.
 	releaseAfter = 5 * time.Minute
-	// rescanInterval is the interval of scans when all Secrets have the right key. They find what an older backup brought back.
+	// rescanInterval is the interval of scans when all Secrets have the right key. They find Secrets restored from an older backup.
 	rescanInterval = time.Hour
 	// passTimeout limits one scan with its rewrites. The next pass continues with the rest.
 	passTimeout = 10 * time.Minute

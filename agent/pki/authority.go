@@ -100,7 +100,7 @@ func (a *Authority) validate() error {
 		}
 	}
 	if a.Key != nil && !keyMatches(a.Key, a.Certificates[0].PublicKey) {
-		return fmt.Errorf("the private key does not fit certificate %s", describe(a.Certificates[0]))
+		return fmt.Errorf("the private key does not match certificate %s", describe(a.Certificates[0]))
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (a *Authority) validateKeys() error {
 		}
 	}
 	if a.Key != nil && !keyMatches(a.Key, a.Keys[0]) {
-		return errors.New("the private key does not fit the first public key")
+		return errors.New("the private key does not match the first public key")
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func TestCheck(t *testing.T) {
 		"a lagging clock":  {good, start.Add(-4 * time.Minute), ""},
 		"not yet":          {good, start.Add(-time.Hour), "is not valid until 2026-03-01T11:55:00Z; the current time is 2026-03-01T11:00:00Z"},
 		"expired":          {good, start.Add(10*year + time.Second), "expired at"},
-		"another key":      {with(good.Certificates[0], other.Key), start, "the private key does not fit"},
+		"another key":      {with(good.Certificates[0], other.Key), start, "the private key does not match"},
 		"no key":           {with(good.Certificates[0], nil), start, ""},
 		"no certificate":   {&Authority{Name: Kubernetes}, start, "it has no certificate"},
 		"a leaf":           {with(&leaf, good.Key), start, "not a CA certificate"},
@@ -143,7 +143,7 @@ func TestCheck(t *testing.T) {
 		"an unusual curve": {sa(curve), start, "P-224"},
 		"Ed25519":          {sa(edwards), start, "use ECDSA or RSA"},
 		"another pair": {&Authority{Name: ServiceAccount, Keys: []crypto.PublicKey{good.Key.Public()}, Key: other.Key}, start,
-			"does not fit the first public key"},
+			"does not match the first public key"},
 	} {
 		t.Run(name, func(t *testing.T) { wantError(t, test.a.Check(test.now), test.want) })
 	}
@@ -178,10 +178,10 @@ func TestParseKey(t *testing.T) {
 		"PKCS #8":               {pkcs8, ""},
 		"parameters before it":  {append(parameters, sec1...), ""},
 		"empty":                 {nil, "none found"},
-		"cut off":               {sec1[:len(sec1)/2], "not PEM, or cut off"},
-		"garbage after it":      {append(bytes.Clone(sec1), "garbage"...), "not PEM, or cut off"},
-		"a damaged second":      {append(bytes.Clone(sec1), "-----BEGIN X-----\n!\n-----END X-----\n"...), "not PEM, or cut off"},
-		"a damaged first":       {append([]byte("-----BEGIN X-----\n!\n-----END X-----\n"), sec1...), "not PEM, or cut off"},
+		"cut off":               {sec1[:len(sec1)/2], "not PEM, or is truncated"},
+		"garbage after it":      {append(bytes.Clone(sec1), "garbage"...), "not PEM, or is truncated"},
+		"a damaged second":      {append(bytes.Clone(sec1), "-----BEGIN X-----\n!\n-----END X-----\n"...), "not PEM, or is truncated"},
+		"a damaged first":       {append([]byte("-----BEGIN X-----\n!\n-----END X-----\n"), sec1...), "not PEM, or is truncated"},
 		"two":                   {append(bytes.Clone(sec1), pkcs8...), "more than one key"},
 		"a certificate":         {a.CertificatePEM(), "a CERTIFICATE, expected a private key"},
 		"with a password":       {pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: der}), "openssl pkey -in KEY -out PLAIN"},
@@ -212,7 +212,7 @@ func TestParseCertificates(t *testing.T) {
 		"two":            {append(bytes.Clone(text), text...), ""},
 		"none":           {[]byte(" \n"), "none found"},
 		"a key":          {keyText(t, a), "a EC PRIVATE KEY, expected only certificates"},
-		"cut off":        {text[:len(text)-30], "not PEM, or cut off"},
+		"cut off":        {text[:len(text)-30], "not PEM, or is truncated"},
 		"not DER":        {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")}), "x509"},
 	} {
 		t.Run(name, func(t *testing.T) {

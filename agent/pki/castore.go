@@ -208,7 +208,7 @@ func (s *CAStore) backoff(ctx context.Context, try int, name string) error {
 	if try == 0 {
 		return nil
 	}
-	defer progress.Waiting(ctx, "pki: "+name, "another master writes it, too")()
+	defer progress.Waiting(ctx, "pki: "+name, "a retry after a conflicting write")()
 	select {
 	case <-time.After(rand.N(sleep.Backoff(try, 50*time.Millisecond, maxBackoff))):
 		return nil
@@ -219,7 +219,7 @@ func (s *CAStore) backoff(ctx context.Context, try int, name string) error {
 
 func (s *CAStore) conflictError(key string) error {
 	return reasons.Fail(reasons.PKIBlocked, "run it again; if this persists, check what else writes to the store",
-		fmt.Errorf("%s: changed by somebody else %d times in a row", key, maxWriteAttempts))
+		fmt.Errorf("%s: changed by another writer %d times in a row", key, maxWriteAttempts))
 }
 
 func (s *CAStore) warnOnce(name, text string) {

@@ -77,7 +77,7 @@ func (s *CAStore) logCreated(initial, record *Record) {
 // initialRecord builds the first record, after verifying that the store honours conditional writes.
 func (s *CAStore) initialRecord(ctx context.Context, newAuthority func() (*Authority, error)) (*Record, error) {
 	if s.Cluster == "" {
-		return nil, errors.New("the cluster's name is not known, so no authority can be made for it")
+		return nil, errors.New("cannot create an authority without the cluster's name")
 	}
 	a, err := newAuthority()
 	if err != nil {
@@ -99,7 +99,7 @@ func (s *CAStore) probe(ctx context.Context) error {
 	s.probed.Store(err == nil)
 	if errors.Is(err, store.ErrUnconditional) {
 		return reasons.Fail(reasons.PKIBlocked, "use a store that honours If-None-Match, such as S3",
-			fmt.Errorf("%w, so it cannot keep two masters from creating an authority each", err))
+			fmt.Errorf("%w, so two masters could each create an authority", err))
 	}
 	if err != nil {
 		return fmt.Errorf("self-test of conditional writes: %w", storeError(err))
@@ -123,10 +123,10 @@ func (s *CAStore) checkNeverExisted(ctx context.Context, name string) error {
 	if _, _, err := s.get(ctx, name); !errors.Is(err, ErrAbsent) {
 		return errCreatedMeanwhile
 	}
-	return reasons.Fail(reasons.PKIBlocked, "bring it back with `rekindle pki import DIR STORE`, from "+
+	return reasons.Fail(reasons.PKIBlocked, "restore it with `rekindle pki import DIR STORE`, from "+
 		"/etc/kubernetes/pki of a master or an older version of the object; only if it is lost for good, and every node is "+
 		"to be replaced: `rekindle pki init STORE --force`",
-		fmt.Errorf("%s is not in the store, and %s: the cluster has this authority already", PrivateKey(name), why))
+		fmt.Errorf("%s is not in the store, but %s exists: the cluster already has this authority", PrivateKey(name), why))
 }
 
 // evidence checks all sources of evidence concurrently, because each adds a round trip to the first boot.
@@ -155,9 +155,6 @@ func (s *CAStore) externalEvidence(ctx context.Context, name string) (string, er
 	if err != nil {
 		return "", fmt.Errorf("authority %s: %w", name, err)
 	}
-	if place != "" {
-		place += " is"
-	}
 	return place, nil
 }
 
@@ -169,7 +166,7 @@ func (s *CAStore) publicEvidence(ctx context.Context, name string) (string, erro
 	if err != nil {
 		return "", storeError(err)
 	}
-	return PublicKey(name) + " is", nil
+	return PublicKey(name), nil
 }
 
 // versionEvidence looks for a deleted record in a versioned bucket. The check is skipped without permission to list versions.
@@ -187,7 +184,7 @@ func (s *CAStore) versionEvidence(ctx context.Context, name string) (string, err
 	if !found {
 		return "", nil
 	}
-	return "an older version of it is", nil
+	return "an older version of it", nil
 }
 
 // maxListedKeys limits the listing. A cluster that has served has backups, and one is enough evidence.
@@ -209,11 +206,11 @@ func (s *CAStore) findEtcdData(ctx context.Context) (string, error) {
 		switch {
 		case strings.HasSuffix(key, "/lineage.json"):
 			if ok, err := s.hasServed(ctx, key); ok || err != nil {
-				return key + " is", err
+				return key, err
 			}
 		case strings.Contains(key, "/selftest-"): // left behind by a test of conditional writes
 		default:
-			return key + " is", nil
+			return key, nil
 		}
 	}
 	return "", nil

@@ -114,12 +114,12 @@ func TestEvidence(t *testing.T) {
 		"other authorities":    {map[string]string{PrivateKey(Kubernetes): "{}", PublicKey(Kubernetes): "x"}, "", ""},
 		"etcd being created":   {map[string]string{"etcd/main/lineage.json": `{"state":"creating"}`}, "", ""},
 		"a self-test's rest":   {map[string]string{"etcd/main/selftest-0123": "1"}, "", ""},
-		"its public part":      {map[string]string{PublicKey(Etcd): "x"}, "", "pki/public/etcd.crt is"},
-		"etcd that serves":     {map[string]string{"etcd/main/lineage.json": `{"state":"running"}`}, "", "etcd/main/lineage.json is"},
-		"etcd being restored":  {map[string]string{"etcd/main/lineage.json": `{"state":"restoring"}`}, "", "etcd/main/lineage.json is"},
-		"a garbled lineage":    {map[string]string{"etcd/events/lineage.json": "{"}, "", "etcd/events/lineage.json is"},
-		"a backup":             {map[string]string{"etcd/main/backups/1/x/manifest.json": "{}"}, "", "backups/1/x/manifest.json is"},
-		"this node's own disk": {nil, "/etc/kubernetes/pki/etcd/ca.key", "/etc/kubernetes/pki/etcd/ca.key is"},
+		"its public part":      {map[string]string{PublicKey(Etcd): "x"}, "", "pki/public/etcd.crt exists"},
+		"etcd that serves":     {map[string]string{"etcd/main/lineage.json": `{"state":"running"}`}, "", "etcd/main/lineage.json exists"},
+		"etcd being restored":  {map[string]string{"etcd/main/lineage.json": `{"state":"restoring"}`}, "", "etcd/main/lineage.json exists"},
+		"a garbled lineage":    {map[string]string{"etcd/events/lineage.json": "{"}, "", "etcd/events/lineage.json exists"},
+		"a backup":             {map[string]string{"etcd/main/backups/1/x/manifest.json": "{}"}, "", "backups/1/x/manifest.json exists"},
+		"this node's own disk": {nil, "/etc/kubernetes/pki/etcd/ca.key", "/etc/kubernetes/pki/etcd/ca.key exists"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			records := newMemory()
@@ -147,13 +147,13 @@ func TestEvidence(t *testing.T) {
 	records.records["etcd/main/lineage.json"] = `{"state":"running"}`
 	caStore := testCAStore(records)
 	_, err := caStore.Private(t.Context(), Kubernetes)
-	wantError(t, err, "etcd/main/lineage.json is")
+	wantError(t, err, "etcd/main/lineage.json exists")
 	caStore.DedicatedEtcd = true
 	if _, err := caStore.Private(t.Context(), Kubernetes); err != nil {
 		t.Errorf("the first master beside nodes of etcd's own: %v", err)
 	}
 	_, err = caStore.Private(t.Context(), Etcd)
-	wantError(t, err, "etcd/main/lineage.json is")
+	wantError(t, err, "etcd/main/lineage.json exists")
 	caStore = testCAStore(newMemory())
 	caStore.Evidence = func(context.Context, string) (string, error) { return "", errServer }
 	if _, err := caStore.Private(t.Context(), Etcd); !errors.Is(err, errServer) {

@@ -39,7 +39,7 @@ func (s *CAStore) Rotate(ctx context.Context, name, step string, guard Guard) (*
 		case StepAbort:
 			return record.abort()
 		}
-		return nil, fmt.Errorf("rotation: no step %q", step)
+		return nil, fmt.Errorf("rotation: unknown step %q", step)
 	})
 }
 

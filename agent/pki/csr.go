@@ -66,11 +66,11 @@ func ParseCSR(der []byte) (*CSR, error) {
 		seen = true
 	}
 	if len(request.EmailAddresses) > 0 || len(request.URIs) > 0 {
-		return nil, errors.New("CSR: it asks for mail addresses or URIs")
+		return nil, errors.New("CSR: it asks for email addresses or URIs")
 	}
 	for _, attribute := range request.Subject.Names {
 		if !attribute.Type.Equal(oidCommonName) && !attribute.Type.Equal(oidOrganization) {
-			return nil, fmt.Errorf("CSR: subject: attribute %s: only common name and organizations can be asked for", attribute.Type)
+			return nil, fmt.Errorf("CSR: subject: attribute %s: only a common name and organizations are allowed", attribute.Type)
 		}
 	}
 	return &CSR{
@@ -87,7 +87,7 @@ var (
 // Matches returns an error unless the request has exactly the spec's subject and names.
 func (c *CSR) Matches(spec Spec) error {
 	if what := spec.differs(c.subject, c.Names); what != "" {
-		return fmt.Errorf("CSR: it asks for another %s: common name %q, organizations %q, names %q; it may have %q, %q, %q",
+		return fmt.Errorf("CSR: wrong %s: it requests common name %q, organizations %q, names %q; allowed are %q, %q, %q",
 			what, c.CommonName, c.Organizations, c.Names, spec.CommonName, spec.Organizations, canonical(spec.Names))
 	}
 	return nil

@@ -129,7 +129,7 @@ func (s *scanner) authority(file string) error {
 		if signer, err := ParseKey(key); err != nil {
 			one.State, one.Problem = Bad, err.Error()
 		} else if !keyMatches(signer, certs[0].PublicKey) {
-			one.State, one.Problem = Bad, "its key does not fit it"
+			one.State, one.Problem = Bad, "its key does not match"
 		}
 	}
 	s.result.Authorities = append(s.result.Authorities, one)

@@ -113,7 +113,7 @@ func TestSurveyRotation(t *testing.T) {
 	for _, one := range found.Authorities {
 		lines = append(lines, one.Name+": "+one.state())
 	}
-	if diff := cmp.Diff([]string{"ca: bad: its key does not fit it", "ca, trusted 2: good", "etcd-ca: good", "front-proxy-ca: good"}, lines); diff != "" {
+	if diff := cmp.Diff([]string{"ca: bad: its key does not match", "ca, trusted 2: good", "etcd-ca: good", "front-proxy-ca: good"}, lines); diff != "" {
 		t.Errorf("authorities (-want +got):\n%s", diff)
 	}
 	for _, one := range found.Certificates {

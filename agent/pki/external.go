@@ -60,12 +60,12 @@ func (e *ExternalSource) fetch(ctx context.Context, refs config.AuthorityRefs, p
 	}
 	if !private {
 		if refs.Certificate == "" {
-			return nil, nil, blocked("set `certificate` beside it", errors.New("no certificate is referred to, and only masters read the key"))
+			return nil, nil, blocked("set `certificate` as well", errors.New("it has no certificate reference, and only masters may read the key"))
 		}
 		return trusted, nil, nil
 	}
 	if refs.Key == "" {
-		return nil, nil, blocked("set `key` beside it", errors.New("no key is referred to, and masters need it to sign"))
+		return nil, nil, blocked("set `key` as well", errors.New("it has no key reference, and masters need the key to sign"))
 	}
 	key, err = e.Read(ctx, string(refs.Key))
 	return trusted, key, err

@@ -79,9 +79,9 @@ func TestBrought(t *testing.T) {
 			want             string
 			reason           reasons.Reason
 		}{
-			"no key":         {"file:/ca.crt", "", "pki.authorities.kubernetes: no key is referred to", reasons.PKIBlocked},
-			"another key":    {"file:/ca.crt", "file:/other.key", "does not fit", reasons.PKIBlocked},
-			"not its key":    {"file:/single.crt", "file:/ca.key", "does not fit", reasons.PKIBlocked},
+			"no key":         {"file:/ca.crt", "", "pki.authorities.kubernetes: it has no key reference", reasons.PKIBlocked},
+			"another key":    {"file:/ca.crt", "file:/other.key", "does not match", reasons.PKIBlocked},
+			"not its key":    {"file:/single.crt", "file:/ca.key", "does not match", reasons.PKIBlocked},
 			"no certificate": {"", "file:/ca.key", "none found", reasons.PKIBlocked},
 			"garbage":        {"file:/garbage", "file:/ca.key", "not PEM", reasons.PKIBlocked},
 			"not there":      {"file:/nowhere", "file:/ca.key", "file:/nowhere: not there", reasons.AssetMissing},

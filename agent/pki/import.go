@@ -162,15 +162,15 @@ func noteEtcd(dir fs.FS, found []Import) ([]string, error) {
 	}
 	at := slices.IndexFunc(found, func(i Import) bool { return i.Name == Kubernetes })
 	if slices.ContainsFunc(found, func(i Import) bool { return i.Name == Etcd }) {
-		return []string{kubeAWSEtcd + ": passed over: there is etcd/ca.crt"}, nil
+		return []string{kubeAWSEtcd + ": skipped: etcd/ca.crt takes precedence"}, nil
 	}
 	for _, certificate := range trusted {
 		if at < 0 || !slices.ContainsFunc(found[at].Certificates, certificate.Equal) {
 			return nil, blocked("give its certificate and key as etcd/ca.crt and etcd/ca.key, or leave etcd out with --only",
-				fmt.Errorf("%s: an authority of its own, whose key kube-aws does not keep", kubeAWSEtcd))
+				fmt.Errorf("%s: a separate authority whose key kube-aws does not store", kubeAWSEtcd))
 		}
 	}
-	return []string{kubeAWSEtcd + ": passed over: it is the cluster's CA, so every node's certificate would open etcd; " +
+	return []string{kubeAWSEtcd + ": skipped: it is the cluster's CA, so every node's certificate would grant access to etcd; " +
 		"etcd gets an authority of its own"}, nil
 }
 
@@ -194,8 +194,8 @@ func (s *CAStore) checkSame(record *Record, a *Authority) error {
 	if stored.Fingerprint() == a.Fingerprint() {
 		return nil
 	}
-	return reasons.Fail(reasons.PKIBlocked, "two authorities of one cluster lock its nodes out: to replace the one in "+
-		"the store, `rekindle pki rotate STORE begin "+a.Name+"`; to bring another cluster's, use a store of its own",
+	return reasons.Fail(reasons.PKIBlocked, "a second authority would lock the cluster's nodes out: to replace the one in "+
+		"the store, `rekindle pki rotate STORE begin "+a.Name+"`; to import another cluster's, use a separate store",
 		fmt.Errorf("authority %s: the store has %s since %s, and this is %s", a.Name, stored.Fingerprint(),
 			record.Created.Format(time.RFC3339), a.Fingerprint()))
 }

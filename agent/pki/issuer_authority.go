@@ -139,13 +139,13 @@ func (b *batch) read(ctx context.Context, a *authorityState, wait *progress.Ongo
 // a certificate with the disk or lists the disk's fingerprint as retired. A node without the key accepts any authority, with a warning.
 func (a *authorityState) adopt(fetched *Authority) error {
 	if a.want.Key != "" && fetched.Key == nil {
-		return fmt.Errorf("authority %s: it came without its key", a.want.Name)
+		return fmt.Errorf("authority %s: the source did not provide its key", a.want.Name)
 	}
 	if err := fetched.validate(); err != nil {
 		return fmt.Errorf("authority %s: %w", a.want.Name, err)
 	}
 	if a.disk != nil && !related(a.disk, fetched) && !slices.Contains(fetched.Retired, a.disk.Fingerprint()) {
-		err := fmt.Errorf("authority %s: the store has another one (%.16s) than %s (%.16s)",
+		err := fmt.Errorf("authority %s: the one in the store (%.16s) differs from %s (%.16s)",
 			a.want.Name, fetched.Fingerprint(), a.want.Path, a.disk.Fingerprint())
 		if a.want.Key != "" {
 			return reasons.Fail(reasons.PKIBlocked, "correct `store`, or put the cluster's authority back; if it was replaced by "+

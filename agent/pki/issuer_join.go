@@ -82,7 +82,7 @@ func (b *batch) joinFailed(pending []*leafState, err error) error {
 // send submits the requests and waits up to limit for a master to sign them.
 func (b *batch) send(ctx context.Context, limit time.Duration, roots []*x509.Certificate, requests []Request) ([][]byte, error) {
 	if b.Issuer.Join == nil {
-		return nil, errors.New("this node neither signs it nor knows how to ask a master")
+		return nil, errors.New("this node cannot sign it and has no join client")
 	}
 	sendCtx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("join: timed out after %s: %w", limit, context.DeadlineExceeded))
 	defer cancel()
@@ -104,7 +104,7 @@ func (b *batch) acceptSigned(leaf *leafState, der []byte, key crypto.Signer) err
 		err = b.accept(leaf, cert, key)
 	}
 	if err != nil {
-		return reasons.Fail(reasons.JoinRefused, "run one version of the agent with one cluster.yaml on masters and nodes",
+		return reasons.Fail(reasons.JoinRefused, "use the same agent version and cluster.yaml on masters and nodes",
 			fmt.Errorf("certificate from the master: %w", err))
 	}
 	return nil

@@ -37,7 +37,7 @@ func (b *batch) loadLeaves(wanted []plan.Cert) error {
 		leaf.Spec, leaf.Seed = spec, b.Instance+" "+want.Path
 		b.leaves = append(b.leaves, leaf)
 		if leaf.authority.desired == nil { // only in a dry run
-			leaf.verdict = Verdict{State: Bad, Why: "its authority is not here yet"}
+			leaf.verdict = Verdict{State: Bad, Why: "its authority is not on this node yet"}
 			continue
 		}
 		leaf.Trusted = leaf.authority.desired.Certificates
@@ -122,9 +122,9 @@ func (b *batch) accept(leaf *leafState, cert *x509.Certificate, key crypto.Signe
 	early := time.Now().Before(cert.NotBefore)
 	switch {
 	case verdict.State == Bad:
-		return fmt.Errorf("a new one is not what was asked for: %s", verdict.Why)
+		return fmt.Errorf("the new certificate is unusable: %s", verdict.Why)
 	case early && leaf.verdict.State == Due:
-		return fmt.Errorf("a new one is no better: %s", verdict.Why)
+		return fmt.Errorf("the new certificate is no better: %s", verdict.Why)
 	case early:
 		b.warn(fmt.Sprintf("certificate %s: %s", leaf.Path, verdict.Why))
 	}

@@ -91,7 +91,7 @@ func TestHoldRepairs(t *testing.T) {
 		{"half a file", func() {
 			pem := disk["/var/lib/kubelet/pki/kubelet-client.pem"]
 			disk["/var/lib/kubelet/pki/kubelet-client.pem"] = pem[:len(pem)-100]
-		}, map[string]string{"/var/lib/kubelet/pki/kubelet-client.pem": "it is not PEM, or cut off"}},
+		}, map[string]string{"/var/lib/kubelet/pki/kubelet-client.pem": "it is not PEM, or is truncated"}},
 		{"kubeconfig is empty", func() { disk["/etc/kubernetes/admin.conf"] = []byte{} },
 			map[string]string{"/etc/kubernetes/admin.conf": "kubeconfig: its file is empty"}},
 		{"kubeconfig without certificate", func() {
@@ -328,7 +328,7 @@ func TestHoldRefusesPlans(t *testing.T) {
 	for want, change := range map[string]func(*plan.Plan){
 		"does not hold authority": func(p *plan.Plan) { p.Certs[0].Authority = Etcd },
 		"life":                    func(p *plan.Plan) { p.Certs[0].Life = "soon" },
-		"how to ask a master":     func(p *plan.Plan) { p.Certs[0].Join = "kubelet-client" },
+		"has no join client":      func(p *plan.Plan) { p.Certs[0].Join = "kubelet-client" },
 		"cannot sign":             func(p *plan.Plan) { p.Authorities[0].Key = "" },
 		"key algorithm":           func(*plan.Plan) {},
 	} {

@@ -116,7 +116,7 @@ func parseKeyBlock(block *pem.Block) (crypto.Signer, error) {
 	return nil, fmt.Errorf("of type %T: use ECDSA or RSA", parsed)
 }
 
-var errDamaged = errors.New("it is not PEM, or cut off")
+var errDamaged = errors.New("it is not PEM, or is truncated")
 
 // eachBlock calls visit for every PEM block and ignores text before a block. A truncated block or trailing text is an error, so that a
 // partially written file is not mistaken for a shorter one.

@@ -125,7 +125,7 @@ func decodeRecord(data []byte) (*Record, error) {
 	if err != nil {
 		// Omit err, because a syntax error could quote a key.
 		return nil, reasons.Fail(reasons.PKIBlocked, "restore an older version of the object",
-			errors.New("not an authority record: not JSON of this form"))
+			errors.New("not an authority record: invalid JSON or unknown fields"))
 	}
 	return r, nil
 }
@@ -155,7 +155,7 @@ func (r *Record) validate() error {
 	}
 	for i, g := range r.Generations {
 		if g.Key != "" && r.Sealed != nil {
-			return errors.New("it is sealed, and has a private key in clear as well")
+			return errors.New("it is sealed but also has a plaintext private key")
 		}
 		if _, err := r.generation(i); err != nil {
 			return fmt.Errorf("generation %d: %w", i, err)

@@ -98,7 +98,7 @@ func (l *Leaf) read() (cert *x509.Certificate, why string) {
 	case err != nil:
 		return cert, err.Error()
 	case !keyMatches(key, cert.PublicKey):
-		return cert, "the key does not fit it"
+		return cert, "its key does not match"
 	case cert.IsCA:
 		return cert, "it is a CA certificate"
 	case len(l.Spec.Usages) == 0:

@@ -77,7 +77,7 @@ func TestJudge(t *testing.T) {
 		{"half a certificate", of(func(l *Leaf) { l.Certificate = l.Certificate[:len(l.Certificate)/2] }), 0, Bad, "cut off"},
 		{"half a key", of(func(l *Leaf) { l.Key = l.Key[:len(l.Key)/2] }), 0, Bad, "cut off"},
 		{"zeros", of(func(l *Leaf) { l.Key = make([]byte, 200) }), 0, Bad, "private key: "},
-		{"another's key", of(func(l *Leaf) { l.Key = testLeaf(t, authority, spec, testNow).Key }), 0, Bad, "the key does not fit"},
+		{"another's key", of(func(l *Leaf) { l.Key = testLeaf(t, authority, spec, testNow).Key }), 0, Bad, "its key does not match"},
 		{"the authority itself", of(func(l *Leaf) { l.Certificate, l.Key = authority.CertificatePEM(), self }), 0, Bad, "a CA certificate"},
 
 		{"another common name", asking(func(s *Spec) { s.CommonName = "b" }), 0, Bad, "its common name changed"},

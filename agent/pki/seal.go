@@ -46,7 +46,7 @@ func (s *Sealer) seals() bool { return s != nil && s.KeyID != "" }
 // twice.
 func (s *Sealer) seal(ctx context.Context, r *Record, keyID string) (*Record, error) {
 	if s == nil || s.Encrypt == nil {
-		return nil, reasons.Fail(reasons.PKIBlocked, "let this node reach KMS", errors.New("seal: there is no KMS here"))
+		return nil, reasons.Fail(reasons.PKIBlocked, "let this node reach KMS", errors.New("seal: no KMS client is configured"))
 	}
 	keys := make([]string, len(r.Generations))
 	out := r.clone()
@@ -82,7 +82,7 @@ func (s *Sealer) open(ctx context.Context, r *Record) (*Record, error) {
 	}
 	if s == nil || s.Decrypt == nil {
 		return nil, reasons.Fail(reasons.PKIBlocked, "let this node reach KMS",
-			fmt.Errorf("%s: it is sealed under %s, and there is no KMS here", PrivateKey(r.Name), r.Sealed.KMSKey))
+			fmt.Errorf("%s: it is sealed under %s, but no KMS client is configured", PrivateKey(r.Name), r.Sealed.KMSKey))
 	}
 	in := &kms.DecryptInput{CiphertextBlob: r.Sealed.DataKey, EncryptionContext: sealContext(r)}
 	if r.Sealed.KMSKey != "" {

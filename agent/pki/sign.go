@@ -28,7 +28,7 @@ func Issue(authority *Authority, spec Spec, public crypto.PublicKey, now time.Ti
 		return nil, err
 	}
 	if authority.Key == nil || len(authority.Certificates) == 0 {
-		return nil, fmt.Errorf("authority %s: it cannot sign certificates here", authority.Name)
+		return nil, fmt.Errorf("authority %s: this node cannot sign with it", authority.Name)
 	}
 	ca := authority.Certificates[0]
 	if err := checkCATime(authority.Name, ca, now); err != nil {
@@ -89,7 +89,7 @@ func keyUsage(public crypto.PublicKey) x509.KeyUsage {
 // IssueUser returns a new PEM client certificate and key that identify a user to the API server, and the expiry time.
 func IssueUser(authority *Authority, name string, groups []string, life time.Duration, algorithm string) (certificate, key []byte, until time.Time, err error) {
 	if name == "" || strings.HasPrefix(name, "system:") {
-		return nil, nil, until, fmt.Errorf("user %q: give a person's name; names that begin with system: are Kubernetes' own", name)
+		return nil, nil, until, fmt.Errorf("user %q: give a person's name; names that begin with system: are reserved for Kubernetes", name)
 	}
 	private, err := NewKey(algorithm)
 	if err != nil {

@@ -47,7 +47,7 @@ type Master struct {
 func (m *Master) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	credentials, refusal := m.credentials(r)
 	if refusal != nil {
-		m.Logger.Warn("a pod gets no credentials", "reason", refusal.Code, "error", refusal.Message, "address", r.RemoteAddr)
+		m.Logger.Warn("no credentials for a pod", "reason", refusal.Code, "error", refusal.Message, "address", r.RemoteAddr)
 	}
 	respond(w, credentials, refusal)
 }
@@ -114,7 +114,7 @@ func (m *Master) node(r *http.Request) (string, *Refusal) {
 	}
 	name, ok := strings.CutPrefix(leaf.Subject.CommonName, "system:node:")
 	if !ok || !slices.Contains(leaf.Subject.Organization, "system:nodes") {
-		return "", refuse("NotANode", "the certificate is of %q", leaf.Subject.CommonName)
+		return "", refuse("NotANode", "the certificate belongs to %q", leaf.Subject.CommonName)
 	}
 	return name, nil
 }
@@ -138,7 +138,7 @@ func (m *Master) assume(ctx context.Context, role, session string, tags map[stri
 		Token: aws.ToString(c.SessionToken), Expiration: aws.ToTime(c.Expiration)}, nil
 }
 
-// sessionName is what CloudTrail shows: the end of NAMESPACE.POD, as STS takes 64 characters.
+// sessionName returns the name that CloudTrail shows: NAMESPACE.POD, cut to its last 64 characters, the limit of STS.
 func sessionName(namespace, pod string) string {
 	name := namespace + "." + pod
 	return name[max(0, len(name)-64):]

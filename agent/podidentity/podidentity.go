@@ -16,13 +16,13 @@ import (
 	"time"
 )
 
-// Path is where masters answer nodes, at their join server.
+// Path is the join server's endpoint for pod credentials.
 const Path = "/v1/pod-credentials"
 
 // audience is the audience of the projected tokens. It must match the admission policy.
 const audience = "rekindle-pod-identity"
 
-// maxBody bounds a request, in bytes. Tokens have one or two KiB.
+// maxBody bounds a request, in bytes. A token is 1 to 2 KiB.
 const maxBody = 64 << 10
 
 // Request is what a node sends to a master.

@@ -112,7 +112,7 @@ func (s *Server) refresh(ctx context.Context, address, key, token string) (*Cred
 		s.limiters.Add(address, limiter)
 	}
 	if !limiter.(*rate.Limiter).Allow() {
-		return nil, refuse("TooManyRequests", "%s asks more than once a second: see its earlier errors", address)
+		return nil, refuse("TooManyRequests", "%s sends more than one request per second: see its earlier errors", address)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*masterTimeout)
 	defer cancel()
@@ -128,7 +128,7 @@ func (s *Server) refresh(ctx context.Context, address, key, token string) (*Cred
 	if !refusal.temporary() {
 		s.credentials.Remove(key)
 	}
-	s.logger.Warn("a pod gets no credentials", "reason", refusal.Code, "error", refusal.Message, "address", address)
+	s.logger.Warn("no credentials for a pod", "reason", refusal.Code, "error", refusal.Message, "address", address)
 	return nil, refusal
 }
 
@@ -181,7 +181,7 @@ func fetchFrom(ctx context.Context, client *http.Client, master string, body []b
 	refusal := &Refusal{status: response.StatusCode}
 	if err := json.Unmarshal(data, refusal); err != nil || refusal.Code == "" {
 		// 404: a master whose agent or configuration is older.
-		return nil, errors.New(master + " answers " + response.Status)
+		return nil, errors.New(master + " returned " + response.Status)
 	}
 	return nil, refusal
 }

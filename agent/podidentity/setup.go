@@ -30,8 +30,8 @@ import (
 
 var tokenReviews = schema.GroupVersionResource{Group: "authentication.k8s.io", Version: "v1", Resource: "tokenreviews"}
 
-// Start serves the pods of this node, if any service account has a role. A node in a directory shares the machine's network with others, and has no
-// pods.
+// Start serves the pods of this node, if any service account has a role. A simulated node, whose root is a directory, shares the
+// machine's network and has no pods.
 func Start(b *node.Base, n *node.Node, masters func(context.Context) ([]string, error)) {
 	if len(n.Config.Access.Pods) == 0 || filepath.Clean(b.Host.Root()) != "/" {
 		return
@@ -54,7 +54,7 @@ func Start(b *node.Base, n *node.Node, masters func(context.Context) ([]string, 
 			if ctx.Err() != nil {
 				return
 			}
-			b.Logger.Error("pods get no credentials", "error", err)
+			b.Logger.Error("no credentials for pods: the server is not running", "error", err)
 			if sleep.For(ctx, node.RetryPause) != nil {
 				return
 			}

@@ -72,7 +72,7 @@ func (s *Signer) run(ctx context.Context, n *node.Node, signer plan.Authority) {
 			return
 		}
 		s.Recorder.JoinOff(err)
-		s.Logger.Error("joins are not served", "error", err)
+		s.Logger.Error("the join server is not running", "error", err)
 		if sleep.For(ctx, node.RetryPause) != nil {
 			return
 		}
