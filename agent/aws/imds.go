@@ -29,7 +29,7 @@ const (
 
 	imdsTimeout        = 2 * time.Minute       // default of IMDSOptions.Timeout
 	imdsAttemptTimeout = 2 * time.Second       // one request; IMDS answers within milliseconds or not at all
-	imdsMinBackoff     = 50 * time.Millisecond // previous the first retry
+	imdsMinBackoff     = 50 * time.Millisecond // before the first retry
 	imdsMaxBackoff     = 1 * time.Second       // a boot should not sleep long after IMDS came up
 	imdsMaxBody        = 1 << 20               // user-data is at most 16 KiB
 )

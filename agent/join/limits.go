@@ -65,29 +65,29 @@ func newRequestLimiter(l Limits) *requestLimiter {
 }
 
 // rateLimit counts a request and refuses it if its address is over the limit.
-func (g *requestLimiter) rateLimit(from netip.Addr, now time.Time) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	b := g.perAddress[from]
+func (r *requestLimiter) rateLimit(from netip.Addr, now time.Time) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	b := r.perAddress[from]
 	if b == nil {
-		if len(g.perAddress) >= g.limits.Addresses {
-			g.evict(now)
+		if len(r.perAddress) >= r.limits.Addresses {
+			r.evict(now)
 		}
-		b = rate.NewLimiter(rate.Limit(g.limits.Rate), g.limits.Burst)
-		g.perAddress[from] = b
+		b = rate.NewLimiter(rate.Limit(r.limits.Rate), r.limits.Burst)
+		r.perAddress[from] = b
 	}
 	if !b.AllowN(now, 1) {
-		return refuse(Busy, "more than %g requests a second from this address", g.limits.Rate)
+		return refuse(Busy, "more than %g requests a second from this address", r.limits.Rate)
 	}
 	return nil
 }
 
 // evict samples a few addresses and drops the one with the most tokens. A client with more addresses than are tracked can evade the
 // per-address limit, but the global limits still apply.
-func (g *requestLimiter) evict(now time.Time) {
+func (r *requestLimiter) evict(now time.Time) {
 	var fullest netip.Addr
 	most, sampled := -1.0, 0
-	for address, b := range g.perAddress { // starts at a random entry
+	for address, b := range r.perAddress { // starts at a random entry
 		if tokens := b.TokensAt(now); tokens > most {
 			fullest, most = address, tokens
 		}
@@ -95,46 +95,46 @@ func (g *requestLimiter) evict(now time.Time) {
 			break
 		}
 	}
-	delete(g.perAddress, fullest)
+	delete(r.perAddress, fullest)
 }
 
 // enter admits a request before its body is read, unless the queue is full. The caller must call leave.
-func (g *requestLimiter) enter() (leave func(), err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	waiting := g.inFlight - g.limits.Verifications
-	if waiting >= g.limits.Queue || waiting > 0 && g.throughput.wait(g.inFlight) > maxWait {
-		return nil, refuse(Busy, "%d requests are waiting, at a throughput of %.0f per second", waiting, g.throughput.rate)
+func (r *requestLimiter) enter() (leave func(), err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	waiting := r.inFlight - r.limits.Verifications
+	if waiting >= r.limits.Queue || waiting > 0 && r.throughput.wait(r.inFlight) > maxWait {
+		return nil, refuse(Busy, "%d requests are waiting, at a throughput of %.0f per second", waiting, r.throughput.rate)
 	}
-	g.inFlight++
+	r.inFlight++
 	return func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.inFlight--
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.inFlight--
 	}, nil
 }
 
 // acquire waits for a verification slot. The caller must call done.
-func (g *requestLimiter) acquire(ctx context.Context) (done func(), err error) {
+func (r *requestLimiter) acquire(ctx context.Context) (done func(), err error) {
 	select {
-	case g.slots <- struct{}{}:
+	case r.slots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, refuse(Busy, "waiting for a verification slot: %w", context.Cause(ctx))
 	}
 	return func() {
-		<-g.slots
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.throughput.completed(time.Now(), g.inFlight > g.limits.Verifications)
+		<-r.slots
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.throughput.completed(time.Now(), r.inFlight > r.limits.Verifications)
 	}, nil
 }
 
 // retryAfter returns the Retry-After value in seconds: the time to drain the current queue, plus jitter. It errs on the short side,
 // because an early retry is cheap, while a late one leaves the node waiting and the master idle.
-func (g *requestLimiter) retryAfter() int {
-	g.mu.Lock()
-	wait := g.throughput.wait(g.inFlight)
-	g.mu.Unlock()
+func (r *requestLimiter) retryAfter() int {
+	r.mu.Lock()
+	wait := r.throughput.wait(r.inFlight)
+	r.mu.Unlock()
 	wait = max(minRetry, min(wait, maxRetry))
 	wait += rand.N(max(wait/2, 2*time.Second))
 	return int(math.Ceil(wait.Seconds()))

@@ -37,18 +37,18 @@ type iamAuthenticator struct {
 }
 
 func newIAMAuthenticator(sts *url.URL, o ServerOptions) *iamAuthenticator {
-	p := &iamAuthenticator{identities: map[string]config.IAMIdentity{}, slots: make(chan struct{}, maxReviews)}
+	a := &iamAuthenticator{identities: map[string]config.IAMIdentity{}, slots: make(chan struct{}, maxReviews)}
 	for _, endpoint := range []*url.URL{sts, o.PublicSTS} {
 		if endpoint != nil {
 			parser := newProofParser(endpoint, o.Region, "host;"+clusterIDHeader)
 			parser.users = true
-			p.proofs = append(p.proofs, parser)
+			a.proofs = append(a.proofs, parser)
 		}
 	}
 	for _, identity := range o.IAMIdentities {
-		p.identities[principal(identity.ARN)] = identity
+		a.identities[principal(identity.ARN)] = identity
 	}
-	return p
+	return a
 }
 
 // read parses a token that was signed for one of the endpoints. For any other endpoint it returns WrongHost.

@@ -32,7 +32,7 @@ type CAStore struct {
 	// Seal opens sealed records, and seals new ones if it has a key. Nil disables both.
 	Seal *Sealer
 	// Evidence returns another place that shows the authority exists, such as this node's disk, or "". Evidence means that the record
-	// version lost from the store, and prevents creating a new authority. It may be nil.
+	// was lost from the store, and prevents creating a new authority. It may be nil.
 	Evidence func(ctx context.Context, name string) (place string, err error)
 	// DedicatedEtcd means that etcd runs on its own nodes. They start before any master, so an etcd cluster that has served is evidence
 	// of the etcd CA only.
@@ -203,7 +203,7 @@ func (s *CAStore) Publish(ctx context.Context, a *Authority) error {
 	return s.conflictError(key)
 }
 
-// backoff backs off before every attempt except the first.
+// backoff waits before every attempt except the first.
 func (s *CAStore) backoff(ctx context.Context, try int, name string) error {
 	if try == 0 {
 		return nil

@@ -144,7 +144,7 @@ func (a *authorityState) adopt(fetched *Authority) error {
 	if err := fetched.validate(); err != nil {
 		return fmt.Errorf("authority %s: %w", a.want.Name, err)
 	}
-	if a.disk != nil && !related(a.disk, fetched) && !slices.Contains(fetched.Retired, a.disk.Fingerprint()) {
+	if a.disk != nil && !related(a.disk, desired) && !slices.Contains(fetched.Retired, a.disk.Fingerprint()) {
 		err := fmt.Errorf("authority %s: the one in the store (%.16s) differs from %s (%.16s)",
 			a.want.Name, fetched.Fingerprint(), a.want.Path, a.disk.Fingerprint())
 		if a.want.Key != "" {
@@ -174,13 +174,13 @@ func related(a, b *Authority) bool {
 }
 
 // changeReason returns why a file must be written, or "" if it is up to date.
-func (a *authorityState) changeReason(disk, fetched []byte) string {
+func (a *authorityState) changeReason(disk, desired []byte) string {
 	switch {
 	case disk == nil:
 		return "none yet"
 	case len(bytes.TrimSpace(disk)) == 0:
 		return "its file is empty"
-	case bytes.Equal(disk, fetched):
+	case bytes.Equal(disk, desired):
 		return ""
 	case a.parseErr != nil:
 		return "its file is damaged"

@@ -64,7 +64,7 @@ func signingCA(want *plan.Plan) (plan.Authority, bool) {
 	return want.Authorities[i], true
 }
 
-// run runs the join server until ctx is done. It retries on errors, such as a port in use.
+// run serves joins until ctx is done. It retries on errors, such as a port in use.
 func (s *Signer) run(ctx context.Context, n *node.Node, signer plan.Authority) {
 	for {
 		err := s.serve(ctx, n, signer)
