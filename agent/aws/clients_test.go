@@ -340,7 +340,7 @@ func TestSilentConnectionIsAbandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		conn := &idleTimeoutConn{Conn: near, silence: 30 * time.Second}
+		conn := &idleTimeoutConn{Conn: near, idle: 30 * time.Second}
 		defer conn.Close()
 		start := time.Now()
 		_, err := conn.Read(make([]byte, 1))
@@ -357,7 +357,7 @@ func TestSilentConnectionIsAbandoned(t *testing.T) {
 func TestLongUploadIsNotSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		conn := &idleTimeoutConn{Conn: near, silence: 30 * time.Second}
+		conn := &idleTimeoutConn{Conn: near, idle: 30 * time.Second}
 		defer conn.Close()
 		var group sync.WaitGroup
 		defer group.Wait()

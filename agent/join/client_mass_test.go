@@ -35,9 +35,9 @@ func TestClientMassStart(t *testing.T) {
 	const nodes, rate = 120, 3
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)
-		requestLimiter := &admission{rate: rate, left: rate, since: time.Now()}
+		gate := &admission{rate: rate, left: rate, since: time.Now()}
 		m := s.add(t, "10.0.0.4:3988", &fakeMaster{refuse: func(*http.Request, Body) *refusedError {
-			if requestLimiter.admit() {
+			if gate.admit() {
 				return nil
 			}
 			r := no(Busy)
@@ -71,7 +71,7 @@ func TestClientMassStart(t *testing.T) {
 func TestClientMassPauses(t *testing.T) {
 	const nodes, rate = 2000, 50
 	synctest.Test(t, func(t *testing.T) {
-		requestLimiter := &admission{rate: rate, left: rate, since: time.Now()}
+		gate := &admission{rate: rate, left: rate, since: time.Now()}
 		asked, worst := atomic.Int32{}, atomic.Int32{} // total requests, and the peak per second
 		second := map[int]int32{}
 		var mu sync.Mutex
@@ -91,7 +91,7 @@ func TestClientMassPauses(t *testing.T) {
 						worst.Store(second[n])
 					}
 					mu.Unlock()
-					if requestLimiter.admit() {
+					if gate.admit() {
 						return
 					}
 					time.Sleep(k.backoff(r))

@@ -65,7 +65,7 @@ func TestQueue(t *testing.T) {
 		now, most := 0, 0
 		var mu sync.Mutex
 		release := make(chan struct{})
-		m.lookups.ask = func(ctx context.Context, ids []string) (map[string]Instance, error) {
+		m.lookups.describe = func(ctx context.Context, ids []string) (map[string]Instance, error) {
 			<-release
 			return m.describe(ctx, ids)
 		}

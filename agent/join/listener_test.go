@@ -42,7 +42,7 @@ func TestSlotsEnd(t *testing.T) {
 		for n := range 4 {
 			connect(t, l, netip.AddrFrom4([4]byte{10, 0, 0, byte(n)}))
 		}
-		for n, want := range []time.Duration{0, 0, r.life, r.life} {
+		for n, want := range []time.Duration{0, 0, r.lifetime, r.lifetime} {
 			conn, err := limited.Accept()
 			if err != nil {
 				t.Fatal(err)
@@ -55,7 +55,7 @@ func TestSlotsEnd(t *testing.T) {
 				conn.Close()
 			}()
 		}
-		time.Sleep(r.life)
+		time.Sleep(r.lifetime)
 		synctest.Wait()
 		if len(r.slots) != 0 || len(r.open) != 0 {
 			t.Errorf("%d slots are taken, by %v", len(r.slots), r.open)

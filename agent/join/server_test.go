@@ -259,7 +259,7 @@ func TestServeEnds(t *testing.T) {
 		m := newMaster(t)
 		m.authority = makeAuthority(time.Now())
 		release := make(chan struct{})
-		m.lookups.ask = func(ctx context.Context, ids []string) (map[string]Instance, error) {
+		m.lookups.describe = func(ctx context.Context, ids []string) (map[string]Instance, error) {
 			<-release
 			return m.describe(ctx, ids)
 		}

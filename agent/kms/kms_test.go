@@ -195,8 +195,8 @@ func TestRewriter(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		custom := "none"
-		w.touch = func(_ context.Context, _ *kube.Client, s secret) error { w.secrets[s.name] = custom; return nil }
+		own := "none"
+		w.touch = func(_ context.Context, _ *kube.Client, s secret) error { w.secrets[s.name] = own; return nil }
 		expect := func(when string, under, keys string) {
 			t.Helper()
 			record, err := rollout.Read(t.Context(), w.records)
@@ -217,7 +217,7 @@ func TestRewriter(t *testing.T) {
 		}
 		tell("i-a", "k1")
 		tell("i-b", "none")
-		custom = "k1"
+		own = "k1"
 		pass()
 		expect("another master writes plain Secrets", "none", "k1")
 		tell("i-b", "k1")
@@ -229,7 +229,7 @@ func TestRewriter(t *testing.T) {
 		if w.reads != reads {
 			t.Error("Secrets are read again though all is done")
 		}
-		custom = "k2"
+		own = "k2"
 		tell("i-a", "k2")
 		tell("i-b", "k2")
 		pass()
@@ -238,7 +238,7 @@ func TestRewriter(t *testing.T) {
 		expect("an API server may still use the old key", "k2", "k2 k1")
 		pass()
 		expect("later", "k2", "k2")
-		custom = "none"
+		own = "none"
 		tell("i-a", "none")
 		tell("i-b", "none")
 		pass()
@@ -254,7 +254,7 @@ func TestRewriter(t *testing.T) {
 		}
 		tell("i-a", "none")
 		pass()
-		custom = "k3"
+		own = "k3"
 		tell("i-a", "k3")
 		tell("i-b", "k3")
 		pass()

@@ -39,7 +39,7 @@ func TestCSR(t *testing.T) {
 		} {
 			other := spec
 			change(&other)
-			if err := csr.Matches(other); err == nil || !strings.Contains(err.Error(), "another "+name) {
+			if err := csr.Matches(other); err == nil || !strings.Contains(err.Error(), "wrong "+name) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

@@ -144,7 +144,7 @@ func (a *authorityState) adopt(fetched *Authority) error {
 	if err := fetched.validate(); err != nil {
 		return fmt.Errorf("authority %s: %w", a.want.Name, err)
 	}
-	if a.disk != nil && !related(a.disk, desired) && !slices.Contains(fetched.Retired, a.disk.Fingerprint()) {
+	if a.disk != nil && !related(a.disk, fetched) && !slices.Contains(fetched.Retired, a.disk.Fingerprint()) {
 		err := fmt.Errorf("authority %s: the one in the store (%.16s) differs from %s (%.16s)",
 			a.want.Name, fetched.Fingerprint(), a.want.Path, a.disk.Fingerprint())
 		if a.want.Key != "" {

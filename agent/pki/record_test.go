@@ -82,7 +82,7 @@ func TestRefusedRecords(t *testing.T) {
 		"no generation":   {func(r *Record) { r.Generations = nil }, "0 generations", "older version"},
 		"no key":          {func(r *Record) { r.Generations[0].Key = "" }, "no private key", "older version"},
 		"another's key":   {func(r *Record) { r.Generations[0].Key = KeyText(key) }, "does not match", "older version"},
-		"a cut key":       {func(r *Record) { r.Generations[0].Key = KeyText(key[:50]) }, "cut off", "older version"},
+		"a cut key":       {func(r *Record) { r.Generations[0].Key = KeyText(key[:50]) }, "truncated", "older version"},
 		"two in one": {func(r *Record) { r.Generations[0].Certificate += string(second.CertificatePEM()) },
 			"more than one certificate", "older version"},
 		"sealed and open": {func(r *Record) { r.Sealed = &Sealed{} }, "plaintext private key", "older version"},

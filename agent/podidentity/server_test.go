@@ -28,7 +28,7 @@ func (m *scriptedMaster) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, r.Context().Err()
 	}
 	w := httptest.NewRecorder()
-	answer(w, &Credentials{Expiration: time.Now().Add(time.Hour)}, m.refusal)
+	respond(w, &Credentials{Expiration: time.Now().Add(time.Hour)}, m.refusal)
 	return w.Result(), nil
 }
 
