@@ -13,6 +13,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/big"
 	"slices"
 	"strings"
 	"time"
@@ -228,13 +229,16 @@ func withKey(name string, key crypto.Signer, life time.Duration, now time.Time) 
 }
 
 func selfSigned(commonName string, key crypto.Signer, life time.Duration, now time.Time) (*x509.Certificate, error) {
-	// CreateCertificate adds a random SerialNumber, and the SubjectKeyId that chain building needs when two generations share a subject.
+	serial := make([]byte, 16)
+	_, _ = rand.Read(serial) // never fails: crypto/rand aborts the process instead
+	// CreateCertificate adds the SubjectKeyId, which chain building needs when two generations share a subject.
 	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: commonName},
-		DNSNames:  []string{commonName}, // as in kubeadm
-		NotBefore: now.Add(-backdate).UTC(),
-		NotAfter:  now.Add(life).UTC(),
-		KeyUsage:  x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageCertSign,
+		SerialNumber: new(big.Int).SetBytes(serial),
+		Subject:      pkix.Name{CommonName: commonName},
+		DNSNames:     []string{commonName}, // as in kubeadm
+		NotBefore:    now.Add(-backdate).UTC(),
+		NotAfter:     now.Add(life).UTC(),
+		KeyUsage:     x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageCertSign,
 
 		BasicConstraintsValid: true,
 		IsCA:                  true,
