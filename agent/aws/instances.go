@@ -53,11 +53,11 @@ func Instances(ctx context.Context, describe DescribeInstances, ids []string) (f
 	}
 	found = map[string]types.Instance{}
 	var mu sync.Mutex
-	group, asking := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentQueries)
 	for _, id := range ids {
 		group.Go(func() error {
-			one, err := instances(asking, describe, &ec2.DescribeInstancesInput{InstanceIds: []string{id}})
+			one, err := instances(groupCtx, describe, &ec2.DescribeInstancesInput{InstanceIds: []string{id}})
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -92,7 +92,7 @@ func instances(ctx context.Context, describe DescribeInstances, in *ec2.Describe
 		for _, r := range out.Reservations {
 			for _, i := range r.Instances {
 				if i.InstanceId == nil {
-					return nil, errors.New("ec2:DescribeInstances: an instance without id")
+					return nil, errors.New("ec2:DescribeInstances: an instance has no ID")
 				}
 				if i.State == nil {
 					i.State = new(types.InstanceState) // an empty state triggers no action

@@ -1,13 +1,15 @@
-// Package iam says what a cluster's nodes may do in AWS, as the policies that IAM, S3 and KMS take: what their configuration needs, and
-// nothing else.
+// Package iam generates least-privilege IAM, bucket and key policies from a cluster's configuration.
 //
-// When the agent makes a new call to AWS, add it here: test/lab boots nodes that have no other rights, and test/rights compares what the nodes of
-// other tests ask for with the policies for their configurations.
+// When the agent makes a new call to AWS, add it here: test/lab boots nodes with only these permissions, and test/rights checks the calls
+// that nodes make in other tests against these policies.
 package iam
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
-// Policy is a document as AWS reads it.
+// Policy is an AWS policy document.
 type Policy struct {
 	Version   string
 	Statement []Statement
@@ -16,7 +18,7 @@ type Policy struct {
 // Statement allows or denies actions.
 type Statement struct {
 	Effect    string
-	Principal any `json:",omitempty"` // "*" or {"AWS": [...]}; not in the policy of a role
+	Principal any `json:",omitempty"` // "*" or {"AWS": [...]}; absent in a role's policy
 	Action    []string
 	Resource  []string
 	Condition map[string]map[string]string `json:",omitempty"`
@@ -31,10 +33,10 @@ func (s *Statement) when(operator, key, value string) {
 	s.Condition = map[string]map[string]string{operator: {key: value}}
 }
 
-// Bucket is where a store lies: an ARN, and what its keys begin with.
+// Bucket is a store's location: the bucket's ARN and the key prefix.
 type Bucket struct{ ARN, Prefix string }
 
-// BucketOf takes s3://bucket/a/b apart. Directories and web servers need no rights: they are no buckets.
+// BucketOf parses s3://bucket/a/b. It returns false for directories and web servers, which need no permissions.
 func BucketOf(partition, place string) (Bucket, bool) {
 	rest, ok := strings.CutPrefix(place, "s3://")
 	name, prefix, _ := strings.Cut(strings.TrimRight(rest, "/"), "/")
@@ -44,9 +46,33 @@ func BucketOf(partition, place string) (Bucket, bool) {
 	return Bucket{"arn:" + partition + ":s3:::" + name, prefix}, ok
 }
 
-func (b Bucket) below(paths ...string) (all []string) {
+func (b Bucket) objects(paths ...string) (all []string) {
 	for _, path := range paths {
 		all = append(all, b.ARN+"/"+b.Prefix+path)
 	}
 	return all
+}
+
+// ForBucket returns the policy of the store's bucket. It requires TLS, and denies everyone the deletion of authorities and etcd lineages.
+func ForBucket(b Bucket) Policy {
+	return Policy{Version: "2012-10-17", Statement: []Statement{
+		{Effect: "Deny", Principal: "*", Action: []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}, Resource: b.objects("pki/*", "etcd/*/lineage.json")},
+		{Effect: "Deny", Principal: "*", Action: []string{"s3:*"}, Resource: []string{b.ARN, b.ARN + "/*"},
+			Condition: map[string]map[string]string{"Bool": {"aws:SecureTransport": "false"}}},
+	}}
+}
+
+// ForKey returns the policy of a KMS key that the roles use and their accounts administer.
+func ForKey(roles []string) Policy {
+	var accounts []string
+	for _, role := range roles {
+		if prefix, _, ok := strings.Cut(role, ":role/"); ok && !slices.Contains(accounts, prefix+":root") {
+			accounts = append(accounts, prefix+":root")
+		}
+	}
+	aws := func(principals []string) map[string][]string { return map[string][]string{"AWS": principals} }
+	return Policy{Version: "2012-10-17", Statement: []Statement{
+		{Effect: "Allow", Principal: aws(accounts), Action: []string{"kms:*"}, Resource: all},
+		{Effect: "Allow", Principal: aws(roles), Action: []string{"kms:Encrypt", "kms:Decrypt", "kms:GenerateDataKey"}, Resource: all},
+	}}
 }

@@ -58,7 +58,7 @@ func TestClientMassStart(t *testing.T) {
 		all.Wait()
 		took, joins := time.Since(began), m.joins.Load()
 		t.Logf("%d nodes at %d/s: the last after %v, %d requests", nodes, rate, took, joins)
-		if ideal := nodes / rate * time.Second; took > 2*ideal+2*lastBusyPause {
+		if ideal := nodes / rate * time.Second; took > 2*ideal+2*maxBusyBackoff {
 			t.Errorf("the last node had its certificates after %v", took)
 		}
 		if joins > 10*nodes {

@@ -40,17 +40,17 @@ func TestFindImports(t *testing.T) {
 		"kubeadm, tokens' key alone": {dir: files("sa.key", keyText(t, sa)), want: "service-account: sa.key"},
 		"kube-aws": {dir: files("ca.pem", crt, "worker-ca.pem", crt, "ca-key.pem", key, "worker-ca-key.pem", key, "etcd-trusted-ca.pem", crt,
 			"service-account-key.pem", keyText(t, sa), "apiserver-key.pem", key, "apiserver.pem", crt),
-			want: "kubernetes: ca.pem worker-ca.pem ca-key.pem; service-account: service-account-key.pem", note: "every node's certificate would open etcd"},
+			want: "kubernetes: ca.pem worker-ca.pem ca-key.pem; service-account: service-account-key.pem", note: "every node's certificate would grant access to etcd"},
 		"an early kube-aws": {dir: files("ca.pem", crt, "ca-key.pem", key, "apiserver-key.pem", keyText(t, sa)),
 			want: "kubernetes: ca.pem ca-key.pem; service-account: apiserver-key.pem"},
 		"kube-aws with a worker CA": {dir: files("ca.pem", append(bytes.Clone(crt), worker.CertificatePEM()...), "worker-ca.pem",
 			worker.CertificatePEM(), "worker-ca-key.pem", keyText(t, worker)),
 			want: "kubernetes: ca.pem worker-ca.pem worker-ca-key.pem"},
 		"kube-aws with etcd's own": {dir: files("ca.pem", crt, "ca-key.pem", key, "etcd-trusted-ca.pem", etcd.CertificatePEM()),
-			err: "etcd-trusted-ca.pem: an authority of its own"},
+			err: "etcd-trusted-ca.pem: a separate authority"},
 		"that, with its key": {dir: files("ca.pem", crt, "ca-key.pem", key, "etcd-trusted-ca.pem", etcd.CertificatePEM(), "etcd/ca.crt",
 			etcd.CertificatePEM(), "etcd/ca.key", keyText(t, etcd)),
-			want: "etcd: etcd/ca.crt etcd/ca.key; kubernetes: ca.pem ca-key.pem", note: "there is etcd/ca.crt"},
+			want: "etcd: etcd/ca.crt etcd/ca.key; kubernetes: ca.pem ca-key.pem", note: "etcd/ca.crt takes precedence"},
 		"that, without etcd": {dir: files("ca.pem", crt, "ca-key.pem", key, "etcd-trusted-ca.pem", etcd.CertificatePEM()),
 			only: []string{Kubernetes}, want: "kubernetes: ca.pem ca-key.pem"},
 		"only one":        {dir: files("ca.crt", crt, "ca.key", key, "sa.pub", []byte("x")), only: []string{Kubernetes}, want: "kubernetes: ca.crt ca.key"},
@@ -60,7 +60,7 @@ func TestFindImports(t *testing.T) {
 		"no certificate":  {dir: files("ca.key", key), err: "ca.key: no certificate beside it (ca.crt)"},
 		"no private key":  {dir: files("sa.pub", sa.CertificatePEM()), err: "sa.pub without its private key"},
 		"encrypted":       {dir: files("ca.pem", crt, "ca-key.pem.enc", []byte("x")), err: "aws kms decrypt"},
-		"another's key":   {dir: files("ca.crt", crt, "ca.key", keyText(t, worker)), err: "does not fit"},
+		"another's key":   {dir: files("ca.crt", crt, "ca.key", keyText(t, worker)), err: "does not match"},
 		"an empty file":   {dir: files("ca.crt", crt, "ca.key", []byte{}), err: "ca.key: 0 bytes"},
 		"a large file":    {dir: files("ca.crt", bytes.Repeat(crt, 1000), "ca.key", key), err: "ca.crt: "},
 		"two mistakes":    {dir: files("ca.crt", crt, "front-proxy-ca.key", keyText(t, proxy)), err: "front-proxy-ca.key: no certificate"},
@@ -104,22 +104,22 @@ func TestImportOrder(t *testing.T) {
 func TestImport(t *testing.T) {
 	records := newMemory()
 	records.records["etcd/main/lineage.json"] = `{"state":"running"}` // imports are for existing clusters
-	vault := testVault(records)
+	caStore := testCAStore(records)
 	mine, err := New(Kubernetes, "ECDSA-P256", year, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, want := range []bool{true, false} {
-		if created, err := vault.Import(t.Context(), mine); err != nil || created != want {
+		if created, err := caStore.Import(t.Context(), mine); err != nil || created != want {
 			t.Errorf("import %d: created %v, error %v", i, created, err)
 		}
 	}
-	if a, err := vault.Private(t.Context(), Kubernetes); err != nil || a.Fingerprint() != mine.Fingerprint() {
+	if a, err := caStore.Private(t.Context(), Kubernetes); err != nil || a.Fingerprint() != mine.Fingerprint() {
 		t.Errorf("afterwards: %v", err)
 	}
 	other := made(t, Kubernetes)
 	before := slices.Clone(records.puts)
-	_, err = vault.Import(t.Context(), other)
+	_, err = caStore.Import(t.Context(), other)
 	wantError(t, err, mine.Fingerprint())
 	wantError(t, err, other.Fingerprint())
 	wantReason(t, err, reasons.PKIBlocked, "rekindle pki rotate STORE begin kubernetes")
@@ -127,10 +127,10 @@ func TestImport(t *testing.T) {
 		t.Errorf("wrote %v", records.puts[len(before):])
 	}
 	unreadable := &scripted{memory: newMemory(), get: map[string]error{PrivateKey(Kubernetes): errServer}}
-	if _, err := testVault(unreadable).Import(t.Context(), mine); !errors.Is(err, errServer) || len(unreadable.puts) != 0 {
+	if _, err := testCAStore(unreadable).Import(t.Context(), mine); !errors.Is(err, errServer) || len(unreadable.puts) != 0 {
 		t.Errorf("a store that cannot be read: %v, wrote %v", err, unreadable.puts)
 	}
-	nameless := testVault(newMemory())
+	nameless := testCAStore(newMemory())
 	nameless.Cluster = ""
 	if _, err := nameless.Import(t.Context(), mine); err == nil {
 		t.Error("imported for no cluster")

@@ -26,7 +26,7 @@ type Record struct {
 	Name    string    `json:"name"`
 	Cluster string    `json:"cluster"`
 	Created time.Time `json:"created"`
-	Holder  Writer    `json:"holder"`
+	Writer  Writer    `json:"holder"`
 	// Rotation is nil unless a rotation is in progress.
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// Generations holds all trusted generations. The first one signs.
@@ -75,13 +75,13 @@ func PublicKey(name string) string {
 func newRecord(cluster, instance string, a *Authority, now time.Time) (*Record, error) {
 	r := &Record{
 		Version: recordVersion, Name: a.Name, Cluster: cluster, Created: now.UTC().Truncate(time.Second),
-		Holder: Writer{Instance: instance, Nonce: nonce()},
+		Writer: Writer{Instance: instance, Nonce: nonce()},
 	}
 	for _, certificate := range a.Certificates {
-		r.Generations = append(r.Generations, Generation{Certificate: string(leafPEM(certificate))})
+		r.Generations = append(r.Generations, Generation{Certificate: string(encodeCertificate(certificate))})
 	}
 	for _, key := range a.Keys {
-		r.Generations = append(r.Generations, Generation{PublicKey: string(publicPEM(key))})
+		r.Generations = append(r.Generations, Generation{PublicKey: string(encodePublicKey(key))})
 	}
 	private, err := a.KeyPEM()
 	if err != nil {
@@ -125,7 +125,7 @@ func decodeRecord(data []byte) (*Record, error) {
 	if err != nil {
 		// Omit err, because a syntax error could quote a key.
 		return nil, reasons.Fail(reasons.PKIBlocked, "restore an older version of the object",
-			errors.New("not an authority record: not JSON of this form"))
+			errors.New("not an authority record: invalid JSON or unknown fields"))
 	}
 	return r, nil
 }
@@ -148,14 +148,14 @@ func (r *Record) validate() error {
 		return err
 	}
 	switch {
-	case r.Holder.Nonce == "":
+	case r.Writer.Nonce == "":
 		return errors.New("it has no holder")
 	case len(r.Generations) == 0 || len(r.Generations) > maxGenerations:
 		return fmt.Errorf("%d generations: want 1 to %d", len(r.Generations), maxGenerations)
 	}
 	for i, g := range r.Generations {
 		if g.Key != "" && r.Sealed != nil {
-			return errors.New("it is sealed, and has a private key in clear as well")
+			return errors.New("it is sealed but also has a plaintext private key")
 		}
 		if _, err := r.generation(i); err != nil {
 			return fmt.Errorf("generation %d: %w", i, err)
@@ -171,12 +171,11 @@ func (r *Record) validate() error {
 func (r *Record) generation(i int) (*Authority, error) {
 	g := r.Generations[i]
 	a := &Authority{Name: r.Name}
-	var err error
+	bundle := g.Certificate
 	if r.Name == ServiceAccount {
-		a.Keys, err = ParsePublicKeys([]byte(g.PublicKey))
-	} else {
-		a.Certificates, err = ParseCertificates([]byte(g.Certificate))
+		bundle = g.PublicKey
 	}
+	err := a.parseBundle([]byte(bundle))
 	switch {
 	case err != nil:
 		return nil, err

@@ -47,13 +47,13 @@ type Master struct {
 func (m *Master) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	credentials, refusal := m.credentials(r)
 	if refusal != nil {
-		m.Logger.Warn("a pod gets no credentials", "reason", refusal.Code, "error", refusal.Message, "address", r.RemoteAddr)
+		m.Logger.Warn("no credentials for a pod", "reason", refusal.Code, "error", refusal.Message, "address", r.RemoteAddr)
 	}
-	answer(w, credentials, refusal)
+	respond(w, credentials, refusal)
 }
 
-// answer writes a response, which has the same form for SDKs and nodes.
-func answer(w http.ResponseWriter, credentials *Credentials, refusal *Refusal) {
+// respond writes a response, which has the same form for SDKs and nodes.
+func respond(w http.ResponseWriter, credentials *Credentials, refusal *Refusal) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	if refusal != nil {
@@ -69,11 +69,11 @@ func (m *Master) credentials(r *http.Request) (*Credentials, *Refusal) {
 	if refusal != nil {
 		return nil, refusal
 	}
-	var ask Request
-	if err := json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(&ask); err != nil || ask.Token == "" {
+	var input Request
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(&input); err != nil || input.Token == "" {
 		return nil, refuse("NotUnderstood", "the request has no token")
 	}
-	review, err := m.Review(r.Context(), authentication.TokenReviewSpec{Token: ask.Token, Audiences: []string{audience}})
+	review, err := m.Review(r.Context(), authentication.TokenReviewSpec{Token: input.Token, Audiences: []string{audience}})
 	if err != nil {
 		return nil, refuse("Unavailable", "TokenReview: %v", err)
 	}
@@ -114,17 +114,17 @@ func (m *Master) node(r *http.Request) (string, *Refusal) {
 	}
 	name, ok := strings.CutPrefix(leaf.Subject.CommonName, "system:node:")
 	if !ok || !slices.Contains(leaf.Subject.Organization, "system:nodes") {
-		return "", refuse("NotANode", "the certificate is of %q", leaf.Subject.CommonName)
+		return "", refuse("NotANode", "the certificate belongs to %q", leaf.Subject.CommonName)
 	}
 	return name, nil
 }
 
 func (m *Master) assume(ctx context.Context, role, session string, tags map[string]string) (*Credentials, *Refusal) {
-	ask := &sts.AssumeRoleInput{RoleArn: &role, RoleSessionName: &session, DurationSeconds: aws.Int32(sessionSeconds)}
+	input := &sts.AssumeRoleInput{RoleArn: &role, RoleSessionName: &session, DurationSeconds: aws.Int32(sessionSeconds)}
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		ask.Tags = append(ask.Tags, types.Tag{Key: aws.String(key), Value: aws.String(tags[key])})
+		input.Tags = append(input.Tags, types.Tag{Key: aws.String(key), Value: aws.String(tags[key])})
 	}
-	out, err := m.Assume(ctx, ask)
+	out, err := m.Assume(ctx, input)
 	if refused, ok := errors.AsType[smithy.APIError](err); ok && strings.HasPrefix(refused.ErrorCode(), "AccessDenied") {
 		return nil, refuse("RoleRefused", "%s: %s: its trust policy, and the policy of the masters, have to allow sts:AssumeRole and sts:TagSession",
 			role, refused.ErrorCode())
@@ -138,7 +138,7 @@ func (m *Master) assume(ctx context.Context, role, session string, tags map[stri
 		Token: aws.ToString(c.SessionToken), Expiration: aws.ToTime(c.Expiration)}, nil
 }
 
-// sessionName is what CloudTrail shows: the end of NAMESPACE.POD, as STS takes 64 characters.
+// sessionName returns the name that CloudTrail shows: NAMESPACE.POD, cut to its last 64 characters, the limit of STS.
 func sessionName(namespace, pod string) string {
 	name := namespace + "." + pod
 	return name[max(0, len(name)-64):]

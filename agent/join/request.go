@@ -6,6 +6,8 @@ import (
 	"net/http"
 
 	"sigs.k8s.io/json"
+
+	"rekindle/agent/pki"
 )
 
 // Limits on the fields of a request body. Lengths are in bytes.
@@ -31,15 +33,15 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 // decode parses a body strictly. It rejects JSON that parsers could disagree on: duplicate keys, keys in the wrong case and trailing data.
 func decode(data []byte) (Body, error) {
 	var b Body
-	doubts, err := json.UnmarshalStrict(data, &b)
-	if err == nil && len(doubts) > 0 {
-		err = doubts[0]
+	strictErrs, err := json.UnmarshalStrict(data, &b)
+	if err == nil && len(strictErrs) > 0 {
+		err = strictErrs[0]
 	}
 	switch {
 	case err != nil:
 		return Body{}, refuse(Malformed, "body: %.200s", err)
 	case b.Version != Protocol:
-		return Body{}, refuse(Malformed, "protocol version %d, and this master speaks %d", b.Version, Protocol)
+		return Body{}, refuse(Malformed, "protocol version %d, but this master speaks %d", b.Version, Protocol)
 	case len(b.Cluster) > maxName, len(b.Node) > maxName, len(b.Instance) > maxInstance, len(b.Nonce) > maxNonce:
 		return Body{}, refuse(Malformed, "a value is too long")
 	case len(b.Requests) == 0, len(b.Requests) > maxRequests:
@@ -50,15 +52,28 @@ func decode(data []byte) (Body, error) {
 
 // validateRequests rejects unknown and duplicate certificate names.
 func validateRequests(requests []Request) error {
-	asked := map[string]bool{}
+	seen := map[string]bool{}
 	for _, r := range requests {
 		if _, ok := usages[r.Name]; !ok {
 			return refuse(UnknownRequest, "request %.40q", r.Name)
 		}
-		if asked[r.Name] {
+		if seen[r.Name] {
 			return refuse(Malformed, "request %s twice", r.Name)
 		}
-		asked[r.Name] = true
+		seen[r.Name] = true
 	}
 	return nil
+}
+
+// parseCSRs checks that each CSR is signed by its own key, that the key is strong enough, and that it requests only names.
+func parseCSRs(requests []Request) ([]*pki.CSR, error) {
+	csrs := make([]*pki.CSR, len(requests))
+	for i, r := range requests {
+		csr, err := pki.ParseCSR(r.CSR)
+		if err != nil {
+			return nil, refuse(BadCSR, "%s: %w", r.Name, err)
+		}
+		csrs[i] = csr
+	}
+	return csrs, nil
 }

@@ -46,7 +46,7 @@ func TestBrought(t *testing.T) {
 		records := newMemory()
 		with := func(certificate, key config.Ref) *ExternalSource {
 			refs := config.AuthorityRefs{Certificate: certificate, Key: key}
-			return &ExternalSource{Refs: map[string]config.AuthorityRefs{Kubernetes: refs, ServiceAccount: refs}, Read: read, Next: testVault(records)}
+			return &ExternalSource{Refs: map[string]config.AuthorityRefs{Kubernetes: refs, ServiceAccount: refs}, Read: read, Next: testCAStore(records)}
 		}
 		a, err := with("file:/ca.crt", "file:/ca.key").Private(t.Context(), Kubernetes)
 		if err != nil || a.Fingerprint() != now.Fingerprint() || len(a.Certificates) != 2 || !keyMatches(a.Key, now.Key.Public()) {
@@ -79,9 +79,9 @@ func TestBrought(t *testing.T) {
 			want             string
 			reason           reasons.Reason
 		}{
-			"no key":         {"file:/ca.crt", "", "pki.authorities.kubernetes: no key is referred to", reasons.PKIBlocked},
-			"another key":    {"file:/ca.crt", "file:/other.key", "does not fit", reasons.PKIBlocked},
-			"not its key":    {"file:/single.crt", "file:/ca.key", "does not fit", reasons.PKIBlocked},
+			"no key":         {"file:/ca.crt", "", "pki.authorities.kubernetes: it has no key reference", reasons.PKIBlocked},
+			"another key":    {"file:/ca.crt", "file:/other.key", "does not match", reasons.PKIBlocked},
+			"not its key":    {"file:/single.crt", "file:/ca.key", "does not match", reasons.PKIBlocked},
 			"no certificate": {"", "file:/ca.key", "none found", reasons.PKIBlocked},
 			"garbage":        {"file:/garbage", "file:/ca.key", "not PEM", reasons.PKIBlocked},
 			"not there":      {"file:/nowhere", "file:/ca.key", "file:/nowhere: not there", reasons.AssetMissing},

@@ -4,13 +4,19 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"net"
 	"path"
+	"strconv"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"rekindle/agent/config"
+	"rekindle/agent/node"
+	"rekindle/agent/pki"
 )
 
 // How the API server stores what it encrypts (apiserver, encryptionconfig and kmsv2/v2/api.proto). The last part of kmsPrefix is the provider's name
@@ -26,11 +32,11 @@ const unknown = "unknown"
 
 // keyOf returns the KMS key of a value in etcd, or config.Unencrypted.
 func keyOf(value []byte) string {
-	rest, ours := bytes.CutPrefix(value, []byte(kmsPrefix))
-	if !ours && !bytes.HasPrefix(value, []byte(encryptedPrefix)) {
+	rest, byPlugin := bytes.CutPrefix(value, []byte(kmsPrefix))
+	if !byPlugin && !bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		return config.Unencrypted
 	}
-	for ours && len(rest) > 0 {
+	for byPlugin && len(rest) > 0 {
 		field, kind, n := protowire.ConsumeTag(rest)
 		if n < 0 {
 			break
@@ -54,15 +60,15 @@ func keyOf(value []byte) string {
 // secret names a Secret.
 type secret struct{ namespace, name string }
 
-// page is how many Secrets are read at once. Each may have a MiB.
-const page = 50
+// pageSize is how many Secrets are read at once. Each can be up to 1 MiB.
+const pageSize = 50
 
-// read counts the Secrets in etcd by key, at one revision, and returns those that do not have the wanted key.
-func read(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found map[string]int, others []secret, err error) {
+// scan counts the Secrets in etcd by key, at one revision, and returns those that do not have the wanted key.
+func scan(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found map[string]int, stale []secret, err error) {
 	prefix = path.Join("/", prefix, "secrets") + "/"
 	end, from, revision := clientv3.GetPrefixRangeEnd(prefix), prefix, int64(0)
 	for found = map[string]int{}; ; {
-		answer, err := etcd.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithRev(revision))
+		answer, err := etcd.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(pageSize), clientv3.WithRev(revision))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -70,13 +76,32 @@ func read(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found m
 			key := keyOf(kv.Value)
 			found[key]++
 			if namespace, name, ok := strings.Cut(strings.TrimPrefix(string(kv.Key), prefix), "/"); ok && key != wanted {
-				others = append(others, secret{namespace, name})
+				stale = append(stale, secret{namespace, name})
 			}
 			from = string(kv.Key) + "\x00"
 		}
 		if !answer.More {
-			return found, others, nil
+			return found, stale, nil
 		}
 		revision = cmp.Or(revision, answer.Header.Revision)
 	}
+}
+
+// dial connects to etcd as the API server of this node does.
+func dial(ctx context.Context, b *node.Base, n *node.Node) (*clientv3.Client, error) {
+	c := clientv3.Config{Context: ctx, Endpoints: n.Config.Etcd.Endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
+	for _, member := range n.Want.Etcd {
+		if member.Name == "main" && len(c.Endpoints) == 0 {
+			c.Endpoints = []string{member.Scheme + "://" + net.JoinHostPort(member.Address, strconv.Itoa(member.ClientPort))}
+		}
+	}
+	var err error
+	if !n.Config.Etcd.Plaintext {
+		const pair = "/etc/kubernetes/pki/apiserver-etcd-client"
+		c.TLS, err = pki.ClientTLS(b.Host.Read, pair+".crt", pair+".key", node.AuthorityFiles[pki.Etcd])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return clientv3.New(c)
 }

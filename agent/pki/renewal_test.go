@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"k8s.io/client-go/util/keyutil"
 )
 
 // testLeaf returns a valid leaf that authority issued at the given time.
@@ -16,11 +18,11 @@ func testLeaf(t testing.TB, authority *Authority, spec Spec, at time.Time) Leaf 
 	if err != nil {
 		t.Fatal(err)
 	}
-	private, err := keyPEM(key)
+	private, err := keyutil.MarshalPrivateKeyToPEM(key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Leaf{Certificate: leafPEM(cert), Key: private, Spec: spec, Trusted: authority.Certificates, Seed: "i-1 /a.crt"}
+	return Leaf{Certificate: encodeCertificate(cert), Key: private, Spec: spec, Trusted: authority.Certificates, Seed: "i-1 /a.crt"}
 }
 
 func TestJudge(t *testing.T) {
@@ -72,10 +74,10 @@ func TestJudge(t *testing.T) {
 		{"empty certificate", of(func(l *Leaf) { l.Certificate = []byte("\n") }), 0, Bad, "its file is empty"},
 		{"empty key", of(func(l *Leaf) { l.Key = []byte{} }), 0, Bad, "its key file is empty"},
 		{"garbage", of(func(l *Leaf) { l.Certificate = []byte("garbage") }), 0, Bad, "not PEM"},
-		{"half a certificate", of(func(l *Leaf) { l.Certificate = l.Certificate[:len(l.Certificate)/2] }), 0, Bad, "cut off"},
-		{"half a key", of(func(l *Leaf) { l.Key = l.Key[:len(l.Key)/2] }), 0, Bad, "cut off"},
+		{"half a certificate", of(func(l *Leaf) { l.Certificate = l.Certificate[:len(l.Certificate)/2] }), 0, Bad, "truncated"},
+		{"half a key", of(func(l *Leaf) { l.Key = l.Key[:len(l.Key)/2] }), 0, Bad, "truncated"},
 		{"zeros", of(func(l *Leaf) { l.Key = make([]byte, 200) }), 0, Bad, "private key: "},
-		{"another's key", of(func(l *Leaf) { l.Key = testLeaf(t, authority, spec, testNow).Key }), 0, Bad, "the key does not fit"},
+		{"another's key", of(func(l *Leaf) { l.Key = testLeaf(t, authority, spec, testNow).Key }), 0, Bad, "its key does not match"},
 		{"the authority itself", of(func(l *Leaf) { l.Certificate, l.Key = authority.CertificatePEM(), self }), 0, Bad, "a CA certificate"},
 
 		{"another common name", asking(func(s *Spec) { s.CommonName = "b" }), 0, Bad, "its common name changed"},
