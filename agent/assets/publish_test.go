@@ -13,67 +13,56 @@ import (
 	"testing"
 
 	"rekindle/agent/store"
-	"rekindle/agent/store/storetest"
 )
 
-// targetKinds creates an empty target of each kind, and a function that lists its keys.
-var targetKinds = map[string]func(t *testing.T) (target Target, keys func() []string){
-	"dir": func(t *testing.T) (Target, func() []string) {
-		d := store.NewPublicDir(filepath.Join(t.TempDir(), "not", "yet", "there"))
-		return d, func() []string {
-			keys, err := d.List(t.Context(), "", 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return keys
-		}
-	},
-	"s3": func(*testing.T) (Target, func() []string) {
-		bucket := storetest.NewBucket()
-		return store.NewS3(bucket.Client(), "bucket", ""), bucket.Keys
-	},
+// newTarget returns an empty directory store. test/store publishes to S3.
+func newTarget(t *testing.T) Target {
+	return store.NewPublicDir(filepath.Join(t.TempDir(), "not", "yet", "there"))
 }
 
 func TestPublish(t *testing.T) {
-	for name, create := range targetKinds {
-		t.Run(name, func(t *testing.T) {
-			target, keys := create(t)
-			public, secret := newKey(t)
-			files := map[string][]byte{
-				"bin/big": noise(1, 2*ChunkSize+ChunkSize+1), "bin/copy": noise(1, 2*ChunkSize+ChunkSize+1),
-				"small": []byte("s"), "empty": {}, "cluster.yaml": []byte("cluster: one\n"),
-			}
-			first := publishTo(t, target, secret, files)
-			if first.Objects != 5 || first.Uploaded != 4 || first.Unchanged {
-				t.Errorf("first publication: %+v", first)
-			}
-			if again := publishTo(t, target, secret, files); !again.Unchanged || again.Uploaded != 0 || again.Manifest != first.Manifest {
-				t.Errorf("published again: %+v", again)
-			}
-			before := keys()
-			files["small"], files["cluster.yaml"] = []byte("t"), []byte("cluster: two\n")
-			delete(files, "empty")
-			if second := publishTo(t, target, secret, files); second.Uploaded != 2 || second.Unchanged {
-				t.Errorf("second publication: %+v", second)
-			}
-			for _, key := range before {
-				if !slices.Contains(keys(), key) {
-					t.Errorf("%s is gone", key)
-				}
-			}
-			if got, _, err := target.Get(t.Context(), clusterKey); err != nil || !bytes.Equal(got, files[clusterKey]) {
-				t.Errorf("cluster.yaml = %q, %v", got, err)
-			}
-			s := opened(t, Options{Sources: []Source{target}, PublicKey: public})
-			for path, want := range files {
-				if !bytes.Equal(fetched(t, s, path), want) {
-					t.Errorf("%s is not what was published", path)
-				}
-			}
-			if _, err := Publish(t.Context(), PublishOptions{Dir: tree(t, files), Target: target}); err == nil || !strings.Contains(err.Error(), "--sign") {
-				t.Errorf("unsigned over signed: %v", err)
-			}
-		})
+	target := newTarget(t)
+	keys := func() []string {
+		keys, err := target.List(t.Context(), "", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return keys
+	}
+	public, secret := newKey(t)
+	files := map[string][]byte{
+		"bin/big": noise(1, 2*ChunkSize+ChunkSize+1), "bin/copy": noise(1, 2*ChunkSize+ChunkSize+1),
+		"small": []byte("s"), "empty": {}, "cluster.yaml": []byte("cluster: one\n"),
+	}
+	first := publishTo(t, target, secret, files)
+	if first.Objects != 5 || first.Uploaded != 4 || first.Unchanged {
+		t.Errorf("first publication: %+v", first)
+	}
+	if again := publishTo(t, target, secret, files); !again.Unchanged || again.Uploaded != 0 || again.Manifest != first.Manifest {
+		t.Errorf("published again: %+v", again)
+	}
+	before := keys()
+	files["small"], files["cluster.yaml"] = []byte("t"), []byte("cluster: two\n")
+	delete(files, "empty")
+	if second := publishTo(t, target, secret, files); second.Uploaded != 2 || second.Unchanged {
+		t.Errorf("second publication: %+v", second)
+	}
+	for _, key := range before {
+		if !slices.Contains(keys(), key) {
+			t.Errorf("%s is gone", key)
+		}
+	}
+	if got, _, err := target.Get(t.Context(), clusterKey); err != nil || !bytes.Equal(got, files[clusterKey]) {
+		t.Errorf("cluster.yaml = %q, %v", got, err)
+	}
+	s := opened(t, Options{Sources: []Source{target}, PublicKey: public})
+	for path, want := range files {
+		if !bytes.Equal(fetched(t, s, path), want) {
+			t.Errorf("%s is not what was published", path)
+		}
+	}
+	if _, err := Publish(t.Context(), PublishOptions{Dir: tree(t, files), Target: target}); err == nil || !strings.Contains(err.Error(), "--sign") {
+		t.Errorf("unsigned over signed: %v", err)
 	}
 }
 
@@ -107,38 +96,34 @@ func TestPublishInterrupted(t *testing.T) {
 	files := map[string][]byte{"a": []byte("two"), "b": []byte("b"), "c": []byte("3"), clusterKey: []byte("2")}
 	dir := tree(t, files)
 	public, secret := newKey(t)
-	for name, create := range targetKinds {
-		t.Run(name, func(t *testing.T) {
-			for writes := int64(0); ; writes++ {
-				target, _ := create(t)
-				publishTo(t, target, secret, old)
-				ctx, kill := context.WithCancel(t.Context())
-				defer kill()
-				cut := &cutTarget{Target: target, kill: kill}
-				cut.left.Store(writes)
-				sent, err := Publish(ctx, PublishOptions{Dir: dir, Target: cut, Key: secret, Parallel: 1})
-				if err == nil {
-					if writes != 9 {
-						t.Errorf("a publication took %d writes, want 4 objects, 2 signatures, a manifest to return to, manifest and cluster.yaml", writes)
-					}
-					return
-				}
-				s := opened(t, Options{Sources: []Source{target}, PublicKey: public})
-				if err := s.Prefetch(t.Context(), "."); err != nil {
-					t.Errorf("after %d writes: %v", writes, err)
-				}
-				again, err := Publish(t.Context(), PublishOptions{Dir: dir, Target: target, Key: secret})
-				if err != nil || sent.Uploaded+again.Uploaded != 4 {
-					t.Errorf("after %d writes: %d objects sent, then %d, %v", writes, sent.Uploaded, again.Uploaded, err)
-				}
-				if s := opened(t, Options{Sources: []Source{target}, PublicKey: public}); s.State().Manifest != again.Manifest {
-					t.Errorf("after %d writes and a repetition the old manifest governs", writes)
-				}
-				if got, _, err := target.Get(t.Context(), clusterKey); string(got) != "2" {
-					t.Errorf("after %d writes and a repetition cluster.yaml = %q, %v", writes, got, err)
-				}
+	for writes := int64(0); ; writes++ {
+		target := newTarget(t)
+		publishTo(t, target, secret, old)
+		ctx, kill := context.WithCancel(t.Context())
+		defer kill()
+		cut := &cutTarget{Target: target, kill: kill}
+		cut.left.Store(writes)
+		sent, err := Publish(ctx, PublishOptions{Dir: dir, Target: cut, Key: secret, Parallel: 1})
+		if err == nil {
+			if writes != 9 {
+				t.Errorf("a publication took %d writes, want 4 objects, 2 signatures, a manifest to return to, manifest and cluster.yaml", writes)
 			}
-		})
+			return
+		}
+		s := opened(t, Options{Sources: []Source{target}, PublicKey: public})
+		if err := s.Prefetch(t.Context(), "."); err != nil {
+			t.Errorf("after %d writes: %v", writes, err)
+		}
+		again, err := Publish(t.Context(), PublishOptions{Dir: dir, Target: target, Key: secret})
+		if err != nil || sent.Uploaded+again.Uploaded != 4 {
+			t.Errorf("after %d writes: %d objects sent, then %d, %v", writes, sent.Uploaded, again.Uploaded, err)
+		}
+		if s := opened(t, Options{Sources: []Source{target}, PublicKey: public}); s.State().Manifest != again.Manifest {
+			t.Errorf("after %d writes and a repetition the old manifest governs", writes)
+		}
+		if got, _, err := target.Get(t.Context(), clusterKey); string(got) != "2" {
+			t.Errorf("after %d writes and a repetition cluster.yaml = %q, %v", writes, got, err)
+		}
 	}
 }
 
@@ -158,29 +143,25 @@ func (r *racedTarget) Put(ctx context.Context, key string, data []byte, was stor
 }
 
 func TestTwoPublishers(t *testing.T) {
-	for name, create := range targetKinds {
-		t.Run(name, func(t *testing.T) {
-			for _, start := range []string{"empty", "filled"} {
-				target, _ := create(t)
-				if start == "filled" {
-					publishTo(t, target, nil, map[string][]byte{"a": []byte("0")})
-				}
-				var theirs Result
-				raced := &racedTarget{target, func() { theirs = publishTo(t, target, nil, map[string][]byte{"a": []byte("theirs")}) }}
-				_, err := Publish(t.Context(), PublishOptions{Dir: tree(t, map[string][]byte{"a": []byte("ours")}), Target: raced})
-				if !errors.Is(err, store.ErrConflict) || !strings.Contains(err.Error(), "run rekindle publish again") {
-					t.Errorf("%s store: %v, want store.ErrConflict", start, err)
-				}
-				if s := opened(t, Options{Sources: []Source{target}}); s.State().Manifest != theirs.Manifest {
-					t.Errorf("%s store: the first publication was overwritten", start)
-				}
-				// Identical content from two publishers is not a conflict, because a lost response looks the same.
-				raced.before = func() { publishTo(t, target, nil, map[string][]byte{"a": []byte("same")}) }
-				if _, err := Publish(t.Context(), PublishOptions{Dir: tree(t, map[string][]byte{"a": []byte("same")}), Target: raced}); err != nil {
-					t.Errorf("%s store, same content: %v", start, err)
-				}
-			}
-		})
+	for _, start := range []string{"empty", "filled"} {
+		target := newTarget(t)
+		if start == "filled" {
+			publishTo(t, target, nil, map[string][]byte{"a": []byte("0")})
+		}
+		var theirs Result
+		raced := &racedTarget{target, func() { theirs = publishTo(t, target, nil, map[string][]byte{"a": []byte("theirs")}) }}
+		_, err := Publish(t.Context(), PublishOptions{Dir: tree(t, map[string][]byte{"a": []byte("ours")}), Target: raced})
+		if !errors.Is(err, store.ErrConflict) || !strings.Contains(err.Error(), "run rekindle publish again") {
+			t.Errorf("%s store: %v, want store.ErrConflict", start, err)
+		}
+		if s := opened(t, Options{Sources: []Source{target}}); s.State().Manifest != theirs.Manifest {
+			t.Errorf("%s store: the first publication was overwritten", start)
+		}
+		// Identical content from two publishers is not a conflict, because a lost response looks the same.
+		raced.before = func() { publishTo(t, target, nil, map[string][]byte{"a": []byte("same")}) }
+		if _, err := Publish(t.Context(), PublishOptions{Dir: tree(t, map[string][]byte{"a": []byte("same")}), Target: raced}); err != nil {
+			t.Errorf("%s store, same content: %v", start, err)
+		}
 	}
 }
 

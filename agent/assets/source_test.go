@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/store/storetest"
 )
 
-// sourceKinds makes each kind of source with the same content.
+// sourceKinds makes each kind of source with the same content, except S3, which test/store covers.
 var sourceKinds = map[string]func(t *testing.T, files map[string][]byte) Source{
 	"dir": func(t *testing.T, files map[string][]byte) Source { return store.NewPublicDir(tree(t, files)) },
 	"https": func(t *testing.T, files map[string][]byte) Source {
@@ -37,14 +37,6 @@ var sourceKinds = map[string]func(t *testing.T, files map[string][]byte) Source{
 				_, _ = w.Write(data)
 			}
 		})
-	},
-	"s3": func(_ *testing.T, files map[string][]byte) Source {
-		bucket := storetest.NewBucket()
-		for key, data := range files {
-			bucket.SetObject("pre/fix/"+key, data, nil)
-		}
-		bucket.SetObject("pre/fixture", []byte("not below the prefix"), nil)
-		return store.NewS3(bucket.Client(), "bucket", "/pre/fix/")
 	},
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/store/storetest"
 )
 
 func TestUnverifiedPrefix(t *testing.T) {
@@ -48,9 +47,12 @@ func TestUnverifiedPrefix(t *testing.T) {
 }
 
 func TestUnverifiedSeesNewContent(t *testing.T) {
-	bucket := storetest.NewBucket()
-	put := func(text string) { bucket.SetObject("a", []byte(text), nil) }
-	cache, src := t.TempDir(), store.NewS3(bucket.Client(), "bucket", "")
+	cache, src := t.TempDir(), store.NewPublicDir(t.TempDir())
+	put := func(text string) {
+		if err := store.Change(t.Context(), src, "a", func([]byte) ([]byte, error) { return []byte(text), nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
 	put("old")
 	s := opened(t, Options{Sources: []Source{src}, CacheDir: cache, Unverified: true})
 	if got := fetched(t, s, "a"); string(got) != "old" {

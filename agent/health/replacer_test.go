@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,7 +29,6 @@ import (
 	"rekindle/agent/nodes"
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/store/storetest"
 )
 
 // Realistic AWS timings for a replacement: the old instance terminates, then a new one boots until its Node is Ready.
@@ -41,12 +41,11 @@ const (
 // group is an Auto Scaling group whose instances are Nodes and, if they are masters, members of etcd.
 type group struct {
 	*testing.T
-	masters    bool
-	clients    *aws.Clients
-	bucket     *storetest.Bucket
-	bucketAway atomic.Bool
-	server     *kubetest.Server
-	client     *kube.Client
+	masters bool
+	clients *aws.Clients
+	records *flakyRecords
+	server  *kubetest.Server
+	client  *kube.Client
 
 	mu        sync.Mutex
 	size      int
@@ -61,18 +60,39 @@ type group struct {
 	silent    bool // Auto Scaling does not answer
 }
 
+// flakyRecords is a store that can be made unreachable.
+type flakyRecords struct {
+	store.Records
+	unreachable atomic.Bool
+}
+
+func (f *flakyRecords) Get(ctx context.Context, key string) ([]byte, store.Version, error) {
+	if f.unreachable.Load() {
+		return nil, "", syscall.ECONNRESET
+	}
+	return f.Records.Get(ctx, key)
+}
+
+func (f *flakyRecords) Put(ctx context.Context, key string, data []byte, was store.Version) (store.Version, error) {
+	if f.unreachable.Load() {
+		return "", syscall.ECONNRESET
+	}
+	return f.Records.Put(ctx, key, data, was)
+}
+
+// setRecord creates the record of replacements.
+func (g *group) setRecord(text string) {
+	if _, err := g.records.Put(g.Context(), Key, []byte(text), ""); err != nil {
+		g.Fatal(err)
+	}
+}
+
 func play(t *testing.T, size int, masters bool, story func(*group)) {
 	t.Helper()
 	g := &group{masters: masters, size: size, instances: map[string]string{}, told: map[string]time.Time{}}
 	g.clients = awstest.Clients(t, g)
 	synctest.Test(t, func(t *testing.T) {
-		g.T, g.bucket = t, storetest.NewBucket()
-		g.bucket.Fault = func(r *http.Request, serve func() *http.Response) (*http.Response, error) {
-			if g.bucketAway.Load() {
-				return storetest.Reset(r, serve)
-			}
-			return nil, nil
-		}
+		g.T, g.records = t, &flakyRecords{Records: store.NewDir(t.TempDir())}
 		g.server, g.client = kubetest.New(t)
 		for range size {
 			g.launch()
@@ -186,7 +206,7 @@ func (g *group) spares(_ context.Context, id string) ([]string, string, error) {
 // lead runs several Replacers at once, as when the old holder of a lease has not noticed losing it.
 func (g *group) lead(ctx context.Context, masters int) {
 	for range masters {
-		r := &Replacer{Scaling: g.clients.AutoScaling(), Records: store.NewS3(g.bucket.Client(), "bucket", "store"), Client: g.client,
+		r := &Replacer{Scaling: g.clients.AutoScaling(), Records: g.records, Client: g.client,
 			Logger: slog.New(slog.DiscardHandler), Masters: g.spares}
 		go r.Run(ctx, func() map[string]*corev1.Node {
 			all, err := kube.List[corev1.Node](ctx, g.client, kube.Nodes, "", metav1.ListOptions{})
@@ -285,7 +305,7 @@ func TestStoreAway(t *testing.T) {
 			well.be(fmt.Errorf("%w: the store does not answer", ErrUnknown))
 		}
 		pass(10 * time.Minute)
-		g.bucketAway.Store(true)
+		g.records.unreachable.Store(true)
 		pass(10 * time.Minute)
 		g.says(m[0], "not now: the masters get no answer from the store")
 		if all := g.all(); all != "" {
@@ -296,7 +316,7 @@ func TestStoreAway(t *testing.T) {
 				t.Errorf("a healthy master asks to be replaced: %s", text)
 			}
 		}
-		g.bucketAway.Store(false)
+		g.records.unreachable.Store(false)
 		pass(2 * time.Minute)
 		if all := g.all(); all != "i-1" {
 			t.Errorf("marked %q when the store was back", all)
@@ -344,8 +364,8 @@ func TestNotReplaced(t *testing.T) {
 		"suspended": {5, 1, func(g *group) { g.suspended = "Launch" }, "has suspended Launch"},
 		"silent":    {5, 1, func(g *group) { g.silent = true }, "get no answer"},
 		"shared":    {5, 3, func(*group) {}, "the machines are not the cause"},
-		"newer":     {5, 1, func(g *group) { g.bucket.SetObject("store/"+Key, []byte(`{"version":2}`), nil) }, "a newer agent keeps"},
-		"damaged":   {5, 1, func(g *group) { g.bucket.SetObject("store/"+Key, []byte(`{`), nil) }, "delete it"},
+		"newer":     {5, 1, func(g *group) { g.setRecord(`{"version":2}`) }, "a newer agent keeps"},
+		"damaged":   {5, 1, func(g *group) { g.setRecord(`{`) }, "delete it"},
 		"a Node is missing": {5, 1, func(g *group) {
 			_ = g.client.Delete(g.Context(), kube.Nodes, "", "i-5", metav1.DeleteOptions{})
 		}, "i-5 does not serve"},

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -37,17 +38,20 @@ func TestUploadHoldsLittleMemory(t *testing.T) {
 	const size = 300 << 20
 	var mu sync.Mutex
 	parts := map[int][32]byte{}
-	bucket := storetest.NewBucket()                                                                 // keeps digests only, so that the memory in use is the client's
-	bucket.Fault = storetest.Both(storetest.On("HeadObject", storetest.FailWith(403, "Forbidden")), // the write's response must be enough
-		storetest.On("UploadPart", func(r *http.Request, _ func() *http.Response) (*http.Response, error) {
-			number, _ := strconv.Atoi(r.URL.Query().Get("partNumber"))
-			digest := storetest.Digest(t, r.Body)
-			mu.Lock()
-			defer mu.Unlock()
-			parts[number] = digest
-			return says(200, http.NoBody, "ETag", `"part"`)(r, nil)
-		}))
-	blobs := open(bucket)
+	blobs := open(func(r *http.Request) (*http.Response, error) { // keeps digests only, so that the memory in use is the client's
+		switch {
+		case r.Method == http.MethodHead:
+			return failWith(403, "Forbidden")(r) // the write's response must be enough
+		case r.Method == http.MethodPost: // creates or completes the upload
+			return respond(200, strings.NewReader(`<Result><UploadId>1</UploadId><ETag>"object"</ETag></Result>`))(r)
+		}
+		number, _ := strconv.Atoi(r.URL.Query().Get("partNumber"))
+		digest := storetest.Digest(t, r.Body)
+		mu.Lock()
+		defer mu.Unlock()
+		parts[number] = digest
+		return respond(200, http.NoBody, "ETag", `"part"`)(r)
+	})
 	runtime.GC()
 	var before runtime.MemStats
 	runtime.ReadMemStats(&before)

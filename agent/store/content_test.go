@@ -1,105 +1,34 @@
 package store_test
 
 import (
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 
 	"rekindle/agent/store"
 	"rekindle/agent/store/storetest"
 )
 
 func TestContents(t *testing.T) {
-	t.Run("s3", func(t *testing.T) {
-		storetest.RunContents(t, func(*testing.T) storetest.Contents { return open(storetest.NewBucket()) })
-	})
-	t.Run("dir", func(t *testing.T) {
-		storetest.RunContents(t, func(t *testing.T) storetest.Contents { return store.NewPublicDir(t.TempDir() + "/not/yet/there") })
-	})
+	storetest.RunContents(t, func(t *testing.T) storetest.Contents { return store.NewPublicDir(t.TempDir() + "/not/yet/there") })
 }
 
 func TestObjects(t *testing.T) {
-	t.Run("s3", func(t *testing.T) {
-		storetest.RunObjects(t, func(_ *testing.T, files map[string][]byte) storetest.Objects {
-			bucket := storetest.NewBucket()
-			bucket.SetObject("pre", []byte("not below the prefix"), nil)
-			for key, data := range files {
-				bucket.SetObject("p/"+key, data, nil)
+	storetest.RunObjects(t, func(t *testing.T, files map[string][]byte) storetest.Objects {
+		d := store.NewDir(t.TempDir())
+		for key, data := range files {
+			if _, err := d.Put(t.Context(), key, data, ""); err != nil {
+				t.Fatal(err)
 			}
-			return open(bucket)
-		})
-	})
-	t.Run("dir", func(t *testing.T) {
-		storetest.RunObjects(t, func(t *testing.T, files map[string][]byte) storetest.Objects {
-			d := store.NewDir(t.TempDir())
-			for key, data := range files {
-				if _, err := d.Put(t.Context(), key, data, ""); err != nil {
-					t.Fatal(err)
-				}
-			}
-			return d
-		})
+		}
+		return d
 	})
 }
 
-// Content that changes during the upload causes an error and never becomes visible.
 func TestContentThatChanges(t *testing.T) {
-	for _, size := range []int64{small, 3 * store.PartSize} {
-		content, other := storetest.Content(1, size), storetest.Content(2, size)
-		content.ReaderAt = other.ReaderAt
-		dir := store.NewPublicDir(t.TempDir())
-		synctest.Test(t, func(t *testing.T) {
-			bucket := storetest.NewBucket()
-			for _, target := range []storetest.Contents{dir, open(bucket)} {
-				if _, err := target.Ensure(t.Context(), "b", content); err == nil {
-					t.Errorf("%s took %d bytes that changed", target, size)
-				}
-				if found, err := target.Blobs(t.Context(), ""); err != nil || len(found) > 0 || len(bucket.Uploads) > 0 {
-					t.Errorf("%s: left %v, %v", target, found, err)
-				}
-			}
-		})
-	}
-}
-
-// When an upload completes concurrently with another write, S3 returns 409 and may keep neither. Ensure repeats the whole upload.
-func TestContentAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		bucket := storetest.NewBucket()
-		bucket.Fault = func(r *http.Request, serve func() *http.Response) (*http.Response, error) {
-			if storetest.Operation(r) != "CompleteMultipartUpload" || bucket.Began == 3 {
-				return nil, nil
-			}
-			return storetest.FailWith(http.StatusConflict, "ConditionalRequestConflict")(r, serve)
-		}
-		if _, err := open(bucket).Ensure(t.Context(), "b", storetest.Content(1, 3*store.PartSize)); err != nil || len(bucket.Objects) != 1 || len(bucket.Uploads) > 0 {
-			t.Errorf("%v; the store has %v", err, bucket.Keys())
-		}
-	})
-}
-
-// Ensure uses S3's checksum to detect a corrupt object of the right size.
-func TestContentIsReplaced(t *testing.T) {
-	for _, size := range []int64{small, 3 * store.PartSize} {
-		bucket := storetest.NewBucket()
-		content := storetest.Content(1, size)
-		if _, err := open(bucket).Ensure(t.Context(), "b", storetest.Content(2, size)); err != nil {
-			t.Fatal(err)
-		}
-		if sent, err := open(bucket).Ensure(t.Context(), "b", content); err != nil || !sent {
-			t.Errorf("%d bytes: %t, %v", size, sent, err)
-		}
-		copied := bucket.Objects["p/b"]
-		copied.Checksum = "" // as in objects written by other tools
-		bucket.Objects["p/b"] = copied
-		if sent, err := open(bucket).Ensure(t.Context(), "b", content); err != nil || sent {
-			t.Errorf("%d bytes without a checksum: %t, %v", size, sent, err)
-		}
-	}
+	storetest.RunChangedContent(t, store.NewPublicDir(t.TempDir()))
 }
 
 // Regardless of the umask, published files are readable by a web server and cluster state only by its owner.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/middleware"
 
 	"rekindle/agent/aws"
 	"rekindle/agent/store"
@@ -152,17 +153,32 @@ func (p *place) holds(blobs store.Blobs, key string, seed, size int64) {
 	}
 }
 
+// twoKeysPerPage makes listings span several pages.
+func twoKeysPerPage(stack *middleware.Stack) error {
+	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("TwoKeysPerPage",
+		func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
+			if list, ok := in.Parameters.(*s3.ListObjectsV2Input); ok && list.MaxKeys == nil {
+				list.MaxKeys = new(int32(2))
+			}
+			return next.HandleInitialize(ctx, in)
+		}), middleware.Before)
+}
+
 // TestContract uses an unversioned bucket. With versioning, this server refuses a create on top of a delete marker, and even after all
 // versions are removed. S3 accepts both (https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html).
 func TestContract(t *testing.T) {
 	p := newPlace(t, plain)
 	n := 0
-	next := func() *store.S3 { n++; return p.open(fmt.Sprintf("clusters/%d", n)) }
+	client := s3.New(p.s3().Options(), s3.WithAPIOptions(twoKeysPerPage))
+	next := func() *store.S3 { n++; return store.NewS3(client, bucket, fmt.Sprintf("/clusters/%d/", n)) }
 	storetest.RunBlobs(t, func(*testing.T) store.Blobs { return next() })
 	storetest.Run(t, func(*testing.T) store.Records { return next() })
 	storetest.RunContents(t, func(*testing.T) storetest.Contents { return next() })
 	storetest.RunObjects(t, func(t *testing.T, files map[string][]byte) storetest.Objects {
 		objects := next()
+		if _, err := p.open("clusters").Put(t.Context(), fmt.Sprint(n, "-other"), []byte("not below the prefix"), ""); err != nil {
+			t.Fatal(err)
+		}
 		for key, data := range files {
 			if _, err := objects.Put(t.Context(), key, data, ""); err != nil {
 				t.Fatal(err)

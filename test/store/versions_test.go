@@ -2,6 +2,8 @@ package store
 
 import (
 	"errors"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -90,6 +92,31 @@ func TestVersions(t *testing.T) {
 	}
 	if trace, err := blobs.Trace(t.Context(), ""); err != nil || trace {
 		t.Errorf("all removed: %t, %v", trace, err)
+	}
+}
+
+// TestWithoutVersions checks that Remove and Trace work in a store that lists no versions, or does not implement the listing.
+func TestWithoutVersions(t *testing.T) {
+	p := newPlace(t, plain)
+	empty := func(*http.Request, func() *http.Response) (*http.Response, error) {
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(strings.NewReader("<ListVersionsResult/>"))}, nil
+	}
+	for _, listing := range []fault{empty, failWith(http.StatusNotImplemented, "NotImplemented")} {
+		p.onFakeClock(t, func(t *testing.T, i *interceptor) {
+			i.fault = on("ListObjectVersions", listing)
+			blobs := i.open()
+			if _, err := blobs.Upload(t.Context(), "b", storetest.Noise(1, small)); err != nil {
+				t.Fatal(err)
+			}
+			for _, exists := range []bool{true, false} {
+				if trace, err := blobs.Trace(t.Context(), ""); err != nil || trace != exists {
+					t.Errorf("trace %t, want %t, error %v", trace, exists, err)
+				}
+				if err := blobs.Remove(t.Context(), "b"); err != nil {
+					t.Error(err)
+				}
+			}
+		})
 	}
 }
 

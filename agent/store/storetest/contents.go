@@ -68,3 +68,15 @@ func RunContents(t *testing.T, open func(t *testing.T) Contents) {
 	}
 	publishers.Wait()
 }
+
+// RunChangedContent tests that content which changes during the upload causes an error and never becomes visible. contents must be empty.
+func RunChangedContent(t *testing.T, contents Contents) {
+	for _, size := range []int64{1000, 3 * store.PartSize} {
+		content := Content(1, size)
+		content.ReaderAt = Content(2, size).ReaderAt
+		if _, err := contents.Ensure(t.Context(), "b", content); err == nil {
+			t.Errorf("accepted %d bytes that changed", size)
+		}
+		nothing(t, contents)
+	}
+}
