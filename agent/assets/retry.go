@@ -1,57 +1,67 @@
 package assets
 
 import (
-	"sync"
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"time"
 
 	"rekindle/agent/sleep"
+	"rekindle/agent/store"
 )
 
-const (
-	firstPause = 50 * time.Millisecond
-	lastPause  = 10 * time.Second
-)
+// smallTimeout limits one request for a small object.
+const smallTimeout = 10 * time.Second
 
-// downAfter is the number of consecutive failures, across all workers, that marks a source as down.
-const downAfter = 3
+// errTooLarge means that an object exceeds the caller's size limit.
+var errTooLarge = errors.New("too large")
 
-// health is the state of one source, shared by all workers. While a source is down, workers prefer the other sources and only one at a
-// time probes it.
-type health struct {
-	mu     sync.Mutex
-	failed int // in a row
-	down   time.Time
-}
-
-func (h *health) succeeded() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.failed, h.down = 0, time.Time{}
-}
-
-// failure records a temporary failure. A stall marks the source as down immediately, so that no other worker waits out a read timeout.
-func (h *health) failure(stalled bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.failed++
-	if stalled {
-		h.failed = max(h.failed, downAfter)
-	}
-	if h.failed >= downAfter {
-		h.down = time.Now().Add(sleep.Jitter(sleep.Backoff(h.failed, firstPause, lastPause)))
+// retry calls try until it succeeds, fails permanently, or ctx ends.
+func retry[T any](ctx context.Context, try func(context.Context) (T, error)) (T, error) {
+	for n := 0; ; n++ {
+		result, err := try(ctx)
+		if err == nil || isPermanent(err) {
+			return result, err
+		}
+		if cause := sleep.For(ctx, sleep.Backoff(n, firstPause, lastPause)); cause != nil {
+			return result, fmt.Errorf("%w: %w", cause, err)
+		}
 	}
 }
 
-// usable reports whether to use the source now. After the backoff, the first caller probes the source while the others keep skipping it.
-func (h *health) usable() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.failed < downAfter {
-		return true
+// isPermanent reports whether retrying the same source would return the same error.
+func isPermanent(err error) bool {
+	_, malformed := errors.AsType[*badManifest](err)
+	return malformed || isNotFound(err) || errors.Is(err, store.ErrDenied) || errors.Is(err, store.ErrConflict) ||
+		errors.Is(err, errTooLarge)
+}
+
+// getOnce reads a small object with one attempt.
+func getOnce(ctx context.Context, src Source, key string, limit int64, patience time.Duration) (_ []byte, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("%w: not read within %s", errStalled, patience))
+	defer cancel()
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %s: %w", src, key, cause(ctx, err))
+		}
+	}()
+	body, err := src.Read(ctx, key, store.Range{})
+	if err != nil {
+		return nil, err
 	}
-	if time.Now().Before(h.down) {
-		return false
+	defer body.Close()
+	data, err := io.ReadAll(io.LimitReader(body, limit+1))
+	if err == nil && int64(len(data)) > limit {
+		err = fmt.Errorf("%w: more than %d bytes", errTooLarge, limit)
 	}
-	h.down = time.Now().Add(lastPause)
-	return true
+	return data, err
+}
+
+// cause returns ctx's cause if ctx has ended, which is clearer than the transport's error. Otherwise it returns err.
+func cause(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
 }
