@@ -118,10 +118,7 @@ func untouched(then, now string) bool {
 
 // syncObject flushes an unsynced object to disk.
 func (c *cache) syncObject(o Object) error {
-	f, err := os.Open(c.file(o))
-	if err == nil {
-		err = errors.Join(f.Sync(), f.Close())
-	}
+	err := fsync.Path(c.file(o))
 	if err == nil {
 		err = fsync.Path(filepath.Dir(c.file(o)))
 	}

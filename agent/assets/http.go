@@ -117,7 +117,8 @@ func extractRange(body io.ReadCloser, r store.Range) (io.ReadCloser, error) {
 	}{io.LimitReader(body, r.Length), body}, nil
 }
 
-func loopback(host string) bool {
+// IsLoopback reports whether host, a name or address without a port, is this machine.
+func IsLoopback(host string) bool {
 	addr, err := netip.ParseAddr(host)
 	return host == "localhost" || (err == nil && addr.IsLoopback())
 }

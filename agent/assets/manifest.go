@@ -146,14 +146,14 @@ func (o Object) check() error {
 	if o.Size < 0 || o.Size > maxChunks*ChunkSize {
 		return fmt.Errorf("size %d is out of range", o.Size)
 	}
-	if !isDigest(o.SHA256) {
+	if !IsDigest(o.SHA256) {
 		return errors.New("sha256 is not 64 lower-case hex digits")
 	}
 	if len(o.Chunks) != chunkCount(o.Size) {
 		return fmt.Errorf("%d chunks, but %d bytes need %d", len(o.Chunks), o.Size, chunkCount(o.Size))
 	}
 	for i, c := range o.Chunks {
-		if !isDigest(c.SHA256) || !isDigest(c.BLAKE3) {
+		if !IsDigest(c.SHA256) || !IsDigest(c.BLAKE3) {
 			return fmt.Errorf("chunk %d: a digest is not 64 lower-case hex digits", i)
 		}
 	}
@@ -186,4 +186,5 @@ func checkPath(path string) error {
 	return nil
 }
 
-func isDigest(s string) bool { return len(s) == 64 && strings.Trim(s, "0123456789abcdef") == "" }
+// IsDigest reports whether s is a 256-bit digest in lower-case hex.
+func IsDigest(s string) bool { return len(s) == 64 && strings.Trim(s, "0123456789abcdef") == "" }

@@ -25,13 +25,6 @@ type PublishOptions struct {
 	Progress func(Progress)       // if set, called often, by one goroutine at a time
 }
 
-// Progress reports the progress of Publish.
-type Progress struct {
-	Phase string // "hash", then "upload"
-	Done  int64  // bytes
-	Total int64  // bytes
-}
-
 // Result summarises what Publish did.
 type Result struct {
 	Manifest  string // sha256 of manifest.json
@@ -75,8 +68,7 @@ func publish(ctx context.Context, options PublishOptions) (result Result, err er
 		return result, fmt.Errorf("the store is signed, and nodes that know its key would refuse an unsigned manifest: "+
 			"give --sign KEY, or delete %s first", signatureKey)
 	}
-	begin := phases(options.Progress)
-	m, err := scan(ctx, root, func(total int64) func(int64) { return begin("hash", total) })
+	m, err := scan(ctx, root, options.Progress)
 	if err != nil {
 		return result, err
 	}
@@ -85,7 +77,7 @@ func publish(ctx context.Context, options PublishOptions) (result Result, err er
 		return result, err
 	}
 	result = Result{Manifest: sha256Of(data), Objects: len(m.Objects), Bytes: m.Total()}
-	if err := upload(ctx, root, options, m, begin("upload", m.Total()), &result); err != nil {
+	if err := upload(ctx, root, options, m, StartPhase(options.Progress, "upload", m.Total()), &result); err != nil {
 		return result, err
 	}
 	return result, commit(ctx, root, options, m, data, before, &result)

@@ -29,7 +29,7 @@ const (
 )
 
 // scan builds the manifest of a directory. It follows symlinks that stay inside the directory.
-func scan(ctx context.Context, root *os.Root, begin func(total int64) (advance func(bytes int64))) (*Manifest, error) {
+func scan(ctx context.Context, root *os.Root, report func(Progress)) (*Manifest, error) {
 	m := &Manifest{Version: manifestVersion}
 	err := fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil {
@@ -63,7 +63,7 @@ func scan(ctx context.Context, root *os.Root, begin func(total int64) (advance f
 		return nil, err
 	}
 	slices.SortFunc(m.Objects, byPath)
-	if err := hashAll(ctx, root, m.Objects, begin(m.Total())); err != nil {
+	if err := hashAll(ctx, root, m.Objects, StartPhase(report, "hash", m.Total())); err != nil {
 		return nil, err
 	}
 	return m, m.check()

@@ -105,7 +105,7 @@ func parse(ref string, newS3 func(bucket string) *s3.Client, client *http.Client
 		}
 		return store.NewS3(newS3(u.Host), u.Host, prefix), nil
 	case "http":
-		if !loopback(u.Hostname()) {
+		if !IsLoopback(u.Hostname()) {
 			return nil, fmt.Errorf("source %q: http is for loopback addresses only; use https", ref)
 		}
 		fallthrough

@@ -9,11 +9,11 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"rekindle/agent/sleep"
+	"rekindle/agent/store"
 	"rekindle/agent/watchdog"
 )
 
@@ -49,7 +49,7 @@ func (d download) saveTo(ctx context.Context, name string, report func(int64)) (
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	p := &part{File: f, hash: sha256.New(), report: report}
+	p := &part{file: f, hash: sha256.New(), report: report}
 	n, err := io.Copy(p.hash, f)
 	if err != nil {
 		return err
@@ -98,15 +98,16 @@ func (d download) resume(ctx context.Context, p *part) error {
 	}
 	request.Header.Set("Accept-Encoding", "identity") // checksums are of the file as it was published
 	if p.size > 0 {
-		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", p.size))
+		request.Header.Set("Range", store.Range{Offset: p.size}.Header())
 	}
 	answer, err := d.do(request)
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
+	contentRange := strings.TrimPrefix(answer.Header.Get("Content-Range"), "bytes ")
 	switch asked := p.size > 0; {
-	case answer.StatusCode == http.StatusPartialContent && asked && rangeStart(answer) == p.size:
+	case answer.StatusCode == http.StatusPartialContent && asked && strings.HasPrefix(contentRange, fmt.Sprintf("%d-", p.size)):
 	case answer.StatusCode == http.StatusOK:
 		err = p.restart()
 	case asked && answer.StatusCode < http.StatusInternalServerError && answer.StatusCode != http.StatusTooManyRequests:
@@ -121,7 +122,7 @@ func (d download) resume(ctx context.Context, p *part) error {
 		return permanent{err}
 	}
 	stall.Reset()
-	if err := p.appendFrom(answer.Body, stall.Reset); err != nil {
+	if _, err := io.CopyBuffer(p, store.Watch(answer.Body, stall), make([]byte, 256<<10)); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}
@@ -138,22 +139,21 @@ func (d download) check(p *part) error {
 	return nil
 }
 
-// rangeStart returns the first offset in the Content-Range header, or -1.
-func rangeStart(answer *http.Response) int64 {
-	text, _, _ := strings.Cut(strings.TrimPrefix(answer.Header.Get("Content-Range"), "bytes "), "-")
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return -1
-	}
-	return n
-}
-
 // part is a partially downloaded file with its running hash.
 type part struct {
-	*os.File
+	file   *os.File
 	hash   hash.Hash
 	size   int64
 	report func(int64)
+}
+
+// Write appends data to the file. Its errors are permanent.
+func (p *part) Write(data []byte) (int, error) {
+	if _, err := p.file.Write(data); err != nil {
+		return 0, permanent{err}
+	}
+	p.advance(int64(len(data)))
+	return p.hash.Write(data)
 }
 
 func (p *part) advance(n int64) {
@@ -164,25 +164,6 @@ func (p *part) advance(n int64) {
 func (p *part) restart() error {
 	p.advance(-p.size)
 	p.hash.Reset()
-	_, err := p.Seek(0, io.SeekStart)
-	return errors.Join(err, p.Truncate(0))
-}
-
-// appendFrom appends all of r. Write errors are permanent.
-func (p *part) appendFrom(r io.Reader, moved func()) error {
-	for buffer := make([]byte, 256<<10); ; {
-		n, err := r.Read(buffer)
-		moved()
-		if _, err := p.Write(buffer[:n]); err != nil {
-			return permanent{err}
-		}
-		p.hash.Write(buffer[:n])
-		p.advance(int64(n))
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
+	_, err := p.file.Seek(0, io.SeekStart)
+	return errors.Join(err, p.file.Truncate(0))
 }

@@ -10,7 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"sync"
+	"slices"
 	"syscall"
 
 	"github.com/google/renameio/v2"
@@ -100,18 +100,14 @@ func (m *Mirror) download(ctx context.Context) error {
 			wanted[d.sum] = d
 		}
 	}
-	now := assets.Progress{Phase: "download"}
+	if len(wanted) == 0 {
+		return nil
+	}
+	var total int64
 	for _, d := range wanted {
-		now.Total += max(d.size, 0)
+		total += max(d.size, 0)
 	}
-	var mu sync.Mutex
-	report := func(n int64) {
-		mu.Lock()
-		defer mu.Unlock()
-		if now.Done += n; m.Progress != nil && len(wanted) > 0 {
-			m.Progress(now)
-		}
-	}
+	report := assets.StartPhase(m.Progress, "download", total)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(m.Parallel)
 	for _, sum := range sortedKeys(wanted) {
@@ -178,18 +174,11 @@ func member(archive io.Reader, name string, to io.Writer) error {
 
 // prune removes files that are no longer needed.
 func (m *Mirror) prune() error {
-	old := m.Obsolete()
-	for _, path := range old {
+	for _, path := range m.Obsolete() {
 		if err := os.Remove(filepath.Join(m.Dir, filepath.FromSlash(path))); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
-	kept := m.lock.Files[:0]
-	for _, i := range m.lock.Files {
-		if m.wants(i.Path) {
-			kept = append(kept, i)
-		}
-	}
-	m.lock.Files = kept
+	m.lock.Files = slices.DeleteFunc(m.lock.Files, func(i Item) bool { return !m.wants(i.Path) })
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -19,6 +18,8 @@ import (
 	"oras.land/oras-go/v2/registry"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
+
+	"rekindle/agent/assets"
 )
 
 // maxManifest bounds manifests, in bytes. Registries take up to 4 MiB.
@@ -42,8 +43,10 @@ func (w *web) image(ctx context.Context, name, arch, known string) (*image, erro
 	if err != nil {
 		return nil, err
 	}
+	host, _, _ := strings.Cut(ref.Host(), ":")
+	plainHTTP := assets.IsLoopback(host) // as in containerd and Docker
 	repository := func(client *auth.Client) *remote.Repository {
-		return &remote.Repository{Client: client, Reference: ref, PlainHTTP: loopback(ref.Host())}
+		return &remote.Repository{Client: client, Reference: ref, PlainHTTP: plainHTTP}
 	}
 	if known == "" {
 		root, err := repository(w.checksumClient(ref.Host())).Resolve(ctx, ref.Reference)
@@ -69,13 +72,6 @@ func pulledName(name string) string {
 		tagged = tagged[:at]
 	}
 	return tagged + "@" + sum
-}
-
-// loopback reports whether a registry is on this machine. As in containerd and Docker, such registries use plain HTTP.
-func loopback(host string) bool {
-	name, _, _ := strings.Cut(host, ":")
-	address, err := netip.ParseAddr(name)
-	return name == "localhost" || err == nil && address.IsLoopback()
 }
 
 // read fetches a manifest. For an index, it also fetches the manifest for arch.

@@ -60,8 +60,8 @@ func (l *Lock) check() error {
 		if !filepath.IsLocal(filepath.FromSlash(i.Path)) {
 			return fmt.Errorf("path %q is not below the directory", i.Path)
 		}
-		if _, err := hexOf(i.Digest); err != nil {
-			return fmt.Errorf("%s: %w", i.Path, err)
+		if sum, ok := strings.CutPrefix(i.Digest, "sha256:"); !ok || !assets.IsDigest(sum) {
+			return fmt.Errorf("%s: %q is not a SHA-256 digest", i.Path, i.Digest)
 		}
 	}
 	return nil

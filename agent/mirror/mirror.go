@@ -6,13 +6,11 @@ package mirror
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
@@ -143,12 +141,3 @@ func (m *Mirror) wants(path string) bool {
 }
 
 func sortedKeys[K ~string, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
-
-// hexOf validates a digest and strips its "sha256:" prefix.
-func hexOf(digest string) (string, error) {
-	sum, ok := strings.CutPrefix(digest, "sha256:")
-	if !ok || len(sum) != 64 || strings.Trim(sum, "0123456789abcdef") != "" {
-		return "", fmt.Errorf("%q is not a SHA-256 digest", digest)
-	}
-	return sum, nil
-}

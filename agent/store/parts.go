@@ -60,7 +60,7 @@ func splitInto(ctx context.Context, size func(n int) int, r io.Reader, watch *wa
 	for range inFlight {
 		p.free <- nil
 	}
-	go p.read(ctx, &watchedReader{r, watch})
+	go p.read(ctx, Watch(r, watch))
 	return p
 }
 
@@ -125,25 +125,4 @@ func fill(r io.Reader, buffer []byte, size int) ([]byte, error) {
 		}
 	}
 	return buffer, nil
-}
-
-// watchedReader resets the watchdog whenever it reads data.
-type watchedReader struct {
-	io.Reader
-	watch *watchdog.Timer
-}
-
-// Read implements io.Reader.
-func (n *watchedReader) Read(p []byte) (int, error) {
-	const patience = 100 // consecutive empty reads
-	for range patience {
-		got, err := n.Reader.Read(p)
-		if got > 0 {
-			n.watch.Reset()
-		}
-		if got > 0 || err != nil {
-			return got, err
-		}
-	}
-	return 0, io.ErrNoProgress
 }

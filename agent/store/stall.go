@@ -21,6 +21,29 @@ func withCause(ctx context.Context, err error) error {
 	return fmt.Errorf("%w (%w)", cause, err)
 }
 
+// Watch returns a reader that resets the watchdog whenever r delivers data.
+func Watch(r io.Reader, watch *watchdog.Timer) io.Reader { return &watchedReader{r, watch} }
+
+type watchedReader struct {
+	io.Reader
+	watch *watchdog.Timer
+}
+
+// Read implements io.Reader.
+func (w *watchedReader) Read(p []byte) (int, error) {
+	const maxEmptyReads = 100
+	for range maxEmptyReads {
+		n, err := w.Reader.Read(p)
+		if n > 0 {
+			w.watch.Reset()
+		}
+		if n > 0 || err != nil {
+			return n, err
+		}
+	}
+	return 0, io.ErrNoProgress
+}
+
 // responseBody is a body that must deliver exactly left bytes. Each Read is subject to the stall timeout.
 type responseBody struct {
 	io.ReadCloser
