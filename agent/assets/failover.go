@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"rekindle/agent/progress"
@@ -105,12 +106,7 @@ func (t *failover) progressed() {
 }
 
 func (t *failover) corrupted() bool {
-	for _, a := range t.sources {
-		if a.corrupt > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(t.sources, func(s sourceState) bool { return s.corrupt > 0 })
 }
 
 // failed records a failure of source i. It returns an error if trying another source cannot help.
@@ -141,21 +137,19 @@ func (t *failover) failed(i int, err error) error {
 // exhaustedError returns the error to report when no source is left to try.
 func (t *failover) exhaustedError() error {
 	err := fmt.Errorf("chunk %d of %s: %w", t.chunk, t.store.locate(t.object), t.reasons())
-	for _, a := range t.sources {
-		if a.corrupt > 0 {
-			return reasons.Fail(reasons.AssetCorrupt,
-				"delete that object from the sources that have a corrupt copy and run rekindle publish again", err)
-		}
-	}
-	for _, a := range t.sources {
-		if errors.Is(a.last, store.ErrDenied) {
-			return reasons.Fail(reasons.StoreDenied, deniedHint, err)
-		}
+	switch {
+	case t.corrupted():
+		return reasons.Fail(reasons.AssetCorrupt, "delete that object from the sources that have a corrupt copy and run rekindle publish again", err)
+	case errors.Is(err, store.ErrDenied):
+		return reasons.Fail(reasons.StoreDenied, deniedHint, err)
 	}
 	return reasons.Fail(reasons.AssetMissing, "run rekindle publish for this store again; it uploads what is missing", err)
 }
 
-const deniedHint = "allow s3:GetObject on the store's objects, s3:ListBucket on its bucket, and kms:Decrypt if it is encrypted with KMS"
+const (
+	deniedHint      = "allow s3:GetObject on the store's objects, s3:ListBucket on its bucket, and kms:Decrypt if it is encrypted with KMS"
+	unreachableHint = "check the route, endpoint and security groups from this subnet to the store"
+)
 
 func (t *failover) gaveUp(cause error) error {
 	err := fmt.Errorf("chunk %d of %s: %w", t.chunk, t.store.locate(t.object), cause)
@@ -165,7 +159,7 @@ func (t *failover) gaveUp(cause error) error {
 	if errors.Is(cause, context.Canceled) {
 		return err
 	}
-	return reasons.Fail(reasons.StoreUnreached, "check the route, endpoint and security groups from this subnet to the store", err)
+	return reasons.Fail(reasons.StoreUnreached, unreachableHint, err)
 }
 
 // failures holds the last error of each source.

@@ -40,7 +40,7 @@ func (s *Store) Fetch(ctx context.Context, objects ...Object) error {
 }
 
 func (s *Store) fetch(ctx context.Context, missing []Object) (err error) {
-	ctx, cancel := s.withDefaultTimeout(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	if current := progress.Current(ctx); current == nil || current.Name != "assets" {
 		var span *progress.Span
@@ -133,7 +133,7 @@ func (s *Store) missing(objects []Object) []Object {
 }
 
 // withDefaultTimeout applies callTimeout if ctx has no deadline.
-func (s *Store) withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, has := ctx.Deadline(); has {
 		return context.WithCancel(ctx)
 	}

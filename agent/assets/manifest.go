@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"rekindle/agent/store"
 )
@@ -140,11 +139,8 @@ func (m *Manifest) check() error {
 }
 
 func (o Object) check() error {
-	if err := checkPath(o.Path); err != nil {
+	if err := checkLimits(o.Path, o.Size); err != nil {
 		return err
-	}
-	if o.Size < 0 || o.Size > maxChunks*ChunkSize {
-		return fmt.Errorf("size %d is out of range", o.Size)
 	}
 	if !IsDigest(o.SHA256) {
 		return errors.New("sha256 is not 64 lower-case hex digits")
@@ -168,14 +164,22 @@ func chunkSpan(size int64, i int) (offset, length int64) {
 
 func chunkCount(size int64) int { return int((size + ChunkSize - 1) / ChunkSize) }
 
+// checkLimits validates an object's path and size.
+func checkLimits(path string, size int64) error {
+	if size < 0 || size > maxChunks*ChunkSize {
+		return fmt.Errorf("size %d is out of range", size)
+	}
+	return checkPath(path)
+}
+
 // checkPath rejects paths that are ambiguous or would escape the directory they are joined to.
 func checkPath(path string) error {
 	switch {
-	case !fs.ValidPath(path) || path == ".":
+	case !fs.ValidPath(path) || path == ".": // ValidPath also requires UTF-8
 		return errors.New("path is not clean and relative")
 	case len(path) > maxPath:
 		return fmt.Errorf("path is longer than %d bytes", maxPath)
-	case !utf8.ValidString(path) || strings.ContainsFunc(path, unicode.IsControl) || strings.Contains(path, `\`):
+	case strings.ContainsFunc(path, unicode.IsControl) || strings.Contains(path, `\`):
 		return errors.New("path has control characters or backslashes")
 	}
 	for name := range strings.SplitSeq(path, "/") {

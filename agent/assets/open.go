@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"aead.dev/minisign"
 	"github.com/google/renameio/v2"
@@ -19,6 +20,10 @@ import (
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 )
+
+// staleAfter is how long the sources are tried before the cached manifest is used. A longer time delays a boot during an outage; a
+// shorter one boots more often from an outdated manifest.
+const staleAfter = 15 * time.Second
 
 // badManifest is the error for a manifest or signature that was read but is invalid.
 type badManifest struct {
@@ -44,7 +49,7 @@ func (s *Store) load(ctx context.Context) error {
 	last, known := s.loadCached(s.savedPath())
 	reading, cancel := ctx, context.CancelFunc(func() {})
 	if known {
-		reading, cancel = context.WithTimeout(ctx, s.options.StaleAfter)
+		reading, cancel = context.WithTimeout(ctx, staleAfter)
 	}
 	defer cancel()
 	err := s.loadFromSources(reading)
@@ -68,7 +73,7 @@ func (s *Store) loadFromSources(ctx context.Context) error {
 	for round := 0; ; round++ {
 		for _, i := range s.manifestOrder() {
 			src := s.sources[i]
-			if answers[i] != nil && isPermanent(answers[i]) {
+			if isPermanent(answers[i]) {
 				continue
 			}
 			found, err := s.read(ctx, src, manifestKey)
@@ -82,7 +87,7 @@ func (s *Store) loadFromSources(ctx context.Context) error {
 				s.options.Logger.Info("assets: no manifest", "source", src.String(), "error", err)
 			}
 			answers[i] = err
-			if !isPermanent(err) {
+			if isTemporary(err) {
 				s.health[i].failure(errors.Is(err, errStalled))
 			}
 		}
@@ -91,7 +96,7 @@ func (s *Store) loadFromSources(ctx context.Context) error {
 				return err
 			}
 		}
-		if !slices.ContainsFunc(answers, func(err error) bool { return !isPermanent(err) }) {
+		if !slices.ContainsFunc(answers, isTemporary) {
 			return noManifest(answers)
 		}
 		if err := s.awaitSource(ctx, round); err != nil {
@@ -128,10 +133,8 @@ func noManifest(answers []error) error {
 		}
 		return reasons.Fail(reasons.AssetCorrupt, "run rekindle publish again", err)
 	}
-	for _, answer := range answers {
-		if !isPermanent(answer) {
-			return reasons.Fail(reasons.StoreUnreached, "check the route, endpoint and security groups from this subnet to the store", err)
-		}
+	if slices.ContainsFunc(answers, isTemporary) {
+		return reasons.Fail(reasons.StoreUnreached, unreachableHint, err)
 	}
 	if errors.Is(err, store.ErrDenied) {
 		return reasons.Fail(reasons.StoreDenied, deniedHint, err)

@@ -136,7 +136,7 @@ func TestBootsFromCacheWhenStoreIsUnreachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src.err = errors.New("no route to host")
 		start := time.Now()
-		s := opened(t, Options{Sources: []Source{src}, CacheDir: cache, PublicKey: public, StaleAfter: 15 * time.Second})
+		s := opened(t, Options{Sources: []Source{src}, CacheDir: cache, PublicKey: public})
 		if took := time.Since(start); took != 15*time.Second {
 			t.Errorf("used the old manifest after %s, want 15 s", took)
 		}

@@ -37,6 +37,8 @@ func isPermanent(err error) bool {
 		errors.Is(err, errTooLarge)
 }
 
+func isTemporary(err error) bool { return !isPermanent(err) }
+
 // getOnce reads a small object with one attempt.
 func getOnce(ctx context.Context, src Source, key string, limit int64, patience time.Duration) (_ []byte, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("%w: not read within %s", errStalled, patience))

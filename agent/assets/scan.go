@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"io/fs"
 	"os"
@@ -140,13 +139,9 @@ func hashChunks(ctx context.Context, f *os.File, o *Object, from, to int, report
 	return nil
 }
 
-func hashRange(ctx context.Context, f *os.File, offset, length int64, hashes ...hash.Hash) error {
-	writers := make([]io.Writer, len(hashes))
-	for i, h := range hashes {
-		writers[i] = h
-	}
+func hashRange(ctx context.Context, f *os.File, offset, length int64, hashes ...io.Writer) error {
 	from := &ctxReader{ctx, io.NewSectionReader(f, offset, length)}
-	n, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(writers...)}, from, make([]byte, bufferSize))
+	n, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(hashes...)}, from, make([]byte, bufferSize))
 	if err == nil && n != length {
 		err = io.ErrUnexpectedEOF
 	}

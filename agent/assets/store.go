@@ -32,14 +32,12 @@ type Options struct {
 
 	Parallel    int           // requests at a time; default 16
 	ReadTimeout time.Duration // a request is abandoned after this long without data; default 10 s
-	StaleAfter  time.Duration // how long to try the sources before using the cached manifest; default 15 s
 }
 
 func (o Options) withDefaults() Options {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Parallel = cmp.Or(o.Parallel, 16)
 	o.ReadTimeout = cmp.Or(o.ReadTimeout, 10*time.Second)
-	o.StaleAfter = cmp.Or(o.StaleAfter, 15*time.Second)
 	return o
 }
 
@@ -88,7 +86,7 @@ func Open(ctx context.Context, options Options) (_ *Store, err error) {
 	if s.cache, err = openCache(options.CacheDir); err != nil {
 		return nil, fmt.Errorf("assets: %w", err)
 	}
-	ctx, cancel := s.withDefaultTimeout(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	if err := s.load(ctx); err != nil {
 		return nil, fmt.Errorf("assets: %w", err)
@@ -177,13 +175,10 @@ func (s *Store) Prune(ctx context.Context, inUse ...Object) (freed int64, err er
 	if s.state.Stale != "" {
 		return 0, nil
 	}
-	ctx, cancel := s.withDefaultTimeout(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	keep := make(map[string]bool)
-	for _, o := range s.Manifest().Objects {
-		keep[o.name()] = true
-	}
-	for _, o := range slices.Concat(s.keptObjects(), inUse) {
+	for _, o := range slices.Concat(s.Manifest().Objects, s.keptObjects(), inUse) {
 		keep[o.name()] = true
 	}
 	return s.cache.prune(ctx, keep)

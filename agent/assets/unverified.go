@@ -36,8 +36,8 @@ func (s *Store) loadListing(ctx context.Context, answers []error) (done bool, er
 		if strings.HasSuffix(info.Key, "/") {
 			continue // folder placeholder created by a web console
 		}
-		if info.validate() != nil {
-			s.options.Logger.Warn("assets: object ignored", "source", src.String(), "path", info.Key, "error", info.validate())
+		if err := checkLimits(info.Key, info.Size); err != nil {
+			s.options.Logger.Warn("assets: object ignored", "source", src.String(), "path", info.Key, "error", err)
 			continue
 		}
 		if found.Listing = append(found.Listing, info); len(found.Listing) > maxObjects {
@@ -56,14 +56,6 @@ type listedObject struct {
 }
 
 func listedAs(b store.Blob) listedObject { return listedObject{b.Key, b.Size, string(b.Version)} }
-
-// validate applies a manifest's size and path limits to the object.
-func (i listedObject) validate() error {
-	if i.Size < 0 || i.Size > maxChunks*ChunkSize {
-		return fmt.Errorf("size %d is out of range", i.Size)
-	}
-	return checkPath(i.Key)
-}
 
 func (s *Store) useListing(found cachedManifest) {
 	s.manifest, s.found = manifestWithoutDigests(found.Listing), found
@@ -90,7 +82,7 @@ func (s *Store) resolve(ctx context.Context, path string) (Object, error) {
 	}
 	info, err := s.stat(ctx, path)
 	if err == nil {
-		err = info.validate()
+		err = checkLimits(info.Key, info.Size)
 	}
 	switch {
 	case isNotFound(err):
@@ -110,7 +102,7 @@ func (s *Store) resolve(ctx context.Context, path string) (Object, error) {
 }
 
 func (s *Store) stat(ctx context.Context, path string) (listedObject, error) {
-	ctx, cancel := s.withDefaultTimeout(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	src := s.sources[s.lister]
 	return retry(ctx, func(ctx context.Context) (listedObject, error) {

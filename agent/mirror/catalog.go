@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,14 +67,11 @@ func fromEtcd(name string) program {
 
 // at returns the program with version and architecture filled in.
 func (p program) at(version, arch string) program {
-	p.address = replace(p.address, version, arch)
-	p.sums = strings.ReplaceAll(replace(p.sums, version, arch), "{address}", p.address)
-	p.version, p.object, p.member = version, replace(p.object, version, arch), replace(p.member, version, arch)
+	expand := strings.NewReplacer("{version}", version, "{arch}", arch).Replace
+	p.address = expand(p.address)
+	p.sums = strings.ReplaceAll(expand(p.sums), "{address}", p.address)
+	p.version, p.object, p.member = version, expand(p.object), expand(p.member)
 	return p
-}
-
-func replace(text, version, arch string) string {
-	return strings.NewReplacer("{version}", version, "{arch}", arch).Replace(text)
 }
 
 // versions returns the candidate versions of each program, in order of preference.
@@ -97,7 +93,7 @@ func (o *Options) versions(kubernetes, etcd string, before *Lock) (map[string][]
 	}
 	for name, version := range o.Use {
 		if all[name] == nil || name == "kubernetes" || name == "etcd" {
-			names := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(n string) bool { return n == "kubernetes" || n == "etcd" })
+			names := slices.DeleteFunc(sortedKeys(all), func(n string) bool { return n == "kubernetes" || n == "etcd" })
 			return nil, fmt.Errorf("--use %s=%s: choose a version of %s; the Kubernetes and etcd versions are set in cluster.yaml", name, version, strings.Join(names, ", "))
 		}
 		all[name] = []string{strings.TrimPrefix(version, "v")}

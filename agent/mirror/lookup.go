@@ -74,10 +74,7 @@ func (m *Mirror) lookUp(ctx context.Context, i *item) error {
 		if len(i.programs) > 0 && i.program.member == "" {
 			i.SHA256 = strings.TrimPrefix(i.Digest, "sha256:")
 		}
-		if i.Here = m.present(&i.Item); i.Here {
-			return nil
-		}
-		if len(i.programs) > 0 {
+		if i.Here = m.present(&i.Item); i.Here || len(i.programs) > 0 { // a missing image still needs its manifests
 			return nil
 		}
 	}

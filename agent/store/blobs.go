@@ -66,9 +66,11 @@ func collect(store fmt.Stringer, all iter.Seq2[Blob, error]) (blobs []Blob, err 
 		}
 		blobs = append(blobs, blob)
 	}
-	slices.SortFunc(blobs, func(a, b Blob) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(blobs, byKey)
 	return blobs, nil
 }
+
+func byKey(a, b Blob) int { return strings.Compare(a.Key, b.Key) }
 
 // collectKeys returns up to limit keys of a listing (0: all).
 func collectKeys(store fmt.Stringer, all iter.Seq2[Blob, error], limit int) (keys []string, err error) {

@@ -6,14 +6,16 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"rekindle/agent/sleep"
 )
 
 // changeAttempts limits the attempts of Change. With five masters writing at once, the unluckiest needs about five.
 const changeAttempts = 12
 
 const (
-	changePause  = 50 * time.Millisecond // before the second attempt; it doubles
-	longestPause = 2 * time.Second
+	changePause    = 50 * time.Millisecond // before the second attempt; it doubles
+	maxChangePause = 2 * time.Second
 )
 
 // Change does a read-modify-write of a record, retrying on conflicts. edit receives nil if the record does not exist, and returns nil to
@@ -27,7 +29,7 @@ func Change(ctx context.Context, records Records, key string, edit func(data []b
 			return err
 		}
 		select {
-		case <-time.After(rand.N(min(changePause<<n, longestPause))):
+		case <-time.After(rand.N(sleep.Backoff(n, changePause, maxChangePause))):
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 		}

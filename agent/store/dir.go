@@ -220,7 +220,7 @@ func (d *Dir) walk(ctx context.Context, prefix string) (blobs []Blob, err error)
 		}
 		return err
 	})
-	slices.SortFunc(blobs, func(a, b Blob) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(blobs, byKey)
 	return blobs, err
 }
 

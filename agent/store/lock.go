@@ -19,8 +19,8 @@ const (
 	RenewInterval = 10 * time.Second // between renewals
 	LeaseDuration = time.Minute      // a lease expires after this long without a renewal
 
-	lockPoll       = 5 * time.Second  // between checks of another holder's lease, give or take a third
-	lockRetry      = time.Second      // after an error, give or take a third
+	lockPoll       = 5 * time.Second  // between checks of another holder's lease, with jitter
+	lockRetry      = time.Second      // after an error, with jitter
 	lockRequest    = 10 * time.Second // for one request to the store
 	releaseTimeout = 15 * time.Second // for releasing a lease, even if the caller's context has ended
 )
@@ -63,10 +63,7 @@ func (s *ObservedLease) unchangedFor(version Version) time.Duration {
 
 // NewLock returns the lock stored at key. holder names the instance, for anyone who reads the record.
 func NewLock(records Records, key, holder string, logger *slog.Logger) *Lock {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
-	return &Lock{records: records, key: key, holder: cmp.Or(holder, "unnamed"), log: logger}
+	return &Lock{records: records, key: key, holder: cmp.Or(holder, "unnamed"), log: cmp.Or(logger, slog.New(slog.DiscardHandler))}
 }
 
 // lease is the lock's record. It is free if Holder is empty.

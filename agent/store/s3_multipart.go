@@ -21,7 +21,7 @@ import (
 // Retries and timeouts for one request, on top of the client's own.
 const (
 	tries                 = 6
-	firstPause            = 200 * time.Millisecond // give or take a third; doubled after each try
+	firstPause            = 200 * time.Millisecond // with jitter; doubled after each try
 	maxPause              = 5 * time.Second
 	cleanupTimeout        = 10 * time.Second // for checking or cleaning up after the caller's context has ended
 	completeTimeoutFactor = 10               // timeout for CompleteMultipartUpload, as a multiple of the stall timeout
