@@ -78,7 +78,7 @@ func (c *cache) checkStamp(o Object) (valid bool, boot string) {
 		return false, ""
 	}
 	then, boot, _ := strings.Cut(strings.TrimSpace(string(data)), " boot=")
-	return untouched(then, now), boot
+	return sameContent(then, now), boot
 }
 
 // writeStamp records that the object was verified in its current state, and whether it was synced to disk.
@@ -103,9 +103,9 @@ func stamp(path string) (string, error) {
 	return fmt.Sprintf("1 size=%d mtime=%d inode=%d links=%d ctime=%d", s.Size, s.Mtim.Nano(), s.Ino, s.Nlink, s.Ctim.Nano()), nil
 }
 
-// untouched reports whether two stamps describe the same content. It ignores the ctime if the link count changed too: an image builder
+// sameContent reports whether two stamps describe the same content. It ignores the ctime if the link count changed too: an image builder
 // may add a hard link, which changes both but not the content.
-func untouched(then, now string) bool {
+func sameContent(then, now string) bool {
 	if then == now {
 		return true
 	}

@@ -13,9 +13,9 @@ import (
 	"rekindle/agent/store"
 )
 
-// corruptTries is how many corrupt copies of a chunk a source may deliver before it is skipped. One may be a network error; two mean that
+// maxCorruptCopies is how many corrupt copies of a chunk a source may deliver before it is skipped. One may be a network error; two mean that
 // the stored object is corrupt.
-const corruptTries = 2
+const maxCorruptCopies = 2
 
 // failover tracks how each source has failed during one transfer, and picks the source to try next.
 type failover struct {
@@ -55,19 +55,19 @@ func newFailover(s *Store, o Object) *failover {
 
 // next returns the most preferred source that has not failed in this round; sources that are down come last. When all have failed, it
 // backs off and starts another round.
-func (t *failover) next(ctx context.Context, chunk int) (int, error) {
-	t.chunk = chunk
+func (f *failover) next(ctx context.Context, chunk int) (int, error) {
+	f.chunk = chunk
 	for {
 		down, candidates := -1, 0
-		for i := range t.sources {
-			a := &t.sources[i]
-			if a.refused || a.corrupt >= corruptTries || !t.store.serves(i, t.object) {
+		for i := range f.sources {
+			state := &f.sources[i]
+			if state.refused || state.corrupt >= maxCorruptCopies || !f.store.serves(i, f.object) {
 				continue
 			}
 			candidates++
 			switch {
-			case a.skip:
-			case t.store.health[i].usable():
+			case state.skip:
+			case f.store.health[i].usable():
 				return i, nil
 			case down < 0:
 				down = i
@@ -75,70 +75,70 @@ func (t *failover) next(ctx context.Context, chunk int) (int, error) {
 		}
 		switch {
 		case candidates == 0:
-			return 0, t.exhaustedError()
+			return 0, f.exhaustedError()
 		case down >= 0:
 			return down, nil
 		}
-		if err := t.newRound(ctx); err != nil {
+		if err := f.newRound(ctx); err != nil {
 			return 0, err
 		}
 	}
 }
 
-func (t *failover) newRound(ctx context.Context) error {
-	defer progress.Waiting(ctx, "assets: "+t.object.Path, "a source to answer: "+t.reasons().Error())()
-	if err := sleep.For(ctx, sleep.Backoff(t.rounds, firstPause, lastPause)); err != nil {
-		return t.gaveUp(err)
+func (f *failover) newRound(ctx context.Context) error {
+	defer progress.Waiting(ctx, "assets: "+f.object.Path, "a source to answer: "+f.failures().Error())()
+	if err := sleep.For(ctx, sleep.Backoff(f.rounds, firstPause, maxPause)); err != nil {
+		return f.abortedError(err)
 	}
-	t.rounds++
-	for i := range t.sources {
-		t.sources[i].skip = false
+	f.rounds++
+	for i := range f.sources {
+		f.sources[i].skip = false
 	}
 	return nil
 }
 
 // progressed clears the per-chunk failure state after chunks have arrived.
-func (t *failover) progressed() {
-	t.rounds = 0
-	for i := range t.sources {
-		t.sources[i].corrupt, t.sources[i].skip = 0, false
+func (f *failover) progressed() {
+	f.rounds = 0
+	for i := range f.sources {
+		f.sources[i].corrupt, f.sources[i].skip = 0, false
 	}
 }
 
-func (t *failover) corrupted() bool {
-	return slices.ContainsFunc(t.sources, func(s sourceState) bool { return s.corrupt > 0 })
+func (f *failover) corrupted() bool {
+	return slices.ContainsFunc(f.sources, func(s sourceState) bool { return s.corrupt > 0 })
 }
 
 // failed records a failure of source i. It returns an error if trying another source cannot help.
-func (t *failover) failed(i int, err error) error {
-	a := &t.sources[i]
-	a.last, a.skip = err, true
+func (f *failover) failed(i int, err error) error {
+	state := &f.sources[i]
+	state.last, state.skip = err, true
 	if disk, ok := errors.AsType[*diskFailure](err); ok {
 		return disk.error
 	}
-	logger := t.store.options.Logger.With("source", t.store.sources[i].String(), "path", t.object.Path)
+	logger := f.store.options.Logger.With("source", f.store.sources[i].String(), "path", f.object.Path)
 	switch _, bad := errors.AsType[*corruption](err); {
 	case bad:
-		a.corrupt++
+		state.corrupt++
 		logger.Warn("asset: corrupt chunk, trying another source", "error", err)
-	case errors.Is(err, store.ErrConflict) && t.object.ETag != "":
+	case errors.Is(err, store.ErrConflict) && f.object.ETag != "":
 		return reasons.Fail(reasons.AssetCorrupt, "publish into a new path instead of overwriting, then restart the agent",
-			fmt.Errorf("%s: %w", t.store.sources[i], err))
+			fmt.Errorf("%s: %w", f.store.sources[i], err))
 	case isNotFound(err), errors.Is(err, store.ErrDenied):
-		a.refused = true
+		state.refused = true
 		logger.Warn("asset: not at this source", "error", err)
 	default:
-		t.store.health[i].failure(errors.Is(err, errStalled))
+		f.store.health[i].recordFailure(errors.Is(err, errStalled))
 		logger.Info("asset: retrying", "error", err)
 	}
 	return nil
 }
 
 // exhaustedError returns the error to report when no source is left to try.
-func (t *failover) exhaustedError() error {
-	err := fmt.Errorf("chunk %d of %s: %w", t.chunk, t.store.locate(t.object), t.reasons())
+func (f *failover) exhaustedError() error {
+	err := fmt.Errorf("chunk %d of %s: %w", f.chunk, f.store.locate(f.object), f.failures())
 	switch {
-	case t.corrupted():
+	case f.corrupted():
 		return reasons.Fail(reasons.AssetCorrupt, "delete that object from the sources that have a corrupt copy and run rekindle publish again", err)
 	case errors.Is(err, store.ErrDenied):
 		return reasons.Fail(reasons.StoreDenied, deniedHint, err)
@@ -151,10 +151,10 @@ const (
 	unreachableHint = "check the route, endpoint and security groups from this subnet to the store"
 )
 
-func (t *failover) gaveUp(cause error) error {
-	err := fmt.Errorf("chunk %d of %s: %w", t.chunk, t.store.locate(t.object), cause)
-	if reasons := t.reasons(); len(reasons) > 0 {
-		err = fmt.Errorf("%w; %w", err, reasons)
+func (f *failover) abortedError(cause error) error {
+	err := fmt.Errorf("chunk %d of %s: %w", f.chunk, f.store.locate(f.object), cause)
+	if all := f.failures(); len(all) > 0 {
+		err = fmt.Errorf("%w; %w", err, all)
 	}
 	if errors.Is(cause, context.Canceled) {
 		return err
@@ -175,11 +175,11 @@ func (r failures) Error() string {
 
 func (r failures) Unwrap() []error { return r }
 
-func (t *failover) reasons() failures {
+func (f *failover) failures() failures {
 	var all failures
-	for i, a := range t.sources {
-		if a.last != nil {
-			all = append(all, fmt.Errorf("%s: %w", t.store.sources[i], a.last))
+	for i, state := range f.sources {
+		if state.last != nil {
+			all = append(all, fmt.Errorf("%s: %w", f.store.sources[i], state.last))
 		}
 	}
 	return all

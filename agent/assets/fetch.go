@@ -101,11 +101,11 @@ func (s *Store) startDownload(ctx context.Context, group *errgroup.Group, o Obje
 	}
 	_, p.span = progress.Step(ctx, o.Path)
 	p.span.Attempt()
-	runs := max(1, (p.units()+chunksPerRequest-1)/chunksPerRequest)
+	runs := max(1, (p.pieces()+chunksPerRequest-1)/chunksPerRequest)
 	p.left.Store(int64(runs))
 	for n := range runs {
 		group.Go(func() error {
-			err := newWorker(s, p).do(ctx, n*chunksPerRequest, min((n+1)*chunksPerRequest, p.units()))
+			err := newWorker(s, p).do(ctx, n*chunksPerRequest, min((n+1)*chunksPerRequest, p.pieces()))
 			if err == nil && p.left.Add(-1) == 0 {
 				err = p.finish()
 			}

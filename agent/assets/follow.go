@@ -3,9 +3,13 @@ package assets
 import (
 	"context"
 	"errors"
+	"time"
 
 	"rekindle/agent/store"
 )
+
+// statTimeout limits the request that checks the manifest for changes.
+const statTimeout = 10 * time.Second
 
 // Follower polls a store's manifest. While the manifest is unchanged, each poll costs one HEAD request. It is not safe for concurrent use.
 type Follower struct {
@@ -27,8 +31,8 @@ func (f *Follower) Current(ctx context.Context) (*Store, error) {
 	if source == nil {
 		return nil, errors.New("assets: no source")
 	}
-	asking, cancel := context.WithTimeout(ctx, smallTimeout)
-	info, err := source.Stat(asking, manifestKey)
+	statCtx, cancel := context.WithTimeout(ctx, statTimeout)
+	info, err := source.Stat(statCtx, manifestKey)
 	cancel()
 	if err == nil && info.Version != "" && info.Version == f.version {
 		return f.store, nil

@@ -7,30 +7,25 @@ import (
 	"rekindle/agent/sleep"
 )
 
-const (
-	firstPause = 50 * time.Millisecond
-	lastPause  = 10 * time.Second
-)
-
 // downAfter is the number of consecutive failures, across all workers, that marks a source as down.
 const downAfter = 3
 
 // health is the state of one source, shared by all workers. While a source is down, workers prefer the other sources and only one at a
 // time probes it.
 type health struct {
-	mu     sync.Mutex
-	failed int // in a row
-	down   time.Time
+	mu        sync.Mutex
+	failed    int // in a row
+	downUntil time.Time
 }
 
-func (h *health) succeeded() {
+func (h *health) recordSuccess() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.failed, h.down = 0, time.Time{}
+	h.failed, h.downUntil = 0, time.Time{}
 }
 
-// failure records a temporary failure. A stall marks the source as down immediately, so that no other worker waits out a read timeout.
-func (h *health) failure(stalled bool) {
+// recordFailure records a temporary failure. A stall marks the source as down immediately, so that no other worker waits out a read timeout.
+func (h *health) recordFailure(stalled bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.failed++
@@ -38,7 +33,7 @@ func (h *health) failure(stalled bool) {
 		h.failed = max(h.failed, downAfter)
 	}
 	if h.failed >= downAfter {
-		h.down = time.Now().Add(sleep.Jitter(sleep.Backoff(h.failed, firstPause, lastPause)))
+		h.downUntil = time.Now().Add(sleep.Jitter(sleep.Backoff(h.failed, firstPause, maxPause)))
 	}
 }
 
@@ -49,9 +44,9 @@ func (h *health) usable() bool {
 	if h.failed < downAfter {
 		return true
 	}
-	if time.Now().Before(h.down) {
+	if time.Now().Before(h.downUntil) {
 		return false
 	}
-	h.down = time.Now().Add(lastPause)
+	h.downUntil = time.Now().Add(maxPause)
 	return true
 }

@@ -44,39 +44,39 @@ func (h *HTTP) Read(ctx context.Context, key string, r store.Range) (io.ReadClos
 	if r.Version != "" {
 		header.Set("If-Match", string(r.Version))
 	}
-	answer, err := h.do(ctx, http.MethodGet, key, header)
+	response, err := h.do(ctx, http.MethodGet, key, header)
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case r.Length == 0 && answer.StatusCode == http.StatusOK:
-		return answer.Body, nil
-	case r.Length > 0 && answer.StatusCode == http.StatusPartialContent:
-		if _, err := r.CheckContentRange(answer.Header.Get("Content-Range")); err != nil {
-			return nil, errors.Join(err, answer.Body.Close())
+	case r.Length == 0 && response.StatusCode == http.StatusOK:
+		return response.Body, nil
+	case r.Length > 0 && response.StatusCode == http.StatusPartialContent:
+		if _, err := r.CheckContentRange(response.Header.Get("Content-Range")); err != nil {
+			return nil, errors.Join(err, response.Body.Close())
 		}
-		return answer.Body, nil
-	case r.Length > 0 && answer.StatusCode == http.StatusOK:
-		return extractRange(answer.Body, r)
+		return response.Body, nil
+	case r.Length > 0 && response.StatusCode == http.StatusOK:
+		return extractRange(response.Body, r)
 	}
-	return nil, errors.Join(fmt.Errorf("%s: unexpected response %q", key, answer.Status), answer.Body.Close())
+	return nil, errors.Join(fmt.Errorf("%s: unexpected response %q", key, response.Status), response.Body.Close())
 }
 
 // Stat implements Source.
 func (h *HTTP) Stat(ctx context.Context, key string) (store.Blob, error) {
-	answer, err := h.do(ctx, http.MethodHead, key, http.Header{})
+	response, err := h.do(ctx, http.MethodHead, key, http.Header{})
 	if err != nil {
 		return store.Blob{}, err
 	}
-	defer answer.Body.Close()
-	if answer.ContentLength < 0 {
+	defer response.Body.Close()
+	if response.ContentLength < 0 {
 		return store.Blob{}, fmt.Errorf("%s: no Content-Length; the mirror must serve plain files", key)
 	}
-	etag := answer.Header.Get("ETag")
+	etag := response.Header.Get("ETag")
 	if strings.HasPrefix(etag, "W/") {
 		etag = "" // a weak ETag does not guarantee identical bytes and fails every If-Match
 	}
-	return store.Blob{Key: key, Size: answer.ContentLength, Version: store.Version(etag)}, nil
+	return store.Blob{Key: key, Size: response.ContentLength, Version: store.Version(etag)}, nil
 }
 
 // All implements Source.
@@ -92,18 +92,18 @@ func (h *HTTP) do(ctx context.Context, method, key string, header http.Header) (
 	}
 	request.Header = header
 	request.Header.Set("Accept-Encoding", "identity") // ranges and digests refer to the bytes as published
-	answer, err := h.client.Do(request)
+	response, err := h.client.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	if answer.StatusCode >= 300 {
-		err := fmt.Errorf("%s: HTTP status %q", key, answer.Status)
-		if sentinel := statusSentinel(answer.StatusCode); sentinel != nil {
+	if response.StatusCode >= 300 {
+		err := fmt.Errorf("%s: HTTP status %q", key, response.Status)
+		if sentinel := statusSentinel(response.StatusCode); sentinel != nil {
 			err = fmt.Errorf("%w: %w", sentinel, err)
 		}
-		return nil, errors.Join(err, answer.Body.Close())
+		return nil, errors.Join(err, response.Body.Close())
 	}
-	return answer, nil
+	return response, nil
 }
 
 // extractRange returns range r of a full response body, for servers without range support (python3 -m http.server).

@@ -42,17 +42,17 @@ type cachedManifest struct {
 	Listing   []listedObject `json:"listing,omitempty"`
 }
 
-func (s *Store) savedPath() string { return filepath.Join(s.cache.dir, "manifest.last") }
+func (s *Store) lastManifestPath() string { return filepath.Join(s.cache.dir, "manifest.last") }
 
 // load reads the manifest from the sources, or from the cache if none of them is accessible.
 func (s *Store) load(ctx context.Context) error {
-	last, known := s.loadCached(s.savedPath())
-	reading, cancel := ctx, context.CancelFunc(func() {})
+	last, known := s.loadCached(s.lastManifestPath())
+	loadCtx, cancel := ctx, context.CancelFunc(func() {})
 	if known {
-		reading, cancel = context.WithTimeout(ctx, staleAfter)
+		loadCtx, cancel = context.WithTimeout(ctx, staleAfter)
 	}
 	defer cancel()
-	err := s.loadFromSources(reading)
+	err := s.loadFromSources(loadCtx)
 	if err == nil || !known || ctx.Err() != nil {
 		return err
 	}
@@ -69,38 +69,38 @@ func (s *Store) load(ctx context.Context) error {
 
 // loadFromSources queries the sources in order, repeatedly, until one returns a manifest or all have failed permanently.
 func (s *Store) loadFromSources(ctx context.Context) error {
-	answers := make([]error, len(s.sources))
+	errs := make([]error, len(s.sources))
 	for round := 0; ; round++ {
 		for _, i := range s.manifestOrder() {
 			src := s.sources[i]
-			if isPermanent(answers[i]) {
+			if isPermanent(errs[i]) {
 				continue
 			}
 			found, err := s.read(ctx, src, manifestKey)
 			if err == nil {
-				s.health[i].succeeded()
+				s.health[i].recordSuccess()
 				return s.accept(found)
 			}
-			before, _ := reasons.Of(answers[i])
+			before, _ := reasons.Of(errs[i])
 			now, _ := reasons.Of(err)
 			if round == 0 || now != before { // S3 may be down for hours, and its error text differs each time
 				s.options.Logger.Info("assets: no manifest", "source", src.String(), "error", err)
 			}
-			answers[i] = err
+			errs[i] = err
 			if isTemporary(err) {
-				s.health[i].failure(errors.Is(err, errStalled))
+				s.health[i].recordFailure(errors.Is(err, errStalled))
 			}
 		}
 		if s.options.Unverified {
-			if done, err := s.loadListing(ctx, answers); done {
+			if done, err := s.loadListing(ctx, errs); done {
 				return err
 			}
 		}
-		if !slices.ContainsFunc(answers, isTemporary) {
-			return noManifest(answers)
+		if !slices.ContainsFunc(errs, isTemporary) {
+			return noManifest(errs)
 		}
 		if err := s.awaitSource(ctx, round); err != nil {
-			return noManifest(append(answers, fmt.Errorf("gave up: %w", err)))
+			return noManifest(append(errs, fmt.Errorf("gave up: %w", err)))
 		}
 	}
 }
@@ -121,19 +121,19 @@ func (s *Store) manifestOrder() []int {
 
 func (s *Store) awaitSource(ctx context.Context, round int) error {
 	defer progress.Waiting(ctx, "assets: manifest", "one of the store's sources to answer")()
-	return sleep.For(ctx, sleep.Backoff(round, firstPause, lastPause))
+	return sleep.For(ctx, sleep.Backoff(round, firstPause, maxPause))
 }
 
 // noManifest combines the errors of all sources, under the reason that the operator should address first.
-func noManifest(answers []error) error {
-	err := error(failures(slices.DeleteFunc(answers, func(err error) bool { return err == nil })))
+func noManifest(errs []error) error {
+	err := error(failures(slices.DeleteFunc(errs, func(err error) bool { return err == nil })))
 	if bad, ok := errors.AsType[*badManifest](err); ok {
 		if bad.signature {
 			return reasons.Fail(reasons.Signature, "publish with --sign and the secret key that matches the configured public key", err)
 		}
 		return reasons.Fail(reasons.AssetCorrupt, "run rekindle publish again", err)
 	}
-	if slices.ContainsFunc(answers, isTemporary) {
+	if slices.ContainsFunc(errs, isTemporary) {
 		return reasons.Fail(reasons.StoreUnreached, unreachableHint, err)
 	}
 	if errors.Is(err, store.ErrDenied) {
@@ -165,20 +165,20 @@ func (s *Store) read(ctx context.Context, src Source, key string) (cachedManifes
 // then the signature under its well-known name. One of the two names therefore always matches, even between these writes or on a mirror
 // that copied the files at different times, and replacing the manifest is a single atomic write.
 func (s *Store) signatureOf(ctx context.Context, src Source, manifest []byte) ([]byte, error) {
-	none := 0
+	missing := 0
 	for _, key := range []string{signatureKey, signedKey(manifest)} {
 		signature, err := getOnce(ctx, src, key, 4096, s.options.ReadTimeout)
 		switch {
 		case err == nil && s.signed(manifest, signature):
 			return signature, nil
 		case isNotFound(err):
-			none++
+			missing++
 		case err != nil:
 			return nil, err
 		}
 	}
 	problem := "not made with the key that the config names, or is for another manifest"
-	if none == 2 {
+	if missing == 2 {
 		problem = "missing"
 	}
 	return nil, &badManifest{true, fmt.Errorf("%s: %s: signature is %s", src, manifestKey, problem)}
@@ -196,7 +196,7 @@ func (s *Store) accept(found cachedManifest) error {
 	if err := s.use(found); err != nil {
 		return err
 	}
-	return s.save(s.savedPath(), found)
+	return s.save(s.lastManifestPath(), found)
 }
 
 func (s *Store) save(path string, found cachedManifest) error {
@@ -216,12 +216,12 @@ func (s *Store) save(path string, found cachedManifest) error {
 	return nil
 }
 
-// use activates a manifest or listing. If the manifest is Options.Refused, it activates the kept one instead.
+// use activates a manifest or listing. If the manifest is Options.Refused, it activates the rollback target instead.
 func (s *Store) use(found cachedManifest) error {
 	refused := ""
 	if sum := sha256Of(found.Manifest); found.Manifest != nil && sum == s.options.Refused {
-		if kept, ok := s.loadCached(s.keptPath()); ok && kept.Manifest != nil {
-			found, refused = kept, sum
+		if previous, ok := s.loadCached(s.rollbackPath()); ok && previous.Manifest != nil {
+			found, refused = previous, sum
 		}
 	}
 	if found.Manifest == nil {

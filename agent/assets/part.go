@@ -109,8 +109,8 @@ func (p *part) allocate() error {
 	return diskError(p.cache, p.object, err)
 }
 
-// units returns the number of pieces to fetch. An object without digests is one piece, because joined pieces could not be verified.
-func (p *part) units() int {
+// pieces returns the number of pieces to fetch. An object without digests is one piece, because joined pieces could not be verified.
+func (p *part) pieces() int {
 	if p.object.SHA256 == "" {
 		return int(min(1, p.object.Size))
 	}

@@ -155,26 +155,26 @@ func commit(ctx context.Context, root *os.Root, options PublishOptions, m *Manif
 		if signature = before.signature; !result.Unchanged || !minisign.Verify(public, data, signature) {
 			result.Unchanged = false
 			signature = minisign.Sign(*options.Key, data)
-			if err := replace(ctx, target, signedKey(data), signature, anything); err != nil {
+			if err := replace(ctx, target, signedKey(data), signature, always); err != nil {
 				return fmt.Errorf("signature: %w", err)
 			}
 		}
 	}
 	if !bytes.Equal(before.manifest, data) {
-		for _, kept := range [][]byte{before.manifest, data} { // new nodes need it if the others roll back to it
-			if kept == nil {
+		for _, edition := range [][]byte{before.manifest, data} { // new nodes need it if the others roll back to it
+			if edition == nil {
 				continue
 			}
-			if err := replace(ctx, target, editionKey(sha256Of(kept)), kept, anything); err != nil {
+			if err := replace(ctx, target, editionKey(sha256Of(edition)), edition, always); err != nil {
 				return fmt.Errorf("manifest: %w", err)
 			}
 		}
-		if err := replace(ctx, target, manifestKey, data, only(before.manifest)); err != nil {
+		if err := replace(ctx, target, manifestKey, data, ifUnchanged(before.manifest)); err != nil {
 			return err
 		}
 	}
 	if signature != nil && !bytes.Equal(before.signature, signature) {
-		if err := replace(ctx, target, signatureKey, signature, anything); err != nil {
+		if err := replace(ctx, target, signatureKey, signature, always); err != nil {
 			return fmt.Errorf("signature: %w", err)
 		}
 	}
@@ -192,25 +192,25 @@ func commit(ctx context.Context, root *os.Root, options PublishOptions, m *Manif
 		return nil
 	}
 	result.Unchanged = false
-	return replace(ctx, target, clusterKey, cluster, only(before.cluster))
+	return replace(ctx, target, clusterKey, cluster, ifUnchanged(before.cluster))
 }
 
-// replace writes data to key if may accepts the current content (nil if absent), and returns store.ErrConflict otherwise. It skips the
+// replace writes data to key if allowed accepts the current content (nil if absent), and returns store.ErrConflict otherwise. It skips the
 // write if the content is unchanged.
-func replace(ctx context.Context, target Target, key string, data []byte, may func(now []byte) bool) error {
+func replace(ctx context.Context, target Target, key string, data []byte, allowed func(now []byte) bool) error {
 	return store.Change(ctx, target, key, func(now []byte) ([]byte, error) {
 		switch {
 		case now != nil && bytes.Equal(now, data):
 			return nil, nil
-		case !may(now):
+		case !allowed(now):
 			return nil, fmt.Errorf("%s: %w", key, store.ErrConflict)
 		}
 		return data, nil
 	})
 }
 
-func anything([]byte) bool { return true }
+func always([]byte) bool { return true }
 
-func only(before []byte) func([]byte) bool {
+func ifUnchanged(before []byte) func([]byte) bool {
 	return func(now []byte) bool { return bytes.Equal(now, before) }
 }

@@ -11,8 +11,11 @@ import (
 	"rekindle/agent/store"
 )
 
-// smallTimeout limits one request for a small object.
-const smallTimeout = 10 * time.Second
+// firstPause and maxPause bound the backoff between attempts.
+const (
+	firstPause = 50 * time.Millisecond
+	maxPause   = 10 * time.Second
+)
 
 // errTooLarge means that an object exceeds the caller's size limit.
 var errTooLarge = errors.New("too large")
@@ -24,7 +27,7 @@ func retry[T any](ctx context.Context, try func(context.Context) (T, error)) (T,
 		if err == nil || isPermanent(err) {
 			return result, err
 		}
-		if cause := sleep.For(ctx, sleep.Backoff(n, firstPause, lastPause)); cause != nil {
+		if cause := sleep.For(ctx, sleep.Backoff(n, firstPause, maxPause)); cause != nil {
 			return result, fmt.Errorf("%w: %w", cause, err)
 		}
 	}
@@ -40,8 +43,8 @@ func isPermanent(err error) bool {
 func isTemporary(err error) bool { return !isPermanent(err) }
 
 // getOnce reads a small object with one attempt.
-func getOnce(ctx context.Context, src Source, key string, limit int64, patience time.Duration) (_ []byte, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("%w: not read within %s", errStalled, patience))
+func getOnce(ctx context.Context, src Source, key string, limit int64, timeout time.Duration) (_ []byte, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%w: not read within %s", errStalled, timeout))
 	defer cancel()
 	defer func() {
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-func (s *Store) keptPath() string { return filepath.Join(s.cache.dir, "manifest.kept") }
+func (s *Store) rollbackPath() string { return filepath.Join(s.cache.dir, "manifest.kept") }
 
 // Keep saves the current manifest as this node's rollback target: a store opened with Options.Refused falls back to it, and Prune spares
 // its objects. It does nothing for a prefix without a manifest.
@@ -18,22 +18,23 @@ func (s *Store) Keep() error {
 	if s.state.Unverified || s.Kept() == s.state.Manifest {
 		return nil
 	}
-	return s.save(s.keptPath(), s.found)
+	return s.save(s.rollbackPath(), s.found)
 }
 
-// Kept returns the sha256 of the most recently kept manifest, or "" if there is none.
+// Kept returns the sha256 of the rollback target, or "" if there is none.
 func (s *Store) Kept() string {
-	kept, ok := s.loadCached(s.keptPath())
-	if !ok || kept.Manifest == nil {
+	previous, ok := s.loadCached(s.rollbackPath())
+	if !ok || previous.Manifest == nil {
 		return ""
 	}
-	return sha256Of(kept.Manifest)
+	return sha256Of(previous.Manifest)
 }
 
 // editionKey returns the key at which a manifest remains available, by sha256, after a newer one is published.
 func editionKey(edition string) string { return objectKey(edition) + ".json" }
 
-// Adopt fetches an earlier manifest by its sha256 and keeps it, so that this node can roll back to an edition that is healthy elsewhere.
+// Adopt fetches an earlier manifest by its sha256 and makes it the rollback target. A new node can then roll back to an edition that is
+// healthy elsewhere.
 func (s *Store) Adopt(ctx context.Context, edition string) error {
 	var errs []error
 	for _, src := range s.sources {
@@ -42,7 +43,7 @@ func (s *Store) Adopt(ctx context.Context, edition string) error {
 			err = errors.New("manifest sha256 mismatch")
 		}
 		if err == nil {
-			return s.save(s.keptPath(), found)
+			return s.save(s.rollbackPath(), found)
 		}
 		errs = append(errs, fmt.Errorf("%s: edition %s: %w", src, edition, err))
 	}
@@ -56,20 +57,20 @@ func (s *Store) loadCached(path string) (cachedManifest, bool) {
 	if err != nil || json.Unmarshal(data, &last) != nil {
 		return cachedManifest{}, false
 	}
-	ours := slices.ContainsFunc(s.sources, func(src Source) bool { return src.String() == last.Source })
+	configured := slices.ContainsFunc(s.sources, func(src Source) bool { return src.String() == last.Source })
 	if last.Manifest == nil {
-		return last, ours && s.options.Unverified
+		return last, configured && s.options.Unverified
 	}
-	return last, ours && (s.key == nil || s.signed(last.Manifest, last.Signature))
+	return last, configured && (s.key == nil || s.signed(last.Manifest, last.Signature))
 }
 
-// keptObjects returns the objects of the most recently kept manifest.
-func (s *Store) keptObjects() []Object {
-	kept, ok := s.loadCached(s.keptPath())
-	if !ok || kept.Manifest == nil {
+// rollbackObjects returns the objects of the rollback target.
+func (s *Store) rollbackObjects() []Object {
+	previous, ok := s.loadCached(s.rollbackPath())
+	if !ok || previous.Manifest == nil {
 		return nil
 	}
-	m, err := ParseManifest(kept.Manifest)
+	m, err := ParseManifest(previous.Manifest)
 	if err != nil {
 		return nil // written in another format version
 	}

@@ -26,7 +26,7 @@ type Options struct {
 	CacheDir   string   // /var/lib/rekindle/cache
 	PublicKey  string   // minisign key, as in minisign.pub; if empty, the signature is not checked
 	Unverified bool     // accept a prefix that was filled file by file and has no manifest
-	Refused    string   // sha256 of a manifest that left the node unhealthy; while it is published, the kept one is used
+	Refused    string   // sha256 of a manifest that left the node unhealthy; while it is published, the rollback target is used
 	SyncLater  bool     // Fetch does not sync; the caller calls Sync later
 	Logger     *slog.Logger
 
@@ -64,7 +64,7 @@ type State struct {
 	Signed     bool   `json:"signed"`         // the manifest's signature was verified
 	Unverified bool   `json:"unverified"`     // there is no manifest: nothing is verified
 	Stale      string `json:"stale,omitzero"` // why the cached manifest was used, or empty
-	Refused    string `json:"-"`              // sha256 of the published manifest, if the kept one is used instead
+	Refused    string `json:"-"`              // sha256 of the published manifest, if the rollback target is used instead
 }
 
 // Open reads the manifest from the first source that has one, and verifies its signature if a key is configured. If the sources are
@@ -157,19 +157,19 @@ func (s *Store) Sync(ctx context.Context) error {
 func (s *Store) syncObjects(ctx context.Context, objects []Object) error {
 	for _, o := range objects {
 		if err := ctx.Err(); err != nil {
-			return fmt.Errorf("settle: %w", context.Cause(ctx))
+			return fmt.Errorf("sync: %w", context.Cause(ctx))
 		}
 		if !s.cache.unsynced(o) {
 			continue
 		}
 		if err := s.cache.syncObject(o); err != nil {
-			return fmt.Errorf("asset %s: settle: %w", o.Path, err)
+			return fmt.Errorf("asset %s: sync: %w", o.Path, err)
 		}
 	}
 	return nil
 }
 
-// Prune removes cached objects that are not in the current manifest, the kept manifest or inUse, and returns the number of bytes freed.
+// Prune removes cached objects that are not in the current manifest, the rollback target or inUse, and returns the number of bytes freed.
 // It does nothing if the manifest is stale.
 func (s *Store) Prune(ctx context.Context, inUse ...Object) (freed int64, err error) {
 	if s.state.Stale != "" {
@@ -178,7 +178,7 @@ func (s *Store) Prune(ctx context.Context, inUse ...Object) (freed int64, err er
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	keep := make(map[string]bool)
-	for _, o := range slices.Concat(s.Manifest().Objects, s.keptObjects(), inUse) {
+	for _, o := range slices.Concat(s.Manifest().Objects, s.rollbackObjects(), inUse) {
 		keep[o.name()] = true
 	}
 	return s.cache.prune(ctx, keep)

@@ -13,11 +13,11 @@ import (
 
 // loadListing uses the first source without a manifest as an unverified prefix. done is false if no source has reported a missing
 // manifest yet, or if the listing failed.
-func (s *Store) loadListing(ctx context.Context, answers []error) (done bool, err error) {
+func (s *Store) loadListing(ctx context.Context, errs []error) (done bool, err error) {
 	if s.key != nil {
-		return true, reasons.Fail(reasons.Signature, "publish with --sign, or remove the key from the config: an unverified prefix cannot be signed", failures(answers))
+		return true, reasons.Fail(reasons.Signature, "publish with --sign, or remove the key from the config: an unverified prefix cannot be signed", failures(errs))
 	}
-	i := slices.IndexFunc(answers, isNotFound)
+	i := slices.IndexFunc(errs, isNotFound)
 	if i < 0 {
 		return false, nil
 	}
@@ -29,7 +29,7 @@ func (s *Store) loadListing(ctx context.Context, answers []error) (done bool, er
 		}
 		if err != nil {
 			s.options.Logger.Info("assets: no listing", "source", src.String(), "error", err)
-			answers[i] = fmt.Errorf("%s: listing: %w", src, err)
+			errs[i] = fmt.Errorf("%s: listing: %w", src, err)
 			return false, nil
 		}
 		info := listedAs(blob)
@@ -98,7 +98,7 @@ func (s *Store) resolve(ctx context.Context, path string) (Object, error) {
 		s.found.Listing = append(s.found.Listing, info)
 		s.manifest = manifestWithoutDigests(s.found.Listing)
 	}
-	return unverifiedObject(info), s.save(s.savedPath(), s.found)
+	return unverifiedObject(info), s.save(s.lastManifestPath(), s.found)
 }
 
 func (s *Store) stat(ctx context.Context, path string) (listedObject, error) {

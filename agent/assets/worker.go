@@ -18,22 +18,22 @@ var errStalled = errors.New("stalled")
 
 // worker downloads adjacent chunks into a part.
 type worker struct {
-	store *Store
-	part  *part
-	by    digest
-	hash  hash.Hash
-	buf   []byte
+	store  *Store
+	part   *part
+	digest digest
+	hash   hash.Hash
+	buf    []byte
 }
 
 func newWorker(s *Store, p *part) *worker {
-	by := fastest()
-	return &worker{store: s, part: p, by: by, hash: by.new(), buf: make([]byte, min(bufferSize, p.object.Size))}
+	digest := fastest()
+	return &worker{store: s, part: p, digest: digest, hash: digest.new(), buf: make([]byte, min(bufferSize, p.object.Size))}
 }
 
 // do ensures that chunks [from, to) are on disk and valid. Each run of missing chunks is fetched in one request.
 func (w *worker) do(ctx context.Context, from, to int) error {
 	for i := from; i <= to; i++ {
-		found := i < to && w.part.hasChunk(i, w.by, w.hash, w.buf)
+		found := i < to && w.part.hasChunk(i, w.digest, w.hash, w.buf)
 		if !found && i < to {
 			continue
 		}
@@ -47,29 +47,29 @@ func (w *worker) do(ctx context.Context, from, to int) error {
 
 // transfer fetches the chunks [from, to), from whichever source has them, with as many requests as it takes.
 func (w *worker) transfer(ctx context.Context, from, to int) error {
-	t := newFailover(w.store, w.part.object)
+	sources := newFailover(w.store, w.part.object)
 	for from < to {
-		i, err := t.next(ctx, from)
+		i, err := sources.next(ctx, from)
 		if err != nil {
 			return err
 		}
 		end := to
-		if t.corrupted() {
+		if sources.corrupted() {
 			end = from + 1 // only the bad chunk goes to another source; the rest returns to the preferred one
 		}
 		n, err := w.stream(ctx, w.store.sources[i], from, end)
 		from += n
 		if n > 0 {
-			t.progressed()
+			sources.progressed()
 		}
 		if err == nil {
-			w.store.health[i].succeeded()
+			w.store.health[i].recordSuccess()
 			continue
 		}
 		if ctx.Err() != nil {
-			return t.gaveUp(context.Cause(ctx))
+			return sources.abortedError(context.Cause(ctx))
 		}
-		if fatal := t.failed(i, err); fatal != nil {
+		if fatal := sources.failed(i, err); fatal != nil {
 			return fatal
 		}
 		w.part.span.Attempt()
@@ -101,14 +101,14 @@ func (w *worker) stream(ctx context.Context, src Source, from, to int) (n int, e
 }
 
 // chunk reads one chunk. The bytes are written to disk before they are verified.
-func (w *worker) chunk(body io.Reader, i int, alive func()) error {
+func (w *worker) chunk(body io.Reader, i int, onData func()) error {
 	p := w.part
 	offset, left := p.spanOf(i)
 	w.hash.Reset()
 	for left > 0 {
 		n, err := body.Read(w.buf[:min(int64(len(w.buf)), left)])
 		if n > 0 {
-			alive()
+			onData()
 			p.span.AddBytes(int64(n))
 			w.hash.Write(w.buf[:n])
 			if _, err := p.file.WriteAt(w.buf[:n], offset); err != nil {
@@ -126,8 +126,8 @@ func (w *worker) chunk(body io.Reader, i int, alive func()) error {
 	if p.object.SHA256 == "" {
 		return nil // unverified prefix: only the size can be checked
 	}
-	if got, want := sum(w.hash), w.by.of(p.object.Chunks[i]); got != want {
-		return &corruption{chunk: i, digest: w.by.name, got: got, want: want}
+	if got, want := sum(w.hash), w.digest.of(p.object.Chunks[i]); got != want {
+		return &corruption{chunk: i, digest: w.digest.name, got: got, want: want}
 	}
 	return nil
 }

@@ -29,54 +29,54 @@ const maxSums = 1 << 20
 
 // retryPolicy applies to individual requests. It also retries on EOF, because proxies may close a connection without responding.
 var retryPolicy = &retry.GenericPolicy{Backoff: retry.DefaultBackoff, MinWait: 200 * time.Millisecond, MaxWait: 3 * time.Second, MaxRetry: 5,
-	Retryable: func(answer *http.Response, err error) (bool, error) {
+	Retryable: func(response *http.Response, err error) (bool, error) {
 		if errors.Is(err, io.EOF) {
 			return true, nil
 		}
-		return retry.DefaultPredicate(answer, err)
+		return retry.DefaultPredicate(response, err)
 	}}
 
-// web reaches file servers and registries, through the operator's proxy and mirrors.
-type web struct {
+// upstream reaches file servers and registries, through the operator's proxy and mirrors.
+type upstream struct {
 	mirrors map[string]*url.URL
 	trust   bool // whether to accept checksums from mirrors
 	client  *auth.Client
 	direct  *auth.Client // does not use mirrors
 }
 
-func (o *Options) web() (*web, error) {
-	plain, ok := http.DefaultTransport.(*http.Transport)
+func (o *Options) upstream() (*upstream, error) {
+	transport, ok := http.DefaultTransport.(*http.Transport)
 	if !ok {
 		return nil, errors.New("http.DefaultTransport was replaced")
 	}
-	plain = plain.Clone() // honours the proxy environment variables
-	plain.DialContext = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
-	plain.ResponseHeaderTimeout = time.Minute
+	transport = transport.Clone() // honours the proxy environment variables
+	transport.DialContext = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
+	transport.ResponseHeaderTimeout = time.Minute
 	if o.CAFile != "" {
 		pool, err := certPool(o.CAFile)
 		if err != nil {
 			return nil, err
 		}
-		plain.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
-	saved, err := credentials.NewStoreFromDocker(credentials.StoreOptions{})
+	logins, err := credentials.NewStoreFromDocker(credentials.StoreOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("credentials of `docker login`: %w", err)
 	}
 	client := func(base http.RoundTripper) *auth.Client {
-		return &auth.Client{Client: &http.Client{Transport: &retry.Transport{Base: base, Policy: func() retry.Policy { return retryPolicy }}}, Cache: auth.NewCache(), Credential: credentials.Credential(saved)}
+		return &auth.Client{Client: &http.Client{Transport: &retry.Transport{Base: base, Policy: func() retry.Policy { return retryPolicy }}}, Cache: auth.NewCache(), Credential: credentials.Credential(logins)}
 	}
-	w := &web{mirrors: map[string]*url.URL{}, trust: o.TrustMirrors, direct: client(plain)}
+	u := &upstream{mirrors: map[string]*url.URL{}, trust: o.TrustMirrors, direct: client(transport)}
 	for host, text := range o.Mirrors {
-		if w.mirrors[host], err = url.Parse(strings.TrimRight(text, "/")); err != nil || w.mirrors[host].Host == "" {
+		if u.mirrors[host], err = url.Parse(strings.TrimRight(text, "/")); err != nil || u.mirrors[host].Host == "" {
 			return nil, fmt.Errorf("--mirror %s=%s: write HOST=URL, such as dl.k8s.io=https://mirror.example/dl.k8s.io", host, text)
 		}
 	}
-	if at := w.mirrors["docker.io"]; at != nil {
-		w.mirrors[dockerHub] = at
+	if at := u.mirrors["docker.io"]; at != nil {
+		u.mirrors[dockerHub] = at
 	}
-	w.client = client(mirrored{w.mirrors, plain})
-	return w, nil
+	u.client = client(mirrorTransport{u.mirrors, transport})
+	return u, nil
 }
 
 // certPool returns the system's CAs plus those in the named file.
@@ -92,14 +92,14 @@ func certPool(name string) (*x509.CertPool, error) {
 	return pool, err
 }
 
-// mirrored sends requests for some hosts to mirrors.
-type mirrored struct {
+// mirrorTransport sends requests for some hosts to mirrors.
+type mirrorTransport struct {
 	mirrors map[string]*url.URL
 	base    http.RoundTripper
 }
 
 // RoundTrip implements http.RoundTripper. The path of the mirror's URL is prepended to the file path or repository name.
-func (m mirrored) RoundTrip(r *http.Request) (*http.Response, error) {
+func (m mirrorTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	at := m.mirrors[r.URL.Host]
 	if at == nil {
 		return m.base.RoundTrip(r)
@@ -111,28 +111,28 @@ func (m mirrored) RoundTrip(r *http.Request) (*http.Response, error) {
 	} else {
 		to.Path = at.Path + r.URL.Path
 	}
-	moved := r.Clone(r.Context())
-	moved.URL, moved.Host = &to, ""
-	answer, err := m.base.RoundTrip(moved)
-	if err == nil && answer.Header.Get("Location") != "" {
-		if location, err := to.Parse(answer.Header.Get("Location")); err == nil { // resolve a relative location against the mirror
-			answer.Header.Set("Location", location.String())
+	redirected := r.Clone(r.Context())
+	redirected.URL, redirected.Host = &to, ""
+	response, err := m.base.RoundTrip(redirected)
+	if err == nil && response.Header.Get("Location") != "" {
+		if location, err := to.Parse(response.Header.Get("Location")); err == nil { // resolve a relative location against the mirror
+			response.Header.Set("Location", location.String())
 		}
 	}
-	return answer, err
+	return response, err
 }
 
 // checksumClient returns the client for fetching checksums from host. It bypasses the mirror unless the operator trusts mirrors.
-func (w *web) checksumClient(host string) *auth.Client {
-	if w.mirrors[host] == nil || w.trust {
-		return w.client
+func (u *upstream) checksumClient(host string) *auth.Client {
+	if u.mirrors[host] == nil || u.trust {
+		return u.client
 	}
-	return w.direct
+	return u.direct
 }
 
 // checksumError adds advice to the error of a checksum request that bypassed the mirror.
-func (w *web) checksumError(host string, err error) error {
-	if err == nil || w.mirrors[host] == nil || w.trust {
+func (u *upstream) checksumError(host string, err error) error {
+	if err == nil || u.mirrors[host] == nil || u.trust {
 		return err
 	}
 	return fmt.Errorf("its checksum has to come from %s, not from the mirror, but the request failed: copy a mirror.lock from a machine that reaches it, "+
@@ -142,38 +142,38 @@ func (w *web) checksumError(host string, err error) error {
 // errAbsent represents a 404 response.
 var errAbsent = errors.New("is not there")
 
-// status returns the error for a response's status code, or nil on success.
-func status(answer *http.Response) error {
+// statusError returns the error for a response's status code, or nil on success.
+func statusError(response *http.Response) error {
 	switch {
-	case answer.StatusCode < 300:
+	case response.StatusCode < 300:
 		return nil
-	case answer.StatusCode == http.StatusNotFound:
-		return fmt.Errorf("%s %w", answer.Request.URL.Redacted(), errAbsent)
+	case response.StatusCode == http.StatusNotFound:
+		return fmt.Errorf("%s %w", response.Request.URL.Redacted(), errAbsent)
 	}
-	return fmt.Errorf("%s answers %q", answer.Request.URL.Redacted(), answer.Status)
+	return fmt.Errorf("%s answers %q", response.Request.URL.Redacted(), response.Status)
 }
 
 // size returns the size of the file at address in bytes, or -1 if the server does not report it.
-func (w *web) size(ctx context.Context, address string) (int64, error) {
+func (u *upstream) size(ctx context.Context, address string) (int64, error) {
 	for _, method := range []string{http.MethodHead, http.MethodGet} { // some servers sign addresses for GET only
 		request, err := http.NewRequestWithContext(ctx, method, address, nil)
 		if err != nil {
 			return 0, err
 		}
-		answer, err := w.client.Do(request)
+		response, err := u.client.Do(request)
 		if err != nil {
 			return 0, err
 		}
-		_ = answer.Body.Close()
-		if method == http.MethodGet || answer.StatusCode < 300 || answer.StatusCode == http.StatusNotFound {
-			return answer.ContentLength, status(answer)
+		_ = response.Body.Close()
+		if method == http.MethodGet || response.StatusCode < 300 || response.StatusCode == http.StatusNotFound {
+			return response.ContentLength, statusError(response)
 		}
 	}
 	return 0, nil
 }
 
 // sum fetches the published SHA-256 of p, in hex.
-func (w *web) sum(ctx context.Context, p program) (string, error) {
+func (u *upstream) sum(ctx context.Context, p program) (string, error) {
 	at, err := url.Parse(p.sums)
 	if err != nil {
 		return "", err
@@ -182,15 +182,15 @@ func (w *web) sum(ctx context.Context, p program) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	answer, err := w.checksumClient(at.Host).Do(request)
+	response, err := u.checksumClient(at.Host).Do(request)
 	if err != nil {
-		return "", w.checksumError(at.Host, err)
+		return "", u.checksumError(at.Host, err)
 	}
-	defer answer.Body.Close()
-	if err := status(answer); err != nil {
-		return "", w.checksumError(at.Host, err)
+	defer response.Body.Close()
+	if err := statusError(response); err != nil {
+		return "", u.checksumError(at.Host, err)
 	}
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxSums))
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxSums))
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", p.sums, err)
 	}

@@ -20,9 +20,9 @@ import (
 // Timeouts and retries for downloads.
 const (
 	stallTimeout = time.Minute // how long a server may send nothing; a lower value breaks slow mirrors that fetch the file first
-	maxFails     = 5           // consecutive failures without progress, each after the transport's own retries; about a minute with backoff
+	maxFailures  = 5           // consecutive failures without progress, each after the transport's own retries; about a minute with backoff
 	firstPause   = time.Second
-	lastPause    = 30 * time.Second
+	maxPause     = 30 * time.Second
 )
 
 // download is a remote file, identified by its SHA-256.
@@ -55,7 +55,7 @@ func (d download) saveTo(ctx context.Context, name string, report func(int64)) (
 		return err
 	}
 	p.advance(n)
-	for fails, different := 0, 0; ; {
+	for failures, mismatches := 0, 0; ; {
 		before := p.size
 		err := d.resume(ctx, p)
 		switch {
@@ -66,19 +66,19 @@ func (d download) saveTo(ctx context.Context, name string, report func(int64)) (
 		case errors.As(err, new(permanent)):
 			return err
 		case errors.Is(err, errChecksum):
-			if different++; different > 1 {
+			if mismatches++; mismatches > 1 {
 				return err
 			}
 			if err := p.restart(); err != nil { // some servers return wrong ranges
 				return err
 			}
 		case p.size > before:
-			fails = 0
+			failures = 0
 		}
-		if fails++; fails > maxFails {
+		if failures++; failures > maxFailures {
 			return err
 		}
-		if err := sleep.For(ctx, sleep.Backoff(fails-1, firstPause, lastPause)); err != nil {
+		if err := sleep.For(ctx, sleep.Backoff(failures-1, firstPause, maxPause)); err != nil {
 			return err
 		}
 	}
@@ -100,29 +100,29 @@ func (d download) resume(ctx context.Context, p *part) error {
 	if p.size > 0 {
 		request.Header.Set("Range", store.Range{Offset: p.size}.Header())
 	}
-	answer, err := d.do(request)
+	response, err := d.do(request)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	contentRange := strings.TrimPrefix(answer.Header.Get("Content-Range"), "bytes ")
-	switch asked := p.size > 0; {
-	case answer.StatusCode == http.StatusPartialContent && asked && strings.HasPrefix(contentRange, fmt.Sprintf("%d-", p.size)):
-	case answer.StatusCode == http.StatusOK:
+	defer response.Body.Close()
+	contentRange := strings.TrimPrefix(response.Header.Get("Content-Range"), "bytes ")
+	switch resuming := p.size > 0; {
+	case response.StatusCode == http.StatusPartialContent && resuming && strings.HasPrefix(contentRange, fmt.Sprintf("%d-", p.size)):
+	case response.StatusCode == http.StatusOK:
 		err = p.restart()
-	case asked && answer.StatusCode < http.StatusInternalServerError && answer.StatusCode != http.StatusTooManyRequests:
+	case resuming && response.StatusCode < http.StatusInternalServerError && response.StatusCode != http.StatusTooManyRequests:
 		// Registries have been seen to answer a range request for an existing file with 400 (kubernetes/registry.k8s.io#333).
-		return errors.Join(fmt.Errorf("%w; restarting the download", status(answer)), p.restart())
-	case answer.StatusCode >= http.StatusInternalServerError || answer.StatusCode == http.StatusTooManyRequests:
-		return status(answer)
+		return errors.Join(fmt.Errorf("%w; restarting the download", statusError(response)), p.restart())
+	case response.StatusCode >= http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests:
+		return statusError(response)
 	default:
-		return permanent{status(answer)}
+		return permanent{statusError(response)}
 	}
 	if err != nil {
 		return permanent{err}
 	}
 	stall.Reset()
-	if _, err := io.CopyBuffer(p, store.Watch(answer.Body, stall), make([]byte, 256<<10)); err != nil {
+	if _, err := io.CopyBuffer(p, store.Watch(response.Body, stall), make([]byte, 256<<10)); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}

@@ -109,8 +109,8 @@ func TestDownloadFails(t *testing.T) {
 	}{
 		"gone": {"https://host/file is not there", 1},
 		"lie":  {"wrong checksum", 2},
-		"busy": {"503", maxFails + 1},
-		"down": {"connection refused", maxFails + 1},
+		"busy": {"503", maxFailures + 1},
+		"down": {"connection refused", maxFailures + 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &server{data: []byte("content"), next: func() string { return effect }}

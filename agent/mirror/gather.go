@@ -92,7 +92,7 @@ func (m *Mirror) download(ctx context.Context) error {
 		if i.Here {
 			continue
 		}
-		all := []download{{sum: i.Digest[len("sha256:"):], size: i.Size, url: i.From, do: m.web.client.Do}}
+		all := []download{{sum: i.Digest[len("sha256:"):], size: i.Size, url: i.From, do: m.upstream.client.Do}}
 		if i.image != nil {
 			all = i.image.downloads()
 		}
@@ -148,11 +148,11 @@ func (m *Mirror) write(i *item, to io.Writer) error {
 		_, err := io.Copy(to, f)
 		return err
 	}
-	return member(f, i.program.member, to)
+	return extract(f, i.program.member, to)
 }
 
-// member copies a file out of a tar.gz.
-func member(archive io.Reader, name string, to io.Writer) error {
+// extract copies a file out of a tar.gz.
+func extract(archive io.Reader, name string, to io.Writer) error {
 	unzipped, err := gzip.NewReader(archive)
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ func TestInterruptedUpgrade(t *testing.T) {
 	}
 	sum := strings.Repeat("a", 64)
 	p := program{name: "containerd", object: path, address: "https://host/new", version: "9.9.9"}
-	m := &Mirror{Options: &o, lock: &Lock{Version: lockVersion}, web: &web{client: &auth.Client{}},
+	m := &Mirror{Options: &o, lock: &Lock{Version: lockVersion}, upstream: &upstream{client: &auth.Client{}},
 		items: []*item{{Item: Item{Path: path, From: p.address, Digest: "sha256:" + sum, SHA256: sum, Size: 3}, program: p, programs: []program{p}}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -34,11 +34,11 @@ type image struct {
 	root      ocispec.Descriptor // an index, or the manifest itself
 	manifests map[digest.Digest][]byte
 	parts     []ocispec.Descriptor // configuration and layers
-	at        *remote.Repository
+	repo      *remote.Repository
 }
 
 // image looks an image up. known is the digest from the lock file, or empty.
-func (w *web) image(ctx context.Context, name, arch, known string) (*image, error) {
+func (u *upstream) image(ctx context.Context, name, arch, known string) (*image, error) {
 	ref, err := registry.ParseReference(name)
 	if err != nil {
 		return nil, err
@@ -49,14 +49,14 @@ func (w *web) image(ctx context.Context, name, arch, known string) (*image, erro
 		return &remote.Repository{Client: client, Reference: ref, PlainHTTP: plainHTTP}
 	}
 	if known == "" {
-		root, err := repository(w.checksumClient(ref.Host())).Resolve(ctx, ref.Reference)
+		root, err := repository(u.checksumClient(ref.Host())).Resolve(ctx, ref.Reference)
 		if err != nil {
-			return nil, w.checksumError(ref.Host(), err)
+			return nil, u.checksumError(ref.Host(), err)
 		}
 		known = root.Digest.String()
 	}
-	i := &image{name: name, manifests: map[digest.Digest][]byte{}, at: repository(w.client)}
-	if i.root, err = i.at.Resolve(ctx, known); err != nil {
+	i := &image{name: name, manifests: map[digest.Digest][]byte{}, repo: repository(u.client)}
+	if i.root, err = i.repo.Resolve(ctx, known); err != nil {
 		return nil, err
 	}
 	return i, i.read(ctx, i.root, arch)
@@ -79,7 +79,7 @@ func (i *image) read(ctx context.Context, at ocispec.Descriptor, arch string) er
 	if at.Size > maxManifest {
 		return fmt.Errorf("its manifest has %d bytes, more than %d", at.Size, maxManifest)
 	}
-	data, err := content.FetchAll(ctx, i.at.Manifests(), at)
+	data, err := content.FetchAll(ctx, i.repo.Manifests(), at)
 	if err != nil {
 		return err
 	}
@@ -110,14 +110,14 @@ func (i *image) read(ctx context.Context, at ocispec.Descriptor, arch string) er
 // downloads returns one download for each of the image's parts.
 func (i *image) downloads() (all []download) {
 	scheme := "https"
-	if i.at.PlainHTTP {
+	if i.repo.PlainHTTP {
 		scheme = "http"
 	}
 	for _, p := range i.parts {
 		all = append(all, download{sum: p.Digest.Encoded(), size: p.Size,
-			url: fmt.Sprintf("%s://%s/v2/%s/blobs/%s", scheme, i.at.Reference.Host(), i.at.Reference.Repository, p.Digest),
+			url: fmt.Sprintf("%s://%s/v2/%s/blobs/%s", scheme, i.repo.Reference.Host(), i.repo.Reference.Repository, p.Digest),
 			do: func(r *http.Request) (*http.Response, error) {
-				return i.at.Client.Do(r.WithContext(auth.AppendRepositoryScope(r.Context(), i.at.Reference, auth.ActionPull)))
+				return i.repo.Client.Do(r.WithContext(auth.AppendRepositoryScope(r.Context(), i.repo.Reference, auth.ActionPull)))
 			}})
 	}
 	return all

@@ -19,7 +19,7 @@ import (
 // lockVersion is the version of the lock file format.
 const lockVersion = 1
 
-const lockHead = "# What `rekindle mirror` gathered, and from where. Keep this file with cluster.yaml: the next run then takes the same again.\n"
+const lockHeader = "# What `rekindle mirror` gathered, and from where. Keep this file with cluster.yaml: the next run then takes the same again.\n"
 
 // Lock records what earlier runs gathered. It pins versions and digests unless Options.Update is set.
 type Lock struct {
@@ -73,7 +73,7 @@ func (o *Options) writeLock(l *Lock) error {
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(o.lockPath(), append([]byte(lockHead), text...), 0o644)
+	return renameio.WriteFile(o.lockPath(), append([]byte(lockHeader), text...), 0o644)
 }
 
 func (l *Lock) find(path string) *Item {

@@ -29,7 +29,7 @@ func (m *Mirror) LookUp(ctx context.Context) error {
 		return err
 	}
 	var missing []string
-	kept := m.items[:0]
+	required := m.items[:0]
 	for _, i := range m.items {
 		if i.changed {
 			m.Notices = append(m.Notices, filepath.Join(m.Dir, i.Path)+" was changed since it was gathered, and stays. To gather it again, delete it")
@@ -38,12 +38,12 @@ func (m *Mirror) LookUp(ctx context.Context) error {
 			m.Notices = append(m.Notices, without)
 			continue
 		}
-		kept = append(kept, i)
+		required = append(required, i)
 		if i.err != nil {
 			missing = append(missing, i.Path+": "+i.Error)
 		}
 	}
-	m.items = kept
+	m.items = required
 	if len(missing) > 0 {
 		return fmt.Errorf("%w:\n  %s", ErrUnavailable, strings.Join(missing, "\n  "))
 	}
@@ -112,11 +112,11 @@ func (m *Mirror) matchesLock(i *item, known *Item) bool {
 }
 
 func (m *Mirror) lookUpProgram(ctx context.Context, i *item, p program) error {
-	size, err := m.web.size(ctx, p.address)
+	size, err := m.upstream.size(ctx, p.address)
 	if err != nil {
 		return err
 	}
-	sum, err := m.web.sum(ctx, p)
+	sum, err := m.upstream.sum(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (m *Mirror) lookUpProgram(ctx context.Context, i *item, p program) error {
 }
 
 func (m *Mirror) lookUpImage(ctx context.Context, i *item) (err error) {
-	if i.image, err = m.web.image(ctx, i.From, i.arch, i.Digest); err != nil {
+	if i.image, err = m.upstream.image(ctx, i.From, i.arch, i.Digest); err != nil {
 		return err
 	}
 	i.Digest, i.Size = i.image.root.Digest.String(), 0
@@ -150,7 +150,7 @@ func (m *Mirror) compare(i *item) {
 
 // changed reports whether a gathered file has since been modified or replaced.
 func (m *Mirror) changed(i *Item) bool {
-	sum, err := sumOf(filepath.Join(m.Dir, filepath.FromSlash(i.Path)))
+	sum, err := fileSHA256(filepath.Join(m.Dir, filepath.FromSlash(i.Path)))
 	return err == nil && i.SHA256 != "" && sum != i.SHA256
 }
 
@@ -159,12 +159,12 @@ func (m *Mirror) present(i *Item) bool {
 	if i.SHA256 == "" {
 		return false
 	}
-	sum, err := sumOf(filepath.Join(m.Dir, filepath.FromSlash(i.Path)))
+	sum, err := fileSHA256(filepath.Join(m.Dir, filepath.FromSlash(i.Path)))
 	return err == nil && sum == i.SHA256
 }
 
-// sumOf returns the SHA-256 of a file, in hex.
-func sumOf(name string) (string, error) {
+// fileSHA256 returns the SHA-256 of a file, in hex.
+func fileSHA256(name string) (string, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return "", err

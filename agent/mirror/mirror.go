@@ -1,7 +1,8 @@
 // Package mirror gathers the files that a cluster's nodes fetch from the store: programs from their upstream projects, and container
 // images from registries. It fills a directory that `rekindle publish` uploads.
 //
-// A run lists what the roles need (want.go, catalog.go), resolves locations and checksums (lookup.go), then downloads (gather.go).
+// A run lists what the roles need (requirements.go, catalog.go), resolves locations and checksums (lookup.go), then downloads
+// (gather.go).
 package mirror
 
 import (
@@ -61,11 +62,11 @@ type item struct {
 // Mirror holds the state of one run.
 type Mirror struct {
 	*Options
-	Config  *config.Config // loaded from cluster.yaml
-	Notices []string       // notes on the result, for the operator
-	lock    *Lock
-	items   []*item
-	web     *web
+	Config   *config.Config // loaded from cluster.yaml
+	Notices  []string       // notes on the result, for the operator
+	lock     *Lock
+	items    []*item
+	upstream *upstream
 }
 
 // ErrUnavailable means that some items are not available. Each item carries its own error.
@@ -75,17 +76,17 @@ var ErrUnavailable = errors.New("not everything is there")
 func New(o Options) (*Mirror, error) {
 	m := &Mirror{Options: &o}
 	var err error
-	if m.web, err = o.web(); err != nil {
+	if m.upstream, err = o.upstream(); err != nil {
 		return nil, err
 	}
-	asked, problems := config.Load(o.Layers...)
+	cfg, problems := config.Load(o.Layers...)
 	if err := append(o.Problems, problems...).Err(); err != nil {
 		return nil, err
 	}
-	if asked.Kubernetes.Version == "" {
+	if cfg.Kubernetes.Version == "" {
 		return nil, errors.New("cluster.yaml does not say which Kubernetes: add a line such as `kubernetes: {version: 1.37.3}`")
 	}
-	m.Config = asked
+	m.Config = cfg
 	if m.lock, err = o.readLock(); err != nil {
 		return nil, err
 	}
@@ -93,7 +94,7 @@ func New(o Options) (*Mirror, error) {
 	if o.Update {
 		before = &Lock{Files: m.lock.Files}
 	}
-	m.items, err = o.want(asked, before)
+	m.items, err = o.requiredItems(cfg, before)
 	return m, err
 }
 

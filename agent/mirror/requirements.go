@@ -32,26 +32,26 @@ type requirements struct {
 // anyRole stands for all roles: add-ons may run anywhere.
 const anyRole = ""
 
-// want lists the items that the roles need, for each architecture.
-func (o *Options) want(asked *config.Config, before *Lock) (all []*item, err error) {
-	there, err := o.existingFiles()
+// requiredItems lists the items that the roles need, for each architecture.
+func (o *Options) requiredItems(cfg *config.Config, before *Lock) (all []*item, err error) {
+	existing, err := o.existingFiles()
 	if err != nil {
 		return nil, err
 	}
-	versions, err := o.versions(asked.Kubernetes.Version, asked.Etcd.Version, before)
+	versions, err := o.versions(cfg.Kubernetes.Version, cfg.Etcd.Version, before)
 	if err != nil {
 		return nil, err
 	}
 	for _, arch := range o.Arches {
-		w := requirements{o: o, existing: there, objects: map[string][]program{}, images: map[string][]string{}, arch: arch}
+		r := requirements{o: o, existing: existing, objects: map[string][]program{}, images: map[string][]string{}, arch: arch}
 		for _, p := range catalog {
 			for _, version := range versions[p.name] {
-				if at := p.at(version, arch); !slices.Contains(there, at.object) || before.has(at.object) {
-					w.objects[at.object] = append(w.objects[at.object], at)
+				if at := p.at(version, arch); !slices.Contains(existing, at.object) || before.has(at.object) {
+					r.objects[at.object] = append(r.objects[at.object], at)
 				}
 			}
 		}
-		found, err := w.items()
+		found, err := r.items()
 		if err != nil {
 			return nil, err
 		}
@@ -74,45 +74,45 @@ func (o *Options) existingFiles() (names []string, err error) {
 	return names, err
 }
 
-func (w *requirements) items() (all []*item, err error) {
-	names := w.o.Roles
+func (r *requirements) items() (all []*item, err error) {
+	names := r.o.Roles
 	if len(names) == 0 {
-		if names, err = roles.List(roles.Builtin(), w.o.overlay()); err != nil {
+		if names, err = roles.List(roles.Builtin(), r.o.overlay()); err != nil {
 			return nil, err
 		}
 	}
-	taken := map[string]bool{}
+	needed := map[string]bool{}
 	for _, role := range names {
-		if err := w.role(role, taken); err != nil {
+		if err := r.addRole(role, needed); err != nil {
 			return nil, fmt.Errorf("role %s: %w", role, err)
 		}
 	}
-	for object, from := range w.objects {
-		if taken[object] {
+	for object, from := range r.objects {
+		if needed[object] {
 			all = append(all, &item{Item: Item{Path: object}, programs: from})
 		}
 	}
-	if !w.o.NoImages {
-		for name, users := range w.images {
-			all = append(all, w.image(name, users)...)
+	if !r.o.NoImages {
+		for name, users := range r.images {
+			all = append(all, r.image(name, users)...)
 		}
 	}
 	slices.SortFunc(all, func(a, b *item) int { return strings.Compare(a.Path, b.Path) })
 	return all, nil
 }
 
-// role adds the files and images that a role needs.
-func (w *requirements) role(role string, taken map[string]bool) error {
+// addRole adds the files and images that a role needs.
+func (r *requirements) addRole(role string, needed map[string]bool) error {
 	manifest := &assets.Manifest{}
-	for object := range w.objects {
+	for object := range r.objects {
 		manifest.Objects = append(manifest.Objects, assets.Object{Path: object})
 	}
-	for _, name := range w.existing {
+	for _, name := range r.existing {
 		manifest.Objects = append(manifest.Objects, assets.Object{Path: name})
 	}
-	seen := offline.Example()
-	seen.Machine.Arch = w.arch
-	_, in, err := offline.Offline{Layers: w.o.Layers, Facts: seen, Role: role, Overlay: w.o.overlay(), Manifest: manifest}.Input()
+	facts := offline.Example()
+	facts.Machine.Arch = r.arch
+	_, in, err := offline.Offline{Layers: r.o.Layers, Facts: facts, Role: role, Overlay: r.o.overlay(), Manifest: manifest}.Input()
 	if err != nil {
 		return err
 	}
@@ -121,59 +121,59 @@ func (w *requirements) role(role string, taken map[string]bool) error {
 		return err
 	}
 	for _, asset := range node.Assets {
-		taken[asset.Object] = true
+		needed[asset.Object] = true
 	}
 	if !slices.ContainsFunc(node.Units, func(u plan.Unit) bool { return u.Name == "kubelet.service" }) {
 		return nil
 	}
-	w.pods = append(w.pods, role)
-	w.use(role, in.Config.Containerd.SandboxImage)
+	r.pods = append(r.pods, role)
+	r.addImage(role, in.Config.Containerd.SandboxImage)
 	var errs []error
 	for _, f := range node.Files {
 		switch {
 		case path.Dir(f.Path) == "/etc/kubernetes/manifests":
-			errs = append(errs, w.read(role, f.Path, f.Content))
+			errs = append(errs, r.addImagesOf(role, f.Path, f.Content))
 		case strings.HasPrefix(f.Path, addons.Builtin+"/"):
-			errs = append(errs, w.read(anyRole, f.Path, f.Content))
+			errs = append(errs, r.addImagesOf(anyRole, f.Path, f.Content))
 		}
 	}
-	return errors.Join(append(errs, w.addons(in))...)
+	return errors.Join(append(errs, r.addAddons(in))...)
 }
 
-// addons adds the images of the add-ons in the directory.
-func (w *requirements) addons(in plan.Input) error {
+// addAddons adds the images of the add-ons in the directory.
+func (r *requirements) addAddons(in plan.Input) error {
 	var errs []error
-	for _, name := range w.existing {
+	for _, name := range r.existing {
 		if !strings.HasPrefix(name, addons.StoreDir+"/") || !objects.IsManifest(name) {
 			continue
 		}
-		data, err := fs.ReadFile(os.DirFS(w.o.Dir), name)
+		data, err := fs.ReadFile(os.DirFS(r.o.Dir), name)
 		text := string(data)
 		if err == nil && strings.HasSuffix(name, ".tmpl") {
 			text, err = plan.Render(in, name, text)
 		}
 		if err == nil {
-			err = w.read(anyRole, name, text)
+			err = r.addImagesOf(anyRole, name, text)
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-// read adds the images of a file with Kubernetes objects.
-func (w *requirements) read(role, name, text string) error {
+// addImagesOf adds the images of a file with Kubernetes objects.
+func (r *requirements) addImagesOf(role, name, text string) error {
 	found, err := objects.Read(name, []byte(text))
 	for _, o := range found {
 		for _, image := range containerImages(o.Object) {
-			w.use(role, image)
+			r.addImage(role, image)
 		}
 	}
 	return err
 }
 
-func (w *requirements) use(role, image string) {
-	if name := images.FullName(image); !slices.Contains(w.images[name], role) {
-		w.images[name] = append(w.images[name], role)
+func (r *requirements) addImage(role, image string) {
+	if name := images.FullName(image); !slices.Contains(r.images[name], role) {
+		r.images[name] = append(r.images[name], role)
 	}
 }
 
@@ -210,13 +210,13 @@ func imageOf(value any) []string {
 }
 
 // image returns the items for an image's archive: one shared by all nodes, or one for each role that runs it.
-func (w *requirements) image(name string, users []string) (all []*item) {
+func (r *requirements) image(name string, users []string) (all []*item) {
 	file := strings.NewReplacer("/", "_", ":", "_", "@", "_").Replace(name) + ".tar"
-	if slices.Contains(users, anyRole) || len(users) == len(w.pods) {
+	if slices.Contains(users, anyRole) || len(users) == len(r.pods) {
 		users = []string{""}
 	}
 	for _, role := range users {
-		all = append(all, &item{Item: Item{Path: path.Join("images/linux", w.arch, role, file), From: name}, arch: w.arch})
+		all = append(all, &item{Item: Item{Path: path.Join("images/linux", r.arch, role, file), From: name}, arch: r.arch})
 	}
 	return all
 }

@@ -62,8 +62,8 @@ func (r *Reader) Read(ctx context.Context, ref string) ([]byte, error) {
 	return data, nil
 }
 
-func (r *Reader) object(ctx context.Context, place string) ([]byte, error) {
-	bucket, key, _ := strings.Cut(place, "/")
+func (r *Reader) object(ctx context.Context, location string) ([]byte, error) {
+	bucket, key, _ := strings.Cut(location, "/")
 	if r.S3 == nil || bucket == "" || key == "" {
 		return nil, errors.New("not s3://bucket/key")
 	}
@@ -97,11 +97,11 @@ func explain(err error, action string) error {
 }
 
 func (r *Reader) file(path string) ([]byte, error) {
-	real, err := r.Path(path)
+	hostPath, err := r.Path(path)
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.Open(real)
+	file, err := os.Open(hostPath)
 	if err != nil {
 		return nil, reasons.Fail(reasons.ApplyFailed, "bake the file into the image, or correct the reference", err)
 	}

@@ -40,8 +40,8 @@ var (
 	_ Store = (*Dir)(nil)
 )
 
-// stallLimit is how long a transfer may make no progress.
-const stallLimit = time.Minute
+// stallTimeout is how long a transfer may make no progress.
+const stallTimeout = time.Minute
 
 // Blob is one object.
 type Blob struct {

@@ -28,17 +28,17 @@ type Content struct {
 	Parts  []string // digests of each PartSize bytes
 }
 
-// wholeLimit is the largest Content, in bytes, that is sent in one request.
-const wholeLimit = 2 * PartSize
+// maxSinglePart is the largest Content, in bytes, that is sent in one request.
+const maxSinglePart = 2 * PartSize
 
-// pieces are the parts of a Content that remain to be sent.
-type pieces []part
+// contentParts are the parts of a Content that remain to be sent.
+type contentParts []part
 
-func (c Content) pieces() *pieces {
-	if c.Size <= wholeLimit {
-		return &pieces{{from: c, size: c.Size, digest: c.Digest, last: true}}
+func (c Content) split() *contentParts {
+	if c.Size <= maxSinglePart {
+		return &contentParts{{from: c, size: c.Size, digest: c.Digest, last: true}}
 	}
-	all := make(pieces, len(c.Parts))
+	all := make(contentParts, len(c.Parts))
 	for n, digest := range c.Parts {
 		at := int64(n) * PartSize
 		all[n] = part{n: n, from: c, at: at, size: min(PartSize, c.Size-at), digest: digest, last: n == len(c.Parts)-1}
@@ -46,13 +46,13 @@ func (c Content) pieces() *pieces {
 	return &all
 }
 
-func (p *pieces) next(ctx context.Context) (part, error) {
+func (p *contentParts) next(ctx context.Context) (part, error) {
 	next := (*p)[0]
 	*p = (*p)[1:]
 	return next, ctx.Err()
 }
 
-func (p *pieces) done(part) {}
+func (p *contentParts) done(part) {}
 
 // ensureAttempts limits the uploads of a Content when S3 rejects them because of a concurrent write that leaves no object.
 const ensureAttempts = 3
@@ -73,7 +73,7 @@ func (s *S3) Ensure(ctx context.Context, key string, c Content) (sent bool, err 
 		case !absent(err):
 			return sent, fmt.Errorf("%s/%s: %w", s, key, mapS3Error(err))
 		}
-		_, err = s.send(ctx, key, condition, func(context.Context, *watchdog.Timer) source { return c.pieces() })
+		_, err = s.send(ctx, key, condition, func(context.Context, *watchdog.Timer) source { return c.split() })
 		sent = true
 		if attempt == ensureAttempts || !errors.Is(err, ErrConflict) && !errors.Is(err, ErrAgain) {
 			return sent, err
@@ -83,13 +83,13 @@ func (s *S3) Ensure(ctx context.Context, key string, c Content) (sent bool, err 
 
 // matches reports whether the content matches S3's checksum of an object. For a multipart object, that is the checksum of the part
 // checksums plus the part count. An object copied by another tool may have no checksum or another part size; then only its size counts.
-func (c Content) matches(kept string) bool {
+func (c Content) matches(stored string) bool {
 	switch {
-	case kept == "":
+	case stored == "":
 		return true
-	case !strings.Contains(kept, "-"):
-		return kept == *checksum(c.Digest)
-	case !strings.HasSuffix(kept, fmt.Sprintf("-%d", len(c.Parts))):
+	case !strings.Contains(stored, "-"):
+		return stored == *checksum(c.Digest)
+	case !strings.HasSuffix(stored, fmt.Sprintf("-%d", len(c.Parts))):
 		return true
 	}
 	h := sha256.New()
@@ -97,13 +97,13 @@ func (c Content) matches(kept string) bool {
 		raw, _ := hex.DecodeString(digest)
 		h.Write(raw)
 	}
-	return kept == fmt.Sprintf("%s-%d", base64.StdEncoding.EncodeToString(h.Sum(nil)), len(c.Parts))
+	return stored == fmt.Sprintf("%s-%d", base64.StdEncoding.EncodeToString(h.Sum(nil)), len(c.Parts))
 }
 
 // Ensure stores c at key and reports whether it had to write it. Files are synced before they are renamed, so checking the size is enough.
 func (d *Dir) Ensure(ctx context.Context, key string, c Content) (sent bool, err error) {
-	there, err := d.Stat(ctx, key)
-	if err == nil && there.Size == c.Size {
+	existing, err := d.Stat(ctx, key)
+	if err == nil && existing.Size == c.Size {
 		return false, nil
 	}
 	path, err := d.path(key)
@@ -111,13 +111,13 @@ func (d *Dir) Ensure(ctx context.Context, key string, c Content) (sent bool, err
 		return false, err
 	}
 	h := sha256.New()
-	name := func(from, to string) error {
+	rename := func(from, to string) error {
 		if hex.EncodeToString(h.Sum(nil)) != c.Digest {
 			return fmt.Errorf("%w while it was published", ErrConflict)
 		}
 		return os.Rename(from, to)
 	}
-	if _, err := d.upload(ctx, key, path, io.TeeReader(io.NewSectionReader(c, 0, c.Size), h), name); err != nil {
+	if _, err := d.upload(ctx, key, path, io.TeeReader(io.NewSectionReader(c, 0, c.Size), h), rename); err != nil {
 		return true, fmt.Errorf("%s/%s: %w", d, key, err)
 	}
 	return true, nil

@@ -29,11 +29,11 @@ type Dir struct {
 
 // NewDir returns a store at path whose files only their owner can read. The directory must exist, so that an unmounted volume is not
 // mistaken for a new store.
-func NewDir(path string) *Dir { return &Dir{filepath.Clean(path), false, 0o600, uploads} }
+func NewDir(path string) *Dir { return &Dir{filepath.Clean(path), false, 0o600, uploadsDir} }
 
 // NewPublicDir returns a store to publish to. Its files are world-readable, so a web server can serve them. The first write creates the
 // directory; until then the store is empty.
-func NewPublicDir(path string) *Dir { return &Dir{filepath.Clean(path), true, 0o644, publishing} }
+func NewPublicDir(path string) *Dir { return &Dir{filepath.Clean(path), true, 0o644, publishingDir} }
 
 func (d *Dir) String() string { return "dir://" + d.root }
 
@@ -127,14 +127,14 @@ func (d *Dir) put(ctx context.Context, key, path string, data []byte, was Versio
 		return err
 	}
 	defer unlock()
-	_, now, err := d.get(key)
+	_, current, err := d.get(key)
 	if errors.Is(err, ErrAbsent) {
-		now, err = "", nil
+		current, err = "", nil
 	}
 	if err != nil {
 		return err
 	}
-	if now != was {
+	if current != was {
 		return ErrConflict
 	}
 	if err := ctx.Err(); err != nil {
@@ -171,9 +171,9 @@ func (d *Dir) lock() (unlock func(), err error) {
 
 // Internal files and directories, which listings exclude.
 const (
-	lockFile   = ".lock"
-	uploads    = ".uploads"
-	publishing = ".publishing" // like uploads, for a publisher, which may run as a different user than the agent
+	lockFile      = ".lock"
+	uploadsDir    = ".uploads"
+	publishingDir = ".publishing" // like uploadsDir, for a publisher, which may run as a different user than the agent
 )
 
 // All lists the files under prefix, by key. Its errors do not name the store.
@@ -206,7 +206,7 @@ func (d *Dir) walk(ctx context.Context, prefix string) (blobs []Blob, err error)
 			return err
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case key == uploads, key == publishing, entry.IsDir() && key != "." && !strings.HasPrefix(key+"/", prefix) && !strings.HasPrefix(prefix, key+"/"):
+		case key == uploadsDir, key == publishingDir, entry.IsDir() && key != "." && !strings.HasPrefix(key+"/", prefix) && !strings.HasPrefix(prefix, key+"/"):
 			return fs.SkipDir
 		case entry.IsDir(), key == lockFile, !strings.HasPrefix(key, prefix):
 			return nil

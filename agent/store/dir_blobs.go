@@ -33,15 +33,15 @@ func (d *Dir) Upload(ctx context.Context, key string, r io.Reader) (Blob, error)
 	return blob, nil
 }
 
-// upload writes a temporary file, then calls name to give it its final path.
-func (d *Dir) upload(ctx context.Context, key, path string, r io.Reader, name func(from, to string) error) (Blob, error) {
+// upload writes a temporary file, then calls link to give it its final path.
+func (d *Dir) upload(ctx context.Context, key, path string, r io.Reader, link func(from, to string) error) (Blob, error) {
 	file, err := d.createTemp()
 	if err != nil {
 		return Blob{}, err
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
-	ctx, watch := watchdog.Start(ctx, stallLimit, errStalled)
+	ctx, watch := watchdog.Start(ctx, stallTimeout, errStalled)
 	defer watch.Stop()
 	if err := receive(ctx, file, split(ctx, r, watch)); err != nil {
 		return Blob{}, withCause(ctx, err)
@@ -54,7 +54,7 @@ func (d *Dir) upload(ctx context.Context, key, path string, r io.Reader, name fu
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return Blob{}, err
 	}
-	if err := name(file.Name(), path); err != nil {
+	if err := link(file.Name(), path); err != nil {
 		return Blob{}, err
 	}
 	return blobOf(key, info), fsync.Path(dir)
@@ -71,12 +71,12 @@ func (d *Dir) createTemp() (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	left, err := os.ReadDir(dir)
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	for _, entry := range left {
-		if err := removeForgotten(filepath.Join(dir, entry.Name())); err != nil {
+	for _, entry := range entries {
+		if err := removeIfUnlocked(filepath.Join(dir, entry.Name())); err != nil {
 			return nil, err
 		}
 	}
@@ -90,7 +90,7 @@ func (d *Dir) createTemp() (*os.File, error) {
 	return file, nil
 }
 
-func removeForgotten(path string) error {
+func removeIfUnlocked(path string) error {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

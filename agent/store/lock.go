@@ -19,10 +19,10 @@ const (
 	RenewInterval = 10 * time.Second // between renewals
 	LeaseDuration = time.Minute      // a lease expires after this long without a renewal
 
-	lockPoll       = 5 * time.Second  // between checks of another holder's lease, with jitter
-	lockRetry      = time.Second      // after an error, with jitter
-	lockRequest    = 10 * time.Second // for one request to the store
-	releaseTimeout = 15 * time.Second // for releasing a lease, even if the caller's context has ended
+	lockPoll           = 5 * time.Second  // between checks of another holder's lease, with jitter
+	lockRetry          = time.Second      // after an error, with jitter
+	lockRequestTimeout = 10 * time.Second // for one request to the store
+	releaseTimeout     = 15 * time.Second // for releasing a lease, even if the caller's context has ended
 )
 
 // Lock is a cluster-wide lock, implemented as a lease record in the store.
@@ -85,12 +85,12 @@ func (l *Lock) Acquire(ctx context.Context) (release func(context.Context) error
 		return nil, nil, fmt.Errorf("lock %s: %w", l.key, err)
 	}
 	l.log.Info("acquired", "lock", l.key)
-	beating, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var beats sync.WaitGroup
-	beats.Go(func() { h.renewLoop(beating) })
+	renewCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var renewer sync.WaitGroup
+	renewer.Go(func() { h.renewLoop(renewCtx) })
 	return func(ctx context.Context) error {
 		stop()
-		beats.Wait()
+		renewer.Wait()
 		if err := h.release(ctx); err != nil {
 			return fmt.Errorf("lock %s: release: %w (others get it in %s)", l.key, err, LeaseDuration)
 		}
@@ -101,12 +101,12 @@ func (l *Lock) Acquire(ctx context.Context) (release func(context.Context) error
 // hold is the state of one Acquire. Its fields are owned by acquire, then renewLoop, then release.
 type hold struct {
 	*Lock
-	lease    lease
-	version  Version        // of the record, as this node last wrote or read it
-	alive    time.Time      // start of the last successful renewal
-	observed *ObservedLease // another holder's lease
-	doubtful bool           // a write returned an error but may have succeeded
-	lost     chan struct{}
+	lease     lease
+	version   Version        // of the record, as this node last wrote or read it
+	renewedAt time.Time      // start of the last successful renewal
+	observed  *ObservedLease // another holder's lease
+	uncertain bool           // a write returned an error but may have succeeded
+	lost      chan struct{}
 }
 
 var (
@@ -115,7 +115,7 @@ var (
 )
 
 func (h *hold) acquire(ctx context.Context) error {
-	answered := time.Now()
+	lastResponse := time.Now()
 	for {
 		err := h.attempt(ctx)
 		pause := lockRetry
@@ -123,10 +123,10 @@ func (h *hold) acquire(ctx context.Context) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, errHeld):
-			answered, pause = time.Now(), lockPoll
+			lastResponse, pause = time.Now(), lockPoll
 		case errors.Is(err, ErrConflict):
-			answered = time.Now()
-		case time.Since(answered) >= LeaseDuration:
+			lastResponse = time.Now()
+		case time.Since(lastResponse) >= LeaseDuration:
 			h.abandon(ctx)
 			return fmt.Errorf("the store could not be used for %s: %w", LeaseDuration, err)
 		}
@@ -142,15 +142,15 @@ func (h *hold) acquire(ctx context.Context) error {
 
 // attempt takes the lease if it is free or has not been renewed for LeaseDuration.
 func (h *hold) attempt(ctx context.Context) error {
-	now, version, err := h.get(ctx)
+	current, version, err := h.get(ctx)
 	switch {
 	case err != nil:
 		return err
-	case now.Holder == "", now.Nonce == h.lease.Nonce: // ours: the response to a Put was lost
+	case current.Holder == "", current.Nonce == h.lease.Nonce: // ours: the response to a Put was lost
 	case h.observed.unchangedFor(version) < LeaseDuration:
-		return fmt.Errorf("%w %s since %s", errHeld, now.Holder, now.Since.Format(time.RFC3339))
+		return fmt.Errorf("%w %s since %s", errHeld, current.Holder, current.Since.Format(time.RFC3339))
 	default:
-		h.log.Warn("taking over: the holder stopped renewing the lease", "lock", h.key, "holder", now.Holder, "since", now.Since)
+		h.log.Warn("taking over: the holder stopped renewing the lease", "lock", h.key, "holder", current.Holder, "since", current.Since)
 	}
 	h.lease.Since = time.Now().UTC()
 	return h.put(ctx, version)
@@ -160,14 +160,14 @@ func (h *hold) attempt(ctx context.Context) error {
 func (h *hold) renewLoop(ctx context.Context) {
 	pause := RenewInterval
 	for {
-		until := h.alive.Add(LeaseDuration / 2)
+		until := h.renewedAt.Add(LeaseDuration / 2)
 		select {
 		case <-time.After(min(pause, time.Until(until))):
 		case <-ctx.Done():
 			return
 		}
-		beating, cancel := context.WithDeadline(ctx, until)
-		err := h.renew(beating)
+		renewCtx, cancel := context.WithDeadline(ctx, until)
+		err := h.renew(renewCtx)
 		cancel()
 		switch {
 		case err == nil:
@@ -192,12 +192,12 @@ func (h *hold) renew(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	now, version, lookErr := h.get(ctx)
+	current, version, getErr := h.get(ctx)
 	switch {
-	case lookErr != nil:
-		return fmt.Errorf("%w; %w", err, lookErr)
-	case now.Nonce != h.lease.Nonce:
-		return fmt.Errorf("%w %q", errTaken, now.Holder)
+	case getErr != nil:
+		return fmt.Errorf("%w; %w", err, getErr)
+	case current.Nonce != h.lease.Nonce:
+		return fmt.Errorf("%w %q", errTaken, current.Holder)
 	}
 	h.version = version
 	return err
@@ -209,13 +209,13 @@ func (h *hold) release(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	for {
-		now, version, err := h.get(ctx)
+		current, version, err := h.get(ctx)
 		switch {
 		case err != nil:
-		case now.Nonce != h.lease.Nonce:
-			h.log.Info("nothing to release: the lease has another holder", "lock", h.key, "holder", now.Holder)
+		case current.Nonce != h.lease.Nonce:
+			h.log.Info("nothing to release: the lease has another holder", "lock", h.key, "holder", current.Holder)
 			return nil
-		case now.Holder == "":
+		case current.Holder == "":
 			return nil
 		default:
 			h.lease.Holder = ""
@@ -232,7 +232,7 @@ func (h *hold) release(ctx context.Context) error {
 
 // abandon releases the lease if a write that returned an error may have acquired it.
 func (h *hold) abandon(ctx context.Context) {
-	if !h.doubtful {
+	if !h.uncertain {
 		return
 	}
 	if err := h.release(ctx); err != nil {
@@ -242,7 +242,7 @@ func (h *hold) abandon(ctx context.Context) {
 
 // get reads the record. An unparsable record is treated as an unknown holder's lease, and expires like any other.
 func (h *hold) get(ctx context.Context) (lease, Version, error) {
-	ctx, cancel := context.WithTimeout(ctx, lockRequest)
+	ctx, cancel := context.WithTimeout(ctx, lockRequestTimeout)
 	defer cancel()
 	data, version, err := h.records.Get(ctx, h.key)
 	if errors.Is(err, ErrAbsent) {
@@ -251,28 +251,28 @@ func (h *hold) get(ctx context.Context) (lease, Version, error) {
 	if err != nil {
 		return lease{}, "", err
 	}
-	var now lease
-	if err := json.Unmarshal(data, &now); err != nil || now.Nonce == "" {
+	var current lease
+	if err := json.Unmarshal(data, &current); err != nil || current.Nonce == "" {
 		return lease{Holder: "somebody unknown", Nonce: "unknown"}, version, nil
 	}
-	return now, version, nil
+	return current, version, nil
 }
 
 // put replaces version was with our lease. Each attempt writes different content, so no two have the same version.
 func (h *hold) put(ctx context.Context, was Version) error {
-	ctx, cancel := context.WithTimeout(ctx, lockRequest)
+	ctx, cancel := context.WithTimeout(ctx, lockRequestTimeout)
 	defer cancel()
 	h.lease.Beat++
 	data, err := json.Marshal(h.lease)
 	if err != nil {
 		return err
 	}
-	begun := time.Now()
+	start := time.Now()
 	version, err := h.records.Put(ctx, h.key, data, was)
 	if err != nil {
-		h.doubtful = h.doubtful || !errors.Is(err, ErrConflict)
+		h.uncertain = h.uncertain || !errors.Is(err, ErrConflict)
 		return err
 	}
-	h.version, h.alive = version, begun
+	h.version, h.renewedAt = version, start
 	return nil
 }

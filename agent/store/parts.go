@@ -20,7 +20,7 @@ const (
 	maxParts     = 10_000
 	inFlight     = 3 // parts in memory: being read, or being sent
 
-	partsAtOnce = 4 // concurrent part uploads per object when sending from a file
+	maxParallelParts = 4 // concurrent part uploads per object when sending from a file
 )
 
 // partSize returns the size in bytes of part n, counting from 0.

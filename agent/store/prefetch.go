@@ -15,8 +15,8 @@ const prefetchTTL = 2 * time.Second
 type Prefetcher struct {
 	Store
 
-	mu    sync.Mutex
-	begun map[string]*prefetchedRecord
+	mu      sync.Mutex
+	pending map[string]*prefetchedRecord
 }
 
 // prefetchedRecord is a read that Prefetch started.
@@ -29,55 +29,55 @@ type prefetchedRecord struct {
 }
 
 // Prefetch reads records in the background, until ctx ends.
-func (a *Prefetcher) Prefetch(ctx context.Context, keys ...string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.begun == nil {
-		a.begun = map[string]*prefetchedRecord{}
+func (p *Prefetcher) Prefetch(ctx context.Context, keys ...string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pending == nil {
+		p.pending = map[string]*prefetchedRecord{}
 	}
 	for _, key := range keys {
-		e := &prefetchedRecord{done: make(chan struct{})}
-		a.begun[key] = e
+		record := &prefetchedRecord{done: make(chan struct{})}
+		p.pending[key] = record
 		go func(records Records) {
-			defer close(e.done)
-			e.data, e.version, e.err = records.Get(ctx, key)
-			e.at = time.Now()
-		}(a.Store)
+			defer close(record.done)
+			record.data, record.version, record.err = records.Get(ctx, key)
+			record.at = time.Now()
+		}(p.Store)
 	}
 }
 
 // Get implements Records.
-func (a *Prefetcher) Get(ctx context.Context, key string) ([]byte, Version, error) {
-	if e := a.take(key); e != nil {
+func (p *Prefetcher) Get(ctx context.Context, key string) ([]byte, Version, error) {
+	if record := p.take(key); record != nil {
 		select {
-		case <-e.done:
+		case <-record.done:
 		case <-ctx.Done():
 			return nil, "", context.Cause(ctx)
 		}
-		if time.Since(e.at) < prefetchTTL && (e.err == nil || errors.Is(e.err, ErrAbsent)) {
-			return e.data, e.version, e.err
+		if time.Since(record.at) < prefetchTTL && (record.err == nil || errors.Is(record.err, ErrAbsent)) {
+			return record.data, record.version, record.err
 		}
 	}
-	return a.Store.Get(ctx, key)
+	return p.Store.Get(ctx, key)
 }
 
 // Put implements Records.
-func (a *Prefetcher) Put(ctx context.Context, key string, data []byte, was Version) (Version, error) {
-	a.take(key)
-	return a.Store.Put(ctx, key, data, was)
+func (p *Prefetcher) Put(ctx context.Context, key string, data []byte, was Version) (Version, error) {
+	p.take(key)
+	return p.Store.Put(ctx, key, data, was)
 }
 
 // Delete implements Records.
-func (a *Prefetcher) Delete(ctx context.Context, key string) error {
-	a.take(key)
-	return a.Store.Delete(ctx, key)
+func (p *Prefetcher) Delete(ctx context.Context, key string) error {
+	p.take(key)
+	return p.Store.Delete(ctx, key)
 }
 
 // take removes and returns the prefetched record for key, if any.
-func (a *Prefetcher) take(key string) *prefetchedRecord {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	e := a.begun[key]
-	delete(a.begun, key)
-	return e
+func (p *Prefetcher) take(key string) *prefetchedRecord {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	record := p.pending[key]
+	delete(p.pending, key)
+	return record
 }

@@ -42,7 +42,7 @@ func WithStallTimeout(stall time.Duration) S3Option {
 
 // NewS3 returns the store at s3://bucket/prefix.
 func NewS3(client *s3.Client, bucket, prefix string, options ...S3Option) *S3 {
-	s := &S3{client: client, bucket: bucket, prefix: strings.Trim(prefix, "/"), stall: stallLimit}
+	s := &S3{client: client, bucket: bucket, prefix: strings.Trim(prefix, "/"), stall: stallTimeout}
 	for _, option := range options {
 		option(s)
 	}

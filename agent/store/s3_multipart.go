@@ -20,8 +20,8 @@ import (
 
 // Retries and timeouts for one request, on top of the client's own.
 const (
-	tries                 = 6
-	firstPause            = 200 * time.Millisecond // with jitter; doubled after each try
+	maxAttempts           = 6
+	firstPause            = 200 * time.Millisecond // with jitter; doubled after each attempt
 	maxPause              = 5 * time.Second
 	cleanupTimeout        = 10 * time.Second // for checking or cleaning up after the caller's context has ended
 	completeTimeoutFactor = 10               // timeout for CompleteMultipartUpload, as a multiple of the stall timeout
@@ -42,9 +42,9 @@ func (u *upload) multipart(ctx context.Context, first part, rest source) (Blob, 
 		return Blob{}, errors.Join(withCause(ctx, err), u.abort(ctx, id))
 	}
 	u.watch.Pause()
-	finishing, cancel := context.WithTimeout(ctx, completeTimeoutFactor*u.stall)
+	completeCtx, cancel := context.WithTimeout(ctx, completeTimeoutFactor*u.stall)
 	defer cancel()
-	blob, err := u.commit(finishing, func(ctx context.Context) (Blob, error) { return u.complete(ctx, id, done) })
+	blob, err := u.commit(completeCtx, func(ctx context.Context) (Blob, error) { return u.complete(ctx, id, done) })
 	if err == nil {
 		return blob, nil
 	}
@@ -81,22 +81,22 @@ func (u *upload) create(ctx context.Context, algorithm types.ChecksumAlgorithm) 
 // parts uploads all parts, and returns only when none is in flight.
 func (u *upload) parts(ctx context.Context, id string, next part, rest source) ([]types.CompletedPart, error) {
 	var done []*types.CompletedPart
-	senders, sending := errgroup.WithContext(ctx)
-	senders.SetLimit(partsAtOnce)
+	senders, sendCtx := errgroup.WithContext(ctx)
+	senders.SetLimit(maxParallelParts)
 	var err error
 	for !next.last || next.size > 0 { // the last part is empty if the size is a multiple of the part size
 		completed, sent := new(types.CompletedPart), next
 		done = append(done, completed)
 		u.size += sent.size
 		senders.Go(func() (err error) {
-			*completed, err = u.part(sending, id, sent)
+			*completed, err = u.part(sendCtx, id, sent)
 			rest.done(sent)
 			return err
 		})
 		if next.last {
 			break
 		}
-		if next, err = rest.next(sending); err != nil {
+		if next, err = rest.next(sendCtx); err != nil {
 			break
 		}
 	}
@@ -175,7 +175,7 @@ func (u *upload) abort(ctx context.Context, id string) error {
 func withRetries(ctx context.Context, request func(context.Context) error) error {
 	for attempt := 1; ; attempt++ {
 		err := request(ctx)
-		if err == nil || attempt == tries || !isTransient(err) || sleep.For(ctx, sleep.Backoff(attempt-1, firstPause, maxPause)) != nil {
+		if err == nil || attempt == maxAttempts || !isTransient(err) || sleep.For(ctx, sleep.Backoff(attempt-1, firstPause, maxPause)) != nil {
 			return err
 		}
 	}
@@ -194,7 +194,7 @@ func isTransient(err error) bool {
 	return garbled || standard.IsErrorRetryable(err)
 }
 
-// undecided reports whether a write may still succeed, through a retry or a request that the store is still processing.
-func undecided(err error) bool {
+// mayStillSucceed reports whether a write may still succeed, through a retry or a request that the store is still processing.
+func mayStillSucceed(err error) bool {
 	return isTransient(err) || conflict(err, false) || code(err) == "NoSuchUpload"
 }

@@ -33,7 +33,7 @@ func (s *S3) Open(ctx context.Context, key string, offset, length int64) (io.Rea
 	if err != nil {
 		return nil, fmt.Errorf("%s/%s: %w", s, key, err)
 	}
-	body.where = fmt.Sprintf("%s/%s: ", s, key)
+	body.errPrefix = fmt.Sprintf("%s/%s: ", s, key)
 	return body, nil
 }
 
@@ -167,15 +167,15 @@ func (s *S3) Blobs(ctx context.Context, prefix string) ([]Blob, error) {
 // It checks both versions and objects, because a store without versioning may return "not implemented" or an empty list of versions.
 func (s *S3) Trace(ctx context.Context, prefix string) (bool, error) {
 	var listed []string
-	var listing error
+	var listErr error
 	var both sync.WaitGroup
-	both.Go(func() { listed, listing = s.List(ctx, prefix, 1) })
+	both.Go(func() { listed, listErr = s.List(ctx, prefix, 1) })
 	found, err := s.versionsExist(ctx, aws.String(s.root()+prefix))
 	both.Wait()
 	if found || err != nil && !unversioned(err) {
 		return found, s.versionsError(prefix, err)
 	}
-	return len(listed) > 0, listing
+	return len(listed) > 0, listErr
 }
 
 func (s *S3) versionsExist(ctx context.Context, prefix *string) (bool, error) {

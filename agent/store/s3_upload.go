@@ -40,13 +40,13 @@ func (s *S3) Upload(ctx context.Context, key string, r io.Reader) (Blob, error) 
 	return s.send(ctx, key, aws.String("*"), func(ctx context.Context, watch *watchdog.Timer) source { return split(ctx, r, watch) })
 }
 
-func (s *S3) send(ctx context.Context, key string, absent *string, open func(context.Context, *watchdog.Timer) source) (Blob, error) {
+func (s *S3) send(ctx context.Context, key string, ifNoneMatch *string, open func(context.Context, *watchdog.Timer) source) (Blob, error) {
 	if err := checkKey(key); err != nil {
 		return Blob{}, fmt.Errorf("%s: %w", s, err)
 	}
 	ctx, watch := watchdog.Start(ctx, s.stall, errStalled)
 	defer watch.Stop()
-	u := &upload{S3: s, name: key, nonce: rand.Text(), ifNoneMatch: absent, watch: watch}
+	u := &upload{S3: s, name: key, nonce: rand.Text(), ifNoneMatch: ifNoneMatch, watch: watch}
 	blob, err := u.run(ctx, open(ctx, watch))
 	if denied(err) {
 		err = fmt.Errorf("%w: %w", ErrDenied, err)
@@ -81,8 +81,8 @@ func (u *upload) singlePart(ctx context.Context, p part) (Blob, error) {
 }
 
 // blobFromResponse builds a Blob from the response to a write. Modified is the response time, which is within seconds of the object's.
-func (u *upload) blobFromResponse(etag *string, answer middleware.Metadata) Blob {
-	modified, ok := awsmiddleware.GetServerTime(answer)
+func (u *upload) blobFromResponse(etag *string, metadata middleware.Metadata) Blob {
+	modified, ok := awsmiddleware.GetServerTime(metadata)
 	if !ok {
 		modified = time.Now()
 	}
@@ -118,12 +118,12 @@ func (u *upload) commit(ctx context.Context, write func(context.Context) (Blob, 
 			return blob, nil
 		}
 		err = withCause(ctx, err)
-		blob, seen := u.readBack(ctx)
-		if seen == nil || errors.Is(seen, ErrConflict) {
-			return blob, seen
+		blob, readErr := u.readBack(ctx)
+		if readErr == nil || errors.Is(readErr, ErrConflict) {
+			return blob, readErr
 		}
-		if attempt == tries || ctx.Err() != nil || !undecided(err) || status(seen) == http.StatusForbidden {
-			return Blob{}, commitError(err, seen)
+		if attempt == maxAttempts || ctx.Err() != nil || !mayStillSucceed(err) || status(readErr) == http.StatusForbidden {
+			return Blob{}, commitError(err, readErr)
 		}
 		if sleep.For(ctx, sleep.Backoff(attempt-1, firstPause, maxPause)) != nil {
 			return Blob{}, withCause(ctx, err)
@@ -131,17 +131,17 @@ func (u *upload) commit(ctx context.Context, write func(context.Context) (Blob, 
 	}
 }
 
-// commitError returns the error for a write that failed or could not be confirmed. seen is the error from readBack.
-func commitError(err, seen error) error {
+// commitError returns the error for a write that failed or could not be confirmed. readErr is the error from readBack.
+func commitError(err, readErr error) error {
 	switch {
-	case !conflict(err, false) && code(err) != "NoSuchUpload" && errors.Is(seen, ErrAbsent):
+	case !conflict(err, false) && code(err) != "NoSuchUpload" && errors.Is(readErr, ErrAbsent):
 		return err
-	case errors.Is(seen, ErrAbsent):
+	case errors.Is(readErr, ErrAbsent):
 		return fmt.Errorf("%w: %w", ErrAgain, err)
 	case conflict(err, false):
-		return fmt.Errorf("%w: %w (and it cannot be read: %w)", ErrConflict, err, seen)
+		return fmt.Errorf("%w: %w (and it cannot be read: %w)", ErrConflict, err, readErr)
 	}
-	return fmt.Errorf("%w; whether it was done is unknown: %w", err, seen)
+	return fmt.Errorf("%w; whether it was done is unknown: %w", err, readErr)
 }
 
 // readBack checks that the object exists, and returns ErrConflict if another upload created it. It uses its own deadline, because the

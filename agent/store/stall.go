@@ -47,36 +47,36 @@ func (w *watchedReader) Read(p []byte) (int, error) {
 // responseBody is a body that must deliver exactly left bytes. Each Read is subject to the stall timeout.
 type responseBody struct {
 	io.ReadCloser
-	ctx   context.Context // of the request
-	watch *watchdog.Timer
-	left  int64  // bytes still to come
-	where string // optional prefix for errors
+	ctx       context.Context // of the request
+	watch     *watchdog.Timer
+	left      int64  // bytes still to come
+	errPrefix string // optional prefix for errors
 
 	version Version // of the object
 }
 
 // Read implements io.Reader. Only time spent inside Read counts as a stall, so the caller may pause between reads.
-func (e *responseBody) Read(p []byte) (int, error) {
-	e.watch.Reset()
-	n, err := e.ReadCloser.Read(p)
-	e.watch.Pause()
-	e.left -= int64(n)
+func (b *responseBody) Read(p []byte) (int, error) {
+	b.watch.Reset()
+	n, err := b.ReadCloser.Read(p)
+	b.watch.Pause()
+	b.left -= int64(n)
 	switch {
-	case e.left < 0:
-		err = fmt.Errorf("%d bytes more than asked for", -e.left)
-	case errors.Is(err, io.EOF) && e.left > 0:
-		err = fmt.Errorf("%w: %d bytes are missing", io.ErrUnexpectedEOF, e.left)
+	case b.left < 0:
+		err = fmt.Errorf("%d bytes more than asked for", -b.left)
+	case errors.Is(err, io.EOF) && b.left > 0:
+		err = fmt.Errorf("%w: %d bytes are missing", io.ErrUnexpectedEOF, b.left)
 	case errors.Is(err, io.EOF):
 		return n, io.EOF
 	}
 	if err != nil {
-		return n, fmt.Errorf("%s%w", e.where, withCause(e.ctx, err))
+		return n, fmt.Errorf("%s%w", b.errPrefix, withCause(b.ctx, err))
 	}
 	return n, nil
 }
 
 // Close ends the request.
-func (e *responseBody) Close() error {
-	e.watch.Stop()
-	return e.ReadCloser.Close()
+func (b *responseBody) Close() error {
+	b.watch.Stop()
+	return b.ReadCloser.Close()
 }
