@@ -108,7 +108,7 @@ func ParseManifest(data []byte) (*Manifest, error) {
 
 func (m *Manifest) check() error {
 	if m.Version != manifestVersion {
-		return fmt.Errorf("version %d; this agent knows version %d, update it", m.Version, manifestVersion)
+		return fmt.Errorf("version %d is not supported, only %d; update the agent", m.Version, manifestVersion)
 	}
 	if len(m.Objects) > maxObjects {
 		return fmt.Errorf("%d objects, more than %d", len(m.Objects), maxObjects)

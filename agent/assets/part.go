@@ -32,8 +32,8 @@ type part struct {
 
 // Errors that openPart returns when there is nothing to download.
 var (
-	errBusy   = errors.New("being fetched by another")
-	errCached = errors.New("in the cache")
+	errBusy   = errors.New("another process is fetching it")
+	errCached = errors.New("already cached")
 )
 
 // openPart starts or resumes a download, or returns errBusy or errCached.

@@ -41,7 +41,7 @@ func scan(ctx context.Context, root *os.Root, report func(Progress)) (*Manifest,
 			return fs.SkipDir
 		}
 		if slices.Contains(reserved, path) {
-			return fmt.Errorf("%s: this name belongs to the store itself; rename it, or publish another directory", path)
+			return fmt.Errorf("%s: the store reserves this name; rename it, or publish another directory", path)
 		}
 		if entry.IsDir() {
 			return nil
@@ -49,11 +49,11 @@ func scan(ctx context.Context, root *os.Root, report func(Progress)) (*Manifest,
 		info, err := root.Stat(filepath.FromSlash(path))
 		switch {
 		case err != nil && entry.Type()&fs.ModeSymlink != 0:
-			return fmt.Errorf("%s: this link leads out of the directory or nowhere; copy the file instead: %w", path, err)
+			return fmt.Errorf("%s: the link is broken or points outside the directory; copy the file instead: %w", path, err)
 		case err != nil:
 			return err
 		case !info.Mode().IsRegular():
-			return fmt.Errorf("%s: is neither a file nor a link to one; remove it", path)
+			return fmt.Errorf("%s: not a regular file or a link to one; remove it", path)
 		}
 		m.Objects = append(m.Objects, Object{Path: path, Size: info.Size(), Chunks: make([]Chunk, chunkCount(info.Size()))})
 		return nil

@@ -84,7 +84,7 @@ func ParseTarget(ref string, newS3 func(bucket string) *s3.Client) (Target, erro
 	}
 	target, ok := src.(Target)
 	if !ok {
-		return nil, fmt.Errorf("target %q: is read-only; publish to s3:// or dir:///", ref)
+		return nil, fmt.Errorf("target %q is read-only; publish to s3:// or dir:///", ref)
 	}
 	return target, nil
 }
@@ -95,7 +95,7 @@ func parse(ref string, newS3 func(bucket string) *s3.Client, client *http.Client
 		return nil, fmt.Errorf("source %q: %w", ref, err)
 	}
 	if u.RawQuery != "" || u.Fragment != "" || u.User != nil {
-		return nil, fmt.Errorf("source %q: has a query, a fragment or a password; give scheme, host and path only", ref)
+		return nil, fmt.Errorf("source %q: a query, fragment or password is not allowed; use only scheme, host and path", ref)
 	}
 	switch u.Scheme {
 	case "s3":

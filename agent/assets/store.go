@@ -80,7 +80,7 @@ func Open(ctx context.Context, options Options) (_ *Store, err error) {
 	if options.PublicKey != "" {
 		s.key = new(minisign.PublicKey)
 		if err := s.key.UnmarshalText([]byte(options.PublicKey)); err != nil {
-			return nil, reasons.Fail(reasons.ConfigInvalid, "give the line of minisign.pub that begins with RW", fmt.Errorf("assets: %w", err))
+			return nil, reasons.Fail(reasons.ConfigInvalid, "use the line of minisign.pub that begins with RW", fmt.Errorf("assets: %w", err))
 		}
 	}
 	if s.cache, err = openCache(options.CacheDir); err != nil {

@@ -53,7 +53,7 @@ const ecrProvider = "ecr-credential-provider"
 // optional maps programs that nodes can do without to the effect of their absence. They are released after Kubernetes, or not at all.
 var optional = map[string]string{
 	ecrProvider: "nodes cannot pull images from ECR; images in the store need no pull",
-	"cri-tools": "there is no crictl to look at containers with",
+	"cri-tools": "nodes have no crictl to inspect containers",
 }
 
 func kubernetes(name string) program {

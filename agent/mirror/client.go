@@ -87,7 +87,7 @@ func certPool(name string) (*x509.CertPool, error) {
 	}
 	data, err := os.ReadFile(name)
 	if err == nil && !pool.AppendCertsFromPEM(data) {
-		err = fmt.Errorf("%s: has no certificate in PEM format", name)
+		err = fmt.Errorf("%s has no certificate in PEM format", name)
 	}
 	return pool, err
 }
@@ -140,7 +140,7 @@ func (u *upstream) checksumError(host string, err error) error {
 }
 
 // errAbsent represents a 404 response.
-var errAbsent = errors.New("is not there")
+var errAbsent = errors.New("was not found")
 
 // statusError returns the error for a response's status code, or nil on success.
 func statusError(response *http.Response) error {
@@ -150,7 +150,7 @@ func statusError(response *http.Response) error {
 	case response.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("%s %w", response.Request.URL.Redacted(), errAbsent)
 	}
-	return fmt.Errorf("%s answers %q", response.Request.URL.Redacted(), response.Status)
+	return fmt.Errorf("%s returned %q", response.Request.URL.Redacted(), response.Status)
 }
 
 // size returns the size of the file at address in bytes, or -1 if the server does not report it.
@@ -197,7 +197,7 @@ func (u *upstream) sum(ctx context.Context, p program) (string, error) {
 	if sum := findSum(string(text), path.Base(p.address)); sum != "" {
 		return sum, nil
 	}
-	return "", fmt.Errorf("%s: has no SHA-256 of %s", p.sums, path.Base(p.address))
+	return "", fmt.Errorf("%s has no SHA-256 of %s", p.sums, path.Base(p.address))
 }
 
 // sumLine matches a line of sha256sum output, or a bare sum.

@@ -107,7 +107,7 @@ func TestDownloadFails(t *testing.T) {
 		err  string
 		asks int
 	}{
-		"gone": {"https://host/file is not there", 1},
+		"gone": {"https://host/file was not found", 1},
 		"lie":  {"wrong checksum", 2},
 		"busy": {"503", maxFailures + 1},
 		"down": {"connection refused", maxFailures + 1},

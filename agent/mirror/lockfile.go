@@ -49,7 +49,7 @@ func (o *Options) readLock() (*Lock, error) {
 		err = l.check()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; take it from your version control, or delete it to look up versions and checksums again", o.lockPath(), err)
+		return nil, fmt.Errorf("%s: %w; restore it from version control, or delete it to look up versions and checksums again", o.lockPath(), err)
 	}
 	return l, nil
 }

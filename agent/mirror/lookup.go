@@ -32,7 +32,7 @@ func (m *Mirror) LookUp(ctx context.Context) error {
 	required := m.items[:0]
 	for _, i := range m.items {
 		if i.changed {
-			m.Notices = append(m.Notices, filepath.Join(m.Dir, i.Path)+" was changed since it was gathered, and stays. To gather it again, delete it")
+			m.Notices = append(m.Notices, filepath.Join(m.Dir, i.Path)+" was modified after it was downloaded, and is left unchanged. To download it again, delete it")
 		}
 		if without := m.optionalNotice(i); without != "" {
 			m.Notices = append(m.Notices, without)
@@ -57,7 +57,7 @@ func (m *Mirror) optionalNotice(i *item) string {
 	}
 	why := "is not published for Kubernetes " + m.Config.Kubernetes.Version
 	if !errors.Is(i.err, errAbsent) {
-		why = fmt.Sprintf("cannot be had (%v)", i.err)
+		why = fmt.Sprintf("is not available (%v)", i.err)
 	}
 	return fmt.Sprintf("%s %s. Without it, %s. If you have the program, save it as %s",
 		i.programs[0].name, why, optional[i.programs[0].name], filepath.Join(m.Dir, i.Path))
@@ -92,7 +92,7 @@ func (m *Mirror) lookUp(ctx context.Context, i *item) error {
 		}
 	}
 	if name := i.programs[0].name; errors.Is(errs[0], errAbsent) && name != "kubernetes" && name != "etcd" {
-		errs = append(errs, fmt.Errorf("take another version with --use %s=VERSION", name))
+		errs = append(errs, fmt.Errorf("choose another version with --use %s=VERSION", name))
 	}
 	return errors.Join(errs...)
 }

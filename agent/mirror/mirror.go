@@ -70,7 +70,7 @@ type Mirror struct {
 }
 
 // ErrUnavailable means that some items are not available. Each item carries its own error.
-var ErrUnavailable = errors.New("not everything is there")
+var ErrUnavailable = errors.New("some files are not available")
 
 // New reads the directory and determines what its roles need. It makes no network requests.
 func New(o Options) (*Mirror, error) {
@@ -84,7 +84,7 @@ func New(o Options) (*Mirror, error) {
 		return nil, err
 	}
 	if cfg.Kubernetes.Version == "" {
-		return nil, errors.New("cluster.yaml does not say which Kubernetes: add a line such as `kubernetes: {version: 1.37.3}`")
+		return nil, errors.New("cluster.yaml does not set the Kubernetes version: add a line such as `kubernetes: {version: 1.37.3}`")
 	}
 	m.Config = cfg
 	if m.lock, err = o.readLock(); err != nil {

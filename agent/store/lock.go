@@ -92,7 +92,7 @@ func (l *Lock) Acquire(ctx context.Context) (release func(context.Context) error
 		stop()
 		renewer.Wait()
 		if err := h.release(ctx); err != nil {
-			return fmt.Errorf("lock %s: release: %w (others get it in %s)", l.key, err, LeaseDuration)
+			return fmt.Errorf("lock %s: release: %w (the lease expires in %s)", l.key, err, LeaseDuration)
 		}
 		return nil
 	}, h.lost, nil
@@ -236,7 +236,7 @@ func (h *hold) abandon(ctx context.Context) {
 		return
 	}
 	if err := h.release(ctx); err != nil {
-		h.log.Info("may hold a lease that nobody uses", "lock", h.key, "for", LeaseDuration, "error", err)
+		h.log.Info("an unused lease may remain until it expires", "lock", h.key, "for", LeaseDuration, "error", err)
 	}
 }
 
@@ -253,7 +253,7 @@ func (h *hold) get(ctx context.Context) (lease, Version, error) {
 	}
 	var current lease
 	if err := json.Unmarshal(data, &current); err != nil || current.Nonce == "" {
-		return lease{Holder: "somebody unknown", Nonce: "unknown"}, version, nil
+		return lease{Holder: "an unknown holder", Nonce: "unknown"}, version, nil
 	}
 	return current, version, nil
 }

@@ -82,7 +82,7 @@ func (s *S3) getObject(ctx context.Context, in *s3.GetObjectInput, r Range) (*re
 
 func (r Range) check() error {
 	if r.Offset < 0 || r.Length < 0 || r.Offset+r.Length < 0 {
-		return fmt.Errorf("%d bytes from %d: not a range", r.Length, r.Offset)
+		return fmt.Errorf("%d bytes from %d: invalid range", r.Length, r.Offset)
 	}
 	return nil
 }

@@ -141,7 +141,7 @@ func commitError(err, readErr error) error {
 	case conflict(err, false):
 		return fmt.Errorf("%w: %w (and it cannot be read: %w)", ErrConflict, err, readErr)
 	}
-	return fmt.Errorf("%w; whether it was done is unknown: %w", err, readErr)
+	return fmt.Errorf("%w; the outcome is unknown: %w", err, readErr)
 }
 
 // readBack checks that the object exists, and returns ErrConflict if another upload created it. It uses its own deadline, because the

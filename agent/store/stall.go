@@ -63,7 +63,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	b.left -= int64(n)
 	switch {
 	case b.left < 0:
-		err = fmt.Errorf("%d bytes more than asked for", -b.left)
+		err = fmt.Errorf("%d bytes more than requested", -b.left)
 	case errors.Is(err, io.EOF) && b.left > 0:
 		err = fmt.Errorf("%w: %d bytes are missing", io.ErrUnexpectedEOF, b.left)
 	case errors.Is(err, io.EOF):

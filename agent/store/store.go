@@ -18,12 +18,12 @@ var (
 	// ErrAbsent means that the store confirmed that the object does not exist.
 	ErrAbsent = errors.New("not found")
 	// ErrNoStore means that the bucket or directory itself is missing, perhaps because it is not mounted. Its contents are unknown.
-	ErrNoStore = errors.New("the store is not there")
+	ErrNoStore = errors.New("the store does not exist")
 	// ErrDenied means that a permission is missing. Retrying does not help.
 	ErrDenied = errors.New("access denied")
 	// ErrConflict means that another write came first; read the record again. After a lost response that write may have been the
 	// caller's own, so compare the content (aws-sdk-java-v2#6580).
-	ErrConflict = errors.New("changed meanwhile")
+	ErrConflict = errors.New("changed by another writer")
 	// ErrAgain means that an upload was rejected and no object exists. S3 returns 409 if completion races with another write to the key,
 	// and the whole upload must be repeated (https://docs.aws.amazon.com/AmazonS3/latest/API/API_CompleteMultipartUpload.html).
 	ErrAgain = errors.New("rejected although the object does not exist; upload it again")
