@@ -33,6 +33,7 @@ func hit(f lab.Fault, count int, do lab.Effect) lab.Fault {
 
 // TestUploadUnderFaults checks that Upload's result matches the bucket's contents and that no parts are left behind.
 func TestUploadUnderFaults(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, plain)
 	t.Cleanup(p.nothingLeft)
 	for _, c := range []struct {
@@ -88,6 +89,7 @@ func TestUploadUnderFaults(t *testing.T) {
 
 // TestUploadAgain checks that a second upload to a key is refused and changes nothing, even if a response is lost.
 func TestUploadAgain(t *testing.T) {
+	skipIfShort(t)
 	for name, kind := range map[string]kind{"plain": plain, "versioned": versioned} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlace(t, kind)
@@ -132,6 +134,7 @@ func TestUploadCancelled(t *testing.T) {
 
 // TestUploadStandsStill checks that the upload is aborted when the server accepts a part but does not respond.
 func TestUploadStandsStill(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, plain)
 	p.Faults().Add(hit(second, 0, lab.Latency(3*time.Second)))
 	_, err := p.open("p", store.WithStallTimeout(time.Second)).Upload(t.Context(), "b", storetest.Noise(1, large))

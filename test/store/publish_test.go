@@ -61,6 +61,7 @@ func (p *place) delivers(files map[string][]byte) {
 
 // TestPublish publishes and fetches despite errors and dropped connections, then publishes again to repair damaged objects.
 func TestPublish(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, plain)
 	dir, files := publication(t)
 	for _, do := range []lab.Effect{lab.SlowDown, lab.Reset, lab.ErrorAfter, lab.Lost} {
@@ -101,6 +102,7 @@ func TestPublish(t *testing.T) {
 
 // TestPublishLeavesNoParts checks that a failed multipart upload is aborted. Otherwise S3 keeps the parts and bills for them.
 func TestPublishLeavesNoParts(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, plain)
 	dir, _ := publication(t)
 	p.Faults().Add(hit(second, 0, lab.Deny))

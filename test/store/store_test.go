@@ -73,6 +73,14 @@ func newPlace(t *testing.T, kind kind) *place {
 	return p
 }
 
+// skipIfShort leaves a slow test to make test-all.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("make test-all runs it")
+	}
+}
+
 // as returns the agent's AWS clients for the given credentials.
 func (p *place) as(key lab.Key, token string) *aws.Clients {
 	p.t.Setenv("AWS_ACCESS_KEY_ID", key.ID)
@@ -191,6 +199,7 @@ func TestContract(t *testing.T) {
 
 // TestManyFaults uploads while four faults each hit a tenth of the PUTs, and reads the object back in ranges.
 func TestManyFaults(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, plain)
 	for _, do := range []lab.Effect{lab.CutAfter(mib), lab.SlowDown, lab.ErrorAfter, lab.Lost} {
 		p.Faults().Add(lab.Fault{Method: "PUT", Probability: 0.1, Do: do})

@@ -21,9 +21,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // Under any fault, and without the SDK's retries, Upload's result matches the state of the object, and no parts are left behind.
 func TestUploadRetries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-all runs it")
-	}
+	skipIfShort(t)
 	p := newPlace(t, plain)
 	for _, c := range []struct {
 		name  string

@@ -51,6 +51,7 @@ func (p *place) versions(prefix string) (versions, markers int) {
 
 // TestVersions checks that Trace sees delete markers and older versions, and that Remove deletes both without touching other keys.
 func TestVersions(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, versioned)
 	blobs := p.open("p")
 	for _, key := range []string{"b", "b.sum"} {
@@ -160,6 +161,7 @@ func TestObjectLock(t *testing.T) {
 
 // TestPermissions checks that errors name the missing permission, and that a denial is never mistaken for an empty store.
 func TestPermissions(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, versioned)
 	p.upload(p.open("p"), "b", 1, small)
 	few := p.role("p", "s3:GetObject", "s3:PutObject")
