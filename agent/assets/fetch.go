@@ -40,7 +40,7 @@ func (s *Store) Fetch(ctx context.Context, objects ...Object) error {
 }
 
 func (s *Store) fetch(ctx context.Context, missing []Object) (err error) {
-	ctx, cancel := s.withDefaultTimeout(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	if current := progress.Current(ctx); current == nil || current.Name != "assets" {
 		var span *progress.Span
@@ -101,11 +101,11 @@ func (s *Store) startDownload(ctx context.Context, group *errgroup.Group, o Obje
 	}
 	_, p.span = progress.Step(ctx, o.Path)
 	p.span.Attempt()
-	runs := max(1, (p.units()+chunksPerRequest-1)/chunksPerRequest)
+	runs := max(1, (p.pieces()+chunksPerRequest-1)/chunksPerRequest)
 	p.left.Store(int64(runs))
 	for n := range runs {
 		group.Go(func() error {
-			err := newWorker(s, p).do(ctx, n*chunksPerRequest, min((n+1)*chunksPerRequest, p.units()))
+			err := newWorker(s, p).do(ctx, n*chunksPerRequest, min((n+1)*chunksPerRequest, p.pieces()))
 			if err == nil && p.left.Add(-1) == 0 {
 				err = p.finish()
 			}
@@ -133,7 +133,7 @@ func (s *Store) missing(objects []Object) []Object {
 }
 
 // withDefaultTimeout applies callTimeout if ctx has no deadline.
-func (s *Store) withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, has := ctx.Deadline(); has {
 		return context.WithCancel(ctx)
 	}

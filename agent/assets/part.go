@@ -32,8 +32,8 @@ type part struct {
 
 // Errors that openPart returns when there is nothing to download.
 var (
-	errBusy   = errors.New("being fetched by another")
-	errCached = errors.New("in the cache")
+	errBusy   = errors.New("another process is fetching it")
+	errCached = errors.New("already cached")
 )
 
 // openPart starts or resumes a download, or returns errBusy or errCached.
@@ -109,8 +109,8 @@ func (p *part) allocate() error {
 	return diskError(p.cache, p.object, err)
 }
 
-// units returns the number of pieces to fetch. An object without digests is one piece, because joined pieces could not be verified.
-func (p *part) units() int {
+// pieces returns the number of pieces to fetch. An object without digests is one piece, because joined pieces could not be verified.
+func (p *part) pieces() int {
 	if p.object.SHA256 == "" {
 		return int(min(1, p.object.Size))
 	}

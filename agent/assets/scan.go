@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"io/fs"
 	"os"
@@ -29,7 +28,7 @@ const (
 )
 
 // scan builds the manifest of a directory. It follows symlinks that stay inside the directory.
-func scan(ctx context.Context, root *os.Root, begin func(total int64) (advance func(bytes int64))) (*Manifest, error) {
+func scan(ctx context.Context, root *os.Root, report func(Progress)) (*Manifest, error) {
 	m := &Manifest{Version: manifestVersion}
 	err := fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil {
@@ -42,7 +41,7 @@ func scan(ctx context.Context, root *os.Root, begin func(total int64) (advance f
 			return fs.SkipDir
 		}
 		if slices.Contains(reserved, path) {
-			return fmt.Errorf("%s: this name belongs to the store itself; rename it, or publish another directory", path)
+			return fmt.Errorf("%s: the store reserves this name; rename it, or publish another directory", path)
 		}
 		if entry.IsDir() {
 			return nil
@@ -50,11 +49,11 @@ func scan(ctx context.Context, root *os.Root, begin func(total int64) (advance f
 		info, err := root.Stat(filepath.FromSlash(path))
 		switch {
 		case err != nil && entry.Type()&fs.ModeSymlink != 0:
-			return fmt.Errorf("%s: this link leads out of the directory or nowhere; copy the file instead: %w", path, err)
+			return fmt.Errorf("%s: the link is broken or points outside the directory; copy the file instead: %w", path, err)
 		case err != nil:
 			return err
 		case !info.Mode().IsRegular():
-			return fmt.Errorf("%s: is neither a file nor a link to one; remove it", path)
+			return fmt.Errorf("%s: not a regular file or a link to one; remove it", path)
 		}
 		m.Objects = append(m.Objects, Object{Path: path, Size: info.Size(), Chunks: make([]Chunk, chunkCount(info.Size()))})
 		return nil
@@ -63,7 +62,7 @@ func scan(ctx context.Context, root *os.Root, begin func(total int64) (advance f
 		return nil, err
 	}
 	slices.SortFunc(m.Objects, byPath)
-	if err := hashAll(ctx, root, m.Objects, begin(m.Total())); err != nil {
+	if err := hashAll(ctx, root, m.Objects, StartPhase(report, "hash", m.Total())); err != nil {
 		return nil, err
 	}
 	return m, m.check()
@@ -140,13 +139,9 @@ func hashChunks(ctx context.Context, f *os.File, o *Object, from, to int, report
 	return nil
 }
 
-func hashRange(ctx context.Context, f *os.File, offset, length int64, hashes ...hash.Hash) error {
-	writers := make([]io.Writer, len(hashes))
-	for i, h := range hashes {
-		writers[i] = h
-	}
+func hashRange(ctx context.Context, f *os.File, offset, length int64, hashes ...io.Writer) error {
 	from := &ctxReader{ctx, io.NewSectionReader(f, offset, length)}
-	n, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(writers...)}, from, make([]byte, bufferSize))
+	n, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(hashes...)}, from, make([]byte, bufferSize))
 	if err == nil && n != length {
 		err = io.ErrUnexpectedEOF
 	}

@@ -26,20 +26,18 @@ type Options struct {
 	CacheDir   string   // /var/lib/rekindle/cache
 	PublicKey  string   // minisign key, as in minisign.pub; if empty, the signature is not checked
 	Unverified bool     // accept a prefix that was filled file by file and has no manifest
-	Refused    string   // sha256 of a manifest that left the node unhealthy; while it is published, the kept one is used
+	Refused    string   // sha256 of a manifest that left the node unhealthy; while it is published, the rollback target is used
 	SyncLater  bool     // Fetch does not sync; the caller calls Sync later
 	Logger     *slog.Logger
 
 	Parallel    int           // requests at a time; default 16
 	ReadTimeout time.Duration // a request is abandoned after this long without data; default 10 s
-	StaleAfter  time.Duration // how long to try the sources before using the cached manifest; default 15 s
 }
 
 func (o Options) withDefaults() Options {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Parallel = cmp.Or(o.Parallel, 16)
 	o.ReadTimeout = cmp.Or(o.ReadTimeout, 10*time.Second)
-	o.StaleAfter = cmp.Or(o.StaleAfter, 15*time.Second)
 	return o
 }
 
@@ -66,7 +64,7 @@ type State struct {
 	Signed     bool   `json:"signed"`         // the manifest's signature was verified
 	Unverified bool   `json:"unverified"`     // there is no manifest: nothing is verified
 	Stale      string `json:"stale,omitzero"` // why the cached manifest was used, or empty
-	Refused    string `json:"-"`              // sha256 of the published manifest, if the kept one is used instead
+	Refused    string `json:"-"`              // sha256 of the published manifest, if the rollback target is used instead
 }
 
 // Open reads the manifest from the first source that has one, and verifies its signature if a key is configured. If the sources are
@@ -82,13 +80,13 @@ func Open(ctx context.Context, options Options) (_ *Store, err error) {
 	if options.PublicKey != "" {
 		s.key = new(minisign.PublicKey)
 		if err := s.key.UnmarshalText([]byte(options.PublicKey)); err != nil {
-			return nil, reasons.Fail(reasons.ConfigInvalid, "give the line of minisign.pub that begins with RW", fmt.Errorf("assets: %w", err))
+			return nil, reasons.Fail(reasons.ConfigInvalid, "use the line of minisign.pub that begins with RW", fmt.Errorf("assets: %w", err))
 		}
 	}
 	if s.cache, err = openCache(options.CacheDir); err != nil {
 		return nil, fmt.Errorf("assets: %w", err)
 	}
-	ctx, cancel := s.withDefaultTimeout(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	if err := s.load(ctx); err != nil {
 		return nil, fmt.Errorf("assets: %w", err)
@@ -159,31 +157,28 @@ func (s *Store) Sync(ctx context.Context) error {
 func (s *Store) syncObjects(ctx context.Context, objects []Object) error {
 	for _, o := range objects {
 		if err := ctx.Err(); err != nil {
-			return fmt.Errorf("settle: %w", context.Cause(ctx))
+			return fmt.Errorf("sync: %w", context.Cause(ctx))
 		}
 		if !s.cache.unsynced(o) {
 			continue
 		}
 		if err := s.cache.syncObject(o); err != nil {
-			return fmt.Errorf("asset %s: settle: %w", o.Path, err)
+			return fmt.Errorf("asset %s: sync: %w", o.Path, err)
 		}
 	}
 	return nil
 }
 
-// Prune removes cached objects that are not in the current manifest, the kept manifest or inUse, and returns the number of bytes freed.
+// Prune removes cached objects that are not in the current manifest, the rollback target or inUse, and returns the number of bytes freed.
 // It does nothing if the manifest is stale.
 func (s *Store) Prune(ctx context.Context, inUse ...Object) (freed int64, err error) {
 	if s.state.Stale != "" {
 		return 0, nil
 	}
-	ctx, cancel := s.withDefaultTimeout(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	keep := make(map[string]bool)
-	for _, o := range s.Manifest().Objects {
-		keep[o.name()] = true
-	}
-	for _, o := range slices.Concat(s.keptObjects(), inUse) {
+	for _, o := range slices.Concat(s.Manifest().Objects, s.rollbackObjects(), inUse) {
 		keep[o.name()] = true
 	}
 	return s.cache.prune(ctx, keep)

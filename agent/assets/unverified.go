@@ -13,11 +13,11 @@ import (
 
 // loadListing uses the first source without a manifest as an unverified prefix. done is false if no source has reported a missing
 // manifest yet, or if the listing failed.
-func (s *Store) loadListing(ctx context.Context, answers []error) (done bool, err error) {
+func (s *Store) loadListing(ctx context.Context, errs []error) (done bool, err error) {
 	if s.key != nil {
-		return true, reasons.Fail(reasons.Signature, "publish with --sign, or remove the key from the config: an unverified prefix cannot be signed", failures(answers))
+		return true, reasons.Fail(reasons.Signature, "publish with --sign, or remove the key from the config: an unverified prefix cannot be signed", failures(errs))
 	}
-	i := slices.IndexFunc(answers, isNotFound)
+	i := slices.IndexFunc(errs, isNotFound)
 	if i < 0 {
 		return false, nil
 	}
@@ -29,15 +29,15 @@ func (s *Store) loadListing(ctx context.Context, answers []error) (done bool, er
 		}
 		if err != nil {
 			s.options.Logger.Info("assets: no listing", "source", src.String(), "error", err)
-			answers[i] = fmt.Errorf("%s: listing: %w", src, err)
+			errs[i] = fmt.Errorf("%s: listing: %w", src, err)
 			return false, nil
 		}
 		info := listedAs(blob)
 		if strings.HasSuffix(info.Key, "/") {
 			continue // folder placeholder created by a web console
 		}
-		if info.validate() != nil {
-			s.options.Logger.Warn("assets: object ignored", "source", src.String(), "path", info.Key, "error", info.validate())
+		if err := checkLimits(info.Key, info.Size); err != nil {
+			s.options.Logger.Warn("assets: object ignored", "source", src.String(), "path", info.Key, "error", err)
 			continue
 		}
 		if found.Listing = append(found.Listing, info); len(found.Listing) > maxObjects {
@@ -56,14 +56,6 @@ type listedObject struct {
 }
 
 func listedAs(b store.Blob) listedObject { return listedObject{b.Key, b.Size, string(b.Version)} }
-
-// validate applies a manifest's size and path limits to the object.
-func (i listedObject) validate() error {
-	if i.Size < 0 || i.Size > maxChunks*ChunkSize {
-		return fmt.Errorf("size %d is out of range", i.Size)
-	}
-	return checkPath(i.Key)
-}
 
 func (s *Store) useListing(found cachedManifest) {
 	s.manifest, s.found = manifestWithoutDigests(found.Listing), found
@@ -90,7 +82,7 @@ func (s *Store) resolve(ctx context.Context, path string) (Object, error) {
 	}
 	info, err := s.stat(ctx, path)
 	if err == nil {
-		err = info.validate()
+		err = checkLimits(info.Key, info.Size)
 	}
 	switch {
 	case isNotFound(err):
@@ -106,11 +98,11 @@ func (s *Store) resolve(ctx context.Context, path string) (Object, error) {
 		s.found.Listing = append(s.found.Listing, info)
 		s.manifest = manifestWithoutDigests(s.found.Listing)
 	}
-	return unverifiedObject(info), s.save(s.savedPath(), s.found)
+	return unverifiedObject(info), s.save(s.lastManifestPath(), s.found)
 }
 
 func (s *Store) stat(ctx context.Context, path string) (listedObject, error) {
-	ctx, cancel := s.withDefaultTimeout(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	src := s.sources[s.lister]
 	return retry(ctx, func(ctx context.Context) (listedObject, error) {

@@ -9,20 +9,20 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"rekindle/agent/sleep"
+	"rekindle/agent/store"
 	"rekindle/agent/watchdog"
 )
 
 // Timeouts and retries for downloads.
 const (
 	stallTimeout = time.Minute // how long a server may send nothing; a lower value breaks slow mirrors that fetch the file first
-	maxFails     = 5           // consecutive failures without progress, each after the transport's own retries; about a minute with backoff
+	maxFailures  = 5           // consecutive failures without progress, each after the transport's own retries; about a minute with backoff
 	firstPause   = time.Second
-	lastPause    = 30 * time.Second
+	maxPause     = 30 * time.Second
 )
 
 // download is a remote file, identified by its SHA-256.
@@ -49,13 +49,13 @@ func (d download) saveTo(ctx context.Context, name string, report func(int64)) (
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	p := &part{File: f, hash: sha256.New(), report: report}
+	p := &part{file: f, hash: sha256.New(), report: report}
 	n, err := io.Copy(p.hash, f)
 	if err != nil {
 		return err
 	}
 	p.advance(n)
-	for fails, different := 0, 0; ; {
+	for failures, mismatches := 0, 0; ; {
 		before := p.size
 		err := d.resume(ctx, p)
 		switch {
@@ -66,19 +66,19 @@ func (d download) saveTo(ctx context.Context, name string, report func(int64)) (
 		case errors.As(err, new(permanent)):
 			return err
 		case errors.Is(err, errChecksum):
-			if different++; different > 1 {
+			if mismatches++; mismatches > 1 {
 				return err
 			}
 			if err := p.restart(); err != nil { // some servers return wrong ranges
 				return err
 			}
 		case p.size > before:
-			fails = 0
+			failures = 0
 		}
-		if fails++; fails > maxFails {
+		if failures++; failures > maxFailures {
 			return err
 		}
-		if err := sleep.For(ctx, sleep.Backoff(fails-1, firstPause, lastPause)); err != nil {
+		if err := sleep.For(ctx, sleep.Backoff(failures-1, firstPause, maxPause)); err != nil {
 			return err
 		}
 	}
@@ -98,30 +98,31 @@ func (d download) resume(ctx context.Context, p *part) error {
 	}
 	request.Header.Set("Accept-Encoding", "identity") // checksums are of the file as it was published
 	if p.size > 0 {
-		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", p.size))
+		request.Header.Set("Range", store.Range{Offset: p.size}.Header())
 	}
-	answer, err := d.do(request)
+	response, err := d.do(request)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	switch asked := p.size > 0; {
-	case answer.StatusCode == http.StatusPartialContent && asked && rangeStart(answer) == p.size:
-	case answer.StatusCode == http.StatusOK:
+	defer response.Body.Close()
+	contentRange := strings.TrimPrefix(response.Header.Get("Content-Range"), "bytes ")
+	switch resuming := p.size > 0; {
+	case response.StatusCode == http.StatusPartialContent && resuming && strings.HasPrefix(contentRange, fmt.Sprintf("%d-", p.size)):
+	case response.StatusCode == http.StatusOK:
 		err = p.restart()
-	case asked && answer.StatusCode < http.StatusInternalServerError && answer.StatusCode != http.StatusTooManyRequests:
+	case resuming && response.StatusCode < http.StatusInternalServerError && response.StatusCode != http.StatusTooManyRequests:
 		// Registries have been seen to answer a range request for an existing file with 400 (kubernetes/registry.k8s.io#333).
-		return errors.Join(fmt.Errorf("%w; restarting the download", status(answer)), p.restart())
-	case answer.StatusCode >= http.StatusInternalServerError || answer.StatusCode == http.StatusTooManyRequests:
-		return status(answer)
+		return errors.Join(fmt.Errorf("%w; restarting the download", statusError(response)), p.restart())
+	case response.StatusCode >= http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests:
+		return statusError(response)
 	default:
-		return permanent{status(answer)}
+		return permanent{statusError(response)}
 	}
 	if err != nil {
 		return permanent{err}
 	}
 	stall.Reset()
-	if err := p.appendFrom(answer.Body, stall.Reset); err != nil {
+	if _, err := io.CopyBuffer(p, store.Watch(response.Body, stall), make([]byte, 256<<10)); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}
@@ -138,22 +139,21 @@ func (d download) check(p *part) error {
 	return nil
 }
 
-// rangeStart returns the first offset in the Content-Range header, or -1.
-func rangeStart(answer *http.Response) int64 {
-	text, _, _ := strings.Cut(strings.TrimPrefix(answer.Header.Get("Content-Range"), "bytes "), "-")
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return -1
-	}
-	return n
-}
-
 // part is a partially downloaded file with its running hash.
 type part struct {
-	*os.File
+	file   *os.File
 	hash   hash.Hash
 	size   int64
 	report func(int64)
+}
+
+// Write appends data to the file. Its errors are permanent.
+func (p *part) Write(data []byte) (int, error) {
+	if _, err := p.file.Write(data); err != nil {
+		return 0, permanent{err}
+	}
+	p.advance(int64(len(data)))
+	return p.hash.Write(data)
 }
 
 func (p *part) advance(n int64) {
@@ -164,25 +164,6 @@ func (p *part) advance(n int64) {
 func (p *part) restart() error {
 	p.advance(-p.size)
 	p.hash.Reset()
-	_, err := p.Seek(0, io.SeekStart)
-	return errors.Join(err, p.Truncate(0))
-}
-
-// appendFrom appends all of r. Write errors are permanent.
-func (p *part) appendFrom(r io.Reader, moved func()) error {
-	for buffer := make([]byte, 256<<10); ; {
-		n, err := r.Read(buffer)
-		moved()
-		if _, err := p.Write(buffer[:n]); err != nil {
-			return permanent{err}
-		}
-		p.hash.Write(buffer[:n])
-		p.advance(int64(n))
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
+	_, err := p.file.Seek(0, io.SeekStart)
+	return errors.Join(err, p.file.Truncate(0))
 }

@@ -1,18 +1,17 @@
 // Package mirror gathers the files that a cluster's nodes fetch from the store: programs from their upstream projects, and container
 // images from registries. It fills a directory that `rekindle publish` uploads.
 //
-// A run lists what the roles need (want.go, catalog.go), resolves locations and checksums (lookup.go), then downloads (gather.go).
+// A run lists what the roles need (requirements.go, catalog.go), resolves locations and checksums (lookup.go), then downloads
+// (gather.go).
 package mirror
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
@@ -63,31 +62,31 @@ type item struct {
 // Mirror holds the state of one run.
 type Mirror struct {
 	*Options
-	Config  *config.Config // loaded from cluster.yaml
-	Notices []string       // notes on the result, for the operator
-	lock    *Lock
-	items   []*item
-	web     *web
+	Config   *config.Config // loaded from cluster.yaml
+	Notices  []string       // notes on the result, for the operator
+	lock     *Lock
+	items    []*item
+	upstream *upstream
 }
 
 // ErrUnavailable means that some items are not available. Each item carries its own error.
-var ErrUnavailable = errors.New("not everything is there")
+var ErrUnavailable = errors.New("some files are not available")
 
 // New reads the directory and determines what its roles need. It makes no network requests.
 func New(o Options) (*Mirror, error) {
 	m := &Mirror{Options: &o}
 	var err error
-	if m.web, err = o.web(); err != nil {
+	if m.upstream, err = o.upstream(); err != nil {
 		return nil, err
 	}
-	asked, problems := config.Load(o.Layers...)
+	cfg, problems := config.Load(o.Layers...)
 	if err := append(o.Problems, problems...).Err(); err != nil {
 		return nil, err
 	}
-	if asked.Kubernetes.Version == "" {
-		return nil, errors.New("cluster.yaml does not say which Kubernetes: add a line such as `kubernetes: {version: 1.37.3}`")
+	if cfg.Kubernetes.Version == "" {
+		return nil, errors.New("cluster.yaml does not set the Kubernetes version: add a line such as `kubernetes: {version: 1.37.3}`")
 	}
-	m.Config = asked
+	m.Config = cfg
 	if m.lock, err = o.readLock(); err != nil {
 		return nil, err
 	}
@@ -95,7 +94,7 @@ func New(o Options) (*Mirror, error) {
 	if o.Update {
 		before = &Lock{Files: m.lock.Files}
 	}
-	m.items, err = o.want(asked, before)
+	m.items, err = o.requiredItems(cfg, before)
 	return m, err
 }
 
@@ -143,12 +142,3 @@ func (m *Mirror) wants(path string) bool {
 }
 
 func sortedKeys[K ~string, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
-
-// hexOf validates a digest and strips its "sha256:" prefix.
-func hexOf(digest string) (string, error) {
-	sum, ok := strings.CutPrefix(digest, "sha256:")
-	if !ok || len(sum) != 64 || strings.Trim(sum, "0123456789abcdef") != "" {
-		return "", fmt.Errorf("%q is not a SHA-256 digest", digest)
-	}
-	return sum, nil
-}

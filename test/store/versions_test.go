@@ -2,6 +2,8 @@ package store
 
 import (
 	"errors"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -49,6 +51,7 @@ func (p *place) versions(prefix string) (versions, markers int) {
 
 // TestVersions checks that Trace sees delete markers and older versions, and that Remove deletes both without touching other keys.
 func TestVersions(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, versioned)
 	blobs := p.open("p")
 	for _, key := range []string{"b", "b.sum"} {
@@ -93,6 +96,31 @@ func TestVersions(t *testing.T) {
 	}
 }
 
+// TestWithoutVersions checks that Remove and Trace work in a store that lists no versions, or does not implement the listing.
+func TestWithoutVersions(t *testing.T) {
+	p := newPlace(t, plain)
+	empty := func(*http.Request, func() *http.Response) (*http.Response, error) {
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(strings.NewReader("<ListVersionsResult/>"))}, nil
+	}
+	for _, listing := range []fault{empty, failWith(http.StatusNotImplemented, "NotImplemented")} {
+		p.onFakeClock(t, func(t *testing.T, i *interceptor) {
+			i.fault = on("ListObjectVersions", listing)
+			blobs := i.open()
+			if _, err := blobs.Upload(t.Context(), "b", storetest.Noise(1, small)); err != nil {
+				t.Fatal(err)
+			}
+			for _, exists := range []bool{true, false} {
+				if trace, err := blobs.Trace(t.Context(), ""); err != nil || trace != exists {
+					t.Errorf("trace %t, want %t, error %v", trace, exists, err)
+				}
+				if err := blobs.Remove(t.Context(), "b"); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+}
+
 // TestObjectLock checks that a locked version keeps its data, even under a delete marker.
 func TestObjectLock(t *testing.T) {
 	p := newPlace(t, locking)
@@ -133,6 +161,7 @@ func TestObjectLock(t *testing.T) {
 
 // TestPermissions checks that errors name the missing permission, and that a denial is never mistaken for an empty store.
 func TestPermissions(t *testing.T) {
+	skipIfShort(t)
 	p := newPlace(t, versioned)
 	p.upload(p.open("p"), "b", 1, small)
 	few := p.role("p", "s3:GetObject", "s3:PutObject")

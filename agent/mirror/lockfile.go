@@ -19,7 +19,7 @@ import (
 // lockVersion is the version of the lock file format.
 const lockVersion = 1
 
-const lockHead = "# What `rekindle mirror` gathered, and from where. Keep this file with cluster.yaml: the next run then takes the same again.\n"
+const lockHeader = "# What `rekindle mirror` gathered, and from where. Keep this file with cluster.yaml: the next run then takes the same again.\n"
 
 // Lock records what earlier runs gathered. It pins versions and digests unless Options.Update is set.
 type Lock struct {
@@ -49,7 +49,7 @@ func (o *Options) readLock() (*Lock, error) {
 		err = l.check()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; take it from your version control, or delete it to look up versions and checksums again", o.lockPath(), err)
+		return nil, fmt.Errorf("%s: %w; restore it from version control, or delete it to look up versions and checksums again", o.lockPath(), err)
 	}
 	return l, nil
 }
@@ -60,8 +60,8 @@ func (l *Lock) check() error {
 		if !filepath.IsLocal(filepath.FromSlash(i.Path)) {
 			return fmt.Errorf("path %q is not below the directory", i.Path)
 		}
-		if _, err := hexOf(i.Digest); err != nil {
-			return fmt.Errorf("%s: %w", i.Path, err)
+		if sum, ok := strings.CutPrefix(i.Digest, "sha256:"); !ok || !assets.IsDigest(sum) {
+			return fmt.Errorf("%s: %q is not a SHA-256 digest", i.Path, i.Digest)
 		}
 	}
 	return nil
@@ -73,7 +73,7 @@ func (o *Options) writeLock(l *Lock) error {
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(o.lockPath(), append([]byte(lockHead), text...), 0o644)
+	return renameio.WriteFile(o.lockPath(), append([]byte(lockHeader), text...), 0o644)
 }
 
 func (l *Lock) find(path string) *Item {
