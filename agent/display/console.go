@@ -1,7 +1,6 @@
-package status
+package display
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +11,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"rekindle/agent/human"
 	"rekindle/agent/progress"
+	"rekindle/agent/status"
 )
 
 const (
@@ -29,11 +30,10 @@ type Console struct {
 }
 
 // ConsoleReady returns the line for a successful boot: the node, the total time, and the top-level steps of tl, which may be nil.
-func ConsoleReady(s *Status, tl *progress.Timeline) string {
-	took := time.Duration(s.Boot.Seconds * float64(time.Second))
-	line := "rekindle: READY " + nodeTitle(s.Identity) + " in " + Duration(took)
+func ConsoleReady(s *status.Status, tl *progress.Timeline) string {
+	line := "rekindle: READY " + s.Identity.Title() + " in " + human.Seconds(s.Boot.Seconds)
 	if tl == nil {
-		return truncate(line, consoleLimit-1)
+		return human.Truncate(line, consoleLimit-1)
 	}
 	steps := slices.Clone(tl.Snapshot().Root.Steps)
 	steps = slices.DeleteFunc(steps, func(s *progress.Span) bool { return s.End.IsZero() })
@@ -41,9 +41,9 @@ func ConsoleReady(s *Status, tl *progress.Timeline) string {
 		var parts []string
 		shortest := 0
 		for i, step := range steps {
-			part := oneLine(step.Name) + " " + Duration(step.End.Sub(step.Start))
+			part := human.OneLine(step.Name) + " " + human.Duration(step.End.Sub(step.Start))
 			if n := step.Total(); n >= 1<<20 {
-				part += " (" + Bytes(n) + ")"
+				part += " (" + human.Bytes(n) + ")"
 			}
 			parts = append(parts, part)
 			if step.End.Sub(step.Start) < steps[shortest].End.Sub(steps[shortest].Start) {
@@ -55,53 +55,34 @@ func ConsoleReady(s *Status, tl *progress.Timeline) string {
 		}
 		steps = slices.Delete(steps, shortest, shortest+1)
 	}
-	return truncate(line, consoleLimit-1)
+	return human.Truncate(line, consoleLimit-1)
 }
 
 // ConsoleFailed returns the line for a failed boot, with the cause and the hint. A long error is shortened in the middle to leave room
 // for the hint.
-func ConsoleFailed(s *Status, took time.Duration) string { return consoleProblem("FAILED", s, took) }
+func ConsoleFailed(s *status.Status, took time.Duration) string {
+	return consoleProblem("FAILED", s, took)
+}
 
 // ConsoleNotReady returns the line for a node that has booted but is not ready in Kubernetes.
-func ConsoleNotReady(s *Status, took time.Duration) string {
+func ConsoleNotReady(s *status.Status, took time.Duration) string {
 	return consoleProblem("NOT READY", s, took)
 }
 
-func consoleProblem(word string, s *Status, took time.Duration) string {
-	head := fmt.Sprintf("rekindle: %s %s after %s: ", word, oneLine(string(s.Reason)), Duration(took))
+func consoleProblem(word string, s *status.Status, took time.Duration) string {
+	head := fmt.Sprintf("rekindle: %s %s after %s: ", word, human.OneLine(string(s.Reason)), human.Duration(took))
 	tail := ""
 	if s.Hint != "" {
-		tail = ". What to do: " + truncate(oneLine(s.Hint), hintLimit)
+		tail = ". What to do: " + human.Truncate(human.OneLine(s.Hint), hintLimit)
 	}
-	message := strings.TrimRight(oneLine(s.Message), ".")
+	message := strings.TrimRight(human.OneLine(s.Message), ".")
 	for n := utf8.RuneCountInString(message); len(head+message+tail) > consoleLimit-1 && n > 4; n-- {
-		message = shorten(message, n, "...")
+		message = human.Shorten(message, n, "...")
 	}
 	if message == "" {
 		head = strings.TrimSuffix(head, ": ")
 	}
-	return truncate(head+message+tail, consoleLimit-1)
-}
-
-// nodeTitle formats a node's identity for a headline.
-func nodeTitle(id Identity) string {
-	place := list(id.Cluster, id.Zone)
-	return oneLine(cmp.Or(join(" ", id.Role, id.Instance), "node") + when(place != "", " ("+place+")"))
-}
-
-// truncate cuts s to at most limit bytes, at a character boundary.
-func truncate(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	s = s[:limit-3]
-	for len(s) > 0 {
-		if r, size := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || size > 1 {
-			break
-		}
-		s = s[:len(s)-1]
-	}
-	return s + "..."
+	return human.Truncate(head+message+tail, consoleLimit-1)
 }
 
 // Write writes one line to the console and to Also. It waits at most consoleTimeout, so that a blocked console (flow control, a paused

@@ -1,4 +1,4 @@
-package status
+package display
 
 import (
 	"bytes"
@@ -12,11 +12,29 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
+	"rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
 
-func readyStatus() *Status {
-	return &Status{State: StateReady, Reason: reasons.Ready, Identity: masterID, Boot: Boot{Started: bootStart, Seconds: 4.207}}
+func readyStatus() *status.Status {
+	return &status.Status{State: status.StateReady, Reason: reasons.Ready, Identity: statustest.MasterID, Boot: status.Boot{Started: statustest.BootStart, Seconds: 4.207}}
+}
+
+// step returns a finished step. Times are in milliseconds since the start of the boot.
+func step(name string, from, to float64, bytes int64) *progress.Span {
+	return &progress.Span{Name: name, Start: statustest.At(from / 1000), End: statustest.At(to / 1000), Bytes: bytes}
+}
+
+func masterBoot() *progress.Timeline {
+	root, assets := step("boot", 0, 4_207, 0), step("assets", 95, 2_655, 0)
+	assets.Steps = []*progress.Span{step("images", 96, 2_640, 600<<20), step("bin", 97, 702, 448<<20)}
+	root.Steps = []*progress.Span{
+		step("imds", 4, 31, 0), step("config", 31, 58, 3_412), step("store manifest", 58, 94, 41_700), assets,
+		step("etcd main", 95, 3_020, 212<<20), step("files", 3_020, 3_061, 0), step("units", 3_061, 4_205, 0),
+	}
+	return &progress.Timeline{Root: root}
 }
 
 func TestConsoleReady(t *testing.T) {
@@ -25,13 +43,13 @@ func TestConsoleReady(t *testing.T) {
 	if got := ConsoleReady(readyStatus(), masterBoot()); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if got := ConsoleReady(&Status{}, nil); got != "rekindle: READY node in 0 ms" {
+	if got := ConsoleReady(&status.Status{}, nil); got != "rekindle: READY node in 0 ms" {
 		t.Errorf("with nothing known: %s", got)
 	}
 	// With too many steps, the shortest are dropped first.
 	tl := masterBoot()
 	for i := range 60 {
-		tl.Root.Steps = append(tl.Root.Steps, span("tiny", 4000, 4000+float64(i)/10).Span)
+		tl.Root.Steps = append(tl.Root.Steps, step("tiny", 4000, 4000+float64(i)/10, 0))
 	}
 	got := ConsoleReady(readyStatus(), tl)
 	if len(got) >= consoleLimit || !strings.Contains(got, "units 1.14 s") || strings.Contains(got, "tiny 0.1 ms") {
@@ -40,8 +58,8 @@ func TestConsoleReady(t *testing.T) {
 }
 
 func TestConsoleFailed(t *testing.T) {
-	s := &Status{
-		State: StateFailed, Reason: reasons.AssetCorrupt, Message: "object bin/kubelet:\n chunk 3:\x1b[2J sha256 mismatch",
+	s := &status.Status{
+		State: status.StateFailed, Reason: reasons.AssetCorrupt, Message: "object bin/kubelet:\n chunk 3:\x1b[2J sha256 mismatch",
 		Hint: "publish again",
 	}
 	want := "rekindle: FAILED AssetCorrupt after 41.2 s: object bin/kubelet: chunk 3:[2J sha256 mismatch. What to do: publish again"

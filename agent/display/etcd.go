@@ -1,4 +1,4 @@
-package status
+package display
 
 import (
 	"cmp"
@@ -6,15 +6,23 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"rekindle/agent/human"
+	"rekindle/agent/status"
 )
 
 // textColumns is the width of a field's text on a 100-column terminal, where names take 12.
 const textColumns = 100 - 12
 
+// Values from package etcd that this package interprets.
+const (
+	etcdBusy   = "busy" // the data is in use by etcd
+	rowRunning = "running"
+)
+
 // etcd prints one cluster's section: one value per line, then a table of the members.
-func (p *page) etcd(e *Etcd) {
-	fmt.Fprintf(p, "\n%s\n", p.paint("1", "ETCD "+oneLine(e.Cluster)))
+func (p *page) etcd(e *status.Etcd) {
+	fmt.Fprintf(p, "\n%s\n", p.paint("1", "ETCD "+human.OneLine(e.Cluster)))
 	p.fields(textColumns, func(line field) {
 		p.etcdMember(e, line)
 		if e.Leads {
@@ -28,13 +36,13 @@ func (p *page) etcd(e *Etcd) {
 				from = "backup " + b.Backup
 			}
 			line("built", fmt.Sprintf("generation %d from %s, revision %d, in %s, %s ago", b.Generation, from, b.Revision,
-				Duration(inSeconds(b.Seconds)), p.longAge(b.At)))
+				human.Seconds(b.Seconds), p.longAge(b.At)))
 			for _, warning := range b.Warnings {
 				line("built", warning)
 			}
 		}
 		for _, a := range e.Aside {
-			line("aside", fmt.Sprintf("%s (%s, %s ago)", a.Path, Bytes(a.Bytes), p.longAge(a.Since)))
+			line("aside", fmt.Sprintf("%s (%s, %s ago)", a.Path, human.Bytes(a.Bytes), p.longAge(a.Since)))
 			line("aside", a.Why)
 		}
 	})
@@ -42,7 +50,7 @@ func (p *page) etcd(e *Etcd) {
 }
 
 // etcdMember prints the state of this node's member and the reason for it.
-func (p *page) etcdMember(e *Etcd, line field) {
+func (p *page) etcdMember(e *status.Etcd, line field) {
 	l := e.Lineage
 	switch {
 	case l == nil:
@@ -51,22 +59,22 @@ func (p *page) etcdMember(e *Etcd, line field) {
 		line("lineage", "UNKNOWN: "+l.Unknown)
 	default:
 		line("lineage", fmt.Sprintf("%s, generation %d, %s, written last by %s", l.UID, l.Generation, l.State, l.Holder))
-		line("lineage", when(l.Unknown != "", "NOT READ ANY MORE: "+l.Unknown))
+		line("lineage", human.When(l.Unknown != "", "NOT READ ANY MORE: "+l.Unknown))
 		line("change", l.Change)
 	}
 	role := ""
-	if own := e.own(); own != nil {
-		role = own.role()
+	if own := e.LocalMember(); own != nil {
+		role = own.Role()
 	}
 	data := cmp.Or(e.Data, "not looked at yet")
 	if data == etcdBusy {
 		data = "in use by etcd"
 	}
-	line("member", list(cmp.Or(e.Member, "none yet"), role, when(e.Leads, "leads for "+p.longAge(e.Led)), "data "+data))
+	line("member", human.List(cmp.Or(e.Member, "none yet"), role, human.When(e.Leads, "leads for "+p.longAge(e.Led)), "data "+data))
 	if e.Row == "" {
 		return
 	}
-	line("decision", list(when(e.Waits(), strings.ToUpper(e.Verdict)), e.Row, "for "+p.longAge(e.Decided)))
+	line("decision", human.List(human.When(e.Waits(), strings.ToUpper(e.Verdict)), e.Row, "for "+p.longAge(e.Decided)))
 	if e.Row != rowRunning {
 		line("decision", e.Why)
 		line("decision", formatHint(e.Hint))
@@ -74,21 +82,21 @@ func (p *page) etcdMember(e *Etcd, line field) {
 }
 
 // etcdStored prints the leader-only fields: how much of the data is backed up, and whether it is intact.
-func (p *page) etcdStored(e *Etcd, line field) {
+func (p *page) etcdStored(e *status.Etcd, line field) {
 	line("alarms", strings.Join(e.Alarms, "; "))
-	line("compared", when(e.Equal != "", fmt.Sprintf("%s, %s ago", e.Equal, p.longAge(e.Compared))))
+	line("compared", human.When(e.Equal != "", fmt.Sprintf("%s, %s ago", e.Equal, p.longAge(e.Compared))))
 	if b := e.Backup; b == nil {
 		line("backup", "none are taken: etcd.backup.disabled is set")
 	} else {
-		line("backup", b.summary(p))
-		line("backup", when(b.Failed != "", fmt.Sprintf("FAILED %s ago: %s", p.longAge(b.FailedAt), b.Failed)))
+		line("backup", p.backupSummary(b))
+		line("backup", human.When(b.Failed != "", fmt.Sprintf("FAILED %s ago: %s", p.longAge(b.FailedAt), b.Failed)))
 	}
-	line("at risk", e.risk(p))
+	line("at risk", p.risk(e))
 	if d := e.Delta; d != nil {
-		line("at risk", when(d.Failed != "", fmt.Sprintf("FAILED, with %s held back: %s", Bytes(int64(d.Held)), d.Failed)))
+		line("at risk", human.When(d.Failed != "", fmt.Sprintf("FAILED, with %s held back: %s", human.Bytes(int64(d.Held)), d.Failed)))
 	}
 	if d := e.Drill; d != nil {
-		came := fmt.Sprintf("restored to revision %d in %s", d.Revision, Duration(inSeconds(d.Seconds)))
+		came := fmt.Sprintf("restored to revision %d in %s", d.Revision, human.Seconds(d.Seconds))
 		if d.Failed != "" {
 			came = "FAILED: " + d.Failed
 		}
@@ -96,8 +104,8 @@ func (p *page) etcdStored(e *Etcd, line field) {
 	}
 }
 
-// summary returns a line such as "3/20260314T092653Z-48213, 4 min 10 s ago, revision 48213, 312 MiB (41 MiB stored), 37 kept".
-func (b *EtcdBackup) summary(p *page) string {
+// backupSummary returns a line such as "3/20260314T092653Z-48213, 4 min 10 s ago, revision 48213, 312 MiB (41 MiB stored), 37 kept".
+func (p *page) backupSummary(b *status.EtcdBackup) string {
 	switch {
 	case b.ID == "" && b.Failed == "":
 		return "none of this generation is known yet"
@@ -105,13 +113,13 @@ func (b *EtcdBackup) summary(p *page) string {
 		return "NONE of this generation is known"
 	}
 	return fmt.Sprintf("%s, %s ago, revision %d, %s (%s stored), %d kept",
-		b.ID, p.longAge(b.Taken), b.Revision, Bytes(b.Size), Bytes(b.Stored), b.Count)
+		b.ID, p.longAge(b.Taken), b.Revision, human.Bytes(b.Size), human.Bytes(b.Stored), b.Count)
 }
 
 // risk describes the data that would be lost if all masters were lost now.
-func (e *Etcd) risk(p *page) string {
+func (p *page) risk(e *status.Etcd) string {
 	const lost = ", if all masters were lost now"
-	stored := e.stored()
+	stored := e.StoredUntil()
 	switch {
 	case e.Backup == nil || stored.IsZero() && e.Backup.Failed == "":
 		return "" // nothing is known yet
@@ -127,11 +135,11 @@ func (e *Etcd) risk(p *page) string {
 
 // etcdMembers prints a table of the members, followed by their problems. Size and health columns appear only on the leader's node. The
 // instance column appears only if a member's name differs from its instance.
-func (p *page) etcdMembers(e *Etcd) {
+func (p *page) etcdMembers(e *status.Etcd) {
 	if len(e.Members) == 0 {
 		return
 	}
-	moved := slices.ContainsFunc(e.Members, func(m EtcdMember) bool { return m.Instance != m.Name })
+	moved := slices.ContainsFunc(e.Members, func(m status.EtcdMember) bool { return m.Instance != m.Name })
 	p.table(func(w io.Writer) {
 		row := func(name, instance, role string, asked ...string) {
 			cells := []string{"  " + name}
@@ -147,14 +155,14 @@ func (p *page) etcdMembers(e *Etcd) {
 		row("MEMBER", "INSTANCE", "ROLE", "DATABASE", "IN USE", "QUOTA", "HEALTH")
 		for i := range e.Members {
 			m := &e.Members[i]
-			row(oneLine(m.Name), oneLine(m.Instance), m.role(), append(m.sizes(), m.health())...)
+			row(human.OneLine(m.Name), human.OneLine(m.Instance), m.Role(), append(memberSizes(m), memberHealth(m))...)
 		}
 	})
 	for _, m := range e.Members {
 		if m.Lost != "" {
 			p.note(m.Name + " is lost for good, says " + m.Lost)
 		}
-		if m.Health != "" && !m.ok() {
+		if m.Health != "" && !m.Healthy() {
 			p.note(m.Name + ": " + m.Health)
 		}
 	}
@@ -162,33 +170,31 @@ func (p *page) etcdMembers(e *Etcd) {
 
 // note prints a separate line below a table.
 func (p *page) note(text string) {
-	for _, part := range wrap(oneLine(text), textColumns, runes) {
+	for _, part := range human.Wrap(human.OneLine(text), textColumns, human.Runes) {
 		fmt.Fprintf(p, "  %s\n", part)
 	}
 }
 
-func runes(s string) float64 { return float64(utf8.RuneCountInString(s)) }
-
-func (m *EtcdMember) health() string {
+func memberHealth(m *status.EtcdMember) string {
 	switch {
 	case m.Lost != "":
 		return "lost"
 	case m.Health == "":
 		return "not asked yet"
-	case m.ok():
+	case m.Healthy():
 		return m.Health
 	}
 	return "NOT OK"
 }
 
-// sizes returns the cells for database size, bytes in use and quota usage.
-func (m *EtcdMember) sizes() []string {
+// memberSizes returns the cells for database size, bytes in use and quota usage.
+func memberSizes(m *status.EtcdMember) []string {
 	if m.DBSize == 0 {
 		return []string{"", "", ""}
 	}
 	quota := "none"
 	if m.Quota > 0 {
-		quota = fmt.Sprintf("%d %% of %s", m.DBSize*100/m.Quota, Bytes(m.Quota))
+		quota = fmt.Sprintf("%d %% of %s", m.DBSize*100/m.Quota, human.Bytes(m.Quota))
 	}
-	return []string{Bytes(m.DBSize), Bytes(m.InUse), quota}
+	return []string{human.Bytes(m.DBSize), human.Bytes(m.InUse), quota}
 }

@@ -1,4 +1,4 @@
-package status
+package display
 
 import (
 	"cmp"
@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"rekindle/agent/human"
+	"rekindle/agent/status"
 )
 
 // Values from package discovery that this package interprets.
@@ -28,25 +31,25 @@ type PeersView struct {
 	Width         int      // in columns; 0: no limit
 }
 
-// Text writes a table of the nodes and a line of totals. If the table is too wide for the view, the least important columns are omitted
-// and listed below it.
-func (p *Peers) Text(w io.Writer, view PeersView) error {
-	_, err := w.Write(p.text(view, time.Now()))
+// WritePeers writes a table of the nodes and a line of totals. If the table is too wide for the view, the least important columns are
+// omitted and listed below it.
+func WritePeers(w io.Writer, p *status.Peers, view PeersView) error {
+	_, err := w.Write(peersText(p, view, time.Now()))
 	return err
 }
 
-func (p *Peers) text(view PeersView, now time.Time) []byte {
+func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
 	out := &page{color: view.Color, now: now}
-	if p.stale(now) {
+	if p.Stale(now) {
 		fmt.Fprintf(out, "%s  written %s (%s ago): the agent does not say any more who is there; `rekindle status` may say why\n\n",
-			out.paint("1;31", "STALE"), formatTime(p.Written), out.longAge(p.Written))
+			out.paint("1;31", "STALE"), human.Time(p.Written), out.longAge(p.Written))
 	}
 	peers := p.Filter(view.Roles, view.States).Peers
 	slices.SortStableFunc(peers, comparePeers)
 	rows := out.peerTable(p.Self, peers)
 	columns, without := fitColumns(rows, view.Width)
 	for i, row := range rows {
-		gone := i > 0 && peers[i-1].gone()
+		gone := i > 0 && isGone(peers[i-1])
 		var line strings.Builder
 		for n, c := range columns {
 			cell := row[c.at]
@@ -68,7 +71,7 @@ func (p *Peers) text(view PeersView, now time.Time) []byte {
 		fmt.Fprintln(out, text)
 	}
 	fmt.Fprintln(out)
-	out.lines(p.total(len(peers), now), view.Width)
+	out.lines(peerTotals(p, len(peers), now), view.Width)
 	if len(without) > 0 {
 		out.lines("not shown, as the terminal is narrow: "+strings.ToLower(strings.Join(without, ", ")), view.Width)
 	}
@@ -79,16 +82,16 @@ func (p *Peers) text(view PeersView, now time.Time) []byte {
 func (p *page) lines(text string, width int) {
 	lines := []string{text}
 	if width > 0 {
-		lines = wrap(text, float64(width), runes)
+		lines = human.Wrap(text, float64(width), human.Runes)
 	}
 	fmt.Fprintln(p, strings.Join(lines, "\n"))
 }
 
 // comparePeers puts masters first, then orders by role and name. Dead and departed peers come last.
-func comparePeers(a, b Peer) int {
+func comparePeers(a, b status.Peer) int {
 	return cmp.Or(
-		first(!a.gone(), !b.gone()), first(a.Role == roleMaster, b.Role == roleMaster),
-		cmp.Compare(a.Role, b.Role), cmp.Compare(a.name(), b.name()), cmp.Compare(a.Instance, b.Instance),
+		first(!isGone(a), !isGone(b)), first(a.Role == roleMaster, b.Role == roleMaster),
+		cmp.Compare(a.Role, b.Role), cmp.Compare(peerName(a), peerName(b)), cmp.Compare(a.Instance, b.Instance),
 	)
 }
 
@@ -102,39 +105,39 @@ func first(a, b bool) int {
 	return 1
 }
 
-func (p Peer) gone() bool   { return p.State == peerDead || p.State == peerLeft }
-func (p Peer) name() string { return cmp.Or(p.Node, p.Instance) }
+func isGone(p status.Peer) bool     { return p.State == peerDead || p.State == peerLeft }
+func peerName(p status.Peer) string { return cmp.Or(p.Node, p.Instance) }
 
-// total returns a line such as "1,204 nodes, 3 of them masters; 1 suspect; 2 dead in the last 10 minutes".
-func (p *Peers) total(shown int, now time.Time) string {
+// peerTotals returns a line such as "1,204 nodes, 3 of them masters; 1 suspect; 2 dead in the last 10 minutes".
+func peerTotals(p *status.Peers, shown int, now time.Time) string {
 	living, masters := 0, 0
 	states := map[string]int{}
 	for _, peer := range p.Peers {
-		if !peer.gone() {
+		if !isGone(peer) {
 			living++
 			if peer.API != "" {
 				masters++
 			}
 		}
-		if !peer.gone() || now.Sub(peer.Since) <= deadPeerWindow {
+		if !isGone(peer) || now.Sub(peer.Since) <= deadPeerWindow {
 			states[peer.State]++
 		}
 	}
-	text := count(living, "node", "nodes") + ", " + ofMasters(masters)
+	text := human.Count(living, "node", "nodes") + ", " + ofMasters(masters)
 	if n := states[peerSuspect]; n > 0 {
-		text += "; " + thousands(n) + " suspect"
+		text += "; " + human.Thousands(n) + " suspect"
 	}
 	var gone []string
 	for _, state := range []string{peerDead, peerLeft} {
 		if n := states[state]; n > 0 {
-			gone = append(gone, thousands(n)+" "+state)
+			gone = append(gone, human.Thousands(n)+" "+state)
 		}
 	}
 	if len(gone) > 0 {
 		text += "; " + strings.Join(gone, " and ") + " in the last 10 minutes"
 	}
 	if shown < len(p.Peers) {
-		text += fmt.Sprintf(" (%s of %s shown)", thousands(shown), thousands(len(p.Peers)))
+		text += fmt.Sprintf(" (%s of %s shown)", human.Thousands(shown), human.Thousands(len(p.Peers)))
 	}
 	return text
 }
@@ -162,13 +165,13 @@ var peerColumns = []column{
 var peerColours = map[string]string{peerSuspect: "33", "healthy": "32", "starting": "33", "leaving": "33", "unhealthy": "31"}
 
 // peerTable returns the headings and each peer's cells, in the order of peerColumns.
-func (p *page) peerTable(self string, peers []Peer) [][]string {
+func (p *page) peerTable(self string, peers []status.Peer) [][]string {
 	rows := [][]string{nil}
 	for _, c := range peerColumns {
 		rows[0] = append(rows[0], c.heading)
 	}
 	// Show node names only if some differ from the instance IDs.
-	named := slices.ContainsFunc(peers, func(peer Peer) bool { return peer.Node != "" && peer.Node != peer.Instance })
+	named := slices.ContainsFunc(peers, func(peer status.Peer) bool { return peer.Node != "" && peer.Node != peer.Instance })
 	for _, peer := range peers {
 		found := strings.Trim(peer.Mode+", "+peer.Through, ", ")
 		if peer.Instance == self {
@@ -178,13 +181,13 @@ func (p *page) peerTable(self string, peers []Peer) [][]string {
 		if more := len(peer.Pods) - 1; more > 1 {
 			pods = fmt.Sprintf("%s+%d", peer.Pods[0], more)
 		}
-		there := !peer.gone() // the last health report of a departed node is stale
+		there := !isGone(peer) // the last health report of a departed node is stale
 		row := []string{
-			peer.Instance, when(named, peer.Node), peer.Role, peer.Zone, strings.Join(peer.Addresses[:min(1, len(peer.Addresses))], ""),
-			peer.State, when(!peer.Since.IsZero(), p.longAge(peer.Since)), when(there, peer.API), when(there, peer.Etcd), found, pods,
+			peer.Instance, human.When(named, peer.Node), peer.Role, peer.Zone, strings.Join(peer.Addresses[:min(1, len(peer.Addresses))], ""),
+			peer.State, human.When(!peer.Since.IsZero(), p.longAge(peer.Since)), human.When(there, peer.API), human.When(there, peer.Etcd), found, pods,
 		}
 		for i, cell := range row {
-			row[i] = cmp.Or(shorten(oneLine(cell), cellLimit, "…"), noCell)
+			row[i] = cmp.Or(human.Shorten(human.OneLine(cell), cellLimit, "…"), noCell)
 		}
 		rows = append(rows, row)
 	}

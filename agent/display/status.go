@@ -1,37 +1,31 @@
-package status
+// Package display formats a node's status for people: the output of `rekindle status`, and the console line at the end of a boot.
+package display
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"math"
 	"strings"
-	"text/tabwriter"
 	"time"
 
+	"rekindle/agent/human"
 	"rekindle/agent/reasons"
+	"rekindle/agent/status"
 )
 
 const changedInText = 8 // paths and units of the last apply that the table names
 
-// Text writes the status in human-readable form. Set color for terminals.
-func (s *Status) Text(w io.Writer, color bool) error {
-	_, err := w.Write(s.text(color, time.Now()))
+// WriteStatus writes s in human-readable form. Set color for terminals.
+func WriteStatus(w io.Writer, s *status.Status, color bool) error {
+	_, err := w.Write(statusText(s, color, time.Now()))
 	return err
 }
 
-// page buffers the text output.
-type page struct {
-	bytes.Buffer
-	color bool
-	now   time.Time
-}
-
-func (s *Status) text(color bool, now time.Time) []byte {
+func statusText(s *status.Status, color bool, now time.Time) []byte {
 	p := &page{color: color, now: now}
-	s.headline(p)
+	p.headline(s)
 	fmt.Fprintln(p)
-	p.fields(math.Inf(1), func(line field) { s.facts(p, line) })
+	p.fields(math.Inf(1), func(line field) { p.overview(s, line) })
 	p.section("WAITING FOR", len(s.Waits), func(w io.Writer) {
 		for _, wait := range s.Waits {
 			left := p.span(wait.Deadline.Sub(now)) + " left"
@@ -41,8 +35,8 @@ func (s *Status) text(color bool, now time.Time) []byte {
 			case wait.Deadline.Before(now):
 				left = "overdue"
 			}
-			last := when(wait.Last != "", "last: "+oneLine(wait.Last))
-			fmt.Fprintf(w, "  %s\t%s\tfor %s\t%s\t%s\n", oneLine(wait.Name), oneLine(wait.For), p.age(wait.Since), left, last)
+			last := human.When(wait.Last != "", "last: "+human.OneLine(wait.Last))
+			fmt.Fprintf(w, "  %s\t%s\tfor %s\t%s\t%s\n", human.OneLine(wait.Name), human.OneLine(wait.For), p.age(wait.Since), left, last)
 		}
 	})
 	if s.Discovery != nil {
@@ -51,92 +45,92 @@ func (s *Status) text(color bool, now time.Time) []byte {
 	for i := range s.Etcd {
 		p.etcd(&s.Etcd[i])
 	}
-	s.addons(p)
+	p.failedAddons(s)
 	p.section("UNITS", len(s.Units), func(w io.Writer) {
 		for _, unit := range s.Units {
-			since := when(!unit.Since.IsZero(), "for "+p.age(unit.Since))
-			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", p.unit(unit.State), oneLine(unit.Name), since, oneLine(unit.Message))
+			since := human.When(!unit.Since.IsZero(), "for "+p.age(unit.Since))
+			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", p.unit(unit.State), human.OneLine(unit.Name), since, human.OneLine(unit.Message))
 		}
 	})
 	p.section("WARNINGS", len(s.Warnings), func(w io.Writer) {
 		for _, warning := range s.Warnings {
-			fmt.Fprintf(w, "  %s: %s\n", p.paint("33", oneLine(string(warning.Reason))), oneLine(warning.Message))
+			fmt.Fprintf(w, "  %s: %s\n", p.paint("33", human.OneLine(string(warning.Reason))), human.OneLine(warning.Message))
 			if warning.Hint != "" {
-				fmt.Fprintf(w, "    what to do: %s\n", oneLine(warning.Hint))
+				fmt.Fprintf(w, "    what to do: %s\n", human.OneLine(warning.Hint))
 			}
 		}
 	})
 	return p.Bytes()
 }
 
-func (s *Status) headline(p *page) {
-	paint := map[State]string{StateReady: "1;32", StateBooting: "1;36", StateDegraded: "1;33", StateFailed: "1;31"}
-	head := p.paint(paint[s.State], strings.ToUpper(oneLine(string(s.State)))) + "  " + nodeTitle(s.Identity)
+func (p *page) headline(s *status.Status) {
+	paint := map[status.State]string{status.StateReady: "1;32", status.StateBooting: "1;36", status.StateDegraded: "1;33", status.StateFailed: "1;31"}
+	head := p.paint(paint[s.State], strings.ToUpper(human.OneLine(string(s.State)))) + "  " + s.Identity.Title()
 	if s.Stale != nil {
-		head = p.paint("1;31", "STALE") + "  was " + oneLine(string(s.State)) + "  " + nodeTitle(s.Identity)
+		head = p.paint("1;31", "STALE") + "  was " + human.OneLine(string(s.State)) + "  " + s.Identity.Title()
 	}
-	fmt.Fprintf(p, "%s  since %s (%s)\n", head, formatTime(s.Since), p.age(s.Since))
+	fmt.Fprintf(p, "%s  since %s (%s)\n", head, human.Time(s.Since), p.age(s.Since))
 	if s.Stale != nil {
 		p.reason(s.Stale.Reason, s.Stale.Message, s.Stale.Hint)
 	}
-	if s.State != StateReady {
+	if s.State != status.StateReady {
 		p.reason(s.Reason, s.Message, s.Hint)
 	}
 }
 
 func (p *page) reason(reason reasons.Reason, message, hint string) {
-	fmt.Fprintf(p, "  %s%s\n", oneLine(string(reason)), when(message != "", ": "+oneLine(message)))
+	fmt.Fprintf(p, "  %s%s\n", human.OneLine(string(reason)), human.When(message != "", ": "+human.OneLine(message)))
 	if hint != "" {
-		fmt.Fprintf(p, "  %s %s\n", p.paint("1", "what to do:"), oneLine(hint))
+		fmt.Fprintf(p, "  %s %s\n", p.paint("1", "what to do:"), human.OneLine(hint))
 	}
 }
 
-// facts prints the single-value lines.
-func (s *Status) facts(p *page, line field) {
-	line("node", list(s.Identity.Node, s.Identity.Region, s.Identity.Partition))
+// overview prints the single-value lines.
+func (p *page) overview(s *status.Status, line field) {
+	line("node", human.List(s.Identity.Node, s.Identity.Region, s.Identity.Partition))
 	if n := s.Node; n != nil {
-		line("kubernetes", n.summary(p))
+		line("kubernetes", p.nodeSummary(n))
 		line("kubernetes", formatHint(n.Hint))
 	}
-	line("agent", list("rekindle "+s.Agent.Version, s.Agent.state(), "started "+formatTime(s.Agent.Started)))
+	line("agent", human.List("rekindle "+s.Agent.Version, agentState(s.Agent), "started "+human.Time(s.Agent.Started)))
 	if s.Boot.Ready.IsZero() {
-		line("boot", list("began "+formatTime(s.Boot.Started), "not ready yet"))
+		line("boot", human.List("began "+human.Time(s.Boot.Started), "not ready yet"))
 	} else {
-		line("boot", list("ready after "+Duration(inSeconds(s.Boot.Seconds)), "at "+formatTime(s.Boot.Ready)))
+		line("boot", human.List("ready after "+human.Seconds(s.Boot.Seconds), "at "+human.Time(s.Boot.Ready)))
 	}
 	for _, source := range s.Boot.Sources {
 		line("config", source.Layer+": "+source.From)
 	}
-	line("assets", s.Assets.summary())
+	line("assets", assetsSummary(s.Assets))
 	for _, mirror := range s.Assets.Mirrors {
 		line("assets", "also "+mirror)
 	}
 	if a := s.Apply; !a.At.IsZero() {
-		line("applied", fmt.Sprintf("%s, %s in %s", formatTime(a.At), count(a.Changes, "change", "changes"), Duration(inSeconds(a.Seconds))))
+		line("applied", fmt.Sprintf("%s, %s in %s", human.Time(a.At), human.Count(a.Changes, "change", "changes"), human.Seconds(a.Seconds)))
 		for _, changed := range a.Changed[:min(len(a.Changed), changedInText)] {
 			line("applied", changed)
 		}
-		line("applied", when(a.Changes > changedInText, fmt.Sprintf("and %d more", a.Changes-changedInText)))
+		line("applied", human.When(a.Changes > changedInText, fmt.Sprintf("and %d more", a.Changes-changedInText)))
 	}
 	for _, authority := range s.Authorities {
-		line("authorities", authority.summary())
+		line("authorities", authoritySummary(authority))
 	}
-	line("certificates", certificateSummary(s.Certificates, p))
-	line("join server", s.Join.summary(p))
+	line("certificates", p.certificateSummary(s.Certificates))
+	line("join server", p.joinSummary(s.Join))
 	if n := s.Network; n != nil {
-		line("pod network", list(n.Mode, strings.Join(n.Pods, " "), n.Config))
+		line("pod network", human.List(n.Mode, strings.Join(n.Pods, " "), n.Config))
 	}
-	line("add-ons", s.addonSummary())
+	line("add-ons", addonSummary(s))
 }
 
-func (a Agent) state() string {
+func agentState(a status.Agent) string {
 	if a.Stopped.IsZero() {
 		return fmt.Sprintf("pid %d", a.PID)
 	}
-	return "ended " + formatTime(a.Stopped) + when(a.Once, " as it was told to")
+	return "ended " + human.Time(a.Stopped) + human.When(a.Once, " as it was told to")
 }
 
-func (a Assets) summary() string {
+func assetsSummary(a status.Assets) string {
 	if a.Source == "" {
 		return ""
 	}
@@ -147,45 +141,8 @@ func (a Assets) summary() string {
 	case a.Signed:
 		trust = "signed"
 	}
-	return list(a.Source, trust, when(a.Stale, "manifest from the cache"), fmt.Sprintf("%d objects", a.Objects), Bytes(a.Bytes),
-		Bytes(a.Fetched)+" fetched")
-}
-
-func (p *page) section(title string, n int, rows func(io.Writer)) {
-	if n > 0 {
-		fmt.Fprintf(p, "\n%s\n", p.paint("1", title))
-		p.table(rows)
-	}
-}
-
-// table aligns columns.
-func (p *page) table(rows func(io.Writer)) {
-	var out bytes.Buffer
-	w := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
-	rows(w)
-	_ = w.Flush() // a bytes.Buffer does not fail
-	for line := range bytes.Lines(out.Bytes()) {
-		p.Write(append(bytes.TrimRight(line, " \n"), '\n'))
-	}
-}
-
-// field prints text next to its name, wrapped as needed. A repeated name is printed only once, and empty text is skipped.
-type field func(name, text string)
-
-// fields prints a table of fields, wrapping their text at width.
-func (p *page) fields(width float64, lines func(field)) {
-	p.table(func(w io.Writer) {
-		last := ""
-		lines(func(name, text string) {
-			if text == "" {
-				return
-			}
-			for _, part := range wrap(oneLine(text), width, runes) {
-				fmt.Fprintf(w, "  %s\t%s\n", when(name != last, name), part)
-				last = name
-			}
-		})
-	})
+	return human.List(a.Source, trust, human.When(a.Stale, "manifest from the cache"), fmt.Sprintf("%d objects", a.Objects), human.Bytes(a.Bytes),
+		human.Bytes(a.Fetched)+" fetched")
 }
 
 func (p *page) unit(state string) string {
@@ -196,34 +153,14 @@ func (p *page) unit(state string) string {
 	case "failed":
 		paint = "31"
 	}
-	return p.paint(paint, fmt.Sprintf("%-12s", oneLine(state))) // all colour codes have the same length, so columns stay aligned
+	return p.paint(paint, fmt.Sprintf("%-12s", human.OneLine(state))) // all colour codes have the same length, so columns stay aligned
 }
 
-func (p *page) age(since time.Time) string { return p.span(p.now.Sub(since)) }
-
-// span formats a duration to the second. More precision would be out of date before it is read.
-func (p *page) span(d time.Duration) string {
-	if d = d.Round(time.Second); d < time.Minute {
-		return fmt.Sprintf("%d s", max(d, 0)/time.Second)
+// nodeSummary returns the Node's line in the status table.
+func (p *page) nodeSummary(n *status.Node) string {
+	state := "Ready for " + p.age(n.Since)
+	if !n.Ready {
+		state = "NOT READY for " + p.age(n.Since) + ", " + string(n.Reason) + ": " + n.Message
 	}
-	return Duration(d)
-}
-
-// longAge formats an age that may span days.
-func (p *page) longAge(since time.Time) string { return p.days(p.now.Sub(since)) }
-
-// days is like span, but formats two days or more in days.
-func (p *page) days(d time.Duration) string {
-	const day = 24 * time.Hour
-	if d < 2*day {
-		return p.span(d)
-	}
-	return fmt.Sprintf("%d days", d/day)
-}
-
-func (p *page) paint(code, s string) string {
-	if !p.color || code == "" {
-		return s
-	}
-	return "\x1b[" + code + "m" + s + "\x1b[0m"
+	return human.List(state, human.When(n.Unschedulable, "cordoned"), human.When(len(n.Taints) > 0, "taints "+strings.Join(n.Taints, " ")))
 }

@@ -1,95 +1,50 @@
-package status
+package display
 
 import (
 	"bytes"
+	"flag"
 	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
 
+	"rekindle/agent/human"
 	"rekindle/agent/reasons"
+	"rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
 
-const day = 86_400 // seconds
-
-// fullStatus returns a Status with every JSON key set.
-func fullStatus() *Status {
-	return &Status{
-		Version: Version, State: StateDegraded, Reason: reasons.UnitFailed,
-		Message: "unit node-exporter.service: exit code 203", Hint: "read `journalctl -u node-exporter.service`",
-		Since: at(3600), Identity: masterID,
-		Agent: Agent{Version: "v0.1.0", PID: 812, StartTicks: 4242, Started: bootStart, Heartbeat: at(7200)},
-		Boot: Boot{Started: bootStart, Ready: at(4.207), Seconds: 4.207, Sources: []Source{
-			{"defaults", "rekindle v0.1.0"}, {"ami", "/etc/rekindle/10-site.yaml"},
-			{"store", "s3://prod-store/k8s/cluster.yaml"}, {"user-data", "IMDS"}, {"tags", "rekindle:role=master"},
-		}},
-		Waits: []Pending{
-			{"etcd main: member healthy", "3 of 3 voters", "2 of 3 voters: 10.0.2.7 does not answer", at(7170), at(7470)},
-			{"network", "a default route", "", at(7199), time.Time{}},
-			{"spot", "the node to drain", "", at(7000), at(7100)},
-		},
-		Assets: Assets{Source: "s3://prod-store/k8s", Mirrors: []string{"https://mirror.example.cn/k8s"}, Manifest: "ab12cd34",
-			Modified: bootStart, Signed: true, Verified: true, Stale: true, Objects: 12, Bytes: 1 << 30, Fetched: 412 << 20},
-		Apply: Apply{At: at(7000), Seconds: 1.2, Changes: 11, Plan: "9f86d081", Changed: []string{
-			"/etc/hosts", "/etc/rekindle/env", "/a", "/b", "/c", "/d", "/e", "/f", "/g", "kubelet.service", "x.service"}},
-		Authorities: []Authority{
-			{"kubernetes", strings.Repeat("0a1b2c3d", 8), at(3650 * day), true},
-			{"service-account", strings.Repeat("4e5f6071", 8), time.Time{}, false},
-		},
-		Certificates: []Certificate{
-			{"/etc/kubernetes/pki/apiserver.crt", "kube-apiserver", "kubernetes", at(19.5 * day), at(9.5 * day), BySelf},
-			{"/etc/kubernetes/pki/etcd/peer.crt", "i-0abc12de34f567890", "etcd", at(21 * day), at(3600), BySelf},
-			{"/var/lib/kubelet/pki/kubelet.crt", "system:node:i-0abc12de34f567890", "kubernetes", at(30 * day), at(20 * day), ByJoin},
-		},
-		Join: &JoinServer{Listen: "[::]:3988", Granted: 2000, Refused: map[string]int{"Replayed": 2, "WrongRole": 1},
-			Last: Refusal{"Replayed", "i-0fedcba9876543210", at(7188)}},
-		Node: &Node{Since: at(7100), Reason: reasons.NodeNetwork, Message: "cni plugin not initialized", Hint: reasons.NodeNetwork.Hint(), Unschedulable: true,
-			Taints: []string{"node.kubernetes.io/not-ready:NoSchedule"}, Conditions: []Condition{{"Ready", "False", "KubeletNotReady", "cni plugin not initialized", at(7100)}}},
-		Etcd:      []Etcd{fullEtcd()},
-		Discovery: fullDiscovery(),
-		Health: []Check{{Name: "disk", State: CheckOK, Since: at(0)}, {Name: "kubelet", State: CheckFailed, Message: "no answer", Since: at(0)},
-			{Name: "clock", State: CheckUnknown, Message: "the store does not answer", Since: at(0)}},
-		Addons: []Addon{{File: "/etc/rekindle/addons/coredns/service.yaml", Objects: 1, State: AddonApplied},
-			{File: "addons/old.yaml", State: AddonHeld, Note: "not applied"},
-			{File: "addons/web.yaml", Objects: 3, Failed: 1, State: AddonFailed, Error: "addons/web.yaml:12: Deployment web/shop: spec.replicas: Invalid value: -1"}},
-		Warnings: []Warning{{reasons.InstanceType, "x9.huge", reasons.InstanceType.Hint(), at(1)}, {reasons.DriftRepaired, "/etc/hosts", "", at(2)}},
-		Units: []Unit{
-			{Name: "containerd.service", State: "active", Since: at(3.4)}, {Name: "kubelet.service", State: "active", Since: at(4.2)},
-			{Name: "node-exporter.service", State: "failed", Since: at(3600), Message: "exit code 203"},
-			{Name: "etcd-events.service", State: "activating"},
-		},
-	}
-}
+var update = flag.Bool("update", false, "write the golden files")
 
 func TestStatusTextGolden(t *testing.T) {
-	now := bootStart.Add(2 * time.Hour)
-	ready := fullStatus()
-	ready.State, ready.Reason, ready.Message, ready.Hint = StateReady, reasons.Ready, "", ""
-	ready.Agent.Stopped, ready.Agent.Once = bootStart.Add(time.Minute), true
-	ready.Node = &Node{Ready: true, Since: at(10)}
+	now := statustest.BootStart.Add(2 * time.Hour)
+	ready := statustest.Full()
+	ready.State, ready.Reason, ready.Message, ready.Hint = status.StateReady, reasons.Ready, "", ""
+	ready.Agent.Stopped, ready.Agent.Once = statustest.BootStart.Add(time.Minute), true
+	ready.Node = &status.Node{Ready: true, Since: statustest.At(10)}
 	ready.Waits, ready.Warnings, ready.Assets.Stale = nil, nil, false
 	ready.Certificates[1].RenewAfter = ready.Certificates[1].NotAfter
 	ready.Authorities[0].Rotating, ready.Join = false, nil
-	failed := &Status{State: StateFailed, Reason: reasons.AssetCorrupt, Since: bootStart, Message: "assets: bin/kubelet:\x1b[2J sha256 mismatch",
-		Hint: reasons.AssetCorrupt.Hint(), Agent: Agent{Version: "v0.1.0", PID: 812, Started: bootStart}, Boot: Boot{Started: bootStart}}
-	stale, at7201 := fullStatus(), bootStart.Add(7201*time.Second)
+	failed := &status.Status{State: status.StateFailed, Reason: reasons.AssetCorrupt, Since: statustest.BootStart, Message: "assets: bin/kubelet:\x1b[2J sha256 mismatch",
+		Hint: reasons.AssetCorrupt.Hint(), Agent: status.Agent{Version: "v0.1.0", PID: 812, Started: statustest.BootStart}, Boot: status.Boot{Started: statustest.BootStart}}
+	stale, at7201 := statustest.Full(), statustest.BootStart.Add(7201*time.Second)
 	stale.Agent.Stopped = at7201
-	stale.Stale = staleness(stale.Agent, false, now)
+	stale.Stale = &status.Stale{Reason: reasons.AgentStopped, Message: "the agent is not running since " + human.Time(at7201), Hint: reasons.AgentStopped.Hint()}
 	stale.Certificates[0].NotAfter, stale.Join.Listen = now.Add(-2*time.Minute), ""
-	for name, s := range map[string]*Status{"degraded": fullStatus(), "ready": ready, "failed": failed, "stale": stale} {
-		golden(t, "status-"+name+".txt", s.text(false, now))
+	for name, s := range map[string]*status.Status{"degraded": statustest.Full(), "ready": ready, "failed": failed, "stale": stale} {
+		statustest.Golden(t, "status-"+name+".txt", statusText(s, false, now), *update)
 	}
-	golden(t, "status-colour.txt", fullStatus().text(true, now))
+	statustest.Golden(t, "status-colour.txt", statusText(statustest.Full(), true, now), *update)
 }
 
 // The etcd section fits in 100 columns in every state.
 func TestEtcdTextGolden(t *testing.T) {
-	now := bootStart.Add(2 * time.Hour)
+	now := statustest.BootStart.Add(2 * time.Hour)
 	for name, etcd := range etcds {
 		t.Run(name, func(t *testing.T) {
 			e, p := etcd(), &page{now: now}
 			p.etcd(&e)
-			golden(t, "etcd-"+name+".txt", p.Bytes())
+			statustest.Golden(t, "etcd-"+name+".txt", p.Bytes(), *update)
 			for line := range strings.Lines(p.String()) {
 				if utf8.RuneCountInString(line) > 101 {
 					t.Errorf("longer than a terminal is wide: %s", line)
@@ -101,13 +56,135 @@ func TestEtcdTextGolden(t *testing.T) {
 
 func TestStatusTextColour(t *testing.T) {
 	var plain, colour bytes.Buffer
-	if err := fullStatus().Text(&plain, false); err != nil {
+	if err := WriteStatus(&plain, statustest.Full(), false); err != nil {
 		t.Fatal(err)
 	}
-	if err := fullStatus().Text(&colour, true); err != nil {
+	if err := WriteStatus(&colour, statustest.Full(), true); err != nil {
 		t.Fatal(err)
 	}
 	if strings.Contains(plain.String(), "\x1b") || !strings.Contains(colour.String(), "\x1b[1;33mDEGRADED\x1b[0m") {
 		t.Error("colour does not follow the argument")
 	}
+}
+
+// etcds are the states an operator may see.
+var etcds = map[string]func() status.Etcd{
+	"leader":   statustest.LeadingEtcd,
+	"follower": statustest.FollowingEtcd,
+	"full":     statustest.FullEtcd,
+	"quorum": func() status.Etcd {
+		e := statustest.EtcdOf("wait quorum", "wait", "no quorum answers (10.0.2.5:2379: connection refused), and not everyone is gone: "+
+			"i-0bbb12de34f567891 on i-0bbb12de34f567891 (stopped)",
+			"start the instances that are stopped; if one is lost for good, terminate it, or run `rekindle etcd recover`", "empty")
+		e.Members = e.Members[1:]
+		return e
+	},
+	"restoring": func() status.Etcd {
+		e := statustest.EtcdOf("resume restore", "restore", "this instance began to restore 2/20260310T091243Z-29001", "", "empty")
+		e.Member, e.Lineage.State, e.Members = statustest.MasterID.Instance, "restoring", e.Members[:1]
+		return e
+	},
+	"unread": statustest.UnreadEtcd,
+	"gone": func() status.Etcd {
+		e := statustest.EtcdOf("run without record", "start", "the lineage is gone from the store; etcd keeps running", "write a new one with `rekindle etcd adopt`", "busy")
+		e.Member, e.Lineage = statustest.MasterID.Instance, nil
+		return e
+	},
+	"failing": func() status.Etcd {
+		e := statustest.LeadingEtcd()
+		e.Backup.Taken = statustest.At(-3600)
+		e.Backup.Failed, e.Backup.FailedAt = "store s3://prod-store/k8s: etcd/main/backups/3/20260314T112243Z-51004/manifest.json: 403 AccessDenied: "+
+			"allow s3:PutObject on the store to the instance's role", statustest.At(7130)
+		e.Delta = nil
+		return e
+	},
+	"never": func() status.Etcd {
+		e := statustest.LeadingEtcd()
+		e.Backup = &status.EtcdBackup{Interval: 900, Failed: "spool /var/lib/rekindle/spool: no space left on device", FailedAt: statustest.At(7190)}
+		e.Delta, e.Drill = nil, nil
+		return e
+	},
+	"elected": func() status.Etcd { // a leader that has not read the store yet
+		e := statustest.LeadingEtcd()
+		e.Led, e.Equal, e.Compared, e.Backup, e.Delta, e.Drill = statustest.At(7199), "", time.Time{}, &status.EtcdBackup{Interval: 900}, &status.EtcdDelta{Interval: 2}, nil
+		for i := range e.Members {
+			e.Members[i].Health, e.Members[i].DBSize = "", 0
+		}
+		return e
+	},
+	"first": func() status.Etcd { // a new cluster whose first backup failed
+		e := statustest.LeadingEtcd()
+		e.Lineage.Generation, e.Delta, e.Drill = 1, &status.EtcdDelta{Interval: 2}, nil
+		e.Backup = &status.EtcdBackup{Interval: 900, Failed: "spool /var/lib/rekindle/spool: no space left on device", FailedAt: statustest.At(7190)}
+		return e
+	},
+	"disabled": func() status.Etcd {
+		e := statustest.LeadingEtcd()
+		e.Backup, e.Delta, e.Drill = nil, nil, nil
+		return e
+	},
+	"nospace": func() status.Etcd {
+		e := statustest.LeadingEtcd()
+		e.Members[0].DBSize, e.Members[0].InUse = 8<<30, 7900<<20
+		e.Alarms = []string{"NOSPACE i-0abc12de34f567890: the keys themselves fill the database: delete what nobody needs, or raise etcd.quotaBytes"}
+		return e
+	},
+}
+
+// discoveries are the states an operator may see.
+var discoveries = map[string]func() *status.Discovery{
+	"full":   statustest.FullDiscovery,
+	"minion": statustest.MinionDiscovery,
+	"master": func() *status.Discovery {
+		d := statustest.FullDiscovery()
+		d.Mode, d.Error, d.Proxy, d.Since = "gossip", "", nil, statustest.At(-4*statustest.Day)
+		d.Route53 = &status.Route53{Zone: d.Route53.Zone, State: "ready", Wrote: statustest.At(3600)}
+		return d
+	},
+	"no-zone": func() *status.Discovery {
+		d := statustest.FullDiscovery()
+		d.Mode, d.Error, d.Proxy, d.Names = "gossip", "", nil, d.Names[:1]
+		d.Route53 = &status.Route53{State: "silent", Error: "ListHostedZonesByName: connection refused", Hint: "check the route table", Next: statustest.At(-60)}
+		return d
+	},
+	"master-waits": func() *status.Discovery {
+		d := statustest.FullDiscovery()
+		d.Proxy, d.Names, d.Nodes, d.Masters = nil, nil, 1, 1
+		d.Mode, d.Error = "gossip", ""
+		d.Route53 = &status.Route53{State: "unknown"}
+		return d
+	},
+	"alone": func() *status.Discovery {
+		return &status.Discovery{Mode: "static", Nodes: 1, Proxy: &status.Proxy{Listen: "127.0.0.1:6443", Open: 1}}
+	},
+}
+
+// The discovery section fits in 100 columns in every mode.
+func TestDiscoveryTextGolden(t *testing.T) {
+	for name, discovery := range discoveries {
+		t.Run(name, func(t *testing.T) {
+			p := &page{now: statustest.BootStart.Add(2 * time.Hour)}
+			p.discovery(discovery())
+			statustest.Golden(t, "discovery-"+name+".txt", p.Bytes(), *update)
+			for line := range strings.Lines(p.String()) {
+				if utf8.RuneCountInString(line) > 101 {
+					t.Errorf("longer than a terminal is wide: %s", line)
+				}
+			}
+		})
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add([]byte(`{"version":1,"state":"ready","waits":[{"name":"a\u001b[2J"}],"units":null,"apply":{"at":"2026-03-14T09:26:53Z"}}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		s, err := status.Parse(data)
+		if err != nil {
+			return
+		}
+		text := statusText(s, false, statustest.BootStart)
+		if strings.ContainsRune(string(text), '\x1b') {
+			t.Errorf("an escape sequence reached the terminal: %q", text)
+		}
+	})
 }

@@ -1,4 +1,5 @@
-package status
+// Package human formats numbers, times and untrusted text for people to read.
+package human
 
 import (
 	"fmt"
@@ -32,6 +33,12 @@ func Duration(d time.Duration) string {
 	return fmt.Sprintf("%d h %02d min", m/60, m%60)
 }
 
+// Seconds is like Duration, for a number of seconds.
+func Seconds(s float64) string { return Duration(time.Duration(s * float64(time.Second))) }
+
+// Time formats t to the second. It uses UTC, for easy comparison with journals.
+func Time(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+
 // Bytes formats n in binary units: "640 B", "1.5 MiB", "412 MiB".
 func Bytes(n int64) string {
 	if n < 1000 {
@@ -47,16 +54,8 @@ func Bytes(n int64) string {
 	return fmt.Sprintf("%.0f %s", v, units[0])
 }
 
-// rate formats a transfer rate such as "512 MiB/s". It returns "" if the transfer was too small or short to be meaningful.
-func rate(n int64, d time.Duration) string {
-	if n < 1<<20 || d < 10*time.Millisecond {
-		return ""
-	}
-	return Bytes(int64(float64(n)/d.Seconds())) + "/s"
-}
-
-// oneLine makes untrusted text safe for a terminal by removing control characters and line breaks.
-func oneLine(s string) string {
+// OneLine makes untrusted text safe for a terminal by removing control characters and line breaks.
+func OneLine(s string) string {
 	s = strings.ToValidUTF8(s, "?")
 	s = strings.Map(func(r rune) rune {
 		switch {
@@ -70,8 +69,8 @@ func oneLine(s string) string {
 	return strings.Join(strings.Fields(s), " ")
 }
 
-// shorten cuts the middle out of s, so that both the start of a path and its file name stay visible.
-func shorten(s string, limit int, dots string) string {
+// Shorten cuts the middle out of s, so that both the start of a path and its file name stay visible.
+func Shorten(s string, limit int, dots string) string {
 	runes := []rune(s)
 	if len(runes) <= limit {
 		return s
@@ -84,12 +83,12 @@ func shorten(s string, limit int, dots string) string {
 	return string(runes[:head]) + dots + string(runes[len(runes)-(keep-head):])
 }
 
-// wrap breaks text into lines of at most width. A line that continues another begins with a space.
-func wrap(text string, width float64, measure func(string) float64) (lines []string) {
+// Wrap breaks text into lines of at most width. A line that continues another begins with a space.
+func Wrap(text string, width float64, measure func(string) float64) (lines []string) {
 	var line string
 	for word := range strings.SplitSeq(text, " ") {
 		if measure(" "+word) > width {
-			word = fit(word, width, func(s string) float64 { return measure(" " + s) })
+			word = Fit(word, width, func(s string) float64 { return measure(" " + s) })
 		}
 		switch {
 		case line == "":
@@ -104,30 +103,63 @@ func wrap(text string, width float64, measure func(string) float64) (lines []str
 	return append(lines, line)
 }
 
-// fit shortens s until it is at most width.
-func fit(s string, width float64, measure func(string) float64) string {
+// Fit shortens s until it is at most width.
+func Fit(s string, width float64, measure func(string) float64) string {
 	short := s
 	for n := utf8.RuneCountInString(s); n > 4 && measure(short) > width; {
 		n--
-		short = shorten(s, n, "…")
+		short = Shorten(s, n, "…")
 	}
 	return short
 }
 
-// when returns text if the condition holds, and "" otherwise.
-func when(is bool, text string) string {
+// When returns text if the condition holds, and "" otherwise.
+func When(is bool, text string) string {
 	if !is {
 		return ""
 	}
 	return text
 }
 
-// list joins the non-empty texts with commas.
-func list(texts ...string) string { return join(", ", texts...) }
+// List joins the non-empty texts with commas.
+func List(texts ...string) string { return Join(", ", texts...) }
 
-func join(separator string, texts ...string) string {
+// Join joins the non-empty texts with separator.
+func Join(separator string, texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), separator)
 }
 
-// formatHint formats a hint for a table.
-func formatHint(hint string) string { return when(hint != "", "what to do: "+hint) }
+// Truncate cuts s to at most limit bytes, at a character boundary.
+func Truncate(s string, limit int) string {
+	if len(s) <= limit {
+		return s
+	}
+	s = s[:limit-3]
+	for len(s) > 0 {
+		if r, size := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || size > 1 {
+			break
+		}
+		s = s[:len(s)-1]
+	}
+	return s + "..."
+}
+
+// Count returns text such as "1 node" or "1,204 nodes".
+func Count(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return Thousands(n) + " " + many
+}
+
+// Thousands formats a non-negative n with separators: "1,204".
+func Thousands(n int) string {
+	text := fmt.Sprint(n)
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
+// Runes measures s in characters, for Wrap and Fit.
+func Runes(s string) float64 { return float64(utf8.RuneCountInString(s)) }

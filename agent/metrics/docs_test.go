@@ -1,4 +1,4 @@
-package status_test
+package metrics_test
 
 import (
 	"maps"
@@ -9,7 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"rekindle/agent/status"
+	"rekindle/agent/metrics"
+	"rekindle/agent/status/statustest"
 )
 
 // sources lists the files that define metrics, each with its name prefix and minimum metric count.
@@ -17,9 +18,8 @@ var sources = []struct {
 	file, prefix string
 	fewest       int
 }{
-	{"metrics.go", "", 10},
-	{"metrics_etcd.go", "etcd_", 25},
-	{"metrics_discovery.go", "", 4},
+	{"metrics.go", "", 14},
+	{"etcd.go", "etcd_", 25},
 	{"../discovery/gossip/metrics.go", "gossip_", 6},
 	{"../discovery/route53/metrics.go", "route53_", 9},
 	{"../apiproxy/metrics.go", "apiproxy_", 7},
@@ -28,14 +28,14 @@ var sources = []struct {
 // Every metric in the source code appears in a scrape of a fully configured node, and in the docs with its type and labels.
 func TestDocumentExplainsEveryMetric(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		metrics := status.FullMetrics(t)
-		register(t, metrics)
-		_, body := status.Scrape(t, metrics, "/metrics")
+		node := metrics.FullMetrics(t)
+		register(t, node)
+		_, body := metrics.Scrape(t, node, "/metrics")
 		types := map[string]string{}
 		for _, m := range regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`).FindAllStringSubmatch(body, -1) {
 			types[m[1]] = m[2]
 		}
-		text := status.Chapter(t, status.DocumentAt(t, "metrics.md"), "The metrics")
+		text := statustest.Chapter(t, statustest.Document(t, "metrics.md"), "The metrics")
 		for name, kind := range types {
 			row := regexp.MustCompile("(?m)^\\| `" + name + "` \\| " + kind + " \\| ([^|]*) ?\\| [^|]+ \\|$").FindStringSubmatch(text)
 			if row == nil {
@@ -51,8 +51,8 @@ func TestDocumentExplainsEveryMetric(t *testing.T) {
 				t.Errorf("docs/metrics.md: %s has the labels %q, and the document says %q", name, got, labels)
 			}
 		}
-		status.SameNames(t, "The metrics", slices.Collect(maps.Keys(types)),
-			slices.DeleteFunc(status.RowNames(text), func(s string) bool { return s == "metric" }))
+		statustest.SameNames(t, "The metrics", slices.Collect(maps.Keys(types)),
+			slices.DeleteFunc(statustest.RowNames(text), func(s string) bool { return s == "metric" }))
 		for _, source := range sources {
 			names := metricsOf(t, source.file, source.prefix)
 			if len(names) < source.fewest {
@@ -99,25 +99,25 @@ func labelsOf(body, name string) (labels []string) {
 }
 
 func TestDocumentExplainsEveryAlert(t *testing.T) {
-	text := status.Chapter(t, status.DocumentAt(t, "metrics.md"), "Alerts")
+	text := statustest.Chapter(t, statustest.Document(t, "metrics.md"), "Alerts")
 	var want []string
-	for _, m := range regexp.MustCompile(`(?m)^  - alert: (\S+)$`).FindAllStringSubmatch(status.DocumentAt(t, "alerts.yaml"), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^  - alert: (\S+)$`).FindAllStringSubmatch(statustest.Document(t, "alerts.yaml"), -1) {
 		want = append(want, m[1])
 	}
-	if strings.Count(status.DocumentAt(t, "alerts.yaml"), "alert:") != len(want) {
+	if strings.Count(statustest.Document(t, "alerts.yaml"), "alert:") != len(want) {
 		t.Error("docs/alerts.yaml is not written as this test reads it")
 	}
-	status.SameNames(t, "Alerts", want, slices.DeleteFunc(status.RowNames(text), func(s string) bool { return s == "alert" }))
+	statustest.SameNames(t, "Alerts", want, slices.DeleteFunc(statustest.RowNames(text), func(s string) bool { return s == "alert" }))
 }
 
 // Every metric and label value in the discovery alert rules is exported from the start. A rule with a typo would never fire.
 func TestAlertsAskForWhatThereIs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		metrics := status.FullMetrics(t)
-		register(t, metrics)
-		_, body := status.Scrape(t, metrics, "/metrics")
+		node := metrics.FullMetrics(t)
+		register(t, node)
+		_, body := metrics.Scrape(t, node, "/metrics")
 		asked := regexp.MustCompile(`(rekindle_(?:discovery|gossip|apiproxy|route53)_[a-z_]+)(?:\{([a-z]+)=~?"([^"]+)"\})?`).
-			FindAllStringSubmatch(status.DocumentAt(t, "alerts.yaml"), -1)
+			FindAllStringSubmatch(statustest.Document(t, "alerts.yaml"), -1)
 		if len(asked) < 10 {
 			t.Fatalf("only %d metrics of discovery are asked for", len(asked))
 		}

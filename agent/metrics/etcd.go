@@ -1,12 +1,17 @@
-package status
+package metrics
 
 import (
 	"slices"
 	"strings"
+
+	"rekindle/agent/status"
 )
 
-// collect sends one cluster's metrics. Label values are limited to its current members and to agent/etcd's decision rows and states.
-func (e *Etcd) collect(out metricSink, waits []Pending) {
+// dataEqual is the value of status.Etcd.Equal when all members hold the same data.
+const dataEqual = "equal"
+
+// collectEtcd sends one cluster's metrics. Label values are limited to its current members and to agent/etcd's decision rows and states.
+func collectEtcd(out metricSink, e *status.Etcd, waits []status.Pending) {
 	out.prefix, out.labels = out.prefix+"etcd_", []string{"etcd", e.Cluster}
 	if l := e.Lineage; l != nil {
 		out.metric("lineage_unknown", "1 while the lineage cannot be read, 0 otherwise.", l.Unknown != "")
@@ -19,11 +24,11 @@ func (e *Etcd) collect(out metricSink, waits []Pending) {
 	}
 	if e.Row != "" {
 		out.metric("decision", "The row of the decision table that applies to the member; always 1.", 1, "row", e.Row)
-		out.metric("waiting", "1 while the member may not start until something changes, 0 otherwise.", e.Waits() || e.stepBlocked(waits))
+		out.metric("waiting", "1 while the member may not start until something changes, 0 otherwise.", e.Waits() || stepBlocked(e, waits))
 	}
-	roles := map[string]int{roleVoter: 0, roleLearner: 0}
+	roles := map[string]int{status.RoleVoter: 0, status.RoleLearner: 0}
 	for _, m := range e.Members {
-		roles[m.role()]++
+		roles[m.Role()]++
 		out.metric("member_lost", "1 for a member whose data is lost for good, 0 otherwise.", m.Lost != "", "member", m.Name)
 	}
 	for role, n := range roles {
@@ -36,23 +41,23 @@ func (e *Etcd) collect(out metricSink, waits []Pending) {
 	out.metric("aside_bytes", "Data of this node that was set aside.", aside)
 	out.metric("leads", "1 on the node whose member leads, 0 on the others.", e.Leads)
 	if e.Leads {
-		e.collectMembers(out)
-		e.collectStored(out)
+		collectMembers(out, e)
+		collectStored(out, e)
 	}
 }
 
 // stepBlocked reports whether the chosen step cannot run yet. agent/etcd then announces a wait named after the cluster.
-func (e *Etcd) stepBlocked(waits []Pending) bool {
-	return slices.ContainsFunc(waits, func(wait Pending) bool { return wait.Name == "etcd "+e.Cluster })
+func stepBlocked(e *status.Etcd, waits []status.Pending) bool {
+	return slices.ContainsFunc(waits, func(wait status.Pending) bool { return wait.Name == "etcd "+e.Cluster })
 }
 
 // collectMembers sends the member metrics, which only the leader's node queries.
-func (e *Etcd) collectMembers(out metricSink) {
+func collectMembers(out metricSink, e *status.Etcd) {
 	for _, m := range e.Members {
 		if m.Health == "" {
 			continue
 		}
-		out.metric("member_healthy", "1 for a healthy member, 0 otherwise.", m.ok(), "member", m.Name)
+		out.metric("member_healthy", "1 for a healthy member, 0 otherwise.", m.Healthy(), "member", m.Name)
 		if m.DBSize > 0 {
 			out.metric("db_bytes", "Size of the member's database, which the quota counts.", m.DBSize, "member", m.Name)
 			out.metric("db_in_use_bytes", "Size that the member's database would have after defragmentation.", m.InUse, "member", m.Name)
@@ -72,14 +77,14 @@ func (e *Etcd) collectMembers(out metricSink) {
 	for kind, n := range alarms {
 		out.metric("alarms", "How many alarms of this kind are raised.", n, "alarm", kind)
 	}
-	if e.Equal == etcdEqual || e.Differs() {
-		out.metric("data_equal", "1 if all members hold the same data, 0 if they differ.", e.Equal == etcdEqual)
+	if e.Equal == dataEqual || e.Differs() {
+		out.metric("data_equal", "1 if all members hold the same data, 0 if they differ.", e.Equal == dataEqual)
 	}
 	out.metric("data_compared_timestamp_seconds", "When the members' data was last compared.", e.Compared)
 }
 
 // collectStored sends the metrics for backups, deltas and test restores.
-func (e *Etcd) collectStored(out metricSink) {
+func collectStored(out metricSink, e *status.Etcd) {
 	if b := e.Backup; b != nil {
 		out.metric("backup_failed", "1 if the last attempt at a full backup failed, 0 otherwise.", b.Failed != "")
 		out.metric("backups", "How many complete backups are in the store.", b.Count)

@@ -1,14 +1,17 @@
-package status
+package metrics
 
 import (
 	"strings"
 	"testing"
+
+	"rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
 
 // etcdSeries returns the etcd lines of a scrape.
-func etcdSeries(t *testing.T, b *Recorder) (lines string) {
+func etcdSeries(t *testing.T, b *status.Recorder) (lines string) {
 	t.Helper()
-	_, body := scrape(t, NewMetrics(b), "/metrics")
+	_, body := scrape(t, New(b), "/metrics")
 	for line := range strings.Lines(body) {
 		if strings.HasPrefix(line, "rekindle_etcd_") {
 			lines += line
@@ -19,13 +22,13 @@ func etcdSeries(t *testing.T, b *Recorder) (lines string) {
 
 // Only the leader exports the data that the leader's agent collects.
 func TestFollowersTellWhatTheyKnow(t *testing.T) {
-	b := quietBoard(t)
+	b := statustest.ClosedRecorder(t)
 	if lines := etcdSeries(t, b); lines != "" {
 		t.Errorf("a node without members says:\n%s", lines)
 	}
-	e := fullEtcd()
+	e := statustest.FullEtcd()
 	e.Leads = false
-	b.become(e)
+	statustest.SetEtcd(b, e)
 	want := `rekindle_etcd_aside_bytes{etcd="main"} 3.2505856e+08
 rekindle_etcd_decision{etcd="main",row="running"} 1
 rekindle_etcd_generation{etcd="main"} 3
@@ -49,12 +52,12 @@ rekindle_etcd_waiting{etcd="main"} 0
 
 // Unknown values have no series, because an alert would treat 0 as a real value.
 func TestEtcdMetricsOfWhatIsNotKnown(t *testing.T) {
-	b := quietBoard(t)
-	e := etcds["unread"]()
+	b := statustest.ClosedRecorder(t)
+	e := statustest.UnreadEtcd()
 	e.Leads, e.Equal = true, "not comparable: i-2 does not answer"
-	e.Backup, e.Delta = &EtcdBackup{Failed: "403"}, &EtcdDelta{Failed: "403"}
-	e.Members = []EtcdMember{{Name: "asked"}, {Name: "unlimited", Health: "ok", DBSize: 1, Quota: -1}, {Name: "silent", Health: "no answer"}}
-	b.become(e)
+	e.Backup, e.Delta = &status.EtcdBackup{Failed: "403"}, &status.EtcdDelta{Failed: "403"}
+	e.Members = []status.EtcdMember{{Name: "asked"}, {Name: "unlimited", Health: "ok", DBSize: 1, Quota: -1}, {Name: "silent", Health: "no answer"}}
+	statustest.SetEtcd(b, e)
 	lines := etcdSeries(t, b)
 	for _, name := range []string{"generation", "lineage_state", "data_equal", "backup_timestamp", "backup_revision", "backup_interval",
 		"delta_proved", "drill", "quota", `member_healthy{etcd="main",member="asked"`, `db_bytes{etcd="main",member="silent"`} {
@@ -72,10 +75,10 @@ func TestEtcdMetricsOfWhatIsNotKnown(t *testing.T) {
 
 // Unknown etcd alarms are counted as "other" and add no label values.
 func TestEtcdAlarmsAreFew(t *testing.T) {
-	b := quietBoard(t)
-	e := leadingEtcd()
+	b := statustest.ClosedRecorder(t)
+	e := statustest.LeadingEtcd()
 	e.Alarms = []string{"CORRUPT i-1 x", "CORRUPT i-2 x", "NEWER i-1", "NEWEST"}
-	b.become(e)
+	statustest.SetEtcd(b, e)
 	lines := etcdSeries(t, b)
 	for _, line := range []string{`alarm="CORRUPT",etcd="main"} 2`, `alarm="NOSPACE",etcd="main"} 0`, `alarm="other",etcd="main"} 2`} {
 		if !strings.Contains(lines, line) {
@@ -89,8 +92,8 @@ func TestEtcdAlarmsAreFew(t *testing.T) {
 
 // A step that is decided but blocked also counts as waiting. Unrelated waits do not.
 func TestEtcdWaitsForItsTurn(t *testing.T) {
-	b := quietBoard(t)
-	b.become(etcdOf("join", "join", "the cluster has a quorum", "", "empty"))
+	b := statustest.ClosedRecorder(t)
+	statustest.SetEtcd(b, statustest.EtcdOf("join", "join", "the cluster has a quorum", "", "empty"))
 	const waiting = `rekindle_etcd_waiting{etcd="main"} 1`
 	b.Begin(t.Context(), "etcd events", "x")
 	b.Begin(t.Context(), "etcd main: restore", "x")

@@ -1,4 +1,4 @@
-package status_test
+package metrics_test
 
 import (
 	"context"
@@ -14,11 +14,11 @@ import (
 	"rekindle/agent/discovery/gossip/gossiptest"
 	"rekindle/agent/discovery/route53"
 	"rekindle/agent/kms"
-	"rekindle/agent/status"
+	"rekindle/agent/metrics"
 )
 
 // register starts every discovery component with its metrics registered in m, and runs them for a minute. Call it in a synctest bubble.
-func register(t *testing.T, m *status.Metrics) {
+func register(t *testing.T, m *metrics.Metrics) {
 	t.Helper()
 	self := discovery.Peer{Instance: "i-0abc12de34f567890", Node: "i-0abc12de34f567890", Role: "master", Zone: "cn-north-1a",
 		Addresses: []netip.Addr{netip.MustParseAddr("10.0.1.5")}, APIPort: 6443, API: discovery.Healthy}

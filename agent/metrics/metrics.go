@@ -1,32 +1,41 @@
-package status
+// Package metrics exports the node's status to Prometheus, and serves /metrics and /healthz.
+//
+// To add a metric, send it from Collect or one of its callees, and document it in docs/metrics.md. A test fails until both agree. A package
+// with state of its own, such as apiproxy, registers its collectors with Registry instead.
+package metrics
 
 import (
 	"maps"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rekindle/agent/reasons"
+	"rekindle/agent/status"
 )
 
 // Metrics exports the agent's Prometheus metrics. Most are read from the recorder at every scrape; only values that nothing else tracks
 // are counted here. Its methods are safe for concurrent use and do nothing on a nil Metrics.
-//
-// To add a metric, send it from Collect or one of its callees, and document it in docs/metrics.md. A test fails until both agree.
 type Metrics struct {
 	// Alive is the liveness check for /healthz, the same as the watchdog's. If nil, /healthz checks that the recorder responds.
 	Alive func() error
 
-	recorder    *Recorder
+	recorder    Recorder
 	joinReasons []string
 	registry    *prometheus.Registry
 
 	joinSeconds  prometheus.Histogram
 	joinInFlight atomic.Pointer[func() int]
 	renewals     *prometheus.CounterVec
+}
+
+// Recorder is the part of status.Recorder that Metrics uses.
+type Recorder interface {
+	Snapshot() *status.Status
+	Joined(reason, instance string)
+	SetWarnings(reason reasons.Reason, hint string, messages ...string)
+	Resolve(reason reasons.Reason)
 }
 
 // The values of the label result of rekindle_certificate_renewals_total.
@@ -38,12 +47,9 @@ const (
 // joinBuckets are in seconds. A join calls STS and EC2, and is queued when a thousand nodes join at once.
 var joinBuckets = []float64{.01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30}
 
-// NewMetrics returns metrics backed by the recorder. joinReasons are the join server's response reasons. Each gets a series as soon as a
+// New returns metrics backed by the recorder. joinReasons are the join server's response reasons. Each gets a series as soon as a
 // master serves joins, so that the first refusal shows up as an increase from 0.
-//
-//	metrics := status.NewMetrics(recorder, reasons...)
-//	group.Go(func() error { return metrics.Serve(ctx, config.Metrics.Listen, logger) })
-func NewMetrics(recorder *Recorder, joinReasons ...string) *Metrics {
+func New(recorder Recorder, joinReasons ...string) *Metrics {
 	m := &Metrics{
 		recorder:    recorder,
 		joinReasons: joinReasons,
@@ -99,11 +105,11 @@ func (m *Metrics) Describe(chan<- *prometheus.Desc) {}
 func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	s := m.recorder.Snapshot()
 	out := metricSink{to: to, sent: map[string]bool{}, prefix: "rekindle_"}
-	s.collect(out)
+	collectNode(out, s)
 	for i := range s.Etcd {
-		s.Etcd[i].collect(out, s.Waits)
+		collectEtcd(out, &s.Etcd[i], s.Waits)
 	}
-	s.Discovery.collect(out)
+	collectDiscovery(out, s.Discovery)
 	m.renewals.Collect(to)
 	if s.Join == nil {
 		return
@@ -117,18 +123,18 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 		answers[reason] = 0
 	}
 	maps.Copy(answers, s.Join.Refused)
-	answers[joinGranted] = s.Join.Granted
+	answers[status.JoinGranted] = s.Join.Granted
 	for reason, n := range answers {
 		out.counter("join_requests_total", "Requests to the join server, by the reason of the answer.", n, "reason", reason)
 	}
 }
 
-// collect sends the metrics common to all nodes. Label cardinality is low: paths, units and CAs come from one node's plan, and reasons
-// are constants.
-func (s *Status) collect(out metricSink) {
+// collectNode sends the metrics common to all nodes. Label cardinality is low: paths, units and CAs come from one node's plan, and
+// reasons are constants.
+func collectNode(out metricSink, s *status.Status) {
 	out.metric("info", "The node's identity; always 1.", 1,
 		"version", s.Agent.Version, "cluster", s.Identity.Cluster, "role", s.Identity.Role, "instance", s.Identity.Instance)
-	for _, state := range []State{StateBooting, StateReady, StateDegraded, StateFailed} {
+	for _, state := range []status.State{status.StateBooting, status.StateReady, status.StateDegraded, status.StateFailed} {
 		out.metric("state", "1 for the state that the node is in, 0 for the others.", s.State == state, "state", string(state))
 	}
 	out.metric("reason", "The reason for the node's state; always 1.", 1, "reason", string(s.Reason))
@@ -148,13 +154,13 @@ func (s *Status) collect(out metricSink) {
 		out.metric("warnings", "How many warnings have this reason.", n, "reason", string(reason))
 	}
 	for _, check := range s.Health {
-		if check.State != CheckUnknown {
-			out.metric("check_failed", "1 while the health check fails, 0 otherwise.", check.State == CheckFailed, "check", check.Name)
+		if check.State != status.CheckUnknown {
+			out.metric("check_failed", "1 while the health check fails, 0 otherwise.", check.State == status.CheckFailed, "check", check.Name)
 		}
 	}
 	if len(s.Addons) > 0 {
-		applied, failed := s.addonObjects()
-		for state, n := range map[string]int{AddonApplied: applied, AddonFailed: failed} {
+		applied, failed := s.AddonObjects()
+		for state, n := range map[string]int{status.AddonApplied: applied, status.AddonFailed: failed} {
 			out.metric("addon_objects", "Objects of add-ons that this master applies.", n, "state", state)
 		}
 	}
@@ -170,51 +176,13 @@ func (s *Status) collect(out metricSink) {
 	}
 }
 
-// metricSink sends the values of one scrape. It keeps only the first of any duplicates, which would fail the whole scrape.
-type metricSink struct {
-	to     chan<- prometheus.Metric
-	sent   map[string]bool
-	prefix string   // prepended to every name
-	labels []string // added to every metric
-}
-
-// metric sends a gauge. value is a number, a bool (1 or 0) or a time (Unix seconds); a zero time is unknown and skipped. labels alternate
-// between names and values.
-func (s metricSink) metric(name, help string, value any, labels ...string) {
-	s.send(prometheus.GaugeValue, name, help, value, labels)
-}
-
-// counter is like metric, but sends a counter.
-func (s metricSink) counter(name, help string, value any, labels ...string) {
-	s.send(prometheus.CounterValue, name, help, value, labels)
-}
-
-func (s metricSink) send(kind prometheus.ValueType, name, help string, value any, labels []string) {
-	var number float64
-	switch value := value.(type) {
-	case int:
-		number = float64(value)
-	case int64:
-		number = float64(value)
-	case float64:
-		number = value
-	case bool:
-		if value {
-			number = 1
-		}
-	case time.Time:
-		if value.IsZero() {
-			return
-		}
-		number = float64(value.UnixMilli()) / 1000
+// collectDiscovery sends the recorder's discovery metrics. Gossip, the API proxy and Route 53 export more from their own packages.
+func collectDiscovery(out metricSink, d *status.Discovery) {
+	if d == nil {
+		return
 	}
-	with := prometheus.Labels{}
-	for pair := range slices.Chunk(slices.Concat(s.labels, labels), 2) {
-		with[pair[0]] = strings.ToValidUTF8(pair[1], "?") // MustNewConstMetric panics on anything else
-	}
-	desc := prometheus.NewDesc(s.prefix+name, help, nil, with)
-	if key := desc.String(); !s.sent[key] {
-		s.sent[key] = true
-		s.to <- prometheus.MustNewConstMetric(desc, kind, number)
-	}
+	out.metric("discovery_mode", "How nodes are found; always 1, and only the current mode is reported.", 1, "mode", d.Mode)
+	out.metric("discovery_nodes", "Known live nodes, including this one.", d.Nodes)
+	out.metric("discovery_masters", "Known live nodes with an API server.", d.Masters)
+	out.metric("discovery_last_change_timestamp_seconds", "When the known nodes last changed.", d.Since)
 }

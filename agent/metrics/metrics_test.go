@@ -1,9 +1,10 @@
-package status
+package metrics
 
 import (
 	"bufio"
 	"context"
 	"errors"
+	"flag"
 	"io"
 	"log/slog"
 	"net"
@@ -18,16 +19,39 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+	"go.uber.org/goleak"
 
 	"rekindle/agent/reasons"
+	"rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
+
+var update = flag.Bool("update", false, "write the golden files")
+
+// fullRecorder reports the full status, with the waits, joins and warnings that it has recorded.
+type fullRecorder struct{ *status.Recorder }
+
+func (r fullRecorder) Snapshot() *status.Status {
+	s, recorded := statustest.Full(), r.Recorder.Snapshot()
+	s.Waits, s.Join, s.Warnings = recorded.Waits, recorded.Join, append(s.Warnings, recorded.Warnings...)
+	return s
+}
 
 // fullMetrics returns Metrics that export every metric.
 func fullMetrics(t *testing.T) *Metrics {
-	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v0.1.0", nil)
+	b := status.NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v0.1.0", nil)
 	t.Cleanup(func() { _ = b.Close() })
-	b.update(func(s *Status) { *s = *fullStatus() })
-	m := NewMetrics(b, "Granted", "BadCSR", "Replayed", "WrongRole")
+	join := statustest.Full().Join
+	b.JoinServing(join.Listen)
+	for range join.Granted {
+		b.Joined("Granted", "i-1")
+	}
+	for reason, n := range join.Refused {
+		for range n {
+			b.Joined(reason, "i-1")
+		}
+	}
+	m := New(fullRecorder{b}, "Granted", "BadCSR", "Replayed", "WrongRole")
 	b.Begin(t.Context(), "network", "a default route")
 	m.Renewed(12, 1)
 	m.Joined("Granted", "i-1", 40*time.Millisecond)
@@ -47,7 +71,7 @@ func TestMetricsGolden(t *testing.T) {
 	if code != http.StatusOK {
 		t.Fatalf("%d: %s", code, body)
 	}
-	golden(t, "metrics.txt", []byte(body))
+	statustest.Golden(t, "metrics.txt", []byte(body), *update)
 }
 
 func TestMetricsFollowConventions(t *testing.T) {
@@ -63,10 +87,10 @@ func TestMetricsFollowConventions(t *testing.T) {
 
 // Unknown values have no series, because an alert would read a timestamp of 0 as 1970.
 func TestMetricsOfABoot(t *testing.T) {
-	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
+	b := status.NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 	defer b.Close()
-	b.SetCertificates([]Certificate{{Path: "/not/yet"}})
-	_, body := scrape(t, NewMetrics(b, "Granted"), "/metrics")
+	b.SetCertificates([]status.Certificate{{Path: "/not/yet"}})
+	_, body := scrape(t, New(b, "Granted"), "/metrics")
 	for _, name := range []string{"rekindle_boot_seconds", "rekindle_last_apply", "rekindle_apply_changes", "rekindle_join", "/not/yet"} {
 		if strings.Contains(body, name) {
 			t.Errorf("%s in:\n%s", name, body)
@@ -79,9 +103,9 @@ func TestMetricsOfABoot(t *testing.T) {
 
 // Every reason has a series before the first request, and a refusal appears in the next scrape.
 func TestMetricsCountJoins(t *testing.T) {
-	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
+	b := status.NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 	defer b.Close()
-	m := NewMetrics(b, "Granted", "Replayed", "Late")
+	m := New(b, "Granted", "Replayed", "Late")
 	b.JoinServing(":3988")
 	has := func(lines ...string) {
 		t.Helper()
@@ -106,11 +130,11 @@ func TestMetricsCountJoins(t *testing.T) {
 
 // A scrape succeeds whatever characters a name contains.
 func TestMetricsOfOddNames(t *testing.T) {
-	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1\xff", nil)
+	b := status.NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1\xff", nil)
 	defer b.Close()
-	b.SetUnits(Unit{Name: "a\xffb", State: "active"}, Unit{Name: "twice\n\"", State: "active"}, Unit{Name: "twice\n\"", State: "failed"})
-	b.SetAuthorities([]Authority{{Name: "\xfe", NotAfter: bootStart}, {Name: "\xfe", NotAfter: bootStart}})
-	m := NewMetrics(b)
+	b.SetUnits(status.Unit{Name: "a\xffb", State: "active"}, status.Unit{Name: "twice\n\"", State: "active"}, status.Unit{Name: "twice\n\"", State: "failed"})
+	b.SetAuthorities([]status.Authority{{Name: "\xfe", NotAfter: statustest.BootStart}, {Name: "\xfe", NotAfter: statustest.BootStart}})
+	m := New(b)
 	if _, err := m.registry.Gather(); err != nil {
 		t.Error(err)
 	}
@@ -201,7 +225,7 @@ func TestServeMetrics(t *testing.T) {
 
 func TestServeNothing(t *testing.T) {
 	m := fullMetrics(t)
-	if err := m.Serve(t.Context(), MetricsOff, slog.New(slog.DiscardHandler)); err != nil || warned(m.recorder) {
+	if err := m.Serve(t.Context(), Off, slog.New(slog.DiscardHandler)); err != nil || warned(m.recorder) {
 		t.Errorf("off: %v", err)
 	}
 	var none *Metrics
@@ -234,7 +258,7 @@ func TestMetricsConcurrently(t *testing.T) {
 	}
 }
 
-func warned(b *Recorder) bool {
+func warned(b Recorder) bool {
 	for _, w := range b.Snapshot().Warnings {
 		if w.Reason == reasons.MetricsOff {
 			return true
@@ -260,3 +284,5 @@ func get(t *testing.T, client *http.Client, url string) string {
 	}
 	return string(body)
 }
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

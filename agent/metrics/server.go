@@ -1,4 +1,4 @@
-package status
+package metrics
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"rekindle/agent/reasons"
 )
 
-// MetricsOff is the listen address that disables metrics.
-const MetricsOff = "off"
+// Off is the listen address that disables metrics.
+const Off = "off"
 
 // Server limits. Scrapers may read the node's metrics, but must not be able to exhaust the agent's memory or time.
 const (
@@ -28,10 +28,10 @@ const (
 	shutdownTimeout = 2 * time.Second
 )
 
-// Serve serves /metrics and /healthz on listen (address and port) until ctx ends. It returns immediately if listen is MetricsOff. The
+// Serve serves /metrics and /healthz on listen (address and port) until ctx ends. It returns immediately if listen is Off. The
 // node works without metrics, so an error is recorded as a warning and does not change the node's state.
 func (m *Metrics) Serve(ctx context.Context, listen string, logger *slog.Logger) error {
-	if m == nil || listen == MetricsOff {
+	if m == nil || listen == Off {
 		return nil
 	}
 	var config net.ListenConfig

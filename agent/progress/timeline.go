@@ -3,11 +3,13 @@
 package progress
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
 
+	"rekindle/agent/human"
 	"rekindle/agent/log"
 )
 
@@ -151,4 +153,10 @@ type Identity struct {
 	Zone      string `json:"zone,omitempty"`
 	Region    string `json:"region,omitempty"`
 	Partition string `json:"partition,omitempty"`
+}
+
+// Title formats the identity for a headline: "master i-0123456789abcdef0 (prod, eu-west-1a)".
+func (id Identity) Title() string {
+	place := human.List(id.Cluster, id.Zone)
+	return human.OneLine(cmp.Or(human.Join(" ", id.Role, id.Instance), "node") + human.When(place != "", " ("+place+")"))
 }

@@ -1,10 +1,6 @@
 package status
 
-import (
-	"fmt"
-	"io"
-	"slices"
-)
+import "slices"
 
 // Addon is a file with objects that this node applies to the cluster.
 type Addon struct {
@@ -30,8 +26,8 @@ func (b *Recorder) SetAddons(addons []Addon) {
 	b.update(func(s *Status) { s.Addons = slices.Clone(addons) })
 }
 
-// addonObjects counts the applied and failed objects of all add-ons.
-func (s *Status) addonObjects() (applied, failed int) {
+// AddonObjects counts the applied and failed objects of all add-ons.
+func (s *Status) AddonObjects() (applied, failed int) {
 	for _, a := range s.Addons {
 		failed += a.Failed
 		if a.State == AddonApplied || a.State == AddonFailed {
@@ -39,30 +35,4 @@ func (s *Status) addonObjects() (applied, failed int) {
 		}
 	}
 	return applied, failed
-}
-
-// addonSummary returns a line such as "12 objects applied, 1 failed", or "" if this node applies no add-ons.
-func (s *Status) addonSummary() string {
-	if len(s.Addons) == 0 {
-		return ""
-	}
-	held := 0
-	for _, a := range s.Addons {
-		if a.State == AddonHeld {
-			held++
-		}
-	}
-	applied, failed := s.addonObjects()
-	return list(fmt.Sprintf("%d objects applied", applied), when(failed > 0, fmt.Sprintf("%d failed", failed)),
-		when(held > 0, fmt.Sprintf("%d files held because they are older than the cluster's add-ons", held)))
-}
-
-// addons prints the errors of failed add-ons, which include file and line.
-func (s *Status) addons(p *page) {
-	failed := slices.DeleteFunc(slices.Clone(s.Addons), func(a Addon) bool { return a.Error == "" })
-	p.section("ADD-ONS THAT FAILED", len(failed), func(w io.Writer) {
-		for _, a := range failed {
-			fmt.Fprintf(w, "  %s\n", oneLine(a.Error))
-		}
-	})
 }

@@ -1,8 +1,6 @@
 package status
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -59,8 +57,8 @@ func (b *Recorder) SetCertificates(certificates []Certificate) {
 	b.update(func(s *Status) { s.Certificates = slices.Clone(certificates) })
 }
 
-// joinGranted is agent/join's reason for a request that was granted; all others are refusals.
-const joinGranted = "Granted"
+// JoinGranted is agent/join's reason for a request that was granted; all others are refusals.
+const JoinGranted = "Granted"
 
 // JoinServing records that the join server is listening, and clears its warning.
 func (b *Recorder) JoinServing(listen string) {
@@ -85,7 +83,7 @@ func (b *Recorder) Joined(reason, instance string) {
 	instance = sanitize(instance, instanceShown)
 	b.update(func(s *Status) {
 		server := s.joinServer()
-		if reason == joinGranted {
+		if reason == JoinGranted {
 			server.Granted++
 			return
 		}
@@ -99,51 +97,4 @@ func (s *Status) joinServer() *JoinServer {
 		s.Join = &JoinServer{Refused: map[string]int{}}
 	}
 	return s.Join
-}
-
-// fingerprintShown is the number of fingerprint characters to print, enough to distinguish two CAs.
-const fingerprintShown = 16
-
-// summary returns a line such as "etcd 9f86d081884c7d65, until 2036-03-11".
-func (a Authority) summary() string {
-	text := a.Name + " " + a.Fingerprint[:min(len(a.Fingerprint), fingerprintShown)]
-	return list(text, when(!a.NotAfter.IsZero(), "until "+a.NotAfter.UTC().Format(time.DateOnly)), when(a.Rotating, "ROTATING"))
-}
-
-// certificateSummary returns the number of certificates and the first to expire: "12, the first expires in 19 days: /etc/...".
-func certificateSummary(certificates []Certificate, p *page) string {
-	if len(certificates) == 0 {
-		return ""
-	}
-	due, expired := 0, 0
-	for _, c := range certificates {
-		switch {
-		case !c.NotAfter.After(p.now):
-			expired++
-		case !c.RenewAfter.After(p.now):
-			due++
-		}
-	}
-	first := slices.MinFunc(certificates, func(a, b Certificate) int {
-		return cmp.Or(a.NotAfter.Compare(b.NotAfter), cmp.Compare(a.Path, b.Path))
-	})
-	ends := "the first expires in " + p.days(first.NotAfter.Sub(p.now))
-	if !first.NotAfter.After(p.now) {
-		ends = "the first " + p.longAge(first.NotAfter) + " ago"
-	}
-	return list(fmt.Sprint(len(certificates)), when(expired > 0, fmt.Sprintf("%d EXPIRED", expired)),
-		when(due > 0, fmt.Sprintf("%d due for renewal", due)), ends+": "+first.Path)
-}
-
-// summary returns a line such as "[::]:3988, 2000 granted, 3 refused, the last 12 s ago: Replayed, i-0abc12de34f567890".
-func (j *JoinServer) summary(p *page) string {
-	if j == nil {
-		return ""
-	}
-	refused := 0
-	for _, n := range j.Refused {
-		refused += n
-	}
-	last := when(!j.Last.At.IsZero(), list("the last "+p.age(j.Last.At)+" ago: "+j.Last.Reason, j.Last.Instance))
-	return list(cmp.Or(j.Listen, "NOT SERVING"), fmt.Sprintf("%d granted", j.Granted), fmt.Sprintf("%d refused", refused), last)
 }

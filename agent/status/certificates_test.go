@@ -1,4 +1,4 @@
-package status
+package status_test
 
 import (
 	"encoding/json"
@@ -13,13 +13,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rekindle/agent/reasons"
+	. "rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
 
 func TestBoardIdentity(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.json")
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(path, "v1", nil)
-		want := fullStatus()
+		want := statustest.Full()
 		authorities, certificates := slices.Clone(want.Authorities), slices.Clone(want.Certificates)
 		b.SetAuthorities(authorities)
 		b.SetCertificates(certificates)
@@ -27,7 +29,7 @@ func TestBoardIdentity(t *testing.T) {
 		if err := b.Close(); err != nil {
 			t.Fatal(err)
 		}
-		s := readFile(t, path)
+		s := ReadFile(t, path)
 		if diff := cmp.Diff(want.Authorities, s.Authorities); diff != "" {
 			t.Errorf("authorities (-want +got):\n%s", diff)
 		}
@@ -50,7 +52,7 @@ func TestBoardJoin(t *testing.T) {
 		b.Joined("BadCSR", "\x1b[2J"+strings.Repeat("i", 1<<10))
 		b.Joined("Granted", "i-5")
 		want := &JoinServer{Listen: "[::]:3988", Granted: 2, Refused: map[string]int{"Replayed": 2, "BadCSR": 1},
-			Last: Refusal{"BadCSR", "[2J" + strings.Repeat("i", instanceShown-6) + "...", time.Now()}}
+			Last: Refusal{"BadCSR", "[2J" + strings.Repeat("i", InstanceShown-6) + "...", time.Now()}}
 		if diff := cmp.Diff(want, b.Snapshot().Join); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/human"
 	"rekindle/agent/reasons"
 )
 
@@ -86,8 +87,6 @@ const (
 	modeGossip     = "gossip"
 	backendUp      = "up"
 	backendUnknown = "unknown"
-	zoneReady      = "ready"
-	zoneUnknown    = "unknown"
 	zoneMissing    = "missing"
 	zoneDenied     = "denied"
 	zoneUnfit      = "unfit"
@@ -97,7 +96,7 @@ const (
 // warnOfDiscovery replaces the discovery warnings. A missing Route 53 zone is fine in gossip mode; many clusters have none.
 func (s *Status) warnOfDiscovery(d *Discovery) {
 	var unreached, denied, unusable, foreign, hint string
-	if p := d.Proxy; p != nil && len(p.Backends) > 0 && !slices.ContainsFunc(p.Backends, Backend.usable) {
+	if p := d.Proxy; p != nil && len(p.Backends) > 0 && !slices.ContainsFunc(p.Backends, Backend.Usable) {
 		unreached = "no API server that the proxy at " + p.Listen + " knows of is up: " + strings.Join(p.states(), ", ")
 	}
 	if r := d.Route53; r != nil {
@@ -109,7 +108,7 @@ func (s *Status) warnOfDiscovery(d *Discovery) {
 			unusable = r.problem()
 		}
 	}
-	s.updateWarning(reasons.NoMaster, "", "", when(d.Masters == 0, "no master is known to be alive"))
+	s.updateWarning(reasons.NoMaster, "", "", human.When(d.Masters == 0, "no master is known to be alive"))
 	s.updateWarning(reasons.APIUnreached, "", "", unreached)
 	s.updateWarning(reasons.Route53Denied, "", hint, denied)
 	s.updateWarning(reasons.Route53Unusable, "", hint, unusable)
@@ -134,8 +133,8 @@ func (s *Status) updateWarning(reason reasons.Reason, prefix, hint, text string)
 	}
 }
 
-// usable reports whether the backend gets connections, which includes backends that have not been checked yet.
-func (b Backend) usable() bool { return b.State == backendUp || b.State == backendUnknown }
+// Usable reports whether the backend gets connections, which includes backends that have not been checked yet.
+func (b Backend) Usable() bool { return b.State == backendUp || b.State == backendUnknown }
 
 func (p *Proxy) states() []string {
 	var states []string
@@ -145,9 +144,10 @@ func (p *Proxy) states() []string {
 	return states
 }
 
-// absent reports whether no zone was configured or ever found, as in closed networks.
-func (r *Route53) absent() bool {
-	return r.Zone == "" && (r.State == zoneMissing || r.State == zoneSilent)
+// GossipWithoutZone reports whether gossip finds the nodes and no hosted zone was configured or ever found, as in closed networks.
+func (d *Discovery) GossipWithoutZone() bool {
+	r := d.Route53
+	return d.Mode == modeGossip && r != nil && r.Zone == "" && (r.State == zoneMissing || r.State == zoneSilent)
 }
 
 // problem returns the error, falling back to the state.

@@ -1,4 +1,4 @@
-package status
+package status_test
 
 import (
 	"errors"
@@ -9,46 +9,31 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
 
 	"rekindle/agent/reasons"
+	. "rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
-
-// The discovery section fits in 100 columns in every mode.
-func TestDiscoveryTextGolden(t *testing.T) {
-	for name, discovery := range discoveries {
-		t.Run(name, func(t *testing.T) {
-			p := &page{now: bootStart.Add(2 * time.Hour)}
-			p.discovery(discovery())
-			golden(t, "discovery-"+name+".txt", p.Bytes())
-			for line := range strings.Lines(p.String()) {
-				if utf8.RuneCountInString(line) > 101 {
-					t.Errorf("longer than a terminal is wide: %s", line)
-				}
-			}
-		})
-	}
-}
 
 func TestBoardDiscovered(t *testing.T) {
 	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 	defer b.Close()
-	given := fullDiscovery()
+	given := statustest.FullDiscovery()
 	given.Error = "https://user:secret@store/x\x1b[2J"
 	given.Route53.Foreign = []string{strings.Repeat("x", 4096)}
 	b.SetDiscovery(*given)
 	given.Names[0].Addresses[0], given.Proxy.Backends[0].State, given.Route53.Held[0] = "changed", "changed", "changed"
 	s := b.Snapshot().Discovery
-	want := fullDiscovery()
+	want := statustest.FullDiscovery()
 	if diff := cmp.Diff(want.Proxy, s.Proxy); diff != "" {
 		t.Errorf("proxy (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(want.Names[:2], s.Names[:2]); diff != "" || s.Names[2].Addresses == nil {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
-	if s.Route53.Held[0] != "10.0.3.7" || len(s.Route53.Foreign[0]) > discoveryShown {
+	if s.Route53.Held[0] != "10.0.3.7" || len(s.Route53.Foreign[0]) > DiscoveryShown {
 		t.Errorf("route 53: %+v", s.Route53)
 	}
 	if strings.Contains(s.Error, "secret") || strings.Contains(s.Error, "\x1b") {
@@ -80,7 +65,7 @@ func TestDiscoveryWarns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 			defer b.Close()
-			d := discoveries["minion"]()
+			d := statustest.MinionDiscovery()
 			tc.edit(d)
 			b.SetDiscovery(*d)
 			var got []reasons.Reason
@@ -96,7 +81,7 @@ func TestDiscoveryWarns(t *testing.T) {
 			if !slices.Equal(got, tc.want) {
 				t.Errorf("it warns of %v, want %v", got, tc.want)
 			}
-			b.SetDiscovery(*discoveries["minion"]())
+			b.SetDiscovery(*statustest.MinionDiscovery())
 			if w := b.Snapshot().Warnings; len(w) != 0 {
 				t.Errorf("it is over: %+v", w)
 			}
@@ -108,7 +93,7 @@ func TestDiscoveryWarningsKeepTheirTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
-		d := discoveries["minion"]()
+		d := statustest.MinionDiscovery()
 		d.Route53 = &Route53{State: "denied", Error: "first"}
 		b.SetDiscovery(*d)
 		began := time.Now()

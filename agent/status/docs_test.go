@@ -1,11 +1,9 @@
-package status
+package status_test
 
 import (
+	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,68 +12,16 @@ import (
 	"rekindle/agent/log"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
+	. "rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
 
-func document(t *testing.T) string { return documentAt(t, "status.md") }
+var update = flag.Bool("update", false, "write the golden files")
 
-// documentAt returns the content of a file in docs/ under the module root.
-func documentAt(t *testing.T, name string) string {
-	t.Helper()
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-		if dir == filepath.Dir(dir) {
-			t.Fatal("no go.mod above the test")
-		}
-		dir = filepath.Dir(dir)
-	}
-	data, err := os.ReadFile(filepath.Join(dir, "docs", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(data)
-}
-
-// chapter returns the text from a heading to the next one of the same level.
-func chapter(t *testing.T, doc, heading string) string {
-	t.Helper()
-	_, text, ok := strings.Cut(doc, "\n## "+heading+"\n")
-	if !ok {
-		t.Fatalf("there is no chapter %q", heading)
-	}
-	text, _, _ = strings.Cut(text, "\n## ")
-	return text
-}
-
-// rowNames returns the first cell of each table row in text.
-func rowNames(text string) (names []string) {
-	for _, m := range regexp.MustCompile("(?m)^\\| `?([^ `|]+)`? \\|").FindAllStringSubmatch(text, -1) {
-		names = append(names, m[1])
-	}
-	return names
-}
-
-func sameNames(t *testing.T, chapter string, want, got []string) {
-	t.Helper()
-	for _, name := range want {
-		if !slices.Contains(got, name) {
-			t.Errorf("docs, %s: no row for `%s`", chapter, name)
-		}
-	}
-	for _, name := range got {
-		if !slices.Contains(want, name) {
-			t.Errorf("docs, %s: `%s` is explained but does not exist", chapter, name)
-		}
-	}
-}
+func document(t *testing.T) string { return statustest.Document(t, "status.md") }
 
 func TestDocumentExplainsEveryReason(t *testing.T) {
-	text := chapter(t, document(t), "Reasons")
+	text := statustest.Chapter(t, document(t), "Reasons")
 	var want []string
 	for _, e := range reasons.All() {
 		want = append(want, string(e.Reason))
@@ -87,21 +33,21 @@ func TestDocumentExplainsEveryReason(t *testing.T) {
 			t.Errorf("docs/status.md, Reasons: no row\n%s", row)
 		}
 	}
-	sameNames(t, "Reasons", want, slices.DeleteFunc(rowNames(text), func(s string) bool { return s == "reason" }))
+	statustest.SameNames(t, "Reasons", want, slices.DeleteFunc(statustest.RowNames(text), func(s string) bool { return s == "reason" }))
 }
 
 func TestDocumentExplainsEveryKey(t *testing.T) {
 	doc := document(t)
 	isHead := func(s string) bool { return s == "key" }
-	status := slices.DeleteFunc(rowNames(chapter(t, doc, "status.json")), isHead)
-	sameNames(t, "status.json", keys(reflect.TypeFor[Status](), ""), status)
+	status := slices.DeleteFunc(statustest.RowNames(statustest.Chapter(t, doc, "status.json")), isHead)
+	statustest.SameNames(t, "status.json", keys(reflect.TypeFor[Status](), ""), status)
 
-	peers := slices.DeleteFunc(rowNames(chapter(t, doc, "peers.json")), isHead)
-	sameNames(t, "peers.json", keys(reflect.TypeFor[Peers](), ""), peers)
+	peers := slices.DeleteFunc(statustest.RowNames(statustest.Chapter(t, doc, "peers.json")), isHead)
+	statustest.SameNames(t, "peers.json", keys(reflect.TypeFor[Peers](), ""), peers)
 
 	want := slices.DeleteFunc(keys(reflect.TypeFor[progress.BootJSON](), ""), func(s string) bool { return strings.HasPrefix(s, "identity.") })
-	boot := slices.DeleteFunc(rowNames(chapter(t, doc, "The timeline")), isHead)
-	sameNames(t, "The timeline", append(want, "identity"), boot)
+	boot := slices.DeleteFunc(statustest.RowNames(statustest.Chapter(t, doc, "The timeline")), isHead)
+	statustest.SameNames(t, "The timeline", append(want, "identity"), boot)
 }
 
 // keys returns the JSON keys of a struct. Nested keys include their path.
@@ -132,7 +78,7 @@ func keys(typ reflect.Type, path string) (names []string) {
 
 // Scripts depend on these keys. Any change other than an addition requires a new Version.
 func TestKeysAreStable(t *testing.T) {
-	golden(t, "keys.txt", []byte(strings.Join(keys(reflect.TypeFor[Status](), ""), "\n")+"\n"))
+	statustest.Golden(t, "keys.txt", []byte(strings.Join(keys(reflect.TypeFor[Status](), ""), "\n")+"\n"), *update)
 }
 
 func TestEveryFieldHasAKey(t *testing.T) {
@@ -160,8 +106,8 @@ func TestDocumentExplainsTheRest(t *testing.T) {
 			t.Errorf("docs/status.md: no row for MESSAGE_ID %s", id)
 		}
 	}
-	sameNames(t, "rekindle status", []string{"0", "1", "2", "3"},
-		slices.DeleteFunc(rowNames(chapter(t, doc, "rekindle status")), func(s string) bool { return s == "exit" }))
-	sameNames(t, "States", []string{string(StateBooting), string(StateReady), string(StateDegraded), string(StateFailed)},
-		slices.DeleteFunc(rowNames(chapter(t, doc, "States")), func(s string) bool { return s == "state" }))
+	statustest.SameNames(t, "rekindle status", []string{"0", "1", "2", "3"},
+		slices.DeleteFunc(statustest.RowNames(statustest.Chapter(t, doc, "rekindle status")), func(s string) bool { return s == "exit" }))
+	statustest.SameNames(t, "States", []string{string(StateBooting), string(StateReady), string(StateDegraded), string(StateFailed)},
+		slices.DeleteFunc(statustest.RowNames(statustest.Chapter(t, doc, "States")), func(s string) bool { return s == "state" }))
 }

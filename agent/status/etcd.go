@@ -125,16 +125,12 @@ type EtcdAside struct {
 	Why   string    `json:"why,omitempty"`
 }
 
-// Values from agent/etcd's decision table that the text output, metrics and warnings interpret.
+// Values from agent/etcd's decision table that this package interprets.
 const (
 	etcdWait = "wait" // verdicts
 	etcdStop = "stop"
 
-	etcdBusy  = "busy"  // data state: in use by etcd
-	etcdEqual = "equal" // comparison result
-
-	rowRunning = "running" // rows
-	rowGone    = "run without record"
+	rowGone = "run without record"
 )
 
 // Waits reports whether the member is blocked from starting until something changes, with or without the operator's help.
@@ -143,8 +139,8 @@ func (e *Etcd) Waits() bool { return e.Verdict == etcdWait || e.Verdict == etcdS
 // Differs reports whether the last comparison found that members hold different data.
 func (e *Etcd) Differs() bool { return strings.HasPrefix(e.Equal, "differs") }
 
-// own returns this node's member, or nil if the lineage does not list it.
-func (e *Etcd) own() *EtcdMember {
+// LocalMember returns this node's member, or nil if the lineage does not list it.
+func (e *Etcd) LocalMember() *EtcdMember {
 	if i := slices.IndexFunc(e.Members, func(m EtcdMember) bool { return m.Name == e.Member }); i >= 0 && e.Member != "" {
 		return &e.Members[i]
 	}
@@ -153,16 +149,29 @@ func (e *Etcd) own() *EtcdMember {
 
 // Member roles.
 const (
-	roleVoter   = "voter"
-	roleLearner = "learner"
+	RoleVoter   = "voter"
+	RoleLearner = "learner"
 )
 
-func (m *EtcdMember) role() string {
+// Role returns RoleVoter or RoleLearner.
+func (m *EtcdMember) Role() string {
 	if m.Learner {
-		return roleLearner
+		return RoleLearner
 	}
-	return roleVoter
+	return RoleVoter
 }
 
-// ok reports whether the member is healthy.
-func (m *EtcdMember) ok() bool { return m.Health == "ok" }
+// Healthy reports whether the member passed its last health check.
+func (m *EtcdMember) Healthy() bool { return m.Health == "ok" }
+
+// StoredUntil returns the time up to which all writes are in the store, or zero if none are.
+func (e *Etcd) StoredUntil() time.Time {
+	var until time.Time
+	if e.Backup != nil && e.Backup.ID != "" {
+		until = e.Backup.Taken
+	}
+	if e.Delta != nil && e.Delta.Proved.After(until) {
+		until = e.Delta.Proved
+	}
+	return until
+}

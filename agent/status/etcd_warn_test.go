@@ -1,4 +1,4 @@
-package status
+package status_test
 
 import (
 	"slices"
@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"rekindle/agent/reasons"
+	. "rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
 
 // warningsOf returns the sorted reasons of a recorder's warnings.
@@ -35,7 +37,7 @@ func TestEtcdWarnings(t *testing.T) {
 		{"failing, just so", time.Hour, func(e *Etcd) { e.Backup.Failed, e.Backup.Taken = "403", ago(3*interval) }, nil, ""},
 		{"failing", time.Minute, func(e *Etcd) { e.Backup.Failed, e.Backup.Taken = "403", ago(3*interval+time.Second) },
 			[]reasons.Reason{reasons.EtcdBackupFailing}, ": 403"},
-		{"old, and it has just begun to lead", interval, func(e *Etcd) { e.Backup.Taken = ago(day * time.Second) }, nil, ""},
+		{"old, and it has just begun to lead", interval, func(e *Etcd) { e.Backup.Taken = ago(statustest.Day * time.Second) }, nil, ""},
 		{"old, and it does not fail", 3*interval + time.Second, func(e *Etcd) { e.Backup.Taken = ago(4 * interval) }, []reasons.Reason{reasons.EtcdBackupFailing}, "none was finished"},
 		{"none", time.Minute, func(e *Etcd) { e.Backup = &EtcdBackup{Interval: 900, Failed: "403"} }, []reasons.Reason{reasons.EtcdNoBackup}, "is known: 403"},
 		{"none yet", 3 * interval, func(e *Etcd) { e.Backup = &EtcdBackup{Interval: 900} }, nil, ""},
@@ -58,7 +60,7 @@ func TestEtcdWarnings(t *testing.T) {
 		{"differ", time.Hour, func(e *Etcd) { e.Equal = "differs: i-2 (x)" }, []reasons.Reason{reasons.EtcdMembersDiffer}, "differs: i-2 (x)"},
 		{"not compared", time.Hour, func(e *Etcd) { e.Equal = "not comparable: x" }, nil, ""},
 		{"alarms", time.Hour, func(e *Etcd) { e.Alarms = []string{"NOSPACE i-1", "CORRUPT i-2"} }, []reasons.Reason{reasons.EtcdAlarm}, "NOSPACE i-1; CORRUPT i-2"},
-		{"no record", time.Hour, func(e *Etcd) { e.Row, e.Why, e.Lineage = rowGone, "gone", nil }, []reasons.Reason{reasons.EtcdRecordGone}, "gone"},
+		{"no record", time.Hour, func(e *Etcd) { e.Row, e.Why, e.Lineage = RowGone, "gone", nil }, []reasons.Reason{reasons.EtcdRecordGone}, "gone"},
 		{"unread", time.Hour, func(e *Etcd) { e.Lineage.Unknown = "403" }, []reasons.Reason{reasons.EtcdRecordUnknown}, "403"},
 		{"aside", time.Hour, func(e *Etcd) {
 			e.Aside = []EtcdAside{{Path: "/1"}, {Path: "/2"}, {Path: "/3", Why: "torn"}, {Path: "/4"}}
@@ -67,12 +69,12 @@ func TestEtcdWarnings(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := quietBoard(t)
+				b := statustest.ClosedRecorder(t)
 				b.Etcd("main", func(e *Etcd) { e.Leads = true })
 				time.Sleep(tc.led)
 				well := func(e *Etcd) {
 					led := e.Led
-					*e = leadingEtcd()
+					*e = statustest.LeadingEtcd()
 					e.Led, e.Backup.ID, e.Backup.Taken, e.Delta.Proved = led, "3/x", ago(time.Minute), ago(time.Second)
 					e.Drill.Backup = "3/x"
 				}
@@ -97,13 +99,13 @@ func TestEtcdWarnings(t *testing.T) {
 // A follower does not warn about the leader's duties, even if it has data on them.
 func TestEtcdFollowersDoNotWarn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := quietBoard(t)
+		b := statustest.ClosedRecorder(t)
 		b.Etcd("main", func(e *Etcd) { e.Leads = true })
 		time.Sleep(time.Hour)
-		e := fullEtcd()
+		e := statustest.FullEtcd()
 		e.Lineage.Unknown, e.Aside = "", []EtcdAside{}
 		e.Equal, e.Backup.Taken, e.Delta.Proved = "differs: i-2", time.Now().Add(-time.Hour), time.Time{}
-		b.become(e)
+		statustest.SetEtcd(b, e)
 		if got := warningsOf(b); len(got) != 5 {
 			t.Fatalf("as a leader it warns of %v", got)
 		}
@@ -121,7 +123,7 @@ func TestEtcdFollowersDoNotWarn(t *testing.T) {
 // A warning keeps its start time when its message changes. One cluster does not clear another's warnings.
 func TestEtcdWarningsKeepTheirTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, began := quietBoard(t), time.Now()
+		b, began := statustest.ClosedRecorder(t), time.Now()
 		for _, cluster := range []string{"main", "events"} {
 			b.Etcd(cluster, func(e *Etcd) { e.Lineage = &EtcdLineage{Unknown: "503, request 1"} })
 		}

@@ -1,11 +1,11 @@
 package status
 
-// Exported for package status_test, which checks the docs against packages that import this one.
-var (
-	Chapter     = chapter
-	DocumentAt  = documentAt
-	FullMetrics = fullMetrics
-	RowNames    = rowNames
-	SameNames   = sameNames
-	Scrape      = scrape
+// Exported for package status_test. Tests that use statustest are there, because it imports this package.
+const (
+	DiscoveryShown = discoveryShown
+	EtcdShown      = etcdShown
+	InstanceShown  = instanceShown
+	RowGone        = rowGone
 )
+
+var ReadFile = readFile

@@ -48,15 +48,6 @@ func (b *Recorder) SetNode(n Node) {
 	})
 }
 
-// summary returns the Node's line in the status table.
-func (n *Node) summary(p *page) string {
-	state := "Ready for " + p.age(n.Since)
-	if !n.Ready {
-		state = "NOT READY for " + p.age(n.Since) + ", " + string(n.Reason) + ": " + n.Message
-	}
-	return list(state, when(n.Unschedulable, "cordoned"), when(len(n.Taints) > 0, "taints "+strings.Join(n.Taints, " ")))
-}
-
 // Check is the result of one of the node's health checks.
 type Check struct {
 	Name    string    `json:"name"`

@@ -55,22 +55,18 @@ func ReadPeers(path string) (*Peers, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := parsePeers(data)
+	p, err := parse[Peers](data, PeersVersion)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return p, nil
 }
 
-func parsePeers(data []byte) (*Peers, error) { return parse[Peers](data, PeersVersion) }
-
 // stalePeers is the age at which the file is considered stale.
 const stalePeers = time.Minute
 
 // Stale reports whether the agent has stopped updating the file.
-func (p *Peers) Stale() bool { return p.stale(time.Now()) }
-
-func (p *Peers) stale(now time.Time) bool { return now.Sub(p.Written) > stalePeers }
+func (p *Peers) Stale(now time.Time) bool { return now.Sub(p.Written) > stalePeers }
 
 // Filter returns a copy of p with only the peers that have one of the roles and one of the states. An empty list matches all.
 func (p *Peers) Filter(roles, states []string) *Peers {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"rekindle/agent/human"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 )
@@ -62,18 +63,15 @@ func staleness(a Agent, running bool, now time.Time) *Stale {
 	case !a.Stopped.IsZero() && a.Once:
 		return nil
 	case !a.Stopped.IsZero():
-		return stale(reasons.AgentStopped, "the agent is not running since "+formatTime(a.Stopped), a.Stopped)
+		return stale(reasons.AgentStopped, "the agent is not running since "+human.Time(a.Stopped), a.Stopped)
 	case !running:
-		return stale(reasons.AgentStopped, "the agent is not running since "+formatTime(a.Heartbeat)+
+		return stale(reasons.AgentStopped, "the agent is not running since "+human.Time(a.Heartbeat)+
 			" or up to "+HeartbeatInterval.String()+" later: it was killed or it crashed", a.Heartbeat)
 	case silent > silentAfter:
-		return stale(reasons.AgentSilent, "the agent is silent since "+formatTime(a.Heartbeat), a.Heartbeat)
+		return stale(reasons.AgentSilent, "the agent is silent since "+human.Time(a.Heartbeat), a.Heartbeat)
 	}
 	return nil
 }
-
-// formatTime formats t for all text in this package. It uses UTC, for easy comparison with journals.
-func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
 // running reports whether the process that wrote a status file still exists.
 func (a Agent) running() bool {

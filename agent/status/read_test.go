@@ -69,6 +69,7 @@ func TestReadDeadAgent(t *testing.T) {
 }
 
 func TestStaleness(t *testing.T) {
+	bootStart := time.Date(2026, 3, 14, 9, 26, 53, 0, time.UTC)
 	now := bootStart.Add(time.Hour)
 	for _, tc := range []struct {
 		name    string
@@ -200,20 +201,6 @@ func TestWaitHasALimit(t *testing.T) {
 		defer cancel()
 		if _, err := Wait(longer, path); longer.Err() == nil {
 			t.Errorf("the caller's longer timeout is cut short: %v", err)
-		}
-	})
-}
-
-func FuzzParse(f *testing.F) {
-	f.Add([]byte(`{"version":1,"state":"ready","waits":[{"name":"a\u001b[2J"}],"units":null,"apply":{"at":"2026-03-14T09:26:53Z"}}`))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		s, err := Parse(data)
-		if err != nil {
-			return
-		}
-		text := s.text(false, bootStart)
-		if strings.ContainsRune(string(text), '\x1b') {
-			t.Errorf("an escape sequence reached the terminal: %q", text)
 		}
 	})
 }

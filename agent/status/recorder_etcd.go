@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/human"
 	"rekindle/agent/log"
 	"rekindle/agent/reasons"
 )
@@ -73,13 +74,13 @@ func (s *Status) warnOfEtcd(e *Etcd) {
 		reason reasons.Reason
 		text   string // empty clears the warning
 	}{
-		{reasons.EtcdRecordGone, when(e.Row == rowGone, e.Why)},
+		{reasons.EtcdRecordGone, human.When(e.Row == rowGone, e.Why)},
 		{reasons.EtcdRecordUnknown, unknown},
 		{reasons.EtcdNoBackup, e.noBackup(now)},
 		{reasons.EtcdBackupFailing, e.backupFailing(now)},
 		{reasons.EtcdDeltaLag, e.deltaLags(now)},
 		{reasons.EtcdDrillFailed, e.drillFailed()},
-		{reasons.EtcdMembersDiffer, when(e.Differs(), e.Equal)},
+		{reasons.EtcdMembersDiffer, human.When(e.Differs(), e.Equal)},
 		{reasons.EtcdAlarm, strings.Join(e.Alarms, "; ")},
 		{reasons.EtcdDataSetAside, e.setAside()},
 	} {
@@ -96,7 +97,7 @@ func (e *Etcd) noBackup(now time.Time) string {
 	case b.Failed != "":
 		return "no backup of this generation is known: " + b.Failed
 	case b.Interval > 0 && now.Sub(e.Led) > intervalsMissed*b.interval():
-		return "no backup of this generation is known, and none was finished since " + formatTime(e.Led)
+		return "no backup of this generation is known, and none was finished since " + human.Time(e.Led)
 	}
 	return ""
 }
@@ -106,7 +107,7 @@ func (e *Etcd) backupFailing(now time.Time) string {
 	if !e.Leads || b == nil || b.ID == "" || now.Sub(b.Taken) <= intervalsMissed*b.interval() {
 		return ""
 	}
-	text := "the newest backup is from " + formatTime(b.Taken)
+	text := "the newest backup is from " + human.Time(b.Taken)
 	switch {
 	case b.Failed != "":
 		return text + ": " + b.Failed
@@ -121,11 +122,11 @@ func (e *Etcd) deltaLags(now time.Time) string {
 	if !e.Leads || d == nil {
 		return ""
 	}
-	limit, stored := max(deltaLagThreshold, intervalsMissed*d.interval()), e.stored()
+	limit, stored := max(deltaLagThreshold, intervalsMissed*d.interval()), e.StoredUntil()
 	if stored.IsZero() || now.Sub(stored) <= limit || now.Sub(e.Led) <= limit { // a new leader first has to find out how far its predecessor got
 		return ""
 	}
-	text := "what was written after " + formatTime(stored) + " is stored nowhere else"
+	text := "what was written after " + human.Time(stored) + " is stored nowhere else"
 	if d.Failed != "" {
 		text += ": " + d.Failed
 	}
@@ -143,24 +144,12 @@ func (e *Etcd) setAside() string {
 	const shown = 3
 	var texts []string
 	for _, a := range e.Aside[max(0, len(e.Aside)-shown):] {
-		texts = append(texts, a.Path+when(a.Why != "", " ("+a.Why+")"))
+		texts = append(texts, a.Path+human.When(a.Why != "", " ("+a.Why+")"))
 	}
 	if more := len(e.Aside) - shown; more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d older", more))
 	}
 	return strings.Join(texts, "; ")
-}
-
-// stored returns the time up to which all writes are in the store, or zero if none are.
-func (e *Etcd) stored() time.Time {
-	var until time.Time
-	if e.Backup != nil && e.Backup.ID != "" {
-		until = e.Backup.Taken
-	}
-	if e.Delta != nil && e.Delta.Proved.After(until) {
-		until = e.Delta.Proved
-	}
-	return until
 }
 
 func (b *EtcdBackup) interval() time.Duration { return inSeconds(b.Interval) }

@@ -1,8 +1,7 @@
-package status
+package status_test
 
 import (
 	"encoding/json"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -10,30 +9,14 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	. "rekindle/agent/status"
+	"rekindle/agent/status/statustest"
 )
-
-// quietBoard returns a Recorder that no longer writes its file.
-func quietBoard(t *testing.T) *Recorder {
-	t.Helper()
-	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-// become records e as the status of its cluster, as the agent's etcd loops would.
-func (b *Recorder) become(e Etcd) {
-	b.Etcd(e.Cluster, func(was *Etcd) {
-		led := was.Led
-		*was = e.clone()
-		was.Led = led
-	})
-}
 
 // Lists are always present, so scripts need not check for them.
 func TestEtcdListsAreAlwaysThere(t *testing.T) {
-	b := quietBoard(t)
+	b := statustest.ClosedRecorder(t)
 	encoded := func() string {
 		data, err := json.Marshal(b.Snapshot())
 		if err != nil {
@@ -57,8 +40,8 @@ func TestEtcdListsAreAlwaysThere(t *testing.T) {
 // Losing leadership clears the leader-only fields. Fields that come from the store stay.
 func TestEtcdForgetsWithTheLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, began := quietBoard(t), time.Now()
-		b.become(fullEtcd())
+		b, began := statustest.ClosedRecorder(t), time.Now()
+		statustest.SetEtcd(b, statustest.FullEtcd())
 		time.Sleep(time.Hour)
 		b.Etcd("main", func(e *Etcd) { e.Why = "still" })
 		if e := b.Snapshot().Etcd[0]; !e.Led.Equal(began) || e.Backup == nil || e.Members[0].DBSize == 0 {
@@ -86,7 +69,7 @@ func TestEtcdForgetsWithTheLeadership(t *testing.T) {
 }
 
 func TestEtcdKeepsIntervals(t *testing.T) {
-	b := quietBoard(t)
+	b := statustest.ClosedRecorder(t)
 	b.Etcd("main", func(e *Etcd) {
 		e.Leads, e.Backup, e.Delta = true, &EtcdBackup{Interval: 900}, &EtcdDelta{Interval: 2}
 	})
@@ -108,11 +91,11 @@ func TestEtcdKeepsIntervals(t *testing.T) {
 func TestEtcdTextsAreTidy(t *testing.T) {
 	const secret = "https://s3/x?X-Amz-Signature=c0ffee"
 	dirty := secret + "\x1b[2J\n" + strings.Repeat("x", 5000)
-	e := fullEtcd()
+	e := statustest.FullEtcd()
 	e.Why, e.Hint, e.Equal, e.Alarms[0], e.Aside[0].Why, e.Built.Warnings[0] = dirty, dirty, dirty, dirty, dirty, dirty
 	e.Lineage.Unknown, e.Backup.Failed, e.Delta.Failed, e.Drill.Failed, e.Members[1].Health = dirty, dirty, dirty, dirty, dirty
-	b := quietBoard(t)
-	b.become(e)
+	b := statustest.ClosedRecorder(t)
+	statustest.SetEtcd(b, e)
 	data, err := json.Marshal(b.Snapshot())
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +103,7 @@ func TestEtcdTextsAreTidy(t *testing.T) {
 	if text := string(data); strings.Contains(text, "c0ffee") || strings.Contains(text, `\u001b`) || strings.Contains(text, `\n`) {
 		t.Errorf("it holds what it must not:\n%s", text)
 	}
-	if strings.Contains(string(data), strings.Repeat("x", etcdShown+1)) {
+	if strings.Contains(string(data), strings.Repeat("x", EtcdShown+1)) {
 		t.Error("a text is not bounded")
 	}
 	if e.Drill.Failed != dirty || e.Alarms[0] != dirty {
@@ -130,7 +113,7 @@ func TestEtcdTextsAreTidy(t *testing.T) {
 
 // The recorder does not modify values that a caller passes in, so the caller may read them during concurrent edits.
 func TestEtcdConcurrently(t *testing.T) {
-	b := quietBoard(t)
+	b := statustest.ClosedRecorder(t)
 	drill := &EtcdDrill{Backup: "1/x", Failed: "a\tb"}
 	warnings := []string{"a\tb"}
 	var all sync.WaitGroup

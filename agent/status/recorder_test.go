@@ -25,6 +25,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+var masterID = Identity{Cluster: "prod", Role: "master", Instance: "i-0abc12de34f567890", Zone: "cn-north-1a"}
+
 func readFile(t *testing.T, path string) *Status {
 	t.Helper()
 	data, err := os.ReadFile(path)

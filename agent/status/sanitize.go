@@ -3,6 +3,7 @@ package status
 import (
 	"reflect"
 
+	"rekindle/agent/human"
 	"rekindle/agent/log"
 )
 
@@ -17,7 +18,9 @@ const (
 )
 
 // sanitize makes text safe for a world-readable file. It removes credentials in URLs and control characters, and limits the length.
-func sanitize(text string, limit int) string { return truncate(oneLine(log.Redact(text)), limit) }
+func sanitize(text string, limit int) string {
+	return human.Truncate(human.OneLine(log.Redact(text)), limit)
+}
 
 // sanitizedCopy returns a deep copy with all strings sanitized.
 func sanitizedCopy[T any](value T, limit int) T {

@@ -1,5 +1,5 @@
-// Package status presents the agent's state to operators: status.json with its stable reason codes and hints, the current waits, the
-// boot timeline, and the console line at the end of a boot.
+// Package status defines status.json and peers.json, and the Recorder through which the agent's parts report their state. Package display
+// prints that state, and package metrics exports it.
 //
 // To add a reason, add it to package reasons. To add a field, add it to Status below. Tests fail until docs/status.md documents it.
 package status

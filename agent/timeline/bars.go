@@ -1,4 +1,4 @@
-package status
+package timeline
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/human"
 	"rekindle/agent/progress"
 )
 
@@ -59,7 +60,7 @@ func (g glyphs) columns(rows []row, width int) columns {
 	notes := 0
 	for _, r := range rows {
 		c.name = max(c.name, len([]rune(g.indent(r)+r.name)))
-		c.took = max(c.took, len(Duration(r.took())))
+		c.took = max(c.took, len(human.Duration(r.took())))
 		c.size = max(c.size, len(r.size()))
 		c.rate = max(c.rate, len(rate(r.bytes, r.took())))
 		notes = max(notes, len([]rune(strings.Join(r.notes(), g.dot))))
@@ -86,7 +87,7 @@ func bars(tl *progress.Timeline, width int, g glyphs) []byte {
 	write := func(line string) { out.WriteString(strings.TrimRight(line, " ") + "\n") }
 	explain := func(indent, err string) {
 		room := float64(width - len([]rune(indent+g.failed)))
-		for i, line := range wrap(err, room, func(s string) float64 { return float64(len([]rune(s))) }) {
+		for i, line := range human.Wrap(err, room, human.Runes) {
 			mark := g.failed
 			if i > 0 {
 				mark = " "
@@ -97,12 +98,12 @@ func bars(tl *progress.Timeline, width int, g glyphs) []byte {
 	write(titleOf(tl, total))
 	own := rootCauses(rows)
 	if tl.Root.Error != "" && !slices.Contains(own, true) {
-		explain("", oneLine(tl.Root.Error))
+		explain("", human.OneLine(tl.Root.Error))
 	}
 	write(strings.Repeat(" ", c.name+2) + axisText(total, c.bar))
 	for i, r := range rows {
-		line := fmt.Sprintf("%-*s  %s  %*s", c.name, shorten(g.indent(r)+r.name, c.name, g.dots),
-			g.bar(r, total, c.bar), c.took, Duration(r.took()))
+		line := fmt.Sprintf("%-*s  %s  %*s", c.name, human.Shorten(g.indent(r)+r.name, c.name, g.dots),
+			g.bar(r, total, c.bar), c.took, human.Duration(r.took()))
 		if c.size > 0 {
 			line += fmt.Sprintf("  %*s", c.size, r.size())
 		}

@@ -1,4 +1,4 @@
-package status
+package timeline
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/human"
 	"rekindle/agent/progress"
 )
 
@@ -59,7 +60,7 @@ func (d *canvas) head() {
 	d.text(svgMargin, 40, titleSize, fitText(title, d.width-2*svgMargin, titleSize, true), `font-weight="600" fill="`+fill+`"`)
 	subtitle := "began " + d.tl.Root.Start.UTC().Format("2006-01-02 15:04:05.000 UTC")
 	if n := d.tl.Root.Total(); n > 0 {
-		subtitle += " · " + Bytes(n) + " over the network"
+		subtitle += " · " + human.Bytes(n) + " over the network"
 	}
 	d.text(svgMargin, 61, textSize, subtitle, `fill="#5b6675"`)
 	d.legend()
@@ -113,7 +114,7 @@ func (d *canvas) row(i int, r row) {
 	if r.err != "" {
 		fill, ink = colourFailed, colourFailed
 	}
-	d.out.WriteString("<g><title>" + escape(r.name+": "+r.label()+when(r.err != "", "\n"+r.err)) + "</title>\n")
+	d.out.WriteString("<g><title>" + escape(r.name+": "+r.label()+human.When(r.err != "", "\n"+r.err)) + "</title>\n")
 	style := `font-weight="` + weight + `" fill="` + ink + `"`
 	name := fitText(r.name, d.left-18-svgMargin-indent, textSize, bold)
 	d.text(svgMargin+indent, base, textSize, name, style)
@@ -161,11 +162,11 @@ func (d *canvas) wrapFailures(width float64) (lines []string) {
 	measure := func(s string) float64 { return textWidth(s, textSize, false) }
 	for i, own := range rootCauses(d.steps) {
 		if own {
-			lines = append(lines, wrap(d.steps[i].name+": "+d.steps[i].err, width-18, measure)...)
+			lines = append(lines, human.Wrap(d.steps[i].name+": "+d.steps[i].err, width-18, measure)...)
 		}
 	}
 	if len(lines) == 0 && d.tl.Root.Error != "" {
-		lines = wrap(oneLine(d.tl.Root.Error), width-18, measure)
+		lines = human.Wrap(human.OneLine(d.tl.Root.Error), width-18, measure)
 	}
 	return lines
 }

@@ -1,21 +1,22 @@
-package status
+package timeline
 
 import (
 	"fmt"
 	"time"
 
 	"rekindle/agent/progress"
+	"rekindle/agent/status/statustest"
 )
 
 // Boot timeline fixtures for the charts. Times are in milliseconds since the start.
-
-var bootStart = time.Date(2026, 3, 14, 9, 26, 53, 589_000_000, time.UTC)
 
 // step wraps a span with builder methods.
 type step struct{ *progress.Span }
 
 func span(name string, from, to float64, steps ...step) step {
-	at := func(ms float64) time.Time { return bootStart.Add(time.Duration(ms * float64(time.Millisecond))) }
+	at := func(ms float64) time.Time {
+		return statustest.BootStart.Add(time.Duration(ms * float64(time.Millisecond)))
+	}
 	s := &progress.Span{Name: name, Start: at(from), End: at(to), Attempts: 1}
 	for _, below := range steps {
 		s.Steps = append(s.Steps, below.Span)
@@ -28,17 +29,12 @@ func (s step) tries(n int) step        { s.Attempts = n; return s }
 func (s step) failed(text string) step { s.Error = text; return s }
 func (s step) unfinished() step        { s.End = time.Time{}; return s }
 
-func timeline(id Identity, root step) *progress.Timeline {
+func timeline(id progress.Identity, root step) *progress.Timeline {
 	taken := root.End
 	if taken.IsZero() {
-		taken = bootStart.Add(3 * time.Second)
+		taken = statustest.BootStart.Add(3 * time.Second)
 	}
 	return &progress.Timeline{Root: root.Span, Identity: id, Taken: taken}
-}
-
-var masterID = Identity{
-	Cluster: "prod", Role: "master", Instance: "i-0abc12de34f567890", Node: "i-0abc12de34f567890",
-	Zone: "cn-north-1a", Region: "cn-north-1", Partition: "aws-cn",
 }
 
 func imdsSpan() step {
@@ -65,7 +61,7 @@ func masterBoot() *progress.Timeline {
 		span("images/kube-scheduler-v1.37.2.tar", 606, 1_090).moved(71 << 20),
 		span("cni/plugins-v1.9.0.tgz", 704, 986).moved(52 << 20),
 	}
-	return timeline(masterID, span("boot", 0, 4_207,
+	return timeline(statustest.MasterID, span("boot", 0, 4_207,
 		imdsSpan(),
 		span("config", 31, 58, span("store cluster.yaml", 33, 57).moved(3_412)),
 		span("store manifest", 58, 94).moved(41_700),
@@ -87,7 +83,7 @@ func masterBoot() *progress.Timeline {
 func failedBoot() *progress.Timeline {
 	corrupt := "object bin/kubelet: chunk 3 of objects/ab12cd34: sha256 mismatch on s3://prod-store/k8s and " +
 		"https://mirror.example.cn/k8s <tampered?>"
-	id := masterID
+	id := statustest.MasterID
 	id.Role = "minion"
 	return timeline(id, span("boot", 0, 41_230,
 		imdsSpan(),
@@ -104,7 +100,7 @@ func failedBoot() *progress.Timeline {
 
 // warmBoot finds everything in the cache.
 func warmBoot() *progress.Timeline {
-	id := masterID
+	id := statustest.MasterID
 	id.Role = "loadbalancer"
 	return timeline(id, span("boot", 0, 90,
 		span("imds", 1, 8, span("token", 1, 3), span("identity", 3, 5), span("tags", 3, 8)),
@@ -125,12 +121,12 @@ func crowdedBoot() *progress.Timeline {
 			moved(int64(4+i%9)<<20))
 	}
 	objects = append(objects, span("images/big.tar", 121, 3_900).moved(600<<20))
-	return timeline(masterID, span("boot", 0, 4_100, imdsSpan(), span("assets", 110, 3_910, objects...), span("units", 3_910, 4_090)))
+	return timeline(statustest.MasterID, span("boot", 0, 4_100, imdsSpan(), span("assets", 110, 3_910, objects...), span("units", 3_910, 4_090)))
 }
 
 // runningBoot is a boot that is still in progress.
 func runningBoot() *progress.Timeline {
-	return timeline(Identity{}, span("boot", 0, 0,
+	return timeline(progress.Identity{}, span("boot", 0, 0,
 		span("imds", 4, 20),
 		span("assets", 95, 0, span("bin/kubelet", 97, 702).moved(58<<20), span("bin/etcd", 98, 0).moved(3<<20).unfinished()).unfinished(),
 	).unfinished())

@@ -1,35 +1,15 @@
-package status
+package timeline
 
 import (
 	"bytes"
 	"flag"
-	"os"
-	"path/filepath"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"rekindle/agent/progress"
+	"rekindle/agent/status/statustest"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
-
-func golden(t *testing.T, name string, got []byte) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if *update {
-		if err := os.WriteFile(path, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatalf("%v (run go test ./agent/status -update, and look at what it wrote)", err)
-	}
-	if diff := cmp.Diff(string(want), string(got)); diff != "" {
-		t.Errorf("%s differs (-want +got); if it is better now, run go test ./agent/status -update:\n%s", path, diff)
-	}
-}
 
 var boots = map[string]func() *progress.Timeline{
 	"master": masterBoot, "failed": failedBoot, "warm": warmBoot, "crowded": crowdedBoot, "running": runningBoot,
@@ -38,8 +18,8 @@ var boots = map[string]func() *progress.Timeline{
 func TestTextGolden(t *testing.T) {
 	for name, boot := range boots {
 		t.Run(name, func(t *testing.T) {
-			golden(t, name+".txt", bars(boot().Snapshot(), 120, unicodeGlyphs))
-			golden(t, name+".ascii.txt", bars(boot().Snapshot(), 80, asciiGlyphs))
+			statustest.Golden(t, name+".txt", bars(boot().Snapshot(), 120, unicodeGlyphs), *update)
+			statustest.Golden(t, name+".ascii.txt", bars(boot().Snapshot(), 80, asciiGlyphs), *update)
 		})
 	}
 }
@@ -51,7 +31,7 @@ func TestSVGGolden(t *testing.T) {
 			if err := DrawSVG(&out, boot()); err != nil {
 				t.Fatal(err)
 			}
-			golden(t, name+".svg", out.Bytes())
+			statustest.Golden(t, name+".svg", out.Bytes(), *update)
 		})
 	}
 }

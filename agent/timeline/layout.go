@@ -1,4 +1,5 @@
-package status
+// Package timeline draws the steps of a boot, as bars on a terminal or as an SVG image. Package progress records them.
+package timeline
 
 import (
 	"cmp"
@@ -7,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"rekindle/agent/human"
 	"rekindle/agent/progress"
 )
 
@@ -37,7 +39,7 @@ func (r row) size() string {
 	if r.bytes == 0 {
 		return ""
 	}
-	return Bytes(r.bytes)
+	return human.Bytes(r.bytes)
 }
 
 // notes lists anything unusual about the step.
@@ -56,8 +58,8 @@ func (r row) notes() (notes []string) {
 
 // label returns the text next to the step's bar.
 func (r row) label() string {
-	parts := append([]string{Duration(r.took()), r.size(), rate(r.bytes, r.took())}, r.notes()...)
-	return join(" · ", parts...)
+	parts := append([]string{human.Duration(r.took()), r.size(), rate(r.bytes, r.took())}, r.notes()...)
+	return human.Join(" · ", parts...)
 }
 
 // rootCauses reports for each row whether it is the origin of a failure. A step with failed children only repeats their errors.
@@ -101,7 +103,7 @@ func flattenTimeline(tl *progress.Timeline, limit int) (rows []row, total time.D
 
 func newRow(s *progress.Span, start time.Time, total time.Duration, parentKind string) row {
 	r := row{
-		name:     shorten(cmp.Or(oneLine(s.Name), "unnamed"), nameLimit, "…"),
+		name:     human.Shorten(cmp.Or(human.OneLine(s.Name), "unnamed"), nameLimit, "…"),
 		kind:     kindOf(parentKind, s.Name),
 		from:     min(max(s.Start.Sub(start), 0), total),
 		to:       total,
@@ -109,7 +111,7 @@ func newRow(s *progress.Span, start time.Time, total time.Duration, parentKind s
 		running:  s.End.IsZero(),
 		bytes:    s.Total(),
 		attempts: s.Attempts,
-		err:      shorten(oneLine(s.Error), errorLimit, "…"),
+		err:      human.Shorten(human.OneLine(s.Error), errorLimit, "…"),
 	}
 	if !r.running {
 		r.to = min(max(s.End.Sub(start), r.from), total)
@@ -130,7 +132,7 @@ func fold(steps []*progress.Span, limit int) (shown []*progress.Span, rest *prog
 	}
 	first := slices.MinFunc(hidden, func(a, b *progress.Span) int { return a.Start.Compare(b.Start) })
 	last := slices.MaxFunc(hidden, func(a, b *progress.Span) int { return a.End.Compare(b.End) })
-	rest = &progress.Span{Name: fmt.Sprintf("%d more, none longer than %s", len(hidden), Duration(took(hidden[0]))), Start: first.Start, End: last.End, Steps: hidden}
+	rest = &progress.Span{Name: fmt.Sprintf("%d more, none longer than %s", len(hidden), human.Duration(took(hidden[0]))), Start: first.Start, End: last.End, Steps: hidden}
 	shown = slices.DeleteFunc(slices.Clone(steps), func(s *progress.Span) bool { return slices.Contains(hidden, s) })
 	return append(shown, rest), rest
 }
@@ -138,8 +140,8 @@ func fold(steps []*progress.Span, limit int) (shown []*progress.Span, rest *prog
 // titleOf returns the timeline's title: the node and its boot time.
 func titleOf(tl *progress.Timeline, total time.Duration) string {
 	title := "boot"
-	if tl.Identity != (Identity{}) {
-		title = nodeTitle(tl.Identity)
+	if tl.Identity != (progress.Identity{}) {
+		title = tl.Identity.Title()
 	}
 	how := "in"
 	switch {
@@ -148,7 +150,7 @@ func titleOf(tl *progress.Timeline, total time.Duration) string {
 	case tl.Root.End.IsZero():
 		how = "running for"
 	}
-	return title + " " + how + " " + Duration(total)
+	return title + " " + how + " " + human.Duration(total)
 }
 
 // tick is one mark on the time axis.
@@ -198,4 +200,12 @@ func ticks(total time.Duration, limit int) []tick {
 		marks = append(marks, tick{at, fmt.Sprintf("%s %s", value, name)})
 	}
 	return marks
+}
+
+// rate formats a transfer rate such as "512 MiB/s". It returns "" if the transfer was too small or short to be meaningful.
+func rate(n int64, d time.Duration) string {
+	if n < 1<<20 || d < 10*time.Millisecond {
+		return ""
+	}
+	return human.Bytes(int64(float64(n)/d.Seconds())) + "/s"
 }

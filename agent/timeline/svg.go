@@ -1,4 +1,4 @@
-package status
+package timeline
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"rekindle/agent/human"
 	"rekindle/agent/progress"
 )
 
@@ -88,7 +89,7 @@ func textWidth(s string, size float64, bold bool) float64 {
 
 // fitText shortens s until it is at most width pixels wide.
 func fitText(s string, width, size float64, bold bool) string {
-	return fit(s, width, func(s string) float64 { return textWidth(s, size, bold) })
+	return human.Fit(s, width, func(s string) float64 { return textWidth(s, size, bold) })
 }
 
 // Kinds of step, which determine the colour.

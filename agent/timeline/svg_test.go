@@ -1,4 +1,4 @@
-package status
+package timeline
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rekindle/agent/progress"
+	"rekindle/agent/status/statustest"
 )
 
 // shape is a text element of an SVG image.
@@ -101,7 +102,7 @@ func TestSVGTextsNeverTouch(t *testing.T) {
 	for from := 0.0; from < 1000; from += 50 {
 		for to := from; to <= 1000; to += 50 {
 			s := span(strings.Repeat("a-very-long-name/", 8), from, to).moved(1023 << 40).tries(1_000_000).failed("x")
-			checkSheet(t, timeline(masterID, span("boot", 0, 1000, s)))
+			checkSheet(t, timeline(statustest.MasterID, span("boot", 0, 1000, s)))
 			if t.Failed() {
 				t.Fatalf("with a bar from %.0f to %.0f", from, to)
 			}

@@ -1,0 +1,36 @@
+package display
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"rekindle/agent/human"
+	"rekindle/agent/status"
+)
+
+// addonSummary returns a line such as "12 objects applied, 1 failed", or "" if this node applies no add-ons.
+func addonSummary(s *status.Status) string {
+	if len(s.Addons) == 0 {
+		return ""
+	}
+	held := 0
+	for _, a := range s.Addons {
+		if a.State == status.AddonHeld {
+			held++
+		}
+	}
+	applied, failed := s.AddonObjects()
+	return human.List(fmt.Sprintf("%d objects applied", applied), human.When(failed > 0, fmt.Sprintf("%d failed", failed)),
+		human.When(held > 0, fmt.Sprintf("%d files held because they are older than the cluster's add-ons", held)))
+}
+
+// failedAddons prints the errors of failed add-ons, which include file and line.
+func (p *page) failedAddons(s *status.Status) {
+	failed := slices.DeleteFunc(slices.Clone(s.Addons), func(a status.Addon) bool { return a.Error == "" })
+	p.section("ADD-ONS THAT FAILED", len(failed), func(w io.Writer) {
+		for _, a := range failed {
+			fmt.Fprintf(w, "  %s\n", human.OneLine(a.Error))
+		}
+	})
+}

@@ -1,0 +1,7 @@
+package metrics
+
+// Exported for package metrics_test, which checks the docs against packages that import this one.
+var (
+	FullMetrics = fullMetrics
+	Scrape      = scrape
+)
