@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/join"
 	"rekindle/agent/join/signer"
 	"rekindle/agent/kubelet"
+	"rekindle/agent/metrics"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
@@ -36,7 +37,7 @@ func Run(ctx context.Context, options Options) (err error) {
 		return err
 	}
 	a.Recorder = status.NewRecorder(path, a.Version, a.Logger)
-	a.Metrics = status.NewMetrics(a.Recorder, join.Reasons()...)
+	a.Metrics = metrics.New(a.Recorder, join.Reasons()...)
 	if a.Once {
 		a.Recorder.SetOnce() // so the status does not treat the agent's exit as a problem
 		a.serving.Do(func() {})

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/display"
 	"rekindle/agent/host"
 	"rekindle/agent/log"
 	"rekindle/agent/node"
@@ -104,7 +105,7 @@ func (a *Agent) updateReadiness(change func(*readiness)) {
 		a.Recorder.Degrade(err)
 		a.Logger.Warn("degraded", "error", err)
 		if now := a.Recorder.Snapshot(); !s.now.ready {
-			a.printConsole(status.ConsoleNotReady(now, time.Since(now.Boot.Started)), string(now.Reason))
+			a.printConsole(display.ConsoleNotReady(now, time.Since(now.Boot.Started)), string(now.Reason))
 		}
 	}
 }
@@ -130,7 +131,7 @@ func (a *Agent) booted(n *node.Node, timeline *progress.Timeline, err error) {
 func (a *Agent) ready(n *node.Node, timeline *progress.Timeline) {
 	a.Recorder.Ready()
 	now := a.Recorder.Snapshot()
-	a.printConsole(status.ConsoleReady(now, timeline), "ready")
+	a.printConsole(display.ConsoleReady(now, timeline), "ready")
 	a.Logger.Info("ready", log.MessageID(log.MessageReady), "role", n.Want.Role, "instance", n.Facts.Instance.ID,
 		"seconds", now.Boot.Seconds, "changes", len(n.Report.Changes))
 	a.started(n)

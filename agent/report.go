@@ -10,6 +10,7 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/assets"
+	"rekindle/agent/display"
 	"rekindle/agent/host"
 	"rekindle/agent/log"
 	"rekindle/agent/node"
@@ -115,7 +116,7 @@ func (a *Agent) reportRenewals(report apply.Report) {
 func (a *Agent) failed(err error) {
 	a.Recorder.Fail(err)
 	now := a.Recorder.Snapshot()
-	a.printConsole(status.ConsoleFailed(now, time.Since(now.Boot.Started)), string(now.Reason)+now.Message)
+	a.printConsole(display.ConsoleFailed(now, time.Since(now.Boot.Started)), string(now.Reason)+now.Message)
 	a.Logger.Error(now.Message, log.MessageID(log.MessageFailed), "reason", now.Reason, "hint", now.Hint)
 	a.notify("STATUS=failed: " + string(now.Reason))
 }

@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/discovery"
 	"rekindle/agent/join"
+	"rekindle/agent/metrics"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
@@ -61,7 +62,7 @@ func dialFrom(in *node.Inputs) func(ctx context.Context, network, address string
 type Certs struct {
 	*pki.Issuer
 	recorder *status.Recorder
-	metrics  *status.Metrics
+	metrics  *metrics.Metrics
 
 	// The last result. A plan that is reapplied to update its etcd configuration gets the same certificates both times.
 	plan *plan.Plan

@@ -18,9 +18,9 @@ import (
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/etcd/restore"
 	"rekindle/agent/fsync"
+	"rekindle/agent/human"
 	"rekindle/agent/plan"
 	"rekindle/agent/progress"
-	"rekindle/agent/status"
 	"rekindle/agent/store"
 )
 
@@ -130,7 +130,7 @@ func (d *Directory) fromBackups(ctx context.Context, member plan.Etcd, entries [
 	wait := progress.WaitingOn(ctx, "etcd "+member.Name+": restore", "a backup")
 	defer wait.Done()
 	o.Progress = func(done, total int64) {
-		wait.Update(fmt.Sprintf("%s of %s", status.Bytes(done), status.Bytes(total)))
+		wait.Update(fmt.Sprintf("%s of %s", human.Bytes(done), human.Bytes(total)))
 	}
 	for _, entry := range entries {
 		seen = max(seen, entry.Reaches())

@@ -23,6 +23,7 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/kube"
 	"rekindle/agent/latest"
+	"rekindle/agent/metrics"
 	"rekindle/agent/overlay"
 	"rekindle/agent/plan"
 	"rekindle/agent/podnet"
@@ -48,7 +49,7 @@ type Base struct {
 	Once     bool // the agent exits after the first boot attempt
 	Host     *host.Host
 	Recorder *status.Recorder // nil in read-only commands
-	Metrics  *status.Metrics
+	Metrics  *metrics.Metrics
 	Memory   etcd.Memory
 
 	OwnNode *latest.Value[*corev1.Node] // as last seen on the API server; nil if there is none

@@ -14,13 +14,13 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/assets"
 	"rekindle/agent/etcd"
+	"rekindle/agent/human"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/nodes"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/status"
 	"rekindle/agent/store"
 )
 
@@ -293,7 +293,7 @@ func (r *Coordinator) PruneAssets(ctx context.Context, n *node.Node) {
 	if freed, err := n.Objects.Prune(ctx); err != nil {
 		r.Logger.Warn("the cache of assets could not be pruned", "error", err)
 	} else if freed > 0 {
-		r.Logger.Info("pruned the cache of assets", "freed", status.Bytes(freed))
+		r.Logger.Info("pruned the cache of assets", "freed", human.Bytes(freed))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 )
 
 func etcdListCommand(flags *etcdFlags) *cobra.Command {
@@ -122,7 +122,7 @@ func (d *etcdContext) printList(l listing) {
 				mark = "* "
 			}
 			rows = append(rows, []string{
-				mark + b.ID, age(b.Age), fmt.Sprint(b.Revision), fmt.Sprint(b.Reaches), fmt.Sprint(b.Deltas), size(b.Size), status.Bytes(b.Stored),
+				mark + b.ID, age(b.Age), fmt.Sprint(b.Revision), fmt.Sprint(b.Reaches), fmt.Sprint(b.Deltas), size(b.Size), human.Bytes(b.Stored),
 				strings.TrimSuffix(b.State+": "+b.Why, ": "),
 			})
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/human"
 	"rekindle/agent/status"
 )
 
@@ -172,7 +173,7 @@ func size(n int64) string {
 	if n == 0 {
 		return ""
 	}
-	return status.Bytes(n)
+	return human.Bytes(n)
 }
 
 func number(n int64) string {

@@ -17,7 +17,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/restore"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 )
 
 type etcdRestoreFlags struct {
@@ -109,7 +109,7 @@ func (d *etcdContext) restore(ctx context.Context, entry backup.Entry, own etcdR
 		d.printf("warning: %s", warning)
 	}
 	d.printf("\n%s: %s, %d revisions of keys, everything up to revision %d, now at revision %d, in %s. To start it:", dir,
-		status.Bytes(result.Bytes), result.Keys, result.Reached, result.Revision, status.Duration(time.Since(start)))
+		human.Bytes(result.Bytes), result.Keys, result.Reached, result.Revision, human.Duration(time.Since(start)))
 	d.printf("  %s", startCommand(dir, own))
 	return nil
 }
@@ -118,7 +118,7 @@ func (d *etcdContext) explainRestore(ctx context.Context, entry backup.Entry, m 
 	reach := d.operator.Reach(ctx, entry)
 	d.printf("%s", d.title())
 	d.printf("backup %s, taken %s from member %s by etcd %s: %s, revision %d", entry.ID, etcd.Age(time.Now(), m.Taken), m.Member, m.EtcdVersion,
-		status.Bytes(m.Size), m.Revision)
+		human.Bytes(m.Size), m.Revision)
 	d.printf("with %s it reaches revision %d, stored %s", etcd.Count(reach.Deltas, "delta"), reach.Revision, etcd.Age(time.Now(), reach.Until))
 	d.printf("It becomes %s, of one member %s in a cluster of its own. It will not contain:", dir, own.name)
 	d.printf("  - what was written after revision %d, the last of which was stored at %s", reach.Revision, reach.Until.UTC().Format(time.RFC3339))

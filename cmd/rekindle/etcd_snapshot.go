@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 )
 
 func etcdSnapshotCommand(flags *etcdFlags) *cobra.Command {
@@ -112,7 +112,7 @@ func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, na
 		return entry, err
 	}
 	d.printf("backup %s: revision %d, %s, stored as %s, read back and found equal, in %s", entry.ID, manifest.Revision,
-		status.Bytes(manifest.Size), status.Bytes(manifest.Stored), status.Duration(time.Since(start)))
+		human.Bytes(manifest.Size), human.Bytes(manifest.Stored), human.Duration(time.Since(start)))
 	return entry, nil
 }
 
@@ -126,6 +126,6 @@ func (d *etcdContext) save(ctx context.Context, local *clientv3.Client, name, fi
 		return err
 	}
 	d.printf("%s: %s with etcd's sum at its end, which is right: sha256 %s; from etcd %s, at revision %d or after it",
-		saved.Path, status.Bytes(saved.Size), saved.SHA256, saved.Version, saved.Revision)
+		saved.Path, human.Bytes(saved.Size), saved.SHA256, saved.Version, saved.Revision)
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/datadir"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 )
 
 type etcdVerifyFlags struct {
@@ -83,7 +83,7 @@ func (d *etcdContext) printChecked(c etcd.Checked, took time.Duration) {
 		return
 	}
 	d.printf("backup %s of etcd %s is sound: %s of database in %s, %s; revision %d, with its deltas %d; in %s", c.Backup, d.operator.Cluster,
-		status.Bytes(c.Bytes), etcd.Count(c.Chunks, "chunk"), etcd.Count(c.Deltas, "delta"), c.Revision, c.Reaches, status.Duration(took))
+		human.Bytes(c.Bytes), etcd.Count(c.Chunks, "chunk"), etcd.Count(c.Deltas, "delta"), c.Revision, c.Reaches, human.Duration(took))
 	if c.Restored > 0 {
 		d.printf("restored, inspected and removed again: sound, at revision %d", c.Restored)
 	}

@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/human"
 	"rekindle/agent/mirror"
-	"rekindle/agent/status"
 )
 
 type mirrorFlags struct {
@@ -136,7 +136,7 @@ func (f *mirrorFlags) list(out io.Writer, m *mirror.Mirror) error {
 		fmt.Fprintf(out, "%s\n  %s, %s, %s\n  from %s\n", i.Path, state, sizeOf(i), i.Digest, i.From)
 	}
 	notices(out, m)
-	fmt.Fprintf(out, "%d files, %s to download\n", len(items), status.Bytes(mirror.Bytes(items)))
+	fmt.Fprintf(out, "%d files, %s to download\n", len(items), human.Bytes(mirror.Bytes(items)))
 	return nil
 }
 
@@ -144,7 +144,7 @@ func sizeOf(i mirror.Item) string {
 	if i.Size <= 0 {
 		return "size not known"
 	}
-	return status.Bytes(i.Size)
+	return human.Bytes(i.Size)
 }
 
 func notices(out io.Writer, m *mirror.Mirror) {
@@ -166,7 +166,7 @@ func (f *mirrorFlags) report(out io.Writer, m *mirror.Mirror, before []mirror.It
 		fmt.Fprintf(out, "note: %d files of earlier runs are not needed any more, such as %s: once no node runs those versions, remove them with --prune\n", len(old), old[0])
 	}
 	fmt.Fprintf(out, "%s: complete for Kubernetes %s on %s: %d files, of which %d were new (%s) in %s\n", f.Dir, m.Config.Kubernetes.Version,
-		strings.Join(f.Arches, " and "), len(before), fresh, status.Bytes(mirror.Bytes(before)), status.Duration(took))
+		strings.Join(f.Arches, " and "), len(before), fresh, human.Bytes(mirror.Bytes(before)), human.Duration(took))
 	store := m.Config.Store
 	if !slices.ContainsFunc([]string{"s3://", "dir://"}, func(scheme string) bool { return strings.HasPrefix(store, scheme) }) {
 		store = "s3://BUCKET/PREFIX"

@@ -9,7 +9,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 )
 
 // linePause is the interval between progress lines when there is no terminal.
@@ -65,9 +65,9 @@ func (p *progressBar) line(now assets.Progress) {
 	rate := float64(now.Done-p.before) / time.Since(p.start).Seconds()
 	left := ""
 	if rate > 0 {
-		left = ", " + status.Duration(time.Duration(float64(now.Total-now.Done)/rate*float64(time.Second))) + " left"
+		left = ", " + human.Duration(time.Duration(float64(now.Total-now.Done)/rate*float64(time.Second))) + " left"
 	}
-	fmt.Fprintf(p.lines, "%s: %s of %s, %s/s%s\n", now.Phase, status.Bytes(now.Done), status.Bytes(now.Total), status.Bytes(int64(rate)), left)
+	fmt.Fprintf(p.lines, "%s: %s of %s, %s/s%s\n", now.Phase, human.Bytes(now.Done), human.Bytes(now.Total), human.Bytes(int64(rate)), left)
 }
 
 func (p *progressBar) complete() {

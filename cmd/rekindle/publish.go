@@ -18,9 +18,9 @@ import (
 	"rekindle/agent/access"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/agent/human"
 	"rekindle/agent/offline"
 	"rekindle/agent/rollout"
-	"rekindle/agent/status"
 )
 
 type publishFlags struct {
@@ -86,12 +86,12 @@ func (f *publishFlags) publish(ctx context.Context, common agent.Options, dir st
 	}
 	if result.Unchanged {
 		fmt.Fprintf(stdout, "%s: unchanged: %d objects, %s, manifest %.12s (%s)\n", f.at.Store, result.Objects,
-			status.Bytes(result.Bytes), result.Manifest, how)
+			human.Bytes(result.Bytes), result.Manifest, how)
 		return nil
 	}
 	fmt.Fprintf(stdout, "%s: published %d objects, %s, of which %d were new (%s sent) in %s; manifest %.12s (%s)\n",
-		f.at.Store, result.Objects, status.Bytes(result.Bytes), result.Uploaded, status.Bytes(result.Sent),
-		status.Duration(time.Since(start)), result.Manifest, how)
+		f.at.Store, result.Objects, human.Bytes(result.Bytes), result.Uploaded, human.Bytes(result.Sent),
+		human.Duration(time.Since(start)), result.Manifest, how)
 	return nil
 }
 

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent"
+	"rekindle/agent/display"
 	"rekindle/agent/host"
 	"rekindle/agent/host/fakesystemd"
-	"rekindle/agent/status"
 )
 
 func runCommand(shared *globalFlags) *cobra.Command {
@@ -67,9 +67,9 @@ func console(root string, stderr io.Writer) io.Writer {
 		stderr = nil // the journal has the line already
 	}
 	if filepath.Clean(root) == "/" {
-		return status.Console{Also: stderr}
+		return display.Console{Also: stderr}
 	}
-	return status.Console{Path: filepath.Join(root, "dev/console"), Also: stderr}
+	return display.Console{Path: filepath.Join(root, "dev/console"), Also: stderr}
 }
 
 // openUnits sets options.Units to the unit manager of the given kind.

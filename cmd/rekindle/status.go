@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/display"
 	"rekindle/agent/status"
 )
 
@@ -39,7 +40,7 @@ With --peers it shows the cluster's other nodes instead, and exits with 3 if tha
 				return err
 			}
 			color, _ := terminal(c.OutOrStdout())
-			return format.print(c.OutOrStdout(), now, func() { _ = now.Text(c.OutOrStdout(), color) }, now.ExitCode())
+			return format.print(c.OutOrStdout(), now, func() { _ = display.WriteStatus(c.OutOrStdout(), now, color) }, now.ExitCode())
 		},
 	}
 	flags := command.Flags()

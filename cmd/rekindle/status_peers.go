@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/discovery"
+	"rekindle/agent/display"
 	"rekindle/agent/status"
 )
 
@@ -54,10 +56,10 @@ func (f *peersFlags) print(c *cobra.Command, path string, format output) error {
 	if err != nil {
 		return err
 	}
-	view := status.PeersView{Roles: f.roles, States: f.states}
+	view := display.PeersView{Roles: f.roles, States: f.states}
 	if color, width := terminal(c.OutOrStdout()); color {
 		view.Color, view.Width = color, width
 	}
-	text := func() { _ = peers.Text(c.OutOrStdout(), view) }
-	return format.print(c.OutOrStdout(), peers.Filter(f.roles, f.states), text, exitCodeUnless(!peers.Stale(), exitNotYet))
+	text := func() { _ = display.WritePeers(c.OutOrStdout(), peers, view) }
+	return format.print(c.OutOrStdout(), peers.Filter(f.roles, f.states), text, exitCodeUnless(!peers.Stale(time.Now()), exitNotYet))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/progress"
-	"rekindle/agent/status"
+	"rekindle/agent/timeline"
 )
 
 func timelineCommand(shared *globalFlags) *cobra.Command {
@@ -24,16 +24,16 @@ func timelineCommand(shared *globalFlags) *cobra.Command {
 			if len(args) == 1 {
 				path = args[0]
 			}
-			timeline, err := progress.ReadTimeline(path)
+			boot, err := progress.ReadTimeline(path)
 			if err != nil {
 				return err
 			}
 			if picture == "" {
 				_, width := terminal(c.OutOrStdout())
-				return status.DrawText(c.OutOrStdout(), timeline, width)
+				return timeline.DrawText(c.OutOrStdout(), boot, width)
 			}
 			var out bytes.Buffer
-			if err := status.DrawSVG(&out, timeline); err != nil {
+			if err := timeline.DrawSVG(&out, boot); err != nil {
 				return err
 			}
 			return os.WriteFile(picture, out.Bytes(), 0o666)

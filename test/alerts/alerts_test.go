@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"rekindle/agent/metrics"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
 )
@@ -28,7 +29,7 @@ const day = 24 * time.Hour
 type node struct {
 	address  string
 	recorder *status.Recorder
-	metrics  *status.Metrics
+	metrics  *metrics.Metrics
 	down     bool // does not answer scrapes
 	hung     bool // applies no plan
 }
@@ -52,7 +53,7 @@ func master(t *testing.T, address string) *node {
 	recorder.JoinServing("[::]:3988")
 	recorder.Applied("9f86d081", time.Second)
 	recorder.Ready()
-	return &node{address: address, recorder: recorder, metrics: status.NewMetrics(recorder, "Granted", "Busy", "Replayed")}
+	return &node{address: address, recorder: recorder, metrics: metrics.New(recorder, "Granted", "Busy", "Replayed")}
 }
 
 func certificate(expires, renew time.Duration) []status.Certificate {

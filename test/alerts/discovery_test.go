@@ -19,7 +19,7 @@ func ofDiscovery(alert string) bool {
 	return slices.ContainsFunc(discoveryAlerts, func(prefix string) bool { return strings.HasPrefix(alert, prefix) })
 }
 
-// finder is a node with fake gossip, API proxy and Route 53 metrics. TestAlertsAskForWhatThereIs in agent/status checks that the real
+// finder is a node with fake gossip, API proxy and Route 53 metrics. TestAlertsAskForWhatThereIs in agent/metrics checks that the real
 // components export the series the rules use.
 type finder struct {
 	*node

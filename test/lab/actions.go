@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 )
@@ -53,7 +53,7 @@ func (s *stage) write(ctx context.Context, client *clientv3.Client, scene string
 		if w.State, err = keyspace.Read(ctx, client, written); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%s keys, %s, and a lease of an hour: revision %s", count(w.Keys), status.Bytes(w.Bytes), count(w.Revision)), nil
+		return fmt.Sprintf("%s keys, %s, and a lease of an hour: revision %s", count(w.Keys), human.Bytes(w.Bytes), count(w.Revision)), nil
 	})
 	return w, err
 }
@@ -77,7 +77,7 @@ func (s *stage) stored(ctx context.Context, w *held) error {
 			text := fmt.Sprintf("the store reaches revision %s of %s", count(has.Reaches), count(w.Revision))
 			now.Store(&text)
 		})
-		return fmt.Sprintf("the store has it all: a backup of revision %s and %d deltas, %s", count(has.Backup), has.Deltas, status.Bytes(has.Bytes)), err
+		return fmt.Sprintf("the store has it all: a backup of revision %s and %d deltas, %s", count(has.Backup), has.Deltas, human.Bytes(has.Bytes)), err
 	})
 }
 

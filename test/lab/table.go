@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"rekindle/agent/human"
 	"rekindle/agent/status"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
@@ -84,7 +85,7 @@ func (t *table) row(n *node.Node) row {
 		return r
 	}
 	r.state, r.doing = string(s.State), doing(s)
-	r.fetched = status.Bytes(s.Assets.Fetched)
+	r.fetched = human.Bytes(s.Assets.Fetched)
 	if s.Boot.Ready.IsZero() {
 		r.took = duration(time.Since(n.Started()).Truncate(100 * time.Millisecond))
 	} else {

@@ -13,7 +13,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/progress"
-	"rekindle/agent/status"
+	"rekindle/agent/timeline"
 	"rekindle/test/bench"
 	"rekindle/test/cloud"
 	"rekindle/test/lab/binaries"
@@ -117,7 +117,7 @@ func (b *laboratory) tell(role, name string, s sample) {
 		return
 	}
 	fmt.Fprintf(os.Stderr, "\n%s, %s: %v, %d MiB, %v\n", role, name, s.toUnits.Round(time.Millisecond), s.rss>>20, s.requests)
-	if err := status.DrawText(os.Stderr, s.timeline, 100); err != nil {
+	if err := timeline.DrawText(os.Stderr, s.timeline, 100); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	}
 	for _, q := range s.s3 {

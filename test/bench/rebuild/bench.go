@@ -12,7 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
+	"rekindle/agent/timeline"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
@@ -202,10 +203,10 @@ func (b *laboratory) tell(run int, master *node.Node, s sample) {
 	if !b.verbose {
 		return
 	}
-	fmt.Fprintf(os.Stderr, "\nrun %d: %s, a database of %s\n", run+1, s.spans[total].Round(time.Millisecond), status.Bytes(s.database))
-	timeline, err := master.Timeline()
+	fmt.Fprintf(os.Stderr, "\nrun %d: %s, a database of %s\n", run+1, s.spans[total].Round(time.Millisecond), human.Bytes(s.database))
+	boot, err := master.Timeline()
 	if err == nil {
-		err = status.DrawText(os.Stderr, timeline, 120)
+		err = timeline.DrawText(os.Stderr, boot, 120)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
