@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -99,11 +100,7 @@ func (c Console) Write(line []byte) (int, error) {
 }
 
 func (c Console) device(line []byte) error {
-	path := c.Path
-	if path == "" {
-		path = "/dev/console"
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
+	f, err := os.OpenFile(cmp.Or(c.Path, "/dev/console"), os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
 	switch {
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENXIO), errors.Is(err, syscall.ENODEV):
 		return nil // no console

@@ -2,6 +2,7 @@
 package display
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -146,13 +147,7 @@ func assetsSummary(a status.Assets) string {
 }
 
 func (p *page) unit(state string) string {
-	paint := "33"
-	switch state {
-	case "active":
-		paint = "32"
-	case "failed":
-		paint = "31"
-	}
+	paint := cmp.Or(map[string]string{"active": "32", "failed": "31"}[state], "33")
 	return p.paint(paint, fmt.Sprintf("%-12s", human.OneLine(state))) // all colour codes have the same length, so columns stay aligned
 }
 

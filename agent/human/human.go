@@ -129,19 +129,12 @@ func Join(separator string, texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), separator)
 }
 
-// Truncate cuts s to at most limit bytes, at a character boundary.
+// Truncate cuts s, which is valid UTF-8, to at most limit bytes, at a character boundary.
 func Truncate(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}
-	s = s[:limit-3]
-	for len(s) > 0 {
-		if r, size := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || size > 1 {
-			break
-		}
-		s = s[:len(s)-1]
-	}
-	return s + "..."
+	return strings.ToValidUTF8(s[:limit-3], "") + "..."
 }
 
 // Count returns text such as "1 node" or "1,204 nodes".

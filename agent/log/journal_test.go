@@ -19,7 +19,7 @@ func collect(t *testing.T, refuse error) (*slog.Logger, *[]entry, *bytes.Buffer)
 	t.Helper()
 	var entries []entry
 	var fallback bytes.Buffer
-	o := Options{Writer: &fallback, Level: slog.LevelInfo, Getenv: noEnv}
+	o := Options{Writer: &fallback, Level: slog.LevelInfo}
 	return slog.New(newJournal(o.Level, newText(o), func(e entry) error {
 		if refuse == nil {
 			entries = append(entries, e)

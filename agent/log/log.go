@@ -5,7 +5,6 @@
 package log
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -41,16 +40,12 @@ type Options struct {
 	Format Format
 	Level  slog.Leveler // slog.LevelInfo when nil
 	Writer io.Writer    // os.Stderr when nil; an explicit writer is never treated as the journal
-	Getenv func(string) string
 }
 
 // New returns a logger. It does not change slog's default.
 func New(o Options) *slog.Logger {
 	if o.Level == nil {
 		o.Level = slog.LevelInfo
-	}
-	if o.Getenv == nil {
-		o.Getenv = os.Getenv
 	}
 	isJournal := false
 	if o.Writer == nil {
@@ -68,15 +63,13 @@ func New(o Options) *slog.Logger {
 
 // colour follows no-color.org.
 func (o Options) colour() bool {
-	return isTerminal(o.Writer) && o.Getenv("NO_COLOR") == "" && o.Getenv("TERM") != "dumb"
+	return isTerminal(o.Writer) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
-
-var errFormat = errors.New("use text or json")
 
 // Set parses the value of a flag.
 func (f *Format) Set(s string) error {
@@ -85,7 +78,7 @@ func (f *Format) Set(s string) error {
 		*f = v
 		return nil
 	}
-	return fmt.Errorf("log format %q: %w", s, errFormat)
+	return fmt.Errorf("log format %q: use text or json", s)
 }
 
 func (f *Format) String() string { return string(*f) }

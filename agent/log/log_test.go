@@ -12,13 +12,11 @@ import (
 	"time"
 )
 
-func noEnv(string) string { return "" }
-
 func TestTextHandler(t *testing.T) {
 	var buf bytes.Buffer
 	slogtest.Run(t, func(*testing.T) slog.Handler {
 		buf.Reset()
-		return New(Options{Writer: &buf, Getenv: noEnv}).Handler()
+		return New(Options{Writer: &buf}).Handler()
 	}, func(t *testing.T) map[string]any {
 		return parseLine(t, strings.TrimSuffix(buf.String(), "\n"))
 	})
@@ -61,7 +59,7 @@ func TestJSONHandler(t *testing.T) {
 	var buf bytes.Buffer
 	slogtest.Run(t, func(*testing.T) slog.Handler {
 		buf.Reset()
-		return New(Options{Format: JSON, Writer: &buf, Getenv: noEnv}).Handler()
+		return New(Options{Format: JSON, Writer: &buf}).Handler()
 	}, func(t *testing.T) map[string]any {
 		m := map[string]any{}
 		if err := json.Unmarshal(buf.Bytes(), &m); err != nil {
@@ -97,7 +95,7 @@ func TestTextLine(t *testing.T) {
 			var buf bytes.Buffer
 			r := slog.NewRecord(at, slog.LevelWarn, tc.msg, 0)
 			r.AddAttrs(tc.attrs...)
-			if err := New(Options{Writer: &buf, Getenv: noEnv}).Handler().Handle(t.Context(), r); err != nil {
+			if err := New(Options{Writer: &buf}).Handler().Handle(t.Context(), r); err != nil {
 				t.Fatal(err)
 			}
 			if want := "2026-03-14T09:26:53.000Z WARN  " + tc.want + "\n"; buf.String() != want {
@@ -109,7 +107,7 @@ func TestTextLine(t *testing.T) {
 
 func TestLevel(t *testing.T) {
 	var buf bytes.Buffer
-	log := New(Options{Writer: &buf, Level: slog.LevelWarn, Getenv: noEnv})
+	log := New(Options{Writer: &buf, Level: slog.LevelWarn})
 	log.Info("hidden")
 	log.Warn("shown")
 	if got := buf.String(); strings.Contains(got, "hidden") || !strings.Contains(got, "shown") {
@@ -123,14 +121,14 @@ func TestColourOnlyOnTerminals(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	New(Options{Writer: f, Getenv: noEnv}).Error("to a file")
+	New(Options{Writer: f}).Error("to a file")
 	data, err := os.ReadFile(f.Name())
 	if err != nil || bytes.ContainsRune(data, '\x1b') || !bytes.Contains(data, []byte("ERROR to a file")) {
 		t.Errorf("got %q, %v", data, err)
 	}
 
 	var buf bytes.Buffer
-	h := newText(Options{Writer: &buf, Level: slog.LevelInfo, Getenv: noEnv})
+	h := newText(Options{Writer: &buf, Level: slog.LevelInfo})
 	h.colour = true
 	slog.New(h).Error("to a terminal", "path", "/a")
 	if got := buf.String(); !strings.Contains(got, "\x1b[1;31mERROR\x1b[0m to a terminal \x1b[2mpath=\x1b[0m/a\n") {

@@ -25,12 +25,12 @@ func TestSecretsAreNeverLogged(t *testing.T) {
 		"message":   func(l *slog.Logger) { l.Info("get https://u:" + hidden + "@host/") },
 	}
 	loggers := map[string]func(*testing.T, *bytes.Buffer) *slog.Logger{
-		"text": func(_ *testing.T, b *bytes.Buffer) *slog.Logger { return New(Options{Writer: b, Getenv: noEnv}) },
+		"text": func(_ *testing.T, b *bytes.Buffer) *slog.Logger { return New(Options{Writer: b}) },
 		"json": func(_ *testing.T, b *bytes.Buffer) *slog.Logger {
-			return New(Options{Format: JSON, Writer: b, Getenv: noEnv})
+			return New(Options{Format: JSON, Writer: b})
 		},
 		"journal": func(_ *testing.T, b *bytes.Buffer) *slog.Logger {
-			o := Options{Writer: b, Level: slog.LevelInfo, Getenv: noEnv}
+			o := Options{Writer: b, Level: slog.LevelInfo}
 			return slog.New(newJournal(o.Level, newText(o), func(e entry) error {
 				b.WriteString(e.message)
 				for name, value := range e.fields {
@@ -59,7 +59,7 @@ func (valuer) LogValue() slog.Value { return slog.StringValue(hidden) }
 
 func TestWhatIsNoSecret(t *testing.T) {
 	var buf bytes.Buffer
-	New(Options{Writer: &buf, Getenv: noEnv}).Info("fetched", "key", "objects/ab", "url", "https://host:8443/a@b", "path", "/a")
+	New(Options{Writer: &buf}).Info("fetched", "key", "objects/ab", "url", "https://host:8443/a@b", "path", "/a")
 	if got := buf.String(); strings.Contains(got, redacted) {
 		t.Errorf("got %q", got)
 	}

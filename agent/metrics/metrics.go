@@ -18,9 +18,6 @@ import (
 // Metrics exports the agent's Prometheus metrics. Most are read from the recorder at every scrape; only values that nothing else tracks
 // are counted here. Its methods are safe for concurrent use and do nothing on a nil Metrics.
 type Metrics struct {
-	// Alive is the liveness check for /healthz, the same as the watchdog's. If nil, /healthz checks that the recorder responds.
-	Alive func() error
-
 	recorder    Recorder
 	joinReasons []string
 	registry    *prometheus.Registry

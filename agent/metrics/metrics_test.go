@@ -3,7 +3,6 @@ package metrics
 import (
 	"bufio"
 	"context"
-	"errors"
 	"flag"
 	"io"
 	"log/slog"
@@ -151,22 +150,26 @@ func TestHealth(t *testing.T) {
 	if code, body := scrape(t, m, "/healthz"); code != http.StatusOK || body != "ok\n" {
 		t.Errorf("%d %q", code, body)
 	}
-	m.Alive = func() error { return errors.New("a loop is stuck") }
-	if code, body := scrape(t, m, "/healthz"); code != http.StatusServiceUnavailable || body != "a loop is stuck\n" {
-		t.Errorf("%d %q", code, body)
-	}
 	if code, _ := scrape(t, m, "/debug/pprof"); code != http.StatusNotFound {
 		t.Errorf("something else is served: %d", code)
 	}
 }
 
-// /healthz fails when the liveness check hangs.
+// stuckRecorder blocks like a deadlocked recorder, until release is closed.
+type stuckRecorder struct {
+	Recorder
+	release chan struct{}
+}
+
+func (r stuckRecorder) Snapshot() *status.Status { <-r.release; return nil }
+
+// /healthz fails when the recorder hangs.
 func TestHealthOfAStuckAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fullMetrics(t)
 		release := make(chan struct{})
 		defer close(release)
-		m.Alive = func() error { <-release; return nil }
+		m.recorder = stuckRecorder{m.recorder, release}
 		start := time.Now()
 		code, body := scrape(t, m, "/healthz")
 		if took := time.Since(start); code != http.StatusServiceUnavailable || took != healthTimeout || body != "the agent is stuck\n" {

@@ -91,15 +91,8 @@ func (m *Metrics) Handler(logger *slog.Logger) http.Handler {
 	return mux
 }
 
-// health reports the agent's liveness. For the node's readiness, see rekindle_state.
+// health reports the agent's liveness, by the same check as systemd's watchdog. For the node's readiness, see rekindle_state.
 func (m *Metrics) health(w http.ResponseWriter, _ *http.Request) {
-	alive := m.Alive
-	if alive == nil {
-		alive = func() error { m.recorder.Snapshot(); return nil }
-	}
-	if err := alive(); err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	}
+	m.recorder.Snapshot() // blocks if the recorder is deadlocked
 	fmt.Fprintln(w, "ok")
 }

@@ -7,13 +7,36 @@ import (
 	"testing"
 )
 
+// recoverableReasons can be fixed by time, another node, or an operator who corrects tags, permissions, routes, settings or published
+// files. A unit may also fail because the image is broken, but the agent cannot detect that.
+var recoverableReasons = []Reason{
+	Booting, Ready,
+	IMDSUnreached, NetworkDown, StoreUnreached, // routes, endpoints and metadata options of a running instance can be changed
+	RoleUnknown, TagsDenied, Credentials, StoreDenied, // so can its tags and its role
+	AssetCorrupt, AssetMissing, Signature, PlanInvalid, // `rekindle publish`
+	UnitFailed, ApplyFailed, DiskFull, // a corrected role or version; a larger volume
+	VolumeMissing, VolumeUnusable, // a new volume, or another instance terminating
+	EtcdBlocked, PKIBlocked, JoinUnreached, JoinRefused, APISilent, NodeRefused, // the masters, or the store
+	NodeMissing, NodeNetwork, NodeNotReady, NodeNew,
+	Deadline, Interrupted, Unknown, // the cause is unknown, so keep trying
+
+	// Warnings, some of which also end a boot.
+	AssetsUnverified, ManifestStale, InstanceType, UserDataLarge, ConfigWarning, PlanWarning, ChangeRefused, ChangeUnusable, ChangeFailed,
+	TurnAwaited, DriftRepaired, Certificate, JoinOff, MetricsOff, NodePressure, InstanceEnding, InstanceEvent, AddonFailed,
+	GossipOff, OverlayOff, NoMaster, APIProxyOff, APIUnreached, Route53Denied, Route53Unusable, Route53Foreign,
+	PodNetwork, PodNetworkUnknown, ElasticIPMissing, InterfaceMissing, VolumeUnused, CheckFailed, ReplaceAsked,
+	EtcdRecordGone, EtcdRecordUnknown, EtcdNoBackup, EtcdBackupFailing, EtcdDeltaLag, EtcdDrillFailed, EtcdMembersDiffer, EtcdAlarm,
+	EtcdDataSetAside,
+	AgentStopped, AgentSilent,
+}
+
 // Every reason must be listed as permanent or recoverable. That decides whether a failing instance is handed back to its Auto Scaling
 // group.
-func TestEveryReasonIsMendedOrLasts(t *testing.T) {
+func TestEveryReasonIsClassified(t *testing.T) {
 	all := constants(t)
 	for _, r := range all {
 		if slices.Contains(permanentReasons, r) == slices.Contains(recoverableReasons, r) {
-			t.Errorf("%s has to be in one of the lists of lasting.go", r)
+			t.Errorf("%s has to be in either permanentReasons or recoverableReasons", r)
 		}
 	}
 	if listed := len(permanentReasons) + len(recoverableReasons); listed != len(all) {
@@ -21,7 +44,7 @@ func TestEveryReasonIsMendedOrLasts(t *testing.T) {
 	}
 }
 
-func TestLasts(t *testing.T) {
+func TestIsPermanent(t *testing.T) {
 	broken := Fail(ConfigInvalid, "", errors.New("unknown key"))
 	for name, c := range map[string]struct {
 		err  error

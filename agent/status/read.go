@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"syscall"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"rekindle/agent/human"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
+	"rekindle/agent/sleep"
 )
 
 // silentAfter is how long a running agent may miss heartbeats before it is reported as silent.
@@ -120,29 +120,22 @@ func Wait(ctx context.Context, path string) (*Status, error) {
 		if err == nil && (s.State == StateFailed || s.ExitCode() == 0) {
 			return s, nil
 		}
-		select {
-		case <-ctx.Done():
-			return s, notYet(ctx.Err(), s, err)
-		case <-time.After(pollInterval*3/4 + rand.N(pollInterval/2)):
+		if sleep.For(ctx, sleep.Jitter(pollInterval)) != nil {
+			if err == nil {
+				err = errors.New(s.whyNotReady())
+			}
+			return s, fmt.Errorf("wait for ready: %w: %w", ctx.Err(), err)
 		}
 	}
 }
 
-func notYet(ended error, s *Status, read error) error {
+func (s *Status) whyNotReady() string {
 	switch {
-	case read != nil:
-		return fmt.Errorf("wait for ready: %w: %w", ended, read)
 	case s.Stale != nil:
-		return fmt.Errorf("wait for ready: %w: %s (%s)", ended, s.Stale.Message, s.Stale.Hint)
+		return fmt.Sprintf("%s (%s)", s.Stale.Message, s.Stale.Hint)
 	case len(s.Waits) > 0:
 		wait := s.Waits[0]
-		last := ""
-		if wait.Last != "" {
-			last = "; last: " + wait.Last
-		}
-		return fmt.Errorf("wait for ready: %w: still %s, waiting for %s: %s%s", ended, s.State, wait.Name, wait.For, last)
-	case s.Message != "":
-		return fmt.Errorf("wait for ready: %w: still %s: %s", ended, s.State, s.Message)
+		return fmt.Sprintf("still %s, waiting for %s: %s%s", s.State, wait.Name, wait.For, human.When(wait.Last != "", "; last: "+wait.Last))
 	}
-	return fmt.Errorf("wait for ready: %w: still %s", ended, s.State)
+	return human.Join(": ", "still "+string(s.State), s.Message)
 }

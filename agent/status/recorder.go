@@ -126,17 +126,6 @@ func (b *Recorder) SetUnits(units ...Unit) {
 	b.update(func(s *Status) { s.Units = slices.Clone(units) })
 }
 
-// SetUnit replaces one unit in the list, or adds it at the end.
-func (b *Recorder) SetUnit(unit Unit) {
-	b.update(func(s *Status) {
-		if i := slices.IndexFunc(s.Units, func(u Unit) bool { return u.Name == unit.Name }); i >= 0 {
-			s.Units[i] = unit
-			return
-		}
-		s.Units = append(s.Units, unit)
-	})
-}
-
 // Applied records that a plan was applied. It counts all changes, but lists only the first changedShown.
 func (b *Recorder) Applied(plan string, took time.Duration, changed ...string) {
 	b.update(func(s *Status) {

@@ -20,7 +20,7 @@ func (b *Recorder) Etcd(cluster string, edit func(*Etcd)) {
 			s.Etcd = append(s.Etcd, Etcd{Cluster: cluster})
 		}
 		e := &s.Etcd[i]
-		was := e.clone()
+		was := deepCopy(*e, nil)
 		edit(e)
 		*e = sanitizedCopy(*e, etcdShown) // copy, because the caller may still read the values it stored
 		e.trackLeadership(was.Leads)
@@ -54,8 +54,6 @@ func (e *Etcd) keepIntervals(backup *EtcdBackup, delta *EtcdDelta) {
 		e.Delta.Interval = delta.Interval
 	}
 }
-
-func (e Etcd) clone() Etcd { return deepCopy(e, nil) }
 
 // deltaLagThreshold is how far the stored deltas may lag before a warning is raised. If intervalsMissed delta intervals are longer, they
 // apply instead.

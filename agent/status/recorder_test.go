@@ -57,8 +57,7 @@ func TestBoardKeepsTheFile(t *testing.T) {
 		b.SetIdentity(masterID)
 		b.SetSources(Source{"defaults", "rekindle"}, Source{"user-data", "imds"})
 		b.SetUnits(Unit{Name: "kubelet.service", State: "activating"})
-		b.SetUnit(Unit{Name: "kubelet.service", State: "active"})
-		b.SetUnit(Unit{Name: "etcd", State: "active"})
+		b.SetUnits(Unit{Name: "kubelet.service", State: "active"}, Unit{Name: "etcd", State: "active"})
 		b.Applied("ab12", 1500*time.Millisecond, "/etc/hosts", "kubelet.service")
 		b.SetAssets(Assets{Source: "s3://b/p", Verified: true, Objects: 12})
 		time.Sleep(2*time.Second - time.Since(began))
@@ -278,7 +277,7 @@ func TestBoardConcurrently(t *testing.T) {
 		wg.Go(func() {
 			for range 200 {
 				end := b.Begin(t.Context(), fmt.Sprint("wait ", i), "x")
-				b.SetUnit(Unit{Name: fmt.Sprint(i), State: "active"})
+				b.Etcd(fmt.Sprint(i), func(e *Etcd) { e.Data = "busy" })
 				b.Warn(reasons.DriftRepaired, "", fmt.Sprint(i))
 				b.Booting("x")
 				b.Joined("Replayed", fmt.Sprint(i))
@@ -291,8 +290,8 @@ func TestBoardConcurrently(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if s := readFile(t, path); len(s.Units) != 8 || len(s.Warnings) != 8 || len(s.Waits) != 0 || s.Join.Refused["Replayed"] != 1600 {
-		t.Errorf("%d units, %d warnings, %d waits, %v refused", len(s.Units), len(s.Warnings), len(s.Waits), s.Join.Refused)
+	if s := readFile(t, path); len(s.Etcd) != 8 || len(s.Warnings) != 8 || len(s.Waits) != 0 || s.Join.Refused["Replayed"] != 1600 {
+		t.Errorf("%d clusters, %d warnings, %d waits, %v refused", len(s.Etcd), len(s.Warnings), len(s.Waits), s.Join.Refused)
 	}
 }
 

@@ -78,11 +78,7 @@ func (b *Recorder) SetWarnings(reason reasons.Reason, hint string, messages ...s
 }
 
 // Resolve removes the warnings with this reason.
-func (b *Recorder) Resolve(reason reasons.Reason) {
-	b.update(func(s *Status) {
-		s.Warnings = slices.DeleteFunc(s.Warnings, func(w Warning) bool { return w.Reason == reason })
-	})
-}
+func (b *Recorder) Resolve(reason reasons.Reason) { b.SetWarnings(reason, "") }
 
 // seconds returns d in seconds, rounded to the millisecond to keep output and diffs readable.
 func seconds(d time.Duration) float64 {

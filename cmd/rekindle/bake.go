@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -173,7 +174,7 @@ func (f *bakeFlags) plan(ctx context.Context, shared *globalFlags, stdin io.Read
 	if err != nil {
 		return exit{exitUsage, err}
 	}
-	asked, problems := config.Load(append(image[:len(image):len(image)], own...)...)
+	asked, problems := config.Load(slices.Concat(image, own)...)
 	if err := problems.Err(); err != nil {
 		return exit{exitUsage, err}
 	}

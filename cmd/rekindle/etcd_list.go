@@ -122,8 +122,8 @@ func (d *etcdContext) printList(l listing) {
 				mark = "* "
 			}
 			rows = append(rows, []string{
-				mark + b.ID, age(b.Age), fmt.Sprint(b.Revision), fmt.Sprint(b.Reaches), fmt.Sprint(b.Deltas), size(b.Size), human.Bytes(b.Stored),
-				strings.TrimSuffix(b.State+": "+b.Why, ": "),
+				mark + b.ID, age(b.Age), fmt.Sprint(b.Revision), fmt.Sprint(b.Reaches), fmt.Sprint(b.Deltas), sizeCell(b.Size), human.Bytes(b.Stored),
+				human.Join(": ", b.State, b.Why),
 			})
 		}
 		printTable(d.out, rows)

@@ -66,7 +66,7 @@ func (d *etcdContext) survey(ctx context.Context) (seen membership, asked *etcd.
 	asked, seen.Why = d.queryMembers(ctx)
 	states, err := d.Instances(ctx, d.Record.Instances())
 	if err != nil {
-		seen.Why = strings.TrimPrefix(seen.Why+"; EC2 was not asked: "+err.Error(), "; ")
+		seen.Why = human.Join("; ", seen.Why, "EC2 was not asked: "+err.Error())
 	}
 	if asked != nil {
 		quorum := asked.View != nil
@@ -136,7 +136,7 @@ func memberTable(seen membership) [][]string {
 	for _, m := range seen.Members {
 		row := []string{m.Name, m.Instance, m.EC2, m.Address, inLineage(m)}
 		if seen.Quorum != nil {
-			row = append(row, inEtcd(m), etcd.Brief(m.Health), m.Version, size(m.DBSize), size(m.InUse), number(m.Revision), strings.Join(m.Alarms, " "))
+			row = append(row, inEtcd(m), etcd.Brief(m.Health), m.Version, sizeCell(m.DBSize), sizeCell(m.InUse), numberCell(m.Revision), strings.Join(m.Alarms, " "))
 		}
 		rows = append(rows, row)
 	}
@@ -169,16 +169,6 @@ func inEtcd(m etcd.MemberState) string {
 	return m.EtcdRole
 }
 
-func size(n int64) string {
-	if n == 0 {
-		return ""
-	}
-	return human.Bytes(n)
-}
-
-func number(n int64) string {
-	if n == 0 {
-		return ""
-	}
-	return fmt.Sprint(n)
-}
+// sizeCell and numberCell format table cells, which are empty for unknown values.
+func sizeCell(n int64) string   { return human.When(n != 0, human.Bytes(n)) }
+func numberCell(n int64) string { return human.When(n != 0, fmt.Sprint(n)) }

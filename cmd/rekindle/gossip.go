@@ -32,11 +32,10 @@ See docs/discovery.md.
 On a node these commands use the node's configuration. Elsewhere, pass --store; credentials come from the AWS SDK. If
 discovery.gossip.keyring names another location, run them on a node: keys lists the keys, and rotate prints the steps to take.`,
 	}
-	for _, verb := range []func(*gossipFlags) *cobra.Command{gossipKeysCommand, gossipRotateCommand} {
-		flags := &gossipFlags{shared: shared}
-		made := verb(flags)
-		storeFlags(made.Flags(), &flags.at)
-		command.AddCommand(made)
+	flags := &gossipFlags{shared: shared}
+	for _, verb := range []*cobra.Command{gossipKeysCommand(flags), gossipRotateCommand(flags)} {
+		storeFlags(verb.Flags(), &flags.at)
+		command.AddCommand(verb)
 	}
 	return command
 }
@@ -104,8 +103,7 @@ func gossipKeysCommand(flags *gossipFlags) *cobra.Command {
 				return err
 			}
 			list := d.list()
-			text := func() { _ = list.print(c.OutOrStdout()) }
-			return format.print(c.OutOrStdout(), list, text, exitCodeUnless(list.Next == "", exitNotYet))
+			return format.print(c.OutOrStdout(), list, func() { list.print(c.OutOrStdout()) }, exitCodeUnless(list.Next == "", exitNotYet))
 		},
 	}
 	format.add(command)
@@ -121,7 +119,7 @@ func (d *gossipContext) list() keyList {
 	return l
 }
 
-func (l keyList) print(w io.Writer) error {
+func (l keyList) print(w io.Writer) {
 	rows := [][]string{{"KEY", "MADE", "USE"}}
 	for _, key := range l.Keys {
 		use := "understood"
@@ -140,8 +138,7 @@ func (l keyList) print(w io.Writer) error {
 	case l.external:
 		next = fmt.Sprintf("next: nothing; %s is yours to change: docs/discovery.md, Keys, has the steps", l.Store)
 	}
-	_, err := fmt.Fprintln(w, next)
-	return err
+	fmt.Fprintln(w, next)
 }
 
 func gossipRotateCommand(flags *gossipFlags) *cobra.Command {

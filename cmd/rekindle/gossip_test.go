@@ -109,9 +109,7 @@ func TestGossipKeysHoldNoSecret(t *testing.T) {
 	}
 	list := (&gossipContext{&access.Keys{Place: "here", Ring: ring}}).list()
 	var out bytes.Buffer
-	if err := list.print(&out); err != nil {
-		t.Fatal(err)
-	}
+	list.print(&out)
 	if err := printJSON(&out, list); err != nil {
 		t.Fatal(err)
 	}

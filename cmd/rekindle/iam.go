@@ -1,7 +1,7 @@
 package main
 
 import (
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -40,10 +40,7 @@ nothing else. It works offline. "-" reads standard input.`,
 			if err != nil {
 				return exit{exitUsage, err}
 			}
-			out := json.NewEncoder(c.OutOrStdout())
-			out.SetIndent("", "  ")
-			out.SetEscapeHTML(false)
-			return out.Encode(policy)
+			return printUnescapedJSON(c.OutOrStdout(), policy)
 		},
 	}
 	set := command.Flags()
@@ -64,15 +61,12 @@ func (f *iamFlags) policy(c *cobra.Command, files []string) (policy iam.Policy, 
 	if !regexp.MustCompile(`^aws(-[a-z]+)*$`).MatchString(f.partition) {
 		return policy, fmt.Errorf("--partition %q: write aws, aws-cn or aws-us-gov", f.partition)
 	}
-	in := offline.Offline{Facts: offline.Example(), Role: f.role, Overlay: directory(f.roles)}
+	in := offline.Offline{Facts: offline.Example(), Role: cmp.Or(f.role, "master"), Overlay: directory(f.roles)}
 	if in.Layers, in.Problems, err = readLayers(c.InOrStdin(), files); err != nil {
 		return policy, err
 	}
 	if f.store != "" {
 		in.Layers = append(in.Layers, config.Layer{Name: "--store", Data: []byte("store: " + strconv.Quote(f.store))})
-	}
-	if f.role == "" {
-		in.Role = "master"
 	}
 	node, err := iam.Draft(in)
 	if err != nil {

@@ -127,13 +127,10 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 		Short:         "the node agent of self-managed Kubernetes clusters on EC2",
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		RunE:          func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	command.SetOut(stdout)
 	command.SetErr(stderr)
-	command.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return exit{exitUsage, fmt.Errorf("%w; see `%s --help`", err, c.CommandPath())}
-	})
+	command.SetFlagErrorFunc(usageError)
 	flags := command.PersistentFlags()
 	flags.StringVar(&shared.root, "root", "/", "root of the node's file system; with a directory, the node is simulated below it")
 	flags.Var(&shared.format, "log-format", "text or json (default: the journal, or text on a terminal)")
@@ -146,6 +143,11 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	return strict(command)
 }
 
+// usageError reports a bad command line.
+func usageError(c *cobra.Command, err error) error {
+	return exit{exitUsage, fmt.Errorf("%w; see `%s --help`", err, c.CommandPath())}
+}
+
 // strict makes a command and its subcommands reject unexpected arguments with exitUsage. Cobra's own error would exit with 1.
 func strict(command *cobra.Command) *cobra.Command {
 	check := command.Args
@@ -154,7 +156,7 @@ func strict(command *cobra.Command) *cobra.Command {
 	}
 	command.Args = func(c *cobra.Command, args []string) error {
 		if err := check(c, args); err != nil {
-			return exit{exitUsage, fmt.Errorf("%w; see `%s --help`", err, c.CommandPath())}
+			return usageError(c, err)
 		}
 		return nil
 	}

@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -119,10 +117,7 @@ func (f *mirrorFlags) check(stdin io.Reader) (err error) {
 func (f *mirrorFlags) list(out io.Writer, m *mirror.Mirror) error {
 	items := m.Items()
 	if f.format == "json" {
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		encoder.SetEscapeHTML(false)
-		return encoder.Encode(items)
+		return printUnescapedJSON(out, items)
 	}
 	for _, i := range items {
 		state := "to download"
@@ -168,7 +163,7 @@ func (f *mirrorFlags) report(out io.Writer, m *mirror.Mirror, before []mirror.It
 	fmt.Fprintf(out, "%s: complete for Kubernetes %s on %s: %d files, of which %d were new (%s) in %s\n", f.Dir, m.Config.Kubernetes.Version,
 		strings.Join(f.Arches, " and "), len(before), fresh, human.Bytes(mirror.Bytes(before)), human.Duration(took))
 	store := m.Config.Store
-	if !slices.ContainsFunc([]string{"s3://", "dir://"}, func(scheme string) bool { return strings.HasPrefix(store, scheme) }) {
+	if !strings.HasPrefix(store, "s3://") && !strings.HasPrefix(store, "dir://") {
 		store = "s3://BUCKET/PREFIX"
 	}
 	fmt.Fprintf(out, "next: rekindle publish %s %s\n", f.Dir, store)

@@ -60,14 +60,20 @@ func printJSON(w io.Writer, value any) error {
 	return encoder.Encode(value)
 }
 
+// printUnescapedJSON is like printJSON, but leaves <, > and & as they are, for URLs and policies.
+func printUnescapedJSON(w io.Writer, value any) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(value)
+}
+
 // printTable prints a table whose first row is the header.
 func printTable(w io.Writer, rows [][]string) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		for i, cell := range row {
-			if cell == "" {
-				row[i] = "-"
-			}
+			row[i] = cmp.Or(cell, "-")
 		}
 		fmt.Fprintln(t, strings.Join(row, "\t"))
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,17 +66,10 @@ func (f *pkiFlags) settings() (*config.Config, error) {
 		}
 		asked = loaded
 	}
-	for _, over := range []struct {
-		field *string
-		value string
-	}{
-		{&asked.Cluster, f.cluster}, {&asked.AWS.Region, f.at.Region}, {&asked.PKI.KMSKey, f.kmsKey},
-		{&asked.PKI.KeyAlgorithm, f.algorithm},
-	} {
-		if over.value != "" {
-			*over.field = over.value
-		}
-	}
+	asked.Cluster = cmp.Or(f.cluster, asked.Cluster)
+	asked.AWS.Region = cmp.Or(f.at.Region, asked.AWS.Region)
+	asked.PKI.KMSKey = cmp.Or(f.kmsKey, asked.PKI.KMSKey)
+	asked.PKI.KeyAlgorithm = cmp.Or(f.algorithm, asked.PKI.KeyAlgorithm)
 	asked.PKI.Seal = asked.PKI.Seal || f.seal
 	switch {
 	case !slices.Contains(pki.Algorithms, asked.PKI.KeyAlgorithm):

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,15 +88,12 @@ func readCAInfo(ctx context.Context, caStore *pki.CAStore, name string) (caInfo,
 func printCAs(w io.Writer, all []caInfo) {
 	rows := [][]string{{"AUTHORITY", "STATE", "SUBJECT", "UNTIL", "ROTATION", "SEALED", "SHA256"}}
 	for _, one := range all {
-		until, rotation, sealed := "", "none", "no"
+		until, rotation, sealed := "", "none", cmp.Or(one.Sealed, "no")
 		if one.Expires != nil {
 			until = one.Expires.Format(time.DateOnly)
 		}
 		if one.Rotation != nil {
 			rotation = one.Rotation.Step + " " + one.Rotation.Since.UTC().Format(time.RFC3339)
-		}
-		if one.Sealed != "" {
-			sealed = one.Sealed
 		}
 		if one.State == "absent" {
 			rotation, sealed = "", ""
