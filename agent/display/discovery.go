@@ -22,7 +22,7 @@ func (p *page) discovery(d *status.Discovery) {
 	p.fields(textColumns, func(line field) {
 		line("mode", d.Mode)
 		line("mode", human.When(d.Error != "", "NOT AS CONFIGURED: "+d.Error))
-		line("nodes", human.List(human.Count(d.Nodes, "node", "nodes"), ofMasters(d.Masters), human.When(!d.Since.IsZero(), "for "+p.longAge(d.Since))))
+		line("nodes", human.List(human.Count(d.Nodes, "node", "nodes"), masterCount(d.Masters), human.When(!d.Since.IsZero(), "for "+p.longAge(d.Since))))
 		for _, n := range d.Names {
 			line("names", n.Name+" is "+cmp.Or(strings.Join(n.Addresses, ", "), "nothing"))
 		}
@@ -75,8 +75,8 @@ func (p *page) backends(backends []status.Backend) {
 	})
 }
 
-// ofMasters returns text such as "3 of them masters".
-func ofMasters(n int) string {
+// masterCount returns text such as "3 of them masters".
+func masterCount(n int) string {
 	if n == 0 {
 		return "NO MASTER among them"
 	}

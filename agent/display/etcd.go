@@ -26,7 +26,7 @@ func (p *page) etcd(e *status.Etcd) {
 	p.fields(textColumns, func(line field) {
 		p.etcdMember(e, line)
 		if e.Leads {
-			p.etcdStored(e, line)
+			p.etcdBackups(e, line)
 		} else if e.Data == etcdBusy {
 			line("backup", "the node whose member leads takes them")
 		}
@@ -81,8 +81,8 @@ func (p *page) etcdMember(e *status.Etcd, line field) {
 	}
 }
 
-// etcdStored prints the leader-only fields: how much of the data is backed up, and whether it is intact.
-func (p *page) etcdStored(e *status.Etcd, line field) {
+// etcdBackups prints the leader-only fields: how much of the data is backed up, and whether it is intact.
+func (p *page) etcdBackups(e *status.Etcd, line field) {
 	line("alarms", strings.Join(e.Alarms, "; "))
 	line("compared", human.When(e.Equal != "", fmt.Sprintf("%s, %s ago", e.Equal, p.longAge(e.Compared))))
 	if b := e.Backup; b == nil {
@@ -96,11 +96,11 @@ func (p *page) etcdStored(e *status.Etcd, line field) {
 		line("at risk", human.When(d.Failed != "", fmt.Sprintf("FAILED, with %s held back: %s", human.Bytes(int64(d.Held)), d.Failed)))
 	}
 	if d := e.Drill; d != nil {
-		came := fmt.Sprintf("restored to revision %d in %s", d.Revision, human.Seconds(d.Seconds))
+		result := fmt.Sprintf("restored to revision %d in %s", d.Revision, human.Seconds(d.Seconds))
 		if d.Failed != "" {
-			came = "FAILED: " + d.Failed
+			result = "FAILED: " + d.Failed
 		}
-		line("drill", fmt.Sprintf("%s ago, of %s: %s", p.longAge(d.At), d.Backup, came))
+		line("drill", fmt.Sprintf("%s ago, of %s: %s", p.longAge(d.At), d.Backup, result))
 	}
 }
 
@@ -141,14 +141,14 @@ func (p *page) etcdMembers(e *status.Etcd) {
 	}
 	moved := slices.ContainsFunc(e.Members, func(m status.EtcdMember) bool { return m.Instance != m.Name })
 	p.table(func(w io.Writer) {
-		row := func(name, instance, role string, asked ...string) {
+		row := func(name, instance, role string, leaderOnly ...string) {
 			cells := []string{"  " + name}
 			if moved {
 				cells = append(cells, instance)
 			}
 			cells = append(cells, role)
 			if e.Leads {
-				cells = append(cells, asked...)
+				cells = append(cells, leaderOnly...)
 			}
 			fmt.Fprintln(w, strings.Join(cells, "\t"))
 		}

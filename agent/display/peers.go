@@ -47,7 +47,7 @@ func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
 	peers := p.Filter(view.Roles, view.States).Peers
 	slices.SortStableFunc(peers, comparePeers)
 	rows := out.peerTable(p.Self, peers)
-	columns, without := fitColumns(rows, view.Width)
+	columns, hidden := fitColumns(rows, view.Width)
 	for i, row := range rows {
 		gone := i > 0 && isGone(peers[i-1])
 		var line strings.Builder
@@ -56,8 +56,8 @@ func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
 			if n < len(columns)-1 {
 				cell = fmt.Sprintf("%-*s  ", c.width, cell)
 			}
-			if c.paints && !gone {
-				cell = out.paint(peerColours[row[c.at]], cell)
+			if c.colored && !gone {
+				cell = out.paint(peerColors[row[c.at]], cell)
 			}
 			line.WriteString(cell)
 		}
@@ -72,8 +72,8 @@ func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
 	}
 	fmt.Fprintln(out)
 	out.lines(peerTotals(p, len(peers), now), view.Width)
-	if len(without) > 0 {
-		out.lines("not shown, as the terminal is narrow: "+strings.ToLower(strings.Join(without, ", ")), view.Width)
+	if len(hidden) > 0 {
+		out.lines("not shown, as the terminal is narrow: "+strings.ToLower(strings.Join(hidden, ", ")), view.Width)
 	}
 	return out.Bytes()
 }
@@ -90,12 +90,13 @@ func (p *page) lines(text string, width int) {
 // comparePeers puts masters first, then orders by role and name. Dead and departed peers come last.
 func comparePeers(a, b status.Peer) int {
 	return cmp.Or(
-		first(!isGone(a), !isGone(b)), first(a.Role == roleMaster, b.Role == roleMaster),
+		trueFirst(!isGone(a), !isGone(b)), trueFirst(a.Role == roleMaster, b.Role == roleMaster),
 		cmp.Compare(a.Role, b.Role), cmp.Compare(peerName(a), peerName(b)), cmp.Compare(a.Instance, b.Instance),
 	)
 }
 
-func first(a, b bool) int {
+// trueFirst orders true before false.
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -110,11 +111,11 @@ func peerName(p status.Peer) string { return cmp.Or(p.Node, p.Instance) }
 
 // peerTotals returns a line such as "1,204 nodes, 3 of them masters; 1 suspect; 2 dead in the last 10 minutes".
 func peerTotals(p *status.Peers, shown int, now time.Time) string {
-	living, masters := 0, 0
+	live, masters := 0, 0
 	states := map[string]int{}
 	for _, peer := range p.Peers {
 		if !isGone(peer) {
-			living++
+			live++
 			if peer.API != "" {
 				masters++
 			}
@@ -123,7 +124,7 @@ func peerTotals(p *status.Peers, shown int, now time.Time) string {
 			states[peer.State]++
 		}
 	}
-	text := human.Count(living, "node", "nodes") + ", " + ofMasters(masters)
+	text := human.Count(live, "node", "nodes") + ", " + masterCount(masters)
 	if n := states[peerSuspect]; n > 0 {
 		text += "; " + human.Thousands(n) + " suspect"
 	}
@@ -152,17 +153,17 @@ const noCell = "-"
 type column struct {
 	heading   string
 	rank      int  // the highest rank is omitted first; 0 is never omitted
-	paints    bool // cells are coloured with peerColours
+	colored   bool // cells are coloured with peerColors
 	at, width int  // index in a row, and length of the longest cell
 }
 
 var peerColumns = []column{
 	{heading: "INSTANCE"}, {heading: "NODE", rank: 5}, {heading: "ROLE"}, {heading: "ZONE", rank: 4}, {heading: "ADDRESS"},
-	{heading: "STATE", paints: true}, {heading: "FOR", rank: 2}, {heading: "API", rank: 1, paints: true}, {heading: "ETCD", rank: 3, paints: true},
+	{heading: "STATE", colored: true}, {heading: "FOR", rank: 2}, {heading: "API", rank: 1, colored: true}, {heading: "ETCD", rank: 3, colored: true},
 	{heading: "FOUND BY", rank: 6}, {heading: "PODS", rank: 7},
 }
 
-var peerColours = map[string]string{peerSuspect: "33", "healthy": "32", "starting": "33", "leaving": "33", "unhealthy": "31"}
+var peerColors = map[string]string{peerSuspect: "33", "healthy": "32", "starting": "33", "leaving": "33", "unhealthy": "31"}
 
 // peerTable returns the headings and each peer's cells, in the order of peerColumns.
 func (p *page) peerTable(self string, peers []status.Peer) [][]string {
@@ -181,10 +182,10 @@ func (p *page) peerTable(self string, peers []status.Peer) [][]string {
 		if more := len(peer.Pods) - 1; more > 1 {
 			pods = fmt.Sprintf("%s+%d", peer.Pods[0], more)
 		}
-		there := !isGone(peer) // the last health report of a departed node is stale
+		alive := !isGone(peer) // the last health report of a departed node is stale
 		row := []string{
 			peer.Instance, human.When(named, peer.Node), peer.Role, peer.Zone, strings.Join(peer.Addresses[:min(1, len(peer.Addresses))], ""),
-			peer.State, human.When(!peer.Since.IsZero(), p.longAge(peer.Since)), human.When(there, peer.API), human.When(there, peer.Etcd), found, pods,
+			peer.State, human.When(!peer.Since.IsZero(), p.longAge(peer.Since)), human.When(alive, peer.API), human.When(alive, peer.Etcd), found, pods,
 		}
 		for i, cell := range row {
 			row[i] = cmp.Or(human.Shorten(human.OneLine(cell), cellLimit, "…"), noCell)
@@ -195,14 +196,14 @@ func (p *page) peerTable(self string, peers []status.Peer) [][]string {
 }
 
 // fitColumns returns the non-empty columns that fit into width, and the headings of those that do not fit.
-func fitColumns(rows [][]string, width int) (columns []column, without []string) {
+func fitColumns(rows [][]string, width int) (columns []column, hidden []string) {
 	for at, c := range peerColumns {
-		says := c.rank == 0
+		hasValues := c.rank == 0
 		for i, row := range rows {
 			c.at, c.width = at, max(c.width, utf8.RuneCountInString(row[at]))
-			says = says || i > 0 && row[at] != noCell
+			hasValues = hasValues || i > 0 && row[at] != noCell
 		}
-		if says {
+		if hasValues {
 			columns = append(columns, c)
 		}
 	}
@@ -215,9 +216,9 @@ func fitColumns(rows [][]string, width int) (columns []column, without []string)
 			}
 		}
 		if width <= 0 || needed <= width || columns[last].rank == 0 {
-			return columns, without
+			return columns, hidden
 		}
-		without = append(without, columns[last].heading)
+		hidden = append(hidden, columns[last].heading)
 		columns = slices.Delete(columns, last, last+1)
 	}
 }

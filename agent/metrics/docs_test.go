@@ -74,7 +74,7 @@ func metricsOf(t *testing.T, file, prefix string) (names []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range regexp.MustCompile(`(?:(?:m|etcdM)etric\(|counter\(|named\(|Name: )"(rekindle_)?([a-z0-9_]*[a-z0-9])"`).FindAllStringSubmatch(string(source), -1) {
+	for _, m := range regexp.MustCompile(`(?:gauge\(|metric\(|counter\(|named\(|Name: )"(rekindle_)?([a-z0-9_]*[a-z0-9])"`).FindAllStringSubmatch(string(source), -1) {
 		if m[1] == "" {
 			m[2] = prefix + m[2]
 		}

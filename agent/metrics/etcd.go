@@ -14,35 +14,35 @@ const dataEqual = "equal"
 func collectEtcd(out metricSink, e *status.Etcd, waits []status.Pending) {
 	out.prefix, out.labels = out.prefix+"etcd_", []string{"etcd", e.Cluster}
 	if l := e.Lineage; l != nil {
-		out.metric("lineage_unknown", "1 while the lineage cannot be read, 0 otherwise.", l.Unknown != "")
+		out.gauge("lineage_unknown", "1 while the lineage cannot be read, 0 otherwise.", l.Unknown != "")
 		if l.UID != "" {
-			out.metric("generation", "Generation of the lineage; it grows with every take-over, restore and rescue.", l.Generation)
+			out.gauge("generation", "Generation of the lineage; it grows with every take-over, restore and rescue.", l.Generation)
 			for _, state := range []string{"creating", "restoring", "rescuing", "running"} {
-				out.metric("lineage_state", "1 for the state that the lineage is in, 0 for the others.", l.State == state, "state", state)
+				out.gauge("lineage_state", "1 for the state that the lineage is in, 0 for the others.", l.State == state, "state", state)
 			}
 		}
 	}
 	if e.Row != "" {
-		out.metric("decision", "The row of the decision table that applies to the member; always 1.", 1, "row", e.Row)
-		out.metric("waiting", "1 while the member may not start until something changes, 0 otherwise.", e.Waits() || stepBlocked(e, waits))
+		out.gauge("decision", "The row of the decision table that applies to the member; always 1.", 1, "row", e.Row)
+		out.gauge("waiting", "1 while the member may not start until something changes, 0 otherwise.", e.Waits() || stepBlocked(e, waits))
 	}
 	roles := map[string]int{status.RoleVoter: 0, status.RoleLearner: 0}
 	for _, m := range e.Members {
 		roles[m.Role()]++
-		out.metric("member_lost", "1 for a member whose data is lost for good, 0 otherwise.", m.Lost != "", "member", m.Name)
+		out.gauge("member_lost", "1 for a member whose data is lost for good, 0 otherwise.", m.Lost != "", "member", m.Name)
 	}
 	for role, n := range roles {
-		out.metric("members", "How many members the lineage lists.", n, "role", role)
+		out.gauge("members", "How many members the lineage lists.", n, "role", role)
 	}
 	aside := int64(0)
 	for _, a := range e.Aside {
 		aside += a.Bytes
 	}
-	out.metric("aside_bytes", "Data of this node that was set aside.", aside)
-	out.metric("leads", "1 on the node whose member leads, 0 on the others.", e.Leads)
+	out.gauge("aside_bytes", "Data of this node that was set aside.", aside)
+	out.gauge("leads", "1 on the node whose member leads, 0 on the others.", e.Leads)
 	if e.Leads {
 		collectMembers(out, e)
-		collectStored(out, e)
+		collectBackups(out, e)
 	}
 }
 
@@ -57,13 +57,13 @@ func collectMembers(out metricSink, e *status.Etcd) {
 		if m.Health == "" {
 			continue
 		}
-		out.metric("member_healthy", "1 for a healthy member, 0 otherwise.", m.Healthy(), "member", m.Name)
+		out.gauge("member_healthy", "1 for a healthy member, 0 otherwise.", m.Healthy(), "member", m.Name)
 		if m.DBSize > 0 {
-			out.metric("db_bytes", "Size of the member's database, which the quota counts.", m.DBSize, "member", m.Name)
-			out.metric("db_in_use_bytes", "Size that the member's database would have after defragmentation.", m.InUse, "member", m.Name)
+			out.gauge("db_bytes", "Size of the member's database, which the quota counts.", m.DBSize, "member", m.Name)
+			out.gauge("db_in_use_bytes", "Size that the member's database would have after defragmentation.", m.InUse, "member", m.Name)
 		}
 		if m.Quota > 0 {
-			out.metric("quota_bytes", "Size of the database at which the member takes no more writes.", m.Quota, "member", m.Name)
+			out.gauge("quota_bytes", "Size of the database at which the member takes no more writes.", m.Quota, "member", m.Name)
 		}
 	}
 	alarms := map[string]int{"NOSPACE": 0, "CORRUPT": 0}
@@ -75,40 +75,40 @@ func collectMembers(out metricSink, e *status.Etcd) {
 		alarms[kind]++
 	}
 	for kind, n := range alarms {
-		out.metric("alarms", "How many alarms of this kind are raised.", n, "alarm", kind)
+		out.gauge("alarms", "How many alarms of this kind are raised.", n, "alarm", kind)
 	}
 	if e.Equal == dataEqual || e.Differs() {
-		out.metric("data_equal", "1 if all members hold the same data, 0 if they differ.", e.Equal == dataEqual)
+		out.gauge("data_equal", "1 if all members hold the same data, 0 if they differ.", e.Equal == dataEqual)
 	}
-	out.metric("data_compared_timestamp_seconds", "When the members' data was last compared.", e.Compared)
+	out.gauge("data_compared_timestamp_seconds", "When the members' data was last compared.", e.Compared)
 }
 
-// collectStored sends the metrics for backups, deltas and test restores.
-func collectStored(out metricSink, e *status.Etcd) {
+// collectBackups sends the metrics for backups, deltas and test restores.
+func collectBackups(out metricSink, e *status.Etcd) {
 	if b := e.Backup; b != nil {
-		out.metric("backup_failed", "1 if the last attempt at a full backup failed, 0 otherwise.", b.Failed != "")
-		out.metric("backups", "How many complete backups are in the store.", b.Count)
+		out.gauge("backup_failed", "1 if the last attempt at a full backup failed, 0 otherwise.", b.Failed != "")
+		out.gauge("backups", "How many complete backups are in the store.", b.Count)
 		if b.Interval > 0 {
-			out.metric("backup_interval_seconds", "The time between two full backups.", b.Interval)
+			out.gauge("backup_interval_seconds", "The time between two full backups.", b.Interval)
 		}
 		if b.ID != "" {
-			out.metric("backup_timestamp_seconds", "When the newest backup was taken.", b.Taken)
-			out.metric("backup_revision", "The revision of the newest backup.", b.Revision)
-			out.metric("backup_size_bytes", "Size of the database in the newest backup.", b.Size)
-			out.metric("backup_stored_bytes", "Size of the newest backup in the store.", b.Stored)
+			out.gauge("backup_timestamp_seconds", "When the newest backup was taken.", b.Taken)
+			out.gauge("backup_revision", "The revision of the newest backup.", b.Revision)
+			out.gauge("backup_size_bytes", "Size of the database in the newest backup.", b.Size)
+			out.gauge("backup_stored_bytes", "Size of the newest backup in the store.", b.Stored)
 		}
 	}
 	if d := e.Delta; d != nil {
-		out.metric("delta_failed", "1 if the last delta could not be stored, 0 otherwise.", d.Failed != "")
+		out.gauge("delta_failed", "1 if the last delta could not be stored, 0 otherwise.", d.Failed != "")
 		if d.Reaches > 0 {
-			out.metric("delta_revision", "The revision up to which everything is in the store.", d.Reaches)
+			out.gauge("delta_revision", "The revision up to which everything is in the store.", d.Reaches)
 		}
-		out.metric("delta_held_bytes", "Size of the changes that are not in the store yet.", d.Held)
-		out.metric("delta_proved_timestamp_seconds", "Everything written before this time is in the store.", d.Proved)
+		out.gauge("delta_held_bytes", "Size of the changes that are not in the store yet.", d.Held)
+		out.gauge("delta_proved_timestamp_seconds", "Everything written before this time is in the store.", d.Proved)
 	}
 	if d := e.Drill; d != nil {
-		out.metric("drill_timestamp_seconds", "When a restore was last tried.", d.At)
-		out.metric("drill_failed", "1 if the last test restore failed, 0 otherwise.", d.Failed != "")
-		out.metric("drill_seconds", "How long the last test restore took.", d.Seconds)
+		out.gauge("drill_timestamp_seconds", "When a restore was last tried.", d.At)
+		out.gauge("drill_failed", "1 if the last test restore failed, 0 otherwise.", d.Failed != "")
+		out.gauge("drill_seconds", "How long the last test restore took.", d.Seconds)
 	}
 }

@@ -113,15 +113,15 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	m.joinSeconds.Collect(to)
 	if count := m.joinInFlight.Load(); count != nil {
-		out.metric("join_in_flight", "Requests that the join server is currently handling.", (*count)())
+		out.gauge("join_in_flight", "Requests that the join server is currently handling.", (*count)())
 	}
-	answers := map[string]int{}
+	requests := map[string]int{}
 	for _, reason := range m.joinReasons {
-		answers[reason] = 0
+		requests[reason] = 0
 	}
-	maps.Copy(answers, s.Join.Refused)
-	answers[status.JoinGranted] = s.Join.Granted
-	for reason, n := range answers {
+	maps.Copy(requests, s.Join.Refused)
+	requests[status.JoinGranted] = s.Join.Granted
+	for reason, n := range requests {
 		out.counter("join_requests_total", "Requests to the join server, by the reason of the answer.", n, "reason", reason)
 	}
 }
@@ -129,47 +129,47 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 // collectNode sends the metrics common to all nodes. Label cardinality is low: paths, units and CAs come from one node's plan, and
 // reasons are constants.
 func collectNode(out metricSink, s *status.Status) {
-	out.metric("info", "The node's identity; always 1.", 1,
+	out.gauge("info", "The node's identity; always 1.", 1,
 		"version", s.Agent.Version, "cluster", s.Identity.Cluster, "role", s.Identity.Role, "instance", s.Identity.Instance)
 	for _, state := range []status.State{status.StateBooting, status.StateReady, status.StateDegraded, status.StateFailed} {
-		out.metric("state", "1 for the state that the node is in, 0 for the others.", s.State == state, "state", string(state))
+		out.gauge("state", "1 for the state that the node is in, 0 for the others.", s.State == state, "state", string(state))
 	}
-	out.metric("reason", "The reason for the node's state; always 1.", 1, "reason", string(s.Reason))
+	out.gauge("reason", "The reason for the node's state; always 1.", 1, "reason", string(s.Reason))
 	if !s.Boot.Ready.IsZero() {
-		out.metric("boot_seconds", "How long the boot took, once the node was ready.", s.Boot.Seconds)
+		out.gauge("boot_seconds", "How long the boot took, once the node was ready.", s.Boot.Seconds)
 	}
 	if !s.Apply.At.IsZero() {
-		out.metric("last_apply_timestamp_seconds", "When a plan was last applied.", s.Apply.At)
-		out.metric("apply_changes", "How many things the last apply changed.", s.Apply.Changes)
+		out.gauge("last_apply_timestamp_seconds", "When a plan was last applied.", s.Apply.At)
+		out.gauge("apply_changes", "How many things the last apply changed.", s.Apply.Changes)
 	}
-	out.metric("waits", "How many things the agent waits for.", len(s.Waits))
+	out.gauge("waits", "How many things the agent waits for.", len(s.Waits))
 	warnings := map[reasons.Reason]int{}
 	for _, warning := range s.Warnings {
 		warnings[warning.Reason]++
 	}
 	for reason, n := range warnings {
-		out.metric("warnings", "How many warnings have this reason.", n, "reason", string(reason))
+		out.gauge("warnings", "How many warnings have this reason.", n, "reason", string(reason))
 	}
 	for _, check := range s.Health {
 		if check.State != status.CheckUnknown {
-			out.metric("check_failed", "1 while the health check fails, 0 otherwise.", check.State == status.CheckFailed, "check", check.Name)
+			out.gauge("check_failed", "1 while the health check fails, 0 otherwise.", check.State == status.CheckFailed, "check", check.Name)
 		}
 	}
 	if len(s.Addons) > 0 {
 		applied, failed := s.AddonObjects()
 		for state, n := range map[string]int{status.AddonApplied: applied, status.AddonFailed: failed} {
-			out.metric("addon_objects", "Objects of add-ons that this master applies.", n, "state", state)
+			out.gauge("addon_objects", "Objects of add-ons that this master applies.", n, "state", state)
 		}
 	}
 	for _, unit := range s.Units {
-		out.metric("unit_active", "1 while the unit is active, 0 otherwise.", unit.State == "active" || unit.State == "reloading", "unit", unit.Name)
+		out.gauge("unit_active", "1 while the unit is active, 0 otherwise.", unit.State == "active" || unit.State == "reloading", "unit", unit.Name)
 	}
 	for _, c := range s.Certificates { // times are zero until it is issued
-		out.metric("certificate_expiry_timestamp_seconds", "When the certificate expires.", c.NotAfter, "path", c.Path)
-		out.metric("certificate_renew_timestamp_seconds", "When the certificate is due for renewal.", c.RenewAfter, "path", c.Path)
+		out.gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", c.NotAfter, "path", c.Path)
+		out.gauge("certificate_renew_timestamp_seconds", "When the certificate is due for renewal.", c.RenewAfter, "path", c.Path)
 	}
 	for _, authority := range s.Authorities {
-		out.metric("authority_expiry_timestamp_seconds", "When the authority expires.", authority.NotAfter, "authority", authority.Name)
+		out.gauge("authority_expiry_timestamp_seconds", "When the authority expires.", authority.NotAfter, "authority", authority.Name)
 	}
 }
 
@@ -178,8 +178,8 @@ func collectDiscovery(out metricSink, d *status.Discovery) {
 	if d == nil {
 		return
 	}
-	out.metric("discovery_mode", "How nodes are found; always 1, and only the current mode is reported.", 1, "mode", d.Mode)
-	out.metric("discovery_nodes", "Known live nodes, including this one.", d.Nodes)
-	out.metric("discovery_masters", "Known live nodes with an API server.", d.Masters)
-	out.metric("discovery_last_change_timestamp_seconds", "When the known nodes last changed.", d.Since)
+	out.gauge("discovery_mode", "How nodes are found; always 1, and only the current mode is reported.", 1, "mode", d.Mode)
+	out.gauge("discovery_nodes", "Known live nodes, including this one.", d.Nodes)
+	out.gauge("discovery_masters", "Known live nodes with an API server.", d.Masters)
+	out.gauge("discovery_last_change_timestamp_seconds", "When the known nodes last changed.", d.Since)
 }

@@ -16,13 +16,13 @@ type metricSink struct {
 	labels []string // added to every metric
 }
 
-// metric sends a gauge. value is a number, a bool (1 or 0) or a time (Unix seconds); a zero time is unknown and skipped. labels alternate
+// gauge sends a gauge. value is a number, a bool (1 or 0) or a time (Unix seconds); a zero time is unknown and skipped. labels alternate
 // between names and values.
-func (s metricSink) metric(name, help string, value any, labels ...string) {
+func (s metricSink) gauge(name, help string, value any, labels ...string) {
 	s.send(prometheus.GaugeValue, name, help, value, labels)
 }
 
-// counter is like metric, but sends a counter.
+// counter is like gauge, but sends a counter.
 func (s metricSink) counter(name, help string, value any, labels ...string) {
 	s.send(prometheus.CounterValue, name, help, value, labels)
 }

@@ -35,15 +35,15 @@ func (tl *Timeline) Snapshot() *Timeline {
 	return &Timeline{
 		Root:     copySpan(tl.Root, start),
 		Identity: tl.Identity,
-		Taken:    onClock(start, taken),
+		Taken:    wallTime(start, taken),
 	}
 }
 
 func copySpan(s *Span, start time.Time) *Span {
 	c := &Span{
 		Name:     s.Name,
-		Start:    onClock(start, s.Start),
-		End:      onClock(start, s.End),
+		Start:    wallTime(start, s.Start),
+		End:      wallTime(start, s.End),
 		Bytes:    s.Bytes,
 		Attempts: s.Attempts,
 		Error:    s.Error,
@@ -57,7 +57,7 @@ func copySpan(s *Span, start time.Time) *Span {
 	return c
 }
 
-func onClock(start, t time.Time) time.Time {
+func wallTime(start, t time.Time) time.Time {
 	if t.IsZero() {
 		return t
 	}

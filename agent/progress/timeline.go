@@ -113,11 +113,11 @@ func (s *Span) AddBytes(n int64) { s.change(func() { s.Bytes += n }) }
 // Attempt counts one try of the step's work.
 func (s *Span) Attempt() { s.change(func() { s.Attempts++ }) }
 
-func (s *Span) change(how func()) {
+func (s *Span) change(edit func()) {
 	if s != nil {
 		s.lock()
 		defer s.unlock()
-		how()
+		edit()
 	}
 }
 

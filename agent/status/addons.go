@@ -22,8 +22,8 @@ const (
 )
 
 // SetAddons replaces the list of add-ons. Nil means that another node applies them.
-func (b *Recorder) SetAddons(addons []Addon) {
-	b.update(func(s *Status) { s.Addons = slices.Clone(addons) })
+func (r *Recorder) SetAddons(addons []Addon) {
+	r.update(func(s *Status) { s.Addons = slices.Clone(addons) })
 }
 
 // AddonObjects counts the applied and failed objects of all add-ons.

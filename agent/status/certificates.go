@@ -48,40 +48,40 @@ type Refusal struct {
 }
 
 // SetAuthorities replaces the list of authorities.
-func (b *Recorder) SetAuthorities(authorities []Authority) {
-	b.update(func(s *Status) { s.Authorities = slices.Clone(authorities) })
+func (r *Recorder) SetAuthorities(authorities []Authority) {
+	r.update(func(s *Status) { s.Authorities = slices.Clone(authorities) })
 }
 
 // SetCertificates replaces the list of certificates.
-func (b *Recorder) SetCertificates(certificates []Certificate) {
-	b.update(func(s *Status) { s.Certificates = slices.Clone(certificates) })
+func (r *Recorder) SetCertificates(certificates []Certificate) {
+	r.update(func(s *Status) { s.Certificates = slices.Clone(certificates) })
 }
 
 // JoinGranted is agent/join's reason for a request that was granted; all others are refusals.
 const JoinGranted = "Granted"
 
 // JoinServing records that the join server is listening, and clears its warning.
-func (b *Recorder) JoinServing(listen string) {
-	b.update(func(s *Status) { s.joinServer().Listen = listen })
-	b.Resolve(reasons.JoinOff)
+func (r *Recorder) JoinServing(listen string) {
+	r.update(func(s *Status) { s.joinServer().Listen = listen })
+	r.Resolve(reasons.JoinOff)
 }
 
 // JoinOff records that the join server is not serving, and warns about err. A nil err means that the node is not meant to run one.
-func (b *Recorder) JoinOff(err error) {
-	b.update(func(s *Status) {
+func (r *Recorder) JoinOff(err error) {
+	r.update(func(s *Status) {
 		if err != nil {
 			s.joinServer().Listen = ""
 		} else {
 			s.Join = nil
 		}
 	})
-	b.warnOrResolve(reasons.JoinOff, err)
+	r.warnOrResolve(reasons.JoinOff, err)
 }
 
 // Joined counts a join request by the reason in its response. instance is the ID that the caller claimed.
-func (b *Recorder) Joined(reason, instance string) {
-	instance = sanitize(instance, instanceShown)
-	b.update(func(s *Status) {
+func (r *Recorder) Joined(reason, instance string) {
+	instance = sanitize(instance, instanceIDLimit)
+	r.update(func(s *Status) {
 		server := s.joinServer()
 		if reason == JoinGranted {
 			server.Granted++

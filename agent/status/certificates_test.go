@@ -17,7 +17,7 @@ import (
 	"rekindle/agent/status/statustest"
 )
 
-func TestBoardIdentity(t *testing.T) {
+func TestRecorderIdentity(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.json")
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(path, "v1", nil)
@@ -39,7 +39,7 @@ func TestBoardIdentity(t *testing.T) {
 	})
 }
 
-func TestBoardJoin(t *testing.T) {
+func TestRecorderJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
@@ -52,7 +52,7 @@ func TestBoardJoin(t *testing.T) {
 		b.Joined("BadCSR", "\x1b[2J"+strings.Repeat("i", 1<<10))
 		b.Joined("Granted", "i-5")
 		want := &JoinServer{Listen: "[::]:3988", Granted: 2, Refused: map[string]int{"Replayed": 2, "BadCSR": 1},
-			Last: Refusal{"BadCSR", "[2J" + strings.Repeat("i", InstanceShown-6) + "...", time.Now()}}
+			Last: Refusal{"BadCSR", "[2J" + strings.Repeat("i", InstanceIDLimit-6) + "...", time.Now()}}
 		if diff := cmp.Diff(want, b.Snapshot().Join); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
@@ -99,7 +99,7 @@ func TestJoinWithoutRefusals(t *testing.T) {
 	}
 }
 
-func TestBoardSetWarnings(t *testing.T) {
+func TestRecorderSetWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()

@@ -55,32 +55,22 @@ type Route53 struct {
 }
 
 // SetDiscovery records a copy of d and updates the related warnings.
-func (b *Recorder) SetDiscovery(d Discovery) {
-	d = sanitizedCopy(d, discoveryShown)
-	b.update(func(s *Status) {
+func (r *Recorder) SetDiscovery(d Discovery) {
+	d = sanitizedCopy(d, discoveryTextLimit)
+	r.update(func(s *Status) {
 		s.Discovery = &d
-		s.warnOfDiscovery(&d)
+		s.updateDiscoveryWarnings(&d)
 	})
 }
 
 // GossipOff warns that err keeps this node out of gossip. A nil err clears the warning.
-func (b *Recorder) GossipOff(err error) { b.warnOrResolve(reasons.GossipOff, err) }
+func (r *Recorder) GossipOff(err error) { r.warnOrResolve(reasons.GossipOff, err) }
 
 // APIProxyOff warns that err keeps the API proxy from accepting connections. A nil err clears the warning.
-func (b *Recorder) APIProxyOff(err error) { b.warnOrResolve(reasons.APIProxyOff, err) }
+func (r *Recorder) APIProxyOff(err error) { r.warnOrResolve(reasons.APIProxyOff, err) }
 
 // OverlayOff warns that err keeps this node's pods from reaching pods on other nodes. A nil err clears the warning.
-func (b *Recorder) OverlayOff(err error) { b.warnOrResolve(reasons.OverlayOff, err) }
-
-// warnOrResolve sets a warning from err and its hint, or clears the warning if err is nil.
-func (b *Recorder) warnOrResolve(reason reasons.Reason, err error) {
-	if err == nil {
-		b.Resolve(reason)
-		return
-	}
-	_, hint := reasons.Of(err)
-	b.SetWarnings(reason, hint, sanitize(reasons.Message(err), discoveryShown))
-}
+func (r *Recorder) OverlayOff(err error) { r.warnOrResolve(reasons.OverlayOff, err) }
 
 // Values in Discovery that this package interprets.
 const (
@@ -93,11 +83,11 @@ const (
 	zoneSilent     = "silent"
 )
 
-// warnOfDiscovery replaces the discovery warnings. A missing Route 53 zone is fine in gossip mode; many clusters have none.
-func (s *Status) warnOfDiscovery(d *Discovery) {
-	var unreached, denied, unusable, foreign, hint string
+// updateDiscoveryWarnings replaces the discovery warnings. A missing Route 53 zone is fine in gossip mode; many clusters have none.
+func (s *Status) updateDiscoveryWarnings(d *Discovery) {
+	var unreachable, denied, unusable, foreign, hint string
 	if p := d.Proxy; p != nil && len(p.Backends) > 0 && !slices.ContainsFunc(p.Backends, Backend.Usable) {
-		unreached = "no API server that the proxy at " + p.Listen + " knows of is up: " + strings.Join(p.states(), ", ")
+		unreachable = "no API server that the proxy at " + p.Listen + " knows of is up: " + strings.Join(p.states(), ", ")
 	}
 	if r := d.Route53; r != nil {
 		hint, foreign = r.Hint, strings.Join(r.Foreign, "; ")
@@ -109,28 +99,10 @@ func (s *Status) warnOfDiscovery(d *Discovery) {
 		}
 	}
 	s.updateWarning(reasons.NoMaster, "", "", human.When(d.Masters == 0, "no master is known to be alive"))
-	s.updateWarning(reasons.APIUnreached, "", "", unreached)
+	s.updateWarning(reasons.APIUnreached, "", "", unreachable)
 	s.updateWarning(reasons.Route53Denied, "", hint, denied)
 	s.updateWarning(reasons.Route53Unusable, "", hint, unusable)
 	s.updateWarning(reasons.Route53Foreign, "", "", foreign)
-}
-
-// updateWarning sets the single warning with this reason and prefix. The warning keeps its timestamp when its text changes. An empty text
-// removes it.
-func (s *Status) updateWarning(reason reasons.Reason, prefix, hint, text string) {
-	is := func(w Warning) bool { return w.Reason == reason && strings.HasPrefix(w.Message, prefix) }
-	i := slices.IndexFunc(s.Warnings, is)
-	switch {
-	case text == "":
-		s.Warnings = slices.DeleteFunc(s.Warnings, is)
-	case i < 0:
-		s.warn(reason, hint, prefix+text)
-	default:
-		s.Warnings[i].Message = prefix + text
-		if hint != "" {
-			s.Warnings[i].Hint = hint
-		}
-	}
 }
 
 // Usable reports whether the backend gets connections, which includes backends that have not been checked yet.

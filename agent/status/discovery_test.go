@@ -17,7 +17,7 @@ import (
 	"rekindle/agent/status/statustest"
 )
 
-func TestBoardDiscovered(t *testing.T) {
+func TestRecorderDiscovered(t *testing.T) {
 	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 	defer b.Close()
 	given := statustest.FullDiscovery()
@@ -33,7 +33,7 @@ func TestBoardDiscovered(t *testing.T) {
 	if diff := cmp.Diff(want.Names[:2], s.Names[:2]); diff != "" || s.Names[2].Addresses == nil {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
-	if s.Route53.Held[0] != "10.0.3.7" || len(s.Route53.Foreign[0]) > DiscoveryShown {
+	if s.Route53.Held[0] != "10.0.3.7" || len(s.Route53.Foreign[0]) > DiscoveryTextLimit {
 		t.Errorf("route 53: %+v", s.Route53)
 	}
 	if strings.Contains(s.Error, "secret") || strings.Contains(s.Error, "\x1b") {
@@ -107,7 +107,7 @@ func TestDiscoveryWarningsKeepTheirTime(t *testing.T) {
 	})
 }
 
-func TestBoardOff(t *testing.T) {
+func TestRecorderOff(t *testing.T) {
 	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 	defer b.Close()
 	b.GossipOff(reasons.Fail(reasons.StoreDenied, "allow s3:GetObject", errors.New("no key")))

@@ -30,15 +30,15 @@ type Condition struct {
 
 // SetNode records the Node's state. Since is preserved while Ready and Reason are unchanged. Pressure conditions raise a warning, because
 // they make the kubelet evict pods.
-func (b *Recorder) SetNode(n Node) {
-	n = sanitizedCopy(n, nodeShown)
+func (r *Recorder) SetNode(n Node) {
+	n = sanitizedCopy(n, nodeTextLimit)
 	var pressure []string
 	for _, c := range n.Conditions {
 		if strings.HasSuffix(c.Type, "Pressure") && c.Status == "True" {
 			pressure = append(pressure, c.Type+": "+c.Message)
 		}
 	}
-	b.update(func(s *Status) {
+	r.update(func(s *Status) {
 		n.Since = time.Now()
 		if was := s.Node; was != nil && was.Ready == n.Ready && was.Reason == n.Reason {
 			n.Since = was.Since
@@ -65,13 +65,13 @@ const (
 
 // Sanitized returns the check for display, with its message on one line, truncated and without secrets.
 func (c Check) Sanitized() Check {
-	c.Message = sanitize(c.Message, checkShown)
+	c.Message = sanitize(c.Message, checkTextLimit)
 	return c
 }
 
 // SetHealth replaces the list of health checks.
-func (b *Recorder) SetHealth(checks []Check) {
-	b.update(func(s *Status) { s.Health = sanitizedCopy(checks, checkShown) })
+func (r *Recorder) SetHealth(checks []Check) {
+	r.update(func(s *Status) { s.Health = sanitizedCopy(checks, checkTextLimit) })
 }
 
 // Network describes the node's pod network.
@@ -83,7 +83,7 @@ type Network struct {
 
 // SetNetwork records the pod network. The caller must not modify n afterwards. A non-nil err warns that pods get no addresses or the
 // wrong ones; nil clears the warning.
-func (b *Recorder) SetNetwork(n Network, err error) {
-	b.update(func(s *Status) { s.Network = &n })
-	b.warnOrResolve(reasons.PodNetwork, err)
+func (r *Recorder) SetNetwork(n Network, err error) {
+	r.update(func(s *Status) { s.Network = &n })
+	r.warnOrResolve(reasons.PodNetwork, err)
 }

@@ -18,8 +18,8 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// silentAfter is how long a running agent may miss heartbeats before it is reported as silent.
-const silentAfter = 6 * HeartbeatInterval
+// heartbeatTimeout is how long a running agent may miss heartbeats before it is reported as silent.
+const heartbeatTimeout = 6 * HeartbeatInterval
 
 // Read reads a status file and sets Stale if the agent no longer maintains it. It must run on the agent's machine and in its PID
 // namespace. It returns fs.ErrNotExist if no agent has run since the machine booted.
@@ -67,7 +67,7 @@ func staleness(a Agent, running bool, now time.Time) *Stale {
 	case !running:
 		return stale(reasons.AgentStopped, "the agent is not running since "+human.Time(a.Heartbeat)+
 			" or up to "+HeartbeatInterval.String()+" later: it was killed or it crashed", a.Heartbeat)
-	case silent > silentAfter:
+	case silent > heartbeatTimeout:
 		return stale(reasons.AgentSilent, "the agent is silent since "+human.Time(a.Heartbeat), a.Heartbeat)
 	}
 	return nil

@@ -103,7 +103,7 @@ func TestEtcdTextsAreTidy(t *testing.T) {
 	if text := string(data); strings.Contains(text, "c0ffee") || strings.Contains(text, `\u001b`) || strings.Contains(text, `\n`) {
 		t.Errorf("it holds what it must not:\n%s", text)
 	}
-	if strings.Contains(string(data), strings.Repeat("x", EtcdShown+1)) {
+	if strings.Contains(string(data), strings.Repeat("x", EtcdTextLimit+1)) {
 		t.Error("a text is not bounded")
 	}
 	if e.Drill.Failed != dirty || e.Alarms[0] != dirty {

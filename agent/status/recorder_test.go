@@ -43,7 +43,7 @@ func readFile(t *testing.T, path string) *Status {
 // settle waits out the recorder's write interval so that the file is current. synctest.Wait does not wait for system calls.
 func settle() { time.Sleep(2 * writeInterval); synctest.Wait() }
 
-func TestBoardKeepsTheFile(t *testing.T) {
+func TestRecorderKeepsTheFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "rekindle", "status.json")
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -91,7 +91,7 @@ func TestBoardKeepsTheFile(t *testing.T) {
 	})
 }
 
-func TestBoardStates(t *testing.T) {
+func TestRecorderStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
@@ -122,7 +122,7 @@ func TestBoardStates(t *testing.T) {
 }
 
 // The file is current when Sync returns, so a client can read it right after the readiness notification.
-func TestBoardSync(t *testing.T) {
+func TestRecorderSync(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "status.json")
 	b := NewRecorder(path, "v1.2.3", nil)
 	for range 20 { // the file is written ten times a second at most
@@ -143,7 +143,7 @@ func TestBoardSync(t *testing.T) {
 	}
 }
 
-func TestBoardWarnings(t *testing.T) {
+func TestRecorderWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
@@ -166,7 +166,7 @@ func TestBoardWarnings(t *testing.T) {
 	})
 }
 
-func TestBoardWaits(t *testing.T) {
+func TestRecorderWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
@@ -193,7 +193,7 @@ func TestBoardWaits(t *testing.T) {
 }
 
 // Under constant changes the recorder writes ten times a second, and the last write has the final state.
-func TestBoardCoalesces(t *testing.T) {
+func TestRecorderCoalesces(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.json")
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(path, "v1", nil)
@@ -231,7 +231,7 @@ func TestBoardCoalesces(t *testing.T) {
 	})
 }
 
-func TestBoardCannotWrite(t *testing.T) {
+func TestRecorderCannotWrite(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -252,7 +252,7 @@ func TestBoardCannotWrite(t *testing.T) {
 	})
 }
 
-func TestNilBoard(t *testing.T) {
+func TestNilRecorder(t *testing.T) {
 	var b *Recorder
 	b.Ready()
 	b.Fail(errors.New("x"))
@@ -265,11 +265,11 @@ func TestNilBoard(t *testing.T) {
 	b.Joined("Replayed", "x")
 	b.JoinOff(errors.New("x"))
 	if b.Snapshot() == nil || b.Close() != nil {
-		t.Error("a nil board does something")
+		t.Error("a nil recorder does something")
 	}
 }
 
-func TestBoardConcurrently(t *testing.T) {
+func TestRecorderConcurrently(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.json")
 	b := NewRecorder(path, "v1", nil)
 	var wg sync.WaitGroup

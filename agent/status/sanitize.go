@@ -9,12 +9,12 @@ import (
 
 // Length limits for text from other machines, in bytes.
 const (
-	etcdShown      = 600
-	discoveryShown = 600
-	nodeShown      = 600
-	checkShown     = 300
-	answerShown    = 300 // the last result of a wait
-	instanceShown  = 32  // an instance ID has at most 19 characters
+	etcdTextLimit      = 600
+	discoveryTextLimit = 600
+	nodeTextLimit      = 600
+	checkTextLimit     = 300
+	waitTextLimit      = 300 // the last result of a wait
+	instanceIDLimit    = 32  // an instance ID has at most 19 characters
 )
 
 // sanitize makes text safe for a world-readable file. It removes credentials in URLs and control characters, and limits the length.

@@ -122,7 +122,7 @@ type Apply struct {
 	At      time.Time `json:"at"`
 	Seconds float64   `json:"seconds"`
 	Changes int       `json:"changes"`
-	Changed []string  `json:"changed"`        // paths and units, the first changedShown of them
+	Changed []string  `json:"changed"`        // paths and units, the first changedLimit of them
 	Plan    string    `json:"plan,omitempty"` // digest of the plan
 }
 

@@ -24,7 +24,7 @@ func TestWaitingOn(t *testing.T) {
 		wait.Update("10.0.1.5: Unavailable")
 		wait.Update("10.0.2.7: UntaggedRole: https://x/?X-Amz-Signature=hunter2\n" + strings.Repeat("x", 1<<12))
 		s := b.Snapshot()
-		if got := s.Waits[0]; got.For != "a master that signs them" || !got.Since.Equal(began) || len(got.Last) > answerShown ||
+		if got := s.Waits[0]; got.For != "a master that signs them" || !got.Since.Equal(began) || len(got.Last) > waitTextLimit ||
 			!strings.HasPrefix(got.Last, "10.0.2.7: UntaggedRole: https://x/") || strings.Contains(got.Last, "hunter2") {
 			t.Errorf("%+v", got)
 		}

@@ -96,8 +96,8 @@ func bars(tl *progress.Timeline, width int, g glyphs) []byte {
 		}
 	}
 	write(titleOf(tl, total))
-	own := rootCauses(rows)
-	if tl.Root.Error != "" && !slices.Contains(own, true) {
+	isCause := rootCauses(rows)
+	if tl.Root.Error != "" && !slices.Contains(isCause, true) {
 		explain("", human.OneLine(tl.Root.Error))
 	}
 	write(strings.Repeat(" ", c.name+2) + axisText(total, c.bar))
@@ -111,7 +111,7 @@ func bars(tl *progress.Timeline, width int, g glyphs) []byte {
 			line += fmt.Sprintf("  %*s", c.rate, rate(r.bytes, r.took()))
 		}
 		write(line + "  " + strings.Join(r.notes(), g.dot))
-		if own[i] {
+		if isCause[i] {
 			explain(strings.Repeat(" ", min(2*r.depth, c.name)), r.err)
 		}
 	}
@@ -122,11 +122,11 @@ func bars(tl *progress.Timeline, width int, g glyphs) []byte {
 func (g glyphs) indent(r row) string {
 	var b strings.Builder
 	for i := 1; i < len(r.tree); i++ {
-		more, own := r.tree[i], i == len(r.tree)-1
+		more, isOwn := r.tree[i], i == len(r.tree)-1
 		switch {
-		case own && more:
+		case isOwn && more:
 			b.WriteString(g.branch)
-		case own:
+		case isOwn:
 			b.WriteString(g.last)
 		case more:
 			b.WriteString(g.across)

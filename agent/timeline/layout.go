@@ -64,14 +64,14 @@ func (r row) label() string {
 
 // rootCauses reports for each row whether it is the origin of a failure. A step with failed children only repeats their errors.
 func rootCauses(rows []row) []bool {
-	own := make([]bool, len(rows))
+	isCause := make([]bool, len(rows))
 	for i, r := range rows {
-		own[i] = r.err != ""
+		isCause[i] = r.err != ""
 		for j := i + 1; j < len(rows) && rows[j].depth > r.depth; j++ {
-			own[i] = own[i] && rows[j].err == ""
+			isCause[i] = isCause[i] && rows[j].err == ""
 		}
 	}
-	return own
+	return isCause
 }
 
 // flattenTimeline converts a snapshot to one row per step. If there are more than limit siblings, only the longest and the failed ones get

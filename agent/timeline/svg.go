@@ -51,14 +51,14 @@ func tint(fill string) string {
 func DrawSVG(w io.Writer, tl *progress.Timeline) error {
 	s := tl.Snapshot()
 	rows, total := flattenTimeline(s, svgFold)
-	d := newCanvas(s, rows, total)
-	d.head()
-	d.axis()
+	c := newCanvas(s, rows, total)
+	c.head()
+	c.axis()
 	for i, r := range rows {
-		d.row(i, r)
+		c.row(i, r)
 	}
-	d.errors()
-	_, err := w.Write(d.finish())
+	c.errors()
+	_, err := w.Write(c.finish())
 	return err
 }
 

@@ -109,16 +109,6 @@ func (f *bakeFlags) run(ctx context.Context, shared *globalFlags, stdin io.Reade
 	return err
 }
 
-// printChanges prints one line per change, or the given text if there are no changes.
-func printChanges(w io.Writer, changes []apply.Change, none string) {
-	for _, change := range changes {
-		fmt.Fprintln(w, change)
-	}
-	if len(changes) == 0 {
-		fmt.Fprintln(w, none)
-	}
-}
-
 // sourceDate parses the timestamp for reproducible builds: https://reproducible-builds.org/specs/source-date-epoch/
 func sourceDate(seconds string) (time.Time, error) {
 	if seconds == "" {
@@ -174,23 +164,23 @@ func (f *bakeFlags) plan(ctx context.Context, shared *globalFlags, stdin io.Read
 	if err != nil {
 		return exit{exitUsage, err}
 	}
-	asked, problems := config.Load(slices.Concat(image, own)...)
+	cfg, problems := config.Load(slices.Concat(image, own)...)
 	if err := problems.Err(); err != nil {
 		return exit{exitUsage, err}
 	}
-	if options.Objects, err = f.open(ctx, shared, asked, options); err != nil {
+	if options.Objects, err = f.open(ctx, shared, cfg, options); err != nil {
 		return err
 	}
 	options.Plans, err = bake.Plans(ctx, options.Objects, f.roles, image, own)
 	return err
 }
 
-func (f *bakeFlags) open(ctx context.Context, shared *globalFlags, asked *config.Config, options *bake.Options) (*assets.Store, error) {
+func (f *bakeFlags) open(ctx context.Context, shared *globalFlags, cfg *config.Config, options *bake.Options) (*assets.Store, error) {
 	at := f.at
-	at.Region, at.PathStyle = cmp.Or(at.Region, asked.AWS.Region), at.PathStyle || asked.AWS.PathStyle
+	at.Region, at.PathStyle = cmp.Or(at.Region, cfg.AWS.Region), at.PathStyle || cfg.AWS.PathStyle
 	where := at.AWS(agent.Options{Version: version, Logger: options.Logger})
 	if where.Endpoints == nil {
-		where.Endpoints = asked.AWS.Endpoints
+		where.Endpoints = cfg.AWS.Endpoints
 	}
 	newS3, err := s3For(ctx, where, f.from...)
 	if err != nil {
@@ -204,6 +194,6 @@ func (f *bakeFlags) open(ctx context.Context, shared *globalFlags, asked *config
 		}
 		sources = append(sources, source)
 	}
-	return assets.Open(ctx, assets.Options{Sources: sources, CacheDir: shared.path(node.CacheDir), PublicKey: asked.Assets.PublicKey,
-		Parallel: asked.Assets.Parallel, ReadTimeout: asked.Assets.ReadTimeout, Logger: options.Logger})
+	return assets.Open(ctx, assets.Options{Sources: sources, CacheDir: shared.path(node.CacheDir), PublicKey: cfg.Assets.PublicKey,
+		Parallel: cfg.Assets.Parallel, ReadTimeout: cfg.Assets.ReadTimeout, Logger: options.Logger})
 }

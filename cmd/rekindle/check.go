@@ -1,12 +1,9 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,19 +24,19 @@ every Kubernetes object and unit file strictly. Exits with 2 when a file is bad.
   rekindle check cluster.yaml --roles ./assets/roles --role minion`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			seen := offline.Example()
+			observed := offline.Example()
 			if node != "" {
-				if err := readJSON(node, &seen); err != nil {
+				if err := readJSON(node, &observed); err != nil {
 					return exit{exitUsage, err}
 				}
 			}
 			bad := 0
 			for _, name := range args {
-				fine, err := checkFile(c.InOrStdin(), c.OutOrStdout(), name, role, directory(overlay), seen)
+				ok, err := checkFile(c.InOrStdin(), c.OutOrStdout(), name, role, directory(overlay), observed)
 				if err != nil {
 					return exit{exitUsage, err}
 				}
-				if !fine {
+				if !ok {
 					bad++
 				}
 			}
@@ -56,24 +53,24 @@ every Kubernetes object and unit file strictly. Exits with 2 when a file is bad.
 	return command
 }
 
-func checkFile(stdin io.Reader, stdout io.Writer, name, role string, overlay fs.FS, seen facts.Facts) (fine bool, err error) {
+func checkFile(stdin io.Reader, stdout io.Writer, name, role string, overlay fs.FS, observed facts.Facts) (ok bool, err error) {
 	data, err := readInput(stdin, name)
 	if err != nil {
 		return false, err
 	}
-	problems, findings := offline.Check(name, data, role, overlay, seen)
+	problems, findings := offline.Check(name, data, role, overlay, observed)
 	if err := problems.Print(stdout, true); err != nil {
 		return false, err
 	}
 	printWarnings(stdout, name, findings)
-	fine = problems.Err() == nil
+	ok = problems.Err() == nil
 	for _, finding := range findings {
 		for _, err := range finding.Errs {
 			fmt.Fprintf(stdout, "%s: role %s: %v\n", name, finding.Role, err)
-			fine = false
+			ok = false
 		}
 	}
-	if !fine {
+	if !ok {
 		return false, nil
 	}
 	if layers, _, _ := config.Read(name, data); len(layers) == 0 {
@@ -98,53 +95,4 @@ func printWarnings(stdout io.Writer, name string, findings []offline.Finding) {
 	for _, text := range texts {
 		fmt.Fprintf(stdout, "%s: role %s: warning: %s\n", name, strings.Join(about[text], ", "), text)
 	}
-}
-
-// maxInput bounds what is read from standard input, in bytes.
-const maxInput = 1 << 20
-
-// readInput reads a file, or standard input for "-".
-func readInput(stdin io.Reader, name string) ([]byte, error) {
-	if name == "-" {
-		return io.ReadAll(io.LimitReader(stdin, maxInput+1)) // one byte too many makes the parser refuse it
-	}
-	return os.ReadFile(name)
-}
-
-// readLayers reads configurations in any form that user-data can have.
-func readLayers(stdin io.Reader, names []string) (all []config.Layer, problems config.Problems, err error) {
-	for _, name := range names {
-		data, err := readInput(stdin, name)
-		if err != nil {
-			return nil, nil, err
-		}
-		layers, _, found := config.Read(name, data)
-		all, problems = append(all, layers...), append(problems, found...)
-	}
-	return all, problems, nil
-}
-
-// readJSON decodes a file, rejecting unknown fields.
-func readJSON(path string, into any) error {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
-		return fmt.Errorf("%s: it is UTF-16: save it as UTF-8", path)
-	}
-	decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(into); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return nil
-}
-
-// directory returns path as a file system, or nil if path is empty.
-func directory(path string) fs.FS {
-	if path == "" {
-		return nil
-	}
-	return os.DirFS(path)
 }

@@ -1,21 +1,14 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
-	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"rekindle/agent/access"
-	"rekindle/agent/assets"
 	"rekindle/agent/etcd"
 )
 
@@ -41,20 +34,20 @@ On a node they use the node's configuration. Elsewhere, pass --store; credential
 		etcdRollbackCommand, etcdAdoptCommand,
 	} {
 		flags := &etcdFlags{shared: shared}
-		made := verb(flags)
-		made.RunE = func(c *cobra.Command, args []string) error {
+		subcommand := verb(flags)
+		subcommand.RunE = func(c *cobra.Command, args []string) error {
 			d, err := flags.open(c)
 			if err != nil {
 				return err
 			}
 			return flags.run(c.Context(), d, args)
 		}
-		set := made.Flags()
+		set := subcommand.Flags()
 		set.StringVar(&flags.name, "etcd", "main", "which etcd cluster: main or events")
-		if made.Name() != "snapshot" { // snapshot always uses this node's member
+		if subcommand.Name() != "snapshot" { // snapshot always uses this node's member
 			storeFlags(set, &flags.at)
 		}
-		command.AddCommand(made)
+		command.AddCommand(subcommand)
 	}
 	return command
 }
@@ -76,18 +69,18 @@ func (f *etcdFlags) open(c *cobra.Command) (*etcdContext, error) {
 		return nil, err
 	}
 	ctx, options := c.Context(), f.shared.options(c.ErrOrStderr())
-	var reach *access.Access
+	var opened *access.Access
 	var err error
 	if f.at.Store != "" {
-		reach, err = access.AtStore(ctx, options, f.at)
+		opened, err = access.AtStore(ctx, options, f.at)
 	} else {
-		reach, err = access.Node(ctx, options, f.name)
+		opened, err = access.Node(ctx, options, f.name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	d := &etcdContext{Access: reach, out: c.OutOrStdout(), err: c.ErrOrStderr()}
-	d.operator = &etcd.Operator{Store: reach.Store, Cluster: f.name, Logger: options.Logger}
+	d := &etcdContext{Access: opened, out: c.OutOrStdout(), err: c.ErrOrStderr()}
+	d.operator = &etcd.Operator{Store: opened.Store, Cluster: f.name, Logger: options.Logger}
 	return d, d.refresh(ctx)
 }
 
@@ -114,8 +107,8 @@ func (d *etcdContext) queryMembers(ctx context.Context) (*etcd.LiveStatus, strin
 		return nil, "etcd was not asked: " + err.Error()
 	}
 	defer client.Close()
-	asked := etcd.QueryMembers(ctx, client)
-	return &asked, ""
+	live := etcd.QueryMembers(ctx, client)
+	return &live, ""
 }
 
 // title returns the first line of a subcommand's output.
@@ -125,35 +118,4 @@ func (d *etcdContext) title() string {
 		text = "the lineage cannot be read: " + d.Unknown.Error()
 	}
 	return fmt.Sprintf("etcd %s in %s: %s", d.operator.Cluster, d.Place, text)
-}
-
-// confirm prompts the user to type want, unless yes is set.
-func confirm(yes bool, want string, out io.Writer) error {
-	if yes {
-		return nil
-	}
-	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return exit{exitUsage, errors.New("nothing was done: there is no terminal to confirm it. In a script, give --yes")}
-	}
-	fmt.Fprintf(out, "Type %s to go on: ", want)
-	line, err := bufio.NewReader(os.Stdin).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if strings.TrimSpace(line) != want {
-		return exit{exitFailed, errors.New("nothing was done: that was something else")}
-	}
-	return nil
-}
-
-// reporter returns a progress callback for a phase. Calls may be concurrent and out of order.
-func (p *progressBar) reporter(phase string) func(done, total int64) {
-	var mu sync.Mutex
-	most := int64(0)
-	return func(done, total int64) {
-		mu.Lock()
-		defer mu.Unlock()
-		most = max(most, done)
-		p.show(assets.Progress{Phase: phase, Done: most, Total: total})
-	}
 }

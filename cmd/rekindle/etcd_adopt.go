@@ -70,7 +70,7 @@ func (d *etcdContext) adopt(ctx context.Context, others map[string]etcd.Location
 	if err := confirm(yes, "yes", d.out); err != nil {
 		return err
 	}
-	return d.write(ctx, adoption)
+	return d.writeAdoption(ctx, adoption)
 }
 
 // adoptable gathers the input for etcd.Adopt.
@@ -115,8 +115,8 @@ func (d *etcdContext) view(ctx context.Context, member string) *peers.View {
 	return &view
 }
 
-// write creates the record, then the marker. If it is interrupted in between, the next adopt writes only the marker.
-func (d *etcdContext) write(ctx context.Context, adoption etcd.Adoption) error {
+// writeAdoption creates the record, then the marker. If it is interrupted in between, the next adopt writes only the marker.
+func (d *etcdContext) writeAdoption(ctx context.Context, adoption etcd.Adoption) error {
 	if adoption.Record != nil {
 		if err := d.handleConflict(ctx, d.operator.Create(ctx, adoption.Record)); err != nil {
 			return err

@@ -34,19 +34,19 @@ complete.`,
 	return command
 }
 
-// listing is what `etcd list` prints.
-type listing struct {
-	Cluster string        `json:"cluster"`
-	Store   string        `json:"store"`
-	Lineage *etcd.Lineage `json:"lineage"`
-	Unknown string        `json:"unknown,omitempty"` // why the lineage cannot be read
-	Newest  string        `json:"newest,omitempty"`
-	Reach   *etcd.Reach   `json:"reach,omitempty"` // of the newest
-	Backups []listed      `json:"backups"`
-	Foreign []string      `json:"foreign"`
+// backupList is what `etcd list` prints.
+type backupList struct {
+	Cluster string         `json:"cluster"`
+	Store   string         `json:"store"`
+	Lineage *etcd.Lineage  `json:"lineage"`
+	Unknown string         `json:"unknown,omitempty"` // why the lineage cannot be read
+	Newest  string         `json:"newest,omitempty"`
+	Reach   *etcd.Reach    `json:"reach,omitempty"` // of the newest
+	Backups []listedBackup `json:"backups"`
+	Foreign []string       `json:"foreign"`
 }
 
-type listed struct {
+type listedBackup struct {
 	ID         string    `json:"id"`
 	Generation int       `json:"generation"`
 	Taken      time.Time `json:"taken"`
@@ -64,9 +64,9 @@ type listed struct {
 // manifestsAtOnce is how many manifests are read at a time.
 const manifestsAtOnce = 16
 
-func (d *etcdContext) list(ctx context.Context, now time.Time) listing {
-	l := listing{
-		Cluster: d.operator.Cluster, Store: d.Place, Lineage: d.Record, Backups: make([]listed, len(d.Backups.Entries)),
+func (d *etcdContext) list(ctx context.Context, now time.Time) backupList {
+	l := backupList{
+		Cluster: d.operator.Cluster, Store: d.Place, Lineage: d.Record, Backups: make([]listedBackup, len(d.Backups.Entries)),
 		Foreign: append([]string{}, d.Backups.Foreign...),
 	}
 	if d.Unknown != nil {
@@ -79,7 +79,7 @@ func (d *etcdContext) list(ctx context.Context, now time.Time) listing {
 	var group errgroup.Group // manifest errors are reported per backup
 	group.SetLimit(manifestsAtOnce)
 	for i, e := range d.Backups.Entries {
-		l.Backups[i] = listed{
+		l.Backups[i] = listedBackup{
 			ID: e.ID, Generation: e.Generation, Taken: e.Taken, Age: now.Sub(e.Taken).Seconds(), Revision: e.Revision, Reaches: e.Reaches(),
 			Deltas: len(e.Deltas), Stored: e.Stored, State: "incomplete",
 		}
@@ -95,7 +95,7 @@ func (d *etcdContext) list(ctx context.Context, now time.Time) listing {
 	return l
 }
 
-func (d *etcdContext) describe(ctx context.Context, e backup.Entry, l *listed) {
+func (d *etcdContext) describe(ctx context.Context, e backup.Entry, l *listedBackup) {
 	m, err := backup.ReadManifest(ctx, d.Store, e)
 	switch {
 	case errors.Is(err, backup.ErrDamaged):
@@ -107,10 +107,10 @@ func (d *etcdContext) describe(ctx context.Context, e backup.Entry, l *listed) {
 	}
 }
 
-func (d *etcdContext) printList(l listing) {
+func (d *etcdContext) printList(l backupList) {
 	d.printf("%s", d.title())
 	for rest := l.Backups; len(rest) > 0; {
-		next := slices.IndexFunc(rest, func(b listed) bool { return b.Generation != rest[0].Generation })
+		next := slices.IndexFunc(rest, func(b listedBackup) bool { return b.Generation != rest[0].Generation })
 		if next < 0 {
 			next = len(rest)
 		}
@@ -137,14 +137,14 @@ func (d *etcdContext) printList(l listing) {
 			l.Reach.Until.UTC().Format(time.RFC3339), etcd.Age(time.Now(), l.Reach.Until))
 	}
 	if n := len(l.Foreign); n > 0 {
-		d.printf("no part of a backup, and left alone: %s: %s", etcd.Count(n, "object"), few(l.Foreign))
+		d.printf("no part of a backup, and left alone: %s: %s", etcd.Count(n, "object"), firstFew(l.Foreign))
 	}
 }
 
-func few(all []string) string {
-	const most = 5
-	if len(all) > most {
-		return strings.Join(all[:most], ", ") + ", ..."
+func firstFew(all []string) string {
+	const limit = 5
+	if len(all) > limit {
+		return strings.Join(all[:limit], ", ") + ", ..."
 	}
 	return strings.Join(all, ", ")
 }

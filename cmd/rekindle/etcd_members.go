@@ -24,11 +24,11 @@ Exits with 3 if the cluster is waiting for something or a member is unhealthy.`,
   rekindle etcd members --etcd events --format json | jq .waits`,
 	}
 	flags.run = func(ctx context.Context, d *etcdContext, _ []string) error {
-		seen, _, _ := d.survey(ctx)
+		report, _, _ := d.queryMembership(ctx)
 		if d.Instance != "" {
-			seen.Decided = decision(flags.shared.path(statusPath), d.operator.Cluster)
+			report.Decided = lastDecision(flags.shared.path(statusPath), d.operator.Cluster)
 		}
-		return format.print(d.out, seen, func() { d.printMembers(seen) }, exitCodeUnless(seen.healthy(), exitNotYet))
+		return format.print(d.out, report, func() { d.printMembers(report) }, exitCodeUnless(report.healthy(), exitNotYet))
 	}
 	format.add(command)
 	return command
@@ -44,48 +44,48 @@ type membership struct {
 	Members []etcd.MemberState `json:"members"`
 	Waits   []string           `json:"waits"` // what is being waited for
 	// Decided is the last decision of this node's agent.
-	Decided *decided `json:"decided,omitempty"`
+	Decided *agentDecision `json:"decided,omitempty"`
 }
 
-type decided struct {
+type agentDecision struct {
 	Verdict string    `json:"verdict"`
 	Row     string    `json:"row"`
 	Why     string    `json:"why"`
 	At      time.Time `json:"at"`
 }
 
-// survey queries etcd and EC2 about the members in the record. It also returns both raw results.
-func (d *etcdContext) survey(ctx context.Context) (seen membership, asked *etcd.LiveStatus, states map[string]string) {
-	seen = membership{Cluster: d.operator.Cluster, Lineage: d.Record, Members: []etcd.MemberState{}, Waits: []string{}}
+// queryMembership queries etcd and EC2 about the members in the record. It also returns both raw results.
+func (d *etcdContext) queryMembership(ctx context.Context) (report membership, live *etcd.LiveStatus, states map[string]string) {
+	report = membership{Cluster: d.operator.Cluster, Lineage: d.Record, Members: []etcd.MemberState{}, Waits: []string{}}
 	if d.Unknown != nil {
-		seen.Unknown = d.Unknown.Error()
+		report.Unknown = d.Unknown.Error()
 	}
 	if d.Record == nil {
-		return seen, nil, nil
+		return report, nil, nil
 	}
-	asked, seen.Why = d.queryMembers(ctx)
+	live, report.Why = d.queryMembers(ctx)
 	states, err := d.Instances(ctx, d.Record.Instances())
 	if err != nil {
-		seen.Why = human.Join("; ", seen.Why, "EC2 was not asked: "+err.Error())
+		report.Why = human.Join("; ", report.Why, "EC2 was not asked: "+err.Error())
 	}
-	if asked != nil {
-		quorum := asked.View != nil
-		seen.Quorum = &quorum
+	if live != nil {
+		quorum := live.View != nil
+		report.Quorum = &quorum
 	}
-	seen.Members = etcd.MemberStates(d.Record, asked, states)
-	seen.Waits = append(seen.Waits, etcd.Waits(d.Record, asked)...)
-	return seen, asked, states
+	report.Members = etcd.MemberStates(d.Record, live, states)
+	report.Waits = append(report.Waits, etcd.Waits(d.Record, live)...)
+	return report, live, states
 }
 
-// decision returns the last decision of this node's agent, or nil if it has not run.
-func decision(path, cluster string) *decided {
+// lastDecision returns the last decision of this node's agent, or nil if it has not run.
+func lastDecision(path, cluster string) *agentDecision {
 	now, err := status.Read(path)
 	if err != nil {
 		return nil
 	}
 	for _, e := range now.Etcd {
 		if e.Cluster == cluster {
-			return &decided{e.Verdict, e.Row, e.Why, e.Decided}
+			return &agentDecision{e.Verdict, e.Row, e.Why, e.Decided}
 		}
 	}
 	return nil
@@ -103,39 +103,39 @@ func (m membership) healthy() bool {
 	return true
 }
 
-func (d *etcdContext) printMembers(seen membership) {
+func (d *etcdContext) printMembers(report membership) {
 	d.printf("%s", d.title())
 	if d.Record == nil && d.Unknown == nil {
 		d.printf("no record of members; if the cluster has lived, see `rekindle etcd adopt --help`")
 	}
-	if len(seen.Members) > 0 {
+	if len(report.Members) > 0 {
 		d.printf("")
-		printTable(d.out, memberTable(seen))
+		printTable(d.out, memberTable(report))
 		d.printf("")
 	}
-	if seen.Why != "" {
-		d.printf("%s", seen.Why)
+	if report.Why != "" {
+		d.printf("%s", report.Why)
 	}
-	for _, wait := range seen.Waits {
+	for _, wait := range report.Waits {
 		d.printf("waits for %s", wait)
 	}
-	if len(seen.Waits) == 0 && seen.Quorum != nil {
+	if len(report.Waits) == 0 && report.Quorum != nil {
 		d.printf("a quorum answers, and nothing is being waited for")
 	}
-	if t := seen.Decided; t != nil {
+	if t := report.Decided; t != nil {
 		d.printf("this node's agent, %s: %s (%s: %s)", etcd.Age(time.Now(), t.At), t.Verdict, t.Row, t.Why)
 	}
 }
 
-func memberTable(seen membership) [][]string {
+func memberTable(report membership) [][]string {
 	head := []string{"MEMBER", "INSTANCE", "EC2", "ADDRESS", "LINEAGE"}
-	if seen.Quorum != nil {
+	if report.Quorum != nil {
 		head = append(head, "ETCD", "HEALTH", "VERSION", "DB", "IN USE", "REVISION", "ALARMS")
 	}
 	rows := [][]string{head}
-	for _, m := range seen.Members {
+	for _, m := range report.Members {
 		row := []string{m.Name, m.Instance, m.EC2, m.Address, inLineage(m)}
-		if seen.Quorum != nil {
+		if report.Quorum != nil {
 			row = append(row, inEtcd(m), etcd.Brief(m.Health), m.Version, sizeCell(m.DBSize), sizeCell(m.InUse), numberCell(m.Revision), strings.Join(m.Alarms, " "))
 		}
 		rows = append(rows, row)

@@ -21,7 +21,7 @@ type etcdRecoverFlags struct {
 }
 
 func etcdRecoverCommand(flags *etcdFlags) *cobra.Command {
-	var own etcdRecoverFlags
+	var opts etcdRecoverFlags
 	command := &cobra.Command{
 		Use:   "recover --lost MEMBER...|--all",
 		Short: "declare members permanently lost, so that the masters continue without them",
@@ -37,35 +37,35 @@ unnoticed as a second cluster. Terminate the instance instead; then no manual re
   rekindle etcd recover --lost i-0a1b2c3d4e5f60718
   rekindle etcd recover --all --store s3://my-bucket/prod`,
 	}
-	flags.run = func(ctx context.Context, d *etcdContext, _ []string) error { return d.recover(ctx, own) }
+	flags.run = func(ctx context.Context, d *etcdContext, _ []string) error { return d.recover(ctx, opts) }
 	set := command.Flags()
-	set.StringArrayVar(&own.lost, "lost", nil, "name or instance of a permanently lost member; repeat for several")
-	set.BoolVar(&own.all, "all", false, "all members are lost")
-	set.BoolVar(&own.force, "force", false, "ignore the objections")
-	set.BoolVar(&own.yes, "yes", false, "do not ask for confirmation")
+	set.StringArrayVar(&opts.lost, "lost", nil, "name or instance of a permanently lost member; repeat for several")
+	set.BoolVar(&opts.all, "all", false, "all members are lost")
+	set.BoolVar(&opts.force, "force", false, "ignore the objections")
+	set.BoolVar(&opts.yes, "yes", false, "do not ask for confirmation")
 	return command
 }
 
-func (d *etcdContext) recover(ctx context.Context, own etcdRecoverFlags) error {
+func (d *etcdContext) recover(ctx context.Context, opts etcdRecoverFlags) error {
 	if d.Unknown != nil {
 		return fmt.Errorf("the lineage cannot be read, so nothing is known: %w; allow s3:GetObject and s3:ListBucket on the store", d.Unknown)
 	}
 	if d.Record == nil {
 		return fmt.Errorf("%s: there is nothing to recover; if the cluster has lived, see `rekindle etcd adopt --help`", d.title())
 	}
-	seen, asked, states := d.survey(ctx)
-	d.showLosses(ctx, seen)
-	if len(own.lost) == 0 && !own.all {
+	report, live, states := d.queryMembership(ctx)
+	d.printMembersAndBackups(ctx, report)
+	if len(opts.lost) == 0 && !opts.all {
 		return exit{exitUsage, errors.New("nothing was done: say who is lost, with --lost MEMBER for each, or --all")}
 	}
-	next, marked, err := etcd.MarkLost(d.Record, own.lost, own.all)
+	next, marked, err := etcd.MarkLost(d.Record, opts.lost, opts.all)
 	if err != nil {
 		return exit{exitUsage, err}
 	}
-	if err := d.previewRecovery(ctx, next, marked, asked, states, own.force); err != nil {
+	if err := d.previewRecovery(ctx, next, marked, live, states, opts.force); err != nil {
 		return err
 	}
-	if err := confirm(own.yes, d.name(), d.out); err != nil {
+	if err := confirm(opts.yes, d.confirmationText(), d.out); err != nil {
 		return err
 	}
 	if err := d.handleConflict(ctx, d.operator.Swap(ctx, next, d.Version)); err != nil {
@@ -75,9 +75,9 @@ func (d *etcdContext) recover(ctx context.Context, own etcdRecoverFlags) error {
 	return nil
 }
 
-// showLosses prints the members and the backups that a restore would try first.
-func (d *etcdContext) showLosses(ctx context.Context, seen membership) {
-	d.printMembers(seen)
+// printMembersAndBackups prints the members and the backups that a restore would try first.
+func (d *etcdContext) printMembersAndBackups(ctx context.Context, report membership) {
+	d.printMembers(report)
 	candidates := backup.Candidates(d.Backups.Entries, etcd.AnyGeneration)
 	d.printf("\nbackups, the one that a restore begins with first:")
 	for _, entry := range candidates[:min(3, len(candidates))] {
@@ -90,9 +90,9 @@ func (d *etcdContext) showLosses(ctx context.Context, seen membership) {
 }
 
 // previewRecovery prints what the masters will do. It fails if there are objections, unless force is set.
-func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, marked []string, asked *etcd.LiveStatus, states map[string]string, force bool) error {
-	answers := asked != nil && asked.View != nil
-	outlook := etcd.Predict(next, etcd.GoneIn(states), answers, backup.Candidates(d.Backups.Entries, etcd.AnyGeneration))
+func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, marked []string, live *etcd.LiveStatus, states map[string]string, force bool) error {
+	hasQuorum := live != nil && live.View != nil
+	outlook := etcd.Predict(next, etcd.GoneIn(states), hasQuorum, backup.Candidates(d.Backups.Entries, etcd.AnyGeneration))
 	var reach *etcd.Reach
 	if d.Newest != nil {
 		r := d.operator.Reach(ctx, *d.Newest)
@@ -106,7 +106,7 @@ func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, m
 	for _, line := range outlook.Cost(time.Now(), reach) {
 		d.printf("%s", line)
 	}
-	objections := etcd.Objections(next, marked, states, answers, outlook)
+	objections := etcd.Objections(next, marked, states, hasQuorum, outlook)
 	for _, o := range objections {
 		d.printf("\nAGAINST IT: %s.\n  Instead: %s.", o.Why, o.Remedy)
 	}
@@ -133,8 +133,8 @@ func (d *etcdContext) handleConflict(ctx context.Context, err error) error {
 	return exit{exitFailed, errors.New("nothing was done: review the current lineage before you try again")}
 }
 
-// name returns the text that the user must type to confirm: the cluster's name if known, otherwise the etcd cluster's.
-func (d *etcdContext) name() string {
+// confirmationText returns the text that the user must type to confirm: the cluster's name if known, otherwise the etcd cluster's.
+func (d *etcdContext) confirmationText() string {
 	if d.Cluster != "" {
 		return d.Cluster
 	}

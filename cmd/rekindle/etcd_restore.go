@@ -27,7 +27,7 @@ type etcdRestoreFlags struct {
 }
 
 func etcdRestoreCommand(flags *etcdFlags) *cobra.Command {
-	var own etcdRestoreFlags
+	var opts etcdRestoreFlags
 	command := &cobra.Command{
 		Use:   "restore --to DIR [BACKUP|newest]",
 		Short: "restore a backup into a data directory, to inspect it or to run etcd by hand",
@@ -40,11 +40,11 @@ old data for new. Use --bump 0 to keep the revisions for inspection.`,
   rekindle etcd restore --to /mnt/x 2/20261101T101112Z-48213 --store s3://my-bucket/prod --yes`,
 		Args: cobra.MaximumNArgs(1),
 		PreRunE: func(*cobra.Command, []string) error {
-			if own.to == "" {
+			if opts.to == "" {
 				return exit{exitUsage, errors.New("no target directory: give --to DIR, a directory that does not exist yet")}
 			}
 			roots := []string{etcd.DataRoot, flags.shared.path(etcd.DataRoot)}
-			if err := etcd.CheckTarget(own.to, roots...); err != nil {
+			if err := etcd.CheckTarget(opts.to, roots...); err != nil {
 				return exit{exitUsage, err}
 			}
 			return nil
@@ -55,52 +55,52 @@ old data for new. Use --bump 0 to keep the revisions for inspection.`,
 		if err != nil {
 			return err
 		}
-		return d.restore(ctx, entry, own)
+		return d.restore(ctx, entry, opts)
 	}
 	set := command.Flags()
-	set.StringVar(&own.to, "to", "", "data directory to create; it must be empty or not exist")
-	set.StringVar(&own.name, "name", "restored", "the member's name")
-	set.StringVar(&own.peerURL, "peer-url", "http://127.0.0.1:12380", "the member's peer URL")
-	set.StringVar(&own.token, "token", "", "initial cluster token (default: a random one)")
-	set.Uint64Var(&own.bump, "bump", restore.Bump, "increase revisions by this number, and mark older ones as compacted; 0 keeps them")
-	set.BoolVar(&own.noDeltas, "no-deltas", false, "restore only the snapshot, without the deltas")
-	set.BoolVar(&own.yes, "yes", false, "do not ask for confirmation")
+	set.StringVar(&opts.to, "to", "", "data directory to create; it must be empty or not exist")
+	set.StringVar(&opts.name, "name", "restored", "the member's name")
+	set.StringVar(&opts.peerURL, "peer-url", "http://127.0.0.1:12380", "the member's peer URL")
+	set.StringVar(&opts.token, "token", "", "initial cluster token (default: a random one)")
+	set.Uint64Var(&opts.bump, "bump", restore.Bump, "increase revisions by this number, and mark older ones as compacted; 0 keeps them")
+	set.BoolVar(&opts.noDeltas, "no-deltas", false, "restore only the snapshot, without the deltas")
+	set.BoolVar(&opts.yes, "yes", false, "do not ask for confirmation")
 	return command
 }
 
-func (d *etcdContext) restore(ctx context.Context, entry backup.Entry, own etcdRestoreFlags) error {
-	if own.noDeltas {
+func (d *etcdContext) restore(ctx context.Context, entry backup.Entry, opts etcdRestoreFlags) error {
+	if opts.noDeltas {
 		entry.Deltas = nil
 	}
 	manifest, err := backup.ReadManifest(ctx, d.Store, entry)
 	if err != nil {
 		return fmt.Errorf("%w; choose another: rekindle etcd list", err)
 	}
-	dir, err := filepath.Abs(own.to)
+	dir, err := filepath.Abs(opts.to)
 	if err != nil {
 		return err
 	}
-	d.explainRestore(ctx, entry, manifest, dir, own)
-	if err := confirm(own.yes, "yes", d.out); err != nil {
+	d.explainRestore(ctx, entry, manifest, dir, opts)
+	if err := confirm(opts.yes, "yes", d.out); err != nil {
 		return err
 	}
 	if err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist) { // fails unless it is empty
 		return fmt.Errorf("%w: give a directory that does not exist yet", err)
 	}
-	if own.token == "" {
-		own.token = "restored-" + etcd.NewUID()
+	if opts.token == "" {
+		opts.token = "restored-" + etcd.NewUID()
 	}
-	order := restore.Options{
-		Backup: entry, Dir: dir, Part: filepath.Join(filepath.Dir(dir), "."+filepath.Base(dir)+".rekindle-part"), Name: own.name,
-		PeerURL: own.peerURL, Token: own.token, Bump: own.bump, Log: d.operator.Logger,
+	options := restore.Options{
+		Backup: entry, Dir: dir, Part: filepath.Join(filepath.Dir(dir), "."+filepath.Base(dir)+".rekindle-part"), Name: opts.name,
+		PeerURL: opts.peerURL, Token: opts.token, Bump: opts.bump, Log: d.operator.Logger,
 	}
 	if d.Member != nil {
-		order.MaxEtcd = d.Member.Version
+		options.MaxEtcd = d.Member.Version
 	}
 	bar := newProgressBar(d.err)
-	order.Progress = bar.reporter("restore")
+	options.Progress = bar.reporter("restore")
 	start := time.Now()
-	result, err := restore.Restore(ctx, d.Store, order)
+	result, err := restore.Restore(ctx, d.Store, options)
 	bar.end()
 	if err != nil {
 		return err
@@ -110,21 +110,21 @@ func (d *etcdContext) restore(ctx context.Context, entry backup.Entry, own etcdR
 	}
 	d.printf("\n%s: %s, %d revisions of keys, everything up to revision %d, now at revision %d, in %s. To start it:", dir,
 		human.Bytes(result.Bytes), result.Keys, result.Reached, result.Revision, human.Duration(time.Since(start)))
-	d.printf("  %s", startCommand(dir, own))
+	d.printf("  %s", startCommand(dir, opts))
 	return nil
 }
 
-func (d *etcdContext) explainRestore(ctx context.Context, entry backup.Entry, m backup.Manifest, dir string, own etcdRestoreFlags) {
+func (d *etcdContext) explainRestore(ctx context.Context, entry backup.Entry, m backup.Manifest, dir string, opts etcdRestoreFlags) {
 	reach := d.operator.Reach(ctx, entry)
 	d.printf("%s", d.title())
 	d.printf("backup %s, taken %s from member %s by etcd %s: %s, revision %d", entry.ID, etcd.Age(time.Now(), m.Taken), m.Member, m.EtcdVersion,
 		human.Bytes(m.Size), m.Revision)
 	d.printf("with %s it reaches revision %d, stored %s", etcd.Count(reach.Deltas, "delta"), reach.Revision, etcd.Age(time.Now(), reach.Until))
-	d.printf("It becomes %s, of one member %s in a cluster of its own. It will not contain:", dir, own.name)
+	d.printf("It becomes %s, of one member %s in a cluster of its own. It will not contain:", dir, opts.name)
 	d.printf("  - what was written after revision %d, the last of which was stored at %s", reach.Revision, reach.Until.UTC().Format(time.RFC3339))
 	d.printf("  - the other members of the cluster that it is from")
-	if own.bump > 0 {
-		d.printf("  - history: only the present value of each key can be read, at revision %d and above", reach.Revision+int64(own.bump))
+	if opts.bump > 0 {
+		d.printf("  - history: only the present value of each key can be read, at revision %d and above", reach.Revision+int64(opts.bump))
 	}
 	if d.Record != nil && entry.Generation < d.Record.Generation {
 		d.printf("It is of generation %d, and the cluster of generation %d: what came between is not in it.", entry.Generation, d.Record.Generation)
@@ -133,16 +133,16 @@ func (d *etcdContext) explainRestore(ctx context.Context, entry backup.Entry, m 
 }
 
 // startCommand returns the command line that starts etcd on the restored data. The client port is the peer port minus one.
-func startCommand(dir string, own etcdRestoreFlags) string {
+func startCommand(dir string, opts etcdRestoreFlags) string {
 	client := "http://127.0.0.1:12379"
-	if u, err := url.Parse(own.peerURL); err == nil {
+	if u, err := url.Parse(opts.peerURL); err == nil {
 		if port, err := strconv.Atoi(u.Port()); err == nil {
 			client = "http://" + net.JoinHostPort(u.Hostname(), strconv.Itoa(port-1))
 		}
 	}
 	return fmt.Sprintf("etcd --name %s --data-dir %s --listen-client-urls %s --advertise-client-urls %s --listen-peer-urls %s "+
-		"--initial-advertise-peer-urls %s --initial-cluster %s=%s --initial-cluster-token %s", shellQuote(own.name), shellQuote(dir), shellQuote(client), shellQuote(client),
-		shellQuote(own.peerURL), shellQuote(own.peerURL), shellQuote(own.name), shellQuote(own.peerURL), shellQuote(own.token))
+		"--initial-advertise-peer-urls %s --initial-cluster %s=%s --initial-cluster-token %s", shellQuote(opts.name), shellQuote(dir), shellQuote(client), shellQuote(client),
+		shellQuote(opts.peerURL), shellQuote(opts.peerURL), shellQuote(opts.name), shellQuote(opts.peerURL), shellQuote(opts.token))
 }
 
 // shellQuote quotes word, if necessary, so that a shell treats it as one argument.

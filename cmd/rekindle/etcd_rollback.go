@@ -58,14 +58,14 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes bool) error {
 	if err != nil {
 		return err
 	}
-	back := func(record *etcd.Lineage) (*etcd.Lineage, error) {
+	withRollback := func(record *etcd.Lineage) (*etcd.Lineage, error) {
 		running, err := rollout.Read(ctx, d.Store)
 		if err != nil {
 			return nil, err
 		}
 		return etcd.RollBack(record, to, func(instance string) bool { return running.Servers[instance].Etcd != "" })
 	}
-	if err := d.retryUntilReported(ctx, func() error { _, err := back(d.Record); return err }); err != nil {
+	if err := d.retryUntilReported(ctx, func() error { _, err := withRollback(d.Record); return err }); err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
 	checked, err := d.operator.Verify(ctx, to, func(int64, int64) {})
@@ -75,11 +75,11 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes bool) error {
 	if err != nil {
 		return fmt.Errorf("nothing was done: backup %s cannot be used: %w", to.ID, err)
 	}
-	local, name, hangUp, err := d.local(ctx)
+	local, name, closeClient, err := d.local(ctx)
 	if err != nil {
 		return err
 	}
-	defer hangUp() //nolint:errcheck // it was only read
+	defer closeClient() //nolint:errcheck // it was only read
 	now, err := d.takeBackup(ctx, local, name)
 	if err != nil {
 		return fmt.Errorf("nothing was done, because the current state could not be backed up: %w", err)
@@ -87,11 +87,11 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes bool) error {
 	d.printf("\nBackup %s is of revision %d, taken %s. The cluster is at revision %d now.", to.ID, to.Revision, etcd.Age(time.Now(), to.Taken), now.Revision)
 	d.printf("Everything that was written since then is undone, in the whole cluster. The API is away for about a minute.")
 	d.printf("To have it back as it is now: rekindle etcd rollback %s", now.ID)
-	if err := confirm(yes, d.name(), d.out); err != nil {
+	if err := confirm(yes, d.confirmationText(), d.out); err != nil {
 		return err
 	}
 	return d.retryUntilReported(ctx, func() error {
-		return d.updateLineage(ctx, back, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
+		return d.updateLineage(ctx, withRollback, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
 	})
 }
 
@@ -110,7 +110,7 @@ func (d *etcdContext) retryUntilReported(ctx context.Context, try func() error) 
 }
 
 // updateLineage rereads the lineage and applies the operator's change to it.
-func (d *etcdContext) updateLineage(ctx context.Context, change func(*etcd.Lineage) (*etcd.Lineage, error), said string) error {
+func (d *etcdContext) updateLineage(ctx context.Context, change func(*etcd.Lineage) (*etcd.Lineage, error), message string) error {
 	if err := d.refresh(ctx); err != nil {
 		return err
 	}
@@ -124,6 +124,6 @@ func (d *etcdContext) updateLineage(ctx context.Context, change func(*etcd.Linea
 	if err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
-	d.printf("\nwritten: %s", said)
+	d.printf("\nwritten: %s", message)
 	return nil
 }

@@ -32,11 +32,11 @@ With --to it writes the same format as etcdctl snapshot save, including etcd's t
 }
 
 func (d *etcdContext) snapshot(ctx context.Context, file string) error {
-	local, name, hangUp, err := d.local(ctx)
+	local, name, closeClient, err := d.local(ctx)
 	if err != nil {
 		return err
 	}
-	defer hangUp() //nolint:errcheck // it was only read
+	defer closeClient() //nolint:errcheck // it was only read
 	if file != "" {
 		return d.save(ctx, local, name, file)
 	}
@@ -45,7 +45,7 @@ func (d *etcdContext) snapshot(ctx context.Context, file string) error {
 }
 
 // local connects to this node's member and returns its client and name.
-func (d *etcdContext) local(ctx context.Context) (local *clientv3.Client, name string, hangUp func() error, err error) {
+func (d *etcdContext) local(ctx context.Context) (local *clientv3.Client, name string, closeClient func() error, err error) {
 	if d.Member == nil {
 		return nil, "", nil, fmt.Errorf("this node has no member of etcd %s: run it on one that does, see `rekindle etcd members`", d.operator.Cluster)
 	}

@@ -20,7 +20,7 @@ type etcdVerifyFlags struct {
 }
 
 func etcdVerifyCommand(flags *etcdFlags) *cobra.Command {
-	var own etcdVerifyFlags
+	var opts etcdVerifyFlags
 	command := &cobra.Command{
 		Use:   "verify BACKUP|newest",
 		Short: "verify a backup: its manifest, every chunk and every delta",
@@ -30,15 +30,15 @@ checks that precede an etcd start, and removes the directory. Exits with 1 and l
   rekindle etcd verify 3/20261101T101112Z-48213 --store s3://my-bucket/prod`,
 		Args: cobra.ExactArgs(1),
 	}
-	flags.run = func(ctx context.Context, d *etcdContext, args []string) error { return d.verify(ctx, args[0], own) }
+	flags.run = func(ctx context.Context, d *etcdContext, args []string) error { return d.verify(ctx, args[0], opts) }
 	set := command.Flags()
-	set.BoolVar(&own.restore, "restore", false, "also restore it into a scratch directory")
-	set.StringVar(&own.scratch, "scratch", "", "scratch directory, with room for the database (default: the node's spool directory, or the system's temporary one)")
-	own.format.add(command)
+	set.BoolVar(&opts.restore, "restore", false, "also restore it into a scratch directory")
+	set.StringVar(&opts.scratch, "scratch", "", "scratch directory, with room for the database (default: the node's spool directory, or the system's temporary one)")
+	opts.format.add(command)
 	return command
 }
 
-func (d *etcdContext) verify(ctx context.Context, id string, own etcdVerifyFlags) error {
+func (d *etcdContext) verify(ctx context.Context, id string, opts etcdVerifyFlags) error {
 	entry, err := d.Choose(id)
 	if err != nil {
 		return err
@@ -46,9 +46,9 @@ func (d *etcdContext) verify(ctx context.Context, id string, own etcdVerifyFlags
 	start := time.Now()
 	bar := newProgressBar(d.err)
 	checked, err := d.operator.Verify(ctx, entry, bar.reporter("read"))
-	if err == nil && own.restore && len(checked.Damaged) == 0 {
+	if err == nil && opts.restore && len(checked.Damaged) == 0 {
 		var dir string
-		if dir, err = d.scratch(own.scratch); err == nil {
+		if dir, err = d.scratch(opts.scratch); err == nil {
 			err = d.operator.Rehearse(ctx, entry, dir, datadir.Options{}, &checked, bar.reporter("restore"))
 		}
 	}
@@ -56,7 +56,7 @@ func (d *etcdContext) verify(ctx context.Context, id string, own etcdVerifyFlags
 	if err != nil {
 		return fmt.Errorf("backup %s could not be verified, but may still be intact: %w", entry.ID, err)
 	}
-	return own.format.print(d.out, checked, func() { d.printChecked(checked, time.Since(start)) }, exitCodeUnless(len(checked.Damaged) == 0, exitFailed))
+	return opts.format.print(d.out, checked, func() { d.printChecked(checked, time.Since(start)) }, exitCodeUnless(len(checked.Damaged) == 0, exitFailed))
 }
 
 // scratch returns the parent directory for a test restore.

@@ -13,11 +13,11 @@ func factsCommand(shared *globalFlags) *cobra.Command {
 		Example: `  rekindle facts > facts.json
   rekindle plan --config cluster.yaml --facts facts.json # the same plan, on a laptop`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			seen, err := agent.Observe(c.Context(), shared.options(c.ErrOrStderr()))
+			observed, err := agent.Observe(c.Context(), shared.options(c.ErrOrStderr()))
 			if err != nil {
 				return err
 			}
-			return printJSON(c.OutOrStdout(), seen)
+			return printJSON(c.OutOrStdout(), observed)
 		},
 	}
 }

@@ -65,11 +65,11 @@ func (f *gossipFlags) open(c *cobra.Command) (*gossipContext, error) {
 
 // storeKeys reads the keys from the store that the flags specify.
 func (f *gossipFlags) storeKeys(ctx context.Context, options agent.Options) (*access.Keys, error) {
-	reach, err := access.AtStore(ctx, options, f.at)
+	opened, err := access.AtStore(ctx, options, f.at)
 	if err != nil {
 		return nil, err
 	}
-	k := &access.Keys{Place: reach.Place, Store: reach.Store}
+	k := &access.Keys{Place: opened.Place, Store: opened.Store}
 	k.Ring, k.Version, err = gossip.ReadKeyring(ctx, k.Store)
 	return k, err
 }

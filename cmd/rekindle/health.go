@@ -42,30 +42,30 @@ node-problem-detector's custom plugins do.`,
 			if err != nil {
 				return exit{exitUnknown, err}
 			}
-			if checks, err = pick(checks, names); err != nil {
+			if checks, err = selectChecks(checks, names); err != nil {
 				return exit{exitUnknown, err}
 			}
 			var results []status.Check
 			for _, check := range checks {
 				results = append(results, health.Run(c.Context(), check).Sanitized())
 			}
-			ends := 0
+			exitCode := 0
 			for _, r := range results {
 				switch {
 				case r.State == status.CheckFailed:
-					ends = exitProblem
-				case r.State == status.CheckUnknown && ends == 0:
-					ends = exitUnknown
+					exitCode = exitProblem
+				case r.State == status.CheckUnknown && exitCode == 0:
+					exitCode = exitUnknown
 				}
 			}
-			return format.print(c.OutOrStdout(), results, func() { printHealth(c.OutOrStdout(), results, len(names) == 1) }, ends)
+			return format.print(c.OutOrStdout(), results, func() { printHealth(c.OutOrStdout(), results, len(names) == 1) }, exitCode)
 		},
 	}
 	format.add(command)
 	return command
 }
 
-func pick(checks []health.Check, names []string) ([]health.Check, error) {
+func selectChecks(checks []health.Check, names []string) ([]health.Check, error) {
 	var known []string
 	for _, c := range checks {
 		known = append(known, c.Name)

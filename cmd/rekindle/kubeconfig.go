@@ -165,13 +165,13 @@ func (f *kubeconfigFlags) findServer(ctx context.Context, caStore *pki.CAStore, 
 		return "", fmt.Errorf(`%w
 no master answers from here. Run it where the VPC can be reached, or open a tunnel and give --server 127.0.0.1:6443:
   aws ssm start-session --target %s --document-name AWS-StartPortForwardingSession --parameters portNumber=6443,localPortNumber=6443`,
-			err, instance(masters))
+			err, latestInstance(masters))
 	}
 	return server, nil
 }
 
-// instance returns the instance ID of the master that announced itself last.
-func instance(masters []discovery.Seed) string {
+// latestInstance returns the instance ID of the master that announced itself last.
+func latestInstance(masters []discovery.Seed) string {
 	if len(masters) == 0 {
 		return "INSTANCE"
 	}
@@ -180,9 +180,9 @@ func instance(masters []discovery.Seed) string {
 
 // currentUser returns the local user name.
 func currentUser() (string, error) {
-	person, err := user.Current()
+	current, err := user.Current()
 	if err != nil {
 		return "", exit{exitUsage, fmt.Errorf("cannot determine your user name: give --user NAME (%w)", err)}
 	}
-	return person.Username, nil
+	return current.Username, nil
 }

@@ -19,7 +19,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"rekindle/agent"
 	"rekindle/agent/access"
@@ -167,18 +166,6 @@ func strict(command *cobra.Command) *cobra.Command {
 		strict(below)
 	}
 	return command
-}
-
-// terminal reports whether w is a terminal, and its width in columns.
-func terminal(w io.Writer) (bool, int) {
-	file, ok := w.(interface{ Fd() uintptr })
-	if !ok || !term.IsTerminal(int(file.Fd())) {
-		return false, 100
-	}
-	if width, _, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
-		return true, width
-	}
-	return true, 80
 }
 
 // Files that the agent writes and commands read.

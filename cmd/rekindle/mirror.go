@@ -130,7 +130,7 @@ func (f *mirrorFlags) list(out io.Writer, m *mirror.Mirror) error {
 		}
 		fmt.Fprintf(out, "%s\n  %s, %s, %s\n  from %s\n", i.Path, state, sizeOf(i), i.Digest, i.From)
 	}
-	notices(out, m)
+	printNotices(out, m)
 	fmt.Fprintf(out, "%d files, %s to download\n", len(items), human.Bytes(mirror.Bytes(items)))
 	return nil
 }
@@ -142,7 +142,7 @@ func sizeOf(i mirror.Item) string {
 	return human.Bytes(i.Size)
 }
 
-func notices(out io.Writer, m *mirror.Mirror) {
+func printNotices(out io.Writer, m *mirror.Mirror) {
 	for _, text := range m.Notices {
 		fmt.Fprintln(out, "note:", text)
 	}
@@ -156,7 +156,7 @@ func (f *mirrorFlags) report(out io.Writer, m *mirror.Mirror, before []mirror.It
 			fresh++
 		}
 	}
-	notices(out, m)
+	printNotices(out, m)
 	if old := m.Obsolete(); len(old) > 0 {
 		fmt.Fprintf(out, "note: %d files of earlier runs are not needed any more, such as %s: once no node runs those versions, remove them with --prune\n", len(old), old[0])
 	}

@@ -10,6 +10,9 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"rekindle/agent/apply"
 )
 
 // stdout wraps standard output and keeps the first write error for main to report, so that commands need not check each write.
@@ -41,17 +44,17 @@ func (o *output) add(command *cobra.Command) {
 	}
 }
 
-// print writes value as JSON, or calls text for human-readable output. It returns an exit error if ends is not 0.
-func (o output) print(w io.Writer, value any, text func(), ends int) error {
+// print writes value as JSON, or calls text for human-readable output. It returns an exit error if exitCode is not 0.
+func (o output) print(w io.Writer, value any, text func(), exitCode int) error {
 	if o != "json" {
 		text()
 	} else if err := printJSON(w, value); err != nil {
 		return err
 	}
-	if ends == 0 {
+	if exitCode == 0 {
 		return nil
 	}
-	return exit{code: ends}
+	return exit{code: exitCode}
 }
 
 func printJSON(w io.Writer, value any) error {
@@ -78,4 +81,34 @@ func printTable(w io.Writer, rows [][]string) {
 		fmt.Fprintln(t, strings.Join(row, "\t"))
 	}
 	t.Flush()
+}
+
+// terminal reports whether w is a terminal, and its width in columns.
+func terminal(w io.Writer) (bool, int) {
+	file, ok := w.(interface{ Fd() uintptr })
+	if !ok || !term.IsTerminal(int(file.Fd())) {
+		return false, 100
+	}
+	if width, _, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
+		return true, width
+	}
+	return true, 80
+}
+
+// printChanges prints one line per change, or the given text if there are no changes.
+func printChanges(w io.Writer, changes []apply.Change, none string) {
+	for _, change := range changes {
+		fmt.Fprintln(w, change)
+	}
+	if len(changes) == 0 {
+		fmt.Fprintln(w, none)
+	}
+}
+
+func writeJSON(path string, value any) error {
+	data, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, append(data, '\n'), 0o644)
 }

@@ -54,7 +54,7 @@ automatically. See docs/pki.md.`,
 
 // settings returns the effective configuration. Flags override the file, which overrides the defaults.
 func (f *pkiFlags) settings() (*config.Config, error) {
-	asked := config.Default()
+	cfg := config.Default()
 	if f.config != "" {
 		data, err := os.ReadFile(f.config)
 		if err != nil {
@@ -64,50 +64,50 @@ func (f *pkiFlags) settings() (*config.Config, error) {
 		if loaded == nil {
 			return nil, exit{exitUsage, problems}
 		}
-		asked = loaded
+		cfg = loaded
 	}
-	asked.Cluster = cmp.Or(f.cluster, asked.Cluster)
-	asked.AWS.Region = cmp.Or(f.at.Region, asked.AWS.Region)
-	asked.PKI.KMSKey = cmp.Or(f.kmsKey, asked.PKI.KMSKey)
-	asked.PKI.KeyAlgorithm = cmp.Or(f.algorithm, asked.PKI.KeyAlgorithm)
-	asked.PKI.Seal = asked.PKI.Seal || f.seal
+	cfg.Cluster = cmp.Or(f.cluster, cfg.Cluster)
+	cfg.AWS.Region = cmp.Or(f.at.Region, cfg.AWS.Region)
+	cfg.PKI.KMSKey = cmp.Or(f.kmsKey, cfg.PKI.KMSKey)
+	cfg.PKI.KeyAlgorithm = cmp.Or(f.algorithm, cfg.PKI.KeyAlgorithm)
+	cfg.PKI.Seal = cfg.PKI.Seal || f.seal
 	switch {
-	case !slices.Contains(pki.Algorithms, asked.PKI.KeyAlgorithm):
-		return nil, exit{exitUsage, fmt.Errorf("--key-algorithm %q: use %s", asked.PKI.KeyAlgorithm, strings.Join(pki.Algorithms, ", "))}
-	case asked.PKI.Seal && asked.PKI.KMSKey == "":
+	case !slices.Contains(pki.Algorithms, cfg.PKI.KeyAlgorithm):
+		return nil, exit{exitUsage, fmt.Errorf("--key-algorithm %q: use %s", cfg.PKI.KeyAlgorithm, strings.Join(pki.Algorithms, ", "))}
+	case cfg.PKI.Seal && cfg.PKI.KMSKey == "":
 		return nil, exit{exitUsage, errors.New("--seal needs --kms-key")}
 	}
-	return asked, nil
+	return cfg, nil
 }
 
 // openCAStore opens the CA store at place.
 func (f *pkiFlags) openCAStore(c *cobra.Command, place string) (*pki.CAStore, error) {
-	asked, err := f.settings()
+	cfg, err := f.settings()
 	if err != nil {
 		return nil, err
 	}
-	f.effective, f.at.Store, f.at.Region = asked, place, asked.AWS.Region
+	f.effective, f.at.Store, f.at.Region = cfg, place, cfg.AWS.Region
 	common := f.shared.options(c.ErrOrStderr())
 	var encrypted []store.S3Option
-	if asked.PKI.KMSKey != "" {
-		encrypted = append(encrypted, store.EncryptUnder("pki/private/", asked.PKI.KMSKey))
+	if cfg.PKI.KMSKey != "" {
+		encrypted = append(encrypted, store.EncryptUnder("pki/private/", cfg.PKI.KMSKey))
 	}
 	records, clients, err := f.at.Open(c.Context(), f.at.AWS(common), encrypted...)
-	if err == nil && clients == nil && asked.PKI.KMSKey != "" { // a directory, with keys that KMS sealed
+	if err == nil && clients == nil && cfg.PKI.KMSKey != "" { // a directory, with keys that KMS sealed
 		clients, err = aws.New(c.Context(), f.at.AWS(common))
 	}
 	if err != nil {
 		return nil, err
 	}
 	caStore := &pki.CAStore{
-		Cluster: asked.Cluster, Instance: "rekindle pki", Records: records, Algorithm: asked.PKI.KeyAlgorithm,
-		AuthorityLife: asked.PKI.AuthorityLife, DedicatedEtcd: len(asked.Etcd.Endpoints) > 0, Logger: common.Logger,
+		Cluster: cfg.Cluster, Instance: "rekindle pki", Records: records, Algorithm: cfg.PKI.KeyAlgorithm,
+		AuthorityLife: cfg.PKI.AuthorityLife, DedicatedEtcd: len(cfg.Etcd.Endpoints) > 0, Logger: common.Logger,
 	}
 	if clients != nil {
 		caStore.Seal = &pki.Sealer{Encrypt: clients.KMS().Encrypt, Decrypt: clients.KMS().Decrypt}
 	}
-	if asked.PKI.Seal {
-		caStore.Seal.KeyID = asked.PKI.KMSKey
+	if cfg.PKI.Seal {
+		caStore.Seal.KeyID = cfg.PKI.KMSKey
 	}
 	return caStore, nil
 }

@@ -29,9 +29,9 @@ invalid, and with 3 if one is overdue for renewal.`,
 			if len(found.Certificates)+len(found.Authorities) == 0 {
 				return exit{exitNotYet, fmt.Errorf("%s: no certificates yet; see what the node waits for: rekindle status", shared.path("/etc/kubernetes"))}
 			}
-			ends := map[pki.State]int{pki.Bad: exitFailed, pki.Due: exitNotYet}[found.State()]
+			exitCode := map[pki.State]int{pki.Bad: exitFailed, pki.Due: exitNotYet}[found.State()]
 			text := func() { _ = found.Text(c.OutOrStdout(), now) }
-			return format.print(c.OutOrStdout(), found, text, ends)
+			return format.print(c.OutOrStdout(), found, text, exitCode)
 		},
 	}
 	format.add(command)

@@ -63,11 +63,11 @@ func pkiImport(ctx context.Context, caStore *pki.CAStore, dir string, only, name
 	}
 	caStore.Force = true // an operator who imports knows that the cluster already existed
 	for _, name := range names {
-		said, err := importOrCreate(ctx, caStore, found, name)
+		result, err := importOrCreate(ctx, caStore, found, name)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(w, "%s: %s\n", name, said)
+		fmt.Fprintf(w, "%s: %s\n", name, result)
 	}
 	return nil
 }

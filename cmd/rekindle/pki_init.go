@@ -31,11 +31,11 @@ node has, or to have the CA before the first boot. Existing CAs are kept.`,
 				if err != nil {
 					return err
 				}
-				did := "there already"
+				result := "there already"
 				if created {
-					did = "created"
+					result = "created"
 				}
-				fmt.Fprintf(c.OutOrStdout(), "%s: %s: %s\n", name, did, describeCA(a))
+				fmt.Fprintf(c.OutOrStdout(), "%s: %s: %s\n", name, result, describeCA(a))
 			}
 			return nil
 		},

@@ -66,22 +66,23 @@ func pkiRotate(ctx context.Context, caStore *pki.CAStore, step, name string, gua
 		return err
 	}
 	signs := "signs: " + describeCA(a)
-	var said string
+	var result string
 	switch step {
 	case pki.StepBegin:
-		said = fmt.Sprintf("begun: nodes trust the new one from their next resync; %s; next: promote, from %s", signs,
-			at(record.Rotation.Since, guard.Settle))
+		result = fmt.Sprintf("begun: nodes trust the new one from their next resync; %s; next: promote, from %s", signs,
+			earliest(record.Rotation.Since, guard.Settle))
 	case pki.StepPromote:
-		said = fmt.Sprintf("promoted: %s; next: finish, from %s", signs, at(record.Rotation.Since, guard.Life))
+		result = fmt.Sprintf("promoted: %s; next: finish, from %s", signs, earliest(record.Rotation.Since, guard.Life))
 	case pki.StepFinish:
-		said = "finished: nobody trusts the old one from their next resync; " + signs
+		result = "finished: nobody trusts the old one from their next resync; " + signs
 	case pki.StepAbort:
-		said = "aborted: the new one is gone; " + signs
+		result = "aborted: the new one is gone; " + signs
 	}
-	fmt.Fprintf(w, "%s: %s\n", name, said)
+	fmt.Fprintf(w, "%s: %s\n", name, result)
 	return nil
 }
 
-func at(since time.Time, after time.Duration) string {
+// earliest formats the time from which the next step is allowed.
+func earliest(since time.Time, after time.Duration) string {
 	return since.Add(after).UTC().Format(time.RFC3339)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func pkiSealCommand(flags *pkiFlags) *cobra.Command {
-	var again bool
+	var force bool
 	command := &cobra.Command{
 		Use:   "seal STORE",
 		Short: "encrypt the private keys in a store with a KMS key",
@@ -26,21 +26,21 @@ the authorities, if they may have been read.`,
 			}
 			caStore.Logger = nil // it would warn about the keys that are about to be sealed
 			for _, name := range pki.Names {
-				changed, err := caStore.Reseal(c.Context(), name, again)
-				did := "sealed already"
+				changed, err := caStore.Reseal(c.Context(), name, force)
+				result := "sealed already"
 				switch {
 				case errors.Is(err, pki.ErrAbsent):
-					did = "not there"
+					result = "not there"
 				case err != nil:
 					return err
 				case changed:
-					did = "sealed"
+					result = "sealed"
 				}
-				fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", name, did)
+				fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", name, result)
 			}
 			return nil
 		},
 	}
-	command.Flags().BoolVar(&again, "force", false, "re-encrypt keys that are already sealed, after changing the KMS key")
+	command.Flags().BoolVar(&force, "force", false, "re-encrypt keys that are already sealed, after changing the KMS key")
 	return command
 }

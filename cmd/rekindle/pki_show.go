@@ -28,16 +28,16 @@ func pkiShowCommand(flags *pkiFlags) *cobra.Command {
 				return err
 			}
 			var all []caInfo
-			sound := true
+			usable := true
 			for _, name := range pki.Names {
 				one, err := readCAInfo(c.Context(), caStore, name)
 				if err != nil {
 					return err
 				}
 				all = append(all, one)
-				sound = sound && one.State == "usable"
+				usable = usable && one.State == "usable"
 			}
-			return format.print(c.OutOrStdout(), all, func() { printCAs(c.OutOrStdout(), all) }, exitCodeUnless(sound, exitNotYet))
+			return format.print(c.OutOrStdout(), all, func() { printCAs(c.OutOrStdout(), all) }, exitCodeUnless(usable, exitNotYet))
 		},
 	}
 	format.add(command)

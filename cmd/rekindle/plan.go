@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -103,19 +102,19 @@ func (f *planFlags) onThisNode(ctx context.Context, shared *globalFlags, stdout,
 		return err
 	}
 	defer closeUnits()
-	looked, err := agent.Inspect(ctx, options)
+	inspected, err := agent.Inspect(ctx, options)
 	if err != nil {
 		return err
 	}
 	if f.factsTo != "" {
-		if err := writeJSON(f.factsTo, looked.Facts); err != nil {
+		if err := writeJSON(f.factsTo, inspected.Facts); err != nil {
 			return err
 		}
 	}
 	if f.diff != onNode {
-		return f.show(stdout, looked.Want)
+		return f.show(stdout, inspected.Want)
 	}
-	report, err := looked.Engine.Preview(ctx, looked.Want)
+	report, err := inspected.Engine.Preview(ctx, inspected.Want)
 	if err != nil {
 		return err
 	}
@@ -146,12 +145,4 @@ func (f *planFlags) show(stdout io.Writer, want *plan.Plan) error {
 		return exit{code: exitNotYet}
 	}
 	return err
-}
-
-func writeJSON(path string, value any) error {
-	data, err := json.MarshalIndent(value, "", "  ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, append(data, '\n'), 0o644)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/vbauerster/mpb/v8"
@@ -12,8 +13,8 @@ import (
 	"rekindle/agent/human"
 )
 
-// linePause is the interval between progress lines when there is no terminal.
-const linePause = 10 * time.Second
+// lineInterval is the interval between progress lines when there is no terminal.
+const lineInterval = 10 * time.Second
 
 // progressBar draws one bar per phase on a terminal. Without a terminal it prints periodic lines if lines is set, and otherwise nothing.
 type progressBar struct {
@@ -27,8 +28,8 @@ type progressBar struct {
 }
 
 func newProgressBar(w io.Writer) *progressBar {
-	is, width := terminal(w)
-	if !is {
+	isTerminal, width := terminal(w)
+	if !isTerminal {
 		return new(progressBar)
 	}
 	return &progressBar{bars: mpb.New(mpb.WithOutput(w), mpb.WithWidth(min(width, 100)))}
@@ -58,7 +59,7 @@ func (p *progressBar) line(now assets.Progress) {
 	case p.phase != now.Phase:
 		p.phase, p.start, p.last, p.before = now.Phase, time.Now(), time.Now(), now.Done
 	}
-	if time.Since(p.last) < linePause {
+	if time.Since(p.last) < lineInterval {
 		return
 	}
 	p.last = time.Now()
@@ -85,4 +86,16 @@ func (p *progressBar) end() {
 		p.bar.Abort(false)
 	}
 	p.bars.Wait()
+}
+
+// reporter returns a progress callback for a phase. Calls may be concurrent and out of order.
+func (p *progressBar) reporter(phase string) func(done, total int64) {
+	var mu sync.Mutex
+	highest := int64(0)
+	return func(done, total int64) {
+		mu.Lock()
+		defer mu.Unlock()
+		highest = max(highest, done)
+		p.show(assets.Progress{Phase: phase, Done: highest, Total: total})
+	}
 }

@@ -125,13 +125,13 @@ func (f *publishFlags) check(ctx context.Context, common agent.Options, name str
 	if f.force {
 		return nil
 	}
-	asked, _ := config.Check(name, data)
+	cfg, _ := config.Check(name, data)
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 	opened, _, err := f.at.Open(ctx, f.at.AWS(common))
 	var refused []error
 	if err == nil {
-		refused, err = rollout.Refused(ctx, opened, asked)
+		refused, err = rollout.Refused(ctx, opened, cfg)
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "warning: whether running nodes can follow %s is not known: %v\n", name, err)

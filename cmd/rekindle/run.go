@@ -44,10 +44,10 @@ func run(ctx context.Context, shared *globalFlags, kind string, once bool, stder
 		return err
 	}
 	defer closeUnits()
-	again := make(chan os.Signal, 1)
-	signal.Notify(again, syscall.SIGHUP)
-	defer signal.Stop(again)
-	options.Console, options.Again, options.Once = console(shared.root, stderr), again, once
+	resync := make(chan os.Signal, 1)
+	signal.Notify(resync, syscall.SIGHUP)
+	defer signal.Stop(resync)
+	options.Console, options.Again, options.Once = console(shared.root, stderr), resync, once
 	err = agent.Run(ctx, options)
 	for errors.Is(err, agent.ErrRestart) {
 		if os.Getenv("NOTIFY_SOCKET") != "" {

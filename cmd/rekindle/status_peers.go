@@ -37,10 +37,10 @@ func (f *peersFlags) check(c *cobra.Command) error {
 			return exit{exitUsage, fmt.Errorf("--state %q: use %s", state, strings.Join(known, ", "))}
 		}
 	}
-	for name, with := range map[string]bool{"role": true, "state": true, "wait": false, "timeout": false} {
-		if c.Flags().Changed(name) && with != f.on {
+	for name, needsPeers := range map[string]bool{"role": true, "state": true, "wait": false, "timeout": false} {
+		if c.Flags().Changed(name) && needsPeers != f.on {
 			return exit{exitUsage, fmt.Errorf("--%s and --peers: %s", name,
-				map[bool]string{true: "the first requires the second", false: "use one of them"}[with])}
+				map[bool]string{true: "the first requires the second", false: "use one of them"}[needsPeers])}
 		}
 	}
 	return nil

@@ -20,9 +20,9 @@ func versionCommand() *cobra.Command {
 }
 
 // commit derives the version of a `go install` build from Go's build information, in the Makefile's format for untagged builds.
-func commit(noted []debug.BuildSetting) string {
+func commit(settings []debug.BuildSetting) string {
 	revision, dirty := "unknown", ""
-	for _, s := range noted {
+	for _, s := range settings {
 		switch {
 		case s.Key == "vcs.revision":
 			revision = s.Value[:min(7, len(s.Value))]
