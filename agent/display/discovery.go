@@ -31,7 +31,7 @@ func (p *page) discovery(d *status.Discovery) {
 			line("proxy", human.When(len(x.Backends) == 0, "NO API SERVER IS KNOWN"))
 		}
 		if r := d.Route53; d.GossipWithoutZone() {
-			line("route 53", r.State+", no zone is known; gossip does without")
+			line("route 53", r.State+", no zone is known; gossip does not need one")
 		} else if r != nil {
 			p.route53(r, line)
 		}
@@ -46,7 +46,7 @@ func (p *page) route53(r *status.Route53, line field) {
 	wait := r.Next.Sub(p.now)
 	switch {
 	case r.State != zoneReady && r.State != zoneUnknown:
-		state, wrote = strings.ToUpper(r.State), human.When(wait > 0, "tried again in "+p.span(wait))
+		state, wrote = strings.ToUpper(r.State), human.When(wait > 0, "next attempt in "+p.span(wait))
 	case r.Wrote.IsZero():
 		wrote = "nothing written by this node"
 	}
@@ -54,7 +54,7 @@ func (p *page) route53(r *status.Route53, line field) {
 	line("route 53", r.Error)
 	line("route 53", formatHint(r.Hint))
 	for _, foreign := range r.Foreign {
-		line("route 53", "NOT OURS: "+foreign)
+		line("route 53", "OWNED BY ANOTHER WRITER: "+foreign)
 	}
 	line("route 53", human.When(len(r.Held) > 0, "kept until a majority of the masters is seen: "+strings.Join(r.Held, ", ")))
 }

@@ -28,10 +28,10 @@ func (p *page) etcd(e *status.Etcd) {
 		if e.Leads {
 			p.etcdBackups(e, line)
 		} else if e.Data == etcdBusy {
-			line("backup", "the node whose member leads takes them")
+			line("backup", "taken by the leader's node")
 		}
 		if b := e.Built; b != nil {
-			from := "what lay here"
+			from := "the local data"
 			if b.Backup != "" {
 				from = "backup " + b.Backup
 			}
@@ -58,15 +58,15 @@ func (p *page) etcdMember(e *status.Etcd, line field) {
 	case l.UID == "":
 		line("lineage", "UNKNOWN: "+l.Unknown)
 	default:
-		line("lineage", fmt.Sprintf("%s, generation %d, %s, written last by %s", l.UID, l.Generation, l.State, l.Holder))
-		line("lineage", human.When(l.Unknown != "", "NOT READ ANY MORE: "+l.Unknown))
+		line("lineage", fmt.Sprintf("%s, generation %d, %s, last written by %s", l.UID, l.Generation, l.State, l.Holder))
+		line("lineage", human.When(l.Unknown != "", "NO LONGER READABLE: "+l.Unknown))
 		line("change", l.Change)
 	}
 	role := ""
 	if own := e.LocalMember(); own != nil {
 		role = own.Role()
 	}
-	data := cmp.Or(e.Data, "not looked at yet")
+	data := cmp.Or(e.Data, "not inspected yet")
 	if data == etcdBusy {
 		data = "in use by etcd"
 	}
@@ -160,7 +160,7 @@ func (p *page) etcdMembers(e *status.Etcd) {
 	})
 	for _, m := range e.Members {
 		if m.Lost != "" {
-			p.note(m.Name + " is lost for good, says " + m.Lost)
+			p.note(m.Name + " is marked as lost by " + m.Lost)
 		}
 		if m.Health != "" && !m.Healthy() {
 			p.note(m.Name + ": " + m.Health)
@@ -180,7 +180,7 @@ func memberHealth(m *status.EtcdMember) string {
 	case m.Lost != "":
 		return "lost"
 	case m.Health == "":
-		return "not asked yet"
+		return "not checked yet"
 	case m.Healthy():
 		return m.Health
 	}

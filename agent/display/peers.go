@@ -41,7 +41,7 @@ func WritePeers(w io.Writer, p *status.Peers, view PeersView) error {
 func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
 	out := &page{color: view.Color, now: now}
 	if p.Stale(now) {
-		fmt.Fprintf(out, "%s  written %s (%s ago): the agent does not say any more who is there; `rekindle status` may say why\n\n",
+		fmt.Fprintf(out, "%s  written %s (%s ago): the agent has stopped updating this list; see `rekindle status`\n\n",
 			out.paint("1;31", "STALE"), human.Time(p.Written), out.longAge(p.Written))
 	}
 	peers := p.Filter(view.Roles, view.States).Peers
@@ -73,7 +73,7 @@ func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
 	fmt.Fprintln(out)
 	out.lines(peerTotals(p, len(peers), now), view.Width)
 	if len(hidden) > 0 {
-		out.lines("not shown, as the terminal is narrow: "+strings.ToLower(strings.Join(hidden, ", ")), view.Width)
+		out.lines("hidden to fit the terminal: "+strings.ToLower(strings.Join(hidden, ", ")), view.Width)
 	}
 	return out.Bytes()
 }

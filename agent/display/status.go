@@ -128,7 +128,7 @@ func agentState(a status.Agent) string {
 	if a.Stopped.IsZero() {
 		return fmt.Sprintf("pid %d", a.PID)
 	}
-	return "ended " + human.Time(a.Stopped) + human.When(a.Once, " as it was told to")
+	return "ended " + human.Time(a.Stopped) + human.When(a.Once, " (--once)")
 }
 
 func assetsSummary(a status.Assets) string {

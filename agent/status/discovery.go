@@ -87,7 +87,7 @@ const (
 func (s *Status) updateDiscoveryWarnings(d *Discovery) {
 	var unreachable, denied, unusable, foreign, hint string
 	if p := d.Proxy; p != nil && len(p.Backends) > 0 && !slices.ContainsFunc(p.Backends, Backend.Usable) {
-		unreachable = "no API server that the proxy at " + p.Listen + " knows of is up: " + strings.Join(p.states(), ", ")
+		unreachable = "the proxy at " + p.Listen + " has no API server that is up: " + strings.Join(p.states(), ", ")
 	}
 	if r := d.Route53; r != nil {
 		hint, foreign = r.Hint, strings.Join(r.Foreign, "; ")

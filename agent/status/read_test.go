@@ -30,7 +30,7 @@ func TestReadLiveAgent(t *testing.T) {
 	}
 	s, err = Read(path)
 	if err != nil || s.Stale == nil || s.Stale.Reason != reasons.AgentStopped || s.ExitCode() != 3 ||
-		!strings.HasPrefix(s.Stale.Message, "the agent is not running since ") {
+		!strings.HasPrefix(s.Stale.Message, "the agent has not been running since ") {
 		t.Fatalf("after Close: %+v, %v", s, err)
 	}
 }

@@ -71,7 +71,7 @@ func (f *bakeFlags) runCheck(shared *globalFlags, stdout io.Writer) error {
 		fmt.Fprintln(stdout, leftover)
 	}
 	if len(found) > 0 {
-		return exit{exitNotYet, fmt.Errorf("this is no image yet: %d leftovers (`rekindle bake` removes them)", len(found))}
+		return exit{exitNotYet, fmt.Errorf("the image is not clean yet: %d leftovers (`rekindle bake` removes them)", len(found))}
 	}
 	fmt.Fprintln(stdout, "ok")
 	return nil

@@ -97,14 +97,14 @@ func (d *etcdContext) printf(format string, args ...any) {
 // queryMembers queries the etcd members. If they cannot be queried, it returns nil and the reason.
 func (d *etcdContext) queryMembers(ctx context.Context) (*etcd.LiveStatus, string) {
 	if d.Dial == nil {
-		return nil, "etcd was not asked: only a node that carries a member of it has the certificates"
+		return nil, "etcd was not queried: only nodes that run a member have the certificates"
 	}
 	if d.Record == nil || len(d.Record.Endpoints()) == 0 {
-		return nil, "etcd was not asked: there is no record of its members"
+		return nil, "etcd was not queried: there is no record of its members"
 	}
 	client, err := d.Dial(ctx, d.Record.Endpoints())
 	if err != nil {
-		return nil, "etcd was not asked: " + err.Error()
+		return nil, "etcd was not queried: " + err.Error()
 	}
 	defer client.Close()
 	live := etcd.QueryMembers(ctx, client)

@@ -133,11 +133,11 @@ func (d *etcdContext) printList(l backupList) {
 	if l.Reach == nil {
 		d.printf("no backup is complete: a loss of all masters would lose everything; see `rekindle status` on the leader's node")
 	} else {
-		d.printf("* is what a restore would begin with: everything up to revision %d, the last of it stored at %s, %s", l.Reach.Revision,
+		d.printf("* is where a restore starts: everything up to revision %d, the last of it stored at %s, %s", l.Reach.Revision,
 			l.Reach.Until.UTC().Format(time.RFC3339), etcd.Age(time.Now(), l.Reach.Until))
 	}
 	if n := len(l.Foreign); n > 0 {
-		d.printf("no part of a backup, and left alone: %s: %s", etcd.Count(n, "object"), firstFew(l.Foreign))
+		d.printf("not part of any backup, and ignored: %s: %s", etcd.Count(n, "object"), firstFew(l.Foreign))
 	}
 }
 

@@ -66,7 +66,7 @@ func (d *etcdContext) queryMembership(ctx context.Context) (report membership, l
 	live, report.Why = d.queryMembers(ctx)
 	states, err := d.Instances(ctx, d.Record.Instances())
 	if err != nil {
-		report.Why = human.Join("; ", report.Why, "EC2 was not asked: "+err.Error())
+		report.Why = human.Join("; ", report.Why, "EC2 was not queried: "+err.Error())
 	}
 	if live != nil {
 		quorum := live.View != nil
@@ -106,7 +106,7 @@ func (m membership) healthy() bool {
 func (d *etcdContext) printMembers(report membership) {
 	d.printf("%s", d.title())
 	if d.Record == nil && d.Unknown == nil {
-		d.printf("no record of members; if the cluster has lived, see `rekindle etcd adopt --help`")
+		d.printf("no record of members; if the cluster existed before, see `rekindle etcd adopt --help`")
 	}
 	if len(report.Members) > 0 {
 		d.printf("")

@@ -51,12 +51,12 @@ func (d *etcdContext) recover(ctx context.Context, opts etcdRecoverFlags) error 
 		return fmt.Errorf("the lineage cannot be read, so nothing is known: %w; allow s3:GetObject and s3:ListBucket on the store", d.Unknown)
 	}
 	if d.Record == nil {
-		return fmt.Errorf("%s: there is nothing to recover; if the cluster has lived, see `rekindle etcd adopt --help`", d.title())
+		return fmt.Errorf("%s: there is nothing to recover; if the cluster existed before, see `rekindle etcd adopt --help`", d.title())
 	}
 	report, live, states := d.queryMembership(ctx)
 	d.printMembersAndBackups(ctx, report)
 	if len(opts.lost) == 0 && !opts.all {
-		return exit{exitUsage, errors.New("nothing was done: say who is lost, with --lost MEMBER for each, or --all")}
+		return exit{exitUsage, errors.New("nothing was done: name each lost member with --lost MEMBER, or use --all")}
 	}
 	next, marked, err := etcd.MarkLost(d.Record, opts.lost, opts.all)
 	if err != nil {
@@ -79,7 +79,7 @@ func (d *etcdContext) recover(ctx context.Context, opts etcdRecoverFlags) error 
 func (d *etcdContext) printMembersAndBackups(ctx context.Context, report membership) {
 	d.printMembers(report)
 	candidates := backup.Candidates(d.Backups.Entries, etcd.AnyGeneration)
-	d.printf("\nbackups, the one that a restore begins with first:")
+	d.printf("\nbackups, in the order that a restore tries them:")
 	for _, entry := range candidates[:min(3, len(candidates))] {
 		reach := d.operator.Reach(ctx, entry)
 		d.printf("  %s, taken %s, reaches revision %d, %s", entry.ID, etcd.Age(time.Now(), entry.Taken), reach.Revision, etcd.Age(time.Now(), reach.Until))
@@ -108,14 +108,14 @@ func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, m
 	}
 	objections := etcd.Objections(next, marked, states, hasQuorum, outlook)
 	for _, o := range objections {
-		d.printf("\nAGAINST IT: %s.\n  Instead: %s.", o.Why, o.Remedy)
+		d.printf("\nOBJECTION: %s.\n  Instead: %s.", o.Why, o.Remedy)
 	}
 	if len(objections) > 0 && !force {
 		return exit{exitFailed, errors.New("nothing was done because of the objections above; --force overrides them")}
 	}
 	for _, m := range next.Everyone() {
 		if _, known := states[m.Instance]; !known && m.Lost == etcd.ByOperator {
-			d.printf("\nEC2 said nothing about %s, the instance of %s. Be sure that no etcd runs there: it could go on as a second cluster.", m.Instance, m.Name)
+			d.printf("\nEC2 reported nothing about %s, the instance of %s. Make sure that no etcd runs there: it could continue as a second cluster.", m.Instance, m.Name)
 		}
 	}
 	return nil

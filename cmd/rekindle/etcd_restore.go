@@ -122,12 +122,12 @@ func (d *etcdContext) explainRestore(ctx context.Context, entry backup.Entry, m 
 	d.printf("with %s it reaches revision %d, stored %s", etcd.Count(reach.Deltas, "delta"), reach.Revision, etcd.Age(time.Now(), reach.Until))
 	d.printf("It becomes %s, of one member %s in a cluster of its own. It will not contain:", dir, opts.name)
 	d.printf("  - what was written after revision %d, the last of which was stored at %s", reach.Revision, reach.Until.UTC().Format(time.RFC3339))
-	d.printf("  - the other members of the cluster that it is from")
+	d.printf("  - the other members of the original cluster")
 	if opts.bump > 0 {
 		d.printf("  - history: only the present value of each key can be read, at revision %d and above", reach.Revision+int64(opts.bump))
 	}
 	if d.Record != nil && entry.Generation < d.Record.Generation {
-		d.printf("It is of generation %d, and the cluster of generation %d: what came between is not in it.", entry.Generation, d.Record.Generation)
+		d.printf("The backup is from generation %d and the cluster is at generation %d: later generations are not in it.", entry.Generation, d.Record.Generation)
 	}
 	d.printf("The cluster, its lineage and its members are not touched.")
 }

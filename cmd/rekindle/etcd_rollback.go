@@ -43,7 +43,7 @@ load balancers stay deleted. To undo the rollback, roll back to the backup that 
 		case d.Record == nil:
 			return fmt.Errorf("%s: there is no cluster to roll back", d.title())
 		case cancel:
-			return d.updateLineage(ctx, etcd.CancelRollback, "the rollback is called off: the members go on with their data")
+			return d.updateLineage(ctx, etcd.CancelRollback, "the rollback is cancelled: the members continue with their data")
 		}
 		return d.rollBack(ctx, args[0], yes)
 	}
@@ -79,14 +79,14 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes bool) error {
 	if err != nil {
 		return err
 	}
-	defer closeClient() //nolint:errcheck // it was only read
+	defer closeClient() //nolint:errcheck // the client only reads
 	now, err := d.takeBackup(ctx, local, name)
 	if err != nil {
 		return fmt.Errorf("nothing was done, because the current state could not be backed up: %w", err)
 	}
-	d.printf("\nBackup %s is of revision %d, taken %s. The cluster is at revision %d now.", to.ID, to.Revision, etcd.Age(time.Now(), to.Taken), now.Revision)
-	d.printf("Everything that was written since then is undone, in the whole cluster. The API is away for about a minute.")
-	d.printf("To have it back as it is now: rekindle etcd rollback %s", now.ID)
+	d.printf("\nBackup %s is at revision %d, taken %s. The cluster is at revision %d now.", to.ID, to.Revision, etcd.Age(time.Now(), to.Taken), now.Revision)
+	d.printf("Everything that was written since then is undone, in the whole cluster. The API is unavailable for about a minute.")
+	d.printf("To undo the rollback: rekindle etcd rollback %s", now.ID)
 	if err := confirm(yes, d.confirmationText(), d.out); err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (d *etcdContext) snapshot(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	defer closeClient() //nolint:errcheck // it was only read
+	defer closeClient() //nolint:errcheck // the client only reads
 	if file != "" {
 		return d.save(ctx, local, name, file)
 	}
@@ -95,7 +95,7 @@ func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, na
 		return entry, errors.New("a backup needs a running lineage: " + d.title() + "; write a file instead, with --to")
 	}
 	d.printf("%s", d.title())
-	d.printf("taking a full backup of member %s; it lies in %s until it is uploaded", name, d.Spool)
+	d.printf("taking a full backup of member %s; it is spooled in %s until it is uploaded", name, d.Spool)
 	taker, err := backup.NewTaker(backup.Options{
 		Etcd: local, Blobs: d.Store, Records: d.Store, Cluster: d.operator.Cluster, UID: d.Record.UID, Generation: d.Record.Generation,
 		Member: name, SpoolDir: d.Spool, Fence: d.operator.Fence(d.Record),
@@ -125,7 +125,7 @@ func (d *etcdContext) save(ctx context.Context, local *clientv3.Client, name, fi
 	if err != nil {
 		return err
 	}
-	d.printf("%s: %s with etcd's sum at its end, which is right: sha256 %s; from etcd %s, at revision %d or after it",
+	d.printf("%s: %s with a valid etcd checksum: sha256 %s; from etcd %s, at revision %d or after it",
 		saved.Path, human.Bytes(saved.Size), saved.SHA256, saved.Version, saved.Revision)
 	return nil
 }

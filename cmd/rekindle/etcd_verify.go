@@ -79,7 +79,7 @@ func (d *etcdContext) printChecked(c etcd.Checked, took time.Duration) {
 		for _, line := range c.Damaged {
 			d.printf("  %s", line)
 		}
-		d.printf("a restore passes a damaged snapshot over, and stops before a damaged delta; take a new one: rekindle etcd snapshot")
+		d.printf("a restore skips a damaged snapshot and stops before a damaged delta; take a new one: rekindle etcd snapshot")
 		return
 	}
 	d.printf("backup %s of etcd %s is sound: %s of database in %s, %s; revision %d, with its deltas %d; in %s", c.Backup, d.operator.Cluster,

@@ -55,7 +55,7 @@ func (f *gossipFlags) open(c *cobra.Command) (*gossipContext, error) {
 	keys, err := read(c.Context(), f.shared.options(c.ErrOrStderr()))
 	switch {
 	case errors.Is(err, store.ErrAbsent) && !keys.External:
-		return nil, exit{exitNotYet, fmt.Errorf("%s has no %s: the first master makes it, unless discovery.gossip.keyring names "+
+		return nil, exit{exitNotYet, fmt.Errorf("%s has no %s: the first master creates it, unless discovery.gossip.keyring names "+
 			"another place; in that case, run this command on a node", keys.Place, gossip.KeyringKey)}
 	case err != nil:
 		return nil, err
@@ -124,7 +124,7 @@ func (l keyList) print(w io.Writer) {
 	for _, key := range l.Keys {
 		use := "understood"
 		if key.Primary {
-			use = "primary: all that is sent is encrypted with it"
+			use = "primary: encrypts outgoing messages"
 		}
 		rows = append(rows, []string{key.ID, key.Made.UTC().Format(time.RFC3339), use})
 	}
@@ -164,7 +164,7 @@ Exits with 3 if a rotation is already in progress.`,
 
 func (d *gossipContext) rotate(ctx context.Context, yes bool, w io.Writer) error {
 	if d.External {
-		return fmt.Errorf("nothing was done: discovery.gossip.keyring is %s, where only you write. Update it in three steps, "+
+		return fmt.Errorf("nothing was done: discovery.gossip.keyring is %s, which the agent does not write. Update it in three steps, "+
 			"five minutes apart: add a new key, make it primary, remove the old key; docs/discovery.md, Keys, "+
 			"describes the format, and `rekindle gossip keys` shows the next step", d.Place)
 	}
@@ -175,7 +175,7 @@ func (d *gossipContext) rotate(ctx context.Context, yes bool, w io.Writer) error
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%s in %s gets a new key. Masters have all nodes encrypt with it, and then drop key %s: each step about five\n"+
+	fmt.Fprintf(w, "%s in %s gets a new key. The masters make it the primary key, and then drop key %s: each step about five\n"+
 		"minutes after the one before. A node that cannot read the store in that time is cut off from gossip until it can.\n",
 		gossip.KeyringKey, d.Place, d.Ring.Primary.ID)
 	if err := confirm(yes, "yes", w); err != nil {
@@ -194,6 +194,6 @@ func (d *gossipContext) rotate(ctx context.Context, yes bool, w io.Writer) error
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "added: key %s. The masters end the rotation within about ten minutes: `rekindle gossip keys` then has that key alone.\n", fresh.ID)
+	fmt.Fprintf(w, "added: key %s. The masters end the rotation within about ten minutes: `rekindle gossip keys` then shows only that key.\n", fresh.ID)
 	return nil
 }

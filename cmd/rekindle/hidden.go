@@ -25,7 +25,7 @@ func withHidden(root *cobra.Command) *cobra.Command {
 	return root
 }
 
-// etcdOfflineCommand is what the agent runs as a process of its own, so that damaged data can crash or hang that alone.
+// etcdOfflineCommand runs in a child process of the agent, so that damaged data can crash or hang only that process.
 func etcdOfflineCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:       "etcd-offline check|members|rescue DIR",
@@ -46,7 +46,7 @@ func importImagesCommand() *cobra.Command {
 		Short: "import the published container images into containerd; used by the node's systemd units",
 		RunE: func(c *cobra.Command, _ []string) error {
 			root := c.Flag("root").Value.String()
-			if lab := os.Getenv(host.RootEnv); lab != "" { // units of a laboratory's node find its root there
+			if lab := os.Getenv(host.RootEnv); lab != "" { // units of a simulated node find its root there
 				root = lab
 			}
 			h := host.New(root)
@@ -76,11 +76,11 @@ func prepareDiskCommand() *cobra.Command {
 	var d disk.Disk
 	command := &cobra.Command{
 		Use:   "prepare-disk --id VOLUME PATH",
-		Short: "make a disk ready to be mounted, or have its file system fill it; used by the node's systemd units",
+		Short: "prepare a disk for mounting, or grow its file system; used by the node's systemd units",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if os.Getenv(host.RootEnv) != "" {
-				return errors.New("a node in a directory has no disks")
+				return errors.New("a simulated node has no disks")
 			}
 			d.Path = args[0]
 			return d.Prepare(c.Context())
@@ -88,7 +88,7 @@ func prepareDiskCommand() *cobra.Command {
 	}
 	command.Flags().StringVar(&d.ID, "id", "", "the EBS volume's id, or "+disk.InstanceStore)
 	command.Flags().StringVar(&d.Device, "device", "", "its device name in EC2")
-	command.Flags().StringVar(&d.FileSystem, "file-system", "ext4", "what a blank disk gets: ext4 or xfs")
+	command.Flags().StringVar(&d.FileSystem, "file-system", "ext4", "file system for a blank disk: ext4 or xfs")
 	command.Flags().StringArrayVar(&d.Dirs, "dir", nil, "a directory that moves to the disk")
 	return command
 }

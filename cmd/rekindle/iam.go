@@ -27,7 +27,7 @@ func iamCommand() *cobra.Command {
 	var flags iamFlags
 	command := &cobra.Command{
 		Use:   "iam FILE...",
-		Short: "print the least rights that a role needs with a configuration, as an IAM policy",
+		Short: "print the least-privilege IAM policy for a role and a configuration",
 		Long: `Reads cluster.yaml and, after it, the group's user-data, and prints what its instances may do in AWS: what this configuration needs, and
 nothing else. It works offline. "-" reads standard input.`,
 		Example: `  rekindle iam cluster.yaml --store s3://my-bucket/prod --role master > master.json

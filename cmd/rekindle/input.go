@@ -73,13 +73,13 @@ func confirm(yes bool, want string, out io.Writer) error {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return exit{exitUsage, errors.New("nothing was done: there is no terminal to confirm it. In a script, give --yes")}
 	}
-	fmt.Fprintf(out, "Type %s to go on: ", want)
+	fmt.Fprintf(out, "Type %s to continue: ", want)
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
 	if strings.TrimSpace(line) != want {
-		return exit{exitFailed, errors.New("nothing was done: that was something else")}
+		return exit{exitFailed, errors.New("nothing was done: the answer does not match")}
 	}
 	return nil
 }

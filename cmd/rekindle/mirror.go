@@ -95,7 +95,7 @@ func (f *mirrorFlags) run(ctx context.Context, stdin io.Reader, stdout, stderr i
 func (f *mirrorFlags) check(stdin io.Reader) (err error) {
 	name := filepath.Join(f.Dir, "cluster.yaml")
 	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is not there. It says what to gather; begin with these lines:\n\n"+
+		return fmt.Errorf("%s is missing. It defines what to download; start with these lines:\n\n"+
 			"cluster: prod\nkubernetes: {version: 1.37.3}\njoin: {iamRoles: [prod-minion]}", name)
 	}
 	for _, arch := range f.Arches {
@@ -137,7 +137,7 @@ func (f *mirrorFlags) list(out io.Writer, m *mirror.Mirror) error {
 
 func sizeOf(i mirror.Item) string {
 	if i.Size <= 0 {
-		return "size not known"
+		return "size unknown"
 	}
 	return human.Bytes(i.Size)
 }

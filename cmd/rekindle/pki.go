@@ -116,7 +116,7 @@ func (f *pkiFlags) openCAStore(c *cobra.Command, place string) (*pki.CAStore, er
 func (f *pkiFlags) openCAStoreForCreate(c *cobra.Command, place string) (*pki.CAStore, error) {
 	caStore, err := f.openCAStore(c, place)
 	if err == nil && caStore.Cluster == "" {
-		err = exit{exitUsage, errors.New("for which cluster? give --cluster NAME, or --config with cluster.yaml")}
+		err = exit{exitUsage, errors.New("the cluster's name is missing: give --cluster NAME, or --config with cluster.yaml")}
 	}
 	return caStore, err
 }

@@ -83,7 +83,7 @@ func importOrCreate(ctx context.Context, caStore *pki.CAStore, found []pki.Impor
 		if created {
 			return "not in the directory, created: " + describeCA(a), nil
 		}
-		return "not in the directory, there already: " + describeCA(a), nil
+		return "not in the directory, already exists: " + describeCA(a), nil
 	}
 	one := found[at]
 	imported, err := caStore.Import(ctx, one.Authority)

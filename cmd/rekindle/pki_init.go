@@ -31,7 +31,7 @@ node has, or to have the CA before the first boot. Existing CAs are kept.`,
 				if err != nil {
 					return err
 				}
-				result := "there already"
+				result := "already exists"
 				if created {
 					result = "created"
 				}

@@ -74,7 +74,7 @@ func pkiRotate(ctx context.Context, caStore *pki.CAStore, step, name string, gua
 	case pki.StepPromote:
 		result = fmt.Sprintf("promoted: %s; next: finish, from %s", signs, earliest(record.Rotation.Since, guard.Life))
 	case pki.StepFinish:
-		result = "finished: nobody trusts the old one from their next resync; " + signs
+		result = "finished: nodes stop trusting the old one at their next resync; " + signs
 	case pki.StepAbort:
 		result = "aborted: the new one is gone; " + signs
 	}

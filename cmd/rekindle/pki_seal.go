@@ -27,7 +27,7 @@ the authorities, if they may have been read.`,
 			caStore.Logger = nil // it would warn about the keys that are about to be sealed
 			for _, name := range pki.Names {
 				changed, err := caStore.Reseal(c.Context(), name, force)
-				result := "sealed already"
+				result := "already sealed"
 				switch {
 				case errors.Is(err, pki.ErrAbsent):
 					result = "not there"

@@ -134,11 +134,11 @@ func (f *publishFlags) check(ctx context.Context, common agent.Options, name str
 		refused, err = rollout.Refused(ctx, opened, cfg)
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "warning: whether running nodes can follow %s is not known: %v\n", name, err)
+		fmt.Fprintf(stderr, "warning: cannot check whether running nodes can apply %s: %v\n", name, err)
 		return nil
 	}
 	if len(refused) > 0 {
-		return exit{exitUsage, fmt.Errorf("nothing was published: running nodes would not follow %s (--force publishes it all the same): %w",
+		return exit{exitUsage, fmt.Errorf("nothing was published: running nodes would not follow %s (--force publishes it anyway): %w",
 			name, errors.Join(refused...))}
 	}
 	return nil

@@ -38,9 +38,12 @@ func (f *peersFlags) check(c *cobra.Command) error {
 		}
 	}
 	for name, needsPeers := range map[string]bool{"role": true, "state": true, "wait": false, "timeout": false} {
-		if c.Flags().Changed(name) && needsPeers != f.on {
-			return exit{exitUsage, fmt.Errorf("--%s and --peers: %s", name,
-				map[bool]string{true: "the first requires the second", false: "use one of them"}[needsPeers])}
+		switch {
+		case !c.Flags().Changed(name):
+		case needsPeers && !f.on:
+			return exit{exitUsage, fmt.Errorf("--%s requires --peers", name)}
+		case !needsPeers && f.on:
+			return exit{exitUsage, fmt.Errorf("--%s and --peers: use one of them", name)}
 		}
 	}
 	return nil
@@ -50,7 +53,7 @@ func (f *peersFlags) check(c *cobra.Command) error {
 func (f *peersFlags) print(c *cobra.Command, path string, format output) error {
 	peers, err := status.ReadPeers(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return exit{exitNotYet, fmt.Errorf("%s: the agent has not looked for other nodes since this one booted; "+
+		return exit{exitNotYet, fmt.Errorf("%s: the agent has not started discovery since this node booted; "+
 			"`rekindle status` shows its state; if it is not running: systemctl start rekindle", path)}
 	}
 	if err != nil {
