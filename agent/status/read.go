@@ -6,19 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
 
+	"rekindle/agent/human"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
+	"rekindle/agent/sleep"
 )
 
-// silentAfter is how long a running agent may miss heartbeats before it is reported as silent.
-const silentAfter = 6 * HeartbeatInterval
+// heartbeatTimeout is how long a running agent may miss heartbeats before it is reported as silent.
+const heartbeatTimeout = 6 * HeartbeatInterval
 
 // Read reads a status file and sets Stale if the agent no longer maintains it. It must run on the agent's machine and in its PID
 // namespace. It returns fs.ErrNotExist if no agent has run since the machine booted.
@@ -62,18 +63,15 @@ func staleness(a Agent, running bool, now time.Time) *Stale {
 	case !a.Stopped.IsZero() && a.Once:
 		return nil
 	case !a.Stopped.IsZero():
-		return stale(reasons.AgentStopped, "the agent is not running since "+formatTime(a.Stopped), a.Stopped)
+		return stale(reasons.AgentStopped, "the agent has not been running since "+human.Time(a.Stopped), a.Stopped)
 	case !running:
-		return stale(reasons.AgentStopped, "the agent is not running since "+formatTime(a.Heartbeat)+
+		return stale(reasons.AgentStopped, "the agent has not been running since "+human.Time(a.Heartbeat)+
 			" or up to "+HeartbeatInterval.String()+" later: it was killed or it crashed", a.Heartbeat)
-	case silent > silentAfter:
-		return stale(reasons.AgentSilent, "the agent is silent since "+formatTime(a.Heartbeat), a.Heartbeat)
+	case silent > heartbeatTimeout:
+		return stale(reasons.AgentSilent, "the agent has been silent since "+human.Time(a.Heartbeat), a.Heartbeat)
 	}
 	return nil
 }
-
-// formatTime formats t for all text in this package. It uses UTC, for easy comparison with journals.
-func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
 // running reports whether the process that wrote a status file still exists.
 func (a Agent) running() bool {
@@ -122,29 +120,22 @@ func Wait(ctx context.Context, path string) (*Status, error) {
 		if err == nil && (s.State == StateFailed || s.ExitCode() == 0) {
 			return s, nil
 		}
-		select {
-		case <-ctx.Done():
-			return s, notYet(ctx.Err(), s, err)
-		case <-time.After(pollInterval*3/4 + rand.N(pollInterval/2)):
+		if sleep.For(ctx, sleep.Jitter(pollInterval)) != nil {
+			if err == nil {
+				err = errors.New(s.whyNotReady())
+			}
+			return s, fmt.Errorf("wait for ready: %w: %w", ctx.Err(), err)
 		}
 	}
 }
 
-func notYet(ended error, s *Status, read error) error {
+func (s *Status) whyNotReady() string {
 	switch {
-	case read != nil:
-		return fmt.Errorf("wait for ready: %w: %w", ended, read)
 	case s.Stale != nil:
-		return fmt.Errorf("wait for ready: %w: %s (%s)", ended, s.Stale.Message, s.Stale.Hint)
+		return fmt.Sprintf("%s (%s)", s.Stale.Message, s.Stale.Hint)
 	case len(s.Waits) > 0:
 		wait := s.Waits[0]
-		last := ""
-		if wait.Last != "" {
-			last = "; last: " + wait.Last
-		}
-		return fmt.Errorf("wait for ready: %w: still %s, waiting for %s: %s%s", ended, s.State, wait.Name, wait.For, last)
-	case s.Message != "":
-		return fmt.Errorf("wait for ready: %w: still %s: %s", ended, s.State, s.Message)
+		return fmt.Sprintf("still %s, waiting for %s: %s%s", s.State, wait.Name, wait.For, human.When(wait.Last != "", "; last: "+wait.Last))
 	}
-	return fmt.Errorf("wait for ready: %w: still %s", ended, s.State)
+	return human.Join(": ", "still "+string(s.State), s.Message)
 }

@@ -25,6 +25,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+var masterID = Identity{Cluster: "prod", Role: "master", Instance: "i-0abc12de34f567890", Zone: "cn-north-1a"}
+
 func readFile(t *testing.T, path string) *Status {
 	t.Helper()
 	data, err := os.ReadFile(path)
@@ -41,7 +43,7 @@ func readFile(t *testing.T, path string) *Status {
 // settle waits out the recorder's write interval so that the file is current. synctest.Wait does not wait for system calls.
 func settle() { time.Sleep(2 * writeInterval); synctest.Wait() }
 
-func TestBoardKeepsTheFile(t *testing.T) {
+func TestRecorderKeepsTheFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "rekindle", "status.json")
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -55,8 +57,7 @@ func TestBoardKeepsTheFile(t *testing.T) {
 		b.SetIdentity(masterID)
 		b.SetSources(Source{"defaults", "rekindle"}, Source{"user-data", "imds"})
 		b.SetUnits(Unit{Name: "kubelet.service", State: "activating"})
-		b.SetUnit(Unit{Name: "kubelet.service", State: "active"})
-		b.SetUnit(Unit{Name: "etcd", State: "active"})
+		b.SetUnits(Unit{Name: "kubelet.service", State: "active"}, Unit{Name: "etcd", State: "active"})
 		b.Applied("ab12", 1500*time.Millisecond, "/etc/hosts", "kubelet.service")
 		b.SetAssets(Assets{Source: "s3://b/p", Verified: true, Objects: 12})
 		time.Sleep(2*time.Second - time.Since(began))
@@ -90,7 +91,7 @@ func TestBoardKeepsTheFile(t *testing.T) {
 	})
 }
 
-func TestBoardStates(t *testing.T) {
+func TestRecorderStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
@@ -121,7 +122,7 @@ func TestBoardStates(t *testing.T) {
 }
 
 // The file is current when Sync returns, so a client can read it right after the readiness notification.
-func TestBoardSync(t *testing.T) {
+func TestRecorderSync(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "status.json")
 	b := NewRecorder(path, "v1.2.3", nil)
 	for range 20 { // the file is written ten times a second at most
@@ -142,7 +143,7 @@ func TestBoardSync(t *testing.T) {
 	}
 }
 
-func TestBoardWarnings(t *testing.T) {
+func TestRecorderWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
@@ -165,7 +166,7 @@ func TestBoardWarnings(t *testing.T) {
 	})
 }
 
-func TestBoardWaits(t *testing.T) {
+func TestRecorderWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
@@ -192,7 +193,7 @@ func TestBoardWaits(t *testing.T) {
 }
 
 // Under constant changes the recorder writes ten times a second, and the last write has the final state.
-func TestBoardCoalesces(t *testing.T) {
+func TestRecorderCoalesces(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.json")
 	synctest.Test(t, func(t *testing.T) {
 		b := NewRecorder(path, "v1", nil)
@@ -230,7 +231,7 @@ func TestBoardCoalesces(t *testing.T) {
 	})
 }
 
-func TestBoardCannotWrite(t *testing.T) {
+func TestRecorderCannotWrite(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -251,7 +252,7 @@ func TestBoardCannotWrite(t *testing.T) {
 	})
 }
 
-func TestNilBoard(t *testing.T) {
+func TestNilRecorder(t *testing.T) {
 	var b *Recorder
 	b.Ready()
 	b.Fail(errors.New("x"))
@@ -264,11 +265,11 @@ func TestNilBoard(t *testing.T) {
 	b.Joined("Replayed", "x")
 	b.JoinOff(errors.New("x"))
 	if b.Snapshot() == nil || b.Close() != nil {
-		t.Error("a nil board does something")
+		t.Error("a nil recorder does something")
 	}
 }
 
-func TestBoardConcurrently(t *testing.T) {
+func TestRecorderConcurrently(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.json")
 	b := NewRecorder(path, "v1", nil)
 	var wg sync.WaitGroup
@@ -276,7 +277,7 @@ func TestBoardConcurrently(t *testing.T) {
 		wg.Go(func() {
 			for range 200 {
 				end := b.Begin(t.Context(), fmt.Sprint("wait ", i), "x")
-				b.SetUnit(Unit{Name: fmt.Sprint(i), State: "active"})
+				b.Etcd(fmt.Sprint(i), func(e *Etcd) { e.Data = "busy" })
 				b.Warn(reasons.DriftRepaired, "", fmt.Sprint(i))
 				b.Booting("x")
 				b.Joined("Replayed", fmt.Sprint(i))
@@ -289,8 +290,8 @@ func TestBoardConcurrently(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if s := readFile(t, path); len(s.Units) != 8 || len(s.Warnings) != 8 || len(s.Waits) != 0 || s.Join.Refused["Replayed"] != 1600 {
-		t.Errorf("%d units, %d warnings, %d waits, %v refused", len(s.Units), len(s.Warnings), len(s.Waits), s.Join.Refused)
+	if s := readFile(t, path); len(s.Etcd) != 8 || len(s.Warnings) != 8 || len(s.Waits) != 0 || s.Join.Refused["Replayed"] != 1600 {
+		t.Errorf("%d clusters, %d warnings, %d waits, %v refused", len(s.Etcd), len(s.Warnings), len(s.Waits), s.Join.Refused)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 )
 
 func etcdSnapshotCommand(flags *etcdFlags) *cobra.Command {
@@ -32,11 +32,11 @@ With --to it writes the same format as etcdctl snapshot save, including etcd's t
 }
 
 func (d *etcdContext) snapshot(ctx context.Context, file string) error {
-	local, name, hangUp, err := d.local(ctx)
+	local, name, closeClient, err := d.local(ctx)
 	if err != nil {
 		return err
 	}
-	defer hangUp() //nolint:errcheck // it was only read
+	defer closeClient() //nolint:errcheck // the client only reads
 	if file != "" {
 		return d.save(ctx, local, name, file)
 	}
@@ -45,7 +45,7 @@ func (d *etcdContext) snapshot(ctx context.Context, file string) error {
 }
 
 // local connects to this node's member and returns its client and name.
-func (d *etcdContext) local(ctx context.Context) (local *clientv3.Client, name string, hangUp func() error, err error) {
+func (d *etcdContext) local(ctx context.Context) (local *clientv3.Client, name string, closeClient func() error, err error) {
 	if d.Member == nil {
 		return nil, "", nil, fmt.Errorf("this node has no member of etcd %s: run it on one that does, see `rekindle etcd members`", d.operator.Cluster)
 	}
@@ -95,7 +95,7 @@ func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, na
 		return entry, errors.New("a backup needs a running lineage: " + d.title() + "; write a file instead, with --to")
 	}
 	d.printf("%s", d.title())
-	d.printf("taking a full backup of member %s; it lies in %s until it is uploaded", name, d.Spool)
+	d.printf("taking a full backup of member %s; it is spooled in %s until it is uploaded", name, d.Spool)
 	taker, err := backup.NewTaker(backup.Options{
 		Etcd: local, Blobs: d.Store, Records: d.Store, Cluster: d.operator.Cluster, UID: d.Record.UID, Generation: d.Record.Generation,
 		Member: name, SpoolDir: d.Spool, Fence: d.operator.Fence(d.Record),
@@ -112,7 +112,7 @@ func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, na
 		return entry, err
 	}
 	d.printf("backup %s: revision %d, %s, stored as %s, read back and found equal, in %s", entry.ID, manifest.Revision,
-		status.Bytes(manifest.Size), status.Bytes(manifest.Stored), status.Duration(time.Since(start)))
+		human.Bytes(manifest.Size), human.Bytes(manifest.Stored), human.Duration(time.Since(start)))
 	return entry, nil
 }
 
@@ -125,7 +125,7 @@ func (d *etcdContext) save(ctx context.Context, local *clientv3.Client, name, fi
 	if err != nil {
 		return err
 	}
-	d.printf("%s: %s with etcd's sum at its end, which is right: sha256 %s; from etcd %s, at revision %d or after it",
-		saved.Path, status.Bytes(saved.Size), saved.SHA256, saved.Version, saved.Revision)
+	d.printf("%s: %s with a valid etcd checksum: sha256 %s; from etcd %s, at revision %d or after it",
+		saved.Path, human.Bytes(saved.Size), saved.SHA256, saved.Version, saved.Revision)
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/datadir"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 )
 
 type etcdVerifyFlags struct {
@@ -20,7 +20,7 @@ type etcdVerifyFlags struct {
 }
 
 func etcdVerifyCommand(flags *etcdFlags) *cobra.Command {
-	var own etcdVerifyFlags
+	var opts etcdVerifyFlags
 	command := &cobra.Command{
 		Use:   "verify BACKUP|newest",
 		Short: "verify a backup: its manifest, every chunk and every delta",
@@ -30,15 +30,15 @@ checks that precede an etcd start, and removes the directory. Exits with 1 and l
   rekindle etcd verify 3/20261101T101112Z-48213 --store s3://my-bucket/prod`,
 		Args: cobra.ExactArgs(1),
 	}
-	flags.run = func(ctx context.Context, d *etcdContext, args []string) error { return d.verify(ctx, args[0], own) }
+	flags.run = func(ctx context.Context, d *etcdContext, args []string) error { return d.verify(ctx, args[0], opts) }
 	set := command.Flags()
-	set.BoolVar(&own.restore, "restore", false, "also restore it into a scratch directory")
-	set.StringVar(&own.scratch, "scratch", "", "scratch directory, with room for the database (default: the node's spool directory, or the system's temporary one)")
-	own.format.add(command)
+	set.BoolVar(&opts.restore, "restore", false, "also restore it into a scratch directory")
+	set.StringVar(&opts.scratch, "scratch", "", "scratch directory, with room for the database (default: the node's spool directory, or the system's temporary one)")
+	opts.format.add(command)
 	return command
 }
 
-func (d *etcdContext) verify(ctx context.Context, id string, own etcdVerifyFlags) error {
+func (d *etcdContext) verify(ctx context.Context, id string, opts etcdVerifyFlags) error {
 	entry, err := d.Choose(id)
 	if err != nil {
 		return err
@@ -46,9 +46,9 @@ func (d *etcdContext) verify(ctx context.Context, id string, own etcdVerifyFlags
 	start := time.Now()
 	bar := newProgressBar(d.err)
 	checked, err := d.operator.Verify(ctx, entry, bar.reporter("read"))
-	if err == nil && own.restore && len(checked.Damaged) == 0 {
+	if err == nil && opts.restore && len(checked.Damaged) == 0 {
 		var dir string
-		if dir, err = d.scratch(own.scratch); err == nil {
+		if dir, err = d.scratch(opts.scratch); err == nil {
 			err = d.operator.Rehearse(ctx, entry, dir, datadir.Options{}, &checked, bar.reporter("restore"))
 		}
 	}
@@ -56,7 +56,7 @@ func (d *etcdContext) verify(ctx context.Context, id string, own etcdVerifyFlags
 	if err != nil {
 		return fmt.Errorf("backup %s could not be verified, but may still be intact: %w", entry.ID, err)
 	}
-	return own.format.print(d.out, checked, func() { d.printChecked(checked, time.Since(start)) }, exitCodeUnless(len(checked.Damaged) == 0, exitFailed))
+	return opts.format.print(d.out, checked, func() { d.printChecked(checked, time.Since(start)) }, exitCodeUnless(len(checked.Damaged) == 0, exitFailed))
 }
 
 // scratch returns the parent directory for a test restore.
@@ -79,11 +79,11 @@ func (d *etcdContext) printChecked(c etcd.Checked, took time.Duration) {
 		for _, line := range c.Damaged {
 			d.printf("  %s", line)
 		}
-		d.printf("a restore passes a damaged snapshot over, and stops before a damaged delta; take a new one: rekindle etcd snapshot")
+		d.printf("a restore skips a damaged snapshot and stops before a damaged delta; take a new one: rekindle etcd snapshot")
 		return
 	}
 	d.printf("backup %s of etcd %s is sound: %s of database in %s, %s; revision %d, with its deltas %d; in %s", c.Backup, d.operator.Cluster,
-		status.Bytes(c.Bytes), etcd.Count(c.Chunks, "chunk"), etcd.Count(c.Deltas, "delta"), c.Revision, c.Reaches, status.Duration(took))
+		human.Bytes(c.Bytes), etcd.Count(c.Chunks, "chunk"), etcd.Count(c.Deltas, "delta"), c.Revision, c.Reaches, human.Duration(took))
 	if c.Restored > 0 {
 		d.printf("restored, inspected and removed again: sound, at revision %d", c.Restored)
 	}

@@ -32,11 +32,10 @@ See docs/discovery.md.
 On a node these commands use the node's configuration. Elsewhere, pass --store; credentials come from the AWS SDK. If
 discovery.gossip.keyring names another location, run them on a node: keys lists the keys, and rotate prints the steps to take.`,
 	}
-	for _, verb := range []func(*gossipFlags) *cobra.Command{gossipKeysCommand, gossipRotateCommand} {
-		flags := &gossipFlags{shared: shared}
-		made := verb(flags)
-		storeFlags(made.Flags(), &flags.at)
-		command.AddCommand(made)
+	flags := &gossipFlags{shared: shared}
+	for _, verb := range []*cobra.Command{gossipKeysCommand(flags), gossipRotateCommand(flags)} {
+		storeFlags(verb.Flags(), &flags.at)
+		command.AddCommand(verb)
 	}
 	return command
 }
@@ -56,7 +55,7 @@ func (f *gossipFlags) open(c *cobra.Command) (*gossipContext, error) {
 	keys, err := read(c.Context(), f.shared.options(c.ErrOrStderr()))
 	switch {
 	case errors.Is(err, store.ErrAbsent) && !keys.External:
-		return nil, exit{exitNotYet, fmt.Errorf("%s has no %s: the first master makes it, unless discovery.gossip.keyring names "+
+		return nil, exit{exitNotYet, fmt.Errorf("%s has no %s: the first master creates it, unless discovery.gossip.keyring names "+
 			"another place; in that case, run this command on a node", keys.Place, gossip.KeyringKey)}
 	case err != nil:
 		return nil, err
@@ -66,11 +65,11 @@ func (f *gossipFlags) open(c *cobra.Command) (*gossipContext, error) {
 
 // storeKeys reads the keys from the store that the flags specify.
 func (f *gossipFlags) storeKeys(ctx context.Context, options agent.Options) (*access.Keys, error) {
-	reach, err := access.AtStore(ctx, options, f.at)
+	opened, err := access.AtStore(ctx, options, f.at)
 	if err != nil {
 		return nil, err
 	}
-	k := &access.Keys{Place: reach.Place, Store: reach.Store}
+	k := &access.Keys{Place: opened.Place, Store: opened.Store}
 	k.Ring, k.Version, err = gossip.ReadKeyring(ctx, k.Store)
 	return k, err
 }
@@ -104,8 +103,7 @@ func gossipKeysCommand(flags *gossipFlags) *cobra.Command {
 				return err
 			}
 			list := d.list()
-			text := func() { _ = list.print(c.OutOrStdout()) }
-			return format.print(c.OutOrStdout(), list, text, exitCodeUnless(list.Next == "", exitNotYet))
+			return format.print(c.OutOrStdout(), list, func() { list.print(c.OutOrStdout()) }, exitCodeUnless(list.Next == "", exitNotYet))
 		},
 	}
 	format.add(command)
@@ -121,12 +119,12 @@ func (d *gossipContext) list() keyList {
 	return l
 }
 
-func (l keyList) print(w io.Writer) error {
+func (l keyList) print(w io.Writer) {
 	rows := [][]string{{"KEY", "MADE", "USE"}}
 	for _, key := range l.Keys {
 		use := "understood"
 		if key.Primary {
-			use = "primary: all that is sent is encrypted with it"
+			use = "primary: encrypts outgoing messages"
 		}
 		rows = append(rows, []string{key.ID, key.Made.UTC().Format(time.RFC3339), use})
 	}
@@ -140,8 +138,7 @@ func (l keyList) print(w io.Writer) error {
 	case l.external:
 		next = fmt.Sprintf("next: nothing; %s is yours to change: docs/discovery.md, Keys, has the steps", l.Store)
 	}
-	_, err := fmt.Fprintln(w, next)
-	return err
+	fmt.Fprintln(w, next)
 }
 
 func gossipRotateCommand(flags *gossipFlags) *cobra.Command {
@@ -167,7 +164,7 @@ Exits with 3 if a rotation is already in progress.`,
 
 func (d *gossipContext) rotate(ctx context.Context, yes bool, w io.Writer) error {
 	if d.External {
-		return fmt.Errorf("nothing was done: discovery.gossip.keyring is %s, where only you write. Update it in three steps, "+
+		return fmt.Errorf("nothing was done: discovery.gossip.keyring is %s, which the agent does not write. Update it in three steps, "+
 			"five minutes apart: add a new key, make it primary, remove the old key; docs/discovery.md, Keys, "+
 			"describes the format, and `rekindle gossip keys` shows the next step", d.Place)
 	}
@@ -178,7 +175,7 @@ func (d *gossipContext) rotate(ctx context.Context, yes bool, w io.Writer) error
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%s in %s gets a new key. Masters have all nodes encrypt with it, and then drop key %s: each step about five\n"+
+	fmt.Fprintf(w, "%s in %s gets a new key. The masters make it the primary key, and then drop key %s: each step about five\n"+
 		"minutes after the one before. A node that cannot read the store in that time is cut off from gossip until it can.\n",
 		gossip.KeyringKey, d.Place, d.Ring.Primary.ID)
 	if err := confirm(yes, "yes", w); err != nil {
@@ -197,6 +194,6 @@ func (d *gossipContext) rotate(ctx context.Context, yes bool, w io.Writer) error
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "added: key %s. The masters end the rotation within about ten minutes: `rekindle gossip keys` then has that key alone.\n", fresh.ID)
+	fmt.Fprintf(w, "added: key %s. The masters end the rotation within about ten minutes: `rekindle gossip keys` then shows only that key.\n", fresh.ID)
 	return nil
 }

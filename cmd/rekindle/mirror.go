@@ -2,21 +2,19 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/human"
 	"rekindle/agent/mirror"
-	"rekindle/agent/status"
 )
 
 type mirrorFlags struct {
@@ -97,7 +95,7 @@ func (f *mirrorFlags) run(ctx context.Context, stdin io.Reader, stdout, stderr i
 func (f *mirrorFlags) check(stdin io.Reader) (err error) {
 	name := filepath.Join(f.Dir, "cluster.yaml")
 	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is not there. It says what to gather; begin with these lines:\n\n"+
+		return fmt.Errorf("%s is missing. It defines what to download; start with these lines:\n\n"+
 			"cluster: prod\nkubernetes: {version: 1.37.3}\njoin: {iamRoles: [prod-minion]}", name)
 	}
 	for _, arch := range f.Arches {
@@ -119,10 +117,7 @@ func (f *mirrorFlags) check(stdin io.Reader) (err error) {
 func (f *mirrorFlags) list(out io.Writer, m *mirror.Mirror) error {
 	items := m.Items()
 	if f.format == "json" {
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		encoder.SetEscapeHTML(false)
-		return encoder.Encode(items)
+		return printUnescapedJSON(out, items)
 	}
 	for _, i := range items {
 		state := "to download"
@@ -135,19 +130,19 @@ func (f *mirrorFlags) list(out io.Writer, m *mirror.Mirror) error {
 		}
 		fmt.Fprintf(out, "%s\n  %s, %s, %s\n  from %s\n", i.Path, state, sizeOf(i), i.Digest, i.From)
 	}
-	notices(out, m)
-	fmt.Fprintf(out, "%d files, %s to download\n", len(items), status.Bytes(mirror.Bytes(items)))
+	printNotices(out, m)
+	fmt.Fprintf(out, "%d files, %s to download\n", len(items), human.Bytes(mirror.Bytes(items)))
 	return nil
 }
 
 func sizeOf(i mirror.Item) string {
 	if i.Size <= 0 {
-		return "size not known"
+		return "size unknown"
 	}
-	return status.Bytes(i.Size)
+	return human.Bytes(i.Size)
 }
 
-func notices(out io.Writer, m *mirror.Mirror) {
+func printNotices(out io.Writer, m *mirror.Mirror) {
 	for _, text := range m.Notices {
 		fmt.Fprintln(out, "note:", text)
 	}
@@ -161,14 +156,14 @@ func (f *mirrorFlags) report(out io.Writer, m *mirror.Mirror, before []mirror.It
 			fresh++
 		}
 	}
-	notices(out, m)
+	printNotices(out, m)
 	if old := m.Obsolete(); len(old) > 0 {
 		fmt.Fprintf(out, "note: %d files of earlier runs are not needed any more, such as %s: once no node runs those versions, remove them with --prune\n", len(old), old[0])
 	}
 	fmt.Fprintf(out, "%s: complete for Kubernetes %s on %s: %d files, of which %d were new (%s) in %s\n", f.Dir, m.Config.Kubernetes.Version,
-		strings.Join(f.Arches, " and "), len(before), fresh, status.Bytes(mirror.Bytes(before)), status.Duration(took))
+		strings.Join(f.Arches, " and "), len(before), fresh, human.Bytes(mirror.Bytes(before)), human.Duration(took))
 	store := m.Config.Store
-	if !slices.ContainsFunc([]string{"s3://", "dir://"}, func(scheme string) bool { return strings.HasPrefix(store, scheme) }) {
+	if !strings.HasPrefix(store, "s3://") && !strings.HasPrefix(store, "dir://") {
 		store = "s3://BUCKET/PREFIX"
 	}
 	fmt.Fprintf(out, "next: rekindle publish %s %s\n", f.Dir, store)

@@ -63,11 +63,11 @@ func pkiImport(ctx context.Context, caStore *pki.CAStore, dir string, only, name
 	}
 	caStore.Force = true // an operator who imports knows that the cluster already existed
 	for _, name := range names {
-		said, err := importOrCreate(ctx, caStore, found, name)
+		result, err := importOrCreate(ctx, caStore, found, name)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(w, "%s: %s\n", name, said)
+		fmt.Fprintf(w, "%s: %s\n", name, result)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func importOrCreate(ctx context.Context, caStore *pki.CAStore, found []pki.Impor
 		if created {
 			return "not in the directory, created: " + describeCA(a), nil
 		}
-		return "not in the directory, there already: " + describeCA(a), nil
+		return "not in the directory, already exists: " + describeCA(a), nil
 	}
 	one := found[at]
 	imported, err := caStore.Import(ctx, one.Authority)

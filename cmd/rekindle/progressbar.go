@@ -3,17 +3,18 @@ package main
 import (
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/status"
+	"rekindle/agent/human"
 )
 
-// linePause is the interval between progress lines when there is no terminal.
-const linePause = 10 * time.Second
+// lineInterval is the interval between progress lines when there is no terminal.
+const lineInterval = 10 * time.Second
 
 // progressBar draws one bar per phase on a terminal. Without a terminal it prints periodic lines if lines is set, and otherwise nothing.
 type progressBar struct {
@@ -27,8 +28,8 @@ type progressBar struct {
 }
 
 func newProgressBar(w io.Writer) *progressBar {
-	is, width := terminal(w)
-	if !is {
+	isTerminal, width := terminal(w)
+	if !isTerminal {
 		return new(progressBar)
 	}
 	return &progressBar{bars: mpb.New(mpb.WithOutput(w), mpb.WithWidth(min(width, 100)))}
@@ -58,16 +59,16 @@ func (p *progressBar) line(now assets.Progress) {
 	case p.phase != now.Phase:
 		p.phase, p.start, p.last, p.before = now.Phase, time.Now(), time.Now(), now.Done
 	}
-	if time.Since(p.last) < linePause {
+	if time.Since(p.last) < lineInterval {
 		return
 	}
 	p.last = time.Now()
 	rate := float64(now.Done-p.before) / time.Since(p.start).Seconds()
 	left := ""
 	if rate > 0 {
-		left = ", " + status.Duration(time.Duration(float64(now.Total-now.Done)/rate*float64(time.Second))) + " left"
+		left = ", " + human.Duration(time.Duration(float64(now.Total-now.Done)/rate*float64(time.Second))) + " left"
 	}
-	fmt.Fprintf(p.lines, "%s: %s of %s, %s/s%s\n", now.Phase, status.Bytes(now.Done), status.Bytes(now.Total), status.Bytes(int64(rate)), left)
+	fmt.Fprintf(p.lines, "%s: %s of %s, %s/s%s\n", now.Phase, human.Bytes(now.Done), human.Bytes(now.Total), human.Bytes(int64(rate)), left)
 }
 
 func (p *progressBar) complete() {
@@ -85,4 +86,16 @@ func (p *progressBar) end() {
 		p.bar.Abort(false)
 	}
 	p.bars.Wait()
+}
+
+// reporter returns a progress callback for a phase. Calls may be concurrent and out of order.
+func (p *progressBar) reporter(phase string) func(done, total int64) {
+	var mu sync.Mutex
+	highest := int64(0)
+	return func(done, total int64) {
+		mu.Lock()
+		defer mu.Unlock()
+		highest = max(highest, done)
+		p.show(assets.Progress{Phase: phase, Done: highest, Total: total})
+	}
 }

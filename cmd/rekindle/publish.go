@@ -18,9 +18,9 @@ import (
 	"rekindle/agent/access"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/agent/human"
 	"rekindle/agent/offline"
 	"rekindle/agent/rollout"
-	"rekindle/agent/status"
 )
 
 type publishFlags struct {
@@ -86,12 +86,12 @@ func (f *publishFlags) publish(ctx context.Context, common agent.Options, dir st
 	}
 	if result.Unchanged {
 		fmt.Fprintf(stdout, "%s: unchanged: %d objects, %s, manifest %.12s (%s)\n", f.at.Store, result.Objects,
-			status.Bytes(result.Bytes), result.Manifest, how)
+			human.Bytes(result.Bytes), result.Manifest, how)
 		return nil
 	}
 	fmt.Fprintf(stdout, "%s: published %d objects, %s, of which %d were new (%s sent) in %s; manifest %.12s (%s)\n",
-		f.at.Store, result.Objects, status.Bytes(result.Bytes), result.Uploaded, status.Bytes(result.Sent),
-		status.Duration(time.Since(start)), result.Manifest, how)
+		f.at.Store, result.Objects, human.Bytes(result.Bytes), result.Uploaded, human.Bytes(result.Sent),
+		human.Duration(time.Since(start)), result.Manifest, how)
 	return nil
 }
 
@@ -125,20 +125,20 @@ func (f *publishFlags) check(ctx context.Context, common agent.Options, name str
 	if f.force {
 		return nil
 	}
-	asked, _ := config.Check(name, data)
+	cfg, _ := config.Check(name, data)
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 	opened, _, err := f.at.Open(ctx, f.at.AWS(common))
 	var refused []error
 	if err == nil {
-		refused, err = rollout.Refused(ctx, opened, asked)
+		refused, err = rollout.Refused(ctx, opened, cfg)
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "warning: whether running nodes can follow %s is not known: %v\n", name, err)
+		fmt.Fprintf(stderr, "warning: cannot check whether running nodes can apply %s: %v\n", name, err)
 		return nil
 	}
 	if len(refused) > 0 {
-		return exit{exitUsage, fmt.Errorf("nothing was published: running nodes would not follow %s (--force publishes it all the same): %w",
+		return exit{exitUsage, fmt.Errorf("nothing was published: running nodes would not follow %s (--force publishes it anyway): %w",
 			name, errors.Join(refused...))}
 	}
 	return nil

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent"
+	"rekindle/agent/display"
 	"rekindle/agent/host"
 	"rekindle/agent/host/fakesystemd"
-	"rekindle/agent/status"
 )
 
 func runCommand(shared *globalFlags) *cobra.Command {
@@ -44,10 +44,10 @@ func run(ctx context.Context, shared *globalFlags, kind string, once bool, stder
 		return err
 	}
 	defer closeUnits()
-	again := make(chan os.Signal, 1)
-	signal.Notify(again, syscall.SIGHUP)
-	defer signal.Stop(again)
-	options.Console, options.Again, options.Once = console(shared.root, stderr), again, once
+	resync := make(chan os.Signal, 1)
+	signal.Notify(resync, syscall.SIGHUP)
+	defer signal.Stop(resync)
+	options.Console, options.Again, options.Once = console(shared.root, stderr), resync, once
 	err = agent.Run(ctx, options)
 	for errors.Is(err, agent.ErrRestart) {
 		if os.Getenv("NOTIFY_SOCKET") != "" {
@@ -67,9 +67,9 @@ func console(root string, stderr io.Writer) io.Writer {
 		stderr = nil // the journal has the line already
 	}
 	if filepath.Clean(root) == "/" {
-		return status.Console{Also: stderr}
+		return display.Console{Also: stderr}
 	}
-	return status.Console{Path: filepath.Join(root, "dev/console"), Also: stderr}
+	return display.Console{Path: filepath.Join(root, "dev/console"), Also: stderr}
 }
 
 // openUnits sets options.Units to the unit manager of the given kind.

@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/discovery"
+	"rekindle/agent/display"
 	"rekindle/agent/status"
 )
 
@@ -35,10 +37,13 @@ func (f *peersFlags) check(c *cobra.Command) error {
 			return exit{exitUsage, fmt.Errorf("--state %q: use %s", state, strings.Join(known, ", "))}
 		}
 	}
-	for name, with := range map[string]bool{"role": true, "state": true, "wait": false, "timeout": false} {
-		if c.Flags().Changed(name) && with != f.on {
-			return exit{exitUsage, fmt.Errorf("--%s and --peers: %s", name,
-				map[bool]string{true: "the first requires the second", false: "use one of them"}[with])}
+	for name, needsPeers := range map[string]bool{"role": true, "state": true, "wait": false, "timeout": false} {
+		switch {
+		case !c.Flags().Changed(name):
+		case needsPeers && !f.on:
+			return exit{exitUsage, fmt.Errorf("--%s requires --peers", name)}
+		case !needsPeers && f.on:
+			return exit{exitUsage, fmt.Errorf("--%s and --peers: use one of them", name)}
 		}
 	}
 	return nil
@@ -48,16 +53,16 @@ func (f *peersFlags) check(c *cobra.Command) error {
 func (f *peersFlags) print(c *cobra.Command, path string, format output) error {
 	peers, err := status.ReadPeers(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return exit{exitNotYet, fmt.Errorf("%s: the agent has not looked for other nodes since this one booted; "+
+		return exit{exitNotYet, fmt.Errorf("%s: the agent has not started discovery since this node booted; "+
 			"`rekindle status` shows its state; if it is not running: systemctl start rekindle", path)}
 	}
 	if err != nil {
 		return err
 	}
-	view := status.PeersView{Roles: f.roles, States: f.states}
+	view := display.PeersView{Roles: f.roles, States: f.states}
 	if color, width := terminal(c.OutOrStdout()); color {
 		view.Color, view.Width = color, width
 	}
-	text := func() { _ = peers.Text(c.OutOrStdout(), view) }
-	return format.print(c.OutOrStdout(), peers.Filter(f.roles, f.states), text, exitCodeUnless(!peers.Stale(), exitNotYet))
+	text := func() { _ = display.WritePeers(c.OutOrStdout(), peers, view) }
+	return format.print(c.OutOrStdout(), peers.Filter(f.roles, f.states), text, exitCodeUnless(!peers.Stale(time.Now()), exitNotYet))
 }
