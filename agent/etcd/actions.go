@@ -30,7 +30,7 @@ func (k *Reconciler) create(ctx context.Context, member plan.Etcd, was store.Ver
 	}
 	uid := nonce()
 	record := &Lineage{
-		UID: uid, Generation: 1, State: Creating, Token: tokenOf(uid, 1),
+		UID: uid, Generation: 1, State: Creating, Token: ClusterToken(uid, 1),
 		Members: []Member{k.self(member, member.Member)},
 	}
 	return k.openGeneration(ctx, member, record, was)
@@ -39,7 +39,7 @@ func (k *Reconciler) create(ctx context.Context, member plan.Etcd, was store.Ver
 // nextGeneration returns the record of a new generation whose only member is on this node.
 func (k *Reconciler) nextGeneration(member plan.Etcd, now *Lineage, state, name string) *Lineage {
 	return &Lineage{
-		UID: now.UID, Generation: now.Generation + 1, State: state, Token: tokenOf(now.UID, now.Generation+1),
+		UID: now.UID, Generation: now.Generation + 1, State: state, Token: ClusterToken(now.UID, now.Generation+1),
 		Members: []Member{k.self(member, name)}, Rollback: now.Rollback,
 	}
 }
@@ -77,7 +77,7 @@ func (k *Reconciler) start(ctx context.Context, member plan.Etcd, marker datadir
 // claim records that a member's data is on this instance and is sound: it arrived on a volume, or it reappeared.
 func (k *Reconciler) claim(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) error {
 	record := facts.Record.clone()
-	mine := record.named(facts.Found.Marker.Member)
+	mine := record.Named(facts.Found.Marker.Member)
 	own := k.self(member, mine.Name)
 	own.Learner, own.PeerURL, own.ID = mine.Learner, mine.PeerURL, mine.ID // keep the peer URL from etcd's member list
 	*mine = own
@@ -115,7 +115,7 @@ func (k *Reconciler) recordPosition(ctx context.Context, member plan.Etcd, facts
 	record := facts.Record.clone()
 	at := facts.Found.Position
 	at.Behind = (&assessment{Facts: facts}).behind()
-	record.named(facts.Found.Marker.Member).Position = &at
+	record.Named(facts.Found.Marker.Member).Position = &at
 	if err := k.Notes.Set(member, fmt.Sprintf("at term %d, index %d, without a quorum", at.Term, at.Index)); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (s *assessment) holds() bool {
 }
 
 // me returns the record entry of the member that the local data belongs to, or nil.
-func (s *assessment) me() *Member { return s.Record.named(s.Found.Marker.Member) }
+func (s *assessment) me() *Member { return s.Record.Named(s.Found.Marker.Member) }
 
 // here reports whether the record places the data's member on this instance.
 func (s *assessment) here() bool { return s.me() != nil && s.me().Instance == s.Self }
@@ -214,7 +214,7 @@ func (s *assessment) survivors() string {
 func (s *assessment) mismatch() string {
 	m, r := s.Found.Marker, s.Record
 	text := fmt.Sprintf("own data is of lineage %s generation %d, member %s; the cluster's is %s generation %d", m.UID, m.Generation, m.Member, r.UID, r.Generation)
-	if listed := r.named(m.Member); listed != nil && listed.Instance != s.Self {
+	if listed := r.Named(m.Member); listed != nil && listed.Instance != s.Self {
 		text += ", and " + m.Member + " is on " + listed.Instance
 	}
 	return text

@@ -50,7 +50,7 @@ func (k *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, 
 		return false, fmt.Errorf("etcd %s: %w", member.Name, err)
 	}
 	marker := found.Marker
-	record, was, err := k.read(ctx, member.Name)
+	record, was, err := ReadLineage(ctx, k.Records, member.Name)
 	if err != nil && marker != nil && !marker.Fresh {
 		k.Logger.Warn("the lineage cannot be read; etcd keeps running", "etcd", member.Name, "error", err)
 		return false, nil
@@ -61,7 +61,7 @@ func (k *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, 
 	if marker == nil || marker.UID != record.UID || marker.Generation != record.Generation {
 		return false, nil // the next Prepare deals with it
 	}
-	mine := record.named(marker.Member)
+	mine := record.Named(marker.Member)
 	switch {
 	case mine == nil || mine.Instance != k.Instance:
 		return false, nil
@@ -117,7 +117,7 @@ func (k *Reconciler) promote(ctx context.Context, member plan.Etcd, record *Line
 		}
 	}
 	return c.end(ctx, func(r *Lineage) {
-		own := r.named(mine.Name)
+		own := r.Named(mine.Name)
 		own.Learner, own.ID = false, strconv.FormatUint(there.ID, 16)
 	})
 }

@@ -14,7 +14,7 @@ var errDown = errors.New("503")
 
 // cluster returns the record of a running cluster. Member "a" is on i-a, and so on.
 func cluster(generation int, names ...string) *Lineage {
-	r := &Lineage{UID: "u", Generation: generation, State: Running, Token: tokenOf("u", generation), Holder: LastWriter{Instance: "i-a", Nonce: "n"}}
+	r := &Lineage{UID: "u", Generation: generation, State: Running, Token: ClusterToken("u", generation), Holder: LastWriter{Instance: "i-a", Nonce: "n"}}
 	for _, name := range names {
 		r.Members = append(r.Members, Member{Name: name, Instance: "i-" + name, PeerURL: "https://" + name, ClientURL: "https://" + name})
 	}
@@ -30,7 +30,7 @@ func rolled(r *Lineage) { r.Rollback = &Rollback{Backup: "1/x-5", Generation: r.
 
 func data(state datadir.State, member string, generation int) datadir.Found {
 	return datadir.Found{State: state, Position: datadir.Position{Term: 3, Index: 30}, Marker: &datadir.Marker{
-		UID: "u", Generation: generation, Member: member, Token: tokenOf("u", generation), Instance: "i-" + member,
+		UID: "u", Generation: generation, Member: member, Token: ClusterToken("u", generation), Instance: "i-" + member,
 	}}
 }
 
@@ -242,7 +242,7 @@ func reaching(generation int, revision int64) *Backups {
 func older(names ...string) func(*Lineage) {
 	return func(r *Lineage) {
 		for _, name := range names {
-			r.named(name).Position = &datadir.Position{Term: 3, Index: 30, Behind: true}
+			r.Named(name).Position = &datadir.Position{Term: 3, Index: 30, Behind: true}
 		}
 	}
 }
@@ -251,7 +251,7 @@ func holder(state, instance string) func(*Lineage) {
 	return func(r *Lineage) { r.State, r.Holder.Instance = state, instance }
 }
 
-func learner(name string) func(*Lineage) { return func(r *Lineage) { r.named(name).Learner = true } }
+func learner(name string) func(*Lineage) { return func(r *Lineage) { r.Named(name).Learner = true } }
 
 // without removes a member from Former, the members at the start of a rescue.
 func without(name string) func(*Lineage) {
@@ -269,7 +269,7 @@ func adding() *Lineage {
 func survivors(positioned ...string) *Lineage {
 	r := cluster(1, "a", "b", "c", "d", "e")
 	for _, name := range positioned {
-		r.named(name).Position = at(3, 30)
+		r.Named(name).Position = at(3, 30)
 	}
 	return r
 }

@@ -57,6 +57,9 @@ type Backups struct {
 	Unknown error
 }
 
+// AnyGeneration is higher than the generation of any backup.
+const AnyGeneration = 1 << 30
+
 // Need is a fact that is missing.
 type Need string
 

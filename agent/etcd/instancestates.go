@@ -100,3 +100,41 @@ func (m *Memory) recordFound(id string, state types.InstanceStateName) {
 		m.missing[id] = absence{terminated: true}
 	}
 }
+
+// NotFound is the state that States returns for an instance that EC2 does not find.
+const NotFound = "not found"
+
+// States returns the EC2 states of instances, by ID. A caller in another account or region gets NotFound for all of them, which proves
+// nothing.
+func (w *InstanceStates) States(ctx context.Context, ids []string) (map[string]string, error) {
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, "i-") })
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	states := map[string]string{}
+	for batch := range slices.Chunk(ids, 200) { // the limit on values in one filter
+		found, unknown, err := aws.Instances(ctx, w.Describe, batch)
+		if err == nil && len(unknown) > 0 {
+			err = fmt.Errorf("ec2:DescribeInstances: no answer about %s: their zone may be disrupted", strings.Join(unknown, ", "))
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range batch {
+			states[id] = NotFound
+			if i, there := found[id]; there {
+				states[id] = string(i.State.Name)
+			}
+		}
+	}
+	return states, nil
+}
+
+// GoneIn returns which instances are permanently gone. A master only trusts NotFound if EC2 finds its own instance. Here it always counts
+// as gone, because the operator is asked to confirm.
+func GoneIn(states map[string]string) map[string]bool {
+	gone := map[string]bool{}
+	for id, state := range states {
+		gone[id] = state == string(types.InstanceStateNameTerminated) || state == NotFound
+	}
+	return gone
+}

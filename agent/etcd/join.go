@@ -53,7 +53,7 @@ func (k *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, wa
 // instance with its volume.
 func freeName(record *Lineage, id string) string {
 	name := id
-	for n := 2; record.named(name) != nil; n++ {
+	for n := 2; record.Named(name) != nil; n++ {
 		name = fmt.Sprintf("%s-%d", id, n)
 	}
 	return name
@@ -124,7 +124,7 @@ func (c *changer) list(ctx context.Context, missing []peers.Member) error {
 			entry.ClientURL = m.ClientURLs[0]
 		}
 		c.Logger.Warn("etcd has a member that the lineage did not list", "etcd", c.member.Name, "member", entry.Name)
-		if known := record.named(entry.Name); known != nil { // its URL was changed by hand
+		if known := record.Named(entry.Name); known != nil { // its URL was changed by hand
 			known.PeerURL, known.ClientURL, known.Learner = entry.PeerURL, entry.ClientURL, entry.Learner
 			continue
 		}
@@ -169,15 +169,15 @@ func (c *changer) takeOver(ctx context.Context) error {
 // first.
 func (c *changer) resolve(ctx context.Context) error {
 	change := *c.facts.Record.Change
-	target := c.facts.Record.named(change.Member)
+	target := c.facts.Record.Named(change.Member)
 	if target == nil {
 		return c.end(ctx, func(*Lineage) {})
 	}
 	if there := c.inView(*target); change.Kind == Promote && there != nil && !there.Learner {
-		return c.end(ctx, func(r *Lineage) { r.named(change.Member).Learner = false })
+		return c.end(ctx, func(r *Lineage) { r.Named(change.Member).Learner = false })
 	}
 	record := c.facts.Record.clone()
-	record.named(change.Member).Learner = target.Learner && change.Kind != Promote // the promotion may still take effect
+	record.Named(change.Member).Learner = target.Learner && change.Kind != Promote // the promotion may still take effect
 	record.Change = &change
 	change.Kind, change.Instance = Remove, c.Instance
 	return c.swap(ctx, c.member.Name, record, c.was)
@@ -192,7 +192,7 @@ func (c *changer) finish(ctx context.Context) error {
 	// Remove dead members first: etcd refuses to remove a running member while they count towards the quorum.
 	slices.SortStableFunc(targets, func(a, b string) int { return c.running(ctx, a) - c.running(ctx, b) })
 	for _, name := range targets {
-		target := c.facts.Record.named(name)
+		target := c.facts.Record.Named(name)
 		if target == nil {
 			continue
 		}
@@ -216,7 +216,7 @@ func (c *changer) finish(ctx context.Context) error {
 
 // running returns 1 for a member that may be running, and 0 for one that is gone.
 func (c *changer) running(ctx context.Context, name string) int {
-	m := c.facts.Record.named(name)
+	m := c.facts.Record.Named(name)
 	if m == nil || c.gone(ctx, *m) {
 		return 0
 	}
@@ -261,7 +261,7 @@ func (c *changer) makeRoom(ctx context.Context, own string, refused error) error
 
 // added adds the learner that the record already lists to etcd, and returns its configuration.
 func (c *changer) added(ctx context.Context) ([]byte, error) {
-	own := c.facts.Record.named(c.facts.Record.Change.Member)
+	own := c.facts.Record.Named(c.facts.Record.Change.Member)
 	if own == nil {
 		return nil, c.end(ctx, func(*Lineage) {})
 	}

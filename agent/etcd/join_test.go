@@ -107,7 +107,7 @@ func TestJoinBeforeTheDeadAreKnown(t *testing.T) {
 				if took := at.Sub(known); at.IsZero() || took > 10*time.Second {
 					t.Errorf("joined after %s (%q)", took, w.steps("i-hand"))
 				}
-				if w.record.named(dead.name) != nil {
+				if w.record.Named(dead.name) != nil {
 					t.Errorf("%s is still a member", dead.name)
 				}
 			})
@@ -164,7 +164,7 @@ func TestTakeOver(t *testing.T) {
 				if !slices.Equal(ends[:min(len(ends), len(c.want))], c.want) || (c.want == nil) != (len(ends) == 0) {
 					t.Errorf("steps %q, want %q first", ends, c.want)
 				}
-				if len(c.want) > 0 && c.change.Kind == Promote && w.record.named("i-1") == nil {
+				if len(c.want) > 0 && c.change.Kind == Promote && w.record.Named("i-1") == nil {
 					t.Error("a voter was removed")
 				}
 			})

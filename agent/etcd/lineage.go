@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
@@ -145,8 +146,8 @@ func (l *Lineage) clone() *Lineage {
 	return &c
 }
 
-// named returns a pointer to the entry with the given name, or nil.
-func (l *Lineage) named(name string) *Member {
+// Named returns a pointer to the entry with the given name, or nil.
+func (l *Lineage) Named(name string) *Member {
 	return find(l.Members, func(m Member) bool { return m.Name == name })
 }
 
@@ -208,5 +209,59 @@ func (l *Lineage) lostQuorum(gone func(Member) bool) bool {
 	return minority(voters) || minority(sure)
 }
 
-// tokenOf returns etcd's initial cluster token for a generation.
-func tokenOf(uid string, generation int) string { return fmt.Sprintf("%s-g%d", uid, generation) }
+// ClusterToken returns etcd's initial cluster token for a generation.
+func ClusterToken(uid string, generation int) string { return fmt.Sprintf("%s-g%d", uid, generation) }
+
+// On returns the member's name, and its instance if the two differ.
+func (m Member) On() string {
+	if m.Name == m.Instance {
+		return m.Name
+	}
+	return m.Name + " on " + m.Instance
+}
+
+// Everyone returns the record's members, including those of the previous generation during a rescue.
+func (l *Lineage) Everyone() []Member {
+	all := slices.Clone(l.Members)
+	for _, m := range l.Former {
+		if l.Named(m.Name) == nil {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// Endpoints returns the endpoints of the members that have a client URL and an address.
+func (l *Lineage) Endpoints() []peers.Endpoint {
+	var all []peers.Endpoint
+	for _, m := range l.Members {
+		if m.ClientURL != "" && m.Address != "" {
+			all = append(all, m.Endpoint())
+		}
+	}
+	return all
+}
+
+// Instances returns the IDs of all instances in the record.
+func (l *Lineage) Instances() []string {
+	ids := []string{l.Holder.Instance}
+	for _, m := range slices.Concat(l.Members, l.Former) {
+		ids = append(ids, m.Instance)
+	}
+	if l.Change != nil {
+		ids = append(ids, l.Change.Instance)
+	}
+	return ids
+}
+
+// Names lists the names of members, for messages.
+func Names(members []Member) string {
+	var all []string
+	for _, m := range members {
+		all = append(all, m.Name)
+	}
+	if len(all) == 0 {
+		return "none"
+	}
+	return strings.Join(all, ", ")
+}

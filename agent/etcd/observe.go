@@ -81,7 +81,7 @@ func (k *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, stor
 	if facts.Reported, err = k.Notes.Has(member); err != nil {
 		return facts, "", err
 	}
-	record, version, err := k.read(ctx, member.Name)
+	record, version, err := ReadLineage(ctx, k.Records, member.Name)
 	if errors.Is(err, store.ErrAbsent) {
 		err = nil
 	}
@@ -101,25 +101,6 @@ func (k *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, stor
 		facts.Leaderless = !leads && time.Since(w.leaderless) >= leaderlessAfter
 	})
 	return facts, version, nil
-}
-
-// read returns the record, or nil and store.ErrAbsent if there is none.
-func (k *Reconciler) read(ctx context.Context, cluster string) (*Lineage, store.Version, error) {
-	raw, version, err := k.Records.Get(ctx, Key(cluster))
-	if err != nil {
-		return nil, "", err
-	}
-	record, err := ParseLineage(raw)
-	return record, version, err
-}
-
-// Lineage returns the current record from the store, or nil if there is none.
-func (k *Reconciler) Lineage(ctx context.Context, cluster string) (*Lineage, error) {
-	record, _, err := k.read(ctx, cluster)
-	if errors.Is(err, store.ErrAbsent) {
-		return nil, nil
-	}
-	return record, err
 }
 
 // trace checks whether the cluster ever existed: the store has, or once had, its record or a backup.

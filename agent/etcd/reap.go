@@ -20,7 +20,7 @@ const replacedWithin = 10 * time.Minute
 // added members, drops entries that etcd no longer has, and removes dead members. The leader's node calls it periodically. It returns a
 // description of what it did.
 func (k *Reconciler) Reap(ctx context.Context, member plan.Etcd, cluster peers.Cluster) (did string, err error) {
-	record, was, err := k.read(ctx, member.Name)
+	record, was, err := ReadLineage(ctx, k.Records, member.Name)
 	if err != nil || record.State != Running {
 		return "", err
 	}

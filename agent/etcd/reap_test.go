@@ -55,7 +55,7 @@ func TestReapAmends(t *testing.T) {
 			w.ids++
 			w.truth().members[w.ids] = &seat{id: w.ids, name: "by-hand", peerURL: "https://by-hand:2380", learner: true}
 		})
-		if did := reaped(t, w); did == "" || w.record.named("by-hand") == nil || !w.record.named("by-hand").Learner {
+		if did := reaped(t, w); did == "" || w.record.Named("by-hand") == nil || !w.record.Named("by-hand").Learner {
 			t.Errorf("%q: %s", did, brief(w.record))
 		}
 		if did := reaped(t, w); did != "" {

@@ -150,7 +150,7 @@ func (k *Reconciler) decide(ctx context.Context, member plan.Etcd, facts *Facts)
 		switch action.Need {
 		case NeedTrace:
 			if facts.Trace = k.trace(ctx, member); facts.Trace.Found {
-				if _, _, err := k.read(ctx, member.Name); !errors.Is(err, store.ErrAbsent) {
+				if _, _, err := ReadLineage(ctx, k.Records, member.Name); !errors.Is(err, store.ErrAbsent) {
 					return Action{Verdict: Wait, Row: "create", Why: "another master has just written the record"}
 				}
 			}

@@ -6,10 +6,31 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 
+	"rekindle/agent/etcd/delta"
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
 )
+
+// ReadLineage returns a cluster's record and its version, or nil and store.ErrAbsent if there is none.
+func ReadLineage(ctx context.Context, records store.Records, cluster string) (*Lineage, store.Version, error) {
+	raw, version, err := records.Get(ctx, Key(cluster))
+	if err != nil {
+		return nil, "", err
+	}
+	record, err := ParseLineage(raw)
+	return record, version, err
+}
+
+// Lineage returns the current record from the store, or nil if there is none.
+func (k *Reconciler) Lineage(ctx context.Context, cluster string) (*Lineage, error) {
+	record, _, err := ReadLineage(ctx, k.Records, cluster)
+	if errors.Is(err, store.ErrAbsent) {
+		return nil, nil
+	}
+	return record, err
+}
 
 // swap writes a record if the stored version is still was. After a conflict or any other error it reads the record back. If that has our
 // nonce, the write succeeded and only the response was lost (aws-sdk-java-v2#6580).
@@ -24,7 +45,7 @@ func (k *Reconciler) swap(ctx context.Context, cluster string, record *Lineage, 
 		k.Logger.Info("lineage", "etcd", cluster, "generation", record.Generation, "state", record.State, "members", len(record.Members))
 		return nil
 	}
-	now, _, readErr := k.read(ctx, cluster)
+	now, _, readErr := ReadLineage(ctx, k.Records, cluster)
 	switch {
 	case readErr == nil && now.Holder == record.Holder:
 		return nil
@@ -51,3 +72,37 @@ func nonce() string {
 	_, _ = rand.Read(raw) // never fails: crypto/rand aborts the process instead
 	return hex.EncodeToString(raw)
 }
+
+// CreateLineage writes the first record of a cluster for an operator, or returns store.ErrConflict if one exists. It first checks that
+// the store refuses to create an object twice.
+func CreateLineage(ctx context.Context, records store.Records, logger *slog.Logger, cluster string, record *Lineage) error {
+	k := &Reconciler{Records: records, Instance: record.Holder.Instance, Logger: logger}
+	if err := k.selfTest(ctx, cluster); err != nil {
+		return err
+	}
+	return k.swap(ctx, cluster, record, "")
+}
+
+// SwapLineage writes an operator's record if the stored version is still was, and returns store.ErrConflict otherwise. It keeps the
+// holder, so that no master waits for an instance that does not exist.
+func SwapLineage(ctx context.Context, records store.Records, logger *slog.Logger, cluster string, record *Lineage, was store.Version) error {
+	k := &Reconciler{Records: records, Instance: record.Holder.Instance, Logger: logger}
+	return k.swap(ctx, cluster, record, was)
+}
+
+// Fence returns a check that a backup taken under record is still valid: the lineage must be running, in the same generation.
+func Fence(records store.Records, cluster string, record *Lineage) func(context.Context) error {
+	return func(ctx context.Context) error {
+		now, _, err := ReadLineage(ctx, records, cluster)
+		if err != nil {
+			return fmt.Errorf("lineage: %w", err)
+		}
+		if now.UID != record.UID || now.Generation != record.Generation || now.State != Running {
+			return delta.ErrFenced
+		}
+		return nil
+	}
+}
+
+// NewUID returns a random lineage UID.
+func NewUID() string { return nonce() }

@@ -1,23 +1,20 @@
 package etcd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
-	"rekindle/agent/store"
 )
 
 // ByOperator is the value of Member.Lost when an operator marked the member as lost.
 const ByOperator = "operator"
 
 // MarkLost returns a copy of the record with the given members, by name or instance, marked as permanently lost. It also returns the
-// names of the newly marked members, and fails if there are none.
+// Names of the newly marked members, and fails if there are none.
 func MarkLost(record *Lineage, lost []string, all bool) (*Lineage, []string, error) {
 	next := record.clone()
 	var marked []string
@@ -38,28 +35,11 @@ func MarkLost(record *Lineage, lost []string, all bool) (*Lineage, []string, err
 	}
 	switch {
 	case len(unknown) > 0:
-		return nil, nil, fmt.Errorf("the lineage has no member %s: it has %s", strings.Join(unknown, ", "), names(record.Everyone()))
+		return nil, nil, fmt.Errorf("the lineage has no member %s: it has %s", strings.Join(unknown, ", "), Names(record.Everyone()))
 	case len(marked) == 0:
 		return nil, nil, errors.New("nothing to write: those members are marked as lost already")
 	}
 	return next, marked, nil
-}
-
-func names(members []Member) string {
-	var all []string
-	for _, m := range members {
-		all = append(all, m.Name)
-	}
-	if len(all) == 0 {
-		return "none"
-	}
-	return strings.Join(all, ", ")
-}
-
-// Swap writes an operator's record if the stored version is still was, and returns store.ErrConflict otherwise. It keeps the holder, so
-// that no master waits for an instance that does not exist.
-func (o *Operator) Swap(ctx context.Context, record *Lineage, was store.Version) error {
-	return o.reconciler(record.Holder.Instance).swap(ctx, o.Cluster, record, was)
 }
 
 // Prospect is the predicted outcome for the cluster.
@@ -100,13 +80,13 @@ func Predict(record *Lineage, gone map[string]bool, answers bool, backups []back
 			continue
 		}
 		generation := record.Generation
-		if record.named(m.Name) == nil {
+		if record.Named(m.Name) == nil {
 			generation = record.FormerGeneration
 		}
 		facts := base
 		facts.Self = m.Instance
 		facts.Found = datadir.Found{State: datadir.Sound, Marker: &datadir.Marker{
-			UID: record.UID, Generation: generation, Member: m.Name, Token: tokenOf(record.UID, generation), Instance: m.Instance,
+			UID: record.UID, Generation: generation, Member: m.Name, Token: ClusterToken(record.UID, generation), Instance: m.Instance,
 		}}
 		if m.Position != nil {
 			facts.Found.Position = *m.Position
@@ -143,76 +123,4 @@ func prospect(steps []Step) Prospect {
 		}
 	}
 	return came
-}
-
-const risen = "Revisions rise by a billion, so that watches break and clients relist."
-
-// Cost describes the outcome and the data that it loses. reach describes the newest backup, and is nil if there is none.
-func (o Outlook) Cost(now time.Time, reach *Reach) []string {
-	switch o.Prospect {
-	case GoesOn:
-		return []string{
-			"The remaining members are a majority: as soon as they run, the cluster serves again with everything that it acknowledged.",
-			"The members marked as lost are removed from etcd, and masters without data join in their place.",
-		}
-	case Rescued:
-		lines := []string{
-			"The remaining members are not a majority. Each stops its etcd and reports its log position; the most advanced makes a new",
-			"generation from its own data, and the others rejoin. Lost: acknowledged writes that no remaining member received.",
-		}
-		if reach != nil {
-			lines = append(lines, fmt.Sprintf("If backup %s reaches farther than that data (revision %d, %s), it is restored instead.",
-				reach.Backup, reach.Revision, Age(now, reach.Until)))
-		}
-		return append(lines, risen)
-	case Restored:
-		if reach == nil {
-			return nil
-		}
-		return []string{
-			fmt.Sprintf("No member with data is left. The first master without data restores backup %s with %s,", reach.Backup, Count(reach.Deltas, "delta")),
-			fmt.Sprintf("up to revision %d. Lost: everything after that; the last of it was stored at %s, %s.",
-				reach.Revision, reach.Until.UTC().Format(time.RFC3339), Age(now, reach.Until)),
-			risen,
-		}
-	case Begun:
-		return []string{"The cluster had never served. A master without data creates it again: it begins empty."}
-	}
-	return []string{"The cluster could not recover from that state: the masters would wait, or stop."}
-}
-
-// Objection is a reason not to mark members as lost.
-type Objection struct{ Why, Remedy string }
-
-// Objections returns the reasons not to write a record with members marked as lost. states holds the EC2 states by instance, and answers
-// means that a quorum responded.
-func Objections(next *Lineage, marked []string, states map[string]string, answers bool, outlook Outlook) []Objection {
-	var all []Objection
-	if answers {
-		all = append(all, Objection{"a quorum of etcd answers: the cluster is running, and replaces a member by itself once its instance is terminated",
-			"terminate the instance: the next master takes its place"})
-	}
-	var alive, ids []string
-	for _, m := range next.Everyone() {
-		state := states[m.Instance]
-		if slices.Contains(marked, m.Name) && slices.Contains([]string{"pending", "running", "stopping", "shutting-down"}, state) {
-			alive, ids = append(alive, m.Instance+" is "+state), append(ids, m.Instance)
-		}
-	}
-	if len(alive) > 0 {
-		all = append(all, Objection{
-			fmt.Sprintf("EC2 says that %s: an etcd that still runs there unnoticed could continue as a second cluster", strings.Join(alive, ", ")),
-			"terminate, or at least stop: aws ec2 terminate-instances --instance-ids " + strings.Join(ids, " "),
-		})
-	}
-	if outlook.Prospect == Stuck {
-		why, remedy := "no master could recover the cluster", "bring a member's volume back"
-		for _, s := range outlook.Steps {
-			if s.Action.Verdict == Stop {
-				why, remedy = why+": "+s.Action.Why, s.Action.Hint
-			}
-		}
-		all = append(all, Objection{why, remedy})
-	}
-	return all
 }

@@ -1,12 +1,10 @@
 package etcd
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -70,7 +68,7 @@ func TestForesee(t *testing.T) {
 	lost := func(names ...string) func(*Lineage) {
 		return func(r *Lineage) {
 			for _, n := range names {
-				r.named(n).Lost = ByOperator
+				r.Named(n).Lost = ByOperator
 			}
 		}
 	}
@@ -107,10 +105,6 @@ func TestForesee(t *testing.T) {
 		outlook := Predict(c.record, c.gone.Gone, c.answers, c.backups)
 		if outlook.Prospect != c.want {
 			t.Errorf("%s: %s, want %s: %+v", name, outlook.Prospect, c.want, outlook.Steps)
-		}
-		text := strings.Join(outlook.Cost(time.Now(), &Reach{Backup: "1/x-5", Revision: 7, Until: time.Now()}), "\n")
-		if text == "" || (c.want == Restored) != strings.Contains(text, "up to revision 7") {
-			t.Errorf("%s: it costs %q", name, text)
 		}
 	}
 }
@@ -159,7 +153,7 @@ func play(record *Lineage) Prospect {
 				continue
 			}
 			generation := record.Generation
-			if record.named(m.Name) == nil {
+			if record.Named(m.Name) == nil {
 				generation = record.FormerGeneration
 			}
 			action := Decide(Facts{Self: m.Instance, Found: data(datadir.Sound, m.Name, generation), Record: record, Quorum: silent, Instances: gone(), Backups: some})
@@ -169,7 +163,7 @@ func play(record *Lineage) Prospect {
 			case Rescue:
 				return Rescued
 			case Position:
-				record.named(m.Name).Position, moved = at(3, 30), true
+				record.Named(m.Name).Position, moved = at(3, 30), true
 			}
 		}
 		if moved {
@@ -193,57 +187,4 @@ func play(record *Lineage) Prospect {
 		}
 	}
 	return Stuck
-}
-
-func TestObjections(t *testing.T) {
-	record := cluster(1, "a", "b", "c")
-	mark := func(names ...string) (*Lineage, []string) {
-		next, marked, err := MarkLost(record, names, false)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return next, marked
-	}
-	two, marked := mark("b", "c")
-	fine := Outlook{Prospect: Rescued}
-	for name, c := range map[string]struct {
-		states  map[string]string
-		answers bool
-		outlook Outlook
-		want    []string
-	}{
-		"gone, and stopped": {map[string]string{"i-b": "terminated", "i-c": "stopped", "i-a": "running"}, false, fine, nil},
-		"nobody knows":      {nil, false, fine, nil},
-		"not found":         {map[string]string{"i-b": NotFound, "i-c": NotFound}, false, fine, nil},
-		"running":           {map[string]string{"i-b": "running", "i-c": "stopping"}, false, fine, []string{"i-b is running, i-c is stopping"}},
-		"a quorum":          {nil, true, fine, []string{"a quorum of etcd answers"}},
-		"stuck": {nil, false, Outlook{Prospect: Stuck, Steps: []Step{{Action: Action{Verdict: Stop, Why: "there is no backup", Hint: "bring one"}}}},
-			[]string{"there is no backup"}},
-	} {
-		got := Objections(two, marked, c.states, c.answers, c.outlook)
-		if len(got) != len(c.want) {
-			t.Errorf("%s: %+v", name, got)
-			continue
-		}
-		for i, want := range c.want {
-			if !strings.Contains(got[i].Why, want) || got[i].Remedy == "" {
-				t.Errorf("%s: %+v, want %q", name, got[i], want)
-			}
-		}
-	}
-}
-
-func ExampleAge() {
-	now := time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
-	for _, d := range []time.Duration{0, -30 * time.Second, time.Hour, 119 * time.Second, 3 * time.Hour, 49 * time.Hour, -time.Hour} {
-		fmt.Println(Age(now, now.Add(-d)))
-	}
-	// Output:
-	// 0 seconds ago
-	// 0 seconds ago
-	// 60 minutes ago
-	// 119 seconds ago
-	// 3 hours ago
-	// 2 days ago
-	// 1h0m0s in the future, by this clock
 }

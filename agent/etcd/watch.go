@@ -179,6 +179,6 @@ func (k *Reconciler) withGuard(ctx context.Context, member plan.Etcd) (context.C
 
 // unfinished reports whether Confirm has something left to do.
 func (w *watch) unfinished(facts Facts) bool {
-	mine := facts.Record.named(facts.Found.Marker.Member)
+	mine := facts.Record.Named(facts.Found.Marker.Member)
 	return mine != nil && mine.Instance == w.Instance && (facts.Record.State != Running || facts.Found.Marker.Fresh || mine.Learner)
 }

@@ -83,7 +83,7 @@ func TestWatchTellsNames(t *testing.T) {
 		w.lived(2, 0)
 		a := w.hand()
 		watched(t, w, a)
-		w.edit(func(r *Lineage) { r.named("i-1").Address = "10.9.9.9" })
+		w.edit(func(r *Lineage) { r.Named("i-1").Address = "10.9.9.9" })
 		w.pass(10 * time.Second)
 		if line := "10.9.9.9 i-1.etcd.test\n"; !strings.Contains(a.n.hosts, line) || strings.Count(a.n.hosts, "\n") != 3 {
 			t.Errorf("hosts: %q", a.n.hosts)

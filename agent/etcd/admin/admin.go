@@ -1,4 +1,6 @@
-package etcd
+// Package admin implements the operator's `rekindle etcd` commands: it lists, saves and verifies backups, shows the members, and adopts or
+// recovers a cluster. The agent does not use it; package etcd has the protocol that both follow.
+package admin
 
 import (
 	"context"
@@ -6,10 +8,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
+	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/store"
@@ -23,12 +25,9 @@ type Operator struct {
 	Logger  *slog.Logger
 }
 
-// AnyGeneration is higher than the generation of any backup.
-const AnyGeneration = 1 << 30
-
 // StoreState is a cluster's record and backups, as found in the store.
 type StoreState struct {
-	Record  *Lineage // nil: there is none
+	Record  *etcd.Lineage // nil: there is none
 	Version store.Version
 	// Unknown is the error from reading the record. If it is set, Record is nil although a record may exist.
 	Unknown error
@@ -39,7 +38,7 @@ type StoreState struct {
 // Inspect reads the record and lists the backups. It only returns an error if the listing fails, in which case the backups are unknown.
 func (o *Operator) Inspect(ctx context.Context) (StoreState, error) {
 	var p StoreState
-	p.Record, p.Version, p.Unknown = o.reconciler("").read(ctx, o.Cluster)
+	p.Record, p.Version, p.Unknown = etcd.ReadLineage(ctx, o.Store, o.Cluster)
 	if errors.Is(p.Unknown, store.ErrAbsent) {
 		p.Unknown = nil
 	}
@@ -47,13 +46,18 @@ func (o *Operator) Inspect(ctx context.Context) (StoreState, error) {
 	if p.Backups, err = backup.ReadCatalog(ctx, o.Store, o.Cluster); err != nil {
 		return p, fmt.Errorf("%w: allow s3:ListBucket on the store, and check its name", err)
 	}
-	p.Newest = backup.Newest(p.Backups.Entries, AnyGeneration)
+	p.Newest = backup.Newest(p.Backups.Entries, etcd.AnyGeneration)
 	return p, nil
 }
 
-// reconciler returns a Reconciler that writes records on behalf of an instance.
-func (o *Operator) reconciler(instance string) *Reconciler {
-	return &Reconciler{Records: o.Store, Instance: instance, Logger: o.Logger}
+// Create writes the first record of a cluster, or returns store.ErrConflict if one exists.
+func (o *Operator) Create(ctx context.Context, record *etcd.Lineage) error {
+	return etcd.CreateLineage(ctx, o.Store, o.Logger, o.Cluster, record)
+}
+
+// Swap replaces the record if the stored version is still was, and returns store.ErrConflict otherwise.
+func (o *Operator) Swap(ctx context.Context, record *etcd.Lineage, was store.Version) error {
+	return etcd.SwapLineage(ctx, o.Store, o.Logger, o.Cluster, record, was)
 }
 
 // Newest selects the backup that a restore would use.
@@ -147,7 +151,7 @@ func Age(now, then time.Time) string {
 }
 
 // Title returns a one-line summary of the record.
-func (l *Lineage) Title() string {
+func Title(l *etcd.Lineage) string {
 	if l == nil {
 		return "no lineage"
 	}
@@ -167,23 +171,4 @@ func Count(n int, thing string) string {
 		return "1 " + thing
 	}
 	return fmt.Sprintf("%d %ss", n, thing)
-}
-
-// On returns the member's name, and its instance if the two differ.
-func (m Member) On() string {
-	if m.Name == m.Instance {
-		return m.Name
-	}
-	return m.Name + " on " + m.Instance
-}
-
-// Everyone returns the record's members, including those of the previous generation during a rescue.
-func (l *Lineage) Everyone() []Member {
-	all := slices.Clone(l.Members)
-	for _, m := range l.Former {
-		if l.named(m.Name) == nil {
-			all = append(all, m)
-		}
-	}
-	return all
 }

@@ -1,4 +1,4 @@
-package etcd
+package admin
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
@@ -32,6 +33,28 @@ type Adoptable struct {
 	Others map[string]Location
 }
 
+// LocalData describes the contents of a member's directory.
+type LocalData struct {
+	Found   datadir.Found
+	Self    string         // the member's own name, if the data is sound
+	Members []peers.Member // the member list, if the data is sound
+}
+
+// InspectLocalData inspects a member's directory as the agent does before starting etcd, and reads its membership.
+func InspectLocalData(ctx context.Context, dir string, o datadir.Options) (LocalData, error) {
+	found, members, err := datadir.Members(ctx, dir, o)
+	h := LocalData{Found: found}
+	for _, m := range members {
+		if uint64(m.ID) == found.ID {
+			h.Self = m.Name
+		}
+		h.Members = append(h.Members, peers.Member{
+			ID: uint64(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner,
+		})
+	}
+	return h, err
+}
+
 // Location is the instance and address of a member.
 type Location struct {
 	Instance string
@@ -40,7 +63,7 @@ type Location struct {
 
 // Adoption is what is going to be written, and why.
 type Adoption struct {
-	Record      *Lineage        // the record to create; nil: it already exists
+	Record      *etcd.Lineage   // the record to create; nil: it already exists
 	Marker      *datadir.Marker // the marker to write next to the data; nil: it already exists, or there is no data
 	Explanation []string        // the consequences, for the operator
 	// Restores is set if the masters will restore the newest backup.
@@ -60,7 +83,7 @@ func Adopt(a Adoptable, uid string) (Adoption, error) {
 	case a.Record != nil && !away && marker == nil && state == datadir.Sound:
 		return a.mark()
 	case a.Record != nil:
-		return Adoption{}, fmt.Errorf("%w: there is %s. If members of it are lost, use `rekindle etcd recover`", ErrNothingToAdopt, a.Record.Title())
+		return Adoption{}, fmt.Errorf("%w: there is %s. If members of it are lost, use `rekindle etcd recover`", ErrNothingToAdopt, Title(a.Record))
 	case away:
 		return a.fromBackup()
 	case state == datadir.Torn:
@@ -92,9 +115,9 @@ func (a Adoptable) fromBackup() (Adoption, error) {
 	generation := a.Newest.Generation
 	return Adoption{
 		Restores: true,
-		Record: &Lineage{
-			UID: a.UID, Generation: generation, State: Running, Token: tokenOf(a.UID, generation),
-			Holder: LastWriter{Instance: a.holder()}, Members: []Member{},
+		Record: &etcd.Lineage{
+			UID: a.UID, Generation: generation, State: etcd.Running, Token: etcd.ClusterToken(a.UID, generation),
+			Holder: etcd.LastWriter{Instance: a.holder()}, Members: []etcd.Member{},
 		},
 		Explanation: []string{
 			fmt.Sprintf("A record of generation %d without members is written. The first master without data restores backup %s", generation, a.Newest.ID),
@@ -106,7 +129,7 @@ func (a Adoptable) fromBackup() (Adoption, error) {
 
 func (a Adoptable) holder() string {
 	if a.Instance == "" {
-		return ByOperator
+		return etcd.ByOperator
 	}
 	return a.Instance
 }
@@ -135,7 +158,7 @@ func (a Adoptable) recreate(marker datadir.Marker) (Adoption, error) {
 
 // take builds the record for the local data, which belongs to the member self and lists the given members.
 func (a Adoptable) take(uid string, generation int, self string, members []peers.Member) (Adoption, error) {
-	record := &Lineage{UID: uid, Generation: generation, State: Running, Token: tokenOf(uid, generation), Holder: LastWriter{Instance: a.holder()}}
+	record := &etcd.Lineage{UID: uid, Generation: generation, State: etcd.Running, Token: etcd.ClusterToken(uid, generation), Holder: etcd.LastWriter{Instance: a.holder()}}
 	var missing []string
 	for _, m := range members {
 		entry, ask, err := a.entry(m, self)
@@ -146,21 +169,21 @@ func (a Adoptable) take(uid string, generation int, self string, members []peers
 		record.Members = append(record.Members, entry)
 	}
 	switch {
-	case record.named(self) == nil:
-		return Adoption{}, fmt.Errorf("the data does not list its own member %q among %s: start etcd on it once where it came from", self, names(record.Members))
+	case record.Named(self) == nil:
+		return Adoption{}, fmt.Errorf("the data does not list its own member %q among %s: start etcd on it once where it came from", self, etcd.Names(record.Members))
 	case len(missing) > 0:
 		return Adoption{}, fmt.Errorf("the data has %d members, %s: the record must list all of them. Say where the others are, with %s",
-			len(members), names(record.Members), strings.Join(missing, " "))
+			len(members), etcd.Names(record.Members), strings.Join(missing, " "))
 	}
-	slices.SortFunc(record.Members, func(x, y Member) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortFunc(record.Members, func(x, y etcd.Member) int { return strings.Compare(x.Name, y.Name) })
 	return Adoption{Record: record, Marker: a.marker(record, self), Explanation: a.explain(record, self)}, nil
 }
 
-func (a Adoptable) marker(record *Lineage, self string) *datadir.Marker {
+func (a Adoptable) marker(record *etcd.Lineage, self string) *datadir.Marker {
 	return &datadir.Marker{UID: record.UID, Generation: record.Generation, Member: self, Token: record.Token, Instance: a.Instance}
 }
 
-func (a Adoptable) explain(record *Lineage, self string) []string {
+func (a Adoptable) explain(record *etcd.Lineage, self string) []string {
 	says := []string{
 		fmt.Sprintf("The data here becomes generation %d of lineage %s, as member %s on this instance. Nothing in it is changed.",
 			record.Generation, record.UID, self),
@@ -168,7 +191,7 @@ func (a Adoptable) explain(record *Lineage, self string) []string {
 	if len(record.Members) > 1 {
 		says = append(says, "Every other master that has data of these members needs its marker: run adopt there, too, if its status says `unmarked`.")
 	}
-	at := record.named(self).PeerURL
+	at := record.Named(self).PeerURL
 	if u, err := url.Parse(at); err == nil && slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, u.Hostname()) {
 		says = append(says, fmt.Sprintf("Its peer URL %s is only reachable from this node. Before another master joins: etcdctl member update ID --peer-urls=%s",
 			at, a.Member.PeerURLOf(self)))
@@ -177,13 +200,13 @@ func (a Adoptable) explain(record *Lineage, self string) []string {
 }
 
 // entry returns the record entry for one of the data's members. ask lists the flags that the operator still has to pass for it.
-func (a Adoptable) entry(m peers.Member, self string) (entry Member, ask []string, err error) {
+func (a Adoptable) entry(m peers.Member, self string) (entry etcd.Member, ask []string, err error) {
 	if m.Name == "" || len(m.PeerURLs) == 0 {
 		// etcd 3.5.1 to 3.5.19 do not persist later updates to an added member (etcd#19557).
 		return entry, nil, fmt.Errorf("the data has no name of member %x. If that member has run, this etcd is older than 3.5.20: run 3.5.26 once on all "+
 			"members, and adopt then. If it has never started, remove it first, with etcdctl member remove %x", m.ID, m.ID)
 	}
-	entry = Member{Name: m.Name, PeerURL: m.PeerURLs[0], Learner: m.Learner}
+	entry = etcd.Member{Name: m.Name, PeerURL: m.PeerURLs[0], Learner: m.Learner}
 	at := a.Others[m.Name]
 	if m.Name == self {
 		at = Location{Instance: a.Instance, Address: a.Member.Address}
@@ -221,13 +244,13 @@ func addressIn(peerURL string) string {
 // mark returns the marker for data that the record already lists, because the cluster was adopted on another master.
 func (a Adoptable) mark() (Adoption, error) {
 	self := a.LocalData.Self
-	m := a.Record.named(self)
+	m := a.Record.Named(self)
 	if m == nil || m.Instance != a.Instance || m.Lost != "" {
 		return Adoption{}, fmt.Errorf("%w: there is %s, and it does not list the data's member %q on this instance, %s. "+
-			"If the data is not this cluster's, move %s away", ErrNothingToAdopt, a.Record.Title(), self, a.Instance, datadir.Data(a.Member.DataDir))
+			"If the data is not this cluster's, move %s away", ErrNothingToAdopt, Title(a.Record), self, a.Instance, datadir.Data(a.Member.DataDir))
 	}
 	for _, held := range a.LocalData.Members {
-		if find(a.Record.Members, func(r Member) bool { return slices.Contains(held.PeerURLs, r.PeerURL) }) == nil {
+		if !slices.ContainsFunc(a.Record.Members, func(r etcd.Member) bool { return slices.Contains(held.PeerURLs, r.PeerURL) }) {
 			return Adoption{}, fmt.Errorf("the data has a member %s at %s that the lineage does not list: this is another cluster's data, or it is old. "+
 				"Move %s away to let this node join empty", held.Name, strings.Join(held.PeerURLs, ","), datadir.Data(a.Member.DataDir))
 		}
@@ -236,19 +259,6 @@ func (a Adoptable) mark() (Adoption, error) {
 		fmt.Sprintf("The data here is marked as that of member %s, which the record lists on this instance. Nothing in it is changed.", self),
 	}}, nil
 }
-
-// Create writes the first record of a cluster, or returns store.ErrConflict if one exists. It first checks that the store refuses to
-// create an object twice.
-func (o *Operator) Create(ctx context.Context, record *Lineage) error {
-	k := o.reconciler(record.Holder.Instance)
-	if err := k.selfTest(ctx, o.Cluster); err != nil {
-		return err
-	}
-	return k.swap(ctx, o.Cluster, record, "")
-}
-
-// NewUID returns a random lineage UID.
-func NewUID() string { return nonce() }
 
 // ParseLocations reads NAME=INSTANCE or NAME=INSTANCE@ADDRESS.
 func ParseLocations(all []string) (map[string]Location, error) {

@@ -1,6 +1,7 @@
-package etcd
+package admin
 
 import (
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
@@ -29,41 +31,41 @@ func found(state datadir.State, marker *datadir.Marker, members ...peers.Member)
 	return LocalData{Found: datadir.Found{State: state, Marker: marker, Why: "page 3"}, Self: "node-a", Members: members}
 }
 
-func pictured(record *Lineage, generations ...int) StoreState {
+func pictured(record *etcd.Lineage, generations ...int) StoreState {
 	p := StoreState{Record: record}
 	for _, g := range generations {
 		p.Backups.Entries = append(p.Backups.Entries, backup.Entry{Cluster: "main", ID: "x", Generation: g, Revision: 5, Complete: true})
 	}
-	p.Newest = backup.Newest(p.Backups.Entries, AnyGeneration)
+	p.Newest = backup.Newest(p.Backups.Entries, etcd.AnyGeneration)
 	return p
 }
 
 var (
 	alone  = []peers.Member{held("node-a", "https://10.0.0.1:2380")}
 	triple = []peers.Member{held("node-c", "https://10.0.0.3:2380"), held("node-a", "https://10.0.0.1:2380"), held("node-b", "https://b.example:2380")}
-	own    = Member{Name: "node-a", Instance: "i-a", Address: "10.0.0.1", PeerURL: "https://10.0.0.1:2380", ClientURL: "https://node-a.main.etcd.internal.prod:2379"}
+	own    = etcd.Member{Name: "node-a", Instance: "i-a", Address: "10.0.0.1", PeerURL: "https://10.0.0.1:2380", ClientURL: "https://node-a.main.etcd.internal.prod:2379"}
 	marked = &datadir.Marker{UID: "u", Generation: 3, Member: "node-a", Token: "u-g3", Instance: "i-a"}
 )
 
 func TestAdopt(t *testing.T) {
-	lineage := func(uid string, generation int, holder string, members ...Member) *Lineage {
+	lineage := func(uid string, generation int, holder string, members ...etcd.Member) *etcd.Lineage {
 		if members == nil {
-			members = []Member{}
+			members = []etcd.Member{}
 		}
-		return &Lineage{UID: uid, Generation: generation, State: Running, Token: tokenOf(uid, generation), Holder: LastWriter{Instance: holder}, Members: members}
+		return &etcd.Lineage{UID: uid, Generation: generation, State: etcd.Running, Token: etcd.ClusterToken(uid, generation), Holder: etcd.LastWriter{Instance: holder}, Members: members}
 	}
 	mark := func(uid string, generation int) *datadir.Marker {
-		return &datadir.Marker{UID: uid, Generation: generation, Member: "node-a", Token: tokenOf(uid, generation), Instance: "i-a"}
+		return &datadir.Marker{UID: uid, Generation: generation, Member: "node-a", Token: etcd.ClusterToken(uid, generation), Instance: "i-a"}
 	}
-	b := Member{Name: "node-b", Instance: "i-b", Address: "10.0.0.2", PeerURL: "https://b.example:2380", ClientURL: "https://node-b.main.etcd.internal.prod:2379"}
-	c := Member{Name: "node-c", Instance: "i-c", Address: "10.0.0.3", PeerURL: "https://10.0.0.3:2380", ClientURL: "https://node-c.main.etcd.internal.prod:2379"}
+	b := etcd.Member{Name: "node-b", Instance: "i-b", Address: "10.0.0.2", PeerURL: "https://b.example:2380", ClientURL: "https://node-b.main.etcd.internal.prod:2379"}
+	c := etcd.Member{Name: "node-c", Instance: "i-c", Address: "10.0.0.3", PeerURL: "https://10.0.0.3:2380", ClientURL: "https://node-c.main.etcd.internal.prod:2379"}
 	others := map[string]Location{"node-b": {"i-b", "10.0.0.2"}, "node-c": {Instance: "i-c"}}
 	for name, tc := range map[string]struct {
 		known Adoptable
 		want  Adoption
 	}{
 		"backups, from anywhere": {Adoptable{StoreState: pictured(nil, 1, 3), UID: "u"},
-			Adoption{Restores: true, Record: lineage("u", 3, ByOperator)}},
+			Adoption{Restores: true, Record: lineage("u", 3, etcd.ByOperator)}},
 		"backups, on an empty master": {Adoptable{StoreState: pictured(nil, 3), UID: "u", Member: &masterA, Instance: "i-a", LocalData: found(datadir.Empty, nil)},
 			Adoption{Restores: true, Record: lineage("u", 3, "i-a")}},
 		"data from elsewhere": {Adoptable{StoreState: pictured(nil), Member: &masterA, Instance: "i-a", LocalData: found(datadir.Sound, nil, alone...)},
@@ -78,7 +80,7 @@ func TestAdopt(t *testing.T) {
 			LocalData: found(datadir.Busy, marked), View: &peers.View{Members: triple}, Others: others},
 			Adoption{Record: lineage("u", 3, "i-a", own, b, c)}},
 		"a volume whose record was lost": {Adoptable{StoreState: pictured(nil), Member: &masterA, Instance: "i-z", LocalData: found(datadir.Sound, marked, alone...)},
-			Adoption{Record: lineage("u", 3, "i-z", Member{Name: "node-a", Instance: "i-z", Address: own.Address, PeerURL: own.PeerURL, ClientURL: own.ClientURL}),
+			Adoption{Record: lineage("u", 3, "i-z", etcd.Member{Name: "node-a", Instance: "i-z", Address: own.Address, PeerURL: own.PeerURL, ClientURL: own.ClientURL}),
 				Marker: &datadir.Marker{UID: "u", Generation: 3, Member: "node-a", Token: "u-g3", Instance: "i-z"}}},
 		"the marker alone": {Adoptable{StoreState: pictured(lineage("u", 3, "i-b", own, b, c)), Member: &masterA, Instance: "i-a", LocalData: found(datadir.Sound, nil, triple...)},
 			Adoption{Marker: mark("u", 3)}},
@@ -98,10 +100,10 @@ func TestAdopt(t *testing.T) {
 		if got.Record == nil {
 			continue
 		}
-		raw, err := got.Record.encode()
+		raw, err := json.MarshalIndent(got.Record, "", "  ")
 		if err == nil {
 			raw = []byte(strings.Replace(string(raw), `"nonce": ""`, `"nonce": "n"`, 1))
-			_, err = ParseLineage(raw)
+			_, err = etcd.ParseLineage(raw)
 		}
 		if err != nil {
 			t.Errorf("%s: masters could not read the record: %v", name, err)
@@ -119,7 +121,7 @@ func TestAdoptRefuses(t *testing.T) {
 		known Adoptable
 		says  string
 	}{
-		"unknown":                  {Adoptable{StoreState: StoreState{Unknown: errDown}}, "503"},
+		"unknown":                  {Adoptable{StoreState: StoreState{Unknown: errors.New("503")}}, "503"},
 		"a record":                 {Adoptable{StoreState: pictured(cluster(1, "a"), 1)}, "recover"},
 		"a record, and its data":   {here(pictured(cluster(3, "node-a")), found(datadir.Sound, marked, alone...)), "nothing to adopt"},
 		"a record without it":      {here(pictured(cluster(1, "b")), found(datadir.Sound, nil, alone...)), `does not list the data's member "node-a" on this instance, i-a`},
@@ -192,7 +194,7 @@ func TestOperatorWrites(t *testing.T) {
 	if err != nil || seen.Record == nil || seen.Record.Generation != 1 || seen.Newest != nil {
 		t.Fatalf("%+v, error %v", seen, err)
 	}
-	next, _, err := MarkLost(seen.Record, nil, true)
+	next, _, err := etcd.MarkLost(seen.Record, nil, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,13 +205,13 @@ func TestOperatorWrites(t *testing.T) {
 		t.Fatalf("a swap against an older version: %v", err)
 	}
 	again, err := o.Inspect(t.Context())
-	if err != nil || again.Record.Members[1].Lost != ByOperator || again.Record.Holder.Instance != "i-a" || again.Record.Holder.Nonce == "n" {
+	if err != nil || again.Record.Members[1].Lost != etcd.ByOperator || again.Record.Holder.Instance != "i-a" || again.Record.Holder.Nonce == "n" {
 		t.Fatalf("%+v, error %v", again.Record, err)
 	}
-	if err := o.Fence(first)(t.Context()); err != nil {
+	if err := etcd.Fence(o.Store, o.Cluster, first)(t.Context()); err != nil {
 		t.Errorf("the same generation is fenced: %v", err)
 	}
-	if err := o.Fence(cluster(2, "a"))(t.Context()); err == nil {
+	if err := etcd.Fence(o.Store, o.Cluster, cluster(2, "a"))(t.Context()); err == nil {
 		t.Error("another generation is not fenced")
 	}
 }

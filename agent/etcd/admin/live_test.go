@@ -1,4 +1,4 @@
-package etcd
+package admin
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/delta"
@@ -49,7 +50,7 @@ func TestOperatorOfALivingCluster(t *testing.T) {
 		}
 	}
 	o := &Operator{Store: store.NewDir(t.TempDir()), Cluster: "main", Logger: slog.New(slog.DiscardHandler)}
-	record := &Lineage{UID: "u", Generation: 1, State: Running, Token: "u-g1", Holder: LastWriter{Instance: "i-a"}, Members: []Member{
+	record := &etcd.Lineage{UID: "u", Generation: 1, State: etcd.Running, Token: "u-g1", Holder: etcd.LastWriter{Instance: "i-a"}, Members: []etcd.Member{
 		{Name: member.Name, Instance: "i-a", Address: member.Address, PeerURL: member.PeerURL, ClientURL: member.ClientURL},
 		{Name: "never", Instance: "i-b", PeerURL: "https://never:2380", Learner: true},
 	}}
@@ -60,7 +61,7 @@ func TestOperatorOfALivingCluster(t *testing.T) {
 	}
 	taker, err := backup.NewTaker(backup.Options{
 		Etcd: client, Blobs: o.Store, Records: o.Store, Cluster: "main", UID: "u", Generation: 1, Member: member.Name,
-		SpoolDir: t.TempDir(), Reserve: 1, Fence: o.Fence(record),
+		SpoolDir: t.TempDir(), Reserve: 1, Fence: etcd.Fence(o.Store, o.Cluster, record),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +74,7 @@ func TestOperatorOfALivingCluster(t *testing.T) {
 	t.Run("hold", func(t *testing.T) { holds(t, member) })
 }
 
-func asks(t *testing.T, cluster *etcdtest.Cluster, record *Lineage) {
+func asks(t *testing.T, cluster *etcdtest.Cluster, record *etcd.Lineage) {
 	member := cluster.Members[0]
 	client, err := peers.Dial(t.Context(), peers.Options{Endpoints: record.Endpoints(), TLS: cluster.TLS})
 	if err != nil {
@@ -91,10 +92,10 @@ func asks(t *testing.T, cluster *etcdtest.Cluster, record *Lineage) {
 	want := []MemberState{
 		{Name: member.Name, Instance: "i-a", EC2: "running", Address: member.Address, PeerURL: member.PeerURL, Role: "voter", Listed: true, InEtcd: &yes,
 			EtcdRole: "voter", Leader: true, Health: "ok", Version: "3.6.16", Revision: 6, Alarms: []string{"NOSPACE"}},
-		{Name: "never", Instance: "i-b", EC2: NotFound, PeerURL: "https://never:2380", Role: "learner", Listed: true, InEtcd: &no, Health: "refused"},
+		{Name: "never", Instance: "i-b", EC2: etcd.NotFound, PeerURL: "https://never:2380", Role: "learner", Listed: true, InEtcd: &no, Health: "refused"},
 		{Name: "ff", PeerURL: "https://byhand:2380", Role: "learner", InEtcd: &yes, EtcdRole: "learner"},
 	}
-	got := MemberStates(record, &asked, map[string]string{"i-a": "running", "i-b": NotFound})
+	got := MemberStates(record, &asked, map[string]string{"i-a": "running", "i-b": etcd.NotFound})
 	for i := range got {
 		if i == 0 && (got[i].DBSize == 0 || got[i].InUse == 0) {
 			t.Errorf("no size: %+v", got[i])
@@ -111,10 +112,10 @@ func asks(t *testing.T, cluster *etcdtest.Cluster, record *Lineage) {
 
 // Without a quorum, Waits distinguishes the members that respond from those that do not.
 func TestWaits(t *testing.T) {
-	record := with(cluster(1, "a", "b", "c"), func(r *Lineage) {
-		r.Members[1].Lost, r.Members[2].Position = "disk", at(3, 4)
-		r.Change = &Change{Kind: Add, Member: "d", Instance: "i-d"}
-	})
+	record := cluster(1, "a", "b", "c")
+	record.Members[1].Lost, record.Members[2].Position = "disk", &datadir.Position{Term: 3, Index: 4}
+	record.Change = &etcd.Change{Kind: etcd.Add, Member: "d", Instance: "i-d"}
+	errDown := errors.New("503")
 	asked := &LiveStatus{Health: map[string]peers.Health{"a": {}}, Silent: map[string]error{"b": errDown, "c": errDown}}
 	text := strings.Join(Waits(record, asked), "\n")
 	for _, want := range []string{"i-d, which is about to add d", "to replace b, which is lost (disk)", "c stands at term 3, index 4",
@@ -123,7 +124,9 @@ func TestWaits(t *testing.T) {
 			t.Errorf("%q is not in %q", want, text)
 		}
 	}
-	if text := strings.Join(Waits(rescuing("b", survivors("a", "b")), nil), "\n"); !strings.Contains(text, "i-b, which is rescuing the cluster") {
+	rescuing := cluster(2, "b")
+	rescuing.State, rescuing.Holder.Instance = etcd.Rescuing, "i-b"
+	if text := strings.Join(Waits(rescuing, nil), "\n"); !strings.Contains(text, "i-b, which is rescuing the cluster") {
 		t.Error(text)
 	}
 	for in, want := range map[string]string{

@@ -1,4 +1,4 @@
-package etcd
+package admin
 
 import (
 	"context"
@@ -7,9 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
-
-	"rekindle/agent/aws"
+	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
 )
@@ -70,19 +68,8 @@ func QueryMembers(ctx context.Context, client *peers.Client) LiveStatus {
 	return a
 }
 
-// Endpoints returns the endpoints of the members that have a client URL and an address.
-func (l *Lineage) Endpoints() []peers.Endpoint {
-	var all []peers.Endpoint
-	for _, m := range l.Members {
-		if m.ClientURL != "" && m.Address != "" {
-			all = append(all, m.Endpoint())
-		}
-	}
-	return all
-}
-
 // MemberStates merges the record with etcd's responses and the EC2 states by instance. Both asked and states may be nil.
-func MemberStates(record *Lineage, asked *LiveStatus, states map[string]string) []MemberState {
+func MemberStates(record *etcd.Lineage, asked *LiveStatus, states map[string]string) []MemberState {
 	var all []MemberState
 	for _, m := range record.Everyone() {
 		s := MemberState{
@@ -150,12 +137,12 @@ func role(learner bool) string {
 }
 
 // Waits returns what a cluster is waiting for, based on its record and its members' responses. It is empty in the steady state.
-func Waits(record *Lineage, asked *LiveStatus) []string {
+func Waits(record *etcd.Lineage, asked *LiveStatus) []string {
 	var all []string
 	switch {
-	case record.State == Running && len(record.Members) == 0:
+	case record.State == etcd.Running && len(record.Members) == 0:
 		all = append(all, "a master without data, to restore the newest backup")
-	case record.State != Running:
+	case record.State != etcd.Running:
 		all = append(all, fmt.Sprintf("%s, which is %s the cluster", record.Holder.Instance, record.State))
 	}
 	if c := record.Change; c != nil {
@@ -202,54 +189,4 @@ func Brief(text string) string {
 		text = text[strings.LastIndex(text, ": ")+1:]
 	}
 	return strings.TrimPrefix(strings.TrimSpace(text), "etcdserver: ")
-}
-
-// NotFound is the state that States returns for an instance that EC2 does not find.
-const NotFound = "not found"
-
-// States returns the EC2 states of instances, by ID. A caller in another account or region gets NotFound for all of them, which proves
-// nothing.
-func (w *InstanceStates) States(ctx context.Context, ids []string) (map[string]string, error) {
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, "i-") })
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	states := map[string]string{}
-	for batch := range slices.Chunk(ids, 200) { // the limit on values in one filter
-		found, unknown, err := aws.Instances(ctx, w.Describe, batch)
-		if err == nil && len(unknown) > 0 {
-			err = fmt.Errorf("ec2:DescribeInstances: no answer about %s: their zone may be disrupted", strings.Join(unknown, ", "))
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, id := range batch {
-			states[id] = NotFound
-			if i, there := found[id]; there {
-				states[id] = string(i.State.Name)
-			}
-		}
-	}
-	return states, nil
-}
-
-// Instances returns the IDs of all instances in the record.
-func (l *Lineage) Instances() []string {
-	ids := []string{l.Holder.Instance}
-	for _, m := range slices.Concat(l.Members, l.Former) {
-		ids = append(ids, m.Instance)
-	}
-	if l.Change != nil {
-		ids = append(ids, l.Change.Instance)
-	}
-	return ids
-}
-
-// GoneIn returns which instances are permanently gone. A master only trusts NotFound if EC2 finds its own instance. Here it always counts
-// as gone, because the operator is asked to confirm.
-func GoneIn(states map[string]string) map[string]bool {
-	gone := map[string]bool{}
-	for id, state := range states {
-		gone[id] = state == string(types.InstanceStateNameTerminated) || state == NotFound
-	}
-	return gone
 }

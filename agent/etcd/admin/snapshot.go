@@ -1,4 +1,4 @@
-package etcd
+package admin
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/etcd/delta"
 	"rekindle/agent/etcd/restore"
 	"rekindle/agent/fsync"
 )
@@ -63,18 +62,4 @@ func Save(ctx context.Context, from backup.Source, path string, progress func(do
 		err = fsync.Path(filepath.Dir(path))
 	}
 	return Saved{Path: path, Size: size, SHA256: sum, Version: status.Version, Revision: status.Header.Revision}, err
-}
-
-// Fence returns a check that a backup taken under record is still valid: the lineage must be running, in the same generation.
-func (o *Operator) Fence(record *Lineage) func(context.Context) error {
-	return func(ctx context.Context) error {
-		now, _, err := o.reconciler("").read(ctx, o.Cluster)
-		if err != nil {
-			return fmt.Errorf("lineage: %w", err)
-		}
-		if now.UID != record.UID || now.Generation != record.Generation || now.State != Running {
-			return delta.ErrFenced
-		}
-		return nil
-	}
 }

@@ -1,4 +1,4 @@
-package etcd
+package admin
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 
@@ -92,27 +91,6 @@ func (o *Operator) checkDelta(ctx context.Context, m backup.Manifest, entry back
 	return nil
 }
 
-// TrialRestore restores a backup into an empty directory and inspects the result, as the agent does before starting etcd. It returns
-// restore.ErrCorrupt if etcd would not start from it or data is missing.
-func TrialRestore(ctx context.Context, blobs store.Blobs, dir string, offline datadir.Options, o restore.Options) (restore.Result, error) {
-	o.Dir, o.Part, o.Bump = datadir.Data(dir), datadir.Part(dir), restore.Bump
-	o.Name, o.PeerURL, o.Token = "trial", "http://127.0.0.1:1", "trial"
-	result, err := restore.Restore(ctx, blobs, o)
-	if err != nil {
-		return result, err
-	}
-	found, err := datadir.Inspect(ctx, dir, offline)
-	switch {
-	case err != nil:
-	case found.State != datadir.Sound:
-		err = fmt.Errorf("%w: what was restored is %s: %s", restore.ErrCorrupt, found.State, found.Why)
-	case result.Reached < o.Backup.Reaches():
-		err = fmt.Errorf("%w: the restore reached revision %d, but the listing shows %d: %s", restore.ErrCorrupt, result.Reached, o.Backup.Reaches(),
-			strings.Join(result.Warnings, "; "))
-	}
-	return result, err
-}
-
 // Rehearse runs a trial restore in a temporary directory under scratch.
 func (o *Operator) Rehearse(ctx context.Context, entry backup.Entry, scratch string, offline datadir.Options, c *Checked, progress func(done, total int64)) (err error) {
 	dir, err := os.MkdirTemp(scratch, "rekindle-verify-")
@@ -120,7 +98,7 @@ func (o *Operator) Rehearse(ctx context.Context, entry backup.Entry, scratch str
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	result, err := TrialRestore(ctx, o.Store, dir, offline, restore.Options{Backup: entry, Log: o.Logger, Progress: progress})
+	result, err := restore.Trial(ctx, o.Store, dir, offline, restore.Options{Backup: entry, Log: o.Logger, Progress: progress})
 	c.Restored, c.Warnings = result.Reached, result.Warnings
 	if errors.Is(err, restore.ErrCorrupt) {
 		c.Damaged = append(c.Damaged, err.Error())
@@ -155,51 +133,4 @@ func (c *counting) Read(p []byte) (int, error) {
 	n, err := c.ReadCloser.Read(p)
 	c.to.onProgress(c.to.read.Add(int64(n)), c.to.total)
 	return n, err
-}
-
-// DataRoot is the parent of the members' directories.
-const DataRoot = "/var/lib/etcd"
-
-// CheckTarget rejects a directory that a manual restore must not touch: one that is not empty, or that the agent manages. roots are the
-// host paths that hold the members' directories.
-func CheckTarget(dir string, roots ...string) error {
-	whole, err := resolve(dir)
-	if err != nil {
-		return err
-	}
-	for _, root := range roots {
-		kept, err := resolve(root)
-		if err != nil {
-			return err
-		}
-		if inside, err := filepath.Rel(kept, whole); err == nil && inside != ".." && !strings.HasPrefix(inside, "../") {
-			return fmt.Errorf("%s is below %s, which the agent manages: restore to another directory; "+
-				"masters restore by themselves, see `rekindle etcd recover`", dir, root)
-		}
-	}
-	entries, err := os.ReadDir(whole)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if len(entries) > 0 {
-		return fmt.Errorf("%s exists and is not empty: give a directory that does not exist yet", dir)
-	}
-	return nil
-}
-
-// resolve returns the absolute path with symbolic links resolved, even if its last elements do not exist.
-func resolve(path string) (string, error) {
-	whole, err := filepath.Abs(path)
-	if err != nil {
-		return "", err
-	}
-	followed, err := filepath.EvalSymlinks(whole)
-	if !errors.Is(err, os.ErrNotExist) {
-		return followed, err
-	}
-	above, err := resolve(filepath.Dir(whole))
-	return filepath.Join(above, filepath.Base(whole)), err
 }

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/restore"
@@ -198,7 +197,7 @@ func (c *Maintainer) drill(ctx context.Context, entry backup.Entry) (revision in
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, c.clearScratch()) }()
-	result, err := etcd.TrialRestore(ctx, c.Store, scratch, datadir.Options{}, restore.Options{
+	result, err := restore.Trial(ctx, c.Store, scratch, datadir.Options{}, restore.Options{
 		Backup: entry, MaxEtcd: c.Member.Version, Parallel: drillParallel, Log: c.Logger,
 	})
 	return result.Reached, err

@@ -169,7 +169,6 @@ func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd) er
 	if err != nil {
 		return err
 	}
-	operator := &etcd.Operator{Store: n.Records, Cluster: member.Name, Logger: m.Logger}
 	for _, own := range record.Members {
 		if own.Instance != n.Facts.Instance.ID || own.ClientURL == "" {
 			continue
@@ -187,7 +186,7 @@ func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd) er
 		}
 		taker, err := backup.NewTaker(backup.Options{
 			Etcd: local, Blobs: n.Records, Records: n.Records, Cluster: member.Name, UID: record.UID, Generation: record.Generation,
-			Member: own.Name, SpoolDir: spool, Fence: operator.Fence(record), Log: m.Logger,
+			Member: own.Name, SpoolDir: spool, Fence: etcd.Fence(n.Records, member.Name, record), Log: m.Logger,
 		})
 		if err != nil {
 			return err

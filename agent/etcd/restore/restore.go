@@ -5,10 +5,13 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/store"
 )
 
@@ -71,4 +74,25 @@ func Restore(ctx context.Context, blobs store.Blobs, o Options) (Result, error) 
 // whose checksum it verifies. It ignores o.Backup, leaves the file unchanged unless o.Move is set, and rejects a database that is in use.
 func FromFile(ctx context.Context, db string, o Options) (Result, error) {
 	return newBuild(o).fromFile(ctx, db)
+}
+
+// Trial restores a backup into an empty directory and inspects the result, as the agent does before starting etcd. It returns
+// ErrCorrupt if etcd would not start from it or data is missing.
+func Trial(ctx context.Context, blobs store.Blobs, dir string, offline datadir.Options, o Options) (Result, error) {
+	o.Dir, o.Part, o.Bump = datadir.Data(dir), datadir.Part(dir), Bump
+	o.Name, o.PeerURL, o.Token = "trial", "http://127.0.0.1:1", "trial"
+	result, err := Restore(ctx, blobs, o)
+	if err != nil {
+		return result, err
+	}
+	found, err := datadir.Inspect(ctx, dir, offline)
+	switch {
+	case err != nil:
+	case found.State != datadir.Sound:
+		err = fmt.Errorf("%w: what was restored is %s: %s", ErrCorrupt, found.State, found.Why)
+	case result.Reached < o.Backup.Reaches():
+		err = fmt.Errorf("%w: the restore reached revision %d, but the listing shows %d: %s", ErrCorrupt, result.Reached, o.Backup.Reaches(),
+			strings.Join(result.Warnings, "; "))
+	}
+	return result, err
 }

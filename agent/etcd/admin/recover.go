@@ -1,0 +1,82 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rekindle/agent/etcd"
+)
+
+const risen = "Revisions rise by a billion, so that watches break and clients relist."
+
+// Cost describes the outcome and the data that it loses. reach describes the newest backup, and is nil if there is none.
+func Cost(o etcd.Outlook, now time.Time, reach *Reach) []string {
+	switch o.Prospect {
+	case etcd.GoesOn:
+		return []string{
+			"The remaining members are a majority: as soon as they run, the cluster serves again with everything that it acknowledged.",
+			"The members marked as lost are removed from etcd, and masters without data join in their place.",
+		}
+	case etcd.Rescued:
+		lines := []string{
+			"The remaining members are not a majority. Each stops its etcd and reports its log position; the most advanced makes a new",
+			"generation from its own data, and the others rejoin. Lost: acknowledged writes that no remaining member received.",
+		}
+		if reach != nil {
+			lines = append(lines, fmt.Sprintf("If backup %s reaches farther than that data (revision %d, %s), it is restored instead.",
+				reach.Backup, reach.Revision, Age(now, reach.Until)))
+		}
+		return append(lines, risen)
+	case etcd.Restored:
+		if reach == nil {
+			return nil
+		}
+		return []string{
+			fmt.Sprintf("No member with data is left. The first master without data restores backup %s with %s,", reach.Backup, Count(reach.Deltas, "delta")),
+			fmt.Sprintf("up to revision %d. Lost: everything after that; the last of it was stored at %s, %s.",
+				reach.Revision, reach.Until.UTC().Format(time.RFC3339), Age(now, reach.Until)),
+			risen,
+		}
+	case etcd.Begun:
+		return []string{"The cluster had never served. A master without data creates it again: it begins empty."}
+	}
+	return []string{"The cluster could not recover from that state: the masters would wait, or stop."}
+}
+
+// Objection is a reason not to mark members as lost.
+type Objection struct{ Why, Remedy string }
+
+// Objections returns the reasons not to write a record with members marked as lost. states holds the EC2 states by instance, and answers
+// means that a quorum responded.
+func Objections(next *etcd.Lineage, marked []string, states map[string]string, answers bool, outlook etcd.Outlook) []Objection {
+	var all []Objection
+	if answers {
+		all = append(all, Objection{"a quorum of etcd answers: the cluster is running, and replaces a member by itself once its instance is terminated",
+			"terminate the instance: the next master takes its place"})
+	}
+	var alive, ids []string
+	for _, m := range next.Everyone() {
+		state := states[m.Instance]
+		if slices.Contains(marked, m.Name) && slices.Contains([]string{"pending", "running", "stopping", "shutting-down"}, state) {
+			alive, ids = append(alive, m.Instance+" is "+state), append(ids, m.Instance)
+		}
+	}
+	if len(alive) > 0 {
+		all = append(all, Objection{
+			fmt.Sprintf("EC2 says that %s: an etcd that still runs there unnoticed could continue as a second cluster", strings.Join(alive, ", ")),
+			"terminate, or at least stop: aws ec2 terminate-instances --instance-ids " + strings.Join(ids, " "),
+		})
+	}
+	if outlook.Prospect == etcd.Stuck {
+		why, remedy := "no master could recover the cluster", "bring a member's volume back"
+		for _, s := range outlook.Steps {
+			if s.Action.Verdict == etcd.Stop {
+				why, remedy = why+": "+s.Action.Why, s.Action.Hint
+			}
+		}
+		all = append(all, Objection{why, remedy})
+	}
+	return all
+}

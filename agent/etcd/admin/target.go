@@ -1,0 +1,56 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// DataRoot is the parent of the members' directories.
+const DataRoot = "/var/lib/etcd"
+
+// CheckTarget rejects a directory that a manual restore must not touch: one that is not empty, or that the agent manages. roots are the
+// host paths that hold the members' directories.
+func CheckTarget(dir string, roots ...string) error {
+	whole, err := resolve(dir)
+	if err != nil {
+		return err
+	}
+	for _, root := range roots {
+		kept, err := resolve(root)
+		if err != nil {
+			return err
+		}
+		if inside, err := filepath.Rel(kept, whole); err == nil && inside != ".." && !strings.HasPrefix(inside, "../") {
+			return fmt.Errorf("%s is below %s, which the agent manages: restore to another directory; "+
+				"masters restore by themselves, see `rekindle etcd recover`", dir, root)
+		}
+	}
+	entries, err := os.ReadDir(whole)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if len(entries) > 0 {
+		return fmt.Errorf("%s exists and is not empty: give a directory that does not exist yet", dir)
+	}
+	return nil
+}
+
+// resolve returns the absolute path with symbolic links resolved, even if its last elements do not exist.
+func resolve(path string) (string, error) {
+	whole, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	followed, err := filepath.EvalSymlinks(whole)
+	if !errors.Is(err, os.ErrNotExist) {
+		return followed, err
+	}
+	above, err := resolve(filepath.Dir(whole))
+	return filepath.Join(above, filepath.Base(whole)), err
+}
