@@ -2,18 +2,12 @@ package etcd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
-	"strings"
-	"time"
 
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
 	"rekindle/agent/store"
 )
 
@@ -94,22 +88,17 @@ func (k *Reconciler) promote(ctx context.Context, member plan.Etcd, record *Line
 	if change.Instance != k.Instance || change.Kind != Promote || change.Member != mine.Name {
 		return again("%s is about to %s %s", change.Instance, change.Kind, change.Member)
 	}
-	cluster, err := k.dial(ctx, member, record)
+	c, err := k.dialChanger(ctx, member, Facts{Record: record}, was)
 	if err != nil {
-		return again("no member to query: %v", err)
+		return err
 	}
-	defer cluster.Close()
-	view, err := cluster.View(ctx)
-	if err != nil {
-		return again("no quorum answers: %v", err)
-	}
-	c := &changer{Reconciler: k, member: member, facts: Facts{Record: record}, was: was, cluster: cluster, view: view}
+	defer c.cluster.Close()
 	there := c.inView(mine)
 	if there == nil {
 		return again("%s is no longer a member", mine.Name)
 	}
 	if there.Learner {
-		switch err := cluster.Promote(ctx, there.ID); {
+		switch err := c.cluster.Promote(ctx, there.ID); {
 		case errors.Is(err, peers.ErrNotReady):
 			return again("%s has not caught up with the leader", mine.Name)
 		case err != nil && !errors.Is(err, peers.ErrNotLearner):
@@ -120,78 +109,4 @@ func (k *Reconciler) promote(ctx context.Context, member plan.Etcd, record *Line
 		own := r.Named(mine.Name)
 		own.Learner, own.ID = false, strconv.FormatUint(there.ID, 16)
 	})
-}
-
-// Healthy probes the member's health endpoint once.
-func Healthy(ctx context.Context, member plan.Etcd) error {
-	url, err := healthURL(member)
-	if err != nil {
-		return err
-	}
-	return probe(ctx, url)
-}
-
-// HasLeader reports whether the member has a leader. An unresponsive member may be starting, so it is assumed to have one.
-func HasLeader(ctx context.Context, member plan.Etcd) bool {
-	err := Healthy(ctx, member)
-	return err == nil || !strings.Contains(err.Error(), "NO LEADER")
-}
-
-// waitHealthy polls the metrics listener, which needs no client certificate (etcd's --listen-metrics-urls).
-func (k *Reconciler) waitHealthy(ctx context.Context, member plan.Etcd) error {
-	if k.WaitHealthy != nil {
-		return k.WaitHealthy(ctx, member)
-	}
-	url, err := healthURL(member)
-	if err != nil {
-		return err
-	}
-	wait := progress.WaitingOn(ctx, "etcd "+member.Name+": health", url)
-	defer wait.Done()
-	for {
-		last := probe(ctx, url)
-		if last == nil {
-			return nil
-		}
-		wait.Update(last.Error())
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return reasons.Fail(reasons.EtcdBlocked, "read etcd's log: journalctl -u "+member.Unit+", or crictl logs",
-				fmt.Errorf("etcd %s does not answer: %w: %w", member.Name, last, context.Cause(ctx)))
-		}
-	}
-}
-
-// probeClient sends the health probes. They are node-local, so it uses no proxy.
-var probeClient = http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{Proxy: nil, DisableKeepAlives: true}}
-
-func probe(ctx context.Context, url string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
-	}
-	response, err := probeClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	var health struct{ Health, Reason string }
-	if err := json.NewDecoder(response.Body).Decode(&health); err != nil {
-		return fmt.Errorf("%s: %w", url, err)
-	}
-	if health.Health != "true" {
-		return fmt.Errorf("%s: unhealthy: %s", url, health.Reason)
-	}
-	return nil
-}
-
-func healthURL(member plan.Etcd) (string, error) {
-	listen, _ := member.Base["listen-metrics-urls"].(string)
-	first, _, _ := strings.Cut(listen, ",")
-	if first == "" {
-		return "", fmt.Errorf("etcd %s: no listen-metrics-urls in the plan, so its health cannot be checked", member.Name)
-	}
-	// A full database still serves. Maintenance needs the restart lock to free space, and only gets it after this wait has ended.
-	return strings.TrimSuffix(first, "/") + "/health?exclude=NOSPACE", nil
 }

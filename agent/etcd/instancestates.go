@@ -36,10 +36,7 @@ type InstanceStates struct {
 
 // Query returns which instances are permanently gone and which are stopped. It omits instances whose state is unknown.
 func (w *InstanceStates) Query(ctx context.Context, ids []string) (Instances, error) {
-	ids = append(slices.Clone(ids), w.Self)
-	slices.Sort(ids)
-	// Manually added members have no EC2 instance ID.
-	ids = slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return !strings.HasPrefix(id, "i-") })
+	ids = instanceIDs(append(slices.Clone(ids), w.Self))
 	found, unknown, err := aws.Instances(ctx, w.Describe, ids)
 	if err != nil {
 		return Instances{}, err
@@ -64,6 +61,12 @@ func (w *InstanceStates) Query(ctx context.Context, ids []string) (Instances, er
 		}
 	}
 	return states, nil
+}
+
+// instanceIDs returns the EC2 instance IDs among ids, sorted and without duplicates. Manually added members have no such ID.
+func instanceIDs(ids []string) []string {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	return slices.DeleteFunc(ids, func(id string) bool { return !strings.HasPrefix(id, "i-") })
 }
 
 // recordMissing records that EC2 does not find an instance, and reports whether it has been missing long enough to count as gone. The
@@ -107,11 +110,8 @@ const NotFound = "not found"
 // States returns the EC2 states of instances, by ID. A caller in another account or region gets NotFound for all of them, which proves
 // nothing.
 func (w *InstanceStates) States(ctx context.Context, ids []string) (map[string]string, error) {
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, "i-") })
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
 	states := map[string]string{}
-	for batch := range slices.Chunk(ids, 200) { // the limit on values in one filter
+	for batch := range slices.Chunk(instanceIDs(ids), 200) { // the limit on values in one filter
 		found, unknown, err := aws.Instances(ctx, w.Describe, batch)
 		if err == nil && len(unknown) > 0 {
 			err = fmt.Errorf("ec2:DescribeInstances: no answer about %s: their zone may be disrupted", strings.Join(unknown, ", "))

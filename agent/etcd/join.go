@@ -16,16 +16,11 @@ import (
 // then adds this node as a learner. It returns the learner's configuration.
 func (k *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) ([]byte, error) {
 	record := facts.Record
-	cluster, err := k.dial(ctx, member, record)
+	c, err := k.dialChanger(ctx, member, facts, was)
 	if err != nil {
-		return nil, again("no member to query: %v", err)
+		return nil, err
 	}
-	defer cluster.Close()
-	view, err := cluster.View(ctx)
-	if err != nil {
-		return nil, again("no quorum answers: %v", err)
-	}
-	c := &changer{Reconciler: k, member: member, facts: facts, was: was, cluster: cluster, view: view}
+	defer c.cluster.Close()
 	if missing := c.unlisted(); len(missing) > 0 {
 		return nil, c.list(ctx, missing)
 	}
@@ -67,6 +62,20 @@ type changer struct {
 	was     store.Version
 	cluster peers.Cluster
 	view    peers.View
+}
+
+// dialChanger connects to the other members and reads etcd's member list. The caller closes the changer's cluster.
+func (k *Reconciler) dialChanger(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) (*changer, error) {
+	cluster, err := k.dial(ctx, member, facts.Record)
+	if err != nil {
+		return nil, again("no member to query: %v", err)
+	}
+	view, err := cluster.View(ctx)
+	if err != nil {
+		_ = cluster.Close()
+		return nil, again("no quorum answers: %v", err)
+	}
+	return &changer{Reconciler: k, member: member, facts: facts, was: was, cluster: cluster, view: view}, nil
 }
 
 // begin records a change before it is made.

@@ -22,55 +22,6 @@ const (
 	volumesWithin = 5 * time.Minute
 )
 
-// Memory is the state that an agent's reconcilers keep between passes. It outlives a boot attempt.
-type Memory struct {
-	mu   sync.Mutex
-	seen map[string]*clusterMemory // by cluster
-	// missing are the instances that EC2 does not find.
-	missing map[string]absence
-	isAlive func(instance string) bool
-}
-
-// SetLivenessCheck sets a second source of liveness, such as gossip. An instance that it sees is not gone just because EC2 cannot find it.
-func (m *Memory) SetLivenessCheck(hears func(instance string) bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.isAlive = hears
-}
-
-// memory returns the shared Memory if there is one, or else the reconciler's own.
-func (k *Reconciler) memory() *Memory {
-	if k.Memory != nil {
-		return k.Memory
-	}
-	return &k.own
-}
-
-type clusterMemory struct {
-	version    store.Version
-	since      time.Time               // when the record was first seen at that version
-	leaderless time.Time               // when the leader was lost; zero: there is a leader
-	gone       map[[2]string]time.Time // when a member was first known to be gone, by name and instance
-	halts      int                     // how often a guard stopped etcd
-	halted     string                  // the reason for the last halt
-	taken      int                     // how often the reconciler set the data aside or rebuilt it
-}
-
-// of calls look with a cluster's state while holding the lock.
-func (m *Memory) of(cluster string, look func(*clusterMemory)) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.seen == nil {
-		m.seen = map[string]*clusterMemory{}
-	}
-	w := m.seen[cluster]
-	if w == nil {
-		w = new(clusterMemory)
-		m.seen[cluster] = w
-	}
-	look(w)
-}
-
 // observe gathers the facts that every decision needs. It only fails on local errors; a store error goes into Facts.RecordUnknown.
 func (k *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, store.Version, error) {
 	facts := Facts{Self: k.Instance}
@@ -157,19 +108,4 @@ func (k *Reconciler) instances(ctx context.Context, cluster string, record *Line
 		states.Recent[m.Instance] = states.Gone[m.Instance] && k.goneFor(cluster, m) < volumesWithin
 	}
 	return &states
-}
-
-// goneFor returns how long this node has known that a member is gone. The first call starts the timer.
-func (k *Reconciler) goneFor(cluster string, m Member) (d time.Duration) {
-	k.memory().of(cluster, func(w *clusterMemory) {
-		if w.gone == nil {
-			w.gone = map[[2]string]time.Time{}
-		}
-		at := [2]string{m.Name, m.Instance}
-		if w.gone[at].IsZero() {
-			w.gone[at] = time.Now()
-		}
-		d = time.Since(w.gone[at])
-	})
-	return d
 }

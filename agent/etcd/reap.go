@@ -37,17 +37,6 @@ func (k *Reconciler) Reap(ctx context.Context, member plan.Etcd, cluster peers.C
 	return did, err
 }
 
-// stuck reports whether the record's membership change has made no progress for stuckAfter. record may be nil.
-func (k *Reconciler) stuck(cluster string, record *Lineage, version store.Version) (stuck bool) {
-	k.memory().of(cluster, func(w *clusterMemory) {
-		if w.version != version {
-			w.version, w.since = version, time.Now()
-		}
-		stuck = record != nil && record.Change != nil && time.Since(w.since) >= stuckAfter
-	})
-	return stuck
-}
-
 func (c *changer) reap(ctx context.Context) (string, error) {
 	record := c.facts.Record
 	if missing := c.unlisted(); len(missing) > 0 {

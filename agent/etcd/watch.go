@@ -126,23 +126,6 @@ func (k *Reconciler) stop(ctx context.Context, member plan.Etcd, why string) err
 	return err
 }
 
-// noteDataMove records that the member's data is about to be moved.
-func (k *Reconciler) noteDataMove(member plan.Etcd) {
-	k.memory().of(member.Name, func(w *clusterMemory) { w.taken++ })
-}
-
-// dataMoves returns how often noteDataMove was called.
-func (k *Reconciler) dataMoves(member plan.Etcd) (times int) {
-	k.memory().of(member.Name, func(w *clusterMemory) { times = w.taken })
-	return times
-}
-
-// halted returns how often a guard has stopped the member, and the most recent reason.
-func (k *Reconciler) halted(member plan.Etcd) (times int, why string) {
-	k.memory().of(member.Name, func(w *clusterMemory) { times, why = w.halts, w.halted })
-	return times, why
-}
-
 // How often a starting member is checked, and how long it may stay down before a new decision is needed. A learner's initial member list
 // may be out of date, or the learner may have been removed.
 const (

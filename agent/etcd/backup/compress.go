@@ -11,22 +11,17 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// packer compresses a spool into the frames of snapshot.zst. Each worker holds one chunk and its frame in memory.
-type packer struct {
-	spool   *spool
-	workers int
-}
-
-// pack writes the frames to w in order and returns their positions. The workers take chunks and write frames round-robin.
-func (p *packer) pack(ctx context.Context, w io.Writer) ([]Chunk, error) {
-	chunks := make([]Chunk, len(p.spool.blake3))
-	turns := make([]chan int64, p.workers) // signals that a worker may write, and at which offset
+// compress writes the frames of snapshot.zst to w in order and returns their positions. The workers take chunks and write frames
+// round-robin. Each holds one chunk and its frame in memory.
+func (s *spool) compress(ctx context.Context, w io.Writer, workers int) ([]Chunk, error) {
+	chunks := make([]Chunk, len(s.blake3))
+	turns := make([]chan int64, workers) // signals that a worker may write, and at which offset
 	for n := range turns {
 		turns[n] = make(chan int64, 1)
 	}
 	turns[0] <- 0
 	group, ctx := errgroup.WithContext(ctx)
-	for n := range p.workers {
+	for n := range workers {
 		group.Go(func() error {
 			encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true))
 			if err != nil {
@@ -34,12 +29,12 @@ func (p *packer) pack(ctx context.Context, w io.Writer) ([]Chunk, error) {
 			}
 			defer encoder.Close()
 			var data, frame []byte
-			for i := n; i < len(chunks); i += p.workers {
-				if data, err = p.read(i, data); err != nil {
+			for i := n; i < len(chunks); i += workers {
+				if data, err = s.readChunk(i, data); err != nil {
 					return fmt.Errorf("spool: %w", err)
 				}
 				frame = encoder.EncodeAll(data, grown(frame, encoder.MaxEncodedSize(ChunkSize))[:0])
-				chunks[i] = Chunk{Length: int64(len(frame)), SHA256: sha256Of(data), BLAKE3: p.spool.blake3[i]}
+				chunks[i] = Chunk{Length: int64(len(frame)), SHA256: sha256Of(data), BLAKE3: s.blake3[i]}
 				select {
 				case chunks[i].Offset = <-turns[n]:
 				case <-ctx.Done():
@@ -48,7 +43,7 @@ func (p *packer) pack(ctx context.Context, w io.Writer) ([]Chunk, error) {
 				if _, err := w.Write(frame); err != nil {
 					return err
 				}
-				turns[(n+1)%p.workers] <- chunks[i].Offset + chunks[i].Length
+				turns[(n+1)%workers] <- chunks[i].Offset + chunks[i].Length
 			}
 			return nil
 		})
@@ -59,16 +54,16 @@ func (p *packer) pack(ctx context.Context, w io.Writer) ([]Chunk, error) {
 	return chunks, nil
 }
 
-// read reads chunk i, reusing buffer. It verifies the chunk against what etcd sent, in case the disk corrupted it.
-func (p *packer) read(i int, buffer []byte) ([]byte, error) {
-	m := Manifest{Size: p.spool.size}
+// readChunk reads chunk i, reusing buffer. It verifies the chunk against what etcd sent, in case the disk corrupted it.
+func (s *spool) readChunk(i int, buffer []byte) ([]byte, error) {
+	m := Manifest{Size: s.size}
 	offset, length := m.Span(i)
 	data := grown(buffer, int(length))
-	if _, err := p.spool.ReadAt(data, offset); err != nil {
+	if _, err := s.ReadAt(data, offset); err != nil {
 		return nil, err
 	}
-	if got := blake3Of(data); got != p.spool.blake3[i] {
-		return nil, fmt.Errorf("the disk returned corrupt data: blake3 is %s, was %s", got, p.spool.blake3[i])
+	if got := blake3Of(data); got != s.blake3[i] {
+		return nil, fmt.Errorf("the disk returned corrupt data: blake3 is %s, was %s", got, s.blake3[i])
 	}
 	return data, nil
 }

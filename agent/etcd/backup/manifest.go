@@ -33,7 +33,7 @@ func ReadManifest(ctx context.Context, blobs store.Blobs, entry Entry) (Manifest
 }
 
 func readManifest(ctx context.Context, blobs store.Blobs, entry Entry) (Manifest, error) {
-	data, err := readObject(ctx, blobs, entry.ManifestKey(), 0, 0, maxManifest)
+	data, err := readObject(ctx, blobs, entry.ManifestKey(), maxManifest)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("%s: %w", manifestName, err)
 	}
@@ -49,9 +49,9 @@ func readManifest(ctx context.Context, blobs store.Blobs, entry Entry) (Manifest
 	return m, nil
 }
 
-// readObject reads a range, at most limit bytes.
-func readObject(ctx context.Context, blobs store.Blobs, key string, offset, length, limit int64) ([]byte, error) {
-	r, err := blobs.Open(ctx, key, offset, length)
+// readObject reads an object of at most limit bytes.
+func readObject(ctx context.Context, blobs store.Blobs, key string, limit int64) ([]byte, error) {
+	r, err := blobs.Open(ctx, key, 0, 0)
 	if err != nil {
 		return nil, err
 	}

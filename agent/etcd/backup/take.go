@@ -165,9 +165,8 @@ const uploadAttempts = 3
 // shows which.
 func (t *Taker) upload(ctx context.Context, s *spool, m *Manifest, key string) (ours bool, err error) {
 	for range uploadAttempts {
-		p := packer{spool: s, workers: t.Workers}
 		err = pipe(func(w io.Writer) (err error) {
-			m.Chunks, err = p.pack(ctx, w)
+			m.Chunks, err = s.compress(ctx, w, t.Workers)
 			return err
 		}, func(r io.Reader) error {
 			_, err := t.Blobs.Upload(ctx, key, r)
@@ -224,7 +223,7 @@ func (t *Taker) check(ctx context.Context, m *Manifest, key string) error {
 // writeManifest writes the manifest. A conflict with an identical manifest means that our own write succeeded.
 func (t *Taker) writeManifest(ctx context.Context, key string, text []byte) error {
 	_, err := t.Records.Put(ctx, key, text, "")
-	if err == nil || !errors.Is(err, store.ErrConflict) {
+	if !errors.Is(err, store.ErrConflict) {
 		return err
 	}
 	there, _, readErr := t.Records.Get(ctx, key)

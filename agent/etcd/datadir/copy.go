@@ -37,15 +37,12 @@ func copyBlocks(ctx context.Context, out, in *os.File) error {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
-		n, err := io.CopyN(out, in, copyBlock) // uses copy_file_range if available
+		_, err := io.CopyN(out, in, copyBlock) // uses copy_file_range if available
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
 			return err
-		}
-		if n < copyBlock {
-			return nil
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"slices"
 	"strconv"
 	"syscall"
@@ -20,6 +22,8 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"rekindle/agent/etcd/boltpages"
 )
 
 // database is the metadata read from etcd's backend database.
@@ -239,4 +243,27 @@ func readCluster(k, v []byte) error {
 		}))
 	}
 	return nil
+}
+
+// checkPages checks the location and structure of every page in a database's trees.
+func checkPages(path string) error {
+	file, err := openRegular(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := readThrough(file); err != nil {
+		return err
+	}
+	err = boltpages.Check(file)
+	if damage, ok := errors.AsType[boltpages.Damage](err); ok {
+		return torn(damage)
+	}
+	return err
+}
+
+// readThrough reads a whole file, so that a disk fault surfaces as an error instead of a signal when the mapped file is read.
+func readThrough(file *os.File) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{file}, make([]byte, 1<<20))
+	return err
 }

@@ -97,7 +97,7 @@ func newestSnapshot(dir string, known []walpb.Snapshot) (raftpb.SnapshotMetadata
 	for _, name := range slices.Backward(names) {
 		file, err := openRegular(name)
 		if err == nil {
-			_, err = readThrough(file)
+			err = readThrough(file)
 			file.Close()
 		}
 		if errors.Is(err, errIrregular) {

@@ -106,3 +106,12 @@ func remedy(number syscall.Errno) string {
 	}
 	return ": try again"
 }
+
+// advise adds a remedy to a disk error.
+func advise(err error) error {
+	var number syscall.Errno
+	if errors.As(err, &number) {
+		return fmt.Errorf("%w%s", err, remedy(number))
+	}
+	return err
+}

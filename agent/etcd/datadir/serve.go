@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"syscall"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -48,13 +47,4 @@ func serve(ctx context.Context, data, name string) error {
 		return fmt.Errorf("etcd is ready, but a linearizable read failed: %w", err)
 	}
 	return nil
-}
-
-// advise adds a remedy to a disk error.
-func advise(err error) error {
-	var number syscall.Errno
-	if errors.As(err, &number) {
-		return fmt.Errorf("%w%s", err, remedy(number))
-	}
-	return err
 }

@@ -141,10 +141,11 @@ func (m *mover) tidy() error {
 	}
 	for _, name := range names {
 		path := filepath.Join(m.dir, name)
-		if there, err := exists(Data(path)); there || err != nil {
-			if err != nil {
-				return err
-			}
+		there, err := exists(Data(path))
+		if err != nil {
+			return err
+		}
+		if there {
 			continue
 		}
 		if err := m.run(step{"tidy", func() error { return removeUnused(path) }}); err != nil {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/wal"
@@ -50,13 +51,7 @@ func readJournal(dir string) (*journal, error) {
 		return nil, tornf("metadata record: %v", err)
 	}
 	j.node = whose.NodeID
-	committed := j.snaps[:0]
-	for _, s := range j.snaps {
-		if s.Index <= j.state.Commit {
-			committed = append(committed, s)
-		}
-	}
-	j.snaps = committed
+	j.snaps = slices.DeleteFunc(j.snaps, func(s walpb.Snapshot) bool { return s.Index > j.state.Commit })
 	return j, nil
 }
 

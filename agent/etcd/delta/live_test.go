@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
 
 	"rekindle/agent/etcd/backup"
@@ -249,7 +250,7 @@ func contents(t testing.TB, path string) (map[string]mvccpb.KeyValue, map[int64]
 	db := open(t, path)
 	defer db.Close()
 	err := db.View(func(tx *bbolt.Tx) error {
-		err := tx.Bucket(keyBucket).ForEach(func(k, v []byte) error {
+		err := tx.Bucket(schema.Key.Name()).ForEach(func(k, v []byte) error {
 			var kv mvccpb.KeyValue
 			if err := kv.Unmarshal(v); err != nil {
 				return err
@@ -262,7 +263,7 @@ func contents(t testing.TB, path string) (map[string]mvccpb.KeyValue, map[int64]
 		if err != nil {
 			return err
 		}
-		return tx.Bucket(leaseBucket).ForEach(func(k, v []byte) error {
+		return tx.Bucket(schema.Lease.Name()).ForEach(func(k, v []byte) error {
 			var l leasepb.Lease
 			err := l.Unmarshal(v)
 			leases[int64(binary.BigEndian.Uint64(k))] = l

@@ -9,15 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
-)
-
-// The buckets and keys of etcd's database (server/v3/storage/schema).
-var (
-	keyBucket   = []byte("key")
-	leaseBucket = []byte("lease")
-	metaBucket  = []byte("meta")
-
-	compactions = [][]byte{[]byte("finishedCompactRev"), []byte("scheduledCompactRev")}
+	"go.etcd.io/etcd/server/v3/storage/schema"
 )
 
 // Replay applies a delta to a database that no server has open, in one transaction, exactly as etcd's storage layer originally wrote it.
@@ -54,7 +46,7 @@ func replay(tx *bbolt.Tx, d *Delta) error {
 // Revision returns the revision that etcd would start at: that of the last write or the last compaction, whichever is higher. The
 // compaction is higher only in files written by older etcd versions (etcd-io/etcd#17780).
 func Revision(tx *bbolt.Tx) (int64, error) {
-	keys := tx.Bucket(keyBucket)
+	keys := tx.Bucket(schema.Key.Name())
 	if keys == nil {
 		return 0, errors.New("not an etcd database: the key bucket is missing")
 	}
@@ -66,11 +58,11 @@ func Revision(tx *bbolt.Tx) (int64, error) {
 		}
 		present = max(present, rev)
 	}
-	meta := tx.Bucket(metaBucket)
+	meta := tx.Bucket(schema.Meta.Name())
 	if meta == nil {
 		return present, nil
 	}
-	for _, name := range compactions {
+	for _, name := range [][]byte{schema.FinishedCompactKeyName, schema.ScheduledCompactKeyName} {
 		if raw := meta.Get(name); raw != nil {
 			rev, err := mainRevision(raw)
 			if err != nil {
@@ -106,7 +98,7 @@ func appendRevision(to []byte, main, sub int64, deleted bool) []byte {
 }
 
 func putChanges(tx *bbolt.Tx, all []mvccpb.Event, present int64) error {
-	keys := tx.Bucket(keyBucket)
+	keys := tx.Bucket(schema.Key.Name())
 	keys.FillPercent = 0.9 // as in etcd: the bucket is append-only
 	at, sub := int64(0), int64(0)
 	var scratch []byte
@@ -136,7 +128,7 @@ func putChanges(tx *bbolt.Tx, all []mvccpb.Event, present int64) error {
 }
 
 func putLeases(tx *bbolt.Tx, d *Delta) error {
-	bucket, err := tx.CreateBucketIfNotExists(leaseBucket)
+	bucket, err := tx.CreateBucketIfNotExists(schema.Lease.Name())
 	if err != nil {
 		return fmt.Errorf("leases: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
+	"go.etcd.io/etcd/server/v3/storage/schema"
 )
 
 // database returns an etcd database at the given revision, with leases 1 and 9.
@@ -24,19 +25,19 @@ func database(t testing.TB, at int64) *bbolt.DB {
 	}
 	t.Cleanup(func() { _ = db.Close() })
 	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{keyBucket, leaseBucket, metaBucket} {
+		for _, name := range [][]byte{schema.Key.Name(), schema.Lease.Name(), schema.Meta.Name()} {
 			if _, err := tx.CreateBucket(name); err != nil {
 				return err
 			}
 		}
 		for _, id := range []int64{1, 9} {
 			raw, _ := (&leasepb.Lease{ID: id, TTL: 77}).Marshal()
-			if err := tx.Bucket(leaseBucket).Put(binary.BigEndian.AppendUint64(nil, uint64(id)), raw); err != nil {
+			if err := tx.Bucket(schema.Lease.Name()).Put(binary.BigEndian.AppendUint64(nil, uint64(id)), raw); err != nil {
 				return err
 			}
 		}
 		if at > 1 {
-			return tx.Bucket(keyBucket).Put(appendRevision(nil, at, 0, false), []byte("x"))
+			return tx.Bucket(schema.Key.Name()).Put(appendRevision(nil, at, 0, false), []byte("x"))
 		}
 		return nil
 	})
@@ -188,7 +189,7 @@ func TestReplayKeepsLeasesWhileCatchingUp(t *testing.T) {
 	}
 	var ids []uint64
 	_ = db.View(func(tx *bbolt.Tx) error {
-		return tx.Bucket(leaseBucket).ForEach(func(k, _ []byte) error {
+		return tx.Bucket(schema.Lease.Name()).ForEach(func(k, _ []byte) error {
 			ids = append(ids, binary.BigEndian.Uint64(k))
 			return nil
 		})
@@ -206,21 +207,21 @@ func TestRevision(t *testing.T) {
 	}{
 		"empty": {func(*bbolt.Tx) error { return nil }, 1, false},
 		"a deletion": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(keyBucket).Put(appendRevision(nil, 8, 3, true), nil)
+			return tx.Bucket(schema.Key.Name()).Put(appendRevision(nil, 8, 3, true), nil)
 		}, 8, false},
 		"compacted further": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(metaBucket).Put(compactions[1], appendRevision(nil, 12, 0, false))
+			return tx.Bucket(schema.Meta.Name()).Put(compactions[1], appendRevision(nil, 12, 0, false))
 		}, 12, false},
 		"a key that is none": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(keyBucket).Put(bytes.Repeat([]byte{1}, revisionSize), nil)
+			return tx.Bucket(schema.Key.Name()).Put(bytes.Repeat([]byte{1}, revisionSize), nil)
 		}, 0, true},
 		"a negative revision": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(keyBucket).Put(appendRevision(nil, -1, 0, false), nil)
+			return tx.Bucket(schema.Key.Name()).Put(appendRevision(nil, -1, 0, false), nil)
 		}, 0, true},
 		"a mark that is none": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(metaBucket).Put(compactions[0], []byte("12"))
+			return tx.Bucket(schema.Meta.Name()).Put(compactions[0], []byte("12"))
 		}, 0, true},
-		"no keys at all": {func(tx *bbolt.Tx) error { return tx.DeleteBucket(keyBucket) }, 0, true},
+		"no keys at all": {func(tx *bbolt.Tx) error { return tx.DeleteBucket(schema.Key.Name()) }, 0, true},
 	} {
 		db := database(t, 1)
 		var got int64

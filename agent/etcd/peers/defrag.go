@@ -40,15 +40,7 @@ func NextDefrag(view View, all []Health, last map[string]time.Time, now time.Tim
 	if why != "" {
 		return Step{Why: why}
 	}
-	if p.Spare == 0 {
-		p.Spare = 100 << 20
-	}
-	if p.Share == 0 {
-		p.Share = 0.3
-	}
-	if p.Every == 0 {
-		p.Every = 24 * time.Hour
-	}
+	p.Spare, p.Share, p.Every = cmp.Or(p.Spare, 100<<20), cmp.Or(p.Share, 0.3), cmp.Or(p.Every, 24*time.Hour)
 	var due []Health
 	why = "no member would gain enough"
 	for _, h := range voters {
@@ -107,17 +99,6 @@ func healthyVoters(view View, all []Health, besideLearner bool) (voters []Health
 		return nil, "the leader is not among the listed voters"
 	}
 	return voters, ""
-}
-
-// successor returns the follower with the highest applied index, or 0 if there is none.
-func successor(voters []Health) uint64 {
-	var best Health
-	for _, h := range voters {
-		if !h.IsLeader && (best.ID == 0 || h.Applied > best.Applied) {
-			best = h
-		}
-	}
-	return best.ID
 }
 
 // Defragmented is the result of one defragmentation.
@@ -180,25 +161,6 @@ func (c *Client) defragment(ctx context.Context, step Step) (Defragmented, error
 	done.After = health.DBSize
 	c.logger.Info("defragmented", "member", done.Name, "before", done.Before, "after", done.After, "took", done.Took)
 	return done, nil
-}
-
-// handOver transfers leadership and waits until the old leader is a follower.
-func (c *Client) handOver(ctx context.Context, leader Health, to uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
-	defer cancel()
-	k := c.member(leader)
-	if _, err := k.maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to}); err != nil {
-		return rpctypes.Error(err)
-	}
-	for {
-		health, err := k.health(ctx)
-		if err == nil && health.Leader != 0 && !health.IsLeader {
-			return nil
-		}
-		if sleep.For(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("%s has not become a follower: %w", leader.Name, context.Cause(ctx))
-		}
-	}
 }
 
 // waitHealthy waits until a member serves and has caught up.

@@ -5,6 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"rekindle/agent/sleep"
 )
 
 // StepDown transfers leadership from the named member to the follower with the highest applied index, and waits for the transfer. It does
@@ -24,4 +30,34 @@ func (c *Client) StepDown(ctx context.Context, name string) error {
 		return fmt.Errorf("hand leadership over to %x: %w", to, err)
 	}
 	return nil
+}
+
+// successor returns the follower with the highest applied index, or 0 if there is none.
+func successor(voters []Health) uint64 {
+	var best Health
+	for _, h := range voters {
+		if !h.IsLeader && (best.ID == 0 || h.Applied > best.Applied) {
+			best = h
+		}
+	}
+	return best.ID
+}
+
+// handOver transfers leadership and waits until the old leader is a follower.
+func (c *Client) handOver(ctx context.Context, leader Health, to uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
+	defer cancel()
+	k := c.member(leader)
+	if _, err := k.maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to}); err != nil {
+		return rpctypes.Error(err)
+	}
+	for {
+		health, err := k.health(ctx)
+		if err == nil && health.Leader != 0 && !health.IsLeader {
+			return nil
+		}
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
+			return fmt.Errorf("%s has not become a follower: %w", leader.Name, context.Cause(ctx))
+		}
+	}
 }

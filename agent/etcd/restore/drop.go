@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -65,7 +64,7 @@ func (b *build) keysToDrop(ctx context.Context, keys *bbolt.Bucket) ([]string, e
 			live[string(key)] = struct{}{}
 		}
 	}
-	return slices.SortedFunc(maps.Keys(live), strings.Compare), nil
+	return slices.Sorted(maps.Keys(live)), nil
 }
 
 // keyOf returns the key of a stored mvccpb.KeyValue. etcd writes that field first, so the rest need not be unmarshalled.

@@ -58,15 +58,13 @@ func (b *build) checkVersion(wrote string) error {
 // minor parses the major and minor numbers of a version.
 func minor(v string) (m [2]int, err error) {
 	parts := strings.Split(v, ".")
-	for i := range m {
-		if len(parts) < 2 || len(parts) > 3 {
-			err = errors.New("want major.minor or major.minor.patch")
-		} else if err == nil {
-			m[i], err = strconv.Atoi(parts[i])
-		}
+	if len(parts) < 2 || len(parts) > 3 {
+		return m, fmt.Errorf("etcd version %q: want major.minor or major.minor.patch", v)
 	}
-	if err != nil {
-		return m, fmt.Errorf("etcd version %q: %w", v, err)
+	for i := range m {
+		if m[i], err = strconv.Atoi(parts[i]); err != nil {
+			return m, fmt.Errorf("etcd version %q: %w", v, err)
+		}
 	}
 	return m, nil
 }
