@@ -52,7 +52,7 @@ func TestRescuerLosesItsDisk(t *testing.T) {
 
 // An agent that is killed right after starting a rescue leaves no note. A stale note would keep its member from starting while the store
 // is unreadable.
-func TestRescuerForgetsItsNote(t *testing.T) {
+func TestRescuerClearsItsReport(t *testing.T) {
 	simulate(t, 1, quiet, func(w *world) {
 		holder := w.rescuing()
 		w.locked(func() {
@@ -71,10 +71,10 @@ func TestRescuerForgetsItsNote(t *testing.T) {
 func TestUnknownIsNotAbsent(t *testing.T) {
 	simulate(t, 1, quiet, func(w *world) {
 		a := w.hand()
-		a.keeper.Records = unreadable{a.keeper.Records}
+		a.reconciler.Records = unreadable{a.reconciler.Records}
 		ctx, cancel := context.WithTimeout(w.ctx, 10*time.Minute)
 		defer cancel()
-		if config, err := a.keeper.Prepare(ctx, a.member); err == nil || config != nil || !strings.Contains(err.Error(), "403") {
+		if config, err := a.reconciler.Prepare(ctx, a.member); err == nil || config != nil || !strings.Contains(err.Error(), "403") {
 			t.Errorf("%s, %v", config, err)
 		}
 		if w.created > 0 || a.n.volume.marker != nil {
@@ -94,11 +94,11 @@ func (unreadable) Get(context.Context, string) ([]byte, store.Version, error) {
 func TestRefusedThoughUnchanged(t *testing.T) {
 	simulate(t, 1, quiet, func(w *world) {
 		a := w.hand()
-		r := &refusing{Records: a.keeper.Records}
-		a.keeper.Records = r
+		r := &refusing{Records: a.reconciler.Records}
+		a.reconciler.Records = r
 		ctx, cancel := context.WithTimeout(w.ctx, 10*time.Minute)
 		defer cancel()
-		if config, err := a.keeper.Prepare(ctx, a.member); err == nil || config != nil || !strings.Contains(err.Error(), "it has not") {
+		if config, err := a.reconciler.Prepare(ctx, a.member); err == nil || config != nil || !strings.Contains(err.Error(), "it has not") {
 			t.Errorf("%s, %v", config, err)
 		}
 		if r.puts == 0 || r.puts > 600 {

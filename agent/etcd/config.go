@@ -15,17 +15,17 @@ import (
 //
 // The state "new" is only written for the start that creates the cluster; after Confirm the agent replaces it with "existing". If the
 // file kept "new", etcd would bootstrap an empty cluster after losing its data (etcd#12227).
-func (k *Reconciler) config(member plan.Etcd, marker datadir.Marker, state string, others []string) ([]byte, error) {
-	data, err := k.Path(datadir.Data(member.DataDir))
+func (r *Reconciler) config(member plan.Etcd, marker datadir.Marker, state string, others []string) ([]byte, error) {
+	data, err := r.Path(datadir.Data(member.DataDir))
 	if err != nil {
 		return nil, err
 	}
-	whole := maps.Clone(member.Base)
-	if whole == nil {
-		whole = map[string]any{}
+	merged := maps.Clone(member.Base)
+	if merged == nil {
+		merged = map[string]any{}
 	}
 	url := member.PeerURLOf(marker.Member)
-	maps.Copy(whole, map[string]any{
+	maps.Copy(merged, map[string]any{
 		"name":                        marker.Member,
 		"data-dir":                    data,
 		"initial-cluster":             strings.Join(append(others, marker.Member+"="+url), ","),
@@ -36,11 +36,11 @@ func (k *Reconciler) config(member plan.Etcd, marker datadir.Marker, state strin
 		"strict-reconfig-check":       true,
 	})
 	if member.Unit != "" { // a pod has its own file system, where the plan's paths apply unchanged
-		if err := k.resolveTLSPaths(whole); err != nil {
+		if err := r.resolveTLSPaths(merged); err != nil {
 			return nil, err
 		}
 	}
-	text, err := yaml.Marshal(whole)
+	text, err := yaml.Marshal(merged)
 	if err != nil {
 		return nil, fmt.Errorf("etcd %s: configuration: %w", member.Name, err)
 	}
@@ -48,9 +48,9 @@ func (k *Reconciler) config(member plan.Etcd, marker datadir.Marker, state strin
 }
 
 // resolveTLSPaths replaces the certificate and key paths in a configuration with host paths.
-func (k *Reconciler) resolveTLSPaths(whole map[string]any) error {
+func (r *Reconciler) resolveTLSPaths(config map[string]any) error {
 	for _, name := range []string{"client-transport-security", "peer-transport-security"} {
-		section, ok := whole[name].(map[string]any)
+		section, ok := config[name].(map[string]any)
 		if !ok {
 			continue
 		}
@@ -60,13 +60,13 @@ func (k *Reconciler) resolveTLSPaths(whole map[string]any) error {
 			if !ok || path == "" {
 				continue
 			}
-			real, err := k.Path(path)
+			real, err := r.Path(path)
 			if err != nil {
 				return err
 			}
 			section[file] = real
 		}
-		whole[name] = section
+		config[name] = section
 	}
 	return nil
 }

@@ -15,20 +15,20 @@ import (
 // created again, and a learner is promoted. It reports whether it changed anything. If so, the caller applies the plan again, which
 // removes the state "new" from etcd's configuration. If the member must not keep running, Confirm stops it and returns an error, and
 // Prepare decides again.
-func (k *Reconciler) Confirm(ctx context.Context, member plan.Etcd) (changed bool, err error) {
-	ctx, end := k.withGuard(ctx, member)
+func (r *Reconciler) Confirm(ctx context.Context, member plan.Etcd) (changed bool, err error) {
+	ctx, end := r.withGuard(ctx, member)
 	defer end()
-	if err := k.waitHealthy(ctx, member); err != nil {
+	if err := r.waitHealthy(ctx, member); err != nil {
 		return false, err
 	}
 	for {
-		more, err := k.confirm(ctx, member)
+		more, err := r.confirm(ctx, member)
 		changed = changed || more
 		switch {
 		case errors.Is(err, store.ErrConflict):
 			continue
 		case errors.Is(err, errAgain):
-			if err := k.wait(ctx, member.Name, Action{Why: err.Error(), Hint: "read etcd's log on the leader's node"}); err != nil {
+			if err := r.wait(ctx, member.Name, Action{Why: err.Error(), Hint: "read etcd's log on the leader's node"}); err != nil {
 				return changed, err
 			}
 		case err != nil || !more:
@@ -38,15 +38,15 @@ func (k *Reconciler) Confirm(ctx context.Context, member plan.Etcd) (changed boo
 }
 
 // confirm takes one step and reports whether another may be needed.
-func (k *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, err error) {
-	found, err := k.Disk.Inspect(ctx, member)
+func (r *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, err error) {
+	found, err := r.Disk.Inspect(ctx, member)
 	if err != nil {
 		return false, fmt.Errorf("etcd %s: %w", member.Name, err)
 	}
 	marker := found.Marker
-	record, was, err := ReadLineage(ctx, k.Records, member.Name)
+	record, was, err := ReadLineage(ctx, r.Records, member.Name)
 	if err != nil && marker != nil && !marker.Fresh {
-		k.Logger.Warn("the lineage cannot be read; etcd keeps running", "etcd", member.Name, "error", err)
+		r.Logger.Warn("the lineage cannot be read; etcd keeps running", "etcd", member.Name, "error", err)
 		return false, nil
 	}
 	if err != nil {
@@ -57,38 +57,38 @@ func (k *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, 
 	}
 	mine := record.Named(marker.Member)
 	switch {
-	case mine == nil || mine.Instance != k.Instance:
+	case mine == nil || mine.Instance != r.Instance:
 		return false, nil
 	case record.State != Running:
 		next := record.clone()
 		next.State, next.Former, next.FormerGeneration = Running, nil, 0
-		return true, k.swap(ctx, member.Name, next, was)
+		return true, r.swap(ctx, member.Name, next, was)
 	case marker.Fresh:
 		done := *marker
 		done.Fresh = false
-		return true, k.Disk.Mark(ctx, member, done)
+		return true, r.Disk.Mark(ctx, member, done)
 	case mine.Learner:
-		return true, k.promote(ctx, member, record, was, *mine)
-	case record.Change != nil && record.Change.Kind != Remove && record.Change.Instance == k.Instance && record.Change.Member == mine.Name:
+		return true, r.promote(ctx, member, record, was, *mine)
+	case record.Change != nil && record.Change.Kind != Remove && record.Change.Instance == r.Instance && record.Change.Member == mine.Name:
 		next := record.clone() // this node's own change is complete
 		next.Change = nil
-		return true, k.swap(ctx, member.Name, next, was)
+		return true, r.swap(ctx, member.Name, next, was)
 	}
 	return false, nil
 }
 
 // promote makes this node's learner a voter. It records the intent, calls etcd, then records the result.
-func (k *Reconciler) promote(ctx context.Context, member plan.Etcd, record *Lineage, was store.Version, mine Member) error {
+func (r *Reconciler) promote(ctx context.Context, member plan.Etcd, record *Lineage, was store.Version, mine Member) error {
 	change := record.Change
-	if change == nil || change.Instance == k.Instance && change.Kind == Add {
+	if change == nil || change.Instance == r.Instance && change.Kind == Add {
 		next := record.clone()
-		next.Change = &Change{Kind: Promote, Member: mine.Name, Instance: k.Instance}
-		return k.swap(ctx, member.Name, next, was)
+		next.Change = &Change{Kind: Promote, Member: mine.Name, Instance: r.Instance}
+		return r.swap(ctx, member.Name, next, was)
 	}
-	if change.Instance != k.Instance || change.Kind != Promote || change.Member != mine.Name {
+	if change.Instance != r.Instance || change.Kind != Promote || change.Member != mine.Name {
 		return again("%s is about to %s %s", change.Instance, change.Kind, change.Member)
 	}
-	c, err := k.dialChanger(ctx, member, Facts{Record: record}, was)
+	c, err := r.dialChanger(ctx, member, Facts{Record: record}, was)
 	if err != nil {
 		return err
 	}
@@ -105,8 +105,8 @@ func (k *Reconciler) promote(ctx context.Context, member plan.Etcd, record *Line
 			return again("promoting %s: %v", mine.Name, err)
 		}
 	}
-	return c.end(ctx, func(r *Lineage) {
-		own := r.Named(mine.Name)
+	return c.end(ctx, func(next *Lineage) {
+		own := next.Named(mine.Name)
 		own.Learner, own.ID = false, strconv.FormatUint(there.ID, 16)
 	})
 }

@@ -43,25 +43,25 @@ func TestConfirm(t *testing.T) {
 	simulate(t, 1, quiet, func(w *world) {
 		w.lived(2, 0)
 		a := w.hand()
-		text, err := a.keeper.Prepare(w.ctx, a.member)
+		text, err := a.reconciler.Prepare(w.ctx, a.member)
 		if err != nil {
 			w.locked(func() { w.fail("%v", err) })
 		}
 		w.locked(func() { a.n.config, a.n.wanted = text, true; a.n.startEtcd() })
-		if changed, err := a.keeper.Confirm(w.ctx, a.member); !changed || err != nil || w.record.on("i-hand").Learner || w.record.Change != nil {
+		if changed, err := a.reconciler.Confirm(w.ctx, a.member); !changed || err != nil || w.record.on("i-hand").Learner || w.record.Change != nil {
 			t.Errorf("a learner that has caught up: %t, %v, %s", changed, err, brief(w.record))
 		}
-		if changed, err := a.keeper.Confirm(w.ctx, a.member); changed || err != nil {
+		if changed, err := a.reconciler.Confirm(w.ctx, a.member); changed || err != nil {
 			t.Errorf("nothing is left to do: %t, %v", changed, err)
 		}
 		w.locked(func() { w.outage = time.Now().Add(time.Hour) })
-		if changed, err := a.keeper.Confirm(w.ctx, a.member); changed || err != nil {
+		if changed, err := a.reconciler.Confirm(w.ctx, a.member); changed || err != nil {
 			t.Errorf("the store is gone, and etcd runs on: %t, %v", changed, err)
 		}
 		w.locked(func() { a.n.volume.marker.Fresh = true })
 		ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
 		defer cancel()
-		if _, err := a.keeper.Confirm(ctx, a.member); err == nil || !strings.Contains(err.Error(), "cannot be read") {
+		if _, err := a.reconciler.Confirm(ctx, a.member); err == nil || !strings.Contains(err.Error(), "cannot be read") {
 			t.Errorf("a cluster that was begun is not confirmed without its record: %v", err)
 		}
 	})
@@ -73,7 +73,7 @@ func TestConfirmLeavesALearner(t *testing.T) {
 	simulate(t, 1, quiet, func(w *world) {
 		w.lived(2, 0)
 		a := w.hand()
-		text, err := a.keeper.Prepare(w.ctx, a.member)
+		text, err := a.reconciler.Prepare(w.ctx, a.member)
 		if err != nil {
 			w.locked(func() { w.fail("%v", err) })
 		}
@@ -83,11 +83,11 @@ func TestConfirmLeavesALearner(t *testing.T) {
 			a.n.volume.marker.Fresh = false // Confirm's first step is done
 			w.outage = time.Now().Add(time.Minute)
 		})
-		if changed, err := a.keeper.Confirm(w.ctx, a.member); changed || err != nil || !w.record.on("i-hand").Learner {
+		if changed, err := a.reconciler.Confirm(w.ctx, a.member); changed || err != nil || !w.record.on("i-hand").Learner {
 			t.Errorf("%t, %v, %s", changed, err, brief(w.record))
 		}
 		time.Sleep(time.Minute)
-		if changed, err := a.keeper.Confirm(w.ctx, a.member); !changed || err != nil || w.record.on("i-hand").Learner {
+		if changed, err := a.reconciler.Confirm(w.ctx, a.member); !changed || err != nil || w.record.on("i-hand").Learner {
 			t.Errorf("the store is back: %t, %v, %s", changed, err, brief(w.record))
 		}
 	})
@@ -97,16 +97,16 @@ func TestConfirmLeavesALearner(t *testing.T) {
 func TestConfigOfTheFirst(t *testing.T) {
 	simulate(t, 1, quiet, func(w *world) {
 		a := w.hand()
-		text, err := a.keeper.Prepare(w.ctx, a.member)
+		text, err := a.reconciler.Prepare(w.ctx, a.member)
 		if err != nil || !strings.Contains(string(text), "initial-cluster-state: new\n") || !strings.Contains(string(text), "initial-cluster: i-hand=https://i-hand.etcd.test:2380\n") {
 			w.locked(func() { w.fail("%v: %s", err, text) })
 			return
 		}
 		w.locked(func() { a.n.config, a.n.wanted = text, true; a.n.startEtcd() })
-		if changed, err := a.keeper.Confirm(w.ctx, a.member); !changed || err != nil || w.record.State != Running || a.n.volume.marker.Fresh {
+		if changed, err := a.reconciler.Confirm(w.ctx, a.member); !changed || err != nil || w.record.State != Running || a.n.volume.marker.Fresh {
 			t.Errorf("%t, %v, %s", changed, err, brief(w.record))
 		}
-		text, err = a.keeper.Prepare(w.ctx, a.member)
+		text, err = a.reconciler.Prepare(w.ctx, a.member)
 		if err != nil || !strings.Contains(string(text), "initial-cluster-state: existing\n") {
 			t.Errorf("%v: %s", err, text)
 		}

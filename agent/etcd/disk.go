@@ -24,11 +24,11 @@ import (
 	"rekindle/agent/store"
 )
 
-// stale lists the keys that are dropped from a new generation: the addresses of the old API servers (kubernetes#86812, #118501) and the
+// staleKeys lists the keys that are dropped from a new generation: the addresses of the old API servers (kubernetes#86812, #118501) and the
 // leases of the components that ran next to them. Until such a lease expires, after 15 s, no pod is scheduled and no node gets its pod
 // network. A component that is still running reacquires its lease. A cloud controller's lease is kept, because masters rely on it to
 // know that they must not initialise Nodes.
-var stale = []string{
+var staleKeys = []string{
 	"/registry/masterleases/",
 	"/registry/leases/kube-system/kube-controller-manager",
 	"/registry/leases/kube-system/kube-scheduler",
@@ -100,7 +100,7 @@ func (d *Directory) SetAside(_ context.Context, member plan.Etcd, why string) er
 }
 
 // Build implements Disk.
-func (d *Directory) Build(ctx context.Context, member plan.Etcd, order Build) (Built, error) {
+func (d *Directory) Build(ctx context.Context, member plan.Etcd, request Build) (Built, error) {
 	dir, err := d.Path(member.DataDir)
 	if err != nil {
 		return Built{}, err
@@ -108,18 +108,18 @@ func (d *Directory) Build(ctx context.Context, member plan.Etcd, order Build) (B
 	if err := datadir.Clear(dir); err != nil {
 		return Built{}, err
 	}
-	whole := restore.Options{
+	options := restore.Options{
 		Dir: datadir.Data(dir), Part: datadir.Part(dir),
-		Name: order.Marker.Member, PeerURL: member.PeerURLOf(order.Marker.Member), Token: order.Marker.Token,
-		Bump: restore.Bump, Drop: stale, MaxEtcd: member.Version, Log: d.Logger,
+		Name: request.Marker.Member, PeerURL: member.PeerURLOf(request.Marker.Member), Token: request.Marker.Token,
+		Bump: restore.Bump, Drop: staleKeys, MaxEtcd: member.Version, Log: d.Logger,
 	}
-	if !order.Own {
-		if err := d.Mark(ctx, member, order.Marker); err != nil {
+	if !request.Own {
+		if err := d.Mark(ctx, member, request.Marker); err != nil {
 			return Built{}, err
 		}
-		return d.fromBackups(ctx, member, order.Backups, 0, whole)
+		return d.fromBackups(ctx, member, request.Backups, 0, options)
 	}
-	return d.fromOwn(ctx, member, dir, order, whole)
+	return d.fromOwn(ctx, member, dir, request, options)
 }
 
 // fromBackups restores the first backup that is not corrupt. A store error does not make it fall back to an older one. The revision is
@@ -157,22 +157,22 @@ func (d *Directory) fromBackups(ctx context.Context, member plan.Etcd, entries [
 
 // fromOwn builds the new generation's data next to the old data, then swaps the two. After an interruption, the next call resumes where
 // the last one stopped.
-func (d *Directory) fromOwn(ctx context.Context, member plan.Etcd, dir string, order Build, o restore.Options) (built Built, err error) {
-	next := filepath.Join(dir, fmt.Sprintf("data.next-g%d", order.Marker.Generation))
+func (d *Directory) fromOwn(ctx context.Context, member plan.Etcd, dir string, request Build, o restore.Options) (built Built, err error) {
+	next := filepath.Join(dir, fmt.Sprintf("data.next-g%d", request.Marker.Generation))
 	o.Dir = next
 	_, err = os.Stat(next)
 	if errors.Is(err, fs.ErrNotExist) {
-		built, err = d.next(ctx, member, dir, order, o)
+		built, err = d.buildNext(ctx, member, dir, request, o)
 	}
 	if err != nil {
 		return built, err
 	}
 	if _, err := os.Stat(datadir.Data(dir)); err == nil {
-		if err := d.SetAside(ctx, member, fmt.Sprintf("generation %d was made of it", order.Marker.Generation)); err != nil {
+		if err := d.SetAside(ctx, member, fmt.Sprintf("generation %d was made of it", request.Marker.Generation)); err != nil {
 			return built, err
 		}
 	}
-	if err := datadir.WriteMarker(dir, order.Marker); err != nil {
+	if err := datadir.WriteMarker(dir, request.Marker); err != nil {
 		return built, err
 	}
 	if err := os.Rename(next, datadir.Data(dir)); err != nil {
@@ -184,8 +184,8 @@ func (d *Directory) fromOwn(ctx context.Context, member plan.Etcd, dir string, o
 	return built, os.RemoveAll(datadir.Scratch(dir))
 }
 
-// next builds the new data from the local data, or from a backup that is ahead of it or was chosen for a rollback.
-func (d *Directory) next(ctx context.Context, member plan.Etcd, dir string, order Build, o restore.Options) (Built, error) {
+// buildNext builds the new data from the local data, or from a backup that is ahead of it or was chosen for a rollback.
+func (d *Directory) buildNext(ctx context.Context, member plan.Etcd, dir string, request Build, o restore.Options) (Built, error) {
 	if _, err := os.Stat(datadir.Data(dir)); errors.Is(err, fs.ErrNotExist) {
 		return Built{}, ErrNothingToBuild
 	}
@@ -193,21 +193,21 @@ func (d *Directory) next(ctx context.Context, member plan.Etcd, dir string, orde
 	if err != nil {
 		return Built{}, err
 	}
-	has, err := revisionOf(db)
+	revision, err := revisionOf(db)
 	if err != nil {
 		return Built{}, err
 	}
-	if len(order.Back) > 0 {
-		built, err := d.fromBackups(ctx, member, order.Back, has, o)
+	if len(request.Rollback) > 0 {
+		built, err := d.fromBackups(ctx, member, request.Rollback, revision, o)
 		if !errors.Is(err, ErrNothingToBuild) {
 			return built, err
 		}
 		d.Logger.Error("the rollback failed: the cluster continues with its current data", "etcd", member.Name, "why", built.Warnings)
 	}
 	var warnings []string
-	if ahead := reachingBeyond(has, order.Backups); len(ahead) > 0 {
-		d.Logger.Warn("the backup is ahead of the local data", "etcd", member.Name, "backup", ahead[0].ID, "reaches", ahead[0].Reaches(), "here", has)
-		built, err := d.fromBackups(ctx, member, ahead, has, o)
+	if ahead := reachingBeyond(revision, request.Backups); len(ahead) > 0 {
+		d.Logger.Warn("the backup is ahead of the local data", "etcd", member.Name, "backup", ahead[0].ID, "reaches", ahead[0].Reaches(), "here", revision)
+		built, err := d.fromBackups(ctx, member, ahead, revision, o)
 		if !errors.Is(err, ErrNothingToBuild) {
 			return built, err
 		}

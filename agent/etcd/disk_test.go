@@ -41,7 +41,7 @@ func TestStale(t *testing.T) {
 		"/registry/leases/kube-system/ebs-csi-aws-com":          false, // its holder runs on a minion
 		"/registry/leases/kube-node-lease/i-0a":                 false, // the kubelet of a surviving minion
 	} {
-		if got := slices.ContainsFunc(stale, func(prefix string) bool { return strings.HasPrefix(key, prefix) }); got != want {
+		if got := slices.ContainsFunc(staleKeys, func(prefix string) bool { return strings.HasPrefix(key, prefix) }); got != want {
 			t.Errorf("%s is dropped: %t, want %t", key, got, want)
 		}
 	}

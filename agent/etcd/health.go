@@ -29,9 +29,9 @@ func HasLeader(ctx context.Context, member plan.Etcd) bool {
 }
 
 // waitHealthy polls the metrics listener, which needs no client certificate (etcd's --listen-metrics-urls).
-func (k *Reconciler) waitHealthy(ctx context.Context, member plan.Etcd) error {
-	if k.WaitHealthy != nil {
-		return k.WaitHealthy(ctx, member)
+func (r *Reconciler) waitHealthy(ctx context.Context, member plan.Etcd) error {
+	if r.WaitHealthy != nil {
+		return r.WaitHealthy(ctx, member)
 	}
 	url, err := healthURL(member)
 	if err != nil {

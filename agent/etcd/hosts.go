@@ -10,8 +10,8 @@ import (
 )
 
 // updateHosts writes the members' host names and addresses from the record to the machine's hosts file.
-func (k *Reconciler) updateHosts(ctx context.Context, member plan.Etcd, record *Lineage) error {
-	if record == nil || k.Hosts == nil {
+func (r *Reconciler) updateHosts(ctx context.Context, member plan.Etcd, record *Lineage) error {
+	if record == nil || r.Hosts == nil {
 		return nil
 	}
 	var lines bytes.Buffer
@@ -25,7 +25,7 @@ func (k *Reconciler) updateHosts(ctx context.Context, member plan.Etcd, record *
 	if lines.Len() == 0 {
 		return nil
 	}
-	if err := k.Hosts(ctx, member, lines.Bytes()); err != nil {
+	if err := r.Hosts(ctx, member, lines.Bytes()); err != nil {
 		return fmt.Errorf("etcd %s: hosts entries of its members: %w", member.Name, err)
 	}
 	return nil

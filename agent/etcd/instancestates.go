@@ -20,8 +20,8 @@ const missingFor = 6 * time.Minute
 
 // absence records when an instance went missing from EC2, and when it was last queried.
 type absence struct {
-	since, asked time.Time
-	terminated   bool // EC2 reported it as terminated earlier
+	since, queried time.Time
+	terminated     bool // EC2 reported it as terminated earlier
 }
 
 // InstanceStates queries EC2 for the states of instances.
@@ -35,23 +35,23 @@ type InstanceStates struct {
 }
 
 // Query returns which instances are permanently gone and which are stopped. It omits instances whose state is unknown.
-func (w *InstanceStates) Query(ctx context.Context, ids []string) (Instances, error) {
-	ids = instanceIDs(append(slices.Clone(ids), w.Self))
-	found, unknown, err := aws.Instances(ctx, w.Describe, ids)
+func (s *InstanceStates) Query(ctx context.Context, ids []string) (Instances, error) {
+	ids = instanceIDs(append(slices.Clone(ids), s.Self))
+	found, unknown, err := aws.Instances(ctx, s.Describe, ids)
 	if err != nil {
 		return Instances{}, err
 	}
-	if _, there := found[w.Self]; !there {
-		return Instances{}, fmt.Errorf("EC2 does not find this node's own instance, %s, so its results for other instances cannot be trusted", w.Self)
+	if _, there := found[s.Self]; !there {
+		return Instances{}, fmt.Errorf("EC2 does not find this node's own instance, %s, so its results for other instances cannot be trusted", s.Self)
 	}
 	states := Instances{Gone: map[string]bool{}, Terminated: map[string]bool{}, Stopped: map[string]bool{}}
-	m := cmp.Or(w.Memory, &w.own)
+	m := cmp.Or(s.Memory, &s.own)
 	for _, id := range ids {
 		if slices.Contains(unknown, id) {
 			continue
 		}
 		if i, there := found[id]; !there {
-			states.Gone[id], states.Terminated[id] = m.recordMissing(id, 2*cmp.Or(w.Every, time.Minute))
+			states.Gone[id], states.Terminated[id] = m.recordMissing(id, 2*cmp.Or(s.Every, time.Minute))
 		} else {
 			state := i.State.Name
 			m.recordFound(id, state)
@@ -73,17 +73,17 @@ func instanceIDs(ids []string) []string {
 // timer restarts after a gap between queries, or if the liveness check sees the instance.
 func (m *Memory) recordMissing(id string, gap time.Duration) (gone, terminated bool) {
 	m.mu.Lock()
-	hears := m.isAlive
+	isAlive := m.isAlive
 	m.mu.Unlock()
-	heard := hears != nil && hears(id)
+	alive := isAlive != nil && isAlive(id)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
 	a := m.missing[id]
-	if heard || now.Sub(a.asked) > gap { // also true for the first query
+	if alive || now.Sub(a.queried) > gap { // also true for the first query
 		a.since = now
 	}
-	a.asked = now
+	a.queried = now
 	if m.missing == nil {
 		m.missing = map[string]absence{}
 	}
@@ -109,10 +109,10 @@ const NotFound = "not found"
 
 // States returns the EC2 states of instances, by ID. A caller in another account or region gets NotFound for all of them, which proves
 // nothing.
-func (w *InstanceStates) States(ctx context.Context, ids []string) (map[string]string, error) {
+func (s *InstanceStates) States(ctx context.Context, ids []string) (map[string]string, error) {
 	states := map[string]string{}
 	for batch := range slices.Chunk(instanceIDs(ids), 200) { // the limit on values in one filter
-		found, unknown, err := aws.Instances(ctx, w.Describe, batch)
+		found, unknown, err := aws.Instances(ctx, s.Describe, batch)
 		if err == nil && len(unknown) > 0 {
 			err = fmt.Errorf("ec2:DescribeInstances: no answer about %s: their zone may be disrupted", strings.Join(unknown, ", "))
 		}

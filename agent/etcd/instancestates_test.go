@@ -40,18 +40,18 @@ func (a *account) describe(_ context.Context, in *ec2.DescribeInstancesInput, _ 
 	return out, nil
 }
 
-func TestWord(t *testing.T) {
+func TestInstanceStates(t *testing.T) {
 	a := &account{states: map[string]types.InstanceStateName{
 		"i-self": "running", "i-pending": "pending", "i-ending": "shutting-down", "i-dead": "terminated", "i-stopping": "stopping", "i-stopped": "stopped",
 	}}
 	w := &InstanceStates{Self: "i-self", Describe: a.describe}
-	word, err := w.Query(t.Context(), []string{"i-pending", "i-ending", "i-dead", "i-stopping", "i-stopped", "i-dead", "unknown", "operator"})
+	states, err := w.Query(t.Context(), []string{"i-pending", "i-ending", "i-dead", "i-stopping", "i-stopped", "i-dead", "unknown", "operator"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for id := range a.states {
-		if word.Gone[id] != (id == "i-dead") || word.Stopped[id] != (id == "i-stopped") {
-			t.Errorf("%s: gone %t, stopped %t", id, word.Gone[id], word.Stopped[id])
+		if states.Gone[id] != (id == "i-dead") || states.Stopped[id] != (id == "i-stopped") {
+			t.Errorf("%s: gone %t, stopped %t", id, states.Gone[id], states.Stopped[id])
 		}
 	}
 	if want := []string{"i-dead", "i-ending", "i-pending", "i-self", "i-stopped", "i-stopping"}; !slices.Equal(a.asked[0], want) || len(a.asked) != len(want)+1 {
@@ -61,17 +61,17 @@ func TestWord(t *testing.T) {
 
 // An instance that EC2 does not find counts as gone only after an uninterrupted missingFor. During that time EC2 must find the local
 // instance, and the liveness check must not hear from the missing one.
-func TestWordOfTheMissing(t *testing.T) {
+func TestMissingInstance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &account{states: map[string]types.InstanceStateName{"i-self": "running"}}
 		w := &InstanceStates{Self: "i-self", Describe: a.describe}
 		gone := func() bool {
 			t.Helper()
-			word, err := w.Query(t.Context(), []string{"i-x"})
+			states, err := w.Query(t.Context(), []string{"i-x"})
 			if err != nil {
 				t.Fatal(err)
 			}
-			return word.Gone["i-x"]
+			return states.Gone["i-x"]
 		}
 		for range 4 {
 			if gone() {
@@ -113,26 +113,26 @@ func TestWordOfTheMissing(t *testing.T) {
 }
 
 // A terminated instance stays gone when EC2 forgets it, about an hour later.
-func TestWordOfTheTerminated(t *testing.T) {
+func TestTerminatedInstance(t *testing.T) {
 	a := &account{states: map[string]types.InstanceStateName{"i-self": "running", "i-x": "terminated"}}
 	w := &InstanceStates{Self: "i-self", Describe: a.describe}
 	for range 2 {
-		if word, err := w.Query(t.Context(), []string{"i-x"}); err != nil || !word.Gone["i-x"] || !word.Terminated["i-x"] {
-			t.Errorf("%+v, %v", word, err)
+		if states, err := w.Query(t.Context(), []string{"i-x"}); err != nil || !states.Gone["i-x"] || !states.Terminated["i-x"] {
+			t.Errorf("%+v, %v", states, err)
 		}
 		delete(a.states, "i-x")
 	}
 }
 
 // With a wrong account, region or permission, EC2 does not even find the local instance. Query then reports no instance as gone.
-func TestWordWithoutSelf(t *testing.T) {
+func TestInstanceStatesWithoutSelf(t *testing.T) {
 	a := &account{states: map[string]types.InstanceStateName{"i-x": "terminated"}}
 	w := &InstanceStates{Self: "i-self", Describe: a.describe}
-	if word, err := w.Query(t.Context(), []string{"i-x"}); err == nil || !strings.Contains(err.Error(), "i-self") || len(word.Gone) > 0 {
-		t.Errorf("%v, %v", word, err)
+	if states, err := w.Query(t.Context(), []string{"i-x"}); err == nil || !strings.Contains(err.Error(), "i-self") || len(states.Gone) > 0 {
+		t.Errorf("%v, %v", states, err)
 	}
 	a.err = errors.New("403 UnauthorizedOperation")
-	if word, err := w.Query(t.Context(), []string{"i-x"}); !errors.Is(err, a.err) || !strings.Contains(err.Error(), "ec2:DescribeInstances") || len(word.Gone) > 0 {
-		t.Errorf("%v, %v", word, err)
+	if states, err := w.Query(t.Context(), []string{"i-x"}); !errors.Is(err, a.err) || !strings.Contains(err.Error(), "ec2:DescribeInstances") || len(states.Gone) > 0 {
+		t.Errorf("%v, %v", states, err)
 	}
 }

@@ -14,22 +14,22 @@ import (
 
 // join adds this node to the running cluster, one change and one compare-and-swap at a time. It first removes members that are gone,
 // then adds this node as a learner. It returns the learner's configuration.
-func (k *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) ([]byte, error) {
+func (r *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) ([]byte, error) {
 	record := facts.Record
-	c, err := k.dialChanger(ctx, member, facts, was)
+	c, err := r.dialChanger(ctx, member, facts, was)
 	if err != nil {
 		return nil, err
 	}
 	defer c.cluster.Close()
 	if missing := c.unlisted(); len(missing) > 0 {
-		return nil, c.list(ctx, missing)
+		return nil, c.recordUnlisted(ctx, missing)
 	}
 	switch change := record.Change; {
 	case change == nil:
-	case change.Instance != k.Instance:
+	case change.Instance != r.Instance:
 		return nil, c.takeOver(ctx)
 	case change.Kind == Add:
-		return c.added(ctx)
+		return c.addLearner(ctx)
 	default:
 		return nil, c.finish(ctx)
 	}
@@ -39,7 +39,7 @@ func (k *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, wa
 	if learner := c.learner(); learner != "" {
 		return nil, again("%s is joining", learner)
 	}
-	own := k.self(member, freeName(record, member.Member))
+	own := r.self(member, freeName(record, member.Member))
 	own.Learner = true
 	return nil, c.begin(ctx, Change{Kind: Add, Member: own.Name}, &own)
 }
@@ -65,8 +65,8 @@ type changer struct {
 }
 
 // dialChanger connects to the other members and reads etcd's member list. The caller closes the changer's cluster.
-func (k *Reconciler) dialChanger(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) (*changer, error) {
-	cluster, err := k.dial(ctx, member, facts.Record)
+func (r *Reconciler) dialChanger(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) (*changer, error) {
+	cluster, err := r.dial(ctx, member, facts.Record)
 	if err != nil {
 		return nil, again("no member to query: %v", err)
 	}
@@ -75,7 +75,7 @@ func (k *Reconciler) dialChanger(ctx context.Context, member plan.Etcd, facts Fa
 		_ = cluster.Close()
 		return nil, again("no quorum answers: %v", err)
 	}
-	return &changer{Reconciler: k, member: member, facts: facts, was: was, cluster: cluster, view: view}, nil
+	return &changer{Reconciler: r, member: member, facts: facts, was: was, cluster: cluster, view: view}, nil
 }
 
 // begin records a change before it is made.
@@ -119,7 +119,8 @@ func (c *changer) inView(r Member) *peers.Member {
 // unknownInstance is the placeholder instance of a member that was found in etcd but not in the record.
 const unknownInstance = "unknown"
 
-func (c *changer) list(ctx context.Context, missing []peers.Member) error {
+// recordUnlisted adds members that only etcd lists to the record.
+func (c *changer) recordUnlisted(ctx context.Context, missing []peers.Member) error {
 	record := c.facts.Record.clone()
 	for _, m := range missing {
 		entry := Member{Name: m.Name, Instance: unknownInstance, Learner: m.Learner}
@@ -268,8 +269,8 @@ func (c *changer) makeRoom(ctx context.Context, own string, refused error) error
 	return again("adding %s: %v", own, refused)
 }
 
-// added adds the learner that the record already lists to etcd, and returns its configuration.
-func (c *changer) added(ctx context.Context) ([]byte, error) {
+// addLearner adds the learner that the record already lists to etcd, and returns its configuration.
+func (c *changer) addLearner(ctx context.Context) ([]byte, error) {
 	own := c.facts.Record.Named(c.facts.Record.Change.Member)
 	if own == nil {
 		return nil, c.end(ctx, func(*Lineage) {})
@@ -290,7 +291,7 @@ func (c *changer) added(ctx context.Context) ([]byte, error) {
 	if err := c.Disk.Mark(ctx, c.member, marker); err != nil {
 		return nil, err
 	}
-	if err := c.Notes.Clear(c.member); err != nil {
+	if err := c.Reports.Clear(c.member); err != nil {
 		return nil, err
 	}
 	var others []string

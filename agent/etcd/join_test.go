@@ -12,7 +12,7 @@ import (
 // joined joins a manually driven agent (see hand) to the cluster and returns its etcd configuration.
 func joined(t *testing.T, w *world, a *agent) map[string]any {
 	t.Helper()
-	text, err := a.keeper.Prepare(w.ctx, a.member)
+	text, err := a.reconciler.Prepare(w.ctx, a.member)
 	if err != nil {
 		w.locked(func() { w.fail("%v", err) })
 		return nil
@@ -151,7 +151,7 @@ func TestTakeOver(t *testing.T) {
 					}
 				})
 				a := w.hand()
-				w.wg.Go(func() { _, _ = a.keeper.Prepare(w.ctx, a.member) })
+				w.wg.Go(func() { _, _ = a.reconciler.Prepare(w.ctx, a.member) })
 				w.pass(c.after)
 				var ends []string
 				for _, step := range w.steps("i-hand") {

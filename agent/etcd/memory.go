@@ -11,23 +11,23 @@ import (
 
 // Memory is the state that an agent's reconcilers keep between passes. It outlives a boot attempt.
 type Memory struct {
-	mu   sync.Mutex
-	seen map[string]*clusterMemory // by cluster
+	mu       sync.Mutex
+	clusters map[string]*clusterMemory // by cluster
 	// missing are the instances that EC2 does not find.
 	missing map[string]absence
 	isAlive func(instance string) bool
 }
 
 // SetLivenessCheck sets a second source of liveness, such as gossip. An instance that it sees is not gone just because EC2 cannot find it.
-func (m *Memory) SetLivenessCheck(hears func(instance string) bool) {
+func (m *Memory) SetLivenessCheck(isAlive func(instance string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.isAlive = hears
+	m.isAlive = isAlive
 }
 
 // memory returns the shared Memory if there is one, or else the reconciler's own.
-func (k *Reconciler) memory() *Memory {
-	return cmp.Or(k.Memory, &k.own)
+func (r *Reconciler) memory() *Memory {
+	return cmp.Or(r.Memory, &r.own)
 }
 
 type clusterMemory struct {
@@ -36,28 +36,28 @@ type clusterMemory struct {
 	leaderless time.Time               // when the leader was lost; zero: there is a leader
 	gone       map[[2]string]time.Time // when a member was first known to be gone, by name and instance
 	halts      int                     // how often a guard stopped etcd
-	halted     string                  // the reason for the last halt
-	taken      int                     // how often the reconciler set the data aside or rebuilt it
+	haltReason string                  // the reason for the last halt
+	dataMoves  int                     // how often the reconciler set the data aside or rebuilt it
 }
 
-// of calls look with a cluster's state while holding the lock.
-func (m *Memory) of(cluster string, look func(*clusterMemory)) {
+// of calls use with a cluster's state while holding the lock.
+func (m *Memory) of(cluster string, use func(*clusterMemory)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.seen == nil {
-		m.seen = map[string]*clusterMemory{}
+	if m.clusters == nil {
+		m.clusters = map[string]*clusterMemory{}
 	}
-	w := m.seen[cluster]
+	w := m.clusters[cluster]
 	if w == nil {
 		w = new(clusterMemory)
-		m.seen[cluster] = w
+		m.clusters[cluster] = w
 	}
-	look(w)
+	use(w)
 }
 
 // goneFor returns how long this node has known that a member is gone. The first call starts the timer.
-func (k *Reconciler) goneFor(cluster string, m Member) (d time.Duration) {
-	k.memory().of(cluster, func(w *clusterMemory) {
+func (r *Reconciler) goneFor(cluster string, m Member) (d time.Duration) {
+	r.memory().of(cluster, func(w *clusterMemory) {
 		if w.gone == nil {
 			w.gone = map[[2]string]time.Time{}
 		}
@@ -71,8 +71,8 @@ func (k *Reconciler) goneFor(cluster string, m Member) (d time.Duration) {
 }
 
 // stuck reports whether the record's membership change has made no progress for stuckAfter. record may be nil.
-func (k *Reconciler) stuck(cluster string, record *Lineage, version store.Version) (stuck bool) {
-	k.memory().of(cluster, func(w *clusterMemory) {
+func (r *Reconciler) stuck(cluster string, record *Lineage, version store.Version) (stuck bool) {
+	r.memory().of(cluster, func(w *clusterMemory) {
 		if w.version != version {
 			w.version, w.since = version, time.Now()
 		}
@@ -81,19 +81,19 @@ func (k *Reconciler) stuck(cluster string, record *Lineage, version store.Versio
 	return stuck
 }
 
-// noteDataMove records that the member's data is about to be moved.
-func (k *Reconciler) noteDataMove(member plan.Etcd) {
-	k.memory().of(member.Name, func(w *clusterMemory) { w.taken++ })
+// recordDataMove records that the member's data is about to be moved.
+func (r *Reconciler) recordDataMove(member plan.Etcd) {
+	r.memory().of(member.Name, func(w *clusterMemory) { w.dataMoves++ })
 }
 
-// dataMoves returns how often noteDataMove was called.
-func (k *Reconciler) dataMoves(member plan.Etcd) (times int) {
-	k.memory().of(member.Name, func(w *clusterMemory) { times = w.taken })
+// dataMoves returns how often recordDataMove was called.
+func (r *Reconciler) dataMoves(member plan.Etcd) (times int) {
+	r.memory().of(member.Name, func(w *clusterMemory) { times = w.dataMoves })
 	return times
 }
 
 // halted returns how often a guard has stopped the member, and the most recent reason.
-func (k *Reconciler) halted(member plan.Etcd) (times int, why string) {
-	k.memory().of(member.Name, func(w *clusterMemory) { times, why = w.halts, w.halted })
+func (r *Reconciler) halted(member plan.Etcd) (times int, why string) {
+	r.memory().of(member.Name, func(w *clusterMemory) { times, why = w.halts, w.haltReason })
 	return times, why
 }

@@ -23,26 +23,26 @@ const (
 )
 
 // observe gathers the facts that every decision needs. It only fails on local errors; a store error goes into Facts.RecordUnknown.
-func (k *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, store.Version, error) {
-	facts := Facts{Self: k.Instance}
+func (r *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, store.Version, error) {
+	facts := Facts{Self: r.Instance}
 	var err error
-	if facts.Found, err = k.Disk.Inspect(ctx, member); err != nil {
+	if facts.Found, err = r.Disk.Inspect(ctx, member); err != nil {
 		return facts, "", err
 	}
-	if facts.Reported, err = k.Notes.Has(member); err != nil {
+	if facts.Reported, err = r.Reports.Has(member); err != nil {
 		return facts, "", err
 	}
-	record, version, err := ReadLineage(ctx, k.Records, member.Name)
+	record, version, err := ReadLineage(ctx, r.Records, member.Name)
 	if errors.Is(err, store.ErrAbsent) {
 		err = nil
 	}
 	facts.Record, facts.RecordUnknown = record, err
-	leads := facts.Found.State != datadir.Busy || k.HasLeader == nil || k.HasLeader(ctx, member)
+	leads := facts.Found.State != datadir.Busy || r.HasLeader == nil || r.HasLeader(ctx, member)
 
 	if err == nil {
-		facts.Stuck = k.stuck(member.Name, record, version)
+		facts.Stuck = r.stuck(member.Name, record, version)
 	}
-	k.memory().of(member.Name, func(w *clusterMemory) {
+	r.memory().of(member.Name, func(w *clusterMemory) {
 		switch {
 		case leads:
 			w.leaderless = time.Time{}
@@ -55,12 +55,12 @@ func (k *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, stor
 }
 
 // trace checks whether the cluster ever existed: the store has, or once had, its record or a backup.
-func (k *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
+func (r *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
 	prefixes := []string{Key(member.Name), backup.Prefix(member.Name)}
 	answers := make([]Trace, len(prefixes))
 	var all sync.WaitGroup
 	for i, prefix := range prefixes {
-		all.Go(func() { answers[i].Found, answers[i].Unknown = k.Query.Trace(ctx, prefix) })
+		all.Go(func() { answers[i].Found, answers[i].Unknown = r.Query.Trace(ctx, prefix) })
 	}
 	all.Wait()
 	for _, answer := range answers {
@@ -72,40 +72,40 @@ func (k *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
 }
 
 // dial connects to the members in the record, except lost members and this instance's own, which is not running.
-func (k *Reconciler) dial(ctx context.Context, member plan.Etcd, record *Lineage) (peers.Cluster, error) {
+func (r *Reconciler) dial(ctx context.Context, member plan.Etcd, record *Lineage) (peers.Cluster, error) {
 	var endpoints []peers.Endpoint
 	for _, m := range record.Members {
-		if m.Instance != k.Instance && m.Lost == "" && m.ClientURL != "" {
+		if m.Instance != r.Instance && m.Lost == "" && m.ClientURL != "" {
 			endpoints = append(endpoints, m.Endpoint())
 		}
 	}
 	if len(endpoints) == 0 {
 		return nil, peers.ErrNotDefined
 	}
-	return k.Query.Dial(ctx, member, endpoints)
+	return r.Query.Dial(ctx, member, endpoints)
 }
 
-// listings is the number of attempts to list the backups. After that the node decides without them, and may start from an older disk.
-const listings = 4
+// listAttempts is the number of attempts to list the backups. After that the node decides without them, and may start from an older disk.
+const listAttempts = 4
 
 // backups lists the backups, with retries. The record was just read from the store, so a failure is probably transient.
-func (k *Reconciler) backups(ctx context.Context, cluster string) *Backups {
+func (r *Reconciler) backups(ctx context.Context, cluster string) *Backups {
 	for n := 1; ; n++ {
-		entries, err := k.Query.Backups(ctx, cluster)
-		if err == nil || n == listings || k.pause(ctx, time.Second) != nil {
+		entries, err := r.Query.Backups(ctx, cluster)
+		if err == nil || n == listAttempts || r.pause(ctx, time.Second) != nil {
 			return &Backups{Entries: entries, Unknown: err}
 		}
 	}
 }
 
-func (k *Reconciler) instances(ctx context.Context, cluster string, record *Lineage) *Instances {
-	states, err := k.Query.Instances(ctx, record.Instances())
+func (r *Reconciler) instances(ctx context.Context, cluster string, record *Lineage) *Instances {
+	states, err := r.Query.Instances(ctx, record.Instances())
 	if err != nil {
 		return &Instances{Unknown: err}
 	}
 	states.Recent = map[string]bool{}
 	for _, m := range record.Members {
-		states.Recent[m.Instance] = states.Gone[m.Instance] && k.goneFor(cluster, m) < volumesWithin
+		states.Recent[m.Instance] = states.Gone[m.Instance] && r.goneFor(cluster, m) < volumesWithin
 	}
 	return &states
 }

@@ -18,28 +18,28 @@ var errNobodyLeft = errors.New("EC2 reports that all other members are terminate
 // quorum requests a linearizable member list from the other members. In a VPC, connections to a terminated instance are not refused, so
 // the request would hang until its timeout. If EC2 reports all of them as terminated, quorum cancels it early and also returns the
 // instance states. "Not found" does not cancel it, because slow members must get the chance to respond.
-func (k *Reconciler) quorum(ctx context.Context, member plan.Etcd, facts Facts) (*Quorum, *Instances) {
+func (r *Reconciler) quorum(ctx context.Context, member plan.Etcd, facts Facts) (*Quorum, *Instances) {
 	record := facts.Record
-	asking, end := context.WithCancelCause(ctx)
-	said := make(chan *Instances, 1)
+	queryCtx, end := context.WithCancelCause(ctx)
+	result := make(chan *Instances, 1)
 	go func() {
 		select {
-		case <-asking.Done():
-			said <- nil
+		case <-queryCtx.Done():
+			result <- nil
 			return
 		case <-time.After(ec2QueryDelay):
 		}
-		states := k.instances(asking, member.Name, record)
-		if k.anybodyLeft(record, states) {
+		states := r.instances(queryCtx, member.Name, record)
+		if r.anybodyLeft(record, states) {
 			states = nil
 		} else {
 			end(errNobodyLeft)
 		}
-		said <- states
+		result <- states
 	}()
-	members, err := k.view(asking, member, facts)
+	members, err := r.view(queryCtx, member, facts)
 	end(nil)
-	states := <-said
+	states := <-result
 	switch {
 	case err == nil:
 		return &Quorum{Reachable: true, Members: members}, nil
@@ -51,8 +51,8 @@ func (k *Reconciler) quorum(ctx context.Context, member plan.Etcd, facts Facts) 
 }
 
 // view requests the member list. If this node has sound data to start from, it returns the leader's view of the members' logs.
-func (k *Reconciler) view(ctx context.Context, member plan.Etcd, facts Facts) ([]peers.Progress, error) {
-	cluster, err := k.dial(ctx, member, facts.Record)
+func (r *Reconciler) view(ctx context.Context, member plan.Etcd, facts Facts) ([]peers.Progress, error) {
+	cluster, err := r.dial(ctx, member, facts.Record)
 	if err != nil {
 		return nil, err
 	}
@@ -62,18 +62,18 @@ func (k *Reconciler) view(ctx context.Context, member plan.Etcd, facts Facts) ([
 	}
 	members, err := cluster.Progress(ctx)
 	if err != nil {
-		k.Logger.Warn("cannot determine whether this data is an older copy", "etcd", member.Name, "error", err)
+		r.Logger.Warn("cannot determine whether this data is an older copy", "etcd", member.Name, "error", err)
 	}
 	return members, nil
 }
 
 // anybodyLeft reports whether another member may still be alive, according to EC2.
-func (k *Reconciler) anybodyLeft(record *Lineage, states *Instances) bool {
+func (r *Reconciler) anybodyLeft(record *Lineage, states *Instances) bool {
 	if states.Unknown != nil {
 		return true
 	}
 	for _, m := range record.Members {
-		if m.Instance != k.Instance && !states.Terminated[m.Instance] {
+		if m.Instance != r.Instance && !states.Terminated[m.Instance] {
 			return true
 		}
 	}

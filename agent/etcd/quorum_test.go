@@ -34,30 +34,30 @@ func (s lateMembers) View(ctx context.Context) (peers.View, error) {
 // The quorum check stops waiting once EC2 reports all other members terminated. Otherwise they get the full timeout.
 func TestQuorumOfTheTerminated(t *testing.T) {
 	gone := func(terminated ...string) Instances {
-		word := Instances{Gone: map[string]bool{"i-2": true, "i-3": true}, Terminated: map[string]bool{}}
+		states := Instances{Gone: map[string]bool{"i-2": true, "i-3": true}, Terminated: map[string]bool{}}
 		for _, id := range terminated {
-			word.Terminated[id] = true
+			states.Terminated[id] = true
 		}
-		return word
+		return states
 	}
 	for name, tt := range map[string]struct {
 		after     time.Duration
-		word      Instances
+		states    Instances
 		err       error
 		reachable bool
 		takes     time.Duration
 		told      bool // quorum returns the instance states
 	}{
-		"all are terminated":                                       {word: gone("i-2", "i-3"), takes: time.Second, told: true},
-		"one is only not found":                                    {word: gone("i-2"), takes: 5 * time.Second},
+		"all are terminated":                                       {states: gone("i-2", "i-3"), takes: time.Second, told: true},
+		"one is only not found":                                    {states: gone("i-2"), takes: 5 * time.Second},
 		"EC2 does not answer":                                      {err: errors.New("throttled"), takes: 5 * time.Second},
-		"a quorum that answers at once":                            {after: time.Millisecond, word: gone(), reachable: true, takes: time.Millisecond},
-		"a quorum that EC2 does not find, and that takes its time": {after: 2 * time.Second, word: gone(), reachable: true, takes: 2 * time.Second},
+		"a quorum that answers at once":                            {after: time.Millisecond, states: gone(), reachable: true, takes: time.Millisecond},
+		"a quorum that EC2 does not find, and that takes its time": {after: 2 * time.Second, states: gone(), reachable: true, takes: 2 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				k := &Reconciler{Instance: "i-1", Query: Queries{
-					Instances: func(context.Context, []string) (Instances, error) { return tt.word, tt.err },
+					Instances: func(context.Context, []string) (Instances, error) { return tt.states, tt.err },
 					Dial: func(context.Context, plan.Etcd, []peers.Endpoint) (peers.Cluster, error) {
 						return lateMembers{after: tt.after}, nil
 					},
@@ -67,12 +67,12 @@ func TestQuorumOfTheTerminated(t *testing.T) {
 					record.Members = append(record.Members, Member{Instance: id, Name: id, ClientURL: "https://" + id})
 				}
 				began := time.Now()
-				quorum, word := k.quorum(t.Context(), plan.Etcd{Name: "main"}, Facts{Record: record})
+				quorum, states := k.quorum(t.Context(), plan.Etcd{Name: "main"}, Facts{Record: record})
 				if took := time.Since(began); quorum.Reachable != tt.reachable || took > tt.takes || took < tt.takes/10 {
 					t.Errorf("%+v after %s", quorum, took)
 				}
-				if (word != nil) != tt.told {
-					t.Errorf("EC2's word: %+v", word)
+				if (states != nil) != tt.told {
+					t.Errorf("EC2's word: %+v", states)
 				}
 				if all := name == "all are terminated"; strings.Contains(quorum.Why, "terminated") != all {
 					t.Errorf("why: %s", quorum.Why)

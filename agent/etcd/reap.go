@@ -19,8 +19,8 @@ const replacedWithin = 10 * time.Minute
 // Reap reconciles the record with etcd's member list, one step per call. It resolves changes whose instance is gone, records manually
 // added members, drops entries that etcd no longer has, and removes dead members. The leader's node calls it periodically. It returns a
 // description of what it did.
-func (k *Reconciler) Reap(ctx context.Context, member plan.Etcd, cluster peers.Cluster) (did string, err error) {
-	record, was, err := ReadLineage(ctx, k.Records, member.Name)
+func (r *Reconciler) Reap(ctx context.Context, member plan.Etcd, cluster peers.Cluster) (did string, err error) {
+	record, was, err := ReadLineage(ctx, r.Records, member.Name)
 	if err != nil || record.State != Running {
 		return "", err
 	}
@@ -28,8 +28,8 @@ func (k *Reconciler) Reap(ctx context.Context, member plan.Etcd, cluster peers.C
 	if err != nil {
 		return "", err
 	}
-	facts := Facts{Self: k.Instance, Record: record, Stuck: k.stuck(member.Name, record, was)}
-	c := &changer{Reconciler: k, member: member, facts: facts, was: was, cluster: cluster, view: view}
+	facts := Facts{Self: r.Instance, Record: record, Stuck: r.stuck(member.Name, record, was)}
+	c := &changer{Reconciler: r, member: member, facts: facts, was: was, cluster: cluster, view: view}
 	did, err = c.reap(ctx)
 	if errors.Is(err, store.ErrConflict) || errors.Is(err, errAgain) {
 		return "", nil // another node is handling it, or it cannot be done now
@@ -40,7 +40,7 @@ func (k *Reconciler) Reap(ctx context.Context, member plan.Etcd, cluster peers.C
 func (c *changer) reap(ctx context.Context) (string, error) {
 	record := c.facts.Record
 	if missing := c.unlisted(); len(missing) > 0 {
-		return "recorded members that were added by hand", c.list(ctx, missing)
+		return "recorded members that were added by hand", c.recordUnlisted(ctx, missing)
 	}
 	if record.Change != nil {
 		return c.reapChange(ctx, *record.Change)

@@ -29,7 +29,7 @@ func reaped(t *testing.T, w *world) string {
 	for _, m := range w.record.Members {
 		cluster.endpoints = append(cluster.endpoints, endpointOf(m))
 	}
-	did, err := leader.keeper.Reap(w.ctx, leader.member, cluster)
+	did, err := leader.reconciler.Reap(w.ctx, leader.member, cluster)
 	if err != nil {
 		w.locked(func() { w.fail("%v", err) })
 	}

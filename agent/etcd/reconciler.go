@@ -40,8 +40,8 @@ type Build struct {
 	Own bool
 	// Backups are the candidates for a restore, best first. A corrupt one is skipped with a warning.
 	Backups []backup.Entry
-	// Back holds the backups for a rollback. They take precedence over the local data, even if it is newer.
-	Back []backup.Entry
+	// Rollback holds the backups for a rollback. They take precedence over the local data, even if it is newer.
+	Rollback []backup.Entry
 }
 
 // Built is the result of a Build.
@@ -70,7 +70,7 @@ type Queries struct {
 type Reconciler struct {
 	Records  store.Records
 	Disk     Disk
-	Notes    Notes
+	Reports  Reports
 	Query    Queries
 	Instance string // this instance's id
 	// Path maps a path in the plan to the host path.
@@ -84,7 +84,7 @@ type Reconciler struct {
 	// WaitHealthy returns once the member is healthy; nil: poll its metrics listener.
 	WaitHealthy func(ctx context.Context, member plan.Etcd) error
 	// OnBuilt, if not nil, is called after a generation's data has been built.
-	OnBuilt func(member plan.Etcd, order Build, built Built, took time.Duration)
+	OnBuilt func(member plan.Etcd, request Build, built Built, took time.Duration)
 	Logger  *slog.Logger
 	// Observe, if not nil, is called for every decision.
 	Observe func(member plan.Etcd, facts Facts, action Action)
@@ -98,45 +98,45 @@ type Reconciler struct {
 
 // Prepare reconciles a member step by step and returns etcd's configuration file. It waits, until ctx ends, for conditions that may
 // resolve by themselves, and fails with reasons.EtcdBlocked if the operator has to intervene.
-func (k *Reconciler) Prepare(ctx context.Context, member plan.Etcd) ([]byte, error) {
-	said := ""
-	var refused *store.Version // the record version on which the last write conflicted
+func (r *Reconciler) Prepare(ctx context.Context, member plan.Etcd) ([]byte, error) {
+	logged := ""
+	var conflicted *store.Version // the record version on which the last write conflicted
 	for {
-		facts, version, err := k.observe(ctx, member)
+		facts, version, err := r.observe(ctx, member)
 		if err != nil {
 			return nil, fmt.Errorf("etcd %s: %w", member.Name, err)
 		}
-		if refused != nil && *refused == version {
-			if err := k.wait(ctx, member.Name, unchanged(member)); err != nil {
+		if conflicted != nil && *conflicted == version {
+			if err := r.wait(ctx, member.Name, spuriousConflict(member)); err != nil {
 				return nil, err
 			}
-			refused = nil
+			conflicted = nil
 			continue
 		}
-		action := k.decide(ctx, member, &facts)
-		if action.Row+action.Why != said {
-			said = action.Row + action.Why
-			k.Logger.Info("etcd decision", "etcd", member.Name, "verdict", action.Verdict, "row", action.Row, "why", action.Why)
+		action := r.decide(ctx, member, &facts)
+		if action.Row+action.Why != logged {
+			logged = action.Row + action.Why
+			r.Logger.Info("etcd decision", "etcd", member.Name, "verdict", action.Verdict, "row", action.Row, "why", action.Why)
 		}
-		done, err := k.do(ctx, member, facts, version, action)
+		done, err := r.do(ctx, member, facts, version, action)
 		switch {
 		case errors.Is(err, store.ErrConflict):
-			refused = &version // another writer won: decide again on its record
+			conflicted = &version // another writer won: decide again on its record
 		case errors.Is(err, errAgain):
-			if err := k.wait(ctx, member.Name, Action{Why: err.Error(), Hint: action.Hint}); err != nil {
+			if err := r.wait(ctx, member.Name, Action{Why: err.Error(), Hint: action.Hint}); err != nil {
 				return nil, err
 			}
 		case err != nil:
 			return nil, fmt.Errorf("etcd %s: %s: %w", member.Name, action.Verdict, err)
 		case done != nil:
-			return done, k.updateHosts(ctx, member, facts.Record)
+			return done, r.updateHosts(ctx, member, facts.Record)
 		}
 	}
 }
 
-// unchanged returns the action for a store that reports a write conflict but still returns the old record. Another write may be in
+// spuriousConflict returns the action for a store that reports a write conflict but still returns the old record. Another write may be in
 // flight, and may still fail.
-func unchanged(member plan.Etcd) Action {
+func spuriousConflict(member plan.Etcd) Action {
 	return Action{
 		Why:  "the store refuses to write " + Key(member.Name) + " as if it had changed, and it has not",
 		Hint: "check whether another master keeps writing it, and whether the store honours If-Match and If-None-Match",
@@ -144,28 +144,28 @@ func unchanged(member plan.Etcd) Action {
 }
 
 // decide gathers the facts that Decide requests until it reaches a verdict.
-func (k *Reconciler) decide(ctx context.Context, member plan.Etcd, facts *Facts) Action {
+func (r *Reconciler) decide(ctx context.Context, member plan.Etcd, facts *Facts) Action {
 	for {
 		action := Decide(*facts)
 		switch action.Need {
 		case NeedTrace:
-			if facts.Trace = k.trace(ctx, member); facts.Trace.Found {
-				if _, _, err := ReadLineage(ctx, k.Records, member.Name); !errors.Is(err, store.ErrAbsent) {
+			if facts.Trace = r.trace(ctx, member); facts.Trace.Found {
+				if _, _, err := ReadLineage(ctx, r.Records, member.Name); !errors.Is(err, store.ErrAbsent) {
 					return Action{Verdict: Wait, Row: "create", Why: "another master has just written the record"}
 				}
 			}
 		case NeedQuorum:
 			var states *Instances
-			if facts.Quorum, states = k.quorum(ctx, member, *facts); states != nil {
+			if facts.Quorum, states = r.quorum(ctx, member, *facts); states != nil {
 				facts.Instances = states
 			}
 		case NeedInstances:
-			facts.Instances = k.instances(ctx, member.Name, facts.Record)
+			facts.Instances = r.instances(ctx, member.Name, facts.Record)
 		case NeedBackups:
-			facts.Backups = k.backups(ctx, member.Name)
+			facts.Backups = r.backups(ctx, member.Name)
 		default:
-			if k.Observe != nil {
-				k.Observe(member, *facts, action)
+			if r.Observe != nil {
+				r.Observe(member, *facts, action)
 			}
 			return action
 		}
@@ -180,42 +180,42 @@ func again(format string, args ...any) error {
 }
 
 // do takes one step. It returns etcd's configuration file once that is known.
-func (k *Reconciler) do(ctx context.Context, member plan.Etcd, facts Facts, was store.Version, action Action) ([]byte, error) {
+func (r *Reconciler) do(ctx context.Context, member plan.Etcd, facts Facts, was store.Version, action Action) ([]byte, error) {
 	switch action.Verdict {
 	case SetAside, Report, Position: // systemd or the kubelet must not restart etcd while its data is being handled
-		if err := k.Halt(ctx, member); err != nil {
+		if err := r.Halt(ctx, member); err != nil {
 			return nil, err
 		}
 	}
 	switch action.Verdict {
 	case Start:
-		return k.start(ctx, member, *facts.Found.Marker)
+		return r.start(ctx, member, *facts.Found.Marker)
 	case Begin:
-		return k.config(member, *facts.Found.Marker, "new", nil)
+		return r.config(member, *facts.Found.Marker, "new", nil)
 	case Create:
-		return nil, k.create(ctx, member, was)
+		return nil, r.create(ctx, member, was)
 	case TakeOver: // the holder went away before the cluster ever served
-		return nil, k.openGeneration(ctx, member, k.nextGeneration(member, facts.Record, Creating, member.Member), was)
+		return nil, r.openGeneration(ctx, member, r.nextGeneration(member, facts.Record, Creating, member.Member), was)
 	case Claim:
-		return nil, k.claim(ctx, member, facts, was)
+		return nil, r.claim(ctx, member, facts, was)
 	case Report:
-		return nil, k.reportLost(ctx, member, facts.Record, was)
+		return nil, r.reportLost(ctx, member, facts.Record, was)
 	case Position:
-		return nil, k.recordPosition(ctx, member, facts, was)
+		return nil, r.recordPosition(ctx, member, facts, was)
 	case SetAside:
-		k.noteDataMove(member)
-		return nil, k.Disk.SetAside(ctx, member, action.Why)
+		r.recordDataMove(member)
+		return nil, r.Disk.SetAside(ctx, member, action.Why)
 	case Halt:
-		k.Logger.Warn("stopping etcd", "etcd", member.Name, "why", action.Why)
-		return nil, k.Halt(ctx, member)
+		r.Logger.Warn("stopping etcd", "etcd", member.Name, "why", action.Why)
+		return nil, r.Halt(ctx, member)
 	case Join:
-		return k.join(ctx, member, facts, was)
+		return r.join(ctx, member, facts, was)
 	case Restore:
-		return nil, k.restore(ctx, member, facts, was)
+		return nil, r.restore(ctx, member, facts, was)
 	case Rescue:
-		return nil, k.rescue(ctx, member, facts, was)
+		return nil, r.rescue(ctx, member, facts, was)
 	case Wait:
-		return nil, k.wait(ctx, member.Name, action)
+		return nil, r.wait(ctx, member.Name, action)
 	}
 	return nil, reasons.Fail(reasons.EtcdBlocked, action.Hint, errors.New(action.Why))
 }
@@ -224,19 +224,19 @@ func (k *Reconciler) do(ctx context.Context, member plan.Etcd, facts Facts, was 
 const pollEvery = 2 * time.Second
 
 // wait pauses before the next pass.
-func (k *Reconciler) wait(ctx context.Context, name string, action Action) error {
+func (r *Reconciler) wait(ctx context.Context, name string, action Action) error {
 	defer progress.Waiting(ctx, "etcd "+name, action.Why)()
-	if cause := k.pause(ctx, pollEvery); cause != nil {
+	if cause := r.pause(ctx, pollEvery); cause != nil {
 		return reasons.Fail(reasons.EtcdBlocked, action.Hint, fmt.Errorf("etcd %s: %s: %w", name, action.Why, cause))
 	}
 	return nil
 }
 
 // pause waits for d with 25% jitter, so that masters that boot together do not run in lockstep. If ctx ends, it returns the cause.
-func (k *Reconciler) pause(ctx context.Context, d time.Duration) error {
+func (r *Reconciler) pause(ctx context.Context, d time.Duration) error {
 	random := rand.N[time.Duration]
-	if k.random != nil {
-		random = k.random
+	if r.random != nil {
+		random = r.random
 	}
 	select {
 	case <-time.After(d - d/4 + random(d/2)):

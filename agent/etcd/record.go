@@ -24,8 +24,8 @@ func ReadLineage(ctx context.Context, records store.Records, cluster string) (*L
 }
 
 // Lineage returns the current record from the store, or nil if there is none.
-func (k *Reconciler) Lineage(ctx context.Context, cluster string) (*Lineage, error) {
-	record, _, err := ReadLineage(ctx, k.Records, cluster)
+func (r *Reconciler) Lineage(ctx context.Context, cluster string) (*Lineage, error) {
+	record, _, err := ReadLineage(ctx, r.Records, cluster)
 	if errors.Is(err, store.ErrAbsent) {
 		return nil, nil
 	}
@@ -34,18 +34,18 @@ func (k *Reconciler) Lineage(ctx context.Context, cluster string) (*Lineage, err
 
 // swap writes a record if the stored version is still was. After a conflict or any other error it reads the record back. If that has our
 // nonce, the write succeeded and only the response was lost (aws-sdk-java-v2#6580).
-func (k *Reconciler) swap(ctx context.Context, cluster string, record *Lineage, was store.Version) error {
-	record.Holder = LastWriter{Instance: k.Instance, Nonce: nonce()}
+func (r *Reconciler) swap(ctx context.Context, cluster string, record *Lineage, was store.Version) error {
+	record.Holder = LastWriter{Instance: r.Instance, Nonce: nonce()}
 	data, err := record.encode()
 	if err != nil {
 		return err
 	}
-	_, err = k.Records.Put(ctx, Key(cluster), data, was)
+	_, err = r.Records.Put(ctx, Key(cluster), data, was)
 	if err == nil {
-		k.Logger.Info("lineage", "etcd", cluster, "generation", record.Generation, "state", record.State, "members", len(record.Members))
+		r.Logger.Info("lineage", "etcd", cluster, "generation", record.Generation, "state", record.State, "members", len(record.Members))
 		return nil
 	}
-	now, _, readErr := ReadLineage(ctx, k.Records, cluster)
+	now, _, readErr := ReadLineage(ctx, r.Records, cluster)
 	switch {
 	case readErr == nil && now.Holder == record.Holder:
 		return nil
@@ -56,8 +56,8 @@ func (k *Reconciler) swap(ctx context.Context, cluster string, record *Lineage, 
 }
 
 // selfTest checks that the store honours conditional writes. It leaves its test record in place, to avoid waiting for a deletion.
-func (k *Reconciler) selfTest(ctx context.Context, cluster string) error {
-	switch err := store.SelfTest(ctx, k.Records, "etcd/"+cluster+"/selftest-conditional-writes"); {
+func (r *Reconciler) selfTest(ctx context.Context, cluster string) error {
+	switch err := store.SelfTest(ctx, r.Records, "etcd/"+cluster+"/selftest-conditional-writes"); {
 	case errors.Is(err, store.ErrUnconditional):
 		return reasons.Fail(reasons.EtcdBlocked, "use a store that honours If-None-Match, such as S3",
 			fmt.Errorf("%w, so it cannot keep two masters from creating a cluster each", err))
@@ -76,18 +76,18 @@ func nonce() string {
 // CreateLineage writes the first record of a cluster for an operator, or returns store.ErrConflict if one exists. It first checks that
 // the store refuses to create an object twice.
 func CreateLineage(ctx context.Context, records store.Records, logger *slog.Logger, cluster string, record *Lineage) error {
-	k := &Reconciler{Records: records, Instance: record.Holder.Instance, Logger: logger}
-	if err := k.selfTest(ctx, cluster); err != nil {
+	r := &Reconciler{Records: records, Instance: record.Holder.Instance, Logger: logger}
+	if err := r.selfTest(ctx, cluster); err != nil {
 		return err
 	}
-	return k.swap(ctx, cluster, record, "")
+	return r.swap(ctx, cluster, record, "")
 }
 
 // SwapLineage writes an operator's record if the stored version is still was, and returns store.ErrConflict otherwise. It keeps the
 // holder, so that no master waits for an instance that does not exist.
 func SwapLineage(ctx context.Context, records store.Records, logger *slog.Logger, cluster string, record *Lineage, was store.Version) error {
-	k := &Reconciler{Records: records, Instance: record.Holder.Instance, Logger: logger}
-	return k.swap(ctx, cluster, record, was)
+	r := &Reconciler{Records: records, Instance: record.Holder.Instance, Logger: logger}
+	return r.swap(ctx, cluster, record, was)
 }
 
 // Fence returns a check that a backup taken under record is still valid: the lineage must be running, in the same generation.

@@ -22,9 +22,9 @@ func MarkLost(record *Lineage, lost []string, all bool) (*Lineage, []string, err
 	for _, list := range [][]Member{next.Members, next.Former} {
 		for i := range list {
 			m := &list[i]
-			said := slices.Contains(lost, m.Name) || slices.Contains(lost, m.Instance)
+			listed := slices.Contains(lost, m.Name) || slices.Contains(lost, m.Instance)
 			unknown = slices.DeleteFunc(unknown, func(s string) bool { return s == m.Name || s == m.Instance })
-			if !said && !all || m.Lost != "" {
+			if !listed && !all || m.Lost != "" {
 				continue
 			}
 			m.Lost, m.Position = ByOperator, nil
@@ -103,24 +103,24 @@ func Predict(record *Lineage, gone map[string]bool, answers bool, backups []back
 // prospect summarises the masters' decisions. The last step belongs to the master without data.
 func prospect(steps []Step) Prospect {
 	empty := steps[len(steps)-1].Action.Verdict
-	came := Stuck
+	result := Stuck
 	switch empty {
 	case Restore:
-		came = Restored
+		result = Restored
 	case TakeOver:
-		came = Begun
+		result = Begun
 	}
 	for _, s := range steps[:len(steps)-1] {
 		switch s.Action.Verdict {
 		case Position, Rescue:
 			return Rescued
 		case Start, Claim:
-			came = GoesOn
+			result = GoesOn
 		case Wait:
-			if came == Stuck && slices.Contains([]string{"wait survivors", "wait rescue"}, s.Action.Row) {
-				came = Rescued
+			if result == Stuck && slices.Contains([]string{"wait survivors", "wait rescue"}, s.Action.Row) {
+				result = Rescued
 			}
 		}
 	}
-	return came
+	return result
 }

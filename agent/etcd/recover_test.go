@@ -64,7 +64,7 @@ func backups(ids ...string) (all []backup.Entry) {
 	return all
 }
 
-func TestForesee(t *testing.T) {
+func TestPredict(t *testing.T) {
 	lost := func(names ...string) func(*Lineage) {
 		return func(r *Lineage) {
 			for _, n := range names {
@@ -111,7 +111,7 @@ func TestForesee(t *testing.T) {
 
 // Predict matches what the masters do. The test runs the decision table step by step, updating the record each time, and compares the
 // outcome with the prediction.
-func TestForeseenHappens(t *testing.T) {
+func TestPredictMatchesDecide(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	seen := map[Prospect]int{}
 	for range 20_000 {

@@ -11,41 +11,41 @@ import (
 	"rekindle/agent/plan"
 )
 
-// Notes remembers that this node recorded a member's data as lost, or recorded its log position. Notes are kept on the node's own disk,
-// not on the member's volume. The data must not be started until the node has withdrawn the report in the record.
-type Notes interface {
+// Reports remembers that this node has reported a member's data as lost, or has reported its log position. That is stored on the node's
+// own disk, not on the member's volume. The data must not be started until the node has withdrawn the report in the record.
+type Reports interface {
 	Has(member plan.Etcd) (bool, error)
 	Set(member plan.Etcd, text string) error
 	Clear(member plan.Etcd) error
 }
 
-// FileNotes implements Notes with files in a directory.
-type FileNotes struct{ Dir string }
+// ReportFiles implements Reports with files in a directory.
+type ReportFiles struct{ Dir string }
 
-func (n FileNotes) path(member plan.Etcd) string {
-	return filepath.Join(n.Dir, "etcd-"+member.Name+".reported")
+func (f ReportFiles) path(member plan.Etcd) string {
+	return filepath.Join(f.Dir, "etcd-"+member.Name+".reported")
 }
 
-// Has implements Notes.
-func (n FileNotes) Has(member plan.Etcd) (bool, error) {
-	_, err := os.Stat(n.path(member))
+// Has implements Reports.
+func (f ReportFiles) Has(member plan.Etcd) (bool, error) {
+	_, err := os.Stat(f.path(member))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// Set implements Notes.
-func (n FileNotes) Set(member plan.Etcd, text string) error {
-	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
+// Set implements Reports.
+func (f ReportFiles) Set(member plan.Etcd, text string) error {
+	if err := os.MkdirAll(f.Dir, 0o755); err != nil {
 		return err
 	}
-	return renameio.WriteFile(n.path(member), []byte(text+"\n"), 0o600)
+	return renameio.WriteFile(f.path(member), []byte(text+"\n"), 0o600)
 }
 
-// Clear implements Notes.
-func (n FileNotes) Clear(member plan.Etcd) error {
-	if err := os.Remove(n.path(member)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// Clear implements Reports.
+func (f ReportFiles) Clear(member plan.Etcd) error {
+	if err := os.Remove(f.path(member)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

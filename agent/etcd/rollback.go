@@ -40,9 +40,9 @@ func (l *Lineage) rollbackBackup(entries []backup.Entry) []backup.Entry {
 // ErrRollbackUnsupported is wrapped by RollBack if a member's agent has not reported a version that supports rollbacks.
 var ErrRollbackUnsupported = errors.New("has not reported that it supports rollbacks")
 
-// RollBack returns the record that rolls the cluster back to a backup. knows reports whether an instance's agent supports rollbacks. An
+// RollBack returns the record that rolls the cluster back to a backup. supports reports whether an instance's agent supports rollbacks. An
 // older agent would keep etcd running, and the other members would wait for it.
-func RollBack(record *Lineage, to backup.Entry, knows func(instance string) bool) (*Lineage, error) {
+func RollBack(record *Lineage, to backup.Entry, supports func(instance string) bool) (*Lineage, error) {
 	switch {
 	case record == nil:
 		return nil, errors.New("the store has no lineage: see `rekindle etcd list`")
@@ -55,7 +55,7 @@ func RollBack(record *Lineage, to backup.Entry, knows func(instance string) bool
 	}
 	var old []string
 	for _, m := range record.Members {
-		if m.Lost == "" && !knows(m.Instance) {
+		if m.Lost == "" && !supports(m.Instance) {
 			old = append(old, m.On())
 		}
 	}

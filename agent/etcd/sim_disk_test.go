@@ -129,9 +129,9 @@ func (d disk) fromOwn(ctx context.Context, member plan.Etcd, order Build) error 
 		}
 		has := v.data.holds()
 		v.next, v.nextFor = nil, order.Marker.Generation
-		if len(order.Back) > 0 {
+		if len(order.Rollback) > 0 {
 			back := order
-			back.Backups = order.Back
+			back.Backups = order.Rollback
 			if v.next, _ = d.fromBackups(member, back); v.next != nil {
 				d.w.undo(order, v.next)
 				return nil
@@ -179,7 +179,7 @@ func (w *world) madeOf(member plan.Etcd, order Build, from contents) *state {
 	return w.found(m.UID, m.Token, m.Generation, m.Member, member.PeerURLOf(m.Member), base)
 }
 
-// memo implements Notes. Notes are stored on the node, not on the volume.
+// memo implements Reports. They are stored on the node, not on the volume.
 type memo struct{ *agent }
 
 func (m memo) Has(plan.Etcd) (has bool, err error) {

@@ -55,8 +55,8 @@ func (a *agent) keep() {
 	if a.word == nil {
 		a.word = &InstanceStates{Self: a.n.name, Describe: a.describe}
 	}
-	a.keeper = &Reconciler{
-		Records: way{a}, Disk: disk{a}, Notes: memo{a}, Instance: a.n.name, Logger: silentLogger, random: a.random,
+	a.reconciler = &Reconciler{
+		Records: way{a}, Disk: disk{a}, Reports: memo{a}, Instance: a.n.name, Logger: silentLogger, random: a.random,
 		Query: Queries{Trace: a.trace, Backups: a.list, Instances: a.word.Query, Dial: a.dial},
 		Path:  func(path string) (string, error) { return path, nil },
 		Halt:  a.haltEtcd, Hosts: a.setHosts, HasLeader: a.leads, WaitHealthy: a.well, Observe: a.observe,
@@ -80,7 +80,7 @@ func (a *agent) run() {
 		a.keep()
 	}
 	a.w.wg.Go(func() {
-		a.keeper.Watch(a.ctx, a.member, 5*time.Second, func(why string) {
+		a.reconciler.Watch(a.ctx, a.member, 5*time.Second, func(why string) {
 			select {
 			case a.wake <- why:
 			default:
@@ -118,7 +118,7 @@ func (a *agent) sync() error {
 	if err != nil {
 		return err
 	}
-	changed, err := a.keeper.Confirm(ctx, a.member)
+	changed, err := a.reconciler.Confirm(ctx, a.member)
 	if err == nil && changed {
 		err = a.apply(ctx)
 	}
@@ -131,7 +131,7 @@ func (a *agent) sync() error {
 }
 
 func (a *agent) apply(ctx context.Context) error {
-	config, err := a.keeper.Prepare(ctx, a.member)
+	config, err := a.reconciler.Prepare(ctx, a.member)
 	stopped := ""
 	if reason, hint := reasons.Of(err); err != nil && reason == reasons.EtcdBlocked && ctx.Err() == nil {
 		stopped = fmt.Sprintf("%v (%s)", err, hint)
@@ -198,7 +198,7 @@ func (a *agent) care() {
 }
 
 func (a *agent) reap() {
-	record, err := a.keeper.Lineage(a.ctx, simCluster)
+	record, err := a.reconciler.Lineage(a.ctx, simCluster)
 	if err != nil || record == nil || record.State != Running {
 		return
 	}
@@ -206,7 +206,7 @@ func (a *agent) reap() {
 	for _, m := range record.Members {
 		all.endpoints = append(all.endpoints, endpointOf(m))
 	}
-	did, err := a.keeper.Reap(a.ctx, a.member, all)
+	did, err := a.reconciler.Reap(a.ctx, a.member, all)
 	if did != "" || err != nil {
 		a.w.mu.Lock()
 		a.w.tell(a.n.name, "reaps: %s %v", did, err)
@@ -228,7 +228,7 @@ func (a *agent) save() {
 	}) != nil || a.sleep(a.ctx, time.Second+a.random(20*time.Second)) != nil {
 		return
 	}
-	record, err := a.keeper.Lineage(a.ctx, simCluster)
+	record, err := a.reconciler.Lineage(a.ctx, simCluster)
 	if err != nil || record == nil || record.Generation != generation || record.State != Running {
 		return
 	}

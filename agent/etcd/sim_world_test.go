@@ -209,20 +209,20 @@ type crash struct {
 
 // agent is one process of the agent on a node.
 type agent struct {
-	w       *world
-	n       *node
-	ctx     context.Context
-	cancel  context.CancelFunc
-	rng     *rand.Rand // under w.mu
-	dead    bool
-	ops     int
-	settled int // value of ops after the last successful sync
-	crash   *crash
-	names   []string // of the operations
-	keeper  *Reconciler
-	word    *InstanceStates
-	member  plan.Etcd
-	wake    chan string
+	w          *world
+	n          *node
+	ctx        context.Context
+	cancel     context.CancelFunc
+	rng        *rand.Rand // under w.mu
+	dead       bool
+	ops        int
+	settled    int // value of ops after the last successful sync
+	crash      *crash
+	names      []string // of the operations
+	reconciler *Reconciler
+	word       *InstanceStates
+	member     plan.Etcd
+	wake       chan string
 }
 
 // op wraps every interaction of an agent with the world. It adds latency in both directions and may kill the agent before or after the

@@ -14,11 +14,11 @@ import (
 
 // Watch polls the record while the member runs, until ctx ends. It stops the member as soon as the record no longer places it here, adds
 // new members to the hosts file, and completes the member's own membership change. It calls resync when the plan must be applied again.
-func (k *Reconciler) Watch(ctx context.Context, member plan.Etcd, every time.Duration, resync func(why string)) {
-	w := &watch{Reconciler: k, member: member, resync: resync}
-	for k.pause(ctx, every) == nil {
+func (r *Reconciler) Watch(ctx context.Context, member plan.Etcd, every time.Duration, resync func(why string)) {
+	w := &watch{Reconciler: r, member: member, resync: resync}
+	for r.pause(ctx, every) == nil {
 		if err := w.poll(ctx); err != nil && ctx.Err() == nil {
-			k.Logger.Warn("etcd watch", "etcd", member.Name, "error", err)
+			r.Logger.Warn("etcd watch", "etcd", member.Name, "error", err)
 		}
 	}
 }
@@ -32,14 +32,14 @@ type watch struct {
 	resync func(string)
 	down   time.Time // when etcd was first seen down
 	ran    bool      // etcd has run since its data was last found missing
-	taken  int       // the value of dataMoves when etcd was last seen running
+	moves  int       // the value of dataMoves when etcd was last seen running
 }
 
 // stopIfDataLost keeps etcd from being restarted after its data has disappeared. A member that starts empty under its old ID has
 // forgotten its votes and acknowledgements. Data that the reconciler moved itself does not count as lost.
 func (w *watch) stopIfDataLost(ctx context.Context) error {
 	gone, err := w.Disk.Gone(ctx, w.member)
-	if err != nil || !gone || w.taken != w.dataMoves(w.member) {
+	if err != nil || !gone || w.moves != w.dataMoves(w.member) {
 		return err
 	}
 	const why = "its data is gone"
@@ -52,7 +52,7 @@ func (w *watch) stopIfDataLost(ctx context.Context) error {
 }
 
 func (w *watch) poll(ctx context.Context) error {
-	taken := w.dataMoves(w.member)
+	moves := w.dataMoves(w.member)
 	busy, err := w.Disk.Busy(ctx, w.member)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (w *watch) poll(ctx context.Context) error {
 		}
 		return nil
 	}
-	w.down, w.ran, w.taken = time.Time{}, true, taken
+	w.down, w.ran, w.moves = time.Time{}, true, moves
 	facts, halted, err := w.guard(ctx, w.member)
 	if halted != "" {
 		w.resync("etcd " + w.member.Name + ": " + halted)
@@ -104,24 +104,24 @@ func (w *watch) serves(ctx context.Context) bool {
 }
 
 // guard stops a member that must not keep running, and returns the reason.
-func (k *Reconciler) guard(ctx context.Context, member plan.Etcd) (facts Facts, halted string, err error) {
-	facts, _, err = k.observe(ctx, member)
+func (r *Reconciler) guard(ctx context.Context, member plan.Etcd) (facts Facts, halted string, err error) {
+	facts, _, err = r.observe(ctx, member)
 	if err != nil || facts.Found.State != datadir.Busy {
 		return facts, "", err
 	}
-	action := k.decide(ctx, member, &facts)
+	action := r.decide(ctx, member, &facts)
 	if action.Verdict != Halt {
 		return facts, "", nil
 	}
-	return facts, action.Why, k.stop(ctx, member, action.Why)
+	return facts, action.Why, r.stop(ctx, member, action.Why)
 }
 
 // stop stops a member and records that, so that a wait for its health is cancelled.
-func (k *Reconciler) stop(ctx context.Context, member plan.Etcd, why string) error {
-	k.Logger.Warn("stopping etcd", "etcd", member.Name, "why", why)
-	err := k.Halt(ctx, member)
+func (r *Reconciler) stop(ctx context.Context, member plan.Etcd, why string) error {
+	r.Logger.Warn("stopping etcd", "etcd", member.Name, "why", why)
+	err := r.Halt(ctx, member)
 	if err == nil {
-		k.memory().of(member.Name, func(w *clusterMemory) { w.halted, w.halts = why, w.halts+1 })
+		r.memory().of(member.Name, func(w *clusterMemory) { w.haltReason, w.halts = why, w.halts+1 })
 	}
 	return err
 }
@@ -134,17 +134,17 @@ const (
 )
 
 // withGuard returns a context that is cancelled if the member is stopped or does not start, since it would never become healthy.
-func (k *Reconciler) withGuard(ctx context.Context, member plan.Etcd) (context.Context, func()) {
+func (r *Reconciler) withGuard(ctx context.Context, member plan.Etcd) (context.Context, func()) {
 	ctx, end := context.WithCancelCause(ctx)
-	before, _ := k.halted(member)
+	before, _ := r.halted(member)
 	var group sync.WaitGroup
 	group.Go(func() {
-		for ran := time.Now(); k.pause(ctx, guardEvery) == nil; {
-			facts, _, err := k.guard(ctx, member)
-			times, why := k.halted(member)
+		for ran := time.Now(); r.pause(ctx, guardEvery) == nil; {
+			facts, _, err := r.guard(ctx, member)
+			times, why := r.halted(member)
 			switch {
 			case err != nil:
-				k.Logger.Info("etcd watch", "etcd", member.Name, "error", err)
+				r.Logger.Info("etcd watch", "etcd", member.Name, "error", err)
 			case times != before: // by Watch, or just now
 				end(fmt.Errorf("etcd %s was stopped: %s", member.Name, why))
 			case facts.Found.State == datadir.Busy:

@@ -10,17 +10,17 @@ import (
 // watched joins a manually driven agent and starts Watch. calls returns the reason for each resync that Watch has requested.
 func watched(t *testing.T, w *world, a *agent) (calls func() []string) {
 	t.Helper()
-	text, err := a.keeper.Prepare(w.ctx, a.member)
+	text, err := a.reconciler.Prepare(w.ctx, a.member)
 	if err != nil {
 		w.locked(func() { w.fail("%v", err) })
 	}
 	w.locked(func() { a.n.config, a.n.wanted = text, true; a.n.startEtcd() })
-	if _, err := a.keeper.Confirm(w.ctx, a.member); err != nil {
+	if _, err := a.reconciler.Confirm(w.ctx, a.member); err != nil {
 		w.locked(func() { w.fail("%v", err) })
 	}
 	var all []string
 	w.wg.Go(func() {
-		a.keeper.Watch(w.ctx, a.member, 5*time.Second, func(why string) {
+		a.reconciler.Watch(w.ctx, a.member, 5*time.Second, func(why string) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			all = append(all, why)
@@ -78,7 +78,7 @@ func TestWatchOfOneThatIsDown(t *testing.T) {
 }
 
 // Watch keeps the members' hosts entries up to date, and preserves them while the record is unreadable.
-func TestWatchTellsNames(t *testing.T) {
+func TestWatchUpdatesHosts(t *testing.T) {
 	simulate(t, 1, quiet, func(w *world) {
 		w.lived(2, 0)
 		a := w.hand()
@@ -120,7 +120,7 @@ func TestWatchOfDataSetAside(t *testing.T) {
 		calls := watched(t, w, a)
 		w.pass(10 * time.Second)
 		w.locked(func() { a.n.stopEtcd("a guard stopped it") })
-		if _, err := a.keeper.do(w.ctx, a.member, Facts{}, "", Action{Verdict: SetAside, Why: "another generation runs"}); err != nil {
+		if _, err := a.reconciler.do(w.ctx, a.member, Facts{}, "", Action{Verdict: SetAside, Why: "another generation runs"}); err != nil {
 			w.locked(func() { w.fail("%v", err) })
 		}
 		w.pass(10 * time.Second)
@@ -137,7 +137,7 @@ func TestConfirmOfLostData(t *testing.T) {
 		a := w.hand()
 		watched(t, w, a)
 		w.pass(10 * time.Second)
-		ctx, end := a.keeper.withGuard(w.ctx, a.member)
+		ctx, end := a.reconciler.withGuard(w.ctx, a.member)
 		defer end()
 		w.locked(func() { a.n.stopEtcd("its disk failed"); a.n.wipe("it failed") })
 		w.pass(20 * time.Second)

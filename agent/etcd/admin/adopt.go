@@ -93,7 +93,7 @@ func Adopt(a Adoptable, uid string) (Adoption, error) {
 		return Adoption{}, fmt.Errorf("an etcd runs on %s that the agent did not start: stop it, so that its data can be inspected",
 			datadir.Data(a.Member.DataDir))
 	case marker == nil:
-		return a.take(uid, max(1, a.newest()+1), a.LocalData.Self, a.LocalData.Members)
+		return a.fromData(uid, max(1, a.newest()+1), a.LocalData.Self, a.LocalData.Members)
 	}
 	return a.recreate(*marker)
 }
@@ -149,23 +149,23 @@ func (a Adoptable) recreate(marker datadir.Marker) (Adoption, error) {
 		}
 		members = a.View.Members
 	}
-	adoption, err := a.take(marker.UID, marker.Generation, marker.Member, members)
+	adoption, err := a.fromData(marker.UID, marker.Generation, marker.Member, members)
 	if err == nil && marker.Instance == a.Instance {
 		adoption.Marker = nil
 	}
 	return adoption, err
 }
 
-// take builds the record for the local data, which belongs to the member self and lists the given members.
-func (a Adoptable) take(uid string, generation int, self string, members []peers.Member) (Adoption, error) {
+// fromData builds the record for the local data, which belongs to the member self and lists the given members.
+func (a Adoptable) fromData(uid string, generation int, self string, members []peers.Member) (Adoption, error) {
 	record := &etcd.Lineage{UID: uid, Generation: generation, State: etcd.Running, Token: etcd.ClusterToken(uid, generation), Holder: etcd.LastWriter{Instance: a.holder()}}
 	var missing []string
 	for _, m := range members {
-		entry, ask, err := a.entry(m, self)
+		entry, flags, err := a.entry(m, self)
 		if err != nil {
 			return Adoption{}, err
 		}
-		missing = append(missing, ask...)
+		missing = append(missing, flags...)
 		record.Members = append(record.Members, entry)
 	}
 	switch {
@@ -184,23 +184,23 @@ func (a Adoptable) marker(record *etcd.Lineage, self string) *datadir.Marker {
 }
 
 func (a Adoptable) explain(record *etcd.Lineage, self string) []string {
-	says := []string{
+	lines := []string{
 		fmt.Sprintf("The data here becomes generation %d of lineage %s, as member %s on this instance. Nothing in it is changed.",
 			record.Generation, record.UID, self),
 	}
 	if len(record.Members) > 1 {
-		says = append(says, "Every other master that has data of these members needs its marker: run adopt there, too, if its status says `unmarked`.")
+		lines = append(lines, "Every other master that has data of these members needs its marker: run adopt there, too, if its status says `unmarked`.")
 	}
 	at := record.Named(self).PeerURL
 	if u, err := url.Parse(at); err == nil && slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, u.Hostname()) {
-		says = append(says, fmt.Sprintf("Its peer URL %s is only reachable from this node. Before another master joins: etcdctl member update ID --peer-urls=%s",
+		lines = append(lines, fmt.Sprintf("Its peer URL %s is only reachable from this node. Before another master joins: etcdctl member update ID --peer-urls=%s",
 			at, a.Member.PeerURLOf(self)))
 	}
-	return says
+	return lines
 }
 
-// entry returns the record entry for one of the data's members. ask lists the flags that the operator still has to pass for it.
-func (a Adoptable) entry(m peers.Member, self string) (entry etcd.Member, ask []string, err error) {
+// entry returns the record entry for one of the data's members. flags lists what the operator still has to pass for it.
+func (a Adoptable) entry(m peers.Member, self string) (entry etcd.Member, flags []string, err error) {
 	if m.Name == "" || len(m.PeerURLs) == 0 {
 		// etcd 3.5.1 to 3.5.19 do not persist later updates to an added member (etcd#19557).
 		return entry, nil, fmt.Errorf("the data has no name of member %x. If that member has run, this etcd is older than 3.5.20: run 3.5.26 once on all "+
@@ -249,10 +249,10 @@ func (a Adoptable) mark() (Adoption, error) {
 		return Adoption{}, fmt.Errorf("%w: there is %s, and it does not list the data's member %q on this instance, %s. "+
 			"If the data is not this cluster's, move %s away", ErrNothingToAdopt, Title(a.Record), self, a.Instance, datadir.Data(a.Member.DataDir))
 	}
-	for _, held := range a.LocalData.Members {
-		if !slices.ContainsFunc(a.Record.Members, func(r etcd.Member) bool { return slices.Contains(held.PeerURLs, r.PeerURL) }) {
+	for _, member := range a.LocalData.Members {
+		if !slices.ContainsFunc(a.Record.Members, func(r etcd.Member) bool { return slices.Contains(member.PeerURLs, r.PeerURL) }) {
 			return Adoption{}, fmt.Errorf("the data has a member %s at %s that the lineage does not list: this is another cluster's data, or it is old. "+
-				"Move %s away to let this node join empty", held.Name, strings.Join(held.PeerURLs, ","), datadir.Data(a.Member.DataDir))
+				"Move %s away to let this node join empty", member.Name, strings.Join(member.PeerURLs, ","), datadir.Data(a.Member.DataDir))
 		}
 	}
 	return Adoption{Marker: a.marker(a.Record, self), Explanation: []string{

@@ -22,7 +22,7 @@ var masterA = plan.Etcd{
 	ClientPort: 2379, PeerPort: 2380,
 }
 
-func held(name, peerURL string) peers.Member {
+func member(name, peerURL string) peers.Member {
 	return peers.Member{ID: 7, Name: name, PeerURLs: []string{peerURL}}
 }
 
@@ -41,8 +41,8 @@ func pictured(record *etcd.Lineage, generations ...int) StoreState {
 }
 
 var (
-	alone  = []peers.Member{held("node-a", "https://10.0.0.1:2380")}
-	triple = []peers.Member{held("node-c", "https://10.0.0.3:2380"), held("node-a", "https://10.0.0.1:2380"), held("node-b", "https://b.example:2380")}
+	alone  = []peers.Member{member("node-a", "https://10.0.0.1:2380")}
+	triple = []peers.Member{member("node-c", "https://10.0.0.3:2380"), member("node-a", "https://10.0.0.1:2380"), member("node-b", "https://b.example:2380")}
 	own    = etcd.Member{Name: "node-a", Instance: "i-a", Address: "10.0.0.1", PeerURL: "https://10.0.0.1:2380", ClientURL: "https://node-a.main.etcd.internal.prod:2379"}
 	marked = &datadir.Marker{UID: "u", Generation: 3, Member: "node-a", Token: "u-g3", Instance: "i-a"}
 )
@@ -119,7 +119,7 @@ func TestAdoptRefuses(t *testing.T) {
 	unlike.Members[0].Instance, unlike.Members[0].PeerURL = "i-a", "https://other:2380"
 	for name, c := range map[string]struct {
 		known Adoptable
-		says  string
+		lines string
 	}{
 		"unknown":                  {Adoptable{StoreState: StoreState{Unknown: errors.New("503")}}, "503"},
 		"a record":                 {Adoptable{StoreState: pictured(cluster(1, "a"), 1)}, "recover"},
@@ -135,16 +135,16 @@ func TestAdoptRefuses(t *testing.T) {
 		"our etcd, without quorum": {here(pictured(nil), found(datadir.Busy, marked)), "has no quorum"},
 		"superseded":               {here(pictured(nil, 3, 4), found(datadir.Sound, marked, alone...)), "backups of generation 4: it was superseded"},
 		"members elsewhere":        {here(pictured(nil), found(datadir.Sound, nil, triple...)), "--member node-c=INSTANCE@ADDRESS --member node-b=INSTANCE@ADDRESS"},
-		"a member that never was":  {here(pictured(nil), found(datadir.Sound, nil, held("", "https://10.0.0.9:2380"))), "etcdctl member remove 7"},
-		"one that 3.5.15 added":    {here(pictured(nil), found(datadir.Sound, nil, held("", "https://10.0.0.9:2380"))), "run 3.5.26 once on all members"},
-		"without its own":          {here(pictured(nil), found(datadir.Sound, nil, held("node-a2", "https://10.0.0.1:2380"))), `does not list its own member "node-a"`},
+		"a member that never was":  {here(pictured(nil), found(datadir.Sound, nil, member("", "https://10.0.0.9:2380"))), "etcdctl member remove 7"},
+		"one that 3.5.15 added":    {here(pictured(nil), found(datadir.Sound, nil, member("", "https://10.0.0.9:2380"))), "run 3.5.26 once on all members"},
+		"without its own":          {here(pictured(nil), found(datadir.Sound, nil, member("node-a2", "https://10.0.0.1:2380"))), `does not list its own member "node-a"`},
 	} {
 		if c.known.Others == nil && name == "without its own" {
 			c.known.Others = map[string]Location{"node-a2": {Instance: "i-a2"}}
 		}
 		got, err := Adopt(c.known, "new")
-		if err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %+v, error %v; want %q", name, got, err, c.says)
+		if err == nil || !strings.Contains(err.Error(), c.lines) {
+			t.Errorf("%s: %+v, error %v; want %q", name, got, err, c.lines)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func TestAdoptRefuses(t *testing.T) {
 // If no certificate can cover a member's name, its client URL uses its address. Adopt points out a peer URL that other members cannot
 // reach.
 func TestAdoptedAddresses(t *testing.T) {
-	h := found(datadir.Sound, nil, held("ip-10-0-0-1.ec2.internal", "http://127.0.0.1:2380"))
+	h := found(datadir.Sound, nil, member("ip-10-0-0-1.ec2.internal", "http://127.0.0.1:2380"))
 	h.Self = "ip-10-0-0-1.ec2.internal"
 	got, err := Adopt(Adoptable{Member: &masterA, Instance: "i-a", LocalData: h}, "new")
 	if err != nil {
@@ -161,12 +161,12 @@ func TestAdoptedAddresses(t *testing.T) {
 	if m := got.Record.Members[0]; m.ClientURL != "https://10.0.0.1:2379" || m.Address != "10.0.0.1" {
 		t.Errorf("%+v", m)
 	}
-	if says := strings.Join(got.Explanation, "\n"); !strings.Contains(says, "member update ID --peer-urls=https://ip-10-0-0-1.ec2.internal.main.etcd.internal.prod:2380") {
-		t.Error(says)
+	if lines := strings.Join(got.Explanation, "\n"); !strings.Contains(lines, "member update ID --peer-urls=https://ip-10-0-0-1.ec2.internal.main.etcd.internal.prod:2380") {
+		t.Error(lines)
 	}
 }
 
-func TestParseWhereabouts(t *testing.T) {
+func TestParseLocations(t *testing.T) {
 	got, err := ParseLocations([]string{"b=i-b@10.0.0.2", "c=i-c", "d=i-d@2001:db8::1"})
 	want := map[string]Location{"b": {"i-b", "10.0.0.2"}, "c": {"i-c", ""}, "d": {"i-d", "2001:db8::1"}}
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {

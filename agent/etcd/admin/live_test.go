@@ -81,13 +81,13 @@ func asks(t *testing.T, cluster *etcdtest.Cluster, record *etcd.Lineage) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	asked := QueryMembers(t.Context(), client)
-	if asked.View == nil || asked.Why != "" {
-		t.Fatalf("no quorum: %s", asked.Why)
+	live := QueryMembers(t.Context(), client)
+	if live.View == nil || live.Why != "" {
+		t.Fatalf("no quorum: %s", live.Why)
 	}
-	asked.View.Members = append(asked.View.Members, peers.Member{ID: 255, PeerURLs: []string{"https://byhand:2380"}, Learner: true})
-	asked.Alarms = []peers.Alarm{{Member: member.ID(), Kind: peers.NoSpace}}
-	asked.Silent["never"] = errors.New("refused")
+	live.View.Members = append(live.View.Members, peers.Member{ID: 255, PeerURLs: []string{"https://byhand:2380"}, Learner: true})
+	live.Alarms = []peers.Alarm{{Member: member.ID(), Kind: peers.NoSpace}}
+	live.Silent["never"] = errors.New("refused")
 	yes, no := true, false
 	want := []MemberState{
 		{Name: member.Name, Instance: "i-a", EC2: "running", Address: member.Address, PeerURL: member.PeerURL, Role: "voter", Listed: true, InEtcd: &yes,
@@ -95,7 +95,7 @@ func asks(t *testing.T, cluster *etcdtest.Cluster, record *etcd.Lineage) {
 		{Name: "never", Instance: "i-b", EC2: etcd.NotFound, PeerURL: "https://never:2380", Role: "learner", Listed: true, InEtcd: &no, Health: "refused"},
 		{Name: "ff", PeerURL: "https://byhand:2380", Role: "learner", InEtcd: &yes, EtcdRole: "learner"},
 	}
-	got := MemberStates(record, &asked, map[string]string{"i-a": "running", "i-b": etcd.NotFound})
+	got := MemberStates(record, &live, map[string]string{"i-a": "running", "i-b": etcd.NotFound})
 	for i := range got {
 		if i == 0 && (got[i].DBSize == 0 || got[i].InUse == 0) {
 			t.Errorf("no size: %+v", got[i])
@@ -105,7 +105,7 @@ func asks(t *testing.T, cluster *etcdtest.Cluster, record *etcd.Lineage) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
-	if waits := Waits(record, &asked); len(waits) != 0 {
+	if waits := Waits(record, &live); len(waits) != 0 {
 		t.Errorf("waits for %q", waits)
 	}
 }
@@ -116,8 +116,8 @@ func TestWaits(t *testing.T) {
 	record.Members[1].Lost, record.Members[2].Position = "disk", &datadir.Position{Term: 3, Index: 4}
 	record.Change = &etcd.Change{Kind: etcd.Add, Member: "d", Instance: "i-d"}
 	errDown := errors.New("503")
-	asked := &LiveStatus{Health: map[string]peers.Health{"a": {}}, Silent: map[string]error{"b": errDown, "c": errDown}}
-	text := strings.Join(Waits(record, asked), "\n")
+	live := &LiveStatus{Health: map[string]peers.Health{"a": {}}, Silent: map[string]error{"b": errDown, "c": errDown}}
+	text := strings.Join(Waits(record, live), "\n")
 	for _, want := range []string{"i-d, which is about to add d", "to replace b, which is lost (disk)", "c stands at term 3, index 4",
 		"a quorum of etcd: 1 of 3 members answer, of which these know no leader: a"} {
 		if !strings.Contains(text, want) {
@@ -211,7 +211,7 @@ func verifies(t *testing.T, o *Operator) {
 	for _, c := range []struct {
 		key     string
 		damage  func(path string) error
-		says    string
+		lines   string
 		reaches int64
 	}{
 		{entry.DeltaKey(7, 8), os.Remove, "1 deltas from revision 8 on are unusable: there is a gap after revision 7", 7},
@@ -221,7 +221,7 @@ func verifies(t *testing.T, o *Operator) {
 		{entry.ManifestKey(), os.Remove, "incomplete", 9},
 	} {
 		path := filepath.Join(dir, filepath.FromSlash(c.key))
-		whole, err := os.ReadFile(path)
+		abs, err := os.ReadFile(path)
 		if err == nil {
 			err = c.damage(path)
 		}
@@ -237,10 +237,10 @@ func verifies(t *testing.T, o *Operator) {
 			t.Fatal(err)
 		}
 		checked, err := o.Verify(t.Context(), hurt, nil)
-		if err != nil || len(checked.Damaged) == 0 || !strings.Contains(checked.Damaged[0], c.says) || checked.Reaches != c.reaches {
-			t.Errorf("%s: %+v, error %v; want %q, %d", c.key, checked, err, c.says, c.reaches)
+		if err != nil || len(checked.Damaged) == 0 || !strings.Contains(checked.Damaged[0], c.lines) || checked.Reaches != c.reaches {
+			t.Errorf("%s: %+v, error %v; want %q, %d", c.key, checked, err, c.lines, c.reaches)
 		}
-		if err := os.WriteFile(path, whole, 0o600); err != nil {
+		if err := os.WriteFile(path, abs, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -284,14 +284,14 @@ func TestCheckTarget(t *testing.T) {
 	if err := os.Symlink(agents, filepath.Join(dir, "link")); err != nil {
 		t.Fatal(err)
 	}
-	for path, says := range map[string]string{
+	for path, lines := range map[string]string{
 		"new": "", "new/below": "", "empty": "", "etcd-copy": "",
 		"full": "not empty", "etcd": "the agent manages", "etcd/main": "the agent manages", "etcd/../etcd/x/y": "the agent manages", "link/main": "the agent manages",
 		"full/../link": "the agent manages",
 	} {
 		err := CheckTarget(filepath.Join(dir, path), DataRoot, agents)
-		if says == "" && err != nil || says != "" && (err == nil || !strings.Contains(err.Error(), says)) {
-			t.Errorf("%s: %v, want %q", path, err, says)
+		if lines == "" && err != nil || lines != "" && (err == nil || !strings.Contains(err.Error(), lines)) {
+			t.Errorf("%s: %v, want %q", path, err, lines)
 		}
 	}
 	if err := CheckTarget("/var/lib/etcd/main", DataRoot); err == nil {

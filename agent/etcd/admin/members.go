@@ -68,8 +68,8 @@ func QueryMembers(ctx context.Context, client *peers.Client) LiveStatus {
 	return a
 }
 
-// MemberStates merges the record with etcd's responses and the EC2 states by instance. Both asked and states may be nil.
-func MemberStates(record *etcd.Lineage, asked *LiveStatus, states map[string]string) []MemberState {
+// MemberStates merges the record with etcd's responses and the EC2 states by instance. Both live and states may be nil.
+func MemberStates(record *etcd.Lineage, live *LiveStatus, states map[string]string) []MemberState {
 	var all []MemberState
 	for _, m := range record.Everyone() {
 		s := MemberState{
@@ -78,14 +78,14 @@ func MemberStates(record *etcd.Lineage, asked *LiveStatus, states map[string]str
 		}
 		all = append(all, s)
 	}
-	if asked == nil {
+	if live == nil {
 		return all
 	}
-	if asked.View != nil {
-		all = asked.merge(all)
+	if live.View != nil {
+		all = live.merge(all)
 	}
 	for i := range all {
-		asked.describe(&all[i])
+		live.describe(&all[i])
 	}
 	return all
 }
@@ -137,7 +137,7 @@ func role(learner bool) string {
 }
 
 // Waits returns what a cluster is waiting for, based on its record and its members' responses. It is empty in the steady state.
-func Waits(record *etcd.Lineage, asked *LiveStatus) []string {
+func Waits(record *etcd.Lineage, live *LiveStatus) []string {
 	var all []string
 	switch {
 	case record.State == etcd.Running && len(record.Members) == 0:
@@ -156,14 +156,14 @@ func Waits(record *etcd.Lineage, asked *LiveStatus) []string {
 			all = append(all, fmt.Sprintf("the rescue: %s stands at term %d, index %d", m.Name, m.Position.Term, m.Position.Index))
 		}
 	}
-	if asked != nil && asked.View == nil {
-		all = append(all, "a quorum of etcd: "+asked.heard())
+	if live != nil && live.View == nil {
+		all = append(all, "a quorum of etcd: "+live.summary())
 	}
 	return all
 }
 
-// heard summarises the members' responses when there is no quorum.
-func (a *LiveStatus) heard() string {
+// summary describes the members' responses when there is no quorum.
+func (a *LiveStatus) summary() string {
 	var leaderless []string
 	for name, h := range a.Health {
 		if h.Leader == 0 {

@@ -9,7 +9,7 @@ import (
 	"rekindle/agent/etcd"
 )
 
-const risen = "Revisions rise by a billion, so that watches break and clients relist."
+const revisionBumpNotice = "Revisions rise by a billion, so that watches break and clients relist."
 
 // Cost describes the outcome and the data that it loses. reach describes the newest backup, and is nil if there is none.
 func Cost(o etcd.Outlook, now time.Time, reach *Reach) []string {
@@ -28,7 +28,7 @@ func Cost(o etcd.Outlook, now time.Time, reach *Reach) []string {
 			lines = append(lines, fmt.Sprintf("If backup %s reaches farther than that data (revision %d, %s), it is restored instead.",
 				reach.Backup, reach.Revision, Age(now, reach.Until)))
 		}
-		return append(lines, risen)
+		return append(lines, revisionBumpNotice)
 	case etcd.Restored:
 		if reach == nil {
 			return nil
@@ -37,7 +37,7 @@ func Cost(o etcd.Outlook, now time.Time, reach *Reach) []string {
 			fmt.Sprintf("No member with data is left. The first master without data restores backup %s with %s,", reach.Backup, Count(reach.Deltas, "delta")),
 			fmt.Sprintf("up to revision %d. Lost: everything after that; the last of it was stored at %s, %s.",
 				reach.Revision, reach.Until.UTC().Format(time.RFC3339), Age(now, reach.Until)),
-			risen,
+			revisionBumpNotice,
 		}
 	case etcd.Begun:
 		return []string{"The cluster had never served. A master without data creates it again: it begins empty."}

@@ -14,21 +14,21 @@ const DataRoot = "/var/lib/etcd"
 // CheckTarget rejects a directory that a manual restore must not touch: one that is not empty, or that the agent manages. roots are the
 // host paths that hold the members' directories.
 func CheckTarget(dir string, roots ...string) error {
-	whole, err := resolve(dir)
+	abs, err := resolve(dir)
 	if err != nil {
 		return err
 	}
 	for _, root := range roots {
-		kept, err := resolve(root)
+		managed, err := resolve(root)
 		if err != nil {
 			return err
 		}
-		if inside, err := filepath.Rel(kept, whole); err == nil && inside != ".." && !strings.HasPrefix(inside, "../") {
+		if inside, err := filepath.Rel(managed, abs); err == nil && inside != ".." && !strings.HasPrefix(inside, "../") {
 			return fmt.Errorf("%s is below %s, which the agent manages: restore to another directory; "+
 				"masters restore by themselves, see `rekindle etcd recover`", dir, root)
 		}
 	}
-	entries, err := os.ReadDir(whole)
+	entries, err := os.ReadDir(abs)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -43,14 +43,14 @@ func CheckTarget(dir string, roots ...string) error {
 
 // resolve returns the absolute path with symbolic links resolved, even if its last elements do not exist.
 func resolve(path string) (string, error) {
-	whole, err := filepath.Abs(path)
+	abs, err := filepath.Abs(path)
 	if err != nil {
 		return "", err
 	}
-	followed, err := filepath.EvalSymlinks(whole)
+	followed, err := filepath.EvalSymlinks(abs)
 	if !errors.Is(err, os.ErrNotExist) {
 		return followed, err
 	}
-	above, err := resolve(filepath.Dir(whole))
-	return filepath.Join(above, filepath.Base(whole)), err
+	above, err := resolve(filepath.Dir(abs))
+	return filepath.Join(above, filepath.Base(abs)), err
 }

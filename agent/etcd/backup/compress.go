@@ -33,7 +33,7 @@ func (s *spool) compress(ctx context.Context, w io.Writer, workers int) ([]Chunk
 				if data, err = s.readChunk(i, data); err != nil {
 					return fmt.Errorf("spool: %w", err)
 				}
-				frame = encoder.EncodeAll(data, grown(frame, encoder.MaxEncodedSize(ChunkSize))[:0])
+				frame = encoder.EncodeAll(data, resize(frame, encoder.MaxEncodedSize(ChunkSize))[:0])
 				chunks[i] = Chunk{Length: int64(len(frame)), SHA256: sha256Of(data), BLAKE3: s.blake3[i]}
 				select {
 				case chunks[i].Offset = <-turns[n]:
@@ -58,7 +58,7 @@ func (s *spool) compress(ctx context.Context, w io.Writer, workers int) ([]Chunk
 func (s *spool) readChunk(i int, buffer []byte) ([]byte, error) {
 	m := Manifest{Size: s.size}
 	offset, length := m.Span(i)
-	data := grown(buffer, int(length))
+	data := resize(buffer, int(length))
 	if _, err := s.ReadAt(data, offset); err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (s *spool) readChunk(i int, buffer []byte) ([]byte, error) {
 	return data, nil
 }
 
-func grown(buffer []byte, length int) []byte {
+func resize(buffer []byte, length int) []byte {
 	if cap(buffer) < length {
 		return make([]byte, length)
 	}

@@ -52,21 +52,21 @@ const (
 //
 // Clocks can be wrong, so a backup's age is the smallest that the node's clock, the store's clock and the later backups indicate. A gap
 // between backups counts as at most two days, and the time since the last backup as at most an hour.
-func Plan(entries []Entry, now time.Time, keep Retention, standing RetentionState) []Removal {
+func Plan(entries []Entry, now time.Time, keep Retention, state RetentionState) []Removal {
 	keep = keep.complete()
 	entries = slices.SortedFunc(slices.Values(entries), chronological)
 	ages := agesOf(entries, now, keep.All)
-	stays, last := protected(entries, keep, standing), lastPerSlot(entries)
+	kept, last := protected(entries, keep, state), lastPerSlot(entries)
 	var removals []Removal
 	gone := map[string]bool{}
 	for i, entry := range entries {
-		if !stays[entry.ID] && len(removals) < keep.AtMost && keep.expired(entry, ages[i], last) {
+		if !kept[entry.ID] && len(removals) < keep.AtMost && keep.expired(entry, ages[i], last) {
 			removals = append(removals, Removal{Entry: entry})
 			gone[entry.ID] = true
 		}
 	}
 	for i, entry := range entries {
-		if gone[entry.ID] || entry.ID == standing.LastGood || !entry.Complete || len(entry.Deltas) == 0 {
+		if gone[entry.ID] || entry.ID == state.LastGood || !entry.Complete || len(entry.Deltas) == 0 {
 			continue
 		}
 		for j, later := range entries[i+1:] { // find a backup that covers all the deltas
@@ -118,26 +118,26 @@ func lastPerSlot(entries []Entry) map[slot]string {
 }
 
 // protected returns the backups that are kept regardless of age.
-func protected(entries []Entry, keep Retention, standing RetentionState) map[string]bool {
-	stays := map[string]bool{standing.LastGood: true, standing.Taking: true}
+func protected(entries []Entry, keep Retention, state RetentionState) map[string]bool {
+	kept := map[string]bool{state.LastGood: true, state.Taking: true}
 	furthest := map[int]bool{}
 	for _, entry := range Candidates(entries, math.MaxInt) {
 		if !furthest[entry.Generation] {
-			furthest[entry.Generation], stays[entry.ID] = true, true
+			furthest[entry.Generation], kept[entry.ID] = true, true
 		}
 	}
 	last := map[int]int{} // number kept per generation
 	for _, entry := range slices.Backward(entries) {
 		least := 1
-		if entry.Generation == standing.Generation {
+		if entry.Generation == state.Generation {
 			least = keep.Least
 		}
 		if entry.Complete && last[entry.Generation] < least {
 			last[entry.Generation]++
-			stays[entry.ID] = true
+			kept[entry.ID] = true
 		}
 	}
-	return stays
+	return kept
 }
 
 // agesOf returns a lower bound on each backup's age.

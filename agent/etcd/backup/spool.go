@@ -91,11 +91,11 @@ func FreeSpace(dir string) (int64, error) {
 // progress with the number of bytes received, periodically and on completion.
 func Download(ctx context.Context, from Source, to *os.File, progress func(done int64)) (sum string, err error) {
 	s := &spool{File: to}
-	told := func() error {
+	report := func() error {
 		progress(s.size)
 		return nil
 	}
-	if err := s.receive(ctx, from, math.MaxInt64, stallLimit, told); err != nil {
+	if err := s.receive(ctx, from, math.MaxInt64, stallLimit, report); err != nil {
 		return "", err
 	}
 	progress(s.size + sha256.Size)
@@ -103,7 +103,7 @@ func Download(ctx context.Context, from Source, to *os.File, progress func(done 
 }
 
 // receive downloads a member's snapshot at up to rate bytes per second. It fails if no data arrives for stall.
-func (s *spool) receive(ctx context.Context, from Source, rate int64, stall time.Duration, room func() error) error {
+func (s *spool) receive(ctx context.Context, from Source, rate int64, stall time.Duration, checkRoom func() error) error {
 	ctx, watch := watchdog.Start(ctx, stall, errors.New("etcd stopped sending, so its disk may be failing"))
 	defer watch.Stop()
 	answer, err := from.SnapshotWithVersion(ctx)
@@ -120,11 +120,11 @@ func (s *spool) receive(ctx context.Context, from Source, rate int64, stall time
 			_ = answer.Snapshot.Close()
 		}
 	}()
-	return s.fill(ctx, answer.Snapshot, rate, watch, room)
+	return s.fill(ctx, answer.Snapshot, rate, watch, checkRoom)
 }
 
-// fill copies etcd's stream into the spool at up to rate bytes per second and verifies its checksum. It calls room periodically.
-func (s *spool) fill(ctx context.Context, stream io.Reader, rate int64, stall *watchdog.Timer, room func() error) error {
+// fill copies etcd's stream into the spool at up to rate bytes per second and verifies its checksum. It calls checkRoom periodically.
+func (s *spool) fill(ctx context.Context, stream io.Reader, rate int64, stall *watchdog.Timer, checkRoom func() error) error {
 	begun := time.Now()
 	digests := &digests{whole: sha256.New(), chunk: blake3.New()}
 	buffer := make([]byte, spoolBuffer)
@@ -150,7 +150,7 @@ func (s *spool) fill(ctx context.Context, stream io.Reader, rate int64, stall *w
 		pace(ctx, begun, s.size, rate)
 		if s.size-checked >= spoolCheck {
 			checked = s.size
-			if err := room(); err != nil {
+			if err := checkRoom(); err != nil {
 				return fmt.Errorf("spool: %w", err)
 			}
 		}

@@ -95,8 +95,8 @@ func (t *Taker) status(ctx context.Context) (*clientv3.StatusResponse, error) {
 	case status.IsLearner:
 		return nil, fmt.Errorf("%w: %s is a learner", ErrNotNow, t.Member)
 	}
-	if ailment := peers.HealthOf(t.Member, (*etcdserverpb.StatusResponse)(status)).Problem(); ailment != "" {
-		return nil, fmt.Errorf("%w: %s %s", ErrNotNow, t.Member, ailment)
+	if problem := peers.HealthOf(t.Member, (*etcdserverpb.StatusResponse)(status)).Problem(); problem != "" {
+		return nil, fmt.Errorf("%w: %s %s", ErrNotNow, t.Member, problem)
 	}
 	return status, nil
 }
@@ -136,13 +136,13 @@ func (t *Taker) store(ctx context.Context, s *spool, m *Manifest) (Entry, error)
 	if t.OnSnapshot != nil {
 		t.OnSnapshot(entry, *m)
 	}
-	ours, err := t.upload(ctx, s, m, entry.SnapshotKey())
+	created, err := t.upload(ctx, s, m, entry.SnapshotKey())
 	if err != nil {
 		return Entry{}, fmt.Errorf("upload: %w", err)
 	}
 	text, err := t.approve(ctx, m, entry)
 	switch {
-	case err != nil && ours:
+	case err != nil && created:
 		err = errors.Join(err, t.discard(ctx, entry.SnapshotKey()))
 	case err != nil:
 		err = fmt.Errorf("%w: %w", errNameTaken, err)
@@ -163,7 +163,7 @@ const uploadAttempts = 3
 
 // upload compresses and uploads the database. An existing object is either another node's or ours after a lost response; reading it back
 // shows which.
-func (t *Taker) upload(ctx context.Context, s *spool, m *Manifest, key string) (ours bool, err error) {
+func (t *Taker) upload(ctx context.Context, s *spool, m *Manifest, key string) (created bool, err error) {
 	for range uploadAttempts {
 		err = pipe(func(w io.Writer) (err error) {
 			m.Chunks, err = s.compress(ctx, w, t.Workers)

@@ -129,12 +129,12 @@ func (r *reader) check(ctx context.Context) ([]string, error) {
 // chunk reads and verifies one chunk, reusing the buffers.
 func (r *reader) chunk(ctx context.Context, i int, decoder *zstd.Decoder, packed, data []byte) ([]byte, []byte, error) {
 	c := r.manifest.Chunks[i]
-	packed = grown(packed, int(c.Length))
+	packed = resize(packed, int(c.Length))
 	if err := r.read(ctx, c, packed); err != nil {
 		return packed, data, err
 	}
 	_, length := r.manifest.Span(i)
-	data, err := c.Decode(decoder, packed, grown(data, int(length)), length)
+	data, err := c.Decode(decoder, packed, resize(data, int(length)), length)
 	return packed, data, err
 }
 

@@ -241,7 +241,7 @@ func TestDamage(t *testing.T) {
 
 // begun simulates a member that crashed during its first start, or a learner that crashed before the leader sent it anything.
 func begun(t *testing.T, data, _ string) {
-	j, err := readJournal(walDir(data))
+	j, err := readWAL(walDir(data))
 	must(t, nil, err)
 	remove(t, memberDir(data))
 	must(t, nil, os.MkdirAll(snapDir(data), 0o700))
@@ -268,7 +268,7 @@ func received(do func(t *testing.T, data, sent string)) func(*testing.T, string,
 // addEntry appends an entry with a valid checksum to the WAL.
 func addEntry(request string) func(*testing.T, string, string) {
 	return func(t *testing.T, data, other string) {
-		m, err := examine(data)
+		m, err := openMember(data)
 		must(t, nil, err)
 		defer m.close()
 		entry := raftpb.Entry{Term: m.end().Term, Index: m.end().Index + 1, Data: []byte(request)}

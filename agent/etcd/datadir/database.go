@@ -71,7 +71,7 @@ func readDatabase(path string) (*database, error) {
 // read reads the buckets. etcd makes them all before it applies the first entry.
 func (d *database) read(tx *bolt.Tx) error {
 	if err := d.readMeta(tx.Bucket(schema.Meta.Name())); err != nil {
-		return blame("bucket meta", err)
+		return classify("bucket meta", err)
 	}
 	for _, b := range []struct {
 		name   []byte
@@ -96,7 +96,7 @@ func (d *database) read(tx *bolt.Tx) error {
 			continue
 		}
 		if err := bucket.ForEach(b.each); err != nil {
-			return blame("bucket "+string(b.name), err)
+			return classify("bucket "+string(b.name), err)
 		}
 	}
 	if d.index == 0 && d.revision > 0 {

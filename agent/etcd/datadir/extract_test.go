@@ -157,11 +157,11 @@ func mostAdvanced(t *testing.T, c *etcdtest.Cluster, leader *etcdtest.Member) (b
 			continue
 		}
 		dir := image(t, m)
-		seen, err := examine(Data(dir))
+		seen, err := openMember(Data(dir))
 		must(t, nil, err)
 		if end := seen.end(); furthest.Less(end) {
 			best, furthest = dir, end
-			if seen.journal.state.Commit == end.Index {
+			if seen.wal.state.Commit == end.Index {
 				best = ""
 			}
 		}
@@ -288,9 +288,9 @@ func TestWhatAKilledEtcdLeavesIsSound(t *testing.T) {
 	must(t, nil, cmd.Process.Signal(syscall.SIGKILL))
 	_ = cmd.Wait()
 
-	m, err := examine(Data(dir))
+	m, err := openMember(Data(dir))
 	must(t, nil, err)
-	ahead := m.db.index > m.journal.state.Commit
+	ahead := m.db.index > m.wal.state.Commit
 	m.close()
 	if !ahead {
 		t.Error("the database is not ahead of the log: this test shows nothing")

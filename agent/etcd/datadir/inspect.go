@@ -20,48 +20,48 @@ type Options struct {
 // etcd would not start from it, or would start without entries that it had applied. Other problems are returned as errors: permissions,
 // a slow or failing disk, lack of memory, data from a newer etcd, and a damaged or foreign marker.
 func Inspect(ctx context.Context, dir string, o Options) (Found, error) {
-	seen, err := o.inspect(ctx, JobCheck, dir)
-	return seen.Found, err
+	result, err := o.inspect(ctx, JobCheck, dir)
+	return result.Found, err
 }
 
 // Members is like Inspect, but also returns the member list of sound data.
 func Members(ctx context.Context, dir string, o Options) (Found, []membership.Member, error) {
-	seen, err := o.inspect(ctx, JobMembers, dir)
-	return seen.Found, seen.Members, err
+	result, err := o.inspect(ctx, JobMembers, dir)
+	return result.Found, result.Members, err
 }
 
-func (o Options) inspect(ctx context.Context, job, dir string) (seen report, err error) {
+func (o Options) inspect(ctx context.Context, job, dir string) (result report, err error) {
 	defer func() {
 		if err != nil {
-			seen, err = report{}, fmt.Errorf("etcd data in %s: %w", dir, err)
+			result, err = report{}, fmt.Errorf("etcd data in %s: %w", dir, err)
 		}
 	}()
 	if err := checkMounted(dir); err != nil {
-		return seen, err
+		return result, err
 	}
-	marker, err := current(dir)
+	marker, err := currentMarker(dir)
 	if err != nil {
-		return seen, err
+		return result, err
 	}
 	empty, err := hasNoFiles(memberDir(Data(dir)))
 	if err != nil {
-		return seen, err
+		return result, err
 	}
 	if empty {
-		return report{Found: Found{State: Empty, Marker: marker}}, foreign(dir)
+		return report{Found: Found{State: Empty, Marker: marker}}, rejectKopsData(dir)
 	}
 	held, err := busy(Data(dir))
 	if err != nil {
-		return seen, err
+		return result, err
 	}
 	if held {
 		return report{Found: Found{State: Busy, Marker: marker}}, nil
 	}
-	if seen, err = o.run(ctx, job, dir); err != nil {
-		return seen, err
+	if result, err = o.run(ctx, job, dir); err != nil {
+		return result, err
 	}
-	seen.Marker = marker
-	return seen, seen.match(seen.Member)
+	result.Marker = marker
+	return result, result.match(result.Member)
 }
 
 // match returns an error if the data and the marker belong to different members. Setting the data aside would lose it for both.

@@ -20,9 +20,9 @@ const maxMarker = 64 << 10
 // ParseMarker parses a marker strictly: an unknown, missing or duplicate field is an error.
 func ParseMarker(data []byte) (*Marker, error) {
 	var m Marker
-	doubts, err := json.UnmarshalStrict(data, &m)
-	if err == nil && len(doubts) > 0 {
-		err = doubts[0]
+	strictErrs, err := json.UnmarshalStrict(data, &m)
+	if err == nil && len(strictErrs) > 0 {
+		err = strictErrs[0]
 	}
 	if err != nil {
 		return nil, err
@@ -84,9 +84,9 @@ func writeDurably(dir, path string, data []byte) error {
 	return fsync.Path(dir)
 }
 
-// current returns the marker of the data in Data. It ignores a marker that an interrupted SetAside left behind, which it recognises by
-// the identical copy in the newest aside directory.
-func current(dir string) (*Marker, error) {
+// currentMarker returns the marker of the data in Data. It ignores a marker that an interrupted SetAside left behind, which it
+// recognises by the identical copy in the newest aside directory.
+func currentMarker(dir string) (*Marker, error) {
 	m, err := ReadMarker(dir)
 	if m == nil || err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ import (
 // member is what a sound data directory holds.
 type member struct {
 	guard   *os.File // keeps etcd from starting on it
-	journal *journal
+	wal     *walContents
 	db      *database
 	base    raftpb.SnapshotMetadata // the snapshot that the entries follow
 	entries []raftpb.Entry
@@ -26,18 +26,18 @@ type member struct {
 
 func (m *member) close() { m.guard.Close() }
 
-// examine reads a data directory as etcd does at startup, without modifying it.
-func examine(data string) (*member, error) {
+// openMember reads a data directory as etcd does at startup, without modifying it.
+func openMember(data string) (*member, error) {
 	info, err := os.Stat(memberDir(data))
 	if err == nil && !info.IsDir() {
 		return nil, tornf("member is not a directory")
 	}
 	if err != nil {
-		return nil, blame("member", err)
+		return nil, classify("member", err)
 	}
 	guard, err := lockShared(dbPath(data))
 	if err != nil {
-		return nil, blame("the database, snap/db", err)
+		return nil, classify("the database, snap/db", err)
 	}
 	m := &member{guard: guard}
 	if err := m.read(data); err != nil {
@@ -48,36 +48,37 @@ func examine(data string) (*member, error) {
 }
 
 func (m *member) read(data string) (err error) {
-	if m.journal, err = readJournal(walDir(data)); err != nil {
-		return blame("the log, wal", err)
+	if m.wal, err = readWAL(walDir(data)); err != nil {
+		return classify("the log, wal", err)
 	}
-	if m.base, err = newestSnapshot(snapDir(data), m.journal.snaps); err != nil {
-		return blame("the snapshots, snap", err)
+	if m.base, err = newestSnapshot(snapDir(data), m.wal.snaps); err != nil {
+		return classify("the snapshots, snap", err)
 	}
 	if m.db, err = readDatabase(dbPath(data)); err != nil {
-		return blame("the database, snap/db", err)
+		return classify("the database, snap/db", err)
 	}
 	if m.db.index < m.base.Index {
-		if err := m.adopt(data); err != nil {
+		if err := m.useReceivedDatabase(data); err != nil {
 			return err
 		}
 	}
 	after := walpb.Snapshot{Index: m.base.Index, Term: m.base.Term}
-	if m.entries, err = m.journal.entries(after, m.db.index); err != nil {
-		return blame("the log, wal", err)
+	if m.entries, err = m.wal.entries(after, m.db.index); err != nil {
+		return classify("the log, wal", err)
 	}
 	return m.checkConsistency()
 }
 
-// adopt switches to the database that the leader sent, as etcd does at startup if it was interrupted before installing it.
-func (m *member) adopt(data string) error {
+// useReceivedDatabase switches to the database that the leader sent, as etcd does at startup if it was interrupted before
+// installing it.
+func (m *member) useReceivedDatabase(data string) error {
 	name := fmt.Sprintf("%016x.snap.db", m.base.Index)
 	sent, err := readDatabase(filepath.Join(snapDir(data), name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return tornf("the database holds what was applied up to %d, and the log begins after %d", m.db.index, m.base.Index)
 	}
 	if err != nil {
-		return blame("the database that the leader sent, snap/"+name, err)
+		return classify("the database that the leader sent, snap/"+name, err)
 	}
 	if sent.index < m.base.Index {
 		return tornf("the database that the leader sent, snap/%s, ends at %d", name, sent.index)
@@ -138,7 +139,7 @@ func sameMembers(name string, log *raftpb.ConfState, file raftpb.ConfState) erro
 // entries is not synced (https://github.com/etcd-io/raft/pull/300), so a killed etcd can leave the database ahead of it. Every applied
 // entry must still be in the WAL.
 func (m *member) checkConsistency() error {
-	end, commit := m.end(), m.journal.state.Commit
+	end, commit := m.end(), m.wal.state.Commit
 	if end.Index == 0 { // the first entry defines the membership; without it no leader can ever be elected
 		return tornf("its log has no entry: etcd ended before it wrote the first one, or before the leader sent any")
 	}
@@ -211,7 +212,7 @@ func writes(e raftpb.Entry) bool {
 
 func (m *member) report() report {
 	return report{
-		Found:  Found{State: Sound, Position: m.end(), Reach: m.reach(), ID: m.journal.node},
-		Member: m.db.name(m.journal.node), Members: m.db.members,
+		Found:  Found{State: Sound, Position: m.end(), Reach: m.reach(), ID: m.wal.node},
+		Member: m.db.name(m.wal.node), Members: m.db.members,
 	}
 }

@@ -27,8 +27,8 @@ func checkMounted(dir string) error {
 	}
 }
 
-// foreign refuses a directory that looks empty, but has the data of kOps' etcd-manager, which is in data/<cluster token>.
-func foreign(dir string) error {
+// rejectKopsData refuses a directory that looks empty, but has the data of kOps' etcd-manager, which is in data/<cluster token>.
+func rejectKopsData(dir string) error {
 	found, err := filepath.Glob(filepath.Join(Data(dir), "*", "member"))
 	if err != nil || len(found) == 0 {
 		return err

@@ -42,25 +42,25 @@ func Offline(ctx context.Context, job, dir string, out io.Writer) error {
 	if _, err := io.WriteString(out, readingLine); err != nil {
 		return err
 	}
-	seen, err := work(ctx, dir)
+	result, err := work(ctx, dir)
 	if job != JobMembers { // an older agent may still be running after its binary was replaced, and it rejects unknown fields
-		seen.Members = nil
+		result.Members = nil
 	}
 	var found torn
 	switch {
 	case err == nil:
 	case errors.As(err, &found):
-		seen.Found = Found{State: Torn, Why: string(found)}
+		result.Found = Found{State: Torn, Why: string(found)}
 	case errors.Is(err, errBusy):
-		seen.Found = Found{State: Busy}
+		result.Found = Found{State: Busy}
 	default:
-		seen.Error = err.Error()
+		result.Error = err.Error()
 	}
-	return json.NewEncoder(out).Encode(seen)
+	return json.NewEncoder(out).Encode(result)
 }
 
 func checkJob(_ context.Context, dir string) (report, error) {
-	m, err := examine(Data(dir))
+	m, err := openMember(Data(dir))
 	if err != nil {
 		return report{}, err
 	}
@@ -75,10 +75,10 @@ func (t torn) Error() string { return string(t) }
 
 func tornf(format string, args ...any) error { return torn(fmt.Sprintf(format, args...)) }
 
-// blame classifies an error from reading a part of the data as a disk fault, a system error, or damaged data.
-func blame(part string, err error) error {
+// classify reports an error from reading a part of the data as a disk fault, a system error, or damaged data.
+func classify(part string, err error) error {
 	var found torn
-	var newer newer
+	var newer newerVersionError
 	var number syscall.Errno
 	switch {
 	case errors.As(err, &found):
@@ -107,8 +107,8 @@ func remedy(number syscall.Errno) string {
 	return ": try again"
 }
 
-// advise adds a remedy to a disk error.
-func advise(err error) error {
+// withRemedy adds a remedy to a disk error.
+func withRemedy(err error) error {
 	var number syscall.Errno
 	if errors.As(err, &number) {
 		return fmt.Errorf("%w%s", err, remedy(number))

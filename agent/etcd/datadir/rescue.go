@@ -29,7 +29,7 @@ import (
 // It does not use etcd's --force-new-cluster, which drops entries past the member's commit index, including the last acknowledged writes,
 // and panics on a learner's data.
 func rescueJob(ctx context.Context, dir string) (report, error) {
-	m, err := examine(Data(dir))
+	m, err := openMember(Data(dir))
 	if err != nil {
 		return report{}, err
 	}
@@ -47,14 +47,14 @@ func rescueJob(ctx context.Context, dir string) (report, error) {
 	}
 	if err != nil {
 		// Not wrapped: a problem with the copy must not be blamed on the original data, which is sound.
-		return report{}, errors.New(scratch + ": " + advise(err).Error())
+		return report{}, errors.New(scratch + ": " + withRemedy(err).Error())
 	}
 	return m.report(), nil
 }
 
 // name returns the member name to pass to etcd. Any name works if the database has none yet.
 func (m *member) name() string {
-	if name := m.db.name(m.journal.node); name != "" {
+	if name := m.db.name(m.wal.node); name != "" {
 		return name
 	}
 	return "rescue"
@@ -118,7 +118,7 @@ func (m *member) makeSoleMember(path string, begin Position) error {
 				return err
 			}
 		}
-		id := m.journal.node
+		id := m.wal.node
 		record, err := json.Marshal(map[string]any{"id": id, "name": m.name(), "peerURLs": []string{"http://localhost:2380"}})
 		if err != nil {
 			return err
@@ -131,7 +131,7 @@ func (m *member) makeSoleMember(path string, begin Position) error {
 // writeLog writes a log that begins with a snapshot of one voter and has all entries after it, as committed.
 func (m *member) writeLog(scratch string, begin Position) error {
 	wal.SegmentSizeBytes = 8 << 20 // segments are preallocated two at a time, and this log is short-lived
-	w, err := wal.Create(quiet(), walDir(scratch), m.journal.metadata)
+	w, err := wal.Create(quietLogger(), walDir(scratch), m.wal.metadata)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (m *member) writeLog(scratch string, begin Position) error {
 			}
 		}
 	}
-	err = w.Save(raftpb.HardState{Term: max(end.Term, m.journal.state.Term), Commit: end.Index}, nil)
+	err = w.Save(raftpb.HardState{Term: max(end.Term, m.wal.state.Term), Commit: end.Index}, nil)
 	if err == nil {
 		err = m.writeSnapshot(w, snapDir(scratch), begin)
 	}
@@ -155,8 +155,8 @@ func (m *member) writeSnapshot(w *wal.WAL, dir string, begin Position) error {
 	if err != nil {
 		return err
 	}
-	voter := raftpb.ConfState{Voters: []uint64{m.journal.node}}
-	err = snap.New(quiet(), dir).SaveSnap(raftpb.Snapshot{
+	voter := raftpb.ConfState{Voters: []uint64{m.wal.node}}
+	err = snap.New(quietLogger(), dir).SaveSnap(raftpb.Snapshot{
 		Data:     store,
 		Metadata: raftpb.SnapshotMetadata{ConfState: voter, Index: begin.Index, Term: begin.Term},
 	})
@@ -189,8 +189,8 @@ func (m *member) checkApplied(scratch string) error {
 	return nil
 }
 
-// quiet returns a logger for etcd that only logs panics and fatal errors.
-func quiet() *zap.Logger {
+// quietLogger returns a logger for etcd that only logs panics and fatal errors.
+func quietLogger() *zap.Logger {
 	config := zap.NewProductionConfig()
 	config.Level = zap.NewAtomicLevelAt(zap.PanicLevel)
 	config.DisableStacktrace = true

@@ -15,7 +15,7 @@ import (
 // serve runs an etcd server on a data directory until it has served one linearizable read, which proves that it has applied its whole
 // log. The server has no listeners and no peers.
 func serve(ctx context.Context, data, name string) error {
-	logger := quiet()
+	logger := quietLogger()
 	server, err := etcdserver.NewServer(config.ServerConfig{
 		Name: name, DataDir: data, Logger: logger, UnsafeNoFsync: true, // Extract syncs the result
 		TickMs: 100, ElectionTicks: 10, InitialElectionTickAdvance: true, PreVote: true,

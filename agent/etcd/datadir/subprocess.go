@@ -44,7 +44,7 @@ func (o Options) run(ctx context.Context, job, dir string) (report, error) {
 	}
 	timed, cancel := context.WithTimeoutCause(ctx, limit, errDeadline)
 	defer cancel()
-	p := &process{out: head{limit: maxOutput}, stderr: head{limit: maxStderr}}
+	p := &process{out: limitedBuffer{limit: maxOutput}, stderr: limitedBuffer{limit: maxStderr}}
 	ended := p.start(timed, exe, offlineCommand, job, dir)
 	select {
 	case err = <-ended:
@@ -62,11 +62,11 @@ func (o Options) run(ctx context.Context, job, dir string) (report, error) {
 		}
 		return report{}, fmt.Errorf("%s: %w", job, cause)
 	}
-	seen, err := p.verdict(job, err)
+	result, err := p.verdict(job, err)
 	if err != nil {
 		return report{}, fmt.Errorf("%s: %w", job, err)
 	}
-	return seen, nil
+	return result, nil
 }
 
 func (o Options) limit(job, dir string) (time.Duration, error) {
@@ -85,7 +85,7 @@ func (o Options) limit(job, dir string) (time.Duration, error) {
 }
 
 // process is one run of a job.
-type process struct{ out, stderr head }
+type process struct{ out, stderr limitedBuffer }
 
 // start runs a program in its own process group. The program is killed when ctx ends or this process dies.
 func (p *process) start(ctx context.Context, exe string, args ...string) <-chan error {
@@ -128,38 +128,38 @@ func (p *process) verdict(job string, ended error) (report, error) {
 			return report{Found: Found{State: Torn, Why: "reading it crashes: " + why}}, nil
 		}
 	}
-	if noise := strings.TrimSpace(string(p.stderr.data)); noise != "" {
-		return report{}, fmt.Errorf("%w: %.500s", ended, noise)
+	if stderr := strings.TrimSpace(string(p.stderr.data)); stderr != "" {
+		return report{}, fmt.Errorf("%w: %.500s", ended, stderr)
 	}
 	return report{}, ended
 }
 
 func decode(line []byte) (report, error) {
-	var seen report
+	var result report
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
-	err := decoder.Decode(&seen)
+	err := decoder.Decode(&result)
 	switch {
 	case err != nil:
 		return report{}, fmt.Errorf("the process reported %.100q: %w", line, err)
-	case seen.Error != "":
-		return report{}, errors.New(seen.Error)
+	case result.Error != "":
+		return report{}, errors.New(result.Error)
 	}
-	switch seen.State {
+	switch result.State {
 	case Sound, Torn, Busy:
-		return seen, nil
+		return result, nil
 	}
-	return report{}, fmt.Errorf("the process reported state %.40q", seen.State)
+	return report{}, fmt.Errorf("the process reported state %.40q", result.State)
 }
 
 // crash returns why a process died if the data was the cause, and "" otherwise.
-func crash(state *os.ProcessState, noise string) string {
+func crash(state *os.ProcessState, stderr string) string {
 	for _, cause := range []string{"out of memory", "cannot allocate memory", "failed to create new OS thread", "errno=11"} {
-		if strings.Contains(noise, cause) {
+		if strings.Contains(stderr, cause) {
 			return ""
 		}
 	}
-	for line := range strings.Lines(noise) {
+	for line := range strings.Lines(stderr) {
 		line = strings.TrimSpace(line)
 		for _, start := range []string{"panic: ", "fatal error: ", "unexpected fault address ", "SIG"} {
 			if strings.HasPrefix(line, start) {
@@ -178,13 +178,13 @@ func crash(state *os.ProcessState, noise string) string {
 	return ""
 }
 
-// head keeps the first bytes that are written to it.
-type head struct {
+// limitedBuffer keeps the first bytes that are written to it.
+type limitedBuffer struct {
 	data  []byte
 	limit int
 }
 
-func (h *head) Write(p []byte) (int, error) {
+func (h *limitedBuffer) Write(p []byte) (int, error) {
 	h.data = append(h.data, p[:min(len(p), h.limit-len(h.data))]...)
 	return len(p), nil
 }

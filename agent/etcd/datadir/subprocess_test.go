@@ -141,17 +141,17 @@ func gone(t *testing.T, pid string) {
 func TestWhoseFaultAnErrorIs(t *testing.T) {
 	for _, number := range []syscall.Errno{syscall.EIO, syscall.EACCES, syscall.EPERM, syscall.ENOMEM, syscall.EMFILE, syscall.ENOSPC, syscall.ESTALE} {
 		var found torn
-		if err := blame("x", &os.PathError{Op: "read", Path: "y", Err: number}); errors.As(err, &found) || !errors.Is(err, number) {
+		if err := classify("x", &os.PathError{Op: "read", Path: "y", Err: number}); errors.As(err, &found) || !errors.Is(err, number) {
 			t.Errorf("%v became %v", number, err)
 		}
 	}
 	for _, err := range []error{errors.New("page 7"), tornf("page 7"), syscall.ENOENT, syscall.EISDIR, os.ErrNotExist, errIrregular} {
 		var found torn
-		if got := blame("x", err); !errors.As(got, &found) {
+		if got := classify("x", err); !errors.As(got, &found) {
 			t.Errorf("%v is not the data's fault: %v", err, got)
 		}
 	}
-	if err := blame("x", newer("it is 3.7")); !has(err.Error(), "install a newer agent") || errors.As(err, new(torn)) {
+	if err := classify("x", newer("it is 3.7")); !has(err.Error(), "install a newer agent") || errors.As(err, new(torn)) {
 		t.Errorf("newer became %v", err)
 	}
 }

@@ -31,7 +31,7 @@ func TestALogThatWasNotYetAppliedIsExtracted(t *testing.T) {
 		written[key] = "v"
 	}
 	dir := image(t, c.Leader(t))
-	m, err := examine(Data(dir))
+	m, err := openMember(Data(dir))
 	must(t, nil, err)
 	applied, end, reach := m.db.index, m.end().Index, m.reach()
 	m.close()
@@ -50,7 +50,7 @@ func TestALogThatWasNotYetAppliedIsExtracted(t *testing.T) {
 func TestADatabaseThatDidNotArriveIsRefused(t *testing.T) {
 	t.Parallel()
 	dir, _ := fixture(t)
-	m, err := examine(Data(dir))
+	m, err := openMember(Data(dir))
 	must(t, nil, err)
 	defer m.close()
 	scratch := t.TempDir()

@@ -10,10 +10,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// newer is the error for data written by a newer etcd than this agent supports. Such data is neither sound nor torn.
-type newer string
+// newerVersionError is the error for data written by a newer etcd than this agent supports. Such data is neither sound nor torn.
+type newerVersionError string
 
-func (n newer) Error() string {
+func (n newerVersionError) Error() string {
 	return fmt.Sprintf("%s, and this agent knows etcd up to %s: install a newer agent, or roll back to that etcd",
 		string(n), version.APIVersion)
 }
@@ -29,7 +29,7 @@ func checkVersion(what, text string) error {
 		return err
 	}
 	if major > ourMajor || major == ourMajor && minor > ourMinor {
-		return newer(fmt.Sprintf("%s is %s", what, text))
+		return newerVersionError(fmt.Sprintf("%s is %s", what, text))
 	}
 	return nil
 }
@@ -45,8 +45,9 @@ func parseVersion(text string) (major, minor int, err error) {
 	return major, minor, err
 }
 
-// tooNew rejects entries that this etcd cannot apply because a newer version wrote them. Their checksum is valid, so they are not damaged.
-func tooNew(e raftpb.Entry) error {
+// checkEntryVersion rejects entries that this etcd cannot apply because a newer version wrote them. Their checksum is valid, so they
+// are not damaged.
+func checkEntryVersion(e raftpb.Entry) error {
 	if e.Type != raftpb.EntryNormal || len(e.Data) == 0 {
 		return nil
 	}
@@ -56,10 +57,10 @@ func tooNew(e raftpb.Entry) error {
 		if old.Unmarshal(e.Data) == nil {
 			return nil
 		}
-		return newer(fmt.Sprintf("entry %d of the log cannot be read", e.Index))
+		return newerVersionError(fmt.Sprintf("entry %d of the log cannot be read", e.Index))
 	}
 	if len(request.XXX_unrecognized) > 0 {
-		return newer(fmt.Sprintf("entry %d of the log is of a newer kind", e.Index))
+		return newerVersionError(fmt.Sprintf("entry %d of the log is of a newer kind", e.Index))
 	}
 	if set := request.ClusterVersionSet; set != nil {
 		return checkVersion("the cluster's version", set.Ver)

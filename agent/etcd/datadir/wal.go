@@ -16,47 +16,47 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// journal is etcd's write-ahead log (WAL), as read from its files.
+// walContents is etcd's write-ahead log (WAL), as read from its files.
 //
 // etcd's wal.Verify and wal.ValidSnapshotEntries treat any truncated file as the end of the log, even where etcd would fail to start, and
 // they do not return the last entry. This package therefore reads the records itself, with etcd's decoder and startup rules: only the
 // last file may end in a partial record, which is dropped.
-type journal struct {
-	files    []logFile
+type walContents struct {
+	files    []walFile
 	metadata []byte
 	node     uint64 // the ID of the member that owns the log
 	state    raftpb.HardState
 	snaps    []walpb.Snapshot // the committed snapshots
 }
 
-type logFile struct {
+type walFile struct {
 	path            string
 	sequence, first uint64
 }
 
-func readJournal(dir string) (*journal, error) {
-	files, err := logFiles(dir)
+func readWAL(dir string) (*walContents, error) {
+	files, err := walFiles(dir)
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{files: files}
-	if err := scan(files, j.note); err != nil {
+	j := &walContents{files: files}
+	if err := scan(files, j.readRecord); err != nil {
 		return nil, err
 	}
 	if j.metadata == nil {
 		return nil, tornf("%s: no metadata record", filepath.Base(files[0].path))
 	}
-	var whose etcdserverpb.Metadata
-	if err := whose.Unmarshal(j.metadata); err != nil {
+	var metadata etcdserverpb.Metadata
+	if err := metadata.Unmarshal(j.metadata); err != nil {
 		return nil, tornf("metadata record: %v", err)
 	}
-	j.node = whose.NodeID
+	j.node = metadata.NodeID
 	j.snaps = slices.DeleteFunc(j.snaps, func(s walpb.Snapshot) bool { return s.Index > j.state.Commit })
 	return j, nil
 }
 
-// note processes the records that are not entries.
-func (j *journal) note(r *walpb.Record) error {
+// readRecord processes the records that are not entries.
+func (j *walContents) readRecord(r *walpb.Record) error {
 	switch r.Type {
 	case wal.MetadataType:
 		if j.metadata != nil && !bytes.Equal(j.metadata, r.Data) {
@@ -81,7 +81,7 @@ func (j *journal) note(r *walpb.Record) error {
 
 // entries returns the entries after a snapshot, without those that were later overwritten. It drops the payload of normal entries up to
 // applied.
-func (j *journal) entries(after walpb.Snapshot, applied uint64) ([]raftpb.Entry, error) {
+func (j *walContents) entries(after walpb.Snapshot, applied uint64) ([]raftpb.Entry, error) {
 	from := len(j.files) - 1
 	for from >= 0 && j.files[from].first > after.Index {
 		from--
@@ -114,7 +114,7 @@ func (j *journal) entries(after walpb.Snapshot, applied uint64) ([]raftpb.Entry,
 			if place > uint64(len(entries)) {
 				return fmt.Errorf("entry %d follows entry %d", e.Index, after.Index+uint64(len(entries)))
 			}
-			if err := tooNew(e); err != nil {
+			if err := checkEntryVersion(e); err != nil {
 				return err
 			}
 			if e.Type == raftpb.EntryNormal && e.Index <= applied {
@@ -130,15 +130,15 @@ func (j *journal) entries(after walpb.Snapshot, applied uint64) ([]raftpb.Entry,
 	return entries, err
 }
 
-// logFiles returns the WAL files in order. Like etcd, it ignores other files, such as preallocated ones.
-func logFiles(dir string) ([]logFile, error) {
+// walFiles returns the WAL files in order. Like etcd, it ignores other files, such as preallocated ones.
+func walFiles(dir string) ([]walFile, error) {
 	listed, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	var files []logFile
+	var files []walFile
 	for _, entry := range listed {
-		f := logFile{path: filepath.Join(dir, entry.Name())}
+		f := walFile{path: filepath.Join(dir, entry.Name())}
 		n, err := fmt.Sscanf(entry.Name(), "%016x-%016x.wal", &f.sequence, &f.first)
 		if err != nil || n != 2 || filepath.Ext(entry.Name()) != ".wal" {
 			continue
@@ -155,7 +155,7 @@ func logFiles(dir string) ([]logFile, error) {
 }
 
 // scan reads the records of log files.
-func scan(files []logFile, each func(*walpb.Record) error) error {
+func scan(files []walFile, each func(*walpb.Record) error) error {
 	sum := uint32(0)
 	for i, f := range files {
 		err := scanFile(f.path, &sum, each)
@@ -163,7 +163,7 @@ func scan(files []logFile, each func(*walpb.Record) error) error {
 			return nil // etcd truncates this record: it was never synced, so it was never acknowledged
 		}
 		if err != nil {
-			return blame(filepath.Base(f.path), err)
+			return classify(filepath.Base(f.path), err)
 		}
 	}
 	return nil
@@ -198,7 +198,7 @@ func scanFile(path string, sum *uint32, each func(*walpb.Record) error) error {
 			decoder.UpdateCRC(r.Crc)
 		}
 		if err := each(&r); err != nil {
-			return blame(fmt.Sprintf("the record before byte %d", decoder.LastOffset()), err)
+			return classify(fmt.Sprintf("the record before byte %d", decoder.LastOffset()), err)
 		}
 	}
 }

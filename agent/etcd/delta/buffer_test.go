@@ -106,7 +106,7 @@ func TestBufferCountsWhatFlies(t *testing.T) {
 	}
 }
 
-func TestPatience(t *testing.T) {
+func TestLagTracker(t *testing.T) {
 	type turn struct {
 		began, ended     int // seconds
 		caughtUp, silent bool

@@ -40,7 +40,7 @@ type leases struct {
 
 type lease struct {
 	Lease
-	asked time.Time // zero: never
+	queried time.Time // zero: never
 }
 
 func newLeases(client *clientv3.Client, interval time.Duration) *leases {
@@ -118,18 +118,18 @@ func (l *leases) refreshTTLs(ctx context.Context, ids map[int64]bool) {
 func (l *leases) due(ids map[int64]bool) []int64 {
 	var due []int64
 	for id := range ids {
-		if one := l.known[id]; one.asked.IsZero() || one.TTL >= longLease && time.Since(one.asked) > ttlRefreshInterval {
+		if one := l.known[id]; one.queried.IsZero() || one.TTL >= longLease && time.Since(one.queried) > ttlRefreshInterval {
 			due = append(due, id)
 		}
 	}
 	slices.SortFunc(due, func(a, b int64) int {
-		return cmp.Or(l.known[a].asked.Compare(l.known[b].asked), cmp.Compare(a, b))
+		return cmp.Or(l.known[a].queried.Compare(l.known[b].queried), cmp.Compare(a, b))
 	})
 	return due[:min(len(due), maxQueriesPerDelta)]
 }
 
 func leaseFromResponse(id int64, before lease, answer *clientv3.LeaseTimeToLiveResponse) lease {
-	now := lease{Lease: Lease{ID: id, TTL: answer.GrantedTTL, Remaining: answer.GrantedTTL}, asked: time.Now()}
+	now := lease{Lease: Lease{ID: id, TTL: answer.GrantedTTL, Remaining: answer.GrantedTTL}, queried: time.Now()}
 	switch {
 	case answer.TTL < 0 && before.TTL > 0: // it has ended
 		now.TTL, now.Remaining = before.TTL, goneTTL

@@ -155,11 +155,11 @@ func putLeases(tx *bbolt.Tx, d *Delta) error {
 
 // leaseProto converts a lease to etcd's storage format, where a RemainingTTL of zero means the full TTL.
 func leaseProto(l Lease) *leasepb.Lease {
-	kept := &leasepb.Lease{ID: l.ID, TTL: l.TTL}
+	stored := &leasepb.Lease{ID: l.ID, TTL: l.TTL}
 	if l.Remaining < l.TTL {
-		kept.RemainingTTL = max(1, l.Remaining)
+		stored.RemainingTTL = max(1, l.Remaining)
 	}
-	return kept
+	return stored
 }
 
 func dropLeases(bucket *bbolt.Bucket, alive map[string]bool) error {

@@ -20,10 +20,10 @@ func (r *run) upload(ctx context.Context, d *Delta) error {
 		return fmt.Errorf("%w: %w", ErrGap, err) // the delta is too large
 	}
 	key := r.base.DeltaKey(d.Base, d.Last)
-	patient, cancel := context.WithTimeout(ctx, r.Options.MaxLag)
+	retryCtx, cancel := context.WithTimeout(ctx, r.Options.MaxLag)
 	defer cancel()
 	for n := 0; ; n++ {
-		err := r.attempt(patient, key, body.Bytes(), d)
+		err := r.attempt(retryCtx, key, body.Bytes(), d)
 		if err == nil || errors.Is(err, ErrFenced) || errors.Is(err, ErrGap) {
 			return err
 		}
@@ -32,7 +32,7 @@ func (r *run) upload(ctx context.Context, d *Delta) error {
 		}
 		r.Log.Warn("deltas: upload failed, retrying", "key", key, "error", err)
 		r.report(err)
-		if sleep.For(patient, sleep.Backoff(n, 100*time.Millisecond, 10*time.Second)) != nil && ctx.Err() == nil {
+		if sleep.For(retryCtx, sleep.Backoff(n, 100*time.Millisecond, 10*time.Second)) != nil && ctx.Err() == nil {
 			return fmt.Errorf("%w: not stored within %s: %w", ErrBehind, r.Options.MaxLag, err)
 		}
 	}

@@ -2,24 +2,24 @@ package maintenance
 
 import "time"
 
-// spacing rate-limits an unscheduled action. The first run is immediate, and later runs back off exponentially.
-type spacing struct {
+// backoff rate-limits an unscheduled action. The first run is immediate, and later runs back off exponentially.
+type backoff struct {
 	last  time.Time
 	pause time.Duration
 }
 
-// left returns the time until the action is allowed again.
-func (s *spacing) left(now time.Time) time.Duration {
-	if s.last.IsZero() {
+// remaining returns the time until the action is allowed again.
+func (b *backoff) remaining(now time.Time) time.Duration {
+	if b.last.IsZero() {
 		return 0
 	}
-	return max(0, s.pause-now.Sub(s.last))
+	return max(0, b.pause-now.Sub(b.last))
 }
 
-// done records a run. The backoff resets if the previous run was at least 2*longest ago.
-func (s *spacing) done(now time.Time, first, longest time.Duration) {
-	if s.last.IsZero() || now.Sub(s.last) >= 2*longest {
-		s.pause = 0
+// record registers a run. The backoff resets if the previous run was at least 2*longest ago.
+func (b *backoff) record(now time.Time, first, longest time.Duration) {
+	if b.last.IsZero() || now.Sub(b.last) >= 2*longest {
+		b.pause = 0
 	}
-	s.last, s.pause = now, min(max(first, 2*s.pause), longest)
+	b.last, b.pause = now, min(max(first, 2*b.pause), longest)
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // backups takes a full backup whenever one is due, and streams deltas in between.
-func (t *term) backups(ctx context.Context) {
-	b := &backups{term: t, deltas: &deltas{term: t, wake: make(chan struct{}, 1)}}
+func (t *leaderTerm) backups(ctx context.Context) {
+	b := &backups{leaderTerm: t, deltas: &deltas{leaderTerm: t, wake: make(chan struct{}, 1)}}
 	defer b.deltas.end()
 	for {
 		wait := b.round(ctx)
@@ -29,11 +29,11 @@ func (t *term) backups(ctx context.Context) {
 
 // backups is the state of the backup loop.
 type backups struct {
-	*term
+	*leaderTerm
 	deltas      *deltas
 	observation backup.Observation
 	manifest    backup.Manifest // of the current backup
-	read        string          // its ID; empty: not read yet
+	manifestID  string          // its ID; empty: not read yet
 	count       int             // the number of complete backups
 	settled     bool            // the previous backup's delta stream is no longer waiting to be stopped
 	failed      time.Duration   // the pause after the last failure
@@ -56,7 +56,7 @@ func (b *backups) round(ctx context.Context) time.Duration {
 			}
 			e.Backup.Failed, e.Backup.FailedAt = err.Error(), time.Now()
 		})
-		b.failed = min(max(b.pace.retry, 2*b.failed), maxRetryDelay)
+		b.failed = min(max(b.tuning.retry, 2*b.failed), maxRetryDelay)
 		return b.failed
 	}
 	b.failed = 0
@@ -65,12 +65,12 @@ func (b *backups) round(ctx context.Context) time.Duration {
 			e.Backup.Failed, e.Backup.FailedAt = "", time.Time{}
 		}
 	})
-	wait := min(b.pace.due, b.Config.Interval/4)
+	wait := min(b.tuning.due, b.Config.Interval/4)
 	if !b.settled {
 		wait = min(wait, 2*b.Config.Deltas)
 	}
 	if b.deltas.broken() {
-		wait = min(wait, b.kept.earlyBackups.left(time.Now()))
+		wait = min(wait, b.history.earlyBackups.remaining(time.Now()))
 	}
 	return wait
 }
@@ -86,15 +86,15 @@ func (b *backups) due(ctx context.Context) (err error) {
 		return err
 	}
 	// An unreadable manifest in the newest backup must not prevent the next backup.
-	unread := b.follow(ctx, entries)
+	manifestErr := b.follow(ctx, entries)
 	due, observed := backup.Due(entries, b.record.Generation, time.Now(), b.Config.Interval, b.observation)
 	b.observation = observed
-	early := b.deltas.broken() && b.kept.earlyBackups.left(time.Now()) == 0
+	early := b.deltas.broken() && b.history.earlyBackups.remaining(time.Now()) == 0
 	if !due && !early {
-		return unread
+		return manifestErr
 	}
 	if early {
-		b.kept.earlyBackups.done(time.Now(), min(earlyBackupDelay, b.Config.Interval), b.Config.Interval)
+		b.history.earlyBackups.record(time.Now(), min(earlyBackupDelay, b.Config.Interval), b.Config.Interval)
 	}
 	if err := b.take(ctx); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (b *backups) follow(ctx context.Context, entries []backup.Entry) error {
 	if latest == nil {
 		return nil
 	}
-	if b.read != latest.ID {
+	if b.manifestID != latest.ID {
 		manifest, err := backup.ReadManifest(ctx, b.Store, *latest)
 		if err != nil {
 			return err
@@ -124,7 +124,7 @@ func (b *backups) follow(ctx context.Context, entries []backup.Entry) error {
 			return fmt.Errorf("backup %s of etcd %s is of another cluster, %s: the store has had two clusters of this name",
 				latest.ID, b.Member.Name, manifest.UID)
 		}
-		b.manifest, b.read = manifest, latest.ID
+		b.manifest, b.manifestID = manifest, latest.ID
 	}
 	b.count = len(backup.Candidates(entries, etcd.AnyGeneration))
 	b.recordBackup(*latest)
@@ -157,7 +157,7 @@ func (b *backups) take(ctx context.Context) error {
 		b.deltas.abandon(begun)
 		return err
 	}
-	b.manifest, b.read = manifest, entry.ID // this is now the current backup, even if the next listing fails
+	b.manifest, b.manifestID = manifest, entry.ID // this is now the current backup, even if the next listing fails
 	b.settled = b.deltas.settle(entry.ID)
 	b.count++
 	b.recordBackup(entry)

@@ -184,7 +184,7 @@ func TestStoreAway(t *testing.T) {
 func TestGapMakesAFullBackup(t *testing.T) {
 	w := newWorld(t, 1, etcdtest.Options{})
 	c := w.carer(w.cluster.Members[0], rarely())
-	c.pace.held = 16 << 10
+	c.tuning.held = 16 << 10
 	n := w.run(w.cluster.Members[0], c)
 	w.covered(w.put("before"))
 	first := w.complete()[0].ID
@@ -192,7 +192,7 @@ func TestGapMakesAFullBackup(t *testing.T) {
 	w.until("no more to be held", func() bool {
 		w.put(strings.Repeat("x", 4<<10))
 		d := n.seen().Delta
-		return d != nil && d.Held >= c.pace.held
+		return d != nil && d.Held >= c.tuning.held
 	})
 	var last int64
 	for range 10 {
@@ -289,7 +289,7 @@ func TestDisabled(t *testing.T) {
 	c.Disabled = true
 	begun := w.store.writes.Load()
 	n := w.start(w.cluster.Members[0], c)
-	w.until("upkeep", func() bool { e := n.seen(); return e.Leads && len(e.Alarms) == 0 })
+	w.until("housekeeping", func() bool { e := n.seen(); return e.Leads && len(e.Alarms) == 0 })
 	w.put("not backed up")
 	time.Sleep(500 * time.Millisecond)
 	if e := n.seen(); e.Backup != nil || e.Delta != nil || w.store.writes.Load() != begun {
@@ -300,8 +300,8 @@ func TestDisabled(t *testing.T) {
 
 // The status shows a failed round, and the delay between retries grows.
 func TestRoundsAfterFailures(t *testing.T) {
-	own := &term{Maintainer: &Maintainer{Store: newStore(t), pace: often.complete()}}
-	b := &backups{term: own, deltas: &deltas{term: own}}
+	own := &leaderTerm{Maintainer: &Maintainer{Store: newStore(t), tuning: often.complete()}}
+	b := &backups{leaderTerm: own, deltas: &deltas{leaderTerm: own}}
 	b.Maintainer.Recorder = status.NewRecorder(t.TempDir()+"/status.json", "test", nil)
 	defer b.Maintainer.Recorder.Close()
 	b.Maintainer.Logger = discard

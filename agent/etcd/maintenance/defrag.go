@@ -12,48 +12,48 @@ import (
 )
 
 // space clears a NOSPACE alarm if it can, and records the remaining alarms.
-func (u *upkeep) space(ctx context.Context) error {
-	all, err := u.members.Alarms(ctx)
+func (h *housekeeping) space(ctx context.Context) error {
+	all, err := h.members.Alarms(ctx)
 	if err != nil {
 		return err
 	}
-	var came peers.Space
+	var result peers.Space
 	if slices.ContainsFunc(all, func(a peers.Alarm) bool { return a.Kind == peers.NoSpace }) {
-		err = u.withRestartLock(ctx, func(ctx context.Context) (err error) {
-			came, err = u.members.FreeSpace(ctx)
+		err = h.withRestartLock(ctx, func(ctx context.Context) (err error) {
+			result, err = h.members.FreeSpace(ctx)
 			return err
 		})
 	}
-	if came.Disarmed {
-		u.Logger.Warn("etcd was full: compacted and defragmented", "etcd", u.Member.Name, "compacted", came.Compacted)
+	if result.Disarmed {
+		h.Logger.Warn("etcd was full: compacted and defragmented", "etcd", h.Member.Name, "compacted", result.Compacted)
 		all = slices.DeleteFunc(all, func(a peers.Alarm) bool { return a.Kind == peers.NoSpace })
 	}
-	u.alarms = nil
+	h.alarms = nil
 	for _, a := range all {
 		text := strings.TrimSpace(a.Kind + " " + a.Name + " " + a.Remedy)
-		if a.Kind == peers.NoSpace && came.Advice != "" {
-			text += ": " + came.Advice
+		if a.Kind == peers.NoSpace && result.Advice != "" {
+			text += ": " + result.Advice
 		}
-		u.alarms = append(u.alarms, text)
+		h.alarms = append(h.alarms, text)
 	}
 	return err
 }
 
 // defragment reclaims the space of deleted keys, one member at a time.
-func (u *upkeep) defragment(ctx context.Context) error {
-	if time.Since(u.asked) < defragEvery {
+func (h *housekeeping) defragment(ctx context.Context) error {
+	if time.Since(h.defragChecked) < defragEvery {
 		return nil
 	}
-	u.asked = time.Now()
-	if step, err := u.members.DueDefrag(ctx, peers.DefragPolicy{}, u.kept.defragmented); err != nil || step.Member.Name == "" {
+	h.defragChecked = time.Now()
+	if step, err := h.members.DueDefrag(ctx, peers.DefragPolicy{}, h.history.defragmented); err != nil || step.Member.Name == "" {
 		return err // do not take the restart lock if there is nothing to do
 	}
-	return u.withRestartLock(ctx, func(ctx context.Context) error {
-		done, err := u.members.Defragment(ctx, peers.DefragPolicy{}, u.kept.defragmented)
+	return h.withRestartLock(ctx, func(ctx context.Context) error {
+		done, err := h.members.Defragment(ctx, peers.DefragPolicy{}, h.history.defragmented)
 		if done.Name != "" {
-			u.kept.defragmented[done.Name] = time.Now()
-			u.asked = time.Time{} // check the next member in the next round
-			u.Logger.Info("defragmented", "etcd", u.Member.Name, "member", done.Name)
+			h.history.defragmented[done.Name] = time.Now()
+			h.defragChecked = time.Time{} // check the next member in the next round
+			h.Logger.Info("defragmented", "etcd", h.Member.Name, "member", done.Name)
 		}
 		return err
 	})
@@ -61,17 +61,17 @@ func (u *upkeep) defragment(ctx context.Context) error {
 
 // withRestartLock runs a disruptive operation while holding the restart lock. A leader transfers leadership before it is defragmented,
 // which ends its term, so the operation outlives the term and keeps the lock until it is done.
-func (u *upkeep) withRestartLock(ctx context.Context, do func(context.Context) error) error {
+func (h *housekeeping) withRestartLock(ctx context.Context, do func(context.Context) error) error {
 	done := func(context.Context, error) error { return nil }
-	if u.AcquireRestartLock != nil {
-		waiting, cancel := context.WithTimeoutCause(ctx, u.pace.lockWait, errors.New("another node holds the restart lock"))
+	if h.AcquireRestartLock != nil {
+		waiting, cancel := context.WithTimeoutCause(ctx, h.tuning.lockWait, errors.New("another node holds the restart lock"))
 		defer cancel()
 		var err error
-		if done, err = u.AcquireRestartLock(waiting); err != nil {
+		if done, err = h.AcquireRestartLock(waiting); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeoutCause(u.life, disruptionTimeout, fmt.Errorf("not done within %s", disruptionTimeout))
+	ctx, cancel := context.WithTimeoutCause(h.life, disruptionTimeout, fmt.Errorf("not done within %s", disruptionTimeout))
 	defer cancel()
 	err := do(ctx)
 	return errors.Join(err, done(ctx, err))

@@ -18,7 +18,7 @@ import (
 // deltas runs the delta streams: one for the current backup, and one for the next backup as soon as its revision is known. The older
 // stream runs until the newer one has caught up, so the stored revision never goes backwards. Its methods are called by one goroutine.
 type deltas struct {
-	*term
+	*leaderTerm
 	client  *clientv3.Client
 	streams []*stream              // two at most, the older first
 	current atomic.Pointer[stream] // the current backup's stream; nil: there is none
@@ -137,7 +137,7 @@ func (d *deltas) run(ctx context.Context, s *stream) {
 		if time.Since(began) > maxRetryDelay {
 			n = 0
 		}
-		if sleep.For(ctx, sleep.Backoff(n, d.pace.retry, maxRetryDelay)) != nil || !d.renew(ctx, s) {
+		if sleep.For(ctx, sleep.Backoff(n, d.tuning.retry, maxRetryDelay)) != nil || !d.renew(ctx, s) {
 			return
 		}
 	}
@@ -147,7 +147,7 @@ func (d *deltas) stream(s *stream) *delta.Stream {
 	var first time.Time
 	return &delta.Stream{
 		Client: d.client, Blobs: d.Store, Fence: d.fence, Log: d.Logger,
-		Options: delta.Options{Interval: d.Config.Deltas, MaxBytes: d.pace.held},
+		Options: delta.Options{Interval: d.Config.Deltas, MaxBytes: d.tuning.held},
 		Observe: func(p delta.Progress) {
 			if first.IsZero() {
 				first = p.Proved // the start time; only a later value proves anything
@@ -200,7 +200,7 @@ func (d *deltas) renew(ctx context.Context, s *stream) bool {
 			s.reaches.Store(s.base.Reaches())
 			return true
 		}
-		if sleep.For(ctx, sleep.Backoff(n, d.pace.retry, maxRetryDelay)) != nil {
+		if sleep.For(ctx, sleep.Backoff(n, d.tuning.retry, maxRetryDelay)) != nil {
 			return false
 		}
 	}

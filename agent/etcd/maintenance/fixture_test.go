@@ -230,8 +230,8 @@ func (w *world) record(generation int) {
 }
 
 // often has short intervals, to keep the tests fast.
-var often = pace{
-	poll: 50 * time.Millisecond, due: 100 * time.Millisecond, retry: 50 * time.Millisecond, upkeep: 100 * time.Millisecond,
+var often = tuning{
+	poll: 50 * time.Millisecond, due: 100 * time.Millisecond, retry: 50 * time.Millisecond, housekeeping: 100 * time.Millisecond,
 	lockWait: time.Second, drill: 100 * time.Millisecond, asides: 100 * time.Millisecond, compare: time.Hour,
 }
 
@@ -259,7 +259,7 @@ func (w *world) carer(m *etcdtest.Member, c config.EtcdBackup) *Maintainer {
 		Dial: func(ctx context.Context, all []peers.Endpoint) (*peers.Client, error) {
 			return peers.Dial(ctx, peers.Options{Endpoints: all})
 		},
-		Path: path, Recorder: board, Logger: logger, pace: often,
+		Path: path, Recorder: board, Logger: logger, tuning: often,
 	}
 }
 

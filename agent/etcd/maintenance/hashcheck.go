@@ -12,21 +12,21 @@ import (
 )
 
 // comparisons periodically compares the members' data hashes.
-func (t *term) comparisons(ctx context.Context) {
-	for wait := min(t.pace.upkeep, t.pace.compare); sleep.For(ctx, wait) == nil; wait = min(compareSoon, t.pace.compare) {
-		if time.Since(t.kept.compared) < t.pace.compare {
+func (t *leaderTerm) comparisons(ctx context.Context) {
+	for wait := min(t.tuning.housekeeping, t.tuning.compare); sleep.For(ctx, wait) == nil; wait = min(compareSoon, t.tuning.compare) {
+		if time.Since(t.history.compared) < t.tuning.compare {
 			continue
 		}
 		if err := t.compare(ctx); err != nil && ctx.Err() == nil {
-			t.Logger.Warn("upkeep of etcd", "etcd", t.Member.Name, "what", "comparison", "error", err)
-			if t.kept.equal == "" {
+			t.Logger.Warn("housekeeping of etcd", "etcd", t.Member.Name, "what", "comparison", "error", err)
+			if t.history.equal == "" {
 				t.updateStatus(func(s *status.Etcd) { s.Equal = "not compared: " + err.Error() })
 			}
 		}
 	}
 }
 
-func (t *term) compare(ctx context.Context) error {
+func (t *leaderTerm) compare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareLimit)
 	defer cancel()
 	record, err := t.Reconciler.Lineage(ctx, t.Member.Name)
@@ -45,15 +45,15 @@ func (t *term) compare(ctx context.Context) error {
 	text := string(result.Outcome)
 	switch result.Outcome {
 	case peers.Equal:
-		t.kept.compared = time.Now()
+		t.history.compared = time.Now()
 	case peers.Differs:
-		t.kept.compared = time.Now()
+		t.history.compared = time.Now()
 		text = fmt.Sprintf("differs: %s (%s)", strings.Join(result.Minority, ", "), result.Why)
 		t.Logger.Error("etcd's members hold different data", "etcd", t.Member.Name, "minority", result.Minority, "why", result.Why)
 	case peers.NotComparable: // retry soon
 		text += ": " + result.Why
 	}
-	t.kept.equal = text
+	t.history.equal = text
 	t.updateStatus(func(s *status.Etcd) { s.Equal, s.Compared = text, time.Now() })
 	return nil
 }

@@ -16,8 +16,8 @@ import (
 	"rekindle/agent/status"
 )
 
-// Upkeep frees space in a full etcd under the restart lock. It does not take the lock when there is nothing to do.
-func TestUpkeepOfAFullEtcd(t *testing.T) {
+// Housekeeping frees space in a full etcd under the restart lock. It does not take the lock when there is nothing to do.
+func TestHousekeepingOfAFullEtcd(t *testing.T) {
 	w := newWorld(t, 1, etcdtest.Options{Quota: 3 << 20})
 	c := w.carer(w.cluster.Members[0], rarely())
 	c.Config.Disabled = true
@@ -30,7 +30,7 @@ func TestUpkeepOfAFullEtcd(t *testing.T) {
 	c.Recorder.Etcd("main", func(e *status.Etcd) { e.Members = []status.EtcdMember{{Name: c.Instance}} })
 	n := w.run(w.cluster.Members[0], c)
 	w.until("its health", func() bool { m := n.seen().Members[0]; return m.Health == "ok" && m.Version != "" && m.Quota == 3<<20 })
-	time.Sleep(500 * time.Millisecond) // several upkeep rounds
+	time.Sleep(500 * time.Millisecond) // several housekeeping rounds
 	if turns.Load() != 0 {
 		t.Errorf("%d turns were taken for nothing", turns.Load())
 	}
@@ -58,14 +58,14 @@ func TestUpkeepOfAFullEtcd(t *testing.T) {
 // A step that fails three times is shown as an alarm. Success clears it.
 func TestWhatFailsIsShown(t *testing.T) {
 	t.Parallel()
-	u := &upkeep{term: &term{Maintainer: &Maintainer{Logger: discard}}, failing: map[string]int{}}
+	u := &housekeeping{leaderTerm: &leaderTerm{Maintainer: &Maintainer{Logger: discard}}, failing: map[string]int{}}
 	fails := func(context.Context) error { return errors.New("no") }
 	for range 2 {
 		if u.step(t.Context(), "members", time.Second, fails); len(u.failed) > 0 {
 			t.Fatalf("too early: %v", u.failed)
 		}
 	}
-	if u.step(t.Context(), "members", time.Second, fails); fmt.Sprint(u.failed) != "[upkeep, members: no]" {
+	if u.step(t.Context(), "members", time.Second, fails); fmt.Sprint(u.failed) != "[housekeeping, members: no]" {
 		t.Errorf("shown: %v", u.failed)
 	}
 	u.failed = nil
@@ -81,13 +81,13 @@ func TestWhatFailsIsShown(t *testing.T) {
 
 // The leader transfers leadership before it is defragmented, which ends its term. It keeps the restart lock until defragmentation
 // finishes.
-func TestATurnOutlivesItsTerm(t *testing.T) {
+func TestRestartLockOutlivesTheTerm(t *testing.T) {
 	t.Parallel()
 	life, die := context.WithCancel(t.Context())
 	defer die()
 	term, over := context.WithCancel(life)
 	released := false
-	u := &upkeep{life: life, term: newTerm(&Maintainer{pace: often, AcquireRestartLock: func(context.Context) (func(context.Context, error) error, error) {
+	u := &housekeeping{life: life, leaderTerm: newTerm(&Maintainer{tuning: often, AcquireRestartLock: func(context.Context) (func(context.Context, error) error, error) {
 		return func(ctx context.Context, err error) error {
 			released = true
 			return ctx.Err()
@@ -108,19 +108,19 @@ func TestATurnOutlivesItsTerm(t *testing.T) {
 		<-ctx.Done()
 		return nil, context.Cause(ctx)
 	}
-	u.pace.lockWait = time.Millisecond
+	u.tuning.lockWait = time.Millisecond
 	if err := u.withRestartLock(life, func(context.Context) error { return nil }); err == nil || !strings.Contains(err.Error(), "another node") {
 		t.Errorf("no turn: %v", err)
 	}
 }
 
-func newTerm(c *Maintainer) *term { return &term{Maintainer: c} }
+func newTerm(c *Maintainer) *leaderTerm { return &leaderTerm{Maintainer: c} }
 
 // dialAll rejects servers with a different cluster ID.
 func TestAnotherClusterIsRefused(t *testing.T) {
 	w := newWorld(t, 1, etcdtest.Options{})
 	c := w.carer(w.cluster.Members[0], rarely())
-	term, err := c.elected(t.Context())
+	term, err := c.checkLeadership(t.Context())
 	if err != nil || term == nil {
 		t.Fatalf("%v, %v", term, err)
 	}

@@ -16,19 +16,19 @@ import (
 	"rekindle/agent/status"
 )
 
-// term is a period in which this node's member is the leader, within one generation. Other members may join and leave.
-type term struct {
+// leaderTerm is a period in which this node's member is the leader, within one generation. Other members may join and leave.
+type leaderTerm struct {
 	*Maintainer
 	record  *etcd.Lineage // as of the start of the term
 	mine    etcd.Member
 	self    peers.Endpoint
 	client  *peers.Client // to this node's member alone
 	cluster uint64        // etcd's cluster ID
-	lapse   context.CancelFunc
+	cancel  context.CancelFunc
 
-	mu     sync.Mutex // held while checking the lineage
-	fenced error      // the result of the last check
-	looked time.Time
+	mu        sync.Mutex // held while checking the lineage
+	fenced    error      // the result of the last check
+	checkedAt time.Time
 }
 
 const (
@@ -41,14 +41,14 @@ const (
 
 // run runs the maintenance tasks until the member loses leadership or the lineage changes, and waits for them. A disruptive operation
 // in progress continues until it is done or life ends.
-func (t *term) run(life context.Context) error {
+func (t *leaderTerm) run(life context.Context) error {
 	t.Logger.Info("this node's member leads: starting cluster maintenance", "etcd", t.Member.Name, "generation", t.record.Generation)
 	group, ctx := errgroup.WithContext(life)
-	ctx, t.lapse = context.WithCancel(ctx)
-	defer t.lapse()
+	ctx, t.cancel = context.WithCancel(ctx)
+	defer t.cancel()
 	t.begin()
-	group.Go(func() error { return t.until(ctx) })
-	group.Go(func() error { t.upkeep(ctx, life); return nil })
+	group.Go(func() error { return t.awaitEnd(ctx) })
+	group.Go(func() error { t.housekeeping(ctx, life); return nil })
 	group.Go(func() error { t.comparisons(ctx); return nil })
 	if !t.Config.Disabled {
 		group.Go(func() error { t.backups(ctx); return nil })
@@ -61,9 +61,9 @@ func (t *term) run(life context.Context) error {
 }
 
 // begin records in the status that this node maintains the cluster, and the backup intervals to expect.
-func (t *term) begin() {
+func (t *leaderTerm) begin() {
 	t.updateStatus(func(e *status.Etcd) {
-		e.Leads, e.Equal, e.Compared = true, t.kept.equal, t.kept.compared
+		e.Leads, e.Equal, e.Compared = true, t.history.equal, t.history.compared
 		if t.Config.Disabled {
 			return
 		}
@@ -77,10 +77,10 @@ func (t *term) begin() {
 // errOver ends a term.
 var errOver = errors.New("the term is over")
 
-// until returns when the term is over. That includes the member being unresponsive for a while.
-func (t *term) until(ctx context.Context) error {
+// awaitEnd returns when the term is over. That includes the member being unresponsive for a while.
+func (t *leaderTerm) awaitEnd(ctx context.Context) error {
 	end := time.Now().Add(termLimit)
-	for silent := 0; time.Now().Before(end) && sleep.For(ctx, t.pace.poll) == nil; {
+	for silent := 0; time.Now().Before(end) && sleep.For(ctx, t.tuning.poll) == nil; {
 		health, err := t.client.Health(ctx, t.self)
 		switch {
 		case err == nil && (!health.IsLeader || health.ClusterID != t.cluster):
@@ -100,7 +100,7 @@ func (t *term) until(ctx context.Context) error {
 }
 
 // isCurrent reports whether the record still has the term's lineage and generation, with this node's member unchanged.
-func (t *term) isCurrent(record *etcd.Lineage) bool {
+func (t *leaderTerm) isCurrent(record *etcd.Lineage) bool {
 	if record == nil || record.UID != t.record.UID || record.Generation != t.record.Generation || record.State != etcd.Running {
 		return false
 	}
@@ -110,10 +110,10 @@ func (t *term) isCurrent(record *etcd.Lineage) bool {
 
 // fence returns delta.ErrFenced and ends the term once the lineage has moved on without this member, because later writes would belong
 // to another generation. The result is cached for two seconds. Any other error means that the state is unknown.
-func (t *term) fence(ctx context.Context) error {
+func (t *leaderTerm) fence(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.fenced != nil || !t.looked.IsZero() && time.Since(t.looked) < fenceFor {
+	if t.fenced != nil || !t.checkedAt.IsZero() && time.Since(t.checkedAt) < fenceFor {
 		return t.fenced
 	}
 	began := time.Now()
@@ -123,21 +123,21 @@ func (t *term) fence(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot check whether the lineage is still current: %w", err)
 	}
-	t.looked = began
+	t.checkedAt = began
 	if !t.isCurrent(record) {
 		t.fenced = delta.ErrFenced
-		t.lapse()
+		t.cancel()
 	}
 	return t.fenced
 }
 
 // fenceWithRetry is like fence, but retries for a while if the state is unknown. It is for callers that would lose a lot of work.
-func (t *term) fenceWithRetry(ctx context.Context) error {
+func (t *leaderTerm) fenceWithRetry(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fenceRetryTimeout)
 	defer cancel()
 	for n := 0; ; n++ {
 		err := t.fence(ctx)
-		if err == nil || errors.Is(err, delta.ErrFenced) || sleep.For(ctx, sleep.Backoff(n, t.pace.retry, maxRetryDelay)) != nil {
+		if err == nil || errors.Is(err, delta.ErrFenced) || sleep.For(ctx, sleep.Backoff(n, t.tuning.retry, maxRetryDelay)) != nil {
 			return err
 		}
 	}

@@ -34,14 +34,14 @@ func closedClient(t *testing.T) *peers.Client {
 func TestFence(t *testing.T) {
 	w := newWorld(t, 1, etcdtest.Options{})
 	c := w.carer(w.cluster.Members[0], rarely())
-	c.pace = c.pace.complete()
-	term, err := c.elected(t.Context())
+	c.tuning = c.tuning.complete()
+	term, err := c.checkLeadership(t.Context())
 	if err != nil || term == nil {
 		t.Fatalf("%v, %v", term, err)
 	}
 	defer term.client.Close()
-	lapsed, lapse := context.WithCancel(t.Context())
-	term.lapse = lapse
+	lapsed, cancel := context.WithCancel(t.Context())
+	term.cancel = cancel
 
 	w.store.away.Store(true)
 	if err := term.fence(t.Context()); !errors.Is(err, errAway) || errors.Is(err, delta.ErrFenced) {
@@ -61,12 +61,12 @@ func TestFence(t *testing.T) {
 		t.Errorf("the store was asked %d times within two seconds", more)
 	}
 	w.record(2)
-	term.looked = time.Now().Add(-fenceFor)
+	term.checkedAt = time.Now().Add(-fenceFor)
 	if err := term.fence(t.Context()); !errors.Is(err, delta.ErrFenced) || lapsed.Err() == nil {
 		t.Errorf("the next generation: %v", err)
 	}
 	w.record(1)
-	term.looked = time.Now().Add(-fenceFor)
+	term.checkedAt = time.Now().Add(-fenceFor)
 	if err := term.fenceWithRetry(t.Context()); !errors.Is(err, delta.ErrFenced) {
 		t.Errorf("fenced before: %v", err)
 	}
@@ -108,7 +108,7 @@ func (w *world) running() string {
 	return oursOf(slices.DeleteFunc(all, func(g string) bool { return strings.Contains(g, "testing.") }))
 }
 
-func TestStands(t *testing.T) {
+func TestIsCurrent(t *testing.T) {
 	t.Parallel()
 	record := func(edit func(*etcd.Lineage)) *etcd.Lineage {
 		r := &etcd.Lineage{UID: uid, Generation: 3, State: etcd.Running, Members: []etcd.Member{
@@ -121,7 +121,7 @@ func TestStands(t *testing.T) {
 		return r
 	}
 	begun := record(nil)
-	term := &term{Maintainer: &Maintainer{Instance: "i-1"}, record: begun, mine: begun.Members[0], self: begun.Members[0].Endpoint()}
+	term := &leaderTerm{Maintainer: &Maintainer{Instance: "i-1"}, record: begun, mine: begun.Members[0], self: begun.Members[0].Endpoint()}
 	for name, c := range map[string]struct {
 		record *etcd.Lineage
 		want   bool
@@ -144,18 +144,18 @@ func TestStands(t *testing.T) {
 	}
 }
 
-func TestSpacing(t *testing.T) {
+func TestBackoff(t *testing.T) {
 	t.Parallel()
-	var s spacing
+	var s backoff
 	now := time.Unix(1_800_000_000, 0)
 	var lefts []time.Duration
 	for range 6 {
-		if left := s.left(now); left > 0 {
+		if left := s.remaining(now); left > 0 {
 			t.Fatalf("%s left after all of it", left)
 		}
-		s.done(now, time.Minute, 5*time.Minute)
-		lefts = append(lefts, s.left(now))
-		now = now.Add(s.left(now))
+		s.record(now, time.Minute, 5*time.Minute)
+		lefts = append(lefts, s.remaining(now))
+		now = now.Add(s.remaining(now))
 	}
 	want := []time.Duration{1, 2, 4, 5, 5, 5}
 	for i := range want {
@@ -164,8 +164,8 @@ func TestSpacing(t *testing.T) {
 		}
 	}
 	now = now.Add(10 * time.Minute)
-	if s.done(now, time.Minute, 5*time.Minute); s.left(now) != time.Minute {
-		t.Errorf("after a quiet time: %s", s.left(now))
+	if s.record(now, time.Minute, 5*time.Minute); s.remaining(now) != time.Minute {
+		t.Errorf("after a quiet time: %s", s.remaining(now))
 	}
 }
 
@@ -181,7 +181,7 @@ func TestSettle(t *testing.T) {
 	t.Parallel()
 	var stopped []string
 	older, newer := followed("1/a", 100, &stopped), followed("1/b", 90, &stopped)
-	d := &deltas{term: &term{Maintainer: &Maintainer{}}, streams: []*stream{older, newer}}
+	d := &deltas{leaderTerm: &leaderTerm{Maintainer: &Maintainer{}}, streams: []*stream{older, newer}}
 	if d.settle("1/b") || len(stopped) > 0 {
 		t.Fatalf("settled at once: %v", stopped)
 	}
@@ -219,9 +219,9 @@ func TestSettle(t *testing.T) {
 func TestTheLatestIsFollowed(t *testing.T) {
 	t.Parallel()
 	var stopped []string
-	own := &term{Maintainer: &Maintainer{Store: newStore(t)}, record: &etcd.Lineage{UID: uid, Generation: 1}}
-	d := &deltas{term: own, streams: []*stream{followed("1/a", 200, &stopped), followed("1/b", 150, &stopped)}}
-	b := &backups{term: own, deltas: d, read: "1/b"}
+	own := &leaderTerm{Maintainer: &Maintainer{Store: newStore(t)}, record: &etcd.Lineage{UID: uid, Generation: 1}}
+	d := &deltas{leaderTerm: own, streams: []*stream{followed("1/a", 200, &stopped), followed("1/b", 150, &stopped)}}
+	b := &backups{leaderTerm: own, deltas: d, manifestID: "1/b"}
 	err := b.follow(t.Context(), []backup.Entry{
 		{ID: "1/a", Generation: 1, Revision: 100, Complete: true, Deltas: []backup.DeltaEntry{{Base: 100, Last: 200}}},
 		{ID: "1/b", Generation: 1, Revision: 150, Complete: true},

@@ -1,5 +1,6 @@
-// Package maintenance maintains an etcd cluster from the leader's node: backups, deltas, restore drills and upkeep. There is one leader
-// at a time, so no work is done twice. When leadership moves, the work on this node stops and the next node resumes it from the store.
+// Package maintenance maintains an etcd cluster from the leader's node: backups, deltas, restore drills and housekeeping. There is one
+// leader at a time, so no work is done twice. When leadership moves, the work on this node stops and the next node resumes it from the
+// store.
 //
 // A failing task never stops etcd or another task. The failure is reported and the task is retried.
 package maintenance
@@ -37,36 +38,36 @@ type Maintainer struct {
 	Recorder           *status.Recorder
 	Logger             *slog.Logger
 
-	pace pace
-	kept kept
-	free func(dir string) (int64, error) // nil: query the file system
+	tuning  tuning
+	history history
+	free    func(dir string) (int64, error) // nil: query the file system
 }
 
-// pace holds the intervals and limits that tests reduce. A zero field gets the production default.
-type pace struct {
-	poll     time.Duration // between leadership checks; 2 s
-	due      time.Duration // between listings of the backups, at most; 1 min
-	retry    time.Duration // after a first failure; 5 s. It doubles
-	upkeep   time.Duration // between two rounds of upkeep; 1 min
-	lockWait time.Duration // how long a round waits for the restart lock; 1 min
-	drill    time.Duration // between checks whether a drill is due, at most; 5 min
-	asides   time.Duration // between checks of data that was set aside; 1 h
-	compare  time.Duration // between two comparisons of hashes; 6 h
-	held     int           // bytes that each of the two delta streams may buffer; 32 MiB
+// tuning holds the intervals and limits that tests reduce. A zero field gets the production default.
+type tuning struct {
+	poll         time.Duration // between leadership checks; 2 s
+	due          time.Duration // between listings of the backups, at most; 1 min
+	retry        time.Duration // after a first failure; 5 s. It doubles
+	housekeeping time.Duration // between two rounds of housekeeping; 1 min
+	lockWait     time.Duration // how long a round waits for the restart lock; 1 min
+	drill        time.Duration // between checks whether a drill is due, at most; 5 min
+	asides       time.Duration // between checks of data that was set aside; 1 h
+	compare      time.Duration // between two comparisons of hashes; 6 h
+	held         int           // bytes that each of the two delta streams may buffer; 32 MiB
 }
 
-func (p pace) complete() pace {
-	return pace{
+func (p tuning) complete() tuning {
+	return tuning{
 		poll: cmp.Or(p.poll, 2*time.Second), due: cmp.Or(p.due, time.Minute), retry: cmp.Or(p.retry, 5*time.Second),
-		upkeep: cmp.Or(p.upkeep, time.Minute), lockWait: cmp.Or(p.lockWait, time.Minute), drill: cmp.Or(p.drill, 5*time.Minute),
+		housekeeping: cmp.Or(p.housekeeping, time.Minute), lockWait: cmp.Or(p.lockWait, time.Minute), drill: cmp.Or(p.drill, 5*time.Minute),
 		asides: cmp.Or(p.asides, time.Hour), compare: cmp.Or(p.compare, 6*time.Hour),
 		held: cmp.Or(p.held, 32<<20),
 	}
 }
 
-// kept is the state that a node carries from one term to the next. Terms never overlap.
-type kept struct {
-	earlyBackups spacing              // rate-limits unscheduled full backups
+// history is the state that a node carries from one term to the next. Terms never overlap.
+type history struct {
+	earlyBackups backoff              // rate-limits unscheduled full backups
 	defragmented map[string]time.Time // by member
 	compared     time.Time
 	equal        string // the result of the last comparison
@@ -74,16 +75,16 @@ type kept struct {
 
 // Run maintains the cluster whenever this node's member is the leader, and prunes data that was set aside here, until ctx ends.
 func (c *Maintainer) Run(ctx context.Context) {
-	c.pace = c.pace.complete()
-	c.kept.defragmented = map[string]time.Time{}
+	c.tuning = c.tuning.complete()
+	c.history.defragmented = map[string]time.Time{}
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() { c.asides(ctx) })
 	if err := c.clearScratch(); err != nil {
 		c.Logger.Warn("restore drill: cannot remove the files of an earlier drill", "etcd", c.Member.Name, "error", err)
 	}
-	for sleep.For(ctx, c.pace.poll) == nil {
-		term, err := c.elected(ctx)
+	for sleep.For(ctx, c.tuning.poll) == nil {
+		term, err := c.checkLeadership(ctx)
 		if err == nil && term != nil {
 			err = errors.Join(term.run(ctx), term.client.Close())
 			c.updateStatus(func(e *status.Etcd) { e.Leads = false })
@@ -100,12 +101,12 @@ func (c *Maintainer) updateStatus(edit func(*status.Etcd)) {
 	}
 }
 
-// electedLimit is the timeout of one leadership check.
-const electedLimit = 30 * time.Second
+// leaderCheckTimeout is the timeout of one leadership check.
+const leaderCheckTimeout = 30 * time.Second
 
-// elected returns a term if this node's member reports that it is the leader and a quorum responds. Otherwise it returns nil.
-func (c *Maintainer) elected(ctx context.Context) (*term, error) {
-	ctx, cancel := context.WithTimeout(ctx, electedLimit)
+// checkLeadership returns a term if this node's member reports that it is the leader and a quorum responds. Otherwise it returns nil.
+func (c *Maintainer) checkLeadership(ctx context.Context) (*leaderTerm, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderCheckTimeout)
 	defer cancel()
 	record, err := c.Reconciler.Lineage(ctx, c.Member.Name)
 	if err != nil || record == nil || record.State != etcd.Running {
@@ -115,7 +116,7 @@ func (c *Maintainer) elected(ctx context.Context) (*term, error) {
 	if mine == nil {
 		return nil, nil
 	}
-	t := &term{Maintainer: c, record: record, mine: *mine, self: mine.Endpoint()}
+	t := &leaderTerm{Maintainer: c, record: record, mine: *mine, self: mine.Endpoint()}
 	if t.client, err = c.Dial(ctx, []peers.Endpoint{t.self}); err != nil {
 		return nil, err
 	}

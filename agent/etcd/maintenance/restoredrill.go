@@ -46,8 +46,8 @@ func (d *drillRecord) due(now time.Time, every time.Duration) bool {
 }
 
 // drills periodically restores a backup to prove that it is usable.
-func (t *term) drills(ctx context.Context) {
-	every := min(t.pace.drill, t.Config.Drill/4)
+func (t *leaderTerm) drills(ctx context.Context) {
+	every := min(t.tuning.drill, t.Config.Drill/4)
 	for wait := every / 4; sleep.For(ctx, wait) == nil; wait = every {
 		if err := t.drillIfDue(ctx); err != nil && ctx.Err() == nil {
 			t.Logger.Warn("restore drill", "etcd", t.Member.Name, "error", err)
@@ -55,7 +55,7 @@ func (t *term) drills(ctx context.Context) {
 	}
 }
 
-func (t *term) drillIfDue(ctx context.Context) error {
+func (t *leaderTerm) drillIfDue(ctx context.Context) error {
 	last, was, err := t.lastDrill(ctx)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (t *term) drillIfDue(ctx context.Context) error {
 }
 
 // drillNow runs a drill. It first claims it in the record, so that no other node runs one at the same time.
-func (t *term) drillNow(ctx context.Context, entry backup.Entry, last drillRecord, was store.Version) error {
+func (t *leaderTerm) drillNow(ctx context.Context, entry backup.Entry, last drillRecord, was store.Version) error {
 	if err := t.drillRoom(ctx, entry); err != nil {
 		result := status.EtcdDrill{At: time.Now().UTC(), Backup: entry.ID, Failed: err.Error()}
 		t.updateStatus(func(e *status.Etcd) { e.Drill = &result })
@@ -107,19 +107,19 @@ func (t *term) drillNow(ctx context.Context, entry backup.Entry, last drillRecor
 }
 
 // endDrill writes the drill's result. It retries for a short time, even if the term has ended.
-func (t *term) endDrill(ctx context.Context, next drillRecord, claim store.Version) error {
-	const patience = 30 * time.Second
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+func (t *leaderTerm) endDrill(ctx context.Context, next drillRecord, claim store.Version) error {
+	const timeout = 30 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	for {
 		_, err := t.putDrill(ctx, next, claim)
-		if err == nil || errors.Is(err, store.ErrConflict) || sleep.For(ctx, t.pace.retry) != nil {
+		if err == nil || errors.Is(err, store.ErrConflict) || sleep.For(ctx, t.tuning.retry) != nil {
 			return err
 		}
 	}
 }
 
-func (t *term) putDrill(ctx context.Context, record drillRecord, was store.Version) (store.Version, error) {
+func (t *leaderTerm) putDrill(ctx context.Context, record drillRecord, was store.Version) (store.Version, error) {
 	data, err := json.MarshalIndent(record, "", "  ")
 	if err != nil {
 		return "", err
@@ -128,7 +128,7 @@ func (t *term) putDrill(ctx context.Context, record drillRecord, was store.Versi
 }
 
 // lastDrill returns the drill record, or the zero value if there is none.
-func (t *term) lastDrill(ctx context.Context) (last drillRecord, was store.Version, err error) {
+func (t *leaderTerm) lastDrill(ctx context.Context) (last drillRecord, was store.Version, err error) {
 	data, was, err := t.Store.Get(ctx, drillKey(t.Member.Name))
 	if errors.Is(err, store.ErrAbsent) {
 		return drillRecord{}, "", nil

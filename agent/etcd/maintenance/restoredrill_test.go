@@ -96,7 +96,7 @@ func TestDrillIsClaimed(t *testing.T) {
 	first.stop()
 	good, entry := w.drilled(), w.complete()[0]
 	w.aDrillIsDue(good)
-	one := &term{Maintainer: w.carer(w.cluster.Members[0], rarely())}
+	one := &leaderTerm{Maintainer: w.carer(w.cluster.Members[0], rarely())}
 	last, was, err := one.lastDrill(t.Context())
 	if err != nil {
 		t.Fatal(err)

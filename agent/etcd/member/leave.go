@@ -28,11 +28,11 @@ func (m *Members) Save(ctx context.Context, n *node.Node) error {
 }
 
 func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd, since time.Time) error {
-	asked := n.Config.Etcd.Backup
-	if asked.Disabled || !m.clusterStatus(member).Leads {
+	config := n.Config.Etcd.Backup
+	if config.Disabled || !m.clusterStatus(member).Leads {
 		return nil
 	}
-	if asked.NoDeltas {
+	if config.NoDeltas {
 		return m.BackUp(ctx, n, member)
 	}
 	defer progress.Waiting(ctx, "etcd "+member.Name+": last delta", "what was written to reach the store")()

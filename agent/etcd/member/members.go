@@ -27,7 +27,7 @@ type Members struct{ *node.Base }
 
 // Reconciler returns a reconciler for this node's etcd members.
 func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
-	notes, err := m.Host.Path(node.StateDir)
+	stateDir, err := m.Host.Path(node.StateDir)
 	if err != nil {
 		return nil, err
 	}
@@ -35,8 +35,8 @@ func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
 		Describe: in.Clients.DescribeInstances}
 	return &etcd.Reconciler{
 		Records: in.Records, Instance: in.Facts.Instance.ID, Path: m.Host.Path, Logger: m.Logger,
-		Disk:  &etcd.Directory{Blobs: in.Records, Path: m.Host.Path, Logger: m.Logger},
-		Notes: etcd.FileNotes{Dir: notes},
+		Disk:    &etcd.Directory{Blobs: in.Records, Path: m.Host.Path, Logger: m.Logger},
+		Reports: etcd.ReportFiles{Dir: stateDir},
 		Query: etcd.Queries{
 			Trace: in.Records.Trace,
 			Backups: func(ctx context.Context, cluster string) ([]backup.Entry, error) {
@@ -137,7 +137,7 @@ func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 const watchEvery = 2 * time.Second
 
 // Watch monitors the local members, and maintains the clusters that they lead, until the agent stops.
-func (m *Members) Watch(n *node.Node, turn func(ctx context.Context, what []string) (func(context.Context, error) error, error)) {
+func (m *Members) Watch(n *node.Node, acquireLock func(ctx context.Context, what []string) (func(context.Context, error) error, error)) {
 	for _, member := range n.Want.Etcd {
 		maintainer := &maintenance.Maintainer{
 			Member: member, Instance: n.Facts.Instance.ID, Config: n.Config.Etcd.Backup, Store: n.Records, Reconciler: n.Reconciler,
@@ -146,7 +146,7 @@ func (m *Members) Watch(n *node.Node, turn func(ctx context.Context, what []stri
 			},
 			Path: m.Host.Path, Recorder: m.Recorder, Logger: m.Logger,
 			AcquireRestartLock: func(ctx context.Context) (func(context.Context, error) error, error) {
-				return turn(ctx, []string{"etcd " + member.Name})
+				return acquireLock(ctx, []string{"etcd " + member.Name})
 			},
 		}
 		m.Spawn(func(ctx context.Context) { maintainer.Run(progress.WithWaits(ctx, m.Recorder)) })

@@ -92,10 +92,10 @@ func listed(r *etcd.Lineage, known []status.EtcdMember) []status.EtcdMember {
 }
 
 // recordBuilt records in the status that this node built a generation's data.
-func (m *Members) recordBuilt(member plan.Etcd, order etcd.Build, built etcd.Built, took time.Duration) {
+func (m *Members) recordBuilt(member plan.Etcd, request etcd.Build, built etcd.Built, took time.Duration) {
 	m.Recorder.Etcd(member.Name, func(e *status.Etcd) {
 		e.Built = &status.EtcdBuilt{
-			At: time.Now(), Generation: order.Marker.Generation, Backup: built.Backup, Revision: built.Revision,
+			At: time.Now(), Generation: request.Marker.Generation, Backup: built.Backup, Revision: built.Revision,
 			Seconds: took.Seconds(), Warnings: built.Warnings,
 		}
 	})

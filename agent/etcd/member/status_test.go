@@ -62,7 +62,7 @@ func (a *Members) tellDecision(facts etcd.Facts) etcd.Action {
 	return action
 }
 
-func TestTellEtcd(t *testing.T) {
+func TestRecordDecision(t *testing.T) {
 	mine := &datadir.Marker{UID: "u", Generation: 2, Member: "i-1", Token: "u-g2", Instance: "i-1"}
 	denied := errors.New("403 AccessDenied")
 	for _, tc := range []struct {
@@ -107,7 +107,7 @@ func TestTellEtcd(t *testing.T) {
 }
 
 // Only the verdicts that block until something changes, Wait and Stop, show as waiting.
-func TestTellEtcdWaits(t *testing.T) {
+func TestRecordDecisionWaits(t *testing.T) {
 	for _, verdict := range []etcd.Verdict{etcd.Start, etcd.Create, etcd.Begin, etcd.Join, etcd.Claim, etcd.Report, etcd.Position,
 		etcd.TakeOver, etcd.Restore, etcd.Rescue, etcd.SetAside, etcd.Halt, etcd.Wait, etcd.Stop} {
 		if e := (&status.Etcd{Verdict: string(verdict)}); e.Waits() != (verdict == etcd.Wait || verdict == etcd.Stop) {
@@ -116,7 +116,7 @@ func TestTellEtcdWaits(t *testing.T) {
 	}
 }
 
-func TestTellEtcdLineage(t *testing.T) {
+func TestRecordDecisionLineage(t *testing.T) {
 	a, shown := telling(t)
 	mine := &datadir.Marker{UID: "u", Generation: 2, Member: "i-1", Instance: "i-1"}
 	facts := etcd.Facts{Self: "i-1", Record: record(), Found: found(datadir.Busy, mine)}
@@ -155,7 +155,7 @@ func TestTellEtcdLineage(t *testing.T) {
 }
 
 // The decision's timestamp stays the same when only the reason's text changes, such as a request ID in an error.
-func TestTellEtcdSince(t *testing.T) {
+func TestRecordDecisionSince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, shown := telling(t)
 		facts := etcd.Facts{Self: "i-1", Found: found(datadir.Empty, nil), RecordUnknown: errors.New("503, request 1")}
@@ -175,7 +175,7 @@ func TestTellEtcdSince(t *testing.T) {
 	})
 }
 
-func TestTellEtcdAside(t *testing.T) {
+func TestRecordDecisionAside(t *testing.T) {
 	a, shown := telling(t)
 	dir := filepath.Join(a.Host.Root(), toldMember.DataDir)
 	if err := os.MkdirAll(datadir.Data(dir), 0o700); err != nil {
@@ -209,7 +209,7 @@ func TestTellEtcdAside(t *testing.T) {
 	}
 }
 
-func TestTellBuilt(t *testing.T) {
+func TestRecordBuilt(t *testing.T) {
 	a, shown := telling(t)
 	a.recordBuilt(toldMember, etcd.Build{Marker: datadir.Marker{Generation: 4}}, etcd.Built{Backup: "3/x", Revision: 9, Warnings: []string{"w"}}, 1500*time.Millisecond)
 	if b := shown().Built; b == nil || b.Generation != 4 || b.Backup != "3/x" || b.Revision != 9 || b.Seconds != 1.5 || !slices.Equal(b.Warnings, []string{"w"}) {

@@ -53,13 +53,13 @@ func (c *Client) Alarms(ctx context.Context) ([]Alarm, error) {
 func (c *Client) alarms(ctx context.Context, request *pb.AlarmRequest) ([]*pb.AlarmMember, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	k, err := c.target(ctx)
+	conn, err := c.target(ctx)
 	if err != nil {
 		return nil, err
 	}
-	response, err := k.maintenance.Alarm(ctx, request)
+	response, err := conn.maintenance.Alarm(ctx, request)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", k.Name, rpctypes.Error(err))
+		return nil, fmt.Errorf("%s: %w", conn.Name, rpctypes.Error(err))
 	}
 	return response.Alarms, nil
 }

@@ -19,12 +19,12 @@ import (
 func (c *Client) View(ctx context.Context) (View, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	view, err := first(ctx, c.contacts, func(ctx context.Context, k *contact) (View, error) {
-		response, err := k.list(ctx)
+	view, err := first(ctx, c.conns, func(ctx context.Context, conn *memberConn) (View, error) {
+		response, err := conn.list(ctx)
 		if err != nil {
 			return View{}, err
 		}
-		return viewOf(response), c.belongs(response.Header.ClusterId)
+		return viewOf(response), c.checkCluster(response.Header.ClusterId)
 	})
 	if err != nil {
 		return View{}, fmt.Errorf("member list: %w", err)
@@ -38,8 +38,8 @@ func (c *Client) AddLearner(ctx context.Context, peerURL string) (id uint64, err
 	if _, err := types.NewURLs([]string{peerURL}); err != nil {
 		return 0, fmt.Errorf("add %s: request not sent: %w", peerURL, err)
 	}
-	err = c.change(ctx, "add "+peerURL, func(ctx context.Context, k *contact) error {
-		response, err := k.cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL}, IsLearner: true})
+	err = c.change(ctx, "add "+peerURL, func(ctx context.Context, conn *memberConn) error {
+		response, err := conn.cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL}, IsLearner: true})
 		if err != nil {
 			return err
 		}
@@ -55,22 +55,22 @@ func (c *Client) AddLearner(ctx context.Context, peerURL string) (id uint64, err
 
 // Promote implements Cluster.
 func (c *Client) Promote(ctx context.Context, id uint64) error {
-	return c.change(ctx, fmt.Sprintf("promote %x", id), func(ctx context.Context, k *contact) error {
-		_, err := k.cluster.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: id})
+	return c.change(ctx, fmt.Sprintf("promote %x", id), func(ctx context.Context, conn *memberConn) error {
+		_, err := conn.cluster.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: id})
 		return err
 	})
 }
 
 // Remove implements Cluster.
 func (c *Client) Remove(ctx context.Context, id uint64) error {
-	return c.change(ctx, fmt.Sprintf("remove %x", id), func(ctx context.Context, k *contact) error {
-		_, err := k.cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
+	return c.change(ctx, fmt.Sprintf("remove %x", id), func(ctx context.Context, conn *memberConn) error {
+		_, err := conn.cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
 		return err
 	})
 }
 
 // change sends a request to one member, once. It does not retry, because the first attempt may have taken effect.
-func (c *Client) change(ctx context.Context, what string, do func(context.Context, *contact) error) error {
+func (c *Client) change(ctx context.Context, what string, do func(context.Context, *memberConn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	if c.cluster.Load() == 0 {
@@ -78,22 +78,22 @@ func (c *Client) change(ctx context.Context, what string, do func(context.Contex
 			return fmt.Errorf("%s: request not sent: %w", what, err)
 		}
 	}
-	k, err := c.target(ctx)
+	conn, err := c.target(ctx)
 	if err != nil {
 		return fmt.Errorf("%s: request not sent: %w", what, err)
 	}
-	if err := do(ctx, k); err != nil {
-		return fmt.Errorf("%s: %s: %w", what, k.Name, explain(err))
+	if err := do(ctx, conn); err != nil {
+		return fmt.Errorf("%s: %s: %w", what, conn.Name, explain(err))
 	}
 	return nil
 }
 
 // target returns the leader or, if no endpoint is the leader, a voter that has one. It waits for an election until ctx ends.
-func (c *Client) target(ctx context.Context) (*contact, error) {
+func (c *Client) target(ctx context.Context) (*memberConn, error) {
 	for {
-		k, err := c.seek(ctx)
+		conn, err := c.seek(ctx)
 		if err == nil || errors.Is(err, ErrOtherServer) {
-			return k, err
+			return conn, err
 		}
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return nil, err
@@ -102,11 +102,11 @@ func (c *Client) target(ctx context.Context) (*contact, error) {
 }
 
 // seek gives the leader a grace period to respond before it settles for another voter.
-func (c *Client) seek(ctx context.Context) (*contact, error) {
-	k, err := first(ctx, c.contacts, func(ctx context.Context, k *contact) (*contact, error) {
-		health, err := k.health(ctx)
+func (c *Client) seek(ctx context.Context) (*memberConn, error) {
+	conn, err := first(ctx, c.conns, func(ctx context.Context, conn *memberConn) (*memberConn, error) {
+		health, err := conn.health(ctx)
 		if err == nil {
-			err = c.belongs(health.ClusterID)
+			err = c.checkCluster(health.ClusterID)
 		}
 		switch {
 		case err != nil:
@@ -118,16 +118,16 @@ func (c *Client) seek(ctx context.Context) (*contact, error) {
 		case !health.IsLeader:
 			err = sleep.For(ctx, grace)
 		}
-		return k, err
+		return conn, err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("no voter that knows a leader: %w", err)
 	}
-	return k, nil
+	return conn, nil
 }
 
-// belongs returns ErrOtherServer if the Client is pinned to a different cluster ID.
-func (c *Client) belongs(cluster uint64) error {
+// checkCluster returns ErrOtherServer if the Client is pinned to a different cluster ID.
+func (c *Client) checkCluster(cluster uint64) error {
 	if want := c.cluster.Load(); want != 0 && cluster != want {
 		return fmt.Errorf("%w: its cluster id is %x, not %x", ErrOtherServer, cluster, want)
 	}
@@ -136,10 +136,10 @@ func (c *Client) belongs(cluster uint64) error {
 
 // list requests a linearizable member list from one member. It retries during elections until ctx ends, but gives up sooner on
 // connection errors.
-func (k *contact) list(ctx context.Context) (*pb.MemberListResponse, error) {
+func (conn *memberConn) list(ctx context.Context) (*pb.MemberListResponse, error) {
 	began := time.Now()
 	for {
-		response, err := k.cluster.MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+		response, err := conn.cluster.MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 		if err == nil {
 			return response, nil
 		}
@@ -163,8 +163,8 @@ func viewOf(response *pb.MemberListResponse) View {
 	return view
 }
 
-// first queries all contacts in parallel and returns the first successful result, or all of their errors.
-func first[T any](ctx context.Context, contacts []*contact, ask func(context.Context, *contact) (T, error)) (T, error) {
+// first queries all members in parallel and returns the first successful result, or all of their errors.
+func first[T any](ctx context.Context, conns []*memberConn, ask func(context.Context, *memberConn) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -173,18 +173,18 @@ func first[T any](ctx context.Context, contacts []*contact, ask func(context.Con
 		value T
 		err   error
 	}
-	answers := make(chan answer, len(contacts))
-	for _, k := range contacts {
+	answers := make(chan answer, len(conns))
+	for _, conn := range conns {
 		group.Go(func() {
-			value, err := ask(ctx, k)
+			value, err := ask(ctx, conn)
 			if err != nil {
-				err = fmt.Errorf("%s: %w", k.Name, err)
+				err = fmt.Errorf("%s: %w", conn.Name, err)
 			}
 			answers <- answer{value, err}
 		})
 	}
 	var failed failures
-	for range contacts {
+	for range conns {
 		a := <-answers
 		if a.err == nil {
 			return a.value, nil

@@ -87,8 +87,8 @@ func healthyVoters(view View, all []Health, besideLearner bool) (voters []Health
 		if at < 0 {
 			return nil, fmt.Sprintf("%s (%x) does not answer", m.Name, m.ID)
 		}
-		if ailment := all[at].Problem(); ailment != "" {
-			return nil, all[at].Name + " " + ailment
+		if problem := all[at].Problem(); problem != "" {
+			return nil, all[at].Name + " " + problem
 		}
 		if len(voters) > 0 && all[at].Leader != voters[0].Leader {
 			return nil, fmt.Sprintf("%s and %s do not agree on the leader", voters[0].Name, all[at].Name)
@@ -142,7 +142,7 @@ const slowest = 5 << 20
 func (c *Client) defragment(ctx context.Context, step Step) (Defragmented, error) {
 	done := Defragmented{Name: step.Member.Name, Before: step.Member.DBSize, After: step.Member.DBSize, Why: step.Why}
 	if step.Successor != 0 {
-		if err := c.handOver(ctx, step.Member, step.Successor); err != nil {
+		if err := c.transferLeadership(ctx, step.Member, step.Successor); err != nil {
 			return done, fmt.Errorf("hand leadership over to %x: %w", step.Successor, err)
 		}
 	}

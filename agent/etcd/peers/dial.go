@@ -38,17 +38,17 @@ const (
 
 // Client is a client for a set of etcd members. It is safe for concurrent use.
 type Client struct {
-	contacts []*contact
-	http     *http.Client // for data that the gRPC API does not expose
-	timeout  time.Duration
-	cluster  atomic.Uint64 // 0: not known yet
-	logger   *slog.Logger
+	conns   []*memberConn
+	http    *http.Client // for data that the gRPC API does not expose
+	timeout time.Duration
+	cluster atomic.Uint64 // 0: not known yet
+	logger  *slog.Logger
 }
 
 var _ Cluster = (*Client)(nil)
 
-// contact is a member with its own connection, so that an unresponsive member does not block the others.
-type contact struct {
+// memberConn is a member with its own connection, so that an unresponsive member does not block the others.
+type memberConn struct {
 	Endpoint
 	client *clientv3.Client
 	// These share client's connection. clientv3's own methods wait for a connection until the deadline and then report only the timeout.
@@ -86,7 +86,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("%s: %w", e.Name, err), c.Close())
 		}
-		c.contacts = append(c.contacts, &contact{
+		c.conns = append(c.conns, &memberConn{
 			Endpoint: e, client: client,
 			cluster:     pb.NewClusterClient(client.ActiveConnection()),
 			maintenance: pb.NewMaintenanceClient(client.ActiveConnection()),
@@ -97,17 +97,17 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 
 // Local returns a client for a single endpoint, or ErrNotDefined if c does not have that endpoint. c owns the client: do not close it.
 func (c *Client) Local(e Endpoint) (*clientv3.Client, error) {
-	k, err := c.contact(e)
+	conn, err := c.connTo(e)
 	if err != nil {
 		return nil, err
 	}
-	return k.client, nil
+	return conn.client, nil
 }
 
-func (c *Client) contact(e Endpoint) (*contact, error) {
-	for _, k := range c.contacts {
-		if k.Endpoint == e {
-			return k, nil
+func (c *Client) connTo(e Endpoint) (*memberConn, error) {
+	for _, conn := range c.conns {
+		if conn.Endpoint == e {
+			return conn, nil
 		}
 	}
 	return nil, fmt.Errorf("%s at %s: %w", e.Name, e.URL, ErrNotDefined)
@@ -116,8 +116,8 @@ func (c *Client) contact(e Endpoint) (*contact, error) {
 // Close closes all connections.
 func (c *Client) Close() error {
 	var errs []error
-	for _, k := range c.contacts {
-		errs = append(errs, k.client.Close())
+	for _, conn := range c.conns {
+		errs = append(errs, conn.client.Close())
 	}
 	return errors.Join(errs...)
 }

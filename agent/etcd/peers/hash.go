@@ -15,14 +15,14 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// Hashed is the outcome of a comparison.
-type Hashed string
+// HashOutcome is the outcome of a comparison.
+type HashOutcome string
 
 // The outcomes of a comparison.
 const (
-	Equal         Hashed = "equal"
-	Differs       Hashed = "differs"
-	NotComparable Hashed = "not comparable"
+	Equal         HashOutcome = "equal"
+	Differs       HashOutcome = "differs"
+	NotComparable HashOutcome = "not comparable"
 )
 
 // MemberHash is the hash of one voter's data at a revision.
@@ -36,7 +36,7 @@ type MemberHash struct {
 
 // Comparison is the result of comparing the voters' hashes.
 type Comparison struct {
-	Outcome  Hashed
+	Outcome  HashOutcome
 	Revision int64
 	// Minority names the members whose data differs from the majority's. It is empty if no majority agrees, in which case the hashes
 	// cannot show whose data is correct.
@@ -109,12 +109,12 @@ func (c *Client) compareOnce(ctx context.Context, view View) (Comparison, error)
 func (c *Client) revision(ctx context.Context) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	revision, err := first(ctx, c.contacts, func(ctx context.Context, k *contact) (int64, error) {
-		response, err := k.client.Get(ctx, "\x00", clientv3.WithCountOnly())
+	revision, err := first(ctx, c.conns, func(ctx context.Context, conn *memberConn) (int64, error) {
+		response, err := conn.client.Get(ctx, "\x00", clientv3.WithCountOnly())
 		if err != nil {
 			return 0, err
 		}
-		return response.Header.Revision, c.belongs(response.Header.ClusterId)
+		return response.Header.Revision, c.checkCluster(response.Header.ClusterId)
 	})
 	if err != nil {
 		return 0, fmt.Errorf("current revision: %w", err)
@@ -123,15 +123,15 @@ func (c *Client) revision(ctx context.Context) (int64, error) {
 }
 
 // hash returns the member's hash at revision, waiting for the member to reach it.
-func (k *contact) hash(ctx context.Context, revision int64) MemberHash {
+func (conn *memberConn) hash(ctx context.Context, revision int64) MemberHash {
 	for {
-		response, err := k.maintenance.HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+		response, err := conn.maintenance.HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 		if err == nil {
-			return MemberHash{Name: k.Name, Revision: revision, CompactRevision: response.CompactRevision, Hash: response.Hash}
+			return MemberHash{Name: conn.Name, Revision: revision, CompactRevision: response.CompactRevision, Hash: response.Hash}
 		}
 		err = rpctypes.Error(err)
 		if !errors.Is(err, rpctypes.ErrFutureRev) && !isTransient(err) || sleep.For(ctx, 100*time.Millisecond) != nil {
-			return MemberHash{Name: k.Name, Revision: revision, Err: err}
+			return MemberHash{Name: conn.Name, Revision: revision, Err: err}
 		}
 	}
 }
@@ -161,7 +161,7 @@ func Compare(revision int64, members []MemberHash) Comparison {
 		}
 		if len(byHash) > 1 {
 			c.Outcome, c.Why = Differs, "no majority holds the same data"
-			c.judge(byHash, len(members))
+			c.findMinority(byHash, len(members))
 			return c
 		}
 	}
@@ -178,8 +178,8 @@ func Compare(revision int64, members []MemberHash) Comparison {
 	return c
 }
 
-// judge finds the minority. It requires a majority of all voters, not just of those that responded.
-func (c *Comparison) judge(byHash map[uint32][]string, voters int) {
+// findMinority sets Minority. It requires a majority of all voters, not just of those that responded.
+func (c *Comparison) findMinority(byHash map[uint32][]string, voters int) {
 	for agreed, names := range byHash {
 		if len(names) <= voters/2 {
 			continue

@@ -18,7 +18,7 @@ func TestCompare(t *testing.T) {
 	lost := peers.MemberHash{Name: "c", Err: errors.New("no answer")}
 	for name, c := range map[string]struct {
 		members  []peers.MemberHash
-		outcome  peers.Hashed
+		outcome  peers.HashOutcome
 		minority []string
 	}{
 		"equal":                             {[]peers.MemberHash{hash("a", 3, 7), hash("b", 3, 7), hash("c", 3, 7)}, peers.Equal, nil},

@@ -30,25 +30,25 @@ type Health struct {
 
 // Health queries one member's status, which needs no quorum. It returns ErrNotDefined if c does not have that endpoint.
 func (c *Client) Health(ctx context.Context, e Endpoint) (Health, error) {
-	k, err := c.contact(e)
+	conn, err := c.connTo(e)
 	if err != nil {
 		return Health{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	health, err := k.health(ctx)
+	health, err := conn.health(ctx)
 	if err != nil {
 		return Health{}, fmt.Errorf("%s: status: %w", e.Name, err)
 	}
 	return health, nil
 }
 
-func (k *contact) health(ctx context.Context) (Health, error) {
-	s, err := k.maintenance.Status(ctx, &pb.StatusRequest{})
+func (conn *memberConn) health(ctx context.Context) (Health, error) {
+	s, err := conn.maintenance.Status(ctx, &pb.StatusRequest{})
 	if err != nil {
 		return Health{}, rpctypes.Error(err)
 	}
-	return HealthOf(k.Name, s), nil
+	return HealthOf(conn.Name, s), nil
 }
 
 // HealthOf converts a status response to a Health.
@@ -100,15 +100,15 @@ type Answer struct {
 
 // Healths queries all endpoints in parallel and returns the results in order. A member of another cluster yields ErrOtherServer.
 func (c *Client) Healths(ctx context.Context) []Answer {
-	answers := make([]Answer, len(c.contacts))
+	answers := make([]Answer, len(c.conns))
 	var group sync.WaitGroup
-	for i, k := range c.contacts {
+	for i, conn := range c.conns {
 		group.Go(func() {
-			health, err := c.Health(ctx, k.Endpoint)
+			health, err := c.Health(ctx, conn.Endpoint)
 			if err == nil {
-				err = c.belongs(health.ClusterID)
+				err = c.checkCluster(health.ClusterID)
 			}
-			health.Name = k.Name
+			health.Name = conn.Name
 			answers[i] = Answer{health, err}
 		})
 	}
@@ -139,11 +139,11 @@ func (c *Client) CountHealthy(ctx context.Context) (healthy int) {
 	return healthy
 }
 
-// member returns the contact that h came from.
-func (c *Client) member(h Health) *contact {
-	for _, k := range c.contacts {
-		if k.Name == h.Name {
-			return k
+// member returns the connection that h came from.
+func (c *Client) member(h Health) *memberConn {
+	for _, conn := range c.conns {
+		if conn.Name == h.Name {
+			return conn
 		}
 	}
 	return nil

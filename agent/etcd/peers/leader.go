@@ -26,7 +26,7 @@ func (c *Client) StepDown(ctx context.Context, name string) error {
 	if to == 0 {
 		return errors.New("no other member can lead")
 	}
-	if err := c.handOver(ctx, leader, to); err != nil {
+	if err := c.transferLeadership(ctx, leader, to); err != nil {
 		return fmt.Errorf("hand leadership over to %x: %w", to, err)
 	}
 	return nil
@@ -43,16 +43,16 @@ func successor(voters []Health) uint64 {
 	return best.ID
 }
 
-// handOver transfers leadership and waits until the old leader is a follower.
-func (c *Client) handOver(ctx context.Context, leader Health, to uint64) error {
+// transferLeadership makes another member the leader, and waits until the old leader is a follower.
+func (c *Client) transferLeadership(ctx context.Context, leader Health, to uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
 	defer cancel()
-	k := c.member(leader)
-	if _, err := k.maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to}); err != nil {
+	conn := c.member(leader)
+	if _, err := conn.maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to}); err != nil {
 		return rpctypes.Error(err)
 	}
 	for {
-		health, err := k.health(ctx)
+		health, err := conn.health(ctx)
 		if err == nil && health.Leader != 0 && !health.IsLeader {
 			return nil
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 // The subtests share one cluster with a tiny quota.
-func TestUpkeep(t *testing.T) {
+func TestMaintenance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-all runs it")
 	}

@@ -29,27 +29,27 @@ type Progress struct {
 func (c *Client) Progress(ctx context.Context) ([]Progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	k, err := c.target(ctx)
+	conn, err := c.target(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("progress: %w", err)
 	}
-	health, err := k.health(ctx)
+	health, err := conn.health(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("progress: %s: status: %w", k.Name, err)
+		return nil, fmt.Errorf("progress: %s: status: %w", conn.Name, err)
 	}
-	data, err := c.variables(ctx, k)
+	data, err := c.variables(ctx, conn)
 	if err != nil {
-		return nil, fmt.Errorf("progress: %s: %w", k.Name, err)
+		return nil, fmt.Errorf("progress: %s: %w", conn.Name, err)
 	}
 	all, err := parseProgress(data, health.ID)
 	if err != nil {
-		return nil, fmt.Errorf("progress: %s: %w", k.Name, err)
+		return nil, fmt.Errorf("progress: %s: %w", conn.Name, err)
 	}
 	return all, nil
 }
 
-func (c *Client) variables(ctx context.Context, k *contact) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(k.URL, "/")+"/debug/vars", nil)
+func (c *Client) variables(ctx context.Context, conn *memberConn) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(conn.URL, "/")+"/debug/vars", nil)
 	if err != nil {
 		return nil, err
 	}

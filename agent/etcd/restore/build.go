@@ -127,8 +127,8 @@ func (b *build) spent(on *time.Duration) {
 func (b *build) check() error {
 	var errs []error
 	for _, c := range []struct {
-		bad bool
-		say string
+		bad     bool
+		message string
 	}{
 		{b.Dir == "" || b.Part == "" || filepath.Clean(b.Dir) == filepath.Clean(b.Part), "Dir and Part must be two paths"},
 		{b.Name == "" || strings.ContainsAny(b.Name, "=,"), "Name must name the member, without = and ,"},
@@ -137,7 +137,7 @@ func (b *build) check() error {
 		{b.Bump > 1<<40, "Bump is larger than 2^40"},
 	} {
 		if c.bad {
-			errs = append(errs, errors.New(c.say))
+			errs = append(errs, errors.New(c.message))
 		}
 	}
 	for _, prefix := range b.Drop {

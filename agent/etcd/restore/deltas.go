@@ -117,10 +117,10 @@ func (b *build) weight(d backup.DeltaEntry) int64 {
 func (b *build) readDelta(ctx context.Context, blobs store.Blobs, entry backup.DeltaEntry) (d *delta.Delta, err error) {
 	for range 2 {
 		var data []byte
-		var answer error
+		var openErr error
 		err = b.retry(ctx, func(ctx context.Context, w *watchdog.Timer) error {
 			body, err := blobs.Open(ctx, entry.Key, 0, 0)
-			if answer = err; errors.Is(err, store.ErrAbsent) {
+			if openErr = err; errors.Is(err, store.ErrAbsent) {
 				return nil
 			}
 			if err != nil {
@@ -130,7 +130,7 @@ func (b *build) readDelta(ctx context.Context, blobs store.Blobs, entry backup.D
 			data, err = io.ReadAll(io.LimitReader(b.counted(body, w), deltaLimit))
 			return err
 		})
-		if err = errors.Join(err, answer); err != nil {
+		if err = errors.Join(err, openErr); err != nil {
 			return nil, fmt.Errorf("%s: %w", entry.Key, err)
 		}
 		if d, err = delta.Read(bytes.NewReader(data)); !errors.Is(err, delta.ErrDamaged) {

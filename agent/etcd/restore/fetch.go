@@ -120,8 +120,8 @@ func (f *fetcher) read(ctx context.Context, s span) error {
 			if mismatched++; mismatched == 2 {
 				return corrupt("%w, twice", err)
 			}
-		} else if whole := f.checkSize(ctx); whole != nil {
-			return errors.Join(whole, err)
+		} else if sizeErr := f.checkSize(ctx); sizeErr != nil {
+			return errors.Join(sizeErr, err)
 		}
 		if isPermanent(err) {
 			return err
