@@ -196,7 +196,7 @@ func (r *Reconciler) build(ctx context.Context, member plan.Etcd, request Build)
 	for _, warning := range built.Warnings {
 		r.Logger.Warn("etcd data", "etcd", member.Name, "warning", warning)
 	}
-	r.Logger.Info("etcd data made", "etcd", member.Name, "backup", built.Backup, "revision", built.Revision)
+	r.Logger.Info("etcd data built", "etcd", member.Name, "backup", built.Backup, "revision", built.Revision)
 	if r.OnBuilt != nil {
 		r.OnBuilt(member, request, built, time.Since(start))
 	}

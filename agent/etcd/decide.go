@@ -131,7 +131,7 @@ var decisionTable = []Rule{
 	{"running", Start, func(s *assessment) bool { return s.is(datadir.Busy) }, why("etcd runs"), ""},
 
 	{"set aside shrunk", SetAside, func(s *assessment) bool { return s.shrunk() }, func(s *assessment) string {
-		return fmt.Sprintf("this data ends at index %d, and went farther before the rescue began: it is an older copy", s.Found.Position.Index)
+		return fmt.Sprintf("this data ends at index %d, but went further before the rescue began: it is an older copy", s.Found.Position.Index)
 	}, ""},
 	// This instance started a rescue, which may have been interrupted at any point.
 	{"resume rescue", Rescue, func(s *assessment) bool {
@@ -158,12 +158,12 @@ var decisionTable = []Rule{
 
 	// Sound data of this generation.
 	{"set aside removed", SetAside, func(s *assessment) bool { return s.is(datadir.Sound) && s.removed() }, func(s *assessment) string {
-		return fmt.Sprintf("%s is a member no longer, or on its way out", s.Found.Marker.Member)
+		return fmt.Sprintf("%s is no longer a member, or is being removed", s.Found.Marker.Member)
 	}, ""},
 	{"set aside unseated", SetAside, func(s *assessment) bool {
 		return s.is(datadir.Sound) && s.Record.State == Running && s.removedFromEtcd()
 	},
-		func(s *assessment) string { return "etcd has removed the member that this data is of" }, ""},
+		func(s *assessment) string { return "etcd has removed the member that this data belongs to" }, ""},
 	{"set aside overtaken", SetAside, func(s *assessment) bool { return s.is(datadir.Sound) && s.Record.State == Running && s.overtaken() },
 		func(s *assessment) string {
 			return fmt.Sprintf("this data ends at index %d, and its member had confirmed %d: it is an older copy", s.Found.Position.Index, s.memberProgress().Confirmed)

@@ -109,7 +109,7 @@ func ParseLineage(data []byte) (*Lineage, error) {
 	case record.Holder.Instance == "":
 		return nil, fmt.Errorf("lineage: holder is empty")
 	case !slices.Contains([]string{Creating, Restoring, Rescuing, Running}, record.State):
-		return nil, fmt.Errorf("lineage: state %q is not known to this version", record.State)
+		return nil, fmt.Errorf("lineage: state %q is not supported by this version", record.State)
 	case record.State != Running && len(record.Members) != 1:
 		return nil, fmt.Errorf("lineage: %s with %d members: must be one", record.State, len(record.Members))
 	}
@@ -121,7 +121,7 @@ func ParseLineage(data []byte) (*Lineage, error) {
 		seen[m.Name] = true
 	}
 	if c := record.Change; c != nil && (c.Member == "" || c.Instance == "" || !slices.Contains([]string{Add, Remove, Promote}, c.Kind)) {
-		return nil, fmt.Errorf("lineage: change %q of %q by %q is not known to this version", c.Kind, c.Member, c.Instance)
+		return nil, fmt.Errorf("lineage: change %q of %q by %q is not supported by this version", c.Kind, c.Member, c.Instance)
 	}
 	return &record, nil
 }

@@ -78,7 +78,7 @@ func (c *changer) reapChange(ctx context.Context, change Change) (string, error)
 		}
 		return fmt.Sprintf("%s %s", change.Kind, change.Member), c.finish(ctx)
 	}
-	return "took a change over", c.takeOver(ctx)
+	return "took over a change", c.takeOver(ctx)
 }
 
 // amended returns the record updated from etcd's member list, or nil if it already matches. It drops members that etcd no longer has and

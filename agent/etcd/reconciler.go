@@ -138,7 +138,7 @@ func (r *Reconciler) Prepare(ctx context.Context, member plan.Etcd) ([]byte, err
 // flight, and may still fail.
 func spuriousConflict(member plan.Etcd) Action {
 	return Action{
-		Why:  "the store refuses to write " + Key(member.Name) + " as if it had changed, and it has not",
+		Why:  "the store refuses to write " + Key(member.Name) + " as if it had changed, but it has not",
 		Hint: "check whether another master keeps writing it, and whether the store honours If-Match and If-None-Match",
 	}
 }

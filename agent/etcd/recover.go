@@ -37,7 +37,7 @@ func MarkLost(record *Lineage, lost []string, all bool) (*Lineage, []string, err
 	case len(unknown) > 0:
 		return nil, nil, fmt.Errorf("the lineage has no member %s: it has %s", strings.Join(unknown, ", "), Names(record.Everyone()))
 	case len(marked) == 0:
-		return nil, nil, errors.New("nothing to write: those members are marked as lost already")
+		return nil, nil, errors.New("nothing to write: those members are already marked as lost")
 	}
 	return next, marked, nil
 }

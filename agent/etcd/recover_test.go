@@ -25,7 +25,7 @@ func TestMarkLost(t *testing.T) {
 		"by instance":   {three, []string{"i-a"}, false, []string{"a"}, ""},
 		"several":       {three, []string{"a", "i-b"}, false, []string{"a", "b"}, ""},
 		"all":           {three, nil, true, []string{"a", "b"}, ""},
-		"already":       {three, []string{"c"}, false, nil, "marked as lost already"},
+		"already":       {three, []string{"c"}, false, nil, "already marked as lost"},
 		"nobody":        {three, []string{"x", "a"}, false, nil, "no member x: it has a, b, c"},
 		"of a rescue":   {rescuing("b", survivors("a", "b")), []string{"a"}, false, []string{"a"}, ""},
 		"everyone then": {rescuing("b", survivors("a", "b")), nil, true, []string{"b", "a", "c", "d", "e"}, ""},

@@ -137,7 +137,7 @@ func (a Adoptable) holder() string {
 // recreate rebuilds the record of marked data after the record was lost from the store.
 func (a Adoptable) recreate(marker datadir.Marker) (Adoption, error) {
 	if highest := a.newest(); highest > marker.Generation {
-		return Adoption{}, fmt.Errorf("the data here is of generation %d, and there are backups of generation %d: it was superseded. "+
+		return Adoption{}, fmt.Errorf("the data here belongs to generation %d, but there are backups of generation %d: it was superseded. "+
 			"Run adopt on a master with newer data; if there is none, move %s and %s away, and adopt takes the newest backup",
 			marker.Generation, highest, datadir.Data(a.Member.DataDir), datadir.MarkerPath(a.Member.DataDir))
 	}
@@ -203,7 +203,7 @@ func (a Adoptable) explain(record *etcd.Lineage, self string) []string {
 func (a Adoptable) entry(m peers.Member, self string) (entry etcd.Member, flags []string, err error) {
 	if m.Name == "" || len(m.PeerURLs) == 0 {
 		// etcd 3.5.1 to 3.5.19 do not persist later updates to an added member (etcd#19557).
-		return entry, nil, fmt.Errorf("the data has no name of member %x. If that member has run, this etcd is older than 3.5.20: run 3.5.26 once on all "+
+		return entry, nil, fmt.Errorf("the data has no name for member %x. If that member has run, this etcd is older than 3.5.20: run 3.5.26 once on all "+
 			"members, and adopt then. If it has never started, remove it first, with etcdctl member remove %x", m.ID, m.ID)
 	}
 	entry = etcd.Member{Name: m.Name, PeerURL: m.PeerURLs[0], Learner: m.Learner}

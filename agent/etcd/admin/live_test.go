@@ -118,8 +118,8 @@ func TestWaits(t *testing.T) {
 	errDown := errors.New("503")
 	live := &LiveStatus{Health: map[string]peers.Health{"a": {}}, Silent: map[string]error{"b": errDown, "c": errDown}}
 	text := strings.Join(Waits(record, live), "\n")
-	for _, want := range []string{"i-d, which is about to add d", "to replace b, which is lost (disk)", "c stands at term 3, index 4",
-		"a quorum of etcd: 1 of 3 members answer, of which these know no leader: a"} {
+	for _, want := range []string{"i-d, which is about to add d", "to replace b, which is lost (disk)", "c is at term 3, index 4",
+		"a quorum of etcd: 1 of 3 members answer, and these have no leader: a"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in %q", want, text)
 		}
@@ -132,7 +132,7 @@ func TestWaits(t *testing.T) {
 	for in, want := range map[string]string{
 		`i-b: status: rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: dial tcp 127.61.32.4:0->127.61.0.4:2379: connect: connection refused"`: "connection refused",
 		"i-b: status: rpc error: code = DeadlineExceeded desc = context deadline exceeded":                                                                                                  "context deadline exceeded",
-		"etcdserver: no leader": "no leader", "ok": "ok", "": "", "knows no leader": "knows no leader",
+		"etcdserver: no leader": "no leader", "ok": "ok", "": "", "has no leader": "has no leader",
 	} {
 		if got := Brief(in); got != want {
 			t.Errorf("%q became %q", in, got)

@@ -153,7 +153,7 @@ func Waits(record *etcd.Lineage, live *LiveStatus) []string {
 			all = append(all, fmt.Sprintf("a master to replace %s, which is lost (%s); without one it is removed ten minutes after its loss", m.Name, m.Lost))
 		}
 		if m.Position != nil {
-			all = append(all, fmt.Sprintf("the rescue: %s stands at term %d, index %d", m.Name, m.Position.Term, m.Position.Index))
+			all = append(all, fmt.Sprintf("the rescue: %s is at term %d, index %d", m.Name, m.Position.Term, m.Position.Index))
 		}
 	}
 	if live != nil && live.View == nil {
@@ -173,7 +173,7 @@ func (a *LiveStatus) summary() string {
 	slices.Sort(leaderless)
 	text := fmt.Sprintf("%d of %s answer", len(a.Health), Count(len(a.Health)+len(a.Silent), "member"))
 	if len(leaderless) > 0 {
-		text += ", of which these know no leader: " + strings.Join(leaderless, ", ")
+		text += ", and these have no leader: " + strings.Join(leaderless, ", ")
 	}
 	return text
 }

@@ -25,7 +25,7 @@ func Cost(o etcd.Outlook, now time.Time, reach *Reach) []string {
 			"generation from its own data, and the others rejoin. Lost: acknowledged writes that no remaining member received.",
 		}
 		if reach != nil {
-			lines = append(lines, fmt.Sprintf("If backup %s reaches farther than that data (revision %d, %s), it is restored instead.",
+			lines = append(lines, fmt.Sprintf("If backup %s is newer than that data (revision %d, %s), it is restored instead.",
 				reach.Backup, reach.Revision, Age(now, reach.Until)))
 		}
 		return append(lines, revisionBumpNotice)

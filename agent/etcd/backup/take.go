@@ -16,7 +16,7 @@ import (
 )
 
 // ErrNotNow means that the member must not be backed up in its current state. Try another member, or try later.
-var ErrNotNow = errors.New("no backup now")
+var ErrNotNow = errors.New("cannot take a backup now")
 
 // cleanupTimeout limits the removal of an incomplete backup, which runs even if the context has ended.
 const cleanupTimeout = 30 * time.Second

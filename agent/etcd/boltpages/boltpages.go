@@ -122,7 +122,7 @@ func metaAt(data []byte, at int) (meta []byte, size int) {
 // page returns a page with its overflow. It fails if the page was already visited.
 func (p *pages) page(id uint64) (page []byte, flags, count int, err error) {
 	if id < 2 || id >= p.high {
-		return nil, 0, 0, fmt.Errorf("page %d is out of bounds, which are 2 and %d", id, p.high)
+		return nil, 0, 0, fmt.Errorf("page %d is out of bounds (2 to %d)", id, p.high)
 	}
 	page = p.data[id*p.size:]
 	flags, count = int(binary.LittleEndian.Uint16(page[8:])), int(binary.LittleEndian.Uint16(page[10:]))
@@ -171,7 +171,7 @@ func (p *pages) tree(id uint64, walk *order, depth int) error {
 	case branchPage:
 		err = p.branch(page, count, walk, depth)
 	default:
-		err = fmt.Errorf("it is of kind %#x", flags)
+		err = fmt.Errorf("unexpected page type %#x", flags)
 	}
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)

@@ -119,7 +119,7 @@ var ofDatabase = []damage{
 		if err := os.Symlink("/proc/self/mem", dbPath(data)); err != nil { // its first page reads as EIO
 			t.Fatal(err)
 		}
-	}, err: "the disk fails"},
+	}, err: "the disk is failing"},
 }
 
 var ofLog = []damage{
@@ -139,7 +139,7 @@ var ofLog = []damage{
 	{name: "log bit flipped", do: onLog(1, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), want: Torn, why: ".wal"},
 	{name: "log sector zeroed", do: onLog(1, func(b []byte) []byte { clear(b[len(b)/2:][:512]); return b }), want: Torn, why: ".wal"},
 	{name: "first log file flipped", do: onLog(0, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), want: Torn, why: ".wal"},
-	{name: "last log file empty", do: onLog(2, func(b []byte) []byte { return nil }), want: Torn, why: "does not begin as a log does"},
+	{name: "last log file empty", do: onLog(2, func(b []byte) []byte { return nil }), want: Torn, why: "has no WAL header"},
 	{name: "last log file half", do: onLog(2, func(b []byte) []byte { return b[:tail(b)/2] }), want: Torn, why: "the log"},
 	{name: "last log file without its zeros", do: onLog(2, func(b []byte) []byte { return b[:tail(b)] }), want: Sound},
 	{name: "torn record at the end", do: onLog(2, func(b []byte) []byte {

@@ -100,7 +100,7 @@ func (d *database) read(tx *bolt.Tx) error {
 		}
 	}
 	if d.index == 0 && d.revision > 0 {
-		return tornf("it has keys, and no index of the entry that they came from")
+		return tornf("it has keys, but no consistent index")
 	}
 	return nil
 }

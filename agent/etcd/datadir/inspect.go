@@ -69,7 +69,7 @@ func (f Found) match(member string) error {
 	if f.State != Sound || f.Marker == nil || member == "" || member == f.Marker.Member {
 		return nil
 	}
-	return fmt.Errorf("%s is the marker of member %s, and the data is of member %s: put that member's marker there",
+	return fmt.Errorf("%s is the marker of member %s, but the data belongs to member %s: put that member's marker there",
 		markerName, f.Marker.Member, member)
 }
 

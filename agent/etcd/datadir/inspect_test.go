@@ -31,7 +31,7 @@ func TestTheMarkerOfAnotherMemberIsAnError(t *testing.T) {
 	if err := WriteMarker(dir, Marker{UID: "u", Generation: 1, Member: "m2", Token: "u-g1"}); err != nil {
 		t.Fatal(err)
 	}
-	if found, err := Inspect(t.Context(), dir, Options{}); err == nil || !has(err.Error(), "the data is of member m1") {
+	if found, err := Inspect(t.Context(), dir, Options{}); err == nil || !has(err.Error(), "the data belongs to member m1") {
 		t.Errorf("found %+v, %v", found, err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // errBusy means that etcd is running on the data.
-var errBusy = errors.New("etcd runs on it")
+var errBusy = errors.New("etcd is running on it")
 
 // busy reports whether a process has the data open for writing. It never blocks. It locks the database only briefly, which a starting
 // etcd tolerates. It only queries the WAL locks, because etcd fails immediately if one of them is held.

@@ -35,7 +35,7 @@ func (m Marker) check() error {
 	case m.UID == "":
 		return errors.New("uid is missing")
 	case m.Generation < 1:
-		return fmt.Errorf("generation is %d, and the first is 1", m.Generation)
+		return fmt.Errorf("generation is %d: must be at least 1", m.Generation)
 	case m.Member == "":
 		return errors.New("member is missing")
 	case m.Token == "":

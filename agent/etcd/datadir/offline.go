@@ -98,7 +98,7 @@ func classify(part string, err error) error {
 func remedy(number syscall.Errno) string {
 	switch number {
 	case syscall.EIO:
-		return ": the disk fails: see dmesg, and replace the volume"
+		return ": the disk is failing: see dmesg, and replace the volume"
 	case syscall.EACCES, syscall.EPERM:
 		return ": let the agent read it"
 	case syscall.ENOSPC, syscall.EDQUOT:

@@ -14,7 +14,7 @@ import (
 type newerVersionError string
 
 func (n newerVersionError) Error() string {
-	return fmt.Sprintf("%s, and this agent knows etcd up to %s: install a newer agent, or roll back to that etcd",
+	return fmt.Sprintf("%s, but this agent supports etcd up to %s: install a newer agent, or roll back to that etcd",
 		string(n), version.APIVersion)
 }
 

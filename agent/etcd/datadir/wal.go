@@ -60,7 +60,7 @@ func (j *walContents) readRecord(r *walpb.Record) error {
 	switch r.Type {
 	case wal.MetadataType:
 		if j.metadata != nil && !bytes.Equal(j.metadata, r.Data) {
-			return errors.New("it belongs to another member than the previous file")
+			return errors.New("it belongs to a different member than the previous file")
 		}
 		j.metadata = append([]byte{}, r.Data...)
 	case wal.StateType:
@@ -125,7 +125,7 @@ func (j *walContents) entries(after walpb.Snapshot, applied uint64) ([]raftpb.En
 		return nil
 	})
 	if err == nil && !known {
-		err = tornf("the log does not know the snapshot at %d", after.Index)
+		err = tornf("the log has no record of the snapshot at %d", after.Index)
 	}
 	return entries, err
 }
@@ -182,7 +182,7 @@ func scanFile(path string, sum *uint32, each func(*walpb.Record) error) error {
 	for begun := false; ; begun = true {
 		err := decoder.Decode(&r)
 		if !begun && (err != nil && isEnd(err) || err == nil && r.Type != wal.CrcType) {
-			return tornf("it does not begin as a log does")
+			return tornf("it has no WAL header")
 		}
 		if errors.Is(err, io.EOF) {
 			*sum = decoder.LastCRC()
@@ -193,7 +193,7 @@ func scanFile(path string, sum *uint32, each func(*walpb.Record) error) error {
 		}
 		if r.Type == wal.CrcType {
 			if last := decoder.LastCRC(); last != 0 && r.Validate(last) != nil {
-				return tornf("it does not follow the file before: records are missing in between")
+				return tornf("it does not follow the previous file: records are missing")
 			}
 			decoder.UpdateCRC(r.Crc)
 		}

@@ -28,7 +28,7 @@ var (
 	// ErrBehind means that uploads cannot keep up with etcd's write rate. Take a full backup.
 	ErrBehind = errors.New("the deltas fell behind")
 	// ErrFenced is returned by Stream.Fence when the lineage has moved on without this member, which must stop storing deltas.
-	ErrFenced = errors.New("the lineage went on without this member")
+	ErrFenced = errors.New("the lineage has moved on without this member")
 	// ErrDamaged means that an object is corrupt or not a delta. Restore only the revisions before it.
 	ErrDamaged = errors.New("the delta is damaged")
 )

@@ -121,7 +121,7 @@ func (b *backups) follow(ctx context.Context, entries []backup.Entry) error {
 			return err
 		}
 		if manifest.UID != b.record.UID {
-			return fmt.Errorf("backup %s of etcd %s is of another cluster, %s: the store has had two clusters of this name",
+			return fmt.Errorf("backup %s of etcd %s belongs to another cluster, %s: the store has had two clusters of this name",
 				latest.ID, b.Member.Name, manifest.UID)
 		}
 		b.manifest, b.manifestID = manifest, latest.ID

@@ -54,7 +54,7 @@ func (h *housekeeping) next() time.Duration {
 // round runs the steps in order. Once connected, a failed step does not prevent the others.
 func (h *housekeeping) round(ctx context.Context) {
 	h.busy, h.failed = false, nil
-	if h.step(ctx, "asking the members", stepLimit, h.dial) {
+	if h.step(ctx, "connecting to the members", stepLimit, h.dial) {
 		h.step(ctx, "members", reapLimit, h.reap)
 		h.healths(ctx)
 		h.step(ctx, "space", disruptionTimeout, h.space)

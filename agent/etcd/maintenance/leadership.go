@@ -42,7 +42,7 @@ const (
 // run runs the maintenance tasks until the member loses leadership or the lineage changes, and waits for them. A disruptive operation
 // in progress continues until it is done or life ends.
 func (t *leaderTerm) run(life context.Context) error {
-	t.Logger.Info("this node's member leads: starting cluster maintenance", "etcd", t.Member.Name, "generation", t.record.Generation)
+	t.Logger.Info("this node's member is the leader: starting cluster maintenance", "etcd", t.Member.Name, "generation", t.record.Generation)
 	group, ctx := errgroup.WithContext(life)
 	ctx, t.cancel = context.WithCancel(ctx)
 	defer t.cancel()

@@ -70,7 +70,7 @@ func (c *Maintainer) pruneAside(ctx context.Context, dir string) error {
 	}
 	removed, err := datadir.PruneAside(dir, asideFor, supersedes(record, entries, time.Now().Add(-asideFor)))
 	for _, path := range removed {
-		c.Logger.Info("old data that was set aside is removed: a newer backup exists", "etcd", c.Member.Name, "path", path)
+		c.Logger.Info("removed old data that was set aside: a newer backup exists", "etcd", c.Member.Name, "path", path)
 	}
 	return err
 }

@@ -35,7 +35,7 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd, sinc
 	if config.NoDeltas {
 		return m.BackUp(ctx, n, member)
 	}
-	defer progress.Waiting(ctx, "etcd "+member.Name+": last delta", "what was written to reach the store")()
+	defer progress.Waiting(ctx, "etcd "+member.Name+": last delta", "the last writes to reach the store")()
 	for {
 		now := m.clusterStatus(member)
 		if !now.Leads || now.Delta != nil && now.Delta.Proved.After(since) {

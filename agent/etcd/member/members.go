@@ -109,7 +109,7 @@ const (
 func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, haltLimit, errors.New("etcd did not stop"))
 	defer cancel()
-	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to end")()
+	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to exit")()
 	if member.Unit != "" {
 		state, err := m.Units.State(ctx, member.Unit)
 		if err == nil && state.Load != "not-found" {

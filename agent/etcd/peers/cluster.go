@@ -48,7 +48,7 @@ func (c *Client) AddLearner(ctx context.Context, peerURL string) (id uint64, err
 	})
 	if errors.Is(err, ErrNotFound) {
 		// Member IDs are derived from the URL and the current second, and a removed ID is never reused.
-		return 0, fmt.Errorf("add %s: the same URL was added and removed within this second: try again in the next", peerURL)
+		return 0, fmt.Errorf("add %s: the same URL was added and removed within this second: try again", peerURL)
 	}
 	return id, err
 }
@@ -121,7 +121,7 @@ func (c *Client) seek(ctx context.Context) (*memberConn, error) {
 		return conn, err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("no voter that knows a leader: %w", err)
+		return nil, fmt.Errorf("no voter has a leader: %w", err)
 	}
 	return conn, nil
 }

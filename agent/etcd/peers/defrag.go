@@ -48,7 +48,7 @@ func NextDefrag(view View, all []Health, last map[string]time.Time, now time.Tim
 		switch {
 		case gain < max(p.Spare, int64(p.Share*float64(h.DBSize))):
 		case now.Sub(last[h.Name]) < p.Every:
-			why = h.Name + " was defragmented not long ago"
+			why = h.Name + " was defragmented recently"
 		case len(voters) < 3 && !p.Stall && (h.Quota <= 0 || h.DBSize < h.Quota/2):
 			why = fmt.Sprintf("with %d voters it would stop all writes, and less than half of the quota is used", len(voters))
 		default:
@@ -67,7 +67,7 @@ func NextDefrag(view View, all []Health, last map[string]time.Time, now time.Tim
 	step := Step{Member: slices.MinFunc(due, func(a, b Health) int {
 		return cmp.Or(leads(a)-leads(b), cmp.Compare(b.DBSize-b.DBInUse, a.DBSize-a.DBInUse), strings.Compare(a.Name, b.Name))
 	})}
-	step.Why = fmt.Sprintf("%s would give back %d of %d bytes", step.Member.Name, step.Member.DBSize-step.Member.DBInUse, step.Member.DBSize)
+	step.Why = fmt.Sprintf("%s would free %d of %d bytes", step.Member.Name, step.Member.DBSize-step.Member.DBInUse, step.Member.DBSize)
 	if step.Member.IsLeader {
 		step.Successor = successor(voters)
 	}
@@ -143,7 +143,7 @@ func (c *Client) defragment(ctx context.Context, step Step) (Defragmented, error
 	done := Defragmented{Name: step.Member.Name, Before: step.Member.DBSize, After: step.Member.DBSize, Why: step.Why}
 	if step.Successor != 0 {
 		if err := c.transferLeadership(ctx, step.Member, step.Successor); err != nil {
-			return done, fmt.Errorf("hand leadership over to %x: %w", step.Successor, err)
+			return done, fmt.Errorf("transfer leadership to %x: %w", step.Successor, err)
 		}
 	}
 	limit := 30*time.Second + time.Duration(step.Member.DBSize/slowest)*time.Second

@@ -92,7 +92,7 @@ func (c *Client) compareOnce(ctx context.Context, view View) (Comparison, error)
 	for i, m := range voters {
 		at := slices.IndexFunc(all, func(h Health) bool { return h.ID == m.ID })
 		if at < 0 {
-			hashes[i] = MemberHash{Name: m.Name, Err: errors.New("gave no status")}
+			hashes[i] = MemberHash{Name: m.Name, Err: errors.New("did not report its status")}
 			continue
 		}
 		group.Go(func() {

@@ -68,7 +68,7 @@ const lag = 1000
 // Problem returns what is wrong with a member, or "". It ignores a full database, which only affects new writes.
 func (h Health) Problem() string {
 	if h.Leader == 0 {
-		return "knows no leader"
+		return "has no leader"
 	}
 	if h.RaftIndex > h.Applied+lag {
 		return fmt.Sprintf("has %d log entries to apply", h.RaftIndex-h.Applied)
@@ -87,7 +87,7 @@ func (h Health) Condition() string {
 	case len(h.Errors) > 0:
 		return strings.Join(h.Errors, "; ")
 	case h.Leader == 0:
-		return "knows no leader"
+		return "has no leader"
 	}
 	return "ok"
 }
@@ -121,7 +121,7 @@ func (c *Client) healths(ctx context.Context) []Health {
 	var all []Health
 	for _, a := range c.Healths(ctx) {
 		if a.Err != nil {
-			c.logger.Debug("a member gave no status", "member", a.Name, "error", a.Err)
+			c.logger.Debug("a member did not report its status", "member", a.Name, "error", a.Err)
 			continue
 		}
 		all = append(all, a.Health)

@@ -27,7 +27,7 @@ func (c *Client) StepDown(ctx context.Context, name string) error {
 		return errors.New("no other member can lead")
 	}
 	if err := c.transferLeadership(ctx, leader, to); err != nil {
-		return fmt.Errorf("hand leadership over to %x: %w", to, err)
+		return fmt.Errorf("transfer leadership to %x: %w", to, err)
 	}
 	return nil
 }

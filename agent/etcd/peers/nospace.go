@@ -89,7 +89,7 @@ func (c *Client) free(ctx context.Context, s *Space) error {
 			return err
 		}
 		if done.Name == "" {
-			c.logger.Info("no further member is defragmented", "why", done.Why)
+			c.logger.Info("no more members to defragment", "why", done.Why)
 			return nil
 		}
 		last[done.Name] = began
