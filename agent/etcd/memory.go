@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"cmp"
+	"maps"
 	"sync"
 	"time"
 
@@ -68,6 +69,16 @@ func (r *Reconciler) goneFor(cluster string, m Member) (d time.Duration) {
 		d = time.Since(w.gone[at])
 	})
 	return d
+}
+
+// forgetRemoved drops the timers of goneFor for members that the record no longer lists.
+func (r *Reconciler) forgetRemoved(cluster string, record *Lineage) {
+	r.memory().of(cluster, func(w *clusterMemory) {
+		maps.DeleteFunc(w.gone, func(at [2]string, _ time.Time) bool {
+			m := record.Named(at[0])
+			return m == nil || m.Instance != at[1]
+		})
+	})
 }
 
 // stuck reports whether the record's membership change has made no progress for stuckAfter. record may be nil.

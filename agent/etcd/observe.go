@@ -99,6 +99,7 @@ func (r *Reconciler) backups(ctx context.Context, cluster string) *Backups {
 }
 
 func (r *Reconciler) instances(ctx context.Context, cluster string, record *Lineage) *Instances {
+	r.forgetRemoved(cluster, record)
 	states, err := r.Query.Instances(ctx, record.Instances())
 	if err != nil {
 		return &Instances{Unknown: err}
