@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,10 @@ import (
 // five minutes (https://docs.aws.amazon.com/ec2/latest/devguide/eventual-consistency.html), and a terminated one stays visible for about
 // an hour.
 const missingFor = 6 * time.Minute
+
+// forgetAfter is how long an absence is remembered after the last query for its instance. If a terminated instance is queried later than
+// that, it counts as gone only after missingFor, as after a restart of the agent.
+const forgetAfter = 24 * time.Hour
 
 // absence records when an instance went missing from EC2, and when it was last queried.
 type absence struct {
@@ -46,6 +51,7 @@ func (s *InstanceStates) Query(ctx context.Context, ids []string) (Instances, er
 	}
 	states := Instances{Gone: map[string]bool{}, Terminated: map[string]bool{}, Stopped: map[string]bool{}}
 	m := cmp.Or(s.Memory, &s.own)
+	m.forgetAbsences()
 	for _, id := range ids {
 		if slices.Contains(unknown, id) {
 			continue
@@ -100,8 +106,15 @@ func (m *Memory) recordFound(id string, state types.InstanceStateName) {
 		if m.missing == nil {
 			m.missing = map[string]absence{}
 		}
-		m.missing[id] = absence{terminated: true}
+		m.missing[id] = absence{queried: time.Now(), terminated: true}
 	}
+}
+
+// forgetAbsences drops the instances that have not been queried for forgetAfter.
+func (m *Memory) forgetAbsences() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.missing, func(_ string, a absence) bool { return time.Since(a.queried) > forgetAfter })
 }
 
 // NotFound is the state that States returns for an instance that EC2 does not find.

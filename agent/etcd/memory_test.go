@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 )
 
 // The timer of a dead member runs while the record lists the member, and is dropped after that.
@@ -22,6 +24,26 @@ func TestGoneTimersAreDropped(t *testing.T) {
 		}
 		if timers := r.own.clusters["main"].gone; len(timers) != 2 {
 			t.Errorf("%d timers for a record with 2 members", len(timers))
+		}
+	})
+}
+
+// A terminated instance is remembered for as long as it is queried, and is forgotten a day after the last query.
+func TestAbsencesAreDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &account{states: map[string]types.InstanceStateName{"i-self": "running", "i-x": "terminated", "i-y": "terminated"}}
+		s := &InstanceStates{Self: "i-self", Describe: a.describe}
+		ids := []string{"i-x", "i-y", "i-missing"}
+		for range 4 {
+			if states, err := s.Query(t.Context(), ids); err != nil || !states.Terminated["i-x"] {
+				t.Fatalf("%+v, %v", states, err)
+			}
+			delete(a.states, "i-x")
+			ids = ids[:1]
+			time.Sleep(forgetAfter - time.Minute)
+		}
+		if len(s.own.missing) != 1 {
+			t.Errorf("remembered: %v, want only i-x", s.own.missing)
 		}
 	})
 }
