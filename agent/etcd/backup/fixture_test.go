@@ -153,7 +153,7 @@ func reassemble(t testing.TB, blobs store.Blobs, entry Entry) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	packed, err := readObject(t.Context(), blobs, entry.SnapshotKey(), 0, 0, 1<<30)
+	packed, err := readObject(t.Context(), blobs, entry.SnapshotKey(), 1<<30)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ var ofDatabase = []damage{
 	{name: "second meta flipped", do: onDB(func(b []byte) []byte { b[pageSize+40] ^= 1; return b })},
 	{name: "branch zeroed", do: onPage("branch", func(p []byte) { clear(p) }), want: Torn, why: "says that it is page 0"},
 	{name: "leaf zeroed", do: onPage("leaf", func(p []byte) { clear(p) }), want: Torn, why: "says that it is page 0"},
-	{name: "branch of another kind", do: onPage("branch", func(p []byte) { p[8] = 0x10 }), want: Torn, why: "is of kind"},
+	{name: "branch of another kind", do: onPage("branch", func(p []byte) { p[8] = 0x10 }), want: Torn, why: "unexpected page type"},
 	{name: "branch in a circle", do: onPage("branch", func(p []byte) { copy(p[16+8:], p[:8]) }), want: Torn, why: "referred to twice"},
 	{name: "branch to nowhere", do: onPage("branch", func(p []byte) { p[16+8+5] = 1 }), want: Torn, why: "out of bounds"},
 	{name: "leaf with too many", do: onPage("leaf", func(p []byte) { p[11] = 0xff }), want: Torn, why: "extends past the page"},
@@ -85,7 +85,7 @@ var ofDatabase = []damage{
 	}, want: Torn, why: "bucket key is missing"},
 	{name: "no applied index", do: func(t *testing.T, data, _ string) {
 		inBolt(t, data, func(tx *bolt.Tx) error { return tx.Bucket([]byte("meta")).Delete([]byte("consistent_index")) })
-	}, want: Torn, why: "no index"},
+	}, want: Torn, why: "no consistent index"},
 	{name: "short applied index", do: inBucket("meta", "consistent_index", "123"), want: Torn, why: "not 8"},
 	{name: "applied what the log has not", do: inBucket("meta", "consistent_index", "\x00\x00\x00\x00\x00\x01\x00\x00"), want: Torn, why: "and the log ends at"},
 	{name: "applied less than the snapshot", do: inBucket("meta", "consistent_index", "\x00\x00\x00\x00\x00\x00\x00\x05"), want: Torn, why: "the log begins after"},
@@ -245,7 +245,7 @@ func begun(t *testing.T, data, _ string) {
 	must(t, nil, err)
 	remove(t, memberDir(data))
 	must(t, nil, os.MkdirAll(snapDir(data), 0o700))
-	w, err := wal.Create(quiet(), walDir(data), j.metadata)
+	w, err := wal.Create(quietLogger(), walDir(data), j.metadata)
 	must(t, nil, err)
 	must(t, nil, w.Close())
 	inBolt(t, data, func(tx *bolt.Tx) error { return second(tx.CreateBucket([]byte("meta"))) })

@@ -297,7 +297,7 @@ func TestWhatAKilledEtcdLeavesIsSound(t *testing.T) {
 	}
 	copied := t.TempDir()
 	copyTree(t, Data(dir), copied)
-	if err := verify.Verify(verify.Config{DataDir: copied, Logger: quiet()}); err == nil {
+	if err := verify.Verify(verify.Config{DataDir: copied, Logger: quietLogger()}); err == nil {
 		t.Error("etcd's verify finds nothing: then it could be used")
 	}
 	found, err := Inspect(t.Context(), dir, Options{})

@@ -108,7 +108,7 @@ func whereIs(t *testing.T, dir string, first, second int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	marker, err := current(dir)
+	marker, err := currentMarker(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func TestACutIsCompletedWithoutTouchingWhatCameAfter(t *testing.T) {
 	dir := plain(t, "old")
 	cutAt(dir, now, 7) // the marker is still there
 	put(t, dir, "new")
-	if m, err := current(dir); err != nil || m == nil || m.UID != "new" {
+	if m, err := currentMarker(dir); err != nil || m == nil || m.UID != "new" {
 		t.Fatalf("marker %v, %v", m, err)
 	}
 	path, err := SetAside(dir, now, "again")
@@ -175,7 +175,7 @@ func TestWithoutDataNothingIsSetAside(t *testing.T) {
 	if path, err := SetAside(dir, time.Now(), ""); path != "" || err != nil {
 		t.Errorf("%q, %v", path, err)
 	}
-	if m, err := current(dir); m == nil || err != nil {
+	if m, err := currentMarker(dir); m == nil || err != nil {
 		t.Errorf("the marker is gone: %v, %v", m, err)
 	}
 }

@@ -151,7 +151,7 @@ func TestWhoseFaultAnErrorIs(t *testing.T) {
 			t.Errorf("%v is not the data's fault: %v", err, got)
 		}
 	}
-	if err := classify("x", newer("it is 3.7")); !has(err.Error(), "install a newer agent") || errors.As(err, new(torn)) {
+	if err := classify("x", newerVersionError("it is 3.7")); !has(err.Error(), "install a newer agent") || errors.As(err, new(torn)) {
 		t.Errorf("newer became %v", err)
 	}
 }

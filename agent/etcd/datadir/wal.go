@@ -35,7 +35,7 @@ type walFile struct {
 }
 
 func readWAL(dir string) (*walContents, error) {
-	files, err := walFiles(dir)
+	files, err := listWALFiles(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -130,8 +130,8 @@ func (j *walContents) entries(after walpb.Snapshot, applied uint64) ([]raftpb.En
 	return entries, err
 }
 
-// walFiles returns the WAL files in order. Like etcd, it ignores other files, such as preallocated ones.
-func walFiles(dir string) ([]walFile, error) {
+// listWALFiles returns the WAL files in order. Like etcd, it ignores other files, such as preallocated ones.
+func listWALFiles(dir string) ([]walFile, error) {
 	listed, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err

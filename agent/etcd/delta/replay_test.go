@@ -210,7 +210,7 @@ func TestRevision(t *testing.T) {
 			return tx.Bucket(schema.Key.Name()).Put(appendRevision(nil, 8, 3, true), nil)
 		}, 8, false},
 		"compacted further": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(schema.Meta.Name()).Put(compactions[1], appendRevision(nil, 12, 0, false))
+			return tx.Bucket(schema.Meta.Name()).Put(schema.ScheduledCompactKeyName, appendRevision(nil, 12, 0, false))
 		}, 12, false},
 		"a key that is none": {func(tx *bbolt.Tx) error {
 			return tx.Bucket(schema.Key.Name()).Put(bytes.Repeat([]byte{1}, revisionSize), nil)
@@ -219,7 +219,7 @@ func TestRevision(t *testing.T) {
 			return tx.Bucket(schema.Key.Name()).Put(appendRevision(nil, -1, 0, false), nil)
 		}, 0, true},
 		"a mark that is none": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(schema.Meta.Name()).Put(compactions[0], []byte("12"))
+			return tx.Bucket(schema.Meta.Name()).Put(schema.FinishedCompactKeyName, []byte("12"))
 		}, 0, true},
 		"no keys at all": {func(tx *bbolt.Tx) error { return tx.DeleteBucket(schema.Key.Name()) }, 0, true},
 	} {
