@@ -1,9 +1,7 @@
 package etcd
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -17,18 +15,6 @@ import (
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
 )
-
-// The test binary doubles as the subprocess that inspects etcd's data.
-func init() {
-	if len(os.Args) != 4 || os.Args[1] != "etcd-offline" {
-		return
-	}
-	if err := datadir.Offline(context.Background(), os.Args[2], os.Args[3], os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	os.Exit(0)
-}
 
 // A restore drops the leases that only the lost masters held, and keeps those that other components rely on.
 func TestStale(t *testing.T) {
