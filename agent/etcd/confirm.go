@@ -2,18 +2,12 @@ package etcd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
-	"strings"
-	"time"
 
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
 	"rekindle/agent/store"
 )
 
@@ -21,20 +15,20 @@ import (
 // created again, and a learner is promoted. It reports whether it changed anything. If so, the caller applies the plan again, which
 // removes the state "new" from etcd's configuration. If the member must not keep running, Confirm stops it and returns an error, and
 // Prepare decides again.
-func (k *Reconciler) Confirm(ctx context.Context, member plan.Etcd) (changed bool, err error) {
-	ctx, end := k.withGuard(ctx, member)
+func (r *Reconciler) Confirm(ctx context.Context, member plan.Etcd) (changed bool, err error) {
+	ctx, end := r.withGuard(ctx, member)
 	defer end()
-	if err := k.waitHealthy(ctx, member); err != nil {
+	if err := r.waitHealthy(ctx, member); err != nil {
 		return false, err
 	}
 	for {
-		more, err := k.confirm(ctx, member)
+		more, err := r.confirm(ctx, member)
 		changed = changed || more
 		switch {
 		case errors.Is(err, store.ErrConflict):
 			continue
 		case errors.Is(err, errAgain):
-			if err := k.wait(ctx, member.Name, Action{Why: err.Error(), Hint: "read etcd's log on the leader's node"}); err != nil {
+			if err := r.wait(ctx, member.Name, Action{Why: err.Error(), Hint: "read etcd's log on the leader's node"}); err != nil {
 				return changed, err
 			}
 		case err != nil || !more:
@@ -44,15 +38,15 @@ func (k *Reconciler) Confirm(ctx context.Context, member plan.Etcd) (changed boo
 }
 
 // confirm takes one step and reports whether another may be needed.
-func (k *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, err error) {
-	found, err := k.Disk.Inspect(ctx, member)
+func (r *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, err error) {
+	found, err := r.Disk.Inspect(ctx, member)
 	if err != nil {
 		return false, fmt.Errorf("etcd %s: %w", member.Name, err)
 	}
 	marker := found.Marker
-	record, was, err := k.read(ctx, member.Name)
+	record, was, err := ReadLineage(ctx, r.Records, member.Name)
 	if err != nil && marker != nil && !marker.Fresh {
-		k.Logger.Warn("the lineage cannot be read; etcd keeps running", "etcd", member.Name, "error", err)
+		r.Logger.Warn("the lineage cannot be read; etcd keeps running", "etcd", member.Name, "error", err)
 		return false, nil
 	}
 	if err != nil {
@@ -61,137 +55,58 @@ func (k *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, 
 	if marker == nil || marker.UID != record.UID || marker.Generation != record.Generation {
 		return false, nil // the next Prepare deals with it
 	}
-	mine := record.named(marker.Member)
+	mine := record.Named(marker.Member)
 	switch {
-	case mine == nil || mine.Instance != k.Instance:
+	case mine == nil || mine.Instance != r.Instance:
 		return false, nil
 	case record.State != Running:
 		next := record.clone()
 		next.State, next.Former, next.FormerGeneration = Running, nil, 0
-		return true, k.swap(ctx, member.Name, next, was)
+		return true, r.swap(ctx, member.Name, next, was)
 	case marker.Fresh:
 		done := *marker
 		done.Fresh = false
-		return true, k.Disk.Mark(ctx, member, done)
+		return true, r.Disk.Mark(ctx, member, done)
 	case mine.Learner:
-		return true, k.promote(ctx, member, record, was, *mine)
-	case record.Change != nil && record.Change.Kind != Remove && record.Change.Instance == k.Instance && record.Change.Member == mine.Name:
+		return true, r.promote(ctx, member, record, was, *mine)
+	case record.Change != nil && record.Change.Kind != Remove && record.Change.Instance == r.Instance && record.Change.Member == mine.Name:
 		next := record.clone() // this node's own change is complete
 		next.Change = nil
-		return true, k.swap(ctx, member.Name, next, was)
+		return true, r.swap(ctx, member.Name, next, was)
 	}
 	return false, nil
 }
 
 // promote makes this node's learner a voter. It records the intent, calls etcd, then records the result.
-func (k *Reconciler) promote(ctx context.Context, member plan.Etcd, record *Lineage, was store.Version, mine Member) error {
+func (r *Reconciler) promote(ctx context.Context, member plan.Etcd, record *Lineage, was store.Version, mine Member) error {
 	change := record.Change
-	if change == nil || change.Instance == k.Instance && change.Kind == Add {
+	if change == nil || change.Instance == r.Instance && change.Kind == Add {
 		next := record.clone()
-		next.Change = &Change{Kind: Promote, Member: mine.Name, Instance: k.Instance}
-		return k.swap(ctx, member.Name, next, was)
+		next.Change = &Change{Kind: Promote, Member: mine.Name, Instance: r.Instance}
+		return r.swap(ctx, member.Name, next, was)
 	}
-	if change.Instance != k.Instance || change.Kind != Promote || change.Member != mine.Name {
+	if change.Instance != r.Instance || change.Kind != Promote || change.Member != mine.Name {
 		return again("%s is about to %s %s", change.Instance, change.Kind, change.Member)
 	}
-	cluster, err := k.dial(ctx, member, record)
+	c, err := r.dialChanger(ctx, member, Facts{Record: record}, was)
 	if err != nil {
-		return again("no member to query: %v", err)
+		return err
 	}
-	defer cluster.Close()
-	view, err := cluster.View(ctx)
-	if err != nil {
-		return again("no quorum answers: %v", err)
-	}
-	c := &changer{Reconciler: k, member: member, facts: Facts{Record: record}, was: was, cluster: cluster, view: view}
+	defer c.cluster.Close()
 	there := c.inView(mine)
 	if there == nil {
 		return again("%s is no longer a member", mine.Name)
 	}
 	if there.Learner {
-		switch err := cluster.Promote(ctx, there.ID); {
+		switch err := c.cluster.Promote(ctx, there.ID); {
 		case errors.Is(err, peers.ErrNotReady):
 			return again("%s has not caught up with the leader", mine.Name)
 		case err != nil && !errors.Is(err, peers.ErrNotLearner):
 			return again("promoting %s: %v", mine.Name, err)
 		}
 	}
-	return c.end(ctx, func(r *Lineage) {
-		own := r.named(mine.Name)
+	return c.end(ctx, func(next *Lineage) {
+		own := next.Named(mine.Name)
 		own.Learner, own.ID = false, strconv.FormatUint(there.ID, 16)
 	})
-}
-
-// Healthy probes the member's health endpoint once.
-func Healthy(ctx context.Context, member plan.Etcd) error {
-	url, err := healthURL(member)
-	if err != nil {
-		return err
-	}
-	return probe(ctx, url)
-}
-
-// HasLeader reports whether the member has a leader. An unresponsive member may be starting, so it is assumed to have one.
-func HasLeader(ctx context.Context, member plan.Etcd) bool {
-	err := Healthy(ctx, member)
-	return err == nil || !strings.Contains(err.Error(), "NO LEADER")
-}
-
-// waitHealthy polls the metrics listener, which needs no client certificate (etcd's --listen-metrics-urls).
-func (k *Reconciler) waitHealthy(ctx context.Context, member plan.Etcd) error {
-	if k.WaitHealthy != nil {
-		return k.WaitHealthy(ctx, member)
-	}
-	url, err := healthURL(member)
-	if err != nil {
-		return err
-	}
-	wait := progress.WaitingOn(ctx, "etcd "+member.Name+": health", url)
-	defer wait.Done()
-	for {
-		last := probe(ctx, url)
-		if last == nil {
-			return nil
-		}
-		wait.Update(last.Error())
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return reasons.Fail(reasons.EtcdBlocked, "read etcd's log: journalctl -u "+member.Unit+", or crictl logs",
-				fmt.Errorf("etcd %s does not answer: %w: %w", member.Name, last, context.Cause(ctx)))
-		}
-	}
-}
-
-// probeClient sends the health probes. They are node-local, so it uses no proxy.
-var probeClient = http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{Proxy: nil, DisableKeepAlives: true}}
-
-func probe(ctx context.Context, url string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
-	}
-	response, err := probeClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	var health struct{ Health, Reason string }
-	if err := json.NewDecoder(response.Body).Decode(&health); err != nil {
-		return fmt.Errorf("%s: %w", url, err)
-	}
-	if health.Health != "true" {
-		return fmt.Errorf("%s: unhealthy: %s", url, health.Reason)
-	}
-	return nil
-}
-
-func healthURL(member plan.Etcd) (string, error) {
-	listen, _ := member.Base["listen-metrics-urls"].(string)
-	first, _, _ := strings.Cut(listen, ",")
-	if first == "" {
-		return "", fmt.Errorf("etcd %s: no listen-metrics-urls in the plan, so its health cannot be checked", member.Name)
-	}
-	// A full database still serves. Maintenance needs the restart lock to free space, and only gets it after this wait has ended.
-	return strings.TrimSuffix(first, "/") + "/health?exclude=NOSPACE", nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,10 +19,14 @@ import (
 // an hour.
 const missingFor = 6 * time.Minute
 
+// forgetAfter is how long an absence is remembered after the last query for its instance. If a terminated instance is queried later than
+// that, it counts as gone only after missingFor, as after a restart of the agent.
+const forgetAfter = 24 * time.Hour
+
 // absence records when an instance went missing from EC2, and when it was last queried.
 type absence struct {
-	since, asked time.Time
-	terminated   bool // EC2 reported it as terminated earlier
+	since, queried time.Time
+	terminated     bool // EC2 reported it as terminated earlier
 }
 
 // InstanceStates queries EC2 for the states of instances.
@@ -35,26 +40,24 @@ type InstanceStates struct {
 }
 
 // Query returns which instances are permanently gone and which are stopped. It omits instances whose state is unknown.
-func (w *InstanceStates) Query(ctx context.Context, ids []string) (Instances, error) {
-	ids = append(slices.Clone(ids), w.Self)
-	slices.Sort(ids)
-	// Manually added members have no EC2 instance ID.
-	ids = slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return !strings.HasPrefix(id, "i-") })
-	found, unknown, err := aws.Instances(ctx, w.Describe, ids)
+func (s *InstanceStates) Query(ctx context.Context, ids []string) (Instances, error) {
+	ids = instanceIDs(append(slices.Clone(ids), s.Self))
+	found, unknown, err := aws.Instances(ctx, s.Describe, ids)
 	if err != nil {
 		return Instances{}, err
 	}
-	if _, there := found[w.Self]; !there {
-		return Instances{}, fmt.Errorf("EC2 does not find this node's own instance, %s, so its results for other instances cannot be trusted", w.Self)
+	if _, there := found[s.Self]; !there {
+		return Instances{}, fmt.Errorf("EC2 does not find this node's own instance, %s, so its results for other instances cannot be trusted", s.Self)
 	}
 	states := Instances{Gone: map[string]bool{}, Terminated: map[string]bool{}, Stopped: map[string]bool{}}
-	m := cmp.Or(w.Memory, &w.own)
+	m := cmp.Or(s.Memory, &s.own)
+	m.forgetAbsences()
 	for _, id := range ids {
 		if slices.Contains(unknown, id) {
 			continue
 		}
 		if i, there := found[id]; !there {
-			states.Gone[id], states.Terminated[id] = m.recordMissing(id, 2*cmp.Or(w.Every, time.Minute))
+			states.Gone[id], states.Terminated[id] = m.recordMissing(id, 2*cmp.Or(s.Every, time.Minute))
 		} else {
 			state := i.State.Name
 			m.recordFound(id, state)
@@ -66,21 +69,27 @@ func (w *InstanceStates) Query(ctx context.Context, ids []string) (Instances, er
 	return states, nil
 }
 
+// instanceIDs returns the EC2 instance IDs among ids, sorted and without duplicates. Manually added members have no such ID.
+func instanceIDs(ids []string) []string {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	return slices.DeleteFunc(ids, func(id string) bool { return !strings.HasPrefix(id, "i-") })
+}
+
 // recordMissing records that EC2 does not find an instance, and reports whether it has been missing long enough to count as gone. The
 // timer restarts after a gap between queries, or if the liveness check sees the instance.
 func (m *Memory) recordMissing(id string, gap time.Duration) (gone, terminated bool) {
 	m.mu.Lock()
-	hears := m.isAlive
+	isAlive := m.isAlive
 	m.mu.Unlock()
-	heard := hears != nil && hears(id)
+	alive := isAlive != nil && isAlive(id)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
 	a := m.missing[id]
-	if heard || now.Sub(a.asked) > gap { // also true for the first query
+	if alive || now.Sub(a.queried) > gap { // also true for the first query
 		a.since = now
 	}
-	a.asked = now
+	a.queried = now
 	if m.missing == nil {
 		m.missing = map[string]absence{}
 	}
@@ -97,6 +106,48 @@ func (m *Memory) recordFound(id string, state types.InstanceStateName) {
 		if m.missing == nil {
 			m.missing = map[string]absence{}
 		}
-		m.missing[id] = absence{terminated: true}
+		m.missing[id] = absence{queried: time.Now(), terminated: true}
 	}
+}
+
+// forgetAbsences drops the instances that have not been queried for forgetAfter.
+func (m *Memory) forgetAbsences() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.missing, func(_ string, a absence) bool { return time.Since(a.queried) > forgetAfter })
+}
+
+// NotFound is the state that States returns for an instance that EC2 does not find.
+const NotFound = "not found"
+
+// States returns the EC2 states of instances, by ID. A caller in another account or region gets NotFound for all of them, which proves
+// nothing.
+func (s *InstanceStates) States(ctx context.Context, ids []string) (map[string]string, error) {
+	states := map[string]string{}
+	for batch := range slices.Chunk(instanceIDs(ids), 200) { // the limit on values in one filter
+		found, unknown, err := aws.Instances(ctx, s.Describe, batch)
+		if err == nil && len(unknown) > 0 {
+			err = fmt.Errorf("ec2:DescribeInstances: no answer about %s: their zone may be disrupted", strings.Join(unknown, ", "))
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range batch {
+			states[id] = NotFound
+			if i, there := found[id]; there {
+				states[id] = string(i.State.Name)
+			}
+		}
+	}
+	return states, nil
+}
+
+// GoneIn returns which instances are permanently gone. A master only trusts NotFound if EC2 finds its own instance. Here it always counts
+// as gone, because the operator is asked to confirm.
+func GoneIn(states map[string]string) map[string]bool {
+	gone := map[string]bool{}
+	for id, state := range states {
+		gone[id] = state == string(types.InstanceStateNameTerminated) || state == NotFound
+	}
+	return gone
 }

@@ -14,27 +14,22 @@ import (
 
 // join adds this node to the running cluster, one change and one compare-and-swap at a time. It first removes members that are gone,
 // then adds this node as a learner. It returns the learner's configuration.
-func (k *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) ([]byte, error) {
+func (r *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) ([]byte, error) {
 	record := facts.Record
-	cluster, err := k.dial(ctx, member, record)
+	c, err := r.dialChanger(ctx, member, facts, was)
 	if err != nil {
-		return nil, again("no member to query: %v", err)
+		return nil, err
 	}
-	defer cluster.Close()
-	view, err := cluster.View(ctx)
-	if err != nil {
-		return nil, again("no quorum answers: %v", err)
-	}
-	c := &changer{Reconciler: k, member: member, facts: facts, was: was, cluster: cluster, view: view}
+	defer c.cluster.Close()
 	if missing := c.unlisted(); len(missing) > 0 {
-		return nil, c.list(ctx, missing)
+		return nil, c.recordUnlisted(ctx, missing)
 	}
 	switch change := record.Change; {
 	case change == nil:
-	case change.Instance != k.Instance:
+	case change.Instance != r.Instance:
 		return nil, c.takeOver(ctx)
 	case change.Kind == Add:
-		return c.added(ctx)
+		return c.addLearner(ctx)
 	default:
 		return nil, c.finish(ctx)
 	}
@@ -44,7 +39,7 @@ func (k *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, wa
 	if learner := c.learner(); learner != "" {
 		return nil, again("%s is joining", learner)
 	}
-	own := k.self(member, freeName(record, member.Member))
+	own := r.self(member, freeName(record, member.Member))
 	own.Learner = true
 	return nil, c.begin(ctx, Change{Kind: Add, Member: own.Name}, &own)
 }
@@ -53,7 +48,7 @@ func (k *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, wa
 // instance with its volume.
 func freeName(record *Lineage, id string) string {
 	name := id
-	for n := 2; record.named(name) != nil; n++ {
+	for n := 2; record.Named(name) != nil; n++ {
 		name = fmt.Sprintf("%s-%d", id, n)
 	}
 	return name
@@ -67,6 +62,20 @@ type changer struct {
 	was     store.Version
 	cluster peers.Cluster
 	view    peers.View
+}
+
+// dialChanger connects to the other members and reads etcd's member list. The caller closes the changer's cluster.
+func (r *Reconciler) dialChanger(ctx context.Context, member plan.Etcd, facts Facts, was store.Version) (*changer, error) {
+	cluster, err := r.dial(ctx, member, facts.Record)
+	if err != nil {
+		return nil, again("no member to query: %v", err)
+	}
+	view, err := cluster.View(ctx)
+	if err != nil {
+		_ = cluster.Close()
+		return nil, again("no quorum answers: %v", err)
+	}
+	return &changer{Reconciler: r, member: member, facts: facts, was: was, cluster: cluster, view: view}, nil
 }
 
 // begin records a change before it is made.
@@ -110,7 +119,8 @@ func (c *changer) inView(r Member) *peers.Member {
 // unknownInstance is the placeholder instance of a member that was found in etcd but not in the record.
 const unknownInstance = "unknown"
 
-func (c *changer) list(ctx context.Context, missing []peers.Member) error {
+// recordUnlisted adds members that only etcd lists to the record.
+func (c *changer) recordUnlisted(ctx context.Context, missing []peers.Member) error {
 	record := c.facts.Record.clone()
 	for _, m := range missing {
 		entry := Member{Name: m.Name, Instance: unknownInstance, Learner: m.Learner}
@@ -124,7 +134,7 @@ func (c *changer) list(ctx context.Context, missing []peers.Member) error {
 			entry.ClientURL = m.ClientURLs[0]
 		}
 		c.Logger.Warn("etcd has a member that the lineage did not list", "etcd", c.member.Name, "member", entry.Name)
-		if known := record.named(entry.Name); known != nil { // its URL was changed by hand
+		if known := record.Named(entry.Name); known != nil { // its URL was changed by hand
 			known.PeerURL, known.ClientURL, known.Learner = entry.PeerURL, entry.ClientURL, entry.Learner
 			continue
 		}
@@ -169,15 +179,15 @@ func (c *changer) takeOver(ctx context.Context) error {
 // first.
 func (c *changer) resolve(ctx context.Context) error {
 	change := *c.facts.Record.Change
-	target := c.facts.Record.named(change.Member)
+	target := c.facts.Record.Named(change.Member)
 	if target == nil {
 		return c.end(ctx, func(*Lineage) {})
 	}
 	if there := c.inView(*target); change.Kind == Promote && there != nil && !there.Learner {
-		return c.end(ctx, func(r *Lineage) { r.named(change.Member).Learner = false })
+		return c.end(ctx, func(r *Lineage) { r.Named(change.Member).Learner = false })
 	}
 	record := c.facts.Record.clone()
-	record.named(change.Member).Learner = target.Learner && change.Kind != Promote // the promotion may still take effect
+	record.Named(change.Member).Learner = target.Learner && change.Kind != Promote // the promotion may still take effect
 	record.Change = &change
 	change.Kind, change.Instance = Remove, c.Instance
 	return c.swap(ctx, c.member.Name, record, c.was)
@@ -192,7 +202,7 @@ func (c *changer) finish(ctx context.Context) error {
 	// Remove dead members first: etcd refuses to remove a running member while they count towards the quorum.
 	slices.SortStableFunc(targets, func(a, b string) int { return c.running(ctx, a) - c.running(ctx, b) })
 	for _, name := range targets {
-		target := c.facts.Record.named(name)
+		target := c.facts.Record.Named(name)
 		if target == nil {
 			continue
 		}
@@ -216,7 +226,7 @@ func (c *changer) finish(ctx context.Context) error {
 
 // running returns 1 for a member that may be running, and 0 for one that is gone.
 func (c *changer) running(ctx context.Context, name string) int {
-	m := c.facts.Record.named(name)
+	m := c.facts.Record.Named(name)
 	if m == nil || c.gone(ctx, *m) {
 		return 0
 	}
@@ -259,9 +269,9 @@ func (c *changer) makeRoom(ctx context.Context, own string, refused error) error
 	return again("adding %s: %v", own, refused)
 }
 
-// added adds the learner that the record already lists to etcd, and returns its configuration.
-func (c *changer) added(ctx context.Context) ([]byte, error) {
-	own := c.facts.Record.named(c.facts.Record.Change.Member)
+// addLearner adds the learner that the record already lists to etcd, and returns its configuration.
+func (c *changer) addLearner(ctx context.Context) ([]byte, error) {
+	own := c.facts.Record.Named(c.facts.Record.Change.Member)
 	if own == nil {
 		return nil, c.end(ctx, func(*Lineage) {})
 	}
@@ -281,7 +291,7 @@ func (c *changer) added(ctx context.Context) ([]byte, error) {
 	if err := c.Disk.Mark(ctx, c.member, marker); err != nil {
 		return nil, err
 	}
-	if err := c.Notes.Clear(c.member); err != nil {
+	if err := c.Reports.Clear(c.member); err != nil {
 		return nil, err
 	}
 	var others []string

@@ -12,7 +12,7 @@ import (
 // joined joins a manually driven agent (see hand) to the cluster and returns its etcd configuration.
 func joined(t *testing.T, w *world, a *agent) map[string]any {
 	t.Helper()
-	text, err := a.keeper.Prepare(w.ctx, a.member)
+	text, err := a.reconciler.Prepare(w.ctx, a.member)
 	if err != nil {
 		w.locked(func() { w.fail("%v", err) })
 		return nil
@@ -107,7 +107,7 @@ func TestJoinBeforeTheDeadAreKnown(t *testing.T) {
 				if took := at.Sub(known); at.IsZero() || took > 10*time.Second {
 					t.Errorf("joined after %s (%q)", took, w.steps("i-hand"))
 				}
-				if w.record.named(dead.name) != nil {
+				if w.record.Named(dead.name) != nil {
 					t.Errorf("%s is still a member", dead.name)
 				}
 			})
@@ -151,7 +151,7 @@ func TestTakeOver(t *testing.T) {
 					}
 				})
 				a := w.hand()
-				w.wg.Go(func() { _, _ = a.keeper.Prepare(w.ctx, a.member) })
+				w.wg.Go(func() { _, _ = a.reconciler.Prepare(w.ctx, a.member) })
 				w.pass(c.after)
 				var ends []string
 				for _, step := range w.steps("i-hand") {
@@ -164,7 +164,7 @@ func TestTakeOver(t *testing.T) {
 				if !slices.Equal(ends[:min(len(ends), len(c.want))], c.want) || (c.want == nil) != (len(ends) == 0) {
 					t.Errorf("steps %q, want %q first", ends, c.want)
 				}
-				if len(c.want) > 0 && c.change.Kind == Promote && w.record.named("i-1") == nil {
+				if len(c.want) > 0 && c.change.Kind == Promote && w.record.Named("i-1") == nil {
 					t.Error("a voter was removed")
 				}
 			})

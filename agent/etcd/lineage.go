@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
@@ -108,7 +109,7 @@ func ParseLineage(data []byte) (*Lineage, error) {
 	case record.Holder.Instance == "":
 		return nil, fmt.Errorf("lineage: holder is empty")
 	case !slices.Contains([]string{Creating, Restoring, Rescuing, Running}, record.State):
-		return nil, fmt.Errorf("lineage: state %q is not known to this version", record.State)
+		return nil, fmt.Errorf("lineage: state %q is not supported by this version", record.State)
 	case record.State != Running && len(record.Members) != 1:
 		return nil, fmt.Errorf("lineage: %s with %d members: must be one", record.State, len(record.Members))
 	}
@@ -120,7 +121,7 @@ func ParseLineage(data []byte) (*Lineage, error) {
 		seen[m.Name] = true
 	}
 	if c := record.Change; c != nil && (c.Member == "" || c.Instance == "" || !slices.Contains([]string{Add, Remove, Promote}, c.Kind)) {
-		return nil, fmt.Errorf("lineage: change %q of %q by %q is not known to this version", c.Kind, c.Member, c.Instance)
+		return nil, fmt.Errorf("lineage: change %q of %q by %q is not supported by this version", c.Kind, c.Member, c.Instance)
 	}
 	return &record, nil
 }
@@ -145,8 +146,8 @@ func (l *Lineage) clone() *Lineage {
 	return &c
 }
 
-// named returns a pointer to the entry with the given name, or nil.
-func (l *Lineage) named(name string) *Member {
+// Named returns a pointer to the entry with the given name, or nil.
+func (l *Lineage) Named(name string) *Member {
 	return find(l.Members, func(m Member) bool { return m.Name == name })
 }
 
@@ -208,5 +209,59 @@ func (l *Lineage) lostQuorum(gone func(Member) bool) bool {
 	return minority(voters) || minority(sure)
 }
 
-// tokenOf returns etcd's initial cluster token for a generation.
-func tokenOf(uid string, generation int) string { return fmt.Sprintf("%s-g%d", uid, generation) }
+// ClusterToken returns etcd's initial cluster token for a generation.
+func ClusterToken(uid string, generation int) string { return fmt.Sprintf("%s-g%d", uid, generation) }
+
+// On returns the member's name, and its instance if the two differ.
+func (m Member) On() string {
+	if m.Name == m.Instance {
+		return m.Name
+	}
+	return m.Name + " on " + m.Instance
+}
+
+// Everyone returns the record's members, including those of the previous generation during a rescue.
+func (l *Lineage) Everyone() []Member {
+	all := slices.Clone(l.Members)
+	for _, m := range l.Former {
+		if l.Named(m.Name) == nil {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// Endpoints returns the endpoints of the members that have a client URL and an address.
+func (l *Lineage) Endpoints() []peers.Endpoint {
+	var all []peers.Endpoint
+	for _, m := range l.Members {
+		if m.ClientURL != "" && m.Address != "" {
+			all = append(all, m.Endpoint())
+		}
+	}
+	return all
+}
+
+// Instances returns the IDs of all instances in the record.
+func (l *Lineage) Instances() []string {
+	ids := []string{l.Holder.Instance}
+	for _, m := range slices.Concat(l.Members, l.Former) {
+		ids = append(ids, m.Instance)
+	}
+	if l.Change != nil {
+		ids = append(ids, l.Change.Instance)
+	}
+	return ids
+}
+
+// Names lists the names of members, for messages.
+func Names(members []Member) string {
+	var all []string
+	for _, m := range members {
+		all = append(all, m.Name)
+	}
+	if len(all) == 0 {
+		return "none"
+	}
+	return strings.Join(all, ", ")
+}

@@ -22,76 +22,27 @@ const (
 	volumesWithin = 5 * time.Minute
 )
 
-// Memory is the state that an agent's reconcilers keep between passes. It outlives a boot attempt.
-type Memory struct {
-	mu   sync.Mutex
-	seen map[string]*clusterMemory // by cluster
-	// missing are the instances that EC2 does not find.
-	missing map[string]absence
-	isAlive func(instance string) bool
-}
-
-// SetLivenessCheck sets a second source of liveness, such as gossip. An instance that it sees is not gone just because EC2 cannot find it.
-func (m *Memory) SetLivenessCheck(hears func(instance string) bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.isAlive = hears
-}
-
-// memory returns the shared Memory if there is one, or else the reconciler's own.
-func (k *Reconciler) memory() *Memory {
-	if k.Memory != nil {
-		return k.Memory
-	}
-	return &k.own
-}
-
-type clusterMemory struct {
-	version    store.Version
-	since      time.Time               // when the record was first seen at that version
-	leaderless time.Time               // when the leader was lost; zero: there is a leader
-	gone       map[[2]string]time.Time // when a member was first known to be gone, by name and instance
-	halts      int                     // how often a guard stopped etcd
-	halted     string                  // the reason for the last halt
-	taken      int                     // how often the reconciler set the data aside or rebuilt it
-}
-
-// of calls look with a cluster's state while holding the lock.
-func (m *Memory) of(cluster string, look func(*clusterMemory)) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.seen == nil {
-		m.seen = map[string]*clusterMemory{}
-	}
-	w := m.seen[cluster]
-	if w == nil {
-		w = new(clusterMemory)
-		m.seen[cluster] = w
-	}
-	look(w)
-}
-
 // observe gathers the facts that every decision needs. It only fails on local errors; a store error goes into Facts.RecordUnknown.
-func (k *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, store.Version, error) {
-	facts := Facts{Self: k.Instance}
+func (r *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, store.Version, error) {
+	facts := Facts{Self: r.Instance}
 	var err error
-	if facts.Found, err = k.Disk.Inspect(ctx, member); err != nil {
+	if facts.Found, err = r.Disk.Inspect(ctx, member); err != nil {
 		return facts, "", err
 	}
-	if facts.Reported, err = k.Notes.Has(member); err != nil {
+	if facts.Reported, err = r.Reports.Has(member); err != nil {
 		return facts, "", err
 	}
-	record, version, err := k.read(ctx, member.Name)
+	record, version, err := ReadLineage(ctx, r.Records, member.Name)
 	if errors.Is(err, store.ErrAbsent) {
 		err = nil
 	}
 	facts.Record, facts.RecordUnknown = record, err
-	leads := facts.Found.State != datadir.Busy || k.HasLeader == nil || k.HasLeader(ctx, member)
+	leads := facts.Found.State != datadir.Busy || r.HasLeader == nil || r.HasLeader(ctx, member)
 
 	if err == nil {
-		facts.Stuck = k.stuck(member.Name, record, version)
+		facts.Stuck = r.stuck(member.Name, record, version)
 	}
-	k.memory().of(member.Name, func(w *clusterMemory) {
+	r.memory().of(member.Name, func(w *clusterMemory) {
 		switch {
 		case leads:
 			w.leaderless = time.Time{}
@@ -103,32 +54,13 @@ func (k *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, stor
 	return facts, version, nil
 }
 
-// read returns the record, or nil and store.ErrAbsent if there is none.
-func (k *Reconciler) read(ctx context.Context, cluster string) (*Lineage, store.Version, error) {
-	raw, version, err := k.Records.Get(ctx, Key(cluster))
-	if err != nil {
-		return nil, "", err
-	}
-	record, err := ParseLineage(raw)
-	return record, version, err
-}
-
-// Lineage returns the current record from the store, or nil if there is none.
-func (k *Reconciler) Lineage(ctx context.Context, cluster string) (*Lineage, error) {
-	record, _, err := k.read(ctx, cluster)
-	if errors.Is(err, store.ErrAbsent) {
-		return nil, nil
-	}
-	return record, err
-}
-
 // trace checks whether the cluster ever existed: the store has, or once had, its record or a backup.
-func (k *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
+func (r *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
 	prefixes := []string{Key(member.Name), backup.Prefix(member.Name)}
 	answers := make([]Trace, len(prefixes))
 	var all sync.WaitGroup
 	for i, prefix := range prefixes {
-		all.Go(func() { answers[i].Found, answers[i].Unknown = k.Query.Trace(ctx, prefix) })
+		all.Go(func() { answers[i].Found, answers[i].Unknown = r.Query.Trace(ctx, prefix) })
 	}
 	all.Wait()
 	for _, answer := range answers {
@@ -140,55 +72,41 @@ func (k *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
 }
 
 // dial connects to the members in the record, except lost members and this instance's own, which is not running.
-func (k *Reconciler) dial(ctx context.Context, member plan.Etcd, record *Lineage) (peers.Cluster, error) {
+func (r *Reconciler) dial(ctx context.Context, member plan.Etcd, record *Lineage) (peers.Cluster, error) {
 	var endpoints []peers.Endpoint
 	for _, m := range record.Members {
-		if m.Instance != k.Instance && m.Lost == "" && m.ClientURL != "" {
+		if m.Instance != r.Instance && m.Lost == "" && m.ClientURL != "" {
 			endpoints = append(endpoints, m.Endpoint())
 		}
 	}
 	if len(endpoints) == 0 {
 		return nil, peers.ErrNotDefined
 	}
-	return k.Query.Dial(ctx, member, endpoints)
+	return r.Query.Dial(ctx, member, endpoints)
 }
 
-// listings is the number of attempts to list the backups. After that the node decides without them, and may start from an older disk.
-const listings = 4
+// listAttempts is the number of attempts to list the backups. After that the node decides without them, and may start from an older disk.
+const listAttempts = 4
 
 // backups lists the backups, with retries. The record was just read from the store, so a failure is probably transient.
-func (k *Reconciler) backups(ctx context.Context, cluster string) *Backups {
+func (r *Reconciler) backups(ctx context.Context, cluster string) *Backups {
 	for n := 1; ; n++ {
-		entries, err := k.Query.Backups(ctx, cluster)
-		if err == nil || n == listings || k.pause(ctx, time.Second) != nil {
+		entries, err := r.Query.Backups(ctx, cluster)
+		if err == nil || n == listAttempts || r.pause(ctx, time.Second) != nil {
 			return &Backups{Entries: entries, Unknown: err}
 		}
 	}
 }
 
-func (k *Reconciler) instances(ctx context.Context, cluster string, record *Lineage) *Instances {
-	states, err := k.Query.Instances(ctx, record.Instances())
+func (r *Reconciler) instances(ctx context.Context, cluster string, record *Lineage) *Instances {
+	r.forgetRemoved(cluster, record)
+	states, err := r.Query.Instances(ctx, record.Instances())
 	if err != nil {
 		return &Instances{Unknown: err}
 	}
 	states.Recent = map[string]bool{}
 	for _, m := range record.Members {
-		states.Recent[m.Instance] = states.Gone[m.Instance] && k.goneFor(cluster, m) < volumesWithin
+		states.Recent[m.Instance] = states.Gone[m.Instance] && r.goneFor(cluster, m) < volumesWithin
 	}
 	return &states
-}
-
-// goneFor returns how long this node has known that a member is gone. The first call starts the timer.
-func (k *Reconciler) goneFor(cluster string, m Member) (d time.Duration) {
-	k.memory().of(cluster, func(w *clusterMemory) {
-		if w.gone == nil {
-			w.gone = map[[2]string]time.Time{}
-		}
-		at := [2]string{m.Name, m.Instance}
-		if w.gone[at].IsZero() {
-			w.gone[at] = time.Now()
-		}
-		d = time.Since(w.gone[at])
-	})
-	return d
 }

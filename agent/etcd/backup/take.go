@@ -16,7 +16,7 @@ import (
 )
 
 // ErrNotNow means that the member must not be backed up in its current state. Try another member, or try later.
-var ErrNotNow = errors.New("no backup now")
+var ErrNotNow = errors.New("cannot take a backup now")
 
 // cleanupTimeout limits the removal of an incomplete backup, which runs even if the context has ended.
 const cleanupTimeout = 30 * time.Second
@@ -95,8 +95,8 @@ func (t *Taker) status(ctx context.Context) (*clientv3.StatusResponse, error) {
 	case status.IsLearner:
 		return nil, fmt.Errorf("%w: %s is a learner", ErrNotNow, t.Member)
 	}
-	if ailment := peers.HealthOf(t.Member, (*etcdserverpb.StatusResponse)(status)).Problem(); ailment != "" {
-		return nil, fmt.Errorf("%w: %s %s", ErrNotNow, t.Member, ailment)
+	if problem := peers.HealthOf(t.Member, (*etcdserverpb.StatusResponse)(status)).Problem(); problem != "" {
+		return nil, fmt.Errorf("%w: %s %s", ErrNotNow, t.Member, problem)
 	}
 	return status, nil
 }
@@ -136,13 +136,13 @@ func (t *Taker) store(ctx context.Context, s *spool, m *Manifest) (Entry, error)
 	if t.OnSnapshot != nil {
 		t.OnSnapshot(entry, *m)
 	}
-	ours, err := t.upload(ctx, s, m, entry.SnapshotKey())
+	created, err := t.upload(ctx, s, m, entry.SnapshotKey())
 	if err != nil {
 		return Entry{}, fmt.Errorf("upload: %w", err)
 	}
 	text, err := t.approve(ctx, m, entry)
 	switch {
-	case err != nil && ours:
+	case err != nil && created:
 		err = errors.Join(err, t.discard(ctx, entry.SnapshotKey()))
 	case err != nil:
 		err = fmt.Errorf("%w: %w", errNameTaken, err)
@@ -163,11 +163,10 @@ const uploadAttempts = 3
 
 // upload compresses and uploads the database. An existing object is either another node's or ours after a lost response; reading it back
 // shows which.
-func (t *Taker) upload(ctx context.Context, s *spool, m *Manifest, key string) (ours bool, err error) {
+func (t *Taker) upload(ctx context.Context, s *spool, m *Manifest, key string) (created bool, err error) {
 	for range uploadAttempts {
-		p := packer{spool: s, workers: t.Workers}
 		err = pipe(func(w io.Writer) (err error) {
-			m.Chunks, err = p.pack(ctx, w)
+			m.Chunks, err = s.compress(ctx, w, t.Workers)
 			return err
 		}, func(r io.Reader) error {
 			_, err := t.Blobs.Upload(ctx, key, r)
@@ -224,7 +223,7 @@ func (t *Taker) check(ctx context.Context, m *Manifest, key string) error {
 // writeManifest writes the manifest. A conflict with an identical manifest means that our own write succeeded.
 func (t *Taker) writeManifest(ctx context.Context, key string, text []byte) error {
 	_, err := t.Records.Put(ctx, key, text, "")
-	if err == nil || !errors.Is(err, store.ErrConflict) {
+	if !errors.Is(err, store.ErrConflict) {
 		return err
 	}
 	there, _, readErr := t.Records.Get(ctx, key)

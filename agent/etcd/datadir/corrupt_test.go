@@ -70,7 +70,7 @@ var ofDatabase = []damage{
 	{name: "second meta flipped", do: onDB(func(b []byte) []byte { b[pageSize+40] ^= 1; return b })},
 	{name: "branch zeroed", do: onPage("branch", func(p []byte) { clear(p) }), want: Torn, why: "says that it is page 0"},
 	{name: "leaf zeroed", do: onPage("leaf", func(p []byte) { clear(p) }), want: Torn, why: "says that it is page 0"},
-	{name: "branch of another kind", do: onPage("branch", func(p []byte) { p[8] = 0x10 }), want: Torn, why: "is of kind"},
+	{name: "branch of another kind", do: onPage("branch", func(p []byte) { p[8] = 0x10 }), want: Torn, why: "unexpected page type"},
 	{name: "branch in a circle", do: onPage("branch", func(p []byte) { copy(p[16+8:], p[:8]) }), want: Torn, why: "referred to twice"},
 	{name: "branch to nowhere", do: onPage("branch", func(p []byte) { p[16+8+5] = 1 }), want: Torn, why: "out of bounds"},
 	{name: "leaf with too many", do: onPage("leaf", func(p []byte) { p[11] = 0xff }), want: Torn, why: "extends past the page"},
@@ -85,7 +85,7 @@ var ofDatabase = []damage{
 	}, want: Torn, why: "bucket key is missing"},
 	{name: "no applied index", do: func(t *testing.T, data, _ string) {
 		inBolt(t, data, func(tx *bolt.Tx) error { return tx.Bucket([]byte("meta")).Delete([]byte("consistent_index")) })
-	}, want: Torn, why: "no index"},
+	}, want: Torn, why: "no consistent index"},
 	{name: "short applied index", do: inBucket("meta", "consistent_index", "123"), want: Torn, why: "not 8"},
 	{name: "applied what the log has not", do: inBucket("meta", "consistent_index", "\x00\x00\x00\x00\x00\x01\x00\x00"), want: Torn, why: "and the log ends at"},
 	{name: "applied less than the snapshot", do: inBucket("meta", "consistent_index", "\x00\x00\x00\x00\x00\x00\x00\x05"), want: Torn, why: "the log begins after"},
@@ -119,7 +119,7 @@ var ofDatabase = []damage{
 		if err := os.Symlink("/proc/self/mem", dbPath(data)); err != nil { // its first page reads as EIO
 			t.Fatal(err)
 		}
-	}, err: "the disk fails"},
+	}, err: "the disk is failing"},
 }
 
 var ofLog = []damage{
@@ -139,7 +139,7 @@ var ofLog = []damage{
 	{name: "log bit flipped", do: onLog(1, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), want: Torn, why: ".wal"},
 	{name: "log sector zeroed", do: onLog(1, func(b []byte) []byte { clear(b[len(b)/2:][:512]); return b }), want: Torn, why: ".wal"},
 	{name: "first log file flipped", do: onLog(0, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), want: Torn, why: ".wal"},
-	{name: "last log file empty", do: onLog(2, func(b []byte) []byte { return nil }), want: Torn, why: "does not begin as a log does"},
+	{name: "last log file empty", do: onLog(2, func(b []byte) []byte { return nil }), want: Torn, why: "has no WAL header"},
 	{name: "last log file half", do: onLog(2, func(b []byte) []byte { return b[:tail(b)/2] }), want: Torn, why: "the log"},
 	{name: "last log file without its zeros", do: onLog(2, func(b []byte) []byte { return b[:tail(b)] }), want: Sound},
 	{name: "torn record at the end", do: onLog(2, func(b []byte) []byte {
@@ -241,11 +241,11 @@ func TestDamage(t *testing.T) {
 
 // begun simulates a member that crashed during its first start, or a learner that crashed before the leader sent it anything.
 func begun(t *testing.T, data, _ string) {
-	j, err := readJournal(walDir(data))
+	j, err := readWAL(walDir(data))
 	must(t, nil, err)
 	remove(t, memberDir(data))
 	must(t, nil, os.MkdirAll(snapDir(data), 0o700))
-	w, err := wal.Create(quiet(), walDir(data), j.metadata)
+	w, err := wal.Create(quietLogger(), walDir(data), j.metadata)
 	must(t, nil, err)
 	must(t, nil, w.Close())
 	inBolt(t, data, func(tx *bolt.Tx) error { return second(tx.CreateBucket([]byte("meta"))) })
@@ -268,7 +268,7 @@ func received(do func(t *testing.T, data, sent string)) func(*testing.T, string,
 // addEntry appends an entry with a valid checksum to the WAL.
 func addEntry(request string) func(*testing.T, string, string) {
 	return func(t *testing.T, data, other string) {
-		m, err := examine(data)
+		m, err := openMember(data)
 		must(t, nil, err)
 		defer m.close()
 		entry := raftpb.Entry{Term: m.end().Term, Index: m.end().Index + 1, Data: []byte(request)}

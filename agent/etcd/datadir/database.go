@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"slices"
 	"strconv"
 	"syscall"
@@ -20,6 +22,8 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"rekindle/agent/etcd/boltpages"
 )
 
 // database is the metadata read from etcd's backend database.
@@ -67,7 +71,7 @@ func readDatabase(path string) (*database, error) {
 // read reads the buckets. etcd makes them all before it applies the first entry.
 func (d *database) read(tx *bolt.Tx) error {
 	if err := d.readMeta(tx.Bucket(schema.Meta.Name())); err != nil {
-		return blame("bucket meta", err)
+		return classify("bucket meta", err)
 	}
 	for _, b := range []struct {
 		name   []byte
@@ -92,11 +96,11 @@ func (d *database) read(tx *bolt.Tx) error {
 			continue
 		}
 		if err := bucket.ForEach(b.each); err != nil {
-			return blame("bucket "+string(b.name), err)
+			return classify("bucket "+string(b.name), err)
 		}
 	}
 	if d.index == 0 && d.revision > 0 {
-		return tornf("it has keys, and no index of the entry that they came from")
+		return tornf("it has keys, but no consistent index")
 	}
 	return nil
 }
@@ -239,4 +243,27 @@ func readCluster(k, v []byte) error {
 		}))
 	}
 	return nil
+}
+
+// checkPages checks the location and structure of every page in a database's trees.
+func checkPages(path string) error {
+	file, err := openRegular(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := readThrough(file); err != nil {
+		return err
+	}
+	err = boltpages.Check(file)
+	if damage, ok := errors.AsType[boltpages.Damage](err); ok {
+		return torn(damage)
+	}
+	return err
+}
+
+// readThrough reads a whole file, so that a disk fault surfaces as an error instead of a signal when the mapped file is read.
+func readThrough(file *os.File) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{file}, make([]byte, 1<<20))
+	return err
 }

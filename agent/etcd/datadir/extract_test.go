@@ -157,11 +157,11 @@ func mostAdvanced(t *testing.T, c *etcdtest.Cluster, leader *etcdtest.Member) (b
 			continue
 		}
 		dir := image(t, m)
-		seen, err := examine(Data(dir))
+		seen, err := openMember(Data(dir))
 		must(t, nil, err)
 		if end := seen.end(); furthest.Less(end) {
 			best, furthest = dir, end
-			if seen.journal.state.Commit == end.Index {
+			if seen.wal.state.Commit == end.Index {
 				best = ""
 			}
 		}
@@ -288,16 +288,16 @@ func TestWhatAKilledEtcdLeavesIsSound(t *testing.T) {
 	must(t, nil, cmd.Process.Signal(syscall.SIGKILL))
 	_ = cmd.Wait()
 
-	m, err := examine(Data(dir))
+	m, err := openMember(Data(dir))
 	must(t, nil, err)
-	ahead := m.db.index > m.journal.state.Commit
+	ahead := m.db.index > m.wal.state.Commit
 	m.close()
 	if !ahead {
 		t.Error("the database is not ahead of the log: this test shows nothing")
 	}
 	copied := t.TempDir()
 	copyTree(t, Data(dir), copied)
-	if err := verify.Verify(verify.Config{DataDir: copied, Logger: quiet()}); err == nil {
+	if err := verify.Verify(verify.Config{DataDir: copied, Logger: quietLogger()}); err == nil {
 		t.Error("etcd's verify finds nothing: then it could be used")
 	}
 	found, err := Inspect(t.Context(), dir, Options{})

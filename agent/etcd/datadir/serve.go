@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"syscall"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -16,7 +15,7 @@ import (
 // serve runs an etcd server on a data directory until it has served one linearizable read, which proves that it has applied its whole
 // log. The server has no listeners and no peers.
 func serve(ctx context.Context, data, name string) error {
-	logger := quiet()
+	logger := quietLogger()
 	server, err := etcdserver.NewServer(config.ServerConfig{
 		Name: name, DataDir: data, Logger: logger, UnsafeNoFsync: true, // Extract syncs the result
 		TickMs: 100, ElectionTicks: 10, InitialElectionTickAdvance: true, PreVote: true,
@@ -48,13 +47,4 @@ func serve(ctx context.Context, data, name string) error {
 		return fmt.Errorf("etcd is ready, but a linearizable read failed: %w", err)
 	}
 	return nil
-}
-
-// advise adds a remedy to a disk error.
-func advise(err error) error {
-	var number syscall.Errno
-	if errors.As(err, &number) {
-		return fmt.Errorf("%w%s", err, remedy(number))
-	}
-	return err
 }

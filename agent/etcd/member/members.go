@@ -27,7 +27,7 @@ type Members struct{ *node.Base }
 
 // Reconciler returns a reconciler for this node's etcd members.
 func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
-	notes, err := m.Host.Path(node.StateDir)
+	stateDir, err := m.Host.Path(node.StateDir)
 	if err != nil {
 		return nil, err
 	}
@@ -35,8 +35,8 @@ func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
 		Describe: in.Clients.DescribeInstances}
 	return &etcd.Reconciler{
 		Records: in.Records, Instance: in.Facts.Instance.ID, Path: m.Host.Path, Logger: m.Logger,
-		Disk:  &etcd.Directory{Blobs: in.Records, Path: m.Host.Path, Logger: m.Logger},
-		Notes: etcd.FileNotes{Dir: notes},
+		Disk:    &etcd.Directory{Blobs: in.Records, Path: m.Host.Path, Logger: m.Logger},
+		Reports: etcd.ReportFiles{Dir: stateDir},
 		Query: etcd.Queries{
 			Trace: in.Records.Trace,
 			Backups: func(ctx context.Context, cluster string) ([]backup.Entry, error) {
@@ -109,7 +109,7 @@ const (
 func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, haltLimit, errors.New("etcd did not stop"))
 	defer cancel()
-	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to end")()
+	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to exit")()
 	if member.Unit != "" {
 		state, err := m.Units.State(ctx, member.Unit)
 		if err == nil && state.Load != "not-found" {
@@ -137,7 +137,7 @@ func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 const watchEvery = 2 * time.Second
 
 // Watch monitors the local members, and maintains the clusters that they lead, until the agent stops.
-func (m *Members) Watch(n *node.Node, turn func(ctx context.Context, what []string) (func(context.Context, error) error, error)) {
+func (m *Members) Watch(n *node.Node, acquireLock func(ctx context.Context, what []string) (func(context.Context, error) error, error)) {
 	for _, member := range n.Want.Etcd {
 		maintainer := &maintenance.Maintainer{
 			Member: member, Instance: n.Facts.Instance.ID, Config: n.Config.Etcd.Backup, Store: n.Records, Reconciler: n.Reconciler,
@@ -146,7 +146,7 @@ func (m *Members) Watch(n *node.Node, turn func(ctx context.Context, what []stri
 			},
 			Path: m.Host.Path, Recorder: m.Recorder, Logger: m.Logger,
 			AcquireRestartLock: func(ctx context.Context) (func(context.Context, error) error, error) {
-				return turn(ctx, []string{"etcd " + member.Name})
+				return acquireLock(ctx, []string{"etcd " + member.Name})
 			},
 		}
 		m.Spawn(func(ctx context.Context) { maintainer.Run(progress.WithWaits(ctx, m.Recorder)) })
@@ -169,7 +169,6 @@ func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd) er
 	if err != nil {
 		return err
 	}
-	operator := &etcd.Operator{Store: n.Records, Cluster: member.Name, Logger: m.Logger}
 	for _, own := range record.Members {
 		if own.Instance != n.Facts.Instance.ID || own.ClientURL == "" {
 			continue
@@ -187,7 +186,7 @@ func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd) er
 		}
 		taker, err := backup.NewTaker(backup.Options{
 			Etcd: local, Blobs: n.Records, Records: n.Records, Cluster: member.Name, UID: record.UID, Generation: record.Generation,
-			Member: own.Name, SpoolDir: spool, Fence: operator.Fence(record), Log: m.Logger,
+			Member: own.Name, SpoolDir: spool, Fence: etcd.Fence(n.Records, member.Name, record), Log: m.Logger,
 		})
 		if err != nil {
 			return err

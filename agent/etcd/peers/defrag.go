@@ -40,15 +40,7 @@ func NextDefrag(view View, all []Health, last map[string]time.Time, now time.Tim
 	if why != "" {
 		return Step{Why: why}
 	}
-	if p.Spare == 0 {
-		p.Spare = 100 << 20
-	}
-	if p.Share == 0 {
-		p.Share = 0.3
-	}
-	if p.Every == 0 {
-		p.Every = 24 * time.Hour
-	}
+	p.Spare, p.Share, p.Every = cmp.Or(p.Spare, 100<<20), cmp.Or(p.Share, 0.3), cmp.Or(p.Every, 24*time.Hour)
 	var due []Health
 	why = "no member would gain enough"
 	for _, h := range voters {
@@ -56,7 +48,7 @@ func NextDefrag(view View, all []Health, last map[string]time.Time, now time.Tim
 		switch {
 		case gain < max(p.Spare, int64(p.Share*float64(h.DBSize))):
 		case now.Sub(last[h.Name]) < p.Every:
-			why = h.Name + " was defragmented not long ago"
+			why = h.Name + " was defragmented recently"
 		case len(voters) < 3 && !p.Stall && (h.Quota <= 0 || h.DBSize < h.Quota/2):
 			why = fmt.Sprintf("with %d voters it would stop all writes, and less than half of the quota is used", len(voters))
 		default:
@@ -75,7 +67,7 @@ func NextDefrag(view View, all []Health, last map[string]time.Time, now time.Tim
 	step := Step{Member: slices.MinFunc(due, func(a, b Health) int {
 		return cmp.Or(leads(a)-leads(b), cmp.Compare(b.DBSize-b.DBInUse, a.DBSize-a.DBInUse), strings.Compare(a.Name, b.Name))
 	})}
-	step.Why = fmt.Sprintf("%s would give back %d of %d bytes", step.Member.Name, step.Member.DBSize-step.Member.DBInUse, step.Member.DBSize)
+	step.Why = fmt.Sprintf("%s would free %d of %d bytes", step.Member.Name, step.Member.DBSize-step.Member.DBInUse, step.Member.DBSize)
 	if step.Member.IsLeader {
 		step.Successor = successor(voters)
 	}
@@ -95,8 +87,8 @@ func healthyVoters(view View, all []Health, besideLearner bool) (voters []Health
 		if at < 0 {
 			return nil, fmt.Sprintf("%s (%x) does not answer", m.Name, m.ID)
 		}
-		if ailment := all[at].Problem(); ailment != "" {
-			return nil, all[at].Name + " " + ailment
+		if problem := all[at].Problem(); problem != "" {
+			return nil, all[at].Name + " " + problem
 		}
 		if len(voters) > 0 && all[at].Leader != voters[0].Leader {
 			return nil, fmt.Sprintf("%s and %s do not agree on the leader", voters[0].Name, all[at].Name)
@@ -107,17 +99,6 @@ func healthyVoters(view View, all []Health, besideLearner bool) (voters []Health
 		return nil, "the leader is not among the listed voters"
 	}
 	return voters, ""
-}
-
-// successor returns the follower with the highest applied index, or 0 if there is none.
-func successor(voters []Health) uint64 {
-	var best Health
-	for _, h := range voters {
-		if !h.IsLeader && (best.ID == 0 || h.Applied > best.Applied) {
-			best = h
-		}
-	}
-	return best.ID
 }
 
 // Defragmented is the result of one defragmentation.
@@ -161,8 +142,8 @@ const slowest = 5 << 20
 func (c *Client) defragment(ctx context.Context, step Step) (Defragmented, error) {
 	done := Defragmented{Name: step.Member.Name, Before: step.Member.DBSize, After: step.Member.DBSize, Why: step.Why}
 	if step.Successor != 0 {
-		if err := c.handOver(ctx, step.Member, step.Successor); err != nil {
-			return done, fmt.Errorf("hand leadership over to %x: %w", step.Successor, err)
+		if err := c.transferLeadership(ctx, step.Member, step.Successor); err != nil {
+			return done, fmt.Errorf("transfer leadership to %x: %w", step.Successor, err)
 		}
 	}
 	limit := 30*time.Second + time.Duration(step.Member.DBSize/slowest)*time.Second
@@ -180,25 +161,6 @@ func (c *Client) defragment(ctx context.Context, step Step) (Defragmented, error
 	done.After = health.DBSize
 	c.logger.Info("defragmented", "member", done.Name, "before", done.Before, "after", done.After, "took", done.Took)
 	return done, nil
-}
-
-// handOver transfers leadership and waits until the old leader is a follower.
-func (c *Client) handOver(ctx context.Context, leader Health, to uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
-	defer cancel()
-	k := c.member(leader)
-	if _, err := k.maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to}); err != nil {
-		return rpctypes.Error(err)
-	}
-	for {
-		health, err := k.health(ctx)
-		if err == nil && health.Leader != 0 && !health.IsLeader {
-			return nil
-		}
-		if sleep.For(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("%s has not become a follower: %w", leader.Name, context.Cause(ctx))
-		}
-	}
 }
 
 // waitHealthy waits until a member serves and has caught up.

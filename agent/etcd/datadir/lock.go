@@ -1,0 +1,84 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// errBusy means that etcd is running on the data.
+var errBusy = errors.New("etcd is running on it")
+
+// busy reports whether a process has the data open for writing. It never blocks. It locks the database only briefly, which a starting
+// etcd tolerates. It only queries the WAL locks, because etcd fails immediately if one of them is held.
+func busy(data string) (bool, error) {
+	guard, err := lockShared(dbPath(data))
+	switch {
+	case errors.Is(err, errBusy):
+		return true, nil
+	case err == nil:
+		guard.Close()
+	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errIrregular) && !errors.Is(err, unix.ENOTDIR):
+		return false, err
+	}
+	names, err := filepath.Glob(filepath.Join(walDir(data), "*.wal"))
+	if err != nil {
+		return false, err
+	}
+	for _, name := range names {
+		if locked, err := locked(name); locked || err != nil {
+			return locked, err
+		}
+	}
+	return false, nil
+}
+
+// Running reports whether etcd is running on the data in a member's directory. It does not block.
+func Running(dir string) (bool, error) { return busy(Data(dir)) }
+
+// stopped returns an error if etcd is running on the data.
+func stopped(data string) error {
+	held, err := busy(data)
+	if err == nil && held {
+		err = fmt.Errorf("%w: stop it first", errBusy)
+	}
+	return err
+}
+
+// lockShared takes a shared lock on a database, which keeps etcd from starting on it until the file is closed.
+func lockShared(path string) (*os.File, error) {
+	file, err := openRegular(path)
+	if err != nil {
+		return nil, err
+	}
+	err = unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+	if err == nil {
+		return file, nil
+	}
+	file.Close()
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return nil, errBusy
+	}
+	return nil, fmt.Errorf("%s: lock: %w", path, err)
+}
+
+// locked reports whether a process holds the kind of lock that etcd takes on a WAL file.
+func locked(path string) (bool, error) {
+	file, err := openRegular(path)
+	if errors.Is(err, errIrregular) {
+		return false, nil
+	}
+	if err != nil {
+		return false, ignoreAbsent(err)
+	}
+	defer file.Close()
+	lock := unix.Flock_t{Type: unix.F_WRLCK}
+	if err := unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
+		return false, fmt.Errorf("%s: lock: %w", path, err)
+	}
+	return lock.Type != unix.F_UNLCK, nil
+}

@@ -1,0 +1,69 @@
+package datadir
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/version"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// newerVersionError is the error for data written by a newer etcd than this agent supports. Such data is neither sound nor torn.
+type newerVersionError string
+
+func (n newerVersionError) Error() string {
+	return fmt.Sprintf("%s, but this agent supports etcd up to %s: install a newer agent, or roll back to that etcd",
+		string(n), version.APIVersion)
+}
+
+// checkVersion rejects a version, such as "3.7.0", from a later minor release than the linked etcd library.
+func checkVersion(what, text string) error {
+	major, minor, err := parseVersion(text)
+	if err != nil {
+		return tornf("%s is %.40q: %v", what, text, err)
+	}
+	ourMajor, ourMinor, err := parseVersion(version.Version)
+	if err != nil {
+		return err
+	}
+	if major > ourMajor || major == ourMajor && minor > ourMinor {
+		return newerVersionError(fmt.Sprintf("%s is %s", what, text))
+	}
+	return nil
+}
+
+func parseVersion(text string) (major, minor int, err error) {
+	parts := strings.SplitN(text, ".", 3)
+	if len(parts) != 3 {
+		return 0, 0, fmt.Errorf("no version")
+	}
+	if major, err = strconv.Atoi(parts[0]); err == nil {
+		minor, err = strconv.Atoi(parts[1])
+	}
+	return major, minor, err
+}
+
+// checkEntryVersion rejects entries that this etcd cannot apply because a newer version wrote them. Their checksum is valid, so they
+// are not damaged.
+func checkEntryVersion(e raftpb.Entry) error {
+	if e.Type != raftpb.EntryNormal || len(e.Data) == 0 {
+		return nil
+	}
+	var request etcdserverpb.InternalRaftRequest
+	if err := request.Unmarshal(e.Data); err != nil {
+		var old etcdserverpb.Request // the format of the v2 API
+		if old.Unmarshal(e.Data) == nil {
+			return nil
+		}
+		return newerVersionError(fmt.Sprintf("entry %d of the log cannot be read", e.Index))
+	}
+	if len(request.XXX_unrecognized) > 0 {
+		return newerVersionError(fmt.Sprintf("entry %d of the log is of a newer kind", e.Index))
+	}
+	if set := request.ClusterVersionSet; set != nil {
+		return checkVersion("the cluster's version", set.Ver)
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"rekindle/agent/sleep"
+)
+
+// StepDown transfers leadership from the named member to the follower with the highest applied index, and waits for the transfer. It does
+// nothing if the member is not the leader. Without it, stopping the leader blocks writes for an election timeout.
+func (c *Client) StepDown(ctx context.Context, name string) error {
+	all := c.healths(ctx)
+	i := slices.IndexFunc(all, func(h Health) bool { return h.Name == name && h.IsLeader })
+	if i < 0 {
+		return nil
+	}
+	leader := all[i]
+	to := successor(slices.DeleteFunc(all, func(h Health) bool { return h.Learner || h.Problem() != "" }))
+	if to == 0 {
+		return errors.New("no other member can lead")
+	}
+	if err := c.transferLeadership(ctx, leader, to); err != nil {
+		return fmt.Errorf("transfer leadership to %x: %w", to, err)
+	}
+	return nil
+}
+
+// successor returns the follower with the highest applied index, or 0 if there is none.
+func successor(voters []Health) uint64 {
+	var best Health
+	for _, h := range voters {
+		if !h.IsLeader && (best.ID == 0 || h.Applied > best.Applied) {
+			best = h
+		}
+	}
+	return best.ID
+}
+
+// transferLeadership makes another member the leader, and waits until the old leader is a follower.
+func (c *Client) transferLeadership(ctx context.Context, leader Health, to uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
+	defer cancel()
+	conn := c.member(leader)
+	if _, err := conn.maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to}); err != nil {
+		return rpctypes.Error(err)
+	}
+	for {
+		health, err := conn.health(ctx)
+		if err == nil && health.Leader != 0 && !health.IsLeader {
+			return nil
+		}
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
+			return fmt.Errorf("%s has not become a follower: %w", leader.Name, context.Cause(ctx))
+		}
+	}
+}
