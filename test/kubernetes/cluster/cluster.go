@@ -64,7 +64,7 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Region: r, programs: filepath.Join(o.Module, "..", "out", "kubernetes", o.Versions.Kubernetes)}
+	c := &Cluster{Region: r, programs: filepath.Join(programsDir, o.Versions.Kubernetes)}
 	tag, err := os.ReadFile(o.agnhost())
 	c.agnhost = string(tag)
 	if err != nil {

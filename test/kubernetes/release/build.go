@@ -7,12 +7,17 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 )
 
-// compilerFlags shorten the first build. The programs are stripped, so debugging information is wasted. The end-to-end tests mostly wait, so
-// optimising them is too. The last pattern that matches a package applies.
-var compilerFlags = []string{"-trimpath", "-gcflags=all=-dwarf=false", "-gcflags=k8s.io/kubernetes/test/e2e/...=-dwarf=false -N -l"}
+// compilerFlags returns the flags that shorten a program's first build. The programs are stripped, so they need no debugging information.
+// The end-to-end tests and the add-ons mostly wait, so they need no inlining. The last pattern that matches a package applies.
+func compilerFlags(program string) []string {
+	switch program {
+	case "kubernetes", "agnhost", "ginkgo", "nnp", "e2e.test": // one module: they share compiled packages
+		return []string{"-trimpath", "-gcflags=all=-dwarf=false", "-gcflags=k8s.io/kubernetes/test/e2e/...=-dwarf=false -N -l"}
+	}
+	return []string{"-trimpath", "-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false"}
+}
 
 // compilerEnv lets the compiler and the linker use more memory to collect garbage less often.
 var compilerEnv = []string{"GOGC=400", "GOMEMLIMIT=4GiB"}
@@ -20,12 +25,13 @@ var compilerEnv = []string{"GOGC=400", "GOMEMLIMIT=4GiB"}
 // build runs a go command in a module's directory to build a program, unless the command and the sources are unchanged since the last
 // build. Go's own cache drops entries unused for five days, and even a hit takes seconds per program.
 func (p Programs) build(ctx context.Context, program, source, verb string, args ...string) error {
+	args = append(compilerFlags(program), args...)
 	key, err := fingerprint(source, append([]string{verb}, args...))
 	if err != nil {
 		return err
 	}
-	kept := p.Path("." + program + ".built")
-	if was, err := os.ReadFile(kept); err == nil && string(was) == key {
+	stamp := p.Path("." + program + ".built")
+	if was, err := os.ReadFile(stamp); err == nil && string(was) == key {
 		if _, err := os.Stat(p.Path(program)); err == nil {
 			return nil
 		}
@@ -33,10 +39,10 @@ func (p Programs) build(ctx context.Context, program, source, verb string, args 
 	if verb != "install" {
 		args = append([]string{"-o", p.Path(program)}, args...)
 	}
-	if err := command(ctx, source, append([]string{"GOBIN=" + p.Dir}, compilerEnv...), "go", slices.Concat([]string{verb}, compilerFlags, args)...); err != nil {
+	if err := command(ctx, source, append([]string{"GOBIN=" + p.Dir}, compilerEnv...), "go", append([]string{verb}, args...)...); err != nil {
 		return err
 	}
-	return os.WriteFile(kept, []byte(key), 0o644)
+	return os.WriteFile(stamp, []byte(key), 0o644)
 }
 
 // fingerprint hashes the command, the Go version, and the Go and module files in dir.
