@@ -2,9 +2,7 @@ package discovery
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
 	"time"
 )
 
@@ -58,7 +56,7 @@ const (
 // State is a peer's membership state, as this node sees it.
 type State string
 
-// The states. Peers that died or left are kept for a while, for display only.
+// The states. Peers that died or left stay listed for DeadPeerRetention.
 const (
 	Alive   State = "alive"
 	Suspect State = "suspect" // did not answer the last probes; still counts as live
@@ -80,36 +78,5 @@ type PeerStatus struct {
 // IsLive reports whether the peer is alive or suspect.
 func (s PeerStatus) IsLive() bool { return s.State == Alive || s.State == Suspect }
 
-// Names maps the cluster's names to addresses, for the hosts block, Route 53 and CoreDNS. Only live peers are included:
-//
-//   - api.internal.<cluster>: the masters whose API server is healthy; when none is, all that have one
-//   - etcd-<zone>.internal.<cluster>: the nodes of a zone whose etcd is healthy; when none is, all that have one
-//
-// Addresses are sorted, so the same peers always give the same result.
-func Names(cluster string, peers []PeerStatus) map[string][]netip.Addr {
-	names, healthy := map[string][]netip.Addr{}, map[string][]netip.Addr{}
-	add := func(name string, p PeerStatus, health Health) {
-		if health == "" || !p.IsLive() {
-			return
-		}
-		names[name] = append(names[name], p.Addresses[0])
-		if health == Healthy {
-			healthy[name] = append(healthy[name], p.Addresses[0])
-		}
-	}
-	for _, p := range peers {
-		add(APIName(cluster), p, p.API)
-		if p.Zone != "" {
-			add("etcd-"+p.Zone+".internal."+cluster, p, p.Etcd)
-		}
-	}
-	maps.Copy(names, healthy) // if any peer is healthy, omit the unhealthy ones
-	for name, addresses := range names {
-		slices.SortFunc(addresses, netip.Addr.Compare)
-		names[name] = slices.Compact(addresses)
-	}
-	return names
-}
-
-// APIName returns the DNS name that nodes use for the API servers.
-func APIName(cluster string) string { return "api.internal." + cluster }
+// IsLiveMaster reports whether the peer is live and has an API server.
+func (s PeerStatus) IsLiveMaster() bool { return s.API != "" && s.IsLive() }

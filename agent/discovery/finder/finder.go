@@ -271,7 +271,7 @@ func (f *finder) follow(ctx context.Context) {
 func (f *finder) apply(ctx context.Context, all []discovery.PeerStatus, mode string) {
 	f.Others.Set(all, nil)
 	cluster := f.n.Config.Cluster
-	usable := lastResort(all)
+	usable := discovery.LastResort(all)
 	names := discovery.Names(cluster, usable)
 	if lines := hostLines(names); len(lines) > 0 { // otherwise keep the last known names
 		if _, err := f.Host.Write(ctx, host.File{Path: HostsPath, Mode: 0o644, Content: lines}); err != nil && ctx.Err() == nil {

@@ -101,7 +101,7 @@ func TestLastResort(t *testing.T) {
 			Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}}
 	}
 	names := func(all []discovery.PeerStatus) (names []string) {
-		for _, b := range backends(lastResort(all)) {
+		for _, b := range backends(discovery.LastResort(all)) {
 			names = append(names, b.Instance)
 		}
 		return names

@@ -15,21 +15,6 @@ import (
 	"rekindle/agent/status"
 )
 
-// lastResort returns the peers to use for names and connections. If no master is alive, it marks dead masters as suspect so that they are
-// still used, because an isolated node sees every master as dead.
-func lastResort(all []discovery.PeerStatus) []discovery.PeerStatus {
-	if slices.ContainsFunc(all, serves) {
-		return all
-	}
-	all = slices.Clone(all)
-	for i := range all {
-		if all[i].API != "" && all[i].State == discovery.Dead {
-			all[i].State = discovery.Suspect
-		}
-	}
-	return all
-}
-
 // hostLines formats names as sorted hosts(5) lines.
 func hostLines(names map[string][]netip.Addr) []byte {
 	var lines bytes.Buffer
@@ -45,7 +30,7 @@ func hostLines(names map[string][]netip.Addr) []byte {
 func backends(all []discovery.PeerStatus) []apiproxy.Backend {
 	var list []apiproxy.Backend
 	for _, p := range all {
-		if p.API != "" && p.APIPort != 0 && p.IsLive() {
+		if p.IsLiveMaster() && p.APIPort != 0 {
 			list = append(list, apiproxy.Backend{Instance: p.Instance, Health: p.API,
 				Address: netip.AddrPortFrom(p.Addresses[0], uint16(p.APIPort))})
 		}

@@ -32,7 +32,7 @@ func (f *finder) knownPeers() (all []discovery.PeerStatus, mode string) {
 		mode = "gossip"
 		all = append(all, slices.DeleteFunc(g.Peers(), func(p discovery.PeerStatus) bool { return p.Instance == self.Instance })...)
 	}
-	if !slices.ContainsFunc(all, serves) {
+	if !slices.ContainsFunc(all, discovery.PeerStatus.IsLiveMaster) {
 		if len(seeds) > 0 {
 			mode = seeds[0].Mode
 		}
@@ -42,16 +42,13 @@ func (f *finder) knownPeers() (all []discovery.PeerStatus, mode string) {
 	return all, mode
 }
 
-// serves reports whether a node is live and has an API server.
-func serves(p discovery.PeerStatus) bool { return p.API != "" && p.IsLive() }
-
 // seek looks for masters in other ways while gossip knows of none.
 func (f *finder) seek(ctx context.Context) {
 	for next := 10 * time.Millisecond; sleep.For(ctx, next) == nil; next = seedNotice {
 		f.mu.Lock()
 		g := f.gossip
 		f.mu.Unlock()
-		if f.own.API != "" || g != nil && slices.ContainsFunc(g.Peers(), serves) {
+		if f.own.API != "" || g != nil && slices.ContainsFunc(g.Peers(), discovery.PeerStatus.IsLiveMaster) {
 			continue
 		}
 		found := f.seeds(ctx)

@@ -1,6 +1,6 @@
 // Package gossip provides decentralised cluster membership: within seconds, every node learns which nodes are alive and what they
-// advertise. It wraps hashicorp/memberlist and adds a transport that refuses and counts foreign traffic (guard.go), metadata (meta.go),
-// key rotation (keyring.go), partition healing (heal.go) and a peer list that survives restarts (known.go).
+// advertise. It wraps hashicorp/memberlist and adds a transport that refuses and counts foreign traffic (transport.go), metadata (meta.go),
+// key rotation (keyring.go), partition healing (heal.go) and a peer list that survives restarts (saved.go).
 //
 // To advertise another field, add a tag in meta.go and the field in discovery.Peer.
 package gossip
@@ -173,7 +173,7 @@ func (g *Gossip) Close() error {
 	return err
 }
 
-// Peers returns the live nodes, including this one, and those that died or left in the last 10 minutes, sorted by instance.
+// Peers returns the live nodes, including this one, and those that died or left within discovery.DeadPeerRetention, sorted by instance.
 func (g *Gossip) Peers() []discovery.PeerStatus { return g.members.snapshot() }
 
 // NumLive returns the number of live nodes, including this one.

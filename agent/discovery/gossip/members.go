@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,10 +14,13 @@ import (
 	"rekindle/agent/discovery"
 )
 
+// discovery.DeadPeerRetention sets how long a peer that died or left stays in Peers.
 const (
-	shownGone = 10 * time.Minute // how long a peer that died or left stays in Peers
-	keptGone  = 24 * time.Hour   // how long a missing peer is searched for, and an ended run stays refused
-	maxGone   = 512              // limit on such peers, so that years of node replacements do not leak memory
+	// reconnectTimeout is how long heal searches for a dead peer, and how long messages of an ended run are refused. A longer partition
+	// heals only through the seeds. A longer time costs a few failed connections per round to nodes that are gone for good.
+	reconnectTimeout = 24 * time.Hour
+	// maxGone limits the peers that are remembered after they died or left, so that years of node replacements do not leak memory.
+	maxGone = 512
 	// stragglerWindow is how long after a node left its peers may still report it alive because they have not heard yet.
 	stragglerWindow = time.Minute
 )
@@ -101,10 +105,7 @@ func (m *members) accept(is *member, news claim) {
 	delete(m.ended, run{news.peer.Instance, news.run})
 	is.claim, is.pending = news, nil
 	if !is.living() && is.peer.Instance != m.self {
-		is.through = m.through[is.at]
-		if is.through == "" {
-			is.through = m.first
-		}
+		is.through = cmp.Or(m.through[is.at], m.first)
 	}
 	m.setState(is, discovery.Alive)
 }
@@ -125,12 +126,12 @@ func (m *members) forget() {
 	}
 	newestFirst(gone)
 	for i, is := range gone {
-		if i >= maxGone || time.Since(is.since) > keptGone {
+		if i >= maxGone || time.Since(is.since) > reconnectTimeout {
 			delete(m.all, is.peer.Instance)
 		}
 	}
 	for r, end := range m.ended {
-		if time.Since(end.at) > keptGone || len(m.ended) > 8*maxGone {
+		if time.Since(end.at) > reconnectTimeout || len(m.ended) > 8*maxGone {
 			delete(m.ended, r)
 		}
 	}
@@ -140,13 +141,13 @@ func newestFirst(all []*member) {
 	slices.SortFunc(all, func(a, b *member) int { return b.since.Compare(a.since) })
 }
 
-// snapshot returns the live members and those gone for less than shownGone, sorted by instance.
+// snapshot returns the live members and those gone for less than discovery.DeadPeerRetention, sorted by instance.
 func (m *members) snapshot() []discovery.PeerStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := make([]discovery.PeerStatus, 0, len(m.all))
 	for _, is := range m.all {
-		if !is.living() && time.Since(is.since) > shownGone {
+		if !is.living() && time.Since(is.since) > discovery.DeadPeerRetention {
 			continue
 		}
 		peer := is.peer
@@ -175,17 +176,4 @@ func (m *members) answered(s Seed) {
 			is.through = through
 		}
 	}
-}
-
-// count returns the number of members in each state.
-func (m *members) count() map[discovery.State]int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	n := map[discovery.State]int{}
-	for _, is := range m.all {
-		if is.living() || time.Since(is.since) <= shownGone {
-			n[is.state]++
-		}
-	}
-	return n
 }

@@ -90,7 +90,10 @@ func (c *counts) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(d, kind, value, labels...)
 	}
 	g := c.gossip
-	states := g.members.count()
+	states := map[discovery.State]int{}
+	for _, p := range g.Peers() {
+		states[p.State]++
+	}
 	for _, state := range []discovery.State{discovery.Alive, discovery.Suspect, discovery.Dead, discovery.Left} {
 		send(membersMetric, prometheus.GaugeValue, float64(states[state]), string(state))
 	}
