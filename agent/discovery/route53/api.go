@@ -25,9 +25,6 @@ type Zone struct {
 	Private bool
 }
 
-// contains reports whether the zone can hold a record with this name.
-func (z Zone) contains(name string) bool { return below(name, z.Name) }
-
 // below reports whether name is parent or a subdomain of it.
 func below(name, parent string) bool { return name == parent || strings.HasSuffix(name, "."+parent) }
 

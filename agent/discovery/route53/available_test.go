@@ -119,28 +119,6 @@ func TestAbsentIsNoWarning(t *testing.T) {
 	}
 }
 
-// A successful read does not hide that writes are denied.
-func TestProbeDoesNotHideThatWritesAreDenied(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newMemory()
-		m.fault = func(action string) error {
-			if action == "ChangeResourceRecordSets" {
-				return apiError("AccessDenied")
-			}
-			return nil
-		}
-		k := run(t, m, nil)
-		if a, err := k.Probe(t.Context()); err != nil || a.State != Ready {
-			t.Errorf("%+v, %v", a, err)
-		}
-		update(t, k, view(apiName, "1"))
-		time.Sleep(10 * time.Second)
-		if a, err := k.Probe(t.Context()); err != nil || a.State != Denied || a.Error == "" {
-			t.Errorf("%+v, %v", a, err)
-		}
-	})
-}
-
 // The answer is lost, but the batch was applied.
 func TestLostAnswerIsUnderstood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -187,12 +165,17 @@ func TestForeignRecordShowsAndIsTakenUpOnceItGoes(t *testing.T) {
 func TestRequestsArePaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
-		k := run(t, m, nil)
+		k, err := New(Options{Cluster: cluster, ZoneID: "Z1", API: m})
+		if err != nil {
+			t.Fatal(err)
+		}
 		start := time.Now()
-		for n := range 30 {
-			if err := k.Sync(t.Context(), view(apiName, "1", string(rune('2'+n%2)))); err != nil {
-				t.Fatal(err)
-			}
+		for n := range 30 { // without Run's pauses, so only the rate limit separates the passes
+			update(t, k, view(apiName, "1", string(rune('2'+n%2))))
+			k.pass(t.Context())
+		}
+		if m.count("ListResourceRecordSets") != 30 || m.count("ChangeResourceRecordSets") == 0 {
+			t.Fatalf("%d reads and %d writes in 30 passes", m.count("ListResourceRecordSets"), m.count("ChangeResourceRecordSets"))
 		}
 		n, took := m.count(""), time.Since(start)
 		if most := paceBurst + int(took/paceEvery); n > most {

@@ -38,24 +38,23 @@ type Reconciler struct {
 	metrics *metrics
 	wake    chan struct{}
 
-	busy    chan struct{} // a semaphore that guards the fields below
+	// Only Run uses these.
 	zone    Zone
 	known   listing // as last read or written; nil: never
 	wrote   int     // version of the view that was last written; 0: none
 	refused map[netip.Addr]time.Time
 
-	mu          sync.Mutex // guards the fields below
-	view        View
-	version     int       // of the view; 0: there is none
-	changed     time.Time // when the view changed last
-	moving      time.Time // time of the first view change not yet applied; zero if there is none
-	wrong       time.Time // since when the records have differed from the view; zero: they do not
-	undone      int       // how often others reverted this view's writes
-	failures    int       // in a row
-	writeFailed bool      // the last failure was a write, so a successful read does not clear it
-	due         time.Time // the next pass
-	status      Status
-	absent      State // the state last logged while Route 53 is not in use
+	mu       sync.Mutex // guards the fields below
+	view     View
+	version  int       // of the view; 0: there is none
+	changed  time.Time // when the view changed last
+	moving   time.Time // time of the first view change not yet applied; zero if there is none
+	wrong    time.Time // since when the records have differed from the view; zero: they do not
+	undone   int       // how often others reverted this view's writes
+	failures int       // in a row
+	due      time.Time // the next pass
+	status   Status
+	absent   State // the state last logged while Route 53 is not in use
 }
 
 // New validates the options and returns a Reconciler. It sends no requests.
@@ -67,7 +66,7 @@ func New(o Options) (*Reconciler, error) {
 	_, domain, _ := strings.Cut(fqdn(discovery.APIName(o.Cluster)), ".")
 	return &Reconciler{
 		o: o, domain: domain, pace: rate.NewLimiter(rate.Every(paceEvery), paceBurst), metrics: newMetrics(),
-		wake: make(chan struct{}, 1), busy: make(chan struct{}, 1),
+		wake:    make(chan struct{}, 1),
 		refused: map[netip.Addr]time.Time{}, status: Status{Availability: Availability{State: Unknown}},
 	}, nil
 }
@@ -120,7 +119,7 @@ func (k *Reconciler) schedule(at time.Time) {
 	k.status.NextTry = k.due
 }
 
-// Run keeps the records in sync with the view until ctx ends, and then returns nil. Status reports failures.
+// Run keeps the records in sync with the view until ctx ends, and then returns nil. Status reports failures. Call it once.
 func (k *Reconciler) Run(ctx context.Context) error {
 	for {
 		k.mu.Lock()
@@ -136,48 +135,17 @@ func (k *Reconciler) Run(ctx context.Context) error {
 			continue
 		case <-time.After(wait):
 		}
-		if !known {
-			continue
-		}
-		if err := k.pass(ctx, false); err != nil && ctx.Err() == nil {
-			k.logFailure(err)
+		if known {
+			k.pass(ctx)
 		}
 	}
 }
 
-// Sync calls Update and runs one pass immediately, regardless of rank and settle time. The ownership and majority rules still apply.
-func (k *Reconciler) Sync(ctx context.Context, v View) error {
-	if err := k.Update(v); err != nil {
-		return err
-	}
-	return k.pass(ctx, true)
-}
-
-// Probe returns a nil error if the zone exists and is readable. It does not test write access, which only a real write reveals.
-func (k *Reconciler) Probe(ctx context.Context) (Availability, error) {
-	err := k.locked(ctx, func() error {
-		_, err := k.read(ctx)
-		if err == nil {
-			k.readSucceeded()
-		}
-		return k.failed(ctx, err)
-	})
-	return k.Status().Availability, err
-}
-
-// pass reads the records, and writes them if a write is due.
-func (k *Reconciler) pass(ctx context.Context, now bool) error {
-	return k.locked(ctx, func() error { return k.failed(ctx, k.reconcile(ctx, now)) })
-}
-
-// locked calls do while holding busy.
-func (k *Reconciler) locked(ctx context.Context, do func() error) error {
-	select {
-	case k.busy <- struct{}{}:
-		defer func() { <-k.busy }()
-		return do()
-	case <-ctx.Done():
-		return context.Cause(ctx)
+// pass reads the records, and writes them if a write is due. After a failure it schedules the retry.
+func (k *Reconciler) pass(ctx context.Context) {
+	if err := k.reconcile(ctx); err != nil && ctx.Err() == nil { // a cancelled ctx is not a Route 53 failure
+		k.failed(err)
+		k.logFailure(err)
 	}
 }
 

@@ -196,12 +196,11 @@ func TestPartition(t *testing.T) {
 		}
 		time.Sleep(2 * time.Minute)
 		wantAPI(t, m, "1", "2", "3", "4", "5")
+		synctest.Wait()
 		for n, k := range keepers {
-			k.busy <- struct{}{}
 			if len(k.refused) > 0 {
 				t.Errorf("keeper %d would not add %v again", n, k.refused)
 			}
-			<-k.busy
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package route53
 
 import (
-	"context"
 	"net/netip"
 	"time"
 
@@ -11,22 +10,22 @@ import (
 
 // Availability describes whether Route 53 is usable, and when it is queried next.
 type Availability struct {
-	State State `json:"state"`
+	State State
 	// Error is the last failure, and Hint what to do about it; empty while State is ready.
-	Error   string    `json:"error,omitempty"`
-	Hint    string    `json:"hint,omitempty"`
-	NextTry time.Time `json:"nextTry,omitzero"`
+	Error   string
+	Hint    string
+	NextTry time.Time
 }
 
 // Status is the Reconciler's state, for operators.
 type Status struct {
 	Availability
-	Zone      string       `json:"zone,omitempty"` // id
-	ZoneName  string       `json:"zoneName,omitempty"`
-	LastRead  time.Time    `json:"lastRead,omitzero"`
-	LastWrite time.Time    `json:"lastWrite,omitzero"`
-	Foreign   []string     `json:"foreign,omitempty"` // wanted names that this cluster does not own, and why
-	Held      []netip.Addr `json:"held,omitempty"`    // would be removed if this master saw a majority
+	Zone      string // id
+	ZoneName  string
+	LastRead  time.Time
+	LastWrite time.Time
+	Foreign   []string     // wanted names that this cluster does not own, and why
+	Held      []netip.Addr // would be removed if this master saw a majority
 }
 
 // Status returns the current state.
@@ -43,25 +42,12 @@ func (k *Reconciler) succeeded() {
 	if k.status.State != Ready {
 		k.o.Logger.Info("route53: available", "zone", k.status.Zone)
 	}
-	k.failures, k.writeFailed = 0, false
+	k.failures = 0
 	k.status.State, k.status.Error, k.status.Hint = Ready, "", ""
 }
 
-// readSucceeded is like succeeded, but does not clear a write failure.
-func (k *Reconciler) readSucceeded() {
-	k.mu.Lock()
-	refusal := k.writeFailed
-	k.mu.Unlock()
-	if !refusal {
-		k.succeeded()
-	}
-}
-
-// failed records an error and schedules the retry. A cancelled ctx does not count as a Route 53 failure.
-func (k *Reconciler) failed(ctx context.Context, err error) error {
-	if err == nil || ctx.Err() != nil {
-		return err
-	}
+// failed records an error and schedules the retry.
+func (k *Reconciler) failed(err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	first := firstBackoff
@@ -73,7 +59,6 @@ func (k *Reconciler) failed(ctx context.Context, err error) error {
 	k.failures++
 	k.status.State, k.status.Error, k.status.NextTry = stateOf(err), reasons.Message(err), k.due
 	_, k.status.Hint = reasons.Explain(err)
-	return err
 }
 
 // logFailure logs a warning, unless Route 53 is not in use: no zone is configured and none was ever found. That is normal in isolated

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// reconcile makes the records match the view. Unless now is set, it writes only when it is this master's turn.
-func (k *Reconciler) reconcile(ctx context.Context, now bool) error {
+// reconcile makes the records match the view. It writes only when it is this master's turn.
+func (k *Reconciler) reconcile(ctx context.Context) error {
 	found, err := k.read(ctx)
 	if err != nil {
 		return err
@@ -21,14 +21,11 @@ func (k *Reconciler) reconcile(ctx context.Context, now bool) error {
 	k.mu.Unlock()
 	others := k.learn(found)
 	d := k.decide(ctx, found, view)
-	if turn := k.recordDecision(d, version, others); len(d.changes) == 0 || !now && time.Now().Before(turn) {
+	if turn := k.recordDecision(d, version, others); len(d.changes) == 0 || time.Now().Before(turn) {
 		return nil
 	}
 	err = k.request(ctx, "ChangeResourceRecordSets", func(ctx context.Context) error { return k.o.API.Change(ctx, k.zone.ID, d.changes) })
 	if err != nil {
-		k.mu.Lock()
-		k.writeFailed = true
-		k.mu.Unlock()
 		return fmt.Errorf("zone %s: %w", k.zone.ID, err)
 	}
 	k.wrote, k.known = version, found.apply(k.o.Cluster, d.changes)
@@ -85,11 +82,7 @@ func (k *Reconciler) read(ctx context.Context) (listing, error) {
 // learn compares a listing with the previous one, and reports whether another writer changed the records.
 func (k *Reconciler) learn(found listing) (others bool) {
 	now := time.Now()
-	for a, since := range k.refused {
-		if now.Sub(since) > refusedFor {
-			delete(k.refused, a)
-		}
-	}
+	maps.DeleteFunc(k.refused, func(_ netip.Addr, since time.Time) bool { return now.Sub(since) > refusedFor })
 	if k.known != nil {
 		for _, a := range without(k.known.addresses(), found.addresses()) {
 			k.refused[a] = now

@@ -23,7 +23,7 @@ type View struct {
 func ViewOf(cluster, instance string, peers []discovery.PeerStatus) View {
 	v := View{Names: discovery.Names(cluster, peers)}
 	for _, p := range peers {
-		if p.State != discovery.Alive && p.State != discovery.Suspect || p.API == "" && p.Etcd == "" {
+		if !p.IsLive() || p.API == "" && p.Etcd == "" {
 			continue
 		}
 		v.Live = append(v.Live, p.Addresses...)

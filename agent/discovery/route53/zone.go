@@ -96,7 +96,7 @@ func publicOnly(z Zone) error {
 }
 
 func (k *Reconciler) fits(z Zone) error {
-	if z.contains(k.domain) {
+	if below(k.domain, z.Name) {
 		return nil
 	}
 	return unfit("name a private zone that contains the cluster's domain", "zone %s is called %s and cannot hold %s", z.ID, z.Name, k.domain)

@@ -46,7 +46,11 @@ func TestZone(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				got, err := k.Probe(t.Context())
+				update(t, k, View{})
+				if err = k.reconcile(t.Context()); err != nil {
+					k.failed(err)
+				}
+				got := k.Status()
 				if tt.want != "" {
 					if err != nil || k.Status().Zone != tt.want || got.State != Ready {
 						t.Errorf("zone %q, %+v, %v", k.Status().Zone, got, err)
