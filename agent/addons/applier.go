@@ -7,11 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/node"
-
-	manifests "rekindle/agent/addons/objects"
+	"rekindle/agent/addons/objects"
 	"rekindle/agent/assets"
 	"rekindle/agent/kube"
+	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
@@ -70,7 +69,7 @@ func (a *Applier) applyAddons(ctx context.Context, n *node.Node, client *kube.Cl
 		if ctx.Err() != nil {
 			return
 		}
-		again := make(<-chan time.Time)
+		var again <-chan time.Time
 		if a.recordRound(report, err) {
 			failures = 0
 		} else {
@@ -145,7 +144,7 @@ func readAddons(ctx context.Context, store *assets.Store) (want Wanted) {
 		want.Partial = errors.New("the store cannot be read: " + stale)
 	}
 	for _, object := range all {
-		if !manifests.IsManifest(object.Path) {
+		if !objects.IsManifest(object.Path) {
 			continue
 		}
 		text, err := store.Read(ctx, object.Path)

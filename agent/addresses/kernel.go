@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -28,11 +29,7 @@ func configureLink(mac string, address, router netip.Addr, index int) error {
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return fmt.Errorf("%s: addresses: %w", link.Attrs().Name, err)
 	}
-	has := false // from DHCP, for instance
-	for _, a := range all {
-		has = has || a.IP.Equal(single.IP)
-	}
-	if !has {
+	if !slices.ContainsFunc(all, func(a netlink.Addr) bool { return a.IP.Equal(single.IP) }) { // DHCP may have added it
 		if err := netlink.AddrReplace(link, &netlink.Addr{IPNet: single}); err != nil {
 			return fmt.Errorf("%s: address %s: %w", link.Attrs().Name, address, err)
 		}

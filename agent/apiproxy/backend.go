@@ -34,9 +34,7 @@ type backend struct {
 	Backend
 	gone    bool // no longer listed by discovery; kept until its last connection closes
 	state   State
-	since   time.Time // time of the last state change
-	why     error     // why it is not up
-	suspect bool      // a dial failed since the last check
+	suspect bool // a dial failed since the last check
 	relays  map[*relay]struct{}
 	dialing int
 	total   int // cumulative connection count
@@ -89,8 +87,7 @@ func (p *Proxy) SetBackends(all []Backend) {
 		listed[k] = true
 		b := p.backends[k]
 		if b == nil {
-			b = &backend{state: Unknown, since: time.Now(), relays: map[*relay]struct{}{}, checkNow: make(chan struct{}, 1)}
-			b.Backend = given
+			b = &backend{Backend: given, state: Unknown, relays: map[*relay]struct{}{}, checkNow: make(chan struct{}, 1)}
 			p.backends[k] = b
 			p.watch(b)
 		}
@@ -149,10 +146,10 @@ func (p *Proxy) watch(b *backend) {
 func (p *Proxy) checked(b *backend, state State, why error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b.suspect, b.why = false, why
+	b.suspect = false
 	if b.state != state {
 		p.log.Info("API server", "instance", b.Instance, "address", b.Address, "state", state, "was", b.state, "error", why)
-		b.state, b.since = state, time.Now()
+		b.state = state
 	}
 	p.failOver()
 }

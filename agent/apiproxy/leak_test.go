@@ -174,8 +174,7 @@ func TestNoDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &was) }()
-	to := r.Status().Listening[0]
-	if err := syscall.Connect(socket, sockaddr(t, to)); err != nil {
+	if err := syscall.Connect(socket, sockaddr(t, r.at)); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "accept fails", func() bool { return r.counter("failures_total", failAccept) >= 5 })

@@ -53,9 +53,9 @@ type Options struct {
 
 // Backend is an API server.
 type Backend struct {
-	Instance string           `json:"instance"`
-	Address  netip.AddrPort   `json:"address"`
-	Health   discovery.Health `json:"health,omitempty"` // as reported by the master itself
+	Instance string
+	Address  netip.AddrPort
+	Health   discovery.Health // as reported by the master itself
 }
 
 // Proxy forwards connections. It is safe for concurrent use.
@@ -103,13 +103,10 @@ func (p *Proxy) Run(ctx context.Context, listeners ...net.Listener) error {
 	for _, l := range listeners {
 		group.Go(func() error { return p.accept(ctx, l.(*net.TCPListener)) })
 	}
-	group.Go(func() error {
-		<-ctx.Done()
-		for _, l := range listeners {
-			_ = l.Close() // accept reports errors
-		}
-		return nil
-	})
+	<-ctx.Done()
+	for _, l := range listeners {
+		_ = l.Close() // accept reports errors
+	}
 	err := group.Wait()
 	p.end()
 	return err

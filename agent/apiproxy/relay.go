@@ -89,6 +89,9 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 
 // move waits for data and forwards it. It returns the number of bytes written, even on error, and whether the read side failed.
 // The error is io.EOF at the end of the stream.
+//
+// io.Copy does not fit here. Between TCP connections it splices, which holds a pipe per direction and reports no progress, and drains and
+// failover need to see progress. Through a counting wrapper it holds 64 KiB per connection, however idle.
 func move(to *net.TCPConn, from syscall.RawConn) (n int, lost bool, err error) {
 	var buffer *[bufferSize]byte
 	waited := from.Read(func(fd uintptr) bool {

@@ -2,7 +2,6 @@ package kube
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -12,9 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 )
-
-// ErrNoKind means that the API server does not serve a kind.
-var ErrNoKind = errors.New("no such kind")
 
 // The lease timings are client-go's defaults for control plane components (k8s.io/component-base/config). Shorter ones detect a dead
 // holder sooner, but cost the API server more writes.
@@ -114,9 +110,9 @@ func (l *lease) renew(ctx context.Context) (held bool, err error) {
 
 func (l *lease) take(record *coordinationv1.Lease, now metav1.MicroTime) {
 	record.Spec.HolderIdentity = &l.self
-	record.Spec.LeaseDurationSeconds = ptr.To(int32(leaseDuration / time.Second))
+	record.Spec.LeaseDurationSeconds = new(int32(leaseDuration / time.Second))
 	record.Spec.AcquireTime, record.Spec.RenewTime = &now, &now
-	record.Spec.LeaseTransitions = ptr.To(ptr.Deref(record.Spec.LeaseTransitions, 0) + 1)
+	record.Spec.LeaseTransitions = new(ptr.Deref(record.Spec.LeaseTransitions, 0) + 1)
 }
 
 // write succeeds only if nobody else wrote since the record was read.
@@ -140,6 +136,6 @@ func (l *lease) release(ctx context.Context) {
 	if err != nil || ptr.Deref(record.Spec.HolderIdentity, "") != l.self {
 		return
 	}
-	record.Spec.HolderIdentity = ptr.To("")
+	record.Spec.HolderIdentity = new("")
 	_, _ = l.write(ctx, record) // on failure, other nodes wait for the lease to expire
 }

@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -13,14 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/utils/ptr"
 )
 
 // in returns the client for a resource in a namespace. namespace is "" for cluster-scoped resources.
 func (c *Client) in(resource schema.GroupVersionResource, namespace string) dynamic.ResourceInterface {
-	if namespace == "" {
-		return c.Resource(resource)
-	}
 	return c.Resource(resource).Namespace(namespace)
 }
 
@@ -96,6 +93,9 @@ func (c *Client) Delete(ctx context.Context, resource schema.GroupVersionResourc
 	return c.in(resource, namespace).Delete(ctx, name, options)
 }
 
+// ErrNoKind means that the API server does not serve a kind.
+var ErrNoKind = errors.New("no such kind")
+
 // Find returns the resource for a kind, and whether it is namespaced. It queries the API server each time. The error wraps ErrNoKind if
 // the kind is not served, which may be temporary for a new CustomResourceDefinition. Any other error implies nothing about the kind.
 func (c *Client) Find(ctx context.Context, kind schema.GroupVersionKind) (resource schema.GroupVersionResource, namespaced bool, err error) {
@@ -136,7 +136,7 @@ func (c *Client) Apply(ctx context.Context, resource schema.GroupVersionResource
 // OnlyUID returns options that delete only the object with this UID, and leave its dependents to the garbage collector. If the object
 // was recreated, the error from Delete satisfies apierrors.IsConflict.
 func OnlyUID(uid types.UID) metav1.DeleteOptions {
-	return metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}, PropagationPolicy: ptr.To(metav1.DeletePropagationBackground)}
+	return metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}, PropagationPolicy: new(metav1.DeletePropagationBackground)}
 }
 
 // Write creates an object that has no resource version, and otherwise updates it. If the object has changed since that version, the error

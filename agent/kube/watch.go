@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
-	"k8s.io/utils/ptr"
+	"k8s.io/client-go/dynamic"
 
 	"rekindle/agent/sleep"
 )
@@ -31,88 +31,39 @@ const (
 //
 // Follow selects the object by name, which is all that a kubelet's certificate allows for its own Node.
 func Follow[T any](ctx context.Context, c *Client, resource schema.GroupVersionResource, namespace, name string, logger *slog.Logger, do func(*T, error)) {
-	f := follower{client: c, resource: resource, namespace: namespace}
-	f.selected.FieldSelector = fields.OneTermEqualSelector("metadata.name", name).String()
-	report := func(object *unstructured.Unstructured) error {
-		if object == nil {
-			do(nil, nil)
-			return nil
-		}
-		typed, err := Typed[T](object)
-		if err == nil {
-			do(typed, nil)
-		}
-		return err
-	}
-	f.listed = func(all []unstructured.Unstructured) error {
-		if len(all) == 0 {
-			return report(nil)
-		}
-		return report(&all[0])
-	}
-	f.changed = func(object *unstructured.Unstructured, there bool) error {
-		if !there {
-			object = nil
-		}
-		return report(object)
-	}
-	f.run(ctx, logger, func(err error) { do(nil, err) })
+	f := follower[T]{client: c.in(resource, namespace), logger: logger.With("resource", resource.Resource),
+		selector: fields.OneTermEqualSelector("metadata.name", name).String(),
+		report:   func(all map[string]*T, err error) { do(all[name], err) }}
+	f.run(ctx)
 }
 
 // FollowAll is like Follow for all objects of a cluster-scoped resource, keyed by name. do may keep the map but must not modify it.
 func FollowAll[T any](ctx context.Context, c *Client, resource schema.GroupVersionResource, logger *slog.Logger, do func(map[string]*T, error)) {
-	f := follower{client: c, resource: resource}
-	var now map[string]*T
-	f.listed = func(all []unstructured.Unstructured) error {
-		now = make(map[string]*T, len(all))
-		for i := range all {
-			typed, err := Typed[T](&all[i])
-			if err != nil {
-				return err
-			}
-			now[all[i].GetName()] = typed
-		}
-		do(now, nil)
-		return nil
-	}
-	f.changed = func(object *unstructured.Unstructured, there bool) error {
-		typed, err := Typed[T](object)
-		if err != nil {
-			return err
-		}
-		now = maps.Clone(now)
-		if delete(now, object.GetName()); there {
-			now[object.GetName()] = typed
-		}
-		do(now, nil)
-		return nil
-	}
-	f.run(ctx, logger, func(err error) { do(nil, err) })
+	f := follower[T]{client: c.in(resource, ""), logger: logger.With("resource", resource.Resource), report: do}
+	f.run(ctx)
 }
 
 // follower lists and watches the selected objects.
-type follower struct {
-	client    *Client
-	resource  schema.GroupVersionResource
-	namespace string
-	selected  metav1.ListOptions
-	listed    func([]unstructured.Unstructured) error              // called initially, and whenever events may have been missed
-	changed   func(o *unstructured.Unstructured, there bool) error // called for each later change
+type follower[T any] struct {
+	client   dynamic.ResourceInterface
+	logger   *slog.Logger
+	selector string                     // field selector; "" selects all objects
+	report   func(map[string]*T, error) // gets all selected objects after each change, or an error
 }
 
-// run lists and watches until ctx ends, and calls failed on each error.
-func (f *follower) run(ctx context.Context, logger *slog.Logger, failed func(error)) {
+// run lists and watches until ctx ends.
+func (f *follower[T]) run(ctx context.Context) {
 	failures := 0
 	for ctx.Err() == nil {
-		heard, err := f.follow(ctx)
-		if heard {
+		listed, err := f.listAndWatch(ctx)
+		if listed {
 			failures = 0
 		}
 		if err == nil || ctx.Err() != nil {
 			continue // the API server ends each watch after some minutes
 		}
-		logger.Debug("follow", "resource", f.resource.Resource, "selected", f.selected.FieldSelector, "error", err)
-		failed(err)
+		f.logger.Debug("follow", "selected", f.selector, "error", err)
+		f.report(nil, err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(sleep.Spread(sleep.Backoff(failures, firstFollowPause, lastFollowPause))):
@@ -121,22 +72,25 @@ func (f *follower) run(ctx context.Context, logger *slog.Logger, failed func(err
 	}
 }
 
-// follow lists and watches until the watch ends. heard reports whether the list succeeded.
-func (f *follower) follow(ctx context.Context) (heard bool, err error) {
-	in := f.client.in(f.resource, f.namespace)
-	asking, cancel := context.WithTimeout(ctx, requestTimeout)
-	list, err := in.List(asking, f.selected)
+// listAndWatch reports the objects and their changes until the watch ends. listed reports whether the list succeeded.
+func (f *follower[T]) listAndWatch(ctx context.Context) (listed bool, err error) {
+	options := metav1.ListOptions{FieldSelector: f.selector}
+	listCtx, cancel := context.WithTimeout(ctx, requestTimeout)
+	list, err := f.client.List(listCtx, options)
 	cancel()
 	if err != nil {
 		return false, err
 	}
-	if err := f.listed(list.Items); err != nil {
-		return true, err
+	all := make(map[string]*T, len(list.Items))
+	for _, object := range list.Items {
+		if all[object.GetName()], err = Typed[T](&object); err != nil {
+			return true, err
+		}
 	}
-	options := f.selected
+	f.report(all, nil)
 	options.ResourceVersion = list.GetResourceVersion()
-	options.TimeoutSeconds = ptr.To(int64(300 + rand.IntN(300))) // like client-go's reflectors, to spread load over the API servers
-	events, err := in.Watch(ctx, options)
+	options.TimeoutSeconds = new(300 + rand.Int64N(300)) // like client-go's reflectors, to spread load over the API servers
+	events, err := f.client.Watch(ctx, options)
 	if err != nil {
 		return true, err
 	}
@@ -153,11 +107,15 @@ func (f *follower) follow(ctx context.Context) (heard bool, err error) {
 		case !ok:
 			return true, fmt.Errorf("watch: %T", event.Object)
 		case event.Type == watch.Bookmark:
-		default:
-			if err := f.changed(object, event.Type != watch.Deleted); err != nil {
-				return true, err
-			}
+			continue
 		}
+		all = maps.Clone(all) // the receiver may have kept the last map
+		if event.Type == watch.Deleted {
+			delete(all, object.GetName())
+		} else if all[object.GetName()], err = Typed[T](object); err != nil {
+			return true, err
+		}
+		f.report(all, nil)
 	}
 	return true, nil
 }

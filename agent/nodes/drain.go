@@ -2,13 +2,10 @@ package nodes
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,70 +13,6 @@ import (
 
 	"rekindle/agent/kube"
 )
-
-// drainEvery is how often a draining Node's pods are checked. kubectl also retries evictions every five seconds.
-const drainEvery = 5 * time.Second
-
-// syncRestarts answers the Nodes' restart requests, and drains those that need it.
-func (c *Controller) syncRestarts(ctx context.Context, nodes map[string]*corev1.Node) {
-	now := time.Now()
-	if refused := refusals(nodes); len(refused) == 0 {
-		c.refused = nil // the same edition may be published, and refused, again
-	} else if !maps.Equal(refused, c.refused) {
-		if err := c.Refused(ctx, refused); err == nil {
-			c.refused = refused
-		} else if ctx.Err() == nil {
-			c.Logger.Warn("cannot record rolled-back editions in the store yet", "error", err)
-		}
-	}
-	for name, answer := range ScheduleRestarts(nodes, c.Waves(now), now) {
-		c.writeAnswer(ctx, nodes[name], answer)
-	}
-	if now.Before(c.drained) {
-		return
-	}
-	c.drained = now.Add(drainEvery)
-	for _, node := range nodes {
-		ask, turn := RestartRequestOf(node), TurnOf(node)
-		if ask == nil || turn == nil || turn.Since.IsZero() || !turn.Granted.IsZero() {
-			continue
-		}
-		next := *turn
-		if next.Waits = ""; ask.Drain && node.Spec.Unschedulable {
-			next.Waits = Drain(ctx, c.Client, node.Name)
-		}
-		if next.Waits == "" {
-			next.Granted = now.UTC().Truncate(time.Second)
-		}
-		if next != *turn {
-			c.writeAnswer(ctx, node, Answer{Turn: &next})
-		}
-	}
-}
-
-// writeAnswer patches the Node, unless it has changed since the answer was decided.
-func (c *Controller) writeAnswer(ctx context.Context, node *corev1.Node, answer Answer) {
-	type object = map[string]any
-	var text any // null removes the annotation
-	why := "its restart is over"
-	if answer.Turn != nil {
-		data, err := json.Marshal(answer.Turn)
-		if err != nil {
-			return // unreachable: a Turn always marshals
-		}
-		text, why = string(data), "waits for its turn to restart: "+answer.Turn.Waits
-		if !answer.Turn.Granted.IsZero() {
-			why = "may restart " + RestartRequestOf(node).What
-		} else if answer.Turn.Waits == "" {
-			why = "has its turn to restart " + RestartRequestOf(node).What
-		}
-	}
-	patch := object{"metadata": object{"resourceVersion": node.ResourceVersion, "annotations": object{AnnotationTurn: text}}}
-	if answer.Unschedulable != nil {
-		patch["spec"] = object{"unschedulable": *answer.Unschedulable}
-	}
-	c.logChange(ctx, node.Name, why, c.Client.Patch(ctx, kube.Nodes, "", node.Name, patch, ""))
-}
 
 // named is the maximum number of remaining pods that a message lists.
 const named = 5

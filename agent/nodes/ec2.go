@@ -1,9 +1,12 @@
 package nodes
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
@@ -44,7 +47,7 @@ var providerID = regexp.MustCompile(`^aws:///([a-z0-9-]+)/(i-[0-9a-f]+)$`)
 // instance returns a Node's instance ID, or "" if it has none in this region.
 func (e *EC2) instance(node *corev1.Node) string {
 	found := providerID.FindStringSubmatch(node.Spec.ProviderID)
-	if found == nil || len(found[1]) <= len(e.Region) || found[1][:len(e.Region)] != e.Region {
+	if found == nil || len(found[1]) <= len(e.Region) || !strings.HasPrefix(found[1], e.Region) {
 		return ""
 	}
 	return found[2]
@@ -53,12 +56,8 @@ func (e *EC2) instance(node *corev1.Node) string {
 // query describes instances. Those that EC2 does not find are omitted until etcd.InstanceStates considers them gone, and are then
 // returned as terminated.
 func (e *EC2) query(ctx context.Context, ids []string) (map[string]Instance, error) {
-	memory := e.Memory
-	if memory == nil {
-		memory = &e.own
-	}
 	found := map[string]Instance{}
-	word := etcd.InstanceStates{Self: e.Self, Memory: memory,
+	word := etcd.InstanceStates{Self: e.Self, Memory: cmp.Or(e.Memory, &e.own),
 		Describe: func(ctx context.Context, in *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 			out, err := e.Describe(ctx, in, options...)
 			if err != nil {
@@ -92,18 +91,12 @@ func (e *EC2) query(ctx context.Context, ids []string) (map[string]Instance, err
 
 // labels returns the labels that a cloud controller would set on the instance's Node.
 func (i Instance) labels() map[string]string {
-	all := map[string]string{}
-	for value, keys := range map[string][]string{
-		i.Type:   {corev1.LabelInstanceTypeStable, corev1.LabelInstanceType},
-		i.Zone:   {corev1.LabelTopologyZone, corev1.LabelFailureDomainBetaZone},
-		i.Region: {corev1.LabelTopologyRegion, corev1.LabelFailureDomainBetaRegion},
-	} {
-		for _, key := range keys {
-			if value != "" {
-				all[key] = value
-			}
-		}
+	all := map[string]string{
+		corev1.LabelInstanceTypeStable: i.Type, corev1.LabelInstanceType: i.Type,
+		corev1.LabelTopologyZone: i.Zone, corev1.LabelFailureDomainBetaZone: i.Zone,
+		corev1.LabelTopologyRegion: i.Region, corev1.LabelFailureDomainBetaRegion: i.Region,
 	}
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
 	return all
 }
 

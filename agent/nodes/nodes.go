@@ -17,6 +17,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"rekindle/agent/kube"
+	"rekindle/agent/latest"
 	"rekindle/agent/sleep"
 )
 
@@ -65,31 +66,22 @@ type instanceQuery struct {
 func (c *Controller) Run(ctx context.Context) {
 	c.asked, c.logged = map[string]*instanceQuery{}, map[string]string{}
 	c.failed, c.next = 0, time.Time{}
-	var mu sync.Mutex
-	var nodes, proven map[string]*corev1.Node
-	changed := make(chan struct{}, 1)
-	var following sync.WaitGroup
-	defer following.Wait()
-	following.Go(func() {
-		kube.FollowAll(ctx, c.Client, kube.Nodes, c.Logger, func(now map[string]*corev1.Node, err error) {
-			if err != nil {
-				return // stale Nodes are safe: a change applies only to the version that it was decided for
-			}
-			mu.Lock()
-			nodes = now
-			mu.Unlock()
-			select {
-			case changed <- struct{}{}:
-			default:
+	nodes, verified := latest.New[map[string]*corev1.Node](), latest.New[map[string]*corev1.Node]()
+	_, changed, _ := nodes.Get()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() {
+		kube.FollowAll(ctx, c.Client, kube.Nodes, c.Logger, func(all map[string]*corev1.Node, err error) {
+			if err == nil { // stale Nodes are safe: a change applies only to the version that it was decided for
+				nodes.Set(all, nil)
 			}
 		})
 	})
 	if c.Replace != nil {
-		following.Go(func() {
+		wg.Go(func() {
 			c.Replace(ctx, c.Client, func() map[string]*corev1.Node {
-				mu.Lock()
-				defer mu.Unlock()
-				return proven
+				all, _, _ := verified.Get()
+				return all
 			})
 		})
 	}
@@ -103,14 +95,10 @@ func (c *Controller) Run(ctx context.Context) {
 			}
 		case <-time.After(lookEvery):
 		}
-		mu.Lock()
-		now := nodes
-		mu.Unlock()
-		c.reconcile(ctx, now)
-		ask := c.proven(now)
-		mu.Lock()
-		proven = ask
-		mu.Unlock()
+		var all map[string]*corev1.Node
+		all, changed, _ = nodes.Get()
+		c.reconcile(ctx, all)
+		verified.Set(c.proven(all), nil)
 	}
 }
 
@@ -184,7 +172,7 @@ func (c *Controller) refreshInstances(ctx context.Context, nodes map[string]*cor
 	words, err := c.EC2.query(ctx, ids)
 	if err != nil {
 		c.failed++
-		c.next = now.Add(min(time.Second<<min(c.failed-1, 6), lastAsk)) // the whole account shares the rate limit
+		c.next = now.Add(sleep.Backoff(c.failed-1, time.Second, lastAsk)) // the whole account shares the rate limit
 		c.Logger.Log(ctx, map[bool]slog.Level{true: slog.LevelWarn, false: slog.LevelDebug}[c.failed == 3], "nodes: EC2", "error", err)
 		return
 	}

@@ -215,53 +215,66 @@ func release(turn *Turn) Answer {
 	return Answer{Unschedulable: new(bool)}
 }
 
-// The annotations for a node's replacement request and the masters' answer. A kubelet's certificate can write the request only to its
-// own Node.
-const (
-	AnnotationReplace     = "rekindle/replace" // ReplaceRequest
-	AnnotationReplacement = "rekindle/replacement"
-)
+// drainEvery is how often a draining Node's pods are checked. kubectl also retries evictions every five seconds.
+const drainEvery = 5 * time.Second
 
-// ReplaceRequest is why a node wants to be replaced.
-type ReplaceRequest struct {
-	Check string    `json:"check"`
-	Since time.Time `json:"since"` // when it began to fail
-}
-
-// ReplaceRequestOf returns a Node's replacement request, or nil.
-func ReplaceRequestOf(node *corev1.Node) *ReplaceRequest {
-	return annotated[ReplaceRequest](node, AnnotationReplace)
-}
-
-// proven returns the Nodes whose names EC2 has confirmed, by instance ID, or nil if none requests replacement. The check is needed
-// because a kubelet can claim any instance's provider ID.
-func (c *Controller) proven(all map[string]*corev1.Node) map[string]*corev1.Node {
-	asks := false
-	for _, n := range all {
-		asks = asks || n.Annotations[AnnotationReplace] != ""
-	}
-	if !asks {
-		return nil
-	}
-	found := map[string]*corev1.Node{}
-	for name, n := range all {
-		id := c.EC2.instance(n)
-		if q := c.asked[id]; q != nil && q.instance.State == running && slices.Contains(q.instance.Names, name) {
-			found[id] = n
+// syncRestarts answers the Nodes' restart requests, and drains those that need it.
+func (c *Controller) syncRestarts(ctx context.Context, nodes map[string]*corev1.Node) {
+	now := time.Now()
+	if refused := refusals(nodes); len(refused) == 0 {
+		c.refused = nil // the same edition may be published, and refused, again
+	} else if !maps.Equal(refused, c.refused) {
+		if err := c.Refused(ctx, refused); err == nil {
+			c.refused = refused
+		} else if ctx.Err() == nil {
+			c.Logger.Warn("cannot record rolled-back editions in the store yet", "error", err)
 		}
 	}
-	return found
+	for name, answer := range ScheduleRestarts(nodes, c.Waves(now), now) {
+		c.writeAnswer(ctx, nodes[name], answer)
+	}
+	if now.Before(c.drained) {
+		return
+	}
+	c.drained = now.Add(drainEvery)
+	for _, node := range nodes {
+		ask, turn := RestartRequestOf(node), TurnOf(node)
+		if ask == nil || turn == nil || turn.Since.IsZero() || !turn.Granted.IsZero() {
+			continue
+		}
+		next := *turn
+		if next.Waits = ""; ask.Drain && node.Spec.Unschedulable {
+			next.Waits = Drain(ctx, c.Client, node.Name)
+		}
+		if next.Waits == "" {
+			next.Granted = now.UTC().Truncate(time.Second)
+		}
+		if next != *turn {
+			c.writeAnswer(ctx, node, Answer{Turn: &next})
+		}
+	}
 }
 
-// RequestReplacement writes a node's request, or removes it if nil. It also clears the answer to the previous request.
-func RequestReplacement(ctx context.Context, client *kube.Client, node string, wish *ReplaceRequest) error {
-	change := map[string]any{AnnotationReplace: nil, AnnotationReplacement: nil}
-	if wish != nil {
-		data, err := json.Marshal(wish)
+// writeAnswer patches the Node, unless it has changed since the answer was decided.
+func (c *Controller) writeAnswer(ctx context.Context, node *corev1.Node, answer Answer) {
+	type object = map[string]any
+	var text any // null removes the annotation
+	why := "its restart is over"
+	if answer.Turn != nil {
+		data, err := json.Marshal(answer.Turn)
 		if err != nil {
-			return err
+			return // unreachable: a Turn always marshals
 		}
-		change[AnnotationReplace] = string(data)
+		text, why = string(data), "waits for its turn to restart: "+answer.Turn.Waits
+		if !answer.Turn.Granted.IsZero() {
+			why = "may restart " + RestartRequestOf(node).What
+		} else if answer.Turn.Waits == "" {
+			why = "has its turn to restart " + RestartRequestOf(node).What
+		}
 	}
-	return client.Patch(ctx, kube.Nodes, "", node, map[string]any{"metadata": map[string]any{"annotations": change}}, "")
+	patch := object{"metadata": object{"resourceVersion": node.ResourceVersion, "annotations": object{AnnotationTurn: text}}}
+	if answer.Unschedulable != nil {
+		patch["spec"] = object{"unschedulable": *answer.Unschedulable}
+	}
+	c.logChange(ctx, node.Name, why, c.Client.Patch(ctx, kube.Nodes, "", node.Name, patch, ""))
 }

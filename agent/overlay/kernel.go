@@ -44,18 +44,18 @@ func (k *Kernel) Keep(want State, adopt bool) (changed int, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("overlay: %w", err)
 	}
+	t := &tables{handle: k.handle, device: device}
 	if made {
-		changed++
+		t.changed++
 	}
-	t := &tables{handle: k.handle, device: device, changed: &changed}
 	if err := t.read(); err != nil {
-		return changed, fmt.Errorf("overlay: %w", err)
+		return t.changed, fmt.Errorf("overlay: %w", err)
 	}
 	t.add(want) // in dependency order
 	if !adopt {
 		t.remove(want)
 	}
-	return changed, t.err()
+	return t.changed, t.err()
 }
 
 // Remove deletes the overlay, for a node whose pods use another network.
@@ -125,10 +125,7 @@ func (k *Kernel) device(local netip.Addr) (index int, changed bool, err error) {
 // compatible reports whether a device matches the overlay in the settings that cannot be changed while it is in use.
 func compatible(link netlink.Link, local netip.Addr) bool {
 	v, ok := link.(*netlink.Vxlan)
-	if !ok {
-		return false
-	}
-	return v.VxlanId == vni && v.Port == Port && !v.Learning && address(v.SrcAddr) == local
+	return ok && v.VxlanId == vni && v.Port == Port && !v.Learning && address(v.SrcAddr) == local
 }
 
 // make creates the device.
@@ -160,7 +157,7 @@ func (k *Kernel) mtu(local netip.Addr) (int, error) {
 		family = unix.AF_INET
 	}
 	addresses, err := k.handle.AddrList(nil, family)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
+	if dumpFailed(err) {
 		return 0, fmt.Errorf("addresses: %w", err)
 	}
 	for _, a := range addresses {

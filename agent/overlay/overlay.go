@@ -91,7 +91,7 @@ func Want(self Node, others []Node) State {
 	s.Local = self.Addresses[0]
 	given := prefixOwners{owner: map[netip.Prefix]string{}, within: map[netip.Prefix]string{}}
 	for _, a := range self.Addresses {
-		given.add(netip.PrefixFrom(a, a.BitLen()), "this node's address "+a.String())
+		given.add(single(a), "this node's address "+a.String())
 	}
 	for _, p := range self.Pods {
 		given.add(p, "this node")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -14,7 +15,7 @@ import (
 type tables struct {
 	handle  *netlink.Handle
 	device  int
-	changed *int
+	changed int
 	errs    []error
 
 	addresses  map[netip.Addr]bool
@@ -34,14 +35,8 @@ type forward struct {
 func (t *tables) read() error {
 	t.addresses, t.forwards = map[netip.Addr]bool{}, map[forward]bool{}
 	t.neighbours, t.routes = map[netip.Addr]MAC{}, map[netip.Prefix]Route{}
-	whole := func(err error) error {
-		if errors.Is(err, netlink.ErrDumpInterrupted) {
-			return nil
-		}
-		return err
-	}
 	addresses, err := t.handle.AddrList(t.link(), netlink.FAMILY_ALL)
-	if whole(err) != nil {
+	if dumpFailed(err) {
 		return fmt.Errorf("addresses: %w", err)
 	}
 	for _, a := range addresses {
@@ -51,7 +46,7 @@ func (t *tables) read() error {
 	}
 	for _, family := range []int{unix.AF_BRIDGE, unix.AF_INET, unix.AF_INET6} {
 		all, err := t.handle.NeighList(t.device, family)
-		if whole(err) != nil {
+		if dumpFailed(err) {
 			return fmt.Errorf("neighbours: %w", err)
 		}
 		for _, n := range all {
@@ -68,7 +63,7 @@ func (t *tables) read() error {
 	routes, err := t.handle.RouteListFiltered(netlink.FAMILY_ALL,
 		&netlink.Route{LinkIndex: t.device, Protocol: protocol, Table: unix.RT_TABLE_MAIN},
 		netlink.RT_FILTER_OIF|netlink.RT_FILTER_PROTOCOL|netlink.RT_FILTER_TABLE)
-	if whole(err) != nil {
+	if dumpFailed(err) {
 		return fmt.Errorf("routes: %w", err)
 	}
 	for _, r := range routes {
@@ -123,12 +118,8 @@ func (t *tables) remove(want State) {
 			t.done("delete forward "+f.mac.String(), t.handle.NeighDel(t.forward(f)))
 		}
 	}
-	wanted := map[netip.Addr]bool{}
-	for _, a := range want.Addresses {
-		wanted[a] = true
-	}
 	for a := range t.addresses {
-		if !wanted[a] { // after the routes: the kernel drops those that have it as their source
+		if !slices.Contains(want.Addresses, a) { // after the routes: the kernel drops those that have it as their source
 			t.done("delete address "+a.String(), t.handle.AddrDel(t.link(), &netlink.Addr{IPNet: ipNet(single(a))}))
 		}
 	}
@@ -138,7 +129,7 @@ func (t *tables) remove(want State) {
 func (t *tables) done(what string, err error) {
 	switch {
 	case err == nil:
-		*t.changed++
+		t.changed++
 	case errors.Is(err, unix.ESRCH), errors.Is(err, unix.ENOENT): // it is gone already
 	default:
 		t.errs = append(t.errs, fmt.Errorf("%s: %w", what, err))
@@ -178,6 +169,9 @@ func (t *tables) route(to netip.Prefix, r Route) *netlink.Route {
 	}
 	return route
 }
+
+// dumpFailed reports whether a netlink dump failed. An interrupted dump is usable, but may be incomplete.
+func dumpFailed(err error) bool { return err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) }
 
 func address(ip net.IP) netip.Addr {
 	a, _ := netip.AddrFromSlice(ip)

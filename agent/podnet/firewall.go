@@ -3,6 +3,7 @@ package podnet
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -174,10 +175,7 @@ func address(p netip.Prefix, of side) []expr.Any {
 	if p.Addr().Is6() {
 		protocol, offset, size = unix.NFPROTO_IPV6, 8, 16 // RFC 8200
 	}
-	mask := make([]byte, size)
-	for bit := range p.Bits() {
-		mask[bit/8] |= 0x80 >> (bit % 8)
-	}
+	mask := net.CIDRMask(p.Bits(), p.Addr().BitLen())
 	return []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{protocol}},

@@ -3,13 +3,8 @@
 package finder
 
 import (
-	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,12 +12,8 @@ import (
 	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/route53"
-	"rekindle/agent/etcd"
-	"rekindle/agent/host"
-	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/sleep"
 )
 
 // The files in which a node records its peers.
@@ -31,15 +22,6 @@ const (
 	HostsPath   = "/run/rekindle/hosts"                   // the cluster's names as hosts(5), for CoreDNS' hosts plugin
 	gossipState = "/var/lib/rekindle/gossip/peers.json"   // the last peers, for the next start
 	keysState   = "/var/lib/rekindle/gossip/keyring.json" // the last keys, for the next start
-)
-
-// How often membership is reapplied when nothing changes, and how often a node checks its own components. Other nodes rely on the health
-// that a master reports.
-const (
-	followEvery = 10 * time.Second
-	followPause = 200 * time.Millisecond
-	healthEvery = 2 * time.Second
-	healthSoon  = 500 * time.Millisecond // while a component is still starting
 )
 
 // finder finds the other nodes, and updates what depends on them.
@@ -114,44 +96,6 @@ func (f *finder) gossips() bool {
 	return f.n.Gossips() || f.n.Config.Discovery.Mode != "route53" && (f.own.API != "" || f.own.Etcd != "")
 }
 
-// serveProxy runs the API proxy until ctx ends. It retries if the port is in use.
-func (f *finder) serveProxy(ctx context.Context) {
-	for {
-		listeners, err := apiproxy.Listeners(ctx, "api", f.listen)
-		if err == nil {
-			f.Recorder.APIProxyOff(nil)
-			err = f.proxy.Run(ctx, listeners...)
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		f.Recorder.APIProxyOff(err)
-		f.Logger.Error("the API servers cannot be reached through this node's proxy", "listen", f.listen, "error", err)
-		if sleep.For(ctx, node.RetryPause) != nil {
-			return
-		}
-	}
-}
-
-// apiRoots returns the CAs of the API servers, or nil if they are not available yet.
-func (f *finder) apiRoots() *x509.CertPool {
-	trusted, err := f.Host.Read(node.AuthorityFiles["kubernetes"])
-	roots := x509.NewCertPool()
-	if err != nil || !roots.AppendCertsFromPEM(trusted) {
-		return nil
-	}
-	return roots
-}
-
-// apiIdentity returns this node's client certificate for the API servers, or nil if it has none yet.
-func (f *finder) apiIdentity() *tls.Certificate {
-	identity, err := kube.Identity(kube.Options{Root: f.Host.Root(), Kubeconfig: kube.NodeConfig})
-	if err != nil {
-		return nil
-	}
-	return identity
-}
-
 // changed wakes up follow.
 func (f *finder) changed() {
 	select {
@@ -160,151 +104,15 @@ func (f *finder) changed() {
 	}
 }
 
-// watchSelf checks the health of this node's components and advertises changes.
-func (f *finder) watchSelf(ctx context.Context) {
-	now := f.checkSelf(ctx)
-	close(f.selfChecked)
-	for {
-		wait := healthEvery
-		if now.API == discovery.Starting || now.Etcd == discovery.Starting {
-			wait = healthSoon
-		}
-		if sleep.For(ctx, wait) != nil {
-			return
-		}
-		now = f.checkSelf(ctx)
-	}
-}
-
-// checkSelf checks the components once and returns the Peer that this node now advertises.
-func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
+// currentGossip returns the running gossip, or nil.
+func (f *finder) currentGossip() *gossip.Gossip {
 	f.mu.Lock()
-	was := f.self
-	f.mu.Unlock()
-	now := was
-	if was.API != "" {
-		now.API = f.misses.next("api", was.API, f.APIHealthy(ctx, f.want))
-		if now.API == discovery.Healthy && f.Ending.Load() {
-			now.API = discovery.Leaving
-		}
-	}
-	if len(f.want.Etcd) > 0 {
-		var err error
-		for _, member := range f.want.Etcd {
-			if err = etcd.Healthy(ctx, member); err != nil {
-				break
-			}
-		}
-		now.Etcd = f.misses.next("etcd", was.Etcd, err)
-	}
-	if now.API == was.API && now.Etcd == was.Etcd || ctx.Err() != nil {
-		return was
-	}
-	f.Logger.Info("own health", "api", now.API, "etcd", now.Etcd)
-	f.advertise(func(p *discovery.Peer) { p.API, p.Etcd = now.API, now.Etcd })
-	return now
-}
-
-// advertise updates the Peer that this node advertises.
-func (f *finder) advertise(change func(*discovery.Peer)) {
-	f.mu.Lock()
-	change(&f.self)
-	var err error
-	if f.gossip != nil {
-		err = f.gossip.Update(f.self)
-	}
-	f.mu.Unlock()
-	if err != nil {
-		f.Logger.Warn("cannot advertise this node's new state to its peers", "error", err)
-	}
-	f.changed()
-}
-
-// advertisePods advertises this node's pod networks until ctx ends.
-func (f *finder) advertisePods(ctx context.Context) {
-	for {
-		own, changed, _ := f.Claim.Get()
-		f.advertise(func(p *discovery.Peer) { p.Pods, p.PodsSince, p.Routed = own.Pods, own.Since, own.Routed })
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		}
-	}
-}
-
-// misses counts consecutive failed health checks by component.
-type misses map[string]int
-
-// next returns a component's health after a check. A component stays Starting until it is first healthy. A single failure is tolerated,
-// because peers remove an unhealthy master from the cluster's names.
-func (m misses) next(component string, was discovery.Health, err error) discovery.Health {
-	if err == nil {
-		m[component] = 0
-		return discovery.Healthy
-	}
-	m[component]++
-	if was == discovery.Starting || m[component] < 2 {
-		return was
-	}
-	return discovery.Unhealthy
-}
-
-// follow keeps the names, the proxy's backends, the zone and the status in sync with membership.
-func (f *finder) follow(ctx context.Context) {
-	for {
-		all, mode := f.knownPeers()
-		f.apply(ctx, all, mode)
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.moved:
-			if sleep.For(ctx, followPause) != nil { // coalesce bursts of changes
-				return
-			}
-		case <-time.After(followEvery):
-		}
-	}
-}
-
-// apply updates everything that depends on membership.
-func (f *finder) apply(ctx context.Context, all []discovery.PeerStatus, mode string) {
-	f.Others.Set(all, nil)
-	cluster := f.n.Config.Cluster
-	usable := discovery.LastResort(all)
-	names := discovery.Names(cluster, usable)
-	if lines := hostLines(names); len(lines) > 0 { // otherwise keep the last known names
-		if _, err := f.Host.Write(ctx, host.File{Path: HostsPath, Mode: 0o644, Content: lines}); err != nil && ctx.Err() == nil {
-			f.Logger.Warn("cannot write the cluster's names", "path", HostsPath, "error", err)
-		}
-	}
-	if f.proxy != nil {
-		f.proxy.SetBackends(backends(usable))
-		names[discovery.APIName(cluster)] = []netip.Addr{f.listen.Addr()}
-	}
-	if _, err := f.Host.Block(ctx, "/etc/hosts", "names", hostLines(names)); err != nil && ctx.Err() == nil {
-		f.Logger.Warn("cannot write the cluster's names", "path", "/etc/hosts", "error", err)
-	}
-	if f.zone != nil && mode == "gossip" {
-		if err := f.zone.Update(route53.ViewOf(cluster, f.own.Instance, all)); err != nil {
-			f.Logger.Warn("route53", "error", err)
-		}
-	}
-	f.recordPeers(all, names, mode)
-}
-
-// hostOf returns the host part of "host", "host:port", "[host]" or "[host]:port".
-func hostOf(text string) string {
-	if h, _, err := net.SplitHostPort(text); err == nil {
-		return h
-	}
-	return strings.Trim(text, "[]")
+	defer f.mu.Unlock()
+	return f.gossip
 }
 
 // isAlive reports whether gossip considers an instance alive.
 func (f *finder) isAlive(instance string) bool {
-	f.mu.Lock()
-	g := f.gossip
-	f.mu.Unlock()
+	g := f.currentGossip()
 	return g != nil && slices.ContainsFunc(g.Peers(), func(p discovery.PeerStatus) bool { return p.Instance == instance && p.State == discovery.Alive })
 }

@@ -3,6 +3,7 @@ package finder
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -10,10 +11,63 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/apiproxy"
 	"rekindle/agent/discovery"
+	"rekindle/agent/discovery/route53"
+	"rekindle/agent/host"
+	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 )
+
+const (
+	// followEvery is how often membership is reapplied when nothing changes. That repairs edits to /etc/hosts and to the overlay's routes,
+	// and refreshes the status. A shorter interval repairs sooner, but rewrites the list of peers more often.
+	followEvery = 10 * time.Second
+	// followPause coalesces a burst of changes into one update, and delays every update by that much.
+	followPause = 200 * time.Millisecond
+)
+
+// follow keeps the names, the proxy's backends, the zone and the status in sync with membership.
+func (f *finder) follow(ctx context.Context) {
+	for {
+		all, mode := f.knownPeers()
+		f.apply(ctx, all, mode)
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.moved:
+			if sleep.For(ctx, followPause) != nil { // coalesce bursts of changes
+				return
+			}
+		case <-time.After(followEvery):
+		}
+	}
+}
+
+// apply updates everything that depends on membership.
+func (f *finder) apply(ctx context.Context, all []discovery.PeerStatus, mode string) {
+	f.Others.Set(all, nil)
+	cluster := f.n.Config.Cluster
+	usable := discovery.LastResort(all)
+	names := discovery.Names(cluster, usable)
+	if lines := hostLines(names); len(lines) > 0 { // otherwise keep the last known names
+		if _, err := f.Host.Write(ctx, host.File{Path: HostsPath, Mode: 0o644, Content: lines}); err != nil && ctx.Err() == nil {
+			f.Logger.Warn("cannot write the cluster's names", "path", HostsPath, "error", err)
+		}
+	}
+	if f.proxy != nil {
+		f.proxy.SetBackends(backends(usable))
+		names[discovery.APIName(cluster)] = []netip.Addr{f.listen.Addr()}
+	}
+	if _, err := f.Host.Block(ctx, "/etc/hosts", "names", hostLines(names)); err != nil && ctx.Err() == nil {
+		f.Logger.Warn("cannot write the cluster's names", "path", "/etc/hosts", "error", err)
+	}
+	if f.zone != nil && mode == "gossip" {
+		if err := f.zone.Update(route53.ViewOf(cluster, f.own.Instance, all)); err != nil {
+			f.Logger.Warn("route53", "error", err)
+		}
+	}
+	f.recordPeers(all, names, mode)
+}
 
 // hostLines formats names as sorted hosts(5) lines.
 func hostLines(names map[string][]netip.Addr) []byte {
@@ -24,18 +78,6 @@ func hostLines(names map[string][]netip.Addr) []byte {
 		}
 	}
 	return lines.Bytes()
-}
-
-// backends returns the API servers of live peers.
-func backends(all []discovery.PeerStatus) []apiproxy.Backend {
-	var list []apiproxy.Backend
-	for _, p := range all {
-		if p.IsLiveMaster() && p.APIPort != 0 {
-			list = append(list, apiproxy.Backend{Instance: p.Instance, Health: p.API,
-				Address: netip.AddrPortFrom(p.Addresses[0], uint16(p.APIPort))})
-		}
-	}
-	return list
 }
 
 // recordPeers writes this node's view of its peers to the status and to PeersPath.

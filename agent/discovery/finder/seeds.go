@@ -3,14 +3,14 @@ package finder
 import (
 	"cmp"
 	"context"
-	"errors"
+	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
-	"rekindle/agent/discovery/route53"
 	"rekindle/agent/node"
 	"rekindle/agent/sleep"
 )
@@ -26,7 +26,7 @@ func (f *finder) knownPeers() (all []discovery.PeerStatus, mode string) {
 	f.mu.Lock()
 	g, self, seeds := f.gossip, f.self, f.seeded
 	f.mu.Unlock()
-	all = []discovery.PeerStatus{{Peer: self, State: discovery.Alive, Since: f.began(), Mode: "self"}}
+	all = []discovery.PeerStatus{{Peer: self, State: discovery.Alive, Since: f.Recorder.Snapshot().Agent.Started, Mode: "self"}}
 	mode = "static"
 	if g != nil {
 		mode = "gossip"
@@ -45,9 +45,7 @@ func (f *finder) knownPeers() (all []discovery.PeerStatus, mode string) {
 // seek looks for masters in other ways while gossip knows of none.
 func (f *finder) seek(ctx context.Context) {
 	for next := 10 * time.Millisecond; sleep.For(ctx, next) == nil; next = seedNotice {
-		f.mu.Lock()
-		g := f.gossip
-		f.mu.Unlock()
+		g := f.currentGossip()
 		if f.own.API != "" || g != nil && slices.ContainsFunc(g.Peers(), discovery.PeerStatus.IsLiveMaster) {
 			continue
 		}
@@ -72,8 +70,6 @@ func order(a, b discovery.PeerStatus) int {
 	}
 	return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Role, b.Role), cmp.Compare(a.Instance, b.Instance))
 }
-
-func (f *finder) began() time.Time { return f.Recorder.Snapshot().Agent.Started }
 
 // seeds returns the masters known without gossip: from DNS (if Route 53 is used), the store and the configuration. They may be dead; the
 // proxy's health checks detect that.
@@ -116,6 +112,14 @@ func (f *finder) seeds(ctx context.Context) []discovery.PeerStatus {
 		return f.seeded // no source answered: keep the last result
 	}
 	return all
+}
+
+// hostOf returns the host part of "host", "host:port", "[host]" or "[host]:port".
+func hostOf(text string) string {
+	if h, _, err := net.SplitHostPort(text); err == nil {
+		return h
+	}
+	return strings.Trim(text, "[]")
 }
 
 // resolve parses an address literal or looks up a host name.
@@ -162,9 +166,8 @@ func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 	for _, text := range f.n.Config.Discovery.Masters {
 		add("static", f.resolve(ctx, hostOf(text))...)
 	}
-	f.mu.Lock()
-	alone := f.gossip == nil || f.gossip.NumLive() < 2
-	f.mu.Unlock()
+	g := f.currentGossip()
+	alone := g == nil || g.NumLive() < 2
 	if f.own.API != "" && alone && f.ec2.due() {
 		tagged, err := f.tagged(ctx, nil)
 		if err != nil {
@@ -175,32 +178,4 @@ func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 		}
 	}
 	return all
-}
-
-// startRoute53 makes this master maintain the cluster's names in Route 53, if there is a zone.
-func (f *finder) startRoute53() {
-	d := f.n.Config.Discovery
-	if d.Mode == "gossip" {
-		return
-	}
-	err := errors.New("no clients")
-	if f.n.Clients != nil {
-		var api *route53.Client
-		if api, err = route53.NewClient(context.Background(), f.n.Clients); err == nil {
-			f.zone, err = route53.New(route53.Options{Cluster: f.n.Config.Cluster, ZoneID: d.ZoneID, ZoneName: d.ZoneName,
-				API: api, Gone: f.gone, Logger: f.Logger})
-		}
-	}
-	if err != nil {
-		f.Logger.Warn("route53", "error", err)
-		return
-	}
-	if r := f.Metrics.Registry(); r != nil {
-		_ = r.Register(f.zone) // an earlier boot attempt may have registered the same metrics
-	}
-	f.Spawn(func(ctx context.Context) {
-		if err := f.zone.Run(ctx); err != nil && ctx.Err() == nil {
-			f.Logger.Error("route53", "error", err)
-		}
-	})
 }

@@ -25,7 +25,7 @@ func config(o Options, open *opener, m *members) *memberlist.Config {
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
 	c.BindAddr, c.BindPort = o.Bind.String(), o.Port
 	c.AdvertiseAddr, c.AdvertisePort = c.BindAddr, c.BindPort
-	c.Delegate, c.Events, c.Alive, c.Conflict, c.Ping = nil, m, m, m, m
+	c.Events, c.Alive, c.Conflict, c.Ping = m, m, m, m
 	c.Logger = log.New(&logWriter{o.Logger, m.suspect}, "", 0)
 
 	// An update goes to 3 nodes every 200 ms and reaches 1,000 nodes in 6 to 8 rounds. Nothing is sent without updates.

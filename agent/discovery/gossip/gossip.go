@@ -98,8 +98,7 @@ func Start(o Options) (*Gossip, error) {
 	}
 	g.disk = g.load()
 	g.counts = newCounts(g)
-	g.members = newMembers(g.cluster, o.Self.Instance, g.counts.refuse)
-	g.members.conflicted = func() { signal(g.claim) }
+	g.members = newMembers(g.cluster, o.Self.Instance, g.counts.refuse, func() { signal(g.claim) })
 	c := config(o, g.opener, g.members)
 	c.Delegate = delegate{g}
 	inner, dial := o.Transport, dialWith(o.Transport)

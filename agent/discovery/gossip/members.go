@@ -78,9 +78,9 @@ type members struct {
 	events    map[string]uint64
 }
 
-func newMembers(cluster, self string, refused func(string, net.Addr)) *members {
+func newMembers(cluster, self string, refused func(string, net.Addr), conflicted func()) *members {
 	return &members{
-		cluster: cluster, self: self, refused: refused, conflicted: func() {},
+		cluster: cluster, self: self, refused: refused, conflicted: conflicted,
 		all: map[string]*member{}, ended: map[run]ending{}, verifyNow: make(chan struct{}, 1), through: map[netip.AddrPort]string{},
 		changed: make(chan struct{}, 1), events: map[string]uint64{"join": 0, "update": 0, "leave": 0, "conflict": 0},
 	}

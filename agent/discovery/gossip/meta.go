@@ -39,6 +39,9 @@ const (
 	maxName      = 253 // bytes of an instance or node name: the DNS limit
 )
 
+// fixedSizes holds the length in bytes of the fields that have only one.
+var fixedSizes = map[byte]int{tagCluster: 8, tagRun: 4, tagLeaving: 0, tagAPIPort: 2, tagAPI: 1, tagEtcd: 1}
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // healths maps wire bytes to health values. The list is append-only. A byte beyond its end comes from a newer agent and decodes as
@@ -91,10 +94,11 @@ func (m meta) encode(cluster string) ([]byte, error) {
 	if p.APIPort != 0 {
 		field(tagAPIPort, binary.BigEndian.AppendUint16(nil, uint16(p.APIPort)))
 	}
-	for i, health := range []discovery.Health{p.API, p.Etcd} {
-		if health != "" {
-			field([]byte{tagAPI, tagEtcd}[i], []byte{byte(slices.Index(healths, health))})
-		}
+	if p.API != "" {
+		field(tagAPI, []byte{byte(slices.Index(healths, p.API))})
+	}
+	if p.Etcd != "" {
+		field(tagEtcd, []byte{byte(slices.Index(healths, p.Etcd))})
 	}
 	if room := min(memberlist.MetaMaxSize-len(data)-2, 255); len(p.Pods) > 0 {
 		if value, n := encodePods(p, room); n > 0 {
@@ -146,8 +150,7 @@ func decode(cluster, instance string, data []byte) (meta, error) {
 
 // set decodes one field into m.
 func (m *meta) set(tag byte, value []byte) error {
-	size := map[byte]int{tagCluster: 8, tagRun: 4, tagLeaving: 0, tagAPIPort: 2, tagAPI: 1, tagEtcd: 1}
-	if want, fixed := size[tag]; fixed && len(value) != want {
+	if want, fixed := fixedSizes[tag]; fixed && len(value) != want {
 		return fmt.Errorf("metadata: field %d of %d bytes: must be %d", tag, len(value), want)
 	}
 	p := &m.peer

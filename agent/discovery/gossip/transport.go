@@ -205,7 +205,7 @@ func (g *guard) read(c net.Conn) (said []byte, reason string) {
 	}
 	message := bytes.NewBuffer(header)
 	// The buffer grows with the bytes received, not with the declared size.
-	if n, err := io.CopyN(message, c, int64(size)); err != nil || n != int64(size) {
+	if _, err := io.CopyN(message, c, int64(size)); err != nil {
 		return nil, refusedMalformed
 	}
 	return append(said, message.Bytes()...), g.opener.stream(message.Bytes())

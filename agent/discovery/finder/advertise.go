@@ -1,0 +1,107 @@
+package finder
+
+import (
+	"context"
+	"time"
+
+	"rekindle/agent/discovery"
+	"rekindle/agent/etcd"
+	"rekindle/agent/sleep"
+)
+
+// How often a node checks its own components. Other nodes rely on the health that a master reports: a longer interval keeps an unhealthy
+// master in the names for longer, and a shorter one sends more requests to its API server and etcd.
+const (
+	healthEvery = 2 * time.Second
+	healthSoon  = 500 * time.Millisecond // while a component is still starting
+)
+
+// watchSelf checks the health of this node's components and advertises changes.
+func (f *finder) watchSelf(ctx context.Context) {
+	now := f.checkSelf(ctx)
+	close(f.selfChecked)
+	for {
+		wait := healthEvery
+		if now.API == discovery.Starting || now.Etcd == discovery.Starting {
+			wait = healthSoon
+		}
+		if sleep.For(ctx, wait) != nil {
+			return
+		}
+		now = f.checkSelf(ctx)
+	}
+}
+
+// checkSelf checks the components once and returns the Peer that this node now advertises.
+func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
+	f.mu.Lock()
+	was := f.self
+	f.mu.Unlock()
+	now := was
+	if was.API != "" {
+		now.API = f.misses.next("api", was.API, f.APIHealthy(ctx, f.want))
+		if now.API == discovery.Healthy && f.Ending.Load() {
+			now.API = discovery.Leaving
+		}
+	}
+	if len(f.want.Etcd) > 0 {
+		var err error
+		for _, member := range f.want.Etcd {
+			if err = etcd.Healthy(ctx, member); err != nil {
+				break
+			}
+		}
+		now.Etcd = f.misses.next("etcd", was.Etcd, err)
+	}
+	if now.API == was.API && now.Etcd == was.Etcd || ctx.Err() != nil {
+		return was
+	}
+	f.Logger.Info("own health", "api", now.API, "etcd", now.Etcd)
+	f.advertise(func(p *discovery.Peer) { p.API, p.Etcd = now.API, now.Etcd })
+	return now
+}
+
+// advertise updates the Peer that this node advertises.
+func (f *finder) advertise(change func(*discovery.Peer)) {
+	f.mu.Lock()
+	change(&f.self)
+	var err error
+	if f.gossip != nil {
+		err = f.gossip.Update(f.self)
+	}
+	f.mu.Unlock()
+	if err != nil {
+		f.Logger.Warn("cannot advertise this node's new state to its peers", "error", err)
+	}
+	f.changed()
+}
+
+// advertisePods advertises this node's pod networks until ctx ends.
+func (f *finder) advertisePods(ctx context.Context) {
+	for {
+		own, changed, _ := f.Claim.Get()
+		f.advertise(func(p *discovery.Peer) { p.Pods, p.PodsSince, p.Routed = own.Pods, own.Since, own.Routed })
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+// misses counts consecutive failed health checks by component.
+type misses map[string]int
+
+// next returns a component's health after a check. A component stays Starting until it is first healthy. A single failure is tolerated,
+// because peers remove an unhealthy master from the cluster's names.
+func (m misses) next(component string, was discovery.Health, err error) discovery.Health {
+	if err == nil {
+		m[component] = 0
+		return discovery.Healthy
+	}
+	m[component]++
+	if was == discovery.Starting || m[component] < 2 {
+		return was
+	}
+	return discovery.Unhealthy
+}

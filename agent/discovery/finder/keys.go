@@ -1,0 +1,117 @@
+package finder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rekindle/agent/discovery/gossip"
+	"rekindle/agent/host"
+	"rekindle/agent/node"
+	"rekindle/agent/sleep"
+	"rekindle/agent/store"
+)
+
+const (
+	// keysEvery is how often the keyring is reloaded. Each reload is one request per node; a longer interval needs a longer keysSettle.
+	keysEvery = time.Minute
+	// keysSettle is how long the keyring must be unchanged before a master takes the next step of a rotation. A longer time slows the
+	// rotation. With a shorter one, a node that misses a few reloads is cut off until its next one.
+	keysSettle = 4 * time.Minute
+	// keysLimit bounds the first read of the keyring if cached keys exist. Peers declare a restarting agent dead if it waits much longer.
+	keysLimit = 5 * time.Second
+)
+
+// firstKeys returns the keys to start with. If the keyring is unavailable, it returns the keys cached by the last run, with no version.
+// Otherwise an agent that restarts during a store outage would lose its peers, and with them the API servers.
+func (f *finder) firstKeys(ctx context.Context) (gossip.Keyring, store.Version, error) {
+	kept, none := f.cachedKeys()
+	asking := ctx
+	if none == nil {
+		var cancel context.CancelFunc
+		asking, cancel = context.WithTimeoutCause(ctx, keysLimit, fmt.Errorf("no answer within %s", keysLimit))
+		defer cancel()
+	}
+	ring, version, err := f.keyring(asking)
+	if err == nil {
+		f.cacheKeys(ctx, ring)
+		return ring, version, nil
+	}
+	if none != nil || errors.Is(err, store.ErrAbsent) || ctx.Err() != nil {
+		return ring, version, err
+	}
+	f.Logger.Warn("gossip begins with the keys of the last run", "path", keysState, "error", err)
+	return kept, "", nil
+}
+
+func (f *finder) cachedKeys() (gossip.Keyring, error) {
+	data, err := f.Host.Read(keysState)
+	if err != nil {
+		return gossip.Keyring{}, err
+	}
+	return gossip.ParseKeyring(data)
+}
+
+// cacheKeys saves the keys for the next run.
+func (f *finder) cacheKeys(ctx context.Context, ring gossip.Keyring) {
+	data, err := ring.Encode()
+	if err == nil {
+		_, err = f.Host.Write(ctx, host.File{Path: keysState, Mode: 0o600, Content: data})
+	}
+	if err != nil {
+		f.Logger.Warn("cannot cache the gossip keys for the next run", "path", keysState, "error", err)
+	}
+}
+
+// keyring reads the keys from the configured secret, or else from the store, where a master creates them.
+func (f *finder) keyring(ctx context.Context) (gossip.Keyring, store.Version, error) {
+	if ref := f.n.Config.Discovery.Gossip.Keyring; ref != "" {
+		data, err := f.n.Engine.Secrets.Read(ctx, string(ref))
+		if err != nil {
+			return gossip.Keyring{}, "", err
+		}
+		ring, err := gossip.ParseKeyring(data)
+		return ring, store.Version(data), err
+	}
+	if f.own.API != "" {
+		return gossip.EnsureKeyring(ctx, f.n.Records)
+	}
+	ring, version, err := gossip.ReadKeyring(ctx, f.n.Records)
+	if errors.Is(err, store.ErrAbsent) {
+		err = fmt.Errorf("the store has no %s yet: the first master makes it: %w", gossip.KeyringKey, err)
+	}
+	return ring, version, err
+}
+
+// syncKeys periodically reloads the keyring and advances a rotation in progress.
+func (f *finder) syncKeys(ctx context.Context, g *gossip.Gossip, version store.Version) {
+	since := time.Now()
+	for sleep.For(ctx, keysEvery) == nil {
+		ring, now, err := f.keyring(ctx)
+		if err == nil && now != version {
+			err = g.SetKeys(ring)
+		}
+		if err != nil {
+			f.Logger.Warn("cannot reload the gossip keys", "error", err)
+			continue
+		}
+		if now != version {
+			f.cacheKeys(ctx, ring)
+			f.Logger.Info("the gossip keys changed", "primary", ring.Primary.ID, "others", len(ring.Others))
+			version, since = now, time.Now()
+		}
+		if f.own.API == "" || f.n.Config.Discovery.Gossip.Keyring != "" || time.Since(since) < keysSettle {
+			continue
+		}
+		if next, step, ok := ring.Next(); ok {
+			err := gossip.WriteKeyring(ctx, f.n.Records, next, version)
+			f.Logger.Info("gossip key rotation", "step", step, "error", err)
+		}
+	}
+}
+
+// ReadKeys reads a node's keys once, as the agent does. It never creates them.
+func ReadKeys(ctx context.Context, b *node.Base, n *node.Node) (gossip.Keyring, store.Version, error) {
+	return (&finder{Base: b, n: n}).keyring(ctx)
+}
