@@ -73,10 +73,10 @@ func New(client *kube.Client, logger *slog.Logger) *Reconciler {
 
 // Round applies want once and returns the status of every file. An error means that the round could not start, or that another master
 // took over.
-func (k *Reconciler) Round(ctx context.Context, want Wanted) ([]status.Addon, error) {
-	r := &round{Reconciler: k, want: want, placed: map[identity]*object{}, results: map[string]*result{}}
+func (rec *Reconciler) Round(ctx context.Context, want Wanted) ([]status.Addon, error) {
+	r := &round{Reconciler: rec, want: want, placed: map[identity]*object{}, results: map[string]*result{}}
 	var err error
-	if r.inventory, err = loadInventory(ctx, k.client); err != nil {
+	if r.inventory, err = loadInventory(ctx, rec.client); err != nil {
 		return nil, err
 	}
 	if err := r.hold(ctx); err != nil {

@@ -22,8 +22,8 @@ const addonsCache = "/var/lib/rekindle/addons"
 
 // The backoff range after a failed round. After a successful round, the next resync triggers another.
 const (
-	firstAddonPause = 5 * time.Second
-	lastAddonPause  = 5 * time.Minute
+	minRetryBackoff = 5 * time.Second
+	maxRetryBackoff = 5 * time.Minute
 )
 
 // Applier applies the cluster's add-ons, from both the role and the store.
@@ -73,7 +73,7 @@ func (a *Applier) applyAddons(ctx context.Context, n *node.Node, client *kube.Cl
 		if a.recordRound(report, err) {
 			failures = 0
 		} else {
-			again = time.After(sleep.Spread(sleep.Backoff(failures, firstAddonPause, lastAddonPause)))
+			again = time.After(sleep.Spread(sleep.Backoff(failures, minRetryBackoff, maxRetryBackoff)))
 			failures++
 		}
 		select {

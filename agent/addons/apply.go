@@ -24,16 +24,16 @@ type kind struct {
 }
 
 // find resolves a kind through API discovery and caches the result.
-func (k *Reconciler) find(ctx context.Context, of schema.GroupVersionKind) (kind, error) {
-	if found, ok := k.kinds[of]; ok {
+func (rec *Reconciler) find(ctx context.Context, of schema.GroupVersionKind) (kind, error) {
+	if found, ok := rec.kinds[of]; ok {
 		return found, nil
 	}
-	resource, namespaced, err := k.client.Find(ctx, of)
+	resource, namespaced, err := rec.client.Find(ctx, of)
 	if err != nil {
 		return kind{}, err
 	}
-	k.kinds[of] = kind{resource, namespaced}
-	return k.kinds[of], nil
+	rec.kinds[of] = kind{resource, namespaced}
+	return rec.kinds[of], nil
 }
 
 // isPrerequisite reports whether o is of a kind that other objects depend on.
@@ -90,7 +90,7 @@ func (r *round) retain(o *object) {
 
 // pass applies the objects it can and returns those that have to wait. It saves objects to the inventory before applying them.
 func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err error) {
-	var now []*object
+	var ready []*object
 	for _, o := range all {
 		if o.kind, o.missing = r.find(ctx, o.GroupVersionKind()); o.missing != nil {
 			waiting = append(waiting, o)
@@ -109,12 +109,12 @@ func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err
 		}
 		r.placed[e.identity()] = o
 		r.inventory.entries[e.identity()] = e
-		now = append(now, o)
+		ready = append(ready, o)
 	}
 	if err := r.inventory.save(ctx); err != nil {
 		return nil, err
 	}
-	for _, o := range now {
+	for _, o := range ready {
 		err := r.applyOne(ctx, o)
 		switch {
 		case ctx.Err() != nil:

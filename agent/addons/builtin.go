@@ -41,7 +41,7 @@ func (r *round) skipProvidedBuiltins(ctx context.Context) error {
 			}
 			r.inventory.builtin[name] = other
 		}
-		if recorded := r.inventory.builtin[name]; reason == "" && recorded != ours {
+		if recorded := r.inventory.builtin[name]; reason == "" && recorded != builtinApplied {
 			reason = recorded
 		}
 		if reason != "" {
@@ -82,14 +82,14 @@ func (r *round) findUnmanaged(ctx context.Context, own []*object) (string, error
 		if err != nil {
 			return "", err
 		}
-		there, err := r.client.Resource(served.resource).Namespace(o.GetNamespace()).Get(ctx, o.GetName(), metav1.GetOptions{})
+		live, err := r.client.Resource(served.resource).Namespace(o.GetNamespace()).Get(ctx, o.GetName(), metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
 			return "", err
 		}
-		if !managed(there) {
+		if !managed(live) {
 			return fmt.Sprintf("the cluster had %s already", o), nil
 		}
 	}
@@ -111,7 +111,7 @@ func (r *round) addressTaken(ctx context.Context, own []*object) (string, error)
 			}
 		}
 	}
-	return ours, nil
+	return builtinApplied, nil
 }
 
 // managed reports whether the agent applied an object.

@@ -30,8 +30,8 @@ const (
 	builtinPrefix = "builtin."
 )
 
-// ours marks a built-in add-on that the agent applied. Any other inventory value describes the installation that was there first.
-const ours = "applied"
+// builtinApplied marks a built-in add-on that the agent applied. Any other inventory value describes the installation that was there first.
+const builtinApplied = "applied"
 
 // errOvertaken ends a round: another master has written the inventory.
 var errOvertaken = errors.New("another master applies add-ons now")
@@ -80,23 +80,23 @@ type inventory struct {
 // loadInventory reads the inventory. A missing one is empty: applied objects are tracked again as long as a file still defines them.
 func loadInventory(ctx context.Context, client *kube.Client) (*inventory, error) {
 	i := &inventory{client: client, entries: map[identity]entry{}, builtin: map[string]string{}}
-	now, err := kube.Get[corev1.ConfigMap](ctx, client, kube.ConfigMaps, Namespace, Inventory)
+	configMap, err := kube.Get[corev1.ConfigMap](ctx, client, kube.ConfigMaps, Namespace, Inventory)
 	if apierrors.IsNotFound(err) {
 		return i, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("inventory of add-ons: %w", err)
 	}
-	i.resourceVersion, i.saved = now.ResourceVersion, now.Data
-	for line := range strings.Lines(now.Data[objectsKey]) {
+	i.resourceVersion, i.saved = configMap.ResourceVersion, configMap.Data
+	for line := range strings.Lines(configMap.Data[objectsKey]) {
 		if e, ok := parseEntry(strings.TrimSpace(line)); ok {
 			i.entries[e.identity()] = e
 		}
 	}
-	if held, ok := now.Data[heldKey]; ok {
+	if held, ok := configMap.Data[heldKey]; ok {
 		i.held = &held
 	}
-	for key, value := range now.Data {
+	for key, value := range configMap.Data {
 		if addon, ok := strings.CutPrefix(key, builtinPrefix); ok {
 			i.builtin[addon] = value
 		}

@@ -63,7 +63,7 @@ func (r *round) remove(ctx context.Context, e entry) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	there, err := r.client.Resource(served.resource).Namespace(e.namespace).Get(ctx, e.name, metav1.GetOptions{})
+	live, err := r.client.Resource(served.resource).Namespace(e.namespace).Get(ctx, e.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return true, nil
 	}
@@ -71,9 +71,9 @@ func (r *round) remove(ctx context.Context, e entry) (done bool, err error) {
 		return false, err
 	}
 	switch {
-	case !managed(there):
+	case !managed(live):
 		return true, nil
-	case there.GetAnnotations()[Keep] == "true":
+	case live.GetAnnotations()[Keep] == "true":
 		r.logger.Info("keeping an add-on's object", "object", e.String(), "file", e.file, "annotation", Keep)
 		return true, nil
 	case slices.Contains(statefulKinds, e.kind.Kind):
@@ -81,7 +81,7 @@ func (r *round) remove(ctx context.Context, e entry) (done bool, err error) {
 		return false, nil
 	}
 	r.logger.Info("removing an add-on's object", "object", e.String(), "file", e.file)
-	if err = r.client.Delete(ctx, served.resource, e.namespace, e.name, kube.OnlyUID(there.GetUID())); apierrors.IsNotFound(err) {
+	if err = r.client.Delete(ctx, served.resource, e.namespace, e.name, kube.OnlyUID(live.GetUID())); apierrors.IsNotFound(err) {
 		err = nil
 	}
 	return err == nil, err

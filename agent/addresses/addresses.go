@@ -27,8 +27,8 @@ import (
 const (
 	// checkInterval is how often a node checks that it still has its resource.
 	checkInterval = 30 * time.Second
-	// firstPause is the delay after the first failed attempt. Later delays grow to checkInterval.
-	firstPause = 2 * time.Second
+	// firstBackoff is the delay after the first failed attempt. Later delays grow to checkInterval.
+	firstBackoff = 2 * time.Second
 	// attemptTimeout bounds one attempt, allowing for EC2 throttling.
 	attemptTimeout = time.Minute
 )
@@ -68,54 +68,54 @@ type item struct {
 
 // Start acquires and maintains the configured resources. It returns immediately, because the node is usable without them.
 func Start(b *node.Base, n *node.Node) {
-	k := &reconciler{Base: b, clients: n.Clients, metadata: n.Meta, self: n.Facts.Instance, public: n.Facts.Instance.PublicIPv4}
+	r := &reconciler{Base: b, clients: n.Clients, metadata: n.Meta, self: n.Facts.Instance, public: n.Facts.Instance.PublicIPv4}
 	if tag := n.Config.Addresses.ElasticIP; tag != "" {
-		k.Spawn(func(ctx context.Context) { k.run(ctx, k.elasticIPs(tag)) })
+		r.Spawn(func(ctx context.Context) { r.run(ctx, r.elasticIPs(tag)) })
 	}
 	if tag := n.Config.Addresses.NetworkInterface; tag != "" {
-		k.Spawn(func(ctx context.Context) { k.run(ctx, k.networkInterfaces(tag)) })
+		r.Spawn(func(ctx context.Context) { r.run(ctx, r.networkInterfaces(tag)) })
 	}
 }
 
 // run reconciles a pool until ctx ends.
-func (k *reconciler) run(ctx context.Context, p *pool) {
-	ctx = progress.WithWaits(ctx, k.Recorder)
+func (r *reconciler) run(ctx context.Context, p *pool) {
+	ctx = progress.WithWaits(ctx, r.Recorder)
 	for ctx.Err() == nil {
-		if err := k.reconcile(ctx, p); err != nil {
-			k.await(ctx, p, err)
+		if err := r.reconcile(ctx, p); err != nil {
+			r.await(ctx, p, err)
 		}
 		_ = sleep.For(ctx, checkInterval) // the loop condition checks ctx
 	}
 }
 
 // await retries until the node has a resource, and reports in the status why it has none yet.
-func (k *reconciler) await(ctx context.Context, p *pool, err error) {
+func (r *reconciler) await(ctx context.Context, p *pool, err error) {
 	wait := progress.WaitingOn(ctx, p.name, "one with the tag "+p.tag+" that is free")
 	defer wait.Done()
-	k.Logger.Info("address not acquired yet; retrying in the background", "error", err)
+	r.Logger.Info("address not acquired yet; retrying in the background", "error", err)
 	for n := 0; err != nil; n++ {
 		if ctx.Err() != nil {
 			return
 		}
 		_, hint := reasons.Of(err)
 		wait.Update(reasons.Message(err))
-		k.Recorder.SetWarnings(p.reason, hint, reasons.Message(err))
-		if sleep.For(ctx, sleep.Backoff(n, firstPause, checkInterval)) != nil {
+		r.Recorder.SetWarnings(p.reason, hint, reasons.Message(err))
+		if sleep.For(ctx, sleep.Backoff(n, firstBackoff, checkInterval)) != nil {
 			return
 		}
-		err = k.reconcile(ctx, p)
+		err = r.reconcile(ctx, p)
 	}
-	k.Recorder.Resolve(p.reason)
+	r.Recorder.Resolve(p.reason)
 }
 
 // reconcile acquires a resource if the node has none. While EC2 is unavailable, it assumes that the node still has its resource.
-func (k *reconciler) reconcile(ctx context.Context, p *pool) error {
+func (r *reconciler) reconcile(ctx context.Context, p *pool) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	key, value, _ := strings.Cut(p.tag, "=")
 	all, err := p.find(ctx, filter("tag:"+key, value))
 	if err != nil && p.has {
-		k.Logger.Info("cannot verify that the "+p.name+" is still attached", "error", err)
+		r.Logger.Info("cannot verify that the "+p.name+" is still attached", "error", err)
 		return nil
 	}
 	if err != nil {
@@ -132,11 +132,11 @@ func (k *reconciler) reconcile(ctx context.Context, p *pool) error {
 	// Nodes that start together begin at different offsets. A node that loses a race is rejected and tries the next resource.
 	slices.SortFunc(free, func(a, b item) int { return strings.Compare(a.id, b.id) })
 	hash := fnv.New32a()
-	_, _ = hash.Write([]byte(k.self.ID)) // it never fails
+	_, _ = hash.Write([]byte(r.self.ID)) // it never fails
 	first := int(hash.Sum32() % uint32(len(free)))
 	for _, i := range slices.Concat(free[first:], free[:first]) {
 		if err = aws.Explain(p.take(ctx, i.id)); err == nil {
-			k.Logger.Info("acquired a free "+p.name, "id", i.id)
+			r.Logger.Info("acquired a free "+p.name, "id", i.id)
 			p.has, p.taken = true, time.Now()
 			return p.use(ctx)
 		}

@@ -23,8 +23,8 @@ type secondaryInterface struct {
 	appliedAddress string                 // the address that the plan was applied with
 }
 
-func (k *reconciler) networkInterfaces(tag string) *pool {
-	s := &secondaryInterface{reconciler: k}
+func (r *reconciler) networkInterfaces(tag string) *pool {
+	s := &secondaryInterface{reconciler: r}
 	return &pool{name: "network interface", tag: tag, reason: reasons.InterfaceMissing, find: s.find, take: s.attach, setUp: s.configure}
 }
 

@@ -39,9 +39,9 @@ type backend struct {
 	dialing int
 	total   int // cumulative connection count
 
-	checkNow chan struct{}      // requests an immediate check
-	unwatch  context.CancelFunc // stops the checks
-	undrain  context.CancelFunc // stops the drain; nil if not draining
+	checkNow   chan struct{}      // requests an immediate check
+	stopChecks context.CancelFunc // stops the checks
+	stopDrain  context.CancelFunc // stops the drain; nil if not draining
 }
 
 // requestCheck triggers a health check soon.
@@ -137,8 +137,8 @@ func (p *Proxy) watch(b *backend) {
 		return
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
-	b.unwatch = cancel
-	c := &check{address: b.Address.String(), o: &p.o, checkNow: b.checkNow}
+	b.stopChecks = cancel
+	c := &healthCheck{address: b.Address.String(), o: &p.o, checkNow: b.checkNow}
 	p.work.Go(func() { c.run(ctx, func(s State, err error) { p.checked(b, s, err) }) })
 }
 
@@ -170,11 +170,11 @@ func (p *Proxy) failOver() {
 			}
 		}
 		switch drain := elsewhere && b.shouldDrain() && len(b.relays) > 0; {
-		case drain && b.undrain == nil && p.ctx != nil:
+		case drain && b.stopDrain == nil && p.ctx != nil:
 			p.drain(b)
-		case !drain && b.undrain != nil:
-			b.undrain()
-			b.undrain = nil
+		case !drain && b.stopDrain != nil:
+			b.stopDrain()
+			b.stopDrain = nil
 		}
 	}
 }
@@ -184,11 +184,11 @@ func (p *Proxy) forget(b *backend) {
 	if !b.gone || len(b.relays)+b.dialing > 0 {
 		return
 	}
-	if b.unwatch != nil {
-		b.unwatch()
+	if b.stopChecks != nil {
+		b.stopChecks()
 	}
-	if b.undrain != nil {
-		b.undrain()
+	if b.stopDrain != nil {
+		b.stopDrain()
 	}
 	if k := (key{b.Instance, b.Address}); p.backends[k] == b {
 		delete(p.backends, k)

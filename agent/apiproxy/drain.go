@@ -11,28 +11,28 @@ import (
 // drainTick is how often a drain checks the connections. A connection without traffic for this long counts as idle.
 const drainTick = 100 * time.Millisecond
 
-// leaving is a connection that is being drained.
-type leaving struct {
-	due, end time.Time
-	moved    int64 // byte count at the last tick
+// drainState is a connection that is being drained.
+type drainState struct {
+	due, deadline time.Time
+	moved         int64 // byte count at the last tick
 }
 
 // drain starts closing a backend's connections one by one. Each becomes due at a random time, so that clients do not all reconnect at
 // once. A due connection is closed as soon as it is idle, or at its deadline.
 func (p *Proxy) drain(b *backend) {
 	ctx, cancel := context.WithCancel(p.ctx)
-	b.undrain = cancel
+	b.stopDrain = cancel
 	p.work.Go(func() {
 		defer cancel()
-		known := map[*relay]*leaving{}
+		states := map[*relay]*drainState{}
 		for sleep.For(ctx, min(drainTick, p.o.DrainTime/10)) == nil {
-			p.drainSome(ctx, b, known)
+			p.drainSome(ctx, b, states)
 		}
 	})
 }
 
 // drainSome closes the connections that are due.
-func (p *Proxy) drainSome(ctx context.Context, b *backend, known map[*relay]*leaving) {
+func (p *Proxy) drainSome(ctx context.Context, b *backend, states map[*relay]*drainState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if ctx.Err() != nil {
@@ -40,22 +40,22 @@ func (p *Proxy) drainSome(ctx context.Context, b *backend, known map[*relay]*lea
 	}
 	now := time.Now()
 	for c := range b.relays {
-		l := known[c]
-		if l == nil {
-			known[c] = &leaving{due: now.Add(rand.N(p.o.DrainTime * 3 / 4)), end: now.Add(p.o.DrainTime), moved: c.moved.Load()}
+		s := states[c]
+		if s == nil {
+			states[c] = &drainState{due: now.Add(rand.N(p.o.DrainTime * 3 / 4)), deadline: now.Add(p.o.DrainTime), moved: c.moved.Load()}
 			continue
 		}
 		moved := c.moved.Load()
-		if now.After(l.end) || now.After(l.due) && moved == l.moved {
+		if now.After(s.deadline) || now.After(s.due) && moved == s.moved {
 			if c.close() {
 				p.metrics.drained.Inc()
 			}
 		}
-		l.moved = moved
+		s.moved = moved
 	}
-	for c := range known {
+	for c := range states {
 		if _, open := b.relays[c]; !open {
-			delete(known, c)
+			delete(states, c)
 		}
 	}
 }

@@ -16,12 +16,12 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// checkGap is the minimum time between two probes, whatever triggers them.
-const checkGap = 50 * time.Millisecond
+// minProbeInterval is the minimum time between two probes, whatever triggers them.
+const minProbeInterval = 50 * time.Millisecond
 
-// check monitors one backend over a dedicated connection. It uses HTTP/2 pings, which cost the API server almost nothing, and
+// healthCheck monitors one backend over a dedicated connection. It uses HTTP/2 pings, which cost the API server almost nothing, and
 // occasional requests to /readyz, which any client may read.
-type check struct {
+type healthCheck struct {
 	address  string
 	o        *Options
 	checkNow <-chan struct{}
@@ -41,7 +41,7 @@ func (u unreachable) Unwrap() error { return u.error }
 
 // run reports the state after each probe until ctx ends. It does not report a single failure; the second consecutive failure determines
 // the state. A broken connection counts as a failure.
-func (c *check) run(ctx context.Context, report func(State, error)) {
+func (c *healthCheck) run(ctx context.Context, report func(State, error)) {
 	defer c.drop()
 	for {
 		answered, err := c.probe(ctx)
@@ -67,7 +67,7 @@ func (c *check) run(ctx context.Context, report func(State, error)) {
 				report(stateOf(err), err)
 			}
 		}
-		if sleep.For(ctx, checkGap) != nil || !c.wait(ctx, next) {
+		if sleep.For(ctx, minProbeInterval) != nil || !c.wait(ctx, next) {
 			return
 		}
 	}
@@ -83,21 +83,21 @@ func stateOf(err error) State {
 // wait blocks until the next probe is due, a check is requested or the connection is lost, and reports whether ctx is still active.
 // A failing backend is never probed early. If the backend closed the connection within one Interval, wait sleeps for another, because
 // API servers close every connection from an unauthenticated client.
-func (c *check) wait(ctx context.Context, next time.Duration) bool {
-	lost, looks := c.lost, c.checkNow
+func (c *healthCheck) wait(ctx context.Context, next time.Duration) bool {
+	lost, requested := c.lost, c.checkNow
 	if c.failures > 0 {
-		lost, looks = nil, nil
+		lost, requested = nil, nil
 	}
 	select {
 	case <-time.After(sleep.Jitter(next)):
 	case <-lost:
-		young := time.Since(c.opened) < c.o.Interval
+		shortLived := time.Since(c.opened) < c.o.Interval
 		c.drop()
 		c.failures = 1
-		if young {
+		if shortLived {
 			return sleep.For(ctx, c.o.Interval) == nil
 		}
-	case <-looks:
+	case <-requested:
 	case <-ctx.Done():
 		return false
 	}
@@ -105,7 +105,7 @@ func (c *check) wait(ctx context.Context, next time.Duration) bool {
 }
 
 // probe checks the backend once. answered reports whether it responded at all, ready or not.
-func (c *check) probe(ctx context.Context) (answered bool, err error) {
+func (c *healthCheck) probe(ctx context.Context) (answered bool, err error) {
 	if c.conn != nil && c.conn.Err() != nil {
 		c.drop()
 	}
@@ -135,14 +135,14 @@ func (c *check) probe(ctx context.Context) (answered bool, err error) {
 }
 
 // connect opens the connection, with a deadline for each step. Without CAs it only tests TCP and keeps no connection.
-func (c *check) connect(ctx context.Context) error {
+func (c *healthCheck) connect(ctx context.Context) error {
 	lost := make(chan struct{})
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		conn, err := connect(ctx, address, c.o.Timeout)
 		if err != nil {
 			return nil, unreachable{err}
 		}
-		return &watched{Conn: conn, lost: lost}, nil
+		return &closeNotifier{Conn: conn, lost: lost}, nil
 	}
 	var roots *x509.CertPool
 	if c.o.Roots != nil {
@@ -177,21 +177,21 @@ func (c *check) connect(ctx context.Context) error {
 }
 
 // drop closes the connection.
-func (c *check) drop() {
+func (c *healthCheck) drop() {
 	if c.conn != nil {
 		_ = c.conn.Close() // it may be closed already
 	}
 	c.conn, c.lost, c.pings = nil, nil, false
 }
 
-// watched signals when a connection is closed. HTTP/2 closes it when a ping times out or the backend disconnects.
-type watched struct {
+// closeNotifier signals when a connection is closed. HTTP/2 closes it when a ping times out or the backend disconnects.
+type closeNotifier struct {
 	net.Conn
 	lost chan struct{}
 	once sync.Once
 }
 
-func (w *watched) Close() error {
+func (w *closeNotifier) Close() error {
 	w.once.Do(func() { close(w.lost) })
 	return w.Conn.Close()
 }

@@ -42,7 +42,7 @@ func TestWaryMaster(t *testing.T) {
 	a.wary.Store(true)
 	r := start(t, Options{Interval: time.Hour, ReadyInterval: time.Hour}, a)
 	r.state(a, Up)
-	time.Sleep(10 * checkGap)
+	time.Sleep(10 * minProbeInterval)
 	if n := a.looks.Load(); n != 1 {
 		t.Errorf("%d looks at /readyz", n)
 	}
@@ -65,7 +65,7 @@ func TestWaryMasterKnowsTheNode(t *testing.T) {
 func TestOneFailure(t *testing.T) {
 	a := newMaster(t, "ma")
 	p := New(Options{Name: certified, Roots: a.roots, Interval: 50 * time.Millisecond, ReadyInterval: 50 * time.Millisecond})
-	c := &check{address: a.listener.Addr().String(), o: &p.o}
+	c := &healthCheck{address: a.listener.Addr().String(), o: &p.o}
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	got := make(chan State)
@@ -108,7 +108,7 @@ func TestOneFailure(t *testing.T) {
 func TestForeignAuthority(t *testing.T) {
 	a := newMaster(t, "ma")
 	p := New(Options{Name: certified, Roots: x509.NewCertPool})
-	c := &check{address: a.listener.Addr().String(), o: &p.o}
+	c := &healthCheck{address: a.listener.Addr().String(), o: &p.o}
 	if _, err := c.probe(t.Context()); err == nil || stateOf(err) != Unready {
 		t.Error(err)
 	}
@@ -122,7 +122,7 @@ func TestForeignAuthority(t *testing.T) {
 func TestNoAuthorityYet(t *testing.T) {
 	a := newMaster(t, "ma")
 	p := New(Options{Name: certified, Roots: func() *x509.CertPool { return nil }})
-	c := &check{address: a.listener.Addr().String(), o: &p.o}
+	c := &healthCheck{address: a.listener.Addr().String(), o: &p.o}
 	if _, err := c.probe(t.Context()); err != nil {
 		t.Error(err)
 	}

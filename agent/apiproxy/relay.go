@@ -20,7 +20,7 @@ type relay struct {
 	moved          atomic.Int64       // bytes, both ways
 	lastRead       atomic.Int64       // time of the last read from the backend, in Unix nanoseconds
 	lost           atomic.Bool        // the backend's side broke
-	over           sync.Once
+	closeOnce      sync.Once
 }
 
 // run forwards until both sides finish or one fails. It reports whether the backend's side failed.
@@ -57,23 +57,23 @@ func (c *relay) copy(to, from *net.TCPConn, count prometheus.Counter) {
 }
 
 // reset closes both sides with a TCP reset, and reports whether they were open.
-func (c *relay) reset() (did bool) {
-	c.over.Do(func() {
+func (c *relay) reset() (wasOpen bool) {
+	c.closeOnce.Do(func() {
 		reset(c.client)
 		reset(c.server)
-		did = true
+		wasOpen = true
 	})
-	return did
+	return wasOpen
 }
 
 // close closes both sides gracefully, and reports whether they were open.
-func (c *relay) close() (did bool) {
-	c.over.Do(func() {
+func (c *relay) close() (wasOpen bool) {
+	c.closeOnce.Do(func() {
 		_ = c.client.Close() // an error only reports data that was already lost
 		_ = c.server.Close()
-		did = true
+		wasOpen = true
 	})
-	return did
+	return wasOpen
 }
 
 func reset(conn *net.TCPConn) {
@@ -94,7 +94,7 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 // failover need to see progress. Through a counting wrapper it holds 64 KiB per connection, however idle.
 func move(to *net.TCPConn, from syscall.RawConn) (n int, lost bool, err error) {
 	var buffer *[bufferSize]byte
-	waited := from.Read(func(fd uintptr) bool {
+	waitErr := from.Read(func(fd uintptr) bool {
 		buffer = buffers.Get().(*[bufferSize]byte)
 		for n, err = unix.Read(int(fd), buffer[:]); errors.Is(err, unix.EINTR); {
 			n, err = unix.Read(int(fd), buffer[:])
@@ -106,8 +106,8 @@ func move(to *net.TCPConn, from syscall.RawConn) (n int, lost bool, err error) {
 		}
 		return true
 	})
-	if waited != nil {
-		return 0, true, waited
+	if waitErr != nil {
+		return 0, true, waitErr
 	}
 	defer buffers.Put(buffer)
 	switch {

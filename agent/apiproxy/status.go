@@ -31,7 +31,7 @@ func (p *Proxy) Status() Status {
 	}
 	for _, b := range p.backends {
 		s.Backends = append(s.Backends, BackendStatus{Backend: b.Backend, State: b.state, Gone: b.gone,
-			Draining: b.undrain != nil, Open: len(b.relays), Total: b.total})
+			Draining: b.stopDrain != nil, Open: len(b.relays), Total: b.total})
 	}
 	slices.SortFunc(s.Backends, func(a, b BackendStatus) int {
 		last := map[bool]int{true: 1}

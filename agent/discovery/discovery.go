@@ -83,11 +83,11 @@ func parse(data []byte) ([]Seed, error) {
 			return nil, fmt.Errorf("%s: %w", SeedsKey, err)
 		}
 	}
-	return tidy(r.Seeds), nil
+	return normalize(r.Seeds), nil
 }
 
-// tidy sorts seeds newest first, and keeps one per instance and at most maxSeeds in total.
-func tidy(seeds []Seed) []Seed {
+// normalize sorts seeds newest first, and keeps one per instance and at most maxSeeds in total.
+func normalize(seeds []Seed) []Seed {
 	seeds = slices.Clone(seeds)
 	slices.SortStableFunc(seeds, func(a, b Seed) int { return b.Announced.Compare(a.Announced) })
 	seen := map[string]bool{}

@@ -34,16 +34,16 @@ func Announce(ctx context.Context, records store.Records, self Seed) error {
 	if err := self.check(); err != nil {
 		return fmt.Errorf("announce: %w", err)
 	}
-	return change(ctx, records, "announce", func(seeds []Seed) []Seed {
+	return update(ctx, records, "announce", func(seeds []Seed) []Seed {
 		self.Announced = time.Now().UTC().Truncate(time.Second)
-		return announced(seeds, self)
+		return withSeed(seeds, self)
 	})
 }
 
 // Withdraw removes the seeds of terminated instances. A missing seed or an invalid record is not an error.
 func Withdraw(ctx context.Context, records store.Records, instances ...string) error {
 	gone := func(s Seed) bool { return slices.Contains(instances, s.Instance) }
-	return change(ctx, records, "withdraw", func(seeds []Seed) []Seed {
+	return update(ctx, records, "withdraw", func(seeds []Seed) []Seed {
 		if !slices.ContainsFunc(seeds, gone) {
 			return nil
 		}
@@ -51,9 +51,9 @@ func Withdraw(ctx context.Context, records store.Records, instances ...string) e
 	})
 }
 
-// announced returns the seeds updated with self, or nil if the record is up to date.
-func announced(seeds []Seed, self Seed) []Seed {
-	rest := slices.DeleteFunc(slices.Clone(seeds), func(s Seed) bool { return s.Instance == self.Instance || s.shares(self) })
+// withSeed returns the seeds updated with self, or nil if the record is up to date.
+func withSeed(seeds []Seed, self Seed) []Seed {
+	rest := slices.DeleteFunc(slices.Clone(seeds), func(s Seed) bool { return s.Instance == self.Instance || s.sharesAddress(self) })
 	if i := slices.IndexFunc(seeds, func(s Seed) bool { return s.same(self) }); i >= 0 && len(rest) == len(seeds)-1 {
 		// Use the absolute difference: a clock that jumped backwards must not block renewal for years.
 		if self.Announced.Sub(seeds[i].Announced).Abs() < renewAge {
@@ -66,7 +66,7 @@ func announced(seeds []Seed, self Seed) []Seed {
 		}
 	}
 	rest = slices.DeleteFunc(rest, func(s Seed) bool { return self.Announced.Sub(s.Announced) > maxAge })
-	return tidy(append([]Seed{self}, rest...))
+	return normalize(append([]Seed{self}, rest...))
 }
 
 // same reports whether two seeds are equal, ignoring Announced.
@@ -74,13 +74,13 @@ func (s Seed) same(o Seed) bool {
 	return s.Instance == o.Instance && s.JoinPort == o.JoinPort && slices.Equal(s.Addresses, o.Addresses)
 }
 
-// shares reports whether two seeds have an address in common.
-func (s Seed) shares(o Seed) bool {
+// sharesAddress reports whether two seeds have an address in common.
+func (s Seed) sharesAddress(o Seed) bool {
 	return slices.ContainsFunc(s.Addresses, func(a netip.Addr) bool { return slices.Contains(o.Addresses, a) })
 }
 
-// change replaces the record with the result of edit. A nil result leaves it unchanged.
-func change(ctx context.Context, records store.Records, verb string, edit func([]Seed) []Seed) error {
+// update replaces the record with the result of edit. A nil result leaves it unchanged.
+func update(ctx context.Context, records store.Records, verb string, edit func([]Seed) []Seed) error {
 	defer progress.Waiting(ctx, "discovery: "+verb, "the store to take "+SeedsKey)()
 	err := store.Change(ctx, records, SeedsKey, func(data []byte) ([]byte, error) {
 		seeds, err := parse(data)

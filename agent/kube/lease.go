@@ -68,8 +68,8 @@ func (l *lease) lead(ctx context.Context, do func(context.Context)) {
 			return
 		case <-time.After(leaseRetry):
 		}
-		asking, cancel := context.WithDeadline(ctx, renewed.Add(leaseDeadline))
-		held, err := l.renew(asking)
+		renewCtx, cancel := context.WithDeadline(ctx, renewed.Add(leaseDeadline))
+		held, err := l.renew(renewCtx)
 		cancel()
 		switch {
 		case err == nil && held:

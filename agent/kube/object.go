@@ -78,11 +78,11 @@ func (c *Client) patch(ctx context.Context, resource schema.GroupVersionResource
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	var below []string
+	var subresources []string
 	if subresource != "" {
-		below = []string{subresource}
+		subresources = []string{subresource}
 	}
-	_, err = c.in(resource, namespace).Patch(ctx, name, kind, data, metav1.PatchOptions{}, below...)
+	_, err = c.in(resource, namespace).Patch(ctx, name, kind, data, metav1.PatchOptions{}, subresources...)
 	return err
 }
 

@@ -22,8 +22,8 @@ import (
 // The backoff range after a failed list or watch. Shorter pauses show a node Ready sooner, but a thousand nodes then put more load on an
 // API server that has just recovered.
 const (
-	firstFollowPause = 250 * time.Millisecond
-	lastFollowPause  = 8 * time.Second
+	minWatchBackoff = 250 * time.Millisecond
+	maxWatchBackoff = 8 * time.Second
 )
 
 // Follow calls do with the current object, and again after each change, until ctx ends. A nil object without an error means that it does
@@ -66,7 +66,7 @@ func (f *follower[T]) run(ctx context.Context) {
 		f.report(nil, err)
 		select {
 		case <-ctx.Done():
-		case <-time.After(sleep.Spread(sleep.Backoff(failures, firstFollowPause, lastFollowPause))):
+		case <-time.After(sleep.Spread(sleep.Backoff(failures, minWatchBackoff, maxWatchBackoff))):
 		}
 		failures++
 	}

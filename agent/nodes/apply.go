@@ -39,7 +39,7 @@ func (c *Controller) apply(ctx context.Context, node *corev1.Node, change Change
 		}
 	}
 	if change.Clear {
-		if err := c.clear(ctx, node.Name); err != nil {
+		if err := c.deletePods(ctx, node.Name); err != nil {
 			return err
 		}
 	}
@@ -49,9 +49,9 @@ func (c *Controller) apply(ctx context.Context, node *corev1.Node, change Change
 	return c.Client.Delete(ctx, kube.Nodes, "", node.Name, kube.OnlyUID(node.UID))
 }
 
-// clear deletes a Node's pods like the Kubernetes pod garbage collector, which starts only 40 to 60 seconds after the Node is gone. It
+// deletePods deletes a Node's pods like the Kubernetes pod garbage collector, which starts only 40 to 60 seconds after the Node is gone. It
 // marks them as failed first, or a Job would count them as running.
-func (c *Controller) clear(ctx context.Context, node string) error {
+func (c *Controller) deletePods(ctx context.Context, node string) error {
 	pods, err := kube.List[corev1.Pod](ctx, c.Client, kube.Pods, "", metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (c *Controller) clear(ctx context.Context, node string) error {
 	var errs []error
 	for _, pod := range pods {
 		if pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed {
-			err = c.Client.Patch(ctx, kube.Pods, pod.Namespace, pod.Name, map[string]any{"status": failed(pod)}, "status")
+			err = c.Client.Patch(ctx, kube.Pods, pod.Namespace, pod.Name, map[string]any{"status": failedStatus(pod)}, "status")
 		}
 		if err == nil {
 			err = c.Client.Delete(ctx, kube.Pods, pod.Namespace, pod.Name,
@@ -73,8 +73,8 @@ func (c *Controller) clear(ctx context.Context, node string) error {
 	return errors.Join(errs...)
 }
 
-// failed returns the final status of a pod whose machine is gone. Jobs can be configured to ignore the failure by its condition.
-func failed(pod corev1.Pod) map[string]any {
+// failedStatus returns the final status of a pod whose machine is gone. Jobs can be configured to ignore the failure by its condition.
+func failedStatus(pod corev1.Pod) map[string]any {
 	conditions := slices.DeleteFunc(slices.Clone(pod.Status.Conditions), func(c corev1.PodCondition) bool { return c.Type == corev1.DisruptionTarget })
 	return map[string]any{"phase": corev1.PodFailed, "conditions": append(conditions, corev1.PodCondition{
 		Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue, Reason: "InstanceTerminated",

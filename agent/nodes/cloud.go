@@ -19,12 +19,12 @@ import (
 const cloudController = "cloud-controller-manager"
 
 // A Lease is renewed every two seconds. One this old has no holder, or the clocks of two masters are far apart.
-const leaseStale = time.Minute
+const staleLeaseAge = time.Minute
 
 // How long the result is cached: normally, and while a Node is waiting for it.
 const (
-	cloudFresh = 30 * time.Second
-	cloudSoon  = 3 * time.Second
+	cloudCacheTTL        = 30 * time.Second
+	cloudCacheTTLWaiting = 3 * time.Second
 )
 
 var (
@@ -40,9 +40,9 @@ type cloud struct {
 
 // state queries the API server for a running or installed cloud controller.
 func (c *cloud) state(ctx context.Context, client *kube.Client, waiting bool) Cloud {
-	fresh := cloudFresh
+	fresh := cloudCacheTTL
 	if waiting || c.last == CloudUnknown {
-		fresh = cloudSoon
+		fresh = cloudCacheTTLWaiting
 	}
 	if c.at.IsZero() || time.Since(c.at) >= fresh {
 		c.last, c.at = findCloud(ctx, client), time.Now()
@@ -56,8 +56,8 @@ func findCloud(ctx context.Context, client *kube.Client) Cloud {
 	switch {
 	case err != nil && !apierrors.IsNotFound(err):
 		return CloudUnknown
-	case err == nil && lease.Spec.RenewTime != nil && time.Since(lease.Spec.RenewTime.Time) < leaseStale:
-		return CloudRuns
+	case err == nil && lease.Spec.RenewTime != nil && time.Since(lease.Spec.RenewTime.Time) < staleLeaseAge:
+		return CloudRunning
 	}
 	for _, resource := range []schema.GroupVersionResource{daemonSets, deployments} {
 		installed, err := kube.List[metav1.PartialObjectMetadata](ctx, client, resource, namespace, metav1.ListOptions{})

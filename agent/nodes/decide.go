@@ -25,17 +25,17 @@ const LabelControlPlane = "node-role.kubernetes.io/control-plane"
 
 // The controller's time limits.
 const (
-	// newFor is the maximum age at which a Node gets taints from tags. On an older Node they would evict long-running pods.
-	newFor = 10 * time.Minute
+	// maxTaintAge is the maximum age at which a Node gets taints from tags. On an older Node they would evict long-running pods.
+	maxTaintAge = 10 * time.Minute
 	// How long a cloud controller has to initialise a Node before this controller does the same. The shorter limit applies until it is
 	// seen running; its image may still be downloading.
-	cloudStarts = 2 * time.Minute
-	cloudWorks  = 5 * time.Minute
-	// ec2Answers is how long a Node may stay uninitialised, and so without pods, while EC2 does not respond.
-	ec2Answers = time.Minute
-	// volumesDetach is how long a terminated instance's Node stays so that its volumes are detached: Kubernetes waits six minutes
+	cloudStartTimeout = 2 * time.Minute
+	cloudInitTimeout  = 5 * time.Minute
+	// ec2WaitTimeout is how long a Node may stay uninitialised, and so without pods, while EC2 does not respond.
+	ec2WaitTimeout = time.Minute
+	// volumeDetachTimeout is how long a terminated instance's Node stays so that its volumes are detached: Kubernetes waits six minutes
 	// for those of a Node that is gone (its attach-detach controller).
-	volumesDetach = time.Minute
+	volumeDetachTimeout = time.Minute
 )
 
 // Cloud is the state of the cloud controller that initialises Nodes.
@@ -46,7 +46,7 @@ const (
 	CloudUnknown  Cloud = iota // the API request failed
 	CloudNone                  // none is installed
 	CloudStarting              // one is installed, and has not been seen to run
-	CloudRuns
+	CloudRunning
 )
 
 // Seen is what is known of a Node.
@@ -99,7 +99,7 @@ func remove(s Seen) Change {
 		return Change{Why: "replace pods: the instance is terminated", Taints: append(slices.Clone(s.Node.Spec.Taints), taint), Clear: true}
 	}
 	since := s.Node.Spec.Taints[i].TimeAdded
-	if len(s.Node.Status.VolumesAttached) > 0 && since != nil && s.Now.Sub(since.Time) < volumesDetach {
+	if len(s.Node.Status.VolumesAttached) > 0 && since != nil && s.Now.Sub(since.Time) < volumeDetachTimeout {
 		return Change{}
 	}
 	return Change{Why: "delete: the instance is terminated", Clear: true, Delete: true}
@@ -123,12 +123,12 @@ func decideRunning(s Seen) (c Change) {
 			maps.Copy(wanted.labels, s.Instance.labels()) // it may have been initialised while EC2 did not answer
 		}
 		for key, value := range wanted.labels {
-			if _, there := s.Node.Labels[key]; !there {
+			if _, ok := s.Node.Labels[key]; !ok {
 				c.Labels[key] = value
 			}
 		}
 		for _, t := range wanted.taints {
-			if age < newFor && !slices.ContainsFunc(taints, func(has corev1.Taint) bool { return has.MatchTaint(&t) }) {
+			if age < maxTaintAge && !slices.ContainsFunc(taints, func(has corev1.Taint) bool { return has.MatchTaint(&t) }) {
 				taints = append(taints, t)
 			}
 		}
@@ -137,7 +137,7 @@ func decideRunning(s Seen) (c Change) {
 		c.Why = "take pods again: the instance is " + s.Instance.State
 		taints = slices.DeleteFunc(taints, func(t corev1.Taint) bool { return t.Key == taintShutdown })
 	}
-	if uninitialised(s.Node) && mustInitialise(s.Cloud, age) && (known || age > ec2Answers) {
+	if uninitialised(s.Node) && mustInitialise(s.Cloud, age) && (known || age > ec2WaitTimeout) {
 		c.Why = "initialise"
 		taints = slices.DeleteFunc(taints, func(t corev1.Taint) bool { return t.Key == taintUninitialised })
 		maps.Copy(c.Labels, s.Instance.labels())
@@ -158,7 +158,7 @@ func decideRunning(s Seen) (c Change) {
 
 // mustInitialise reports whether the controller has to initialise a Node of that age.
 func mustInitialise(c Cloud, age time.Duration) bool {
-	return c == CloudNone || c == CloudStarting && age > cloudStarts || c == CloudRuns && age > cloudWorks
+	return c == CloudNone || c == CloudStarting && age > cloudStartTimeout || c == CloudRunning && age > cloudInitTimeout
 }
 
 func uninitialised(node *corev1.Node) bool { return hasTaint(node, taintUninitialised) }

@@ -69,8 +69,8 @@ func TestDecide(t *testing.T) {
 	}{
 		{"new, without a cloud controller", labelled(newNode("i-0a", false, mine, fresh)), minion("running", role), CloudNone,
 			"initialise labels {" + cloud + "} " + tainted + " addresses"},
-		{"with one that runs", labelled(newNode("i-0a", false, fresh)), minion("running", role), CloudRuns, ""},
-		{"with one that runs, and does not do it", labelled(old(newNode("i-0a", false, fresh), 6*time.Minute)), minion("running", role), CloudRuns,
+		{"with one that runs", labelled(newNode("i-0a", false, fresh)), minion("running", role), CloudRunning, ""},
+		{"with one that runs, and does not do it", labelled(old(newNode("i-0a", false, fresh), 6*time.Minute)), minion("running", role), CloudRunning,
 			"initialise labels {" + cloud + "} taints []"},
 		{"with one that starts", labelled(newNode("i-0a", false, fresh)), minion("running", role), CloudStarting, ""},
 		{"with one that never starts", labelled(old(newNode("i-0a", false, mine, fresh), 3*time.Minute)), minion("running", role), CloudStarting,
@@ -84,35 +84,35 @@ func TestDecide(t *testing.T) {
 
 		{"tags", newNode("i-0a", true), minion("running", map[string]string{"rekindle:role": "minion",
 			tagLabel + "disk": "fast", tagLabel + "not/a/key": "x", tagLabel + "long": "not a value", tagTaint + "mine": "1:NoSchedule", tagTaint + "bad": "NoSchedule"}),
-			CloudRuns, `labels and taints from tags labels {"disk":"fast","node-role.kubernetes.io/minion":""} ` + tainted},
-		{"a master's tags", newNode("i-0a", true), minion("running", map[string]string{"k8s.io/role/master": "1"}), CloudRuns,
+			CloudRunning, `labels and taints from tags labels {"disk":"fast","node-role.kubernetes.io/minion":""} ` + tainted},
+		{"a master's tags", newNode("i-0a", true), minion("running", map[string]string{"k8s.io/role/master": "1"}), CloudRunning,
 			`labels and taints from tags labels {"node-role.kubernetes.io/control-plane":""}`},
-		{"taints do not come late", old(newNode("i-0a", true), time.Hour), minion("running", map[string]string{tagTaint + "mine": "1:NoExecute"}), CloudRuns,
+		{"taints do not come late", old(newNode("i-0a", true), time.Hour), minion("running", map[string]string{tagTaint + "mine": "1:NoExecute"}), CloudRunning,
 			"labels and taints from tags"},
 		{"a label that a person has set", func() *corev1.Node {
 			n := newNode("i-0a", true)
 			n.Labels = map[string]string{"disk": "slow"}
 			return n
-		}(), minion("running", map[string]string{tagLabel + "disk": "fast"}), CloudRuns, "labels and taints from tags"},
-		{"a label that a person has removed", labelled(newNode("i-0a", true)), minion("running", role), CloudRuns, ""},
+		}(), minion("running", map[string]string{tagLabel + "disk": "fast"}), CloudRunning, "labels and taints from tags"},
+		{"a label that a person has removed", labelled(newNode("i-0a", true)), minion("running", role), CloudRunning, ""},
 		{"somebody else's instance", newNode("i-0b", true, fresh), minion("running", map[string]string{"rekindle:role": "master"}), CloudNone,
 			"left alone: its provider ID names i-0a, whose Node has another name"},
-		{"a private DNS name", newNode("ip-10-0-0-4", true), minion("running", role), CloudRuns,
+		{"a private DNS name", newNode("ip-10-0-0-4", true), minion("running", role), CloudRunning,
 			`labels and taints from tags labels {"node-role.kubernetes.io/minion":""}`},
 
 		{"shutting down", newNode("i-0a", true), minion("shutting-down", role), CloudNone,
 			`evict pods: the instance is shutting-down taints [{"key":"node.cloudprovider.kubernetes.io/shutdown","effect":"NoExecute","timeAdded":"2026-03-14T11:22:43Z"}]`},
 		{"stopped, and known", newNode("i-0a", false, mine, taint(taintShutdown, corev1.TaintEffectNoExecute)), minion("stopped", role), CloudNone, ""},
-		{"runs again", labelled(newNode("i-0a", true, mine, taint(taintShutdown, corev1.TaintEffectNoExecute))), minion("running", role), CloudRuns,
+		{"runs again", labelled(newNode("i-0a", true, mine, taint(taintShutdown, corev1.TaintEffectNoExecute))), minion("running", role), CloudRunning,
 			"take pods again: the instance is running " + tainted},
-		{"terminated", newNode("i-0a", true), minion("terminated", nil), CloudRuns,
+		{"terminated", newNode("i-0a", true), minion("terminated", nil), CloudRunning,
 			`replace pods: the instance is terminated taints [{"key":"node.kubernetes.io/out-of-service","value":"terminated","effect":"NoExecute","timeAdded":"2026-03-14T11:22:43Z"}] clear`},
-		{"terminated, with volumes", out(30*time.Second, 1), minion("terminated", nil), CloudRuns, ""},
-		{"terminated, with volumes that stay", out(2*time.Minute, 1), minion("terminated", nil), CloudRuns, "delete: the instance is terminated clear delete"},
-		{"terminated, without volumes", out(0, 0), minion("terminated", nil), CloudRuns, "delete: the instance is terminated clear delete"},
-		{"terminated, and another one has its address", newNode("ip-10-0-0-4", true), minion("terminated", nil), CloudRuns, ""},
+		{"terminated, with volumes", out(30*time.Second, 1), minion("terminated", nil), CloudRunning, ""},
+		{"terminated, with volumes that stay", out(2*time.Minute, 1), minion("terminated", nil), CloudRunning, "delete: the instance is terminated clear delete"},
+		{"terminated, without volumes", out(0, 0), minion("terminated", nil), CloudRunning, "delete: the instance is terminated clear delete"},
+		{"terminated, and another one has its address", newNode("ip-10-0-0-4", true), minion("terminated", nil), CloudRunning, ""},
 		{"the same, where that one would get no pods", newNode("ip-10-0-0-4", true, taint(corev1.TaintNodeOutOfService, corev1.TaintEffectNoExecute)),
-			minion("terminated", nil), CloudRuns, "delete: the instance is terminated clear delete"},
+			minion("terminated", nil), CloudRunning, "delete: the instance is terminated clear delete"},
 	} {
 		got := Decide(Seen{Node: c.node, Instance: c.instance, Cloud: c.cloud, Now: now})
 		if text := show(got); text != c.want {

@@ -14,8 +14,8 @@ import (
 	"rekindle/agent/kube"
 )
 
-// named is the maximum number of remaining pods that a message lists.
-const named = 5
+// maxListedPods is the maximum number of remaining pods that a message lists.
+const maxListedPods = 5
 
 // Drain evicts a Node's pods like kubectl drain. It describes the remaining pods, or returns "" if there are none. Static and DaemonSet
 // pods stay. Pods without a controller are evicted too, since the instance may be terminated at any time. A node can drain itself with
@@ -31,27 +31,27 @@ func Drain(ctx context.Context, client *kube.Client, node string) (left string) 
 			pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 	})
 	// Evict concurrently, like kubectl. A webhook or contention for a disruption budget can delay each eviction by ten seconds or more.
-	answers := make([]error, len(pods))
+	errs := make([]error, len(pods))
 	var evicting sync.WaitGroup
 	for i, pod := range pods {
 		if pod.DeletionTimestamp == nil {
-			evicting.Go(func() { answers[i] = client.Evict(ctx, pod.Namespace, pod.Name, pod.UID) })
+			evicting.Go(func() { errs[i] = client.Evict(ctx, pod.Namespace, pod.Name, pod.UID) })
 		}
 	}
 	evicting.Wait()
-	var refused, ending []string
+	var refused, terminating []string
 	for i, pod := range pods {
 		name := "pod " + pod.Namespace + "/" + pod.Name
-		switch err := answers[i]; {
+		switch err := errs[i]; {
 		case err == nil:
-			ending = append(ending, name+" has not ended yet")
+			terminating = append(terminating, name+" has not ended yet")
 		case !apierrors.IsNotFound(err):
 			refused = append(refused, name+": "+err.Error())
 		}
 	}
-	all := append(refused, ending...)
-	if more := len(all) - named; more > 0 {
-		all = append(all[:named], fmt.Sprintf("%d more", more))
+	all := append(refused, terminating...)
+	if more := len(all) - maxListedPods; more > 0 {
+		all = append(all[:maxListedPods], fmt.Sprintf("%d more", more))
 	}
 	return strings.Join(all, "; ")
 }

@@ -57,7 +57,7 @@ func (e *EC2) instance(node *corev1.Node) string {
 // returned as terminated.
 func (e *EC2) query(ctx context.Context, ids []string) (map[string]Instance, error) {
 	found := map[string]Instance{}
-	word := etcd.InstanceStates{Self: e.Self, Memory: cmp.Or(e.Memory, &e.own),
+	states := etcd.InstanceStates{Self: e.Self, Memory: cmp.Or(e.Memory, &e.own),
 		Describe: func(ctx context.Context, in *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 			out, err := e.Describe(ctx, in, options...)
 			if err != nil {
@@ -75,13 +75,13 @@ func (e *EC2) query(ctx context.Context, ids []string) (map[string]Instance, err
 			}
 			return out, nil
 		}}
-	for some := range slices.Chunk(ids, batchSize) {
-		said, err := word.Query(ctx, some)
+	for batch := range slices.Chunk(ids, batchSize) {
+		result, err := states.Query(ctx, batch)
 		if err != nil {
 			return nil, err
 		}
-		for _, id := range some {
-			if said.Gone[id] {
+		for _, id := range batch {
+			if result.Gone[id] {
 				found[id] = Instance{Instance: join.Instance{ID: id, State: terminated}}
 			}
 		}

@@ -16,8 +16,8 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// nodesEC2Timeout bounds one EC2 request about the cluster's Nodes.
-const nodesEC2Timeout = 10 * time.Second
+// ec2RequestTimeout bounds one EC2 request about the cluster's Nodes.
+const ec2RequestTimeout = 10 * time.Second
 
 // Replacing handles replacement requests until ctx ends. While any request is pending, seen returns the Nodes that EC2 has confirmed, by
 // instance ID.
@@ -31,12 +31,12 @@ func Lead(ctx context.Context, b *node.Base, n *node.Node, replace Replacing, al
 	for {
 		client, err := b.Client(n, kube.AdminConfig)
 		if err == nil {
-			c := &Controller{Client: client, Silent: unheard(b), Replace: replace, Logger: b.Logger, EC2: &EC2{
+			c := &Controller{Client: client, Silent: silentInstances(b), Replace: replace, Logger: b.Logger, EC2: &EC2{
 				Self: n.Facts.Instance.ID, Region: n.Facts.Instance.Region, Memory: &b.Memory,
-				Describe: func(ctx context.Context, ask *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
-					ctx, cancel := context.WithTimeout(ctx, nodesEC2Timeout)
+				Describe: func(ctx context.Context, input *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
+					ctx, cancel := context.WithTimeout(ctx, ec2RequestTimeout)
 					defer cancel()
-					return n.Clients.DescribeMany(ctx, ask, options...)
+					return n.Clients.DescribeMany(ctx, input, options...)
 				},
 			}, Waves: func(now time.Time) Waves {
 				r := n.Config.Rollout
@@ -45,10 +45,10 @@ func Lead(ctx context.Context, b *node.Base, n *node.Node, replace Replacing, al
 				return rollout.Refuse(ctx, n.Records, refused)
 			}}
 			kube.Lead(ctx, client, "rekindle-nodes", n.Facts.Instance.ID, b.Logger, func(ctx context.Context) {
-				var beside sync.WaitGroup
-				beside.Go(func() { also(ctx, client) })
+				var wg sync.WaitGroup
+				wg.Go(func() { also(ctx, client) })
 				c.Run(ctx)
-				beside.Wait()
+				wg.Wait()
 			})
 			return
 		}
@@ -82,7 +82,7 @@ func LabelMaster(ctx context.Context, b *node.Base, n *node.Node) {
 }
 
 func labelMaster(ctx context.Context, b *node.Base, n *node.Node, own *corev1.Node) error {
-	if _, there := own.Labels[LabelControlPlane]; there {
+	if _, ok := own.Labels[LabelControlPlane]; ok {
 		return nil
 	}
 	client, err := b.Client(n, kube.AdminConfig)
@@ -93,8 +93,8 @@ func labelMaster(ctx context.Context, b *node.Base, n *node.Node, own *corev1.No
 	return client.Patch(ctx, kube.Nodes, "", own.Name, map[string]any{"metadata": labels}, "")
 }
 
-// unheard returns a function that lists the instances that gossip reports as dead or left.
-func unheard(b *node.Base) func() map[string]bool {
+// silentInstances returns a function that lists the instances that gossip reports as dead or left.
+func silentInstances(b *node.Base) func() map[string]bool {
 	return func() map[string]bool {
 		all, _, _ := b.Others.Get()
 		silent := map[string]bool{}

@@ -24,11 +24,11 @@ import (
 // How often the controller reconciles, in addition to when a Node changes, and how often it queries EC2 for an instance: soon after its
 // Node's state changes, then with backoff. A periodic sweep queries all instances, since addresses change.
 const (
-	lookEvery = time.Second
-	lookPause = 100 * time.Millisecond // batches changes that arrive together
-	firstAsk  = 2 * time.Second
-	lastAsk   = time.Minute
-	sweep     = 10 * time.Minute
+	reconcileInterval = time.Second
+	reconcileDelay    = 100 * time.Millisecond // batches changes that arrive together
+	minPollInterval   = 2 * time.Second
+	maxPollInterval   = time.Minute
+	sweepInterval     = 10 * time.Minute
 )
 
 // Controller manages the Nodes. All fields but Replace are required.
@@ -44,19 +44,19 @@ type Controller struct {
 	Logger  *slog.Logger
 	Replace Replacing
 
-	cloud  cloud
-	asked  map[string]*instanceQuery
-	failed int       // consecutive EC2 failures
-	next   time.Time // when EC2 may be queried again
-	logged map[string]string
+	cloud   cloud
+	queries map[string]*instanceQuery
+	failed  int       // consecutive EC2 failures
+	next    time.Time // when EC2 may be queried again
+	logged  map[string]string
 
-	refused map[string]string // as last passed to Refused
-	drained time.Time         // when to check draining Nodes again
+	refused   map[string]string // as last passed to Refused
+	nextDrain time.Time         // when to check draining Nodes again
 }
 
 // instanceQuery holds an instance's polling schedule and EC2's last response.
 type instanceQuery struct {
-	about    string // the Node's state when the schedule started
+	symptoms string // the Node's state when the schedule started
 	next     time.Time
 	pause    time.Duration
 	instance Instance
@@ -64,7 +64,7 @@ type instanceQuery struct {
 
 // Run manages the Nodes until ctx ends.
 func (c *Controller) Run(ctx context.Context) {
-	c.asked, c.logged = map[string]*instanceQuery{}, map[string]string{}
+	c.queries, c.logged = map[string]*instanceQuery{}, map[string]string{}
 	c.failed, c.next = 0, time.Time{}
 	nodes, verified := latest.New[map[string]*corev1.Node](), latest.New[map[string]*corev1.Node]()
 	_, changed, _ := nodes.Get()
@@ -90,15 +90,15 @@ func (c *Controller) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-changed:
-			if sleep.For(ctx, lookPause) != nil {
+			if sleep.For(ctx, reconcileDelay) != nil {
 				return
 			}
-		case <-time.After(lookEvery):
+		case <-time.After(reconcileInterval):
 		}
 		var all map[string]*corev1.Node
 		all, changed, _ = nodes.Get()
 		c.reconcile(ctx, all)
-		verified.Set(c.proven(all), nil)
+		verified.Set(c.verifiedNodes(all), nil)
 	}
 }
 
@@ -112,7 +112,7 @@ func (c *Controller) reconcile(ctx context.Context, nodes map[string]*corev1.Nod
 		if id == "" || ctx.Err() != nil {
 			continue // not an instance of this region
 		}
-		if q := c.asked[id]; q != nil {
+		if q := c.queries[id]; q != nil {
 			seen.Instance = q.instance
 		}
 		change := Decide(seen)
@@ -144,57 +144,57 @@ func (c *Controller) logChange(ctx context.Context, node, why string, err error)
 // filled with those due next. Otherwise thousands of Nodes would each cause their own call.
 func (c *Controller) refreshInstances(ctx context.Context, nodes map[string]*corev1.Node) {
 	now, silent := time.Now(), c.Silent()
-	there := map[string]bool{}
+	exists := map[string]bool{}
 	due := 0
 	for _, node := range nodes {
 		id := c.EC2.instance(node)
 		if id == "" {
 			continue
 		}
-		there[id] = true
-		about := about(node, silent[id])
-		q := c.asked[id]
-		if q == nil || q.about != about {
+		exists[id] = true
+		symptoms := symptomsOf(node, silent[id])
+		q := c.queries[id]
+		if q == nil || q.symptoms != symptoms {
 			was := cmp.Or(q, new(instanceQuery))
-			q = &instanceQuery{about: about, next: now, instance: was.instance}
-			c.asked[id] = q
+			q = &instanceQuery{symptoms: symptoms, next: now, instance: was.instance}
+			c.queries[id] = q
 		}
 		if !now.Before(q.next) {
 			due++
 		}
 	}
-	maps.DeleteFunc(c.asked, func(id string, _ *instanceQuery) bool { return !there[id] })
+	maps.DeleteFunc(c.queries, func(id string, _ *instanceQuery) bool { return !exists[id] })
 	if due == 0 || now.Before(c.next) {
 		return
 	}
-	ids := slices.SortedFunc(maps.Keys(c.asked), func(a, b string) int { return c.asked[a].next.Compare(c.asked[b].next) })
+	ids := slices.SortedFunc(maps.Keys(c.queries), func(a, b string) int { return c.queries[a].next.Compare(c.queries[b].next) })
 	ids = ids[:min(len(ids), (due+batchSize-1)/batchSize*batchSize)]
-	words, err := c.EC2.query(ctx, ids)
+	instances, err := c.EC2.query(ctx, ids)
 	if err != nil {
 		c.failed++
-		c.next = now.Add(sleep.Backoff(c.failed-1, time.Second, lastAsk)) // the whole account shares the rate limit
+		c.next = now.Add(sleep.Backoff(c.failed-1, time.Second, maxPollInterval)) // the whole account shares the rate limit
 		c.Logger.Log(ctx, map[bool]slog.Level{true: slog.LevelWarn, false: slog.LevelDebug}[c.failed == 3], "nodes: EC2", "error", err)
 		return
 	}
 	c.failed = 0
 	for _, id := range ids {
-		q := c.asked[id]
-		q.instance = words[id]
+		q := c.queries[id]
+		q.instance = instances[id]
 		if !now.Before(q.next) {
-			q.pause = max(firstAsk, min(2*q.pause, lastAsk))
+			q.pause = max(minPollInterval, min(2*q.pause, maxPollInterval))
 		}
 		switch {
 		case q.instance.State == "shutting-down":
-			q.pause = firstAsk // StatefulSet pods are waiting for it to terminate
-		case q.about == "" && q.instance.State == running:
-			q.pause = sweep
+			q.pause = minPollInterval // StatefulSet pods are waiting for it to terminate
+		case q.symptoms == "" && q.instance.State == running:
+			q.pause = sweepInterval
 		}
 		q.next = now.Add(q.pause)
 	}
 }
 
-// about describes anything unusual about a Node that warrants an EC2 query, or returns "".
-func about(node *corev1.Node, silent bool) (text string) {
+// symptomsOf describes anything unusual about a Node that warrants an EC2 query, or returns "".
+func symptomsOf(node *corev1.Node, silent bool) (text string) {
 	if !ready(node) {
 		text += " not ready"
 	}

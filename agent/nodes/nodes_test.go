@@ -144,7 +144,7 @@ func TestCloudControllerInitialises(t *testing.T) {
 	play(t, func(s *scene) {
 		s.server.Put(t, "apis/coordination.k8s.io/v1/namespaces/kube-system/leases/"+cloudController,
 			coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: time.Now()}}})
-		time.Sleep(cloudSoon)
+		time.Sleep(cloudCacheTTLWaiting)
 		s.register("i-0a", false)
 		time.Sleep(30 * time.Second)
 		if n := s.node("i-0a"); !uninitialised(n) || len(n.Status.Addresses) != 2 {
@@ -179,12 +179,12 @@ func TestTerminated(t *testing.T) {
 			t.Fatalf("a silent node: pods %s", s.pods())
 		}
 		s.ec2.set("i-0a", "shutting-down")
-		time.Sleep(lastAsk + time.Second)
+		time.Sleep(maxPollInterval + time.Second)
 		if n := s.node("i-0a"); !hasTaint(n, taintShutdown) || s.pods() != "other web" {
 			t.Errorf("shutting down: taints %v, pods %s", n.Spec.Taints, s.pods())
 		}
 		s.ec2.set("i-0a", "terminated")
-		time.Sleep(firstAsk + firstAsk + time.Second)
+		time.Sleep(minPollInterval + minPollInterval + time.Second)
 		if s.node("i-0a") != nil || s.node("i-0b") == nil || s.pods() != "other" {
 			t.Errorf("terminated: pods %s, asked %d times: %s", s.pods(), s.ec2.asked, s.server.Requests())
 		}
@@ -226,12 +226,12 @@ func TestAsksTogether(t *testing.T) {
 			s.register(fmt.Sprintf("i-%04x", 0x1000+i), true)
 			time.Sleep(3 * time.Second)
 		}
-		time.Sleep(sweep)
+		time.Sleep(sweepInterval)
 		s.ec2.mu.Lock()
 		s.ec2.asked = 0
 		s.ec2.mu.Unlock()
 		const sweeps = 3
-		time.Sleep(sweeps * sweep)
+		time.Sleep(sweeps * sweepInterval)
 		s.ec2.mu.Lock()
 		defer s.ec2.mu.Unlock()
 		if most := 3 * sweeps; s.ec2.asked > most || s.ec2.asked < sweeps {

@@ -29,20 +29,20 @@ func ReplaceRequestOf(node *corev1.Node) *ReplaceRequest {
 	return annotated[ReplaceRequest](node, AnnotationReplace)
 }
 
-// proven returns the Nodes whose names EC2 has confirmed, by instance ID, or nil if none requests replacement. The check is needed
+// verifiedNodes returns the Nodes whose names EC2 has confirmed, by instance ID, or nil if none requests replacement. The check is needed
 // because a kubelet can claim any instance's provider ID.
-func (c *Controller) proven(all map[string]*corev1.Node) map[string]*corev1.Node {
-	asks := false
+func (c *Controller) verifiedNodes(all map[string]*corev1.Node) map[string]*corev1.Node {
+	requested := false
 	for _, n := range all {
-		asks = asks || n.Annotations[AnnotationReplace] != ""
+		requested = requested || n.Annotations[AnnotationReplace] != ""
 	}
-	if !asks {
+	if !requested {
 		return nil
 	}
 	found := map[string]*corev1.Node{}
 	for name, n := range all {
 		id := c.EC2.instance(n)
-		if q := c.asked[id]; q != nil && q.instance.State == running && slices.Contains(q.instance.Names, name) {
+		if q := c.queries[id]; q != nil && q.instance.State == running && slices.Contains(q.instance.Names, name) {
 			found[id] = n
 		}
 	}
@@ -50,10 +50,10 @@ func (c *Controller) proven(all map[string]*corev1.Node) map[string]*corev1.Node
 }
 
 // RequestReplacement writes a node's request, or removes it if nil. It also clears the answer to the previous request.
-func RequestReplacement(ctx context.Context, client *kube.Client, node string, wish *ReplaceRequest) error {
+func RequestReplacement(ctx context.Context, client *kube.Client, node string, request *ReplaceRequest) error {
 	change := map[string]any{AnnotationReplace: nil, AnnotationReplacement: nil}
-	if wish != nil {
-		data, err := json.Marshal(wish)
+	if request != nil {
+		data, err := json.Marshal(request)
 		if err != nil {
 			return err
 		}

@@ -47,7 +47,7 @@ func RefusalOf(node *corev1.Node) Refusal {
 	if r == nil {
 		return Refusal{}
 	}
-	r.Why = cut(r.Why)
+	r.Why = truncate(r.Why)
 	return *r
 }
 
@@ -67,41 +67,41 @@ type Turn struct {
 }
 
 // Grants reports whether the turn allows the requested restart.
-func (t *Turn) Grants(ask *RestartRequest) bool {
-	return t != nil && ask != nil && t.For.Equal(ask.Asked) && !t.Granted.IsZero()
+func (t *Turn) Grants(request *RestartRequest) bool {
+	return t != nil && request != nil && t.For.Equal(request.Asked) && !t.Granted.IsZero()
 }
 
-// longestWhat limits the text passed on to other nodes, because a node can write anything to its own Node.
-const longestWhat = 500
+// maxAnnotationText limits the text passed on to other nodes, because a node can write anything to its own Node.
+const maxAnnotationText = 500
 
 // RestartRequestOf returns a Node's restart request, or nil.
 func RestartRequestOf(node *corev1.Node) *RestartRequest {
-	ask := annotated[RestartRequest](node, AnnotationRestart)
-	if ask != nil {
-		ask.What = cut(ask.What)
+	request := annotated[RestartRequest](node, AnnotationRestart)
+	if request != nil {
+		request.What = truncate(request.What)
 	}
-	return ask
+	return request
 }
 
-func cut(text string) string {
-	if len(text) <= longestWhat {
+func truncate(text string) string {
+	if len(text) <= maxAnnotationText {
 		return text
 	}
 	const more = "…"
-	return strings.ToValidUTF8(text[:longestWhat-len(more)], "") + more
+	return strings.ToValidUTF8(text[:maxAnnotationText-len(more)], "") + more
 }
 
 // Refuse returns a Refusal, truncated to fit the annotation.
-func Refuse(of, why string) Refusal { return Refusal{Of: of, Why: cut(why)} }
+func Refuse(of, why string) Refusal { return Refusal{Of: of, Why: truncate(why)} }
 
 // TurnOf returns the controller's answer to a Node, or nil.
 func TurnOf(node *corev1.Node) *Turn { return annotated[Turn](node, AnnotationTurn) }
 
 // annotated decodes an annotation. A malformed one counts as absent, so it gets rewritten.
 func annotated[T any](node *corev1.Node, name string) *T {
-	text, there := node.Annotations[name]
+	text, ok := node.Annotations[name]
 	value := new(T)
-	if !there || json.Unmarshal([]byte(text), value) != nil {
+	if !ok || json.Unmarshal([]byte(text), value) != nil {
 		return nil
 	}
 	return value
@@ -127,42 +127,42 @@ type Answer struct {
 // Node that is healthy with it allows one more concurrent restart, up to waves.Percent. A Node that stays unhealthy blocks all others,
 // and one that rolled back blocks those that want the same edition.
 func ScheduleRestarts(all map[string]*corev1.Node, waves Waves, now time.Time) map[string]Answer {
-	answers, waiting, holds := map[string]Answer{}, []string{}, []string{}
-	stands, healthy, refused := "", map[string]int{}, refusals(all) // the maps are keyed by edition
+	answers, waiting, active := map[string]Answer{}, []string{}, []string{}
+	blocked, healthy, refused := "", map[string]int{}, refusals(all) // the maps are keyed by edition
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		node := all[name]
 		if of := node.Annotations[AnnotationRestarted]; of != "" {
 			healthy[of]++
 		}
-		ask, turn := RestartRequestOf(node), TurnOf(node)
+		request, turn := RestartRequestOf(node), TurnOf(node)
 		switch {
-		case ask == nil && node.Annotations[AnnotationTurn] != "":
+		case request == nil && node.Annotations[AnnotationTurn] != "":
 			answers[name] = release(turn)
-		case ask == nil:
+		case request == nil:
 		case turn == nil || turn.Since.IsZero():
 			waiting = append(waiting, name)
 		default:
-			holds = append(holds, name)
-			if !turn.For.Equal(ask.Asked) { // the request changed during its turn
+			active = append(active, name)
+			if !turn.For.Equal(request.Asked) { // the request changed during its turn
 				answers[name] = begin(all, name, turn.Cordoned, now)
 			} else if !turn.Granted.IsZero() && now.Sub(turn.Granted) > healthTimeout {
-				stands = fmt.Sprintf("%s has restarted %s and is not healthy yet: fix it, revert the change, or terminate it", name, ask.What)
+				blocked = fmt.Sprintf("%s has restarted %s and is not healthy yet: fix it, revert the change, or terminate it", name, request.What)
 			}
 		}
 	}
 	for _, name := range waiting {
-		ask := RestartRequestOf(all[name])
-		turn := Turn{For: ask.Asked, Waits: stands}
-		switch atOnce := min(max(1, len(all)*waves.Percent/100), 1+healthy[ask.Of]); {
-		case stands != "":
-		case refused[ask.Of] != "" && !ask.AnyTime:
-			turn.Waits, turn.Refused = refused[ask.Of], ask.Of
-		case !waves.Open && !ask.AnyTime:
+		request := RestartRequestOf(all[name])
+		turn := Turn{For: request.Asked, Waits: blocked}
+		switch atOnce := min(max(1, len(all)*waves.Percent/100), 1+healthy[request.Of]); {
+		case blocked != "":
+		case refused[request.Of] != "" && !request.AnyTime:
+			turn.Waits, turn.Refused = refused[request.Of], request.Of
+		case !waves.Open && !request.AnyTime:
 			turn.Waits = "changes are applied in the window " + waves.Window
-		case len(holds) >= atOnce:
-			turn.Waits = "others have their turn: " + strings.Join(holds[:min(len(holds), 3)], ", ")
+		case len(active) >= atOnce:
+			turn.Waits = "others have their turn: " + strings.Join(active[:min(len(active), 3)], ", ")
 		default:
-			holds = append(holds, name)
+			active = append(active, name)
 			answers[name] = begin(all, name, false, now)
 			continue
 		}
@@ -187,17 +187,17 @@ func refusals(all map[string]*corev1.Node) map[string]string {
 // begin starts a Node's turn and cordons it if it needs a drain. If no other Node can take the pods they stay, since upgrading the kubelet
 // under running pods is better than not running them at all.
 func begin(all map[string]*corev1.Node, name string, cordoned bool, now time.Time) Answer {
-	ask := RestartRequestOf(all[name])
-	turn := &Turn{For: ask.Asked, Since: now.UTC().Truncate(time.Second), Cordoned: cordoned}
-	if !ask.Drain || all[name].Spec.Unschedulable || !replaceable(all, name) {
+	request := RestartRequestOf(all[name])
+	turn := &Turn{For: request.Asked, Since: now.UTC().Truncate(time.Second), Cordoned: cordoned}
+	if !request.Drain || all[name].Spec.Unschedulable || !hasOtherNode(all, name) {
 		return Answer{Turn: turn}
 	}
 	turn.Cordoned = true
 	return Answer{Turn: turn, Unschedulable: &turn.Cordoned}
 }
 
-// replaceable reports whether another Node accepts pods that have no tolerations.
-func replaceable(all map[string]*corev1.Node, name string) bool {
+// hasOtherNode reports whether another Node accepts pods that have no tolerations.
+func hasOtherNode(all map[string]*corev1.Node, name string) bool {
 	for other, node := range all {
 		closed := slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule })
 		if other != name && ready(node) && !node.Spec.Unschedulable && !closed {
@@ -215,8 +215,8 @@ func release(turn *Turn) Answer {
 	return Answer{Unschedulable: new(bool)}
 }
 
-// drainEvery is how often a draining Node's pods are checked. kubectl also retries evictions every five seconds.
-const drainEvery = 5 * time.Second
+// drainInterval is how often a draining Node's pods are checked. kubectl also retries evictions every five seconds.
+const drainInterval = 5 * time.Second
 
 // syncRestarts answers the Nodes' restart requests, and drains those that need it.
 func (c *Controller) syncRestarts(ctx context.Context, nodes map[string]*corev1.Node) {
@@ -233,17 +233,17 @@ func (c *Controller) syncRestarts(ctx context.Context, nodes map[string]*corev1.
 	for name, answer := range ScheduleRestarts(nodes, c.Waves(now), now) {
 		c.writeAnswer(ctx, nodes[name], answer)
 	}
-	if now.Before(c.drained) {
+	if now.Before(c.nextDrain) {
 		return
 	}
-	c.drained = now.Add(drainEvery)
+	c.nextDrain = now.Add(drainInterval)
 	for _, node := range nodes {
-		ask, turn := RestartRequestOf(node), TurnOf(node)
-		if ask == nil || turn == nil || turn.Since.IsZero() || !turn.Granted.IsZero() {
+		request, turn := RestartRequestOf(node), TurnOf(node)
+		if request == nil || turn == nil || turn.Since.IsZero() || !turn.Granted.IsZero() {
 			continue
 		}
 		next := *turn
-		if next.Waits = ""; ask.Drain && node.Spec.Unschedulable {
+		if next.Waits = ""; request.Drain && node.Spec.Unschedulable {
 			next.Waits = Drain(ctx, c.Client, node.Name)
 		}
 		if next.Waits == "" {

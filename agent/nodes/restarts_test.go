@@ -135,13 +135,13 @@ func TestWavesStop(t *testing.T) {
 // No node restarts for a change that another node rolled back.
 func TestWavesStopAtARefusal(t *testing.T) {
 	f := newFleet(t, 6, 100)
-	f.write("i-00", AnnotationRefused, Refuse("bad", "i-00 was not well with it: "+strings.Repeat("x", 2*longestWhat)))
+	f.write("i-00", AnnotationRefused, Refuse("bad", "i-00 was not well with it: "+strings.Repeat("x", 2*maxAnnotationText)))
 	f.ask("i-01", "bad", false)
 	f.ask("i-02", "good", false)
 	if have := f.answer(); !slices.Equal(have, []string{"i-02"}) {
 		t.Errorf("%q have a turn", have)
 	}
-	if turn := TurnOf(f.nodes["i-01"]); turn.Refused != "bad" || !strings.HasPrefix(turn.Waits, "i-00 was not well with it") || len(turn.Waits) > longestWhat {
+	if turn := TurnOf(f.nodes["i-01"]); turn.Refused != "bad" || !strings.HasPrefix(turn.Waits, "i-00 was not well with it") || len(turn.Waits) > maxAnnotationText {
 		t.Errorf("i-01 is told %+v", turn)
 	}
 	if again := f.nodes["i-00"]; RefusalOf(again) != Refuse("bad", RefusalOf(again).Why) {
@@ -166,7 +166,7 @@ func TestWavesBoundWhatNodesWrite(t *testing.T) {
 	f.nodes["i-01"].Annotations[AnnotationTurn] = "no JSON"
 	f.now = f.now.Add(time.Hour)
 	f.answer()
-	if waits := f.waits("i-01"); !strings.Contains(waits, "i-00 has restarted ü") || len(waits) > 2*longestWhat {
+	if waits := f.waits("i-01"); !strings.Contains(waits, "i-00 has restarted ü") || len(waits) > 2*maxAnnotationText {
 		t.Errorf("i-01 waits: %.300s (%d bytes)", waits, len(waits))
 	}
 }
@@ -245,7 +245,7 @@ func TestDrain(t *testing.T) {
 	play(t, func(s *scene) {
 		s.register("i-01", true)
 		s.register("i-02", true)
-		time.Sleep(firstAsk) // a Node accepts pods only once it is initialised
+		time.Sleep(minPollInterval) // a Node accepts pods only once it is initialised
 		s.pod("web", "i-01")
 		s.pod("kept", "i-01")
 		asked := time.Now().UTC().Truncate(time.Second)
@@ -260,7 +260,7 @@ func TestDrain(t *testing.T) {
 			return 0
 		})
 		s.annotate("i-01", map[string]any{AnnotationRestart: string(ask)})
-		time.Sleep(2 * drainEvery)
+		time.Sleep(2 * drainInterval)
 		n := s.node("i-01")
 		turn := TurnOf(n)
 		if !n.Spec.Unschedulable || turn.Grants(RestartRequestOf(n)) || !strings.Contains(turn.Waits, "kept") || s.exists("web") {
@@ -269,12 +269,12 @@ func TestDrain(t *testing.T) {
 		s.mu.Lock()
 		budget = false
 		s.mu.Unlock()
-		time.Sleep(3 * drainEvery)
+		time.Sleep(3 * drainInterval)
 		if n = s.node("i-01"); !TurnOf(n).Grants(RestartRequestOf(n)) || s.exists("kept") {
 			t.Errorf("%+v, kept is there: %v", TurnOf(n), s.exists("kept"))
 		}
 		s.annotate("i-01", map[string]any{AnnotationRestart: nil, AnnotationRestarted: "a"})
-		time.Sleep(2 * lookEvery)
+		time.Sleep(2 * reconcileInterval)
 		if n = s.node("i-01"); n.Spec.Unschedulable || TurnOf(n) != nil {
 			t.Errorf("afterwards unschedulable: %v, %+v", n.Spec.Unschedulable, TurnOf(n))
 		}

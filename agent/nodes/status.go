@@ -24,13 +24,13 @@ func Status(node *corev1.Node, err error) status.Node {
 				Message: c.Message, Since: c.LastTransitionTime.Time})
 		}
 	}
-	s.Reason, s.Message = missing(node, err)
+	s.Reason, s.Message = notReadyReason(node, err)
 	s.Ready, s.Hint = s.Reason == "", s.Reason.Hint()
 	return s
 }
 
-// missing returns the reason why a Node cannot accept pods, or "".
-func missing(node *corev1.Node, err error) (reasons.Reason, string) {
+// notReadyReason returns the reason why a Node cannot accept pods, or "".
+func notReadyReason(node *corev1.Node, err error) (reasons.Reason, string) {
 	switch {
 	case apierrors.IsUnauthorized(err), apierrors.IsForbidden(err):
 		return reasons.NodeRefused, err.Error()

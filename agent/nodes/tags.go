@@ -32,13 +32,13 @@ func fromTags(tags map[string]string) tagSpec {
 		w.labels["node-role.kubernetes.io/"+role] = ""
 	}
 	for tag, value := range tags {
-		if key, ok := strings.CutPrefix(tag, tagLabel); ok && sound(key, value) {
+		if key, ok := strings.CutPrefix(tag, tagLabel); ok && validLabel(key, value) {
 			w.labels[key] = value
 		}
 		if key, ok := strings.CutPrefix(tag, tagTaint); ok {
 			value, effect, _ := strings.Cut(value, ":")
 			known := []corev1.TaintEffect{corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule, corev1.TaintEffectNoExecute}
-			if sound(key, value) && slices.Contains(known, corev1.TaintEffect(effect)) {
+			if validLabel(key, value) && slices.Contains(known, corev1.TaintEffect(effect)) {
 				w.taints = append(w.taints, corev1.Taint{Key: key, Value: value, Effect: corev1.TaintEffect(effect)})
 			}
 		}
@@ -47,6 +47,6 @@ func fromTags(tags map[string]string) tagSpec {
 	return w
 }
 
-func sound(key, value string) bool {
+func validLabel(key, value string) bool {
 	return len(validation.IsQualifiedName(key))+len(validation.IsValidLabelValue(value)) == 0
 }

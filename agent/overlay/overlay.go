@@ -89,12 +89,12 @@ func Want(self Node, others []Node) State {
 		return s
 	}
 	s.Local = self.Addresses[0]
-	given := prefixOwners{owner: map[netip.Prefix]string{}, within: map[netip.Prefix]string{}}
+	owners := prefixOwners{owner: map[netip.Prefix]string{}, within: map[netip.Prefix]string{}}
 	for _, a := range self.Addresses {
-		given.add(single(a), "this node's address "+a.String())
+		owners.add(single(a), "this node's address "+a.String())
 	}
 	for _, p := range self.Pods {
-		given.add(p, "this node")
+		owners.add(p, "this node")
 		if source(self, p.Addr()) == p.Addr() {
 			s.Addresses = append(s.Addresses, p.Addr())
 		}
@@ -105,11 +105,11 @@ func Want(self Node, others []Node) State {
 	})
 	for _, n := range others {
 		for _, p := range n.Pods {
-			if by := given.ownerOf(p); by != "" {
+			if by := owners.ownerOf(p); by != "" {
 				s.Refused = append(s.Refused, fmt.Sprintf("%s of %s belongs to %s", p, n.Instance, by))
 				continue
 			}
-			given.add(p, n.Instance)
+			owners.add(p, n.Instance)
 			if self.Routed && n.Routed {
 				continue
 			}
@@ -172,8 +172,8 @@ type prefixOwners struct {
 
 // ownerOf returns the owner of a network that overlaps p, or "" if there is none.
 func (t prefixOwners) ownerOf(p netip.Prefix) string {
-	if who := t.within[p]; who != "" {
-		return who
+	if owner := t.within[p]; owner != "" {
+		return owner
 	}
 	for bits := range p.Bits() + 1 {
 		if larger, err := p.Addr().Prefix(bits); err == nil && t.owner[larger] != "" {
@@ -183,11 +183,11 @@ func (t prefixOwners) ownerOf(p netip.Prefix) string {
 	return ""
 }
 
-func (t prefixOwners) add(p netip.Prefix, who string) {
-	t.owner[p] = who
+func (t prefixOwners) add(p netip.Prefix, owner string) {
+	t.owner[p] = owner
 	for bits := range p.Bits() {
 		if larger, err := p.Addr().Prefix(bits); err == nil {
-			t.within[larger] = who
+			t.within[larger] = owner
 		}
 	}
 }

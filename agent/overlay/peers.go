@@ -17,8 +17,8 @@ import (
 // over holidays. Nothing waits for the expiry, because a reassigned network moves immediately. The only cost is an entry in three kernel
 // tables for each node that an Auto Scaling group has replaced.
 const (
-	keptSilent = 7 * 24 * time.Hour
-	keptLoaded = time.Hour
+	silentNodeRetention    = 7 * 24 * time.Hour
+	minRetentionAfterStart = time.Hour
 )
 
 // Learn returns known updated with seen. A node keeps its pod networks if gossip considers it dead, or if it advertises none, as it does
@@ -26,7 +26,7 @@ const (
 //
 //   - it left;
 //   - another instance now has its address, which proves that it is gone;
-//   - it has been silent for keptSilent while at least one other node is live.
+//   - it has been silent for silentNodeRetention while at least one other node is live.
 //
 // Want resolves networks that several nodes claim.
 func Learn(known []Node, self string, seen []discovery.PeerStatus, now time.Time) []Node {
@@ -34,15 +34,15 @@ func Learn(known []Node, self string, seen []discovery.PeerStatus, now time.Time
 	for _, n := range known {
 		all[n.Instance] = n
 	}
-	holders := map[netip.Addr]discovery.PeerStatus{} // live peers by address
+	owners := map[netip.Addr]discovery.PeerStatus{} // live peers by address
 	for _, p := range seen {
 		if p.Mode != "gossip" && p.Instance != self {
 			continue // a seed: its identity is unverified
 		}
 		switch {
 		case p.IsLive():
-			if h, ok := holders[p.Addresses[0]]; !ok || p.Since.After(h.Since) { // a terminated instance looks alive for a while
-				holders[p.Addresses[0]] = p
+			if h, ok := owners[p.Addresses[0]]; !ok || p.Since.After(h.Since) { // a terminated instance looks alive for a while
+				owners[p.Addresses[0]] = p
 			}
 		case p.State == discovery.Left:
 			delete(all, p.Instance)
@@ -51,31 +51,31 @@ func Learn(known []Node, self string, seen []discovery.PeerStatus, now time.Time
 		if p.Instance == self {
 			continue
 		}
-		n, was := all[p.Instance]
+		n, isKnown := all[p.Instance]
 		if len(p.Pods) > 0 {
 			n.Pods, n.Since, n.Routed = p.Pods, p.PodsSince, p.Routed
-		} else if !was {
+		} else if !isKnown {
 			continue
 		}
 		n.Instance, n.Addresses = p.Instance, p.Addresses
 		if p.IsLive() {
 			n.Seen = now.UTC().Truncate(time.Hour)
-		} else if !was {
+		} else if !isKnown {
 			n.Seen = p.Since.UTC().Truncate(time.Hour)
 		}
 		all[p.Instance] = n
 	}
-	var kept []Node
+	var nodes []Node
 	for _, n := range all {
-		holder, held := holders[n.Addresses[0]]
-		replaced := held && holder.Instance != n.Instance
-		forgotten := len(holders) > 1 && now.Sub(n.Seen) > keptSilent
-		if !replaced && !forgotten && n.Instance != self {
-			kept = append(kept, n)
+		owner, owned := owners[n.Addresses[0]]
+		replaced := owned && owner.Instance != n.Instance
+		expired := len(owners) > 1 && now.Sub(n.Seen) > silentNodeRetention
+		if !replaced && !expired && n.Instance != self {
+			nodes = append(nodes, n)
 		}
 	}
-	slices.SortFunc(kept, func(a, b Node) int { return strings.Compare(a.Instance, b.Instance) })
-	return kept
+	slices.SortFunc(nodes, func(a, b Node) int { return strings.Compare(a.Instance, b.Instance) })
+	return nodes
 }
 
 // Record is the state that a node saves on disk for the next start. Fields are only ever added.
@@ -104,7 +104,7 @@ func ParseRecord(data []byte, cluster string, now time.Time) (Record, error) {
 	if r.Cluster != cluster {
 		return Record{}, fmt.Errorf("it belongs to cluster %q", r.Cluster)
 	}
-	earliest := now.Add(keptLoaded - keptSilent)
+	earliest := now.Add(minRetentionAfterStart - silentNodeRetention)
 	for i := range r.Others {
 		n := &r.Others[i]
 		if n.Instance == "" || len(n.Addresses) == 0 {

@@ -23,7 +23,7 @@ const RecordPath = "/var/lib/rekindle/overlay.json"
 
 const (
 	reconcilePause = time.Second // minimum time between reconciles, because every join in a join storm changes something
-	adoptFor       = time.Hour   // how long unknown kernel entries stay if RecordPath was lost
+	adoptPeriod    = time.Hour   // how long unknown kernel entries stay if RecordPath was lost
 )
 
 // dataplane is the kernel's part of the overlay.
@@ -63,8 +63,8 @@ func (r *Reconciler) Run(ctx context.Context) {
 	}
 	r.load(time.Now())
 	for {
-		pods, moved, _ := r.Pods.Get()
-		all, seen, _ := r.Others.Get() // republished every few seconds, which repairs drift in the kernel's tables
+		pods, podsChanged, _ := r.Pods.Get()
+		all, peersChanged, _ := r.Others.Get() // republished every few seconds, which repairs drift in the kernel's tables
 		err := r.reconcile(ctx, pods, all, time.Now())
 		if ctx.Err() == nil {
 			r.Recorder.OverlayOff(err)
@@ -74,8 +74,8 @@ func (r *Reconciler) Run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-moved:
-		case <-seen:
+		case <-podsChanged:
+		case <-peersChanged:
 		}
 	}
 	if r.kernel != nil {
@@ -90,7 +90,7 @@ func (r *Reconciler) load(now time.Time) {
 		r.record, err = ParseRecord(data, r.Cluster, now)
 	}
 	if err != nil {
-		r.adopt = now.Add(adoptFor)
+		r.adopt = now.Add(adoptPeriod)
 		if !errors.Is(err, fs.ErrNotExist) {
 			r.Logger.Warn("ignoring the saved pod networks; they will be learned again from gossip", "path", RecordPath, "error", err)
 		}
@@ -136,19 +136,19 @@ func (r *Reconciler) reconcile(ctx context.Context, pods podnet.Pods, all []disc
 // because pods are already running and the API server may be down.
 func (r *Reconciler) updateSelf(pods podnet.Pods, now time.Time) {
 	was := r.record.Self
-	is := Node{Instance: r.Instance, Addresses: r.Addresses, Pods: pods.Networks, Routed: pods.Mode == "vpc"}
+	self := Node{Instance: r.Instance, Addresses: r.Addresses, Pods: pods.Networks, Routed: pods.Mode == "vpc"}
 	switch {
-	case pods.Mode == "", pods.Mode != "none" && len(pods.Networks) == 0 && was.Routed == is.Routed:
-		is.Pods, is.Since, is.Routed = was.Pods, was.Since, was.Routed
+	case pods.Mode == "", pods.Mode != "none" && len(pods.Networks) == 0 && was.Routed == self.Routed:
+		self.Pods, self.Since, self.Routed = was.Pods, was.Since, was.Routed
 	case len(pods.Networks) == 0:
-	case slices.Equal(was.Pods, is.Pods) && was.Routed == is.Routed:
-		is.Since = was.Since
+	case slices.Equal(was.Pods, self.Pods) && was.Routed == self.Routed:
+		self.Since = was.Since
 	default:
-		is.Since = now.UTC().Truncate(time.Second)
+		self.Since = now.UTC().Truncate(time.Second)
 	}
-	r.record.Self = is
-	if told, _, _ := r.Claim.Get(); !slices.Equal(told.Pods, is.Pods) || !told.Since.Equal(is.Since) || told.Routed != is.Routed {
-		r.Claim.Set(is, nil)
+	r.record.Self = self
+	if published, _, _ := r.Claim.Get(); !slices.Equal(published.Pods, self.Pods) || !published.Since.Equal(self.Since) || published.Routed != self.Routed {
+		r.Claim.Set(self, nil)
 	}
 }
 

@@ -138,7 +138,7 @@ func TestOverlaySaysWhatIsMissing(t *testing.T) {
 	if o, k = startOverlay(t, root, now); o.reconcile(t.Context(), podnet.Pods{}, nil, now) != nil || !k.adopt {
 		t.Error("a record that is no record: entries in the kernel must stay for a while")
 	}
-	if o.reconcile(t.Context(), podnet.Pods{}, nil, now.Add(adoptFor)) != nil || k.adopt {
+	if o.reconcile(t.Context(), podnet.Pods{}, nil, now.Add(adoptPeriod)) != nil || k.adopt {
 		t.Error("they stay for ever")
 	}
 }

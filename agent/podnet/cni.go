@@ -41,17 +41,17 @@ type plugin struct {
 }
 
 type ipam struct {
-	Type    string      `json:"type"`
-	DataDir string      `json:"dataDir"`
-	Ranges  [][]subnet  `json:"ranges"` // a pod gets one address of each set
-	Routes  []addressed `json:"routes"`
+	Type    string     `json:"type"`
+	DataDir string     `json:"dataDir"`
+	Ranges  [][]subnet `json:"ranges"` // a pod gets one address of each set
+	Routes  []route    `json:"routes"`
 }
 
 type subnet struct {
 	Subnet netip.Prefix `json:"subnet"`
 }
 
-type addressed struct {
+type route struct {
 	Dst netip.Prefix `json:"dst"`
 }
 
@@ -59,16 +59,16 @@ type addressed struct {
 // traffic by the "veth" prefix of the host end.
 func (n Network) Config() ([]byte, error) {
 	addresses := &ipam{Type: "host-local", DataDir: allocations}
-	for _, everything := range []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")} {
+	for _, defaultRoute := range []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")} {
 		var set []subnet
 		for _, p := range n.Pods {
-			if p.Addr().BitLen() == everything.Addr().BitLen() {
+			if p.Addr().BitLen() == defaultRoute.Addr().BitLen() {
 				set = append(set, subnet{p.Masked()})
 			}
 		}
 		if len(set) > 0 {
 			addresses.Ranges = append(addresses.Ranges, set)
-			addresses.Routes = append(addresses.Routes, addressed{everything})
+			addresses.Routes = append(addresses.Routes, route{defaultRoute})
 		}
 	}
 	if len(addresses.Ranges) == 0 {

@@ -27,31 +27,32 @@ const (
 // Managed reports whether the cluster uses the agent's pod network. Clusters that predate the record have their own network and keep it.
 //
 // The first master decides for all nodes. A master sees the record before it announces itself in the seeds, so seeds without a record come
-// from older agents. If say is true, this node may write the record; otherwise it only reads. An error means that the answer is unknown.
-func Managed(ctx context.Context, records store.Records, say bool) (bool, error) {
-	ours, err := read(ctx, records)
+// from older agents. If mayWrite is true, this node may write the record; otherwise it only reads. An error means that the answer is
+// unknown.
+func Managed(ctx context.Context, records store.Records, mayWrite bool) (bool, error) {
+	managed, err := read(ctx, records)
 	if !errors.Is(err, store.ErrAbsent) {
-		return ours, err
+		return managed, err
 	}
 	_, _, err = records.Get(ctx, discovery.SeedsKey)
 	if err != nil && !errors.Is(err, store.ErrAbsent) {
 		return false, err
 	}
-	ours = err != nil
-	if say {
-		return write(ctx, records, ours)
+	managed = err != nil
+	if mayWrite {
+		return write(ctx, records, managed)
 	}
-	if ours {
+	if managed {
 		return true, nil // no master has announced itself yet: the cluster is new
 	}
-	ours, err = read(ctx, records) // the first master may have written both in between
+	managed, err = read(ctx, records) // the first master may have written both in between
 	if errors.Is(err, store.ErrAbsent) {
 		return false, nil
 	}
-	return ours, err
+	return managed, err
 }
 
-func read(ctx context.Context, records store.Records) (ours bool, err error) {
+func read(ctx context.Context, records store.Records) (managed bool, err error) {
 	data, _, err := records.Get(ctx, RecordKey)
 	if err != nil {
 		return false, err
@@ -68,9 +69,9 @@ func read(ctx context.Context, records store.Records) (ours bool, err error) {
 }
 
 // write creates the record. If another master created it first, that record wins.
-func write(ctx context.Context, records store.Records, ours bool) (bool, error) {
+func write(ctx context.Context, records store.Records, managed bool) (bool, error) {
 	r := record{Owner: ownerCluster}
-	if ours {
+	if managed {
 		r.Owner = ownerAgent
 	}
 	data, err := json.Marshal(r)
@@ -81,5 +82,5 @@ func write(ctx context.Context, records store.Records, ours bool) (bool, error) 
 	if errors.Is(err, store.ErrConflict) {
 		return read(ctx, records)
 	}
-	return ours && err == nil, err
+	return managed && err == nil, err
 }

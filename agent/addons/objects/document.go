@@ -21,12 +21,12 @@ type document struct {
 
 // split splits a file at lines that start with "---". YAML allows no such line within a document, not even in a block scalar.
 func split(text []byte) (all []document) {
-	var now document
+	var current document
 	end := func() {
-		if now.line > 0 {
-			all = append(all, now)
+		if current.line > 0 {
+			all = append(all, current)
 		}
-		now = document{}
+		current = document{}
 	}
 	number := 0
 	for line := range bytes.Lines(text) {
@@ -35,13 +35,13 @@ func split(text []byte) (all []document) {
 			end()
 			line = line[len(marker):] // an object may start on the same line
 		}
-		if said := bytes.TrimSpace(line); now.line == 0 && (len(said) == 0 || said[0] == '#') {
+		if trimmed := bytes.TrimSpace(line); current.line == 0 && (len(trimmed) == 0 || trimmed[0] == '#') {
 			continue
 		}
-		if now.line == 0 {
-			now.line = number
+		if current.line == 0 {
+			current.line = number
 		}
-		now.text = append(now.text, line...)
+		current.text = append(current.text, line...)
 	}
 	end()
 	return all

@@ -12,8 +12,8 @@ import (
 // How often a node checks its own components. Other nodes rely on the health that a master reports: a longer interval keeps an unhealthy
 // master in the names for longer, and a shorter one sends more requests to its API server and etcd.
 const (
-	healthEvery = 2 * time.Second
-	healthSoon  = 500 * time.Millisecond // while a component is still starting
+	healthInterval        = 2 * time.Second
+	startupHealthInterval = 500 * time.Millisecond // while a component is still starting
 )
 
 // watchSelf checks the health of this node's components and advertises changes.
@@ -21,9 +21,9 @@ func (f *finder) watchSelf(ctx context.Context) {
 	now := f.checkSelf(ctx)
 	close(f.selfChecked)
 	for {
-		wait := healthEvery
+		wait := healthInterval
 		if now.API == discovery.Starting || now.Etcd == discovery.Starting {
-			wait = healthSoon
+			wait = startupHealthInterval
 		}
 		if sleep.For(ctx, wait) != nil {
 			return
@@ -39,7 +39,7 @@ func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
 	f.mu.Unlock()
 	now := was
 	if was.API != "" {
-		now.API = f.misses.next("api", was.API, f.APIHealthy(ctx, f.want))
+		now.API = f.failures.next("api", was.API, f.APIHealthy(ctx, f.want))
 		if now.API == discovery.Healthy && f.Ending.Load() {
 			now.API = discovery.Leaving
 		}
@@ -51,7 +51,7 @@ func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
 				break
 			}
 		}
-		now.Etcd = f.misses.next("etcd", was.Etcd, err)
+		now.Etcd = f.failures.next("etcd", was.Etcd, err)
 	}
 	if now.API == was.API && now.Etcd == was.Etcd || ctx.Err() != nil {
 		return was
@@ -89,12 +89,12 @@ func (f *finder) advertisePods(ctx context.Context) {
 	}
 }
 
-// misses counts consecutive failed health checks by component.
-type misses map[string]int
+// failureCounts counts consecutive failed health checks by component.
+type failureCounts map[string]int
 
 // next returns a component's health after a check. A component stays Starting until it is first healthy. A single failure is tolerated,
 // because peers remove an unhealthy master from the cluster's names.
-func (m misses) next(component string, was discovery.Health, err error) discovery.Health {
+func (m failureCounts) next(component string, was discovery.Health, err error) discovery.Health {
 	if err == nil {
 		m[component] = 0
 		return discovery.Healthy

@@ -22,14 +22,14 @@ import (
 // The DescribeInstances rate limit is shared by the whole account and may be exhausted for minutes. Nothing here waits for EC2: masters
 // send each request once, and back off after a failure.
 const (
-	ec2Timeout   = 3 * time.Second
-	ec2Pause     = 10 * time.Second // after the first failure; doubles up to ec2LongPause
-	ec2LongPause = 5 * time.Minute
-	// withdrawEvery is how often a master checks for seeds of terminated instances.
-	withdrawEvery = 30 * time.Minute
+	ec2Timeout    = 3 * time.Second
+	ec2MinBackoff = 10 * time.Second // after the first failure; doubles up to ec2MaxBackoff
+	ec2MaxBackoff = 5 * time.Minute
+	// seedCleanupInterval is how often a master checks for seeds of terminated instances.
+	seedCleanupInterval = 30 * time.Minute
 )
 
-var errEC2Refused = errors.New("backing off after a failed EC2 request")
+var errEC2Backoff = errors.New("backing off after a failed EC2 request")
 
 // ec2Backoff tracks when EC2 may be queried again.
 type ec2Backoff struct {
@@ -38,39 +38,39 @@ type ec2Backoff struct {
 	wait time.Duration // 0 if the last request succeeded
 }
 
-func (p *ec2Backoff) due() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return !time.Now().Before(p.next)
+func (b *ec2Backoff) due() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !time.Now().Before(b.next)
 }
 
-// note records the outcome of a request.
-func (p *ec2Backoff) note(err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// record records the outcome of a request.
+func (b *ec2Backoff) record(err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if err == nil {
-		p.next, p.wait = time.Time{}, 0
+		b.next, b.wait = time.Time{}, 0
 		return
 	}
-	p.wait = max(ec2Pause, min(2*p.wait, ec2LongPause))
-	p.next = time.Now().Add(sleep.Jitter(p.wait))
+	b.wait = max(ec2MinBackoff, min(2*b.wait, ec2MaxBackoff))
+	b.next = time.Now().Add(sleep.Jitter(b.wait))
 }
 
 // describe calls DescribeInstances without retries.
-func (f *finder) describe(ctx context.Context, ask *ec2.DescribeInstancesInput, _ ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
+func (f *finder) describe(ctx context.Context, input *ec2.DescribeInstancesInput, _ ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 	if f.n.Clients == nil {
 		return nil, errors.New("no clients")
 	}
 	ctx, cancel := context.WithTimeout(ctx, ec2Timeout)
 	defer cancel()
-	out, err := f.n.Clients.EC2().DescribeInstances(ctx, ask, func(o *ec2.Options) { o.Retryer = awssdk.NopRetryer{} })
-	f.ec2.note(err)
+	out, err := f.n.Clients.EC2().DescribeInstances(ctx, input, func(o *ec2.Options) { o.Retryer = awssdk.NopRetryer{} })
+	f.ec2.record(err)
 	return out, err
 }
 
-// tagged queries EC2 for the addresses of the cluster's running instances. If among is not nil, it selects the instances that have one of
-// those addresses instead, including stopped ones.
-func (f *finder) tagged(ctx context.Context, among []netip.Addr) (all [][]netip.Addr, err error) {
+// instanceAddresses queries EC2 for the addresses of the cluster's running instances. If among is not nil, it selects the instances that
+// have one of those addresses instead, including stopped ones.
+func (f *finder) instanceAddresses(ctx context.Context, among []netip.Addr) (all [][]netip.Addr, err error) {
 	filter := func(name string, values ...string) types.Filter { return types.Filter{Name: &name, Values: values} }
 	if among == nil {
 		return f.addresses(ctx, filter("instance-state-name", "pending", "running"), filter("tag:rekindle:cluster", f.n.Config.Cluster))
@@ -93,9 +93,9 @@ func (f *finder) tagged(ctx context.Context, among []netip.Addr) (all [][]netip.
 
 // addresses returns the addresses of the instances that match filters, limited to this node's IP families.
 func (f *finder) addresses(ctx context.Context, filters ...types.Filter) (all [][]netip.Addr, err error) {
-	ask := &ec2.DescribeInstancesInput{Filters: filters}
+	input := &ec2.DescribeInstancesInput{Filters: filters}
 	for {
-		page, err := f.describe(ctx, ask)
+		page, err := f.describe(ctx, input)
 		if err != nil {
 			return nil, err
 		}
@@ -113,7 +113,7 @@ func (f *finder) addresses(ctx context.Context, filters ...types.Filter) (all []
 				}
 			}
 		}
-		if ask.NextToken = page.NextToken; awssdk.ToString(ask.NextToken) == "" {
+		if input.NextToken = page.NextToken; awssdk.ToString(input.NextToken) == "" {
 			return all, nil
 		}
 	}
@@ -122,37 +122,37 @@ func (f *finder) addresses(ctx context.Context, filters ...types.Filter) (all []
 // gone returns the addresses that belong to no running or restartable instance.
 func (f *finder) gone(ctx context.Context, addresses []netip.Addr) ([]netip.Addr, error) {
 	if !f.ec2.due() {
-		return nil, errEC2Refused
+		return nil, errEC2Backoff
 	}
-	there, err := f.tagged(ctx, addresses)
+	found, err := f.instanceAddresses(ctx, addresses)
 	if err != nil {
 		return nil, err
 	}
-	held := slices.Concat(there...)
+	inUse := slices.Concat(found...)
 	if !slices.ContainsFunc(f.own.Addresses, func(a netip.Addr) bool { return slices.Contains(addresses, a) }) {
 		// EC2 must find this instance by its own address: in the wrong account or VPC, every address would look gone.
-		if own, err := f.tagged(ctx, f.own.Addresses[:1]); err != nil || len(own) == 0 {
+		if own, err := f.instanceAddresses(ctx, f.own.Addresses[:1]); err != nil || len(own) == 0 {
 			return nil, err
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool { return slices.Contains(held, a) }), nil
+	return slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool { return slices.Contains(inUse, a) }), nil
 }
 
-// withdraw removes the seeds of terminated instances from the store until ctx ends, so that booting nodes do not try them.
-func (f *finder) withdraw(ctx context.Context) {
-	word := &etcd.InstanceStates{Self: f.own.Instance, Memory: &f.Memory, Describe: f.describe, Every: withdrawEvery}
-	for sleep.For(ctx, withdrawEvery) == nil {
+// cleanUpSeeds removes the seeds of terminated instances from the store until ctx ends, so that booting nodes do not try them.
+func (f *finder) cleanUpSeeds(ctx context.Context) {
+	states := &etcd.InstanceStates{Self: f.own.Instance, Memory: &f.Memory, Describe: f.describe, Every: seedCleanupInterval}
+	for sleep.For(ctx, seedCleanupInterval) == nil {
 		if !f.ec2.due() {
 			continue
 		}
-		if err := f.withdrawGone(ctx, word.Query); err != nil && ctx.Err() == nil {
+		if err := f.withdrawGone(ctx, states.Query); err != nil && ctx.Err() == nil {
 			f.Logger.Info("cannot remove the seeds of terminated instances", "error", err)
 		}
 	}
 }
 
 // withdrawGone queries the instances of all other nodes' seeds, and removes only those that EC2 reports as gone.
-func (f *finder) withdrawGone(ctx context.Context, ask func(context.Context, []string) (etcd.Instances, error)) error {
+func (f *finder) withdrawGone(ctx context.Context, query func(context.Context, []string) (etcd.Instances, error)) error {
 	seeds, err := discovery.Seeds(ctx, f.n.Records)
 	if err != nil {
 		return err
@@ -171,16 +171,16 @@ func (f *finder) withdrawGone(ctx context.Context, ask func(context.Context, []s
 	if len(others) == 0 {
 		return nil
 	}
-	word, err := ask(ctx, others)
+	states, err := query(ctx, others)
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(word.Gone, func(_ string, gone bool) bool { return !gone })
-	if len(word.Gone) == 0 {
+	maps.DeleteFunc(states.Gone, func(_ string, gone bool) bool { return !gone })
+	if len(states.Gone) == 0 {
 		return nil
 	}
-	gone := slices.Sorted(maps.Keys(word.Gone))
+	gone := slices.Sorted(maps.Keys(states.Gone))
 	f.Logger.Info("removing the seeds of terminated instances", "instances", gone)
 	return errors.Join(discovery.Withdraw(ctx, f.n.Records, gone...),
-		rollout.Forget(ctx, f.n.Records, func(id string, _ rollout.Server) bool { return word.Gone[id] }))
+		rollout.Forget(ctx, f.n.Records, func(id string, _ rollout.Server) bool { return states.Gone[id] }))
 }

@@ -85,7 +85,7 @@ func TestEC2DoesNotAnswer(t *testing.T) {
 					return g
 				}
 				alone := begin(f.own, f.gossipSeeds)
-				go f.withdraw(ctx)
+				go f.cleanUpSeeds(ctx)
 				unseen := []netip.Addr{netip.MustParseAddr("10.0.0.3")}
 				for range 60 { // as the Route 53 reconciler does while it sees no majority
 					time.Sleep(10 * time.Second)
@@ -142,7 +142,7 @@ func TestWithdraw(t *testing.T) {
 				}
 				f := newFinder(t, records, c.cloud)
 				ctx, cancel := context.WithCancel(t.Context())
-				go f.withdraw(ctx)
+				go f.cleanUpSeeds(ctx)
 				time.Sleep(45 * time.Minute)
 				if got := seedsIn(t, records); got != c.first {
 					t.Errorf("after 45 minutes: %q, want %q", got, c.first)

@@ -18,10 +18,10 @@ import (
 
 // The files in which a node records its peers.
 const (
-	PeersPath   = "/run/rekindle/peers.json"
-	HostsPath   = "/run/rekindle/hosts"                   // the cluster's names as hosts(5), for CoreDNS' hosts plugin
-	gossipState = "/var/lib/rekindle/gossip/peers.json"   // the last peers, for the next start
-	keysState   = "/var/lib/rekindle/gossip/keyring.json" // the last keys, for the next start
+	PeersPath        = "/run/rekindle/peers.json"
+	HostsPath        = "/run/rekindle/hosts"                   // the cluster's names as hosts(5), for CoreDNS' hosts plugin
+	savedPeersPath   = "/var/lib/rekindle/gossip/peers.json"   // the last peers, for the next start
+	keyringCachePath = "/var/lib/rekindle/gossip/keyring.json" // the last keys, for the next start
 )
 
 // finder finds the other nodes, and updates what depends on them.
@@ -31,20 +31,20 @@ type finder struct {
 	proxy       *apiproxy.Proxy     // nil: this node has none
 	listen      netip.AddrPort      // of the proxy
 	zone        *route53.Reconciler // nil: this node maintains no zone
-	moved       chan struct{}       // something changed
+	wake        chan struct{}       // something changed
 	selfChecked chan struct{}       // closed after the first check of this node's components, or at once if it has none
 	own         discovery.Peer      // this node's identity and components at boot
 	want        *plan.Plan          // the plan at boot; the set of components never changes
-	misses      misses              // used only by watchSelf
+	failures    failureCounts       // used only by watchSelf
 	ec2         ec2Backoff
 
-	mu      sync.Mutex
-	self    discovery.Peer         // own, with the current health
-	gossip  *gossip.Gossip         // nil while gossip is not running
-	off     string                 // why gossip is not running
-	seeded  []discovery.PeerStatus // masters found without gossip
-	since   time.Time              // when the names last changed
-	summary string                 // the mode, counts and names at that time
+	mu          sync.Mutex
+	self        discovery.Peer         // own, with the current health
+	gossip      *gossip.Gossip         // nil while gossip is not running
+	gossipError string                 // why gossip is not running
+	fallback    []discovery.PeerStatus // masters found without gossip
+	since       time.Time              // when the names last changed
+	summary     string                 // the mode, counts and names at that time
 }
 
 // Start starts discovering other nodes, advertising this node, and maintaining the cluster's names.
@@ -53,12 +53,12 @@ func Start(b *node.Base, n *node.Node) {
 	if len(own.Addresses) == 0 {
 		return // plan.Make has refused the node's address family
 	}
-	f := &finder{Base: b, n: n, moved: make(chan struct{}, 1), selfChecked: make(chan struct{}), own: own, want: n.Want, misses: misses{}, self: own,
+	f := &finder{Base: b, n: n, wake: make(chan struct{}, 1), selfChecked: make(chan struct{}), own: own, want: n.Want, failures: failureCounts{}, self: own,
 		since: time.Now()}
 	b.Memory.SetLivenessCheck(f.isAlive)
 	if f.own.API != "" {
 		f.startRoute53()
-		b.Spawn(f.withdraw)
+		b.Spawn(f.cleanUpSeeds)
 	} else if at, ok := n.Proxied(); ok {
 		f.listen = at
 		f.proxy = apiproxy.New(apiproxy.Options{Name: discovery.APIName(n.Config.Cluster), Roots: f.apiRoots,
@@ -74,8 +74,8 @@ func Start(b *node.Base, n *node.Node) {
 	} else {
 		close(f.selfChecked)
 	}
-	b.Spawn(f.seek)
-	b.Spawn(f.follow)
+	b.Spawn(f.fallbackLoop)
+	b.Spawn(f.publishLoop)
 }
 
 // self returns the Peer that this node advertises.
@@ -96,10 +96,10 @@ func (f *finder) gossips() bool {
 	return f.n.Gossips() || f.n.Config.Discovery.Mode != "route53" && (f.own.API != "" || f.own.Etcd != "")
 }
 
-// changed wakes up follow.
+// changed wakes up publishLoop.
 func (f *finder) changed() {
 	select {
-	case f.moved <- struct{}{}:
+	case f.wake <- struct{}{}:
 	default: // a wakeup is already pending
 	}
 }

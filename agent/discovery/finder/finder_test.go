@@ -78,7 +78,7 @@ func TestProxied(t *testing.T) {
 // A component is starting until its first successful check. After that, two consecutive failures make it unhealthy until the next success.
 func TestNextHealth(t *testing.T) {
 	no := errors.New("no answer")
-	health, m := discovery.Starting, misses{}
+	health, m := discovery.Starting, failureCounts{}
 	for i, step := range []struct {
 		err  error
 		want discovery.Health
@@ -151,7 +151,7 @@ func TestKnownPeersAreInOrder(t *testing.T) {
 		peer("i-5", "minion", ""), peer("i-2", "loadbalancer", ""), peer("i-9", "master", discovery.Unhealthy),
 		peer("i-1", "minion", ""), peer("i-3", "master", discovery.Healthy),
 	}
-	slices.SortFunc(all, order)
+	slices.SortFunc(all, comparePeers)
 	var got []string
 	for _, p := range all {
 		got = append(got, p.Instance)

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	gossipWait       = 5 * time.Second // delay before retrying to start gossip
-	selfCheckTimeout = time.Second     // how long gossip waits for the first health check of this node's components
+	gossipRetryInterval = 5 * time.Second // delay before retrying to start gossip
+	selfCheckTimeout    = time.Second     // how long gossip waits for the first health check of this node's components
 )
 
 // runGossip runs gossip until ctx ends, and restarts it after failures.
@@ -25,7 +25,7 @@ func (f *finder) runGossip(ctx context.Context) {
 			return
 		}
 		f.mu.Lock()
-		f.off = err.Error()
+		f.gossipError = err.Error()
 		f.mu.Unlock()
 		f.Recorder.GossipOff(err)
 		f.changed()
@@ -34,7 +34,7 @@ func (f *finder) runGossip(ctx context.Context) {
 			level = slog.LevelInfo
 		}
 		f.Logger.Log(ctx, level, "no gossip", "error", err)
-		if sleep.For(ctx, gossipWait) != nil {
+		if sleep.For(ctx, gossipRetryInterval) != nil {
 			return
 		}
 	}
@@ -45,11 +45,11 @@ func (f *finder) runGossipOnce(ctx context.Context) error {
 	if err := f.Host.MkdirAll("/var/lib/rekindle/gossip"); err != nil {
 		return err
 	}
-	ring, version, err := f.firstKeys(ctx)
+	ring, version, err := f.initialKeys(ctx)
 	if err != nil {
 		return err
 	}
-	state, err := f.Host.Path(gossipState)
+	state, err := f.Host.Path(savedPeersPath)
 	if err != nil {
 		return err
 	}
@@ -71,13 +71,13 @@ func (f *finder) runGossipOnce(ctx context.Context) error {
 		return err
 	}
 	f.mu.Lock()
-	f.gossip, f.off = g, ""
+	f.gossip, f.gossipError = g, ""
 	f.mu.Unlock()
 	f.advertise(func(*discovery.Peer) {}) // publish any changes since own was read
 	f.Recorder.GossipOff(nil)
-	ctx, end := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
-		end()
+		cancel()
 		f.mu.Lock()
 		f.gossip = nil
 		f.mu.Unlock()
@@ -94,26 +94,26 @@ func (f *finder) runGossipOnce(ctx context.Context) error {
 		}
 	})
 	// On machine shutdown, notify peers immediately. An agent that only restarts is back before they declare it dead.
-	taking, part := context.WithCancel(context.WithoutCancel(ctx))
-	defer part()
+	runCtx, stopRun := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopRun()
 	defer context.AfterFunc(ctx, func() {
-		f.depart(g)
-		part()
+		f.leaveOnShutdown(g)
+		stopRun()
 	})()
-	return g.Run(taking)
+	return g.Run(runCtx)
 }
 
-// departLimit bounds how long a shutdown waits for gossip.
-const departLimit = 5 * time.Second
+// leaveTimeout bounds how long a shutdown waits for gossip.
+const leaveTimeout = 5 * time.Second
 
 // leaver is the part of gossip.Gossip that depart needs.
 type leaver interface {
 	Leave(ctx context.Context) error
 }
 
-// depart leaves gossip if the machine shuts down.
-func (f *finder) depart(g leaver) {
-	ctx, cancel := context.WithTimeout(context.Background(), departLimit)
+// leaveOnShutdown leaves gossip if the machine shuts down.
+func (f *finder) leaveOnShutdown(g leaver) {
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
 	if !f.ShutsDown(ctx) {
 		return

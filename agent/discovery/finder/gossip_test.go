@@ -81,8 +81,8 @@ func TestMastersEndARotation(t *testing.T) {
 			t.Fatalf("after %s: steps at %v, primary %s and %d others", time.Since(began), steps, last.Primary.ID, len(last.Others))
 		}
 		t.Log("steps at", steps)
-		if steps[0] < keysSettle || steps[1]-steps[0] < keysSettle || steps[1] > 12*time.Minute {
-			t.Errorf("steps at %v: want each %s after the one before, and the last within 12 min", steps, keysSettle)
+		if steps[0] < rotationStepDelay || steps[1]-steps[0] < rotationStepDelay || steps[1] > 12*time.Minute {
+			t.Errorf("steps at %v: want each %s after the one before, and the last within 12 min", steps, rotationStepDelay)
 		}
 		time.Sleep(2 * time.Minute) // let every node read the final keyring
 		for i, g := range all {

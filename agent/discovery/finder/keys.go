@@ -14,39 +14,41 @@ import (
 )
 
 const (
-	// keysEvery is how often the keyring is reloaded. Each reload is one request per node; a longer interval needs a longer keysSettle.
-	keysEvery = time.Minute
-	// keysSettle is how long the keyring must be unchanged before a master takes the next step of a rotation. A longer time slows the
+	// keyringReloadInterval is how often the keyring is reloaded. Each reload is one request per node; a longer interval needs a longer
+	// rotationStepDelay.
+	keyringReloadInterval = time.Minute
+	// rotationStepDelay is how long the keyring must be unchanged before a master takes the next step of a rotation. A longer time slows the
 	// rotation. With a shorter one, a node that misses a few reloads is cut off until its next one.
-	keysSettle = 4 * time.Minute
-	// keysLimit bounds the first read of the keyring if cached keys exist. Peers declare a restarting agent dead if it waits much longer.
-	keysLimit = 5 * time.Second
+	rotationStepDelay = 4 * time.Minute
+	// keyringReadTimeout bounds the first read of the keyring if cached keys exist. Peers declare a restarting agent dead if it waits much
+	// longer.
+	keyringReadTimeout = 5 * time.Second
 )
 
-// firstKeys returns the keys to start with. If the keyring is unavailable, it returns the keys cached by the last run, with no version.
+// initialKeys returns the keys to start with. If the keyring is unavailable, it returns the keys cached by the last run, with no version.
 // Otherwise an agent that restarts during a store outage would lose its peers, and with them the API servers.
-func (f *finder) firstKeys(ctx context.Context) (gossip.Keyring, store.Version, error) {
-	kept, none := f.cachedKeys()
-	asking := ctx
-	if none == nil {
+func (f *finder) initialKeys(ctx context.Context) (gossip.Keyring, store.Version, error) {
+	cached, cacheErr := f.cachedKeys()
+	readCtx := ctx
+	if cacheErr == nil {
 		var cancel context.CancelFunc
-		asking, cancel = context.WithTimeoutCause(ctx, keysLimit, fmt.Errorf("no answer within %s", keysLimit))
+		readCtx, cancel = context.WithTimeoutCause(ctx, keyringReadTimeout, fmt.Errorf("no answer within %s", keyringReadTimeout))
 		defer cancel()
 	}
-	ring, version, err := f.keyring(asking)
+	ring, version, err := f.keyring(readCtx)
 	if err == nil {
 		f.cacheKeys(ctx, ring)
 		return ring, version, nil
 	}
-	if none != nil || errors.Is(err, store.ErrAbsent) || ctx.Err() != nil {
+	if cacheErr != nil || errors.Is(err, store.ErrAbsent) || ctx.Err() != nil {
 		return ring, version, err
 	}
-	f.Logger.Warn("gossip begins with the keys of the last run", "path", keysState, "error", err)
-	return kept, "", nil
+	f.Logger.Warn("gossip begins with the keys of the last run", "path", keyringCachePath, "error", err)
+	return cached, "", nil
 }
 
 func (f *finder) cachedKeys() (gossip.Keyring, error) {
-	data, err := f.Host.Read(keysState)
+	data, err := f.Host.Read(keyringCachePath)
 	if err != nil {
 		return gossip.Keyring{}, err
 	}
@@ -57,10 +59,10 @@ func (f *finder) cachedKeys() (gossip.Keyring, error) {
 func (f *finder) cacheKeys(ctx context.Context, ring gossip.Keyring) {
 	data, err := ring.Encode()
 	if err == nil {
-		_, err = f.Host.Write(ctx, host.File{Path: keysState, Mode: 0o600, Content: data})
+		_, err = f.Host.Write(ctx, host.File{Path: keyringCachePath, Mode: 0o600, Content: data})
 	}
 	if err != nil {
-		f.Logger.Warn("cannot cache the gossip keys for the next run", "path", keysState, "error", err)
+		f.Logger.Warn("cannot cache the gossip keys for the next run", "path", keyringCachePath, "error", err)
 	}
 }
 
@@ -87,7 +89,7 @@ func (f *finder) keyring(ctx context.Context) (gossip.Keyring, store.Version, er
 // syncKeys periodically reloads the keyring and advances a rotation in progress.
 func (f *finder) syncKeys(ctx context.Context, g *gossip.Gossip, version store.Version) {
 	since := time.Now()
-	for sleep.For(ctx, keysEvery) == nil {
+	for sleep.For(ctx, keyringReloadInterval) == nil {
 		ring, now, err := f.keyring(ctx)
 		if err == nil && now != version {
 			err = g.SetKeys(ring)
@@ -101,7 +103,7 @@ func (f *finder) syncKeys(ctx context.Context, g *gossip.Gossip, version store.V
 			f.Logger.Info("the gossip keys changed", "primary", ring.Primary.ID, "others", len(ring.Others))
 			version, since = now, time.Now()
 		}
-		if f.own.API == "" || f.n.Config.Discovery.Gossip.Keyring != "" || time.Since(since) < keysSettle {
+		if f.own.API == "" || f.n.Config.Discovery.Gossip.Keyring != "" || time.Since(since) < rotationStepDelay {
 			continue
 		}
 		if next, step, ok := ring.Next(); ok {

@@ -37,7 +37,7 @@ func TestKeysOfTheLastRun(t *testing.T) {
 			defer cancel()
 			f := &finder{Base: node.New(at.Root(), "", nil, slog.New(slog.DiscardHandler), false),
 				n: &node.Node{Inputs: &node.Inputs{Records: records}}, own: discovery.Peer{Role: "minion"}}
-			return f.firstKeys(ctx)
+			return f.initialKeys(ctx)
 		}
 		records := store.NewDir(t.TempDir())
 		if _, _, err := run(records, machine); !errors.Is(err, store.ErrAbsent) {
@@ -50,7 +50,7 @@ func TestKeysOfTheLastRun(t *testing.T) {
 		if got, v, err := run(records, machine); err != nil || v != version || got.Primary.ID != want.Primary.ID {
 			t.Fatalf("%v %q %v", got, v, err)
 		}
-		path, err := machine.Path(keysState)
+		path, err := machine.Path(keyringCachePath)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +61,7 @@ func TestKeysOfTheLastRun(t *testing.T) {
 		if got, v, err := run(silent{records}, machine); err != nil || v != "" || got.Primary.ID != want.Primary.ID {
 			t.Errorf("a silent store: %v %q %v", got, v, err)
 		}
-		if took := time.Since(began); took > keysLimit {
+		if took := time.Since(began); took > keyringReadTimeout {
 			t.Errorf("the others are without this node for %s", took)
 		}
 		if _, _, err := run(silent{records}, host.New(t.TempDir())); !errors.Is(err, context.DeadlineExceeded) {

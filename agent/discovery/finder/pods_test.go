@@ -42,7 +42,7 @@ func TestPodsTravel(t *testing.T) {
 			go func() { _ = g.Run(ctx) }()
 		}
 		f := &finder{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false), own: own, self: own, gossip: all[1],
-			moved: make(chan struct{}, 1)}
+			wake: make(chan struct{}, 1)}
 		go f.advertisePods(ctx)
 		time.Sleep(5 * time.Second) // let the nodes find each other
 		pods := []netip.Prefix{netip.MustParsePrefix("10.244.2.0/24")}

@@ -19,32 +19,32 @@ import (
 )
 
 const (
-	// followEvery is how often membership is reapplied when nothing changes. That repairs edits to /etc/hosts and to the overlay's routes,
+	// publishInterval is how often membership is reapplied when nothing changes. That repairs edits to /etc/hosts and to the overlay's routes,
 	// and refreshes the status. A shorter interval repairs sooner, but rewrites the list of peers more often.
-	followEvery = 10 * time.Second
-	// followPause coalesces a burst of changes into one update, and delays every update by that much.
-	followPause = 200 * time.Millisecond
+	publishInterval = 10 * time.Second
+	// publishDelay coalesces a burst of changes into one update, and delays every update by that much.
+	publishDelay = 200 * time.Millisecond
 )
 
-// follow keeps the names, the proxy's backends, the zone and the status in sync with membership.
-func (f *finder) follow(ctx context.Context) {
+// publishLoop keeps the names, the proxy's backends, the zone and the status in sync with membership.
+func (f *finder) publishLoop(ctx context.Context) {
 	for {
 		all, mode := f.knownPeers()
-		f.apply(ctx, all, mode)
+		f.publish(ctx, all, mode)
 		select {
 		case <-ctx.Done():
 			return
-		case <-f.moved:
-			if sleep.For(ctx, followPause) != nil { // coalesce bursts of changes
+		case <-f.wake:
+			if sleep.For(ctx, publishDelay) != nil { // coalesce bursts of changes
 				return
 			}
-		case <-time.After(followEvery):
+		case <-time.After(publishInterval):
 		}
 	}
 }
 
-// apply updates everything that depends on membership.
-func (f *finder) apply(ctx context.Context, all []discovery.PeerStatus, mode string) {
+// publish updates everything that depends on membership.
+func (f *finder) publish(ctx context.Context, all []discovery.PeerStatus, mode string) {
 	f.Others.Set(all, nil)
 	cluster := f.n.Config.Cluster
 	usable := discovery.LastResort(all)
@@ -113,9 +113,9 @@ func (f *finder) recordPeers(all []discovery.PeerStatus, names map[string][]neti
 			Wrote: s.LastWrite, Next: s.NextTry, Foreign: s.Foreign, Held: texts(s.Held)}
 	}
 	f.mu.Lock()
-	d.Error = f.off
-	if said := fmt.Sprint(mode, d.Nodes, d.Masters, d.Names); said != f.summary {
-		f.summary, f.since = said, now
+	d.Error = f.gossipError
+	if summary := fmt.Sprint(mode, d.Nodes, d.Masters, d.Names); summary != f.summary {
+		f.summary, f.since = summary, now
 	}
 	d.Since = f.since
 	f.mu.Unlock()

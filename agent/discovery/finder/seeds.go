@@ -17,14 +17,14 @@ import (
 
 // How often a node queries the store, DNS and the configuration while gossip knows no master, and how often it checks for that condition.
 const (
-	seedEvery  = 30 * time.Second
-	seedNotice = 5 * time.Second
+	fallbackInterval      = 30 * time.Second
+	fallbackCheckInterval = 5 * time.Second
 )
 
 // knownPeers returns all known nodes, including this one, and how they were found.
 func (f *finder) knownPeers() (all []discovery.PeerStatus, mode string) {
 	f.mu.Lock()
-	g, self, seeds := f.gossip, f.self, f.seeded
+	g, self, seeds := f.gossip, f.self, f.fallback
 	f.mu.Unlock()
 	all = []discovery.PeerStatus{{Peer: self, State: discovery.Alive, Since: f.Recorder.Snapshot().Agent.Started, Mode: "self"}}
 	mode = "static"
@@ -38,30 +38,30 @@ func (f *finder) knownPeers() (all []discovery.PeerStatus, mode string) {
 		}
 		all = append(all, seeds...)
 	}
-	slices.SortStableFunc(all, order)
+	slices.SortStableFunc(all, comparePeers)
 	return all, mode
 }
 
-// seek looks for masters in other ways while gossip knows of none.
-func (f *finder) seek(ctx context.Context) {
-	for next := 10 * time.Millisecond; sleep.For(ctx, next) == nil; next = seedNotice {
+// fallbackLoop looks for masters in other ways while gossip knows of none.
+func (f *finder) fallbackLoop(ctx context.Context) {
+	for next := 10 * time.Millisecond; sleep.For(ctx, next) == nil; next = fallbackCheckInterval {
 		g := f.currentGossip()
 		if f.own.API != "" || g != nil && slices.ContainsFunc(g.Peers(), discovery.PeerStatus.IsLiveMaster) {
 			continue
 		}
-		found := f.seeds(ctx)
+		found := f.fallbackMasters(ctx)
 		f.mu.Lock()
-		f.seeded = found
+		f.fallback = found
 		f.mu.Unlock()
 		f.changed()
-		if sleep.For(ctx, seedEvery) != nil {
+		if sleep.For(ctx, fallbackInterval) != nil {
 			return
 		}
 	}
 }
 
-// order sorts masters first, then by role and instance.
-func order(a, b discovery.PeerStatus) int {
+// comparePeers sorts masters first, then by role and instance.
+func comparePeers(a, b discovery.PeerStatus) int {
 	rank := func(p discovery.PeerStatus) int {
 		if p.API != "" {
 			return 0
@@ -71,10 +71,10 @@ func order(a, b discovery.PeerStatus) int {
 	return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Role, b.Role), cmp.Compare(a.Instance, b.Instance))
 }
 
-// seeds returns the masters known without gossip: from DNS (if Route 53 is used), the store and the configuration. They may be dead; the
-// proxy's health checks detect that.
-func (f *finder) seeds(ctx context.Context) []discovery.PeerStatus {
-	ctx, cancel := context.WithTimeout(ctx, seedEvery/2)
+// fallbackMasters returns the masters known without gossip: from DNS (if Route 53 is used), the store and the configuration. They may be
+// dead; the proxy's health checks detect that.
+func (f *finder) fallbackMasters(ctx context.Context) []discovery.PeerStatus {
+	ctx, cancel := context.WithTimeout(ctx, fallbackInterval/2)
 	defer cancel()
 	port := node.Port(f.n.Config.APIURL())
 	var all []discovery.PeerStatus
@@ -109,7 +109,7 @@ func (f *finder) seeds(ctx context.Context) []discovery.PeerStatus {
 	if len(all) == 0 && err != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		return f.seeded // no source answered: keep the last result
+		return f.fallback // no source answered: keep the last result
 	}
 	return all
 }
@@ -145,7 +145,7 @@ func (f *finder) lookup(ctx context.Context, name string) []netip.Addr {
 // gossipSeeds returns addresses at which to join gossip. Only a master without peers queries EC2: minions lack the permission, and other
 // masters already know a peer.
 func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
-	ctx, cancel := context.WithTimeout(ctx, seedEvery/2) // peers saved on disk are not tried until this returns
+	ctx, cancel := context.WithTimeout(ctx, fallbackInterval/2) // peers saved on disk are not tried until this returns
 	defer cancel()
 	port := uint16(f.n.Config.Discovery.Gossip.Port)
 	var all []gossip.Seed
@@ -169,7 +169,7 @@ func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 	g := f.currentGossip()
 	alone := g == nil || g.NumLive() < 2
 	if f.own.API != "" && alone && f.ec2.due() {
-		tagged, err := f.tagged(ctx, nil)
+		tagged, err := f.instanceAddresses(ctx, nil)
 		if err != nil {
 			f.Logger.Info("cannot list the cluster's instances", "error", err)
 		}

@@ -33,9 +33,9 @@ func (g *Gossip) setMeta(m meta) error {
 	if err != nil {
 		return fmt.Errorf("gossip: self: %w", err)
 	}
-	if carried, err := decode(g.cluster, m.peer.Instance, data); err == nil && len(carried.peer.Pods) < len(m.peer.Pods) {
+	if decoded, err := decode(g.cluster, m.peer.Instance, data); err == nil && len(decoded.peer.Pods) < len(m.peer.Pods) {
 		g.log.Warn("gossip: pod networks do not fit in the metadata; overlay nodes cannot reach the omitted ones",
-			"carried", len(carried.peer.Pods), "of", len(m.peer.Pods))
+			"carried", len(decoded.peer.Pods), "of", len(m.peer.Pods))
 	}
 	g.self, g.encoded = m, data
 	return nil
@@ -63,7 +63,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		return nil
 	}
 	// Announce the intent first: receivers cannot distinguish memberlist's leave message from a failure.
-	if err := g.list.UpdateNode(within(ctx)); err != nil {
+	if err := g.list.UpdateNode(timeoutOf(ctx)); err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)
 	}
 	select {
@@ -71,7 +71,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	g.left = true
-	if err := g.list.Leave(within(ctx)); err != nil {
+	if err := g.list.Leave(timeoutOf(ctx)); err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)
 	}
 	return nil
@@ -81,8 +81,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 // sees a failure.
 const leavePause = time.Second
 
-// within returns the time until ctx's deadline, at most 5 s.
-func within(ctx context.Context) time.Duration {
+// timeoutOf returns the time until ctx's deadline, at most 5 s.
+func timeoutOf(ctx context.Context) time.Duration {
 	const longest = 5 * time.Second
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -95,8 +95,8 @@ func within(ctx context.Context) time.Duration {
 // accept the new address only once the old one is dead.
 func (g *Gossip) announceLoop(ctx context.Context) {
 	const (
-		pause    = time.Second
-		claiming = time.Minute
+		pause       = time.Second
+		reclaimTime = time.Minute
 	)
 	var until time.Time
 	var again <-chan time.Time
@@ -105,11 +105,11 @@ func (g *Gossip) announceLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-g.claim:
-			until = time.Now().Add(claiming)
+			until = time.Now().Add(reclaimTime)
 		case <-g.announce:
 		case <-again:
 		}
-		if err := g.update(within(ctx)); err != nil {
+		if err := g.update(timeoutOf(ctx)); err != nil {
 			g.log.Debug("gossip: announcing", "err", err)
 		}
 		select {

@@ -40,8 +40,8 @@ var refusedReasons = []string{
 	refusedMalformed, refusedLabel, refusedKey, refusedReplayed, refusedCluster, refusedBusy,
 }
 
-// opener authenticates messages sealed by the cluster's nodes.
-type opener struct {
+// authenticator authenticates messages sealed by the cluster's nodes.
+type authenticator struct {
 	label string
 	ring  *memberlist.Keyring // shared with memberlist
 
@@ -50,18 +50,18 @@ type opener struct {
 	nonce nonces
 }
 
-// newOpener returns an opener for r, which must be valid.
-func newOpener(label string, r Keyring) (*opener, error) {
+// newAuthenticator returns an authenticator for r, which must be valid.
+func newAuthenticator(label string, r Keyring) (*authenticator, error) {
 	ring, err := memberlist.NewKeyring(nil, r.Primary.Secret[:])
 	if err != nil {
 		return nil, err
 	}
-	o := &opener{label: label, ring: ring}
+	o := &authenticator{label: label, ring: ring}
 	return o, o.set(r)
 }
 
 // set replaces the keys.
-func (o *opener) set(r Keyring) error {
+func (o *authenticator) set(r Keyring) error {
 	var keys []cipher.AEAD
 	for _, k := range r.all() {
 		block, err := aes.NewCipher(k.Secret[:])
@@ -113,7 +113,7 @@ func install(ring *memberlist.Keyring, r Keyring) error {
 }
 
 // packet returns the reason for refusing a packet, or "".
-func (o *opener) packet(data []byte) string {
+func (o *authenticator) packet(data []byte) string {
 	sealed, label, err := memberlist.RemoveLabelHeaderFromPacket(data)
 	if err != nil {
 		return refusedMalformed
@@ -125,11 +125,11 @@ func (o *opener) packet(data []byte) string {
 }
 
 // stream returns the reason for refusing the data after a stream's label header, or "".
-func (o *opener) stream(data []byte) string {
+func (o *authenticator) stream(data []byte) string {
 	return o.open(data[streamHeader:], append(data[:streamHeader:streamHeader], o.label...))
 }
 
-func (o *opener) open(sealed, along []byte) string {
+func (o *authenticator) open(sealed, additionalData []byte) string {
 	// Require at least one byte of plaintext: memberlist would index into an empty message.
 	if len(sealed) <= sealOverhead || sealed[0] != sealVersion {
 		return refusedMalformed
@@ -139,7 +139,7 @@ func (o *opener) open(sealed, along []byte) string {
 	keys := o.keys
 	o.mu.RUnlock()
 	for _, key := range keys {
-		if _, err := key.Open(nil, nonce[:], sealed[1+nonceSize:], along); err != nil {
+		if _, err := key.Open(nil, nonce[:], sealed[1+nonceSize:], additionalData); err != nil {
 			continue
 		}
 		if o.nonce.replayed(nonce) {

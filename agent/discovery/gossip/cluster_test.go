@@ -190,7 +190,7 @@ func TestRotation(t *testing.T) {
 			t.Error("the old key still opens the door")
 		}
 		for _, n := range all {
-			if keys := n.opener.ring.GetKeys(); len(keys) != 1 || Secret(keys[0]) != third.Primary.Secret {
+			if keys := n.authenticator.ring.GetKeys(); len(keys) != 1 || Secret(keys[0]) != third.Primary.Secret {
 				t.Errorf("%s has %d keys", n.self.peer.Instance, len(keys))
 			}
 		}
@@ -225,7 +225,7 @@ func TestRotationInAHurry(t *testing.T) {
 // the race detector.
 func TestKeysWhileInUse(t *testing.T) {
 	r := NewKeyring(time.Now())
-	o, err := newOpener("one", r)
+	o, err := newAuthenticator("one", r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ const DefaultPort = 3987
 const tcpTimeout = 10 * time.Second
 
 // config returns the memberlist configuration, tuned for one region and up to 3,000 nodes. `make bench-gossip` measures its effects.
-func config(o Options, open *opener, m *members) *memberlist.Config {
+func config(o Options, open *authenticator, m *members) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = o.Self.Instance
 	c.Label = o.Cluster
@@ -31,7 +31,7 @@ func config(o Options, open *opener, m *members) *memberlist.Config {
 	// An update goes to 3 nodes every 200 ms and reaches 1,000 nodes in 6 to 8 rounds. Nothing is sent without updates.
 	c.GossipInterval, c.GossipNodes = 200*time.Millisecond, 3
 	// Each node retransmits an update 6 times, or 6*log10(n) times with 10 or more nodes. With 4, one update in fifteen misses one of nine
-	// nodes by chance, even without packet loss. exchange repairs the remaining misses.
+	// nodes by chance, even without packet loss. pushPullLoop repairs the remaining misses.
 	c.RetransmitMult = 6
 	// One probe per second costs about 270 bytes, which is most of the idle traffic. Indirect probes start after 500 ms, which exceeds
 	// any latency within a region.
@@ -41,11 +41,11 @@ func config(o Options, open *opener, m *members) *memberlist.Config {
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = 3, 6
 	// Fall back to TCP probes, so that UDP loss does not make a live node look dead.
 	c.DisableTcpPings = false
-	// Full state syncs repair lost updates. The cost of memberlist's own schedule grows with the cluster, so exchange syncs at a rate
+	// Full state syncs repair lost updates. The cost of memberlist's own schedule grows with the cluster, so pushPullLoop syncs at a rate
 	// with constant cost instead.
 	c.PushPullInterval = 0
 	c.TCPTimeout = tcpTimeout
-	// Gossip to a dead node for a minute, so that it can refute. After that, heal takes over.
+	// Gossip to a dead node for a minute, so that it can refute. After that, reconnectLoop takes over.
 	c.GossipToTheDeadTime = time.Minute
 	// A dead instance may return with a new address immediately. 0 would mean never.
 	c.DeadNodeReclaimTime = time.Millisecond

@@ -24,29 +24,29 @@ func (m *members) NotifyAlive(n *memberlist.Node) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	is, known := m.all[n.Name]
-	if known && is.state == discovery.Alive && bytes.Equal(is.raw, n.Meta) && is.sameAddress(n) {
+	mem, known := m.all[n.Name]
+	if known && mem.state == discovery.Alive && bytes.Equal(mem.raw, n.Meta) && mem.sameAddress(n) {
 		return nil // the common case: each update arrives a dozen times
 	}
-	said, from, err := m.read(n)
+	md, from, err := m.read(n)
 	if err != nil {
 		return err
 	}
 	// A process that left never returns. An alive message that arrives much later is a replay, not a straggler.
-	if end := m.ended[run{n.Name, said.run}]; end.left {
+	if end := m.ended[run{n.Name, md.run}]; end.left {
 		if time.Since(end.at) > stragglerWindow {
 			m.refused(refusedReplayed, from)
 		}
 		return errRefused
 	}
-	if said.leaving && (!known || !is.living()) {
-		if known && is.run == said.run {
-			m.left(is) // the leave message overtook the intent to leave
+	if md.leaving && (!known || !mem.living()) {
+		if known && mem.run == md.run {
+			m.left(mem) // the leave message overtook the intent to leave
 		}
 		return errRefused
 	}
-	if known && is.state == discovery.Suspect && is.run == said.run {
-		m.setState(is, discovery.Alive) // memberlist does not report refutations
+	if known && mem.state == discovery.Suspect && mem.run == md.run {
+		m.setState(mem, discovery.Alive) // memberlist does not report refutations
 	}
 	return nil
 }
@@ -55,51 +55,51 @@ func (m *members) NotifyAlive(n *memberlist.Node) error {
 func (m *members) read(n *memberlist.Node) (meta, net.Addr, error) {
 	addr, _ := netip.AddrFromSlice(n.Addr)
 	from := net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, n.Port))
-	said, err := decode(m.cluster, n.Name, n.Meta)
+	md, err := decode(m.cluster, n.Name, n.Meta)
 	if err == nil {
 		err = checkAddress(addr)
 	}
-	if err == nil && !slices.Contains(said.peer.Addresses, addr.Unmap()) {
+	if err == nil && !slices.Contains(md.peer.Addresses, addr.Unmap()) {
 		// The node would be probed at one address while its names resolve to others.
 		err = fmt.Errorf("%s gossips at %s, which is not one of its addresses", n.Name, addr)
 	}
 	if err == nil {
-		return said, from, nil
+		return md, from, nil
 	}
 	reason := refusedMalformed
 	if errors.Is(err, errCluster) {
 		reason = refusedCluster
 	}
 	m.refused(reason, from)
-	return said, from, err
+	return md, from, err
 }
 
 // NotifyJoin implements memberlist.EventDelegate.
-func (m *members) NotifyJoin(n *memberlist.Node) { m.heard(n, "join") }
+func (m *members) NotifyJoin(n *memberlist.Node) { m.handleAlive(n, "join") }
 
 // NotifyUpdate implements memberlist.EventDelegate.
-func (m *members) NotifyUpdate(n *memberlist.Node) { m.heard(n, "update") }
+func (m *members) NotifyUpdate(n *memberlist.Node) { m.handleAlive(n, "update") }
 
-func (m *members) heard(n *memberlist.Node, event string) {
-	said, err := decode(m.cluster, n.Name, n.Meta)
+func (m *members) handleAlive(n *memberlist.Node, event string) {
+	md, err := decode(m.cluster, n.Name, n.Meta)
 	if err != nil {
 		return // NotifyAlive refused it before
 	}
 	addr, _ := netip.AddrFromSlice(n.Addr)
-	news := claim{said, n.Meta, netip.AddrPortFrom(addr.Unmap(), n.Port)} // memberlist never writes to Meta
+	received := claim{md, n.Meta, netip.AddrPortFrom(addr.Unmap(), n.Port)} // memberlist never writes to Meta
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.events[event]++
-	is := m.all[n.Name]
+	mem := m.all[n.Name]
 	switch {
-	case is == nil:
-		is = &member{}
-		m.all[n.Name] = is
-	case !is.living() && m.knownRun(is, said.run):
-		m.deferClaim(is, news)
+	case mem == nil:
+		mem = &member{}
+		m.all[n.Name] = mem
+	case !mem.living() && m.knownRun(mem, md.run):
+		m.deferClaim(mem, received)
 		return
 	}
-	m.accept(is, news)
+	m.accept(mem, received)
 }
 
 // NotifyLeave implements memberlist.EventDelegate. memberlist does not report whether a node failed or left, so a leaving node sets a
@@ -107,21 +107,21 @@ func (m *members) heard(n *memberlist.Node, event string) {
 func (m *members) NotifyLeave(n *memberlist.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	is := m.all[n.Name]
-	if is == nil {
+	mem := m.all[n.Name]
+	if mem == nil {
 		return
 	}
 	m.events["leave"]++
-	is.pending = nil
-	if !is.living() {
+	mem.pending = nil
+	if !mem.living() {
 		return // its return was never verified
 	}
-	if is.leaving {
-		m.left(is)
+	if mem.leaving {
+		m.left(mem)
 		return
 	}
-	m.setState(is, discovery.Dead)
-	is.pingsLeft = pingsAfterDeath
+	m.setState(mem, discovery.Dead)
+	mem.pingsLeft = pingsAfterDeath
 	signal(m.verifyNow)
 }
 
@@ -139,8 +139,8 @@ func (m *members) NotifyConflict(existing, _ *memberlist.Node) {
 func (m *members) suspect(instance string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if is := m.all[instance]; is != nil && is.state == discovery.Alive {
-		m.setState(is, discovery.Suspect)
+	if mem := m.all[instance]; mem != nil && mem.state == discovery.Alive {
+		m.setState(mem, discovery.Suspect)
 	}
 }
 
@@ -148,8 +148,8 @@ func (m *members) suspect(instance string) {
 func (m *members) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if is := m.all[n.Name]; is != nil && is.state == discovery.Suspect {
-		m.setState(is, discovery.Alive)
+	if mem := m.all[n.Name]; mem != nil && mem.state == discovery.Suspect {
+		m.setState(mem, discovery.Alive)
 	}
 }
 

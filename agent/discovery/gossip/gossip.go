@@ -55,20 +55,20 @@ type Gossip struct {
 	log     *slog.Logger
 	at      netip.AddrPort
 
-	list    *memberlist.Memberlist
-	guard   *guard
-	opener  *opener
-	members *members
-	counts  *counts
-	metrics prometheus.Registerer // where counts is registered; may be nil
+	list          *memberlist.Memberlist
+	guard         *guard
+	authenticator *authenticator
+	members       *members
+	counts        *counts
+	metrics       prometheus.Registerer // where counts is registered; may be nil
 
 	announce chan struct{} // this node's metadata changed
 	claim    chan struct{} // peers know this instance at another address
 
 	mu      sync.Mutex // guards the fields below; never held while calling memberlist
 	self    meta
-	encoded []byte                   // self
-	disk    map[netip.AddrPort]known // peers saved by the last process that have not answered yet
+	encoded []byte                       // self
+	disk    map[netip.AddrPort]savedPeer // peers saved by the last process that have not answered yet
 
 	announceMu sync.Mutex // serialises this node's announcements
 	left       bool
@@ -93,13 +93,13 @@ func Start(o Options) (*Gossip, error) {
 	if g.encoded, err = g.self.encode(g.cluster); err != nil {
 		return nil, fmt.Errorf("gossip: self: %w", err)
 	}
-	if g.opener, err = newOpener(o.Cluster, o.Keys); err != nil {
+	if g.authenticator, err = newAuthenticator(o.Cluster, o.Keys); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	g.disk = g.load()
 	g.counts = newCounts(g)
 	g.members = newMembers(g.cluster, o.Self.Instance, g.counts.refuse, func() { signal(g.claim) })
-	c := config(o, g.opener, g.members)
+	c := config(o, g.authenticator, g.members)
 	c.Delegate = delegate{g}
 	inner, dial := o.Transport, dialWith(o.Transport)
 	if inner == nil {
@@ -111,7 +111,7 @@ func Start(o Options) (*Gossip, error) {
 		}
 		inner, dial = sockets, dialTCP
 	}
-	g.guard = newGuard(inner, dial, g.opener, g.counts.refuse)
+	g.guard = newGuard(inner, dial, g.authenticator, g.counts.refuse)
 	c.Transport = g.guard
 	if g.list, err = memberlist.Create(c); err != nil {
 		return nil, errors.Join(fmt.Errorf("gossip: %w", err), g.guard.Shutdown())
@@ -148,7 +148,7 @@ func (o *Options) complete() error {
 // leaving, so peers declare this node dead unless it returns within seconds, as it does when the agent restarts.
 func (g *Gossip) Run(ctx context.Context) error {
 	var running sync.WaitGroup
-	for _, part := range []func(context.Context){g.heal, g.exchange, g.announceLoop, g.verifyLoop} {
+	for _, part := range []func(context.Context){g.reconnectLoop, g.pushPullLoop, g.announceLoop, g.verifyLoop} {
 		running.Go(func() { part(ctx) })
 	}
 	running.Wait()
@@ -186,7 +186,7 @@ func (g *Gossip) SetKeys(r Keyring) error {
 	if err := r.check(); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
-	return g.opener.set(r)
+	return g.authenticator.set(r)
 }
 
 var errClosed = errors.New("gossip: already closed")

@@ -14,32 +14,32 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// memberlist forgets a dead node after about a minute and never contacts it again, so a longer partition would be permanent. heal
+// memberlist forgets a dead node after about a minute and never contacts it again, so a longer partition would be permanent. reconnectLoop
 // therefore searches for missing peers.
 const (
-	healInterval  = 30 * time.Second // between rounds, with 50% jitter
-	aloneInterval = 3 * time.Second  // between the first rounds of a node without peers; doubles up to healInterval
-	soonInterval  = 2 * time.Second  // after a round in which a missing peer answered: the others may, too
-	seedsInterval = 5 * time.Minute  // between seed lookups on a node that has peers
+	healInterval   = 30 * time.Second // between rounds, with 50% jitter
+	aloneInterval  = 3 * time.Second  // between the first rounds of a node without peers; doubles up to healInterval
+	rejoinInterval = 2 * time.Second  // after a round in which a missing peer answered: the others may, too
+	seedsInterval  = 5 * time.Minute  // between seed lookups on a node that has peers
 
-	searchers          = 64 // nodes that search for missing peers per round; in a larger cluster they are chosen randomly
-	searched           = 3  // missing peers that a node looks for in a round
-	fromDisk           = 12 // peers on disk that a node tries in a round while it is alone
+	maxSearchers       = 64 // nodes that search for missing peers per round; in a larger cluster they are chosen randomly
+	deadPeersPerRound  = 3  // missing peers that a node looks for in a round
+	savedPeersPerRound = 12 // peers on disk that a node tries in a round while it is alone
 	maxConcurrentJoins = 16 // seeds that are joined concurrently
 )
 
 // heal periodically joins missing peers and saves the known peers to disk.
-func (g *Gossip) heal(ctx context.Context) {
-	asked, roundsAlone := time.Time{}, 0
+func (g *Gossip) reconnectLoop(ctx context.Context) {
+	lastSeeds, roundsAlone := time.Time{}, 0
 	for {
 		living := g.members.living()
-		lonely := len(living) == 0
+		alone := len(living) == 0
 		var targets []Seed
-		if lonely || rand.IntN(len(living)+1) < searchers {
-			targets = g.missing(lonely)
-			if g.seeds != nil && (lonely || time.Since(asked) > seedsInterval) {
+		if alone || rand.IntN(len(living)+1) < maxSearchers {
+			targets = g.missing(alone)
+			if g.seeds != nil && (alone || time.Since(lastSeeds) > seedsInterval) {
 				targets = append(targets, g.seeds(ctx)...)
-				asked = time.Now()
+				lastSeeds = time.Now()
 			}
 		}
 		n, err := g.Join(ctx, slices.DeleteFunc(targets, func(s Seed) bool { return living[s.At] }))
@@ -50,8 +50,8 @@ func (g *Gossip) heal(ctx context.Context) {
 		wait := healInterval
 		switch {
 		case n > 0:
-			wait, roundsAlone = soonInterval, 0
-		case lonely:
+			wait, roundsAlone = rejoinInterval, 0
+		case alone:
 			wait = sleep.Backoff(roundsAlone, aloneInterval, healInterval)
 			roundsAlone++
 		}
@@ -64,17 +64,17 @@ func (g *Gossip) heal(ctx context.Context) {
 	}
 }
 
-// exchange syncs the full state with a random member to repair lost updates. It runs soon after startup, because a join storm overwhelms
-// gossip. After that it costs each node about 800 B/s at any cluster size: a member's state is about 190 bytes and is transferred four
-// times per interval.
-func (g *Gossip) exchange(ctx context.Context) {
+// pushPullLoop syncs the full state with a random member to repair lost updates. It runs soon after startup, because a join storm
+// overwhelms gossip. After that it costs each node about 800 B/s at any cluster size: a member's state is about 190 bytes and is
+// transferred four times per interval.
+func (g *Gossip) pushPullLoop(ctx context.Context) {
 	for n := 0; ; n++ {
-		interval := max(exchangeInterval, time.Duration(g.NumLive())*time.Second)
-		if n < len(firstExchanges) {
-			interval = firstExchanges[n]
+		interval := max(minPushPullInterval, time.Duration(g.NumLive())*time.Second)
+		if n < len(firstPushPulls) {
+			interval = firstPushPulls[n]
 		}
 		wait := sleep.Spread(interval)
-		if n == len(firstExchanges) {
+		if n == len(firstPushPulls) {
 			wait = rand.N(interval) // so that nodes that started together do not exchange in waves
 		}
 		select {
@@ -92,21 +92,21 @@ func (g *Gossip) exchange(ctx context.Context) {
 	}
 }
 
-// exchangeInterval is the minimum interval between exchanges. It applies to clusters of a few nodes.
-const exchangeInterval = 5 * time.Second
+// minPushPullInterval is the minimum interval between full state syncs. It applies to clusters of a few nodes.
+const minPushPullInterval = 5 * time.Second
 
-// firstExchanges are the initial intervals of exchange.
-var firstExchanges = []time.Duration{3 * time.Second, 10 * time.Second}
+// firstPushPulls are the initial intervals of pushPullLoop.
+var firstPushPulls = []time.Duration{3 * time.Second, 10 * time.Second}
 
 // missing returns a sample of the dead peers and of the saved peers that have not answered yet.
-func (g *Gossip) missing(lonely bool) []Seed {
+func (g *Gossip) missing(alone bool) []Seed {
 	picked := g.members.missing()
-	picked = picked[:min(len(picked), searched)]
+	picked = picked[:min(len(picked), deadPeersPerRound)]
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	n := 1
-	if lonely {
-		n = fromDisk
+	if alone {
+		n = savedPeersPerRound
 	}
 	for at := range g.disk { // in random order
 		if n--; n < 0 {
@@ -128,13 +128,13 @@ func (g *Gossip) Join(ctx context.Context, seeds []Seed) (answered int, err erro
 	tried := map[netip.AddrPort]bool{g.at: true}
 	results := make(chan error, len(seeds))
 	slots := make(chan struct{}, maxConcurrentJoins)
-	asked := 0
+	attempts := 0
 	for _, s := range seeds {
 		if tried[s.At] || !s.At.IsValid() {
 			continue
 		}
 		tried[s.At] = true
-		asked++
+		attempts++
 		g.joining.Go(func() {
 			select {
 			case slots <- struct{}{}:
@@ -145,12 +145,12 @@ func (g *Gossip) Join(ctx context.Context, seeds []Seed) (answered int, err erro
 			}
 		})
 	}
-	return outcome(ctx, asked, results)
+	return collectJoins(ctx, attempts, results)
 }
 
-func outcome(ctx context.Context, asked int, results <-chan error) (answered int, err error) {
+func collectJoins(ctx context.Context, attempts int, results <-chan error) (answered int, err error) {
 	var failed []error
-	for range asked {
+	for range attempts {
 		select {
 		case err := <-results:
 			if err == nil {
@@ -162,7 +162,7 @@ func outcome(ctx context.Context, asked int, results <-chan error) (answered int
 			return answered, fmt.Errorf("gossip: join: %w", context.Cause(ctx))
 		}
 	}
-	if answered > 0 || asked == 0 {
+	if answered > 0 || attempts == 0 {
 		return answered, nil
 	}
 	return 0, fmt.Errorf("gossip: join: no seed answered: %w", errors.Join(failed...))
@@ -189,9 +189,9 @@ func (m *members) living() map[netip.AddrPort]bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	living := map[netip.AddrPort]bool{}
-	for _, is := range m.all {
-		if is.living() && is.peer.Instance != m.self {
-			living[is.at] = true
+	for _, mem := range m.all {
+		if mem.living() && mem.peer.Instance != m.self {
+			living[mem.at] = true
 		}
 	}
 	return living
@@ -203,9 +203,9 @@ func (m *members) missing() []Seed {
 	defer m.mu.Unlock()
 	m.forget()
 	var gone []*member
-	for _, is := range m.all {
-		if is.state == discovery.Dead {
-			gone = append(gone, is)
+	for _, mem := range m.all {
+		if mem.state == discovery.Dead {
+			gone = append(gone, mem)
 		}
 	}
 	newestFirst(gone)
@@ -214,8 +214,8 @@ func (m *members) missing() []Seed {
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
 	var seeds []Seed
-	for _, is := range gone {
-		seeds = append(seeds, Seed{At: is.at, Through: "gossip"})
+	for _, mem := range gone {
+		seeds = append(seeds, Seed{At: mem.at, Through: "gossip"})
 	}
 	return seeds
 }

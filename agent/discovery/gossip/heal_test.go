@@ -243,7 +243,7 @@ func TestRestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		peers, err := parseKnown("one.example", data)
+		peers, err := parseSavedPeers("one.example", data)
 		if err != nil || len(peers) != 5 || peers[0].Role != "master" || peers[4].Role != "minion" {
 			t.Errorf("on disk: %+v, error %v", peers, err)
 		}

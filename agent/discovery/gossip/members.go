@@ -16,8 +16,8 @@ import (
 
 // discovery.DeadPeerRetention sets how long a peer that died or left stays in Peers.
 const (
-	// reconnectTimeout is how long heal searches for a dead peer, and how long messages of an ended run are refused. A longer partition
-	// heals only through the seeds. A longer time costs a few failed connections per round to nodes that are gone for good.
+	// reconnectTimeout is how long reconnectLoop searches for a dead peer, and how long messages of an ended run are refused. A longer
+	// partition heals only through the seeds. A longer time costs a few failed connections per round to nodes that are gone for good.
 	reconnectTimeout = 24 * time.Hour
 	// maxGone limits the peers that are remembered after they died or left, so that years of node replacements do not leak memory.
 	maxGone = 512
@@ -87,47 +87,47 @@ func newMembers(cluster, self string, refused func(string, net.Addr), conflicted
 }
 
 // setState sets a member's state and signals the change. The caller holds mu.
-func (m *members) setState(is *member, state discovery.State) {
-	if is.state != state {
-		is.state, is.since = state, time.Now()
+func (m *members) setState(mem *member, state discovery.State) {
+	if mem.state != state {
+		mem.state, mem.since = state, time.Now()
 	}
-	if !is.living() {
+	if !mem.living() {
 		m.forget()
 	}
 	signal(m.changed)
 }
 
 // accept stores a claim and marks the member alive. The caller holds mu.
-func (m *members) accept(is *member, news claim) {
-	if is.peer.Instance != "" && is.run != news.run {
-		m.ended[run{is.peer.Instance, is.run}] = ending{at: time.Now()}
+func (m *members) accept(mem *member, received claim) {
+	if mem.peer.Instance != "" && mem.run != received.run {
+		m.ended[run{mem.peer.Instance, mem.run}] = ending{at: time.Now()}
 	}
-	delete(m.ended, run{news.peer.Instance, news.run})
-	is.claim, is.pending = news, nil
-	if !is.living() && is.peer.Instance != m.self {
-		is.through = cmp.Or(m.through[is.at], m.first)
+	delete(m.ended, run{received.peer.Instance, received.run})
+	mem.claim, mem.pending = received, nil
+	if !mem.living() && mem.peer.Instance != m.self {
+		mem.through = cmp.Or(m.through[mem.at], m.first)
 	}
-	m.setState(is, discovery.Alive)
+	m.setState(mem, discovery.Alive)
 }
 
 // left records that a member's process has left permanently. The caller holds mu.
-func (m *members) left(is *member) {
-	m.ended[run{is.peer.Instance, is.run}] = ending{time.Now(), true}
-	m.setState(is, discovery.Left)
+func (m *members) left(mem *member) {
+	m.ended[run{mem.peer.Instance, mem.run}] = ending{time.Now(), true}
+	m.setState(mem, discovery.Left)
 }
 
 // forget drops expired and excess entries, oldest members first. The caller holds mu.
 func (m *members) forget() {
 	var gone []*member
-	for _, is := range m.all {
-		if !is.living() {
-			gone = append(gone, is)
+	for _, mem := range m.all {
+		if !mem.living() {
+			gone = append(gone, mem)
 		}
 	}
 	newestFirst(gone)
-	for i, is := range gone {
-		if i >= maxGone || time.Since(is.since) > reconnectTimeout {
-			delete(m.all, is.peer.Instance)
+	for i, mem := range gone {
+		if i >= maxGone || time.Since(mem.since) > reconnectTimeout {
+			delete(m.all, mem.peer.Instance)
 		}
 	}
 	for r, end := range m.ended {
@@ -146,14 +146,14 @@ func (m *members) snapshot() []discovery.PeerStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := make([]discovery.PeerStatus, 0, len(m.all))
-	for _, is := range m.all {
-		if !is.living() && time.Since(is.since) > discovery.DeadPeerRetention {
+	for _, mem := range m.all {
+		if !mem.living() && time.Since(mem.since) > discovery.DeadPeerRetention {
 			continue
 		}
-		peer := is.peer
+		peer := mem.peer
 		peer.Addresses, peer.Pods = slices.Clone(peer.Addresses), slices.Clone(peer.Pods)
 		all = append(all, discovery.PeerStatus{
-			Peer: peer, State: is.state, Since: is.since, Mode: "gossip", Through: is.through,
+			Peer: peer, State: mem.state, Since: mem.since, Mode: "gossip", Through: mem.through,
 		})
 	}
 	slices.SortFunc(all, func(a, b discovery.PeerStatus) int { return strings.Compare(a.Instance, b.Instance) })
@@ -171,9 +171,9 @@ func (m *members) answered(s Seed) {
 	if m.first == "" {
 		m.first = through
 	}
-	for _, is := range m.all {
-		if is.peer.Instance != m.self && is.living() && (is.through == "" || is.at == s.At) {
-			is.through = through
+	for _, mem := range m.all {
+		if mem.peer.Instance != m.self && mem.living() && (mem.through == "" || mem.at == s.At) {
+			mem.through = through
 		}
 	}
 }

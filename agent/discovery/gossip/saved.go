@@ -18,27 +18,27 @@ import (
 )
 
 const (
-	maxKnown     = 64       // peers saved on disk, masters first
-	maxKnownSize = 32 << 10 // bytes of the file
+	maxSavedPeers = 64       // peers saved on disk, masters first
+	maxSavedSize  = 32 << 10 // bytes of the file
 )
 
-// known is a peer saved for the agent's next start.
-type known struct {
+// savedPeer is a peer saved for the agent's next start.
+type savedPeer struct {
 	Instance string         `json:"instance"`
 	At       netip.AddrPort `json:"at"`
 	Role     string         `json:"role,omitempty"`
 }
 
-// knownFile is the content of Options.State. Fields are only ever added.
-type knownFile struct {
-	Cluster string  `json:"cluster"`
-	Peers   []known `json:"peers"`
+// savedFile is the content of Options.State. Fields are only ever added.
+type savedFile struct {
+	Cluster string      `json:"cluster"`
+	Peers   []savedPeer `json:"peers"`
 }
 
 // load reads the peers that the last process saved. They are only hints, so a file that is missing, invalid or from another cluster
 // counts as empty.
-func (g *Gossip) load() map[netip.AddrPort]known {
-	peers := map[netip.AddrPort]known{}
+func (g *Gossip) load() map[netip.AddrPort]savedPeer {
+	peers := map[netip.AddrPort]savedPeer{}
 	if g.state == "" {
 		return peers
 	}
@@ -46,9 +46,9 @@ func (g *Gossip) load() map[netip.AddrPort]known {
 	if errors.Is(err, fs.ErrNotExist) {
 		return peers
 	}
-	var all []known
+	var all []savedPeer
 	if err == nil {
-		all, err = parseKnown(g.cluster, data)
+		all, err = parseSavedPeers(g.cluster, data)
 	}
 	if err != nil {
 		g.log.Warn("gossip: ignoring the saved peers and using seeds instead", "path", g.state, "err", err)
@@ -61,19 +61,19 @@ func (g *Gossip) load() map[netip.AddrPort]known {
 	return peers
 }
 
-func parseKnown(cluster string, data []byte) ([]known, error) {
-	if len(data) > maxKnownSize {
-		return nil, fmt.Errorf("%d bytes: at most %d", len(data), maxKnownSize)
+func parseSavedPeers(cluster string, data []byte) ([]savedPeer, error) {
+	if len(data) > maxSavedSize {
+		return nil, fmt.Errorf("%d bytes: at most %d", len(data), maxSavedSize)
 	}
-	var file knownFile
+	var file savedFile
 	if err := json.Unmarshal(data, &file); err != nil {
 		return nil, err
 	}
 	if file.Cluster != cluster {
 		return nil, fmt.Errorf("it belongs to cluster %q", file.Cluster)
 	}
-	if len(file.Peers) > maxKnown {
-		return nil, fmt.Errorf("%d peers: at most %d", len(file.Peers), maxKnown)
+	if len(file.Peers) > maxSavedPeers {
+		return nil, fmt.Errorf("%d peers: at most %d", len(file.Peers), maxSavedPeers)
 	}
 	for _, k := range file.Peers {
 		if err := checkAddress(k.At.Addr()); err != nil || k.At.Port() == 0 {
@@ -92,19 +92,19 @@ func (g *Gossip) save() {
 	if g.state == "" {
 		return
 	}
-	peers := g.members.known()
+	peers := g.members.toSave()
 	g.mu.Lock()
 	for _, k := range g.disk {
-		if !slices.ContainsFunc(peers, func(p known) bool { return p.At == k.At || p.Instance == k.Instance }) {
+		if !slices.ContainsFunc(peers, func(p savedPeer) bool { return p.At == k.At || p.Instance == k.Instance }) {
 			peers = append(peers, k)
 		}
 	}
 	g.mu.Unlock()
-	peers = peers[:min(len(peers), maxKnown)]
+	peers = peers[:min(len(peers), maxSavedPeers)]
 	if len(peers) == 0 {
 		return
 	}
-	data, err := json.MarshalIndent(knownFile{g.cluster, peers}, "", "  ")
+	data, err := json.MarshalIndent(savedFile{g.cluster, peers}, "", "  ")
 	if err == nil {
 		data = append(data, '\n')
 		if was, _ := os.ReadFile(g.state); bytes.Equal(was, data) {
@@ -120,29 +120,29 @@ func (g *Gossip) save() {
 	}
 }
 
-// known returns the other live or missing peers, most useful first.
-func (m *members) known() []known {
+// toSave returns the other live or missing peers, most useful first.
+func (m *members) toSave() []savedPeer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all []*member
-	for _, is := range m.all {
-		if is.state != discovery.Left && is.peer.Instance != m.self {
-			all = append(all, is)
+	for _, mem := range m.all {
+		if mem.state != discovery.Left && mem.peer.Instance != m.self {
+			all = append(all, mem)
 		}
 	}
-	rank := func(is *member) (n int) {
-		if !is.living() {
+	rank := func(mem *member) (n int) {
+		if !mem.living() {
 			n = 2
 		}
-		if is.peer.APIPort == 0 {
+		if mem.peer.APIPort == 0 {
 			n++
 		}
 		return n
 	}
 	slices.SortFunc(all, func(a, b *member) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.peer.Instance, b.peer.Instance)) })
-	var peers []known
-	for _, is := range all[:min(len(all), maxKnown)] {
-		peers = append(peers, known{is.peer.Instance, is.at, is.peer.Role})
+	var peers []savedPeer
+	for _, mem := range all[:min(len(all), maxSavedPeers)] {
+		peers = append(peers, savedPeer{mem.peer.Instance, mem.at, mem.peer.Role})
 	}
 	return peers
 }

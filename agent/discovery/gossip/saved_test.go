@@ -20,8 +20,8 @@ import (
 
 func TestKnownRefused(t *testing.T) {
 	file := func(peers string) string { return `{"cluster":"one.example","peers":[` + peers + `]}` }
-	many := strings.Repeat(`{"instance":"i-1","at":"10.0.0.1:3987"},`, maxKnown)
-	if _, err := parseKnown("one.example", []byte(file(`{"instance":"i-1","at":"10.0.0.1:3987","more":1}`))); err != nil {
+	many := strings.Repeat(`{"instance":"i-1","at":"10.0.0.1:3987"},`, maxSavedPeers)
+	if _, err := parseSavedPeers("one.example", []byte(file(`{"instance":"i-1","at":"10.0.0.1:3987","more":1}`))); err != nil {
 		t.Error(err)
 	}
 	for name, text := range map[string]string{
@@ -29,9 +29,9 @@ func TestKnownRefused(t *testing.T) {
 		"no port": file(`{"instance":"i-1","at":"10.0.0.1:0"}`), "no address": file(`{"instance":"i-1"}`),
 		"0.0.0.0": file(`{"instance":"i-1","at":"0.0.0.0:1"}`), "no instance": file(`{"at":"10.0.0.1:1"}`),
 		"a role of two lines": file(`{"instance":"i-1","at":"10.0.0.1:1","role":"a\nb"}`),
-		"too many":            file(many + `{"instance":"i-2","at":"10.0.0.2:3987"}`), "too long": file(strings.Repeat(" ", maxKnownSize)),
+		"too many":            file(many + `{"instance":"i-2","at":"10.0.0.2:3987"}`), "too long": file(strings.Repeat(" ", maxSavedSize)),
 	} {
-		if peers, err := parseKnown("one.example", []byte(text)); err == nil {
+		if peers, err := parseSavedPeers("one.example", []byte(text)); err == nil {
 			t.Errorf("%s: reads as %v", name, peers)
 		}
 	}
@@ -65,8 +65,8 @@ func TestBadStateFile(t *testing.T) {
 func FuzzKnown(f *testing.F) {
 	f.Add([]byte(`{"cluster":"one","peers":[{"instance":"i-1","at":"10.0.0.1:3987","role":"master"}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		peers, err := parseKnown("one", data)
-		if err == nil && len(peers) > maxKnown {
+		peers, err := parseSavedPeers("one", data)
+		if err == nil && len(peers) > maxSavedPeers {
 			t.Fatalf("%d peers", len(peers))
 		}
 		for _, p := range peers {

@@ -23,9 +23,9 @@ const (
 // memberlist's parsers, and refusals are counted, whereas memberlist only logs them.
 type guard struct {
 	memberlist.NodeAwareTransport
-	dial    dialer
-	opener  *opener
-	refused func(reason string, from net.Addr)
+	dial          dialer
+	authenticator *authenticator
+	refused       func(reason string, from net.Addr)
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -53,9 +53,9 @@ func dialWith(inner memberlist.NodeAwareTransport) dialer {
 	}
 }
 
-func newGuard(inner memberlist.NodeAwareTransport, dial dialer, o *opener, refused func(string, net.Addr)) *guard {
+func newGuard(inner memberlist.NodeAwareTransport, dial dialer, o *authenticator, refused func(string, net.Addr)) *guard {
 	g := &guard{
-		NodeAwareTransport: inner, dial: dial, opener: o, refused: refused,
+		NodeAwareTransport: inner, dial: dial, authenticator: o, refused: refused,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 		drained: make(chan struct{}),
 	}
@@ -115,7 +115,7 @@ func (g *guard) readPackets() {
 		select {
 		case p := <-g.NodeAwareTransport.PacketCh():
 			g.received.Add(uint64(len(p.Buf)))
-			if reason := g.opener.packet(p.Buf); reason != "" {
+			if reason := g.authenticator.packet(p.Buf); reason != "" {
 				g.refused(reason, p.From)
 				continue
 			}
@@ -156,7 +156,7 @@ func (g *guard) readStreams() {
 // admit reads a connection's first message, and passes the connection to memberlist if the message is authentic.
 func (g *guard) admit(c net.Conn) {
 	tracked := g.track(c)
-	said, reason := g.read(tracked)
+	first, reason := g.read(tracked)
 	if reason != "" {
 		if reason != hungUp {
 			g.refused(reason, c.RemoteAddr())
@@ -165,7 +165,7 @@ func (g *guard) admit(c net.Conn) {
 		return
 	}
 	select {
-	case g.streams <- &rewound{tracked, io.MultiReader(bytes.NewReader(said), tracked)}:
+	case g.streams <- &replayConn{tracked, io.MultiReader(bytes.NewReader(first), tracked)}:
 	case <-g.open.Done():
 	}
 }
@@ -174,7 +174,7 @@ func (g *guard) admit(c net.Conn) {
 const hungUp = "hung up"
 
 // read returns the bytes of the first message of a stream, or why it is refused.
-func (g *guard) read(c net.Conn) (said []byte, reason string) {
+func (g *guard) read(c net.Conn) (first []byte, reason string) {
 	if err := c.SetDeadline(time.Now().Add(streamTimeout)); err != nil {
 		return nil, refusedMalformed
 	}
@@ -188,11 +188,11 @@ func (g *guard) read(c net.Conn) (said []byte, reason string) {
 	if label[0] != labelByte {
 		return nil, refusedLabel
 	}
-	said = label[:2+int(label[1])]
-	if _, err := io.ReadFull(c, said[2:]); err != nil {
+	first = label[:2+int(label[1])]
+	if _, err := io.ReadFull(c, first[2:]); err != nil {
 		return nil, refusedMalformed
 	}
-	if string(said[2:]) != g.opener.label {
+	if string(first[2:]) != g.authenticator.label {
 		return nil, refusedLabel
 	}
 	header := make([]byte, streamHeader)
@@ -208,7 +208,7 @@ func (g *guard) read(c net.Conn) (said []byte, reason string) {
 	if _, err := io.CopyN(message, c, int64(size)); err != nil {
 		return nil, refusedMalformed
 	}
-	return append(said, message.Bytes()...), g.opener.stream(message.Bytes())
+	return append(first, message.Bytes()...), g.authenticator.stream(message.Bytes())
 }
 
 // track counts a connection's bytes, and closes it when the guard shuts down and memberlist no longer needs it.
@@ -239,10 +239,10 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// rewound is a connection that replays the bytes that admit has already read.
-type rewound struct {
+// replayConn is a connection that replays the bytes that admit has already read.
+type replayConn struct {
 	net.Conn
 	all io.Reader
 }
 
-func (c *rewound) Read(data []byte) (int, error) { return c.all.Read(data) }
+func (c *replayConn) Read(data []byte) (int, error) { return c.all.Read(data) }

@@ -22,13 +22,13 @@ import (
 )
 
 // seal encrypts a message in memberlist's wire format.
-func seal(k Key, message, along []byte) []byte {
+func seal(k Key, message, additionalData []byte) []byte {
 	block, _ := aes.NewCipher(k.Secret[:])
 	gcm, _ := cipher.NewGCM(block)
 	sealed := make([]byte, 1+nonceSize, 256)
 	sealed[0] = sealVersion
 	_, _ = rand.Read(sealed[1:])
-	return gcm.Seal(sealed, sealed[1:], message, along)
+	return gcm.Seal(sealed, sealed[1:], message, additionalData)
 }
 
 func packet(k Key, label string, message []byte) []byte {
@@ -44,7 +44,7 @@ func stream(k Key, label string, message []byte) []byte {
 
 func TestPacketsRefused(t *testing.T) {
 	ring := NewKeyring(time.Now())
-	o, err := newOpener("one", ring)
+	o, err := newAuthenticator("one", ring)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,11 +210,11 @@ func TestReplay(t *testing.T) {
 		for _, wait := range []time.Duration{0, 5 * time.Minute, 30 * time.Minute} {
 			time.Sleep(wait)
 			for _, n := range rest { // the nodes forget the nonces but keep their membership state
-				n.opener.nonce.mu.Lock()
+				n.authenticator.nonce.mu.Lock()
 				if wait > 0 {
-					n.opener.nonce.new, n.opener.nonce.old = nil, nil
+					n.authenticator.nonce.new, n.authenticator.nonce.old = nil, nil
 				}
-				n.opener.nonce.mu.Unlock()
+				n.authenticator.nonce.mu.Unlock()
 			}
 			var before uint64
 			for _, n := range rest {
@@ -263,7 +263,7 @@ func FuzzPacket(f *testing.F) {
 	f.Fuzz(func(t *testing.T, sealed bool, data []byte) {
 		if sealed {
 			data = packet(keys.Primary, "one", data)
-		} else if g.opener.packet(bytes.Clone(data)) == "" {
+		} else if g.authenticator.packet(bytes.Clone(data)) == "" {
 			t.Skip("the fuzzer has the good seed")
 		}
 		network.Send(address(2), at, data)

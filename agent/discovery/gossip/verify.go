@@ -24,18 +24,18 @@ type pendingClaim struct {
 }
 
 // knownRun reports whether id is the member's latest run or an earlier one. The caller holds mu.
-func (m *members) knownRun(is *member, id uint32) bool {
-	_, ended := m.ended[run{is.peer.Instance, id}]
-	return ended || is.run == id
+func (m *members) knownRun(mem *member, id uint32) bool {
+	_, ended := m.ended[run{mem.peer.Instance, id}]
+	return ended || mem.run == id
 }
 
 // deferClaim holds a claim until it is verified. The caller holds mu.
-func (m *members) deferClaim(is *member, news claim) {
+func (m *members) deferClaim(mem *member, received claim) {
 	since := time.Now()
-	if is.pending != nil {
-		since = is.pending.since
+	if mem.pending != nil {
+		since = mem.pending.since
 	}
-	is.pending = &pendingClaim{news, since}
+	mem.pending = &pendingClaim{received, since}
 	signal(m.verifyNow)
 }
 
@@ -43,13 +43,13 @@ func (m *members) deferClaim(is *member, news claim) {
 func (m *members) pendingClaims() (all []claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, is := range m.all {
+	for _, mem := range m.all {
 		switch {
-		case is.pending == nil:
-		case time.Since(is.pending.since) > trustAfter:
-			m.accept(is, is.pending.claim)
+		case mem.pending == nil:
+		case time.Since(mem.pending.since) > trustAfter:
+			m.accept(mem, mem.pending.claim)
 		default:
-			all = append(all, is.pending.claim)
+			all = append(all, mem.pending.claim)
 		}
 	}
 	return all
@@ -60,13 +60,13 @@ func (m *members) pendingClaims() (all []claim) {
 func (m *members) recentlyDead() (all []claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, is := range m.all {
-		if is.living() {
-			is.pingsLeft = 0
+	for _, mem := range m.all {
+		if mem.living() {
+			mem.pingsLeft = 0
 		}
-		if is.pingsLeft > 0 && len(all) < maxConcurrentPings {
-			is.pingsLeft--
-			all = append(all, is.claim)
+		if mem.pingsLeft > 0 && len(all) < maxConcurrentPings {
+			mem.pingsLeft--
+			all = append(all, mem.claim)
 		}
 	}
 	return all
@@ -76,9 +76,9 @@ func (m *members) recentlyDead() (all []claim) {
 func (m *members) confirm(c claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	is := m.all[c.peer.Instance]
-	if is != nil && is.pending != nil && is.pending.run == c.run && is.pending.at == c.at {
-		m.accept(is, is.pending.claim)
+	mem := m.all[c.peer.Instance]
+	if mem != nil && mem.pending != nil && mem.pending.run == c.run && mem.pending.at == c.at {
+		m.accept(mem, mem.pending.claim)
 	}
 }
 
@@ -87,17 +87,17 @@ func (g *Gossip) verifyLoop(ctx context.Context) {
 	var again <-chan time.Time
 	for {
 		var dead []claim
-		news := false
+		triggered := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-g.members.verifyNow: // give newly dead members time to refute
-			news = true
+			triggered = true
 		case <-again:
 			dead = g.members.recentlyDead()
 		}
-		doubtful := g.members.pendingClaims()
-		g.pingAll(doubtful, g.members.confirm)
+		pending := g.members.pendingClaims()
+		g.pingAll(pending, g.members.confirm)
 		g.pingAll(dead, func(c claim) {
 			for range 2 { // the first sync tells the member that it was declared dead; the second fetches its refutation
 				if _, err := g.Join(ctx, []Seed{{At: c.at}}); err != nil {
@@ -105,7 +105,7 @@ func (g *Gossip) verifyLoop(ctx context.Context) {
 				}
 			}
 		})
-		if again = nil; news || len(doubtful)+len(dead) > 0 {
+		if again = nil; triggered || len(pending)+len(dead) > 0 {
 			again = time.After(pingRetryInterval)
 		}
 	}
@@ -113,21 +113,21 @@ func (g *Gossip) verifyLoop(ctx context.Context) {
 
 // pingAll pings members and calls lives for each one that answers. It takes half a second, plus the same for every maxConcurrentPings
 // members that do not answer.
-func (g *Gossip) pingAll(all []claim, lives func(claim)) {
+func (g *Gossip) pingAll(all []claim, onAnswer func(claim)) {
 	slots := make(chan struct{}, maxConcurrentPings)
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, c := range all {
 		slots <- struct{}{}
-		asking.Go(func() {
+		wg.Go(func() {
 			defer func() { <-slots }()
 			if err := g.ping(c); err != nil {
 				g.log.Debug("gossip: ping failed", "instance", c.peer.Instance, "err", err)
 				return
 			}
-			lives(c)
+			onAnswer(c)
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 }
 
 func (g *Gossip) ping(c claim) error {

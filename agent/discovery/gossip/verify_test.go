@@ -62,9 +62,9 @@ func TestReplayOfTheForgotten(t *testing.T) {
 		time.Sleep(10 * time.Minute) // memberlist forgets a dead node within two minutes
 		believed := map[string]bool{}
 		for _, n := range rest {
-			n.opener.nonce.mu.Lock()
-			n.opener.nonce.new, n.opener.nonce.old = nil, nil
-			n.opener.nonce.mu.Unlock()
+			n.authenticator.nonce.mu.Lock()
+			n.authenticator.nonce.new, n.authenticator.nonce.old = nil, nil
+			n.authenticator.nonce.mu.Unlock()
 		}
 		for n := range rest {
 			for _, data := range recorded {

@@ -154,7 +154,7 @@ func TestForeignRecordShowsAndIsTakenUpOnceItGoes(t *testing.T) {
 		m.mu.Lock()
 		m.records = nil
 		m.mu.Unlock()
-		time.Sleep(2 * driftEvery)
+		time.Sleep(2 * resyncInterval)
 		wantAPI(t, m, "1")
 		if s := k.Status(); len(s.Foreign) != 0 {
 			t.Errorf("%+v", s)
@@ -178,7 +178,7 @@ func TestRequestsArePaced(t *testing.T) {
 			t.Fatalf("%d reads and %d writes in 30 passes", m.count("ListResourceRecordSets"), m.count("ChangeResourceRecordSets"))
 		}
 		n, took := m.count(""), time.Since(start)
-		if most := paceBurst + int(took/paceEvery); n > most {
+		if most := requestBurst + int(took/requestInterval); n > most {
 			t.Errorf("%d requests in %s, at most %d were due", n, took, most)
 		}
 	})

@@ -34,7 +34,7 @@ func (s *set) addresses() []netip.Addr {
 			all = append(all, a)
 		}
 	}
-	return tidy(all)
+	return normalizeAddrs(all)
 }
 
 // listing holds the zone's address records and markers under the cluster's domain.
@@ -96,7 +96,7 @@ func (l listing) addresses() []netip.Addr {
 			all = append(all, s.addresses()...)
 		}
 	}
-	return tidy(all)
+	return normalizeAddrs(all)
 }
 
 // decision is the result of comparing a listing with a view.
@@ -113,11 +113,11 @@ type decision struct {
 //   - A master that sees more than half of the listed addresses alive makes the records match its view.
 //   - Any other master may be partitioned. It adds the addresses it sees, and removes only those in gone, which are known to belong to
 //     no instance and count as neither listed nor wanted.
-//   - Such a master does not add back addresses that others removed (refused), because the majority is elsewhere.
+//   - Such a master does not add back addresses that others removed, because the majority is elsewhere.
 //   - The API name always keeps an address.
 //
 // Any two majorities of one list have a node in common, so at most one side of a partition removes addresses.
-func decide(cluster string, l listing, v View, gone, refused []netip.Addr) decision {
+func decide(cluster string, l listing, v View, gone, removed []netip.Addr) decision {
 	listed := without(l.addresses(), gone)
 	living := 0
 	for _, a := range listed {
@@ -148,11 +148,11 @@ func decide(cluster string, l listing, v View, gone, refused []netip.Addr) decis
 		if !d.majority {
 			current := without(s.addresses(), gone)
 			d.held = append(d.held, without(current, wanted)...)
-			wanted = tidy(append(current, without(without(wanted, refused), gone)...))
+			wanted = normalizeAddrs(append(current, without(without(wanted, removed), gone)...))
 		}
 		d.changes = append(d.changes, s.changesTo(k, cluster, wanted)...)
 	}
-	d.held = tidy(d.held)
+	d.held = normalizeAddrs(d.held)
 	return d
 }
 

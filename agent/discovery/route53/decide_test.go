@@ -62,7 +62,7 @@ func TestDecide(t *testing.T) {
 	for name, tt := range map[string]struct {
 		listed        []Record
 		view          View
-		gone, refused []netip.Addr
+		gone, removed []netip.Addr
 		want, foreign string
 		held          []netip.Addr
 	}{
@@ -94,7 +94,7 @@ func TestDecide(t *testing.T) {
 		"half is no majority":  {listed: owned(apiName, "A", cluster, "10.0.0.1", "10.0.0.2"), view: view(apiName, "2"), held: addrs("1")},
 		"a minority adds":      {listed: three, view: view(apiName, "3", "4"), want: "-api A 1,2,3; -_rekindle-a; +api A 1,2,3,4; +_rekindle-a", held: addrs("1", "2")},
 		"it does not add what others took out": {listed: owned(apiName, "A", cluster, "10.0.0.1", "10.0.0.2"), view: view(apiName, "3"),
-			refused: addrs("3"), held: addrs("1", "2")},
+			removed: addrs("3"), held: addrs("1", "2")},
 		"it does not take out what is unwell": {listed: three, held: addrs("2"),
 			view: View{Names: map[string][]netip.Addr{apiName: addrs("1", "3")}, Live: addrs("1")}},
 		"a majority takes out what is unwell": {listed: three, want: "-api A 1,2,3; -_rekindle-a; +api A 1; +_rekindle-a",
@@ -109,7 +109,7 @@ func TestDecide(t *testing.T) {
 			held: addrs("1", "2")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := decide(cluster, newListing(cluster, tt.listed), tt.view, tt.gone, tt.refused)
+			d := decide(cluster, newListing(cluster, tt.listed), tt.view, tt.gone, tt.removed)
 			if got := text(d.changes); got != tt.want {
 				t.Errorf("changes %q, want %q", got, tt.want)
 			}

@@ -31,20 +31,20 @@ const (
 	Failing   State = "failing"   // an error response
 )
 
-// fault is an error with an explicit State.
-type fault struct {
+// stateError is an error with an explicit State.
+type stateError struct {
 	state State
 	error
 }
 
-func (f fault) Unwrap() error { return f.error }
+func (f stateError) Unwrap() error { return f.error }
 
 func missing(hint, format string, args ...any) error {
-	return fault{Missing, reasons.Fail(reasons.ConfigInvalid, hint, fmt.Errorf(format, args...))}
+	return stateError{Missing, reasons.Fail(reasons.ConfigInvalid, hint, fmt.Errorf(format, args...))}
 }
 
 func unfit(hint, format string, args ...any) error {
-	return fault{Unfit, reasons.Fail(reasons.ConfigInvalid, hint, fmt.Errorf(format, args...))}
+	return stateError{Unfit, reasons.Fail(reasons.ConfigInvalid, hint, fmt.Errorf(format, args...))}
 }
 
 // conflicting reports whether a batch failed because the records changed after they were read.
@@ -62,7 +62,7 @@ func stateOf(err error) State {
 	if err == nil {
 		return Ready
 	}
-	if f, ok := errors.AsType[fault](err); ok {
+	if f, ok := errors.AsType[stateError](err); ok {
 		return f.state
 	}
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {

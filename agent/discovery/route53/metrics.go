@@ -49,21 +49,21 @@ func (m *metrics) count(action string, err error) {
 }
 
 // Describe is part of prometheus.Collector.
-func (k *Reconciler) Describe(descriptions chan<- *prometheus.Desc) {
+func (r *Reconciler) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		availableMetric, stateMetric, foreignMetric, heldMetric, readMetric, writtenMetric, k.metrics.writes.Desc(), k.metrics.conflicts.Desc(),
+		availableMetric, stateMetric, foreignMetric, heldMetric, readMetric, writtenMetric, r.metrics.writes.Desc(), r.metrics.conflicts.Desc(),
 	} {
 		descriptions <- d
 	}
-	k.metrics.requests.Describe(descriptions)
+	r.metrics.requests.Describe(descriptions)
 }
 
 // Collect is part of prometheus.Collector.
-func (k *Reconciler) Collect(out chan<- prometheus.Metric) {
+func (r *Reconciler) Collect(out chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	s := k.Status()
+	s := r.Status()
 	truth := map[bool]float64{true: 1}
 	gauge(availableMetric, truth[s.State == Ready])
 	for _, state := range []State{Unknown, Ready, Missing, Unfit, Denied, Throttled, Silent, Failing} {
@@ -76,7 +76,7 @@ func (k *Reconciler) Collect(out chan<- prometheus.Metric) {
 			gauge(d, float64(t.Unix()))
 		}
 	}
-	out <- k.metrics.writes
-	out <- k.metrics.conflicts
-	k.metrics.requests.Collect(out)
+	out <- r.metrics.writes
+	out <- r.metrics.conflicts
+	r.metrics.requests.Collect(out)
 }

@@ -34,27 +34,27 @@ type Options struct {
 type Reconciler struct {
 	o       Options
 	domain  string        // internal.<cluster>.
-	pace    *rate.Limiter // one token for each request
+	limiter *rate.Limiter // one token for each request
 	metrics *metrics
 	wake    chan struct{}
 
 	// Only Run uses these.
-	zone    Zone
-	known   listing // as last read or written; nil: never
-	wrote   int     // version of the view that was last written; 0: none
-	refused map[netip.Addr]time.Time
+	zone           Zone
+	known          listing // as last read or written; nil: never
+	writtenVersion int     // version of the view that was last written; 0: none
+	removed        map[netip.Addr]time.Time
 
-	mu       sync.Mutex // guards the fields below
-	view     View
-	version  int       // of the view; 0: there is none
-	changed  time.Time // when the view changed last
-	moving   time.Time // time of the first view change not yet applied; zero if there is none
-	wrong    time.Time // since when the records have differed from the view; zero: they do not
-	undone   int       // how often others reverted this view's writes
-	failures int       // in a row
-	due      time.Time // the next pass
-	status   Status
-	absent   State // the state last logged while Route 53 is not in use
+	mu           sync.Mutex // guards the fields below
+	view         View
+	version      int       // of the view; 0: there is none
+	changed      time.Time // when the view changed last
+	pendingSince time.Time // time of the first view change not yet applied; zero if there is none
+	staleSince   time.Time // since when the records have differed from the view; zero: they do not
+	reverts      int       // how often others reverted this view's writes
+	failures     int       // in a row
+	due          time.Time // the next pass
+	status       Status
+	absent       State // the state last logged while Route 53 is not in use
 }
 
 // New validates the options and returns a Reconciler. It sends no requests.
@@ -65,99 +65,99 @@ func New(o Options) (*Reconciler, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	_, domain, _ := strings.Cut(fqdn(discovery.APIName(o.Cluster)), ".")
 	return &Reconciler{
-		o: o, domain: domain, pace: rate.NewLimiter(rate.Every(paceEvery), paceBurst), metrics: newMetrics(),
+		o: o, domain: domain, limiter: rate.NewLimiter(rate.Every(requestInterval), requestBurst), metrics: newMetrics(),
 		wake:    make(chan struct{}, 1),
-		refused: map[netip.Addr]time.Time{}, status: Status{Availability: Availability{State: Unknown}},
+		removed: map[netip.Addr]time.Time{}, status: Status{Availability: Availability{State: Unknown}},
 	}, nil
 }
 
 // Update sets this master's current view. It returns immediately; Run applies the view.
-func (k *Reconciler) Update(v View) error {
-	v, err := v.normalize(k.domain)
+func (r *Reconciler) Update(v View) error {
+	v, err := v.normalize(r.domain)
 	if err != nil {
 		return err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.version > 0 && reflect.DeepEqual(k.view, v) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.version > 0 && reflect.DeepEqual(r.view, v) {
 		return nil
 	}
 	now := time.Now()
-	k.view, k.changed, k.undone = v, now, 0
-	k.version++
-	if k.moving.IsZero() {
-		k.moving = now
+	r.view, r.changed, r.reverts = v, now, 0
+	r.version++
+	if r.pendingSince.IsZero() {
+		r.pendingSince = now
 	}
-	if k.wrong.IsZero() {
-		k.wrong = now
+	if r.staleSince.IsZero() {
+		r.staleSince = now
 	}
-	k.schedule(k.earliestWrite().Add(rankJitter(v.Rank)))
+	r.schedule(r.earliestWrite().Add(rankJitter(v.Rank)))
 	select {
-	case k.wake <- struct{}{}:
+	case r.wake <- struct{}{}:
 	default:
 	}
 	return nil
 }
 
 // earliestWrite returns when the view may be applied. Masters with a higher rank wait for the others first.
-func (k *Reconciler) earliestWrite() time.Time {
-	at := k.changed.Add(settleTime)
-	if most := k.moving.Add(maxSettleTime); at.After(most) {
-		at = most
+func (r *Reconciler) earliestWrite() time.Time {
+	at := r.changed.Add(settleTime)
+	if limit := r.pendingSince.Add(maxSettleTime); at.After(limit) {
+		at = limit
 	}
-	if turn := k.wrong.Add(hold(k.view.Rank, k.undone)); at.Before(turn) {
+	if turn := r.staleSince.Add(writeDelay(r.view.Rank, r.reverts)); at.Before(turn) {
 		at = turn
 	}
 	return at
 }
 
 // schedule sets the time of the next pass. It never shortens the backoff after a failure.
-func (k *Reconciler) schedule(at time.Time) {
-	if k.failures == 0 || at.After(k.due) {
-		k.due = at
+func (r *Reconciler) schedule(at time.Time) {
+	if r.failures == 0 || at.After(r.due) {
+		r.due = at
 	}
-	k.status.NextTry = k.due
+	r.status.NextTry = r.due
 }
 
 // Run keeps the records in sync with the view until ctx ends, and then returns nil. Status reports failures. Call it once.
-func (k *Reconciler) Run(ctx context.Context) error {
+func (r *Reconciler) Run(ctx context.Context) error {
 	for {
-		k.mu.Lock()
-		known, wait := k.version > 0, time.Until(k.due)
-		k.mu.Unlock()
+		r.mu.Lock()
+		known, wait := r.version > 0, time.Until(r.due)
+		r.mu.Unlock()
 		if !known {
-			wait = driftEvery // there is no view yet
+			wait = resyncInterval // there is no view yet
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-k.wake:
+		case <-r.wake:
 			continue
 		case <-time.After(wait):
 		}
 		if known {
-			k.pass(ctx)
+			r.pass(ctx)
 		}
 	}
 }
 
 // pass reads the records, and writes them if a write is due. After a failure it schedules the retry.
-func (k *Reconciler) pass(ctx context.Context) {
-	if err := k.reconcile(ctx); err != nil && ctx.Err() == nil { // a cancelled ctx is not a Route 53 failure
-		k.failed(err)
-		k.logFailure(err)
+func (r *Reconciler) pass(ctx context.Context) {
+	if err := r.reconcile(ctx); err != nil && ctx.Err() == nil { // a cancelled ctx is not a Route 53 failure
+		r.failed(err)
+		r.logFailure(err)
 	}
 }
 
 // request sends one rate-limited request with a deadline, and counts it.
-func (k *Reconciler) request(ctx context.Context, action string, do func(context.Context) error) error {
-	if err := k.pace.Wait(ctx); err != nil {
+func (r *Reconciler) request(ctx context.Context, action string, do func(context.Context) error) error {
+	if err := r.limiter.Wait(ctx); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, requestTime)
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	err := do(limited)
-	k.metrics.count(action, err)
+	r.metrics.count(action, err)
 	if err != nil {
 		return fmt.Errorf("%s: %w", action, explain(err))
 	}

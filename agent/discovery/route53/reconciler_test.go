@@ -102,7 +102,7 @@ func TestQuietZoneIsReadEveryFiveMinutes(t *testing.T) {
 		m.mu.Lock()
 		m.records = nil
 		m.mu.Unlock()
-		time.Sleep(driftEvery * 5 / 4)
+		time.Sleep(resyncInterval * 5 / 4)
 		time.Sleep(10 * time.Second)
 		wantAPI(t, m, "1")
 	})
@@ -198,8 +198,8 @@ func TestPartition(t *testing.T) {
 		wantAPI(t, m, "1", "2", "3", "4", "5")
 		synctest.Wait()
 		for n, k := range keepers {
-			if len(k.refused) > 0 {
-				t.Errorf("keeper %d would not add %v again", n, k.refused)
+			if len(k.removed) > 0 {
+				t.Errorf("keeper %d would not add %v again", n, k.removed)
 			}
 		}
 	})
@@ -236,7 +236,7 @@ func TestZoneUnderAnotherID(t *testing.T) {
 		m.mu.Lock()
 		m.zones, m.records = []Zone{{"Z2", "k.example.com.", true}}, nil
 		m.mu.Unlock()
-		time.Sleep(2 * driftEvery)
+		time.Sleep(2 * resyncInterval)
 		wantAPI(t, m, "1")
 		if s := k.Status(); s.Zone != "Z2" || s.State != Ready {
 			t.Errorf("%+v", s)

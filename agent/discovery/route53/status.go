@@ -29,51 +29,51 @@ type Status struct {
 }
 
 // Status returns the current state.
-func (k *Reconciler) Status() Status {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.status
+func (r *Reconciler) Status() Status {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.status
 }
 
 // succeeded records that Route 53 is available.
-func (k *Reconciler) succeeded() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.status.State != Ready {
-		k.o.Logger.Info("route53: available", "zone", k.status.Zone)
+func (r *Reconciler) succeeded() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.status.State != Ready {
+		r.o.Logger.Info("route53: available", "zone", r.status.Zone)
 	}
-	k.failures = 0
-	k.status.State, k.status.Error, k.status.Hint = Ready, "", ""
+	r.failures = 0
+	r.status.State, r.status.Error, r.status.Hint = Ready, "", ""
 }
 
 // failed records an error and schedules the retry.
-func (k *Reconciler) failed(err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (r *Reconciler) failed(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	first := firstBackoff
 	if conflicting(err) {
-		k.metrics.conflicts.Inc()
-		first = afterConflict
+		r.metrics.conflicts.Inc()
+		first = conflictBackoff
 	}
-	k.due = time.Now().Add(min(sleep.Jitter(sleep.Backoff(k.failures, first, maxBackoff)), maxBackoff))
-	k.failures++
-	k.status.State, k.status.Error, k.status.NextTry = stateOf(err), reasons.Message(err), k.due
-	_, k.status.Hint = reasons.Explain(err)
+	r.due = time.Now().Add(min(sleep.Jitter(sleep.Backoff(r.failures, first, maxBackoff)), maxBackoff))
+	r.failures++
+	r.status.State, r.status.Error, r.status.NextTry = stateOf(err), reasons.Message(err), r.due
+	_, r.status.Hint = reasons.Explain(err)
 }
 
 // logFailure logs a warning, unless Route 53 is not in use: no zone is configured and none was ever found. That is normal in isolated
 // networks, so it is logged only once.
-func (k *Reconciler) logFailure(err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	state := k.status.State
-	if k.o.ZoneID+k.o.ZoneName+k.status.Zone != "" || state != Missing && state != Silent {
-		k.absent = ""
-		k.o.Logger.Warn("route53: cannot sync the records", "zone", k.status.Zone, "error", err)
+func (r *Reconciler) logFailure(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	state := r.status.State
+	if r.o.ZoneID+r.o.ZoneName+r.status.Zone != "" || state != Missing && state != Silent {
+		r.absent = ""
+		r.o.Logger.Warn("route53: cannot sync the records", "zone", r.status.Zone, "error", err)
 		return
 	}
-	if k.absent != state {
-		k.absent = state
-		k.o.Logger.Info("route53: no zone is known; continuing without Route 53", "error", err)
+	if r.absent != state {
+		r.absent = state
+		r.o.Logger.Info("route53: no zone is known; continuing without Route 53", "error", err)
 	}
 }

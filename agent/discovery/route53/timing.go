@@ -7,22 +7,22 @@ import (
 
 // Route 53 allows five requests per second for the whole account. One Reconciler uses far fewer.
 const (
-	paceBurst = 2
-	paceEvery = 3 * time.Second
+	requestBurst    = 2
+	requestInterval = 3 * time.Second
 )
 
 const (
-	requestTime   = 10 * time.Second // bounds one request
-	settleTime    = 2 * time.Second  // a view must be stable for this long before it is applied
-	maxSettleTime = 15 * time.Second // a view that keeps changing is applied after this long
-	rankStep      = 15 * time.Second // extra delay per rank, so that lower ranks fix a record first
-	longestHold   = 24 * time.Hour   // maximum delay for a master whose writes are reverted
-	driftEvery    = 5 * time.Minute  // between reads when nothing changes
-	verifyAfter   = 5 * time.Second  // from a write to the read that confirms it
-	refusedFor    = time.Hour        // how long a partitioned master does not add back addresses that others removed
-	firstBackoff  = 5 * time.Second  // after a failure; it doubles
-	afterConflict = time.Second      // after losing a write race; it doubles
-	maxBackoff    = 5 * time.Minute
+	requestTimeout   = 10 * time.Second // bounds one request
+	settleTime       = 2 * time.Second  // a view must be stable for this long before it is applied
+	maxSettleTime    = 15 * time.Second // a view that keeps changing is applied after this long
+	rankStep         = 15 * time.Second // extra delay per rank, so that lower ranks fix a record first
+	maxWriteDelay    = 24 * time.Hour   // maximum delay for a master whose writes are reverted
+	resyncInterval   = 5 * time.Minute  // between reads when nothing changes
+	verifyAfter      = 5 * time.Second  // from a write to the read that confirms it
+	removedRetention = time.Hour        // how long a partitioned master does not add back addresses that others removed
+	firstBackoff     = 5 * time.Second  // after a failure; it doubles
+	conflictBackoff  = time.Second      // after losing a write race; it doubles
+	maxBackoff       = 5 * time.Minute
 )
 
 // spread adds up to 25% jitter, so that masters that started together do not stay in lockstep.
@@ -36,16 +36,16 @@ func rankJitter(rank int) time.Duration {
 	return rand.N(rankStep / 3)
 }
 
-// hold returns how long a record must be wrong before a master of this rank writes it. undone counts how often others reverted its writes
-// while its view was unchanged; the delay grows with it, so that two masters that disagree do not fight forever. Rank 0 prevails, because
-// its delay is capped at the interval between reads.
-func hold(rank, undone int) time.Duration {
-	d, most := rankStep*time.Duration(rank), longestHold
+// writeDelay returns how long a record must be wrong before a master of this rank writes it. reverts counts how often others reverted its
+// writes while its view was unchanged; the delay grows with it, so that two masters that disagree do not fight forever. Rank 0 prevails,
+// because its delay is capped at the interval between reads.
+func writeDelay(rank, reverts int) time.Duration {
+	d, limit := rankStep*time.Duration(rank), maxWriteDelay
 	if rank == 0 {
-		most = driftEvery
+		limit = resyncInterval
 	}
-	if undone > 0 {
-		d = rankStep * time.Duration(max(rank, 1)) << min(undone-1, 16)
+	if reverts > 0 {
+		d = rankStep * time.Duration(max(rank, 1)) << min(reverts-1, 16)
 	}
-	return min(d, most)
+	return min(d, limit)
 }

@@ -36,21 +36,21 @@ func ViewOf(cluster, instance string, peers []discovery.PeerStatus) View {
 
 // normalize validates the view and returns it in canonical form for comparison.
 func (v View) normalize(domain string) (View, error) {
-	n := View{Names: map[string][]netip.Addr{}, Live: tidy(v.Live), Rank: max(v.Rank, 0)}
+	n := View{Names: map[string][]netip.Addr{}, Live: normalizeAddrs(v.Live), Rank: max(v.Rank, 0)}
 	for name, addresses := range v.Names {
 		full := fqdn(name)
 		if !below(full, domain) {
 			return View{}, fmt.Errorf("route53: %s is not a name under %s", name, domain)
 		}
-		if addresses = tidy(addresses); len(addresses) > 0 {
+		if addresses = normalizeAddrs(addresses); len(addresses) > 0 {
 			n.Names[full] = addresses
 		}
 	}
 	return n, nil
 }
 
-// tidy sorts and deduplicates addresses, and drops those that other nodes cannot reach.
-func tidy(addresses []netip.Addr) []netip.Addr {
+// normalizeAddrs sorts and deduplicates addresses, and drops those that other nodes cannot reach.
+func normalizeAddrs(addresses []netip.Addr) []netip.Addr {
 	set := map[netip.Addr]bool{}
 	for _, a := range addresses {
 		a = a.Unmap().WithZone("")

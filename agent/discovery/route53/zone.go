@@ -8,20 +8,20 @@ import (
 
 // findZone finds the private zone that holds the cluster's names: by its id, by its name, or the one with the longest
 // name that contains them.
-func (k *Reconciler) findZone(ctx context.Context) (Zone, error) {
-	if k.o.ZoneID != "" {
-		return k.zoneByID(ctx)
+func (r *Reconciler) findZone(ctx context.Context) (Zone, error) {
+	if r.o.ZoneID != "" {
+		return r.zoneByID(ctx)
 	}
-	if k.o.ZoneName != "" {
-		z, err := k.zoneByName(ctx, fqdn(k.o.ZoneName))
+	if r.o.ZoneName != "" {
+		z, err := r.zoneByName(ctx, fqdn(r.o.ZoneName))
 		if err != nil {
 			return Zone{}, err
 		}
-		return z, k.fits(z)
+		return z, r.checkDomain(z)
 	}
 	var public error
-	for name := k.domain; name != ""; _, name, _ = strings.Cut(name, ".") {
-		z, err := k.zoneByName(ctx, name)
+	for name := r.domain; name != ""; _, name, _ = strings.Cut(name, ".") {
+		z, err := r.zoneByName(ctx, name)
 		if err == nil {
 			return z, nil
 		}
@@ -40,14 +40,14 @@ func (k *Reconciler) findZone(ctx context.Context) (Zone, error) {
 		return Zone{}, public
 	}
 	return Zone{}, missing("create a private hosted zone for it, or leave Route 53 out: gossip works without it",
-		"no hosted zone contains %s", k.domain)
+		"no hosted zone contains %s", r.domain)
 }
 
-func (k *Reconciler) zoneByID(ctx context.Context) (Zone, error) {
+func (r *Reconciler) zoneByID(ctx context.Context) (Zone, error) {
 	var z Zone
-	id := strings.TrimPrefix(k.o.ZoneID, "/hostedzone/")
-	err := k.request(ctx, "GetHostedZone", func(ctx context.Context) (err error) {
-		z, err = k.o.API.Zone(ctx, id)
+	id := strings.TrimPrefix(r.o.ZoneID, "/hostedzone/")
+	err := r.request(ctx, "GetHostedZone", func(ctx context.Context) (err error) {
+		z, err = r.o.API.Zone(ctx, id)
 		return err
 	})
 	if err != nil {
@@ -56,14 +56,14 @@ func (k *Reconciler) zoneByID(ctx context.Context) (Zone, error) {
 	if !z.Private {
 		return Zone{}, publicOnly(z)
 	}
-	return z, k.fits(z)
+	return z, r.checkDomain(z)
 }
 
 // zoneByName finds the private zone with exactly this name. If there is only a public zone, it returns that zone and an error.
-func (k *Reconciler) zoneByName(ctx context.Context, name string) (Zone, error) {
+func (r *Reconciler) zoneByName(ctx context.Context, name string) (Zone, error) {
 	var zones []Zone
-	err := k.request(ctx, "ListHostedZonesByName", func(ctx context.Context) (err error) {
-		zones, err = k.o.API.ZonesNamed(ctx, name)
+	err := r.request(ctx, "ListHostedZonesByName", func(ctx context.Context) (err error) {
+		zones, err = r.o.API.ZonesNamed(ctx, name)
 		return err
 	})
 	if err != nil {
@@ -95,9 +95,9 @@ func publicOnly(z Zone) error {
 		"zone %s (%s) is public", z.ID, z.Name)
 }
 
-func (k *Reconciler) fits(z Zone) error {
-	if below(k.domain, z.Name) {
+func (r *Reconciler) checkDomain(z Zone) error {
+	if below(r.domain, z.Name) {
 		return nil
 	}
-	return unfit("name a private zone that contains the cluster's domain", "zone %s is called %s and cannot hold %s", z.ID, z.Name, k.domain)
+	return unfit("name a private zone that contains the cluster's domain", "zone %s is called %s and cannot hold %s", z.ID, z.Name, r.domain)
 }

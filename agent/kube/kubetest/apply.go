@@ -33,16 +33,16 @@ func (oneVersion) Convert(o *typed.TypedValue, _ fieldpath.APIVersion) (*typed.T
 func (oneVersion) IsMissingVersionError(error) bool { return false }
 
 // apply handles a server-side apply. The caller holds mu.
-func (s *Server) apply(w http.ResponseWriter, r *http.Request, k key, now, wanted Object) {
+func (s *Server) apply(w http.ResponseWriter, r *http.Request, k key, current, wanted Object) {
 	if k.namespace != "" && s.objects[key{"api/v1/namespaces", "", k.namespace}] == nil {
 		fail(w, http.StatusNotFound, "NotFound")
 		return
 	}
 	owners := s.owners[k]
-	if len(owners) == 0 && now != nil {
-		owners = update(nil, now, fieldpath.ManagedFields{}, `"before-first-apply" using `+version)
+	if len(owners) == 0 && current != nil {
+		owners = update(nil, current, fieldpath.ManagedFields{}, `"before-first-apply" using `+version)
 	}
-	live, errLive := typed.DeducedParseableType.FromUnstructured(content(now))
+	live, errLive := typed.DeducedParseableType.FromUnstructured(content(current))
 	config, errConfig := typed.DeducedParseableType.FromUnstructured(wanted)
 	if err := errors.Join(errLive, errConfig); err != nil {
 		fail(w, http.StatusBadRequest, err.Error())
@@ -58,16 +58,16 @@ func (s *Server) apply(w http.ResponseWriter, r *http.Request, k key, now, wante
 		fail(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	next := content(now)
+	next := content(current)
 	if merged != nil {
 		next, _ = merged.AsValue().Unstructured().(Object)
 	}
-	if now != nil && reflect.DeepEqual(next, content(now)) && owners.Equals(s.owners[k]) {
-		answer(w, now)
+	if current != nil && reflect.DeepEqual(next, content(current)) && owners.Equals(s.owners[k]) {
+		answer(w, current)
 		return
 	}
 	s.owners[k] = owners
-	answer(w, s.put(k, next, map[bool]string{true: "MODIFIED", false: "ADDED"}[now != nil]))
+	answer(w, s.put(k, next, map[bool]string{true: "MODIFIED", false: "ADDED"}[current != nil]))
 }
 
 // refuse responds with the conflicting field managers, in the API server's format.
@@ -84,7 +84,7 @@ func refuse(w http.ResponseWriter, conflicts merge.Conflicts) {
 }
 
 // track records field ownership for changes other than apply. It skips objects that were never applied.
-func (s *Server) track(r *http.Request, k key, now, next Object, below string) {
+func (s *Server) track(r *http.Request, k key, current, next Object, subresource string) {
 	if len(s.owners[k]) == 0 {
 		return
 	}
@@ -92,15 +92,15 @@ func (s *Server) track(r *http.Request, k key, now, next Object, below string) {
 	if manager == "" {
 		manager = r.UserAgent()
 	}
-	words := strconv.Quote(manager)
-	if below != "" {
-		words += fmt.Sprintf(" with subresource %q", below)
+	owner := strconv.Quote(manager)
+	if subresource != "" {
+		owner += fmt.Sprintf(" with subresource %q", subresource)
 	}
-	s.owners[k] = update(now, next, s.owners[k], words+" using "+version)
+	s.owners[k] = update(current, next, s.owners[k], owner+" using "+version)
 }
 
-func update(now, next Object, owners fieldpath.ManagedFields, manager string) fieldpath.ManagedFields {
-	live, errLive := typed.DeducedParseableType.FromUnstructured(content(now))
+func update(current, next Object, owners fieldpath.ManagedFields, manager string) fieldpath.ManagedFields {
+	live, errLive := typed.DeducedParseableType.FromUnstructured(content(current))
 	changed, errChanged := typed.DeducedParseableType.FromUnstructured(content(next))
 	if errors.Join(errLive, errChanged) != nil {
 		return owners
@@ -130,11 +130,11 @@ func content(o Object) Object {
 
 // managedFields lists the managers that applied or updated an object.
 func managedFields(owners fieldpath.ManagedFields) (all []any) {
-	for _, words := range slices.Sorted(maps.Keys(owners)) {
-		quoted, _ := strconv.QuotedPrefix(words)
+	for _, owner := range slices.Sorted(maps.Keys(owners)) {
+		quoted, _ := strconv.QuotedPrefix(owner)
 		manager, _ := strconv.Unquote(quoted)
 		operation := metav1.ManagedFieldsOperationUpdate
-		if owners[words].Applied() {
+		if owners[owner].Applied() {
 			operation = metav1.ManagedFieldsOperationApply
 		}
 		all = append(all, Object{"manager": manager, "operation": string(operation)})

@@ -35,10 +35,10 @@ type Server struct {
 	objects     map[key]Object
 	owners      map[key]fieldpath.ManagedFields // only for applied objects
 	events      []event
-	news        chan struct{} // closed when there is another event
-	cut         chan struct{} // closed to end watches
+	changed     chan struct{} // closed when there is another event
+	disconnect  chan struct{} // closed to end watches
 	refuse      func(*http.Request) int
-	asked       []string
+	requests    []string
 	connections *bufconn.Listener
 }
 
@@ -53,7 +53,7 @@ type event struct {
 
 // NewServer returns a handler for the caller to serve. It starts with only the namespaces that a real API server creates.
 func NewServer() *Server {
-	s := &Server{objects: map[key]Object{}, owners: map[key]fieldpath.ManagedFields{}, news: make(chan struct{}), cut: make(chan struct{})}
+	s := &Server{objects: map[key]Object{}, owners: map[key]fieldpath.ManagedFields{}, changed: make(chan struct{}), disconnect: make(chan struct{})}
 	for _, name := range []string{"default", "kube-system"} {
 		s.put(key{"api/v1/namespaces", "", name}, Object{"metadata": Object{"creationTimestamp": time.Now().UTC().Format(time.RFC3339)}}, "ADDED")
 	}
@@ -96,15 +96,15 @@ func (s *Server) Refuse(by func(*http.Request) int) {
 func (s *Server) Disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	close(s.cut)
-	s.cut = make(chan struct{})
+	close(s.disconnect)
+	s.disconnect = make(chan struct{})
 }
 
 // Requests returns the write requests received so far, such as "PATCH /api/v1/nodes/i-1".
 func (s *Server) Requests() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]string{}, s.asked...)
+	return append([]string{}, s.requests...)
 }
 
 // ServeHTTP implements http.Handler.
@@ -112,7 +112,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	refuse := s.refuse
 	if r.Method != http.MethodGet {
-		s.asked = append(s.asked, r.Method+" "+r.URL.Path)
+		s.requests = append(s.requests, r.Method+" "+r.URL.Path)
 	}
 	s.mu.Unlock()
 	if refuse != nil {
@@ -125,7 +125,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.discover(w, r.URL.Path)
 		return
 	}
-	k, below := parse(r.URL.Path)
+	k, subresource := parse(r.URL.Path)
 	if r.Method == http.MethodGet && k.name == "" {
 		selected := selector(r.URL.Query().Get("fieldSelector"))
 		if r.URL.Query().Get("watch") != "" {
@@ -147,30 +147,30 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost {
 		k.name, _ = text(body, "metadata", "name")
 	}
-	now, found := s.objects[k]
+	current, found := s.objects[k]
 	switch {
-	case below == "eviction" && found: // pods have no grace period here; use Refuse to simulate a disruption budget
-		s.put(k, now, "DELETED")
+	case subresource == "eviction" && found: // pods have no grace period here; use Refuse to simulate a disruption budget
+		s.put(k, current, "DELETED")
 		answer(w, Object{"kind": "Status", "apiVersion": "v1", "status": "Success"})
 	case r.Header.Get("Content-Type") == string(types.ApplyPatchType):
-		s.apply(w, r, k, now, body)
+		s.apply(w, r, k, current, body)
 	case r.Method == http.MethodPost && found:
 		fail(w, http.StatusConflict, "AlreadyExists")
 	case r.Method != http.MethodPost && !found:
 		fail(w, http.StatusNotFound, "NotFound")
 	case r.Method == http.MethodGet:
-		answer(w, now)
+		answer(w, current)
 	case r.Method == http.MethodDelete:
-		uid, asked := text(body, "preconditions", "uid")
-		if has, _ := text(now, "metadata", "uid"); asked && uid != has {
+		uid, given := text(body, "preconditions", "uid")
+		if has, _ := text(current, "metadata", "uid"); given && uid != has {
 			fail(w, http.StatusConflict, "Conflict")
 			return
 		}
-		s.put(k, now, "DELETED")
+		s.put(k, current, "DELETED")
 		answer(w, Object{"kind": "Status", "apiVersion": "v1", "status": "Success"})
 	default:
-		if wanted, asked := text(body, "metadata", "resourceVersion"); found && asked {
-			if has, _ := text(now, "metadata", "resourceVersion"); wanted != has {
+		if wanted, given := text(body, "metadata", "resourceVersion"); found && given {
+			if has, _ := text(current, "metadata", "resourceVersion"); wanted != has {
 				fail(w, http.StatusConflict, "Conflict")
 				return
 			}
@@ -178,23 +178,23 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		next := body
 		if r.Method == http.MethodPatch {
 			if r.Header.Get("Content-Type") == string(types.StrategicMergePatchType) {
-				mergeConditions(now, body)
+				mergeConditions(current, body)
 			}
 			var err error
-			if next, err = patched(now, body); err != nil {
+			if next, err = patched(current, body); err != nil {
 				fail(w, http.StatusBadRequest, err.Error())
 				return
 			}
 		}
 		switch { // as for nodes and pods
-		case below == "status":
+		case subresource == "status":
 			status := next["status"]
-			next = maps.Clone(now)
+			next = maps.Clone(current)
 			next["status"] = status
-		case found && now["status"] != nil:
-			next["status"] = now["status"]
+		case found && current["status"] != nil:
+			next["status"] = current["status"]
 		}
-		s.track(r, k, now, next, below)
+		s.track(r, k, current, next, subresource)
 		answer(w, s.put(k, next, map[bool]string{true: "MODIFIED", false: "ADDED"}[found]))
 	}
 }
@@ -267,8 +267,8 @@ func (s *Server) put(k key, object Object, kind string) Object {
 		delete(s.owners, k)
 	}
 	s.events = append(s.events, event{s.version, kind, k, object})
-	close(s.news)
-	s.news = make(chan struct{})
+	close(s.changed)
+	s.changed = make(chan struct{})
 	return object
 }
 
@@ -289,11 +289,11 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, k key, selected f
 	w.Header().Set("Content-Type", "application/json")
 	flusher := http.NewResponseController(w)
 	s.mu.Lock()
-	cut := s.cut
+	disconnect := s.disconnect
 	s.mu.Unlock()
 	for {
 		s.mu.Lock()
-		events, news := s.events, s.news
+		events, changed := s.events, s.changed
 		s.mu.Unlock()
 		for _, e := range events {
 			if e.version <= since || e.key.resource != k.resource || k.namespace != "" && e.key.namespace != k.namespace || !selected(e.object) {
@@ -312,15 +312,15 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, k key, selected f
 		select {
 		case <-r.Context().Done():
 			return
-		case <-cut:
+		case <-disconnect:
 			return
-		case <-news:
+		case <-changed:
 		}
 	}
 }
 
 // parse splits a request path into a key and a subresource.
-func parse(url string) (k key, below string) {
+func parse(url string) (k key, subresource string) {
 	parts := strings.Split(strings.Trim(url, "/"), "/")
 	group := 2 // api/v1
 	if parts[0] == "apis" {
@@ -335,9 +335,9 @@ func parse(url string) (k key, below string) {
 		k.name = parts[1]
 	}
 	if len(parts) > 2 {
-		below = parts[2]
+		subresource = parts[2]
 	}
-	return k, below
+	return k, subresource
 }
 
 // selector parses a field selector with one term.

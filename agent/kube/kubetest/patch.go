@@ -9,8 +9,8 @@ import (
 )
 
 // patched applies a JSON merge patch (RFC 7386).
-func patched(now, patch Object) (next Object, err error) {
-	was, errWas := json.Marshal(now)
+func patched(current, patch Object) (next Object, err error) {
+	was, errWas := json.Marshal(current)
 	change, errChange := json.Marshal(patch)
 	merged, errMerge := jsonpatch.MergePatch(was, change)
 	err = errors.Join(errWas, errChange, errMerge, json.Unmarshal(merged, &next))
@@ -18,16 +18,16 @@ func patched(now, patch Object) (next Object, err error) {
 }
 
 // mergeConditions converts a strategic merge patch of conditions to a plain merge patch. It merges by type; "$patch" deletes an entry.
-func mergeConditions(now, patch Object) {
-	has, _ := now["status"].(Object)
-	asked, _ := patch["status"].(Object)
-	all, _ := has["conditions"].([]any)
-	for _, change := range asked["conditions"].([]any) {
+func mergeConditions(current, patch Object) {
+	status, _ := current["status"].(Object)
+	patchStatus, _ := patch["status"].(Object)
+	all, _ := status["conditions"].([]any)
+	for _, change := range patchStatus["conditions"].([]any) {
 		change := change.(Object)
 		all = slices.DeleteFunc(slices.Clone(all), func(c any) bool { return c.(Object)["type"] == change["type"] })
 		if change["$patch"] != "delete" {
 			all = append(all, change)
 		}
 	}
-	asked["conditions"] = all
+	patchStatus["conditions"] = all
 }
