@@ -11,7 +11,7 @@ import (
 )
 
 // How long a round waits for the kinds and namespaces that its own objects create, and how often it polls. Objects that are still
-// waiting are left to the next round.
+// waiting are left to the next round. A longer timeout saves that round on a slow API server, but delays the report of a misspelt kind.
 const (
 	dependencyTimeout      = 10 * time.Second
 	dependencyPollInterval = 500 * time.Millisecond

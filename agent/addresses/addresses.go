@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	// checkInterval is how often a node checks that it still has its resource.
+	// checkInterval is how often a node checks that it still has its resource. A shorter interval replaces a lost one sooner, but each
+	// check is an EC2 request.
 	checkInterval = 30 * time.Second
 	// firstBackoff is the delay after the first failed attempt. Later delays grow to checkInterval.
 	firstBackoff = 2 * time.Second
@@ -127,7 +128,7 @@ func (r *reconciler) reconcile(ctx context.Context, p *pool) error {
 	}
 	free := slices.DeleteFunc(slices.Clone(all), func(i item) bool { return !i.free })
 	if len(free) == 0 {
-		return fmt.Errorf("%s: none is free of the %d with the tag %s", p.name, len(all), p.tag)
+		return fmt.Errorf("%s: none of the %d with the tag %s is free", p.name, len(all), p.tag)
 	}
 	// Nodes that start together begin at different offsets. A node that loses a race is rejected and tries the next resource.
 	slices.SortFunc(free, func(a, b item) int { return strings.Compare(a.id, b.id) })

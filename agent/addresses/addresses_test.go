@@ -203,7 +203,7 @@ func TestNoneFree(t *testing.T) {
 	r := &region{owner: map[string]string{"192.0.2.1": "i-2", "192.0.2.2": "i-3", "192.0.2.3": "i-4"}}
 	play(t, r, func(t *testing.T, b *node.Base) {
 		pass(time.Hour)
-		want := "elastic IP address: none is free of the 3 with the tag use=ingress (" + reasons.ElasticIPMissing.Hint() + ")"
+		want := "elastic IP address: none of the 3 with the tag use=ingress is free (" + reasons.ElasticIPMissing.Hint() + ")"
 		if got := says(t, b); got != want || len(r.heard) > 0 {
 			t.Errorf("%s; asked for %q", got, r.heard)
 		}

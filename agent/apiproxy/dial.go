@@ -15,7 +15,7 @@ import (
 
 const (
 	// hedgeDelay is how long a dial may be pending before the next backend is tried in parallel. A master in the same region responds
-	// within milliseconds.
+	// within milliseconds. A longer delay makes clients wait for a dead master; a shorter one opens more connections that are not used.
 	hedgeDelay = 250 * time.Millisecond
 	// attemptTimeout bounds one dial. It allows for retransmitting a lost SYN, which Linux does after 1 s.
 	attemptTimeout = 1500 * time.Millisecond

@@ -39,6 +39,9 @@ type Options struct {
 	// new connection each time. Identity is called like Roots, and may be nil or return nil.
 	Identity func() *tls.Certificate
 
+	// Shorter intervals and timeouts detect a dead master sooner. Shorter intervals also multiply the API servers' load by the number of
+	// nodes, and shorter timeouts mistake a busy master for a dead one. A longer DrainTime spreads the reconnects, but keeps clients
+	// on a master that is about to stop.
 	Interval      time.Duration // between two pings of a master; 1 s
 	ReadyInterval time.Duration // between two /readyz requests; 5 s
 	Timeout       time.Duration // for a ping, and for each step of connecting; 700 ms

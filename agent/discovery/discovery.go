@@ -21,9 +21,14 @@ import (
 const SeedsKey = "discovery/seeds.json"
 
 const (
-	maxSeeds = 32                  // a cluster has three or five masters; the rest is room for replaced ones
-	maxAge   = 30 * 24 * time.Hour // a seed expires unless it is renewed within this time
-	renewAge = time.Hour           // how old a master's own seed may be before it is written again
+	// maxSeeds limits the record. A cluster has three or five masters; the rest is room for replaced ones.
+	maxSeeds = 32
+	// maxAge is how long a seed stays without being renewed. A longer time keeps masters that are stopped for longer, but booting nodes
+	// also try more addresses that are gone.
+	maxAge = 30 * 24 * time.Hour
+	// renewAge is how old a master's own seed may be before it is written again. A shorter time costs more writes, and a longer one makes
+	// it harder to tell live masters from replaced ones by their order.
+	renewAge = time.Hour
 )
 
 // Seed is a master that was alive when it announced itself.

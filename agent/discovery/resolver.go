@@ -41,7 +41,7 @@ func (r Resolver) Lookup(ctx context.Context, name string) ([]netip.Addr, error)
 		errs = append(errs, err)
 	}
 	if len(errs) == 0 {
-		errs = append(errs, fmt.Errorf("%s names no name server", r.Conf))
+		errs = append(errs, fmt.Errorf("%s lists no name server", r.Conf))
 	}
 	return nil, errors.Join(errs...)
 }

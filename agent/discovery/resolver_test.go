@@ -195,7 +195,7 @@ func TestLookupWithoutNameServers(t *testing.T) {
 	if err := os.WriteFile(r.Conf, []byte("# nothing\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.Lookup(t.Context(), "x"); err == nil || !strings.Contains(err.Error(), "names no name server") {
+	if _, err := r.Lookup(t.Context(), "x"); err == nil || !strings.Contains(err.Error(), "lists no name server") {
 		t.Errorf("an empty resolv.conf: %v", err)
 	}
 }

@@ -20,7 +20,7 @@ const (
 // restore any that operators remove afterwards.
 const TagsApplied = "rekindle/tags-applied"
 
-// LabelControlPlane is what kubeadm and kOps give to masters, and what add-ons select.
+// LabelControlPlane is the label that kubeadm and kOps set on masters, and that add-ons select.
 const LabelControlPlane = "node-role.kubernetes.io/control-plane"
 
 // The controller's time limits.
@@ -28,7 +28,8 @@ const (
 	// maxTaintAge is the maximum age at which a Node gets taints from tags. On an older Node they would evict long-running pods.
 	maxTaintAge = 10 * time.Minute
 	// How long a cloud controller has to initialise a Node before this controller does the same. The shorter limit applies until it is
-	// seen running; its image may still be downloading.
+	// seen running; its image may still be downloading. Longer limits leave new Nodes without pods while that controller is broken.
+	// Shorter ones initialise Nodes before it has set their addresses.
 	cloudStartTimeout = 2 * time.Minute
 	cloudInitTimeout  = 5 * time.Minute
 	// ec2WaitTimeout is how long a Node may stay uninitialised, and so without pods, while EC2 does not respond.

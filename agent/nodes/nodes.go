@@ -21,14 +21,17 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// How often the controller reconciles, in addition to when a Node changes, and how often it queries EC2 for an instance: soon after its
-// Node's state changes, then with backoff. A periodic sweep queries all instances, since addresses change.
 const (
+	// reconcileInterval is how often the controller reconciles when no Node changes. It is the precision of all other time limits.
 	reconcileInterval = time.Second
 	reconcileDelay    = 100 * time.Millisecond // batches changes that arrive together
-	minPollInterval   = 2 * time.Second
-	maxPollInterval   = time.Minute
-	sweepInterval     = 10 * time.Minute
+
+	// EC2 is queried for an instance when its Node's state changes, and then with backoff between these intervals. Shorter ones replace the
+	// pods of a terminated instance sooner, but use more of the account's request rate.
+	minPollInterval = 2 * time.Second
+	maxPollInterval = time.Minute
+	// sweepInterval is how often the instances of healthy Nodes are queried, and so how long a Node may show an old public address.
+	sweepInterval = 10 * time.Minute
 )
 
 // Controller manages the Nodes. All fields but Replace are required.

@@ -108,6 +108,7 @@ func annotated[T any](node *corev1.Node, name string) *T {
 }
 
 // healthTimeout is how long a restarted node may stay unhealthy before it blocks other restarts. About 20 seconds is typical.
+// A shorter time pauses a wave for nodes that are only slow; a longer one lets the other slots of a wave continue past a broken node.
 const healthTimeout = 2 * time.Minute
 
 // Waves limits how many Nodes restart, and when.

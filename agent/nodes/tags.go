@@ -10,7 +10,7 @@ import (
 	"rekindle/agent/facts"
 )
 
-// The tags by which the cluster autoscaler learns what a new node is going to have. kOps writes them, too, and its controller
+// The tags by which the cluster autoscaler learns the labels and taints of a new node. kOps writes them, too, and its controller
 // reads labels from them.
 const (
 	tagLabel = "k8s.io/cluster-autoscaler/node-template/label/" // + key = value

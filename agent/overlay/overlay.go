@@ -128,7 +128,7 @@ func (s *State) addRoute(self, n Node, p netip.Prefix) error {
 		return fmt.Errorf("the node has no address that %s reaches", s.Local)
 	}
 	if slices.ContainsFunc(n.Addresses, p.Contains) {
-		return fmt.Errorf("the node's own address is in it")
+		return fmt.Errorf("it contains the node's own address")
 	}
 	from := source(self, p.Addr())
 	if !from.IsValid() {

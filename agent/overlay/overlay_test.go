@@ -59,7 +59,7 @@ func TestWant(t *testing.T) {
 		"all around an older claim":      {node(1), []Node{node(3, "10.244.8.0/23"), node(2, "10.244.9.0/24")}, "10.244.8.0/23 10.0.0.3 10.244.1.0", "belongs to i-3"},
 		"ours":                           {node(1), []Node{node(2, "10.244.1.0/24")}, "", "belongs to this node"},
 		"around our address":             {node(1), []Node{node(2, "10.0.0.0/24")}, "", "this node's address 10.0.0.1"},
-		"around the other's own address": {node(1), []Node{node(2, "10.0.0.2/31")}, "", "own address is in it"},
+		"around the other's own address": {node(1), []Node{node(2, "10.0.0.2/31")}, "", "contains the node's own address"},
 		"pods of IPv6": {dual(node(1, "10.244.1.0/24", "fd01:0:0:1::/64"), "fd00::1"),
 			[]Node{dual(node(2, "10.244.2.0/24", "fd01:0:0:2::/64"), "fd00::2")},
 			"10.244.2.0/24 10.0.0.2 10.244.1.0, fd01:0:0:2::/64 fe80::72:aff:fe00:2 fd01:0:0:1::", ""},

@@ -22,8 +22,12 @@ import (
 )
 
 const (
-	checkInterval = 10 * time.Second // how often to check for drift
-	pluginTimeout = 2 * time.Minute  // how long a CNI plugin that runs as a pod may take to write its configuration
+	// checkInterval is how often drift is repaired, and so how long pods may run without the firewall after another program flushes it.
+	// Each check reads the nftables rules and two paths.
+	checkInterval = 10 * time.Second
+	// pluginTimeout is how long a CNI plugin that runs as a pod may take to write its configuration. A shorter time reports a missing
+	// plugin sooner, but also one whose image is still downloading.
+	pluginTimeout = 2 * time.Minute
 )
 
 // Pods describes where a node's pod addresses come from.
@@ -150,7 +154,7 @@ func (r *Reconciler) readConfig() (n Network, err error) {
 	switch {
 	case !own:
 		return n, reasons.Fail(reasons.PodNetwork, "remove the file, or set network.mode to none",
-			errors.New(ConfigPath+" was written by somebody else, so it is left alone"))
+			errors.New(ConfigPath+" was not written by the agent, so it is left unchanged"))
 	case n.Node != r.Node:
 		return Network{}, r.Host.Remove(ConfigPath)
 	}

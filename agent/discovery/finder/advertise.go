@@ -56,7 +56,7 @@ func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
 	if now.API == was.API && now.Etcd == was.Etcd || ctx.Err() != nil {
 		return was
 	}
-	f.Logger.Info("own health", "api", now.API, "etcd", now.Etcd)
+	f.Logger.Info("this node's health changed", "api", now.API, "etcd", now.Etcd)
 	f.advertise(func(p *discovery.Peer) { p.API, p.Etcd = now.API, now.Etcd })
 	return now
 }

@@ -25,7 +25,8 @@ const (
 	ec2Timeout    = 3 * time.Second
 	ec2MinBackoff = 10 * time.Second // after the first failure; doubles up to ec2MaxBackoff
 	ec2MaxBackoff = 5 * time.Minute
-	// seedCleanupInterval is how often a master checks for seeds of terminated instances.
+	// seedCleanupInterval is how often a master checks for seeds of terminated instances. Each check is one EC2 request per
+	// master. With a longer interval, booting nodes try terminated masters for longer.
 	seedCleanupInterval = 30 * time.Minute
 )
 

@@ -31,7 +31,7 @@ type finder struct {
 	proxy       *apiproxy.Proxy     // nil: this node has none
 	listen      netip.AddrPort      // of the proxy
 	zone        *route53.Reconciler // nil: this node maintains no zone
-	wake        chan struct{}       // something changed
+	wake        chan struct{}       // wakes up publishLoop
 	selfChecked chan struct{}       // closed after the first check of this node's components, or at once if it has none
 	own         discovery.Peer      // this node's identity and components at boot
 	want        *plan.Plan          // the plan at boot; the set of components never changes

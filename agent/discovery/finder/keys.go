@@ -43,7 +43,7 @@ func (f *finder) initialKeys(ctx context.Context) (gossip.Keyring, store.Version
 	if cacheErr != nil || errors.Is(err, store.ErrAbsent) || ctx.Err() != nil {
 		return ring, version, err
 	}
-	f.Logger.Warn("gossip begins with the keys of the last run", "path", keyringCachePath, "error", err)
+	f.Logger.Warn("starting gossip with the cached keys", "path", keyringCachePath, "error", err)
 	return cached, "", nil
 }
 
@@ -81,7 +81,7 @@ func (f *finder) keyring(ctx context.Context) (gossip.Keyring, store.Version, er
 	}
 	ring, version, err := gossip.ReadKeyring(ctx, f.n.Records)
 	if errors.Is(err, store.ErrAbsent) {
-		err = fmt.Errorf("the store has no %s yet: the first master makes it: %w", gossip.KeyringKey, err)
+		err = fmt.Errorf("the store has no %s yet: the first master creates it: %w", gossip.KeyringKey, err)
 	}
 	return ring, version, err
 }

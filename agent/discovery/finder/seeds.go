@@ -15,9 +15,11 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// How often a node queries the store, DNS and the configuration while gossip knows no master, and how often it checks for that condition.
 const (
-	fallbackInterval      = 30 * time.Second
+	// fallbackInterval is how often a node queries the store, DNS and the configuration while gossip knows no master. A shorter interval
+	// finds a new master sooner, but all nodes send these requests at the same time during an outage.
+	fallbackInterval = 30 * time.Second
+	// fallbackCheckInterval is how often a node checks whether gossip knows a master. The check is local.
 	fallbackCheckInterval = 5 * time.Second
 )
 
@@ -96,7 +98,7 @@ func (f *finder) fallbackMasters(ctx context.Context) []discovery.PeerStatus {
 	}
 	seeds, err := discovery.Seeds(ctx, f.n.Records)
 	if err != nil {
-		f.Logger.Info("seeds", "error", err)
+		f.Logger.Info("cannot read the seeds", "error", err)
 	}
 	for _, s := range seeds {
 		add(s.Instance, s.Addresses, "seeds", discovery.SeedsKey)
@@ -158,7 +160,7 @@ func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 	}
 	seeds, err := discovery.Seeds(ctx, f.n.Records)
 	if err != nil {
-		f.Logger.Info("seeds", "error", err)
+		f.Logger.Info("cannot read the seeds", "error", err)
 	}
 	for _, s := range seeds {
 		add("seeds", s.Addresses...)

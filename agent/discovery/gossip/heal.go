@@ -15,7 +15,8 @@ import (
 )
 
 // memberlist forgets a dead node after about a minute and never contacts it again, so a longer partition would be permanent. reconnectLoop
-// therefore searches for missing peers.
+// therefore searches for missing peers. Shorter intervals and larger rounds heal a partition sooner, but send more connection attempts
+// to nodes that are gone for good.
 const (
 	healInterval   = 30 * time.Second // between rounds, with 50% jitter
 	aloneInterval  = 3 * time.Second  // between the first rounds of a node without peers; doubles up to healInterval

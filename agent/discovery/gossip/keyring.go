@@ -249,7 +249,7 @@ func (r Keyring) Next() (next Keyring, step string, ok bool) {
 		step = "encrypting with key " + newest.ID
 	} else {
 		next, err = r.Without(oldest.ID)
-		step = "key " + oldest.ID + " is understood no longer"
+		step = "key " + oldest.ID + " is no longer accepted"
 	}
 	return next, step, err == nil
 }

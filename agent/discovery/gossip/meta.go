@@ -127,7 +127,7 @@ func decode(cluster, instance string, data []byte) (meta, error) {
 	seen := map[byte]bool{}
 	for rest := data[metaHeader:]; len(rest) > 0; {
 		if len(rest) < 2 || len(rest) < 2+int(rest[1]) {
-			return m, errors.New("metadata is cut off")
+			return m, errors.New("metadata is truncated")
 		}
 		tag, value := rest[0], rest[2:2+int(rest[1])]
 		rest = rest[2+len(value):]

@@ -55,7 +55,7 @@ func decodePods(p *discovery.Peer, value []byte) error {
 		}
 		size := (bits + 7) / 8
 		if size > len(address) || 1+size > len(rest) {
-			return errors.New("metadata: a pod network is cut off")
+			return errors.New("metadata: a pod network is truncated")
 		}
 		copy(address, rest[1:1+size])
 		rest = rest[1+size:]

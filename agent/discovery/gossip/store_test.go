@@ -184,7 +184,7 @@ func TestSteps(t *testing.T) {
 				understood(t, ring, next)
 				steps, ring = append(steps, step), next
 			}
-			want := []string{"encrypting with key " + fresh, "key " + old + " is understood no longer"}
+			want := []string{"encrypting with key " + fresh, "key " + old + " is no longer accepted"}
 			if diff := cmp.Diff(want, steps); diff != "" {
 				t.Errorf("steps (-want +got):\n%s", diff)
 			}

@@ -9,7 +9,8 @@ import (
 
 // memberlist forgets dead nodes within minutes, and then cannot distinguish stale messages about them from new ones. A replayed packet,
 // or a node that was suspended for an hour, would revive a dead master until probes fail again. So when a known process of a dead member
-// is reported alive, the member must answer a ping first.
+// is reported alive, the member must answer a ping first. A shorter trustAfter brings back a member that only this node cannot reach
+// sooner, but lets a stale message revive a dead one if probes have not failed by then.
 const (
 	pingRetryInterval  = 2 * time.Second // between pings of a member that did not answer
 	maxConcurrentPings = 16              // members that are pinged concurrently

@@ -9,7 +9,7 @@ import (
 	"rekindle/agent/discovery"
 )
 
-// recordTTL is how long, in seconds, a resolver may keep returning a dead master.
+// recordTTL is how long, in seconds, a resolver may keep returning a dead master. A shorter TTL costs more DNS queries.
 const recordTTL = 10
 
 // key identifies a record set.
@@ -82,7 +82,7 @@ func newListing(cluster string, records []Record) listing {
 		case s.marker != nil:
 			s.serial, s.foreign = s.marker.parseMarker(cluster)
 		case s.record != nil:
-			s.foreign = "it has no marker of rekindle"
+			s.foreign = "it has no marker record from rekindle"
 		}
 	}
 	return l

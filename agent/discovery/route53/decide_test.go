@@ -81,9 +81,9 @@ func TestDecide(t *testing.T) {
 		"a zone without etcd": {listed: slices.Concat(owned(apiName, "A", cluster, "10.0.0.1"), owned(etcdA, "A", cluster, "10.0.0.1")),
 			view: view(apiName, "1"), want: "-etcd-a A 1; -_rekindle-a"},
 
-		"no marker":             {listed: []Record{record(apiName, "A", "10.0.0.9")}, view: view(apiName, "1"), foreign: "A " + apiName + ": it has no marker of rekindle"},
+		"no marker":             {listed: []Record{record(apiName, "A", "10.0.0.9")}, view: view(apiName, "1"), foreign: "A " + apiName + ": it has no marker record from rekindle"},
 		"another cluster's":     {listed: owned(apiName, "A", "other", "10.0.0.9"), view: view(apiName, "1"), foreign: "A " + apiName + ": it belongs to cluster other"},
-		"a newer version's":     {listed: []Record{{Name: markerName(apiName, "A"), Type: "TXT", Values: []string{`"rekindle cluster=k.example.com v=2 serial=1"`}}}, view: view(apiName, "1"), foreign: "A " + apiName + ": a newer rekindle wrote it (marker version 2)"},
+		"a newer version's":     {listed: []Record{{Name: markerName(apiName, "A"), Type: "TXT", Values: []string{`"rekindle cluster=k.example.com v=2 serial=1"`}}}, view: view(apiName, "1"), foreign: "A " + apiName + ": a newer version of rekindle wrote it (marker version 2)"},
 		"another's marker":      {listed: []Record{{Name: markerName(apiName, "A"), Type: "TXT", Values: []string{`"hands off"`}}}, view: view(apiName, "1"), foreign: "A " + apiName + ": its marker " + markerName(apiName, "A") + " is not one that rekindle wrote"},
 		"a routing policy":      {listed: []Record{weighted, newMarker(apiName, "A", cluster, 1)}, view: view(apiName, "1"), foreign: "A " + apiName + ": it is an alias or has a routing policy"},
 		"a CNAME":               {listed: []Record{record(apiName, "CNAME", "elb.example.")}, view: view(apiName, "1"), foreign: "A " + apiName + ": a CNAME of that name exists"},

@@ -39,7 +39,7 @@ func (r Record) parseMarker(cluster string) (serial int64, why string) {
 	case parts[1] != cluster:
 		return 0, "it belongs to cluster " + parts[1]
 	case parts[2] != "1":
-		return 0, "a newer rekindle wrote it (marker version " + parts[2] + ")"
+		return 0, "a newer version of rekindle wrote it (marker version " + parts[2] + ")"
 	}
 	serial, _ = strconv.ParseInt(parts[3], 10, 64) // markerText limits the digits, so this cannot overflow
 	return serial, ""

@@ -12,17 +12,25 @@ const (
 )
 
 const (
-	requestTimeout   = 10 * time.Second // bounds one request
-	settleTime       = 2 * time.Second  // a view must be stable for this long before it is applied
-	maxSettleTime    = 15 * time.Second // a view that keeps changing is applied after this long
-	rankStep         = 15 * time.Second // extra delay per rank, so that lower ranks fix a record first
-	maxWriteDelay    = 24 * time.Hour   // maximum delay for a master whose writes are reverted
-	resyncInterval   = 5 * time.Minute  // between reads when nothing changes
-	verifyAfter      = 5 * time.Second  // from a write to the read that confirms it
-	removedRetention = time.Hour        // how long a partitioned master does not add back addresses that others removed
-	firstBackoff     = 5 * time.Second  // after a failure; it doubles
-	conflictBackoff  = time.Second      // after losing a write race; it doubles
-	maxBackoff       = 5 * time.Minute
+	requestTimeout = 10 * time.Second // bounds one request
+
+	// A view is applied once it has been stable for settleTime, or after maxSettleTime if it keeps changing. Longer times combine more
+	// changes into one write, but keep dead masters in the zone for longer.
+	settleTime    = 2 * time.Second
+	maxSettleTime = 15 * time.Second
+	// rankStep is the extra delay per rank, so that lower ranks fix a record first. A longer step delays the takeover from a master that
+	// cannot write. With a shorter one, more masters write at once and conflict.
+	rankStep      = 15 * time.Second
+	maxWriteDelay = 24 * time.Hour // for a master whose writes are reverted
+	// resyncInterval is the time between reads when nothing changes. A shorter one repairs manual edits sooner, but costs one request per
+	// master each time.
+	resyncInterval   = 5 * time.Minute
+	verifyAfter      = 5 * time.Second // from a write to the read that confirms it
+	removedRetention = time.Hour       // how long a partitioned master does not add back addresses that others removed
+
+	firstBackoff    = 5 * time.Second // after a failure; it doubles
+	conflictBackoff = time.Second     // after losing a write race; it doubles
+	maxBackoff      = 5 * time.Minute
 )
 
 // spread adds up to 25% jitter, so that masters that started together do not stay in lockstep.
