@@ -1,6 +1,7 @@
 package addons
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -277,5 +278,29 @@ func TestAnotherMasterEndsTheRound(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		c.has(configMaps+"a", "!"+configMaps+"b")
+	})
+}
+
+// A request that the API server never answers does not block the round, neither while checking for an existing add-on nor while pruning.
+func TestUnansweredReadEndsTheRound(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.round(files("addons/a.yaml", configMap("stuck")))
+		c.server.Refuse(func(r *http.Request) int {
+			if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/stuck") {
+				<-r.Context().Done()
+			}
+			return 0
+		})
+		for name, want := range map[string]Wanted{
+			"pruning":  files("addons/a.yaml", ""),
+			"checking": files(Builtin+"/dns/a.yaml", "apiVersion: v1\nkind: Service\nmetadata: {name: stuck, namespace: default}\n"),
+		} {
+			ctx, cancel := context.WithTimeout(c.Context(), time.Minute)
+			report, err := c.keeper.Round(ctx, want)
+			if ctx.Err() != nil || err == nil && report[0].Error == "" {
+				c.Errorf("%s: round %+v, error %v, context %v", name, report, err, ctx.Err())
+			}
+			cancel()
+		}
 	})
 }

@@ -82,7 +82,7 @@ func (r *round) findUnmanaged(ctx context.Context, own []*object) (string, error
 		if err != nil {
 			return "", err
 		}
-		live, err := r.client.Resource(served.resource).Namespace(o.GetNamespace()).Get(ctx, o.GetName(), metav1.GetOptions{})
+		live, err := kube.Get[metav1.PartialObjectMetadata](ctx, r.client, served.resource, o.GetNamespace(), o.GetName())
 		if apierrors.IsNotFound(err) {
 			continue
 		}
@@ -115,7 +115,7 @@ func (r *round) addressTaken(ctx context.Context, own []*object) (string, error)
 }
 
 // managed reports whether the agent applied an object.
-func managed(o *unstructured.Unstructured) bool {
+func managed(o metav1.Object) bool {
 	return slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
 		return f.Manager == Manager && f.Operation == metav1.ManagedFieldsOperationApply
 	})

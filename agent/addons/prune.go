@@ -63,7 +63,7 @@ func (r *round) remove(ctx context.Context, e entry) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	live, err := r.client.Resource(served.resource).Namespace(e.namespace).Get(ctx, e.name, metav1.GetOptions{})
+	live, err := kube.Get[metav1.PartialObjectMetadata](ctx, r.client, served.resource, e.namespace, e.name)
 	if apierrors.IsNotFound(err) {
 		return true, nil
 	}
