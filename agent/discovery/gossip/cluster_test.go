@@ -18,33 +18,33 @@ func TestClustersNeverMix(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		everywhere := func(context.Context) (seeds []Seed) {
-			for n := 1; n <= 10; n++ {
+			for n := 1; n <= 6; n++ {
 				seeds = append(seeds, Seed{address(n), "static"})
 			}
 			return seeds
 		}
 		var one, two []*node
-		for n := 1; n <= 10; n++ {
+		for n := 1; n <= 6; n++ {
 			o := l.options(n)
 			o.Seeds = everywhere
-			if n > 5 {
+			if n > 3 {
 				o.Cluster = "two.example"
 			}
 			g := l.start(o)
-			if n > 5 {
+			if n > 3 {
 				two = append(two, g)
 			} else {
 				one = append(one, g)
 			}
 		}
 		defer stop(append(one, two...)...)
-		l.within(time.Minute, one, "one together", func(n *node) bool { return n.living() == instances(1, 5) })
-		l.within(time.Minute, two, "two together", func(n *node) bool { return n.living() == instances(6, 10) })
-		time.Sleep(15 * time.Minute)
+		l.within(time.Minute, one, "one together", func(n *node) bool { return n.living() == instances(1, 3) })
+		l.within(time.Minute, two, "two together", func(n *node) bool { return n.living() == instances(4, 6) })
+		time.Sleep(2*seedsInterval + time.Minute)
 		var refused uint64
 		for _, n := range one {
 			refused += n.refusals(refusedLabel)
-			if got := n.living(); got != instances(1, 5) {
+			if got := n.living(); got != instances(1, 3) {
 				t.Errorf("%s sees %s", n.self.peer.Instance, got)
 			}
 		}
@@ -136,14 +136,14 @@ func TestStartRefuses(t *testing.T) {
 	}
 }
 
-// TestRotation replaces the key of 12 nodes in three steps, staggered across the nodes. No node ever appears suspect or dead, and the old
+// TestRotation replaces the key of six nodes in three steps, staggered across the nodes. No node ever appears suspect or dead, and the old
 // key is rejected at the end.
 func TestRotation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		all := l.nodes(1, 12)
+		all := l.nodes(1, 6)
 		defer stop(all...)
-		everybody := func(n *node) bool { return n.living() == instances(1, 12) }
+		everybody := func(n *node) bool { return n.living() == instances(1, 6) }
 		l.within(10*time.Second, all, "together", everybody)
 		old := l.keys
 		first, err := old.WithNew(time.Now())
@@ -183,7 +183,7 @@ func TestRotation(t *testing.T) {
 				}
 			}
 		}
-		o := l.options(13) // still with the old ring
+		o := l.options(7) // still with the old ring
 		late := l.start(o)
 		defer stop(late)
 		if _, err := late.Join(t.Context(), []Seed{{address(1), "static"}}); err == nil {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,7 +19,12 @@ import (
 	"rekindle/agent/discovery/gossip/gossiptest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// Simulated time is not free: every node probes and syncs through memberlist's real code, so a test costs nodes times minutes. Tests that
+// wait for long use as few nodes as they need.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800) // memberlist allocates for every message, and the live heap is tiny
+	goleak.VerifyTestMain(m)
+}
 
 // lab is a cluster in memory.
 type lab struct {
@@ -218,8 +224,9 @@ func TestJoinLeaveDie(t *testing.T) {
 			t.Error("left after it was closed")
 		}
 
-		time.Sleep(11 * time.Minute)
-		for _, n := range rest {
+		stop(rest[2:]...) // each node expires its own entries, so two are enough
+		time.Sleep(10 * time.Minute)
+		for _, n := range rest[:2] {
 			if n.state(instance(2)) != "" || n.state(instance(3)) != "" {
 				t.Errorf("%s still shows what is gone for more than 10 minutes", n.self.peer.Instance)
 			}

@@ -26,25 +26,26 @@ func TestSplitHeals(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-all runs it")
 	}
-	for _, split := range []time.Duration{20 * time.Second, 3 * time.Minute, time.Hour} {
+	for split, size := range map[time.Duration]int{20 * time.Second: 12, 3 * time.Minute: 12, time.Hour: 4} {
+		half := size / 2
 		t.Run(split.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t)
-				all := l.nodes(1, 12)
+				all := l.nodes(1, size)
 				defer stop(all...)
-				l.within(10*time.Second, all, "together", func(n *node) bool { return n.living() == instances(1, 12) })
+				l.within(10*time.Second, all, "together", func(n *node) bool { return n.living() == instances(1, size) })
 				l.seedless.Store(true) // the store is unavailable too
-				l.network.Block(apart(6))
+				l.network.Block(apart(half))
 				if split > time.Minute {
-					l.within(time.Minute, all[:6], "apart", func(n *node) bool { return n.living() == instances(1, 6) })
-					l.within(time.Minute, all[6:], "apart", func(n *node) bool { return n.living() == instances(7, 12) })
+					l.within(time.Minute, all[:half], "apart", func(n *node) bool { return n.living() == instances(1, half) })
+					l.within(time.Minute, all[half:], "apart", func(n *node) bool { return n.living() == instances(half+1, size) })
 				}
 				time.Sleep(split)
-				if split >= time.Hour && all[0].list.NumMembers() != 6 {
+				if split >= time.Hour && all[0].list.NumMembers() != half {
 					t.Error("memberlist remembers the other half: the test shows nothing")
 				}
 				l.network.Block(nil)
-				took := l.within(2*time.Minute, all, "healed", func(n *node) bool { return n.living() == instances(1, 12) })
+				took := l.within(2*time.Minute, all, "healed", func(n *node) bool { return n.living() == instances(1, size) })
 				t.Logf("a split of %v healed after %v", split, took)
 			})
 		})
@@ -55,12 +56,12 @@ func TestSplitHeals(t *testing.T) {
 func TestOneWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		all := l.nodes(1, 8)
+		all := l.nodes(1, 5)
 		defer stop(all...)
-		everybody := func(n *node) bool { return n.living() == instances(1, 8) }
+		everybody := func(n *node) bool { return n.living() == instances(1, 5) }
 		l.within(10*time.Second, all, "together", everybody)
 		l.network.Block(func(from, to netip.AddrPort) bool { return from == address(1) && to == address(2) })
-		for range 600 {
+		for range 360 { // each of the two probes the other 90 times
 			time.Sleep(time.Second)
 			for _, n := range all {
 				if !everybody(n) {
@@ -136,7 +137,7 @@ func TestObjectionUnheard(t *testing.T) {
 		everybody := func(n *node) bool { return n.living() == instances(1, 12) }
 		l.within(20*time.Second, all, "together", everybody)
 		for round := range 6 {
-			time.Sleep(time.Minute)
+			time.Sleep(15 * time.Second)                                      // let the last round's broadcasts and pings end
 			l.network.Lose(func(data []byte) bool { return len(data) > 180 }) // drop alive messages, including refutations
 			l.network.Send(address(3), address(1), packet(l.keys.Primary, l.cluster, died(uint32(1000*(round+1)), instance(2), instance(3))))
 			l.within(time.Second, all[:1], "takes 2 for dead", func(n *node) bool { return n.state(instance(2)) == discovery.Dead })
@@ -182,7 +183,7 @@ func TestTwins(t *testing.T) {
 		if _, err := twin.Join(t.Context(), []Seed{{address(1), "static"}}); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(10 * time.Minute)
+		time.Sleep(3 * time.Minute) // a node claims its instance for a minute after each conflict
 		for _, n := range all {
 			for _, s := range n.Peers() {
 				if s.State != discovery.Alive || s.Instance == instance(2) && s.Addresses[0] != address(2).Addr() {

@@ -207,7 +207,7 @@ func TestReplay(t *testing.T) {
 			}
 		}
 		right("before")
-		for _, wait := range []time.Duration{0, 5 * time.Minute, 30 * time.Minute} {
+		for _, wait := range []time.Duration{0, 5 * time.Minute, 6 * time.Minute} { // the last replay comes after DeadPeerRetention
 			time.Sleep(wait)
 			for _, n := range rest { // the nodes forget the nonces but keep their membership state
 				n.authenticator.nonce.mu.Lock()

@@ -92,16 +92,16 @@ func TestReplayOfTheForgotten(t *testing.T) {
 func TestVouched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		all := l.nodes(1, 8)
+		all := l.nodes(1, 5)
 		defer stop(all...)
-		everybody := func(n *node) bool { return n.living() == instances(1, 8) }
+		everybody := func(n *node) bool { return n.living() == instances(1, 5) }
 		l.within(10*time.Second, all, "together", everybody)
-		l.network.Block(func(from, to netip.AddrPort) bool { return (from == address(8)) != (to == address(8)) })
+		l.network.Block(func(from, to netip.AddrPort) bool { return (from == address(5)) != (to == address(5)) })
 		time.Sleep(10 * time.Minute)
 		l.network.Block(func(from, to netip.AddrPort) bool {
-			return from == address(1) && to == address(8) || from == address(8) && to == address(1)
+			return from == address(1) && to == address(5) || from == address(5) && to == address(1)
 		})
-		t.Log("the others:", l.within(3*time.Minute, all[1:7], "back", everybody))
+		t.Log("the others:", l.within(3*time.Minute, all[1:4], "back", everybody))
 		t.Log("the first:", l.within(3*time.Minute, all[:1], "back", everybody))
 	})
 }
