@@ -29,7 +29,7 @@ const (
 	maxConcurrentJoins = 16 // seeds that are joined concurrently
 )
 
-// heal periodically joins missing peers and saves the known peers to disk.
+// reconnectLoop periodically joins missing peers and saves the known peers to disk.
 func (g *Gossip) reconnectLoop(ctx context.Context) {
 	lastSeeds, roundsAlone := time.Time{}, 0
 	for {
