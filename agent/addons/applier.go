@@ -7,11 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/node"
-
-	manifests "rekindle/agent/addons/objects"
+	"rekindle/agent/addons/objects"
 	"rekindle/agent/assets"
 	"rekindle/agent/kube"
+	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
@@ -23,8 +22,8 @@ const addonsCache = "/var/lib/rekindle/addons"
 
 // The backoff range after a failed round. After a successful round, the next resync triggers another.
 const (
-	firstAddonPause = 5 * time.Second
-	lastAddonPause  = 5 * time.Minute
+	minRetryBackoff = 5 * time.Second
+	maxRetryBackoff = 5 * time.Minute
 )
 
 // Applier applies the cluster's add-ons, from both the role and the store.
@@ -70,11 +69,11 @@ func (a *Applier) applyAddons(ctx context.Context, n *node.Node, client *kube.Cl
 		if ctx.Err() != nil {
 			return
 		}
-		again := make(<-chan time.Time)
+		var again <-chan time.Time
 		if a.recordRound(report, err) {
 			failures = 0
 		} else {
-			again = time.After(sleep.Spread(sleep.Backoff(failures, firstAddonPause, lastAddonPause)))
+			again = time.After(sleep.Spread(sleep.Backoff(failures, minRetryBackoff, maxRetryBackoff)))
 			failures++
 		}
 		select {
@@ -145,7 +144,7 @@ func readAddons(ctx context.Context, store *assets.Store) (want Wanted) {
 		want.Partial = errors.New("the store cannot be read: " + stale)
 	}
 	for _, object := range all {
-		if !manifests.IsManifest(object.Path) {
+		if !objects.IsManifest(object.Path) {
 			continue
 		}
 		text, err := store.Read(ctx, object.Path)

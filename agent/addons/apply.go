@@ -2,21 +2,16 @@ package addons
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
 // How long a round waits for the kinds and namespaces that its own objects create, and how often it polls. Objects that are still
-// waiting are left to the next round.
+// waiting are left to the next round. A longer timeout saves that round on a slow API server, but delays the report of a misspelt kind.
 const (
 	dependencyTimeout      = 10 * time.Second
 	dependencyPollInterval = 500 * time.Millisecond
@@ -29,16 +24,16 @@ type kind struct {
 }
 
 // find resolves a kind through API discovery and caches the result.
-func (k *Reconciler) find(ctx context.Context, of schema.GroupVersionKind) (kind, error) {
-	if found, ok := k.kinds[of]; ok {
+func (rec *Reconciler) find(ctx context.Context, of schema.GroupVersionKind) (kind, error) {
+	if found, ok := rec.kinds[of]; ok {
 		return found, nil
 	}
-	resource, namespaced, err := k.client.Find(ctx, of)
+	resource, namespaced, err := rec.client.Find(ctx, of)
 	if err != nil {
 		return kind{}, err
 	}
-	k.kinds[of] = kind{resource, namespaced}
-	return k.kinds[of], nil
+	rec.kinds[of] = kind{resource, namespaced}
+	return rec.kinds[of], nil
 }
 
 // isPrerequisite reports whether o is of a kind that other objects depend on.
@@ -95,7 +90,7 @@ func (r *round) retain(o *object) {
 
 // pass applies the objects it can and returns those that have to wait. It saves objects to the inventory before applying them.
 func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err error) {
-	var now []*object
+	var ready []*object
 	for _, o := range all {
 		if o.kind, o.missing = r.find(ctx, o.GroupVersionKind()); o.missing != nil {
 			waiting = append(waiting, o)
@@ -114,12 +109,12 @@ func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err
 		}
 		r.placed[e.identity()] = o
 		r.inventory.entries[e.identity()] = e
-		now = append(now, o)
+		ready = append(ready, o)
 	}
 	if err := r.inventory.save(ctx); err != nil {
 		return nil, err
 	}
-	for _, o := range now {
+	for _, o := range ready {
 		err := r.applyOne(ctx, o)
 		switch {
 		case ctx.Err() != nil:
@@ -157,71 +152,4 @@ func (r *round) applyOne(ctx context.Context, o *object) error {
 	}
 	_, err = r.client.Apply(ctx, o.kind.resource, wanted, Manager, o.builtin == "")
 	return err
-}
-
-// yield removes from o the conflicting fields that other managers may keep, and returns their names. These are the replica count, if an
-// autoscaler or `kubectl scale` set it, and any field of a built-in add-on, because operators edit CoreDNS in the cluster.
-func yield(o *unstructured.Unstructured, conflict error, builtin bool) (fields []string, err error) {
-	var status apierrors.APIStatus
-	if !errors.As(conflict, &status) || status.Status().Details == nil {
-		return nil, conflict
-	}
-	for _, cause := range status.Status().Details.Causes {
-		if cause.Type != metav1.CauseTypeFieldManagerConflict || !builtin && !strings.Contains(cause.Message, `with subresource "scale"`) {
-			continue
-		}
-		if !drop(o.Object, cause.Field) && builtin {
-			return nil, conflict
-		}
-		who := strings.TrimPrefix(cause.Message, "conflict with ")
-		fields = append(fields, fmt.Sprintf("%s (%s)", cause.Field, who))
-	}
-	if builtin && len(fields) == 0 {
-		return nil, conflict
-	}
-	return fields, nil
-}
-
-// drop removes the field at a path as the API server writes it: `.spec.template.spec.containers[name="coredns"].image`. It
-// reports whether the field was there. Names may have dots in them, so the path is compared rather than split.
-func drop(value any, path string) bool {
-	switch value := value.(type) {
-	case map[string]any:
-		for name, below := range value {
-			rest, ok := strings.CutPrefix(path, "."+name)
-			if ok && rest == "" {
-				delete(value, name)
-				return true
-			}
-			if ok && (rest[0] == '.' || rest[0] == '[') && drop(below, rest) {
-				return true
-			}
-		}
-	case []any:
-		for _, item := range value {
-			if rest, ok := strings.CutPrefix(path, keyOf(item, path)); ok && rest != path && drop(item, rest) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// keyOf returns the prefix that path would have if it selected this list item, using the same key fields as path.
-func keyOf(item any, path string) string {
-	fields, ok := item.(map[string]any)
-	inside, _, closed := strings.Cut(strings.TrimPrefix(path, "["), "]")
-	if !ok || !closed {
-		return ""
-	}
-	var keys []string
-	for pair := range strings.SplitSeq(inside, ",") {
-		name, _, _ := strings.Cut(pair, "=")
-		text, err := json.Marshal(fields[name])
-		if err != nil {
-			return ""
-		}
-		keys = append(keys, name+"="+string(text))
-	}
-	return "[" + strings.Join(slices.Clip(keys), ",") + "]"
 }

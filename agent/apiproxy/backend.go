@@ -34,16 +34,14 @@ type backend struct {
 	Backend
 	gone    bool // no longer listed by discovery; kept until its last connection closes
 	state   State
-	since   time.Time // time of the last state change
-	why     error     // why it is not up
-	suspect bool      // a dial failed since the last check
+	suspect bool // a dial failed since the last check
 	relays  map[*relay]struct{}
 	dialing int
 	total   int // cumulative connection count
 
-	checkNow chan struct{}      // requests an immediate check
-	unwatch  context.CancelFunc // stops the checks
-	undrain  context.CancelFunc // stops the drain; nil if not draining
+	checkNow   chan struct{}      // requests an immediate check
+	stopChecks context.CancelFunc // stops the checks
+	stopDrain  context.CancelFunc // stops the drain; nil if not draining
 }
 
 // requestCheck triggers a health check soon.
@@ -89,8 +87,7 @@ func (p *Proxy) SetBackends(all []Backend) {
 		listed[k] = true
 		b := p.backends[k]
 		if b == nil {
-			b = &backend{state: Unknown, since: time.Now(), relays: map[*relay]struct{}{}, checkNow: make(chan struct{}, 1)}
-			b.Backend = given
+			b = &backend{Backend: given, state: Unknown, relays: map[*relay]struct{}{}, checkNow: make(chan struct{}, 1)}
 			p.backends[k] = b
 			p.watch(b)
 		}
@@ -140,8 +137,8 @@ func (p *Proxy) watch(b *backend) {
 		return
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
-	b.unwatch = cancel
-	c := &check{address: b.Address.String(), o: &p.o, checkNow: b.checkNow}
+	b.stopChecks = cancel
+	c := &healthCheck{address: b.Address.String(), o: &p.o, checkNow: b.checkNow}
 	p.work.Go(func() { c.run(ctx, func(s State, err error) { p.checked(b, s, err) }) })
 }
 
@@ -149,10 +146,10 @@ func (p *Proxy) watch(b *backend) {
 func (p *Proxy) checked(b *backend, state State, why error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b.suspect, b.why = false, why
+	b.suspect = false
 	if b.state != state {
 		p.log.Info("API server", "instance", b.Instance, "address", b.Address, "state", state, "was", b.state, "error", why)
-		b.state, b.since = state, time.Now()
+		b.state = state
 	}
 	p.failOver()
 }
@@ -173,11 +170,11 @@ func (p *Proxy) failOver() {
 			}
 		}
 		switch drain := elsewhere && b.shouldDrain() && len(b.relays) > 0; {
-		case drain && b.undrain == nil && p.ctx != nil:
+		case drain && b.stopDrain == nil && p.ctx != nil:
 			p.drain(b)
-		case !drain && b.undrain != nil:
-			b.undrain()
-			b.undrain = nil
+		case !drain && b.stopDrain != nil:
+			b.stopDrain()
+			b.stopDrain = nil
 		}
 	}
 }
@@ -187,11 +184,11 @@ func (p *Proxy) forget(b *backend) {
 	if !b.gone || len(b.relays)+b.dialing > 0 {
 		return
 	}
-	if b.unwatch != nil {
-		b.unwatch()
+	if b.stopChecks != nil {
+		b.stopChecks()
 	}
-	if b.undrain != nil {
-		b.undrain()
+	if b.stopDrain != nil {
+		b.stopDrain()
 	}
 	if k := (key{b.Instance, b.Address}); p.backends[k] == b {
 		delete(p.backends, k)

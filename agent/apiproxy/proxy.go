@@ -39,6 +39,9 @@ type Options struct {
 	// new connection each time. Identity is called like Roots, and may be nil or return nil.
 	Identity func() *tls.Certificate
 
+	// Shorter intervals and timeouts detect a dead master sooner. Shorter intervals also multiply the API servers' load by the number of
+	// nodes, and shorter timeouts mistake a busy master for a dead one. A longer DrainTime spreads the reconnects, but keeps clients
+	// on a master that is about to stop.
 	Interval      time.Duration // between two pings of a master; 1 s
 	ReadyInterval time.Duration // between two /readyz requests; 5 s
 	Timeout       time.Duration // for a ping, and for each step of connecting; 700 ms
@@ -53,9 +56,9 @@ type Options struct {
 
 // Backend is an API server.
 type Backend struct {
-	Instance string           `json:"instance"`
-	Address  netip.AddrPort   `json:"address"`
-	Health   discovery.Health `json:"health,omitempty"` // as reported by the master itself
+	Instance string
+	Address  netip.AddrPort
+	Health   discovery.Health // as reported by the master itself
 }
 
 // Proxy forwards connections. It is safe for concurrent use.
@@ -103,13 +106,10 @@ func (p *Proxy) Run(ctx context.Context, listeners ...net.Listener) error {
 	for _, l := range listeners {
 		group.Go(func() error { return p.accept(ctx, l.(*net.TCPListener)) })
 	}
-	group.Go(func() error {
-		<-ctx.Done()
-		for _, l := range listeners {
-			_ = l.Close() // accept reports errors
-		}
-		return nil
-	})
+	<-ctx.Done()
+	for _, l := range listeners {
+		_ = l.Close() // accept reports errors
+	}
 	err := group.Wait()
 	p.end()
 	return err

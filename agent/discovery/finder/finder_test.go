@@ -78,7 +78,7 @@ func TestProxied(t *testing.T) {
 // A component is starting until its first successful check. After that, two consecutive failures make it unhealthy until the next success.
 func TestNextHealth(t *testing.T) {
 	no := errors.New("no answer")
-	health, m := discovery.Starting, misses{}
+	health, m := discovery.Starting, failureCounts{}
 	for i, step := range []struct {
 		err  error
 		want discovery.Health
@@ -101,7 +101,7 @@ func TestLastResort(t *testing.T) {
 			Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}}
 	}
 	names := func(all []discovery.PeerStatus) (names []string) {
-		for _, b := range backends(lastResort(all)) {
+		for _, b := range backends(discovery.LastResort(all)) {
 			names = append(names, b.Instance)
 		}
 		return names
@@ -151,7 +151,7 @@ func TestKnownPeersAreInOrder(t *testing.T) {
 		peer("i-5", "minion", ""), peer("i-2", "loadbalancer", ""), peer("i-9", "master", discovery.Unhealthy),
 		peer("i-1", "minion", ""), peer("i-3", "master", discovery.Healthy),
 	}
-	slices.SortFunc(all, order)
+	slices.SortFunc(all, comparePeers)
 	var got []string
 	for _, p := range all {
 		got = append(got, p.Instance)

@@ -3,70 +3,67 @@ package finder
 import (
 	"cmp"
 	"context"
-	"errors"
+	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
-	"rekindle/agent/discovery/route53"
 	"rekindle/agent/node"
 	"rekindle/agent/sleep"
 )
 
-// How often a node queries the store, DNS and the configuration while gossip knows no master, and how often it checks for that condition.
 const (
-	seedEvery  = 30 * time.Second
-	seedNotice = 5 * time.Second
+	// fallbackInterval is how often a node queries the store, DNS and the configuration while gossip knows no master. A shorter interval
+	// finds a new master sooner, but all nodes send these requests at the same time during an outage.
+	fallbackInterval = 30 * time.Second
+	// fallbackCheckInterval is how often a node checks whether gossip knows a master. The check is local.
+	fallbackCheckInterval = 5 * time.Second
 )
 
 // knownPeers returns all known nodes, including this one, and how they were found.
 func (f *finder) knownPeers() (all []discovery.PeerStatus, mode string) {
 	f.mu.Lock()
-	g, self, seeds := f.gossip, f.self, f.seeded
+	g, self, seeds := f.gossip, f.self, f.fallback
 	f.mu.Unlock()
-	all = []discovery.PeerStatus{{Peer: self, State: discovery.Alive, Since: f.began(), Mode: "self"}}
+	all = []discovery.PeerStatus{{Peer: self, State: discovery.Alive, Since: f.Recorder.Snapshot().Agent.Started, Mode: "self"}}
 	mode = "static"
 	if g != nil {
 		mode = "gossip"
 		all = append(all, slices.DeleteFunc(g.Peers(), func(p discovery.PeerStatus) bool { return p.Instance == self.Instance })...)
 	}
-	if !slices.ContainsFunc(all, serves) {
+	if !slices.ContainsFunc(all, discovery.PeerStatus.IsLiveMaster) {
 		if len(seeds) > 0 {
 			mode = seeds[0].Mode
 		}
 		all = append(all, seeds...)
 	}
-	slices.SortStableFunc(all, order)
+	slices.SortStableFunc(all, comparePeers)
 	return all, mode
 }
 
-// serves reports whether a node is live and has an API server.
-func serves(p discovery.PeerStatus) bool { return p.API != "" && p.IsLive() }
-
-// seek looks for masters in other ways while gossip knows of none.
-func (f *finder) seek(ctx context.Context) {
-	for next := 10 * time.Millisecond; sleep.For(ctx, next) == nil; next = seedNotice {
-		f.mu.Lock()
-		g := f.gossip
-		f.mu.Unlock()
-		if f.own.API != "" || g != nil && slices.ContainsFunc(g.Peers(), serves) {
+// fallbackLoop looks for masters in other ways while gossip knows of none.
+func (f *finder) fallbackLoop(ctx context.Context) {
+	for next := 10 * time.Millisecond; sleep.For(ctx, next) == nil; next = fallbackCheckInterval {
+		g := f.currentGossip()
+		if f.own.API != "" || g != nil && slices.ContainsFunc(g.Peers(), discovery.PeerStatus.IsLiveMaster) {
 			continue
 		}
-		found := f.seeds(ctx)
+		found := f.fallbackMasters(ctx)
 		f.mu.Lock()
-		f.seeded = found
+		f.fallback = found
 		f.mu.Unlock()
 		f.changed()
-		if sleep.For(ctx, seedEvery) != nil {
+		if sleep.For(ctx, fallbackInterval) != nil {
 			return
 		}
 	}
 }
 
-// order sorts masters first, then by role and instance.
-func order(a, b discovery.PeerStatus) int {
+// comparePeers sorts masters first, then by role and instance.
+func comparePeers(a, b discovery.PeerStatus) int {
 	rank := func(p discovery.PeerStatus) int {
 		if p.API != "" {
 			return 0
@@ -76,12 +73,10 @@ func order(a, b discovery.PeerStatus) int {
 	return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Role, b.Role), cmp.Compare(a.Instance, b.Instance))
 }
 
-func (f *finder) began() time.Time { return f.Recorder.Snapshot().Agent.Started }
-
-// seeds returns the masters known without gossip: from DNS (if Route 53 is used), the store and the configuration. They may be dead; the
-// proxy's health checks detect that.
-func (f *finder) seeds(ctx context.Context) []discovery.PeerStatus {
-	ctx, cancel := context.WithTimeout(ctx, seedEvery/2)
+// fallbackMasters returns the masters known without gossip: from DNS (if Route 53 is used), the store and the configuration. They may be
+// dead; the proxy's health checks detect that.
+func (f *finder) fallbackMasters(ctx context.Context) []discovery.PeerStatus {
+	ctx, cancel := context.WithTimeout(ctx, fallbackInterval/2)
 	defer cancel()
 	port := node.Port(f.n.Config.APIURL())
 	var all []discovery.PeerStatus
@@ -103,7 +98,7 @@ func (f *finder) seeds(ctx context.Context) []discovery.PeerStatus {
 	}
 	seeds, err := discovery.Seeds(ctx, f.n.Records)
 	if err != nil {
-		f.Logger.Info("seeds", "error", err)
+		f.Logger.Info("cannot read the seeds", "error", err)
 	}
 	for _, s := range seeds {
 		add(s.Instance, s.Addresses, "seeds", discovery.SeedsKey)
@@ -116,9 +111,17 @@ func (f *finder) seeds(ctx context.Context) []discovery.PeerStatus {
 	if len(all) == 0 && err != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		return f.seeded // no source answered: keep the last result
+		return f.fallback // no source answered: keep the last result
 	}
 	return all
+}
+
+// hostOf returns the host part of "host", "host:port", "[host]" or "[host]:port".
+func hostOf(text string) string {
+	if h, _, err := net.SplitHostPort(text); err == nil {
+		return h
+	}
+	return strings.Trim(text, "[]")
 }
 
 // resolve parses an address literal or looks up a host name.
@@ -144,7 +147,7 @@ func (f *finder) lookup(ctx context.Context, name string) []netip.Addr {
 // gossipSeeds returns addresses at which to join gossip. Only a master without peers queries EC2: minions lack the permission, and other
 // masters already know a peer.
 func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
-	ctx, cancel := context.WithTimeout(ctx, seedEvery/2) // peers saved on disk are not tried until this returns
+	ctx, cancel := context.WithTimeout(ctx, fallbackInterval/2) // peers saved on disk are not tried until this returns
 	defer cancel()
 	port := uint16(f.n.Config.Discovery.Gossip.Port)
 	var all []gossip.Seed
@@ -157,7 +160,7 @@ func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 	}
 	seeds, err := discovery.Seeds(ctx, f.n.Records)
 	if err != nil {
-		f.Logger.Info("seeds", "error", err)
+		f.Logger.Info("cannot read the seeds", "error", err)
 	}
 	for _, s := range seeds {
 		add("seeds", s.Addresses...)
@@ -165,11 +168,10 @@ func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 	for _, text := range f.n.Config.Discovery.Masters {
 		add("static", f.resolve(ctx, hostOf(text))...)
 	}
-	f.mu.Lock()
-	alone := f.gossip == nil || f.gossip.NumLive() < 2
-	f.mu.Unlock()
+	g := f.currentGossip()
+	alone := g == nil || g.NumLive() < 2
 	if f.own.API != "" && alone && f.ec2.due() {
-		tagged, err := f.tagged(ctx, nil)
+		tagged, err := f.instanceAddresses(ctx, nil)
 		if err != nil {
 			f.Logger.Info("cannot list the cluster's instances", "error", err)
 		}
@@ -178,32 +180,4 @@ func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 		}
 	}
 	return all
-}
-
-// startRoute53 makes this master maintain the cluster's names in Route 53, if there is a zone.
-func (f *finder) startRoute53() {
-	d := f.n.Config.Discovery
-	if d.Mode == "gossip" {
-		return
-	}
-	err := errors.New("no clients")
-	if f.n.Clients != nil {
-		var api *route53.Client
-		if api, err = route53.NewClient(context.Background(), f.n.Clients); err == nil {
-			f.zone, err = route53.New(route53.Options{Cluster: f.n.Config.Cluster, ZoneID: d.ZoneID, ZoneName: d.ZoneName,
-				API: api, Gone: f.gone, Logger: f.Logger})
-		}
-	}
-	if err != nil {
-		f.Logger.Warn("route53", "error", err)
-		return
-	}
-	if r := f.Metrics.Registry(); r != nil {
-		_ = r.Register(f.zone) // an earlier boot attempt may have registered the same metrics
-	}
-	f.Spawn(func(ctx context.Context) {
-		if err := f.zone.Run(ctx); err != nil && ctx.Err() == nil {
-			f.Logger.Error("route53", "error", err)
-		}
-	})
 }

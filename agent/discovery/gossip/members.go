@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,10 +14,13 @@ import (
 	"rekindle/agent/discovery"
 )
 
+// discovery.DeadPeerRetention sets how long a peer that died or left stays in Peers.
 const (
-	shownGone = 10 * time.Minute // how long a peer that died or left stays in Peers
-	keptGone  = 24 * time.Hour   // how long a missing peer is searched for, and an ended run stays refused
-	maxGone   = 512              // limit on such peers, so that years of node replacements do not leak memory
+	// reconnectTimeout is how long reconnectLoop searches for a dead peer, and how long messages of an ended run are refused. A longer
+	// partition heals only through the seeds. A longer time costs a few failed connections per round to nodes that are gone for good.
+	reconnectTimeout = 24 * time.Hour
+	// maxGone limits the peers that are remembered after they died or left, so that years of node replacements do not leak memory.
+	maxGone = 512
 	// stragglerWindow is how long after a node left its peers may still report it alive because they have not heard yet.
 	stragglerWindow = time.Minute
 )
@@ -74,63 +78,60 @@ type members struct {
 	events    map[string]uint64
 }
 
-func newMembers(cluster, self string, refused func(string, net.Addr)) *members {
+func newMembers(cluster, self string, refused func(string, net.Addr), conflicted func()) *members {
 	return &members{
-		cluster: cluster, self: self, refused: refused, conflicted: func() {},
+		cluster: cluster, self: self, refused: refused, conflicted: conflicted,
 		all: map[string]*member{}, ended: map[run]ending{}, verifyNow: make(chan struct{}, 1), through: map[netip.AddrPort]string{},
 		changed: make(chan struct{}, 1), events: map[string]uint64{"join": 0, "update": 0, "leave": 0, "conflict": 0},
 	}
 }
 
 // setState sets a member's state and signals the change. The caller holds mu.
-func (m *members) setState(is *member, state discovery.State) {
-	if is.state != state {
-		is.state, is.since = state, time.Now()
+func (m *members) setState(mem *member, state discovery.State) {
+	if mem.state != state {
+		mem.state, mem.since = state, time.Now()
 	}
-	if !is.living() {
+	if !mem.living() {
 		m.forget()
 	}
 	signal(m.changed)
 }
 
 // accept stores a claim and marks the member alive. The caller holds mu.
-func (m *members) accept(is *member, news claim) {
-	if is.peer.Instance != "" && is.run != news.run {
-		m.ended[run{is.peer.Instance, is.run}] = ending{at: time.Now()}
+func (m *members) accept(mem *member, received claim) {
+	if mem.peer.Instance != "" && mem.run != received.run {
+		m.ended[run{mem.peer.Instance, mem.run}] = ending{at: time.Now()}
 	}
-	delete(m.ended, run{news.peer.Instance, news.run})
-	is.claim, is.pending = news, nil
-	if !is.living() && is.peer.Instance != m.self {
-		is.through = m.through[is.at]
-		if is.through == "" {
-			is.through = m.first
-		}
+	delete(m.ended, run{received.peer.Instance, received.run})
+	mem.claim, mem.pending = received, nil
+	if !mem.living() && mem.peer.Instance != m.self {
+		mem.through = cmp.Or(m.through[mem.at], m.first)
 	}
-	m.setState(is, discovery.Alive)
+	m.setState(mem, discovery.Alive)
 }
 
 // left records that a member's process has left permanently. The caller holds mu.
-func (m *members) left(is *member) {
-	m.ended[run{is.peer.Instance, is.run}] = ending{time.Now(), true}
-	m.setState(is, discovery.Left)
+func (m *members) left(mem *member) {
+	m.ended[run{mem.peer.Instance, mem.run}] = ending{time.Now(), true}
+	m.setState(mem, discovery.Left)
 }
 
 // forget drops expired and excess entries, oldest members first. The caller holds mu.
 func (m *members) forget() {
 	var gone []*member
-	for _, is := range m.all {
-		if !is.living() {
-			gone = append(gone, is)
+	for _, mem := range m.all {
+		if !mem.living() {
+			gone = append(gone, mem)
 		}
 	}
 	newestFirst(gone)
-	for i, is := range gone {
-		if i >= maxGone || time.Since(is.since) > keptGone {
-			delete(m.all, is.peer.Instance)
+	for i, mem := range gone {
+		if i >= maxGone || time.Since(mem.since) > reconnectTimeout {
+			delete(m.all, mem.peer.Instance)
 		}
 	}
 	for r, end := range m.ended {
-		if time.Since(end.at) > keptGone || len(m.ended) > 8*maxGone {
+		if time.Since(end.at) > reconnectTimeout || len(m.ended) > 8*maxGone {
 			delete(m.ended, r)
 		}
 	}
@@ -140,19 +141,19 @@ func newestFirst(all []*member) {
 	slices.SortFunc(all, func(a, b *member) int { return b.since.Compare(a.since) })
 }
 
-// snapshot returns the live members and those gone for less than shownGone, sorted by instance.
+// snapshot returns the live members and those gone for less than discovery.DeadPeerRetention, sorted by instance.
 func (m *members) snapshot() []discovery.PeerStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := make([]discovery.PeerStatus, 0, len(m.all))
-	for _, is := range m.all {
-		if !is.living() && time.Since(is.since) > shownGone {
+	for _, mem := range m.all {
+		if !mem.living() && time.Since(mem.since) > discovery.DeadPeerRetention {
 			continue
 		}
-		peer := is.peer
+		peer := mem.peer
 		peer.Addresses, peer.Pods = slices.Clone(peer.Addresses), slices.Clone(peer.Pods)
 		all = append(all, discovery.PeerStatus{
-			Peer: peer, State: is.state, Since: is.since, Mode: "gossip", Through: is.through,
+			Peer: peer, State: mem.state, Since: mem.since, Mode: "gossip", Through: mem.through,
 		})
 	}
 	slices.SortFunc(all, func(a, b discovery.PeerStatus) int { return strings.Compare(a.Instance, b.Instance) })
@@ -170,22 +171,9 @@ func (m *members) answered(s Seed) {
 	if m.first == "" {
 		m.first = through
 	}
-	for _, is := range m.all {
-		if is.peer.Instance != m.self && is.living() && (is.through == "" || is.at == s.At) {
-			is.through = through
+	for _, mem := range m.all {
+		if mem.peer.Instance != m.self && mem.living() && (mem.through == "" || mem.at == s.At) {
+			mem.through = through
 		}
 	}
-}
-
-// count returns the number of members in each state.
-func (m *members) count() map[discovery.State]int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	n := map[discovery.State]int{}
-	for _, is := range m.all {
-		if is.living() || time.Since(is.since) <= shownGone {
-			n[is.state]++
-		}
-	}
-	return n
 }

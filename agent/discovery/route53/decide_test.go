@@ -62,7 +62,7 @@ func TestDecide(t *testing.T) {
 	for name, tt := range map[string]struct {
 		listed        []Record
 		view          View
-		gone, refused []netip.Addr
+		gone, removed []netip.Addr
 		want, foreign string
 		held          []netip.Addr
 	}{
@@ -81,9 +81,9 @@ func TestDecide(t *testing.T) {
 		"a zone without etcd": {listed: slices.Concat(owned(apiName, "A", cluster, "10.0.0.1"), owned(etcdA, "A", cluster, "10.0.0.1")),
 			view: view(apiName, "1"), want: "-etcd-a A 1; -_rekindle-a"},
 
-		"no marker":             {listed: []Record{record(apiName, "A", "10.0.0.9")}, view: view(apiName, "1"), foreign: "A " + apiName + ": it has no marker of rekindle"},
+		"no marker":             {listed: []Record{record(apiName, "A", "10.0.0.9")}, view: view(apiName, "1"), foreign: "A " + apiName + ": it has no marker record from rekindle"},
 		"another cluster's":     {listed: owned(apiName, "A", "other", "10.0.0.9"), view: view(apiName, "1"), foreign: "A " + apiName + ": it belongs to cluster other"},
-		"a newer version's":     {listed: []Record{{Name: markerName(apiName, "A"), Type: "TXT", Values: []string{`"rekindle cluster=k.example.com v=2 serial=1"`}}}, view: view(apiName, "1"), foreign: "A " + apiName + ": a newer rekindle wrote it (marker version 2)"},
+		"a newer version's":     {listed: []Record{{Name: markerName(apiName, "A"), Type: "TXT", Values: []string{`"rekindle cluster=k.example.com v=2 serial=1"`}}}, view: view(apiName, "1"), foreign: "A " + apiName + ": a newer version of rekindle wrote it (marker version 2)"},
 		"another's marker":      {listed: []Record{{Name: markerName(apiName, "A"), Type: "TXT", Values: []string{`"hands off"`}}}, view: view(apiName, "1"), foreign: "A " + apiName + ": its marker " + markerName(apiName, "A") + " is not one that rekindle wrote"},
 		"a routing policy":      {listed: []Record{weighted, newMarker(apiName, "A", cluster, 1)}, view: view(apiName, "1"), foreign: "A " + apiName + ": it is an alias or has a routing policy"},
 		"a CNAME":               {listed: []Record{record(apiName, "CNAME", "elb.example.")}, view: view(apiName, "1"), foreign: "A " + apiName + ": a CNAME of that name exists"},
@@ -94,7 +94,7 @@ func TestDecide(t *testing.T) {
 		"half is no majority":  {listed: owned(apiName, "A", cluster, "10.0.0.1", "10.0.0.2"), view: view(apiName, "2"), held: addrs("1")},
 		"a minority adds":      {listed: three, view: view(apiName, "3", "4"), want: "-api A 1,2,3; -_rekindle-a; +api A 1,2,3,4; +_rekindle-a", held: addrs("1", "2")},
 		"it does not add what others took out": {listed: owned(apiName, "A", cluster, "10.0.0.1", "10.0.0.2"), view: view(apiName, "3"),
-			refused: addrs("3"), held: addrs("1", "2")},
+			removed: addrs("3"), held: addrs("1", "2")},
 		"it does not take out what is unwell": {listed: three, held: addrs("2"),
 			view: View{Names: map[string][]netip.Addr{apiName: addrs("1", "3")}, Live: addrs("1")}},
 		"a majority takes out what is unwell": {listed: three, want: "-api A 1,2,3; -_rekindle-a; +api A 1; +_rekindle-a",
@@ -109,7 +109,7 @@ func TestDecide(t *testing.T) {
 			held: addrs("1", "2")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := decide(cluster, newListing(cluster, tt.listed), tt.view, tt.gone, tt.refused)
+			d := decide(cluster, newListing(cluster, tt.listed), tt.view, tt.gone, tt.removed)
 			if got := text(d.changes); got != tt.want {
 				t.Errorf("changes %q, want %q", got, tt.want)
 			}
