@@ -84,6 +84,7 @@ clean: ## remove build output
 
 test: build ## run the unit tests, and test every command on simulated nodes
 	$(PLAIN) -short ./...
+	cd test && $(PLAIN) -short ./store # against a real S3 server
 	cd test && $(PLAIN) -short -count=1 -parallel 4 ./scripts # these run the built agent, which Go's test cache does not track
 
 lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/plan pure)

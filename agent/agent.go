@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/join/signer"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/lifecycle"
+	"rekindle/agent/metrics"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
@@ -38,7 +39,7 @@ func Run(ctx context.Context, options Options) (err error) {
 		return err
 	}
 	a.Recorder = status.NewRecorder(path, a.Version, a.Logger)
-	a.Metrics = status.NewMetrics(a.Recorder, join.Reasons()...)
+	a.Metrics = metrics.New(a.Recorder, join.Reasons()...)
 	if a.Once {
 		a.Recorder.SetOnce() // so the status does not treat the agent's exit as a problem
 		a.servicesOnce.Do(func() {})

@@ -181,11 +181,11 @@ func (a *Agent) loadRole(ctx context.Context, objects *assets.Store, name string
 // clusters that it may be a member of.
 func recordKeys(in *node.Inputs) (keys []string) {
 	for _, authority := range in.Role.Authorities {
-		keys = append(keys, pki.PublicKey(authority.Name))
+		keys = append(keys, pki.BundleKey(authority.Name))
 		if authority.Key == "" {
 			continue
 		}
-		if keys = append(keys, pki.PrivateKey(authority.Name)); authority.Name == pki.Etcd {
+		if keys = append(keys, pki.RecordKey(authority.Name)); authority.Name == pki.Etcd {
 			for _, cluster := range in.Config.Etcd.Clusters {
 				keys = append(keys, etcd.Key(cluster))
 			}

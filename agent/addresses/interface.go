@@ -25,7 +25,7 @@ type secondaryInterface struct {
 
 func (r *reconciler) networkInterfaces(tag string) *pool {
 	s := &secondaryInterface{reconciler: r}
-	return &pool{name: "network interface", tag: tag, reason: reasons.InterfaceMissing, find: s.find, take: s.attach, setUp: s.configure}
+	return &pool{name: "network interface", tag: tag, reason: reasons.NetworkInterfaceMissing, find: s.find, take: s.attach, setUp: s.configure}
 }
 
 func (s *secondaryInterface) describe(ctx context.Context, filters ...types.Filter) ([]types.NetworkInterface, error) {

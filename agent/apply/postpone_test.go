@@ -20,7 +20,7 @@ func TestNoTurn(t *testing.T) {
 		reason reasons.Reason
 		says   string
 	}{
-		"store down": {reasons.Fail(reasons.StoreUnreached, "", errors.New("503")), false, reasons.StoreUnreached, "503"},
+		"store down": {reasons.Fail(reasons.StoreUnreachable, "", errors.New("503")), false, reasons.StoreUnreachable, "503"},
 		"any":        {errors.New("odd"), false, reasons.ApplyFailed, "odd (nothing was restarted"},
 		"deadline":   {nil, true, reasons.ApplyFailed, "turn: timed out after 30m0s"},
 	} {

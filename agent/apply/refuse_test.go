@@ -48,7 +48,7 @@ func TestNothingChangesWhenItCannotSucceed(t *testing.T) {
 func TestNoFileBeforeAssetsAndEtcd(t *testing.T) {
 	for name, spoil := range map[string]func(n *node, p *plan.Plan){
 		"fetch": func(n *node, _ *plan.Plan) {
-			n.store.err = reasons.Fail(reasons.StoreDenied, "", errors.New("403"))
+			n.store.err = reasons.Fail(reasons.StoreAccessDenied, "", errors.New("403"))
 		},
 		"corrupt": func(_ *node, p *plan.Plan) { p.Assets[0].SHA256 = strings.Repeat("0", 64) },
 		"etcd": func(n *node, _ *plan.Plan) {

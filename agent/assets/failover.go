@@ -141,7 +141,7 @@ func (f *failover) exhaustedError() error {
 	case f.corrupted():
 		return reasons.Fail(reasons.AssetCorrupt, "delete that object from the sources that have a corrupt copy and run rekindle publish again", err)
 	case errors.Is(err, store.ErrDenied):
-		return reasons.Fail(reasons.StoreDenied, deniedHint, err)
+		return reasons.Fail(reasons.StoreAccessDenied, deniedHint, err)
 	}
 	return reasons.Fail(reasons.AssetMissing, "run rekindle publish for this store again; it uploads what is missing", err)
 }
@@ -159,7 +159,7 @@ func (f *failover) abortedError(cause error) error {
 	if errors.Is(cause, context.Canceled) {
 		return err
 	}
-	return reasons.Fail(reasons.StoreUnreached, unreachableHint, err)
+	return reasons.Fail(reasons.StoreUnreachable, unreachableHint, err)
 }
 
 // failures holds the last error of each source.

@@ -174,7 +174,7 @@ func TestResumeAfterCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // fake time keeps the deadline independent of machine load
 		err = s.Fetch(within(t, 300*time.Millisecond), o)
 	})
-	wantReason(t, err, reasons.StoreUnreached, "asset big", "chunk 2", "network is unreachable", "route")
+	wantReason(t, err, reasons.StoreUnreachable, "asset big", "chunk 2", "network is unreachable", "route")
 
 	// The agent starts again. One of the two chunks that had arrived did not survive on disk.
 	flip(t, s.File(o)+".part", 10)
@@ -277,12 +277,12 @@ func TestMissingAtOneSource(t *testing.T) {
 
 func TestMissingEverywhere(t *testing.T) {
 	origin, _, o := bigStore(t)
-	for answer, want := range map[error]reasons.Reason{store.ErrAbsent: reasons.AssetMissing, store.ErrDenied: reasons.StoreDenied} {
+	for answer, want := range map[error]reasons.Reason{store.ErrAbsent: reasons.AssetMissing, store.ErrDenied: reasons.StoreAccessDenied} {
 		first, second := &faulty{Source: origin, name: "first", get: fails(store.ErrAbsent)}, &faulty{Source: origin, name: "second", get: fails(answer)}
 		s := opened(t, Options{Sources: []Source{first, second}})
 		err := s.Fetch(t.Context(), o)
 		wantReason(t, err, want, "asset big", "first: not found", "second: ", objectKey(o.SHA256))
-		if want == reasons.StoreDenied {
+		if want == reasons.StoreAccessDenied {
 			wantReason(t, err, want, "s3:GetObject")
 		}
 		if !errors.Is(err, answer) {
@@ -298,7 +298,7 @@ func TestRetriesBackOff(t *testing.T) {
 		s := opened(t, Options{Sources: []Source{dead}, Parallel: 1})
 		start := time.Now()
 		err := s.Fetch(within(t, time.Minute), o)
-		wantReason(t, err, reasons.StoreUnreached, "503 Slow Down", "deadline")
+		wantReason(t, err, reasons.StoreUnreachable, "503 Slow Down", "deadline")
 		if took := time.Since(start); took != time.Minute {
 			t.Errorf("gave up after %s, want at the deadline", took)
 		}

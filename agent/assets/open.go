@@ -56,7 +56,7 @@ func (s *Store) load(ctx context.Context) error {
 	if err == nil || !known || ctx.Err() != nil {
 		return err
 	}
-	if reason, _ := reasons.Of(err); reason != reasons.StoreUnreached && reason != reasons.StoreDenied {
+	if reason, _ := reasons.Of(err); reason != reasons.StoreUnreachable && reason != reasons.StoreAccessDenied {
 		return err
 	}
 	if errLast := s.use(last); errLast != nil {
@@ -129,15 +129,15 @@ func noManifest(errs []error) error {
 	err := error(failures(slices.DeleteFunc(errs, func(err error) bool { return err == nil })))
 	if bad, ok := errors.AsType[*badManifest](err); ok {
 		if bad.signature {
-			return reasons.Fail(reasons.Signature, "publish with --sign and the secret key that matches the configured public key", err)
+			return reasons.Fail(reasons.ManifestSignatureInvalid, "publish with --sign and the secret key that matches the configured public key", err)
 		}
 		return reasons.Fail(reasons.AssetCorrupt, "run rekindle publish again", err)
 	}
 	if slices.ContainsFunc(errs, isTemporary) {
-		return reasons.Fail(reasons.StoreUnreached, unreachableHint, err)
+		return reasons.Fail(reasons.StoreUnreachable, unreachableHint, err)
 	}
 	if errors.Is(err, store.ErrDenied) {
-		return reasons.Fail(reasons.StoreDenied, deniedHint, err)
+		return reasons.Fail(reasons.StoreAccessDenied, deniedHint, err)
 	}
 	return reasons.Fail(reasons.AssetMissing,
 		"run rekindle publish DIR STORE; or, for a prefix without a manifest, set assets.unverified: true", err)

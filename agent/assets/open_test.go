@@ -56,9 +56,9 @@ func TestSignature(t *testing.T) {
 		t.Errorf("no key: %v", err)
 	}
 	_, err := open1(other, signed)
-	wantReason(t, err, reasons.Signature, "signature is not made with the key", "--sign")
+	wantReason(t, err, reasons.ManifestSignatureInvalid, "signature is not made with the key", "--sign")
 	_, err = open1(public, unsigned)
-	wantReason(t, err, reasons.Signature, "signature is missing", "--sign")
+	wantReason(t, err, reasons.ManifestSignatureInvalid, "signature is missing", "--sign")
 	_, err = open1("RWnonsense", signed)
 	wantReason(t, err, reasons.ConfigInvalid, "minisign.pub")
 	if s, err := open1(public, unsigned, signed); err != nil || s.State().Source != signed.String() {
@@ -74,7 +74,7 @@ func TestSignature(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = open1(public, signed)
-	wantReason(t, err, reasons.Signature, manifestKey)
+	wantReason(t, err, reasons.ManifestSignatureInvalid, manifestKey)
 }
 
 // After each write of a publication, a reader finds the old or the new manifest, always with a matching signature.
@@ -161,7 +161,7 @@ func TestBootsFromCacheWhenStoreIsUnreachable(t *testing.T) {
 		want    reasons.Reason
 	}{
 		{"nothing is published any more", Options{Sources: []Source{src}, PublicKey: public}, store.ErrAbsent, reasons.AssetMissing},
-		{"another source", Options{Sources: []Source{&faulty{Source: src, name: "dir:///other"}}, PublicKey: public}, store.ErrDenied, reasons.StoreDenied},
+		{"another source", Options{Sources: []Source{&faulty{Source: src, name: "dir:///other"}}, PublicKey: public}, store.ErrDenied, reasons.StoreAccessDenied},
 	}
 	for _, r := range refusals {
 		src.err = r.err
@@ -172,11 +172,11 @@ func TestBootsFromCacheWhenStoreIsUnreachable(t *testing.T) {
 	other, _ := newKey(t)
 	src.err = store.ErrDenied
 	_, err := open(t, Options{Sources: []Source{src}, CacheDir: cache, PublicKey: other})
-	wantReason(t, err, reasons.StoreDenied)
+	wantReason(t, err, reasons.StoreAccessDenied)
 	src.err = errors.New("no route to host")
 	synctest.Test(t, func(t *testing.T) {
 		_, err := Open(within(t, time.Minute), Options{Sources: []Source{src}, CacheDir: t.TempDir()})
-		wantReason(t, err, reasons.StoreUnreached, "no route to host", "security groups")
+		wantReason(t, err, reasons.StoreUnreachable, "no route to host", "security groups")
 	})
 }
 

@@ -12,17 +12,17 @@ import (
 
 func (s *Store) rollbackPath() string { return filepath.Join(s.cache.dir, "manifest.kept") }
 
-// Keep saves the current manifest as this node's rollback target: a store opened with Options.Refused falls back to it, and Prune spares
+// SaveRollbackTarget saves the current manifest for rollbacks: a store opened with Options.Refused falls back to it, and Prune spares
 // its objects. It does nothing for a prefix without a manifest.
-func (s *Store) Keep() error {
-	if s.state.Unverified || s.Kept() == s.state.Manifest {
+func (s *Store) SaveRollbackTarget() error {
+	if s.state.Unverified || s.RollbackTarget() == s.state.Manifest {
 		return nil
 	}
 	return s.save(s.rollbackPath(), s.found)
 }
 
-// Kept returns the sha256 of the rollback target, or "" if there is none.
-func (s *Store) Kept() string {
+// RollbackTarget returns the sha256 of the rollback target, or "" if there is none.
+func (s *Store) RollbackTarget() string {
 	previous, ok := s.loadCached(s.rollbackPath())
 	if !ok || previous.Manifest == nil {
 		return ""

@@ -21,10 +21,10 @@ func TestRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	fetched(t, good, "a")
-	if good.Kept() != "" {
-		t.Errorf("kept %q before anything was", good.Kept())
+	if good.RollbackTarget() != "" {
+		t.Errorf("kept %q before anything was", good.RollbackTarget())
 	}
-	if err := good.Keep(); err != nil {
+	if err := good.SaveRollbackTarget(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -61,7 +61,7 @@ func TestRefused(t *testing.T) {
 	if got := fetched(t, mended, "a"); string(got) != "mended" || mended.State().Refused != "" {
 		t.Errorf("mended: a is %q, %+v", got, mended.State())
 	}
-	if err := mended.Keep(); err != nil {
+	if err := mended.SaveRollbackTarget(); err != nil {
 		t.Fatal(err)
 	}
 	if freed, err := mended.Prune(t.Context()); err != nil || freed == 0 {
@@ -70,7 +70,7 @@ func TestRefused(t *testing.T) {
 
 	// An edition kept under a different key is not used for rollback.
 	mended.key = new(minisign.PublicKey)
-	if other, _ := newKey(t); mended.key.UnmarshalText([]byte(other)) != nil || mended.Kept() != "" {
+	if other, _ := newKey(t); mended.key.UnmarshalText([]byte(other)) != nil || mended.RollbackTarget() != "" {
 		t.Error("kept under another key")
 	}
 }
@@ -86,7 +86,7 @@ func TestAdopt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Adopt(t.Context(), sha256Of([]byte("never published"))); err == nil || s.Kept() != "" {
+	if err := s.Adopt(t.Context(), sha256Of([]byte("never published"))); err == nil || s.RollbackTarget() != "" {
 		t.Errorf("an edition that never was: %v", err)
 	}
 	if err := s.Adopt(t.Context(), good.Manifest); err != nil {

@@ -29,7 +29,7 @@ func failingS3(t *testing.T, status int, code string) Source {
 
 func TestS3Denied(t *testing.T) {
 	_, err := open(t, Options{Sources: []Source{failingS3(t, http.StatusForbidden, "AccessDenied")}})
-	wantReason(t, err, reasons.StoreDenied, "s3://bucket/p", "AccessDenied", "s3:GetObject")
+	wantReason(t, err, reasons.StoreAccessDenied, "s3://bucket/p", "AccessDenied", "s3:GetObject")
 }
 
 // A missing bucket is a permanent error and is not retried.

@@ -15,7 +15,7 @@ import (
 // manifest yet, or if the listing failed.
 func (s *Store) loadListing(ctx context.Context, errs []error) (done bool, err error) {
 	if s.key != nil {
-		return true, reasons.Fail(reasons.Signature, "publish with --sign, or remove the key from the config: an unverified prefix cannot be signed", failures(errs))
+		return true, reasons.Fail(reasons.ManifestSignatureInvalid, "publish with --sign, or remove the key from the config: an unverified prefix cannot be signed", failures(errs))
 	}
 	i := slices.IndexFunc(errs, isNotFound)
 	if i < 0 {
@@ -88,9 +88,9 @@ func (s *Store) resolve(ctx context.Context, path string) (Object, error) {
 	case isNotFound(err):
 		return Object{}, reasons.Fail(reasons.AssetMissing, "copy it to the store", fmt.Errorf("asset %s: %w", path, err))
 	case errors.Is(err, store.ErrDenied):
-		return Object{}, reasons.Fail(reasons.StoreDenied, deniedHint, fmt.Errorf("asset %s: %w", path, err))
+		return Object{}, reasons.Fail(reasons.StoreAccessDenied, deniedHint, fmt.Errorf("asset %s: %w", path, err))
 	case err != nil:
-		return Object{}, reasons.Fail(reasons.StoreUnreached, "check the route from this subnet to the store", fmt.Errorf("asset %s: %w", path, err))
+		return Object{}, reasons.Fail(reasons.StoreUnreachable, "check the route from this subnet to the store", fmt.Errorf("asset %s: %w", path, err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

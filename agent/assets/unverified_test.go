@@ -21,7 +21,7 @@ func TestUnverifiedPrefix(t *testing.T) {
 			wantReason(t, err, reasons.AssetMissing, "assets.unverified")
 			public, _ := newKey(t)
 			_, err = open(t, Options{Sources: []Source{src}, Unverified: true, PublicKey: public})
-			wantReason(t, err, reasons.Signature)
+			wantReason(t, err, reasons.ManifestSignatureInvalid)
 
 			cache := t.TempDir()
 			s := opened(t, Options{Sources: []Source{src}, CacheDir: cache, Unverified: true})

@@ -67,7 +67,7 @@ type Clients struct {
 	plain  *http.Client
 	domain string // overrides the domain of the SDK's endpoints, if set
 	services
-	many *rate.Limiter // limits DescribeMany
+	many *rate.Limiter // limits DescribeInstancesLimited
 }
 
 // New reads the environment and the shared configuration, but makes no request. Proxies (HTTPS_PROXY), FIPS and
@@ -86,7 +86,7 @@ func New(ctx context.Context, o Options) (*Clients, error) {
 		config.WithEC2RoleCredentialOptions(func(r *ec2rolecreds.Options) { r.Client = o.IMDS }),
 	)
 	if err != nil {
-		return nil, fmt.Errorf("aws: %w", reasons.Fail(reasons.Credentials,
+		return nil, fmt.Errorf("aws: %w", reasons.Fail(reasons.CredentialsMissing,
 			"correct the AWS_* variables or the shared configuration of the agent's unit", err))
 	}
 	c := &Clients{opts: o, many: rate.NewLimiter(manyRate, manyBurst)}

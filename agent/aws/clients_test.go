@@ -251,7 +251,7 @@ func TestAttemptsEnd(t *testing.T) {
 			c := newClients(t, Options{Region: "cn-north-1", Transport: w})
 			start := time.Now()
 			err := Explain(calls(t.Context(), c)["ec2"]())
-			wantReason(t, err, reasons.Deadline, "RequestLimitExceeded", "request rate")
+			wantReason(t, err, reasons.DeadlineExceeded, "RequestLimitExceeded", "request rate")
 			if len(w.asks) != tt.want {
 				t.Errorf("%d attempts, want %d", len(w.asks), tt.want)
 			}
@@ -328,7 +328,7 @@ func TestNoCredentials(t *testing.T) {
 		w := &wire{do: denied}
 		c := newClients(t, Options{Region: "cn-north-1", IMDS: imds, Transport: w})
 		err := Explain(calls(t.Context(), c)["ec2"]())
-		wantReason(t, err, reasons.Credentials, "instance profile", "associate-iam-instance-profile")
+		wantReason(t, err, reasons.CredentialsMissing, "instance profile", "associate-iam-instance-profile")
 		if len(w.asks) != 0 {
 			t.Error("asked without credentials")
 		}

@@ -52,13 +52,13 @@ func Explain(err error) error {
 	switch {
 	case slices.Contains(skewedCodes, c.code), strings.Contains(c.message, "Signature expired"),
 		strings.Contains(c.message, "Signature not yet current"):
-		return reasons.Fail(reasons.Credentials, "the node's clock is wrong: check `timedatectl` and that NTP "+
+		return reasons.Fail(reasons.CredentialsMissing, "the node's clock is wrong: check `timedatectl` and that NTP "+
 			"reaches 169.254.169.123", err)
 	case slices.Contains(expiredCodes, c.code):
-		return reasons.Fail(reasons.Credentials, "the credentials have expired: on EC2 check that IMDS serves "+
+		return reasons.Fail(reasons.CredentialsMissing, "the credentials have expired: on EC2 check that IMDS serves "+
 			"new ones, elsewhere log in again", err)
 	case slices.Contains(foreignCodes, c.code):
-		return reasons.Fail(reasons.Credentials, "the credentials are not valid here: check that they belong to "+
+		return reasons.Fail(reasons.CredentialsMissing, "the credentials are not valid here: check that they belong to "+
 			"this partition and that the node's clock is right", err)
 	case c.keyHint() != "":
 		return reasons.Fail(c.denied(), c.keyHint(), err)
@@ -75,9 +75,9 @@ func Explain(err error) error {
 		}
 		return reasons.Fail(c.denied(), hint, err)
 	case c.code == "NoSuchBucket":
-		return reasons.Fail(reasons.StoreUnreached, "correct the bucket's name in `store` or `mirrors`", err)
+		return reasons.Fail(reasons.StoreUnreachable, "correct the bucket's name in `store` or `mirrors`", err)
 	case c.code == "PermanentRedirect", c.code == "AuthorizationHeaderMalformed", c.service == "s3" && c.status == 301:
-		return reasons.Fail(reasons.StoreUnreached, "the bucket is in another region: name it in `aws.region`", err)
+		return reasons.Fail(reasons.StoreUnreachable, "the bucket is in another region: name it in `aws.region`", err)
 	case throttled(c.code):
 		return reasons.Fail(c.unreachableReason(), "the account's request rate limit is exceeded: find the responsible client in "+
 			"CloudTrail; the agent tries again", err)
@@ -102,7 +102,7 @@ func explainCredentials(err error) error {
 	} else if api, ok := errors.AsType[smithy.APIError](err); ok && strings.HasPrefix(api.ErrorCode(), "AssumeRole") {
 		hint = "let EC2 assume the role: its trust policy must name the EC2 service principal of this partition"
 	}
-	return reasons.Fail(reasons.Credentials, hint, err)
+	return reasons.Fail(reasons.CredentialsMissing, hint, err)
 }
 
 // call describes a failed request.
@@ -157,13 +157,13 @@ func (c call) action() string {
 func (c call) denied() reasons.Reason {
 	switch {
 	case c.service == "s3":
-		return reasons.StoreDenied
+		return reasons.StoreAccessDenied
 	case c.service == "kms":
 		return reasons.PKIBlocked
 	case c.operation == "DescribeTags":
-		return reasons.TagsDenied
+		return reasons.TagsAccessDenied
 	}
-	return reasons.Credentials
+	return reasons.CredentialsMissing
 }
 
 // keyHint returns the hint for an unusable KMS key, or "" for any other error.
@@ -177,9 +177,9 @@ func (c call) keyHint() string {
 
 func (c call) unreachableReason() reasons.Reason {
 	if c.service == "s3" {
-		return reasons.StoreUnreached
+		return reasons.StoreUnreachable
 	}
-	return reasons.Deadline
+	return reasons.DeadlineExceeded
 }
 
 func throttled(code string) bool {

@@ -109,7 +109,7 @@ func imdsURLs(endpoint string) []string {
 // Get reads a path below /latest/: "meta-data/placement/region", "dynamic/...", "user-data".
 //
 // It retries with jitter until it gets a response, ctx is done or IMDSOptions.Timeout expires. A missing key returns
-// ErrNotFound immediately. Other errors carry reasons.IMDSUnreached and a hint.
+// ErrNotFound immediately. Other errors carry reasons.IMDSUnreachable and a hint.
 func (m *IMDS) Get(ctx context.Context, key string) ([]byte, error) {
 	if m.disabled {
 		return nil, unreached("unset the variable for the agent's unit",

@@ -69,7 +69,7 @@ func TestIMDSThatNeverComes(t *testing.T) {
 		f.before = func(*http.Request) (*http.Response, error) { return nil, syscall.ECONNREFUSED }
 		start := time.Now()
 		_, err := m.Get(t.Context(), "meta-data/mac")
-		wantReason(t, err, reasons.IMDSUnreached, "meta-data/mac", "connection refused", "attempts")
+		wantReason(t, err, reasons.IMDSUnreachable, "meta-data/mac", "connection refused", "attempts")
 		if took := time.Since(start); took != imdsTimeout {
 			t.Errorf("gave up after %s, want %s", took, imdsTimeout)
 		}
@@ -134,7 +134,7 @@ func TestHopLimit(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 		defer cancel()
 		_, err := m.Get(ctx, "user-data")
-		wantReason(t, err, reasons.IMDSUnreached, "HttpPutResponseHopLimit", "--http-put-response-hop-limit 2")
+		wantReason(t, err, reasons.IMDSUnreachable, "HttpPutResponseHopLimit", "--http-put-response-hop-limit 2")
 		if f.count("PUT api/token") < 5 {
 			t.Errorf("only %v", f.seen)
 		}
@@ -154,7 +154,7 @@ func TestLastAttemptIsNoWitness(t *testing.T) {
 			return hang(req, whole) // the last one does not even connect
 		}
 		_, err := m.Get(ctx, "user-data")
-		wantReason(t, err, reasons.IMDSUnreached, "HttpPutResponseHopLimit")
+		wantReason(t, err, reasons.IMDSUnreachable, "HttpPutResponseHopLimit")
 	})
 }
 
@@ -164,7 +164,7 @@ func TestBlackHoleIsNotTheHopLimit(t *testing.T) {
 		f, m := newFake(nil)
 		f.before = func(req *http.Request) (*http.Response, error) { return hang(req, false) }
 		_, err := m.Get(t.Context(), "user-data")
-		wantReason(t, err, reasons.IMDSUnreached, "firewall")
+		wantReason(t, err, reasons.IMDSUnreachable, "firewall")
 		if strings.Contains(err.Error(), "HopLimit") {
 			t.Error(err)
 		}
@@ -178,7 +178,7 @@ func TestIMDSTurnedOff(t *testing.T) {
 		f.before = func(req *http.Request) (*http.Response, error) { return answer(req, 403, ""), nil }
 		start := time.Now()
 		_, err := m.Get(t.Context(), "user-data")
-		wantReason(t, err, reasons.IMDSUnreached, "--http-endpoint enabled")
+		wantReason(t, err, reasons.IMDSUnreachable, "--http-endpoint enabled")
 		if time.Since(start) != 0 || len(f.seen) != 1 {
 			t.Errorf("retried for %s: %v", time.Since(start), f.seen)
 		}
@@ -284,7 +284,7 @@ func TestIMDSTurnedOffByTheEnvironment(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "TRUE")
 	f, m := newFake(nil)
 	_, err := m.Get(t.Context(), "user-data")
-	wantReason(t, err, reasons.IMDSUnreached, "AWS_EC2_METADATA_DISABLED")
+	wantReason(t, err, reasons.IMDSUnreachable, "AWS_EC2_METADATA_DISABLED")
 	if len(f.seen) != 0 {
 		t.Error("asked nevertheless")
 	}

@@ -113,7 +113,7 @@ func (e *imdsError) explain() error {
 }
 
 func unreached(hint string, err error) error {
-	return reasons.Fail(reasons.IMDSUnreached, hint, err)
+	return reasons.Fail(reasons.IMDSUnreachable, hint, err)
 }
 
 // attemptTrace records the transport's last failure during one attempt. The SDK hides it, because its token error has no Unwrap.

@@ -32,8 +32,8 @@ const (
 	manyRate  = 5 // per second
 )
 
-// DescribeMany is a rate-limited DescribeInstances, for queries that scale with the number of nodes.
-func (c *Clients) DescribeMany(ctx context.Context, in *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
+// DescribeInstancesLimited is a rate-limited DescribeInstances, for queries that scale with the number of nodes.
+func (c *Clients) DescribeInstancesLimited(ctx context.Context, in *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 	if err := c.many.Wait(ctx); err != nil {
 		return nil, err
 	}

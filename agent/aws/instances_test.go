@@ -56,7 +56,7 @@ func TestInstancesOfADisruptedZone(t *testing.T) {
 }
 
 // Queries about all nodes are rate limited, to leave some of the account's API quota for others.
-func TestDescribeMany(t *testing.T) {
+func TestDescribeInstancesLimited(t *testing.T) {
 	t.Setenv("AWS_CA_BUNDLE", "")
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKIDEXAMPLE")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
@@ -67,7 +67,7 @@ func TestDescribeMany(t *testing.T) {
 		}
 		began := time.Now()
 		for range manyBurst + 10*manyRate {
-			if _, err := clients.DescribeMany(t.Context(), &ec2.DescribeInstancesInput{}); err != nil {
+			if _, err := clients.DescribeInstancesLimited(t.Context(), &ec2.DescribeInstancesInput{}); err != nil {
 				t.Fatal(err)
 			}
 		}

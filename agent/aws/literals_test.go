@@ -18,9 +18,9 @@ var partitionWords = []string{"us-east-1", "arn:aws:", "amazonaws.com"}
 
 // partitionAllowed lists the exceptions, keyed by module-relative path and word.
 var partitionAllowed = map[string]string{
-	"agent/facts/identity.go us-east-1":    "private DNS names of the oldest region have a domain of their own",
-	"agent/plan/funcs.go amazonaws.com":    "ECR's registries of all partitions, for the kubelet's credential provider",
-	"agent/offline/check.go amazonaws.com": "the made-up node, in China, that a role is checked with",
+	"agent/facts/identity.go us-east-1":      "private DNS names of the oldest region have a domain of their own",
+	"agent/plan/funcs.go amazonaws.com":      "ECR's registries of all partitions, for the kubelet's credential provider",
+	"agent/offline/example.go amazonaws.com": "the made-up node, in China, that a role is checked with",
 }
 
 // Neither the agent nor the roles hard-code a partition. In Go files only string literals are checked, so comments may name one. Role

@@ -49,7 +49,7 @@ func Plans(ctx context.Context, objects *assets.Store, names []string, image, ow
 	if err := objects.Prefetch(ctx, "roles"); err != nil {
 		return nil, err
 	}
-	in := offline.Offline{Layers: append(layers, own...), Facts: offline.Example(), Overlay: objects.FS("roles"), Manifest: objects.Manifest()}
+	in := offline.Files{Layers: append(layers, own...), Facts: offline.Example(), Overlay: objects.FS("roles"), Manifest: objects.Manifest()}
 	in.Facts.Machine.Arch = runtime.GOARCH
 	var plans []*plan.Plan
 	for _, name := range names {

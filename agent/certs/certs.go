@@ -77,7 +77,7 @@ func (c *Certs) Hold(ctx context.Context, p *plan.Plan, dry bool) ([]apply.Held,
 	held, warnings, err := c.Issuer.Hold(ctx, p, dry)
 	if !dry && err == nil {
 		c.plan, c.held = p, held
-		c.recorder.SetWarnings(reasons.Certificate, "", warnings...)
+		c.recorder.SetWarnings(reasons.CertificateNotRenewed, "", warnings...)
 		c.metrics.Renewed(0, len(warnings))
 	}
 	return held, warnings, err

@@ -29,7 +29,7 @@ func TestStatusTextGolden(t *testing.T) {
 		Hint: reasons.AssetCorrupt.Hint(), Agent: status.Agent{Version: "v0.1.0", PID: 812, Started: statustest.BootStart}, Boot: status.Boot{Started: statustest.BootStart}}
 	stale, at7201 := statustest.Full(), statustest.BootStart.Add(7201*time.Second)
 	stale.Agent.Stopped = at7201
-	stale.Stale = &status.Stale{Reason: reasons.AgentStopped, Message: "the agent has not been running since " + human.Time(at7201), Hint: reasons.AgentStopped.Hint()}
+	stale.Stale = &status.Stale{Reason: reasons.AgentNotRunning, Message: "the agent has not been running since " + human.Time(at7201), Hint: reasons.AgentNotRunning.Hint()}
 	stale.Certificates[0].NotAfter, stale.Join.Listen = now.Add(-2*time.Minute), ""
 	for name, s := range map[string]*status.Status{"degraded": statustest.Full(), "ready": ready, "failed": failed, "stale": stale} {
 		statustest.Golden(t, "status-"+name+".txt", statusText(s, false, now), *update)

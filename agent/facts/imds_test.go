@@ -132,7 +132,7 @@ func TestRequiredKeyThatIsMissing(t *testing.T) {
 			delete(imds.values, key)
 			start := time.Now()
 			_, err := NewMetadata(imds).Instance(t.Context())
-			wantReason(t, err, reasons.IMDSUnreached, key)
+			wantReason(t, err, reasons.IMDSUnreachable, key)
 			if took := time.Since(start); took != requiredWait {
 				t.Errorf("%s: waited %s", key, took)
 			}

@@ -187,7 +187,7 @@ func (r *tagReader) hasRequired(t Tags) bool {
 // deniedFor returns how long EC2 has been denying requests without interruption.
 func (r *tagReader) deniedFor(err error) time.Duration {
 	reason, _ := reasons.Of(err)
-	if err == nil || reason != reasons.TagsDenied && reason != reasons.Credentials {
+	if err == nil || reason != reasons.TagsAccessDenied && reason != reasons.CredentialsMissing {
 		r.denied = time.Time{}
 		return 0
 	}

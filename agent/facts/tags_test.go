@@ -192,7 +192,7 @@ func TestTagsDenied(t *testing.T) {
 		api := &tagsAPI{do: func(*ec2.DescribeTagsInput) (*ec2.DescribeTagsOutput, error) { return nil, denied }}
 		start := time.Now()
 		_, err := reader(&memory{}, api).read(t.Context())
-		wantReason(t, err, reasons.TagsDenied, "ec2:DescribeTags")
+		wantReason(t, err, reasons.TagsAccessDenied, "ec2:DescribeTags")
 		if took := time.Since(start); took < deniedTimeout || took > deniedTimeout+2*tagMaxPause {
 			t.Errorf("gave up after %s", took)
 		}

@@ -97,7 +97,7 @@ func (m *machine) etcd(ctx context.Context) error {
 
 // certificates reports expired or otherwise invalid certificates. It ignores those that are only due, which the agent renews.
 func (m *machine) certificates(context.Context) error {
-	found, err := pki.Survey(m.Host, time.Now())
+	found, err := pki.Scan(m.Host, time.Now())
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}

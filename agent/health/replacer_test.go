@@ -253,8 +253,8 @@ func three(t *testing.T, story func(g *group, masters []*patient)) {
 
 func (g *group) says(p *patient, want string) {
 	g.Helper()
-	text := p.warned(reasons.ReplaceAsked)
-	for limit := time.Now().Add(5 * time.Minute); !strings.Contains(text, want) && time.Now().Before(limit); text = p.warned(reasons.ReplaceAsked) {
+	text := p.warned(reasons.ReplacementAsked)
+	for limit := time.Now().Add(5 * time.Minute); !strings.Contains(text, want) && time.Now().Before(limit); text = p.warned(reasons.ReplacementAsked) {
 		pass(5 * time.Second)
 	}
 	g.Logf("at %s: %s", clock(time.Now()), text)
@@ -312,7 +312,7 @@ func TestStoreAway(t *testing.T) {
 			t.Errorf("marked %q", all)
 		}
 		for _, well := range m[1:] {
-			if text := well.warned(reasons.ReplaceAsked); text != "" {
+			if text := well.warned(reasons.ReplacementAsked); text != "" {
 				t.Errorf("a healthy master asks to be replaced: %s", text)
 			}
 		}

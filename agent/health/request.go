@@ -60,9 +60,9 @@ func (w *Watcher) requestReplacement(ctx context.Context, wish *nodes.ReplaceReq
 		answer = own.Annotations[nodes.AnnotationReplacement]
 	}
 	if wish == nil {
-		w.Recorder.Resolve(reasons.ReplaceAsked)
+		w.Recorder.Resolve(reasons.ReplacementAsked)
 	} else {
-		w.Recorder.SetWarnings(reasons.ReplaceAsked, "", fmt.Sprintf("%s has been failing since %s: %s", wish.Check, clock(wish.Since), answer))
+		w.Recorder.SetWarnings(reasons.ReplacementAsked, "", fmt.Sprintf("%s has been failing since %s: %s", wish.Check, clock(wish.Since), answer))
 	}
 	if own == nil || err != nil {
 		return

@@ -214,7 +214,7 @@ func (w *Watcher) report(all []*checkState) {
 		}
 	}
 	w.Recorder.SetHealth(shown)
-	w.Recorder.SetWarnings(reasons.CheckFailed, "", failed...)
+	w.Recorder.SetWarnings(reasons.HealthCheckFailed, "", failed...)
 }
 
 func clock(t time.Time) string { return t.UTC().Format("15:04 UTC") }

@@ -122,23 +122,23 @@ func TestRepair(t *testing.T) {
 		pass(time.Minute)
 		p.be(errHung)
 		pass(time.Minute)
-		if text := p.warned(reasons.CheckFailed); text != "" || len(p.history()) > 0 {
+		if text := p.warned(reasons.HealthCheckFailed); text != "" || len(p.history()) > 0 {
 			t.Errorf("before the limit: %q, restarts %v", text, p.history())
 		}
 		pass(3 * time.Minute)
-		if text := p.warned(reasons.CheckFailed); !strings.HasPrefix(text, "kubelet, since 00:01 UTC: no answer; the agent restarted kubelet.service 1 of 3 times") {
+		if text := p.warned(reasons.HealthCheckFailed); !strings.HasPrefix(text, "kubelet, since 00:01 UTC: no answer; the agent restarted kubelet.service 1 of 3 times") {
 			t.Errorf("%q", text)
 		}
 		pass(time.Hour)
 		if len(p.history()) != restarts || p.history()[1]-p.history()[0] < firstPause || p.history()[2]-p.history()[1] < 2*firstPause {
 			t.Errorf("restarts %v", p.history())
 		}
-		if text := p.warned(reasons.CheckFailed); !strings.Contains(text, "terminate the instance") {
+		if text := p.warned(reasons.HealthCheckFailed); !strings.Contains(text, "terminate the instance") {
 			t.Errorf("%q", text)
 		}
 		p.be(nil)
 		pass(time.Minute)
-		if text := p.warned(reasons.CheckFailed); text != "" {
+		if text := p.warned(reasons.HealthCheckFailed); text != "" {
 			t.Errorf("%q", text)
 		}
 		p.be(errHung)
@@ -184,12 +184,12 @@ func TestNodeIsGone(t *testing.T) {
 				}
 				p.OwnNode.Set(nil, nil)
 				pass(3 * time.Minute)
-				if text := p.warned(reasons.CheckFailed); len(p.history()) != 1 || !strings.Contains(text, errNoNode.Error()) {
+				if text := p.warned(reasons.HealthCheckFailed); len(p.history()) != 1 || !strings.Contains(text, errNoNode.Error()) {
 					t.Errorf("restarts %v, %q", p.history(), text)
 				}
 				p.OwnNode.Set(new(corev1.Node), nil)
 				pass(time.Hour)
-				if text := p.warned(reasons.CheckFailed); len(p.history()) != 1 || text != "" {
+				if text := p.warned(reasons.HealthCheckFailed); len(p.history()) != 1 || text != "" {
 					t.Errorf("with a Node again: restarts %v, %q", p.history(), text)
 				}
 			})
@@ -206,11 +206,11 @@ func TestWish(t *testing.T) {
 				pass(time.Minute)
 				p.be(errHung)
 				pass(14 * time.Minute)
-				if text := p.warned(reasons.ReplaceAsked); text != "" {
+				if text := p.warned(reasons.ReplacementAsked); text != "" {
 					t.Errorf("before the limit: %q", text)
 				}
 				pass(3 * time.Minute)
-				if text := p.warned(reasons.ReplaceAsked); !strings.HasPrefix(text, "kubelet has been failing since 00:01 UTC") {
+				if text := p.warned(reasons.ReplacementAsked); !strings.HasPrefix(text, "kubelet has been failing since 00:01 UTC") {
 					t.Errorf("%q", text)
 				}
 			})
@@ -241,8 +241,8 @@ func TestNoRepair(t *testing.T) {
 				if len(p.history()) > 0 || len(p.Recorder.Snapshot().Health) != c.checks {
 					t.Errorf("restarts %v, %+v", p.history(), p.Recorder.Snapshot().Health)
 				}
-				if fails := !errors.Is(c.then, ErrUnknown) && c.checks > 0; (p.warned(reasons.CheckFailed) != "") != fails {
-					t.Errorf("%q", p.warned(reasons.CheckFailed))
+				if fails := !errors.Is(c.then, ErrUnknown) && c.checks > 0; (p.warned(reasons.HealthCheckFailed) != "") != fails {
+					t.Errorf("%q", p.warned(reasons.HealthCheckFailed))
 				}
 			})
 		})

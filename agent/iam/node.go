@@ -23,8 +23,8 @@ type Node struct {
 	Untagged bool
 }
 
-// Draft plans a node from its configuration files. The caller sets Partition and Untagged.
-func Draft(files offline.Offline) (Node, error) {
+// PlanNode plans a node from its configuration files. The caller sets Partition and Untagged.
+func PlanNode(files offline.Files) (Node, error) {
 	cfg, in, err := files.Input()
 	if err != nil {
 		return Node{}, err

@@ -83,7 +83,7 @@ func TestClientUnavailable(t *testing.T) {
 		}
 		other.refuse = down
 		before := one.joins.Load()
-		s.mustFail(t, 3*time.Minute, reasons.JoinUnreached, "10.0.0.1:3988: join: refused: Unavailable", "ec2:DescribeInstances")
+		s.mustFail(t, 3*time.Minute, reasons.JoinUnreachable, "10.0.0.1:3988: join: refused: Unavailable", "ec2:DescribeInstances")
 		if n := one.joins.Load() - before; n < 10 || n > 100 {
 			t.Errorf("asked %d times in 3 minutes", n)
 		}
@@ -119,7 +119,7 @@ func TestClientEveryRefusalHasAHint(t *testing.T) {
 			s.add(t, "10.0.0.4:3988", &fakeMaster{refuse: func(*http.Request, Body) *refusedError { return no(reason) }})
 			want := reasons.JoinRefused
 			if a.status >= 429 || reason == BadNonce || reason == Replayed {
-				want = reasons.JoinUnreached
+				want = reasons.JoinUnreachable
 			}
 			s.mustFail(t, 10*time.Second, want, "10.0.0.4:3988", string(reason), a.message, hints[reason])
 		})
@@ -161,7 +161,7 @@ func TestClientUntrustedMasters(t *testing.T) {
 				s := newScene(t, "10.0.0.4:3988")
 				m := &fakeMaster{}
 				s.serve(t, "10.0.0.4:3988", c.cluster, c.signer(t, s), m)
-				s.mustFail(t, 5*time.Second, reasons.JoinUnreached, append(c.words, "10.0.0.4:3988: TLS: ")...)
+				s.mustFail(t, 5*time.Second, reasons.JoinUnreachable, append(c.words, "10.0.0.4:3988: TLS: ")...)
 				if m.nonces.Load() > 0 {
 					t.Error("it was asked for a nonce")
 				}
@@ -227,7 +227,7 @@ func TestClientBadAnswers(t *testing.T) {
 				var body Body
 				m.refuse = func(_ *http.Request, b Body) *refusedError { body = b; return nil }
 				m.answer = func(a *Certificates) { c.change(s, body, a) }
-				s.mustFail(t, 10*time.Second, reasons.JoinUnreached, "10.0.0.4:3988: invalid response: ", c.words)
+				s.mustFail(t, 10*time.Second, reasons.JoinUnreachable, "10.0.0.4:3988: invalid response: ", c.words)
 				s.add(t, "10.0.0.5:3988", &fakeMaster{}) // one bad master does not keep the node out
 				s.mustJoin(t, 10*time.Second)
 			})
@@ -262,7 +262,7 @@ func TestClientNotTheProtocol(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScene(t)
 				s.add(t, "10.0.0.4:3988", c.master)
-				s.mustFail(t, 15*time.Second, reasons.JoinUnreached, "10.0.0.4:3988: nonce: ", c.words)
+				s.mustFail(t, 15*time.Second, reasons.JoinUnreachable, "10.0.0.4:3988: nonce: ", c.words)
 			})
 		})
 	}

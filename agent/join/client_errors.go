@@ -128,12 +128,12 @@ func (s *joinSession) diagnose() (reasons.Reason, string) {
 	if s.localErr != nil {
 		reason, hint := reasons.Of(s.localErr)
 		if reason == reasons.Unknown {
-			return reasons.JoinUnreached, "a local error prevented the request: see journalctl -u rekindle"
+			return reasons.JoinUnreachable, "a local error prevented the request: see journalctl -u rekindle"
 		}
 		return reason, hint
 	}
 	if len(s.candidates) == 0 {
-		return reasons.JoinUnreached,
+		return reasons.JoinUnreachable,
 			"start a master: it announces itself in discovery/seeds.json of the store; or name one in discovery.masters"
 	}
 	var hint string
@@ -146,7 +146,7 @@ func (s *joinSession) diagnose() (reasons.Reason, string) {
 	if best == rankRefused {
 		return reasons.JoinRefused, hint
 	}
-	return reasons.JoinUnreached, cmp.Or(hint, reasons.JoinUnreached.Hint())
+	return reasons.JoinUnreachable, cmp.Or(hint, reasons.JoinUnreachable.Hint())
 }
 
 // The ranks of failures, from the least to the most informative.

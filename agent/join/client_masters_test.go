@@ -164,7 +164,7 @@ func TestClientSpreads(t *testing.T) {
 func TestClientWithoutMasters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)
-		s.mustFail(t, time.Minute, reasons.JoinUnreached, "no master is known", "discovery/seeds.json")
+		s.mustFail(t, time.Minute, reasons.JoinUnreachable, "no master is known", "discovery/seeds.json")
 		if seen := s.waits.seen; len(seen) != 2 || !strings.HasPrefix(seen[1], "join: a master's answer: no master is known (start a master") {
 			t.Errorf("waits: %q", seen)
 		}
@@ -180,9 +180,9 @@ func TestClientWithoutMasters(t *testing.T) {
 			t.Errorf("took %v; the master came after 30 s", took)
 		}
 		s.client.Masters = func(context.Context) ([]string, error) {
-			return nil, reasons.Fail(reasons.StoreDenied, "allow s3:GetObject", errors.New("seeds: 403"))
+			return nil, reasons.Fail(reasons.StoreAccessDenied, "allow s3:GetObject", errors.New("seeds: 403"))
 		}
-		s.mustFail(t, time.Minute, reasons.StoreDenied, "masters: seeds: 403", "allow s3:GetObject")
+		s.mustFail(t, time.Minute, reasons.StoreAccessDenied, "masters: seeds: 403", "allow s3:GetObject")
 	})
 }
 

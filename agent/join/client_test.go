@@ -52,10 +52,10 @@ func TestClientCannotProve(t *testing.T) {
 			words  string
 		}{
 			{func() (string, error) {
-				return "", reasons.Fail(reasons.Credentials, "attach a profile", errors.New("no role"))
-			}, reasons.Credentials, "proof: no role (attach a profile)"},
-			{func() (string, error) { return "", errors.New("no clock") }, reasons.JoinUnreached, "proof: no clock"},
-			{func() (string, error) { return strings.Repeat("x", MaxProof+1), nil }, reasons.JoinUnreached, "at most 8192"},
+				return "", reasons.Fail(reasons.CredentialsMissing, "attach a profile", errors.New("no role"))
+			}, reasons.CredentialsMissing, "proof: no role (attach a profile)"},
+			{func() (string, error) { return "", errors.New("no clock") }, reasons.JoinUnreachable, "proof: no clock"},
+			{func() (string, error) { return strings.Repeat("x", MaxProof+1), nil }, reasons.JoinUnreachable, "at most 8192"},
 		} {
 			s.client.Prove = func(context.Context, map[string]string, time.Time) (string, error) { return c.prove() }
 			s.mustFail(t, time.Minute, c.reason, c.words)

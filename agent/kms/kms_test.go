@@ -171,7 +171,7 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	w := &world{secrets: map[string]string{}}
 	w.Rewriter = &Rewriter{self: "i-a", interval: 10 * time.Minute, records: store.NewDir(t.TempDir()), logger: slog.New(slog.DiscardHandler),
-		count: Count(),
+		count: NewSecretsGauge(),
 		scan: func(_ context.Context, wanted string) (map[string]int, []secret, error) {
 			w.reads++
 			found, stale := map[string]int{}, []secret(nil)

@@ -50,7 +50,7 @@ type Rewriter struct {
 // NewRewriter returns a master's Rewriter, and registers its metric.
 func NewRewriter(b *node.Base, n *node.Node) *Rewriter {
 	r := &Rewriter{self: n.Facts.Instance.ID, interval: n.Config.Timeouts.Resync, records: n.Records, logger: b.Logger,
-		count: Count(),
+		count: NewSecretsGauge(),
 		touch: func(ctx context.Context, client *kube.Client, s secret) error {
 			return client.Patch(ctx, kube.Secrets, s.namespace, s.name, struct{}{}, "")
 		},
@@ -72,8 +72,8 @@ func NewRewriter(b *node.Base, n *node.Node) *Rewriter {
 	return r
 }
 
-// Count returns a new, unregistered rekindle_secrets metric.
-func Count() *prometheus.GaugeVec {
+// NewSecretsGauge returns a new, unregistered rekindle_secrets metric.
+func NewSecretsGauge() *prometheus.GaugeVec {
 	return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "rekindle_secrets", Help: "Secrets in etcd, by the KMS key that encrypts them."}, []string{"key"})
 }
 

@@ -13,7 +13,7 @@ import (
 
 var (
 	errLasting = reasons.FromLaunch(reasons.Fail(reasons.ConfigInvalid, "", errors.New("user-data: unknown key")))
-	errPassing = reasons.Fail(reasons.StoreUnreached, "", errors.New("no answer"))
+	errPassing = reasons.Fail(reasons.StoreUnreachable, "", errors.New("no answer"))
 )
 
 // A failing boot may still succeed, so heartbeats keep the group waiting, but only for a limited time.

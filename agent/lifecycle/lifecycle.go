@@ -60,7 +60,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	for sleep.For(ctx, pollInterval) == nil {
 		notice, ahead, err := w.notice(ctx)
 		if err == nil {
-			w.Recorder.SetWarnings(reasons.InstanceEvent, "", ahead...)
+			w.Recorder.SetWarnings(reasons.InstanceEventAhead, "", ahead...)
 		}
 		switch {
 		case err != nil:

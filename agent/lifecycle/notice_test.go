@@ -31,7 +31,7 @@ func TestRebalance(t *testing.T) {
 		s.set(rebalanceKey, says)
 		time.Sleep(time.Minute)
 		s.want("the Node", s.state(), "false free guarded")
-		if got := s.warned(reasons.InstanceEvent); !strings.Contains(got, "recommends") {
+		if got := s.warned(reasons.InstanceEventAhead); !strings.Contains(got, "recommends") {
 			t.Errorf("warned: %q", got)
 		}
 	})
@@ -59,12 +59,12 @@ func TestScheduledEvent(t *testing.T) {
 		s.set(eventsKey, event("active"))
 		time.Sleep(30*time.Minute - hooks.Drain - spare - pollInterval)
 		s.want("the Node", s.state(), "false free guarded")
-		if got := s.warned(reasons.InstanceEvent); !strings.HasPrefix(got, "scheduled event instance-stop: maintenance at 2000-01-01 00:") {
+		if got := s.warned(reasons.InstanceEventAhead); !strings.HasPrefix(got, "scheduled event instance-stop: maintenance at 2000-01-01 00:") {
 			t.Errorf("warned: %q", got)
 		}
 		time.Sleep(time.Minute)
 		s.want("the Node", s.state(), "true")
-		s.want("warned", s.warned(reasons.InstanceEvent), "")
+		s.want("warned", s.warned(reasons.InstanceEventAhead), "")
 		s.want("actions", s.actions(), "")
 		s.set(eventsKey, event("canceled"))
 		time.Sleep(time.Minute)

@@ -33,7 +33,7 @@ func register(t *testing.T, m *metrics.Metrics) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secrets := kms.Count()
+	secrets := kms.NewSecretsGauge()
 	secrets.WithLabelValues("none").Set(12)
 	m.Registry().MustRegister(keeper, secrets)
 	sighting := discovery.PeerStatus{Peer: self, State: discovery.Alive}

@@ -188,7 +188,7 @@ func TestServeMetrics(t *testing.T) {
 
 	// The port is taken.
 	err = m.Serve(t.Context(), address, slog.New(slog.DiscardHandler))
-	if reason, _ := reasons.Of(err); reason != reasons.MetricsOff || !strings.Contains(err.Error(), address) || !strings.Contains(err.Error(), "metrics.listen") {
+	if reason, _ := reasons.Of(err); reason != reasons.MetricsNotServed || !strings.Contains(err.Error(), address) || !strings.Contains(err.Error(), "metrics.listen") {
 		t.Errorf("a taken port: %v", err)
 	}
 	if !warned(m.recorder) {
@@ -263,7 +263,7 @@ func TestMetricsConcurrently(t *testing.T) {
 
 func warned(b Recorder) bool {
 	for _, w := range b.Snapshot().Warnings {
-		if w.Reason == reasons.MetricsOff {
+		if w.Reason == reasons.MetricsNotServed {
 			return true
 		}
 	}

@@ -37,15 +37,15 @@ func (m *Metrics) Serve(ctx context.Context, listen string, logger *slog.Logger)
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp", listen)
 	if err == nil {
-		m.recorder.Resolve(reasons.MetricsOff)
+		m.recorder.Resolve(reasons.MetricsNotServed)
 		logger.Info("metrics", "listen", listener.Addr().String())
 		err = m.serve(ctx, listener, logger)
 	}
 	if err == nil || ctx.Err() != nil {
 		return nil
 	}
-	err = reasons.Fail(reasons.MetricsOff, reasons.MetricsOff.Hint(), fmt.Errorf("metrics: %w", err))
-	m.recorder.SetWarnings(reasons.MetricsOff, "", reasons.Message(err))
+	err = reasons.Fail(reasons.MetricsNotServed, reasons.MetricsNotServed.Hint(), fmt.Errorf("metrics: %w", err))
+	m.recorder.SetWarnings(reasons.MetricsNotServed, "", reasons.Message(err))
 	return err
 }
 

@@ -112,7 +112,7 @@ func (r *requirements) addRole(role string, needed map[string]bool) error {
 	}
 	facts := offline.Example()
 	facts.Machine.Arch = r.arch
-	_, in, err := offline.Offline{Layers: r.o.Layers, Facts: facts, Role: role, Overlay: r.o.overlay(), Manifest: manifest}.Input()
+	_, in, err := offline.Files{Layers: r.o.Layers, Facts: facts, Role: role, Overlay: r.o.overlay(), Manifest: manifest}.Input()
 	if err != nil {
 		return err
 	}

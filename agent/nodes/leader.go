@@ -36,7 +36,7 @@ func Lead(ctx context.Context, b *node.Base, n *node.Node, replace Replacing, al
 				Describe: func(ctx context.Context, input *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 					ctx, cancel := context.WithTimeout(ctx, ec2RequestTimeout)
 					defer cancel()
-					return n.Clients.DescribeMany(ctx, input, options...)
+					return n.Clients.DescribeInstancesLimited(ctx, input, options...)
 				},
 			}, Waves: func(now time.Time) Waves {
 				r := n.Config.Rollout

@@ -35,9 +35,9 @@ func notReadyReason(node *corev1.Node, err error) (reasons.Reason, string) {
 	case apierrors.IsUnauthorized(err), apierrors.IsForbidden(err):
 		return reasons.NodeRefused, err.Error()
 	case err != nil:
-		return reasons.APISilent, err.Error()
+		return reasons.APIServerSilent, err.Error()
 	case node == nil:
-		return reasons.NodeMissing, "the API server has no Node of this name"
+		return reasons.NodeNotRegistered, "the API server has no Node of this name"
 	}
 	if !ready(node) {
 		text := "it has no Ready condition yet"
@@ -47,12 +47,12 @@ func notReadyReason(node *corev1.Node, err error) (reasons.Reason, string) {
 			}
 		}
 		if strings.Contains(text, "NetworkReady=false") || strings.Contains(text, "cni plugin") { // containerd's error, relayed by the kubelet
-			return reasons.NodeNetwork, text
+			return reasons.NodeNetworkNotReady, text
 		}
 		return reasons.NodeNotReady, text
 	}
 	if uninitialised(node) {
-		return reasons.NodeNew, "it has the taint " + taintUninitialised
+		return reasons.NodeUninitialized, "it has the taint " + taintUninitialised
 	}
 	return "", ""
 }

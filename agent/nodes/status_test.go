@@ -24,13 +24,13 @@ func TestStatus(t *testing.T) {
 		want reasons.Reason
 	}{
 		{"ready", newNode("i-0a", true), nil, ""},
-		{"not registered", nil, nil, reasons.NodeMissing},
+		{"not registered", nil, nil, reasons.NodeNotRegistered},
 		{"no network", says("container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady message:Network plugin returns error: cni plugin not initialized"),
-			nil, reasons.NodeNetwork},
+			nil, reasons.NodeNetworkNotReady},
 		{"another cause", says("PLEG is not healthy"), nil, reasons.NodeNotReady},
 		{"no Ready condition", new(corev1.Node), nil, reasons.NodeNotReady},
-		{"new", fresh, nil, reasons.NodeNew},
-		{"silent", newNode("i-0a", true), errors.New("connection refused"), reasons.APISilent},
+		{"new", fresh, nil, reasons.NodeUninitialized},
+		{"silent", newNode("i-0a", true), errors.New("connection refused"), reasons.APIServerSilent},
 		{"refused", nil, apierrors.NewUnauthorized("Unauthorized"), reasons.NodeRefused},
 	} {
 		got := Status(c.node, c.err)

@@ -11,8 +11,8 @@ import (
 	"rekindle/roles"
 )
 
-// Offline is a plan's input on a laptop: files instead of a node.
-type Offline struct {
+// Files holds the input of a plan that is made without a node.
+type Files struct {
 	Layers   []config.Layer
 	Problems config.Problems // from splitting the files into layers
 	Facts    facts.Facts
@@ -22,12 +22,12 @@ type Offline struct {
 }
 
 // Plan makes the plan that the node would make.
-func (o Offline) Plan() (*plan.Plan, error) {
-	cfg, err := o.read()
+func (f Files) Plan() (*plan.Plan, error) {
+	cfg, err := f.read()
 	if err != nil {
 		return nil, err
 	}
-	in, err := o.input(*cfg)
+	in, err := f.input(*cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -35,8 +35,8 @@ func (o Offline) Plan() (*plan.Plan, error) {
 }
 
 // Draft is like Plan, but fills in settings that other layers usually provide. It also returns the files' own configuration.
-func (o Offline) Draft() (*config.Config, *plan.Plan, error) {
-	cfg, in, err := o.Input()
+func (f Files) Draft() (*config.Config, *plan.Plan, error) {
+	cfg, in, err := f.Input()
 	if err != nil {
 		return cfg, nil, err
 	}
@@ -45,40 +45,40 @@ func (o Offline) Draft() (*config.Config, *plan.Plan, error) {
 }
 
 // Input returns the files' own configuration and the input for Draft's plan.
-func (o Offline) Input() (cfg *config.Config, in plan.Input, err error) {
-	if cfg, err = o.read(); err != nil {
+func (f Files) Input() (cfg *config.Config, in plan.Input, err error) {
+	if cfg, err = f.read(); err != nil {
 		return nil, in, err
 	}
 	filled := *cfg
 	fillExampleValues(&filled)
-	in, err = o.input(filled)
+	in, err = f.input(filled)
 	return cfg, in, err
 }
 
-func (o Offline) read() (*config.Config, error) {
-	cfg, problems := config.Load(o.Layers...)
-	return cfg, append(o.Problems, problems...).Err()
+func (f Files) read() (*config.Config, error) {
+	cfg, problems := config.Load(f.Layers...)
+	return cfg, append(f.Problems, problems...).Err()
 }
 
-func (o Offline) input(cfg config.Config) (in plan.Input, err error) {
-	if o.Role != "" {
-		o.Facts.Tags.Role = o.Role
+func (f Files) input(cfg config.Config) (in plan.Input, err error) {
+	if f.Role != "" {
+		f.Facts.Tags.Role = f.Role
 	}
 	if cfg.Store == "" {
 		cfg.Store = "s3://unknown" // a laptop needs none, and no template shows it
 	}
-	resolved, err := node.ResolveConfig(cfg, o.Facts)
+	resolved, err := node.ResolveConfig(cfg, f.Facts)
 	if err != nil {
 		return in, err
 	}
-	role, err := roles.Load(roles.Builtin(), o.Overlay, resolved.Role)
+	role, err := roles.Load(roles.Builtin(), f.Overlay, resolved.Role)
 	if err != nil {
 		return in, err
 	}
-	in = plan.Input{Config: resolved, Role: role, Facts: o.Facts}
-	if o.Manifest != nil {
+	in = plan.Input{Config: resolved, Role: role, Facts: f.Facts}
+	if f.Manifest != nil {
 		in.Manifest = map[string]string{}
-		for _, object := range o.Manifest.Objects {
+		for _, object := range f.Manifest.Objects {
 			in.Manifest[object.Path] = object.SHA256
 		}
 	}

@@ -28,10 +28,10 @@ func Open() (*Kernel, error) {
 // Close closes the netlink handle and leaves the kernel's state unchanged.
 func (k *Kernel) Close() { k.handle.Close() }
 
-// Keep makes the kernel match want and returns the number of changes. Correct entries are not touched and routes are replaced atomically,
+// Apply makes the kernel match want and returns the number of changes. Correct entries are not touched and routes are replaced atomically,
 // so no packet is lost. With adopt, unwanted entries also stay: they come from an earlier run, and the caller does not know yet whether
 // they are still valid.
-func (k *Kernel) Keep(want State, adopt bool) (changed int, err error) {
+func (k *Kernel) Apply(want State, adopt bool) (changed int, err error) {
 	if len(want.Routes) == 0 {
 		if adopt || !want.Local.IsValid() { // or this node has no pods yet
 			return 0, nil

@@ -1,6 +1,6 @@
 // Package overlay connects pods whose addresses the VPC does not route. It uses a VXLAN device with a route to each remote pod network.
 //
-// Learn tracks the other nodes, Want computes the desired kernel state, and Kernel.Keep applies it. Only Kernel touches the machine.
+// Learn tracks the other nodes, Want computes the desired kernel state, and Kernel.Apply applies it. Only Kernel touches the machine.
 // Routes stay when a node goes silent, gossip is partitioned or the agent stops, because pods keep running and a stale route is harmless.
 package overlay
 

@@ -28,7 +28,7 @@ const (
 
 // dataplane is the kernel's part of the overlay.
 type dataplane interface {
-	Keep(want State, adopt bool) (changed int, err error)
+	Apply(want State, adopt bool) (changed int, err error)
 	Remove() error
 	Close()
 }
@@ -125,7 +125,7 @@ func (r *Reconciler) reconcile(ctx context.Context, pods podnet.Pods, all []disc
 	}
 	want := Want(r.record.Self, r.record.Others)
 	r.logRefused(want)
-	changed, err := r.kernel.Keep(want, now.Before(r.adopt))
+	changed, err := r.kernel.Apply(want, now.Before(r.adopt))
 	if changed > 0 {
 		r.Logger.Info("overlay", "changes", changed, "nodes", len(want.Forwards), "routes", len(want.Routes))
 	}

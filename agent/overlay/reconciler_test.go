@@ -23,7 +23,7 @@ type kernelNotes struct {
 	err     error
 }
 
-func (k *kernelNotes) Keep(want State, adopt bool) (int, error) {
+func (k *kernelNotes) Apply(want State, adopt bool) (int, error) {
 	k.want, k.adopt = want, adopt
 	return 1, k.err
 }

@@ -71,7 +71,7 @@ func (s *CAStore) Private(ctx context.Context, name string) (*Authority, error) 
 		return nil, err
 	}
 	if created { // most likely there is no public part yet
-		if _, err := s.Records.Put(ctx, PublicKey(name), a.CertificatePEM(), ""); !errors.Is(err, store.ErrConflict) {
+		if _, err := s.Records.Put(ctx, BundleKey(name), a.CertificatePEM(), ""); !errors.Is(err, store.ErrConflict) {
 			return a, storeError(err)
 		}
 	}
@@ -83,16 +83,16 @@ func (s *CAStore) Public(ctx context.Context, name string) (*Authority, error) {
 	if err := validateName(name); err != nil {
 		return nil, err
 	}
-	data, _, err := s.Records.Get(ctx, PublicKey(name))
+	data, _, err := s.Records.Get(ctx, BundleKey(name))
 	if errors.Is(err, store.ErrAbsent) {
-		return nil, fmt.Errorf("%s: %w", PublicKey(name), ErrAbsent)
+		return nil, fmt.Errorf("%s: %w", BundleKey(name), ErrAbsent)
 	}
 	if err != nil {
 		return nil, storeError(err)
 	}
 	a, err := Parse(name, data, nil)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", PublicKey(name), reasons.Fail(reasons.PKIBlocked,
+		return nil, fmt.Errorf("%s: %w", BundleKey(name), reasons.Fail(reasons.PKIBlocked,
 			"delete the object: a master recreates it on its next check", err))
 	}
 	return a, checkValidity(a)
@@ -134,9 +134,9 @@ func (s *CAStore) get(ctx context.Context, name string) (*Record, store.Version,
 	if err := validateName(name); err != nil {
 		return nil, "", err
 	}
-	data, version, err := s.Records.Get(ctx, PrivateKey(name))
+	data, version, err := s.Records.Get(ctx, RecordKey(name))
 	if errors.Is(err, store.ErrAbsent) {
-		return nil, "", fmt.Errorf("%s: %w", PrivateKey(name), ErrAbsent)
+		return nil, "", fmt.Errorf("%s: %w", RecordKey(name), ErrAbsent)
 	}
 	if err != nil {
 		return nil, "", storeError(err)
@@ -166,7 +166,7 @@ func (s *CAStore) put(ctx context.Context, record *Record, version store.Version
 	if err != nil {
 		return err
 	}
-	_, err = s.Records.Put(ctx, PrivateKey(name), data, version)
+	_, err = s.Records.Put(ctx, RecordKey(name), data, version)
 	if errors.Is(err, store.ErrConflict) {
 		return err
 	}
@@ -176,7 +176,7 @@ func (s *CAStore) put(ctx context.Context, record *Record, version store.Version
 // Publish updates pki/public/ to match the record. It reads the public object before the record: a writer that changes the record
 // later also changes the object, which makes this write conflict.
 func (s *CAStore) Publish(ctx context.Context, a *Authority) error {
-	key := PublicKey(a.Name)
+	key := BundleKey(a.Name)
 	for try := range maxWriteAttempts {
 		if err := s.backoff(ctx, try, a.Name); err != nil {
 			return err
@@ -243,5 +243,5 @@ func storeError(err error) error {
 	if reason, _ := reasons.Of(err); reason != reasons.Unknown {
 		return err
 	}
-	return reasons.Fail(reasons.StoreUnreached, "", err)
+	return reasons.Fail(reasons.StoreUnreachable, "", err)
 }

@@ -60,7 +60,7 @@ func (s *CAStore) createRecord(ctx context.Context, name string, newAuthority fu
 			return nil, err
 		}
 	}
-	return nil, s.conflictError(PrivateKey(name))
+	return nil, s.conflictError(RecordKey(name))
 }
 
 func (s *CAStore) logCreated(initial, record *Record) {
@@ -126,7 +126,7 @@ func (s *CAStore) checkNeverExisted(ctx context.Context, name string) error {
 	return reasons.Fail(reasons.PKIBlocked, "restore it with `rekindle pki import DIR STORE`, from "+
 		"/etc/kubernetes/pki of a master or an older version of the object; only if it is lost for good, and every node is "+
 		"to be replaced: `rekindle pki init STORE --force`",
-		fmt.Errorf("%s is not in the store, but %s exists: the cluster already has this authority", PrivateKey(name), why))
+		fmt.Errorf("%s is not in the store, but %s exists: the cluster already has this authority", RecordKey(name), why))
 }
 
 // evidence checks all sources of evidence concurrently, because each adds a round trip to the first boot.
@@ -159,14 +159,14 @@ func (s *CAStore) externalEvidence(ctx context.Context, name string) (string, er
 }
 
 func (s *CAStore) publicEvidence(ctx context.Context, name string) (string, error) {
-	_, _, err := s.Records.Get(ctx, PublicKey(name))
+	_, _, err := s.Records.Get(ctx, BundleKey(name))
 	if errors.Is(err, store.ErrAbsent) {
 		return "", nil
 	}
 	if err != nil {
 		return "", storeError(err)
 	}
-	return PublicKey(name), nil
+	return BundleKey(name), nil
 }
 
 // versionEvidence looks for a deleted record in a versioned bucket. The check is skipped without permission to list versions.
@@ -177,7 +177,7 @@ func (s *CAStore) versionEvidence(ctx context.Context, name string) (string, err
 	if !ok {
 		return "", nil
 	}
-	found, err := versions.Trace(ctx, PrivateKey(name))
+	found, err := versions.Trace(ctx, RecordKey(name))
 	if err != nil && !aws.Denied(err) {
 		return "", storeError(err)
 	}

@@ -93,11 +93,11 @@ func TestVaultOverADirectory(t *testing.T) {
 
 // No authority is created while a relevant record is unreadable.
 func TestUnknownIsNeverCreated(t *testing.T) {
-	for _, key := range []string{PrivateKey(Etcd), PublicKey(Etcd), "etcd/main/lineage.json"} {
+	for _, key := range []string{RecordKey(Etcd), BundleKey(Etcd), "etcd/main/lineage.json"} {
 		records := &scripted{memory: newMemory(), get: map[string]error{key: errServer}}
 		records.records["etcd/main/lineage.json"] = `{"state":"creating"}`
 		_, err := testCAStore(records).Private(t.Context(), Etcd)
-		wantReason(t, err, reasons.StoreUnreached, "")
+		wantReason(t, err, reasons.StoreUnreachable, "")
 		if len(records.puts) != 0 {
 			t.Errorf("%s unreadable: wrote %v", key, records.puts)
 		}
@@ -111,10 +111,10 @@ func TestEvidence(t *testing.T) {
 		want    string // "" means the authority is created
 	}{
 		"nothing":              {nil, "", ""},
-		"other authorities":    {map[string]string{PrivateKey(Kubernetes): "{}", PublicKey(Kubernetes): "x"}, "", ""},
+		"other authorities":    {map[string]string{RecordKey(Kubernetes): "{}", BundleKey(Kubernetes): "x"}, "", ""},
 		"etcd being created":   {map[string]string{"etcd/main/lineage.json": `{"state":"creating"}`}, "", ""},
 		"a self-test's rest":   {map[string]string{"etcd/main/selftest-0123": "1"}, "", ""},
-		"its public part":      {map[string]string{PublicKey(Etcd): "x"}, "", "pki/public/etcd.crt exists"},
+		"its public part":      {map[string]string{BundleKey(Etcd): "x"}, "", "pki/public/etcd.crt exists"},
 		"etcd that serves":     {map[string]string{"etcd/main/lineage.json": `{"state":"running"}`}, "", "etcd/main/lineage.json exists"},
 		"etcd being restored":  {map[string]string{"etcd/main/lineage.json": `{"state":"restoring"}`}, "", "etcd/main/lineage.json exists"},
 		"a garbled lineage":    {map[string]string{"etcd/events/lineage.json": "{"}, "", "etcd/events/lineage.json exists"},
@@ -169,7 +169,7 @@ func TestEvidenceThatAnotherMasterJustMade(t *testing.T) {
 		late := &scripted{memory: shared}
 		var once sync.Once
 		late.before = func(verb, key string) {
-			if key != PublicKey(Etcd) {
+			if key != BundleKey(Etcd) {
 				return
 			}
 			once.Do(func() {
@@ -203,7 +203,7 @@ func TestLostResponses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				records := &scripted{memory: newMemory(), put: map[string][]error{PrivateKey(Etcd): test.put}}
+				records := &scripted{memory: newMemory(), put: map[string][]error{RecordKey(Etcd): test.put}}
 				caStore := testCAStore(records)
 				_, err := caStore.Private(t.Context(), Etcd)
 				if (err == nil) != test.want {
@@ -215,7 +215,7 @@ func TestLostResponses(t *testing.T) {
 				if _, err := caStore.Private(t.Context(), Etcd); err != nil {
 					t.Errorf("second: %v", err)
 				}
-				if n := count(records.puts, PrivateKey(Etcd)); n != 1 {
+				if n := count(records.puts, RecordKey(Etcd)); n != 1 {
 					t.Errorf("written %d times", n)
 				}
 			})
@@ -228,7 +228,7 @@ func TestStoreThatIgnoresConditions(t *testing.T) {
 	records.ignores = true
 	_, err := testCAStore(records).Private(t.Context(), Etcd)
 	wantReason(t, err, reasons.PKIBlocked, "honours If-None-Match")
-	if count(records.puts, PrivateKey(Etcd)) != 0 {
+	if count(records.puts, RecordKey(Etcd)) != 0 {
 		t.Error("an authority was written all the same")
 	}
 }
@@ -242,9 +242,9 @@ func TestPublicFollowsPrivate(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, text := range []string{"", "garbage", string(made(t, Kubernetes).CertificatePEM())} {
-		records.records[PublicKey(Kubernetes)] = text
+		records.records[BundleKey(Kubernetes)] = text
 		if text == "" {
-			delete(records.records, PublicKey(Kubernetes))
+			delete(records.records, BundleKey(Kubernetes))
 		}
 		if text == "garbage" {
 			_, err := caStore.Public(t.Context(), Kubernetes)
@@ -253,7 +253,7 @@ func TestPublicFollowsPrivate(t *testing.T) {
 		if _, err := caStore.Private(t.Context(), Kubernetes); err != nil {
 			t.Error(err)
 		}
-		if !bytes.Equal([]byte(records.records[PublicKey(Kubernetes)]), a.CertificatePEM()) {
+		if !bytes.Equal([]byte(records.records[BundleKey(Kubernetes)]), a.CertificatePEM()) {
 			t.Errorf("%.20q was left", text)
 		}
 	}
@@ -278,7 +278,7 @@ func TestPublishDoesNotGoBack(t *testing.T) {
 		if err := operator.Publish(t.Context(), stale); err != nil {
 			t.Fatal(err)
 		}
-		if n := strings.Count(shared.records[PublicKey(Kubernetes)], "BEGIN"); n != 2 {
+		if n := strings.Count(shared.records[BundleKey(Kubernetes)], "BEGIN"); n != 2 {
 			t.Errorf("%d generations are public, want both", n)
 		}
 	})
@@ -341,7 +341,7 @@ func TestFewRequests(t *testing.T) {
 		clear(asked)
 		bootstrap(t, records, "i-1")
 		for _, name := range Names {
-			for _, key := range []string{PrivateKey(name), PublicKey(name)} {
+			for _, key := range []string{RecordKey(name), BundleKey(name)} {
 				if asked[key] > boot.most {
 					t.Errorf("%s reads %s %d times, at most %d are needed", boot.what, key, asked[key], boot.most)
 				}
@@ -369,17 +369,17 @@ func TestADeletedAuthorityIsNotReplaced(t *testing.T) {
 		want   reasons.Reason // "" means the authority is created
 	}{
 		"never there":                {versioned{}, ""},
-		"deleted":                    {versioned{deleted: []string{PrivateKey(Kubernetes)}}, reasons.PKIBlocked},
-		"another deleted":            {versioned{deleted: []string{PrivateKey(Etcd)}}, ""},
+		"deleted":                    {versioned{deleted: []string{RecordKey(Kubernetes)}}, reasons.PKIBlocked},
+		"another deleted":            {versioned{deleted: []string{RecordKey(Etcd)}}, ""},
 		"versions that are a secret": {versioned{err: denied}, ""},
-		"no answer":                  {versioned{err: errServer}, reasons.StoreUnreached},
+		"no answer":                  {versioned{err: errServer}, reasons.StoreUnreachable},
 	} {
 		test.bucket.memory = newMemory()
 		_, err := testCAStore(&test.bucket).Private(t.Context(), Kubernetes)
 		if test.want != "" {
 			wantReason(t, err, test.want, "")
 		}
-		if created := count(test.bucket.puts, PrivateKey(Kubernetes)) == 1; created != (test.want == "") || created != (err == nil) {
+		if created := count(test.bucket.puts, RecordKey(Kubernetes)) == 1; created != (test.want == "") || created != (err == nil) {
 			t.Errorf("%s: created %t, %v", name, created, err)
 		}
 	}

@@ -94,7 +94,7 @@ func (s *CAStore) update(ctx context.Context, name string, to func(*Record) (*Re
 			return nil, err
 		}
 	}
-	return nil, s.conflictError(PrivateKey(name))
+	return nil, s.conflictError(RecordKey(name))
 }
 
 func (s *CAStore) publishRecord(ctx context.Context, record *Record) (*Record, error) {

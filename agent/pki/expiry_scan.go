@@ -14,7 +14,7 @@ import (
 	"rekindle/agent/apply"
 )
 
-// Files is the subset of apply.Host that Survey needs.
+// Files is the subset of apply.Host that Scan needs.
 type Files interface {
 	Look(path string) (apply.Entry, error)
 	Read(path string) ([]byte, error)
@@ -24,8 +24,8 @@ type Files interface {
 // maxDepth bounds the walk below a directory.
 const maxDepth = 3
 
-// Survey checks every certificate in kubeadm's and the kubelet's directories, including those that the agent did not write.
-func Survey(files Files, now time.Time) (*Expiry, error) {
+// Scan checks every certificate in kubeadm's and the kubelet's directories, including those that the agent did not write.
+func Scan(files Files, now time.Time) (*Expiry, error) {
 	s := scanner{files: files, now: now, result: &Expiry{}}
 	for _, root := range []struct {
 		dir        string

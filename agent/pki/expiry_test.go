@@ -56,13 +56,13 @@ func kubeadmPlan() *plan.Plan {
 	return p
 }
 
-// Survey reports everything an Issuer wrote as good, under kubeadm's names.
-func TestSurvey(t *testing.T) {
+// Scan reports everything an Issuer wrote as good, under kubeadm's names.
+func TestScan(t *testing.T) {
 	disk := testDisk{}
 	h := &Issuer{Source: newSource(t), Read: disk.read}
 	hold(t, h, disk, kubeadmPlan())
 	files := newNode(t, disk)
-	found, err := Survey(files, time.Now())
+	found, err := Scan(files, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestSurvey(t *testing.T) {
 		t.Errorf("%s (-want +got):\n%s", found.State(), diff)
 	}
 	for after, want := range map[time.Duration]State{20 * testDay: Good, 22 * testDay: Due, 31 * testDay: Bad} {
-		found, err := Survey(files, time.Now().Add(after))
+		found, err := Scan(files, time.Now().Add(after))
 		if err != nil || found.State() != want {
 			t.Errorf("after %s: %s, %v", after, found.State(), err)
 		}
@@ -98,14 +98,14 @@ func TestSurvey(t *testing.T) {
 }
 
 // During a rotation both CA certificates are listed, and leaves signed by the old one are overdue.
-func TestSurveyRotation(t *testing.T) {
+func TestScanRotation(t *testing.T) {
 	disk, source := testDisk{}, newSource(t)
 	h := &Issuer{Source: source, Read: disk.read}
 	hold(t, h, disk, kubeadmPlan())
 	old := source.authorities[Kubernetes]
 	next := testAuthority(t, Kubernetes, 60*testDay, time.Now())
 	disk["/etc/kubernetes/pki/ca.crt"] = append(next.CertificatePEM(), old.CertificatePEM()...)
-	found, err := Survey(newNode(t, disk), time.Now())
+	found, err := Scan(newNode(t, disk), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ func (w *waitNames) Begin(_ context.Context, name, _ string) progress.WaitFunc {
 
 // While the store is unreadable, the Issuer uses the files on disk. It returns an error if they are not enough.
 func TestHoldWithoutTheStore(t *testing.T) {
-	outage := reasons.Fail(reasons.StoreUnreached, "", errors.New("503"))
+	outage := reasons.Fail(reasons.StoreUnreachable, "", errors.New("503"))
 	for _, p := range []*plan.Plan{masterPlan(), minionPlan()} {
 		for name, spoil := range map[string]func(*testSource){
 			"error":     func(s *testSource) { s.err = outage },
@@ -95,7 +95,7 @@ func TestHoldWithoutTheStore(t *testing.T) {
 					disk["/etc/kubernetes/pki/ca.key"] = nil
 					if held, _, err := h.Hold(t.Context(), p, false); err == nil || held != nil {
 						t.Error("it did without the authority's key")
-					} else if reason, _ := reasons.Of(err); name == "error" && reason != reasons.StoreUnreached {
+					} else if reason, _ := reasons.Of(err); name == "error" && reason != reasons.StoreUnreachable {
 						t.Error(err)
 					}
 				})

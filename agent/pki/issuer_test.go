@@ -180,9 +180,9 @@ func TestHoldMinion(t *testing.T) {
 
 		// An expired certificate is an error that carries the join's reason. A successful join clears it.
 		time.Sleep(9 * testDay)
-		master.alter, master.err = nil, reasons.Fail(reasons.JoinUnreached, "look at the masters", errors.New("nobody is there"))
+		master.alter, master.err = nil, reasons.Fail(reasons.JoinUnreachable, "look at the masters", errors.New("nobody is there"))
 		_, _, err := h.Hold(t.Context(), p, false)
-		if reason, _ := reasons.Of(err); reason != reasons.JoinUnreached || !strings.Contains(err.Error(), " (it expired on ") {
+		if reason, _ := reasons.Of(err); reason != reasons.JoinUnreachable || !strings.Contains(err.Error(), " (it expired on ") {
 			t.Error(err)
 		}
 		master.err = nil

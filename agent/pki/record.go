@@ -60,11 +60,11 @@ type KeyText string
 // Format implements fmt.Formatter: no verb shows the key.
 func (k KeyText) Format(w fmt.State, _ rune) { _, _ = io.WriteString(w, "[private key]") }
 
-// PrivateKey returns the store key of an authority's record.
-func PrivateKey(name string) string { return "pki/private/" + name + ".json" }
+// RecordKey returns the store key of an authority's record.
+func RecordKey(name string) string { return "pki/private/" + name + ".json" }
 
-// PublicKey returns the store key of an authority's trust bundle: certificates, or public keys for ServiceAccount.
-func PublicKey(name string) string {
+// BundleKey returns the store key of an authority's trust bundle: certificates, or public keys for ServiceAccount.
+func BundleKey(name string) string {
 	if name == ServiceAccount {
 		return "pki/public/" + name + ".pub"
 	}
@@ -102,7 +102,7 @@ func parseRecord(data []byte, cluster, name string) (*Record, error) {
 			"authority after moving the object away", r.validate())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", PrivateKey(name), err)
+		return nil, fmt.Errorf("%s: %w", RecordKey(name), err)
 	}
 	return r, nil
 }

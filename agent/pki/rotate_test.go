@@ -131,19 +131,19 @@ func TestRotateOverABadNetwork(t *testing.T) {
 		if _, err := caStore.Private(t.Context(), Etcd); err != nil {
 			t.Fatal(err)
 		}
-		records.put[PrivateKey(Etcd)] = []error{store.ErrConflict, store.ErrConflict}
+		records.put[RecordKey(Etcd)] = []error{store.ErrConflict, store.ErrConflict}
 		if _, err := caStore.Rotate(t.Context(), Etcd, StepBegin, guard); err != nil {
 			t.Fatal(err)
 		}
-		records.put[PrivateKey(Etcd)] = []error{&lostConflict{}}
+		records.put[RecordKey(Etcd)] = []error{&lostConflict{}}
 		record, err := caStore.Rotate(t.Context(), Etcd, StepPromote, Guard{Force: true})
 		if err != nil || record.Rotation.Step != Promoted {
 			t.Fatalf("%+v, error %v", record, err)
 		}
-		records.put[PrivateKey(Etcd)] = []error{errServer}
+		records.put[RecordKey(Etcd)] = []error{errServer}
 		_, err = caStore.Rotate(t.Context(), Etcd, StepFinish, Guard{Force: true})
-		wantReason(t, err, reasons.StoreUnreached, "")
-		if n := count(records.puts, PrivateKey(Etcd)); n != 3 {
+		wantReason(t, err, reasons.StoreUnreachable, "")
+		if n := count(records.puts, RecordKey(Etcd)); n != 3 {
 			t.Errorf("written %d times, want 3: created, begun, promoted", n)
 		}
 		if _, err := caStore.Rotate(t.Context(), Etcd, "pause", guard); err == nil {

@@ -59,7 +59,7 @@ func TestSealedRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := records.records[PrivateKey(Etcd)]
+	text := records.records[RecordKey(Etcd)]
 	if strings.Contains(text, "PRIVATE KEY") || !strings.Contains(text, kmsARN) {
 		t.Errorf("the record is not sealed:\n%s", text)
 	}
@@ -78,7 +78,7 @@ func TestSealedRecord(t *testing.T) {
 	if _, err := plain.Rotate(t.Context(), Etcd, StepBegin, Guard{}); err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(records.records[PrivateKey(Etcd)], "PRIVATE KEY") {
+	if strings.Contains(records.records[RecordKey(Etcd)], "PRIVATE KEY") {
 		t.Error("a rotation without a configured seal left the keys in clear")
 	}
 	_, err = testCAStore(records).Private(t.Context(), Etcd)
@@ -98,8 +98,8 @@ func TestReseal(t *testing.T) {
 			t.Errorf("seal %d: changed %v, error %v", i, changed, err)
 		}
 	}
-	before := records.records[PrivateKey(ServiceAccount)]
-	if changed, err := caStore.Reseal(t.Context(), ServiceAccount, true); err != nil || !changed || records.records[PrivateKey(ServiceAccount)] == before {
+	before := records.records[RecordKey(ServiceAccount)]
+	if changed, err := caStore.Reseal(t.Context(), ServiceAccount, true); err != nil || !changed || records.records[RecordKey(ServiceAccount)] == before {
 		t.Errorf("again: changed %v, error %v", changed, err)
 	}
 	if b, err := caStore.Private(t.Context(), ServiceAccount); err != nil || !keyMatches(b.Key, a.Key.Public()) {

@@ -113,7 +113,7 @@ func (r *Reconciler) reconcile(ctx context.Context, want *plan.Network, self *co
 	}
 	// Install the firewall first, so that no pod ever runs without it.
 	if err := r.protect(Firewall{Pods: network.Pods, Direct: want.Direct, Metadata: want.Metadata}); err != nil {
-		return nil, reasons.Fail(reasons.PodNetwork, "use a kernel with nf_tables, nft_chain_nat, nft_masq and nft_reject_inet, or set "+
+		return nil, reasons.Fail(reasons.PodNetworkMissing, "use a kernel with nf_tables, nft_chain_nat, nft_masq and nft_reject_inet, or set "+
 			"network.mode to none and bring a CNI plugin", err)
 	}
 	// Once it has a network, the Node becomes Ready and receives pods. A pod whose image is still being imported would try to pull it, and
@@ -153,7 +153,7 @@ func (r *Reconciler) readConfig() (n Network, err error) {
 	n, own := Parse(data)
 	switch {
 	case !own:
-		return n, reasons.Fail(reasons.PodNetwork, "remove the file, or set network.mode to none",
+		return n, reasons.Fail(reasons.PodNetworkMissing, "remove the file, or set network.mode to none",
 			errors.New(ConfigPath+" was not written by the agent, so it is left unchanged"))
 	case n.Node != r.Node:
 		return Network{}, r.Host.Remove(ConfigPath)
@@ -204,10 +204,10 @@ func (r *Reconciler) activeConfig() string {
 func (r *Reconciler) checkActiveConfig(mode, used string) error {
 	switch {
 	case mode == facts.ModeNone && used == "" && time.Since(r.since) > pluginTimeout:
-		return reasons.Fail(reasons.PodNetwork, "install the CNI plugin of the cluster, or set network.mode to vpc or overlay for a network "+
+		return reasons.Fail(reasons.PodNetworkMissing, "install the CNI plugin of the cluster, or set network.mode to vpc or overlay for a network "+
 			"of rekindle's own", errors.New("network.mode is none, and no CNI plugin has written its configuration to "+path.Dir(ConfigPath)))
 	case mode != facts.ModeNone && used != "" && used != ConfigPath:
-		return reasons.Fail(reasons.PodNetwork, "set network.mode to none if that plugin is the cluster's, or remove the file",
+		return reasons.Fail(reasons.PodNetworkMissing, "set network.mode to none if that plugin is the cluster's, or remove the file",
 			fmt.Errorf("network.mode is %s, but the container runtime uses %s, which comes first", mode, used))
 	}
 	return nil

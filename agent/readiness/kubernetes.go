@@ -26,7 +26,7 @@ const (
 	probeIntervalNotReady = 500 * time.Millisecond
 )
 
-var errNoAnswerYet = reasons.Fail(reasons.APISilent, "", errors.New("the API server has not answered yet"))
+var errNoAnswerYet = reasons.Fail(reasons.APIServerSilent, "", errors.New("the API server has not answered yet"))
 
 // WatchNode makes readiness depend on this node's Node in Kubernetes, and follows it in the background.
 func (t *Tracker) WatchNode(n *node.Node) {

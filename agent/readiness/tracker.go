@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"rekindle/agent/display"
 	"rekindle/agent/host"
 	"rekindle/agent/log"
 	"rekindle/agent/node"
@@ -49,7 +50,7 @@ func (t *Tracker) Failed(err error) {
 	defer t.mu.Unlock()
 	t.Recorder.Fail(err)
 	now := t.Recorder.Snapshot()
-	t.printConsole(status.ConsoleFailed(now, time.Since(now.Boot.Started)), string(now.Reason)+now.Message)
+	t.printConsole(display.ConsoleFailed(now, time.Since(now.Boot.Started)), string(now.Reason)+now.Message)
 	t.Logger.Error(now.Message, log.MessageID(log.MessageFailed), "reason", now.Reason, "hint", now.Hint)
 	t.notify("STATUS=failed: " + string(now.Reason))
 }
@@ -113,7 +114,7 @@ func (t *Tracker) update(change func(*conditions)) {
 		t.Recorder.Degrade(err)
 		t.Logger.Warn("degraded", "error", err)
 		if now := t.Recorder.Snapshot(); !t.now.ready {
-			t.printConsole(status.ConsoleNotReady(now, time.Since(now.Boot.Started)), string(now.Reason))
+			t.printConsole(display.ConsoleNotReady(now, time.Since(now.Boot.Started)), string(now.Reason))
 		}
 	}
 }
@@ -122,7 +123,7 @@ func (t *Tracker) update(change func(*conditions)) {
 func (t *Tracker) announceReady() {
 	t.Recorder.Ready()
 	now := t.Recorder.Snapshot()
-	t.printConsole(status.ConsoleReady(now, t.boot), "ready")
+	t.printConsole(display.ConsoleReady(now, t.boot), "ready")
 	t.Logger.Info("ready", log.MessageID(log.MessageReady), "role", t.node.Want.Role, "instance", t.node.Facts.Instance.ID,
 		"seconds", now.Boot.Seconds, "changes", len(t.node.Report.Changes))
 	t.Started(t.node)

@@ -11,23 +11,23 @@ import (
 // files. A unit may also fail because the image is broken, but the agent cannot detect that.
 var recoverableReasons = []Reason{
 	Booting, Ready,
-	IMDSUnreached, NetworkDown, StoreUnreached, // routes, endpoints and metadata options of a running instance can be changed
-	RoleUnknown, TagsDenied, Credentials, StoreDenied, // so can its tags and its role
-	AssetCorrupt, AssetMissing, Signature, PlanInvalid, // `rekindle publish`
+	IMDSUnreachable, NetworkDown, StoreUnreachable, // routes, endpoints and metadata options of a running instance can be changed
+	RoleUnknown, TagsAccessDenied, CredentialsMissing, StoreAccessDenied, // so can its tags and its role
+	AssetCorrupt, AssetMissing, ManifestSignatureInvalid, PlanInvalid, // `rekindle publish`
 	UnitFailed, ApplyFailed, DiskFull, // a corrected role or version; a larger volume
 	VolumeMissing, VolumeUnusable, // a new volume, or another instance terminating
-	EtcdBlocked, PKIBlocked, JoinUnreached, JoinRefused, APISilent, NodeRefused, // the masters, or the store
-	NodeMissing, NodeNetwork, NodeNotReady, NodeNew,
-	Deadline, Interrupted, Unknown, // the cause is unknown, so keep trying
+	EtcdBlocked, PKIBlocked, JoinUnreachable, JoinRefused, APIServerSilent, NodeRefused, // the masters, or the store
+	NodeNotRegistered, NodeNetworkNotReady, NodeNotReady, NodeUninitialized,
+	DeadlineExceeded, Interrupted, Unknown, // the cause is unknown, so keep trying
 
 	// Warnings, some of which also end a boot.
-	AssetsUnverified, ManifestStale, InstanceType, UserDataLarge, ConfigWarning, PlanWarning, ChangeRefused, ChangeUnusable, ChangeFailed,
-	TurnAwaited, DriftRepaired, Certificate, JoinOff, MetricsOff, NodePressure, InstanceEnding, InstanceEvent, AddonFailed,
-	GossipOff, OverlayOff, NoMaster, APIProxyOff, APIUnreached, Route53Denied, Route53Unusable, Route53Foreign,
-	PodNetwork, PodNetworkUnknown, ElasticIPMissing, InterfaceMissing, VolumeUnused, CheckFailed, ReplaceAsked,
+	AssetsUnverified, ManifestStale, InstanceTypeUnknown, UserDataNearLimit, ConfigWarning, PlanWarning, ChangeRefused, ChangeUnusable, ChangeFailed,
+	TurnAwaited, DriftRepaired, CertificateNotRenewed, JoinNotServed, MetricsNotServed, NodePressure, InstanceEnding, InstanceEventAhead, AddonFailed,
+	GossipOff, OverlayOff, NoMasterKnown, APIProxyOff, APIUnreachable, Route53Denied, Route53ZoneUnusable, Route53NameForeign,
+	PodNetworkMissing, PodNetworkUnknown, ElasticIPMissing, NetworkInterfaceMissing, VolumeUnused, HealthCheckFailed, ReplacementAsked,
 	EtcdRecordGone, EtcdRecordUnknown, EtcdNoBackup, EtcdBackupFailing, EtcdDeltaLag, EtcdDrillFailed, EtcdMembersDiffer, EtcdAlarm,
 	EtcdDataSetAside,
-	AgentStopped, AgentSilent,
+	AgentNotRunning, AgentSilent,
 }
 
 // Every reason must be listed as permanent or recoverable. That decides whether a failing instance is handed back to its Auto Scaling
@@ -53,7 +53,7 @@ func TestIsPermanent(t *testing.T) {
 		"none":                  {FromLaunch(nil), false},
 		"user-data":             {fmt.Errorf("read: %w", FromLaunch(broken)), true},
 		"cluster.yaml":          {broken, false},
-		"metadata is not there": {FromLaunch(Fail(IMDSUnreached, "", errors.New("no answer"))), false},
+		"metadata is not there": {FromLaunch(Fail(IMDSUnreachable, "", errors.New("no answer"))), false},
 		"no reason":             {FromLaunch(errors.New("disk")), false},
 	} {
 		if got := IsPermanent(c.err); got != c.want {

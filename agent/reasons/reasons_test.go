@@ -81,12 +81,12 @@ func TestExplain(t *testing.T) {
 		{"no hint", Fail(AssetCorrupt, "", base), AssetCorrupt, AssetCorrupt.Hint(), "sha256 mismatch"},
 		{"wrapped", fmt.Errorf("assets: %w, twice", Fail(AssetCorrupt, "publish it", base)), AssetCorrupt, "publish it",
 			"assets: sha256 mismatch, twice"},
-		{"outermost", Fail(EtcdBlocked, "wait", Fail(StoreDenied, "allow it", base)), EtcdBlocked, "wait",
+		{"outermost", Fail(EtcdBlocked, "wait", Fail(StoreAccessDenied, "allow it", base)), EtcdBlocked, "wait",
 			"sha256 mismatch (allow it)"},
-		{"deadline", fmt.Errorf("tags: %w", context.DeadlineExceeded), Deadline, Deadline.Hint(), "tags: context deadline exceeded"},
+		{"deadline", fmt.Errorf("tags: %w", context.DeadlineExceeded), DeadlineExceeded, DeadlineExceeded.Hint(), "tags: context deadline exceeded"},
 		{"stopped", context.Canceled, Interrupted, Interrupted.Hint(), "context canceled"},
 		{"full", fmt.Errorf("write: %w", syscall.ENOSPC), DiskFull, DiskFull.Hint(), "write: no space left on device"},
-		{"reason before kind", Fail(IMDSUnreached, "x", context.DeadlineExceeded), IMDSUnreached, "x", "context deadline exceeded"},
+		{"reason before kind", Fail(IMDSUnreachable, "x", context.DeadlineExceeded), IMDSUnreachable, "x", "context deadline exceeded"},
 		{"joined", errors.Join(base, Fail(RoleUnknown, "tag it", base)), RoleUnknown, "tag it", "sha256 mismatch\nsha256 mismatch"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -100,7 +100,7 @@ func TestExplain(t *testing.T) {
 	if reason, hint := Of(fmt.Errorf("tags: %w", context.DeadlineExceeded)); reason != Unknown || hint != "" {
 		t.Errorf("an error without a reason has %s, %q", reason, hint)
 	}
-	if reason, hint := Of(Fail(Signature, "", base)); reason != Signature || hint != Signature.Hint() {
+	if reason, hint := Of(Fail(ManifestSignatureInvalid, "", base)); reason != ManifestSignatureInvalid || hint != ManifestSignatureInvalid.Hint() {
 		t.Errorf("got %s, %q", reason, hint)
 	}
 	if Fail(DiskFull, "x", nil) != nil {

@@ -73,7 +73,7 @@ func (r *Coordinator) TryFromBoot(ctx context.Context, n *node.Node) {
 
 // canRollBack reports whether this node was healthy with a different edition before.
 func canRollBack(n *node.Node) bool {
-	now, kept := n.Objects.State().Manifest, n.Objects.Kept()
+	now, kept := n.Objects.State().Manifest, n.Objects.RollbackTarget()
 	return now != "" && kept != "" && kept != now
 }
 
@@ -81,7 +81,7 @@ func canRollBack(n *node.Node) bool {
 // have other causes, such as a renewed CA.
 func forPublished(n *node.Node) bool {
 	state := n.Objects.State()
-	return state.Unverified || n.Objects.Kept() != state.Manifest
+	return state.Unverified || n.Objects.RollbackTarget() != state.Manifest
 }
 
 // healthyParts returns the sorted names of this node's healthy parts.
@@ -216,8 +216,8 @@ func (r *Coordinator) acceptEdition(ctx context.Context, n *node.Node) error {
 			}
 		}
 	}
-	if n.Objects.Kept() != state.Manifest {
-		if err := n.Objects.Keep(); err != nil {
+	if n.Objects.RollbackTarget() != state.Manifest {
+		if err := n.Objects.SaveRollbackTarget(); err != nil {
 			return err
 		}
 		if n.Runs != (rollout.Server{}) {
@@ -301,7 +301,7 @@ func (r *Coordinator) PruneAssets(ctx context.Context, n *node.Node) {
 // cache now has that edition.
 func (r *Coordinator) AdoptPrevious(ctx context.Context, objects *assets.Store, records store.Records) (adopted bool, err error) {
 	edition := objects.State().Manifest
-	if edition == "" || objects.Kept() != "" || r.Recorder == nil || records == nil {
+	if edition == "" || objects.RollbackTarget() != "" || r.Recorder == nil || records == nil {
 		return false, nil
 	}
 	asking, cancel := context.WithTimeout(ctx, askRunningTimeout)

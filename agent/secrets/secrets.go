@@ -90,7 +90,7 @@ func explain(err error, action string) error {
 		case code == "NoSuchKey", code == "NoSuchBucket", code == "ParameterNotFound", code == "ParameterVersionNotFound":
 			return reasons.Fail(reasons.AssetMissing, "create it, or correct the reference", err)
 		case strings.HasPrefix(code, "AccessDenied"):
-			return reasons.Fail(reasons.StoreDenied, "allow "+action+" on it, and kms:Decrypt on its key", err)
+			return reasons.Fail(reasons.StoreAccessDenied, "allow "+action+" on it, and kms:Decrypt on its key", err)
 		}
 	}
 	return rekindleaws.Explain(err)

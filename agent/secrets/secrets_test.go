@@ -84,13 +84,13 @@ func TestReasons(t *testing.T) {
 		return nil, &smithy.GenericAPIError{Code: strings.TrimPrefix(*in.Name, "/")}
 	}
 	for ref, want := range map[string]reasons.Reason{
-		"s3://bucket/other":          reasons.StoreDenied,
+		"s3://bucket/other":          reasons.StoreAccessDenied,
 		"s3://bucket/absent":         reasons.AssetMissing,
-		"s3://bucket/throttled":      reasons.StoreUnreached,
-		"ssm:/AccessDeniedException": reasons.StoreDenied,
+		"s3://bucket/throttled":      reasons.StoreUnreachable,
+		"ssm:/AccessDeniedException": reasons.StoreAccessDenied,
 		"ssm:/ParameterNotFound":     reasons.AssetMissing,
-		"ssm:/ThrottlingException":   reasons.Deadline,
-		"ssm:/ExpiredTokenException": reasons.Credentials,
+		"ssm:/ThrottlingException":   reasons.DeadlineExceeded,
+		"ssm:/ExpiredTokenException": reasons.CredentialsMissing,
 	} {
 		_, err := r.Read(t.Context(), ref)
 		if got, _ := reasons.Of(err); got != want {

@@ -63,7 +63,7 @@ const JoinGranted = "Granted"
 // JoinServing records that the join server is listening, and clears its warning.
 func (r *Recorder) JoinServing(listen string) {
 	r.update(func(s *Status) { s.joinServer().Listen = listen })
-	r.Resolve(reasons.JoinOff)
+	r.Resolve(reasons.JoinNotServed)
 }
 
 // JoinOff records that the join server is not serving, and warns about err. A nil err means that the node is not meant to run one.
@@ -75,7 +75,7 @@ func (r *Recorder) JoinOff(err error) {
 			s.Join = nil
 		}
 	})
-	r.warnOrResolve(reasons.JoinOff, err)
+	r.warnOrResolve(reasons.JoinNotServed, err)
 }
 
 // Joined counts a join request by the reason in its response. instance is the ID that the caller claimed.

@@ -62,7 +62,7 @@ func TestRecorderJoin(t *testing.T) {
 
 		b.JoinOff(reasons.Fail(reasons.ApplyFailed, "free the port", errors.New("listen: address already in use")))
 		s := b.Snapshot()
-		if s.Join.Listen != "" || s.Join.Granted != 2 || len(s.Warnings) != 1 || s.Warnings[0].Reason != reasons.JoinOff ||
+		if s.Join.Listen != "" || s.Join.Granted != 2 || len(s.Warnings) != 1 || s.Warnings[0].Reason != reasons.JoinNotServed ||
 			s.Warnings[0].Hint != "free the port" || s.Warnings[0].Message != "listen: address already in use" {
 			t.Errorf("off: %+v, %+v", s.Join, s.Warnings)
 		}
@@ -73,7 +73,7 @@ func TestRecorderJoin(t *testing.T) {
 			t.Errorf("the same again: %+v", w)
 		}
 		b.JoinOff(errors.New("no certificate"))
-		if w := b.Snapshot().Warnings; len(w) != 1 || w[0].Message != "no certificate" || w[0].Hint != reasons.JoinOff.Hint() {
+		if w := b.Snapshot().Warnings; len(w) != 1 || w[0].Message != "no certificate" || w[0].Hint != reasons.JoinNotServed.Hint() {
 			t.Errorf("another reason: %+v", w)
 		}
 		b.JoinServing(":3988")
@@ -105,18 +105,18 @@ func TestRecorderSetWarnings(t *testing.T) {
 		defer b.Close()
 		began := time.Now()
 		b.Warn(reasons.DriftRepaired, "", "/etc/hosts")
-		b.SetWarnings(reasons.Certificate, "", "apiserver: no turn", "peer: https://user:hunter2@kms/ says no")
+		b.SetWarnings(reasons.CertificateNotRenewed, "", "apiserver: no turn", "peer: https://user:hunter2@kms/ says no")
 		time.Sleep(time.Minute)
-		b.SetWarnings(reasons.Certificate, "", "peer: https://user:hunter2@kms/ says no", "front-proxy: no turn")
+		b.SetWarnings(reasons.CertificateNotRenewed, "", "peer: https://user:hunter2@kms/ says no", "front-proxy: no turn")
 		want := []Warning{
 			{reasons.DriftRepaired, "/etc/hosts", reasons.DriftRepaired.Hint(), began},
-			{reasons.Certificate, "peer: https://user:[redacted]@kms/ says no", reasons.Certificate.Hint(), began},
-			{reasons.Certificate, "front-proxy: no turn", reasons.Certificate.Hint(), began.Add(time.Minute)},
+			{reasons.CertificateNotRenewed, "peer: https://user:[redacted]@kms/ says no", reasons.CertificateNotRenewed.Hint(), began},
+			{reasons.CertificateNotRenewed, "front-proxy: no turn", reasons.CertificateNotRenewed.Hint(), began.Add(time.Minute)},
 		}
 		if diff := cmp.Diff(want, b.Snapshot().Warnings); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
-		b.SetWarnings(reasons.Certificate, "") // all were renewed
+		b.SetWarnings(reasons.CertificateNotRenewed, "") // all were renewed
 		if w := b.Snapshot().Warnings; len(w) != 1 || w[0].Reason != reasons.DriftRepaired {
 			t.Errorf("renewed: %+v", w)
 		}

@@ -98,11 +98,11 @@ func (s *Status) updateDiscoveryWarnings(d *Discovery) {
 			unusable = r.problem()
 		}
 	}
-	s.updateWarning(reasons.NoMaster, "", "", human.When(d.Masters == 0, "no master is known to be alive"))
-	s.updateWarning(reasons.APIUnreached, "", "", unreachable)
+	s.updateWarning(reasons.NoMasterKnown, "", "", human.When(d.Masters == 0, "no master is known to be alive"))
+	s.updateWarning(reasons.APIUnreachable, "", "", unreachable)
 	s.updateWarning(reasons.Route53Denied, "", hint, denied)
-	s.updateWarning(reasons.Route53Unusable, "", hint, unusable)
-	s.updateWarning(reasons.Route53Foreign, "", "", foreign)
+	s.updateWarning(reasons.Route53ZoneUnusable, "", hint, unusable)
+	s.updateWarning(reasons.Route53NameForeign, "", "", foreign)
 }
 
 // Usable reports whether the backend gets connections, which includes backends that have not been checked yet.

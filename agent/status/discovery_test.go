@@ -51,16 +51,16 @@ func TestDiscoveryWarns(t *testing.T) {
 		want []reasons.Reason
 	}{
 		"all is well":            {func(*Discovery) {}, nil},
-		"no master":              {func(d *Discovery) { d.Masters = 0 }, []reasons.Reason{reasons.NoMaster}},
-		"no API server":          {func(d *Discovery) { d.Proxy.Backends[0].State = "down" }, []reasons.Reason{reasons.APIUnreached}},
+		"no master":              {func(d *Discovery) { d.Masters = 0 }, []reasons.Reason{reasons.NoMasterKnown}},
+		"no API server":          {func(d *Discovery) { d.Proxy.Backends[0].State = "down" }, []reasons.Reason{reasons.APIUnreachable}},
 		"none was checked":       {func(d *Discovery) { d.Proxy.Backends[0].State = "unknown" }, nil},
 		"one of two":             {func(d *Discovery) { d.Proxy.Backends = append(d.Proxy.Backends, Backend{State: "down"}) }, nil},
 		"denied":                 {zone("denied"), []reasons.Reason{reasons.Route53Denied}},
-		"unfit":                  {zone("unfit"), []reasons.Reason{reasons.Route53Unusable}},
+		"unfit":                  {zone("unfit"), []reasons.Reason{reasons.Route53ZoneUnusable}},
 		"missing beside gossip":  {zone("missing"), nil},
-		"missing without gossip": {func(d *Discovery) { zone("missing")(d); d.Mode = "seeds" }, []reasons.Reason{reasons.Route53Unusable}},
+		"missing without gossip": {func(d *Discovery) { zone("missing")(d); d.Mode = "seeds" }, []reasons.Reason{reasons.Route53ZoneUnusable}},
 		"throttled":              {zone("throttled"), nil},
-		"foreign":                {func(d *Discovery) { d.Route53 = &Route53{State: "ready", Foreign: []string{"a"}} }, []reasons.Reason{reasons.Route53Foreign}},
+		"foreign":                {func(d *Discovery) { d.Route53 = &Route53{State: "ready", Foreign: []string{"a"}} }, []reasons.Reason{reasons.Route53NameForeign}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
@@ -110,7 +110,7 @@ func TestDiscoveryWarningsKeepTheirTime(t *testing.T) {
 func TestRecorderOff(t *testing.T) {
 	b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 	defer b.Close()
-	b.GossipOff(reasons.Fail(reasons.StoreDenied, "allow s3:GetObject", errors.New("no key")))
+	b.GossipOff(reasons.Fail(reasons.StoreAccessDenied, "allow s3:GetObject", errors.New("no key")))
 	b.APIProxyOff(errors.New("listen: address already in use"))
 	hints := map[reasons.Reason]string{}
 	for _, w := range b.Snapshot().Warnings {

@@ -85,5 +85,5 @@ type Network struct {
 // wrong ones; nil clears the warning.
 func (r *Recorder) SetNetwork(n Network, err error) {
 	r.update(func(s *Status) { s.Network = &n })
-	r.warnOrResolve(reasons.PodNetwork, err)
+	r.warnOrResolve(reasons.PodNetworkMissing, err)
 }

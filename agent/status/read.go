@@ -63,9 +63,9 @@ func staleness(a Agent, running bool, now time.Time) *Stale {
 	case !a.Stopped.IsZero() && a.Once:
 		return nil
 	case !a.Stopped.IsZero():
-		return stale(reasons.AgentStopped, "the agent has not been running since "+human.Time(a.Stopped), a.Stopped)
+		return stale(reasons.AgentNotRunning, "the agent has not been running since "+human.Time(a.Stopped), a.Stopped)
 	case !running:
-		return stale(reasons.AgentStopped, "the agent has not been running since "+human.Time(a.Heartbeat)+
+		return stale(reasons.AgentNotRunning, "the agent has not been running since "+human.Time(a.Heartbeat)+
 			" or up to "+HeartbeatInterval.String()+" later: it was killed or it crashed", a.Heartbeat)
 	case silent > heartbeatTimeout:
 		return stale(reasons.AgentSilent, "the agent has been silent since "+human.Time(a.Heartbeat), a.Heartbeat)

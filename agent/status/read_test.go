@@ -29,7 +29,7 @@ func TestReadLiveAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, err = Read(path)
-	if err != nil || s.Stale == nil || s.Stale.Reason != reasons.AgentStopped || s.ExitCode() != 3 ||
+	if err != nil || s.Stale == nil || s.Stale.Reason != reasons.AgentNotRunning || s.ExitCode() != 3 ||
 		!strings.HasPrefix(s.Stale.Message, "the agent has not been running since ") {
 		t.Fatalf("after Close: %+v, %v", s, err)
 	}
@@ -79,11 +79,11 @@ func TestStaleness(t *testing.T) {
 		since   time.Time
 	}{
 		{"alive", Agent{Heartbeat: now.Add(-HeartbeatInterval)}, true, "", time.Time{}},
-		{"stopped", Agent{Heartbeat: now, Stopped: now}, false, reasons.AgentStopped, now},
-		{"stopped, PID reused", Agent{Heartbeat: now, Stopped: now}, true, reasons.AgentStopped, now},
+		{"stopped", Agent{Heartbeat: now, Stopped: now}, false, reasons.AgentNotRunning, now},
+		{"stopped, PID reused", Agent{Heartbeat: now, Stopped: now}, true, reasons.AgentNotRunning, now},
 		{"was to end", Agent{Heartbeat: now, Stopped: now, Once: true}, false, "", time.Time{}},
-		{"crashed before its end", Agent{Heartbeat: now, Once: true}, false, reasons.AgentStopped, now},
-		{"killed", Agent{Heartbeat: now}, false, reasons.AgentStopped, now},
+		{"crashed before its end", Agent{Heartbeat: now, Once: true}, false, reasons.AgentNotRunning, now},
+		{"killed", Agent{Heartbeat: now}, false, reasons.AgentNotRunning, now},
 		{"hung", Agent{Heartbeat: bootStart}, true, reasons.AgentSilent, bootStart},
 		{"the clock went back", Agent{Heartbeat: now.Add(time.Hour)}, true, "", time.Time{}},
 	} {

@@ -107,7 +107,7 @@ func TestRecorderStates(t *testing.T) {
 			t.Errorf("failed: %+v", s)
 		}
 		b.Degrade(context.DeadlineExceeded)
-		if s := b.Snapshot(); s.State != StateDegraded || s.Reason != reasons.Deadline || s.Hint != reasons.Deadline.Hint() {
+		if s := b.Snapshot(); s.State != StateDegraded || s.Reason != reasons.DeadlineExceeded || s.Hint != reasons.DeadlineExceeded.Hint() {
 			t.Errorf("degraded: %+v", s)
 		}
 		b.Ready()
@@ -148,19 +148,19 @@ func TestRecorderWarnings(t *testing.T) {
 		b := NewRecorder(filepath.Join(t.TempDir(), "s.json"), "v1", nil)
 		defer b.Close()
 		began := time.Now()
-		b.Warn(reasons.InstanceType, "", "x9.huge")
+		b.Warn(reasons.InstanceTypeUnknown, "", "x9.huge")
 		time.Sleep(time.Second)
-		b.Warn(reasons.InstanceType, "", "x9.huge")
-		b.Warn(reasons.UserDataLarge, "shrink it", "16000 of 16384 bytes")
+		b.Warn(reasons.InstanceTypeUnknown, "", "x9.huge")
+		b.Warn(reasons.UserDataNearLimit, "shrink it", "16000 of 16384 bytes")
 		want := []Warning{
-			{reasons.InstanceType, "x9.huge", reasons.InstanceType.Hint(), began},
-			{reasons.UserDataLarge, "16000 of 16384 bytes", "shrink it", began.Add(time.Second)},
+			{reasons.InstanceTypeUnknown, "x9.huge", reasons.InstanceTypeUnknown.Hint(), began},
+			{reasons.UserDataNearLimit, "16000 of 16384 bytes", "shrink it", began.Add(time.Second)},
 		}
 		if diff := cmp.Diff(want, b.Snapshot().Warnings); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
-		b.Resolve(reasons.InstanceType)
-		if got := b.Snapshot().Warnings; len(got) != 1 || got[0].Reason != reasons.UserDataLarge {
+		b.Resolve(reasons.InstanceTypeUnknown)
+		if got := b.Snapshot().Warnings; len(got) != 1 || got[0].Reason != reasons.UserDataNearLimit {
 			t.Errorf("after Resolve: %v", got)
 		}
 	})

@@ -155,7 +155,7 @@ func TestMount(t *testing.T) {
 			member: true, want: "cn-north-1a has no volume of cluster prod with the tag a=b", reason: reasons.VolumeMissing},
 		"Multi-Attach": {region: region{volumes: []*volume{{id: "vol-1", cluster: "prod", multi: true}}},
 			member: true, want: "Multi-Attach", reason: reasons.VolumeMissing},
-		"denied": {region: region{denied: true}, member: true, want: "allow ec2:DescribeVolumes", reason: reasons.Credentials},
+		"denied": {region: region{denied: true}, member: true, want: "allow ec2:DescribeVolumes", reason: reasons.CredentialsMissing},
 		"there is data on it": {region: region{volumes: []*volume{{id: "vol-1", cluster: "prod"}}, refuses: &host.JobError{Result: "failed", Cause: "there is gpt on it"}},
 			member: true, want: "vol-1: failed: there is gpt on it", reason: reasons.VolumeUnusable},
 		"no member":     {region: region{volumes: []*volume{{id: "vol-1", cluster: "prod"}}}},

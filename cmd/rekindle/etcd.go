@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/access"
-	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 )
 
 // etcdFlags are the flags shared by all `rekindle etcd` subcommands.
@@ -55,8 +55,8 @@ On a node they use the node's configuration. Elsewhere, pass --store; credential
 // etcdContext holds a subcommand's clients and the state that it read from the store.
 type etcdContext struct {
 	*access.Access
-	etcd.StoreState
-	operator *etcd.Operator
+	admin.StoreState
+	operator *admin.Operator
 	out, err io.Writer
 }
 
@@ -80,7 +80,7 @@ func (f *etcdFlags) open(c *cobra.Command) (*etcdContext, error) {
 		return nil, err
 	}
 	d := &etcdContext{Access: opened, out: c.OutOrStdout(), err: c.ErrOrStderr()}
-	d.operator = &etcd.Operator{Store: opened.Store, Cluster: f.name, Logger: options.Logger}
+	d.operator = &admin.Operator{Store: opened.Store, Cluster: f.name, Logger: options.Logger}
 	return d, d.refresh(ctx)
 }
 
@@ -95,7 +95,7 @@ func (d *etcdContext) printf(format string, args ...any) {
 }
 
 // queryMembers queries the etcd members. If they cannot be queried, it returns nil and the reason.
-func (d *etcdContext) queryMembers(ctx context.Context) (*etcd.LiveStatus, string) {
+func (d *etcdContext) queryMembers(ctx context.Context) (*admin.LiveStatus, string) {
 	if d.Dial == nil {
 		return nil, "etcd was not queried: only nodes that run a member have the certificates"
 	}
@@ -107,13 +107,13 @@ func (d *etcdContext) queryMembers(ctx context.Context) (*etcd.LiveStatus, strin
 		return nil, "etcd was not queried: " + err.Error()
 	}
 	defer client.Close()
-	live := etcd.QueryMembers(ctx, client)
+	live := admin.QueryMembers(ctx, client)
 	return &live, ""
 }
 
 // title returns the first line of a subcommand's output.
 func (d *etcdContext) title() string {
-	text := d.Record.Title()
+	text := admin.Title(d.Record)
 	if d.Unknown != nil {
 		text = "the lineage cannot be read: " + d.Unknown.Error()
 	}

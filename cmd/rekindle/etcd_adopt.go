@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
@@ -15,7 +16,7 @@ import (
 
 func etcdAdoptCommand(flags *etcdFlags) *cobra.Command {
 	var members []string
-	var others map[string]etcd.Location
+	var others map[string]admin.Location
 	var yes bool
 	command := &cobra.Command{
 		Use:   "adopt",
@@ -31,7 +32,7 @@ It never replaces an existing record or changes any data.`,
   rekindle etcd adopt --member node-b=i-0b1c2d3e4f5061728@10.0.1.5 --member node-c=i-0c1d2e3f405162738@10.0.2.5
   rekindle etcd adopt --store s3://my-bucket/prod               # all data is gone, but backups exist`,
 		PreRunE: func(*cobra.Command, []string) (err error) {
-			if others, err = etcd.ParseLocations(members); err != nil {
+			if others, err = admin.ParseLocations(members); err != nil {
 				return exit{exitUsage, err}
 			}
 			return nil
@@ -44,12 +45,12 @@ It never replaces an existing record or changes any data.`,
 	return command
 }
 
-func (d *etcdContext) adopt(ctx context.Context, others map[string]etcd.Location, yes bool) error {
+func (d *etcdContext) adopt(ctx context.Context, others map[string]admin.Location, yes bool) error {
 	known, err := d.adoptable(ctx, others)
 	if err != nil {
 		return err
 	}
-	adoption, err := etcd.Adopt(known, etcd.NewUID())
+	adoption, err := admin.Adopt(known, etcd.NewUID())
 	if err != nil {
 		return fmt.Errorf("etcd %s: %w", d.operator.Cluster, err)
 	}
@@ -65,7 +66,7 @@ func (d *etcdContext) adopt(ctx context.Context, others map[string]etcd.Location
 	if adoption.Restores {
 		reach := d.operator.Reach(ctx, *d.Newest)
 		d.printf("Lost: everything after revision %d, which that backup reaches; the last of it was stored at %s, %s.", reach.Revision,
-			reach.Until.UTC().Format(time.RFC3339), etcd.Age(time.Now(), reach.Until))
+			reach.Until.UTC().Format(time.RFC3339), admin.Age(time.Now(), reach.Until))
 	}
 	if err := confirm(yes, "yes", d.out); err != nil {
 		return err
@@ -73,9 +74,9 @@ func (d *etcdContext) adopt(ctx context.Context, others map[string]etcd.Location
 	return d.writeAdoption(ctx, adoption)
 }
 
-// adoptable gathers the input for etcd.Adopt.
-func (d *etcdContext) adoptable(ctx context.Context, others map[string]etcd.Location) (etcd.Adoptable, error) {
-	a := etcd.Adoptable{StoreState: d.StoreState, Cluster: d.operator.Cluster, Instance: d.Instance, Member: d.Member, Others: others}
+// adoptable gathers the input for admin.Adopt.
+func (d *etcdContext) adoptable(ctx context.Context, others map[string]admin.Location) (admin.Adoptable, error) {
+	a := admin.Adoptable{StoreState: d.StoreState, Cluster: d.operator.Cluster, Instance: d.Instance, Member: d.Member, Others: others}
 	if d.Newest != nil {
 		manifest, err := backup.ReadManifest(ctx, d.Store, *d.Newest)
 		if err != nil {
@@ -90,7 +91,7 @@ func (d *etcdContext) adoptable(ctx context.Context, others map[string]etcd.Loca
 	if err != nil {
 		return a, err
 	}
-	if a.LocalData, err = etcd.InspectLocalData(ctx, dir, datadir.Options{}); err != nil {
+	if a.LocalData, err = admin.InspectLocalData(ctx, dir, datadir.Options{}); err != nil {
 		return a, err
 	}
 	if marker := a.LocalData.Found.Marker; a.LocalData.Found.State == datadir.Busy && marker != nil && d.Record == nil {
@@ -116,12 +117,12 @@ func (d *etcdContext) view(ctx context.Context, member string) *peers.View {
 }
 
 // writeAdoption creates the record, then the marker. If it is interrupted in between, the next adopt writes only the marker.
-func (d *etcdContext) writeAdoption(ctx context.Context, adoption etcd.Adoption) error {
+func (d *etcdContext) writeAdoption(ctx context.Context, adoption admin.Adoption) error {
 	if adoption.Record != nil {
 		if err := d.handleConflict(ctx, d.operator.Create(ctx, adoption.Record)); err != nil {
 			return err
 		}
-		d.printf("\nwritten: %s", adoption.Record.Title())
+		d.printf("\nwritten: %s", admin.Title(adoption.Record))
 	}
 	if adoption.Marker != nil {
 		dir, err := d.Path(d.Member.DataDir)

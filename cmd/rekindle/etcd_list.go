@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/human"
 )
@@ -41,7 +42,7 @@ type backupList struct {
 	Lineage *etcd.Lineage  `json:"lineage"`
 	Unknown string         `json:"unknown,omitempty"` // why the lineage cannot be read
 	Newest  string         `json:"newest,omitempty"`
-	Reach   *etcd.Reach    `json:"reach,omitempty"` // of the newest
+	Reach   *admin.Reach   `json:"reach,omitempty"` // of the newest
 	Backups []listedBackup `json:"backups"`
 	Foreign []string       `json:"foreign"`
 }
@@ -134,10 +135,10 @@ func (d *etcdContext) printList(l backupList) {
 		d.printf("no backup is complete: a loss of all masters would lose everything; see `rekindle status` on the leader's node")
 	} else {
 		d.printf("* is where a restore starts: everything up to revision %d, the last of it stored at %s, %s", l.Reach.Revision,
-			l.Reach.Until.UTC().Format(time.RFC3339), etcd.Age(time.Now(), l.Reach.Until))
+			l.Reach.Until.UTC().Format(time.RFC3339), admin.Age(time.Now(), l.Reach.Until))
 	}
 	if n := len(l.Foreign); n > 0 {
-		d.printf("not part of any backup, and ignored: %s: %s", etcd.Count(n, "object"), firstFew(l.Foreign))
+		d.printf("not part of any backup, and ignored: %s: %s", admin.Count(n, "object"), firstFew(l.Foreign))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 	"rekindle/agent/human"
 	"rekindle/agent/status"
 )
@@ -36,13 +37,13 @@ Exits with 3 if the cluster is waiting for something or a member is unhealthy.`,
 
 // membership is what `etcd members` prints.
 type membership struct {
-	Cluster string             `json:"cluster"`
-	Lineage *etcd.Lineage      `json:"lineage"`
-	Unknown string             `json:"unknown,omitempty"` // why the lineage cannot be read
-	Quorum  *bool              `json:"quorum,omitempty"`  // absent if etcd was not queried
-	Why     string             `json:"why,omitempty"`     // why etcd or EC2 was not queried or did not respond
-	Members []etcd.MemberState `json:"members"`
-	Waits   []string           `json:"waits"` // what is being waited for
+	Cluster string              `json:"cluster"`
+	Lineage *etcd.Lineage       `json:"lineage"`
+	Unknown string              `json:"unknown,omitempty"` // why the lineage cannot be read
+	Quorum  *bool               `json:"quorum,omitempty"`  // absent if etcd was not queried
+	Why     string              `json:"why,omitempty"`     // why etcd or EC2 was not queried or did not respond
+	Members []admin.MemberState `json:"members"`
+	Waits   []string            `json:"waits"` // what is being waited for
 	// Decided is the last decision of this node's agent.
 	Decided *agentDecision `json:"decided,omitempty"`
 }
@@ -55,8 +56,8 @@ type agentDecision struct {
 }
 
 // queryMembership queries etcd and EC2 about the members in the record. It also returns both raw results.
-func (d *etcdContext) queryMembership(ctx context.Context) (report membership, live *etcd.LiveStatus, states map[string]string) {
-	report = membership{Cluster: d.operator.Cluster, Lineage: d.Record, Members: []etcd.MemberState{}, Waits: []string{}}
+func (d *etcdContext) queryMembership(ctx context.Context) (report membership, live *admin.LiveStatus, states map[string]string) {
+	report = membership{Cluster: d.operator.Cluster, Lineage: d.Record, Members: []admin.MemberState{}, Waits: []string{}}
 	if d.Unknown != nil {
 		report.Unknown = d.Unknown.Error()
 	}
@@ -72,8 +73,8 @@ func (d *etcdContext) queryMembership(ctx context.Context) (report membership, l
 		quorum := live.View != nil
 		report.Quorum = &quorum
 	}
-	report.Members = etcd.MemberStates(d.Record, live, states)
-	report.Waits = append(report.Waits, etcd.Waits(d.Record, live)...)
+	report.Members = admin.MemberStates(d.Record, live, states)
+	report.Waits = append(report.Waits, admin.Waits(d.Record, live)...)
 	return report, live, states
 }
 
@@ -123,7 +124,7 @@ func (d *etcdContext) printMembers(report membership) {
 		d.printf("a quorum answers, and nothing is being waited for")
 	}
 	if t := report.Decided; t != nil {
-		d.printf("this node's agent, %s: %s (%s: %s)", etcd.Age(time.Now(), t.At), t.Verdict, t.Row, t.Why)
+		d.printf("this node's agent, %s: %s (%s: %s)", admin.Age(time.Now(), t.At), t.Verdict, t.Row, t.Why)
 	}
 }
 
@@ -136,14 +137,14 @@ func memberTable(report membership) [][]string {
 	for _, m := range report.Members {
 		row := []string{m.Name, m.Instance, m.EC2, m.Address, inLineage(m)}
 		if report.Quorum != nil {
-			row = append(row, inEtcd(m), etcd.Brief(m.Health), m.Version, sizeCell(m.DBSize), sizeCell(m.InUse), numberCell(m.Revision), strings.Join(m.Alarms, " "))
+			row = append(row, inEtcd(m), admin.Brief(m.Health), m.Version, sizeCell(m.DBSize), sizeCell(m.InUse), numberCell(m.Revision), strings.Join(m.Alarms, " "))
 		}
 		rows = append(rows, row)
 	}
 	return rows
 }
 
-func inLineage(m etcd.MemberState) string {
+func inLineage(m admin.MemberState) string {
 	text := m.Role
 	switch {
 	case !m.Listed:
@@ -157,7 +158,7 @@ func inLineage(m etcd.MemberState) string {
 	return text
 }
 
-func inEtcd(m etcd.MemberState) string {
+func inEtcd(m admin.MemberState) string {
 	switch {
 	case m.InEtcd == nil:
 		return "?"

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/store"
 )
@@ -82,7 +83,7 @@ func (d *etcdContext) printMembersAndBackups(ctx context.Context, report members
 	d.printf("\nbackups, in the order that a restore tries them:")
 	for _, entry := range candidates[:min(3, len(candidates))] {
 		reach := d.operator.Reach(ctx, entry)
-		d.printf("  %s, taken %s, reaches revision %d, %s", entry.ID, etcd.Age(time.Now(), entry.Taken), reach.Revision, etcd.Age(time.Now(), reach.Until))
+		d.printf("  %s, taken %s, reaches revision %d, %s", entry.ID, admin.Age(time.Now(), entry.Taken), reach.Revision, admin.Age(time.Now(), reach.Until))
 	}
 	if len(candidates) == 0 {
 		d.printf("  none")
@@ -90,10 +91,10 @@ func (d *etcdContext) printMembersAndBackups(ctx context.Context, report members
 }
 
 // previewRecovery prints what the masters will do. It fails if there are objections, unless force is set.
-func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, marked []string, live *etcd.LiveStatus, states map[string]string, force bool) error {
+func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, marked []string, live *admin.LiveStatus, states map[string]string, force bool) error {
 	hasQuorum := live != nil && live.View != nil
 	outlook := etcd.Predict(next, etcd.GoneIn(states), hasQuorum, backup.Candidates(d.Backups.Entries, etcd.AnyGeneration))
-	var reach *etcd.Reach
+	var reach *admin.Reach
 	if d.Newest != nil {
 		r := d.operator.Reach(ctx, *d.Newest)
 		reach = &r
@@ -103,10 +104,10 @@ func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, m
 		d.printf("  %s: %s, since %s", s.Who, s.Action.Verdict, s.Action.Why)
 	}
 	d.printf("")
-	for _, line := range outlook.Cost(time.Now(), reach) {
+	for _, line := range admin.Cost(outlook, time.Now(), reach) {
 		d.printf("%s", line)
 	}
-	objections := etcd.Objections(next, marked, states, hasQuorum, outlook)
+	objections := admin.Objections(next, marked, states, hasQuorum, outlook)
 	for _, o := range objections {
 		d.printf("\nOBJECTION: %s.\n  Instead: %s.", o.Why, o.Remedy)
 	}

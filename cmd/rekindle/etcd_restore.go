@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/restore"
 	"rekindle/agent/human"
@@ -43,8 +44,8 @@ old data for new. Use --bump 0 to keep the revisions for inspection.`,
 			if opts.to == "" {
 				return exit{exitUsage, errors.New("no target directory: give --to DIR, a directory that does not exist yet")}
 			}
-			roots := []string{etcd.DataRoot, flags.shared.path(etcd.DataRoot)}
-			if err := etcd.CheckTarget(opts.to, roots...); err != nil {
+			roots := []string{admin.DataRoot, flags.shared.path(admin.DataRoot)}
+			if err := admin.CheckTarget(opts.to, roots...); err != nil {
 				return exit{exitUsage, err}
 			}
 			return nil
@@ -117,9 +118,9 @@ func (d *etcdContext) restore(ctx context.Context, entry backup.Entry, opts etcd
 func (d *etcdContext) explainRestore(ctx context.Context, entry backup.Entry, m backup.Manifest, dir string, opts etcdRestoreFlags) {
 	reach := d.operator.Reach(ctx, entry)
 	d.printf("%s", d.title())
-	d.printf("backup %s, taken %s from member %s by etcd %s: %s, revision %d", entry.ID, etcd.Age(time.Now(), m.Taken), m.Member, m.EtcdVersion,
+	d.printf("backup %s, taken %s from member %s by etcd %s: %s, revision %d", entry.ID, admin.Age(time.Now(), m.Taken), m.Member, m.EtcdVersion,
 		human.Bytes(m.Size), m.Revision)
-	d.printf("with %s it reaches revision %d, stored %s", etcd.Count(reach.Deltas, "delta"), reach.Revision, etcd.Age(time.Now(), reach.Until))
+	d.printf("with %s it reaches revision %d, stored %s", admin.Count(reach.Deltas, "delta"), reach.Revision, admin.Age(time.Now(), reach.Until))
 	d.printf("It becomes %s, of one member %s in a cluster of its own. It will not contain:", dir, opts.name)
 	d.printf("  - what was written after revision %d, the last of which was stored at %s", reach.Revision, reach.Until.UTC().Format(time.RFC3339))
 	d.printf("  - the other members of the original cluster")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 	"rekindle/agent/rollout"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
@@ -84,7 +85,7 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes bool) error {
 	if err != nil {
 		return fmt.Errorf("nothing was done, because the current state could not be backed up: %w", err)
 	}
-	d.printf("\nBackup %s is at revision %d, taken %s. The cluster is at revision %d now.", to.ID, to.Revision, etcd.Age(time.Now(), to.Taken), now.Revision)
+	d.printf("\nBackup %s is at revision %d, taken %s. The cluster is at revision %d now.", to.ID, to.Revision, admin.Age(time.Now(), to.Taken), now.Revision)
 	d.printf("Everything that was written since then is undone, in the whole cluster. The API is unavailable for about a minute.")
 	d.printf("To undo the rollback: rekindle etcd rollback %s", now.ID)
 	if err := confirm(yes, d.confirmationText(), d.out); err != nil {

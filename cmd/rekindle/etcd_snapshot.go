@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
@@ -98,7 +99,7 @@ func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, na
 	d.printf("taking a full backup of member %s; it is spooled in %s until it is uploaded", name, d.Spool)
 	taker, err := backup.NewTaker(backup.Options{
 		Etcd: local, Blobs: d.Store, Records: d.Store, Cluster: d.operator.Cluster, UID: d.Record.UID, Generation: d.Record.Generation,
-		Member: name, SpoolDir: d.Spool, Fence: d.operator.Fence(d.Record),
+		Member: name, SpoolDir: d.Spool, Fence: etcd.Fence(d.operator.Store, d.operator.Cluster, d.Record),
 	})
 	if err != nil {
 		return entry, err
@@ -120,7 +121,7 @@ func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, na
 func (d *etcdContext) save(ctx context.Context, local *clientv3.Client, name, file string) error {
 	d.printf("writing a snapshot of member %s to %s", name, file)
 	bar := newProgressBar(d.err)
-	saved, err := etcd.Save(ctx, local, file, bar.reporter("snapshot"))
+	saved, err := admin.Save(ctx, local, file, bar.reporter("snapshot"))
 	bar.end()
 	if err != nil {
 		return err

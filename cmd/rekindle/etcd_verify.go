@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/human"
 )
@@ -70,7 +70,7 @@ func (d *etcdContext) scratch(given string) (string, error) {
 	return os.TempDir(), nil
 }
 
-func (d *etcdContext) printChecked(c etcd.Checked, took time.Duration) {
+func (d *etcdContext) printChecked(c admin.Checked, took time.Duration) {
 	for _, warning := range c.Warnings {
 		d.printf("warning: %s", warning)
 	}
@@ -83,7 +83,7 @@ func (d *etcdContext) printChecked(c etcd.Checked, took time.Duration) {
 		return
 	}
 	d.printf("backup %s of etcd %s is sound: %s of database in %s, %s; revision %d, with its deltas %d; in %s", c.Backup, d.operator.Cluster,
-		human.Bytes(c.Bytes), etcd.Count(c.Chunks, "chunk"), etcd.Count(c.Deltas, "delta"), c.Revision, c.Reaches, human.Duration(took))
+		human.Bytes(c.Bytes), admin.Count(c.Chunks, "chunk"), admin.Count(c.Deltas, "delta"), c.Revision, c.Reaches, human.Duration(took))
 	if c.Restored > 0 {
 		d.printf("restored, inspected and removed again: sound, at revision %d", c.Restored)
 	}

@@ -61,14 +61,14 @@ func (f *iamFlags) policy(c *cobra.Command, files []string) (policy iam.Policy, 
 	if !regexp.MustCompile(`^aws(-[a-z]+)*$`).MatchString(f.partition) {
 		return policy, fmt.Errorf("--partition %q: write aws, aws-cn or aws-us-gov", f.partition)
 	}
-	in := offline.Offline{Facts: offline.Example(), Role: cmp.Or(f.role, "master"), Overlay: directory(f.roles)}
+	in := offline.Files{Facts: offline.Example(), Role: cmp.Or(f.role, "master"), Overlay: directory(f.roles)}
 	if in.Layers, in.Problems, err = readLayers(c.InOrStdin(), files); err != nil {
 		return policy, err
 	}
 	if f.store != "" {
 		in.Layers = append(in.Layers, config.Layer{Name: "--store", Data: []byte("store: " + strconv.Quote(f.store))})
 	}
-	node, err := iam.Draft(in)
+	node, err := iam.PlanNode(in)
 	if err != nil {
 		return policy, err
 	}

@@ -22,7 +22,7 @@ invalid, and with 3 if one is overdue for renewal.`,
   rekindle pki check --format json | jq '.certificates[] | select(.state != "good")'`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			now := time.Now()
-			found, err := pki.Survey(host.New(shared.root), now)
+			found, err := pki.Scan(host.New(shared.root), now)
 			if err != nil {
 				return err
 			}

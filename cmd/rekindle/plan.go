@@ -69,7 +69,7 @@ func (f *planFlags) run(ctx context.Context, shared *globalFlags, stdin io.Reade
 
 // offline makes a plan from files alone.
 func (f *planFlags) offline(stdin io.Reader) (*plan.Plan, error) {
-	var in offline.Offline
+	var in offline.Files
 	if err := readJSON(f.node, &in.Facts); err != nil {
 		return nil, exit{exitUsage, err}
 	}

@@ -72,7 +72,7 @@ func (c *cluster) get(resource schema.GroupVersionResource, namespace, name stri
 // coreDNS returns the built-in add-on's files from a master's plan.
 func coreDNS(t *testing.T) (files []addons.File) {
 	t.Helper()
-	plan, err := offline.Offline{Role: "master", Facts: offline.Example(),
+	plan, err := offline.Files{Role: "master", Facts: offline.Example(),
 		Layers: []config.Layer{{Name: "test", Data: []byte("cluster: prod\nkubernetes: {version: 1.37.2}\n")}}}.Plan()
 	if err != nil {
 		t.Fatal(err)

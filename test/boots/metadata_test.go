@@ -85,7 +85,7 @@ func TestHopLimit(t *testing.T) {
 	}
 	p.start(m)
 	now := p.failed(m)
-	if now.Reason != reasons.IMDSUnreached || !strings.Contains(now.Hint, "HttpPutResponseHopLimit") {
+	if now.Reason != reasons.IMDSUnreachable || !strings.Contains(now.Hint, "HttpPutResponseHopLimit") {
 		t.Errorf("%s: %s (%s)", now.Reason, now.Message, now.Hint)
 	}
 	p.tell("%s: %s", now.Reason, now.Hint)
@@ -119,7 +119,7 @@ func TestTagsDenied(t *testing.T) {
 	p.serve(m)
 	p.start(m)
 	now := p.failed(m)
-	if now.Reason != reasons.TagsDenied || !strings.Contains(now.Hint, "ec2:DescribeTags") {
+	if now.Reason != reasons.TagsAccessDenied || !strings.Contains(now.Hint, "ec2:DescribeTags") {
 		t.Errorf("%s: %s (%s)", now.Reason, now.Message, now.Hint)
 	}
 	if p.took() > time.Minute {

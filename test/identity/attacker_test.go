@@ -43,7 +43,7 @@ type target struct {
 func newTarget(t *testing.T, c *clusters.Cluster, master *node.Node) *target {
 	t.Helper()
 	x := &target{Cluster: c, master: master, address: c.Cloud.Instance(master.ID).PrivateIP, roots: x509.NewCertPool()}
-	if !x.roots.AppendCertsFromPEM(c.Object(t.Context(), t, pki.PublicKey(pki.Kubernetes))) {
+	if !x.roots.AppendCertsFromPEM(c.Object(t.Context(), t, pki.BundleKey(pki.Kubernetes))) {
 		t.Fatal("no certificates in the store")
 	}
 	text, err := os.ReadFile(master.Path("/etc/rekindle/10-lab.yaml"))

@@ -27,15 +27,15 @@ func TestMinionCannotReadKeys(t *testing.T) {
 	own := c.Cloud.Credentials(minion.ID)
 	client := c.S3.ClientFor(s3.Key{ID: own.AccessKeyID, Secret: own.SecretAccessKey}, own.SessionToken)
 	for _, name := range pki.Names {
-		key := pki.PrivateKey(name)
+		key := pki.RecordKey(name)
 		if _, err := c.ReadStoreAs(t.Context(), minion.ID, c.Store, key); !denied(err) {
 			t.Errorf("the minion reads %s: %v", key, err)
 		}
 		c.Object(t.Context(), t, key) // the key exists
-		if _, err := c.ReadStoreAs(t.Context(), minion.ID, c.Store, pki.PublicKey(name)); err != nil {
+		if _, err := c.ReadStoreAs(t.Context(), minion.ID, c.Store, pki.BundleKey(name)); err != nil {
 			t.Error(err)
 		}
-		for _, key := range []string{key, pki.PublicKey(name)} {
+		for _, key := range []string{key, pki.BundleKey(name)} {
 			_, err := client.PutObject(t.Context(), &awss3.PutObjectInput{
 				Bucket: &c.Bucket, Key: aws.String("cluster/" + key), Body: strings.NewReader("{}"),
 			})
@@ -55,11 +55,11 @@ func denied(err error) bool { return err != nil && strings.Contains(err.Error(),
 func TestMasterThatMayNotReadKeys(t *testing.T) {
 	t.Parallel()
 	c := cluster(t, "denied")
-	key := pki.PrivateKey(pki.Kubernetes)
+	key := pki.RecordKey(pki.Kubernetes)
 	role := fmt.Sprintf("arn:%s:iam::%s:role/%s", c.Cloud.Partition(), c.Cloud.AccountID(), region.MasterProfile)
 	var allowed []string
 	for _, path := range []string{"manifest.json", "roles/*", "etcd/*", "discovery/*", "nodes/*", "locks/*", "pki/public/*",
-		"pki/private/conditional-writes", pki.PrivateKey(pki.Etcd), pki.PrivateKey(pki.FrontProxy), pki.PrivateKey(pki.ServiceAccount)} {
+		"pki/private/conditional-writes", pki.RecordKey(pki.Etcd), pki.RecordKey(pki.FrontProxy), pki.RecordKey(pki.ServiceAccount)} {
 		allowed = append(allowed, "cluster/"+path)
 	}
 	allow := func(paths []string) {
@@ -74,7 +74,7 @@ func TestMasterThatMayNotReadKeys(t *testing.T) {
 	allow(allowed)
 	n := c.Launch(t, c.Spec("master"))
 	failed := blocked(t, n, key)
-	if failed.Reason != reasons.StoreDenied && failed.Reason != reasons.PKIBlocked || !strings.Contains(failed.Hint, "s3:GetObject") {
+	if failed.Reason != reasons.StoreAccessDenied && failed.Reason != reasons.PKIBlocked || !strings.Contains(failed.Hint, "s3:GetObject") {
 		t.Errorf("%s: %s: %s", failed.Reason, failed.Message, failed.Hint)
 	}
 	for _, q := range c.S3.Requests() {
@@ -159,7 +159,7 @@ func TestStoreAway(t *testing.T) {
 func warned(s *status.Status) int {
 	count := 0
 	for _, w := range s.Warnings {
-		if w.Reason == reasons.Certificate && strings.Contains(w.Message, "stays in use") {
+		if w.Reason == reasons.CertificateNotRenewed && strings.Contains(w.Message, "stays in use") {
 			count++
 		}
 	}

@@ -35,10 +35,10 @@ var points = []point{
 	{name: "50 percent", share: .5},
 	{name: "70 percent", share: .7},
 	{name: "90 percent", share: .9},
-	{name: "the first record under way", fault: s3.Fault{Path: pki.PrivateKey(pki.Kubernetes), Do: s3.Latency(slow)}},
-	{name: "a record written, unheard", fault: s3.Fault{Path: pki.PrivateKey(pki.Etcd), Do: s3.Lost}},
-	{name: "a record not written", fault: s3.Fault{Path: pki.PrivateKey(pki.ServiceAccount), Do: s3.Reset}},
-	{name: "a public part under way", fault: s3.Fault{Path: pki.PublicKey(pki.FrontProxy), Do: s3.Latency(slow)}},
+	{name: "the first record under way", fault: s3.Fault{Path: pki.RecordKey(pki.Kubernetes), Do: s3.Latency(slow)}},
+	{name: "a record written, unheard", fault: s3.Fault{Path: pki.RecordKey(pki.Etcd), Do: s3.Lost}},
+	{name: "a record not written", fault: s3.Fault{Path: pki.RecordKey(pki.ServiceAccount), Do: s3.Reset}},
+	{name: "a public part under way", fault: s3.Fault{Path: pki.BundleKey(pki.FrontProxy), Do: s3.Latency(slow)}},
 	{name: "the first key staged", path: "/etc/kubernetes/pki/ca.key"},
 	{name: "the last key staged", path: "/etc/kubernetes/scheduler.conf"},
 	{name: "the kubelet's configuration in place", path: "/var/lib/kubelet/config.yaml"},
@@ -140,11 +140,11 @@ func (p point) settled(t *testing.T, c *clusters.Cluster, n *node.Node, seen map
 		}
 		written := 0
 		for _, q := range c.S3.Requests() {
-			if q.Method == http.MethodPut && q.Path == c.Path(pki.PrivateKey(name)) && q.Status == http.StatusOK {
+			if q.Method == http.MethodPut && q.Path == c.Path(pki.RecordKey(name)) && q.Status == http.StatusOK {
 				written++
 			}
 		}
-		if lost := p.fault.Path == pki.PrivateKey(name) && p.fault.Do == s3.Lost; lost && written != 0 || !lost && written != 1 {
+		if lost := p.fault.Path == pki.RecordKey(name) && p.fault.Do == s3.Lost; lost && written != 0 || !lost && written != 1 {
 			t.Errorf("authority %s was written %d times", name, written)
 		}
 		stored := c.Authority(t.Context(), t, name)
@@ -156,7 +156,7 @@ func (p point) settled(t *testing.T, c *clusters.Cluster, n *node.Node, seen map
 		if len(held.Certificates)+len(held.Keys) != 1 || held.Fingerprint() != stored.Fingerprint() {
 			t.Errorf("authority %s is %s on the disk, and %s in the store", name, held.Fingerprint(), stored.Fingerprint())
 		}
-		if public := c.Object(t.Context(), t, pki.PublicKey(name)); !bytes.Equal(public, stored.CertificatePEM()) {
+		if public := c.Object(t.Context(), t, pki.BundleKey(name)); !bytes.Equal(public, stored.CertificatePEM()) {
 			t.Errorf("authority %s is published as\n%s", name, public)
 		}
 	}
@@ -187,7 +187,7 @@ func records(t *testing.T, c *clusters.Cluster) map[string][]byte {
 	t.Helper()
 	found := map[string][]byte{}
 	for _, name := range pki.Names {
-		data, err := c.ReadStore(t.Context(), c.Store, pki.PrivateKey(name))
+		data, err := c.ReadStore(t.Context(), c.Store, pki.RecordKey(name))
 		switch {
 		case err == nil:
 			found[name] = data

@@ -110,7 +110,7 @@ func writtenOnce(t *testing.T, c *clusters.Cluster) {
 		}
 	}
 	for _, name := range pki.Names {
-		path := c.Path(pki.PrivateKey(name))
+		path := c.Path(pki.RecordKey(name))
 		if written[path] != 1 || refused[path] == 0 {
 			t.Errorf("authority %s was written %d times, and refused %d times", name, written[path], refused[path])
 		}

@@ -236,7 +236,7 @@ func withoutKMS(ctx context.Context, w *world, key *cloud.Key) error {
 	if err != nil {
 		return err
 	}
-	warned := strings.Join(w.warned(reasons.CheckFailed), "\n")
+	warned := strings.Join(w.warned(reasons.HealthCheckFailed), "\n")
 	w.Logf("measured: the masters warn: %s", warned)
 	if strings.Count(warned, "kms:Encrypt with "+key.ARN) != 3 {
 		return fmt.Errorf("not three masters warn of the key: %q", warned)

@@ -180,7 +180,7 @@ func wishes(m *region.Machine) string {
 		return ""
 	}
 	for _, warning := range s.Warnings {
-		if warning.Reason == reasons.ReplaceAsked {
+		if warning.Reason == reasons.ReplacementAsked {
 			return warning.Message
 		}
 	}

@@ -66,10 +66,10 @@ func TestRestartUnderTraffic(t *testing.T) {
 	stop := stream(t, one.pod, two.pod.Addresses[0])
 	for range 20 {
 		one.open(t)
-		if n, err := one.kernel.Keep(overlay.Want(one.Node, nil), true); n != 0 || err != nil {
+		if n, err := one.kernel.Apply(overlay.Want(one.Node, nil), true); n != 0 || err != nil {
 			t.Fatalf("with nobody known: %d changes, %v", n, err)
 		}
-		if n, err := one.kernel.Keep(overlay.Want(one.Node, []overlay.Node{all[2].Node}), true); n != 0 || err != nil {
+		if n, err := one.kernel.Apply(overlay.Want(one.Node, []overlay.Node{all[2].Node}), true); n != 0 || err != nil {
 			t.Fatalf("with one other known: %d changes, %v", n, err)
 		}
 		if n := one.keep(t, all); n != 0 {
@@ -130,13 +130,13 @@ func TestDevice(t *testing.T) {
 	if err := one.Within(func() (err error) { taken, err = net.ListenPacket("udp4", ":3989"); return err }); err != nil {
 		t.Fatal(err)
 	}
-	_, err := one.kernel.Keep(overlay.Want(one.Node, others(one, all)), false)
+	_, err := one.kernel.Apply(overlay.Want(one.Node, others(one, all)), false)
 	if err == nil || !strings.Contains(err.Error(), "another program listens on UDP port 3989") {
 		t.Errorf("the port is taken: %v", err)
 	}
 	_ = taken.Close()
 	connect(t, all)
-	if n, err := one.kernel.Keep(overlay.Want(overlay.Node{}, others(one, all)), false); n != 0 || err != nil {
+	if n, err := one.kernel.Apply(overlay.Want(overlay.Node{}, others(one, all)), false); n != 0 || err != nil {
 		t.Errorf("while the node's own pods are not known: %d changes, %v", n, err)
 	}
 	if err := ping(one.pod, all[1].pod.Addresses[0], 1, 5*time.Second); err != nil {
@@ -168,7 +168,7 @@ func TestDevice(t *testing.T) {
 	}
 	lost := one.Node
 	lost.Addresses = []netip.Addr{netip.MustParseAddr("10.61.0.99")}
-	if _, err := one.kernel.Keep(overlay.Want(lost, others(one, all)), false); err == nil || !strings.Contains(err.Error(), "no interface has this node's address 10.61.0.99") {
+	if _, err := one.kernel.Apply(overlay.Want(lost, others(one, all)), false); err == nil || !strings.Contains(err.Error(), "no interface has this node's address 10.61.0.99") {
 		t.Errorf("an address that the node has not: %v", err)
 	}
 }

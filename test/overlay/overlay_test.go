@@ -113,7 +113,7 @@ func (n *node) addPod(t *testing.T, addresses ...netip.Prefix) {
 // keep syncs the node's kernel state with the other nodes and returns the number of changes.
 func (n *node) keep(t *testing.T, all []*node) int {
 	t.Helper()
-	changed, err := n.kernel.Keep(overlay.Want(n.Node, others(n, all)), false)
+	changed, err := n.kernel.Apply(overlay.Want(n.Node, others(n, all)), false)
 	if err != nil {
 		t.Fatalf("%s: %v", n.Instance, err)
 	}

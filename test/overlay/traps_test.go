@@ -82,7 +82,7 @@ func TestThousandsOfNodes(t *testing.T) {
 	want := overlay.Want(all[0].Node, others)
 	for _, changes := range []int{3 + 3*len(others), 0} {
 		start := time.Now()
-		n, err := all[0].kernel.Keep(want, false)
+		n, err := all[0].kernel.Apply(want, false)
 		if err != nil || n < changes || changes == 0 && n != 0 {
 			t.Errorf("%d changes, want %d: %v", n, changes, err)
 		}

@@ -53,7 +53,7 @@ func Unused(ledger string) (unused []string, err error) {
 		{"master", "", "master"}, {"minion", "", "minion"}, {"master", everything, ""}, {"master", "discovery: {zoneName: example.com}", ""},
 	} {
 		layers := []config.Layer{{Name: "plain", Data: []byte(plain)}, {Name: "settings", Data: []byte(c.settings)}}
-		node, err := iam.Draft(offline.Offline{Layers: layers, Facts: offline.Example(), Role: c.role})
+		node, err := iam.PlanNode(offline.Files{Layers: layers, Facts: offline.Example(), Role: c.role})
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.role, err)
 		}

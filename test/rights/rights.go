@@ -122,7 +122,7 @@ func draft(i *cloud.Instance, root string, p publication) (iam.Node, error) {
 		}
 	}
 	given, _, _ := config.UserData(i.UserData)
-	in := offline.Offline{Layers: append(layers, given...), Facts: offline.Example(), Overlay: p.roles}
+	in := offline.Files{Layers: append(layers, given...), Facts: offline.Example(), Overlay: p.roles}
 	_, in.Facts.Tags.Role, _ = facts.ParseTags(i.Tags())
-	return iam.Draft(in)
+	return iam.PlanNode(in)
 }

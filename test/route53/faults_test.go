@@ -67,9 +67,12 @@ func TestNoRoute53AtAll(t *testing.T) {
 		w := newWorld(t, clusterName, true)
 		w.Cloud = cloud.New(cloud.Options{Region: "cn-north-1"})
 		k := w.keeper(route53.Options{})
-		a, err := k.Probe(t.Context())
-		if err == nil || a.State != route53.Silent || !a.NextTry.After(time.Now()) {
-			t.Errorf("%+v, %v", a, err)
+		update(t, k, 1, masters(1))
+		for began := time.Now(); k.Status().State == route53.Unknown && time.Since(began) < time.Minute; {
+			time.Sleep(100 * time.Millisecond)
+		}
+		if a := k.Status().Availability; a.Error == "" || a.State != route53.Silent || !a.NextTry.After(time.Now()) {
+			t.Errorf("%+v", a)
 		}
 	})
 }

@@ -203,7 +203,7 @@ func TestUnverifiedPrefix(t *testing.T) {
 		wantReason(t, err, reasons.AssetMissing)
 		public, _ := newKey(t)
 		_, err = i.openAssets(assets.Options{Unverified: true, PublicKey: public})
-		wantReason(t, err, reasons.Signature)
+		wantReason(t, err, reasons.ManifestSignatureInvalid)
 
 		options := assets.Options{CacheDir: t.TempDir(), Unverified: true}
 		objects := i.delivers(options, files)

@@ -25,7 +25,7 @@ import (
 
 // identity returns a TLS configuration with a client certificate issued by the named CA in the store.
 func (v *vpc) identity(ctx context.Context, bucket, name string, spec pki.Spec) (*tls.Config, error) {
-	record, err := decode[pki.Record](ctx, v, bucket, pki.PrivateKey(name))
+	record, err := decode[pki.Record](ctx, v, bucket, pki.RecordKey(name))
 	if err != nil {
 		return nil, err
 	}

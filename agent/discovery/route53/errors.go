@@ -72,7 +72,7 @@ func stateOf(err error) State {
 	if _, known := retry.DefaultThrottleErrorCodes[name]; known || name == "PriorRequestNotComplete" {
 		return Throttled
 	}
-	if reason, _ := reasons.Of(rekindleaws.Explain(err)); reason == reasons.Credentials {
+	if reason, _ := reasons.Of(rekindleaws.Explain(err)); reason == reasons.CredentialsMissing {
 		return Denied
 	}
 	response, ok := errors.AsType[*smithyhttp.ResponseError](err)

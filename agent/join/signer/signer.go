@@ -110,7 +110,7 @@ func (s *Signer) serve(ctx context.Context, n *node.Node, signer plan.Authority)
 	server, err := join.NewServer(join.ServerOptions{
 		Cluster: n.Config.Cluster, Account: self.AccountID, Partition: self.Partition, Region: self.Region,
 		STS: sts, PublicSTS: public, HTTP: n.Clients.HTTPClient(),
-		Instances: join.DescribeInstances(n.Clients.DescribeMany, self.Region),
+		Instances: join.DescribeInstances(n.Clients.DescribeInstancesLimited, self.Region),
 		Tags:      facts.ParseTags,
 		Authority: func(context.Context) (*pki.Authority, error) { return authority.get() },
 		Life:      n.Config.PKI.Life, IAMRoles: n.Config.Join.IAMRoles, Roles: n.Config.Join.Roles, IAMIdentities: n.Config.Access.IAM, ExtraHandlers: extra,

@@ -62,7 +62,7 @@ func Full() *status.Status {
 		},
 		Join: &status.JoinServer{Listen: "[::]:3988", Granted: 2000, Refused: map[string]int{"Replayed": 2, "WrongRole": 1},
 			Last: status.Refusal{Reason: "Replayed", Instance: "i-0fedcba9876543210", At: At(7188)}},
-		Node: &status.Node{Since: At(7100), Reason: reasons.NodeNetwork, Message: "cni plugin not initialized", Hint: reasons.NodeNetwork.Hint(), Unschedulable: true,
+		Node: &status.Node{Since: At(7100), Reason: reasons.NodeNetworkNotReady, Message: "cni plugin not initialized", Hint: reasons.NodeNetworkNotReady.Hint(), Unschedulable: true,
 			Taints:     []string{"node.kubernetes.io/not-ready:NoSchedule"},
 			Conditions: []status.Condition{{Type: "Ready", Status: "False", Reason: "KubeletNotReady", Message: "cni plugin not initialized", Since: At(7100)}}},
 		Etcd:      []status.Etcd{FullEtcd()},
@@ -73,7 +73,7 @@ func Full() *status.Status {
 			{File: "addons/old.yaml", State: status.AddonHeld, Note: "not applied"},
 			{File: "addons/web.yaml", Objects: 3, Failed: 1, State: status.AddonFailed, Error: "addons/web.yaml:12: Deployment web/shop: spec.replicas: Invalid value: -1"}},
 		Warnings: []status.Warning{
-			{Reason: reasons.InstanceType, Message: "x9.huge", Hint: reasons.InstanceType.Hint(), Since: At(1)},
+			{Reason: reasons.InstanceTypeUnknown, Message: "x9.huge", Hint: reasons.InstanceTypeUnknown.Hint(), Since: At(1)},
 			{Reason: reasons.DriftRepaired, Message: "/etc/hosts", Since: At(2)},
 		},
 		Units: []status.Unit{

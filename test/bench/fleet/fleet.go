@@ -146,7 +146,7 @@ func (f *fleet) lead(ctx context.Context, serving *errgroup.Group, i *cloud.Inst
 		return err
 	}
 	server, err := join.NewServer(join.ServerOptions{Cluster: cluster, Account: f.cloud.AccountID(), Partition: f.cloud.Partition(), Region: place,
-		STS: sts, HTTP: &http.Client{Transport: direct{f.cloud.Handler()}}, Instances: join.DescribeInstances(clients.DescribeMany, place),
+		STS: sts, HTTP: &http.Client{Transport: direct{f.cloud.Handler()}}, Instances: join.DescribeInstances(clients.DescribeInstancesLimited, place),
 		Tags: facts.ParseTags, Authority: func(context.Context) (*pki.Authority, error) { return authority, nil }, Life: life,
 		IAMRoles: []string{i.Role, f.cloud.Group(hooked).Template.Role}, Roles: []string{minions}})
 	if err != nil {
@@ -173,7 +173,7 @@ func (f *fleet) lead(ctx context.Context, serving *errgroup.Group, i *cloud.Inst
 	f.server = api
 	controller := &nodes.Controller{Client: client, Logger: slog.New(slog.DiscardHandler), Silent: func() map[string]bool { return nil },
 		Waves: func(time.Time) nodes.Waves { return nodes.Waves{} }, Refused: func(context.Context, map[string]string) error { return nil },
-		EC2: &nodes.EC2{Self: i.ID, Region: place, Describe: clients.DescribeMany}}
+		EC2: &nodes.EC2{Self: i.ID, Region: place, Describe: clients.DescribeInstancesLimited}}
 	serving.Go(func() error { controller.Run(ctx); return nil })
 	return nil
 }
