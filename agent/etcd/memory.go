@@ -71,12 +71,15 @@ func (r *Reconciler) goneFor(cluster string, m Member) (d time.Duration) {
 	return d
 }
 
-// forgetRemoved drops the timers of goneFor for members that the record no longer lists.
-func (r *Reconciler) forgetRemoved(cluster string, record *Lineage) {
+// resetGoneTimers drops the timers of goneFor for members that the record no longer lists, and for members that have come back.
+func (r *Reconciler) resetGoneTimers(cluster string, record *Lineage, states Instances) {
 	r.memory().of(cluster, func(w *clusterMemory) {
 		maps.DeleteFunc(w.gone, func(at [2]string, _ time.Time) bool {
 			m := record.Named(at[0])
-			return m == nil || m.Instance != at[1]
+			if m == nil || m.Instance != at[1] {
+				return true
+			}
+			return m.Lost == "" && m.Instance != unknownInstance && !states.Gone[m.Instance]
 		})
 	})
 }

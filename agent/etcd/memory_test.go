@@ -28,6 +28,28 @@ func TestGoneTimersAreDropped(t *testing.T) {
 	})
 }
 
+// A member that reported its disk as lost and then recovered gets the full grace period when its instance is terminated later.
+func TestGoneTimerRestartsAfterRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		states := gone()
+		r := &Reconciler{Query: Queries{Instances: func(context.Context, []string) (Instances, error) { return *states, nil }}}
+		record := cluster(1, "a", "b")
+		b := record.Named("b")
+		b.Lost = "disk"
+		r.goneFor("main", *b)
+		time.Sleep(time.Hour)
+		if r.instances(t.Context(), "main", record); r.goneFor("main", *b) != time.Hour {
+			t.Error("the timer restarted while the member was lost")
+		}
+		b.Lost = ""
+		r.instances(t.Context(), "main", record)
+		states = gone(b.Instance)
+		if !r.instances(t.Context(), "main", record).Recent[b.Instance] {
+			t.Error("the member does not count as recently gone, so a restore would not wait for its volume")
+		}
+	})
+}
+
 // A terminated instance is remembered for as long as it is queried, and is forgotten a day after the last query.
 func TestAbsencesAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

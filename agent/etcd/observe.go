@@ -99,11 +99,11 @@ func (r *Reconciler) backups(ctx context.Context, cluster string) *Backups {
 }
 
 func (r *Reconciler) instances(ctx context.Context, cluster string, record *Lineage) *Instances {
-	r.forgetRemoved(cluster, record)
 	states, err := r.Query.Instances(ctx, record.Instances())
 	if err != nil {
 		return &Instances{Unknown: err}
 	}
+	r.resetGoneTimers(cluster, record, states)
 	states.Recent = map[string]bool{}
 	for _, m := range record.Members {
 		states.Recent[m.Instance] = states.Gone[m.Instance] && r.goneFor(cluster, m) < volumesWithin
