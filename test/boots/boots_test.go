@@ -43,10 +43,7 @@ func run(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "boots")
 	if err == nil {
 		defer os.RemoveAll(dir)
-		err = os.Setenv("CGO_ENABLED", "1") // the race detector needs it, and these tests may have been built without
-	}
-	if err == nil {
-		programs, err = site.Build(ctx, dir, "-race")
+		programs, err = site.Build(ctx, dir, true)
 	}
 	if err == nil {
 		stores, err = site.OpenStores(ctx, filepath.Join(dir, "s3"), region)

@@ -19,10 +19,11 @@ const mib = 1 << 20
 // chunk is the number of bytes each chunk digest in the manifest covers.
 const chunk = 8 * mib
 
-// TestStoreCutOff cuts off the store for a few seconds halfway through a 600 MiB download, and later kills the agent during the same
+// TestStoreCutOff cuts off the store for a few seconds halfway through a 256 MiB download, and later kills the agent during the same
 // download. Verified chunks must not be fetched again.
 func TestStoreCutOff(t *testing.T) {
-	const size = 600 * mib
+	t.Parallel()
+	const size = 256 * mib
 	const outage = 3 * time.Second
 	p := newPlace(t)
 	p.noise("bin/large", size, 1)
@@ -32,8 +33,8 @@ func TestStoreCutOff(t *testing.T) {
 	if err := os.Remove(filepath.Join(p.assets, "bin/large")); err != nil { // save disk space
 		t.Fatal(err)
 	}
-	// Each request loses at most its current chunk, so two cuts lose at most 128 MiB.
-	m := p.launch("node", tagged, map[string]any{"assets": map[string]any{"parallel": 8}})
+	// Each request loses at most its current chunk, so two cuts lose at most 48 MiB.
+	m := p.launch("node", tagged, map[string]any{"assets": map[string]any{"parallel": 3}})
 	p.serve(m)
 
 	cut := p.S3.CutAfter(size / 2)
@@ -79,6 +80,7 @@ func (p *place) reached(cut <-chan struct{}) {
 
 // TestCorruptMirror boots from a mirror with one corrupt chunk, backed by an intact store.
 func TestCorruptMirror(t *testing.T) {
+	t.Parallel()
 	const size = 8*chunk + mib
 	p := newPlace(t)
 	p.noise("bin/large", size, 2)

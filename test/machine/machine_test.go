@@ -66,7 +66,7 @@ func prepare(ctx context.Context, dir string) error {
 	if err := node.Adopt(); err != nil {
 		return err
 	}
-	agent := os.Getenv("REKINDLE_BIN")
+	agent := os.Getenv("REKINDLE_BINARY")
 	if agent == "" {
 		agent = filepath.Join("..", "..", "bin", "rekindle")
 	}

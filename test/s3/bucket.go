@@ -20,6 +20,7 @@ func (s *Server) ClientFor(key Key, token string) *s3.Client {
 	return s3.New(s3.Options{
 		BaseEndpoint: aws.String(s.URL()),
 		Credentials:  credentials.NewStaticCredentialsProvider(key.ID, key.Secret, token),
+		HTTPClient:   s.client,
 		Region:       s.options.Region,
 		UsePathStyle: true,
 	})

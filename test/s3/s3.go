@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -50,7 +51,8 @@ type Server struct {
 	options  Options
 	iam      *accounts
 	recorder recorder
-	origin   string // the working directory before the server changed it
+	client   *http.Client // shared by all clients from ClientFor
+	origin   string       // the working directory before the server changed it
 	stop     context.CancelFunc
 	done     chan error
 }
@@ -87,6 +89,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	// The server runs until Close, even if the caller's context ends.
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &Server{options: o, iam: &accounts{identify: o.Identify}, origin: origin, stop: stop, done: make(chan error, 1)}
+	s.client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
 	s.recorder.faults = newFaults(o.Seed)
 	s.recorder.orphan = func(path string) (bool, error) { return orphan(attributes, objects, path) }
 	go func() {
@@ -172,6 +175,7 @@ func (s *Server) await(ctx context.Context) error {
 
 // Close stops the server and restores the working directory. The objects are kept.
 func (s *Server) Close() error {
+	s.client.CloseIdleConnections() // the gateway waits ten seconds for connections that never sent a request
 	s.stop()
 	return errors.Join(<-s.done, os.Chdir(s.origin))
 }

@@ -247,12 +247,13 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	if fails {
 		args = args[1:]
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	// Each attempt starts a process, so the pauses grow with the wait.
+	for start := time.Now(); ; time.Sleep(min(100*time.Millisecond+time.Since(start)/5, time.Second)) {
 		err := ts.Exec(args[0], args[1:]...)
 		if (err != nil) == fails {
 			return
 		}
-		if time.Now().After(end) {
+		if time.Since(start) > patience {
 			ts.Fatalf("not within %s: %s: %v", patience, strings.Join(args, " "), err)
 		}
 	}

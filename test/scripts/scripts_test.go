@@ -97,7 +97,7 @@ func run(m *testing.M) int {
 		here, err = os.Getwd() // the S3 server changes it
 	}
 	if err == nil {
-		programs, err = site.Build(ctx, dir) // without the race detector: the scripts start it three hundred times
+		programs, err = site.Build(ctx, dir, false) // without the race detector: the scripts start it three hundred times
 	}
 	if err == nil {
 		stores, err = site.OpenStores(ctx, filepath.Join(dir, "s3"), region)

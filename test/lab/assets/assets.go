@@ -39,7 +39,7 @@ func makeOne(to, name string, b binaries.Set) error {
 		return err
 	}
 	if from, ok := program(name, b); ok {
-		return link(from, to)
+		return binaries.Link(from, to)
 	}
 	if !strings.Contains(name, ".t") {
 		return errors.New("there is no stand-in for it: give your own with --assets DIR")
@@ -67,25 +67,6 @@ func program(name string, b binaries.Set) (path string, ok bool) {
 		return b.Standin, true
 	}
 	return "", false
-}
-
-// link hard-links a file, or copies it if that fails. Linking is safe because objects are never modified.
-func link(from, to string) error {
-	err := os.Link(from, to)
-	if err == nil || errors.Is(err, os.ErrExist) {
-		return nil
-	}
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o755)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Close())
 }
 
 // source is the content of a file in an archive.

@@ -5,11 +5,13 @@ package binaries
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // Set holds the paths of the programs.
@@ -26,55 +28,93 @@ type Versions struct{ Kubernetes, Containerd, Etcd string }
 // Default holds the demo's versions. Etcd matches the test module's go.mod.
 var Default = Versions{Kubernetes: "1.37.2", Containerd: "2.1.4", Etcd: "3.6.16"}
 
-// Build builds the programs into dir. If rekindle is set, it is used as the agent. The working directory must be in the test module.
-func Build(ctx context.Context, dir, rekindle string, v Versions) (Set, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return Set{}, err
-	}
-	module, err := moduleDir(ctx)
-	if err != nil {
-		return Set{}, err
-	}
-	set := Set{
-		Rekindle: filepath.Join(dir, "rekindle"), Etcd: filepath.Join(dir, "etcd"),
-		Standin: filepath.Join(dir, "standin"), Kubelet: filepath.Join(dir, "kubelet"),
-	}
-	type target struct{ in, pkg, out, version string }
-	targets := []target{
-		{module, "./lab/etcd", set.Etcd, ""},
-		{module, "./lab/standin", set.Standin, v.Containerd},
-		{module, "./lab/standin/kubelet", set.Kubelet, v.Kubernetes},
-	}
+// Build places the programs in dir. If rekindle is set, it is used as the agent. The working directory must be in the test module.
+func Build(ctx context.Context, dir, rekindle string, v Versions) (set Set, err error) {
 	if rekindle == "" {
-		targets = append(targets, target{filepath.Dir(module), "./cmd/rekindle", set.Rekindle, "lab"})
-	} else if set.Rekindle, err = filepath.Abs(rekindle); err != nil {
-		return Set{}, err
-	}
-	for _, t := range targets {
-		if err := build(ctx, t.in, t.pkg, t.out, t.version); err != nil {
-			return Set{}, err
+		set.Rekindle, err = Agent(ctx, dir, false)
+	} else if set.Rekindle, err = filepath.Abs(rekindle); err == nil {
+		if _, err = os.Stat(set.Rekindle); err != nil {
+			err = fmt.Errorf("%w (run `make build`, or leave --binary out)", err)
 		}
 	}
-	if _, err := os.Stat(set.Rekindle); err != nil {
-		return Set{}, fmt.Errorf("%w (run `make build`, or leave --binary out)", err)
+	if err != nil {
+		return Set{}, err
 	}
-	return set, nil
+	if set.Etcd, err = (program{name: "etcd", pkg: "./lab/etcd"}).place(ctx, dir); err != nil {
+		return Set{}, err
+	}
+	if set.Standin, err = (program{name: "standin", pkg: "./lab/standin", version: v.Containerd}).place(ctx, dir); err != nil {
+		return Set{}, err
+	}
+	set.Kubelet, err = program{name: "kubelet", pkg: "./lab/standin/kubelet", version: v.Kubernetes}.place(ctx, dir)
+	return set, err
 }
 
-func build(ctx context.Context, in, pkg, out, version string) error {
-	flags := "-s -w"
-	if version != "" {
-		flags += " -X main.version=" + version
+// Agent places the agent in dir and returns its path. With the race detector, each start costs half a second of CPU time.
+func Agent(ctx context.Context, dir string, race bool) (string, error) {
+	return program{name: "rekindle", module: "..", pkg: "./cmd/rekindle", version: "v0.0.0-test", race: race}.place(ctx, dir)
+}
+
+// program is one command to build.
+type program struct {
+	name, pkg string
+	module    string // relative to the test module
+	version   string // stamped as main.version
+	race      bool
+}
+
+// place builds the program in out/programs and links it into dir. Go skips the linker when its output is up to date, so test packages
+// that share this directory link each program once instead of once each.
+func (p program) place(ctx context.Context, dir string) (string, error) {
+	module, err := moduleDir(ctx)
+	if err != nil {
+		return "", err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", flags, "-o", out, pkg)
-	cmd.Dir, cmd.Env = in, append(os.Environ(), "CGO_ENABLED=0") // static, because a node's libc may differ
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("go build %s: %w\n%s", pkg, err, &stderr)
+	path, err := filepath.Abs(filepath.Join(dir, p.name))
+	if err != nil {
+		return "", err
 	}
-	return nil
+	built, cgo := filepath.Join(module, "..", "out", "programs", p.name), "0" // static, because a node's libc may differ
+	if p.race {
+		built, cgo = built+"-race", "1"
+	}
+	if err := errors.Join(os.MkdirAll(dir, 0o755), os.MkdirAll(filepath.Dir(built), 0o755)); err != nil {
+		return "", err
+	}
+	lock, err := os.Create(built + ".lock")
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return "", fmt.Errorf("lock %s: %w", lock.Name(), err)
+	}
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", fmt.Sprint("-race=", p.race),
+		"-ldflags", "-s -w -X main.version="+p.version, "-o", built, p.pkg)
+	cmd.Dir, cmd.Env = filepath.Join(module, p.module), append(os.Environ(), "CGO_ENABLED="+cgo)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("go build %s: %w\n%s", p.pkg, err, out)
+	}
+	if err := os.RemoveAll(path); err != nil {
+		return "", err
+	}
+	return path, Link(built, path)
+}
+
+// Link hard-links a program, or copies it across file systems. Linking is safe because programs are replaced, never edited.
+func Link(from, to string) error {
+	err := os.Link(from, to)
+	if err == nil || errors.Is(err, os.ErrExist) {
+		return nil
+	}
+	data, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	// A child that is forked while the file is open would keep it busy: golang/go#22315.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(to, data, 0o755)
 }
 
 func moduleDir(ctx context.Context) (string, error) {

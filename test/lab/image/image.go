@@ -2,10 +2,11 @@
 package image
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"rekindle/test/lab/binaries"
 )
 
 // Options say what is in an image.
@@ -116,18 +117,10 @@ func write(root, path, text string) error {
 	return nil
 }
 
-// place hard-links a program, or copies it across file systems. Linking is safe because the agent replaces files instead of editing them.
+// place installs a program.
 func place(from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	err := os.Link(from, to)
-	if err == nil || errors.Is(err, os.ErrExist) {
-		return nil
-	}
-	data, err := os.ReadFile(from)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(to, data, 0o755)
+	return binaries.Link(from, to)
 }

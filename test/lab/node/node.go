@@ -195,7 +195,7 @@ func (n *Node) await(ctx context.Context, enough func(*status.Status) bool) (*st
 	n.mu.Lock()
 	ended := n.ended
 	n.mu.Unlock()
-	for {
+	for start := time.Now(); ; {
 		s, err := n.Status()
 		if err == nil && s.Agent.PID == n.PID() {
 			switch {
@@ -210,7 +210,7 @@ func (n *Node) await(ctx context.Context, enough func(*status.Status) bool) (*st
 			return s, fmt.Errorf("node %s: the agent ended: %w; see %s", n.ID, n.ending(), n.Log)
 		case <-ctx.Done():
 			return s, fmt.Errorf("node %s: not ready: %w: %s", n.ID, ctx.Err(), describe(s, err))
-		case <-time.After(10 * time.Millisecond):
+		case <-time.After(min(10*time.Millisecond+time.Since(start)/50, 100*time.Millisecond)): // adds 2% to a long wait
 		}
 	}
 }
