@@ -17,6 +17,7 @@ type placement struct {
 	plan.Asset
 	sum    string // the desired sha256; empty until known
 	source string // in the cache
+	stage  string // the real path of the directory that an archive is extracted into
 	change Change // has no action if the asset is already in place
 }
 

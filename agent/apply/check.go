@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -71,9 +72,7 @@ func (a *pass) read(ctx context.Context) error {
 
 // wants adds a file to the desired state.
 func (a *pass) wants(path string, mode plan.Mode, content []byte) {
-	if mode == 0 {
-		mode = 0o644
-	}
+	mode = cmp.Or(mode, 0o644)
 	a.sums[path] = sumOf(content, mode)
 	if path == hostsPath {
 		a.hosts = append([]byte{}, content...)
@@ -200,26 +199,3 @@ func parentDirs(p string) []string {
 	}
 	return dirs
 }
-
-// problems is several errors that print on one line.
-type problems []error
-
-func (p problems) err() error {
-	switch len(p) {
-	case 0:
-		return nil
-	case 1:
-		return p[0]
-	}
-	return p
-}
-
-func (p problems) Error() string {
-	texts := make([]string, len(p))
-	for i, err := range p {
-		texts[i] = err.Error()
-	}
-	return strings.Join(texts, "; ")
-}
-
-func (p problems) Unwrap() []error { return p }

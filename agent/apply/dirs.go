@@ -52,7 +52,7 @@ func (a *pass) checkDir(p string, mode plan.Mode, entry Entry) error {
 	case entry.Kind == KindNone:
 		change.Action, owned.Made = "create", true
 	case entry.Kind != KindDir:
-		return fmt.Errorf("%s: found a %s instead of a directory (move it away: mv %[1]s %[1]s.aside)", p, entry.Kind)
+		return notADirectory(p, entry)
 	case mode != 0 && entry.Mode != mode:
 		change.Action, change.Detail = "chmod", fmt.Sprintf("%04o to %04o", entry.Mode, mode)
 	}
@@ -65,6 +65,11 @@ func (a *pass) checkDir(p string, mode plan.Mode, entry Entry) error {
 	return nil
 }
 
+func notADirectory(p string, entry Entry) error {
+	return fmt.Errorf("%s: found a %s instead of a directory (move it away: mv %[1]s %[1]s.aside)", p, entry.Kind)
+}
+
+// dirs creates the missing directories and corrects the modes of the others.
 func (a *pass) dirs(ctx context.Context) error {
 	if len(a.makeDirs) == 0 {
 		return nil

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"hash"
-	"maps"
 	"slices"
 	"strings"
 
@@ -79,7 +78,7 @@ func within(p string, wanted []string) bool {
 // as another program's file, is returned as is.
 func (a *pass) reads(wanted []string) []string {
 	var paths []string
-	for p := range maps.Keys(a.sums) {
+	for p := range a.sums {
 		if within(p, wanted) {
 			paths = append(paths, p)
 		}

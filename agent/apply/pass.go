@@ -47,10 +47,7 @@ type pass struct {
 }
 
 func newPass(e *Engine, p *plan.Plan, dry bool) *pass {
-	log := e.Logger
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log := cmp.Or(e.Logger, slog.New(slog.DiscardHandler))
 	return &pass{
 		Engine: e, plan: p, dry: dry, log: log, limit: limits(e.Timeouts),
 		want: map[string]File{}, sums: map[string]string{}, needed: map[string]bool{}, changed: map[string]bool{},

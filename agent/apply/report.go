@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"strings"
 
 	"rekindle/agent/reasons"
 )
@@ -61,3 +62,26 @@ func withReason(reason reasons.Reason, err error) error {
 	}
 	return reasons.Fail(reason, "", err)
 }
+
+// problems is several errors that print on one line.
+type problems []error
+
+func (p problems) err() error {
+	switch len(p) {
+	case 0:
+		return nil
+	case 1:
+		return p[0]
+	}
+	return p
+}
+
+func (p problems) Error() string {
+	texts := make([]string, len(p))
+	for i, err := range p {
+		texts[i] = err.Error()
+	}
+	return strings.Join(texts, "; ")
+}
+
+func (p problems) Unwrap() []error { return p }

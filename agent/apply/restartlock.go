@@ -92,11 +92,9 @@ func (a *pass) restartsUnit(ctx context.Context, u plan.Unit) (bool, error) {
 
 // releaseRestartLock releases the lock with the apply's outcome, and adds any error from the release to that outcome.
 func (a *pass) releaseRestartLock(ctx context.Context, failed *Error) *Error {
-	end := a.unlock
-	if end == nil {
+	if a.unlock == nil {
 		return failed
 	}
-	a.unlock = nil
 	var outcome error
 	if failed != nil { // a nil *Error is not a nil error
 		outcome = failed
@@ -104,7 +102,7 @@ func (a *pass) releaseRestartLock(ctx context.Context, failed *Error) *Error {
 	ctx, span := progress.Step(ctx, "turn: end")
 	ctx, done := waiting(ctx, a.limit.Turn, "turn: end", "this node to be healthy again")
 	defer done()
-	err := end(ctx, outcome)
+	err := a.unlock(ctx, outcome)
 	span.Done(err)
 	switch {
 	case err == nil || failed != nil && errors.Is(err, failed):

@@ -124,12 +124,11 @@ func (a *pass) started(ctx context.Context, u plan.Unit) error {
 	if verb == "restart" && a.postponed[u.Name] {
 		return nil
 	}
-	drift := current && was.Digest != ""
 	if current && st.Skipped { // its condition may hold now; if it does not, nothing has changed
 		if err := a.job(ctx, verb, u.Name); err != nil {
 			return err
 		}
-	} else if err := a.reported(ctx, verb, u.Name, detail, drift); err != nil {
+	} else if err := a.reported(ctx, verb, u.Name, detail, current); err != nil {
 		return err
 	}
 	if !a.dry {
@@ -208,14 +207,17 @@ func (a *pass) state(ctx context.Context, name string) (UnitState, error) {
 }
 
 func (a *pass) enable(ctx context.Context, name string, on bool) error {
-	action := map[bool]string{true: "enable", false: "disable"}[on]
+	action, opposite := "enable", "disabled"
+	if !on {
+		action, opposite = "disable", "enabled"
+	}
 	changed := false
 	if a.dry {
 		st, err := a.state(ctx, name)
 		if err != nil {
 			return err
 		}
-		changed = st.File == map[bool]string{true: "disabled", false: "enabled"}[on]
+		changed = st.File == opposite
 	} else {
 		ctx, done := waiting(ctx, a.limit.Unit, "unit "+name+": "+action, "systemd to answer")
 		defer done()

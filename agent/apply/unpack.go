@@ -26,17 +26,16 @@ func (a *pass) unpackAll(ctx context.Context, archives []*placement) error {
 	if a.Unpack == nil {
 		return fmt.Errorf("%s: no archive unpacker is configured", archives[0].Object)
 	}
-	stages := make([]string, len(archives))
-	for i, p := range archives {
+	for _, p := range archives {
 		var err error
-		if stages[i], err = a.stage(p.Path); err != nil {
+		if p.stage, err = a.stage(p.Path); err != nil {
 			return err
 		}
 	}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	for i, p := range archives {
-		group.Go(func() error { return a.unpack(groupCtx, p, stages[i]) })
+	for _, p := range archives {
+		group.Go(func() error { return a.unpack(groupCtx, p) })
 	}
 	err := group.Wait()
 	if err != nil {
@@ -47,12 +46,12 @@ func (a *pass) unpackAll(ctx context.Context, archives []*placement) error {
 	return err
 }
 
-func (a *pass) unpack(ctx context.Context, p *placement, stage string) (err error) {
+func (a *pass) unpack(ctx context.Context, p *placement) (err error) {
 	ctx, span := progress.Step(ctx, "unpack "+p.Object)
 	defer func() { span.Done(err) }()
 	ctx, done := waiting(ctx, a.limit.Assets, "assets: unpack "+p.Object, p.Path)
 	defer done()
-	if err := a.Unpack(ctx, p.source, stage); err != nil {
+	if err := a.Unpack(ctx, p.source, p.stage); err != nil {
 		return fmt.Errorf("%s: %w", p.Object, err)
 	}
 	return nil
@@ -70,7 +69,8 @@ func (a *pass) stage(dir string) (string, error) {
 	return a.Host.Path(stage)
 }
 
-// take returns the files of an extracted archive to move into place. Entries that it no longer contains become orphans and are pruned.
+// take records the entries of an extracted archive, creates its directories, and returns the files to move into place. Entries that
+// it no longer contains become orphans and are pruned.
 func (a *pass) take(ctx context.Context, p *placement, changes map[string]Change) ([]File, error) {
 	p.change.Action = "unpack"
 	changes[p.Path] = p.change
@@ -81,11 +81,6 @@ func (a *pass) take(ctx context.Context, p *placement, changes map[string]Change
 	if err := a.list(path.Join(p.Path, stageDir), "", entries); err != nil {
 		return nil, err
 	}
-	return a.claim(ctx, p, entries)
-}
-
-// claim records an archive's entries, makes its directories and returns its files.
-func (a *pass) claim(ctx context.Context, p *placement, entries map[string]ownedEntry) ([]File, error) {
 	for name, entry := range a.old.Assets[p.Path].Entries {
 		if _, ok := entries[name]; !ok {
 			a.orphans[path.Join(p.Path, name)] = entry
@@ -103,11 +98,7 @@ func (a *pass) claim(ctx context.Context, p *placement, entries map[string]owned
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		entry, to := entries[name], path.Join(p.Path, name)
 		if entry.Kind != KindDir {
-			real, err := a.Host.Path(path.Join(p.Path, stageDir))
-			if err != nil {
-				return nil, err
-			}
-			files = append(files, File{Path: to, Mode: entry.Mode, From: path.Join(real, name), Move: true, Later: true})
+			files = append(files, File{Path: to, Mode: entry.Mode, From: path.Join(p.stage, name), Move: true, Later: true})
 			continue
 		}
 		is, err := a.Host.Look(to)
@@ -117,7 +108,7 @@ func (a *pass) claim(ctx context.Context, p *placement, entries map[string]owned
 		case is.Kind == KindNone:
 			err = a.Host.Mkdir(to, entry.Mode)
 		case is.Kind != KindDir:
-			err = fmt.Errorf("%s: found a %s instead of a directory (move it away: mv %[1]s %[1]s.aside)", to, is.Kind)
+			err = notADirectory(to, is)
 		case is.Mode != entry.Mode:
 			err = a.Host.Chmod(to, entry.Mode)
 		}

@@ -24,15 +24,15 @@ func (b *baker) place(ctx context.Context) (err error) {
 	want := &plan.Plan{Assets: b.assets}
 	if b.Dry {
 		report, err := engine.Preview(ctx, want)
-		b.done.Changes = append(b.done.Changes, report.Changes...)
+		b.report.Changes = append(b.report.Changes, report.Changes...)
 		return err
 	}
 	if err := b.fetch(ctx); err != nil {
 		return err
 	}
 	report, err := engine.Apply(ctx, want)
-	b.done.Changes = append(b.done.Changes, report.Changes...)
-	b.done.Warnings = append(b.done.Warnings, report.Warnings...)
+	b.report.Changes = append(b.report.Changes, report.Changes...)
+	b.report.Warnings = append(b.report.Warnings, report.Warnings...)
 	return err
 }
 

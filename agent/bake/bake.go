@@ -41,14 +41,8 @@ type Options struct {
 	Logger  *slog.Logger
 }
 
-// Result lists the changes and warnings of a Bake call.
-type Result struct {
-	Changes  []apply.Change
-	Warnings []string
-}
-
 // Bake prepares the image. It is idempotent, and refuses a machine that has been a node.
-func Bake(ctx context.Context, options Options) (Result, error) {
+func Bake(ctx context.Context, options Options) (apply.Report, error) {
 	b := &baker{Options: options, host: &clampingHost{Host: host.New(options.Root), at: options.Time}}
 	for _, step := range []struct {
 		name string
@@ -64,10 +58,10 @@ func Bake(ctx context.Context, options Options) (Result, error) {
 		{"software", b.recordSoftware}, // last, so that it records the final file times
 	} {
 		if err := step.do(ctx); err != nil {
-			return b.done, fmt.Errorf("bake: %s: %w", step.name, err)
+			return b.report, fmt.Errorf("bake: %s: %w", step.name, err)
 		}
 	}
-	return b.done, nil
+	return b.report, nil
 }
 
 type baker struct {
@@ -75,7 +69,7 @@ type baker struct {
 	host     *clampingHost
 	assets   []plan.Asset
 	imported []string // digests of the archives that containerd's store holds
-	done     Result
+	report   apply.Report
 }
 
 // recordSoftware caches the versions of the installed programs, so that first boots need not query them.
@@ -93,11 +87,11 @@ func (b *baker) recordSoftware(ctx context.Context) error {
 }
 
 func (b *baker) addChange(change apply.Change) {
-	b.done.Changes = append(b.done.Changes, change)
+	b.report.Changes = append(b.report.Changes, change)
 	b.Logger.Debug("changed", change.Kind, change.Name, "action", change.Action, "detail", change.Detail)
 }
 
-func (b *baker) warn(text string) { b.done.Warnings = append(b.done.Warnings, text) }
+func (b *baker) warn(text string) { b.report.Warnings = append(b.report.Warnings, text) }
 
 // refuseFormerNode keeps a node's identity and data out of images. It fails instead of removing them, because they are indistinguishable
 // from files that an operator added on purpose.

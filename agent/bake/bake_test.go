@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/assets"
 	"rekindle/agent/images"
 	"rekindle/agent/plan"
@@ -115,7 +116,7 @@ func image(t *testing.T, root, mirror string, want *plan.Plan) Options {
 	return o
 }
 
-func mustBake(t *testing.T, o Options) Result {
+func mustBake(t *testing.T, o Options) apply.Report {
 	t.Helper()
 	done, err := Bake(t.Context(), o)
 	if err != nil {

@@ -47,18 +47,14 @@ func leftovers(h *host.Host, keep []string) ([]Leftover, error) {
 				if slices.Contains(r.Skip, p) || within(p, keep) || within(p, paths) {
 					continue
 				}
-				is, err := h.Look(p)
+				applies, err := r.applies(h, p)
 				if err != nil {
 					return nil, err
 				}
-				if ok, err := r.applies(h, p, is); err != nil || !ok {
-					if err != nil {
-						return nil, err
-					}
-					continue
+				if applies {
+					paths = append(paths, p)
+					found = append(found, Leftover{Path: p, Why: r.Why, Remedy: r.remedy(p), rule: r})
 				}
-				paths = append(paths, p)
-				found = append(found, Leftover{Path: p, Why: r.Why, Remedy: r.remedy(p), rule: r})
 			}
 		}
 	}
@@ -66,9 +62,10 @@ func leftovers(h *host.Host, keep []string) ([]Leftover, error) {
 }
 
 // applies reports whether the entry at p is a leftover.
-func (r *rule) applies(h *host.Host, p string, is apply.Entry) (bool, error) {
-	if r.Regular && is.Kind != apply.KindFile {
-		return false, nil
+func (r *rule) applies(h *host.Host, p string) (bool, error) {
+	is, err := h.Look(p)
+	if err != nil || r.Regular && is.Kind != apply.KindFile {
+		return false, err
 	}
 	if !r.Empty {
 		return true, nil

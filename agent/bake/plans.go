@@ -17,8 +17,6 @@ import (
 	"rekindle/agent/store"
 )
 
-func cachedPath(o Object) string { return path.Join(node.CacheDir, "objects", o.SHA256) }
-
 // Layers returns the image's own configuration, /etc/rekindle/*.yaml below root, sorted by file name.
 func Layers(root string) ([]config.Layer, error) {
 	dir, err := host.New(root).Path(node.ConfigDir)

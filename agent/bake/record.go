@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"time"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/host"
+	"rekindle/agent/node"
 )
 
 // Record is the content of baked.json, which describes the image to its users. Parts of it become AMI tags.
@@ -128,7 +130,7 @@ func missingFiles(h *host.Host) ([]Leftover, error) {
 		}
 	}
 	for _, o := range r.Objects {
-		p := cachedPath(o)
+		p := path.Join(node.CacheDir, "objects", o.SHA256)
 		is, err := h.Look(p)
 		switch {
 		case err != nil:

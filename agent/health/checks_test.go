@@ -64,7 +64,7 @@ func TestWhereTheKubeletAnswers(t *testing.T) {
 		"off":            {"kind: KubeletConfiguration\n", "healthzPort: 0\n", ""},
 	} {
 		m := &machine{Base: node.New(t.TempDir(), "v1", nil, slog.New(slog.DiscardHandler), true)}
-		for path, text := range map[string]string{kubeletConfig: c.config, kubeletDropIns + "/50-operator.conf": c.operator} {
+		for path, text := range map[string]string{"/var/lib/kubelet/config.yaml": c.config, "/etc/kubernetes/kubelet.conf.d/50-operator.conf": c.operator} {
 			real := filepath.Join(m.Host.Root(), path)
 			if err := errors.Join(os.MkdirAll(filepath.Dir(real), 0o755), os.WriteFile(real, []byte(text), 0o600)); err != nil {
 				t.Fatal(err)

@@ -57,10 +57,10 @@ func (m *machine) disk(context.Context) error {
 		}
 		return nil
 	})
-	if err == nil {
-		err = m.probe()
+	if err != nil {
+		return err
 	}
-	return err
+	return m.probe()
 }
 
 // probe writes and flushes a file. It ignores a full disk, which diskSpace reports.

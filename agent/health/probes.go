@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,8 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
-	"sigs.k8s.io/yaml"
 
+	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 )
 
@@ -119,35 +120,13 @@ func (m *machine) kubelet(ctx context.Context) error {
 	return node.Probe(ctx, url, nil)
 }
 
-// The kubelet merges the files in kubeletDropIns over its configuration, in name order.
-const (
-	kubeletConfig  = "/var/lib/kubelet/config.yaml"
-	kubeletDropIns = "/etc/kubernetes/kubelet.conf.d"
-)
-
 func (m *machine) kubeletURL() (string, error) {
 	at := struct {
 		Address string `json:"healthzBindAddress"`
 		Port    int    `json:"healthzPort"`
 	}{"127.0.0.1", 10248}
-	files := []string{kubeletConfig}
-	names, err := m.Host.List(kubeletDropIns)
-	if err != nil {
+	if err := kubelet.ReadConfig(m.Host, &at); err != nil {
 		return "", err
-	}
-	for _, name := range names {
-		if strings.HasSuffix(name, ".conf") {
-			files = append(files, path.Join(kubeletDropIns, name))
-		}
-	}
-	for _, file := range files {
-		data, err := m.Host.Read(file)
-		if err == nil {
-			err = yaml.Unmarshal(data, &at)
-		}
-		if err != nil {
-			return "", err
-		}
 	}
 	if at.Port == 0 {
 		return "", errors.New("healthzPort is 0")
@@ -163,11 +142,10 @@ func (m *machine) podNetwork(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	configured := false
-	for _, name := range names {
-		configured = configured || strings.HasSuffix(name, ".conflist") || strings.HasSuffix(name, ".conf") || strings.HasSuffix(name, ".json")
+	isConfig := func(name string) bool {
+		return slices.Contains([]string{".conflist", ".conf", ".json"}, path.Ext(name))
 	}
-	if !configured {
+	if !slices.ContainsFunc(names, isConfig) {
 		errs = append(errs, errors.New("/etc/cni/net.d has no CNI configuration"))
 	}
 	if !hasDefault(m.Host.Read) {

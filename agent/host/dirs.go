@@ -49,12 +49,10 @@ func (h *Host) MkdirAll(p string) error {
 	if err := h.MkdirAll(parent(p)); err != nil {
 		return err
 	}
-	if err := os.Mkdir(real, 0o755); errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(real, 0o755); err != nil {
 		if info, err := os.Stat(real); err == nil && info.IsDir() { // created concurrently
 			return nil
 		}
-		return Explain(p, err)
-	} else if err != nil {
 		return Explain(p, err)
 	}
 	return Explain(p, unix.Chmod(real, 0o755))

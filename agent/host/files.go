@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/fsync"
 )
 
 // File is a file to be written.
@@ -188,7 +189,7 @@ func (h *Host) Sweep(paths ...string) error {
 	return nil
 }
 
-// Sync fsyncs the given paths: directories, or files written with Later.
+// Sync fsyncs the given paths: directories, or files written with Later. It skips paths that do not exist.
 func (h *Host) Sync(ctx context.Context, paths ...string) error {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentSyncs)
@@ -201,24 +202,12 @@ func (h *Host) Sync(ctx context.Context, paths ...string) error {
 			if err != nil {
 				return err
 			}
-			return Explain(p, syncPath(real))
+			err = fsync.Path(real)
+			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOTSUP) {
+				return nil // some file systems neither support nor need an fsync of a directory
+			}
+			return Explain(p, err)
 		})
 	}
 	return group.Wait()
-}
-
-// syncPath fsyncs a file or directory. Some file systems neither support nor need this for directories.
-func syncPath(real string) error {
-	f, err := os.Open(real)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOTSUP) {
-		return err
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,9 +38,7 @@ var _ apply.Units = (*Systemd)(nil)
 
 // NewSystemd returns a client for the local systemd. The caller closes it.
 func NewSystemd(log *slog.Logger) *Systemd {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &Systemd{Dial: dbus.NewWithContext, Journal: journalCause, log: log}
 }
 
@@ -108,12 +108,8 @@ func (s *Systemd) call(ctx context.Context, f func(*dbus.Conn) error) error {
 // isConnectionLost reports whether err means that the connection closed. The exact error depends on whether the socket or its reader
 // noticed first.
 func isConnectionLost(err error) bool {
-	for _, end := range []error{godbus.ErrClosed, net.ErrClosed, io.ErrClosedPipe, io.EOF, unix.EPIPE, unix.ECONNRESET} {
-		if errors.Is(err, end) {
-			return true
-		}
-	}
-	return false
+	closed := []error{godbus.ErrClosed, net.ErrClosed, io.ErrClosedPipe, io.EOF, unix.EPIPE, unix.ECONNRESET}
+	return slices.ContainsFunc(closed, func(target error) bool { return errors.Is(err, target) })
 }
 
 // Stopping reports whether systemd is shutting the machine down.

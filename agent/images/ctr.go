@@ -79,12 +79,9 @@ func parseList(out []byte) (all []image, err error) {
 			return nil, fmt.Errorf("ctr images list: %q has no digest", line)
 		}
 		labels := strings.Split(fields[len(fields)-1], ",")
-		i := image{name: fields[0], digest: fields[2]}
-		for _, label := range labels {
-			i.pinned = i.pinned || label == pinnedLabel
-			i.managed = i.managed || label == managedLabel
-		}
-		all = append(all, i)
+		all = append(all, image{
+			name: fields[0], digest: fields[2], pinned: slices.Contains(labels, pinnedLabel), managed: slices.Contains(labels, managedLabel),
+		})
 	}
 	return all, nil
 }

@@ -6,6 +6,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -122,7 +123,7 @@ func (k *Importer) importAll(ctx context.Context, archives []Archive) (imported 
 		}
 		return is.Stamp.Size
 	}
-	slices.SortStableFunc(archives, func(a, b Archive) int { return int(min(1, max(-1, size(b)-size(a)))) })
+	slices.SortStableFunc(archives, func(a, b Archive) int { return cmp.Compare(size(b), size(a)) })
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for _, a := range archives {

@@ -1,9 +1,7 @@
 package images
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -39,7 +37,7 @@ func Archives(h *host.Host) (all []Archive, err error) {
 // StaticPods returns the images of the node's static pods.
 func StaticPods(h *host.Host) (names []string, err error) {
 	files, err := h.List(manifestsDir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return nil, err
 	}
 	for _, file := range files {

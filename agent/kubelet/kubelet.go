@@ -1,4 +1,4 @@
-// Package kubelet removes the kubelet's state files when it would not start with them.
+// Package kubelet reads the kubelet's configuration, and removes its state files when it would not start with them.
 package kubelet
 
 import (
@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"path"
-	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -23,6 +22,31 @@ const (
 	kubeletDir   = "/etc/kubernetes/kubelet.conf.d"
 	resourcePath = node.StateDir + "/kubelet-resources.json"
 )
+
+// ReadConfig decodes the kubelet's configuration and then its drop-ins, in name order, into v. As in the kubelet, a later file overrides
+// only the fields that it sets.
+func ReadConfig(h *host.Host, v any) error {
+	names, err := h.List(kubeletDir)
+	if err != nil {
+		return err
+	}
+	files := []string{kubeletFile}
+	for _, name := range names {
+		if strings.HasSuffix(name, ".conf") {
+			files = append(files, path.Join(kubeletDir, name))
+		}
+	}
+	for _, file := range files {
+		data, err := h.Read(file)
+		if err != nil {
+			return err
+		}
+		if err := yaml.Unmarshal(data, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // resources are the settings that the state depends on. The kubelet does not start with state from another policy or machine.
 type resources struct {
@@ -44,25 +68,8 @@ func ForgetResources(ctx context.Context, b *node.Base, n *node.Node) error {
 		return nil
 	}
 	now := resources{CPUManagerPolicy: "none", MemoryManagerPolicy: "None", CPUs: n.Facts.Machine.CPUs, MemoryBytes: n.Facts.Machine.MemoryBytes}
-	names, err := b.Host.List(kubeletDir)
-	if err != nil {
+	if err := ReadConfig(b.Host, &now); err != nil {
 		return err
-	}
-	slices.Sort(names)
-	for _, name := range append([]string{kubeletFile}, names...) {
-		if name != kubeletFile {
-			if !strings.HasSuffix(name, ".conf") { // as the kubelet does
-				continue
-			}
-			name = path.Join(kubeletDir, name)
-		}
-		data, err := b.Host.Read(name)
-		if err == nil {
-			err = yaml.Unmarshal(data, &now) // a later file overrides only the fields that it sets
-		}
-		if err != nil {
-			return err
-		}
 	}
 	text, err := json.Marshal(now)
 	if err != nil {

@@ -2,12 +2,16 @@ package lifecycle
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/kube"
 	"rekindle/agent/node"
+	"rekindle/agent/nodes"
 	"rekindle/agent/progress"
+	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
 )
 
@@ -69,4 +73,56 @@ func (w *Watcher) balancers(ctx context.Context, notice *Notice, since time.Time
 	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to take this instance out")
 	defer wait.Done()
 	_ = sleep.For(ctx, max(0, notice.budget(balancersTake-time.Since(since), 0))) // an error: the notice was withdrawn
+}
+
+// drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.
+func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
+	if !node.HasKubelet(w.Node.Want) {
+		return ""
+	}
+	wait := progress.WaitingOn(ctx, "drain", "the pods of this node to move away")
+	defer wait.Done()
+	own, _, _ := w.OwnNode.Get() // the last known state if the API server is down
+	name, change := w.Node.Want.Node, outOfService(own, notice.Why)
+	for {
+		client, err := w.client()
+		if err == nil && change != nil {
+			if err = client.Patch(ctx, kube.Nodes, "", name, change, ""); err == nil {
+				change = nil
+				w.awaitControllers(ctx)
+			}
+		}
+		left := fmt.Sprint(err)
+		if err == nil {
+			left = nodes.Drain(ctx, client, name)
+		}
+		if left == "" {
+			return ""
+		}
+		wait.Update(left)
+		if sleep.For(ctx, drainEvery) != nil {
+			return left
+		}
+	}
+}
+
+// returnToService undoes the effects of a notice that was withdrawn, or that arrived before the instance was stopped.
+func (w *Watcher) returnToService(ctx context.Context) {
+	w.Recorder.Resolve(reasons.InstanceEnding)
+	w.Ending.Store(false)
+	own, _, err := w.OwnNode.Get()
+	if err != nil || own == nil {
+		return
+	}
+	change := inService(own)
+	if change == nil {
+		return
+	}
+	client, err := w.client()
+	if err == nil {
+		err = client.Patch(ctx, kube.Nodes, "", own.Name, change, "")
+	}
+	if err != nil {
+		w.Logger.Info("the Node stays out of service", "error", err)
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/node"
+	"rekindle/agent/rollout"
 	"rekindle/agent/store"
 )
 
@@ -18,3 +19,6 @@ type Coordinator struct {
 	silent  time.Time           // when the API server stopped responding; zero while it responds
 	turn    store.ObservedLease // the last observation of another node's lock
 }
+
+// isServer reports whether the node runs an API server or etcd, and so has an entry in the rollout record.
+func isServer(n *node.Node) bool { return n.Runs != (rollout.Server{}) }

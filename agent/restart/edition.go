@@ -1,18 +1,23 @@
 package restart
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/agent/images"
 	"rekindle/agent/node"
 	"rekindle/agent/rollout"
+	"rekindle/agent/status"
 )
 
 // ForgetRefused removes the refusals of superseded editions from the record. It does nothing on minions.
 func (r *Coordinator) ForgetRefused(ctx context.Context, n *node.Node, now string) {
-	if n.Runs == (rollout.Server{}) {
+	if !isServer(n) {
 		return
 	}
 	if err := rollout.Published(ctx, n.Records, now); err != nil {
@@ -43,4 +48,44 @@ func (r *Coordinator) outdated(ctx context.Context, n *node.Node) error {
 		r.Resync()
 	}
 	return fmt.Errorf("%w: a newer edition has been published", ErrQueued)
+}
+
+// Edition returns the edition that this node uses.
+func Edition(objects *assets.Store) string { return rollout.Short(objects.State().Manifest) }
+
+// Newest returns the published edition, even if the node rolled back from it.
+func Newest(objects *assets.Store) string {
+	state := objects.State()
+	return rollout.Short(cmp.Or(state.Refused, state.Manifest))
+}
+
+// forPublished reports whether a restart may be due to the current edition. Once the node has been healthy with that edition, restarts
+// have other causes, such as a renewed CA.
+func forPublished(n *node.Node) bool {
+	state := n.Objects.State()
+	return state.Unverified || n.Objects.Kept() != state.Manifest
+}
+
+// PruneAssets removes assets that the node no longer needs from the cache.
+func (r *Coordinator) PruneAssets(ctx context.Context, n *node.Node) {
+	if freed, err := n.Objects.Prune(ctx); err != nil {
+		r.Logger.Warn("the cache of assets could not be pruned", "error", err)
+	} else if freed > 0 {
+		r.Logger.Info("pruned the cache of assets", "freed", status.Bytes(freed))
+	}
+}
+
+// imagesFirst postpones a restart until the new edition's images are on the node. Otherwise their pods would be down in the meantime.
+func (r *Coordinator) imagesFirst(n *node.Node) error {
+	placed, err := apply.Owned(r.Host, images.Dir)
+	if err != nil || r.Once {
+		return nil //nolint:nilerr // the apply reports this error itself
+	}
+	for _, asset := range n.Want.Assets {
+		if path.Dir(asset.Path) == images.Dir && asset.SHA256 != "" && placed[asset.Path] != asset.SHA256 {
+			r.Resync()
+			return fmt.Errorf("%w: its images are imported first", ErrQueued)
+		}
+	}
+	return nil
 }

@@ -6,18 +6,21 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
-
-	"rekindle/agent/node"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"rekindle/agent/kms"
+	"rekindle/agent/node"
 	"rekindle/agent/nodes"
 	"rekindle/agent/plan"
+	"rekindle/agent/progress"
+	"rekindle/agent/sleep"
 )
 
 // staticPods is the kubelet's static pod directory.
@@ -26,15 +29,12 @@ const staticPods = "/etc/kubernetes/manifests/"
 // baseline returns a check, for after a restart, that all parts that are healthy now have recovered. It ignores parts that are already
 // unhealthy, such as a Node waiting for a CNI plugin.
 func (r *Coordinator) baseline(ctx context.Context, n *node.Node) func(context.Context) error {
-	healthy := map[string]bool{}
-	for name, err := range r.parts(ctx, n) {
-		healthy[name] = err == nil
-	}
+	healthy := r.healthyParts(ctx, n)
 	return func(ctx context.Context) error {
 		var errs []error
 		now := r.parts(ctx, n)
-		for _, name := range slices.Sorted(maps.Keys(now)) {
-			if healthy[name] && now[name] != nil {
+		for _, name := range healthy {
+			if now[name] != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, now[name]))
 			}
 		}
@@ -91,3 +91,92 @@ func probeLiveness(ctx context.Context, probe *corev1.HTTPGetAction) error {
 	url := scheme + "://" + net.JoinHostPort(probe.Host, probe.Port.String()) + probe.Path
 	return node.Probe(ctx, url, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // the request reveals nothing
 }
+
+// healthRetryInterval is how often a node checks itself until it is healthy.
+const healthRetryInterval = 2 * time.Second
+
+// AwaitHealthy waits until this node is healthy, then finishes any turn that an earlier agent left open and that blocks other nodes.
+func (r *Coordinator) AwaitHealthy(ctx context.Context, n *node.Node) {
+	for {
+		err := r.MarkHealthy(ctx, n)
+		if err == nil {
+			return
+		}
+		r.overdue(ctx, n, err)
+		if sleep.For(ctx, healthRetryInterval) != nil {
+			return
+		}
+	}
+}
+
+// MarkHealthy checks this node's health and, if it passes, reports that to the other nodes.
+func (r *Coordinator) MarkHealthy(ctx context.Context, n *node.Node) error {
+	err := r.healthy(ctx, n)
+	if err == nil {
+		err = r.mark(ctx, n, "")
+	}
+	if err == nil {
+		err = r.clearRequest(ctx, n)
+	}
+	if err == nil {
+		err = r.acceptEdition(ctx, n)
+	}
+	return err
+}
+
+// healthy returns nil if other nodes may proceed: the components they depend on are healthy here, and the KMS key for Secrets works.
+func (r *Coordinator) healthy(ctx context.Context, n *node.Node) error {
+	err := r.Healthy(ctx, n)
+	unit := func(u plan.Unit) bool { return u.Name == kms.Unit }
+	if err == nil && slices.ContainsFunc(n.Want.Units, unit) && filepath.Clean(r.Host.Root()) == "/" {
+		err = kms.Healthy(ctx, kms.Socket)
+	}
+	return err
+}
+
+// healthyParts returns the sorted names of this node's healthy parts.
+func (r *Coordinator) healthyParts(ctx context.Context, n *node.Node) (names []string) {
+	for name, err := range r.parts(ctx, n) {
+		if err == nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// healthTimeout returns how long a node may take to become healthy after a restart.
+func healthTimeout(n *node.Node) time.Duration {
+	return min(n.Config.Timeouts.Turn, n.Config.Timeouts.Unit)
+}
+
+// awaitSettled returns once check has passed for settleTime. It fails after limit, or when lost is closed.
+func awaitSettled(ctx context.Context, check func(context.Context) error, limit time.Duration, lost <-chan struct{}) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, errUnhealthy)
+	defer cancel()
+	wait := progress.WaitingOn(ctx, "turn: health", "this node to be well after a restart, before another has its turn")
+	defer wait.Done()
+	since := time.Now()
+	for {
+		err := check(ctx)
+		if err != nil {
+			wait.Update(err.Error())
+			since = time.Now()
+		} else if time.Since(since) >= settleTime {
+			return nil
+		}
+		select {
+		case <-time.After(healthPause):
+		case <-lost:
+			return errors.New("another node took the restart lock before this one was healthy")
+		case <-ctx.Done():
+			if cause := context.Cause(ctx); err == nil || !errors.Is(cause, errUnhealthy) {
+				return errors.Join(cause, err)
+			}
+			return fmt.Errorf("%w %s after its restart: %w", errUnhealthy, limit, err)
+		}
+	}
+}
+
+// errUnhealthy means that a node did not become healthy in time.
+var errUnhealthy = errors.New("not healthy")

@@ -10,11 +10,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"rekindle/agent/node"
-
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/node"
 	"rekindle/agent/plan"
 )
 
@@ -79,7 +78,7 @@ func TestTurnRemembers(t *testing.T) {
 		baseline: func(context.Context) func(context.Context) error {
 			return func(context.Context) error { return scheduler }
 		}}
-	if err := turn.remember(t.Context()).health(t.Context()); !errors.Is(err, scheduler) {
+	if err := turn.recoveryCheck(t.Context())(t.Context()); !errors.Is(err, scheduler) {
 		t.Error(err)
 	}
 }

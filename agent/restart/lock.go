@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,9 @@ const (
 	othersPause = 5 * time.Second // between checks of the other nodes while one is down
 )
 
+// releaseFunc ends a turn with the restart's outcome: see apply.RestartLock.
+type releaseFunc = func(ctx context.Context, failed error) error
+
 // restartLock lets only one node at a time restart components that others depend on.
 type restartLock struct {
 	lock     *store.Lock
@@ -32,9 +36,8 @@ type restartLock struct {
 	first    func(ctx context.Context) error                       // runs before the restart; may be nil
 	baseline func(ctx context.Context) func(context.Context) error // see Coordinator.baseline; may be nil
 	mark     func(ctx context.Context, restarting string) error    // records what this node restarts; "" means healthy again
-	settle   time.Duration
-	limit    time.Duration
-	soon     time.Duration // how long Take waits before it returns ErrQueued; 0 means no limit
+	limit    time.Duration                                         // how long the node may take to become healthy
+	soon     time.Duration                                         // how long Take waits before it returns ErrQueued; 0 means no limit
 }
 
 // Lock returns the cluster-wide restart lock.
@@ -67,13 +70,13 @@ func (r *Coordinator) restarts(n *node.Node) *restartLock {
 		},
 		baseline: func(ctx context.Context) func(context.Context) error { return r.baseline(ctx, n) },
 		mark:     func(ctx context.Context, what string) error { return r.mark(ctx, n, what) },
-		settle:   settleTime, limit: healthTimeout(n),
+		limit:    healthTimeout(n),
 	}
 }
 
 // Take implements apply.RestartLock. While another node's outage makes a restart unsafe, Take waits without holding the lock, because
 // that node may need it to recover.
-func (t *restartLock) Take(ctx context.Context, what []string) (func(context.Context, error) error, error) {
+func (t *restartLock) Take(ctx context.Context, what []string) (releaseFunc, error) {
 	waits := func() {}
 	defer func() { waits() }()
 	waiting, cancel := context.WithCancel(ctx)
@@ -95,7 +98,7 @@ func (t *restartLock) Take(ctx context.Context, what []string) (func(context.Con
 				err = t.mark(ctx, strings.Join(what, ", "))
 			}
 			if err == nil {
-				return t.remember(ctx).done(release, lost), nil
+				return t.done(ctx, release, lost), nil
 			}
 			if err := t.unlock(ctx, release); err != nil {
 				return nil, err
@@ -114,64 +117,92 @@ func (t *restartLock) Take(ctx context.Context, what []string) (func(context.Con
 	}
 }
 
+// recoveryCheck returns a health check that also covers everything that is healthy now.
+func (t *restartLock) recoveryCheck(ctx context.Context) func(context.Context) error {
+	if t.baseline == nil {
+		return t.health
+	}
+	recovered := t.baseline(ctx)
+	return func(ctx context.Context) error { return errors.Join(t.health(ctx), recovered(ctx)) }
+}
+
+// done returns the function that releases the lock once the node has recovered.
+func (t *restartLock) done(ctx context.Context, release func(context.Context) error, lost <-chan struct{}) releaseFunc {
+	check := t.recoveryCheck(ctx)
+	return func(ctx context.Context, failed error) error {
+		if failed != nil { // apply reports this error; the node stays marked as restarting
+			return t.unlock(ctx, release)
+		}
+		err := awaitSettled(ctx, check, t.limit, lost)
+		if err == nil {
+			err = t.mark(ctx, "")
+		}
+		return errors.Join(err, t.unlock(ctx, release))
+	}
+}
+
 func (t *restartLock) unlock(ctx context.Context, release func(context.Context) error) error {
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	return release(ending)
 }
 
-// remember returns a lock whose health check also covers everything that is healthy now.
-func (t *restartLock) remember(ctx context.Context) *restartLock {
-	if t.baseline == nil {
-		return t
+// RestartUnit restarts an unresponsive unit. A master takes the restart lock first, so control plane pods do not all stop at once.
+func (r *Coordinator) RestartUnit(ctx context.Context, n *node.Node, unit string) error {
+	done := func(context.Context, error) error { return nil }
+	if isServer(n) {
+		var err error
+		if done, err = r.Lock(n).Take(ctx, []string{unit}); err != nil {
+			return fmt.Errorf("turn: %w", err)
+		}
 	}
-	after, kept := *t, t.baseline(ctx)
-	after.health = func(ctx context.Context) error { return errors.Join(t.health(ctx), kept(ctx)) }
-	return &after
+	err := r.Units.Do(ctx, "restart", unit)
+	return errors.Join(err, done(ctx, err))
 }
 
-// done returns the function that releases the lock once the node is healthy.
-func (t *restartLock) done(release func(context.Context) error, lost <-chan struct{}) func(context.Context, error) error {
-	return func(ctx context.Context, failed error) error {
-		switch {
-		case failed != nil:
-			failed = nil // apply reports this error; the lock is released, but the node stays marked as restarting
-		default:
-			if failed = t.awaitHealthy(ctx, lost); failed == nil {
-				failed = t.mark(ctx, "")
-			}
-		}
-		return errors.Join(failed, t.unlock(ctx, release))
-	}
+// lockFunc adapts a function to apply.RestartLock. A method on Agent would work too, but putting Agent behind an interface defeats the
+// linker's dead code elimination (docs/decisions/005).
+type lockFunc func(ctx context.Context, what []string) (releaseFunc, error)
+
+// Take implements apply.RestartLock.
+func (t lockFunc) Take(ctx context.Context, what []string) (releaseFunc, error) {
+	return t(ctx, what)
 }
 
-// awaitHealthy returns once the node has been healthy for a while.
-func (t *restartLock) awaitHealthy(ctx context.Context, lost <-chan struct{}) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, t.limit, errUnhealthy)
-	defer cancel()
-	wait := progress.WaitingOn(ctx, "turn: health", "this node to be well after a restart, before another has its turn")
-	defer wait.Done()
-	since := time.Now()
-	for {
-		err := t.health(ctx)
-		if err != nil {
-			wait.Update(err.Error())
-			since = time.Now()
-		} else if time.Since(since) >= t.settle {
-			return nil
+// RestartLock returns the lock for the apply engine. Taking it also starts a trial, so that the node can roll back.
+func (r *Coordinator) RestartLock(n *node.Node) lockFunc {
+	return func(ctx context.Context, what []string) (releaseFunc, error) {
+		if err := r.imagesFirst(n); err != nil {
+			return nil, err
 		}
-		select {
-		case <-time.After(healthPause):
-		case <-lost:
-			return errors.New("another node took the restart lock before this one was healthy")
-		case <-ctx.Done():
-			if cause := context.Cause(ctx); err == nil || !errors.Is(cause, errUnhealthy) {
-				return errors.Join(cause, err)
-			}
-			return fmt.Errorf("%w %s after its restart: %w", errUnhealthy, t.limit, err)
+		done, err := r.lockOrWave(ctx, n, what)
+		if err == nil {
+			r.try(ctx, n, r.healthyParts(ctx, n))
 		}
+		return done, err
 	}
 }
 
-// errUnhealthy means that a node did not become healthy in time.
-var errUnhealthy = errors.New("not healthy")
+// lockOrWave chooses between the cluster-wide lock and a turn in a wave.
+func (r *Coordinator) lockOrWave(ctx context.Context, n *node.Node, what []string) (releaseFunc, error) {
+	own := func(name string) bool { return !slices.Contains(waveUnits, name) }
+	if !slices.ContainsFunc(what, own) {
+		kubelet, err := r.Units.State(ctx, "kubelet.service")
+		// No turn is needed at boot, when containerd may already be running, or for `run --once`, which must act immediately.
+		if err != nil || kubelet.Active != "active" || r.Once {
+			return func(context.Context, error) error { return nil }, err
+		}
+	}
+	if isServer(n) || !n.Registers() || slices.ContainsFunc(what, own) {
+		done, err := r.Lock(n).Take(ctx, what)
+		if errors.Is(err, ErrQueued) {
+			r.Spawn(func(ctx context.Context) {
+				if sleep.For(ctx, turnLater) == nil {
+					r.Resync()
+				}
+			})
+		}
+		return done, err
+	}
+	return r.wave(ctx, n, what)
+}

@@ -20,7 +20,7 @@ func testTurns(records store.Records, instance string, health func(context.Conte
 		mark: func(_ context.Context, what string) error {
 			return rollout.Mark(context.Background(), records, instance, what)
 		},
-		settle: 20 * time.Second, limit: 5 * time.Minute,
+		limit: 5 * time.Minute,
 	}
 }
 

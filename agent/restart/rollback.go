@@ -20,7 +20,6 @@ import (
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/status"
 	"rekindle/agent/store"
 )
 
@@ -77,35 +76,12 @@ func canRollBack(n *node.Node) bool {
 	return now != "" && kept != "" && kept != now
 }
 
-// forPublished reports whether a restart may be due to the current edition. Once the node has been healthy with that edition, restarts
-// have other causes, such as a renewed CA.
-func forPublished(n *node.Node) bool {
-	state := n.Objects.State()
-	return state.Unverified || n.Objects.Kept() != state.Manifest
-}
-
-// healthyParts returns the sorted names of this node's healthy parts.
-func (r *Coordinator) healthyParts(ctx context.Context, n *node.Node) (names []string) {
-	for name, err := range r.parts(ctx, n) {
-		if err == nil {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
 func (r *Coordinator) saveTrial(ctx context.Context, t trial) error {
 	data, err := json.Marshal(t)
 	if err != nil {
 		return err
 	}
 	return node.WriteDurably(ctx, r.Host, trialPath, append(data, '\n'), 0o600)
-}
-
-// healthTimeout returns how long a node may take to become healthy after a restart.
-func healthTimeout(n *node.Node) time.Duration {
-	return min(n.Config.Timeouts.Turn, n.Config.Timeouts.Unit)
 }
 
 // RollBack returns the node to its last good edition if a trial is in progress. why is the trial's failure.
@@ -220,7 +196,7 @@ func (r *Coordinator) acceptEdition(ctx context.Context, n *node.Node) error {
 		if err := n.Objects.Keep(); err != nil {
 			return err
 		}
-		if n.Runs != (rollout.Server{}) {
+		if isServer(n) {
 			if err := rollout.RecordHealthy(ctx, n.Records, state.Manifest); err != nil {
 				r.Logger.Info("cannot record the last good edition for new nodes", "error", err)
 			}
@@ -246,7 +222,7 @@ func (r *Coordinator) refusal(n *node.Node) nodes.Refusal {
 // only to its Node, and the leading master copies the refusal to the store.
 func (r *Coordinator) publishRefusal(ctx context.Context, n *node.Node) error {
 	var err error
-	if refusal := r.refusal(n); n.Runs != (rollout.Server{}) && refusal.Of != "" {
+	if refusal := r.refusal(n); isServer(n) && refusal.Of != "" {
 		err = rollout.Refuse(ctx, n.Records, map[string]string{refusal.Of: refusal.Why})
 	}
 	return errors.Join(err, r.annotateRefusal(ctx, n))
@@ -277,24 +253,6 @@ func (r *Coordinator) annotateRefusal(ctx context.Context, n *node.Node) error {
 		change[nodes.AnnotationRefused] = refusal
 	}
 	return annotate(ctx, client, own.Name, change)
-}
-
-// Edition returns the edition that this node uses.
-func Edition(objects *assets.Store) string { return rollout.Short(objects.State().Manifest) }
-
-// Newest returns the published edition, even if the node rolled back from it.
-func Newest(objects *assets.Store) string {
-	state := objects.State()
-	return rollout.Short(cmp.Or(state.Refused, state.Manifest))
-}
-
-// PruneAssets removes assets that the node no longer needs from the cache.
-func (r *Coordinator) PruneAssets(ctx context.Context, n *node.Node) {
-	if freed, err := n.Objects.Prune(ctx); err != nil {
-		r.Logger.Warn("the cache of assets could not be pruned", "error", err)
-	} else if freed > 0 {
-		r.Logger.Info("pruned the cache of assets", "freed", status.Bytes(freed))
-	}
 }
 
 // AdoptPrevious starts a new node on the last good edition if another node rolled back from the published one. It reports whether the

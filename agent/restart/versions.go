@@ -5,18 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"rekindle/agent/aws"
+	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/backup"
 	"rekindle/agent/kms"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/sleep"
 )
 
 // askRunningTimeout bounds reading the cluster's running versions. On timeout a node falls back to its own last versions.
@@ -112,7 +112,7 @@ func (r *Coordinator) ran() (s rollout.Server, keys []string) {
 
 // RecordRunning writes this node's versions to the store if it runs an API server or etcd.
 func (r *Coordinator) RecordRunning(ctx context.Context, n *node.Node) {
-	if n.Runs == (rollout.Server{}) {
+	if !isServer(n) {
 		return
 	}
 	err := rollout.RecordRunning(ctx, n.Records, n.Facts.Instance.ID, n.Runs, n.Live)
@@ -124,52 +124,10 @@ func (r *Coordinator) RecordRunning(ctx context.Context, n *node.Node) {
 	}
 }
 
-// healthRetryInterval is how often a node checks itself until it is healthy.
-const healthRetryInterval = 2 * time.Second
-
-// AwaitHealthy waits until this node is healthy, then finishes any turn that an earlier agent left open and that blocks other nodes.
-func (r *Coordinator) AwaitHealthy(ctx context.Context, n *node.Node) {
-	for {
-		err := r.MarkHealthy(ctx, n)
-		if err == nil {
-			return
-		}
-		r.overdue(ctx, n, err)
-		if sleep.For(ctx, healthRetryInterval) != nil {
-			return
-		}
-	}
-}
-
-// MarkHealthy checks this node's health and, if it passes, reports that to the other nodes.
-func (r *Coordinator) MarkHealthy(ctx context.Context, n *node.Node) error {
-	err := r.healthy(ctx, n)
-	if err == nil {
-		err = r.mark(ctx, n, "")
-	}
-	if err == nil {
-		err = r.clearRequest(ctx, n)
-	}
-	if err == nil {
-		err = r.acceptEdition(ctx, n)
-	}
-	return err
-}
-
-// healthy returns nil if other nodes may proceed: the components they depend on are healthy here, and the KMS key for Secrets works.
-func (r *Coordinator) healthy(ctx context.Context, n *node.Node) error {
-	err := r.Healthy(ctx, n)
-	unit := func(u plan.Unit) bool { return u.Name == kms.Unit }
-	if err == nil && slices.ContainsFunc(n.Want.Units, unit) && filepath.Clean(r.Host.Root()) == "/" {
-		err = kms.Healthy(ctx, kms.Socket)
-	}
-	return err
-}
-
 // mark records what this node is restarting; "" means healthy. A node without write permission restarts anyway, as it could before the
 // record was introduced.
 func (r *Coordinator) mark(ctx context.Context, n *node.Node, restarting string) error {
-	if n.Runs == (rollout.Server{}) {
+	if !isServer(n) {
 		return nil
 	}
 	err := rollout.Mark(ctx, n.Records, n.Facts.Instance.ID, restarting)
@@ -197,4 +155,58 @@ func (r *Coordinator) forgetReplaced(ctx context.Context, n *node.Node) error {
 		return nil
 	}
 	return rollout.Forget(ctx, n.Records, func(instance string, s rollout.Server) bool { return s.Etcd != "" && !members[instance] })
+}
+
+// backUpFirst takes a full backup of the local members if this node is the first in the cluster to change version.
+// `rekindle etcd rollback` can restore it.
+func (r *Coordinator) backUpFirst(ctx context.Context, n *node.Node) error {
+	if n.Config.Etcd.Backup.Disabled || !isServer(n) {
+		return nil
+	}
+	record, err := rollout.Read(ctx, n.Records)
+	if err != nil {
+		return nil //nolint:nilerr // the versions are unknown without the record, and regular backups exist anyway
+	}
+	was := record.Servers[n.Facts.Instance.ID]
+	if same(was, n.Runs) || was == (rollout.Server{}) {
+		return nil
+	}
+	for _, other := range record.Servers {
+		if same(other, n.Runs) {
+			return nil
+		}
+	}
+	for _, member := range n.Want.Etcd {
+		if etcd.Healthy(ctx, member) != nil {
+			continue // an unhealthy member has no data that the others lack
+		}
+		if err := r.Members.BackUp(ctx, n, member); err != nil && !errors.Is(err, backup.ErrNotNow) {
+			return fmt.Errorf("backup of etcd %s before the version change: %w", member.Name, err)
+		}
+	}
+	return nil
+}
+
+// same reports whether two nodes run the same versions.
+func same(a, b rollout.Server) bool { return a.Kubernetes == b.Kubernetes && a.Etcd == b.Etcd }
+
+// reserveTimeout limits the test of a new KMS key and its entry in the store.
+const reserveTimeout = 20 * time.Second
+
+// reserveKey tests the key that the configuration newly encrypts Secrets with, if there is one, and records it in the store. All masters switch
+// keys at about the same time, so a wrong ARN or a missing permission would otherwise stop all writes of Secrets.
+func reserveKey(ctx context.Context, n *node.Node, record rollout.Record) error {
+	key := record.NewKey(n.Config.Kubernetes)
+	if key == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, reserveTimeout)
+	defer cancel()
+	if err := kms.NewPlugin(n.Clients.KMS(), key).Probe(ctx); err != nil {
+		return fmt.Errorf("kubernetes.encryptionKeys: %w: use an enabled key in this region, and give masters the policy that `rekindle iam` prints", err)
+	}
+	if err := rollout.ReserveKey(ctx, n.Records, key); err != nil {
+		return fmt.Errorf("kubernetes.encryptionKeys: recording %s in the store: %w", key, err)
+	}
+	return nil
 }

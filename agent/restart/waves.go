@@ -5,23 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
 	"strings"
 	"time"
 
-	"rekindle/agent/node"
-
 	corev1 "k8s.io/api/core/v1"
-
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"rekindle/agent/apply"
-	"rekindle/agent/images"
 	"rekindle/agent/kube"
+	"rekindle/agent/node"
 	"rekindle/agent/nodes"
-	"rekindle/agent/rollout"
 	"rekindle/agent/sleep"
 )
 
@@ -40,59 +33,9 @@ const (
 // waveUnits run on every node. On nodes without a control plane they restart in waves.
 var waveUnits = []string{"containerd.service", "kubelet.service"}
 
-// lockFunc adapts a function to apply.RestartLock. A method on Agent would work too, but putting Agent behind an interface defeats the
-// linker's dead code elimination (docs/decisions/005).
-type lockFunc func(ctx context.Context, what []string) (func(context.Context, error) error, error)
-
-// Take implements apply.RestartLock.
-func (t lockFunc) Take(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-	return t(ctx, what)
-}
-
-// RestartLock returns the lock for the apply engine. Taking it also starts a trial, so that the node can roll back.
-func (r *Coordinator) RestartLock(n *node.Node) lockFunc {
-	take := r.lockOrWave(n)
-	return func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-		if err := r.imagesFirst(n); err != nil {
-			return nil, err
-		}
-		done, err := take(ctx, what)
-		if err == nil {
-			r.try(ctx, n, r.healthyParts(ctx, n))
-		}
-		return done, err
-	}
-}
-
-// lockOrWave chooses between the cluster-wide lock and a turn in a wave.
-func (r *Coordinator) lockOrWave(n *node.Node) lockFunc {
-	return func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-		own := func(name string) bool { return !slices.Contains(waveUnits, name) }
-		if !slices.ContainsFunc(what, own) {
-			kubelet, err := r.Units.State(ctx, "kubelet.service")
-			// No turn is needed at boot, when containerd may already be running, or for `run --once`, which must act immediately.
-			if err != nil || kubelet.Active != "active" || r.Once {
-				return func(context.Context, error) error { return nil }, err
-			}
-		}
-		if n.Runs != (rollout.Server{}) || !n.Registers() || slices.ContainsFunc(what, own) {
-			done, err := r.Lock(n).Take(ctx, what)
-			if errors.Is(err, ErrQueued) {
-				r.Spawn(func(ctx context.Context) {
-					if sleep.For(ctx, turnLater) == nil {
-						r.Resync()
-					}
-				})
-			}
-			return done, err
-		}
-		return r.wave(ctx, n, what)
-	}
-}
-
 // wave requests a turn from the masters through this node's Node. A Node that is not ready does not wait: it has nothing to lose, and
 // the change may fix it.
-func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (func(context.Context, error) error, error) {
+func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (releaseFunc, error) {
 	client, err := r.Client(n, kube.NodeConfig)
 	if err != nil {
 		return nil, err
@@ -102,8 +45,7 @@ func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (fu
 		if failed != nil {
 			return nil // keep the turn, which blocks other nodes
 		}
-		healthy := restartLock{health: keeps, settle: settleTime, limit: healthTimeout(n)}
-		if err := healthy.awaitHealthy(ctx, nil); err != nil {
+		if err := awaitSettled(ctx, keeps, healthTimeout(n), nil); err != nil {
 			return err
 		}
 		own, err := kube.Get[corev1.Node](ctx, client, kube.Nodes, "", n.Want.Node)
@@ -224,19 +166,4 @@ func (r *Coordinator) AwaitTurn(ctx context.Context) {
 		case <-changed:
 		}
 	}
-}
-
-// imagesFirst postpones a restart until the new edition's images are on the node. Otherwise their pods would be down in the meantime.
-func (r *Coordinator) imagesFirst(n *node.Node) error {
-	placed, err := apply.Owned(r.Host, images.Dir)
-	if err != nil || r.Once {
-		return nil //nolint:nilerr // the apply reports this error itself
-	}
-	for _, asset := range n.Want.Assets {
-		if path.Dir(asset.Path) == images.Dir && asset.SHA256 != "" && placed[asset.Path] != asset.SHA256 {
-			r.Resync()
-			return fmt.Errorf("%w: its images are imported first", ErrQueued)
-		}
-	}
-	return nil
 }

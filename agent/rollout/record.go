@@ -267,6 +267,5 @@ func Refused(ctx context.Context, records store.Records, asked *config.Config) (
 	if err != nil || len(record.Servers) == 0 {
 		return nil, err
 	}
-	refused, err := record.Settle(asked, Node{API: true, Etcd: true})
-	return refused, err
+	return record.Settle(asked, Node{API: true, Etcd: true})
 }
