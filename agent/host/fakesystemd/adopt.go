@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/host"
 )
 
 // stateDir holds the state of started units. It is under /run, so a reboot clears it.
@@ -93,7 +92,7 @@ func (s *service) adopt() error {
 	}
 	d, err := s.runner.definition(s.name)
 	if err != nil { // the unit file is missing or invalid, but the unit must remain stoppable
-		d = &definition{unitFile: &unitFile{name: s.name}, kind: "simple", restart: "no", stopTimeout: 90 * time.Second}
+		d = &definition{unitFile: &unitFile{name: s.name}, kind: "simple", stopTimeout: 90 * time.Second}
 	}
 	s.mu.Lock()
 	s.def = d
@@ -115,7 +114,8 @@ func (s *service) adopt() error {
 	}
 	if p == nil {
 		s.removeState()
-		if s.runner.log.Info("unit ended while no agent ran", "unit", s.name); d.restarts(host.Exit{Unknown: true}) {
+		s.runner.log.Info("unit ended while no agent ran", "unit", s.name)
+		if d.restart {
 			s.startLater(d)
 		} else {
 			s.set("failed", "failed")

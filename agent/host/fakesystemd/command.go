@@ -18,26 +18,19 @@ type command struct {
 }
 
 // parseCommand parses a command line. Variables are expanded later, when the command runs.
-func parseCommand(line, unit string) (command, error) {
+func parseCommand(line string) (command, error) {
 	line, ignore := strings.CutPrefix(line, "-")
-	_, instance, _ := strings.Cut(strings.TrimSuffix(unit, path.Ext(unit)), "@")
-	known := map[string]string{"%%": "%", "%n": unit, "%i": instance}
-	var errs []error
-	line = specifier.ReplaceAllStringFunc(line, func(s string) string {
-		if _, ok := known[s]; !ok {
-			errs = append(errs, fmt.Errorf("simulated nodes do not know %s", s))
-		}
-		return known[s]
-	})
+	if strings.Contains(line, "%") {
+		return command{}, errors.New("simulated nodes do not support specifiers (%)")
+	}
 	argv, err := splitWords(line)
 	if err == nil && (len(argv) == 0 || !path.IsAbs(argv[0])) {
 		err = errors.New("does not begin with a program's absolute path, or - and that path")
 	}
-	return command{argv, ignore}, errors.Join(append(errs, err)...)
+	return command{argv, ignore}, err
 }
 
 var (
-	specifier          = regexp.MustCompile(`%.?`)
 	variable           = regexp.MustCompile(`\$\$|\$\{\w+\}`)
 	standaloneVariable = regexp.MustCompile(`^\$\w+$`)
 )

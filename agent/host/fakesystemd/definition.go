@@ -22,8 +22,8 @@ type definition struct {
 	kind         string               // simple, notify, oneshot
 	commands     map[string][]command // by their directive: ExecStart ...
 	remain       bool
-	restart      string // no, on-failure, always
-	killMainOnly bool   // KillMode=process: children outlive the main process
+	restart      bool // Restart=always
+	killMainOnly bool // KillMode=process: children outlive the main process
 
 	startTimeout, stopTimeout, restartDelay time.Duration
 
@@ -36,7 +36,7 @@ type definition struct {
 var (
 	supportedDirectives = []string{
 		"Unit.ConditionPathExists", "Unit.StartLimitIntervalSec", "Unit.StartLimitBurst",
-		"Service.ExecStartPre", "Service.ExecStart", "Service.ExecReload", "Service.ExecStop", "Service.Restart", "Service.RestartSec",
+		"Service.ExecStartPre", "Service.ExecStart", "Service.ExecReload", "Service.Restart", "Service.RestartSec",
 		"Service.TimeoutStartSec", "Service.TimeoutStopSec", "Service.KillMode", "Service.Environment", "Service.EnvironmentFile",
 		"Service.RuntimeDirectory", "Service.RuntimeDirectoryPreserve",
 	}
@@ -85,7 +85,7 @@ func (u *unitFile) define() (*definition, error) {
 	}
 	d.kind = one("Service.Type", "simple", "notify", "oneshot")
 	d.remain = one("Service.RemainAfterExit", "no", "yes") == "yes"
-	d.restart = one("Service.Restart", "no", "on-failure", "always")
+	d.restart = one("Service.Restart", "no", "always") == "always"
 	d.killMainOnly = one("Service.KillMode", "control-group", "process") == "process"
 	patience := "90s"
 	if d.kind == "oneshot" {
@@ -100,9 +100,9 @@ func (u *unitFile) define() (*definition, error) {
 		errs = append(errs, fmt.Errorf("StartLimitBurst: %w", err))
 	}
 	d.burst = burst
-	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecReload", "ExecStop"} {
+	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecReload"} {
 		for _, line := range u.settings["Service."+key] {
-			c, err := parseCommand(line, u.name)
+			c, err := parseCommand(line)
 			if err != nil {
 				errs = append(errs, fmt.Errorf("%s=%s: %w", key, line, err))
 			}
@@ -131,11 +131,6 @@ func (d *definition) conditionsMet(h *host.Host) (bool, error) {
 		}
 	}
 	return true, nil
-}
-
-// restarts reports whether the unit should restart after this exit of its main process.
-func (d *definition) restarts(e host.Exit) bool {
-	return d.restart == "always" || d.restart == "on-failure" && !clean(e)
 }
 
 // clean reports whether the main process's exit counts as a success.

@@ -15,14 +15,14 @@ func TestParseCommand(t *testing.T) {
 		`/bin/a b  c`:                      {"/bin/a", "b", "c"},
 		`/bin/a "b c" 'd "e' "f \"g\" \\"`: {"/bin/a", "b c", `d "e`, `f "g" \`},
 		`/bin/a --x="b c"`:                 {"/bin/a", "--x=b c"},
-		`/bin/a %i %n %% ""`:               {"/bin/a", "i", "t@i.service", "%", ""},
+		`/bin/a ""`:                        {"/bin/a", ""},
 		`/bin/a $$X ${X} pre-${X}-post`:    {"/bin/a", "$X", "one two", "pre-one two-post"},
 		`/bin/a $X $NONE ${NONE} end`:      {"/bin/a", "one", "two", "", "end"},
 		`/bin/a $X.y`:                      {"/bin/a", "$X.y"},
 		`-/bin/a`:                          {"/bin/a"},
 		"/bin/a\t-c 'if true; then x; fi'": {"/bin/a", "-c", "if true; then x; fi"},
 	} {
-		c, err := parseCommand(line, "t@i.service")
+		c, err := parseCommand(line)
 		if err != nil || c.ignore != strings.HasPrefix(line, "-") {
 			t.Errorf("%s: %+v, %v", line, c, err)
 			continue
@@ -31,17 +31,17 @@ func TestParseCommand(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q", line, got, err, want)
 		}
 	}
-	for _, line := range []string{`/bin/a "b`, `@/bin/a a`, `+/bin/a`, `a`, `-`, `/bin/a \x41`, `/bin/a \`, `/bin/a %H`, `/bin/a %`} {
-		if c, err := parseCommand(line, "a.service"); err == nil {
+	for _, line := range []string{`/bin/a "b`, `@/bin/a a`, `+/bin/a`, `a`, `-`, `/bin/a \x41`, `/bin/a \`, `/bin/a %i`, `/bin/a %`} {
+		if c, err := parseCommand(line); err == nil {
 			t.Errorf("%s: %+v", line, c)
 		}
 	}
 }
 
 func FuzzParseCommand(f *testing.F) {
-	f.Add(`-/bin/a "b c" $X ${X} $$ %%`)
+	f.Add(`-/bin/a "b c" $X ${X} $$`)
 	f.Fuzz(func(t *testing.T, line string) {
-		c, err := parseCommand(line, "t@i.service")
+		c, err := parseCommand(line)
 		if err != nil {
 			return
 		}
@@ -70,6 +70,8 @@ func TestRefuse(t *testing.T) {
 	b.Units = runner(t, b.Host)
 	for setting, says := range map[string]string{
 		"ExecStartPost=/usr/bin/helper":                "ExecStartPost=",
+		"ExecStop=/usr/bin/helper":                     "ExecStop=",
+		"Restart=on-failure":                           "Restart=on-failure",
 		"ExecStopPost=/usr/bin/helper":                 "ExecStopPost=",
 		"WorkingDirectory=/tmp":                        "WorkingDirectory=",
 		"StateDirectory=a":                             "StateDirectory=",

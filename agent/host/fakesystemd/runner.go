@@ -1,8 +1,10 @@
-// Package fakesystemd runs the services of a simulated node as plain processes. It supports the directives that the roles' units use, and
-// rejects others that would affect what runs. Real nodes use systemd through package host.
+// Package fakesystemd runs the services of a simulated node as plain processes. It supports the directives that the roles' units use,
+// plus those that the tests of the systemd client need (ExecStartPre, ExecReload, Requires, start limits and stop timeouts). It rejects
+// others that would affect what runs. Real nodes use systemd through package host.
 package fakesystemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,9 +42,7 @@ var _ apply.Units = (*Runner)(nil)
 // New returns a runner that has adopted the units of the previous runner with the same root. env is added to every unit's
 // environment, but the unit's own settings take precedence. The caller closes the runner.
 func New(h *host.Host, log *slog.Logger, env map[string]string) (*Runner, error) {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Runner{host: h, log: log, env: env, ctx: ctx, close: cancel, units: map[string]*service{}}
 	if err := r.adoptAll(); err != nil {

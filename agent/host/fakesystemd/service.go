@@ -91,7 +91,7 @@ func (s *service) start(ctx context.Context, d *definition) error {
 		job = &host.JobError{Result: "failed", Status: err.Error()}
 	}
 	job.Cause = s.failureCause()
-	if d.restart != "no" && s.runner.ctx.Err() == nil {
+	if d.restart && s.runner.ctx.Err() == nil {
 		s.startLater(d) // the job still fails, as in systemd
 	} else {
 		s.set("failed", "failed")

@@ -26,19 +26,18 @@ func (s *service) handleExit(d *definition, p *process) {
 		s.mu.Unlock()
 		return
 	}
-	restarts := d.restarts(p.exit)
 	s.main = nil
 	switch {
-	case restarts: // startLater sets the state, so the unit never briefly appears failed
+	case d.restart: // startLater sets the state, so the unit never briefly appears failed
 	case clean(p.exit):
 		s.active, s.sub = "inactive", "dead"
 	default:
 		s.active, s.sub = "failed", "failed"
 	}
 	s.mu.Unlock()
-	s.runner.log.Info("unit ended", "unit", s.name, "status", p.exit.String(), "restarts", restarts)
+	s.runner.log.Info("unit ended", "unit", s.name, "status", p.exit.String(), "restarts", d.restart)
 	s.removeState()
-	if restarts {
+	if d.restart {
 		s.startLater(d)
 	}
 }
@@ -105,9 +104,6 @@ func (s *service) halt(ctx context.Context) error {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, d.stopTimeout)
 	defer cancel()
-	if err := s.control(ctx, d, "ExecStop"); err != nil {
-		s.runner.log.Warn("unit's ExecStop failed", "unit", s.name, "err", err) // like systemd, send the signal anyway
-	}
 	if p != nil {
 		if err := s.runner.terminate(ctx, p, !d.killMainOnly); err != nil {
 			s.set("active", "running") // it is still there
@@ -149,25 +145,16 @@ func (s *service) reload(ctx context.Context) error {
 	if len(d.commands["ExecReload"]) == 0 {
 		return &host.JobError{Result: "failed", Status: "it has no ExecReload"}
 	}
-	err = s.control(ctx, d, "ExecReload")
-	if job, ok := errors.AsType[*host.JobError](err); ok {
-		job.Cause = s.failureCause()
-	}
-	return err
-}
-
-// control runs a unit's ExecStop or ExecReload commands.
-func (s *service) control(ctx context.Context, d *definition, kind string) error {
-	if len(d.commands[kind]) == 0 {
-		return nil
-	}
 	l, err := s.prepare(d)
 	if err != nil {
 		return err
 	}
 	defer l.out.Close()
-	for _, c := range d.commands[kind] {
+	for _, c := range d.commands["ExecReload"] {
 		if err := s.runCommand(ctx, l, c); err != nil {
+			if job, ok := errors.AsType[*host.JobError](err); ok {
+				job.Cause = s.failureCause()
+			}
 			return err
 		}
 	}

@@ -29,28 +29,22 @@ type unitFile struct {
 // loadUnit reads a unit's fragment and drop-ins. A missing fragment is not an error.
 func loadUnit(h *host.Host, name string) (*unitFile, error) {
 	u := &unitFile{name: name, settings: map[string][]string{}}
-	names := []string{name}
-	if prefix, _, ok := strings.Cut(name, "@"); ok {
-		names = append(names, prefix+"@"+path.Ext(name)) // its template
-	}
 	dropIns := map[string]string{} // by file name; earlier directories take precedence
-	for _, n := range names {
-		for _, dir := range unitPath {
-			entry, err := h.Look(path.Join(dir, n))
-			if err != nil {
-				return u, err
-			}
-			if entry.Kind != "" && u.fragment == "" {
-				u.fragment, u.masked = path.Join(dir, n), entry.Link == "/dev/null"
-			}
-			files, err := h.List(path.Join(dir, n+".d"))
-			if err != nil {
-				return u, err
-			}
-			for _, f := range files {
-				if path.Ext(f) == ".conf" && dropIns[f] == "" {
-					dropIns[f] = path.Join(dir, n+".d", f)
-				}
+	for _, dir := range unitPath {
+		entry, err := h.Look(path.Join(dir, name))
+		if err != nil {
+			return u, err
+		}
+		if entry.Kind != "" && u.fragment == "" {
+			u.fragment, u.masked = path.Join(dir, name), entry.Link == "/dev/null"
+		}
+		files, err := h.List(path.Join(dir, name+".d"))
+		if err != nil {
+			return u, err
+		}
+		for _, f := range files {
+			if path.Ext(f) == ".conf" && dropIns[f] == "" {
+				dropIns[f] = path.Join(dir, name+".d", f)
 			}
 		}
 	}
