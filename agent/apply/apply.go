@@ -105,26 +105,26 @@ type Engine struct {
 
 // Apply makes the machine match p. The report lists the changes made, even on failure. Any error is an *Error.
 func (e *Engine) Apply(ctx context.Context, p *plan.Plan) (Report, error) {
-	return e.walk(ctx, p, false)
+	return e.run(ctx, p, false)
 }
 
 // Preview returns what Apply would change. It does not write, fetch, issue or wait, so it cannot predict etcd's configuration or an
 // asset that has no digest in the plan.
 func (e *Engine) Preview(ctx context.Context, p *plan.Plan) (Report, error) {
-	return e.walk(ctx, p, true)
+	return e.run(ctx, p, true)
 }
 
-func (e *Engine) walk(ctx context.Context, p *plan.Plan, dry bool) (Report, error) {
+func (e *Engine) run(ctx context.Context, p *plan.Plan, dry bool) (Report, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	a := newPass(e, p, dry)
-	if err := a.walk(ctx); err != nil {
+	if err := a.run(ctx); err != nil {
 		return a.report, err
 	}
 	return a.report, nil
 }
 
-func (a *pass) walk(ctx context.Context) (failed *Error) {
+func (a *pass) run(ctx context.Context) (failed *Error) {
 	failed = &Error{Step: "apply", Err: errors.New("aborted unexpectedly")} // the outcome passed to the restart lock after a panic
 	defer func() { failed = a.releaseRestartLock(ctx, failed) }()
 	for _, step := range []struct {

@@ -12,7 +12,7 @@ import (
 	"rekindle/agent/reasons"
 )
 
-// placement is an asset of the plan, and what has to be done for it.
+// placement is an asset of the plan with its pending change.
 type placement struct {
 	plan.Asset
 	sum    string // the desired sha256; empty until known
@@ -21,8 +21,8 @@ type placement struct {
 	change Change // has no action if the asset is already in place
 }
 
-// sumsAtOnce limits how many files are hashed concurrently.
-const sumsAtOnce = 4
+// maxConcurrentHashes limits how many files are hashed concurrently.
+const maxConcurrentHashes = 4
 
 // checkAssets finds the assets that must be placed. Files that match the record are not read. Other files are hashed, so that those
 // from the image are not replaced with identical copies.
@@ -30,7 +30,7 @@ func (a *pass) checkAssets(ctx context.Context) error {
 	all := make([]*placement, len(a.plan.Assets))
 	owned := make([]ownedAsset, len(all))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(sumsAtOnce)
+	group.SetLimit(maxConcurrentHashes)
 	for i, asset := range a.plan.Assets {
 		p := &placement{Asset: asset, sum: asset.SHA256, change: Change{Kind: "asset", Name: asset.Path, Action: "create", Detail: asset.Object}}
 		p.Mode = cmp.Or(p.Mode, 0o755)
@@ -40,7 +40,7 @@ func (a *pass) checkAssets(ctx context.Context) error {
 		all[i], owned[i] = p, a.old.Assets[p.Path]
 		if p.sum != "" {
 			group.Go(func() (err error) {
-				owned[i], err = a.inPlace(ctx, p)
+				owned[i], err = a.compareAsset(ctx, p)
 				return err
 			})
 		}
@@ -65,16 +65,16 @@ func (a *pass) checkAssets(ctx context.Context) error {
 	return nil
 }
 
-// inPlace determines the action for an asset, and returns the record entry to keep until that action is done.
-func (a *pass) inPlace(ctx context.Context, p *placement) (ownedAsset, error) {
+// compareAsset determines the action for an asset, and returns the record entry to keep until that action is done.
+func (a *pass) compareAsset(ctx context.Context, p *placement) (ownedAsset, error) {
 	owned, known := a.old.Assets[p.Path]
 	recorded := known && owned.SHA256 == p.sum
-	p.change.Drift = recorded && !a.old.Cut
+	p.change.Drift = recorded && !a.old.InProgress
 	if p.Unpack {
 		if !recorded {
 			return owned, nil
 		}
-		there, err := a.unpacked(p.Path, owned)
+		there, err := a.archiveIntact(p.Path, owned)
 		if there {
 			p.change.Action = ""
 		}
@@ -110,7 +110,7 @@ func (a *pass) fetch(ctx context.Context) error {
 	if len(a.fetching) > 0 && !a.dry {
 		group.Go(func() error { return a.step(groupCtx, "assets", a.fetchAssets) })
 	}
-	group.Go(func() error { return a.decide(groupCtx) })
+	group.Go(func() error { return a.prepareCertsAndEtcd(groupCtx) })
 	if err := group.Wait(); err != nil {
 		return err
 	}
@@ -122,16 +122,16 @@ func (a *pass) fetch(ctx context.Context) error {
 	return a.digestInputs(ctx)
 }
 
-// decide issues certificates and then prepares the etcd members. The order matters in a new cluster: a lineage in the store shows that
-// the cluster has run before, which prevents CAs from being created.
-func (a *pass) decide(ctx context.Context) error {
+// prepareCertsAndEtcd issues certificates and then prepares the etcd members. The order matters in a new cluster: a lineage in the store
+// shows that the cluster has run before, which prevents CAs from being created.
+func (a *pass) prepareCertsAndEtcd(ctx context.Context) error {
 	if len(a.plan.Authorities)+len(a.plan.Certs) > 0 {
-		if err := a.step(ctx, "certs", a.holdCerts); err != nil {
+		if err := a.step(ctx, "certs", a.ensureCerts); err != nil {
 			return err
 		}
 	}
 	if a.dry {
-		return a.guessEtcd()
+		return a.previewEtcd()
 	}
 	if len(a.plan.Etcd) == 0 {
 		return nil
@@ -147,7 +147,7 @@ func (a *pass) fetchAssets(ctx context.Context) error {
 	for i, p := range a.fetching {
 		assets[i] = p.Asset
 	}
-	ctx, done := waiting(ctx, a.limit.Assets, "assets: fetch", fmt.Sprintf("%d objects, verified", len(assets)))
+	ctx, done := withWait(ctx, a.limit.Assets, "assets: fetch", fmt.Sprintf("%d objects, verified", len(assets)))
 	defer done()
 	if err := a.Assets.Fetch(ctx, assets); err != nil {
 		return err
@@ -164,7 +164,7 @@ func (a *pass) fetchAssets(ctx context.Context) error {
 		if p.SHA256 != "" {
 			continue
 		}
-		owned, err := a.inPlace(ctx, p)
+		owned, err := a.compareAsset(ctx, p)
 		if err != nil {
 			return err
 		}

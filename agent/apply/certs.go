@@ -13,7 +13,7 @@ import (
 // certFile is one file of the plan's CAs and certificates.
 type certFile struct {
 	path   string
-	who    string
+	owner  string
 	leaf   bool // belongs to a leaf certificate, not a CA
 	secret bool // it holds a private key
 }
@@ -24,21 +24,21 @@ type certFile struct {
 func certFiles(p *plan.Plan) []certFile {
 	var files []certFile
 	for _, authority := range p.Authorities {
-		who := "authority " + authority.Name
+		owner := "authority " + authority.Name
 		if authority.Key != "" {
-			files = append(files, certFile{path: authority.Key, who: who, secret: true})
+			files = append(files, certFile{path: authority.Key, owner: owner, secret: true})
 		}
 		if authority.Signer != "" {
-			files = append(files, certFile{path: authority.Signer, who: who})
+			files = append(files, certFile{path: authority.Signer, owner: owner})
 		}
-		files = append(files, certFile{path: authority.Path, who: who})
+		files = append(files, certFile{path: authority.Path, owner: owner})
 	}
 	for _, cert := range p.Certs {
-		who := "certificate " + cert.Path
+		owner := "certificate " + cert.Path
 		if cert.Key != "" {
-			files = append(files, certFile{path: cert.Key, who: who, leaf: true, secret: true})
+			files = append(files, certFile{path: cert.Key, owner: owner, leaf: true, secret: true})
 		}
-		files = append(files, certFile{path: cert.Path, who: who, leaf: true, secret: cert.Key == ""})
+		files = append(files, certFile{path: cert.Path, owner: owner, leaf: true, secret: cert.Key == ""})
 	}
 	return files
 }
@@ -46,40 +46,40 @@ func certFiles(p *plan.Plan) []certFile {
 // toBeIssued is a preview's placeholder for the digest of a file that is not issued yet.
 const toBeIssued = "to be issued"
 
-// holdCerts issues or validates every CA and certificate, and adds their files to the desired state.
-func (a *pass) holdCerts(ctx context.Context) error {
+// ensureCerts issues or validates every CA and certificate, and adds their files to the desired state.
+func (a *pass) ensureCerts(ctx context.Context) error {
 	if a.Certs == nil {
 		return errors.New("certs: no certificate issuer is configured")
 	}
-	ctx, done := waiting(ctx, a.limit.Join, "certs: hold", "the authorities, and whoever signs this node's certificates")
+	ctx, done := withWait(ctx, a.limit.Join, "certs: hold", "the authorities, and whoever signs this node's certificates")
 	defer done()
 	held, warnings, err := a.Certs.Hold(ctx, a.plan, a.dry)
 	if err != nil {
 		return err
 	}
 	for _, h := range held {
-		a.held[h.Path] = h
+		a.issued[h.Path] = h
 	}
-	var errs problems
+	var errs errorList
 	files := certFiles(a.plan)
 	for _, f := range files {
-		h, ok := a.held[f.path]
+		h, ok := a.issued[f.path]
 		if f.secret && h.Mode == 0 {
 			h.Mode = 0o600
 		}
 		switch {
 		case !ok: // otherwise the file, possibly a key, would be pruned
-			errs = append(errs, fmt.Errorf("%s: the issuer did not return %s", f.who, f.path))
+			errs = append(errs, fmt.Errorf("%s: the issuer did not return %s", f.owner, f.path))
 		case len(h.Content) == 0 && !a.dry:
-			errs = append(errs, fmt.Errorf("%s: %s would be empty", f.who, f.path))
+			errs = append(errs, fmt.Errorf("%s: %s would be empty", f.owner, f.path))
 		case f.secret && h.Mode&0o077 != 0:
-			errs = append(errs, fmt.Errorf("%s: %s would be readable by other users (mode %04o)", f.who, f.path, h.Mode))
+			errs = append(errs, fmt.Errorf("%s: %s would be readable by other users (mode %04o)", f.owner, f.path, h.Mode))
 		}
-		if a.wants(f.path, h.Mode, h.Content); h.Content == nil {
+		if a.addFile(f.path, h.Mode, h.Content); h.Content == nil {
 			a.sums[f.path] = toBeIssued
 		}
 	}
-	for p := range a.held {
+	for p := range a.issued {
 		if !slices.ContainsFunc(files, func(f certFile) bool { return f.path == p }) {
 			errs = append(errs, fmt.Errorf("%s: issued, but not in the plan", p))
 		}
@@ -92,7 +92,7 @@ func (a *pass) holdCerts(ctx context.Context) error {
 
 // compareCert returns the change that a CA or certificate file needs, or nil.
 func (a *pass) compareCert(ctx context.Context, file certFile) (*Change, error) {
-	h := a.held[file.path]
+	h := a.issued[file.path]
 	change, err := a.compare(a.want[file.path])
 	if h.Content == nil && change == nil && err == nil {
 		change = &Change{Action: "update", Name: file.path} // the existing file is empty
@@ -123,7 +123,7 @@ func (a *pass) compareCert(ctx context.Context, file certFile) (*Change, error) 
 // desired content has changed too.
 func (a *pass) drifted(ctx context.Context, path string) (bool, error) {
 	owned, known := a.old.Files[path]
-	if !known || a.old.Cut {
+	if !known || a.old.InProgress {
 		return false, nil
 	}
 	entry, err := a.Host.Look(path)

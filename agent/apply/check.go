@@ -16,18 +16,18 @@ import (
 	"rekindle/agent/reasons"
 )
 
-// secretsAtOnce bounds the requests to the store and SSM.
-const secretsAtOnce = 8
+// maxConcurrentReads bounds the requests to the store and SSM.
+const maxConcurrentReads = 8
 
 // check finds out whether the plan can be applied, and what would be written. It changes nothing.
 func (a *pass) check(ctx context.Context) error {
 	if err := checkPlan(a.plan); err != nil {
 		return reasons.Fail(reasons.PlanInvalid, "", err)
 	}
-	if err := a.load(ctx); err != nil {
+	if err := a.loadRecord(ctx); err != nil {
 		return err
 	}
-	if err := a.read(ctx); err != nil {
+	if err := a.readFiles(ctx); err != nil {
 		return err
 	}
 	if err := a.checkDirs(); err != nil {
@@ -36,14 +36,14 @@ func (a *pass) check(ctx context.Context) error {
 	if err := a.checkAssets(ctx); err != nil {
 		return err
 	}
-	return a.inTheWay()
+	return a.checkConflicts()
 }
 
-// read loads the content of every file, resolving references.
-func (a *pass) read(ctx context.Context) error {
+// readFiles loads the content of every file, resolving references.
+func (a *pass) readFiles(ctx context.Context) error {
 	contents := make([][]byte, len(a.plan.Files))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(secretsAtOnce)
+	group.SetLimit(maxConcurrentReads)
 	for i, f := range a.plan.Files {
 		contents[i] = []byte(f.Content)
 		if f.From == "" {
@@ -53,7 +53,7 @@ func (a *pass) read(ctx context.Context) error {
 			return fmt.Errorf("%s: %s: no reader for references is configured", f.Path, f.From)
 		}
 		group.Go(func() (err error) {
-			ctx, done := waiting(ctx, a.limit.Assets, "read "+string(f.From), "the content of "+f.Path)
+			ctx, done := withWait(ctx, a.limit.Assets, "read "+string(f.From), "the content of "+f.Path)
 			defer done()
 			if contents[i], err = a.Secrets.Read(ctx, string(f.From)); err != nil {
 				return fmt.Errorf("%s: %s: %w", f.Path, f.From, err)
@@ -65,13 +65,13 @@ func (a *pass) read(ctx context.Context) error {
 		return err
 	}
 	for i, f := range a.plan.Files {
-		a.wants(f.Path, f.Mode, contents[i])
+		a.addFile(f.Path, f.Mode, contents[i])
 	}
 	return nil
 }
 
-// wants adds a file to the desired state.
-func (a *pass) wants(path string, mode plan.Mode, content []byte) {
+// addFile adds a file to the desired state.
+func (a *pass) addFile(path string, mode plan.Mode, content []byte) {
 	mode = cmp.Or(mode, 0o644)
 	a.sums[path] = sumOf(content, mode)
 	if path == hostsPath {
@@ -90,9 +90,9 @@ func hexSum(content []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// inTheWay refuses a plan whose files would have to replace a directory.
-func (a *pass) inTheWay() error {
-	var errs problems
+// checkConflicts refuses a plan whose files would have to replace a directory.
+func (a *pass) checkConflicts() error {
+	var errs errorList
 	for _, t := range targets(a.plan) {
 		entry, err := a.Host.Look(t.path)
 		switch {
@@ -107,29 +107,29 @@ func (a *pass) inTheWay() error {
 
 // target is a path of the plan.
 type target struct {
-	path string
-	who  string    // the plan entry that needs it
-	dir  bool      // a directory, not a file
-	mode plan.Mode // of a directory; 0: any will do
+	path  string
+	owner string    // the plan entry that needs it
+	dir   bool      // a directory, not a file
+	mode  plan.Mode // of a directory; 0 accepts any mode
 }
 
 // targets returns all paths in a plan, except the entries of its archives.
 func targets(p *plan.Plan) []target {
 	var all []target
 	for _, d := range p.Dirs {
-		all = append(all, target{path: d.Path, who: "directory " + d.Path, dir: true, mode: d.Mode})
+		all = append(all, target{path: d.Path, owner: "directory " + d.Path, dir: true, mode: d.Mode})
 	}
 	for _, asset := range p.Assets {
-		all = append(all, target{path: asset.Path, who: "asset " + asset.Object, dir: asset.Unpack, mode: asset.Mode})
+		all = append(all, target{path: asset.Path, owner: "asset " + asset.Object, dir: asset.Unpack, mode: asset.Mode})
 	}
 	for _, m := range p.Etcd {
-		all = append(all, target{path: m.ConfigPath, who: "etcd " + m.Name})
+		all = append(all, target{path: m.ConfigPath, owner: "etcd " + m.Name})
 	}
 	for _, f := range p.Files {
-		all = append(all, target{path: f.Path, who: "file " + f.Path})
+		all = append(all, target{path: f.Path, owner: "file " + f.Path})
 	}
 	for _, f := range certFiles(p) {
-		all = append(all, target{path: f.path, who: f.who})
+		all = append(all, target{path: f.path, owner: f.owner})
 	}
 	return all
 }
@@ -138,27 +138,27 @@ var unitName = regexp.MustCompile(`^[A-Za-z0-9:_.\\@-]+\.(service|socket|target|
 
 // checkPlan rejects a plan that is malformed or contradicts itself.
 func checkPlan(p *plan.Plan) error {
-	var errs problems
+	var errs errorList
 	files, dirs := map[string]string{}, map[string]string{} // path to the plan entry that needs it
 	for _, t := range targets(p) {
 		if err := checkPath(t.path); err != nil && !(t.dir && t.path == "/") {
-			errs = append(errs, fmt.Errorf("%s: %w", t.who, err))
+			errs = append(errs, fmt.Errorf("%s: %w", t.owner, err))
 		}
 		if t.dir {
-			dirs[t.path] = t.who
+			dirs[t.path] = t.owner
 			continue
 		}
 		if other, ok := files[t.path]; ok {
-			errs = append(errs, fmt.Errorf("%s: %s is already the path of %s", t.who, t.path, other))
+			errs = append(errs, fmt.Errorf("%s: %s is already the path of %s", t.owner, t.path, other))
 		}
-		files[t.path] = t.who
+		files[t.path] = t.owner
 		for _, dir := range parentDirs(t.path) {
-			dirs[dir] = t.who
+			dirs[dir] = t.owner
 		}
 	}
-	for dir, who := range dirs {
+	for dir, owner := range dirs {
 		if other, ok := files[dir]; ok {
-			errs = append(errs, fmt.Errorf("%s: needs %s to be a directory, and %s to be a file", who, dir, other))
+			errs = append(errs, fmt.Errorf("%s: needs %s to be a directory, and %s to be a file", owner, dir, other))
 		}
 	}
 	for _, f := range p.Files {

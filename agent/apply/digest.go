@@ -42,8 +42,8 @@ func defines(p, unit string) bool {
 	return templated && name == prefix+"@"+path.Ext(instance)
 }
 
-// reading returns the unit's inputs as the plan names them.
-func (a *pass) reading(u plan.Unit) []string {
+// declaredInputs returns the unit's inputs as the plan names them.
+func (a *pass) declaredInputs(u plan.Unit) []string {
 	wanted := slices.Clone(u.Inputs)
 	for _, member := range a.plan.Etcd {
 		if member.Unit == u.Name {
@@ -60,7 +60,7 @@ func (a *pass) inputs(u plan.Unit) (definition, inputs []string) {
 			definition = append(definition, p)
 		}
 	}
-	inputs = slices.DeleteFunc(a.reads(a.reading(u)), func(p string) bool { return slices.Contains(definition, p) })
+	inputs = slices.DeleteFunc(a.expandInputs(a.declaredInputs(u)), func(p string) bool { return slices.Contains(definition, p) })
 	return definition, inputs
 }
 
@@ -79,8 +79,8 @@ func (a *pass) digests(ctx context.Context, u plan.Unit) (all, definition string
 	return hex.EncodeToString(h.Sum(nil)), definition, nil
 }
 
-// foreign returns the digest of a file that is not in the plan.
-func (a *pass) foreign(ctx context.Context, p string) (string, error) {
+// externalDigest returns the digest of a file that is not in the plan.
+func (a *pass) externalDigest(ctx context.Context, p string) (string, error) {
 	entry, err := a.Host.Look(p)
 	if err != nil {
 		return "", err
@@ -99,23 +99,23 @@ func (a *pass) foreign(ctx context.Context, p string) (string, error) {
 	return sum, err
 }
 
-// forget clears the digest of every unit whose inputs this pass replaces. If the pass is interrupted after writing the files, the next
-// one still knows that these units are out of date.
-func (a *pass) forget() {
+// invalidateUnits clears the digest of every unit whose inputs this pass replaces. If the pass is interrupted after writing the files,
+// the next one still knows that these units are out of date.
+func (a *pass) invalidateUnits() {
 	for _, u := range a.plan.Units {
-		if a.touched(u) {
-			a.outdate(u.Name)
+		if a.inputsChanged(u) {
+			a.invalidate(u.Name)
 		}
 	}
 }
 
-// touched reports whether this pass replaces anything that the unit reads.
-func (a *pass) touched(u plan.Unit) bool {
+// inputsChanged reports whether this pass replaces anything that the unit reads.
+func (a *pass) inputsChanged(u plan.Unit) bool {
 	definition, inputs := a.inputs(u)
 	return slices.ContainsFunc(append(definition, inputs...), func(p string) bool { return a.changed[p] })
 }
 
-func (a *pass) outdate(unit string) {
+func (a *pass) invalidate(unit string) {
 	if owned, ok := a.rec.Units[unit]; ok {
 		owned.Digest = ""
 		a.rec.Units[unit] = owned

@@ -31,7 +31,7 @@ func (a *pass) checkDirs() error {
 			}
 		}
 	}
-	var errs problems
+	var errs errorList
 	for _, p := range paths {
 		entry, err := a.Host.Look(p)
 		if err == nil {
@@ -47,10 +47,10 @@ func (a *pass) checkDirs() error {
 // checkDir compares one directory. A zero mode accepts any.
 func (a *pass) checkDir(p string, mode plan.Mode, entry Entry) error {
 	owned, known := a.rec.Dirs[p]
-	change := Change{Kind: "dir", Name: p, Drift: known && !a.old.Cut && owned.Mode == mode}
+	change := Change{Kind: "dir", Name: p, Drift: known && !a.old.InProgress && owned.Mode == mode}
 	switch {
 	case entry.Kind == KindNone:
-		change.Action, owned.Made = "create", true
+		change.Action, owned.Created = "create", true
 	case entry.Kind != KindDir:
 		return notADirectory(p, entry)
 	case mode != 0 && entry.Mode != mode:
@@ -59,8 +59,8 @@ func (a *pass) checkDir(p string, mode plan.Mode, entry Entry) error {
 	if change.Action != "" {
 		a.makeDirs = append(a.makeDirs, dirChange{change, cmp.Or(mode, 0o755)})
 	}
-	if mode != 0 || owned.Made {
-		a.rec.Dirs[p] = ownedDir{Mode: mode, Made: owned.Made}
+	if mode != 0 || owned.Created {
+		a.rec.Dirs[p] = ownedDir{Mode: mode, Created: owned.Created}
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (a *pass) dirs(ctx context.Context) error {
 	if len(a.makeDirs) == 0 {
 		return nil
 	}
-	if err := a.begin(ctx); err != nil {
+	if err := a.markInProgress(ctx); err != nil {
 		return err
 	}
 	for _, d := range a.makeDirs {
@@ -87,7 +87,7 @@ func (a *pass) dirs(ctx context.Context) error {
 				return err
 			}
 		}
-		a.did(d.Change)
+		a.addChange(d.Change)
 	}
 	return nil
 }

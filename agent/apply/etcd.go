@@ -26,10 +26,10 @@ func (a *pass) prepareEtcd(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for i, member := range a.plan.Etcd {
 		group.Go(func() error {
-			ctx, done := waiting(ctx, a.limit.Etcd, "etcd "+member.Name+": prepare", "what member "+member.Member+" is to do")
+			ctx, done := withWait(ctx, a.limit.Etcd, "etcd "+member.Name+": prepare", "what member "+member.Member+" is to do")
 			defer done()
 			var err error
-			configs[i], err = a.Etcd.Prepare(ctx, member, a.readHeld) // its error names the cluster
+			configs[i], err = a.Etcd.Prepare(ctx, member, a.readPending) // its error names the cluster
 			return err
 		})
 	}
@@ -37,36 +37,36 @@ func (a *pass) prepareEtcd(ctx context.Context) error {
 		return err
 	}
 	for i, member := range a.plan.Etcd {
-		a.wants(member.ConfigPath, etcdMode, configs[i])
+		a.addFile(member.ConfigPath, etcdMode, configs[i])
 		a.sums[member.ConfigPath] = sumOf(withoutInitialCluster(configs[i]), etcdMode)
 		a.rec.Etcd[member.Name] = memberSum(member)
 	}
 	return nil
 }
 
-// readHeld returns the pending content of a certificate, and reads any other file from disk.
-func (a *pass) readHeld(path string) ([]byte, error) {
-	if h := a.held[path]; h.Content != nil {
+// readPending returns the pending content of a certificate, and reads any other file from disk.
+func (a *pass) readPending(path string) ([]byte, error) {
+	if h := a.issued[path]; h.Content != nil {
 		return h.Content, nil
 	}
 	return a.Host.Read(path)
 }
 
-// guessEtcd replaces prepareEtcd in a preview. It assumes that an existing configuration is correct if the plan's member is unchanged.
-func (a *pass) guessEtcd() error {
+// previewEtcd replaces prepareEtcd in a preview. It assumes that an existing configuration is correct if the plan's member is unchanged.
+func (a *pass) previewEtcd() error {
 	for _, member := range a.plan.Etcd {
 		content, err := a.Host.Read(member.ConfigPath)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			a.did(Change{Kind: "etcd", Name: member.Name, Action: "prepare", Detail: "it has no configuration yet"})
+			a.addChange(Change{Kind: "etcd", Name: member.Name, Action: "prepare", Detail: "it has no configuration yet"})
 		case err != nil:
 			return err
 		case a.rec.Etcd[member.Name] != memberSum(member):
-			a.did(Change{Kind: "etcd", Name: member.Name, Action: "prepare", Detail: "its member differs from what was applied last"})
+			a.addChange(Change{Kind: "etcd", Name: member.Name, Action: "prepare", Detail: "its member differs from what was applied last"})
 			a.changed[member.ConfigPath] = true
 			fallthrough
 		default:
-			a.wants(member.ConfigPath, etcdMode, content)
+			a.addFile(member.ConfigPath, etcdMode, content)
 			a.sums[member.ConfigPath] = sumOf(withoutInitialCluster(content), etcdMode)
 		}
 	}
@@ -76,17 +76,17 @@ func (a *pass) guessEtcd() error {
 // withoutInitialCluster returns the part of etcd's configuration that warrants a restart. etcd reads the initial-cluster lines only when
 // it has no data, so changing "new" to "existing" must not restart the first member.
 func withoutInitialCluster(config []byte) []byte {
-	var kept []byte
+	var rest []byte
 	for line := range bytes.Lines(config) {
 		if !bytes.HasPrefix(line, []byte("initial-cluster")) {
-			kept = append(kept, line...)
+			rest = append(rest, line...)
 		}
 	}
-	return kept
+	return rest
 }
 
-// restarts reports whether writing f changes what a unit was started with.
-func (a *pass) restarts(f File) (bool, error) {
+// needsRestart reports whether writing f changes what a unit was started with.
+func (a *pass) needsRestart(f File) (bool, error) {
 	if !slices.ContainsFunc(a.plan.Etcd, func(m plan.Etcd) bool { return m.ConfigPath == f.Path }) {
 		return true, nil
 	}

@@ -36,6 +36,6 @@ func (a *pass) placeHosts(ctx context.Context) error {
 		change.Detail = "the lines of an earlier plan are gone"
 	}
 	a.rec.Hosts = a.hosts != nil
-	a.did(change)
+	a.addChange(change)
 	return nil
 }

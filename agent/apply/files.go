@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// work is what place has to do.
-type work struct {
+// changeSet lists the pending changes to files.
+type changeSet struct {
 	hosts    bool              // lines of the hosts file
 	changes  map[string]Change // by path
 	files    []File            // in the order in which they are renamed
@@ -28,13 +28,13 @@ func (a *pass) place(ctx context.Context) error {
 	if err := a.acquireRestartLock(ctx, w); err != nil {
 		return err
 	}
-	if a.old.Cut && !a.dry { // temporary files of an interrupted apply
+	if a.old.InProgress && !a.dry { // temporary files of an interrupted apply
 		if err := a.Host.Sweep(slices.Sorted(maps.Keys(a.rec.paths()))...); err != nil {
 			return err
 		}
 	}
 	if w.hosts || len(w.changes)+len(w.archives) > 0 {
-		if err := a.put(ctx, w); err != nil {
+		if err := a.commit(ctx, w); err != nil {
 			return err
 		}
 	}
@@ -44,9 +44,9 @@ func (a *pass) place(ctx context.Context) error {
 	return nil
 }
 
-// compareAll determines the work to do, and adds the paths that will be owned to the record.
-func (a *pass) compareAll(ctx context.Context) (w *work, err error) {
-	w = &work{changes: map[string]Change{}}
+// compareAll builds the change set, and adds the paths that will be owned to the record.
+func (a *pass) compareAll(ctx context.Context) (w *changeSet, err error) {
+	w = &changeSet{changes: map[string]Change{}}
 	if w.hosts, err = a.checkHosts(); err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (a *pass) compareAll(ctx context.Context) (w *work, err error) {
 			return nil
 		}
 		w.files = append(w.files, f)
-		a.changed[p], err = a.restarts(f)
+		a.changed[p], err = a.needsRestart(f)
 		return err
 	}
 	for _, f := range certFiles(a.plan) { // before the files that depend on them
@@ -74,7 +74,7 @@ func (a *pass) compareAll(ctx context.Context) (w *work, err error) {
 		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(a.want)) {
-		if _, ok := a.held[p]; ok {
+		if _, ok := a.issued[p]; ok {
 			continue
 		}
 		change, err := a.compare(a.want[p])
@@ -87,7 +87,7 @@ func (a *pass) compareAll(ctx context.Context) (w *work, err error) {
 }
 
 // compareAssets adds the assets, which were compared before the fetch.
-func (a *pass) compareAssets(w *work) {
+func (a *pass) compareAssets(w *changeSet) {
 	for _, p := range a.placing {
 		if p.Unpack {
 			w.archives = append(w.archives, p)
@@ -98,16 +98,16 @@ func (a *pass) compareAssets(w *work) {
 		w.changes[p.Path] = p.change
 		a.rec.Assets[p.Path] = ownedAsset{SHA256: p.sum, Mode: p.Mode} // without the stamp, which chmod changes as well
 		if p.change.Action != "chmod" {
-			w.files = append(w.files, File{Path: p.Path, Mode: p.Mode, From: p.source, Later: true})
+			w.files = append(w.files, File{Path: p.Path, Mode: p.Mode, From: p.source, DeferSync: true})
 			a.changed[p.Path] = true
 		}
 	}
 }
 
-// put does the work.
-func (a *pass) put(ctx context.Context, w *work) error {
-	a.forget()
-	if err := a.begin(ctx); err != nil {
+// commit applies the change set.
+func (a *pass) commit(ctx context.Context, w *changeSet) error {
+	a.invalidateUnits()
+	if err := a.markInProgress(ctx); err != nil {
 		return err
 	}
 	if w.hosts {
@@ -120,13 +120,13 @@ func (a *pass) put(ctx context.Context, w *work) error {
 	}
 	files := w.files
 	for _, p := range w.archives {
-		moved, err := a.take(ctx, p, w.changes)
+		moved, err := a.claimEntries(ctx, p, w.changes)
 		if err != nil {
 			return err
 		}
 		files = append(files, moved...)
 	}
-	if err := a.carryOut(ctx, files, w.changes); err != nil {
+	if err := a.writeFiles(ctx, files, w.changes); err != nil {
 		return err
 	}
 	for _, p := range w.archives {
@@ -137,8 +137,8 @@ func (a *pass) put(ctx context.Context, w *work) error {
 	return nil
 }
 
-// carryOut writes the files and reports those written, even after a partial failure.
-func (a *pass) carryOut(ctx context.Context, files []File, changes map[string]Change) error {
+// writeFiles writes the files and reports those written, even after a partial failure.
+func (a *pass) writeFiles(ctx context.Context, files []File, changes map[string]Change) error {
 	var written []string
 	var err error
 	if a.dry {
@@ -150,7 +150,7 @@ func (a *pass) carryOut(ctx context.Context, files []File, changes map[string]Ch
 	}
 	for _, p := range slices.Sorted(slices.Values(written)) {
 		if change, ok := changes[p]; ok {
-			a.did(change)
+			a.addChange(change)
 		}
 	}
 	if err != nil {
@@ -169,9 +169,9 @@ func (a *pass) carryOut(ctx context.Context, files []File, changes map[string]Ch
 					return err
 				}
 			}
-			a.did(change)
+			a.addChange(change)
 		case "unpack":
-			a.did(change)
+			a.addChange(change)
 		}
 	}
 	return nil
@@ -181,7 +181,7 @@ func (a *pass) carryOut(ctx context.Context, files []File, changes map[string]Ch
 func (a *pass) compare(f File) (*Change, error) {
 	owned, known := a.old.Files[f.Path]
 	change := &Change{Kind: "file", Name: f.Path, Action: "update"}
-	change.Drift = known && !a.old.Cut && owned.Mode == f.Mode && owned.SHA256 == hexSum(f.Content)
+	change.Drift = known && !a.old.InProgress && owned.Mode == f.Mode && owned.SHA256 == hexSum(f.Content)
 	entry, err := a.Host.Look(f.Path)
 	if err != nil {
 		return nil, err

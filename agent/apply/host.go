@@ -28,7 +28,7 @@ type Host interface {
 	// Block writes content in place between markers in a file that other programs also edit. HasBlock reports whether it is there.
 	Block(ctx context.Context, path, marker string, content []byte) (changed bool, err error)
 	HasBlock(path, marker string, content []byte) (bool, error)
-	// Sync flushes files that were written with Later.
+	// Sync flushes files that were written with DeferSync.
 	Sync(ctx context.Context, paths ...string) error
 	// Remove removes a file, a link or an empty directory. For a missing path or a non-empty directory it does nothing and returns nil.
 	Remove(path string) error
@@ -66,10 +66,10 @@ type Stamp struct {
 
 // File is a file to write. Exactly one of Content and From is used.
 type File struct {
-	Path    string
-	Mode    plan.Mode
-	Content []byte
-	From    string // a file on the real filesystem, to be copied
-	Move    bool   // From, which may be a link, is renamed into place instead
-	Later   bool   // Sync will make it durable: large files should not hold up a boot
+	Path      string
+	Mode      plan.Mode
+	Content   []byte
+	From      string // a file on the real filesystem, to be copied
+	Move      bool   // From, which may be a link, is renamed into place instead
+	DeferSync bool   // Sync will make it durable: large files should not hold up a boot
 }

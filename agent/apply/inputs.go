@@ -13,8 +13,8 @@ import (
 	"rekindle/agent/plan"
 )
 
-// inputsDigest is the number of hex digits in the digest of a file's inputs: enough to detect a change.
-const inputsDigest = 16
+// inputsDigestLen is the number of hex digits in the digest of a file's inputs: enough to detect a change.
+const inputsDigestLen = 16
 
 // digestInputs embeds the digest of a file's inputs in each file that has any.
 func (a *pass) digestInputs(ctx context.Context) error {
@@ -24,29 +24,29 @@ func (a *pass) digestInputs(ctx context.Context) error {
 	}
 	for _, f := range files {
 		h := sha256.New()
-		if err := a.hashInputs(ctx, h, a.reads(f.Inputs)); err != nil {
+		if err := a.hashInputs(ctx, h, a.expandInputs(f.Inputs)); err != nil {
 			return fmt.Errorf("file %s: %w", f.Path, err)
 		}
-		digest := hex.EncodeToString(h.Sum(nil))[:inputsDigest]
+		digest := hex.EncodeToString(h.Sum(nil))[:inputsDigestLen]
 		want := a.want[f.Path]
-		a.wants(f.Path, want.Mode, bytes.ReplaceAll(want.Content, []byte(plan.InputsMark), []byte(digest)))
+		a.addFile(f.Path, want.Mode, bytes.ReplaceAll(want.Content, []byte(plan.InputsMark), []byte(digest)))
 	}
 	return nil
 }
 
 // inputOrder returns the files that have inputs, in dependency order.
 func inputOrder(files []plan.File) (ordered []plan.File, err error) {
-	const entered, left = 1, 2
+	const visiting, visited = 1, 2
 	seen := map[string]int{}
 	var visit func(f plan.File) error
 	visit = func(f plan.File) error {
 		switch seen[f.Path] {
-		case entered:
+		case visiting:
 			return fmt.Errorf("file %s: its inputs lead back to itself", f.Path)
-		case left:
+		case visited:
 			return nil
 		}
-		seen[f.Path] = entered
+		seen[f.Path] = visiting
 		for _, other := range files {
 			if len(other.Inputs) > 0 && within(other.Path, f.Inputs) {
 				if err := visit(other); err != nil {
@@ -54,7 +54,7 @@ func inputOrder(files []plan.File) (ordered []plan.File, err error) {
 				}
 			}
 		}
-		seen[f.Path] = left
+		seen[f.Path] = visited
 		ordered = append(ordered, f)
 		return nil
 	}
@@ -74,9 +74,9 @@ func within(p string, wanted []string) bool {
 	return slices.ContainsFunc(wanted, func(in string) bool { return p == in || strings.HasPrefix(p, in+"/") })
 }
 
-// reads expands wanted into sorted paths. A directory expands to everything that the plan puts below it. A path outside the plan, such
+// expandInputs expands wanted into sorted paths. A directory expands to everything that the plan puts below it. A path outside the plan, such
 // as another program's file, is returned as is.
-func (a *pass) reads(wanted []string) []string {
+func (a *pass) expandInputs(wanted []string) []string {
 	var paths []string
 	for p := range a.sums {
 		if within(p, wanted) {
@@ -97,7 +97,7 @@ func (a *pass) hashInputs(ctx context.Context, h hash.Hash, paths []string) (err
 	for _, p := range paths {
 		sum, ok := a.sums[p]
 		if !ok {
-			if sum, err = a.foreign(ctx, p); err != nil {
+			if sum, err = a.externalDigest(ctx, p); err != nil {
 				return err
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/reasons"
 )
 
-// pass is one walk over a plan.
+// pass holds the state of one apply or preview.
 type pass struct {
 	*Engine
 	plan  *plan.Plan
@@ -31,7 +31,7 @@ type pass struct {
 	sums    map[string]string // digests of the desired content and mode, by path
 	needed  map[string]bool   // directories that have to stay
 	changed map[string]bool   // paths whose content this pass replaces
-	held    map[string]Held   // CA and certificate files, by path
+	issued  map[string]Held   // CA and certificate files, by path
 
 	makeDirs []dirChange
 	fetching []*placement
@@ -40,7 +40,7 @@ type pass struct {
 	unlock    func(context.Context, error) error // releases the restart lock
 	lockErr   error                              // why the lock was not acquired
 	postponed map[string]bool                    // units not restarted because the lock was not acquired
-	kept      map[string]bool                    // paths dropped from the plan that only postponed units read
+	retained  map[string]bool                    // paths dropped from the plan that only postponed units read
 
 	unpacking map[string]ownedAsset // recorded by finish, once the archives' old entries are removed
 	orphans   map[string]ownedEntry // entries that the archives no longer contain, by path
@@ -51,7 +51,8 @@ func newPass(e *Engine, p *plan.Plan, dry bool) *pass {
 	return &pass{
 		Engine: e, plan: p, dry: dry, log: log, limit: limits(e.Timeouts),
 		want: map[string]File{}, sums: map[string]string{}, needed: map[string]bool{}, changed: map[string]bool{},
-		held: map[string]Held{}, postponed: map[string]bool{}, kept: map[string]bool{}, unpacking: map[string]ownedAsset{}, orphans: map[string]ownedEntry{},
+		issued: map[string]Held{}, postponed: map[string]bool{}, retained: map[string]bool{},
+		unpacking: map[string]ownedAsset{}, orphans: map[string]ownedEntry{},
 	}
 }
 
@@ -68,7 +69,7 @@ func (a *pass) step(ctx context.Context, name string, do func(context.Context) e
 	return withReason(reasons.ApplyFailed, do(ctx))
 }
 
-func (a *pass) did(c Change) {
+func (a *pass) addChange(c Change) {
 	a.report.Changes = append(a.report.Changes, c)
 	if !a.dry {
 		a.log.Info("changed", c.Kind, c.Name, "action", c.Action, "detail", c.Detail, "drift", c.Drift)
@@ -95,8 +96,8 @@ func limits(t config.Timeouts) config.Timeouts {
 	return t
 }
 
-// waiting bounds a wait and gives it its name.
-func waiting(ctx context.Context, limit time.Duration, name, forWhat string) (context.Context, func()) {
+// withWait bounds a wait and gives it its name.
+func withWait(ctx context.Context, limit time.Duration, name, forWhat string) (context.Context, func()) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s: timed out after %s: %w", name, limit, context.DeadlineExceeded))
 	done := progress.Waiting(ctx, name, forWhat)
 	return ctx, func() {

@@ -11,18 +11,18 @@ import (
 	"rekindle/agent/plan"
 )
 
-// retire stops units that are no longer in the plan, unless the unit file stays or is not the agent's. If a unit cannot be stopped, its
-// files are kept and the next apply tries again.
-func (a *pass) retire(ctx context.Context) (keep map[string]bool, err error) {
+// stopRemovedUnits stops units that are no longer in the plan, unless the unit file stays or is not the agent's. If a unit cannot be
+// stopped, its files are kept and the next apply tries again.
+func (a *pass) stopRemovedUnits(ctx context.Context) (keep map[string]bool, err error) {
 	keep = map[string]bool{}
-	var errs problems
+	var errs errorList
 	for _, name := range slices.Sorted(maps.Keys(a.rec.Units)) {
 		if slices.ContainsFunc(a.plan.Units, func(u plan.Unit) bool { return u.Name == name }) {
 			continue
 		}
 		file := a.rec.Units[name].Path
 		if _, stays := a.want[file]; file != "" && !stays {
-			if err := a.stopped(ctx, name, "not in the plan any more"); err != nil {
+			if err := a.ensureStopped(ctx, name, "not in the plan any more"); err != nil {
 				errs = append(errs, err)
 				for p := range a.rec.Files {
 					if defines(p, name) {
@@ -44,11 +44,11 @@ func (a *pass) prune(ctx context.Context, keep map[string]bool) error {
 			delete(a.rec.Etcd, name)
 		}
 	}
-	gone := a.dropped(keep)
+	gone := a.obsolete(keep)
 	if len(gone) == 0 {
 		return nil
 	}
-	if err := a.begin(ctx); err != nil {
+	if err := a.markInProgress(ctx); err != nil {
 		return err
 	}
 	for _, p := range slices.Sorted(maps.Keys(gone)) {
@@ -60,7 +60,7 @@ func (a *pass) prune(ctx context.Context, keep map[string]bool) error {
 	}
 	paths := slices.SortedFunc(maps.Keys(gone), func(p, q string) int { return strings.Compare(q, p) }) // children before parents
 	for _, p := range paths {
-		if err := a.drop(ctx, p, gone[p]); err != nil {
+		if err := a.remove(ctx, p, gone[p]); err != nil {
 			return err
 		}
 		delete(a.rec.Files, p)
@@ -70,8 +70,8 @@ func (a *pass) prune(ctx context.Context, keep map[string]bool) error {
 	return nil
 }
 
-// dropped returns the owned entries that are no longer wanted, by path.
-func (a *pass) dropped(keep map[string]bool) map[string]ownedEntry {
+// obsolete returns the owned entries that are no longer wanted, by path.
+func (a *pass) obsolete(keep map[string]bool) map[string]ownedEntry {
 	gone := maps.Clone(a.orphans)
 	wanted := func(p string) bool { return a.needed[p] || keep[p] }
 	for p := range a.rec.Files {
@@ -90,7 +90,7 @@ func (a *pass) dropped(keep map[string]bool) map[string]ownedEntry {
 		gone[p] = ownedEntry{Kind: KindFile}
 		if asset.Archive {
 			gone[p] = ownedEntry{Kind: KindDir}
-			if !a.rec.Dirs[p].Made {
+			if !a.rec.Dirs[p].Created {
 				gone[p] = ownedEntry{} // only what is below it
 			}
 		}
@@ -103,12 +103,12 @@ func (a *pass) dropped(keep map[string]bool) map[string]ownedEntry {
 			continue
 		}
 		gone[p] = ownedEntry{}
-		if dir.Made {
+		if dir.Created {
 			gone[p] = ownedEntry{Kind: KindDir}
 		}
 	}
 	for p := range gone { // a file that is an asset now, an entry that came back in another archive
-		if _, ok := a.want[p]; ok || assets[p] || a.provided(p) {
+		if _, ok := a.want[p]; ok || assets[p] || a.inArchive(p) {
 			delete(gone, p)
 			if !assets[p] {
 				delete(a.rec.Assets, p)
@@ -121,8 +121,8 @@ func (a *pass) dropped(keep map[string]bool) map[string]ownedEntry {
 	return gone
 }
 
-// provided reports whether an archive in the plan contains p.
-func (a *pass) provided(p string) bool {
+// inArchive reports whether an archive in the plan contains p.
+func (a *pass) inArchive(p string) bool {
 	for _, asset := range a.plan.Assets {
 		if name, ok := strings.CutPrefix(p, asset.Path+"/"); ok && asset.Unpack {
 			now, ok := a.unpacking[asset.Path]
@@ -137,8 +137,8 @@ func (a *pass) provided(p string) bool {
 	return false
 }
 
-// drop removes one path, unless it has been replaced by another kind of entry.
-func (a *pass) drop(ctx context.Context, p string, was ownedEntry) error {
+// remove deletes one path, unless it has been replaced by another kind of entry.
+func (a *pass) remove(ctx context.Context, p string, was ownedEntry) error {
 	is, err := a.Host.Look(p)
 	if err != nil {
 		return err
@@ -155,7 +155,7 @@ func (a *pass) drop(ctx context.Context, p string, was ownedEntry) error {
 	if dir {
 		change.Kind = "dir"
 	}
-	if owned, ok := a.rec.Files[p]; ok && is.Kind == KindFile && !a.old.Cut {
+	if owned, ok := a.rec.Files[p]; ok && is.Kind == KindFile && !a.old.InProgress {
 		if sum, err := a.Host.Sum(ctx, p); err != nil {
 			return err
 		} else if sum != owned.SHA256 {
@@ -168,6 +168,6 @@ func (a *pass) drop(ctx context.Context, p string, was ownedEntry) error {
 		}
 	}
 	a.changed[p] = true
-	a.did(change)
+	a.addChange(change)
 	return nil
 }

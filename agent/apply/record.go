@@ -23,19 +23,19 @@ const recordVersion = 1
 // It is written before any change, and then includes the paths that are about to be owned.
 type record struct {
 	Version int `json:"version"`
-	// Cut is set while an apply runs. If the next apply finds it set, it cleans up and reloads systemd.
-	Cut    bool                  `json:"cut,omitempty"`
-	Dirs   map[string]ownedDir   `json:"dirs,omitempty"`
-	Files  map[string]ownedFile  `json:"files,omitempty"`
-	Assets map[string]ownedAsset `json:"assets,omitempty"`
-	Hosts  bool                  `json:"hosts,omitempty"` // lines in the hosts file
-	Etcd   map[string]string     `json:"etcd,omitempty"`  // digest of the plan's member, by cluster
-	Units  map[string]ownedUnit  `json:"units,omitempty"`
+	// InProgress is set while an apply runs. If the next apply finds it set, it cleans up and reloads systemd.
+	InProgress bool                  `json:"cut,omitempty"`
+	Dirs       map[string]ownedDir   `json:"dirs,omitempty"`
+	Files      map[string]ownedFile  `json:"files,omitempty"`
+	Assets     map[string]ownedAsset `json:"assets,omitempty"`
+	Hosts      bool                  `json:"hosts,omitempty"` // lines in the hosts file
+	Etcd       map[string]string     `json:"etcd,omitempty"`  // digest of the plan's member, by cluster
+	Units      map[string]ownedUnit  `json:"units,omitempty"`
 }
 
 type ownedDir struct {
-	Mode plan.Mode `json:"mode"`
-	Made bool      `json:"made,omitempty"` // by the engine, which then may remove it
+	Mode    plan.Mode `json:"mode"`
+	Created bool      `json:"made,omitempty"` // by the engine, which then may remove it
 }
 
 type ownedFile struct {
@@ -65,7 +65,7 @@ type ownedEntry struct {
 type ownedUnit struct {
 	Digest     string `json:"digest,omitempty"` // of its inputs at its last successful start; empty: start it again
 	Definition string `json:"definition"`       // the part of the digest that a reload does not pick up
-	Path       string `json:"path,omitempty"`   // its unit file, when that is ours
+	Path       string `json:"path,omitempty"`   // its unit file, if the agent wrote it
 }
 
 func newRecord() *record {
@@ -136,9 +136,9 @@ func (r *record) paths() map[string]bool {
 	return paths
 }
 
-// load reads the record. An invalid record is set aside and replaced with an empty one. Files from earlier plans then stay, because
+// loadRecord reads the record. An invalid record is set aside and replaced with an empty one. Files from earlier plans then stay, because
 // their owner is unknown.
-func (a *pass) load(ctx context.Context) error {
+func (a *pass) loadRecord(ctx context.Context) error {
 	a.old, a.rec = newRecord(), newRecord()
 	data, err := a.Host.Read(RecordPath)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -162,8 +162,8 @@ func (a *pass) load(ctx context.Context) error {
 	return err
 }
 
-// save writes the record, if it differs from the one on disk.
-func (a *pass) save(ctx context.Context) error {
+// saveRecord writes the record, if it differs from the one on disk.
+func (a *pass) saveRecord(ctx context.Context) error {
 	data, err := json.MarshalIndent(a.rec, "", " ")
 	if err != nil {
 		return fmt.Errorf("record: %w", err)
@@ -191,10 +191,10 @@ func (a *pass) save(ctx context.Context) error {
 	return nil
 }
 
-// begin saves the record as in progress, including everything that the apply is about to own.
-func (a *pass) begin(ctx context.Context) error {
-	a.rec.Cut = true
-	return a.save(ctx)
+// markInProgress saves the record as in progress, including everything that the apply is about to own.
+func (a *pass) markInProgress(ctx context.Context) error {
+	a.rec.InProgress = true
+	return a.saveRecord(ctx)
 }
 
 // finish flushes and stamps the placed assets, and completes the record. It runs after the units, so they need not wait for the disk.
@@ -220,8 +220,8 @@ func (a *pass) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.rec.Cut = false
-	return a.save(ctx)
+	a.rec.InProgress = false
+	return a.saveRecord(ctx)
 }
 
 // stamp sets each missing stamp of an asset's file to of(path).

@@ -16,7 +16,7 @@ type Report struct {
 // Empty reports whether nothing was changed.
 func (r Report) Empty() bool { return len(r.Changes) == 0 }
 
-// Change is one thing that was changed.
+// Change describes one change to the machine.
 type Change struct {
 	Kind   string `json:"kind"`   // dir, file, asset, cert, etcd or unit
 	Name   string `json:"name"`   // its path, name of the etcd cluster, or name of the unit
@@ -35,10 +35,10 @@ func (c Change) String() string {
 	return line
 }
 
-// Error is why an apply ended early.
+// Error describes a failed apply.
 type Error struct {
 	Step   string
-	Report Report // what was changed before
+	Report Report // the changes made before the failure
 	Err    error
 }
 
@@ -63,10 +63,10 @@ func withReason(reason reasons.Reason, err error) error {
 	return reasons.Fail(reason, "", err)
 }
 
-// problems is several errors that print on one line.
-type problems []error
+// errorList is several errors that print on one line.
+type errorList []error
 
-func (p problems) err() error {
+func (p errorList) err() error {
 	switch len(p) {
 	case 0:
 		return nil
@@ -76,7 +76,7 @@ func (p problems) err() error {
 	return p
 }
 
-func (p problems) Error() string {
+func (p errorList) Error() string {
 	texts := make([]string, len(p))
 	for i, err := range p {
 		texts[i] = err.Error()
@@ -84,4 +84,4 @@ func (p problems) Error() string {
 	return strings.Join(texts, "; ")
 }
 
-func (p problems) Unwrap() []error { return p }
+func (p errorList) Unwrap() []error { return p }

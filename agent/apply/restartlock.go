@@ -18,7 +18,7 @@ var ErrNoRestartLock = errors.New("no turn to restart")
 
 // acquireRestartLock takes the lock once for all disruptive changes, if there are any. Without the lock they are postponed to the next
 // apply, while certificates and everything else go ahead.
-func (a *pass) acquireRestartLock(ctx context.Context, w *work) error {
+func (a *pass) acquireRestartLock(ctx context.Context, w *changeSet) error {
 	if a.dry || a.RestartLock == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (a *pass) acquireRestartLock(ctx context.Context, w *work) error {
 		return err
 	}
 	err = a.step(ctx, "turn", func(ctx context.Context) (err error) {
-		ctx, done := waiting(ctx, a.limit.Turn, "turn", "this node's turn to restart "+strings.Join(what, ", "))
+		ctx, done := withWait(ctx, a.limit.Turn, "turn", "this node's turn to restart "+strings.Join(what, ", "))
 		defer done()
 		a.unlock, err = a.RestartLock.Take(ctx, what)
 		return err
@@ -46,12 +46,12 @@ func (a *pass) acquireRestartLock(ctx context.Context, w *work) error {
 }
 
 // disruptive returns the exclusive files that would change under a running unit, and the running exclusive units that would restart.
-func (a *pass) disruptive(ctx context.Context, w *work) (files, units []string, err error) {
+func (a *pass) disruptive(ctx context.Context, w *changeSet) (files, units []string, err error) {
 	for _, u := range a.plan.Units {
 		if !u.Exclusive || u.State != plan.Started {
 			continue
 		}
-		if again, err := a.restartsUnit(ctx, u); err != nil {
+		if again, err := a.willRestart(ctx, u); err != nil {
 			return nil, nil, err
 		} else if again {
 			units = append(units, u.Name)
@@ -72,15 +72,15 @@ func (a *pass) disruptive(ctx context.Context, w *work) (files, units []string, 
 	return files, units, nil
 }
 
-// restartsUnit predicts, before anything is written, whether a unit will be restarted.
-func (a *pass) restartsUnit(ctx context.Context, u plan.Unit) (bool, error) {
+// willRestart predicts, before anything is written, whether a unit will be restarted.
+func (a *pass) willRestart(ctx context.Context, u plan.Unit) (bool, error) {
 	digest, definition, err := a.digests(ctx, u)
 	if err != nil {
 		return false, err
 	}
 	was := a.rec.Units[u.Name]
-	if a.touched(u) {
-		was.Digest = "" // as forget will do
+	if a.inputsChanged(u) {
+		was.Digest = "" // as invalidateUnits will do
 	}
 	st, err := a.state(ctx, u.Name)
 	if err != nil || was.Digest == digest || st.Load != "loaded" {
@@ -100,7 +100,7 @@ func (a *pass) releaseRestartLock(ctx context.Context, failed *Error) *Error {
 		outcome = failed
 	}
 	ctx, span := progress.Step(ctx, "turn: end")
-	ctx, done := waiting(ctx, a.limit.Turn, "turn: end", "this node to be healthy again")
+	ctx, done := withWait(ctx, a.limit.Turn, "turn: end", "this node to be healthy again")
 	defer done()
 	err := a.unlock(ctx, outcome)
 	span.Done(err)
@@ -108,7 +108,7 @@ func (a *pass) releaseRestartLock(ctx context.Context, failed *Error) *Error {
 	case err == nil || failed != nil && errors.Is(err, failed):
 		return failed
 	case failed != nil:
-		return &Error{Step: failed.Step, Report: a.report, Err: problems{failed.Err, err}}
+		return &Error{Step: failed.Step, Report: a.report, Err: errorList{failed.Err, err}}
 	}
 	return &Error{Step: "turn", Report: a.report, Err: withReason(reasons.ApplyFailed, err)}
 }

@@ -14,12 +14,12 @@ import (
 // units removes leftovers of earlier plans, reloads systemd if unit files changed, and brings each unit to its desired state in plan
 // order. It continues after a unit fails: a broken add-on should not cost the node its kubelet, and systemd enforces dependencies.
 func (a *pass) units(ctx context.Context) error {
-	var errs problems
-	keep, err := a.retire(ctx)
+	var errs errorList
+	keep, err := a.stopRemovedUnits(ctx)
 	if err != nil {
 		errs = append(errs, err)
 	}
-	maps.Copy(keep, a.kept)
+	maps.Copy(keep, a.retained)
 	if err := a.prune(ctx, keep); err != nil { // leftover files do not keep anything from running
 		errs = append(errs, err)
 		clear(a.unpacking) // these archives are unfinished
@@ -45,7 +45,7 @@ func (a *pass) units(ctx context.Context) error {
 }
 
 func (a *pass) reload(ctx context.Context) error {
-	touched := a.old.Cut && len(a.plan.Units) > 0
+	touched := a.old.InProgress && len(a.plan.Units) > 0
 	for p := range a.changed {
 		touched = touched || isUnitFile(p)
 	}
@@ -53,17 +53,17 @@ func (a *pass) reload(ctx context.Context) error {
 		definition, _ := a.inputs(u)
 		for p := range a.changed {
 			if defines(p, u.Name) && !slices.Contains(definition, p) {
-				a.outdate(u.Name)
+				a.invalidate(u.Name)
 			}
 		}
 	}
 	if !touched || a.dry {
 		return nil
 	}
-	if err := a.begin(ctx); err != nil {
+	if err := a.markInProgress(ctx); err != nil {
 		return err
 	}
-	ctx, done := waiting(ctx, a.limit.Unit, "systemd: daemon-reload", "systemd to read the unit files")
+	ctx, done := withWait(ctx, a.limit.Unit, "systemd: daemon-reload", "systemd to read the unit files")
 	defer done()
 	if err := a.Units.Reload(ctx); err != nil {
 		return fmt.Errorf("daemon-reload: %w", err)
@@ -75,7 +75,7 @@ func (a *pass) unit(ctx context.Context, u plan.Unit) error {
 	switch u.State {
 	case plan.Stopped:
 		delete(a.rec.Units, u.Name)
-		return a.stopped(ctx, u.Name, "")
+		return a.ensureStopped(ctx, u.Name, "")
 	case plan.Enabled:
 		a.rec.Units[u.Name] = ownedUnit{Path: a.unitPath(u.Name)}
 		return a.enable(ctx, u.Name, true)
@@ -85,7 +85,7 @@ func (a *pass) unit(ctx context.Context, u plan.Unit) error {
 			return err
 		}
 	}
-	return a.started(ctx, u)
+	return a.ensureStarted(ctx, u)
 }
 
 // unitPath returns the path of the unit file if the plan contains it, or "".
@@ -98,8 +98,8 @@ func (a *pass) unitPath(name string) string {
 	return ""
 }
 
-// started starts a stopped unit, and restarts a running one whose inputs differ from the plan.
-func (a *pass) started(ctx context.Context, u plan.Unit) error {
+// ensureStarted starts a stopped unit, and restarts a running one whose inputs differ from the plan.
+func (a *pass) ensureStarted(ctx context.Context, u plan.Unit) error {
 	st, err := a.state(ctx, u.Name)
 	if err != nil {
 		return err
@@ -125,10 +125,10 @@ func (a *pass) started(ctx context.Context, u plan.Unit) error {
 		return nil
 	}
 	if current && st.Skipped { // its condition may hold now; if it does not, nothing has changed
-		if err := a.job(ctx, verb, u.Name); err != nil {
+		if err := a.runJob(ctx, verb, u.Name); err != nil {
 			return err
 		}
-	} else if err := a.reported(ctx, verb, u.Name, detail, current); err != nil {
+	} else if err := a.runAndReport(ctx, verb, u.Name, detail, current); err != nil {
 		return err
 	}
 	if !a.dry {
@@ -143,11 +143,11 @@ func (a *pass) started(ctx context.Context, u plan.Unit) error {
 			a.report.Changes[len(a.report.Changes)-1].Detail = "its condition does not hold"
 		}
 		if current && st.Skipped && running(after) {
-			a.did(Change{Kind: "unit", Name: u.Name, Action: verb, Detail: "its condition holds now"})
+			a.addChange(Change{Kind: "unit", Name: u.Name, Action: verb, Detail: "its condition holds now"})
 		}
 	}
 	a.rec.Units[u.Name] = now
-	return a.save(ctx)
+	return a.saveRecord(ctx)
 }
 
 // settled reports whether a unit with up-to-date inputs needs no action.
@@ -181,8 +181,8 @@ func verbFor(u plan.Unit, st UnitState, was, now ownedUnit) (verb, detail string
 	return "restart", "its inputs changed"
 }
 
-// stopped stops a unit and keeps it from being started at boot.
-func (a *pass) stopped(ctx context.Context, name, why string) error {
+// ensureStopped stops a unit and keeps it from being started at boot.
+func (a *pass) ensureStopped(ctx context.Context, name, why string) error {
 	st, err := a.state(ctx, name)
 	if err != nil || st.Load == "not-found" {
 		return err
@@ -193,11 +193,11 @@ func (a *pass) stopped(ctx context.Context, name, why string) error {
 	if st.Active == "inactive" || st.Active == "failed" {
 		return nil
 	}
-	return a.reported(ctx, "stop", name, why, false)
+	return a.runAndReport(ctx, "stop", name, why, false)
 }
 
 func (a *pass) state(ctx context.Context, name string) (UnitState, error) {
-	ctx, done := waiting(ctx, a.limit.Unit, "unit "+name+": state", "systemd to answer")
+	ctx, done := withWait(ctx, a.limit.Unit, "unit "+name+": state", "systemd to answer")
 	defer done()
 	st, err := a.Units.State(ctx, name)
 	if err != nil {
@@ -219,7 +219,7 @@ func (a *pass) enable(ctx context.Context, name string, on bool) error {
 		}
 		changed = st.File == opposite
 	} else {
-		ctx, done := waiting(ctx, a.limit.Unit, "unit "+name+": "+action, "systemd to answer")
+		ctx, done := withWait(ctx, a.limit.Unit, "unit "+name+": "+action, "systemd to answer")
 		defer done()
 		var err error
 		if changed, err = a.Units.Enable(ctx, name, on); err != nil {
@@ -227,39 +227,39 @@ func (a *pass) enable(ctx context.Context, name string, on bool) error {
 		}
 	}
 	if changed {
-		a.did(Change{Kind: "unit", Name: name, Action: action})
+		a.addChange(Change{Kind: "unit", Name: name, Action: action})
 	}
 	return nil
 }
 
-// reported runs a job and adds it to the report. A failed restart is added too, because it may have stopped the unit.
-func (a *pass) reported(ctx context.Context, verb, name, detail string, drift bool) error {
+// runAndReport runs a job and adds it to the report. A failed restart is added too, because it may have stopped the unit.
+func (a *pass) runAndReport(ctx context.Context, verb, name, detail string, drift bool) error {
 	if !a.dry && verb != "start" {
-		a.outdate(name)
-		if err := a.begin(ctx); err != nil {
+		a.invalidate(name)
+		if err := a.markInProgress(ctx); err != nil {
 			return err
 		}
 	}
-	err := a.job(ctx, verb, name)
+	err := a.runJob(ctx, verb, name)
 	change := Change{Kind: "unit", Name: name, Action: verb, Detail: detail, Drift: drift}
 	if err != nil {
 		if verb == "restart" {
 			change.Detail = "failed"
-			a.did(change)
+			a.addChange(change)
 		}
-		a.outdate(name)
-		return errors.Join(err, a.save(ctx))
+		a.invalidate(name)
+		return errors.Join(err, a.saveRecord(ctx))
 	}
-	a.did(change)
+	a.addChange(change)
 	return nil
 }
 
-func (a *pass) job(ctx context.Context, verb, name string) error {
+func (a *pass) runJob(ctx context.Context, verb, name string) error {
 	if a.dry {
 		return nil
 	}
 	return a.step(ctx, "unit "+name, func(ctx context.Context) error {
-		ctx, done := waiting(ctx, a.limit.Unit, "unit "+name+": "+verb, "its job to end")
+		ctx, done := withWait(ctx, a.limit.Unit, "unit "+name+": "+verb, "its job to end")
 		defer done()
 		if err := a.Units.Do(ctx, verb, name); err != nil {
 			return unitFailed(name, fmt.Errorf("unit %s: %s: %w", name, verb, err))

@@ -49,7 +49,7 @@ func (a *pass) unpackAll(ctx context.Context, archives []*placement) error {
 func (a *pass) unpack(ctx context.Context, p *placement) (err error) {
 	ctx, span := progress.Step(ctx, "unpack "+p.Object)
 	defer func() { span.Done(err) }()
-	ctx, done := waiting(ctx, a.limit.Assets, "assets: unpack "+p.Object, p.Path)
+	ctx, done := withWait(ctx, a.limit.Assets, "assets: unpack "+p.Object, p.Path)
 	defer done()
 	if err := a.Unpack(ctx, p.source, p.stage); err != nil {
 		return fmt.Errorf("%s: %w", p.Object, err)
@@ -69,16 +69,16 @@ func (a *pass) stage(dir string) (string, error) {
 	return a.Host.Path(stage)
 }
 
-// take records the entries of an extracted archive, creates its directories, and returns the files to move into place. Entries that
+// claimEntries records the entries of an extracted archive, creates its directories, and returns the files to move into place. Entries that
 // it no longer contains become orphans and are pruned.
-func (a *pass) take(ctx context.Context, p *placement, changes map[string]Change) ([]File, error) {
+func (a *pass) claimEntries(ctx context.Context, p *placement, changes map[string]Change) ([]File, error) {
 	p.change.Action = "unpack"
 	changes[p.Path] = p.change
 	if a.dry {
 		return nil, nil
 	}
 	entries := map[string]ownedEntry{}
-	if err := a.list(path.Join(p.Path, stageDir), "", entries); err != nil {
+	if err := a.scanDir(path.Join(p.Path, stageDir), "", entries); err != nil {
 		return nil, err
 	}
 	for name, entry := range a.old.Assets[p.Path].Entries {
@@ -90,7 +90,7 @@ func (a *pass) take(ctx context.Context, p *placement, changes map[string]Change
 	maps.Copy(all, a.old.Assets[p.Path].Entries)
 	maps.Copy(all, entries)
 	a.rec.Assets[p.Path] = ownedAsset{Archive: true, Mode: p.Mode, Entries: all} // no digest until it is in place
-	if err := a.begin(ctx); err != nil {
+	if err := a.markInProgress(ctx); err != nil {
 		return nil, err
 	}
 	a.unpacking[p.Path] = ownedAsset{SHA256: p.sum, Archive: true, Mode: p.Mode, Entries: entries}
@@ -98,7 +98,7 @@ func (a *pass) take(ctx context.Context, p *placement, changes map[string]Change
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		entry, to := entries[name], path.Join(p.Path, name)
 		if entry.Kind != KindDir {
-			files = append(files, File{Path: to, Mode: entry.Mode, From: path.Join(p.stage, name), Move: true, Later: true})
+			files = append(files, File{Path: to, Mode: entry.Mode, From: path.Join(p.stage, name), Move: true, DeferSync: true})
 			continue
 		}
 		is, err := a.Host.Look(to)
@@ -119,8 +119,8 @@ func (a *pass) take(ctx context.Context, p *placement, changes map[string]Change
 	return files, nil
 }
 
-// list collects what is below dir.
-func (a *pass) list(dir, below string, entries map[string]ownedEntry) error {
+// scanDir collects what is below dir.
+func (a *pass) scanDir(dir, below string, entries map[string]ownedEntry) error {
 	names, err := a.Host.List(path.Join(dir, below))
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func (a *pass) list(dir, below string, entries map[string]ownedEntry) error {
 		entry.Stamp = Stamp{} // the rename changes the stamp
 		entries[name] = entry
 		if entry.Kind == KindDir {
-			if err := a.list(dir, name, entries); err != nil {
+			if err := a.scanDir(dir, name, entries); err != nil {
 				return err
 			}
 		}
@@ -163,8 +163,8 @@ func (a *pass) unstage(dir string) error {
 	return a.Host.RemoveAll(path.Join(dir, stageDir))
 }
 
-// unpacked reports whether everything that an archive put below dir is as it was.
-func (a *pass) unpacked(dir string, owned ownedAsset) (bool, error) {
+// archiveIntact reports whether everything that an archive put below dir is as it was.
+func (a *pass) archiveIntact(dir string, owned ownedAsset) (bool, error) {
 	for name, want := range owned.Entries {
 		is, err := a.statEntry(path.Join(dir, name))
 		if err != nil || is != want {

@@ -12,8 +12,8 @@ import (
 	"rekindle/agent/plan"
 )
 
-// place fetches the roles' assets into the cache and installs them, by applying a plan that contains only assets.
-func (b *baker) place(ctx context.Context) (err error) {
+// installAssets fetches the roles' assets into the cache and installs them, by applying a plan that contains only assets.
+func (b *baker) installAssets(ctx context.Context) (err error) {
 	if b.assets, err = union(b.Plans); err != nil {
 		return err
 	}

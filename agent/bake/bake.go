@@ -50,7 +50,7 @@ func Bake(ctx context.Context, options Options) (apply.Report, error) {
 	}{
 		{"check", b.refuseFormerNode},
 		{"install", b.install},
-		{"assets", b.place},
+		{"assets", b.installAssets},
 		{"images", b.importImages},
 		{"clean", b.clean},
 		{"record", b.record},

@@ -58,7 +58,7 @@ func (b *baker) importImages(ctx context.Context) error {
 		b.imported = sums(archives)
 		return err
 	}
-	why, err := b.cannotImport()
+	why, err := b.importObstacle()
 	if err != nil {
 		return err
 	}
@@ -72,14 +72,14 @@ func (b *baker) importImages(ctx context.Context) error {
 	if b.Dry {
 		return nil
 	}
-	address, stop, err := b.runtime(ctx)
+	address, stop, err := b.startContainerd(ctx)
 	if err != nil {
 		return err
 	}
-	reconciler := images.Importer{Host: b.host.Host, Logger: b.Logger, Run: func(ctx context.Context, args ...string) ([]byte, error) {
+	importer := images.Importer{Host: b.host.Host, Logger: b.Logger, Run: func(ctx context.Context, args ...string) ([]byte, error) {
 		return images.Output(b.command(ctx, images.Program, append([]string{"--address=" + address}, args...)...))
 	}}
-	if _, err = reconciler.Import(ctx, archives); err == nil {
+	if _, err = importer.Import(ctx, archives); err == nil {
 		b.imported = sums(archives)
 	}
 	return errors.Join(err, stop())
@@ -101,8 +101,8 @@ func (b *baker) importedBefore(archives []images.Archive) (bool, error) {
 	return images.Imported(b.host.Host, archives)
 }
 
-// cannotImport returns the reason why images cannot be imported here, or "" if they can.
-func (b *baker) cannotImport() (string, error) {
+// importObstacle returns the reason why images cannot be imported here, or "" if they can.
+func (b *baker) importObstacle() (string, error) {
 	if !b.Import {
 		return "as asked for", nil
 	}
@@ -124,8 +124,8 @@ func (b *baker) cannotImport() (string, error) {
 	return "", nil
 }
 
-// runtime returns the address of a containerd that uses the image's store. It starts a temporary one unless one is already running.
-func (b *baker) runtime(ctx context.Context) (address string, stop func() error, err error) {
+// startContainerd returns the address of a containerd that uses the image's store. It starts a temporary one unless one is already running.
+func (b *baker) startContainerd(ctx context.Context) (address string, stop func() error, err error) {
 	if b.host.Root() == "/" {
 		if is, err := b.host.Look(systemSocket); err == nil && is.Kind == apply.KindOther {
 			return systemSocket, func() error { return nil }, nil
@@ -138,9 +138,9 @@ func (b *baker) runtime(ctx context.Context) (address string, stop func() error,
 	if _, err := b.host.Write(ctx, apply.File{Path: config, Mode: 0o600, Content: []byte(scratchConfig)}); err != nil {
 		return "", nil, err
 	}
-	var said bytes.Buffer
+	var stderr bytes.Buffer
 	daemon := b.command(context.WithoutCancel(ctx), containerd, "--config", config) // only stop ends it, gracefully
-	daemon.Stderr = &said
+	daemon.Stderr = &stderr
 	if err := daemon.Start(); err != nil {
 		return "", nil, err
 	}
@@ -155,18 +155,18 @@ func (b *baker) runtime(ctx context.Context) (address string, stop func() error,
 			err = errors.Join(errors.New("did not exit after SIGTERM"), <-ended)
 		}
 		if err != nil {
-			err = fmt.Errorf("containerd: %w: %s", err, outputTail(said.Bytes()))
+			err = fmt.Errorf("containerd: %w: %s", err, outputTail(stderr.Bytes()))
 		}
 		return errors.Join(err, b.host.RemoveAll(scratch))
 	}
-	if err := b.await(ctx, ended); err != nil {
+	if err := b.awaitContainerd(ctx, ended); err != nil {
 		return "", nil, errors.Join(err, stop())
 	}
 	return socket, stop, nil
 }
 
-// await waits until containerd responds or exits. If it exits, its error is put back into ended.
-func (b *baker) await(ctx context.Context, ended chan error) error {
+// awaitContainerd waits until containerd responds or exits. If it exits, its error is put back into ended.
+func (b *baker) awaitContainerd(ctx context.Context, ended chan error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("containerd: no answer within %s", startTimeout))
 	defer cancel()
 	defer progress.Waiting(ctx, "images: containerd", "containerd to answer on "+socket)()
@@ -199,7 +199,7 @@ func (b *baker) command(ctx context.Context, program string, args ...string) *ex
 
 // outputTail returns the end of a program's output.
 func outputTail(out []byte) string {
-	const enough = 400 // bytes
+	const maxBytes = 400 // bytes
 	out = bytes.TrimSpace(out)
-	return string(out[max(0, len(out)-enough):])
+	return string(out[max(0, len(out)-maxBytes):])
 }

@@ -74,7 +74,7 @@ func (b *baker) clamp(ctx context.Context) error {
 			if err != nil {
 				return ignoreNotExist(err)
 			}
-			if other || untouchable["/"+strings.TrimPrefix(strings.TrimPrefix(real, root), "/")] {
+			if other || unclampedDirs["/"+strings.TrimPrefix(strings.TrimPrefix(real, root), "/")] {
 				return fs.SkipDir
 			}
 			dirs = append(dirs, real)
@@ -88,8 +88,8 @@ func (b *baker) clamp(ctx context.Context) error {
 	return err
 }
 
-// untouchable are directories whose files keep their times.
-var untouchable = map[string]bool{"/var/lib/rekindle/cache": true, "/var/lib/containerd": true}
+// unclampedDirs are directories whose files keep their times.
+var unclampedDirs = map[string]bool{"/var/lib/rekindle/cache": true, "/var/lib/containerd": true}
 
 func ignoreNotExist(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {

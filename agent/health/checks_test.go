@@ -119,7 +119,7 @@ func TestDefaultRoute(t *testing.T) {
 		read := func(path string) ([]byte, error) {
 			return []byte(map[string]string{"/proc/net/route": c.v4, "/proc/net/ipv6_route": c.v6}[path]), nil
 		}
-		if got := hasDefault(read); got != c.has {
+		if got := hasDefaultRoute(read); got != c.has {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

@@ -34,7 +34,7 @@ func (w *Watcher) condition(ctx context.Context, all []*checkState) {
 	if len(names) > 0 {
 		want.Status, want.Reason, want.Message = corev1.ConditionTrue, "HealthCheckFailed", strings.Join(texts, "; ")
 	}
-	was, known := w.conditionNow(ctx)
+	was, known := w.currentCondition(ctx)
 	failing := strings.Join(names, " ")
 	if !known || was != nil && was.Status == want.Status && w.reported == failing {
 		return
@@ -42,13 +42,13 @@ func (w *Watcher) condition(ctx context.Context, all []*checkState) {
 	if was != nil && was.Status == want.Status {
 		want.LastTransitionTime = was.LastTransitionTime
 	}
-	if w.merge(ctx, want) {
+	if w.patchCondition(ctx, want) {
 		w.reported = failing
 	}
 }
 
-// conditionNow returns the Node's current condition. known is false if the Node cannot be read.
-func (w *Watcher) conditionNow(ctx context.Context) (was *corev1.NodeCondition, known bool) {
+// currentCondition returns the Node's current condition. known is false if the Node cannot be read.
+func (w *Watcher) currentCondition(ctx context.Context) (was *corev1.NodeCondition, known bool) {
 	own, err := w.ownNode(ctx)
 	if err != nil || own == nil {
 		return nil, false
@@ -59,7 +59,7 @@ func (w *Watcher) conditionNow(ctx context.Context) (was *corev1.NodeCondition, 
 	return was, true
 }
 
-func (w *Watcher) merge(ctx context.Context, condition any) bool {
+func (w *Watcher) patchCondition(ctx context.Context, condition any) bool {
 	client, err := w.open()
 	if err == nil {
 		err = client.Merge(ctx, kube.Nodes, "", w.Node.Want.Node, map[string]any{"status": map[string]any{"conditions": []any{condition}}}, "status")
@@ -73,7 +73,7 @@ func (w *Watcher) merge(ctx context.Context, condition any) bool {
 // withdraw removes the condition and the replacement request left from before the checks were disabled.
 func (w *Watcher) withdraw(ctx context.Context) {
 	for node.HasKubelet(w.Node.Want) {
-		was, known := w.conditionNow(ctx)
+		was, known := w.currentCondition(ctx)
 		if known {
 			own, _, _ := w.OwnNode.Get()
 			if was == nil && own.Annotations[nodes.AnnotationReplace] == "" {
@@ -81,7 +81,7 @@ func (w *Watcher) withdraw(ctx context.Context) {
 			}
 			w.requestReplacement(ctx, nil)
 			if was != nil {
-				w.merge(ctx, map[string]string{"$patch": "delete", "type": string(ConditionProblem)})
+				w.patchCondition(ctx, map[string]string{"$patch": "delete", "type": string(ConditionProblem)})
 			}
 		}
 		if sleep.For(ctx, checkInterval) != nil {

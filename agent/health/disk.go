@@ -16,15 +16,15 @@ import (
 
 // The minimum free space for a usable filesystem. The kubelet evicts pods much earlier.
 const (
-	leastBytes  = 100 << 20
-	leastInodes = 1000
+	minFreeBytes  = 100 << 20
+	minFreeInodes = 1000
 )
 
 // probePath is written to test that the disk accepts writes.
 const probePath = node.StateDir + "/health.probe"
 
-// data calls each for every existing directory that the node writes to.
-func (m *machine) data(each func(dir string, s unix.Statfs_t) error) error {
+// forEachDataDir calls each for every existing directory that the node writes to.
+func (m *machine) forEachDataDir(each func(dir string, s unix.Statfs_t) error) error {
 	dirs := []string{node.StateDir, "/var/lib/kubelet", "/var/lib/containerd"}
 	for _, member := range m.Want.Etcd {
 		dirs = append(dirs, member.DataDir)
@@ -51,7 +51,7 @@ func (m *machine) data(each func(dir string, s unix.Statfs_t) error) error {
 
 // disk reports a filesystem that is not writable. The kernel remounts one read-only after errors.
 func (m *machine) disk(context.Context) error {
-	err := m.data(func(_ string, s unix.Statfs_t) error {
+	err := m.forEachDataDir(func(_ string, s unix.Statfs_t) error {
 		if s.Flags&unix.ST_RDONLY != 0 {
 			return errors.New("the file system is read-only")
 		}
@@ -60,11 +60,11 @@ func (m *machine) disk(context.Context) error {
 	if err != nil {
 		return err
 	}
-	return m.probe()
+	return m.writeProbe()
 }
 
-// probe writes and flushes a file. It ignores a full disk, which diskSpace reports.
-func (m *machine) probe() (err error) {
+// writeProbe writes and flushes a file. It ignores a full disk, which diskSpace reports.
+func (m *machine) writeProbe() (err error) {
 	real, err := m.Host.Path(probePath)
 	if err != nil {
 		return err
@@ -90,15 +90,15 @@ func (m *machine) probe() (err error) {
 }
 
 func (m *machine) diskSpace(context.Context) error {
-	return m.data(func(_ string, s unix.Statfs_t) error { return full(s) })
+	return m.forEachDataDir(func(_ string, s unix.Statfs_t) error { return full(s) })
 }
 
 func full(s unix.Statfs_t) error {
 	switch {
-	case s.Bavail*uint64(s.Bsize) < leastBytes: //nolint:gosec // a block's size is positive
-		return fmt.Errorf("less than %d MiB are free", leastBytes>>20)
-	case s.Files > 0 && s.Ffree < leastInodes: // btrfs reports no inodes
-		return fmt.Errorf("fewer than %d inodes are free", leastInodes)
+	case s.Bavail*uint64(s.Bsize) < minFreeBytes: //nolint:gosec // a block's size is positive
+		return fmt.Errorf("less than %d MiB are free", minFreeBytes>>20)
+	case s.Files > 0 && s.Ffree < minFreeInodes: // btrfs reports no inodes
+		return fmt.Errorf("fewer than %d inodes are free", minFreeInodes)
 	}
 	return nil
 }

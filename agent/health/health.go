@@ -36,20 +36,20 @@ const probeTimeout = 10 * time.Second
 // prober runs a check repeatedly.
 type prober struct {
 	Check
-	answer chan error // the result of a timed-out attempt; no new attempt starts until it arrives
+	pending chan error // the result of a timed-out attempt; no new attempt starts until it arrives
 }
 
 func (q *prober) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if q.answer == nil {
-		answer := make(chan error, 1)
-		q.answer = answer
-		go func() { answer <- q.Probe(ctx) }()
+	if q.pending == nil {
+		pending := make(chan error, 1)
+		q.pending = pending
+		go func() { pending <- q.Probe(ctx) }()
 	}
 	select {
-	case err := <-q.answer:
-		q.answer = nil
+	case err := <-q.pending:
+		q.pending = nil
 		return err
 	case <-time.After(probeTimeout + time.Second): // a probe that honours ctx has returned by now
 		return fmt.Errorf("no answer within %s", probeTimeout)

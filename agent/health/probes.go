@@ -34,35 +34,35 @@ func (m *machine) clock(ctx context.Context) error {
 	client := http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, //nolint:gosec // see above
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	asked := time.Now()
+	sent := time.Now()
 	response, err := client.Do(request)
 	if err != nil {
 		return fmt.Errorf("%w: cannot get the time from the store: %w", ErrUnknown, err)
 	}
 	defer response.Body.Close()
-	told, err := http.ParseTime(response.Header.Get("Date"))
+	reference, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
 		return fmt.Errorf("%w: cannot get the time from the store: %w", ErrUnknown, err)
 	}
-	return checkSkew(asked, time.Now(), told)
+	return checkSkew(sent, time.Now(), reference)
 }
 
 // checkSkew compares the store's time with the local times of the request and the response.
-func checkSkew(asked, answered, told time.Time) error {
+func checkSkew(sent, received, reference time.Time) error {
 	// Use only the wall clock, and allow for the Date header's one-second resolution.
-	asked, answered, told = asked.Round(0), answered.Round(0), told.Add(time.Second/2)
-	if told.After(asked.Add(-maxClockSkew)) && told.Before(answered.Add(maxClockSkew)) {
+	sent, received, reference = sent.Round(0), received.Round(0), reference.Add(time.Second/2)
+	if reference.After(sent.Add(-maxClockSkew)) && reference.Before(received.Add(maxClockSkew)) {
 		return nil
 	}
-	way, by := "behind", told.Sub(answered)
+	way, by := "behind", reference.Sub(received)
 	if by < 0 {
-		way, by = "ahead of", asked.Sub(told)
+		way, by = "ahead of", sent.Sub(reference)
 	}
 	return fmt.Errorf("the clock is %s %s the store's", by.Round(time.Minute/2), way)
 }
 
-// stalled is the failure threshold: the percentage of the last five minutes in which all processes waited for memory.
-const stalled = 25
+// maxStalledPercent is the failure threshold: the percentage of the last five minutes in which all processes waited for memory.
+const maxStalledPercent = 25
 
 // memory reports a machine that is thrashing. The kubelet evicts pods earlier if it can.
 func (m *machine) memory(context.Context) error {
@@ -83,8 +83,8 @@ func pressure(text string) error {
 			if err != nil {
 				return fmt.Errorf("%w: /proc/pressure/memory: %w", ErrUnknown, err)
 			}
-			if now >= stalled {
-				return fmt.Errorf("all processes waited for memory for more than %d %% of the last five minutes", stalled)
+			if now >= maxStalledPercent {
+				return fmt.Errorf("all processes waited for memory for more than %d %% of the last five minutes", maxStalledPercent)
 			}
 			return nil
 		}
@@ -148,14 +148,14 @@ func (m *machine) podNetwork(context.Context) error {
 	if !slices.ContainsFunc(names, isConfig) {
 		errs = append(errs, errors.New("/etc/cni/net.d has no CNI configuration"))
 	}
-	if !hasDefault(m.Host.Read) {
+	if !hasDefaultRoute(m.Host.Read) {
 		errs = append(errs, errors.New("the machine has no default route"))
 	}
 	return errors.Join(errs...)
 }
 
-// hasDefault reports whether the kernel has a default route. It ignores the IPv6 reject route on the loopback device.
-func hasDefault(read func(string) ([]byte, error)) bool {
+// hasDefaultRoute reports whether the kernel has a default route. It ignores the IPv6 reject route on the loopback device.
+func hasDefaultRoute(read func(string) ([]byte, error)) bool {
 	v4, _ := read("/proc/net/route")
 	for line := range strings.Lines(string(v4)) {
 		if f := strings.Fields(line); len(f) > 7 && f[1] == "00000000" && f[7] == "00000000" {

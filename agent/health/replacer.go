@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// The leading master handles up to atATime replacement requests per decideEvery. Many requests at once have a common cause, and must
+	// The leading master handles up to maxDecisions replacement requests per decideEvery. Many requests at once have a common cause, and must
 	// not use up the account's API rate limits.
-	decideEvery = time.Minute
-	atATime     = 10
+	decideEvery  = time.Minute
+	maxDecisions = 10
 	// decideLimit bounds a decision, so its inputs are still fresh when the instance is marked.
 	decideLimit = 30 * time.Second
 )
@@ -46,12 +46,12 @@ type Replacer struct {
 func (r *Replacer) Run(ctx context.Context, seen func() map[string]*corev1.Node) {
 	for sleep.For(ctx, decideEvery) == nil {
 		all := seen()
-		asking := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(id string) bool { return nodes.ReplaceRequestOf(all[id]) == nil })
-		rand.Shuffle(len(asking), func(i, j int) { asking[i], asking[j] = asking[j], asking[i] })
-		for _, id := range asking[:min(atATime, len(asking))] {
-			wish := nodes.ReplaceRequestOf(all[id])
+		requesters := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(id string) bool { return nodes.ReplaceRequestOf(all[id]) == nil })
+		rand.Shuffle(len(requesters), func(i, j int) { requesters[i], requesters[j] = requesters[j], requesters[i] })
+		for _, id := range requesters[:min(maxDecisions, len(requesters))] {
+			request := nodes.ReplaceRequestOf(all[id])
 			answer := "it is marked as unhealthy, and its Auto Scaling group replaces it"
-			if err := r.decide(ctx, id, wish.Check, all); err != nil {
+			if err := r.decide(ctx, id, request.Check, all); err != nil {
 				var why refusal
 				switch {
 				case errors.As(err, &why):
@@ -61,7 +61,7 @@ func (r *Replacer) Run(ctx context.Context, seen func() map[string]*corev1.Node)
 					why = "the masters get no answer from the store, Auto Scaling or etcd; their journal says more"
 				}
 				answer = "not now: " + string(why)
-				r.Logger.Info("health: an instance is not replaced", "instance", id, "check", wish.Check, "error", err)
+				r.Logger.Info("health: an instance is not replaced", "instance", id, "check", request.Check, "error", err)
 			}
 			if ctx.Err() != nil || all[id].Annotations[nodes.AnnotationReplacement] == answer {
 				continue
@@ -108,17 +108,17 @@ func (r *Replacer) decide(ctx context.Context, id, check string, all map[string]
 	}
 	p, err := poolOf(group, id, all)
 	if masters != nil {
-		p, err = pool{name: "the control plane", size: len(masters), spare: 1, listed: masters}, nil
+		p, err = pool{name: "the control plane", size: len(masters), maxUnavailable: 1, listed: masters}, nil
 		for _, m := range masters {
 			i, scaled := states[m]
 			inService := !scaled || aws.ToString(i.HealthStatus) == "HEALTHY" && aws.ToString(i.LifecycleState) == string(types.LifecycleStateInService)
-			if m != id && (!inService || !serves(all[m])) {
-				p.away = append(p.away, m)
+			if m != id && (!inService || !available(all[m])) {
+				p.unavailable = append(p.unavailable, m)
 			}
 		}
 	}
 	if err == nil {
-		err = p.take(ctx, r.Records, id, check)
+		err = p.reserveSlot(ctx, r.Records, id, check)
 	}
 	if err != nil {
 		return err
@@ -152,29 +152,29 @@ func (r *Replacer) group(ctx context.Context, name string) (g types.AutoScalingG
 func poolOf(g types.AutoScalingGroup, id string, all map[string]*corev1.Node) (pool, error) {
 	p := pool{name: "the Auto Scaling group " + aws.ToString(g.AutoScalingGroupName), size: int(aws.ToInt32(g.DesiredCapacity))}
 	if p.size > 1 {
-		p.spare = max(1, p.size/10)
+		p.maxUnavailable = max(1, p.size/10)
 	}
-	unwell := 1
+	unhealthy := 1
 	for _, i := range g.Instances {
 		other := aws.ToString(i.InstanceId)
 		p.listed = append(p.listed, other)
 		if other == id {
 			continue
 		}
-		if i.LifecycleState != types.LifecycleStateInService || aws.ToString(i.HealthStatus) != "Healthy" || !serves(all[other]) {
-			p.away = append(p.away, other)
-			unwell++
+		if i.LifecycleState != types.LifecycleStateInService || aws.ToString(i.HealthStatus) != "Healthy" || !available(all[other]) {
+			p.unavailable = append(p.unavailable, other)
+			unhealthy++
 		} else if nodes.ReplaceRequestOf(all[other]) != nil {
-			unwell++
+			unhealthy++
 		}
 	}
-	if 2*unwell > p.size && p.size > 1 {
+	if 2*unhealthy > p.size && p.size > 1 {
 		return p, refusal("most instances of " + p.name + " are unhealthy, so the machines are not the cause")
 	}
 	return p, nil
 }
 
-// serves reports whether a Node counts as available: it is ready, or has requested its own replacement. An unknown Node does not.
-func serves(n *corev1.Node) bool {
+// available reports whether a Node counts as available: it is ready, or has requested its own replacement. An unknown Node does not.
+func available(n *corev1.Node) bool {
 	return n != nil && (nodes.Status(n, nil).Ready || nodes.ReplaceRequestOf(n) != nil)
 }

@@ -18,8 +18,8 @@ import (
 func (w *Watcher) replaceRequest(all []*checkState) *nodes.ReplaceRequest {
 	h := w.Node.Config.Health
 	for _, c := range all {
-		long, counts := c.failing(time.Now())
-		if counts && h.Does(config.HealthReplace) && c.Replace && c.worked && long >= h.ReplaceAfter && !w.restartable(c) {
+		elapsed, counts := c.failing(time.Now())
+		if counts && h.Does(config.HealthReplace) && c.Replace && c.hasPassed && elapsed >= h.ReplaceAfter && !w.restartable(c) {
 			return &nodes.ReplaceRequest{Check: c.Name, Since: c.since.UTC().Truncate(time.Second)}
 		}
 	}
@@ -48,7 +48,7 @@ func (w *Watcher) ownNode(ctx context.Context) (*corev1.Node, error) {
 }
 
 // requestReplacement sets or clears the request on this node's Node, and records the masters' answer in the status.
-func (w *Watcher) requestReplacement(ctx context.Context, wish *nodes.ReplaceRequest) {
+func (w *Watcher) requestReplacement(ctx context.Context, request *nodes.ReplaceRequest) {
 	own, err := w.ownNode(ctx)
 	answer := "the masters have not answered yet"
 	switch {
@@ -59,21 +59,21 @@ func (w *Watcher) requestReplacement(ctx context.Context, wish *nodes.ReplaceReq
 	case own.Annotations[nodes.AnnotationReplacement] != "":
 		answer = own.Annotations[nodes.AnnotationReplacement]
 	}
-	if wish == nil {
+	if request == nil {
 		w.Recorder.Resolve(reasons.ReplaceAsked)
 	} else {
-		w.Recorder.SetWarnings(reasons.ReplaceAsked, "", fmt.Sprintf("%s has been failing since %s: %s", wish.Check, clock(wish.Since), answer))
+		w.Recorder.SetWarnings(reasons.ReplaceAsked, "", fmt.Sprintf("%s has been failing since %s: %s", request.Check, clock(request.Since), answer))
 	}
 	if own == nil || err != nil {
 		return
 	}
 	was := nodes.ReplaceRequestOf(own)
-	if wish == nil && own.Annotations[nodes.AnnotationReplace] == "" || wish != nil && was != nil && was.Check == wish.Check && was.Since.Equal(wish.Since) {
+	if request == nil && own.Annotations[nodes.AnnotationReplace] == "" || request != nil && was != nil && was.Check == request.Check && was.Since.Equal(request.Since) {
 		return
 	}
 	client, err := w.open()
 	if err == nil {
-		err = nodes.RequestReplacement(ctx, client, own.Name, wish)
+		err = nodes.RequestReplacement(ctx, client, own.Name, request)
 	}
 	if err != nil {
 		w.Logger.Info("health: cannot update this node's replacement request", "error", err)

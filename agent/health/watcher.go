@@ -27,9 +27,9 @@ const (
 	// checkInterval is how often the checks run. Less finds problems sooner, but each round costs a disk sync.
 	checkInterval = 30 * time.Second
 	// The attempts and backoff for restarting an unresponsive unit. They are limited because others depend on the unit.
-	restarts   = 3
-	firstPause = 2 * time.Minute
-	lastPause  = 10 * time.Minute
+	maxRestarts = 3
+	firstPause  = 2 * time.Minute
+	lastPause   = 10 * time.Minute
 	// restartLimit bounds one restart, including the wait for the restart lock.
 	restartLimit = 5 * time.Minute
 )
@@ -59,16 +59,16 @@ func New(b *node.Base, n *node.Node, restart func(ctx context.Context, unit stri
 
 // saveChecks returns this node's checks, and saves their Subject for `rekindle health`.
 func (w *Watcher) saveChecks(ctx context.Context) []Check {
-	var tells string
+	var timeURL string
 	if bucket, ok := strings.CutPrefix(w.Node.Config.Store, "s3://"); ok && w.Node.Clients != nil {
 		bucket, _, _ = strings.Cut(bucket, "/")
 		url, err := w.Node.Clients.BucketURL(ctx, w.Node.Config.AWS.Region, bucket)
 		if err != nil {
 			w.Logger.Warn("health: no time source for the clock check", "error", err)
 		}
-		tells = url
+		timeURL = url
 	}
-	subject := subjectOf(w.Node.Want, tells)
+	subject := subjectOf(w.Node.Want, timeURL)
 	data, err := json.Marshal(subject)
 	if err == nil {
 		err = node.WriteDurably(ctx, w.Host, SubjectPath, data, 0o600)
@@ -101,13 +101,13 @@ func LoadChecks(b *node.Base) ([]Check, error) {
 // checkState tracks a check since the agent started.
 type checkState struct {
 	prober
-	err      error
-	asked    time.Time
-	since    time.Time // when it entered its current state
-	worked   bool      // it has passed at least once
-	restarts int
-	next     time.Time // when its unit may be restarted again
-	down     bool      // its unit was not running when a restart was due
+	err       error
+	lastRun   time.Time
+	since     time.Time // when it entered its current state
+	hasPassed bool      // it has passed at least once
+	restarts  int
+	next      time.Time // when its unit may be restarted again
+	down      bool      // its unit was not running when a restart was due
 }
 
 // Run watches until ctx ends.
@@ -139,33 +139,33 @@ func (w *Watcher) Run(ctx context.Context) {
 
 // runChecks runs all due checks concurrently.
 func (w *Watcher) runChecks(ctx context.Context, all []*checkState) {
-	var asking sync.WaitGroup
+	var running sync.WaitGroup
 	for _, c := range all {
-		if !c.asked.IsZero() && c.err == nil && time.Since(c.asked) < c.Every {
+		if !c.lastRun.IsZero() && c.err == nil && time.Since(c.lastRun) < c.Every {
 			continue
 		}
-		asking.Go(func() { c.update(c.run(ctx), time.Now()) })
+		running.Go(func() { c.update(c.run(ctx), time.Now()) })
 	}
-	asking.Wait()
+	running.Wait()
 }
 
 // update records a result. An unknown result ends a failure, because the agent acts only on failures that are proven to persist.
 func (c *checkState) update(err error, now time.Time) {
 	state := func(err error) string { return result("", err, now).State }
-	if c.asked.IsZero() || state(err) != state(c.err) {
+	if c.lastRun.IsZero() || state(err) != state(c.err) {
 		c.since = now
 	}
-	c.asked, c.err = now, err
-	c.worked = c.worked || errors.Is(err, errNoNode) // the kubelet works, and may have lost its Node before the agent started
+	c.lastRun, c.err = now, err
+	c.hasPassed = c.hasPassed || errors.Is(err, errNoNode) // the kubelet works, and may have lost its Node before the agent started
 	if err == nil {
-		c.worked, c.restarts, c.next = true, 0, time.Time{}
+		c.hasPassed, c.restarts, c.next = true, 0, time.Time{}
 	}
 }
 
 // failing returns how long a check has been in its state, and whether it has failed long enough to count.
-func (c *checkState) failing(now time.Time) (long time.Duration, counts bool) {
-	long = now.Sub(c.since)
-	return long, c.err != nil && !errors.Is(c.err, ErrUnknown) && long >= c.Limit
+func (c *checkState) failing(now time.Time) (elapsed time.Duration, counts bool) {
+	elapsed = now.Sub(c.since)
+	return elapsed, c.err != nil && !errors.Is(c.err, ErrUnknown) && elapsed >= c.Limit
 }
 
 // repair restarts units that are active but unresponsive. An inactive unit is left to systemd and the next resync. That still counts as
@@ -198,7 +198,7 @@ func (w *Watcher) restart(ctx context.Context, c *checkState) error {
 }
 
 func (w *Watcher) restartable(c *checkState) bool {
-	return c.Unit != "" && c.worked && c.restarts < restarts && w.Node.Config.Health.Does(config.HealthRepair)
+	return c.Unit != "" && c.hasPassed && c.restarts < maxRestarts && w.Node.Config.Health.Does(config.HealthRepair)
 }
 
 // report records the check results in the status.
@@ -210,7 +210,7 @@ func (w *Watcher) report(all []*checkState) {
 		r := result(c.Name, c.err, c.since).Sanitized()
 		shown = append(shown, r)
 		if _, counts := c.failing(now); counts {
-			failed = append(failed, fmt.Sprintf("%s, since %s: %s; %s", c.Name, clock(c.since), r.Message, w.next(c)))
+			failed = append(failed, fmt.Sprintf("%s, since %s: %s; %s", c.Name, clock(c.since), r.Message, w.nextAction(c)))
 		}
 	}
 	w.Recorder.SetHealth(shown)
@@ -219,20 +219,20 @@ func (w *Watcher) report(all []*checkState) {
 
 func clock(t time.Time) string { return t.UTC().Format("15:04 UTC") }
 
-// next describes what the agent will do about a failing check.
-func (w *Watcher) next(c *checkState) string {
+// nextAction describes what the agent will do about a failing check.
+func (w *Watcher) nextAction(c *checkState) string {
 	switch {
 	case w.restartable(c) && c.restarts == 0:
 		return "the agent restarts " + c.Unit
 	case w.restartable(c) && c.down:
 		return c.Unit + " does not run, and systemd starts it again"
 	case w.restartable(c):
-		return fmt.Sprintf("the agent restarted %s %d of %d times, and tries again at %s", c.Unit, c.restarts, restarts, clock(c.next))
+		return fmt.Sprintf("the agent restarted %s %d of %d times, and tries again at %s", c.Unit, c.restarts, maxRestarts, clock(c.next))
 	case !c.Replace:
 		return "a new machine would not cure it, so this needs an operator"
 	case !w.Node.Config.Health.Does(config.HealthReplace):
 		return "terminate the instance if this persists: health.mode does not let the agent ask for another one"
-	case !c.worked:
+	case !c.hasPassed:
 		return "the agent does not ask for another machine, because this has not worked since the agent started"
 	}
 	return "this node asks for another machine at " + clock(c.since.Add(w.Node.Config.Health.ReplaceAfter))
@@ -243,9 +243,9 @@ var errNoNode = errors.New("the API server has no Node for it")
 
 // registered extends the kubelet check to require a Node. A Node that was deleted, or lost in an etcd restore, is recreated only when
 // the kubelet starts (https://github.com/kubernetes/kubernetes/issues/71398). Until then the machine gets no pods.
-func (w *Watcher) registered(answers func(context.Context) error) func(context.Context) error {
+func (w *Watcher) registered(probe func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := answers(ctx); err != nil {
+		if err := probe(ctx); err != nil {
 			return err
 		}
 		if own, _, err := w.OwnNode.Get(); err == nil && own == nil { // after an error the Node's existence is unknown

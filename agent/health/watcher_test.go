@@ -130,7 +130,7 @@ func TestRepair(t *testing.T) {
 			t.Errorf("%q", text)
 		}
 		pass(time.Hour)
-		if len(p.history()) != restarts || p.history()[1]-p.history()[0] < firstPause || p.history()[2]-p.history()[1] < 2*firstPause {
+		if len(p.history()) != maxRestarts || p.history()[1]-p.history()[0] < firstPause || p.history()[2]-p.history()[1] < 2*firstPause {
 			t.Errorf("restarts %v", p.history())
 		}
 		if text := p.warned(reasons.CheckFailed); !strings.Contains(text, "terminate the instance") {
@@ -143,7 +143,7 @@ func TestRepair(t *testing.T) {
 		}
 		p.be(errHung)
 		pass(210 * time.Second)
-		if len(p.history()) != restarts+1 {
+		if len(p.history()) != maxRestarts+1 {
 			t.Errorf("restarts %v", p.history())
 		}
 	})

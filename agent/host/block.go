@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// blockTries limits attempts to write a block while another process is writing the file.
-const blockTries = 10
+// blockAttempts limits attempts to write a block while another process is writing the file.
+const blockAttempts = 10
 
 // Block keeps content between the lines "# BEGIN rekindle <marker>" and "# END rekindle <marker>" of a file, and
 // leaves its other lines alone. Empty content removes the block. The file is written in place, because containers bind-mount
@@ -31,7 +31,7 @@ func (h *Host) Block(ctx context.Context, p, marker string, content []byte) (cha
 	if err := h.MkdirAll(parent(p)); err != nil {
 		return false, err
 	}
-	for range blockTries {
+	for range blockAttempts {
 		wrote, err := writeBlock(real, marker, content)
 		if err != nil {
 			return changed, Explain(p, err)

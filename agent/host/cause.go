@@ -36,8 +36,8 @@ func Cause(log string) string {
 	best, cause := severityNone, ""
 	for line := range strings.Lines(criLog.ReplaceAllString(log, "")) {
 		line = strings.TrimSpace(line)
-		if says, text := classifyLine(line); says > best || says == best && says == severityWarning {
-			best, cause = says, text
+		if severity, text := classifyLine(line); severity > best || severity == best && severity == severityWarning {
+			best, cause = severity, text
 		}
 	}
 	if best == severityNone {
@@ -50,7 +50,7 @@ func Cause(log string) string {
 }
 
 // classifyLine returns a line's severity and its text without the log prefix.
-func classifyLine(line string) (says int, text string) {
+func classifyLine(line string) (severity int, text string) {
 	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
 		return severityPanic, line
 	}
@@ -93,7 +93,7 @@ func (h *Host) PodCause(namespace, pod, container string) string {
 	if err != nil {
 		return ""
 	}
-	var said strings.Builder
+	var log strings.Builder
 	for _, name := range all {
 		if !strings.HasPrefix(name, namespace+"_"+pod+"_") {
 			continue
@@ -106,10 +106,10 @@ func (h *Host) PodCause(namespace, pod, container string) string {
 		files = slices.DeleteFunc(files, func(name string) bool { return !strings.HasSuffix(name, ".log") })
 		slices.SortFunc(files, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }) // "9.log", "10.log"
 		for _, file := range files[max(0, len(files)-2):] {
-			said.WriteString(h.Tail(path.Join(dir, file), 0))
+			log.WriteString(h.Tail(path.Join(dir, file), 0))
 		}
 	}
-	return Cause(said.String())
+	return Cause(log.String())
 }
 
 // maxTailBytes limits how much of a log is searched for the cause of a failure. It allows for a long stack trace.

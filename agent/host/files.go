@@ -87,7 +87,7 @@ func (h *Host) stage(ctx context.Context, f File) (*stagedFile, error) {
 	if f.Move {
 		return &stagedFile{path: f.Path, real: real, from: f.From}, nil
 	}
-	if f.From == "" && same(real, f) {
+	if f.From == "" && upToDate(real, f) {
 		return nil, nil
 	}
 	temp, err := h.temp(f.Path)
@@ -101,7 +101,7 @@ func (h *Host) stage(ctx context.Context, f File) (*stagedFile, error) {
 	return s, nil
 }
 
-func same(real string, f File) bool {
+func upToDate(real string, f File) bool {
 	info, err := os.Lstat(real)
 	if err != nil || !info.Mode().IsRegular() || info.Size() != int64(len(f.Content)) || entryOf(info).Mode != f.Mode {
 		return false
@@ -135,7 +135,7 @@ func fill(ctx context.Context, temp string, f File) (err error) {
 	if err := unix.Fchmod(int(out.Fd()), uint32(f.Mode)); err != nil { // bypasses the umask; must follow the write, which clears setuid
 		return &fs.PathError{Op: "chmod", Path: temp, Err: err}
 	}
-	if f.Later {
+	if f.DeferSync {
 		return nil
 	}
 	return out.Sync()
@@ -189,7 +189,7 @@ func (h *Host) Sweep(paths ...string) error {
 	return nil
 }
 
-// Sync fsyncs the given paths: directories, or files written with Later. It skips paths that do not exist.
+// Sync fsyncs the given paths: directories, or files written with DeferSync. It skips paths that do not exist.
 func (h *Host) Sync(ctx context.Context, paths ...string) error {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentSyncs)

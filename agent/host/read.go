@@ -47,7 +47,7 @@ func (h *Host) Look(p string) (Entry, error) {
 	entry := entryOf(info)
 	entry.Link = link
 	if entry.Kind == apply.KindDir {
-		entry.Empty, err = empty(real)
+		entry.Empty, err = isEmptyDir(real)
 	}
 	return entry, Explain(p, err)
 }
@@ -67,7 +67,7 @@ func entryOf(info fs.FileInfo) Entry {
 	return entry
 }
 
-func empty(dir string) (bool, error) {
+func isEmptyDir(dir string) (bool, error) {
 	f, err := os.Open(dir)
 	if err != nil {
 		return false, err

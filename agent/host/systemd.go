@@ -53,9 +53,9 @@ func (s *Systemd) Close() {
 }
 
 const (
-	dials     = 5 // a bus that restarts is back within a second or two
-	dialPause = 200 * time.Millisecond
-	jobPoll   = 2 * time.Second // how often to poll a job whose completion signal may have been missed
+	dialAttempts = 5 // a bus that restarts is back within a second or two
+	dialPause    = 200 * time.Millisecond
+	jobPoll      = 2 * time.Second // how often to poll a job whose completion signal may have been missed
 )
 
 // connect returns the current connection, or dials a new one if it was lost.
@@ -71,7 +71,7 @@ func (s *Systemd) connect(ctx context.Context) (*dbus.Conn, error) {
 		s.conn = nil
 	}
 	var err error
-	for try := range dials {
+	for try := range dialAttempts {
 		// The connection outlives the call that needed it first.
 		if s.conn, err = s.Dial(context.WithoutCancel(ctx)); err == nil {
 			return s.conn, nil
@@ -321,11 +321,11 @@ func journalCause(ctx context.Context, unit string, since time.Time) string {
 	if err != nil {
 		return ""
 	}
-	said := string(out)
-	if _, after, ok := strings.Cut("\n"+said, "\nStarting "); ok { // systemd's own line
-		said = after
+	log := string(out)
+	if _, after, ok := strings.Cut("\n"+log, "\nStarting "); ok { // systemd's own line
+		log = after
 	}
-	return Cause(said)
+	return Cause(log)
 }
 
 // Enable implements apply.Units.

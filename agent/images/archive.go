@@ -192,11 +192,11 @@ func FullName(name string) string {
 	return name
 }
 
-// holds reports whether an archive contains one of the wanted images. It returns true if the contents are unknown.
-func (k *Importer) holds(a Archive, wanted []string) bool {
-	names := k.held.Archives[a.SHA256].Images
+// containsAny reports whether an archive contains one of the wanted images. It returns true if the contents are unknown.
+func (im *Importer) containsAny(a Archive, wanted []string) bool {
+	names := im.record.Archives[a.SHA256].Images
 	if len(names) == 0 {
-		ids, err := k.inspect(a, false)
+		ids, err := im.inspect(a, false)
 		if err != nil || len(ids) == 0 {
 			return true
 		}
@@ -205,8 +205,8 @@ func (k *Importer) holds(a Archive, wanted []string) bool {
 	return slices.ContainsFunc(wanted, func(name string) bool { return slices.Contains(names, FullName(name)) })
 }
 
-func (k *Importer) inspect(a Archive, decompress bool) (ids map[string]string, err error) {
-	real, err := k.Host.Path(a.Path)
+func (im *Importer) inspect(a Archive, decompress bool) (ids map[string]string, err error) {
+	real, err := im.Host.Path(a.Path)
 	if err != nil {
 		return nil, err
 	}

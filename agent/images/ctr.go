@@ -134,8 +134,8 @@ func (c Ctr) remove(ctx context.Context, names []string) error {
 	return err
 }
 
-// used returns one image name for each container, running or not.
-func (c Ctr) used(ctx context.Context) (names []string, err error) {
+// imagesInUse returns one image name for each container, running or not.
+func (c Ctr) imagesInUse(ctx context.Context) (names []string, err error) {
 	out, err := c.do(ctx, "containers", "list")
 	if err != nil {
 		return nil, err
@@ -173,11 +173,11 @@ func OnNode(h *host.Host) Ctr {
 
 // Output runs a command and returns its output and error as Ctr specifies.
 func Output(c *exec.Cmd) ([]byte, error) {
-	const enough = 400 // bytes from the end of stderr, where the reason is
+	const maxBytes = 400 // bytes from the end of stderr, where the reason is
 	out, err := c.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		said := bytes.TrimSpace(exit.Stderr)
-		err = fmt.Errorf("%w: %s", err, said[max(0, len(said)-enough):])
+		stderr := bytes.TrimSpace(exit.Stderr)
+		err = fmt.Errorf("%w: %s", err, stderr[max(0, len(stderr)-maxBytes):])
 	}
 	return out, err
 }

@@ -40,8 +40,8 @@ type Importer struct {
 	Run    Ctr
 	Logger *slog.Logger // nil: nothing is logged
 
-	mu   sync.Mutex // guards state shared by parallel imports
-	held record
+	mu     sync.Mutex // guards state shared by parallel imports
+	record record
 }
 
 // Result lists what a call changed.
@@ -53,71 +53,71 @@ type Result struct {
 
 // ImportRequired imports only what the node needs to start: the archives that contain one of the named images, and those whose contents
 // are unknown until imported. It writes pull records for all images, because the kubelet is about to start.
-func (k *Importer) ImportRequired(ctx context.Context, archives []Archive, names []string) (Result, error) {
-	done, _, err := k.importMissing(ctx, archives, func(a Archive) bool { return k.holds(a, names) })
+func (im *Importer) ImportRequired(ctx context.Context, archives []Archive, names []string) (Result, error) {
+	done, _, err := im.importMissing(ctx, archives, func(a Archive) bool { return im.containsAny(a, names) })
 	if err != nil {
 		return done, err
 	}
-	return done, k.writePullRecords(ctx, archives)
+	return done, im.writePullRecords(ctx, archives)
 }
 
 // Import imports every archive that has a missing image, and pins unpinned images. If there is nothing to do, it costs one containerd
 // query.
-func (k *Importer) Import(ctx context.Context, archives []Archive) (Result, error) {
-	done, _, err := k.importMissing(ctx, archives, func(Archive) bool { return true })
+func (im *Importer) Import(ctx context.Context, archives []Archive) (Result, error) {
+	done, _, err := im.importMissing(ctx, archives, func(Archive) bool { return true })
 	if err != nil {
 		return done, err
 	}
-	_, err = k.ids(ctx, archives) // record the IDs now, so that a boot finds them
+	_, err = im.ids(ctx, archives) // record the IDs now, so that a boot finds them
 	return done, err
 }
 
 // Sync is like Import, but also removes images that the store no longer has and writes the kubelet's pull records. It does nothing if
 // archives is empty, so that a lost list does not remove any images.
-func (k *Importer) Sync(ctx context.Context, archives []Archive) (Result, error) {
+func (im *Importer) Sync(ctx context.Context, archives []Archive) (Result, error) {
 	if len(archives) == 0 {
 		return Result{}, nil
 	}
-	done, there, err := k.importMissing(ctx, archives, func(Archive) bool { return true })
+	done, present, err := im.importMissing(ctx, archives, func(Archive) bool { return true })
 	if err != nil {
 		return done, err
 	}
-	if done.Removed, err = k.retire(ctx, archives, there); err != nil {
+	if done.Removed, err = im.removeObsolete(ctx, archives, present); err != nil {
 		return done, err
 	}
-	return done, k.writePullRecords(ctx, archives)
+	return done, im.writePullRecords(ctx, archives)
 }
 
-func (k *Importer) importMissing(ctx context.Context, archives []Archive, wanted func(Archive) bool) (done Result, there []image, err error) {
-	if k.held, err = readRecord(k.Host); err != nil {
+func (im *Importer) importMissing(ctx context.Context, archives []Archive, wanted func(Archive) bool) (done Result, present []image, err error) {
+	if im.record, err = readRecord(im.Host); err != nil {
 		return done, nil, err
 	}
-	if there, err = k.Run.list(ctx); err != nil {
+	if present, err = im.Run.list(ctx); err != nil {
 		return done, nil, err
 	}
-	missing := slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return k.complete(a, there) || !wanted(a) })
+	missing := slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return im.complete(a, present) || !wanted(a) })
 	if len(missing) > 0 {
-		if done.Imported, err = k.importAll(ctx, missing); err != nil {
+		if done.Imported, err = im.importAll(ctx, missing); err != nil {
 			return done, nil, err
 		}
-		if there, err = k.Run.list(ctx); err != nil {
+		if present, err = im.Run.list(ctx); err != nil {
 			return done, nil, err
 		}
 	}
-	done.Pinned, err = k.pin(ctx, archives, there)
-	return done, there, err
+	done.Pinned, err = im.pin(ctx, archives, present)
+	return done, present, err
 }
 
 // complete reports whether all images imported from an archive are still present.
-func (k *Importer) complete(a Archive, there []image) bool {
-	held, known := k.held.Archives[a.SHA256]
-	return known && !slices.ContainsFunc(held.Images, func(name string) bool { return find(there, name) == nil })
+func (im *Importer) complete(a Archive, present []image) bool {
+	entry, known := im.record.Archives[a.SHA256]
+	return known && !slices.ContainsFunc(entry.Images, func(name string) bool { return find(present, name) == nil })
 }
 
 // importAll imports archives in parallel, one per CPU, largest first.
-func (k *Importer) importAll(ctx context.Context, archives []Archive) (imported []string, err error) {
+func (im *Importer) importAll(ctx context.Context, archives []Archive) (imported []string, err error) {
 	size := func(a Archive) int64 {
-		is, err := k.Host.Look(a.Path)
+		is, err := im.Host.Look(a.Path)
 		if err != nil {
 			return 0 // the import will report the error
 		}
@@ -128,15 +128,15 @@ func (k *Importer) importAll(ctx context.Context, archives []Archive) (imported 
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for _, a := range archives {
 		group.Go(func() error {
-			held, err := k.importOne(ctx, a)
+			names, err := im.importOne(ctx, a)
 			if err != nil {
 				return fmt.Errorf("image archive %s: %w", a.Path, err)
 			}
-			k.mu.Lock()
-			defer k.mu.Unlock()
+			im.mu.Lock()
+			defer im.mu.Unlock()
 			imported = append(imported, a.Path)
-			k.held.Archives[a.SHA256] = contents{Path: a.Path, Images: held}
-			return k.held.write(ctx, k.Host)
+			im.record.Archives[a.SHA256] = contents{Path: a.Path, Images: names}
+			return im.record.write(ctx, im.Host)
 		})
 	}
 	err = group.Wait()
@@ -144,40 +144,40 @@ func (k *Importer) importAll(ctx context.Context, archives []Archive) (imported 
 	return imported, err
 }
 
-func (k *Importer) importOne(ctx context.Context, a Archive) (held []string, err error) {
+func (im *Importer) importOne(ctx context.Context, a Archive) (names []string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, importTimeout, fmt.Errorf("not imported within %s", importTimeout))
 	defer cancel()
 	defer progress.Waiting(ctx, "images: "+a.Path, "containerd to import it")()
 	start := time.Now()
-	real, err := k.Host.Path(a.Path)
+	real, err := im.Host.Path(a.Path)
 	if err != nil {
 		return nil, err
 	}
-	if held, err = k.Run.load(ctx, a, real); err != nil {
+	if names, err = im.Run.load(ctx, a, real); err != nil {
 		return nil, err
 	}
-	k.log("imported", "archive", a.Path, "images", held, "seconds", time.Since(start).Round(time.Millisecond).Seconds())
-	return held, nil
+	im.log("imported", "archive", a.Path, "images", names, "seconds", time.Since(start).Round(time.Millisecond).Seconds())
+	return names, nil
 }
 
 // pin restores the pinned label on images that lost it, because a pull replaces the labels.
-func (k *Importer) pin(ctx context.Context, archives []Archive, there []image) (pinned []string, err error) {
-	for _, name := range k.held.images(archives) {
-		if i := find(there, name); i != nil && !i.pinned {
-			if err := k.Run.pin(ctx, name); err != nil {
+func (im *Importer) pin(ctx context.Context, archives []Archive, present []image) (pinned []string, err error) {
+	for _, name := range im.record.images(archives) {
+		if i := find(present, name); i != nil && !i.pinned {
+			if err := im.Run.pin(ctx, name); err != nil {
 				return pinned, err
 			}
-			k.log("pinned", "image", name)
+			im.log("pinned", "image", name)
 			pinned = append(pinned, name)
 		}
 	}
 	return pinned, nil
 }
 
-// retire removes the images of archives that the store no longer has, except those that a container uses.
-func (k *Importer) retire(ctx context.Context, archives []Archive, there []image) (removed []string, err error) {
+// removeObsolete removes the images of archives that the store no longer has, except those that a container uses.
+func (im *Importer) removeObsolete(ctx context.Context, archives []Archive, present []image) (removed []string, err error) {
 	var gone []string // digests of archives
-	for sum := range k.held.Archives {
+	for sum := range im.record.Archives {
 		if !slices.ContainsFunc(archives, func(a Archive) bool { return a.SHA256 == sum }) {
 			gone = append(gone, sum)
 		}
@@ -185,14 +185,14 @@ func (k *Importer) retire(ctx context.Context, archives []Archive, there []image
 	if len(gone) == 0 {
 		return nil, nil
 	}
-	used, err := k.Run.used(ctx)
+	used, err := im.Run.imagesInUse(ctx)
 	if err != nil {
 		return nil, err
 	}
-	keep := k.held.images(archives)
+	keep := im.record.images(archives)
 	for _, name := range used { // a container refers to only one of its image's names
-		if i := find(there, name); i != nil {
-			for _, other := range there {
+		if i := find(present, name); i != nil {
+			for _, other := range present {
 				if other.digest == i.digest {
 					keep = append(keep, other.name)
 				}
@@ -201,37 +201,37 @@ func (k *Importer) retire(ctx context.Context, archives []Archive, there []image
 	}
 	slices.Sort(gone)
 	for _, sum := range gone {
-		rest := contents{Path: k.held.Archives[sum].Path}
+		rest := contents{Path: im.record.Archives[sum].Path}
 		var names []string
-		for _, name := range k.held.Archives[sum].Images {
-			switch i := find(there, name); {
-			case i == nil || slices.Contains(k.held.images(archives), name):
+		for _, name := range im.record.Archives[sum].Images {
+			switch i := find(present, name); {
+			case i == nil || slices.Contains(im.record.images(archives), name):
 			case slices.Contains(keep, name):
 				rest.Images = append(rest.Images, name)
 			default:
 				names = append(names, name)
 			}
 		}
-		if err := k.Run.remove(ctx, withAliases(names, there, keep)); err != nil {
+		if err := im.Run.remove(ctx, withAliases(names, present, keep)); err != nil {
 			return removed, err
 		}
 		removed = append(removed, names...)
-		if k.held.Archives[sum] = rest; len(rest.Images) == 0 {
-			delete(k.held.Archives, sum)
+		if im.record.Archives[sum] = rest; len(rest.Images) == 0 {
+			delete(im.record.Archives, sum)
 		}
 	}
 	if len(removed) > 0 {
-		k.log("removed images that the store no longer has", "images", removed)
+		im.log("removed images that the store no longer has", "images", removed)
 	}
-	return removed, k.held.write(ctx, k.Host)
+	return removed, im.record.write(ctx, im.Host)
 }
 
 // withAliases adds the CRI plugin's aliases for the same images. A remaining alias would keep the layers on disk.
-func withAliases(names []string, there []image, keep []string) []string {
+func withAliases(names []string, present []image, keep []string) []string {
 	all := slices.Clone(names)
 	for _, name := range names {
-		digest := find(there, name).digest
-		same := slices.DeleteFunc(slices.Clone(there), func(i image) bool { return i.digest != digest })
+		digest := find(present, name).digest
+		same := slices.DeleteFunc(slices.Clone(present), func(i image) bool { return i.digest != digest })
 		if slices.ContainsFunc(same, func(i image) bool { return slices.Contains(keep, i.name) }) {
 			continue
 		}
@@ -244,8 +244,8 @@ func withAliases(names []string, there []image, keep []string) []string {
 	return all
 }
 
-func (k *Importer) log(text string, args ...any) {
-	if k.Logger != nil {
-		k.Logger.Info(text, args...)
+func (im *Importer) log(text string, args ...any) {
+	if im.Logger != nil {
+		im.Logger.Info(text, args...)
 	}
 }

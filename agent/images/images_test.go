@@ -162,7 +162,7 @@ func TestFormerImagesAreRemoved(t *testing.T) {
 	c.running = nil
 	keep(t, k, rest)
 	expect(t, "none is in use", c.did(), "remove example.com/db:2; remove sha256:example.com/db:2")
-	if _, ok := k.held.Archives["sum-of-apps.tar"]; ok {
+	if _, ok := k.record.Archives["sum-of-apps.tar"]; ok {
 		t.Error("the archive is still in the record")
 	}
 	keep(t, k, nil)
@@ -337,7 +337,7 @@ func FuzzArchived(f *testing.F) {
 		}
 		ids, err := listArchive(file, false)
 		for name, id := range ids {
-			if err != nil || name == "" || id != "" && len(spellings(name)) == 0 {
+			if err != nil || name == "" || id != "" && len(nameVariants(name)) == 0 {
 				t.Errorf("%q is %q: %v", name, id, err)
 			}
 		}

@@ -27,13 +27,13 @@ const pulledDir = "/var/lib/kubelet/image_manager/pulled"
 // insists on a pull even if the image is present. Without a registry, one pod with pull policy Always would make all other pods with that
 // image fail. The record prevents this and does not affect other images. The kubelet reads the records at startup, so they are written
 // before it starts, including those for images that are imported later.
-func (k *Importer) writePullRecords(ctx context.Context, archives []Archive) error {
-	ids, err := k.ids(ctx, archives)
+func (im *Importer) writePullRecords(ctx context.Context, archives []Archive) error {
+	ids, err := im.ids(ctx, archives)
 	if err != nil {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(ids)) {
-		if err := k.writePullRecord(ctx, id, ids[id]); err != nil {
+		if err := im.writePullRecord(ctx, id, ids[id]); err != nil {
 			return fmt.Errorf("image %s: kubelet pull record: %w", ids[id][0], err)
 		}
 	}
@@ -41,55 +41,55 @@ func (k *Importer) writePullRecords(ctx context.Context, archives []Archive) err
 }
 
 // ids returns the names of the archives' images, by ID. The IDs of imported archives are cached in the record.
-func (k *Importer) ids(ctx context.Context, archives []Archive) (map[string][]string, error) {
-	all, learnt := map[string][]string{}, false
+func (im *Importer) ids(ctx context.Context, archives []Archive) (map[string][]string, error) {
+	all, updated := map[string][]string{}, false
 	for _, a := range archives {
-		held, imported := k.held.Archives[a.SHA256]
-		if held.IDs == nil {
-			found, err := k.inspect(a, imported)
+		entry, imported := im.record.Archives[a.SHA256]
+		if entry.IDs == nil {
+			found, err := im.inspect(a, imported)
 			if errors.Is(err, errCompressed) {
 				continue // compressed archives are listed only after they are imported
 			}
 			if err != nil { // containerd may still be able to read it
-				k.log("cannot list the images in the archive; writing no kubelet pull records for them", "archive", a.Path, "error", err)
+				im.log("cannot list the images in the archive; writing no kubelet pull records for them", "archive", a.Path, "error", err)
 				continue
 			}
-			if held.IDs = found; imported {
-				k.held.Archives[a.SHA256], learnt = held, true
+			if entry.IDs = found; imported {
+				im.record.Archives[a.SHA256], updated = entry, true
 			}
 		}
-		for _, name := range slices.Sorted(maps.Keys(held.IDs)) {
-			if id := held.IDs[name]; id != "" {
+		for _, name := range slices.Sorted(maps.Keys(entry.IDs)) {
+			if id := entry.IDs[name]; id != "" {
 				all[id] = append(all[id], name)
 			}
 		}
 	}
-	if learnt {
-		return all, k.held.write(ctx, k.Host)
+	if updated {
+		return all, im.record.write(ctx, im.Host)
 	}
 	return all, nil
 }
 
 // writePullRecord allows every pod to use the image with this ID under these names.
-func (k *Importer) writePullRecord(ctx context.Context, id string, names []string) error {
+func (im *Importer) writePullRecord(ctx context.Context, id string, names []string) error {
 	path := pulledDir + "/" + pullRecordName(id)
-	var note kubelet.ImagePulledRecord
-	data, err := k.Host.Read(path)
+	var record kubelet.ImagePulledRecord
+	data, err := im.Host.Read(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err != nil || json.Unmarshal(data, &note) != nil || note.ImageRef != id {
-		note = kubelet.ImagePulledRecord{ImageRef: id}
+	if err != nil || json.Unmarshal(data, &record) != nil || record.ImageRef != id {
+		record = kubelet.ImagePulledRecord{ImageRef: id}
 	}
-	note.TypeMeta = metav1.TypeMeta{APIVersion: kubelet.SchemeGroupVersion.String(), Kind: "ImagePulledRecord"}
+	record.TypeMeta = metav1.TypeMeta{APIVersion: kubelet.SchemeGroupVersion.String(), Kind: "ImagePulledRecord"}
 	changed := false
 	for _, name := range names {
-		for _, spelling := range spellings(name) {
-			if !note.CredentialMapping[spelling].NodePodsAccessible {
-				if note.CredentialMapping == nil {
-					note.CredentialMapping = map[string]kubelet.ImagePullCredentials{}
+		for _, variant := range nameVariants(name) {
+			if !record.CredentialMapping[variant].NodePodsAccessible {
+				if record.CredentialMapping == nil {
+					record.CredentialMapping = map[string]kubelet.ImagePullCredentials{}
 				}
-				note.CredentialMapping[spelling] = kubelet.ImagePullCredentials{NodePodsAccessible: true}
+				record.CredentialMapping[variant] = kubelet.ImagePullCredentials{NodePodsAccessible: true}
 				changed = true
 			}
 		}
@@ -97,19 +97,19 @@ func (k *Importer) writePullRecord(ctx context.Context, id string, names []strin
 	if !changed {
 		return nil
 	}
-	note.LastUpdatedTime = metav1.NewTime(time.Now())
-	if data, err = json.Marshal(note); err != nil {
+	record.LastUpdatedTime = metav1.NewTime(time.Now())
+	if data, err = json.Marshal(record); err != nil {
 		return err
 	}
-	if err := k.Host.MkdirAll(pulledDir); err != nil {
+	if err := im.Host.MkdirAll(pulledDir); err != nil {
 		return err
 	}
-	_, err = k.Host.Write(ctx, apply.File{Path: path, Mode: 0o600, Content: data})
+	_, err = im.Host.Write(ctx, apply.File{Path: path, Mode: 0o600, Content: data})
 	return err
 }
 
-// spellings returns the ways in which a pod may write an image's name, without tag and digest.
-func spellings(name string) []string {
+// nameVariants returns the ways in which a pod may write an image's name, without tag and digest.
+func nameVariants(name string) []string {
 	name, _, _ = strings.Cut(name, "@")
 	if i := strings.LastIndexByte(name, ':'); i > strings.LastIndexByte(name, '/') {
 		name = name[:i]

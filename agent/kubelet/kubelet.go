@@ -18,22 +18,22 @@ import (
 const (
 	cpuState     = "/var/lib/kubelet/cpu_manager_state"
 	memoryState  = "/var/lib/kubelet/memory_manager_state"
-	kubeletFile  = "/var/lib/kubelet/config.yaml"
-	kubeletDir   = "/etc/kubernetes/kubelet.conf.d"
+	configPath   = "/var/lib/kubelet/config.yaml"
+	dropInDir    = "/etc/kubernetes/kubelet.conf.d"
 	resourcePath = node.StateDir + "/kubelet-resources.json"
 )
 
 // ReadConfig decodes the kubelet's configuration and then its drop-ins, in name order, into v. As in the kubelet, a later file overrides
 // only the fields that it sets.
 func ReadConfig(h *host.Host, v any) error {
-	names, err := h.List(kubeletDir)
+	names, err := h.List(dropInDir)
 	if err != nil {
 		return err
 	}
-	files := []string{kubeletFile}
+	files := []string{configPath}
 	for _, name := range names {
 		if strings.HasSuffix(name, ".conf") {
-			files = append(files, path.Join(kubeletDir, name))
+			files = append(files, path.Join(dropInDir, name))
 		}
 	}
 	for _, file := range files {
@@ -76,14 +76,14 @@ func ForgetResources(ctx context.Context, b *node.Base, n *node.Node) error {
 		return err
 	}
 	was, errWas := b.Host.Read(resourcePath)
-	for notes, policy := range map[string]string{cpuState: now.CPUManagerPolicy, memoryState: now.MemoryManagerPolicy} {
-		data, err := b.Host.Read(notes)
-		var noted struct{ PolicyName string }
-		if err != nil || json.Unmarshal(data, &noted) == nil && noted.PolicyName == policy && (errWas != nil || bytes.Equal(was, text)) {
+	for stateFile, policy := range map[string]string{cpuState: now.CPUManagerPolicy, memoryState: now.MemoryManagerPolicy} {
+		data, err := b.Host.Read(stateFile)
+		var state struct{ PolicyName string }
+		if err != nil || json.Unmarshal(data, &state) == nil && state.PolicyName == policy && (errWas != nil || bytes.Equal(was, text)) {
 			continue
 		}
-		b.Logger.Info("removing kubelet state that was written for other settings or another machine", "path", notes)
-		if err := b.Host.Remove(notes); err != nil {
+		b.Logger.Info("removing kubelet state that was written for other settings or another machine", "path", stateFile)
+		if err := b.Host.Remove(stateFile); err != nil {
 			return err
 		}
 	}

@@ -25,12 +25,12 @@ func TestForgetResources(t *testing.T) {
 	a := node.New(root, "", nil, slog.New(slog.DiscardHandler), false)
 	n := &node.Node{Inputs: &node.Inputs{}, Want: &plan.Plan{Units: []plan.Unit{{Name: "kubelet.service"}}}}
 	n.Facts.Machine.CPUs, n.Facts.Machine.MemoryBytes = 4, 16<<30
-	put(kubeletFile, "kubeReserved: {cpu: 100m}\n")
+	put(configPath, "kubeReserved: {cpu: 100m}\n")
 	put(node.StateDir+"/up.yaml", "")
 	for _, step := range []struct {
-		name, drop, notes string
-		cpus              int
-		stay              bool
+		name, drop, stateFile string
+		cpus                  int
+		stay                  bool
 	}{
 		{"of an earlier release", "cpuManagerPolicy: static", "static", 4, true},
 		{"nothing changed", "cpuManagerPolicy: static", "static", 4, true},
@@ -39,8 +39,8 @@ func TestForgetResources(t *testing.T) {
 		{"other reserved CPUs", "reservedSystemCPUs: '0'", "none", 8, false},
 		{"it was written by the old kubelet once more", "reservedSystemCPUs: '0'", "static", 8, false},
 	} {
-		put(kubeletDir+"/50-operator.conf", step.drop)
-		put(cpuState, `{"policyName":"`+step.notes+`","defaultCpuSet":"0-3"}`)
+		put(dropInDir+"/50-operator.conf", step.drop)
+		put(cpuState, `{"policyName":"`+step.stateFile+`","defaultCpuSet":"0-3"}`)
 		n.Facts.Machine.CPUs = step.cpus
 		if err := ForgetResources(t.Context(), a, n); err != nil {
 			t.Fatal(err)

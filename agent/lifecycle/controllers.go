@@ -21,7 +21,7 @@ func (w *Watcher) awaitControllers(ctx context.Context) {
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2)
 	}
-	w.within(ctx, limit, w.awaitTaint, "kube-controller-manager does not react: Services may send requests to evicted pods")
+	w.runStep(ctx, limit, w.awaitTaint, "kube-controller-manager does not react: Services may send requests to evicted pods")
 }
 
 func (w *Watcher) awaitTaint(ctx context.Context) error {

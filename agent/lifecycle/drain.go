@@ -22,9 +22,9 @@ const AnnotationEnding = "rekindle/ending"
 // Cloud controllers take such a Node's instance out of load balancers, whatever the value is.
 const excluded = "rekindle"
 
-// balancersTake is roughly how long an instance keeps running after its Node gets that label, since load balancers keep sending requests
+// balancerDelay is roughly how long an instance keeps running after its Node gets that label, since load balancers keep sending requests
 // for several seconds. Less fails some requests. More delays the shutdown of instances without pods.
-const balancersTake = 20 * time.Second
+const balancerDelay = 20 * time.Second
 
 // object is a part of a merge patch, in which nil removes what is there.
 type object = map[string]any
@@ -42,7 +42,7 @@ func outOfService(own *corev1.Node, why string) object {
 	if _, found := own.Labels[corev1.LabelNodeExcludeBalancers]; !found {
 		metadata["labels"] = object{corev1.LabelNodeExcludeBalancers: excluded}
 	}
-	return with(patch, metadata)
+	return withMetadata(patch, metadata)
 }
 
 // inService returns the patch that undoes outOfService.
@@ -54,10 +54,10 @@ func inService(own *corev1.Node) object {
 	if own.Labels[corev1.LabelNodeExcludeBalancers] == excluded {
 		metadata["labels"] = object{corev1.LabelNodeExcludeBalancers: nil}
 	}
-	return with(patch, metadata)
+	return withMetadata(patch, metadata)
 }
 
-func with(patch, metadata object) object {
+func withMetadata(patch, metadata object) object {
 	if len(metadata) == 0 {
 		return nil
 	}
@@ -65,14 +65,14 @@ func with(patch, metadata object) object {
 	return patch
 }
 
-// balancers gives load balancers time to take the instance out. since is when the Node got the label.
-func (w *Watcher) balancers(ctx context.Context, notice *Notice, since time.Time) {
+// awaitBalancers gives load balancers time to take the instance out. since is when the Node got the label.
+func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice, since time.Time) {
 	if !node.HasKubelet(w.Node.Want) {
 		return
 	}
 	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to take this instance out")
 	defer wait.Done()
-	_ = sleep.For(ctx, max(0, notice.budget(balancersTake-time.Since(since), 0))) // an error: the notice was withdrawn
+	_ = sleep.For(ctx, max(0, notice.budget(balancerDelay-time.Since(since), 0))) // an error: the notice was withdrawn
 }
 
 // drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.

@@ -34,12 +34,12 @@ func TestLoadBalancers(t *testing.T) {
 		}
 		s.actions()
 		s.set(groupKey, "Terminated")
-		time.Sleep(pollInterval + balancersTake/2 + 2*time.Second)
+		time.Sleep(pollInterval + balancerDelay/2 + 2*time.Second)
 		s.want("the label", s.excludes(), excluded)
 		if heard := s.actions(); strings.Contains(heard, "Complete") {
-			t.Errorf("the instance may end after %s: %s", balancersTake/2, heard)
+			t.Errorf("the instance may end after %s: %s", balancerDelay/2, heard)
 		}
-		time.Sleep(balancersTake + stepDownLimit)
+		time.Sleep(balancerDelay + stepDownLimit)
 		if heard := s.actions(); !strings.HasSuffix(heard, "CompleteLifecycleAction minions down") {
 			t.Errorf("actions: %s", heard)
 		}

@@ -29,11 +29,11 @@ func newClock() *clock {
 
 // slept returns the total time in hibernation since boot, during which the monotonic clock stops.
 func slept() time.Duration {
-	var with, without unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &with) != nil || unix.ClockGettime(unix.CLOCK_MONOTONIC, &without) != nil {
+	var withMetadata, without unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &withMetadata) != nil || unix.ClockGettime(unix.CLOCK_MONOTONIC, &without) != nil {
 		return 0
 	}
-	return time.Duration(with.Nano() - without.Nano())
+	return time.Duration(withMetadata.Nano() - without.Nano())
 }
 
 // awake returns when the machine last started or resumed. woke is how long it has hibernated since the previous call.
@@ -47,9 +47,9 @@ func (c *clock) awake() (since time.Time, woke time.Duration) {
 	return c.since, woke
 }
 
-// up returns when the machine last started or resumed. After a hibernation it triggers a resync: processes continue as if no time had
+// upSince returns when the machine last started or resumed. After a hibernation it triggers a resync: processes continue as if no time had
 // passed, but certificates may have expired and the node's etcd member may have been removed.
-func (w *Watcher) up() time.Time {
+func (w *Watcher) upSince() time.Time {
 	since, woke := w.clock.awake()
 	if woke > 0 {
 		w.Logger.Info("the machine was hibernated: applying the plan again", "for", woke.Round(time.Second))

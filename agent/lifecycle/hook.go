@@ -28,8 +28,8 @@ const (
 	// and a longer wait lets short hooks time out. Auto Scaling does not publish its rate limit; EC2 allows 20 requests per second.
 	requestRate = 15
 	maxStagger  = 5 * time.Minute
-	// young is the maximum age of a node that counts as booting together with this one.
-	young = 10 * time.Minute
+	// cohortAge is the maximum age of a node that counts as booting together with this one.
+	cohortAge = 10 * time.Minute
 )
 
 // groupTag is on every instance of a group.
@@ -60,7 +60,7 @@ func (h *hook) stagger() time.Duration {
 	all, _, _ := h.others.Get()
 	count := 0
 	for _, p := range all {
-		if p.IsLive() && time.Since(p.PodsSince) < young {
+		if p.IsLive() && time.Since(p.PodsSince) < cohortAge {
 			count++
 		}
 	}
@@ -70,16 +70,16 @@ func (h *hook) stagger() time.Duration {
 // The results that a hook can be completed with.
 const (
 	resultContinue = "CONTINUE"
-	abandon        = "ABANDON" // while it launches: the group terminates it, and launches another one
+	resultAbandon  = "ABANDON" // while it launches: the group terminates it, and launches another one
 )
 
-// hold sends heartbeats until ctx ends, skipping them while wanted returns false.
-func (h *hook) hold(ctx context.Context, wanted func() bool) {
+// sendHeartbeats keeps the hook from timing out until ctx ends. It skips heartbeats while wanted returns false.
+func (h *hook) sendHeartbeats(ctx context.Context, wanted func() bool) {
 	for sleep.For(ctx, heartbeat) == nil && sleep.For(ctx, h.stagger()) == nil {
 		if !wanted() {
 			continue
 		}
-		group, err := h.find(ctx)
+		group, err := h.groupName(ctx)
 		if err == nil {
 			_, err = h.client.RecordLifecycleActionHeartbeat(ctx, &autoscaling.RecordLifecycleActionHeartbeatInput{
 				AutoScalingGroupName: &group, LifecycleHookName: &h.name, InstanceId: &h.id})
@@ -96,7 +96,7 @@ func (h *hook) complete(ctx context.Context, result string) {
 	wait := progress.WaitingOn(ctx, "lifecycle hook "+h.name, "the Auto Scaling group to hear that it may continue")
 	defer wait.Done()
 	for n := 0; ; n++ {
-		group, err := h.find(ctx)
+		group, err := h.groupName(ctx)
 		if err == nil {
 			_, err = h.client.CompleteLifecycleAction(ctx, &autoscaling.CompleteLifecycleActionInput{
 				AutoScalingGroupName: &group, LifecycleHookName: &h.name, InstanceId: &h.id, LifecycleActionResult: &result})
@@ -127,8 +127,8 @@ func noActiveHook(err error) bool {
 
 var errNoGroup = errors.New("the instance belongs to no Auto Scaling group")
 
-// find returns the group's name, from the instance's tag if known and otherwise from Auto Scaling.
-func (h *hook) find(ctx context.Context) (string, error) {
+// groupName returns the group's name, from the instance's tag if known and otherwise from Auto Scaling.
+func (h *hook) groupName(ctx context.Context) (string, error) {
 	if h.group != "" {
 		return h.group, nil
 	}

@@ -19,18 +19,18 @@ import (
 const (
 	// readyEvery is how often the agent checks whether the node is ready.
 	readyEvery = time.Second
-	// patience is how long boots may fail before heartbeats stop. An instance whose launch settings cannot work is then abandoned. Less
+	// failureLimit is how long boots may fail before heartbeats stop. An instance whose launch settings cannot work is then abandoned. Less
 	// terminates instances over transient errors and leaves no time to inspect them.
-	patience = 10 * time.Minute
+	failureLimit = 10 * time.Minute
 )
 
 // Launch reports this instance's boot progress to its Auto Scaling group.
 type Launch struct {
 	*node.Base
-	following sync.Once
-	failing   atomic.Pointer[time.Time] // start of the current run of failed boots; nil if the last one succeeded
-	lasts     time.Time                 // start of the current run of permanent failures; zero if there is none
-	due       time.Duration             // how long that run may last before the launch is abandoned
+	following      sync.Once
+	failing        atomic.Pointer[time.Time] // start of the current run of failed boots; nil if the last one succeeded
+	permanentSince time.Time                 // start of the current run of permanent failures; zero if there is none
+	abandonAfter   time.Duration             // how long that run may last before the launch is abandoned
 }
 
 // Off makes later calls to Follow do nothing.
@@ -48,9 +48,9 @@ func (l *Launch) Follow(n *node.Node) {
 }
 
 func (l *Launch) follow(ctx context.Context, hook *hook) {
-	holding, stop := context.WithCancel(ctx)
+	heartbeats, stop := context.WithCancel(ctx)
 	defer stop()
-	l.Spawn(func(context.Context) { hook.hold(holding, l.mayBecomeReady) })
+	l.Spawn(func(context.Context) { hook.sendHeartbeats(heartbeats, l.mayBecomeReady) })
 	for now := l.Recorder.Snapshot(); now.State != status.StateReady || now.LearnerCluster() != ""; now = l.Recorder.Snapshot() {
 		if sleep.For(ctx, readyEvery) != nil {
 			return
@@ -66,14 +66,14 @@ func (l *Launch) follow(ctx context.Context, hook *hook) {
 // mayBecomeReady reports whether the node is ready or may still become so.
 func (l *Launch) mayBecomeReady() bool {
 	if since := l.failing.Load(); since != nil {
-		return time.Since(*since) < patience
+		return time.Since(*since) < failureLimit
 	}
 	state := l.Recorder.Snapshot().State
 	return state == status.StateBooting || state == status.StateReady
 }
 
 // Tried records the outcome of a boot attempt and reports whether to call Abandon.
-func (l *Launch) Tried(err error) (hopeless bool) {
+func (l *Launch) Tried(err error) (abandon bool) {
 	now := time.Now()
 	if err == nil {
 		l.failing.Store(nil)
@@ -81,22 +81,22 @@ func (l *Launch) Tried(err error) (hopeless bool) {
 		l.failing.CompareAndSwap(nil, &now)
 	}
 	if !reasons.IsPermanent(err) {
-		l.lasts = time.Time{}
+		l.permanentSince = time.Time{}
 		return false
 	}
-	if l.lasts.IsZero() {
-		l.lasts, l.due = now, patience
+	if l.permanentSince.IsZero() {
+		l.permanentSince, l.abandonAfter = now, failureLimit
 	}
-	if now.Sub(l.lasts) < l.due {
+	if now.Sub(l.permanentSince) < l.abandonAfter {
 		return false
 	}
-	l.due *= 2 // back off: abandoning has no effect if the hook has timed out or the instance is in service
+	l.abandonAfter *= 2 // back off: abandoning has no effect if the hook has timed out or the instance is in service
 	return true
 }
 
 // Abandon has the group replace a launching instance. An instance that is in service has no pending hook and is unaffected.
 func Abandon(ctx context.Context, clients *aws.Clients, instance, group, launchHook string, logger *slog.Logger) {
-	(&hook{client: clients.AutoScaling(), name: launchHook, group: group, id: instance, logger: logger}).complete(ctx, abandon)
+	(&hook{client: clients.AutoScaling(), name: launchHook, group: group, id: instance, logger: logger}).complete(ctx, resultAbandon)
 }
 
 // Prepared completes the launch hook of an instance entering a warm pool, once everything is fetched. The hook fires again when the

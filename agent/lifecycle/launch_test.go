@@ -27,9 +27,9 @@ func TestHeartbeatsEnd(t *testing.T) {
 			}
 			s.Recorder.Fail(errPassing)
 			time.Sleep(30 * time.Second)
-			if minute == int(patience/time.Minute)-1 {
+			if minute == int(failureLimit/time.Minute)-1 {
 				if n := strings.Count(s.actions(), "RecordLifecycleActionHeartbeat"); n < 7 {
-					t.Errorf("%d heartbeats in %s", n, patience)
+					t.Errorf("%d heartbeats in %s", n, failureLimit)
 				}
 				time.Sleep(time.Minute)
 				s.actions()
@@ -52,9 +52,9 @@ func TestTried(t *testing.T) {
 			after time.Duration
 			want  bool
 		}{
-			{errLasting, 0, false}, {errLasting, patience - time.Second, false}, {errLasting, time.Second, true},
-			{errPassing, time.Second, false}, {errLasting, patience, false}, {nil, time.Second, false}, {errLasting, patience, false},
-			{errLasting, patience, true}, {errLasting, time.Second, false}, {errLasting, patience, true}, {errLasting, patience, false},
+			{errLasting, 0, false}, {errLasting, failureLimit - time.Second, false}, {errLasting, time.Second, true},
+			{errPassing, time.Second, false}, {errLasting, failureLimit, false}, {nil, time.Second, false}, {errLasting, failureLimit, false},
+			{errLasting, failureLimit, true}, {errLasting, time.Second, false}, {errLasting, failureLimit, true}, {errLasting, failureLimit, false},
 		} {
 			time.Sleep(step.after)
 			if got := s.launch.Tried(step.err); got != step.want {
@@ -86,7 +86,7 @@ func TestCrowd(t *testing.T) {
 		if took > maxStagger*5/4+2*time.Second {
 			t.Errorf("the group heard it after %s", took)
 		}
-		time.Sleep(young)
+		time.Sleep(cohortAge)
 		if got := hook.stagger(); got != 0 {
 			t.Errorf("nodes that are old take %s", got)
 		}

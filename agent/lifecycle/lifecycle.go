@@ -20,8 +20,8 @@ const (
 	pollInterval = 5 * time.Second
 	// drainEvery is how often evictions blocked by a disruption budget are retried. It matches kubectl.
 	drainEvery = 5 * time.Second
-	// shutdownTakes is the part of the notice period reserved for the kubelet to stop pods that could not be evicted.
-	shutdownTakes = 15 * time.Second
+	// shutdownReserve is the part of the notice period reserved for the kubelet to stop pods that could not be evicted.
+	shutdownReserve = 15 * time.Second
 	// saveLimit is how long the last writes of etcd may take to reach the store.
 	saveLimit = time.Minute
 	// stepDownLimit is how long etcd's leader may take to step down. The instance must end even if the store or etcd does not answer.
@@ -77,9 +77,9 @@ func (w *Watcher) Run(ctx context.Context) {
 
 // leave takes the node out of service and lets the instance shut down. It returns when the notice changes or is withdrawn, or ctx ends.
 func (w *Watcher) leave(ctx context.Context, notice *Notice) {
-	ctx, over := context.WithCancel(ctx)
-	defer over()
-	w.Spawn(func(context.Context) { w.await(ctx, notice, over) })
+	ctx, finish := context.WithCancel(ctx)
+	defer finish()
+	w.Spawn(func(context.Context) { w.awaitNoticeChange(ctx, notice, finish) })
 	w.Recorder.SetWarnings(reasons.InstanceEnding, "", notice.String())
 	w.Logger.Warn("this instance is about to shut down", "notice", notice.String())
 	w.Ending.Store(true) // other nodes switch to other masters during the drain
@@ -87,43 +87,44 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	if !notice.Early {
 		hook = hookOf(w.Base, w.Node, w.Node.Config.Lifecycle.TerminationHook)
 	}
-	holding, stop := context.WithCancel(ctx)
+	heartbeats, stop := context.WithCancel(ctx)
 	defer stop()
 	if hook != nil {
-		w.Spawn(func(context.Context) { hook.hold(holding, func() bool { return true }) })
+		w.Spawn(func(context.Context) { hook.sendHeartbeats(heartbeats, func() bool { return true }) })
 	}
 	began := time.Now()
-	draining, cancel := context.WithTimeout(ctx, notice.budget(w.Node.Config.Lifecycle.Drain, shutdownTakes))
+	draining, cancel := context.WithTimeout(ctx, notice.budget(w.Node.Config.Lifecycle.Drain, shutdownReserve))
 	left := w.drain(draining, notice)
 	cancel()
 	if left != "" && ctx.Err() == nil {
 		w.Logger.Warn("the instance is shutting down with pods that could not be moved", "left", left)
 	}
 	// Only the leader's node saves writes, so save before stepping down.
-	w.within(ctx, notice.budget(saveLimit, stepDownLimit), w.Save, "the last writes of etcd may not be in the store")
-	w.within(ctx, stepDownLimit, w.StepDown, "etcd has to elect another leader when this instance is gone")
+	w.runStep(ctx, notice.budget(saveLimit, stepDownLimit), w.Save, "the last writes of etcd may not be in the store")
+	w.runStep(ctx, stepDownLimit, w.StepDown, "etcd has to elect another leader when this instance is gone")
 	if hook != nil {
-		w.balancers(ctx, notice, began)
+		w.awaitBalancers(ctx, notice, began)
 		stop()
 		hook.complete(ctx, resultContinue)
 	}
 	<-ctx.Done()
 }
 
-// within runs a step with a timeout, so it cannot hold up the shutdown. On failure it logs the message otherwise.
-func (w *Watcher) within(ctx context.Context, limit time.Duration, step func(context.Context) error, otherwise string) {
+// runStep runs a step with a timeout, so it cannot hold up the shutdown. On failure it logs the warning.
+func (w *Watcher) runStep(ctx context.Context, limit time.Duration, step func(context.Context) error, warning string) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if err := step(limited); err != nil && ctx.Err() == nil {
-		w.Logger.Warn(otherwise, "error", err)
+		w.Logger.Warn(warning, "error", err)
 	}
 }
 
-// await calls over when the notice is withdrawn or replaced, as when an interruption or termination follows a rebalance recommendation.
-func (w *Watcher) await(ctx context.Context, notice *Notice, over func()) {
+// awaitNoticeChange calls finish when the notice is withdrawn or replaced, as when an interruption or termination follows a rebalance
+// recommendation.
+func (w *Watcher) awaitNoticeChange(ctx context.Context, notice *Notice, finish func()) {
 	for sleep.For(ctx, pollInterval) == nil {
 		if now, _, err := w.notice(ctx); err == nil && (now == nil || now.Why != notice.Why) {
-			over()
+			finish()
 		}
 	}
 }

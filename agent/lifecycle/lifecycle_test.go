@@ -276,7 +276,7 @@ func TestDrainEnds(t *testing.T) {
 		{"scale-in", groupKey, func() string { return "Terminated" }, hooks.Drain},
 		{"spot", spotKey, func() string {
 			return `{"action": "terminate", "time": "` + time.Now().Add(2*time.Minute).UTC().Format(time.RFC3339) + `"}`
-		}, 2*time.Minute - shutdownTakes},
+		}, 2*time.Minute - shutdownReserve},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			play(t, hooks, func(s *scene) {

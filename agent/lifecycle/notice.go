@@ -43,20 +43,20 @@ func (n Notice) budget(limit, rest time.Duration) time.Duration {
 
 // The metadata keys and values that announce a shutdown.
 const (
-	spotKey      = "meta-data/spot/instance-action"
-	rebalanceKey = "meta-data/events/recommendations/rebalance"
-	groupKey     = "meta-data/autoscaling/target-lifecycle-state"
-	eventsKey    = "meta-data/events/maintenance/scheduled"
-	ends         = "Terminated"
-	pooled       = "Warmed:" // + Stopped, Hibernated or Running
+	spotKey         = "meta-data/spot/instance-action"
+	rebalanceKey    = "meta-data/events/recommendations/rebalance"
+	groupKey        = "meta-data/autoscaling/target-lifecycle-state"
+	eventsKey       = "meta-data/events/maintenance/scheduled"
+	stateTerminated = "Terminated"
+	stateWarmed     = "Warmed:" // + Stopped, Hibernated or Running
 )
 
-// spare is added to the drain time before a scheduled event.
-const spare = time.Minute
+// eventMargin is added to the drain time before a scheduled event.
+const eventMargin = time.Minute
 
 // notice returns the most urgent current notice, or nil. ahead describes events that may follow later.
 func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err error) {
-	up := w.up()
+	up := w.upSince()
 	isSpot := w.Node.Facts.Instance.Lifecycle == "spot"
 	if isSpot {
 		text, err := w.read(ctx, spotKey)
@@ -72,10 +72,10 @@ func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err 
 	if err != nil {
 		return nil, nil, err
 	}
-	if state == ends {
+	if state == stateTerminated {
 		return &Notice{Why: "the Auto Scaling group terminates this instance"}, nil, nil
 	}
-	if strings.HasPrefix(state, pooled) {
+	if strings.HasPrefix(state, stateWarmed) {
 		return &Notice{Why: "the Auto Scaling group returns this instance to its warm pool", Pool: true}, nil, nil
 	}
 	text, err := w.read(ctx, eventsKey)
@@ -87,7 +87,7 @@ func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err 
 		return nil, nil, err
 	}
 	for _, e := range events {
-		if now == nil && e.Early && time.Until(e.At) < w.Node.Config.Lifecycle.Drain+spare {
+		if now == nil && e.Early && time.Until(e.At) < w.Node.Config.Lifecycle.Drain+eventMargin {
 			now = &e
 			continue
 		}
@@ -111,14 +111,14 @@ func spot(text string) (*Notice, error) {
 	if text == "" {
 		return nil, nil
 	}
-	var says struct {
+	var parsed struct {
 		Action string
 		Time   time.Time
 	}
-	if err := json.Unmarshal([]byte(text), &says); err != nil {
+	if err := json.Unmarshal([]byte(text), &parsed); err != nil {
 		return nil, fmt.Errorf("imds: %s: %w", spotKey, err)
 	}
-	return &Notice{Why: "spot interruption: " + says.Action, At: says.Time}, nil
+	return &Notice{Why: "spot interruption: " + parsed.Action, At: parsed.Time}, nil
 }
 
 // stopping lists the event codes that stop, reboot or retire the instance. The remaining code, system-maintenance, may be only a brief
@@ -132,12 +132,12 @@ func scheduled(text string, up time.Time) ([]Notice, error) {
 	if text == "" {
 		return nil, nil
 	}
-	var says []struct{ NotBefore, Code, Description, State string }
-	if err := json.Unmarshal([]byte(text), &says); err != nil {
+	var parsed []struct{ NotBefore, Code, Description, State string }
+	if err := json.Unmarshal([]byte(text), &parsed); err != nil {
 		return nil, fmt.Errorf("imds: %s: %w", eventsKey, err)
 	}
 	var all []Notice
-	for _, e := range says {
+	for _, e := range parsed {
 		at, err := time.Parse("2 Jan 2006 15:04:05 MST", e.NotBefore)
 		if e.State == "completed" || e.State == "canceled" || err == nil && up.After(at) {
 			continue

@@ -43,7 +43,7 @@ func TestRebalance(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.want("the Node", s.state(), "true")
 		s.want("actions", s.actions(), "CompleteLifecycleAction minions up")
-		s.set(groupKey, ends)
+		s.set(groupKey, stateTerminated)
 		time.Sleep(time.Minute)
 		s.want("actions", s.actions(), "CompleteLifecycleAction minions down")
 	})
@@ -57,7 +57,7 @@ func TestScheduledEvent(t *testing.T) {
 				s.began.Add(30*time.Minute).UTC().Format("2 Jan 2006 15:04:05 GMT"), state)
 		}
 		s.set(eventsKey, event("active"))
-		time.Sleep(30*time.Minute - hooks.Drain - spare - pollInterval)
+		time.Sleep(30*time.Minute - hooks.Drain - eventMargin - pollInterval)
 		s.want("the Node", s.state(), "false free guarded")
 		if got := s.warned(reasons.InstanceEvent); !strings.HasPrefix(got, "scheduled event instance-stop: maintenance at 2000-01-01 00:") {
 			t.Errorf("warned: %q", got)

@@ -14,10 +14,10 @@ import (
 // back if the node is unhealthy with a new edition.
 type Coordinator struct {
 	*node.Base
-	Members *member.Members
-	looked  string              // the newest edition that postponed a restart
-	silent  time.Time           // when the API server stopped responding; zero while it responds
-	turn    store.ObservedLease // the last observation of another node's lock
+	Members      *member.Members
+	resyncedFor  string              // the newest edition that postponed a restart
+	apiDownSince time.Time           // when the API server stopped responding; zero while it responds
+	turn         store.ObservedLease // the last observation of another node's lock
 }
 
 // isServer reports whether the node runs an API server or etcd, and so has an entry in the rollout record.

@@ -20,7 +20,7 @@ func (r *Coordinator) ForgetRefused(ctx context.Context, n *node.Node, now strin
 	if !isServer(n) {
 		return
 	}
-	if err := rollout.Published(ctx, n.Records, now); err != nil {
+	if err := rollout.ClearRefusals(ctx, n.Records, now); err != nil {
 		r.Logger.Debug("cannot clear refused editions", "error", err)
 	}
 }
@@ -34,8 +34,8 @@ func (r *Coordinator) OpenStore(ctx context.Context, n *node.Node) (*assets.Stor
 	return assets.Open(ctx, options)
 }
 
-// outdated returns ErrQueued if another edition was published after the plan was made, so the node checks it before restarting.
-func (r *Coordinator) outdated(ctx context.Context, n *node.Node) error {
+// checkNewerEdition returns ErrQueued if another edition was published after the plan was made, so the node checks it before restarting.
+func (r *Coordinator) checkNewerEdition(ctx context.Context, n *node.Node) error {
 	if n.Config.Rollout.Mode != config.RolloutAuto || !forPublished(n) {
 		return nil
 	}
@@ -43,8 +43,8 @@ func (r *Coordinator) outdated(ctx context.Context, n *node.Node) error {
 	if err != nil || objects.State().Stale != "" || Newest(objects) == Newest(n.Objects) {
 		return nil //nolint:nilerr // if the store is unreadable, continue with the current edition
 	}
-	if now := Newest(objects); now != r.looked { // once: this node may not be able to use it
-		r.looked = now
+	if now := Newest(objects); now != r.resyncedFor { // once: this node may not be able to use it
+		r.resyncedFor = now
 		r.Resync()
 	}
 	return fmt.Errorf("%w: a newer edition has been published", ErrQueued)
@@ -75,8 +75,8 @@ func (r *Coordinator) PruneAssets(ctx context.Context, n *node.Node) {
 	}
 }
 
-// imagesFirst postpones a restart until the new edition's images are on the node. Otherwise their pods would be down in the meantime.
-func (r *Coordinator) imagesFirst(n *node.Node) error {
+// checkImages postpones a restart until the new edition's images are on the node. Otherwise their pods would be down in the meantime.
+func (r *Coordinator) checkImages(n *node.Node) error {
 	placed, err := apply.Owned(r.Host, images.Dir)
 	if err != nil || r.Once {
 		return nil //nolint:nilerr // the apply reports this error itself

@@ -26,13 +26,13 @@ import (
 // staticPods is the kubelet's static pod directory.
 const staticPods = "/etc/kubernetes/manifests/"
 
-// baseline returns a check, for after a restart, that all parts that are healthy now have recovered. It ignores parts that are already
-// unhealthy, such as a Node waiting for a CNI plugin.
+// baseline returns a check, for after a restart, that all components that are healthy now have recovered. It ignores components that are
+// already unhealthy, such as a Node waiting for a CNI plugin.
 func (r *Coordinator) baseline(ctx context.Context, n *node.Node) func(context.Context) error {
-	healthy := r.healthyParts(ctx, n)
+	healthy := r.healthyComponents(ctx, n)
 	return func(ctx context.Context) error {
 		var errs []error
-		now := r.parts(ctx, n)
+		now := r.componentHealth(ctx, n)
 		for _, name := range healthy {
 			if now[name] != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, now[name]))
@@ -42,8 +42,8 @@ func (r *Coordinator) baseline(ctx context.Context, n *node.Node) func(context.C
 	}
 }
 
-// parts returns the health of the node's exclusive units, static pods and Node, by name. A nil error means healthy.
-func (r *Coordinator) parts(ctx context.Context, n *node.Node) map[string]error {
+// componentHealth returns the health of the node's exclusive units, static pods and Node, by name. A nil error means healthy.
+func (r *Coordinator) componentHealth(ctx context.Context, n *node.Node) map[string]error {
 	all := map[string]error{}
 	for _, u := range n.Want.Units {
 		if !u.Exclusive || u.State != plan.Started {
@@ -76,8 +76,8 @@ func (r *Coordinator) parts(ctx context.Context, n *node.Node) map[string]error 
 		}
 	}
 	if own, _, _ := r.OwnNode.Get(); own != nil {
-		if says := nodes.Status(own, nil); !says.Ready {
-			all["Node"] = errors.New(says.Message)
+		if state := nodes.Status(own, nil); !state.Ready {
+			all["Node"] = errors.New(state.Message)
 		} else {
 			all["Node"] = nil
 		}
@@ -102,7 +102,7 @@ func (r *Coordinator) AwaitHealthy(ctx context.Context, n *node.Node) {
 		if err == nil {
 			return
 		}
-		r.overdue(ctx, n, err)
+		r.rollBackOverdue(ctx, n, err)
 		if sleep.For(ctx, healthRetryInterval) != nil {
 			return
 		}
@@ -134,9 +134,9 @@ func (r *Coordinator) healthy(ctx context.Context, n *node.Node) error {
 	return err
 }
 
-// healthyParts returns the sorted names of this node's healthy parts.
-func (r *Coordinator) healthyParts(ctx context.Context, n *node.Node) (names []string) {
-	for name, err := range r.parts(ctx, n) {
+// healthyComponents returns the sorted names of this node's healthy components.
+func (r *Coordinator) healthyComponents(ctx context.Context, n *node.Node) (names []string) {
+	for name, err := range r.componentHealth(ctx, n) {
 		if err == nil {
 			names = append(names, name)
 		}

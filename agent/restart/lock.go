@@ -33,40 +33,40 @@ type restartLock struct {
 	lock     *store.Lock
 	health   func(ctx context.Context) error                       // checks this node once
 	others   func(ctx context.Context) error                       // checks once that the cluster can tolerate the restart
-	first    func(ctx context.Context) error                       // runs before the restart; may be nil
+	before   func(ctx context.Context) error                       // runs before the restart; may be nil
 	baseline func(ctx context.Context) func(context.Context) error // see Coordinator.baseline; may be nil
 	mark     func(ctx context.Context, restarting string) error    // records what this node restarts; "" means healthy again
 	limit    time.Duration                                         // how long the node may take to become healthy
-	soon     time.Duration                                         // how long Take waits before it returns ErrQueued; 0 means no limit
+	maxWait  time.Duration                                         // how long Take waits before it returns ErrQueued; 0 means no limit
 }
 
 // Lock returns the cluster-wide restart lock.
-func (r *Coordinator) Lock(n *node.Node) apply.RestartLock { return r.restarts(n) }
+func (r *Coordinator) Lock(n *node.Node) apply.RestartLock { return r.newLock(n) }
 
 // MaintenanceLock is Lock for etcd maintenance, which starts nothing from a new edition. It waits neither for a newer edition nor for a
 // node that is unhealthy with one, because that node may need maintenance to free space in a full database.
 func (r *Coordinator) MaintenanceLock(n *node.Node) apply.RestartLock {
-	turn := r.restarts(n)
-	turn.first = nil
+	turn := r.newLock(n)
+	turn.before = nil
 	turn.others = func(ctx context.Context) error { return r.checkQuorum(ctx, n) }
 	return turn
 }
 
-func (r *Coordinator) restarts(n *node.Node) *restartLock {
-	soon := turnSoon
+func (r *Coordinator) newLock(n *node.Node) *restartLock {
+	maxWait := turnWait
 	if r.Once {
-		soon = 0
+		maxWait = 0
 	}
 	lock := store.NewLock(n.Records, turnKey, n.Facts.Instance.ID, r.Logger)
 	lock.Observed = &r.turn
-	return &restartLock{soon: soon, lock: lock,
+	return &restartLock{maxWait: maxWait, lock: lock,
 		health: func(ctx context.Context) error { return r.healthy(ctx, n) },
 		others: func(ctx context.Context) error { return r.checkRestart(ctx, n) },
-		first: func(ctx context.Context) error {
-			if err := r.outdated(ctx, n); err != nil {
+		before: func(ctx context.Context) error {
+			if err := r.checkNewerEdition(ctx, n); err != nil {
 				return err
 			}
-			return r.backUpFirst(ctx, n)
+			return r.backUpBeforeUpgrade(ctx, n)
 		},
 		baseline: func(ctx context.Context) func(context.Context) error { return r.baseline(ctx, n) },
 		mark:     func(ctx context.Context, what string) error { return r.mark(ctx, n, what) },
@@ -77,22 +77,22 @@ func (r *Coordinator) restarts(n *node.Node) *restartLock {
 // Take implements apply.RestartLock. While another node's outage makes a restart unsafe, Take waits without holding the lock, because
 // that node may need it to recover.
 func (t *restartLock) Take(ctx context.Context, what []string) (releaseFunc, error) {
-	waits := func() {}
-	defer func() { waits() }()
+	stopWaiting := func() {}
+	defer func() { stopWaiting() }()
 	waiting, cancel := context.WithCancel(ctx)
-	if t.soon > 0 {
-		waiting, cancel = context.WithTimeoutCause(ctx, t.soon, ErrQueued)
+	if t.maxWait > 0 {
+		waiting, cancel = context.WithTimeoutCause(ctx, t.maxWait, ErrQueued)
 	}
 	defer cancel()
-	for said := ""; ; {
+	for shown := ""; ; {
 		err := t.others(ctx) // also check before acquiring: the lease holder may be the node that is down
 		if err == nil {
 			release, lost, failed := t.lock.Acquire(waiting)
 			if failed != nil {
 				return nil, failed // apply adds the context
 			}
-			if err = t.others(ctx); err == nil && t.first != nil {
-				err = t.first(ctx)
+			if err = t.others(ctx); err == nil && t.before != nil {
+				err = t.before(ctx)
 			}
 			if err == nil {
 				err = t.mark(ctx, strings.Join(what, ", "))
@@ -107,9 +107,9 @@ func (t *restartLock) Take(ctx context.Context, what []string) (releaseFunc, err
 		if errors.Is(err, ErrQueued) {
 			return nil, err // only a new edition can resolve this
 		}
-		if text := err.Error(); text != said {
-			waits()
-			waits, said = progress.Waiting(ctx, "turn: others", text), text
+		if text := err.Error(); text != shown {
+			stopWaiting()
+			stopWaiting, shown = progress.Waiting(ctx, "turn: others", text), text
 		}
 		if sleep.For(waiting, othersPause) != nil {
 			return nil, fmt.Errorf("%w: %w", context.Cause(waiting), err)
@@ -172,12 +172,12 @@ func (t lockFunc) Take(ctx context.Context, what []string) (releaseFunc, error) 
 // RestartLock returns the lock for the apply engine. Taking it also starts a trial, so that the node can roll back.
 func (r *Coordinator) RestartLock(n *node.Node) lockFunc {
 	return func(ctx context.Context, what []string) (releaseFunc, error) {
-		if err := r.imagesFirst(n); err != nil {
+		if err := r.checkImages(n); err != nil {
 			return nil, err
 		}
 		done, err := r.lockOrWave(ctx, n, what)
 		if err == nil {
-			r.try(ctx, n, r.healthyParts(ctx, n))
+			r.beginTrial(ctx, n, r.healthyComponents(ctx, n))
 		}
 		return done, err
 	}
@@ -185,19 +185,19 @@ func (r *Coordinator) RestartLock(n *node.Node) lockFunc {
 
 // lockOrWave chooses between the cluster-wide lock and a turn in a wave.
 func (r *Coordinator) lockOrWave(ctx context.Context, n *node.Node, what []string) (releaseFunc, error) {
-	own := func(name string) bool { return !slices.Contains(waveUnits, name) }
-	if !slices.ContainsFunc(what, own) {
+	needsLock := func(name string) bool { return !slices.Contains(waveUnits, name) }
+	if !slices.ContainsFunc(what, needsLock) {
 		kubelet, err := r.Units.State(ctx, "kubelet.service")
 		// No turn is needed at boot, when containerd may already be running, or for `run --once`, which must act immediately.
 		if err != nil || kubelet.Active != "active" || r.Once {
 			return func(context.Context, error) error { return nil }, err
 		}
 	}
-	if isServer(n) || !n.Registers() || slices.ContainsFunc(what, own) {
+	if isServer(n) || !n.Registers() || slices.ContainsFunc(what, needsLock) {
 		done, err := r.Lock(n).Take(ctx, what)
 		if errors.Is(err, ErrQueued) {
 			r.Spawn(func(ctx context.Context) {
-				if sleep.For(ctx, turnLater) == nil {
+				if sleep.For(ctx, turnRetry) == nil {
 					r.Resync()
 				}
 			})

@@ -167,14 +167,14 @@ func TestTurnsComeLater(t *testing.T) {
 		}
 		began := time.Now()
 		mine := testTurns(records, "i-2", func(context.Context) error { return nil })
-		mine.soon = turnSoon
-		mine.first = func(ctx context.Context) error { // a full backup
+		mine.maxWait = turnWait
+		mine.before = func(ctx context.Context) error { // a full backup
 			if _, bounded := ctx.Deadline(); bounded {
 				t.Error("what has to be done first has the time of the wait")
 			}
 			return nil
 		}
-		if _, err := mine.Take(t.Context(), nil); !errors.Is(err, ErrQueued) || !strings.Contains(err.Error(), "held by i-1") || time.Since(began) > turnSoon+time.Second {
+		if _, err := mine.Take(t.Context(), nil); !errors.Is(err, ErrQueued) || !strings.Contains(err.Error(), "held by i-1") || time.Since(began) > turnWait+time.Second {
 			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 		if err := done(t.Context(), nil); err != nil {
@@ -198,7 +198,7 @@ func TestTurnOfTheDead(t *testing.T) {
 		if _, err := p.n.Records.Put(t.Context(), turnKey, []byte(`{"holder":"i-dead","nonce":"N","beat":3}`), ""); err != nil {
 			t.Fatal(err)
 		}
-		for began := time.Now(); ; time.Sleep(turnLater) {
+		for began := time.Now(); ; time.Sleep(turnRetry) {
 			done, err := p.a.Lock(p.n).Take(t.Context(), nil)
 			if err == nil {
 				if time.Since(began) < store.LeaseDuration {
@@ -222,7 +222,7 @@ func TestSpared(t *testing.T) {
 	} {
 		var got []string
 		for others := range voters {
-			got = append(got, map[bool]string{true: "yes", false: "no"}[spared(voters, others)])
+			got = append(got, map[bool]string{true: "yes", false: "no"}[canRestartVoter(voters, others)])
 		}
 		if text := strings.Join(got, " "); text != want {
 			t.Errorf("%d voters: %s, want %s", voters, text, want)

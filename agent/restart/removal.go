@@ -18,7 +18,7 @@ func (r *Coordinator) CheckRemoval(ctx context.Context, n *node.Node, instance s
 		if err != nil {
 			return nil, "", err
 		}
-		all, others := besides(record, instance)
+		all, others := membersAndPeers(record, instance)
 		if all == nil {
 			continue
 		}
@@ -38,8 +38,8 @@ func (r *Coordinator) CheckRemoval(ctx context.Context, n *node.Node, instance s
 	return members, "", nil
 }
 
-// besides returns the instances of all members, and the endpoints of the other voters. Both are nil if instance is not a member.
-func besides(record *etcd.Lineage, instance string) (all []string, others []peers.Endpoint) {
+// membersAndPeers returns the instances of all members, and the endpoints of the other voters. Both are nil if instance is not a member.
+func membersAndPeers(record *etcd.Lineage, instance string) (all []string, others []peers.Endpoint) {
 	if record == nil {
 		return nil, nil
 	}
@@ -49,11 +49,11 @@ func besides(record *etcd.Lineage, instance string) (all []string, others []peer
 	if !slices.Contains(all, instance) {
 		return nil, nil
 	}
-	return all, reachable(record, instance)
+	return all, voterEndpoints(record, instance)
 }
 
-// reachable returns the endpoints of the voters that can be probed, except the one on instance.
-func reachable(record *etcd.Lineage, instance string) (others []peers.Endpoint) {
+// voterEndpoints returns the endpoints of the voters that can be probed, except the one on instance.
+func voterEndpoints(record *etcd.Lineage, instance string) (others []peers.Endpoint) {
 	for _, m := range record.Members {
 		if m.Instance != instance && !m.Learner && m.Lost == "" && m.ClientURL != "" {
 			others = append(others, peers.Endpoint{Name: m.Name, URL: m.ClientURL, Address: m.Address})

@@ -30,7 +30,7 @@ const trialPath = "/var/lib/rekindle/trial.json"
 type trial struct {
 	Edition string    `json:"edition"` // sha256 of the manifest
 	Since   time.Time `json:"since"`
-	Well    []string  `json:"well,omitempty"`   // the parts that were healthy before
+	Healthy []string  `json:"well,omitempty"`   // the components that were healthy before
 	Failed  string    `json:"failed,omitempty"` // which node failed with it, and why; "" during the trial
 }
 
@@ -51,14 +51,14 @@ func (r *Coordinator) Refused() string {
 	return ""
 }
 
-// try records the start of a trial and the parts that are healthy now. Restarts for other causes, such as changed user-data, have no
-// edition to roll back to.
-func (r *Coordinator) try(ctx context.Context, n *node.Node, healthy []string) {
+// beginTrial records the start of a trial and the components that are healthy now. Restarts for other causes, such as changed user-data,
+// have no edition to roll back to.
+func (r *Coordinator) beginTrial(ctx context.Context, n *node.Node, healthy []string) {
 	now := n.Objects.State().Manifest
 	if r.Once || r.lastTrial().Edition == now || !canRollBack(n) {
 		return
 	}
-	if err := r.saveTrial(ctx, trial{Edition: now, Since: time.Now().UTC(), Well: healthy}); err != nil {
+	if err := r.saveTrial(ctx, trial{Edition: now, Since: time.Now().UTC(), Healthy: healthy}); err != nil {
 		r.Logger.Warn("cannot record the trial: this node will not roll back if the new edition fails", "error", err)
 	}
 }
@@ -66,14 +66,14 @@ func (r *Coordinator) try(ctx context.Context, n *node.Node, healthy []string) {
 // TryFromBoot starts a trial on a freshly booted machine, where nothing is running yet.
 func (r *Coordinator) TryFromBoot(ctx context.Context, n *node.Node) {
 	if kubelet, err := r.Units.State(ctx, "kubelet.service"); err == nil && kubelet.Active != "active" {
-		r.try(ctx, n, nil)
+		r.beginTrial(ctx, n, nil)
 	}
 }
 
 // canRollBack reports whether this node was healthy with a different edition before.
 func canRollBack(n *node.Node) bool {
-	now, kept := n.Objects.State().Manifest, n.Objects.Kept()
-	return now != "" && kept != "" && kept != now
+	now, lastGood := n.Objects.State().Manifest, n.Objects.Kept()
+	return now != "" && lastGood != "" && lastGood != now
 }
 
 func (r *Coordinator) saveTrial(ctx context.Context, t trial) error {
@@ -167,8 +167,8 @@ func minor(text string) string {
 	return fmt.Sprintf("%d.%d", v.Major(), v.Minor())
 }
 
-// overdue rolls back a trial that has timed out, which happens when the agent exits before the node is healthy.
-func (r *Coordinator) overdue(ctx context.Context, n *node.Node, why error) {
+// rollBackOverdue rolls back a trial that has timed out, which happens when the agent exits before the node is healthy.
+func (r *Coordinator) rollBackOverdue(ctx context.Context, n *node.Node, why error) {
 	if t := r.lastTrial(); t.Edition != "" && time.Since(t.Since) > healthTimeout(n) {
 		r.RollBack(ctx, n, why)
 	}
@@ -185,8 +185,8 @@ func (r *Coordinator) acceptEdition(ctx context.Context, n *node.Node) error {
 	}
 	t := r.lastTrial()
 	if t.Edition == state.Manifest {
-		now := r.parts(ctx, n)
-		for _, name := range t.Well {
+		now := r.componentHealth(ctx, n)
+		for _, name := range t.Healthy {
 			if err := now[name]; err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
@@ -262,9 +262,9 @@ func (r *Coordinator) AdoptPrevious(ctx context.Context, objects *assets.Store, 
 	if edition == "" || objects.Kept() != "" || r.Recorder == nil || records == nil {
 		return false, nil
 	}
-	asking, cancel := context.WithTimeout(ctx, askRunningTimeout)
+	readCtx, cancel := context.WithTimeout(ctx, readRecordTimeout)
 	defer cancel()
-	record, err := rollout.Read(asking, records)
+	record, err := rollout.Read(readCtx, records)
 	why := record.Refused[rollout.Short(edition)]
 	if err != nil || why == "" {
 		return false, nil //nolint:nilerr // without the record the node takes what is published

@@ -82,7 +82,7 @@ func TestGoesBack(t *testing.T) {
 	ctx, sick := t.Context(), errors.New("unknown flag")
 	p.publish("good")
 	p.reads("good")
-	p.a.try(ctx, p.n, nil)
+	p.a.beginTrial(ctx, p.n, nil)
 	if p.a.RollBack(ctx, p.n, sick); p.a.RestartAgent.Load() {
 		t.Error("it goes back from the first thing that it ever ran")
 	}
@@ -93,7 +93,7 @@ func TestGoesBack(t *testing.T) {
 	if p.a.RollBack(ctx, p.n, sick); p.a.RestartAgent.Load() {
 		t.Error("it goes back from what it has not tried")
 	}
-	p.a.try(ctx, p.n, p.a.healthyParts(ctx, p.n))
+	p.a.beginTrial(ctx, p.n, p.a.healthyComponents(ctx, p.n))
 	p.a.RollBack(ctx, p.n, sick)
 	if !p.a.RestartAgent.Load() {
 		t.Fatal("it does not go back")
@@ -115,7 +115,7 @@ func TestGoesBack(t *testing.T) {
 	if refusal := p.a.refusal(p.n); refusal != (nodes.Refusal{}) {
 		t.Errorf("the others are told %+v", refusal)
 	}
-	p.a.try(ctx, p.n, nil)
+	p.a.beginTrial(ctx, p.n, nil)
 	p.wellWith()
 	p.publish("bad")
 	p.reads("bad")
@@ -130,7 +130,7 @@ func TestGoesBackLater(t *testing.T) {
 	p.wellWith()
 	p.publish("bad")
 	p.reads("bad")
-	p.a.try(ctx, p.n, p.a.healthyParts(ctx, p.n))
+	p.a.beginTrial(ctx, p.n, p.a.healthyComponents(ctx, p.n))
 
 	p.active["kubelet.service"] = "activating"
 	p.reads("bad")
@@ -138,7 +138,7 @@ func TestGoesBackLater(t *testing.T) {
 	if err == nil {
 		t.Fatal("it is well")
 	}
-	if p.a.overdue(ctx, p.n, err); p.a.RestartAgent.Load() {
+	if p.a.rollBackOverdue(ctx, p.n, err); p.a.RestartAgent.Load() {
 		t.Error("it goes back at once")
 	}
 	late := p.a.lastTrial()
@@ -146,7 +146,7 @@ func TestGoesBackLater(t *testing.T) {
 	if err := p.a.saveTrial(ctx, late); err != nil {
 		t.Fatal(err)
 	}
-	p.a.overdue(ctx, p.n, err)
+	p.a.rollBackOverdue(ctx, p.n, err)
 	p.reads("good")
 }
 

@@ -46,19 +46,19 @@ func (r *Coordinator) checkQuorum(ctx context.Context, n *node.Node) error {
 		if voters == 1 {
 			continue
 		}
-		healthy, err := r.healthyMembers(ctx, n, member, reachable(record, n.Facts.Instance.ID))
+		healthy, err := r.healthyMembers(ctx, n, member, voterEndpoints(record, n.Facts.Instance.ID))
 		if err != nil {
 			return err
 		}
-		if !spared(voters, healthy) {
+		if !canRestartVoter(voters, healthy) {
 			return fmt.Errorf("etcd %s: %d of the %d other members are healthy, so restarting this one would lose quorum", member.Name, healthy, voters-1)
 		}
 	}
 	return nil
 }
 
-// markLife is how long a failed restart blocks other nodes. The mark of a replaced node is removed sooner.
-const markLife = 24 * time.Hour
+// markTTL is how long a failed restart blocks other nodes. The mark of a replaced node is removed sooner.
+const markTTL = 24 * time.Hour
 
 // checkRollout returns an error if the rollout is halted: a master has been unhealthy since its restart, or the edition was refused. An
 // unhealthy master is exempt, because it has nothing to lose and the change may fix it.
@@ -81,7 +81,7 @@ func (r *Coordinator) checkRollout(ctx context.Context, n *node.Node) error {
 		return fmt.Errorf("%w: %s", ErrQueued, why)
 	}
 	for _, id := range slices.Sorted(maps.Keys(record.Servers)) {
-		if s := record.Servers[id]; id != own && s.Restarting != "" && time.Since(s.Seen) < markLife {
+		if s := record.Servers[id]; id != own && s.Restarting != "" && time.Since(s.Seen) < markTTL {
 			return fmt.Errorf("%s has restarted %s and is not healthy yet: if this persists, fix it, revert the change, or terminate it", id, s.Restarting)
 		}
 	}
@@ -100,9 +100,9 @@ func (r *Coordinator) healthyMembers(ctx context.Context, n *node.Node, member p
 	return client.CountHealthy(ctx), nil
 }
 
-// spared reports whether a voter may restart, given the number of other healthy voters. It may if a quorum remains, if there is none
+// canRestartVoter reports whether a voter may restart, given the number of other healthy voters. It may if a quorum remains, if there is none
 // anyway, or if all others are healthy and waiting would not help.
-func spared(voters, others int) bool {
+func canRestartVoter(voters, others int) bool {
 	quorum := voters/2 + 1
 	return others >= quorum || others+1 < quorum || others == voters-1
 }

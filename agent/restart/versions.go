@@ -19,8 +19,8 @@ import (
 	"rekindle/agent/rollout"
 )
 
-// askRunningTimeout bounds reading the cluster's running versions. On timeout a node falls back to its own last versions.
-const askRunningTimeout = 2 * time.Second
+// readRecordTimeout bounds reading the cluster's running versions. On timeout a node falls back to its own last versions.
+const readRecordTimeout = 2 * time.Second
 
 // environmentPath is where the last plan left its versions.
 const environmentPath = "/etc/rekindle/env"
@@ -28,9 +28,9 @@ const environmentPath = "/etc/rekindle/env"
 // Allowed returns the plan, restricted to the changes that the cluster can accept. A version change may be deferred or refused.
 func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan) (*plan.Plan, error) {
 	_, api := node.OwnServer(want)
-	ran, ranKeys := r.ran()
+	ran, ranKeys := r.lastApplied()
 	self := rollout.Node{Instance: n.Facts.Instance.ID, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
-	record, err := r.running(ctx, n, ran, ranKeys)
+	record, err := r.readRecord(ctx, n, ran, ranKeys)
 	if err != nil {
 		r.Logger.Info("cannot read the cluster's running versions", "error", err)
 	}
@@ -41,8 +41,8 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 	if self.KeyError != nil && len(record.Servers) == 0 { // a new cluster waits instead of storing plain Secrets
 		return nil, reasons.Fail(reasons.ChangeRefused, "correct kubernetes.encryptionKeys or the key policy: see docs/encryption.md", self.KeyError)
 	}
-	asked := n.Config
-	refused, err := record.Settle(&asked, self)
+	allowed := n.Config
+	refused, err := record.Restrict(&allowed, self)
 	if err != nil {
 		return nil, reasons.Fail(reasons.ConfigInvalid, "", err)
 	}
@@ -50,8 +50,8 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 	for _, why := range refused {
 		r.Recorder.Warn(reasons.ChangeRefused, "", why.Error())
 	}
-	if len(refused) > 0 || !slices.Equal(asked.Kubernetes.EncryptionKeys, n.Config.Kubernetes.EncryptionKeys) {
-		if want, err = n.Plan(asked); err != nil {
+	if len(refused) > 0 || !slices.Equal(allowed.Kubernetes.EncryptionKeys, n.Config.Kubernetes.EncryptionKeys) {
+		if want, err = n.Plan(allowed); err != nil {
 			return nil, reasons.Fail(reasons.PlanInvalid, "publish the assets of the running versions along with the new ones",
 				fmt.Errorf("%w (this node stays with what the cluster runs: %w)", err, errors.Join(refused...)))
 		}
@@ -61,36 +61,36 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 			want.Warnings = append(want.Warnings, why.Error())
 		}
 	}
-	n.Runs, n.Live, n.Version = rollout.Server{}, nil, asked.Kubernetes.Version
+	n.Runs, n.Live, n.Version = rollout.Server{}, nil, allowed.Kubernetes.Version
 	if api {
-		networks := rollout.NetworksOf(asked.Kubernetes)
-		n.Runs.Kubernetes, n.Live = asked.Kubernetes.Version, &networks
-		if keys := asked.Kubernetes.EncryptionKeys; len(keys) > 0 {
+		networks := rollout.NetworksOf(allowed.Kubernetes)
+		n.Runs.Kubernetes, n.Live = allowed.Kubernetes.Version, &networks
+		if keys := allowed.Kubernetes.EncryptionKeys; len(keys) > 0 {
 			n.Runs.Encryption = keys[0]
 		}
 	}
 	if self.Etcd {
-		n.Runs.Etcd = asked.Etcd.Version
+		n.Runs.Etcd = allowed.Etcd.Version
 	}
 	return want, nil
 }
 
-// running reads the rollout record. If the store is unavailable, it falls back to this node's last versions.
-func (r *Coordinator) running(ctx context.Context, n *node.Node, ran rollout.Server, keys []string) (rollout.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, askRunningTimeout)
+// readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions.
+func (r *Coordinator) readRecord(ctx context.Context, n *node.Node, ran rollout.Server, keys []string) (rollout.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
 	defer cancel()
 	record, err := rollout.Read(ctx, n.Records)
 	if aws.Denied(err) { // also a missing record without list permission; the node follows its configuration
 		return rollout.Record{}, err
 	}
 	if err != nil && ran.Kubernetes != "" {
-		return rollout.Silent(n.Facts.Instance.ID, ran, keys), err
+		return rollout.Fallback(n.Facts.Instance.ID, ran, keys), err
 	}
 	return record, err
 }
 
-// ran returns the versions and encryption keys of the last applied plan, or those that the image was built with.
-func (r *Coordinator) ran() (s rollout.Server, keys []string) {
+// lastApplied returns the versions and encryption keys of the last applied plan, or those that the image was built with.
+func (r *Coordinator) lastApplied() (s rollout.Server, keys []string) {
 	data, err := r.Host.Read(environmentPath)
 	if err != nil {
 		return s, nil
@@ -157,9 +157,9 @@ func (r *Coordinator) forgetReplaced(ctx context.Context, n *node.Node) error {
 	return rollout.Forget(ctx, n.Records, func(instance string, s rollout.Server) bool { return s.Etcd != "" && !members[instance] })
 }
 
-// backUpFirst takes a full backup of the local members if this node is the first in the cluster to change version.
+// backUpBeforeUpgrade takes a full backup of the local members if this node is the first in the cluster to change version.
 // `rekindle etcd rollback` can restore it.
-func (r *Coordinator) backUpFirst(ctx context.Context, n *node.Node) error {
+func (r *Coordinator) backUpBeforeUpgrade(ctx context.Context, n *node.Node) error {
 	if n.Config.Etcd.Backup.Disabled || !isServer(n) {
 		return nil
 	}
@@ -168,11 +168,11 @@ func (r *Coordinator) backUpFirst(ctx context.Context, n *node.Node) error {
 		return nil //nolint:nilerr // the versions are unknown without the record, and regular backups exist anyway
 	}
 	was := record.Servers[n.Facts.Instance.ID]
-	if same(was, n.Runs) || was == (rollout.Server{}) {
+	if sameVersions(was, n.Runs) || was == (rollout.Server{}) {
 		return nil
 	}
 	for _, other := range record.Servers {
-		if same(other, n.Runs) {
+		if sameVersions(other, n.Runs) {
 			return nil
 		}
 	}
@@ -187,8 +187,8 @@ func (r *Coordinator) backUpFirst(ctx context.Context, n *node.Node) error {
 	return nil
 }
 
-// same reports whether two nodes run the same versions.
-func same(a, b rollout.Server) bool { return a.Kubernetes == b.Kubernetes && a.Etcd == b.Etcd }
+// sameVersions reports whether two nodes run the same versions.
+func sameVersions(a, b rollout.Server) bool { return a.Kubernetes == b.Kubernetes && a.Etcd == b.Etcd }
 
 // reserveTimeout limits the test of a new KMS key and its entry in the store.
 const reserveTimeout = 20 * time.Second

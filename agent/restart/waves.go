@@ -22,12 +22,12 @@ import (
 var ErrQueued = errors.New("not yet")
 
 const (
-	// turnSoon is how long an apply waits for its turn. If the turn comes later, the plan is applied again.
-	turnSoon = 20 * time.Second
-	// turnLater is the retry interval for the lock in the store, which sends no notifications.
-	turnLater = 10 * time.Second
-	// turnUnanswered is how long to wait for any answer from the masters. Earlier releases never answer.
-	turnUnanswered = 5 * time.Minute
+	// turnWait is how long an apply waits for its turn. If the turn comes later, the plan is applied again.
+	turnWait = 20 * time.Second
+	// turnRetry is the retry interval for the lock in the store, which sends no notifications.
+	turnRetry = 10 * time.Second
+	// turnAnswerTimeout is how long to wait for any answer from the masters. Earlier releases never answer.
+	turnAnswerTimeout = 5 * time.Minute
 )
 
 // waveUnits run on every node. On nodes without a control plane they restart in waves.
@@ -40,12 +40,12 @@ func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (re
 	if err != nil {
 		return nil, err
 	}
-	keeps := r.baseline(ctx, n)
+	recovered := r.baseline(ctx, n)
 	done := func(ctx context.Context, failed error) error {
 		if failed != nil {
 			return nil // keep the turn, which blocks other nodes
 		}
-		if err := awaitSettled(ctx, keeps, healthTimeout(n), nil); err != nil {
+		if err := awaitSettled(ctx, recovered, healthTimeout(n), nil); err != nil {
 			return err
 		}
 		own, err := kube.Get[corev1.Node](ctx, client, kube.Nodes, "", n.Want.Node)
@@ -64,27 +64,27 @@ func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (re
 		}
 		waits := "the masters have not answered"
 		if err == nil {
-			r.silent = time.Time{}
-			ask := restartRequest(n, own, what)
+			r.apiDownSince = time.Time{}
+			request := restartRequest(n, own, what)
 			turn := nodes.TurnOf(own)
-			if was := nodes.RestartRequestOf(own); was == nil || *was != ask {
-				err = annotate(ctx, client, own.Name, map[string]any{nodes.AnnotationRestart: ask})
-			} else if turn.Grants(&ask) || turn == nil && time.Since(ask.Asked) > turnUnanswered {
-				return done, r.outdated(ctx, n)
+			if was := nodes.RestartRequestOf(own); was == nil || *was != request {
+				err = annotate(ctx, client, own.Name, map[string]any{nodes.AnnotationRestart: request})
+			} else if turn.Grants(&request) || turn == nil && time.Since(request.Asked) > turnAnswerTimeout {
+				return done, r.checkNewerEdition(ctx, n)
 			} else if turn != nil && turn.Waits != "" {
-				if waits = turn.Waits; turn.Refused == ask.Of && ask.Of != "" && r.holdBack(ctx, n, waits) {
+				if waits = turn.Waits; turn.Refused == request.Of && request.Of != "" && r.holdBack(ctx, n, waits) {
 					return nil, fmt.Errorf("%w: %s", ErrQueued, waits)
 				}
 			}
-		} else if r.silent.IsZero() {
-			r.silent = time.Now()
-		} else if time.Since(r.silent) > n.Config.Timeouts.Turn { // the change may be what lets it reach the API server again
+		} else if r.apiDownSince.IsZero() {
+			r.apiDownSince = time.Now()
+		} else if time.Since(r.apiDownSince) > n.Config.Timeouts.Turn { // the change may be what lets it reach the API server again
 			return done, nil
 		}
 		if err != nil {
 			waits = "cannot request a turn from the masters: " + err.Error()
 		}
-		if time.Since(began) > turnSoon || sleep.For(ctx, healthPause) != nil {
+		if time.Since(began) > turnWait || sleep.For(ctx, healthPause) != nil {
 			return nil, fmt.Errorf("%w: %s", ErrQueued, waits)
 		}
 	}
@@ -92,15 +92,15 @@ func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (re
 
 // restartRequest returns this node's request, reusing the existing one if nothing has changed.
 func restartRequest(n *node.Node, own *corev1.Node, what []string) nodes.RestartRequest {
-	ask := nodes.RestartRequest{What: strings.Join(what, ", "), Of: Edition(n.Objects), Asked: time.Now().UTC().Truncate(time.Second)}
-	ask.AnyTime = !forPublished(n)
+	request := nodes.RestartRequest{What: strings.Join(what, ", "), Of: Edition(n.Objects), Asked: time.Now().UTC().Truncate(time.Second)}
+	request.AnyTime = !forPublished(n)
 	runs, errRuns := version.ParseGeneric(own.Status.NodeInfo.KubeletVersion)
 	next, errNext := version.ParseGeneric(n.Version)
-	ask.Drain = errRuns == nil && errNext == nil && runs.Minor() != next.Minor()
-	if was := nodes.RestartRequestOf(own); was != nil && was.What == ask.What && was.Of == ask.Of && was.Drain == ask.Drain && was.AnyTime == ask.AnyTime {
+	request.Drain = errRuns == nil && errNext == nil && runs.Minor() != next.Minor()
+	if was := nodes.RestartRequestOf(own); was != nil && was.What == request.What && was.Of == request.Of && was.Drain == request.Drain && was.AnyTime == request.AnyTime {
 		return *was
 	}
-	return ask
+	return request
 }
 
 // clearRequest removes a request that an earlier agent left or that is no longer needed, once this node is healthy.
@@ -121,16 +121,16 @@ func (r *Coordinator) clearRequest(ctx context.Context, n *node.Node) error {
 
 // endRequest removes a ready Node's request, which ends its turn.
 func endRequest(ctx context.Context, client *kube.Client, own *corev1.Node) error {
-	ask := nodes.RestartRequestOf(own)
-	if ask == nil {
+	request := nodes.RestartRequestOf(own)
+	if request == nil {
 		return nil // the Node was not ready, so it made no request
 	}
-	if says := nodes.Status(own, nil); !says.Ready {
-		return errors.New(says.Message)
+	if state := nodes.Status(own, nil); !state.Ready {
+		return errors.New(state.Message)
 	}
 	change := map[string]any{nodes.AnnotationRestart: nil}
-	if nodes.TurnOf(own).Grants(ask) {
-		change[nodes.AnnotationRestarted] = ask.Of
+	if nodes.TurnOf(own).Grants(request) {
+		change[nodes.AnnotationRestarted] = request.Of
 	}
 	return annotate(ctx, client, own.Name, change)
 }

@@ -12,12 +12,12 @@ import (
 	"rekindle/agent/store"
 )
 
-// encryption changes the configured keys so that every API server can read every Secret. A key stays while Secrets may use it, and nothing
+// restrictKeys changes the configured keys so that every API server can read every Secret. A key stays while Secrets may use it, and nothing
 // is encrypted until all API servers run the KMS plugin.
-func (r Record) encryption(k *config.Kubernetes, n Node) (refused []error) {
+func (r Record) restrictKeys(k *config.Kubernetes, n Node) (refused []error) {
 	keys := slices.Clone(k.EncryptionKeys)
 	switch {
-	case r.silent && n.Ran.Encryption != "":
+	case r.storeDown && n.Ran.Encryption != "":
 		keys = r.currentKeys(n)
 	case n.KeyError != nil:
 		keys, refused = r.currentKeys(n), []error{n.KeyError}
@@ -38,7 +38,7 @@ func (r Record) encryption(k *config.Kubernetes, n Node) (refused []error) {
 	case keys[0] == config.Unencrypted:
 		// An API server decrypts nothing until its plugin's key has worked once, so the plugin gets a key that is in use.
 		keys = distinct(slices.Concat(keys[:1], r.EncryptionKeys, keys[1:]))
-	case r.unreadable(n):
+	case r.lacksPlugin(n):
 		keys = append([]string{config.Unencrypted}, keys...)
 	}
 	k.EncryptionKeys = keys
@@ -63,9 +63,9 @@ func distinct(keys []string) (once []string) {
 	return once
 }
 
-// unreadable reports whether another API server may be unable to read encrypted Secrets.
-func (r Record) unreadable(n Node) bool {
-	if r.silent {
+// lacksPlugin reports whether another API server may be unable to read encrypted Secrets.
+func (r Record) lacksPlugin(n Node) bool {
+	if r.storeDown {
 		return n.Ran.Encryption == ""
 	}
 	for instance, s := range r.APIServers() {
@@ -86,7 +86,7 @@ func (r Record) APIServers() map[string]Server {
 // NewKey returns the key that a configuration encrypts with, unless the record lists it already. A master has to test and reserve that key first.
 func (r Record) NewKey(k config.Kubernetes) string {
 	keys := k.EncryptionKeys
-	if r.silent || len(keys) == 0 || keys[0] == config.Unencrypted || slices.Contains(r.EncryptionKeys, keys[0]) {
+	if r.storeDown || len(keys) == 0 || keys[0] == config.Unencrypted || slices.Contains(r.EncryptionKeys, keys[0]) {
 		return ""
 	}
 	return keys[0]

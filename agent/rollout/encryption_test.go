@@ -39,10 +39,10 @@ func TestEncryption(t *testing.T) {
 		{"all keys are left out", Record{EncryptionKeys: []string{"old"}}, encrypts, "", "none old", 1},
 		{"off", Record{EncryptionKeys: []string{"old"}}, encrypts, "none old", "none old", 0},
 		{"off, and everything is decrypted", Record{}, encrypts, "", "", 0},
-		{"the store is silent before a change", Silent("i-a", master.Ran, nil), master, "new", "none new", 0},
-		{"the store is silent after it", Silent("i-a", encrypts.Ran, []string{"old"}), encrypts, "old", "old", 0},
-		{"the store is silent, and all keys are left out", Silent("i-a", encrypts.Ran, []string{"old"}), encrypts, "", "old", 0},
-		{"the store is silent, and cannot record a new key", Silent("i-a", encrypts.Ran, []string{"old"}), encrypts, "new old", "old", 0},
+		{"the store is silent before a change", Fallback("i-a", master.Ran, nil), master, "new", "none new", 0},
+		{"the store is silent after it", Fallback("i-a", encrypts.Ran, []string{"old"}), encrypts, "old", "old", 0},
+		{"the store is silent, and all keys are left out", Fallback("i-a", encrypts.Ran, []string{"old"}), encrypts, "", "old", 0},
+		{"the store is silent, and cannot record a new key", Fallback("i-a", encrypts.Ran, []string{"old"}), encrypts, "new old", "old", 0},
 		{"the first key does not work", Record{}, failing, "new", "", 1},
 		{"the next key does not work", Record{EncryptionKeys: []string{"old"}}, failing, "new old", "old", 1},
 		{"it does not work, and the old one is left out", Record{EncryptionKeys: []string{"old"}}, failing, "new", "old", 1},
@@ -51,7 +51,7 @@ func TestEncryption(t *testing.T) {
 	} {
 		asked := *config.Default()
 		asked.Kubernetes.Version, asked.Kubernetes.EncryptionKeys = "1.37.3", strings.Fields(c.asked)
-		refused, err := c.record.Settle(&asked, c.node)
+		refused, err := c.record.Restrict(&asked, c.node)
 		if got := strings.Join(asked.Kubernetes.EncryptionKeys, " "); err != nil || got != c.want || len(refused) != c.refused {
 			t.Errorf("%s: %q, want %q; %v, %v", c.name, got, c.want, refused, err)
 		}

@@ -22,8 +22,8 @@ func NetworksOf(k config.Kubernetes) Networks {
 	return Networks{Services: k.ServiceCIDRs, Pods: k.PodCIDRs, DNS: k.ClusterDNS, Domain: k.ClusterDomain}
 }
 
-// keep reverts the settings that a running cluster cannot change, and returns an error for each.
-func (n Networks) keep(k *config.Kubernetes) (refused []error) {
+// restrict reverts the settings that a running cluster cannot change, and returns an error for each.
+func (n Networks) restrict(k *config.Kubernetes) (refused []error) {
 	if n.Domain != "" && k.ClusterDomain != n.Domain {
 		refused = append(refused, fmt.Errorf("kubernetes.clusterDomain %s: pods look names up in %s: set that again", k.ClusterDomain, n.Domain))
 		k.ClusterDomain = n.Domain

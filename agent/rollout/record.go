@@ -39,18 +39,18 @@ type Record struct {
 	// Editions lists the manifest sha256 of the editions that masters were healthy with, oldest first.
 	Editions []string `json:"editions,omitempty"`
 
-	silent bool // the store did not answer
+	storeDown bool // the store did not answer
 }
 
-// Silent returns the fallback record for a store outage, which has only the node's own last versions and encryption keys.
-func Silent(instance string, ran Server, keys []string) Record {
+// Fallback returns the record to use during a store outage, which has only the node's own last versions and encryption keys.
+func Fallback(instance string, ran Server, keys []string) Record {
 	ran.Seen = time.Now()
 	keys = slices.DeleteFunc(keys, func(key string) bool { return key == config.Unencrypted })
-	return Record{Servers: map[string]Server{instance: ran}, EncryptionKeys: keys, silent: true}
+	return Record{Servers: map[string]Server{instance: ran}, EncryptionKeys: keys, storeDown: true}
 }
 
-// editionsKept limits Editions. Several are kept because nodes of other roles may still refuse some.
-const editionsKept = 5
+// maxEditions limits Editions. Several are kept because nodes of other roles may still refuse some.
+const maxEditions = 5
 
 // LastGood returns the latest edition that masters were healthy with and no node rolled back from, or "".
 func (r Record) LastGood() string {
@@ -152,13 +152,13 @@ func RecordHealthy(ctx context.Context, records store.Records, edition string) e
 			return false
 		}
 		r.Editions = append(slices.DeleteFunc(r.Editions, func(was string) bool { return was == edition }), edition)
-		r.Editions = r.Editions[max(0, len(r.Editions)-editionsKept):]
+		r.Editions = r.Editions[max(0, len(r.Editions)-maxEditions):]
 		return true
 	})
 }
 
-// Published removes the refusals of all editions except the published one.
-func Published(ctx context.Context, records store.Records, edition string) error {
+// ClearRefusals removes the refusals of all editions except the published one.
+func ClearRefusals(ctx context.Context, records store.Records, edition string) error {
 	return change(ctx, records, func(r *Record) bool {
 		known := len(r.Refused)
 		maps.DeleteFunc(r.Refused, func(of, _ string) bool { return of != edition })
@@ -225,47 +225,47 @@ type Node struct {
 	KeyError  error  // why the key that NewKey returns cannot be used
 }
 
-// Settle restricts c to what the cluster can accept and returns the refused changes. An error means that there is no version to fall
+// Restrict limits c to what the cluster can accept and returns the refused changes. An error means that there is no version to fall
 // back to.
-func (r Record) Settle(c *config.Config, n Node) (refused []error, err error) {
-	may := Kubernetes.CheckKubelet
+func (r Record) Restrict(c *config.Config, n Node) (refused []error, err error) {
+	check := Kubernetes.CheckKubelet
 	if n.API {
-		may = Kubernetes.CheckServer
+		check = Kubernetes.CheckServer
 	}
-	settle := func(s Software, asked *string, ran string, running []string, may func(string, []string) error) error {
-		if *asked == "" { // another layer may set it
+	restrict := func(s Software, wanted *string, ran string, running []string, check func(string, []string) error) error {
+		if *wanted == "" { // another layer may set it
 			return nil
 		}
-		why := may(*asked, running)
+		why := check(*wanted, running)
 		if why == nil {
 			return nil
 		}
 		refused = append(refused, why)
-		*asked, err = s.keep(ran, running, may)
+		*wanted, err = s.fallback(ran, running, check)
 		return err
 	}
-	if err := settle(Kubernetes, &c.Kubernetes.Version, n.Ran.Kubernetes, r.versions(ofKubernetes), may); err != nil {
+	if err := restrict(Kubernetes, &c.Kubernetes.Version, n.Ran.Kubernetes, r.versions(ofKubernetes), check); err != nil {
 		return refused, err
 	}
 	if n.Etcd {
-		if err := settle(Etcd, &c.Etcd.Version, n.Ran.Etcd, r.versions(ofEtcd), Etcd.CheckServer); err != nil {
+		if err := restrict(Etcd, &c.Etcd.Version, n.Ran.Etcd, r.versions(ofEtcd), Etcd.CheckServer); err != nil {
 			return refused, err
 		}
 	}
 	if r.Networks != nil {
-		refused = append(refused, r.Networks.keep(&c.Kubernetes)...)
+		refused = append(refused, r.Networks.restrict(&c.Kubernetes)...)
 	}
 	if n.API {
-		refused = append(refused, r.encryption(&c.Kubernetes, n)...)
+		refused = append(refused, r.restrictKeys(&c.Kubernetes, n)...)
 	}
 	return refused, nil
 }
 
 // Refused returns the changes in a new cluster.yaml that the nodes of a running cluster would refuse.
-func Refused(ctx context.Context, records store.Records, asked *config.Config) ([]error, error) {
+func Refused(ctx context.Context, records store.Records, wanted *config.Config) ([]error, error) {
 	record, err := Read(ctx, records)
 	if err != nil || len(record.Servers) == 0 {
 		return nil, err
 	}
-	return record.Settle(asked, Node{API: true, Etcd: true})
+	return record.Restrict(wanted, Node{API: true, Etcd: true})
 }

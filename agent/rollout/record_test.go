@@ -36,7 +36,7 @@ func TestInOrder(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := asked(want, "3.6.16", "10.0.0.0/16")
-			refused, err := r.Settle(&c, n)
+			refused, err := r.Restrict(&c, n)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -99,7 +99,7 @@ func TestNetworks(t *testing.T) {
 		k.ClusterDNS = living.DNS
 		c.edit(&k)
 		wanted := NetworksOf(k)
-		refused := living.keep(&k)
+		refused := living.restrict(&k)
 		switch {
 		case c.refused == "" && (len(refused) > 0 || !same(NetworksOf(k), wanted)):
 			t.Errorf("%s: %v", c.name, refused)
@@ -134,7 +134,7 @@ func TestRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := Published(t.Context(), records, "bad"); err != nil {
+	if err := ClearRefusals(t.Context(), records, "bad"); err != nil {
 		t.Fatal(err)
 	}
 	if got := refused(); len(got) != 1 || got["bad"] != "i-1 was not well" {
@@ -146,7 +146,7 @@ func TestRefused(t *testing.T) {
 	if got := refused(); len(got) != 1 {
 		t.Errorf("after another write: %q", got)
 	}
-	if err := Published(t.Context(), records, "mended"); err != nil {
+	if err := ClearRefusals(t.Context(), records, "mended"); err != nil {
 		t.Fatal(err)
 	}
 	if got := refused(); len(got) != 0 {
@@ -172,12 +172,12 @@ func TestBefore(t *testing.T) {
 	if r.LastGood() != "good-edition" || len(r.Editions) != 3 {
 		t.Errorf("%q of %q", r.LastGood(), r.Editions)
 	}
-	for i := range 2 * editionsKept {
+	for i := range 2 * maxEditions {
 		if err := RecordHealthy(t.Context(), records, string(rune('a'+i))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if r, err = Read(t.Context(), records); err != nil || len(r.Editions) != editionsKept {
+	if r, err = Read(t.Context(), records); err != nil || len(r.Editions) != maxEditions {
 		t.Errorf("%q, %v", r.Editions, err)
 	}
 }

@@ -29,8 +29,8 @@ var (
 
 // CheckServer returns an error if a server may not change to a version, given the versions that all servers run. A new cluster accepts
 // any version. A rollout that has not reached every server can be reverted.
-func (s Software) CheckServer(asked string, running []string) error {
-	want, oldest, err := s.compare(asked, running)
+func (s Software) CheckServer(wanted string, running []string) error {
+	want, oldest, err := s.compare(wanted, running)
 	if err != nil || oldest == nil || want.Major() != oldest.Major() {
 		return err
 	}
@@ -38,29 +38,29 @@ func (s Software) CheckServer(asked string, running []string) error {
 	switch {
 	case want.Minor() < oldest.Minor():
 		return fmt.Errorf("%s %s: the cluster runs %s, and %s does not go back a minor version: set %d.%d again",
-			s.Setting, asked, oldest, s.Name, oldest.Major(), oldest.Minor())
+			s.Setting, wanted, oldest, s.Name, oldest.Major(), oldest.Minor())
 	case want.Minor() > oldest.Minor()+1:
 		return fmt.Errorf("%s %s: the cluster runs %s, and %s goes one minor version at a time: set %s",
-			s.Setting, asked, oldest, s.Name, steps(oldest, want))
+			s.Setting, wanted, oldest, s.Name, steps(oldest, want))
 	case want.Minor() == oldest.Minor()+1 && first != "" && oldest.LessThan(version.MustParseSemantic(first)):
 		return fmt.Errorf("%s %s: the cluster runs %s, and all members must run %s or later first: set %[4]s, then %[2]s",
-			s.Setting, asked, oldest, first)
+			s.Setting, wanted, oldest, first)
 	}
 	return nil
 }
 
 // CheckKubelet returns an error if a node without an API server must wait for a version: a kubelet must not be newer than any of them.
-func (s Software) CheckKubelet(asked string, servers []string) error {
-	want, oldest, err := s.compare(asked, servers)
+func (s Software) CheckKubelet(wanted string, servers []string) error {
+	want, oldest, err := s.compare(wanted, servers)
 	if err != nil || oldest == nil || want.Major() != oldest.Major() || want.Minor() <= oldest.Minor() {
 		return err
 	}
-	return fmt.Errorf("%s %s: a master still runs %s, and masters go first", s.Setting, asked, oldest)
+	return fmt.Errorf("%s %s: a master still runs %s, and masters go first", s.Setting, wanted, oldest)
 }
 
 // compare parses the versions. oldest is nil if nothing is running.
-func (s Software) compare(asked string, running []string) (want, oldest *version.Version, err error) {
-	if want, err = version.ParseSemantic(asked); err != nil {
+func (s Software) compare(wanted string, running []string) (want, oldest *version.Version, err error) {
+	if want, err = version.ParseSemantic(wanted); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", s.Setting, err)
 	}
 	for _, text := range running {
@@ -80,9 +80,9 @@ func steps(from, to *version.Version) string {
 	return strings.Join(append(all, to.String()), ", then ")
 }
 
-// keep returns the fallback for a refused version: the node's last version if allowed, otherwise the oldest server's.
-func (s Software) keep(own string, servers []string, may func(string, []string) error) (string, error) {
-	if own != "" && may(own, servers) == nil {
+// fallback returns the version to run instead of a refused one: the node's last version if allowed, otherwise the oldest server's.
+func (s Software) fallback(own string, servers []string, check func(string, []string) error) (string, error) {
+	if own != "" && check(own, servers) == nil {
 		return own, nil
 	}
 	if len(servers) == 0 {

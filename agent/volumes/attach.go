@@ -36,7 +36,7 @@ const (
 const deviceLetters = "fghijklmnop"
 
 // attach finds the volume for a path, attaches it to this instance, and waits for its device to appear.
-func (k *Manager) attach(ctx context.Context, n *node.Node, v config.EBSVolume) (disk.Disk, error) {
+func (m *Manager) attach(ctx context.Context, n *node.Node, v config.EBSVolume) (disk.Disk, error) {
 	ctx, cancel := context.WithTimeout(ctx, attachTimeout)
 	defer cancel()
 	wait := progress.WaitingOn(ctx, "volume "+v.Path, "the EBS volume with the tag "+v.Tag)
@@ -46,7 +46,7 @@ func (k *Manager) attach(ctx context.Context, n *node.Node, v config.EBSVolume) 
 	for {
 		volumes, err := find(ctx, n, v.Tag)
 		if err == nil {
-			err = k.tryAttach(ctx, n, v.Tag, volumes, &d)
+			err = m.tryAttach(ctx, n, v.Tag, volumes, &d)
 		}
 		if err == nil {
 			return d, nil
@@ -109,7 +109,7 @@ func find(ctx context.Context, n *node.Node, tag string) ([]types.Volume, error)
 }
 
 // tryAttach fills in d and returns nil if the device exists. Otherwise it attaches a free volume and returns why d is not ready.
-func (k *Manager) tryAttach(ctx context.Context, n *node.Node, tag string, volumes []types.Volume, d *disk.Disk) error {
+func (m *Manager) tryAttach(ctx context.Context, n *node.Node, tag string, volumes []types.Volume, d *disk.Disk) error {
 	self, why := n.Facts.Instance.ID, []string{}
 	volumes = slices.DeleteFunc(volumes, func(v types.Volume) bool { // two nodes would write to one file system
 		if aws.ToBool(v.MultiAttachEnabled) {
@@ -127,7 +127,7 @@ func (k *Manager) tryAttach(ctx context.Context, n *node.Node, tag string, volum
 				continue
 			}
 			d.ID, d.Device = aws.ToString(v.VolumeId), aws.ToString(a.Device)
-			disks, err := k.disks()
+			disks, err := m.disks()
 			if err != nil {
 				return err
 			}
@@ -146,7 +146,7 @@ func (k *Manager) tryAttach(ctx context.Context, n *node.Node, tag string, volum
 		case v.State == types.VolumeStateAvailable:
 			err := attachAt(ctx, n, id)
 			if err == nil {
-				k.Logger.Info("volume attached", "volume", id, "path", d.Path)
+				m.Logger.Info("volume attached", "volume", id, "path", d.Path)
 				d.ID = id
 			}
 			if id == d.ID && (err == nil || isVolumeInUse(err, id)) {

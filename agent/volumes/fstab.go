@@ -18,13 +18,13 @@ var cloudInitDirs = []string{"/mnt", "/media/ephemeral0"}
 
 // dropCloudInitMount comments out cloud-init's default entry for the instance store, once the agent has mounted that disk. The disk is
 // blank after a stop and a start, so the entry would leave a failed unit. Every resync checks again, because cloud-init may run late.
-func (k *Manager) dropCloudInitMount(ctx context.Context) error {
-	disks, err := k.disks()
+func (m *Manager) dropCloudInitMount(ctx context.Context) error {
+	disks, err := m.disks()
 	at := slices.IndexFunc(disks, func(d facts.Disk) bool { return slices.Contains(d.Mounts, instanceStoreDir) })
 	if err != nil || at < 0 {
 		return err
 	}
-	before, err := k.Host.Read(fstab)
+	before, err := m.Host.Read(fstab)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -32,7 +32,7 @@ func (k *Manager) dropCloudInitMount(ctx context.Context) error {
 	}
 	var after strings.Builder
 	for line := range strings.Lines(string(before)) {
-		if device, ok := cloudInitDefault(line); ok && k.sameFile(device, disks[at].Path) {
+		if device, ok := cloudInitDefault(line); ok && m.sameFile(device, disks[at].Path) {
 			after.WriteString("# rekindle uses this disk (volumes.instanceStore): ")
 		}
 		after.WriteString(line)
@@ -40,11 +40,11 @@ func (k *Manager) dropCloudInitMount(ctx context.Context) error {
 	if after.Len() == len(before) {
 		return nil
 	}
-	if err := node.WriteDurably(ctx, k.Host, fstab, []byte(after.String()), 0o644); err != nil {
+	if err := node.WriteDurably(ctx, m.Host, fstab, []byte(after.String()), 0o644); err != nil {
 		return err
 	}
-	k.Logger.Info("disabled cloud-init's mount of the instance store", "path", fstab)
-	return k.Units.Reload(ctx)
+	m.Logger.Info("disabled cloud-init's mount of the instance store", "path", fstab)
+	return m.Units.Reload(ctx)
 }
 
 // cloudInitDefault returns the device of an fstab line that cloud-init wrote for one of its default mount points.
@@ -57,8 +57,8 @@ func cloudInitDefault(line string) (device string, ok bool) {
 }
 
 // sameFile compares two paths after resolving symlinks. Amazon Linux links /dev/sdb to /dev/xvdb.
-func (k *Manager) sameFile(a, b string) bool {
-	a, errA := k.Host.Path(a)
-	b, errB := k.Host.Path(b)
+func (m *Manager) sameFile(a, b string) bool {
+	a, errA := m.Host.Path(a)
+	b, errB := m.Host.Path(b)
 	return errA == nil && errB == nil && a == b
 }

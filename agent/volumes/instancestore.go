@@ -24,39 +24,39 @@ func ephemeral(ctx context.Context, n *node.Node) (string, error) {
 }
 
 // instanceStore moves directories to the instance store, if there is one. If pods are already running, it defers to the next boot.
-func (k *Manager) instanceStore(ctx context.Context, n *node.Node) error {
+func (m *Manager) instanceStore(ctx context.Context, n *node.Node) error {
 	d := disk.Disk{ID: disk.InstanceStore, FileSystem: "ext4", Path: instanceStoreDir, Dirs: n.Config.Volumes.InstanceStore}
 	_, mounts := units(d)
-	if all, err := k.countActive(ctx, mounts...); all == len(mounts) || err != nil {
+	if all, err := m.countActive(ctx, mounts...); all == len(mounts) || err != nil {
 		return err
 	}
-	if busy, err := k.countActive(ctx, "kubelet.service", "kubepods.slice"); busy > 0 || err != nil {
+	if busy, err := m.countActive(ctx, "kubelet.service", "kubepods.slice"); busy > 0 || err != nil {
 		return err
 	}
-	disks, err := k.disks()
+	disks, err := m.disks()
 	if err == nil {
-		d.Device, err = k.ephemeral(ctx, n)
+		d.Device, err = m.ephemeral(ctx, n)
 	}
 	if err != nil {
 		return err
 	}
 	if disk.Find(disks, d.ID, d.Device) == "" {
-		return k.disable(ctx, mounts) // the instance type may have changed
+		return m.disable(ctx, mounts) // the instance type may have changed
 	}
-	if containerd, err := k.countActive(ctx, "containerd.service"); err != nil {
+	if containerd, err := m.countActive(ctx, "containerd.service"); err != nil {
 		return err
 	} else if containerd > 0 { // the plan starts it again
-		if err := k.Units.Do(ctx, "stop", "containerd.service"); err != nil {
+		if err := m.Units.Do(ctx, "stop", "containerd.service"); err != nil {
 			return err
 		}
 	}
-	return k.start(ctx, d)
+	return m.start(ctx, d)
 }
 
 // countActive returns how many of the units are active.
-func (k *Manager) countActive(ctx context.Context, names ...string) (n int, err error) {
+func (m *Manager) countActive(ctx context.Context, names ...string) (n int, err error) {
 	for _, name := range names {
-		state, err := k.Units.State(ctx, name)
+		state, err := m.Units.State(ctx, name)
 		if err != nil {
 			return n, err
 		}
@@ -68,10 +68,10 @@ func (k *Manager) countActive(ctx context.Context, names ...string) (n int, err 
 }
 
 // disable disables the mount units, so that no other unit waits for them.
-func (k *Manager) disable(ctx context.Context, mounts []string) error {
+func (m *Manager) disable(ctx context.Context, mounts []string) error {
 	changed := false
 	for _, name := range slices.Backward(mounts) {
-		now, err := k.Units.Enable(ctx, name, false)
+		now, err := m.Units.Enable(ctx, name, false)
 		if err != nil {
 			return err
 		}
@@ -80,5 +80,5 @@ func (k *Manager) disable(ctx context.Context, mounts []string) error {
 	if !changed {
 		return nil
 	}
-	return k.Units.Reload(ctx)
+	return m.Units.Reload(ctx)
 }

@@ -30,11 +30,11 @@ type Manager struct {
 
 // New returns the Manager for this node's volumes. A node simulated in a directory has no disks, since the host's do not belong to it.
 func New(b *node.Base) *Manager {
-	k := &Manager{Base: b, disks: func() ([]facts.Disk, error) { return nil, nil }, ephemeral: ephemeral, sizes: map[string]int64{}}
+	m := &Manager{Base: b, disks: func() ([]facts.Disk, error) { return nil, nil }, ephemeral: ephemeral, sizes: map[string]int64{}}
 	if b.Host.Root() == "/" {
-		k.disks = facts.System{}.Disks
+		m.disks = facts.System{}.Disks
 	}
-	return k
+	return m
 }
 
 // etcdDir holds the members' directories. Nodes without members need no volumes there.
@@ -47,13 +47,13 @@ func Needed(want *plan.Plan, v config.EBSVolume) bool {
 
 // Mount returns when all of the node's volumes are mounted. Callers must not start units or decide about etcd's data before then: an
 // empty directory would look like a lost member, and etcd would rejoin or be restored although its data is on the volume.
-func (k *Manager) Mount(ctx context.Context, n *node.Node) error {
+func (m *Manager) Mount(ctx context.Context, n *node.Node) error {
 	var unused []string
 	for _, v := range n.Config.Volumes.EBS {
 		if !Needed(n.Want, v) {
 			continue
 		}
-		used, err := k.ebs(ctx, n, v)
+		used, err := m.mountEBS(ctx, n, v)
 		if err != nil {
 			return fmt.Errorf("volume of %s: %w", v.Path, err)
 		}
@@ -61,77 +61,77 @@ func (k *Manager) Mount(ctx context.Context, n *node.Node) error {
 			unused = append(unused, v.Path+" has data on the root volume, and keeps using it")
 		}
 	}
-	k.Recorder.SetWarnings(reasons.VolumeUnused, "", unused...)
+	m.Recorder.SetWarnings(reasons.VolumeUnused, "", unused...)
 	if len(n.Config.Volumes.InstanceStore) == 0 {
 		return nil
 	}
-	if err := k.instanceStore(ctx, n); err != nil {
+	if err := m.instanceStore(ctx, n); err != nil {
 		return fmt.Errorf("instance store: %w", err)
 	}
-	if err := k.dropCloudInitMount(ctx); err != nil { // the node works without this
-		k.Logger.Warn("cannot disable cloud-init's mount of the instance store", "path", fstab, "error", err)
+	if err := m.dropCloudInitMount(ctx); err != nil { // the node works without this
+		m.Logger.Warn("cannot disable cloud-init's mount of the instance store", "path", fstab, "error", err)
 	}
 	return nil
 }
 
-func (k *Manager) ebs(ctx context.Context, n *node.Node, v config.EBSVolume) (used bool, err error) {
-	state, err := k.Units.State(ctx, mountUnit(v.Path))
+func (m *Manager) mountEBS(ctx context.Context, n *node.Node, v config.EBSVolume) (used bool, err error) {
+	state, err := m.Units.State(ctx, mountUnit(v.Path))
 	if err != nil {
 		return false, err
 	}
 	if state.Active == "active" {
-		return false, k.grow(ctx, n, v.Path)
+		return false, m.grow(ctx, n, v.Path)
 	}
-	if used, err = k.markUnmounted(ctx, v.Path); used || err != nil {
+	if used, err = m.markUnmounted(ctx, v.Path); used || err != nil {
 		return used, err
 	}
 	ctx, span := progress.Step(ctx, "volume "+v.Path)
 	defer func() { span.Done(err) }()
-	d, err := k.attach(ctx, n, v)
+	d, err := m.attach(ctx, n, v)
 	if err != nil {
 		return false, err
 	}
-	return false, k.start(ctx, d)
+	return false, m.start(ctx, d)
 }
 
 // markUnmounted writes a marker file to show that the volume is not mounted. If dir already holds data, it returns used instead: the
 // directory stays on the root volume, because mounting would hide its data.
-func (k *Manager) markUnmounted(ctx context.Context, dir string) (used bool, err error) {
-	names, err := k.Host.List(dir)
+func (m *Manager) markUnmounted(ctx context.Context, dir string) (used bool, err error) {
+	names, err := m.Host.List(dir)
 	if err != nil || slices.Contains(names, datadir.NotMounted) {
 		return false, err
 	}
 	if len(names) > 0 {
 		return true, nil
 	}
-	return false, node.WriteDurably(ctx, k.Host, path.Join(dir, datadir.NotMounted), []byte("A volume belongs here: see `rekindle status`.\n"), 0o644)
+	return false, node.WriteDurably(ctx, m.Host, path.Join(dir, datadir.NotMounted), []byte("A volume belongs here: see `rekindle status`.\n"), 0o644)
 }
 
 // prepareTimeout bounds formatting a disk and copying directories to it. First reads from a new EBS root volume are slow.
 const prepareTimeout = 20 * time.Minute
 
 // start prepares a disk and mounts it now and at every boot.
-func (k *Manager) start(ctx context.Context, d disk.Disk) error {
+func (m *Manager) start(ctx context.Context, d disk.Disk) error {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	files, mounts := units(d)
-	if err := k.Host.MkdirAll(unitDir); err != nil {
+	if err := m.Host.MkdirAll(unitDir); err != nil {
 		return err
 	}
-	if _, err := k.Host.Write(ctx, files...); err != nil {
+	if _, err := m.Host.Write(ctx, files...); err != nil {
 		return err
 	}
-	if err := k.Units.Reload(ctx); err != nil {
+	if err := m.Units.Reload(ctx); err != nil {
 		return err
 	}
 	for _, name := range append([]string{serviceUnit(d.Path)}, mounts...) { // the service goes first for its more specific error
-		if err := k.Units.Do(ctx, "start", name); err != nil {
+		if err := m.Units.Do(ctx, "start", name); err != nil {
 			return reasons.Fail(reasons.VolumeUnusable, "", fmt.Errorf("%s: %w", d.ID, err))
 		}
 	}
-	k.Logger.Info("volume mounted", "volume", d.ID, "path", d.Path)
+	m.Logger.Info("volume mounted", "volume", d.ID, "path", d.Path)
 	for _, name := range mounts {
-		if _, err := k.Units.Enable(ctx, name, true); err != nil {
+		if _, err := m.Units.Enable(ctx, name, true); err != nil {
 			return err
 		}
 	}
@@ -139,18 +139,18 @@ func (k *Manager) start(ctx context.Context, d disk.Disk) error {
 }
 
 // grow expands the file system of a mounted disk, once per disk size. It ignores disks that the agent did not mount.
-func (k *Manager) grow(ctx context.Context, n *node.Node, path string) error {
+func (m *Manager) grow(ctx context.Context, n *node.Node, path string) error {
 	at := slices.IndexFunc(n.Facts.Machine.Disks, func(d facts.Disk) bool { return slices.Contains(d.Mounts, path) })
-	service, err := k.Units.State(ctx, serviceUnit(path))
-	if err != nil || at < 0 || service.Load == "not-found" || k.sizes[path] == n.Facts.Machine.Disks[at].Bytes {
+	service, err := m.Units.State(ctx, serviceUnit(path))
+	if err != nil || at < 0 || service.Load == "not-found" || m.sizes[path] == n.Facts.Machine.Disks[at].Bytes {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Unit)
 	defer cancel()
-	if err := k.Units.Do(ctx, "start", serviceUnit(path)); err != nil {
-		k.Logger.Warn("cannot grow the file system", "path", path, "error", err) // still usable at its old size
+	if err := m.Units.Do(ctx, "start", serviceUnit(path)); err != nil {
+		m.Logger.Warn("cannot grow the file system", "path", path, "error", err) // still usable at its old size
 		return nil
 	}
-	k.sizes[path] = n.Facts.Machine.Disks[at].Bytes
+	m.sizes[path] = n.Facts.Machine.Disks[at].Bytes
 	return nil
 }

@@ -53,7 +53,7 @@ func (s *service) saveState(phase string) error {
 	if err := h.MkdirAll(stateDir); err != nil {
 		return err
 	}
-	_, err = h.Write(context.Background(), apply.File{Path: s.statePath(), Mode: 0o600, Content: data, Later: true})
+	_, err = h.Write(context.Background(), apply.File{Path: s.statePath(), Mode: 0o600, Content: data, DeferSync: true})
 	return err
 }
 
@@ -116,7 +116,7 @@ func (s *service) adopt() error {
 		s.removeState()
 		s.runner.log.Info("unit ended while no agent ran", "unit", s.name)
 		if d.restart {
-			s.startLater(d)
+			s.scheduleRestart(d)
 		} else {
 			s.set("failed", "failed")
 		}

@@ -76,8 +76,8 @@ func (u *unitFile) define() (*definition, error) {
 		}
 		return value
 	}
-	span := func(key, otherwise string) time.Duration {
-		value, err := timespan(u.last(key, otherwise))
+	span := func(key, fallback string) time.Duration {
+		value, err := timespan(u.last(key, fallback))
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", path.Ext(key)[1:], err))
 		}
@@ -87,11 +87,11 @@ func (u *unitFile) define() (*definition, error) {
 	d.remain = one("Service.RemainAfterExit", "no", "yes") == "yes"
 	d.restart = one("Service.Restart", "no", "always") == "always"
 	d.killMainOnly = one("Service.KillMode", "control-group", "process") == "process"
-	patience := "90s"
+	defaultTimeout := "90s"
 	if d.kind == "oneshot" {
-		patience = "infinity"
+		defaultTimeout = "infinity"
 	}
-	d.startTimeout = cmp.Or(span("Service.TimeoutStartSec", patience), infinity)
+	d.startTimeout = cmp.Or(span("Service.TimeoutStartSec", defaultTimeout), infinity)
 	d.stopTimeout = cmp.Or(span("Service.TimeoutStopSec", "90s"), infinity)
 	d.restartDelay = span("Service.RestartSec", "100ms")
 	d.interval = span("Unit.StartLimitIntervalSec", "10s")

@@ -119,7 +119,7 @@ func machine(t *testing.T) *host.Host {
 	self, err := os.Executable()
 	check(t, err)
 	if os.Link(self, filepath.Join(h.Root(), "/usr/bin/helper")) != nil { // another file system
-		put(t, h, apply.File{Path: "/usr/bin/helper", Mode: 0o755, From: self, Later: true})
+		put(t, h, apply.File{Path: "/usr/bin/helper", Mode: 0o755, From: self, DeferSync: true})
 	}
 	return h
 }

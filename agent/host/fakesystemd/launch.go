@@ -102,8 +102,8 @@ func (d *definition) environ(h *host.Host, extra map[string]string) (map[string]
 }
 
 // spawn starts a process in its own session, so that it outlives the agent. The program is resolved only below the root, because a
-// simulated node must never run the real host's modprobe. If alone is set, the process's children outlive it.
-func (r *Runner) spawn(c command, l *launch, alone bool) (*process, error) {
+// simulated node must never run the real host's modprobe. If keepChildren is set, the process's children outlive it.
+func (r *Runner) spawn(c command, l *launch, keepChildren bool) (*process, error) {
 	argv, err := c.expand(l.env)
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (r *Runner) spawn(c command, l *launch, alone bool) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, host.Explain(name, err)
 	}
-	p := &process{pid: cmd.Process.Pid, alone: alone, done: make(chan struct{})}
+	p := &process{pid: cmd.Process.Pid, keepChildren: keepChildren, done: make(chan struct{})}
 	_ = cmd.Process.Release() // it is watched through its descriptor from here on
 	if fd < 0 {
 		return nil, errors.New("the kernel has no process descriptors (Linux 5.4 is needed)")

@@ -17,10 +17,10 @@ import (
 
 // process is a running program, possibly started by a previous agent.
 type process struct {
-	pid   int
-	ticks uint64 // start time in clock ticks since boot; guards against PID reuse
-	fd    *os.File
-	alone bool // its children are not killed with it
+	pid          int
+	ticks        uint64 // start time in clock ticks since boot; guards against PID reuse
+	fd           *os.File
+	keepChildren bool // its children are not killed with it
 
 	done chan struct{} // closed once the process has exited and exit is set
 	exit host.Exit
@@ -39,7 +39,7 @@ func (r *Runner) adopt(pid int, ticks uint64) (*process, error) {
 		unix.Close(fd)
 		return nil, nil
 	}
-	p := &process{pid: pid, ticks: ticks, alone: true, done: make(chan struct{})} // its PID may be reused as soon as it exits
+	p := &process{pid: pid, ticks: ticks, keepChildren: true, done: make(chan struct{})} // its PID may be reused as soon as it exits
 	return p, r.watch(p, fd)
 }
 
@@ -65,7 +65,7 @@ func (r *Runner) watch(p *process, fd int) error {
 		if err != nil { // the runner was closed
 			return
 		}
-		if !p.alone { // kill the group before reaping, while the PID cannot be reused
+		if !p.keepChildren { // kill the group before reaping, while the PID cannot be reused
 			_ = unix.Kill(-p.pid, unix.SIGKILL)
 		}
 		p.exit = reap(p.pid)

@@ -65,7 +65,7 @@ func (r *Runner) StopAll(ctx context.Context) error {
 	r.mu.Unlock()
 	var errs []error
 	for _, s := range services {
-		errs = append(errs, s.halt(ctx))
+		errs = append(errs, s.stop(ctx))
 	}
 	return errors.Join(errs...)
 }
@@ -109,13 +109,13 @@ func (r *Runner) Do(ctx context.Context, verb, name string) error {
 	switch verb {
 	case "start":
 	case "restart":
-		if err := s.halt(ctx); err != nil {
+		if err := s.stop(ctx); err != nil {
 			return err
 		}
 	case "reload":
 		return s.reload(ctx)
 	case "stop":
-		return s.halt(ctx)
+		return s.stop(ctx)
 	default:
 		return fmt.Errorf("unit %s: %q is not start, restart, reload or stop", name, verb)
 	}

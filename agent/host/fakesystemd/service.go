@@ -92,7 +92,7 @@ func (s *service) start(ctx context.Context, d *definition) error {
 	}
 	job.Cause = s.failureCause()
 	if d.restart && s.runner.ctx.Err() == nil {
-		s.startLater(d) // the job still fails, as in systemd
+		s.scheduleRestart(d) // the job still fails, as in systemd
 	} else {
 		s.set("failed", "failed")
 	}
@@ -243,7 +243,7 @@ func (s *service) abandon(d *definition) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), min(d.stopTimeout, killGrace))
 	defer cancel()
-	if s.runner.terminate(ctx, p, !p.alone) != nil { // includes a closed runner, whose successor would not know about the process
-		_ = s.runner.kill(p, !p.alone)
+	if s.runner.terminate(ctx, p, !p.keepChildren) != nil { // includes a closed runner, whose successor would not know about the process
+		_ = s.runner.kill(p, !p.keepChildren)
 	}
 }

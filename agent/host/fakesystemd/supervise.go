@@ -28,7 +28,7 @@ func (s *service) handleExit(d *definition, p *process) {
 	}
 	s.main = nil
 	switch {
-	case d.restart: // startLater sets the state, so the unit never briefly appears failed
+	case d.restart: // scheduleRestart sets the state, so the unit never briefly appears failed
 	case clean(p.exit):
 		s.active, s.sub = "inactive", "dead"
 	default:
@@ -38,12 +38,12 @@ func (s *service) handleExit(d *definition, p *process) {
 	s.runner.log.Info("unit ended", "unit", s.name, "status", p.exit.String(), "restarts", d.restart)
 	s.removeState()
 	if d.restart {
-		s.startLater(d)
+		s.scheduleRestart(d)
 	}
 }
 
-// startLater starts the unit after RestartSec, unless a job comes first or it has been started too often.
-func (s *service) startLater(d *definition) {
+// scheduleRestart starts the unit after RestartSec, unless a job comes first or it has been started too often.
+func (s *service) scheduleRestart(d *definition) {
 	if s.runner.ctx.Err() != nil {
 		return
 	}
@@ -52,14 +52,14 @@ func (s *service) startLater(d *definition) {
 	s.mu.Lock()
 	s.starts = slices.DeleteFunc(s.starts, func(t time.Time) bool { return now.Sub(t) > d.interval })
 	s.starts = append(s.starts, now)
-	tooOften := d.interval > 0 && len(s.starts) >= d.burst // the initial start is not in the list
-	if tooOften {
+	limitHit := d.interval > 0 && len(s.starts) >= d.burst // the initial start is not in the list
+	if limitHit {
 		s.active, s.sub = "failed", "failed"
 	} else {
 		s.active, s.sub, s.cancelRestart = "activating", "auto-restart", cancel
 	}
 	s.mu.Unlock()
-	if tooOften {
+	if limitHit {
 		cancel()
 		s.runner.log.Warn("unit started too often", "unit", s.name, "times", d.burst, "within", d.interval)
 		return
@@ -76,9 +76,9 @@ func (s *service) startLater(d *definition) {
 		}
 		defer s.unlock()
 		s.mu.Lock()
-		mine := ctx.Err() == nil && s.sub == "auto-restart"
+		pending := ctx.Err() == nil && s.sub == "auto-restart"
 		s.mu.Unlock()
-		if !mine {
+		if !pending {
 			return
 		}
 		if err := s.start(s.runner.ctx, d); err != nil {
@@ -87,8 +87,8 @@ func (s *service) startLater(d *definition) {
 	})
 }
 
-// halt stops the unit.
-func (s *service) halt(ctx context.Context) error {
+// stop stops the unit.
+func (s *service) stop(ctx context.Context) error {
 	s.resetFailed()
 	if err := s.lock(ctx); err != nil {
 		return err

@@ -84,11 +84,11 @@ func (u *unitFile) read(h *host.Host, p string) error {
 }
 
 // last returns the effective value of a single-valued setting.
-func (u *unitFile) last(key, otherwise string) string {
+func (u *unitFile) last(key, fallback string) string {
 	if values := u.settings[key]; len(values) > 0 {
 		return values[len(values)-1]
 	}
-	return otherwise
+	return fallback
 }
 
 // list returns all values of a setting, split at whitespace.

@@ -128,12 +128,12 @@ func grow(ctx context.Context, device, path string) error {
 // run runs a program and returns its output. An error includes the output.
 func run(ctx context.Context, name string, args ...string) (string, error) {
 	out, err := exec.CommandContext(ctx, name, args...).CombinedOutput()
-	switch said := strings.TrimSpace(string(out)); {
+	switch output := strings.TrimSpace(string(out)); {
 	case errors.Is(err, exec.ErrNotFound):
 		return "", fmt.Errorf("%s is not installed: add its package to the image (util-linux, e2fsprogs, xfsprogs)", name)
 	case err != nil:
-		return said, fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.ReplaceAll(said, "\n", "; "))
+		return output, fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.ReplaceAll(output, "\n", "; "))
 	default:
-		return said, nil
+		return output, nil
 	}
 }
