@@ -145,9 +145,9 @@ func renewed(n *node, p *plan.Plan) *plan.Plan {
 }
 
 // unnumbered masks the serial numbers in a tree, so that reissuing does not affect comparisons.
-func unnumbered(tree string) string {
-	return regexp.MustCompile(`("SECRET /|CERT )(.*)#\d+`).ReplaceAllString(tree, "$1$2#n")
-}
+func unnumbered(tree string) string { return numbered.ReplaceAllString(tree, "$1$2#n") }
+
+var numbered = regexp.MustCompile(`("SECRET /|CERT )(.*)#\d+`)
 
 // soundKeys checks that all private keys, including temporary files, are complete and readable only by their owner.
 func soundKeys(n *node, when string) {

@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+	"golang.org/x/sys/unix"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/host"
@@ -243,9 +244,32 @@ type node struct {
 	certs *issuer
 }
 
-func newNode(t *testing.T) *node {
-	h := host.New(t.TempDir())
-	n := &node{t: t, host: h, units: newUnits(h, "containerd.service"), store: &store{dir: t.TempDir()}, etcd: &etcds{}, certs: newIssuer(h)}
+// memoryDir is like t.TempDir, but prefers a tmpfs. The crash tests apply hundreds of plans, and on a disk most of their time goes to
+// creating and flushing files. They simulate a killed process, not a power loss, so they cannot observe the flushes.
+func memoryDir(t testing.TB) string {
+	const shm = "/dev/shm"
+	var st unix.Statfs_t
+	if unix.Statfs(shm, &st) != nil || st.Type != unix.TMPFS_MAGIC {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp(shm, "apply")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
+func newNode(t *testing.T) *node { return newNodeAt(t, memoryDir(t)) }
+
+// newNodeAt returns a node with the given root. Tests that run programs need one on disk, because /dev/shm is often mounted noexec.
+func newNodeAt(t *testing.T, root string) *node {
+	h := host.New(root)
+	n := &node{t: t, host: h, units: newUnits(h, "containerd.service"), store: &store{dir: memoryDir(t)}, etcd: &etcds{}, certs: newIssuer(h)}
 	n.Engine = n.engine(h, n.units)
 	return n
 }

@@ -62,8 +62,8 @@ func unpackAny(_ context.Context, _, dir string) error {
 	return os.WriteFile(filepath.Join(dir, "file"), []byte("x"), 0o755)
 }
 
-func anyEngine(t testing.TB) *apply.Engine {
-	h := host.New(t.TempDir())
+func anyEngine(t testing.TB, root string) *apply.Engine {
+	h := host.New(root)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "object"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
@@ -96,7 +96,7 @@ func TestGolden(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) {
-			p, e := readPlan(t, file), anyEngine(t)
+			p, e := readPlan(t, file), anyEngine(t, memoryDir(t))
 			began := time.Now()
 			report, err := e.Apply(t.Context(), p)
 			must(t, err)
@@ -116,14 +116,14 @@ func TestGolden(t *testing.T) {
 func BenchmarkApply(b *testing.B) {
 	p := readPlan(b, "../plan/testdata/master-aws/plan.golden.yaml")
 	for b.Loop() {
-		if _, err := anyEngine(b).Apply(b.Context(), p); err != nil {
+		if _, err := anyEngine(b, b.TempDir()).Apply(b.Context(), p); err != nil {
 			b.Fatal(err)
 		}
 	}
 }
 
 func BenchmarkAgain(b *testing.B) {
-	p, e := readPlan(b, "../plan/testdata/master-aws/plan.golden.yaml"), anyEngine(b)
+	p, e := readPlan(b, "../plan/testdata/master-aws/plan.golden.yaml"), anyEngine(b, b.TempDir())
 	for b.Loop() {
 		if _, err := e.Apply(b.Context(), p); err != nil {
 			b.Fatal(err)

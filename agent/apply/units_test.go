@@ -96,7 +96,7 @@ func TestStates(t *testing.T) {
 
 // TestWithProcesses runs the engine with real processes, across an agent restart.
 func TestWithProcesses(t *testing.T) {
-	n := newNode(t)
+	n := newNodeAt(t, t.TempDir())
 	open := func() *fakesystemd.Runner {
 		r, err := fakesystemd.New(n.host, nil, nil)
 		must(t, err)
@@ -135,7 +135,7 @@ func TestWithProcesses(t *testing.T) {
 
 // TestCondition covers a unit that systemd skips while its condition is false.
 func TestCondition(t *testing.T) {
-	n := newNode(t)
+	n := newNodeAt(t, t.TempDir())
 	r, err := fakesystemd.New(n.host, nil, nil)
 	must(t, err)
 	defer r.Close()
