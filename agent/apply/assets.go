@@ -141,7 +141,7 @@ func (a *pass) prepareCertsAndEtcd(ctx context.Context) error {
 
 func (a *pass) fetchAssets(ctx context.Context) error {
 	if a.Assets == nil {
-		return fmt.Errorf("%s: there is no store to take assets from (set `store` in the configuration)", a.fetching[0].Object)
+		return fmt.Errorf("%s: there is no store to fetch assets from (set `store` in the configuration)", a.fetching[0].Object)
 	}
 	assets := make([]plan.Asset, len(a.fetching))
 	for i, p := range a.fetching {

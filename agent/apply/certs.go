@@ -51,7 +51,7 @@ func (a *pass) ensureCerts(ctx context.Context) error {
 	if a.Certs == nil {
 		return errors.New("certs: no certificate issuer is configured")
 	}
-	ctx, done := withWait(ctx, a.limit.Join, "certs: hold", "the authorities, and whoever signs this node's certificates")
+	ctx, done := withWait(ctx, a.limit.Join, "certs: hold", "the CAs and this node's signed certificates")
 	defer done()
 	held, warnings, err := a.Certs.Hold(ctx, a.plan, a.dry)
 	if err != nil {

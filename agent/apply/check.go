@@ -173,9 +173,9 @@ func checkPlan(p *plan.Plan) error {
 	for _, u := range p.Units {
 		switch {
 		case !unitName.MatchString(u.Name):
-			errs = append(errs, fmt.Errorf("unit %q: not the name of a unit", u.Name))
+			errs = append(errs, fmt.Errorf("unit %q: not a valid unit name", u.Name))
 		case seen[u.Name]:
-			errs = append(errs, fmt.Errorf("unit %s: named twice", u.Name))
+			errs = append(errs, fmt.Errorf("unit %s: listed twice", u.Name))
 		case u.State != plan.Started && u.State != plan.Enabled && u.State != plan.Stopped:
 			errs = append(errs, fmt.Errorf("unit %s: state %q (one of started, enabled, stopped)", u.Name, u.State))
 		}

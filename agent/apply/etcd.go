@@ -26,7 +26,7 @@ func (a *pass) prepareEtcd(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for i, member := range a.plan.Etcd {
 		group.Go(func() error {
-			ctx, done := withWait(ctx, a.limit.Etcd, "etcd "+member.Name+": prepare", "what member "+member.Member+" is to do")
+			ctx, done := withWait(ctx, a.limit.Etcd, "etcd "+member.Name+": prepare", "a decision on how member "+member.Member+" starts")
 			defer done()
 			var err error
 			configs[i], err = a.Etcd.Prepare(ctx, member, a.readPending) // its error names the cluster

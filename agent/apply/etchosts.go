@@ -31,9 +31,9 @@ func (a *pass) placeHosts(ctx context.Context) error {
 			return err
 		}
 	}
-	change := Change{Kind: "file", Name: hostsPath, Action: "update", Detail: "the lines of the plan"}
+	change := Change{Kind: "file", Name: hostsPath, Action: "update", Detail: "wrote the plan's entries"}
 	if a.hosts == nil {
-		change.Detail = "the lines of an earlier plan are gone"
+		change.Detail = "removed an earlier plan's entries"
 	}
 	a.rec.Hosts = a.hosts != nil
 	a.addChange(change)

@@ -159,7 +159,7 @@ func (a *pass) remove(ctx context.Context, p string, was ownedEntry) error {
 		if sum, err := a.Host.Sum(ctx, p); err != nil {
 			return err
 		} else if sum != owned.SHA256 {
-			change.Detail += "; somebody had edited it"
+			change.Detail += "; it had been edited"
 		}
 	}
 	if !a.dry {

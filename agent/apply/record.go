@@ -85,7 +85,7 @@ func parseRecord(data []byte) (*record, error) {
 		return nil, err
 	}
 	if r.Version != recordVersion {
-		return nil, fmt.Errorf("version %d, this agent knows %d", r.Version, recordVersion)
+		return nil, fmt.Errorf("version %d, this agent supports %d", r.Version, recordVersion)
 	}
 	for p := range r.paths() {
 		if err := checkPath(p); err != nil {

@@ -176,7 +176,7 @@ func verbFor(u plan.Unit, st UnitState, was, now ownedUnit) (verb, detail string
 	case u.Reload && running(st) && was.Definition == now.Definition:
 		return "reload", "its inputs changed"
 	case was.Definition == "":
-		return "restart", "it ran before the agent knew its inputs"
+		return "restart", "it was started with unknown inputs"
 	}
 	return "restart", "its inputs changed"
 }

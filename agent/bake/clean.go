@@ -58,5 +58,5 @@ func bootLeftovers(h *host.Host) []Leftover {
 	}
 	node := &rule{Node: true}
 	return []Leftover{{Path: apply.RecordPath, Why: "the record of a boot: this machine has been a node",
-		Remedy: "bake a machine that never was one", rule: node}}
+		Remedy: "bake a fresh machine", rule: node}}
 }

@@ -104,10 +104,10 @@ func (b *baker) importedBefore(archives []images.Archive) (bool, error) {
 // importObstacle returns the reason why images cannot be imported here, or "" if they can.
 func (b *baker) importObstacle() (string, error) {
 	if !b.Import {
-		return "as asked for", nil
+		return "as requested", nil
 	}
 	if os.Geteuid() != 0 {
-		return "only root runs containerd", nil
+		return "running containerd requires root", nil
 	}
 	if b.Dry && slices.ContainsFunc(b.assets, func(a plan.Asset) bool { return a.Unpack && strings.HasPrefix(containerd, a.Path+"/") }) {
 		return "", nil // a real run would have installed containerd
@@ -118,7 +118,7 @@ func (b *baker) importObstacle() (string, error) {
 			return "", err
 		}
 		if is.Kind != apply.KindFile {
-			return "the roles bring no " + p, nil
+			return "the roles do not install " + p, nil
 		}
 	}
 	return "", nil

@@ -81,11 +81,11 @@ func (r *rule) applies(h *host.Host, p string) (bool, error) {
 func (r *rule) remedy(p string) string {
 	switch {
 	case r.Node:
-		return "bake a machine that never was a node, or give --keep " + p
+		return "bake a machine that has never been a node, or pass --keep " + p
 	case r.Empty:
 		return "truncate --size=0 " + p
 	}
-	return "rm -rf " + p + ", or give --keep " + p
+	return "rm -rf " + p + ", or pass --keep " + p
 }
 
 // within reports whether p is, or is below, one of paths.

@@ -116,7 +116,7 @@ func missingFiles(h *host.Host) ([]Leftover, error) {
 		return nil, err
 	} else if is.Kind != apply.KindFile {
 		found = append(found, Leftover{Path: unitDir + "/rekindle.service", Why: "missing: nothing would start the agent",
-			Remedy: "install the package, or give bake --units DIR"})
+			Remedy: "install the package, or run bake with --units DIR"})
 	}
 	for _, f := range r.Files {
 		sum, err := h.Sum(context.Background(), f.Path)

@@ -40,7 +40,7 @@ var rules = []rule{
 	}, {
 		Paths: []string{"/etc/kubernetes/pki/*.key", "/etc/kubernetes/pki/*/*.key", "/var/lib/kubelet/pki/*", "/etc/kubernetes/*.conf",
 			"/var/lib/rekindle/pki/*"}, Node: true,
-		Why: "a node's keys: whoever may launch the image would have them",
+		Why: "a node's keys: anyone who can launch the image would have them",
 	}, {
 		// Empty rather than "uninitialized", which makes the first boot apply presets. On Debian those enable every unit.
 		Paths: []string{"/etc/machine-id"}, Empty: true,
@@ -55,27 +55,27 @@ var rules = []rule{
 		Paths: []string{"/var/lib/cloud/*", "/etc/netplan/50-cloud-init.yaml", "/etc/network/interfaces.d/50-cloud-init",
 			"/etc/systemd/network/10-cloud-init-*", "/etc/NetworkManager/system-connections/cloud-init-*",
 			"/etc/sudoers.d/90-cloud-init-users"},
-		Why: "cloud-init's state: it would take the instance for the one that was baked",
+		Why: "cloud-init's state: it would mistake each instance for the one that was baked",
 	}, {
 		Paths: append(inHomes(".aws", ".docker", ".kube", ".netrc", ".git-credentials", ".config/gh", ".config/gcloud", ".gnupg",
 			".ssh/id_*", ".ssh/known_hosts", ".minisign"), "/var/lib/kubelet/config.json"),
 		Why: "credentials",
 	}, {
 		Paths: inHomes(".ssh/authorized_keys", ".ssh/authorized_keys2"),
-		Why:   "keys that open every instance",
+		Why:   "SSH keys that would grant access to every instance",
 	}, {
 		Paths: inHomes(".*_history", ".lesshst", ".viminfo", ".wget-hsts"),
-		Why:   "what was typed while baking",
+		Why:   "command history from baking",
 	}, {
 		Paths: []string{"/var/lib/rekindle/*", "/var/lib/rekindle/cache/manifest.kept"}, Skip: []string{"/var/lib/rekindle/cache", images.Dir, images.RecordPath, apply.RecordPath, "/var/lib/rekindle/pki"},
-		Why: "the agent's state of another boot",
+		Why: "the agent's state from an earlier boot",
 	}, {
 		Paths: []string{"/var/lib/amazon/ssm/*"},
 		Why:   "the registration of another instance",
 	}, {
 		Paths: []string{"/var/lib/systemd/random-seed", "/boot/efi/loader/random-seed", "/var/lib/systemd/credential.secret",
 			"/var/lib/urandom/random-seed"},
-		Why: "a seed or secret that every instance would begin with",
+		Why: "a seed or secret that every instance would share",
 	}, {
 		Paths: []string{"/var/lib/dhcp/*", "/var/lib/dhclient/*", "/var/lib/dhcpcd/*", "/var/lib/NetworkManager/*.lease",
 			"/var/lib/NetworkManager/secret_key"},
@@ -90,7 +90,7 @@ var rules = []rule{
 		Why: "caches that no instance needs",
 	}, {
 		Paths: []string{"/run/*"}, Booted: true,
-		Why: "what was running while baking",
+		Why: "runtime state from baking",
 	}, {
 		Paths: []string{"/tmp/*", "/var/tmp/*"},
 		Why:   "temporary files",

@@ -71,7 +71,7 @@ func (p pool) checkBudget(slots []slot, instance string, now time.Time) error {
 	case len(unavailable)+missing < p.maxUnavailable && today < perDay*p.maxUnavailable:
 		return nil
 	case len(unavailable)+missing < p.maxUnavailable:
-		return refusal(fmt.Sprintf("%d instances of %s were replaced within a day, so new machines do not cure it", today, p.name))
+		return refusal(fmt.Sprintf("%d instances of %s were replaced within a day, so new machines are not helping", today, p.name))
 	case len(unavailable) > 0:
 		return refusal(fmt.Sprintf("%s can spare %d at once, and %s does not serve", p.name, p.maxUnavailable, unavailable[0]))
 	}

@@ -225,11 +225,11 @@ func (w *Watcher) nextAction(c *checkState) string {
 	case w.restartable(c) && c.restarts == 0:
 		return "the agent restarts " + c.Unit
 	case w.restartable(c) && c.down:
-		return c.Unit + " does not run, and systemd starts it again"
+		return c.Unit + " is not running, and systemd will restart it"
 	case w.restartable(c):
 		return fmt.Sprintf("the agent restarted %s %d of %d times, and tries again at %s", c.Unit, c.restarts, maxRestarts, clock(c.next))
 	case !c.Replace:
-		return "a new machine would not cure it, so this needs an operator"
+		return "a new machine would not fix it, so this needs an operator"
 	case !w.Node.Config.Health.Does(config.HealthReplace):
 		return "terminate the instance if this persists: health.mode does not let the agent ask for another one"
 	case !c.hasPassed:

@@ -35,9 +35,9 @@ func Watchdog(ctx context.Context, log *slog.Logger, healthy func() error) error
 	defer tick.Stop()
 	for {
 		if err := healthy(); err != nil {
-			log.Error("unhealthy: the watchdog is not fed", "err", err)
+			log.Error("unhealthy: not pinging the systemd watchdog", "err", err)
 		} else if err := Notify(daemon.SdNotifyWatchdog); err != nil {
-			log.Warn("watchdog not fed", "err", err)
+			log.Warn("cannot ping the systemd watchdog", "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -70,7 +70,7 @@ func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice, since time
 	if !node.HasKubelet(w.Node.Want) {
 		return
 	}
-	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to take this instance out")
+	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to deregister this instance")
 	defer wait.Done()
 	_ = sleep.For(ctx, max(0, notice.budget(balancerDelay-time.Since(since), 0))) // an error: the notice was withdrawn
 }
@@ -80,7 +80,7 @@ func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
 	if !node.HasKubelet(w.Node.Want) {
 		return ""
 	}
-	wait := progress.WaitingOn(ctx, "drain", "the pods of this node to move away")
+	wait := progress.WaitingOn(ctx, "drain", "this node's pods to be evicted")
 	defer wait.Done()
 	own, _, _ := w.OwnNode.Get() // the last known state if the API server is down
 	name, change := w.Node.Want.Node, outOfService(own, notice.Why)

@@ -93,7 +93,7 @@ func (h *hook) sendHeartbeats(ctx context.Context, wanted func() bool) {
 // complete completes the hook with the given result. It keeps retrying, because the group would otherwise terminate a healthy instance
 // when the hook times out.
 func (h *hook) complete(ctx context.Context, result string) {
-	wait := progress.WaitingOn(ctx, "lifecycle hook "+h.name, "the Auto Scaling group to hear that it may continue")
+	wait := progress.WaitingOn(ctx, "lifecycle hook "+h.name, "Auto Scaling to accept the hook's result")
 	defer wait.Done()
 	for n := 0; ; n++ {
 		group, err := h.groupName(ctx)
@@ -106,7 +106,7 @@ func (h *hook) complete(ctx context.Context, result string) {
 			return
 		}
 		if noActiveHook(err) || errors.Is(err, errNoGroup) {
-			h.logger.Info("no lifecycle hook of this name waits for this instance; if the group shows it as waiting, correct `lifecycle` in the configuration",
+			h.logger.Info("no lifecycle hook with this name is pending for this instance; if the group shows it as waiting, correct `lifecycle` in the configuration",
 				"hook", h.name, "error", err)
 			return
 		}

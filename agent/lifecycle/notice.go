@@ -99,7 +99,7 @@ func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err 
 	if text, err = w.read(ctx, rebalanceKey); err != nil || text == "" {
 		return now, ahead, err
 	}
-	const why = "EC2 recommends to replace this spot instance, as an interruption is likely"
+	const why = "EC2 recommends replacing this spot instance, because an interruption is likely"
 	if now == nil && w.Node.Config.Lifecycle.DrainOnRebalance {
 		return &Notice{Why: why, Early: true}, ahead, nil
 	}

@@ -69,9 +69,9 @@ func forPublished(n *node.Node) bool {
 // PruneAssets removes assets that the node no longer needs from the cache.
 func (r *Coordinator) PruneAssets(ctx context.Context, n *node.Node) {
 	if freed, err := n.Objects.Prune(ctx); err != nil {
-		r.Logger.Warn("the cache of assets could not be pruned", "error", err)
+		r.Logger.Warn("cannot prune the asset cache", "error", err)
 	} else if freed > 0 {
-		r.Logger.Info("pruned the cache of assets", "freed", status.Bytes(freed))
+		r.Logger.Info("pruned the asset cache", "freed", status.Bytes(freed))
 	}
 }
 

@@ -154,7 +154,7 @@ func healthTimeout(n *node.Node) time.Duration {
 func awaitSettled(ctx context.Context, check func(context.Context) error, limit time.Duration, lost <-chan struct{}) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errUnhealthy)
 	defer cancel()
-	wait := progress.WaitingOn(ctx, "turn: health", "this node to be well after a restart, before another has its turn")
+	wait := progress.WaitingOn(ctx, "turn: health", "this node to be healthy after a restart, before another node restarts")
 	defer wait.Done()
 	since := time.Now()
 	for {

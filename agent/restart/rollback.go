@@ -95,7 +95,7 @@ func (r *Coordinator) RollBack(ctx context.Context, n *node.Node, why error) {
 		return
 	}
 	r.Logger.Error("this node is unhealthy with the new edition and is rolling back", "edition", rollout.Short(t.Edition), "error", why)
-	t.Failed = fmt.Sprintf("%s was not well with edition %s: %s", n.Facts.Instance.ID, rollout.Short(t.Edition), reasons.Message(why))
+	t.Failed = fmt.Sprintf("%s was unhealthy with edition %s: %s", n.Facts.Instance.ID, rollout.Short(t.Edition), reasons.Message(why))
 	r.runPrevious(ctx, n, t)
 }
 

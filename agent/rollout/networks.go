@@ -25,20 +25,20 @@ func NetworksOf(k config.Kubernetes) Networks {
 // restrict reverts the settings that a running cluster cannot change, and returns an error for each.
 func (n Networks) restrict(k *config.Kubernetes) (refused []error) {
 	if n.Domain != "" && k.ClusterDomain != n.Domain {
-		refused = append(refused, fmt.Errorf("kubernetes.clusterDomain %s: pods look names up in %s: set that again", k.ClusterDomain, n.Domain))
+		refused = append(refused, fmt.Errorf("kubernetes.clusterDomain %s: running pods resolve names in %s: restore that value", k.ClusterDomain, n.Domain))
 		k.ClusterDomain = n.Domain
 	}
 	if !slices.EqualFunc(n.Services, k.ServiceCIDRs, equal) && !extends(k.ServiceCIDRs, n.Services, equal) {
-		refused = append(refused, fmt.Errorf("kubernetes.serviceCIDRs %s: Services have addresses of %s, which they keep: set that again, with a "+
-			"network of the other IP family after it if you like", strings.Join(k.ServiceCIDRs, ", "), strings.Join(n.Services, ", ")))
+		refused = append(refused, fmt.Errorf("kubernetes.serviceCIDRs %s: existing Services have addresses in %s: restore that value, "+
+			"optionally followed by a network of the other IP family", strings.Join(k.ServiceCIDRs, ", "), strings.Join(n.Services, ", ")))
 		if slices.ContainsFunc(k.ClusterDNS, func(server string) bool { return within(server, k.ServiceCIDRs) }) {
 			k.ClusterDNS = n.DNS
 		}
 		k.ServiceCIDRs = n.Services
 	}
 	if !extends(k.PodCIDRs, n.Pods, contains) {
-		refused = append(refused, fmt.Errorf("kubernetes.podCIDRs %s: nodes have networks of %s, and the controller manager does not start "+
-			"without them: set that again, or a larger network that contains it", strings.Join(k.PodCIDRs, ", "), strings.Join(n.Pods, ", ")))
+		refused = append(refused, fmt.Errorf("kubernetes.podCIDRs %s: nodes have networks in %s, and the controller manager does not start "+
+			"without them: restore that value, or set a larger network that contains it", strings.Join(k.PodCIDRs, ", "), strings.Join(n.Pods, ", ")))
 		k.PodCIDRs = n.Pods
 	}
 	return refused

@@ -37,10 +37,10 @@ func (s Software) CheckServer(wanted string, running []string) error {
 	first := s.First[want.Minor()]
 	switch {
 	case want.Minor() < oldest.Minor():
-		return fmt.Errorf("%s %s: the cluster runs %s, and %s does not go back a minor version: set %d.%d again",
+		return fmt.Errorf("%s %s: the cluster runs %s, and %s cannot be downgraded to an earlier minor version: set %d.%d again",
 			s.Setting, wanted, oldest, s.Name, oldest.Major(), oldest.Minor())
 	case want.Minor() > oldest.Minor()+1:
-		return fmt.Errorf("%s %s: the cluster runs %s, and %s goes one minor version at a time: set %s",
+		return fmt.Errorf("%s %s: the cluster runs %s, and %s must be upgraded one minor version at a time: set %s",
 			s.Setting, wanted, oldest, s.Name, steps(oldest, want))
 	case want.Minor() == oldest.Minor()+1 && first != "" && oldest.LessThan(version.MustParseSemantic(first)):
 		return fmt.Errorf("%s %s: the cluster runs %s, and all members must run %s or later first: set %[4]s, then %[2]s",
@@ -86,7 +86,7 @@ func (s Software) fallback(own string, servers []string, check func(string, []st
 		return own, nil
 	}
 	if len(servers) == 0 {
-		return "", errors.New("no server runs")
+		return "", errors.New("no server is running")
 	}
 	return slices.MinFunc(servers, func(a, b string) int {
 		c, _ := version.MustParseSemantic(a).Compare(b)

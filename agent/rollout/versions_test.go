@@ -24,7 +24,7 @@ func TestRefuse(t *testing.T) {
 		{Etcd, "3.6.16", "3.5.26 3.5.25", "set 3.5.26, then 3.6.16"},
 		{Etcd, "3.6.16", "3.5.26", ""},
 		{Etcd, "3.7.0", "3.5.26", "set 3.6, then 3.7.0"},
-		{Etcd, "3.5.26", "3.6.16", "does not go back"},
+		{Etcd, "3.5.26", "3.6.16", "cannot be downgraded"},
 		{Etcd, "3.5.26", "3.6.16 3.5.26", ""},
 	} {
 		err := c.software.CheckServer(c.asked, strings.Fields(c.running))

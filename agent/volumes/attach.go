@@ -164,7 +164,7 @@ func (m *Manager) tryAttach(ctx context.Context, n *node.Node, tag string, volum
 		return missing("create one in this zone, with this tag and rekindle:cluster="+n.Config.Cluster,
 			"%s has no volume of cluster %s with the tag %s", n.Facts.Instance.Zone, n.Config.Cluster, tag)
 	}
-	return missing("a volume becomes free when its instance is terminated; if that one does not work, terminate it", "%s", strings.Join(why, ", "))
+	return missing("a volume becomes free when its instance is terminated; if that instance is broken, terminate it", "%s", strings.Join(why, ", "))
 }
 
 func missing(hint, format string, args ...any) error {

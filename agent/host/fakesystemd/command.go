@@ -66,7 +66,7 @@ func splitWords(text string) ([]string, error) {
 	for _, r := range text + " " {
 		switch {
 		case escaped && !strings.ContainsRune("\"'`$\\", r):
-			return nil, fmt.Errorf(`%s: simulated nodes do not know \%c`, text, r)
+			return nil, fmt.Errorf(`%s: simulated nodes do not support \%c`, text, r)
 		case escaped:
 			word.WriteRune(r)
 			escaped = false
@@ -106,7 +106,7 @@ func timespan(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return 0, fmt.Errorf("%q: simulated nodes know 5, 200ms, 1h30m and infinity", text)
+		return 0, fmt.Errorf("%q: simulated nodes support 5, 200ms, 1h30m and infinity", text)
 	}
 	return d, nil
 }

@@ -66,13 +66,13 @@ func (u *unitFile) define() (*definition, error) {
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(u.settings)) {
 		if significantDirective.MatchString(key) && !slices.Contains(supportedDirectives, key) {
-			errs = append(errs, fmt.Errorf("%s=: simulated nodes do not know this directive", path.Ext(key)[1:]))
+			errs = append(errs, fmt.Errorf("%s=: simulated nodes do not support this directive", path.Ext(key)[1:]))
 		}
 	}
 	one := func(key string, known ...string) string { // the first is the default
 		value := u.last(key, known[0])
 		if !slices.Contains(known, value) {
-			errs = append(errs, fmt.Errorf("%s=%s: simulated nodes know %s only", path.Ext(key)[1:], value, strings.Join(known, ", ")))
+			errs = append(errs, fmt.Errorf("%s=%s: simulated nodes support %s only", path.Ext(key)[1:], value, strings.Join(known, ", ")))
 		}
 		return value
 	}
@@ -113,7 +113,7 @@ func (u *unitFile) define() (*definition, error) {
 		errs = append(errs, fmt.Errorf("Type=%s with %d ExecStart", d.kind, n))
 	}
 	if d.remain && d.kind != "oneshot" {
-		errs = append(errs, fmt.Errorf("RemainAfterExit=yes with Type=%s: simulated nodes know it with oneshot only", d.kind))
+		errs = append(errs, fmt.Errorf("RemainAfterExit=yes with Type=%s: simulated nodes support it with oneshot only", d.kind))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, fmt.Errorf("%s: %w", u.fragment, err)

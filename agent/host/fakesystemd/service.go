@@ -193,7 +193,7 @@ func (s *service) startMain(ctx context.Context, d *definition, l *launch) error
 				return &host.JobError{Result: "failed", Status: p.exit.String() + " before it was ready"}
 			}
 		case <-ctx.Done():
-			return &host.JobError{Result: "timeout", Status: "it did not say that it is ready: " + context.Cause(ctx).Error()}
+			return &host.JobError{Result: "timeout", Status: "it did not report readiness: " + context.Cause(ctx).Error()}
 		case <-s.runner.ctx.Done():
 			return errClosed
 		}

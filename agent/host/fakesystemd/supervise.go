@@ -136,7 +136,7 @@ func (s *service) reload(ctx context.Context) error {
 	runs := s.main != nil
 	s.mu.Unlock()
 	if !runs {
-		return &host.JobError{Result: "failed", Status: "it does not run"}
+		return &host.JobError{Result: "failed", Status: "it is not running"}
 	}
 	d, err := s.runner.definition(s.name) // use the current unit file
 	if err != nil {
