@@ -74,7 +74,7 @@ func (a *Agent) boot(ctx context.Context) (*node.Node, error) {
 	}
 	a.launch.Follow(n)
 	n.Engine.Placed = func() {
-		if err := kubelet.ForgetResources(ctx, a.Base, n); err != nil {
+		if err := kubelet.RemoveStaleState(ctx, a.Base, n); err != nil {
 			a.Logger.Warn("cannot check the kubelet's CPU and memory manager state", "error", err)
 		}
 		a.startServices(n)
@@ -146,7 +146,7 @@ func (a *Agent) bootUntilReady(ctx context.Context) (*node.Node, error) {
 	stage := ""
 	for failures := 0; ; failures++ {
 		n, err := a.attempt(ctx, stage)
-		abandon := a.launch.Tried(err)
+		abandon := a.launch.RecordAttempt(err)
 		if err == nil || a.Once || ctx.Err() != nil {
 			return n, err
 		}

@@ -63,14 +63,14 @@ type Secrets interface {
 
 // Certs provides the node's CAs and certificates.
 type Certs interface {
-	// Hold returns every file of the plan's CAs and certificates: the one on disk if it is still good, otherwise a new one. It may wait
+	// Ensure returns every file of the plan's CAs and certificates: the one on disk if it is still good, otherwise a new one. It may wait
 	// for the store or a master until ctx ends. With dry it neither waits nor issues, and files that it would issue have no Content.
 	// A failed renewal is only a warning while the old certificate is still good.
-	Hold(ctx context.Context, p *plan.Plan, dry bool) (held []Held, warnings []string, err error)
+	Ensure(ctx context.Context, p *plan.Plan, dry bool) (held []IssuedFile, warnings []string, err error)
 }
 
-// Held is one file of a CA or a certificate.
-type Held struct {
+// IssuedFile is one file of a CA or a certificate.
+type IssuedFile struct {
 	File
 	// Why is the reason for a new file: "none yet", "10 of 30 days left", "its names changed". It is empty if the file is unchanged.
 	Why string
@@ -105,26 +105,26 @@ type Engine struct {
 
 // Apply makes the machine match p. The report lists the changes made, even on failure. Any error is an *Error.
 func (e *Engine) Apply(ctx context.Context, p *plan.Plan) (Report, error) {
-	return e.walk(ctx, p, false)
+	return e.run(ctx, p, false)
 }
 
 // Preview returns what Apply would change. It does not write, fetch, issue or wait, so it cannot predict etcd's configuration or an
 // asset that has no digest in the plan.
 func (e *Engine) Preview(ctx context.Context, p *plan.Plan) (Report, error) {
-	return e.walk(ctx, p, true)
+	return e.run(ctx, p, true)
 }
 
-func (e *Engine) walk(ctx context.Context, p *plan.Plan, dry bool) (Report, error) {
+func (e *Engine) run(ctx context.Context, p *plan.Plan, dry bool) (Report, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	a := newPass(e, p, dry)
-	if err := a.walk(ctx); err != nil {
+	if err := a.run(ctx); err != nil {
 		return a.report, err
 	}
 	return a.report, nil
 }
 
-func (a *pass) walk(ctx context.Context) (failed *Error) {
+func (a *pass) run(ctx context.Context) (failed *Error) {
 	failed = &Error{Step: "apply", Err: errors.New("aborted unexpectedly")} // the outcome passed to the restart lock after a panic
 	defer func() { failed = a.releaseRestartLock(ctx, failed) }()
 	for _, step := range []struct {

@@ -184,8 +184,8 @@ func TestCertOrder(t *testing.T) {
 		"/etc/a.yaml", "/etc/kubernetes/manifests/etcd.yaml")
 }
 
-// A failed Hold changes nothing.
-func TestHoldFails(t *testing.T) {
+// A failed Ensure changes nothing.
+func TestEnsureFails(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil  func(i *issuer)
 		says   string
@@ -199,25 +199,25 @@ func TestHoldFails(t *testing.T) {
 		},
 		"any": {func(i *issuer) { i.err = errors.New("403") }, "403", reasons.ApplyFailed},
 		"missing": {
-			func(i *issuer) { i.spoil = func(held []apply.Held) []apply.Held { return held[1:] } },
+			func(i *issuer) { i.spoil = func(held []apply.IssuedFile) []apply.IssuedFile { return held[1:] } },
 			"authority etcd: the issuer did not return " + caCrt, reasons.PKIBlocked,
 		},
 		"empty": {
 			func(i *issuer) {
-				i.spoil = func(held []apply.Held) []apply.Held { held[3].Content = nil; return held }
+				i.spoil = func(held []apply.IssuedFile) []apply.IssuedFile { held[3].Content = nil; return held }
 			},
 			serverKey + " would be empty", reasons.PKIBlocked,
 		},
 		"open": {
 			func(i *issuer) {
-				i.spoil = func(held []apply.Held) []apply.Held { held[4].Mode = 0o640; return held }
+				i.spoil = func(held []apply.IssuedFile) []apply.IssuedFile { held[4].Mode = 0o640; return held }
 			},
 			adminConf + " would be readable", reasons.PKIBlocked,
 		},
 		"foreign": {
 			func(i *issuer) {
-				i.spoil = func(held []apply.Held) []apply.Held {
-					return append(held, apply.Held{File: apply.File{Path: "/etc/passwd", Content: []byte("x")}})
+				i.spoil = func(held []apply.IssuedFile) []apply.IssuedFile {
+					return append(held, apply.IssuedFile{File: apply.File{Path: "/etc/passwd", Content: []byte("x")}})
 				}
 			},
 			"/etc/passwd: issued, but not in the plan", reasons.PKIBlocked,
@@ -253,7 +253,7 @@ func TestHoldFails(t *testing.T) {
 }
 
 // etcd is not prepared until the CAs are available. Otherwise a lineage in the store would imply that the cluster has run without them.
-func TestHoldBeforeEtcd(t *testing.T) {
+func TestEnsureBeforeEtcd(t *testing.T) {
 	n := newNode(t)
 	p := authorized(master(t, n))
 	n.certs.err = errors.New("403")
@@ -272,13 +272,13 @@ func TestHoldBeforeEtcd(t *testing.T) {
 // never is a store, or a master, that does not answer.
 type never struct{}
 
-func (never) Hold(ctx context.Context, _ *plan.Plan, _ bool) ([]apply.Held, []string, error) {
+func (never) Ensure(ctx context.Context, _ *plan.Plan, _ bool) ([]apply.IssuedFile, []string, error) {
 	<-ctx.Done()
 	return nil, nil, context.Cause(ctx)
 }
 
-// Hold times out at the configured or default deadline, and the error names the step.
-func TestHoldIsBounded(t *testing.T) {
+// Ensure times out at the configured or default deadline, and the error names the step.
+func TestEnsureIsBounded(t *testing.T) {
 	for limit, want := range map[time.Duration]time.Duration{0: 15 * time.Minute, time.Minute: time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNode(t)
@@ -293,7 +293,7 @@ func TestHoldIsBounded(t *testing.T) {
 }
 
 // A failed renewal is reported as a warning while the old certificate is still valid.
-func TestHoldWarns(t *testing.T) {
+func TestEnsureWarns(t *testing.T) {
 	n, p := certified(t)
 	n.certs.warnings = []string{serverCrt + ": not renewed: 503"}
 	report, err := n.Apply(t.Context(), p)

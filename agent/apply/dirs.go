@@ -31,9 +31,9 @@ func (a *pass) checkDirs() error {
 			}
 		}
 	}
-	var errs problems
+	var errs errorList
 	for _, p := range paths {
-		entry, err := a.Host.Look(p)
+		entry, err := a.Host.Stat(p)
 		if err == nil {
 			err = a.checkDir(p, planned[p], entry)
 		}
@@ -47,29 +47,34 @@ func (a *pass) checkDirs() error {
 // checkDir compares one directory. A zero mode accepts any.
 func (a *pass) checkDir(p string, mode plan.Mode, entry Entry) error {
 	owned, known := a.rec.Dirs[p]
-	change := Change{Kind: "dir", Name: p, Drift: known && !a.old.Cut && owned.Mode == mode}
+	change := Change{Kind: "dir", Name: p, Drift: known && !a.old.InProgress && owned.Mode == mode}
 	switch {
 	case entry.Kind == KindNone:
-		change.Action, owned.Made = "create", true
+		change.Action, owned.Created = "create", true
 	case entry.Kind != KindDir:
-		return fmt.Errorf("%s: found a %s instead of a directory (move it away: mv %[1]s %[1]s.aside)", p, entry.Kind)
+		return notADirectory(p, entry)
 	case mode != 0 && entry.Mode != mode:
 		change.Action, change.Detail = "chmod", fmt.Sprintf("%04o to %04o", entry.Mode, mode)
 	}
 	if change.Action != "" {
 		a.makeDirs = append(a.makeDirs, dirChange{change, cmp.Or(mode, 0o755)})
 	}
-	if mode != 0 || owned.Made {
-		a.rec.Dirs[p] = ownedDir{Mode: mode, Made: owned.Made}
+	if mode != 0 || owned.Created {
+		a.rec.Dirs[p] = ownedDir{Mode: mode, Created: owned.Created}
 	}
 	return nil
 }
 
+func notADirectory(p string, entry Entry) error {
+	return fmt.Errorf("%s: found a %s instead of a directory (move it away: mv %[1]s %[1]s.aside)", p, entry.Kind)
+}
+
+// dirs creates the missing directories and corrects the modes of the others.
 func (a *pass) dirs(ctx context.Context) error {
 	if len(a.makeDirs) == 0 {
 		return nil
 	}
-	if err := a.begin(ctx); err != nil {
+	if err := a.markInProgress(ctx); err != nil {
 		return err
 	}
 	for _, d := range a.makeDirs {
@@ -82,7 +87,7 @@ func (a *pass) dirs(ctx context.Context) error {
 				return err
 			}
 		}
-		a.did(d.Change)
+		a.addChange(d.Change)
 	}
 	return nil
 }

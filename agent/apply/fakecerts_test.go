@@ -19,7 +19,7 @@ type issuer struct {
 	serial      int
 	authorities map[string]int // serials of the CAs in the store, by name
 	due         map[string]int // serials to be renewed, by the certificate's path
-	spoil       func([]apply.Held) []apply.Held
+	spoil       func([]apply.IssuedFile) []apply.IssuedFile
 	warnings    []string
 	err         error
 }
@@ -28,13 +28,13 @@ func newIssuer(h *host.Host) *issuer {
 	return &issuer{host: h, authorities: map[string]int{}, due: map[string]int{}}
 }
 
-func (i *issuer) Hold(_ context.Context, p *plan.Plan, dry bool) ([]apply.Held, []string, error) {
+func (i *issuer) Ensure(_ context.Context, p *plan.Plan, dry bool) ([]apply.IssuedFile, []string, error) {
 	if i.err != nil {
 		return nil, nil, i.err
 	}
-	var held []apply.Held
+	var held []apply.IssuedFile
 	hold := func(path string, mode plan.Mode, content, why string) {
-		h := apply.Held{File: apply.File{Path: path, Mode: mode, Content: []byte(content)}, Why: why}
+		h := apply.IssuedFile{File: apply.File{Path: path, Mode: mode, Content: []byte(content)}, Why: why}
 		if dry && why != "" {
 			h.Content = nil
 		}

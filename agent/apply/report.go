@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"strings"
 
 	"rekindle/agent/reasons"
 )
@@ -15,7 +16,7 @@ type Report struct {
 // Empty reports whether nothing was changed.
 func (r Report) Empty() bool { return len(r.Changes) == 0 }
 
-// Change is one thing that was changed.
+// Change describes one change to the machine.
 type Change struct {
 	Kind   string `json:"kind"`   // dir, file, asset, cert, etcd or unit
 	Name   string `json:"name"`   // its path, name of the etcd cluster, or name of the unit
@@ -34,10 +35,10 @@ func (c Change) String() string {
 	return line
 }
 
-// Error is why an apply ended early.
+// Error describes a failed apply.
 type Error struct {
 	Step   string
-	Report Report // what was changed before
+	Report Report // the changes made before the failure
 	Err    error
 }
 
@@ -61,3 +62,26 @@ func withReason(reason reasons.Reason, err error) error {
 	}
 	return reasons.Fail(reason, "", err)
 }
+
+// errorList is several errors that print on one line.
+type errorList []error
+
+func (p errorList) err() error {
+	switch len(p) {
+	case 0:
+		return nil
+	case 1:
+		return p[0]
+	}
+	return p
+}
+
+func (p errorList) Error() string {
+	texts := make([]string, len(p))
+	for i, err := range p {
+		texts[i] = err.Error()
+	}
+	return strings.Join(texts, "; ")
+}
+
+func (p errorList) Unwrap() []error { return p }

@@ -26,17 +26,16 @@ func (a *pass) unpackAll(ctx context.Context, archives []*placement) error {
 	if a.Unpack == nil {
 		return fmt.Errorf("%s: no archive unpacker is configured", archives[0].Object)
 	}
-	stages := make([]string, len(archives))
-	for i, p := range archives {
+	for _, p := range archives {
 		var err error
-		if stages[i], err = a.stage(p.Path); err != nil {
+		if p.stage, err = a.stage(p.Path); err != nil {
 			return err
 		}
 	}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	for i, p := range archives {
-		group.Go(func() error { return a.unpack(groupCtx, p, stages[i]) })
+	for _, p := range archives {
+		group.Go(func() error { return a.unpack(groupCtx, p) })
 	}
 	err := group.Wait()
 	if err != nil {
@@ -47,12 +46,12 @@ func (a *pass) unpackAll(ctx context.Context, archives []*placement) error {
 	return err
 }
 
-func (a *pass) unpack(ctx context.Context, p *placement, stage string) (err error) {
+func (a *pass) unpack(ctx context.Context, p *placement) (err error) {
 	ctx, span := progress.Step(ctx, "unpack "+p.Object)
 	defer func() { span.Done(err) }()
-	ctx, done := waiting(ctx, a.limit.Assets, "assets: unpack "+p.Object, p.Path)
+	ctx, done := withWait(ctx, a.limit.Assets, "assets: unpack "+p.Object, p.Path)
 	defer done()
-	if err := a.Unpack(ctx, p.source, stage); err != nil {
+	if err := a.Unpack(ctx, p.source, p.stage); err != nil {
 		return fmt.Errorf("%s: %w", p.Object, err)
 	}
 	return nil
@@ -70,22 +69,18 @@ func (a *pass) stage(dir string) (string, error) {
 	return a.Host.Path(stage)
 }
 
-// take returns the files of an extracted archive to move into place. Entries that it no longer contains become orphans and are pruned.
-func (a *pass) take(ctx context.Context, p *placement, changes map[string]Change) ([]File, error) {
+// claimEntries records the entries of an extracted archive, creates its directories, and returns the files to move into place. Entries that
+// it no longer contains become orphans and are pruned.
+func (a *pass) claimEntries(ctx context.Context, p *placement, changes map[string]Change) ([]File, error) {
 	p.change.Action = "unpack"
 	changes[p.Path] = p.change
 	if a.dry {
 		return nil, nil
 	}
 	entries := map[string]ownedEntry{}
-	if err := a.list(path.Join(p.Path, stageDir), "", entries); err != nil {
+	if err := a.scanDir(path.Join(p.Path, stageDir), "", entries); err != nil {
 		return nil, err
 	}
-	return a.claim(ctx, p, entries)
-}
-
-// claim records an archive's entries, makes its directories and returns its files.
-func (a *pass) claim(ctx context.Context, p *placement, entries map[string]ownedEntry) ([]File, error) {
 	for name, entry := range a.old.Assets[p.Path].Entries {
 		if _, ok := entries[name]; !ok {
 			a.orphans[path.Join(p.Path, name)] = entry
@@ -95,7 +90,7 @@ func (a *pass) claim(ctx context.Context, p *placement, entries map[string]owned
 	maps.Copy(all, a.old.Assets[p.Path].Entries)
 	maps.Copy(all, entries)
 	a.rec.Assets[p.Path] = ownedAsset{Archive: true, Mode: p.Mode, Entries: all} // no digest until it is in place
-	if err := a.begin(ctx); err != nil {
+	if err := a.markInProgress(ctx); err != nil {
 		return nil, err
 	}
 	a.unpacking[p.Path] = ownedAsset{SHA256: p.sum, Archive: true, Mode: p.Mode, Entries: entries}
@@ -103,21 +98,17 @@ func (a *pass) claim(ctx context.Context, p *placement, entries map[string]owned
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		entry, to := entries[name], path.Join(p.Path, name)
 		if entry.Kind != KindDir {
-			real, err := a.Host.Path(path.Join(p.Path, stageDir))
-			if err != nil {
-				return nil, err
-			}
-			files = append(files, File{Path: to, Mode: entry.Mode, From: path.Join(real, name), Move: true, Later: true})
+			files = append(files, File{Path: to, Mode: entry.Mode, From: path.Join(p.stage, name), Move: true, DeferSync: true})
 			continue
 		}
-		is, err := a.Host.Look(to)
+		is, err := a.Host.Stat(to)
 		switch {
 		case err != nil:
 			return nil, err
 		case is.Kind == KindNone:
 			err = a.Host.Mkdir(to, entry.Mode)
 		case is.Kind != KindDir:
-			err = fmt.Errorf("%s: found a %s instead of a directory (move it away: mv %[1]s %[1]s.aside)", to, is.Kind)
+			err = notADirectory(to, is)
 		case is.Mode != entry.Mode:
 			err = a.Host.Chmod(to, entry.Mode)
 		}
@@ -128,8 +119,8 @@ func (a *pass) claim(ctx context.Context, p *placement, entries map[string]owned
 	return files, nil
 }
 
-// list collects what is below dir.
-func (a *pass) list(dir, below string, entries map[string]ownedEntry) error {
+// scanDir collects what is below dir.
+func (a *pass) scanDir(dir, below string, entries map[string]ownedEntry) error {
 	names, err := a.Host.List(path.Join(dir, below))
 	if err != nil {
 		return err
@@ -143,7 +134,7 @@ func (a *pass) list(dir, below string, entries map[string]ownedEntry) error {
 		entry.Stamp = Stamp{} // the rename changes the stamp
 		entries[name] = entry
 		if entry.Kind == KindDir {
-			if err := a.list(dir, name, entries); err != nil {
+			if err := a.scanDir(dir, name, entries); err != nil {
 				return err
 			}
 		}
@@ -153,7 +144,7 @@ func (a *pass) list(dir, below string, entries map[string]ownedEntry) error {
 
 // statEntry describes the entry at p. A link to a directory counts as a link.
 func (a *pass) statEntry(p string) (ownedEntry, error) {
-	is, err := a.Host.Look(p)
+	is, err := a.Host.Stat(p)
 	entry := ownedEntry{Kind: is.Kind, Mode: is.Mode, Link: is.Link}
 	switch {
 	case is.Link != "":
@@ -172,8 +163,8 @@ func (a *pass) unstage(dir string) error {
 	return a.Host.RemoveAll(path.Join(dir, stageDir))
 }
 
-// unpacked reports whether everything that an archive put below dir is as it was.
-func (a *pass) unpacked(dir string, owned ownedAsset) (bool, error) {
+// archiveIntact reports whether everything that an archive put below dir is as it was.
+func (a *pass) archiveIntact(dir string, owned ownedAsset) (bool, error) {
 	for name, want := range owned.Entries {
 		is, err := a.statEntry(path.Join(dir, name))
 		if err != nil || is != want {

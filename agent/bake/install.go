@@ -94,7 +94,7 @@ func (b *baker) install(ctx context.Context) error {
 
 // write installs one file, unless it is up to date.
 func (b *baker) write(ctx context.Context, f apply.File) error {
-	is, err := b.host.Look(f.Path)
+	is, err := b.host.Stat(f.Path)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func wantedBy(name string, content []byte) ([]string, error) {
 
 // link creates or replaces a symbolic link.
 func (b *baker) link(target, p string) error {
-	is, err := b.host.Look(p)
+	is, err := b.host.Stat(p)
 	if err != nil || is.Link == target {
 		return err
 	}

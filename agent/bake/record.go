@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"time"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/host"
+	"rekindle/agent/node"
 )
 
 // Record is the content of baked.json, which describes the image to its users. Parts of it become AMI tags.
@@ -110,11 +112,11 @@ func missingFiles(h *host.Host) ([]Leftover, error) {
 		return nil, err
 	}
 	var found []Leftover
-	if is, err := h.Look(unitDir + "/rekindle.service"); err != nil {
+	if is, err := h.Stat(unitDir + "/rekindle.service"); err != nil {
 		return nil, err
 	} else if is.Kind != apply.KindFile {
 		found = append(found, Leftover{Path: unitDir + "/rekindle.service", Why: "missing: nothing would start the agent",
-			Remedy: "install the package, or give bake --units DIR"})
+			Remedy: "install the package, or run bake with --units DIR"})
 	}
 	for _, f := range r.Files {
 		sum, err := h.Sum(context.Background(), f.Path)
@@ -128,8 +130,8 @@ func missingFiles(h *host.Host) ([]Leftover, error) {
 		}
 	}
 	for _, o := range r.Objects {
-		p := cachedPath(o)
-		is, err := h.Look(p)
+		p := path.Join(node.CacheDir, "objects", o.SHA256)
+		is, err := h.Stat(p)
 		switch {
 		case err != nil:
 			return nil, err

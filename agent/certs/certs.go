@@ -66,15 +66,15 @@ type Certs struct {
 
 	// The last result. A plan that is reapplied to update its etcd configuration gets the same certificates both times.
 	plan *plan.Plan
-	held []apply.Held
+	held []apply.IssuedFile
 }
 
-// Hold implements apply.Certs.
-func (c *Certs) Hold(ctx context.Context, p *plan.Plan, dry bool) ([]apply.Held, []string, error) {
+// Ensure implements apply.Certs.
+func (c *Certs) Ensure(ctx context.Context, p *plan.Plan, dry bool) ([]apply.IssuedFile, []string, error) {
 	if p == c.plan && !dry {
 		return c.held, nil, nil
 	}
-	held, warnings, err := c.Issuer.Hold(ctx, p, dry)
+	held, warnings, err := c.Issuer.Ensure(ctx, p, dry)
 	if !dry && err == nil {
 		c.plan, c.held = p, held
 		c.recorder.SetWarnings(reasons.CertificateNotRenewed, "", warnings...)

@@ -64,7 +64,7 @@ func TestWhereTheKubeletAnswers(t *testing.T) {
 		"off":            {"kind: KubeletConfiguration\n", "healthzPort: 0\n", ""},
 	} {
 		m := &machine{Base: node.New(t.TempDir(), "v1", nil, slog.New(slog.DiscardHandler), true)}
-		for path, text := range map[string]string{kubeletConfig: c.config, kubeletDropIns + "/50-operator.conf": c.operator} {
+		for path, text := range map[string]string{"/var/lib/kubelet/config.yaml": c.config, "/etc/kubernetes/kubelet.conf.d/50-operator.conf": c.operator} {
 			real := filepath.Join(m.Host.Root(), path)
 			if err := errors.Join(os.MkdirAll(filepath.Dir(real), 0o755), os.WriteFile(real, []byte(text), 0o600)); err != nil {
 				t.Fatal(err)
@@ -119,7 +119,7 @@ func TestDefaultRoute(t *testing.T) {
 		read := func(path string) ([]byte, error) {
 			return []byte(map[string]string{"/proc/net/route": c.v4, "/proc/net/ipv6_route": c.v6}[path]), nil
 		}
-		if got := hasDefault(read); got != c.has {
+		if got := hasDefaultRoute(read); got != c.has {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/fsync"
 )
 
 // File is a file to be written.
@@ -86,7 +87,7 @@ func (h *Host) stage(ctx context.Context, f File) (*stagedFile, error) {
 	if f.Move {
 		return &stagedFile{path: f.Path, real: real, from: f.From}, nil
 	}
-	if f.From == "" && same(real, f) {
+	if f.From == "" && upToDate(real, f) {
 		return nil, nil
 	}
 	temp, err := h.temp(f.Path)
@@ -100,7 +101,7 @@ func (h *Host) stage(ctx context.Context, f File) (*stagedFile, error) {
 	return s, nil
 }
 
-func same(real string, f File) bool {
+func upToDate(real string, f File) bool {
 	info, err := os.Lstat(real)
 	if err != nil || !info.Mode().IsRegular() || info.Size() != int64(len(f.Content)) || entryOf(info).Mode != f.Mode {
 		return false
@@ -134,7 +135,7 @@ func fill(ctx context.Context, temp string, f File) (err error) {
 	if err := unix.Fchmod(int(out.Fd()), uint32(f.Mode)); err != nil { // bypasses the umask; must follow the write, which clears setuid
 		return &fs.PathError{Op: "chmod", Path: temp, Err: err}
 	}
-	if f.Later {
+	if f.DeferSync {
 		return nil
 	}
 	return out.Sync()
@@ -188,7 +189,7 @@ func (h *Host) Sweep(paths ...string) error {
 	return nil
 }
 
-// Sync fsyncs the given paths: directories, or files written with Later.
+// Sync fsyncs the given paths: directories, or files written with DeferSync. It skips paths that do not exist.
 func (h *Host) Sync(ctx context.Context, paths ...string) error {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentSyncs)
@@ -201,24 +202,12 @@ func (h *Host) Sync(ctx context.Context, paths ...string) error {
 			if err != nil {
 				return err
 			}
-			return Explain(p, syncPath(real))
+			err = fsync.Path(real)
+			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOTSUP) {
+				return nil // some file systems neither support nor need an fsync of a directory
+			}
+			return Explain(p, err)
 		})
 	}
 	return group.Wait()
-}
-
-// syncPath fsyncs a file or directory. Some file systems neither support nor need this for directories.
-func syncPath(real string) error {
-	f, err := os.Open(real)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOTSUP) {
-		return err
-	}
-	return nil
 }

@@ -85,7 +85,7 @@ func TestWrite(t *testing.T) {
 		t.Errorf("written %q", written)
 	}
 	for _, f := range files {
-		entry, err := h.Look(f.Path)
+		entry, err := h.Stat(f.Path)
 		check(t, err)
 		if entry.Kind != "file" || entry.Mode != f.Mode || content(t, h, f.Path) != string(f.Content) {
 			t.Errorf("%s: %+v", f.Path, entry)
@@ -195,7 +195,7 @@ func TestRemove(t *testing.T) {
 	content(t, h, "/f")
 	check(t, h.Remove("/a/b"))
 	check(t, h.Remove("/a"))
-	if e, _ := h.Look("/a"); e.Kind != apply.KindNone {
+	if e, _ := h.Stat("/a"); e.Kind != apply.KindNone {
 		t.Errorf("%+v", e)
 	}
 	for _, f := range []func(string) error{h.Remove, h.RemoveAll} {
@@ -221,7 +221,7 @@ func TestBlock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := root(t)
 			put(t, h, File{Path: "/etc/hosts", Mode: 0o644, Content: []byte(c.before)})
-			before, err := h.Look("/etc/hosts")
+			before, err := h.Stat("/etc/hosts")
 			check(t, err)
 			changed, err := h.Block(t.Context(), "/etc/hosts", "x", []byte(c.content))
 			check(t, err)
@@ -230,7 +230,7 @@ func TestBlock(t *testing.T) {
 			if string(data) != c.after || changed != (c.before != c.after) {
 				t.Errorf("changed %v: %q\nwant %q", changed, data, c.after)
 			}
-			if after, _ := h.Look("/etc/hosts"); after.Stamp.Inode != before.Stamp.Inode {
+			if after, _ := h.Stat("/etc/hosts"); after.Stamp.Inode != before.Stamp.Inode {
 				t.Error("not written in place")
 			}
 			if again, err := h.Block(t.Context(), "/etc/hosts", "x", []byte(c.content)); err != nil || again {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,9 +38,7 @@ var _ apply.Units = (*Systemd)(nil)
 
 // NewSystemd returns a client for the local systemd. The caller closes it.
 func NewSystemd(log *slog.Logger) *Systemd {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &Systemd{Dial: dbus.NewWithContext, Journal: journalCause, log: log}
 }
 
@@ -53,9 +53,9 @@ func (s *Systemd) Close() {
 }
 
 const (
-	dials     = 5 // a bus that restarts is back within a second or two
-	dialPause = 200 * time.Millisecond
-	jobPoll   = 2 * time.Second // how often to poll a job whose completion signal may have been missed
+	dialAttempts = 5 // a bus that restarts is back within a second or two
+	dialPause    = 200 * time.Millisecond
+	jobPoll      = 2 * time.Second // how often to poll a job whose completion signal may have been missed
 )
 
 // connect returns the current connection, or dials a new one if it was lost.
@@ -71,7 +71,7 @@ func (s *Systemd) connect(ctx context.Context) (*dbus.Conn, error) {
 		s.conn = nil
 	}
 	var err error
-	for try := range dials {
+	for try := range dialAttempts {
 		// The connection outlives the call that needed it first.
 		if s.conn, err = s.Dial(context.WithoutCancel(ctx)); err == nil {
 			return s.conn, nil
@@ -108,12 +108,8 @@ func (s *Systemd) call(ctx context.Context, f func(*dbus.Conn) error) error {
 // isConnectionLost reports whether err means that the connection closed. The exact error depends on whether the socket or its reader
 // noticed first.
 func isConnectionLost(err error) bool {
-	for _, end := range []error{godbus.ErrClosed, net.ErrClosed, io.ErrClosedPipe, io.EOF, unix.EPIPE, unix.ECONNRESET} {
-		if errors.Is(err, end) {
-			return true
-		}
-	}
-	return false
+	closed := []error{godbus.ErrClosed, net.ErrClosed, io.ErrClosedPipe, io.EOF, unix.EPIPE, unix.ECONNRESET}
+	return slices.ContainsFunc(closed, func(target error) bool { return errors.Is(err, target) })
 }
 
 // Stopping reports whether systemd is shutting the machine down.
@@ -325,11 +321,11 @@ func journalCause(ctx context.Context, unit string, since time.Time) string {
 	if err != nil {
 		return ""
 	}
-	said := string(out)
-	if _, after, ok := strings.Cut("\n"+said, "\nStarting "); ok { // systemd's own line
-		said = after
+	log := string(out)
+	if _, after, ok := strings.Cut("\n"+log, "\nStarting "); ok { // systemd's own line
+		log = after
 	}
-	return Cause(said)
+	return Cause(log)
 }
 
 // Enable implements apply.Units.

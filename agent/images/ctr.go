@@ -79,12 +79,9 @@ func parseList(out []byte) (all []image, err error) {
 			return nil, fmt.Errorf("ctr images list: %q has no digest", line)
 		}
 		labels := strings.Split(fields[len(fields)-1], ",")
-		i := image{name: fields[0], digest: fields[2]}
-		for _, label := range labels {
-			i.pinned = i.pinned || label == pinnedLabel
-			i.managed = i.managed || label == managedLabel
-		}
-		all = append(all, i)
+		all = append(all, image{
+			name: fields[0], digest: fields[2], pinned: slices.Contains(labels, pinnedLabel), managed: slices.Contains(labels, managedLabel),
+		})
 	}
 	return all, nil
 }
@@ -137,8 +134,8 @@ func (c Ctr) remove(ctx context.Context, names []string) error {
 	return err
 }
 
-// used returns one image name for each container, running or not.
-func (c Ctr) used(ctx context.Context) (names []string, err error) {
+// imagesInUse returns one image name for each container, running or not.
+func (c Ctr) imagesInUse(ctx context.Context) (names []string, err error) {
 	out, err := c.do(ctx, "containers", "list")
 	if err != nil {
 		return nil, err
@@ -176,11 +173,11 @@ func OnNode(h *host.Host) Ctr {
 
 // Output runs a command and returns its output and error as Ctr specifies.
 func Output(c *exec.Cmd) ([]byte, error) {
-	const enough = 400 // bytes from the end of stderr, where the reason is
+	const maxBytes = 400 // bytes from the end of stderr, where the reason is
 	out, err := c.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		said := bytes.TrimSpace(exit.Stderr)
-		err = fmt.Errorf("%w: %s", err, said[max(0, len(said)-enough):])
+		stderr := bytes.TrimSpace(exit.Stderr)
+		err = fmt.Errorf("%w: %s", err, stderr[max(0, len(stderr)-maxBytes):])
 	}
 	return out, err
 }

@@ -1,4 +1,4 @@
-// Package kubelet removes the kubelet's state files when it would not start with them.
+// Package kubelet reads the kubelet's configuration, and removes its state files when it would not start with them.
 package kubelet
 
 import (
@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"path"
-	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -19,10 +18,35 @@ import (
 const (
 	cpuState     = "/var/lib/kubelet/cpu_manager_state"
 	memoryState  = "/var/lib/kubelet/memory_manager_state"
-	kubeletFile  = "/var/lib/kubelet/config.yaml"
-	kubeletDir   = "/etc/kubernetes/kubelet.conf.d"
+	configPath   = "/var/lib/kubelet/config.yaml"
+	dropInDir    = "/etc/kubernetes/kubelet.conf.d"
 	resourcePath = node.StateDir + "/kubelet-resources.json"
 )
+
+// ReadConfig decodes the kubelet's configuration and then its drop-ins, in name order, into v. As in the kubelet, a later file overrides
+// only the fields that it sets.
+func ReadConfig(h *host.Host, v any) error {
+	names, err := h.List(dropInDir)
+	if err != nil {
+		return err
+	}
+	files := []string{configPath}
+	for _, name := range names {
+		if strings.HasSuffix(name, ".conf") {
+			files = append(files, path.Join(dropInDir, name))
+		}
+	}
+	for _, file := range files {
+		data, err := h.Read(file)
+		if err != nil {
+			return err
+		}
+		if err := yaml.Unmarshal(data, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // resources are the settings that the state depends on. The kubelet does not start with state from another policy or machine.
 type resources struct {
@@ -37,46 +61,29 @@ type resources struct {
 	MemoryBytes         int64             `json:"memoryBytes"`
 }
 
-// ForgetResources removes stale state files before the kubelet restarts. It keeps valid ones, or containers would lose their exclusive
+// RemoveStaleState removes stale state files before the kubelet restarts. It keeps valid ones, or containers would lose their exclusive
 // CPUs.
-func ForgetResources(ctx context.Context, b *node.Base, n *node.Node) error {
+func RemoveStaleState(ctx context.Context, b *node.Base, n *node.Node) error {
 	if !node.HasKubelet(n.Want) {
 		return nil
 	}
 	now := resources{CPUManagerPolicy: "none", MemoryManagerPolicy: "None", CPUs: n.Facts.Machine.CPUs, MemoryBytes: n.Facts.Machine.MemoryBytes}
-	names, err := b.Host.List(kubeletDir)
-	if err != nil {
+	if err := ReadConfig(b.Host, &now); err != nil {
 		return err
-	}
-	slices.Sort(names)
-	for _, name := range append([]string{kubeletFile}, names...) {
-		if name != kubeletFile {
-			if !strings.HasSuffix(name, ".conf") { // as the kubelet does
-				continue
-			}
-			name = path.Join(kubeletDir, name)
-		}
-		data, err := b.Host.Read(name)
-		if err == nil {
-			err = yaml.Unmarshal(data, &now) // a later file overrides only the fields that it sets
-		}
-		if err != nil {
-			return err
-		}
 	}
 	text, err := json.Marshal(now)
 	if err != nil {
 		return err
 	}
 	was, errWas := b.Host.Read(resourcePath)
-	for notes, policy := range map[string]string{cpuState: now.CPUManagerPolicy, memoryState: now.MemoryManagerPolicy} {
-		data, err := b.Host.Read(notes)
-		var noted struct{ PolicyName string }
-		if err != nil || json.Unmarshal(data, &noted) == nil && noted.PolicyName == policy && (errWas != nil || bytes.Equal(was, text)) {
+	for stateFile, policy := range map[string]string{cpuState: now.CPUManagerPolicy, memoryState: now.MemoryManagerPolicy} {
+		data, err := b.Host.Read(stateFile)
+		var state struct{ PolicyName string }
+		if err != nil || json.Unmarshal(data, &state) == nil && state.PolicyName == policy && (errWas != nil || bytes.Equal(was, text)) {
 			continue
 		}
-		b.Logger.Info("removing kubelet state that was written for other settings or another machine", "path", notes)
-		if err := b.Host.Remove(notes); err != nil {
+		b.Logger.Info("removing kubelet state that was written for other settings or another machine", "path", stateFile)
+		if err := b.Host.Remove(stateFile); err != nil {
 			return err
 		}
 	}

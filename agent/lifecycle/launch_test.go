@@ -22,21 +22,21 @@ func TestHeartbeatsEnd(t *testing.T) {
 		for minute := range 30 { // each attempt sets the status to booting
 			s.Recorder.Booting("trying again")
 			time.Sleep(30 * time.Second)
-			if s.launch.Tried(errPassing) {
+			if s.launch.RecordAttempt(errPassing) {
 				t.Fatal("given back, though a retry may mend it")
 			}
 			s.Recorder.Fail(errPassing)
 			time.Sleep(30 * time.Second)
-			if minute == int(patience/time.Minute)-1 {
+			if minute == int(failureLimit/time.Minute)-1 {
 				if n := strings.Count(s.actions(), "RecordLifecycleActionHeartbeat"); n < 7 {
-					t.Errorf("%d heartbeats in %s", n, patience)
+					t.Errorf("%d heartbeats in %s", n, failureLimit)
 				}
 				time.Sleep(time.Minute)
 				s.actions()
 			}
 		}
 		s.want("after half an hour", s.actions(), "")
-		s.launch.Tried(nil)
+		s.launch.RecordAttempt(nil)
 		s.Recorder.Ready()
 		time.Sleep(time.Minute)
 		// A heartbeat may fall between the node becoming ready and the next check.
@@ -52,12 +52,12 @@ func TestTried(t *testing.T) {
 			after time.Duration
 			want  bool
 		}{
-			{errLasting, 0, false}, {errLasting, patience - time.Second, false}, {errLasting, time.Second, true},
-			{errPassing, time.Second, false}, {errLasting, patience, false}, {nil, time.Second, false}, {errLasting, patience, false},
-			{errLasting, patience, true}, {errLasting, time.Second, false}, {errLasting, patience, true}, {errLasting, patience, false},
+			{errLasting, 0, false}, {errLasting, failureLimit - time.Second, false}, {errLasting, time.Second, true},
+			{errPassing, time.Second, false}, {errLasting, failureLimit, false}, {nil, time.Second, false}, {errLasting, failureLimit, false},
+			{errLasting, failureLimit, true}, {errLasting, time.Second, false}, {errLasting, failureLimit, true}, {errLasting, failureLimit, false},
 		} {
 			time.Sleep(step.after)
-			if got := s.launch.Tried(step.err); got != step.want {
+			if got := s.launch.RecordAttempt(step.err); got != step.want {
 				t.Errorf("step %d: %t", i, got)
 			}
 		}
@@ -86,7 +86,7 @@ func TestCrowd(t *testing.T) {
 		if took > maxStagger*5/4+2*time.Second {
 			t.Errorf("the group heard it after %s", took)
 		}
-		time.Sleep(young)
+		time.Sleep(cohortAge)
 		if got := hook.stagger(); got != 0 {
 			t.Errorf("nodes that are old take %s", got)
 		}

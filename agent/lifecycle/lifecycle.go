@@ -6,12 +6,10 @@ package lifecycle
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
-	"rekindle/agent/nodes"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
@@ -22,8 +20,8 @@ const (
 	pollInterval = 5 * time.Second
 	// drainEvery is how often evictions blocked by a disruption budget are retried. It matches kubectl.
 	drainEvery = 5 * time.Second
-	// shutdownTakes is the part of the notice period reserved for the kubelet to stop pods that could not be evicted.
-	shutdownTakes = 15 * time.Second
+	// shutdownReserve is the part of the notice period reserved for the kubelet to stop pods that could not be evicted.
+	shutdownReserve = 15 * time.Second
 	// saveLimit is how long the last writes of etcd may take to reach the store.
 	saveLimit = time.Minute
 	// stepDownLimit is how long etcd's leader may take to step down. The instance must end even if the store or etcd does not answer.
@@ -79,9 +77,9 @@ func (w *Watcher) Run(ctx context.Context) {
 
 // leave takes the node out of service and lets the instance shut down. It returns when the notice changes or is withdrawn, or ctx ends.
 func (w *Watcher) leave(ctx context.Context, notice *Notice) {
-	ctx, over := context.WithCancel(ctx)
-	defer over()
-	w.Spawn(func(context.Context) { w.await(ctx, notice, over) })
+	ctx, finish := context.WithCancel(ctx)
+	defer finish()
+	w.Spawn(func(context.Context) { w.awaitNoticeChange(ctx, notice, finish) })
 	w.Recorder.SetWarnings(reasons.InstanceEnding, "", notice.String())
 	w.Logger.Warn("this instance is about to shut down", "notice", notice.String())
 	w.Ending.Store(true) // other nodes switch to other masters during the drain
@@ -89,95 +87,44 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	if !notice.Early {
 		hook = hookOf(w.Base, w.Node, w.Node.Config.Lifecycle.TerminationHook)
 	}
-	holding, stop := context.WithCancel(ctx)
+	heartbeats, stop := context.WithCancel(ctx)
 	defer stop()
 	if hook != nil {
-		w.Spawn(func(context.Context) { hook.hold(holding, func() bool { return true }) })
+		w.Spawn(func(context.Context) { hook.sendHeartbeats(heartbeats, func() bool { return true }) })
 	}
 	began := time.Now()
-	draining, cancel := context.WithTimeout(ctx, notice.budget(w.Node.Config.Lifecycle.Drain, shutdownTakes))
+	draining, cancel := context.WithTimeout(ctx, notice.budget(w.Node.Config.Lifecycle.Drain, shutdownReserve))
 	left := w.drain(draining, notice)
 	cancel()
 	if left != "" && ctx.Err() == nil {
 		w.Logger.Warn("the instance is shutting down with pods that could not be moved", "left", left)
 	}
 	// Only the leader's node saves writes, so save before stepping down.
-	w.within(ctx, notice.budget(saveLimit, stepDownLimit), w.Save, "the last writes of etcd may not be in the store")
-	w.within(ctx, stepDownLimit, w.StepDown, "etcd has to elect another leader when this instance is gone")
+	w.runStep(ctx, notice.budget(saveLimit, stepDownLimit), w.Save, "the last writes of etcd may not be in the store")
+	w.runStep(ctx, stepDownLimit, w.StepDown, "etcd has to elect another leader when this instance is gone")
 	if hook != nil {
-		w.balancers(ctx, notice, began)
+		w.awaitBalancers(ctx, notice, began)
 		stop()
 		hook.complete(ctx, resultContinue)
 	}
 	<-ctx.Done()
 }
 
-// within runs a step with a timeout, so it cannot hold up the shutdown. On failure it logs the message otherwise.
-func (w *Watcher) within(ctx context.Context, limit time.Duration, step func(context.Context) error, otherwise string) {
+// runStep runs a step with a timeout, so it cannot hold up the shutdown. On failure it logs the warning.
+func (w *Watcher) runStep(ctx context.Context, limit time.Duration, step func(context.Context) error, warning string) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if err := step(limited); err != nil && ctx.Err() == nil {
-		w.Logger.Warn(otherwise, "error", err)
+		w.Logger.Warn(warning, "error", err)
 	}
 }
 
-// await calls over when the notice is withdrawn or replaced, as when an interruption or termination follows a rebalance recommendation.
-func (w *Watcher) await(ctx context.Context, notice *Notice, over func()) {
+// awaitNoticeChange calls finish when the notice is withdrawn or replaced, as when an interruption or termination follows a rebalance
+// recommendation.
+func (w *Watcher) awaitNoticeChange(ctx context.Context, notice *Notice, finish func()) {
 	for sleep.For(ctx, pollInterval) == nil {
 		if now, _, err := w.notice(ctx); err == nil && (now == nil || now.Why != notice.Why) {
-			over()
+			finish()
 		}
-	}
-}
-
-// drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.
-func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
-	if !node.HasKubelet(w.Node.Want) {
-		return ""
-	}
-	wait := progress.WaitingOn(ctx, "drain", "the pods of this node to move away")
-	defer wait.Done()
-	own, _, _ := w.OwnNode.Get() // the last known state if the API server is down
-	name, change := w.Node.Want.Node, outOfService(own, notice.Why)
-	for {
-		client, err := w.client()
-		if err == nil && change != nil {
-			if err = client.Patch(ctx, kube.Nodes, "", name, change, ""); err == nil {
-				change = nil
-				w.awaitControllers(ctx)
-			}
-		}
-		left := fmt.Sprint(err)
-		if err == nil {
-			left = nodes.Drain(ctx, client, name)
-		}
-		if left == "" {
-			return ""
-		}
-		wait.Update(left)
-		if sleep.For(ctx, drainEvery) != nil {
-			return left
-		}
-	}
-}
-
-// returnToService undoes the effects of a notice that was withdrawn, or that arrived before the instance was stopped.
-func (w *Watcher) returnToService(ctx context.Context) {
-	w.Recorder.Resolve(reasons.InstanceEnding)
-	w.Ending.Store(false)
-	own, _, err := w.OwnNode.Get()
-	if err != nil || own == nil {
-		return
-	}
-	change := inService(own)
-	if change == nil {
-		return
-	}
-	client, err := w.client()
-	if err == nil {
-		err = client.Patch(ctx, kube.Nodes, "", own.Name, change, "")
-	}
-	if err != nil {
-		w.Logger.Info("the Node stays out of service", "error", err)
 	}
 }

@@ -8,10 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"rekindle/agent/aws"
 )
@@ -46,20 +43,20 @@ func (n Notice) budget(limit, rest time.Duration) time.Duration {
 
 // The metadata keys and values that announce a shutdown.
 const (
-	spotKey      = "meta-data/spot/instance-action"
-	rebalanceKey = "meta-data/events/recommendations/rebalance"
-	groupKey     = "meta-data/autoscaling/target-lifecycle-state"
-	eventsKey    = "meta-data/events/maintenance/scheduled"
-	ends         = "Terminated"
-	pooled       = "Warmed:" // + Stopped, Hibernated or Running
+	spotKey         = "meta-data/spot/instance-action"
+	rebalanceKey    = "meta-data/events/recommendations/rebalance"
+	groupKey        = "meta-data/autoscaling/target-lifecycle-state"
+	eventsKey       = "meta-data/events/maintenance/scheduled"
+	stateTerminated = "Terminated"
+	stateWarmed     = "Warmed:" // + Stopped, Hibernated or Running
 )
 
-// spare is added to the drain time before a scheduled event.
-const spare = time.Minute
+// eventMargin is added to the drain time before a scheduled event.
+const eventMargin = time.Minute
 
 // notice returns the most urgent current notice, or nil. ahead describes events that may follow later.
 func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err error) {
-	up := w.up()
+	up := w.upSince()
 	isSpot := w.Node.Facts.Instance.Lifecycle == "spot"
 	if isSpot {
 		text, err := w.read(ctx, spotKey)
@@ -75,10 +72,10 @@ func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err 
 	if err != nil {
 		return nil, nil, err
 	}
-	if state == ends {
+	if state == stateTerminated {
 		return &Notice{Why: "the Auto Scaling group terminates this instance"}, nil, nil
 	}
-	if strings.HasPrefix(state, pooled) {
+	if strings.HasPrefix(state, stateWarmed) {
 		return &Notice{Why: "the Auto Scaling group returns this instance to its warm pool", Pool: true}, nil, nil
 	}
 	text, err := w.read(ctx, eventsKey)
@@ -90,7 +87,7 @@ func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err 
 		return nil, nil, err
 	}
 	for _, e := range events {
-		if now == nil && e.Early && time.Until(e.At) < w.Node.Config.Lifecycle.Drain+spare {
+		if now == nil && e.Early && time.Until(e.At) < w.Node.Config.Lifecycle.Drain+eventMargin {
 			now = &e
 			continue
 		}
@@ -102,7 +99,7 @@ func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err 
 	if text, err = w.read(ctx, rebalanceKey); err != nil || text == "" {
 		return now, ahead, err
 	}
-	const why = "EC2 recommends to replace this spot instance, as an interruption is likely"
+	const why = "EC2 recommends replacing this spot instance, because an interruption is likely"
 	if now == nil && w.Node.Config.Lifecycle.DrainOnRebalance {
 		return &Notice{Why: why, Early: true}, ahead, nil
 	}
@@ -114,14 +111,14 @@ func spot(text string) (*Notice, error) {
 	if text == "" {
 		return nil, nil
 	}
-	var says struct {
+	var parsed struct {
 		Action string
 		Time   time.Time
 	}
-	if err := json.Unmarshal([]byte(text), &says); err != nil {
+	if err := json.Unmarshal([]byte(text), &parsed); err != nil {
 		return nil, fmt.Errorf("imds: %s: %w", spotKey, err)
 	}
-	return &Notice{Why: "spot interruption: " + says.Action, At: says.Time}, nil
+	return &Notice{Why: "spot interruption: " + parsed.Action, At: parsed.Time}, nil
 }
 
 // stopping lists the event codes that stop, reboot or retire the instance. The remaining code, system-maintenance, may be only a brief
@@ -135,12 +132,12 @@ func scheduled(text string, up time.Time) ([]Notice, error) {
 	if text == "" {
 		return nil, nil
 	}
-	var says []struct{ NotBefore, Code, Description, State string }
-	if err := json.Unmarshal([]byte(text), &says); err != nil {
+	var parsed []struct{ NotBefore, Code, Description, State string }
+	if err := json.Unmarshal([]byte(text), &parsed); err != nil {
 		return nil, fmt.Errorf("imds: %s: %w", eventsKey, err)
 	}
 	var all []Notice
-	for _, e := range says {
+	for _, e := range parsed {
 		at, err := time.Parse("2 Jan 2006 15:04:05 MST", e.NotBefore)
 		if e.State == "completed" || e.State == "canceled" || err == nil && up.After(at) {
 			continue
@@ -158,55 +155,4 @@ func (w *Watcher) read(ctx context.Context, key string) (string, error) {
 		return "", nil
 	}
 	return strings.TrimSpace(string(data)), err
-}
-
-// clock tracks when the machine last started or resumed.
-type clock struct {
-	slept func() time.Duration // since the machine was started
-
-	mu     sync.Mutex
-	before time.Duration // the value of slept at the last check
-	since  time.Time
-}
-
-// newClock returns the real machine's clock.
-func newClock() *clock {
-	c := &clock{slept: slept}
-	var now unix.Sysinfo_t
-	if unix.Sysinfo(&now) == nil {
-		c.since = time.Now().Add(-time.Duration(now.Uptime) * time.Second)
-	}
-	c.before = c.slept()
-	return c
-}
-
-// slept returns the total time in hibernation since boot, during which the monotonic clock stops.
-func slept() time.Duration {
-	var with, without unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &with) != nil || unix.ClockGettime(unix.CLOCK_MONOTONIC, &without) != nil {
-		return 0
-	}
-	return time.Duration(with.Nano() - without.Nano())
-}
-
-// awake returns when the machine last started or resumed. woke is how long it has hibernated since the previous call.
-func (c *clock) awake() (since time.Time, woke time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	now := c.slept()
-	if rest := now - c.before; rest >= time.Second {
-		c.before, c.since, woke = now, time.Now(), rest
-	}
-	return c.since, woke
-}
-
-// up returns when the machine last started or resumed. After a hibernation it triggers a resync: processes continue as if no time had
-// passed, but certificates may have expired and the node's etcd member may have been removed.
-func (w *Watcher) up() time.Time {
-	since, woke := w.clock.awake()
-	if woke > 0 {
-		w.Logger.Info("the machine was hibernated: applying the plan again", "for", woke.Round(time.Second))
-		w.Resync()
-	}
-	return since
 }

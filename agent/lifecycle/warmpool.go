@@ -32,7 +32,7 @@ func (l *Launch) AwaitService(ctx context.Context, n *node.Node) error {
 	if err := n.Prefetch(ctx, want); err != nil {
 		return err
 	}
-	l.Spawn(func(ctx context.Context) { Prepared(ctx, l.Base, n) })
+	l.Spawn(func(ctx context.Context) { CompleteWarmPoolHook(ctx, l.Base, n) })
 	l.Logger.Info("in a warm pool: this node joins the cluster once it is in service", "state", state, "assets", len(want.Assets))
 	defer progress.Waiting(ctx, "warm pool", "the Auto Scaling group to take this instance into service: it is heading to "+state)()
 	for strings.HasPrefix(state, warmedPrefix) {

@@ -16,7 +16,7 @@ import (
 
 // Files is the subset of apply.Host that Scan needs.
 type Files interface {
-	Look(path string) (apply.Entry, error)
+	Stat(path string) (apply.Entry, error)
 	Read(path string) ([]byte, error)
 	List(path string) ([]string, error)
 }
@@ -81,7 +81,7 @@ func (s *scanner) walk(dir string, depth int, extensions []string) error {
 	}
 	for _, name := range names {
 		file := path.Join(dir, name)
-		entry, err := s.files.Look(file)
+		entry, err := s.files.Stat(file)
 		if err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ type Issuer struct {
 	Algorithm string        // for new keys, one of Algorithms; defaults to ECDSA-P256
 	Timeout   time.Duration // bounds essential waits: for the authorities or a first certificate
 	Logger    *slog.Logger  // may be nil
-	// Observe, if set, receives the node's authorities and certificates after each successful Hold, except in a dry run.
+	// Observe, if set, receives the node's authorities and certificates after each successful Ensure, except in a dry run.
 	Observe func([]status.Authority, []status.Certificate)
 }
 
@@ -37,8 +37,8 @@ const defaultTimeout = 15 * time.Minute
 // maxWait bounds non-essential waits: a renewal, or comparing an authority on disk with the store. The next resync retries.
 const maxWait = time.Minute
 
-// Hold returns every file of the plan's authorities and certificates (see apply.Certs).
-func (i *Issuer) Hold(ctx context.Context, p *plan.Plan, dry bool) ([]apply.Held, []string, error) {
+// Ensure returns every file of the plan's authorities and certificates (see apply.Certs).
+func (i *Issuer) Ensure(ctx context.Context, p *plan.Plan, dry bool) ([]apply.IssuedFile, []string, error) {
 	b := batch{Issuer: i, dry: dry, log: cmp.Or(i.Logger, slog.New(slog.DiscardHandler)), authorities: map[string]*authorityState{}}
 	err := b.fetch(ctx, p.Authorities)
 	if err == nil {
@@ -63,7 +63,7 @@ func (i *Issuer) Hold(ctx context.Context, p *plan.Plan, dry bool) ([]apply.Held
 	return held, b.warnings, nil
 }
 
-// batch holds the state of one Hold call.
+// batch holds the state of one Ensure call.
 type batch struct {
 	*Issuer
 	dry bool

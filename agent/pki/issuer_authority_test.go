@@ -26,7 +26,7 @@ func TestHoldWaitsForTheAuthority(t *testing.T) {
 		waits := &waitNames{}
 		done := make(chan error)
 		go func() {
-			_, _, err := h.Hold(progress.WithWaits(t.Context(), waits), p, false)
+			_, _, err := h.Ensure(progress.WithWaits(t.Context(), waits), p, false)
 			done <- err
 		}()
 		time.Sleep(4 * time.Minute)
@@ -42,14 +42,14 @@ func TestHoldWaitsForTheAuthority(t *testing.T) {
 
 		source.set(Kubernetes, nil)
 		began = time.Now()
-		_, _, err := h.Hold(t.Context(), p, false)
+		_, _, err := h.Ensure(t.Context(), p, false)
 		if reason, _ := reasons.Of(err); reason != reasons.PKIBlocked || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != 10*time.Minute {
 			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 
 		stopped, stop := context.WithCancel(t.Context())
 		time.AfterFunc(time.Minute, stop)
-		if _, _, err := h.Hold(stopped, p, false); !errors.Is(err, context.Canceled) {
+		if _, _, err := h.Ensure(stopped, p, false); !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
 	})
@@ -93,7 +93,7 @@ func TestHoldWithoutTheStore(t *testing.T) {
 						t.Errorf("new: %v", fresh)
 					}
 					disk["/etc/kubernetes/pki/ca.key"] = nil
-					if held, _, err := h.Hold(t.Context(), p, false); err == nil || held != nil {
+					if held, _, err := h.Ensure(t.Context(), p, false); err == nil || held != nil {
 						t.Error("it did without the authority's key")
 					} else if reason, _ := reasons.Of(err); name == "error" && reason != reasons.StoreUnreachable {
 						t.Error(err)
@@ -112,7 +112,7 @@ func TestHoldAnotherAuthority(t *testing.T) {
 		hold(t, h, disk, p)
 		before := maps.Clone(disk)
 		source.authorities[name] = testAuthority(t, name, 3650*testDay, time.Now())
-		held, _, err := h.Hold(t.Context(), p, false)
+		held, _, err := h.Ensure(t.Context(), p, false)
 		reason, hint := reasons.Of(err)
 		if held != nil || reason != reasons.PKIBlocked || !strings.Contains(hint, "/etc/kubernetes/pki/") || !strings.Contains(err.Error(), name) {
 			t.Errorf("%v: %v", held, err)
@@ -164,7 +164,7 @@ func TestHoldEndingAuthority(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * time.Hour)
-		if _, _, err := h.Hold(t.Context(), p, false); err == nil {
+		if _, _, err := h.Ensure(t.Context(), p, false); err == nil {
 			t.Error("an authority that ended still signs")
 		}
 	})

@@ -26,7 +26,7 @@ func (d testDisk) read(path string) ([]byte, error) {
 }
 
 // write stores an Issuer's output, as package apply does.
-func (d testDisk) write(held []apply.Held) {
+func (d testDisk) write(held []apply.IssuedFile) {
 	for _, file := range held {
 		d[file.Path] = file.Content
 	}
@@ -192,10 +192,10 @@ func newMaster(t testing.TB, source *testSource, p *plan.Plan) *testMaster {
 	return m
 }
 
-// hold calls Hold and writes the result to disk. It returns the changed paths with their reasons, and the warnings.
+// hold calls Ensure and writes the result to disk. It returns the changed paths with their reasons, and the warnings.
 func hold(t testing.TB, h *Issuer, disk testDisk, p *plan.Plan) (fresh map[string]string, warnings []string) {
 	t.Helper()
-	held, warnings, err := h.Hold(t.Context(), p, false)
+	held, warnings, err := h.Ensure(t.Context(), p, false)
 	if err != nil {
 		t.Fatal(err)
 	}

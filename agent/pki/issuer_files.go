@@ -15,10 +15,10 @@ const (
 )
 
 // files returns the files of all authorities and certificates in the plan. Unchanged files match the disk byte for byte.
-func (b *batch) files() ([]apply.Held, error) {
-	var all []apply.Held
+func (b *batch) files() ([]apply.IssuedFile, error) {
+	var all []apply.IssuedFile
 	add := func(path string, mode plan.Mode, content []byte, why string) {
-		all = append(all, apply.Held{File: apply.File{Path: path, Mode: mode, Content: content}, Why: why})
+		all = append(all, apply.IssuedFile{File: apply.File{Path: path, Mode: mode, Content: content}, Why: why})
 	}
 	for _, name := range Names {
 		a := b.authorities[name]
@@ -96,8 +96,8 @@ func (l *leafState) content(read func(path string) ([]byte, error)) (content []b
 	return content, l.why, err
 }
 
-// readBack checks that the next Hold will be able to load every new file.
-func (b *batch) readBack(held []apply.Held) error {
+// readBack checks that the next Ensure will be able to load every new file.
+func (b *batch) readBack(held []apply.IssuedFile) error {
 	contents, fresh := map[string][]byte{}, map[string]bool{}
 	for _, file := range held {
 		if len(file.Content) == 0 {

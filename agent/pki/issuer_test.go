@@ -25,7 +25,7 @@ func TestHoldMaster(t *testing.T) {
 		var certificates []status.Certificate
 		h := &Issuer{Source: newSource(t), Read: disk.read, Instance: "i-1",
 			Observe: func(a []status.Authority, c []status.Certificate) { authorities, certificates = a, c }}
-		held, warnings, err := h.Hold(t.Context(), p, false)
+		held, warnings, err := h.Ensure(t.Context(), p, false)
 		if err != nil || len(warnings) > 0 {
 			t.Fatal(warnings, err)
 		}
@@ -72,7 +72,7 @@ func TestHoldMaster(t *testing.T) {
 	})
 }
 
-// Hold repairs every kind of damaged file and leaves the other files alone.
+// Ensure repairs every kind of damaged file and leaves the other files alone.
 func TestHoldRepairs(t *testing.T) {
 	disk, p := testDisk{}, masterPlan()
 	h := &Issuer{Source: newSource(t), Read: disk.read, Instance: "i-1"}
@@ -181,7 +181,7 @@ func TestHoldMinion(t *testing.T) {
 		// An expired certificate is an error that carries the join's reason. A successful join clears it.
 		time.Sleep(9 * testDay)
 		master.alter, master.err = nil, reasons.Fail(reasons.JoinUnreachable, "look at the masters", errors.New("nobody is there"))
-		_, _, err := h.Hold(t.Context(), p, false)
+		_, _, err := h.Ensure(t.Context(), p, false)
 		if reason, _ := reasons.Of(err); reason != reasons.JoinUnreachable || !strings.Contains(err.Error(), " (it expired on ") {
 			t.Error(err)
 		}
@@ -192,7 +192,7 @@ func TestHoldMinion(t *testing.T) {
 	})
 }
 
-// Hold rejects a certificate from a master that does not match the request.
+// Ensure rejects a certificate from a master that does not match the request.
 func TestHoldRefusesWhatAMasterSigned(t *testing.T) {
 	for name, alter := range map[string]func(*Spec){
 		"organization": func(s *Spec) { s.Organizations = []string{"system:masters"} },
@@ -204,7 +204,7 @@ func TestHoldRefusesWhatAMasterSigned(t *testing.T) {
 			master := newMaster(t, source, p)
 			master.alter = alter
 			h := &Issuer{Source: source, Join: master, Read: disk.read}
-			held, _, err := h.Hold(t.Context(), p, false)
+			held, _, err := h.Ensure(t.Context(), p, false)
 			if reason, _ := reasons.Of(err); reason != reasons.JoinRefused || held != nil {
 				t.Error(held, err)
 			}
@@ -219,7 +219,7 @@ func TestHoldDry(t *testing.T) {
 		h := &Issuer{Source: source, Read: disk.read}
 		dry := func() map[string]string {
 			calls := source.privates
-			held, warnings, err := h.Hold(t.Context(), p, true)
+			held, warnings, err := h.Ensure(t.Context(), p, true)
 			if err != nil || len(warnings) > 0 || source.privates != calls || len(held) != 9 {
 				t.Errorf("%d files, %v, %v", len(held), warnings, err)
 			}
@@ -309,14 +309,14 @@ func TestHoldKeepsKeysSecret(t *testing.T) {
 			line = lines[1]
 		}
 		broken := &Issuer{Source: &testSource{err: errors.New("503")}, Read: cut.read}
-		held, warnings, err := broken.Hold(t.Context(), p, false)
+		held, warnings, err := broken.Ensure(t.Context(), p, false)
 		if said := fmt.Sprint(warnings, err, whys(held)); strings.Contains(said, line) {
 			t.Errorf("%s: %s", path, said)
 		}
 	}
 }
 
-func whys(held []apply.Held) (all []string) {
+func whys(held []apply.IssuedFile) (all []string) {
 	for _, file := range held {
 		all = append(all, file.Why)
 	}
@@ -338,7 +338,7 @@ func TestHoldRefusesPlans(t *testing.T) {
 		if want == "key algorithm" {
 			h.Algorithm = "DSA"
 		}
-		if held, _, err := h.Hold(t.Context(), p, false); err == nil || !strings.Contains(err.Error(), want) || held != nil {
+		if held, _, err := h.Ensure(t.Context(), p, false); err == nil || !strings.Contains(err.Error(), want) || held != nil {
 			t.Errorf("%q: %v", want, err)
 		}
 	}

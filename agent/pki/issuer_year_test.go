@@ -123,7 +123,7 @@ func (n *yearNode) resync(t *testing.T, at time.Duration) {
 		n.running = false
 		return
 	}
-	held, warnings, err := n.issuer.Hold(t.Context(), n.plan, false)
+	held, warnings, err := n.issuer.Ensure(t.Context(), n.plan, false)
 	if err != nil {
 		if n.running {
 			t.Errorf("day %d: %s: %v", at/testDay, n.name, err)

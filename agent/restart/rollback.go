@@ -14,7 +14,6 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/assets"
 	"rekindle/agent/etcd"
-	"rekindle/agent/human"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/nodes"
@@ -31,7 +30,7 @@ const trialPath = "/var/lib/rekindle/trial.json"
 type trial struct {
 	Edition string    `json:"edition"` // sha256 of the manifest
 	Since   time.Time `json:"since"`
-	Well    []string  `json:"well,omitempty"`   // the parts that were healthy before
+	Healthy []string  `json:"well,omitempty"`   // the components that were healthy before
 	Failed  string    `json:"failed,omitempty"` // which node failed with it, and why; "" during the trial
 }
 
@@ -52,14 +51,14 @@ func (r *Coordinator) Refused() string {
 	return ""
 }
 
-// try records the start of a trial and the parts that are healthy now. Restarts for other causes, such as changed user-data, have no
-// edition to roll back to.
-func (r *Coordinator) try(ctx context.Context, n *node.Node, healthy []string) {
+// beginTrial records the start of a trial and the components that are healthy now. Restarts for other causes, such as changed user-data,
+// have no edition to roll back to.
+func (r *Coordinator) beginTrial(ctx context.Context, n *node.Node, healthy []string) {
 	now := n.Objects.State().Manifest
 	if r.Once || r.lastTrial().Edition == now || !canRollBack(n) {
 		return
 	}
-	if err := r.saveTrial(ctx, trial{Edition: now, Since: time.Now().UTC(), Well: healthy}); err != nil {
+	if err := r.saveTrial(ctx, trial{Edition: now, Since: time.Now().UTC(), Healthy: healthy}); err != nil {
 		r.Logger.Warn("cannot record the trial: this node will not roll back if the new edition fails", "error", err)
 	}
 }
@@ -67,32 +66,14 @@ func (r *Coordinator) try(ctx context.Context, n *node.Node, healthy []string) {
 // TryFromBoot starts a trial on a freshly booted machine, where nothing is running yet.
 func (r *Coordinator) TryFromBoot(ctx context.Context, n *node.Node) {
 	if kubelet, err := r.Units.State(ctx, "kubelet.service"); err == nil && kubelet.Active != "active" {
-		r.try(ctx, n, nil)
+		r.beginTrial(ctx, n, nil)
 	}
 }
 
 // canRollBack reports whether this node was healthy with a different edition before.
 func canRollBack(n *node.Node) bool {
-	now, kept := n.Objects.State().Manifest, n.Objects.RollbackTarget()
-	return now != "" && kept != "" && kept != now
-}
-
-// forPublished reports whether a restart may be due to the current edition. Once the node has been healthy with that edition, restarts
-// have other causes, such as a renewed CA.
-func forPublished(n *node.Node) bool {
-	state := n.Objects.State()
-	return state.Unverified || n.Objects.RollbackTarget() != state.Manifest
-}
-
-// healthyParts returns the sorted names of this node's healthy parts.
-func (r *Coordinator) healthyParts(ctx context.Context, n *node.Node) (names []string) {
-	for name, err := range r.parts(ctx, n) {
-		if err == nil {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+	now, lastGood := n.Objects.State().Manifest, n.Objects.RollbackTarget()
+	return now != "" && lastGood != "" && lastGood != now
 }
 
 func (r *Coordinator) saveTrial(ctx context.Context, t trial) error {
@@ -101,11 +82,6 @@ func (r *Coordinator) saveTrial(ctx context.Context, t trial) error {
 		return err
 	}
 	return node.WriteDurably(ctx, r.Host, trialPath, append(data, '\n'), 0o600)
-}
-
-// healthTimeout returns how long a node may take to become healthy after a restart.
-func healthTimeout(n *node.Node) time.Duration {
-	return min(n.Config.Timeouts.Turn, n.Config.Timeouts.Unit)
 }
 
 // RollBack returns the node to its last good edition if a trial is in progress. why is the trial's failure.
@@ -119,7 +95,7 @@ func (r *Coordinator) RollBack(ctx context.Context, n *node.Node, why error) {
 		return
 	}
 	r.Logger.Error("this node is unhealthy with the new edition and is rolling back", "edition", rollout.Short(t.Edition), "error", why)
-	t.Failed = fmt.Sprintf("%s was not well with edition %s: %s", n.Facts.Instance.ID, rollout.Short(t.Edition), reasons.Message(why))
+	t.Failed = fmt.Sprintf("%s was unhealthy with edition %s: %s", n.Facts.Instance.ID, rollout.Short(t.Edition), reasons.Message(why))
 	r.runPrevious(ctx, n, t)
 }
 
@@ -191,8 +167,8 @@ func minor(text string) string {
 	return fmt.Sprintf("%d.%d", v.Major(), v.Minor())
 }
 
-// overdue rolls back a trial that has timed out, which happens when the agent exits before the node is healthy.
-func (r *Coordinator) overdue(ctx context.Context, n *node.Node, why error) {
+// rollBackOverdue rolls back a trial that has timed out, which happens when the agent exits before the node is healthy.
+func (r *Coordinator) rollBackOverdue(ctx context.Context, n *node.Node, why error) {
 	if t := r.lastTrial(); t.Edition != "" && time.Since(t.Since) > healthTimeout(n) {
 		r.RollBack(ctx, n, why)
 	}
@@ -209,8 +185,8 @@ func (r *Coordinator) acceptEdition(ctx context.Context, n *node.Node) error {
 	}
 	t := r.lastTrial()
 	if t.Edition == state.Manifest {
-		now := r.parts(ctx, n)
-		for _, name := range t.Well {
+		now := r.componentHealth(ctx, n)
+		for _, name := range t.Healthy {
 			if err := now[name]; err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
@@ -220,7 +196,7 @@ func (r *Coordinator) acceptEdition(ctx context.Context, n *node.Node) error {
 		if err := n.Objects.SaveRollbackTarget(); err != nil {
 			return err
 		}
-		if n.Runs != (rollout.Server{}) {
+		if isServer(n) {
 			if err := rollout.RecordHealthy(ctx, n.Records, state.Manifest); err != nil {
 				r.Logger.Info("cannot record the last good edition for new nodes", "error", err)
 			}
@@ -246,7 +222,7 @@ func (r *Coordinator) refusal(n *node.Node) nodes.Refusal {
 // only to its Node, and the leading master copies the refusal to the store.
 func (r *Coordinator) publishRefusal(ctx context.Context, n *node.Node) error {
 	var err error
-	if refusal := r.refusal(n); n.Runs != (rollout.Server{}) && refusal.Of != "" {
+	if refusal := r.refusal(n); isServer(n) && refusal.Of != "" {
 		err = rollout.Refuse(ctx, n.Records, map[string]string{refusal.Of: refusal.Why})
 	}
 	return errors.Join(err, r.annotateRefusal(ctx, n))
@@ -279,24 +255,6 @@ func (r *Coordinator) annotateRefusal(ctx context.Context, n *node.Node) error {
 	return annotate(ctx, client, own.Name, change)
 }
 
-// Edition returns the edition that this node uses.
-func Edition(objects *assets.Store) string { return rollout.Short(objects.State().Manifest) }
-
-// Newest returns the published edition, even if the node rolled back from it.
-func Newest(objects *assets.Store) string {
-	state := objects.State()
-	return rollout.Short(cmp.Or(state.Refused, state.Manifest))
-}
-
-// PruneAssets removes assets that the node no longer needs from the cache.
-func (r *Coordinator) PruneAssets(ctx context.Context, n *node.Node) {
-	if freed, err := n.Objects.Prune(ctx); err != nil {
-		r.Logger.Warn("the cache of assets could not be pruned", "error", err)
-	} else if freed > 0 {
-		r.Logger.Info("pruned the cache of assets", "freed", human.Bytes(freed))
-	}
-}
-
 // AdoptPrevious starts a new node on the last good edition if another node rolled back from the published one. It reports whether the
 // cache now has that edition.
 func (r *Coordinator) AdoptPrevious(ctx context.Context, objects *assets.Store, records store.Records) (adopted bool, err error) {
@@ -304,9 +262,9 @@ func (r *Coordinator) AdoptPrevious(ctx context.Context, objects *assets.Store, 
 	if edition == "" || objects.RollbackTarget() != "" || r.Recorder == nil || records == nil {
 		return false, nil
 	}
-	asking, cancel := context.WithTimeout(ctx, askRunningTimeout)
+	readCtx, cancel := context.WithTimeout(ctx, readRecordTimeout)
 	defer cancel()
-	record, err := rollout.Read(asking, records)
+	record, err := rollout.Read(readCtx, records)
 	why := record.Refused[rollout.Short(edition)]
 	if err != nil || why == "" {
 		return false, nil //nolint:nilerr // without the record the node takes what is published

@@ -5,23 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
 	"strings"
 	"time"
 
-	"rekindle/agent/node"
-
 	corev1 "k8s.io/api/core/v1"
-
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"rekindle/agent/apply"
-	"rekindle/agent/images"
 	"rekindle/agent/kube"
+	"rekindle/agent/node"
 	"rekindle/agent/nodes"
-	"rekindle/agent/rollout"
 	"rekindle/agent/sleep"
 )
 
@@ -29,81 +22,30 @@ import (
 var ErrQueued = errors.New("not yet")
 
 const (
-	// turnSoon is how long an apply waits for its turn. If the turn comes later, the plan is applied again.
-	turnSoon = 20 * time.Second
-	// turnLater is the retry interval for the lock in the store, which sends no notifications.
-	turnLater = 10 * time.Second
-	// turnUnanswered is how long to wait for any answer from the masters. Earlier releases never answer.
-	turnUnanswered = 5 * time.Minute
+	// turnWait is how long an apply waits for its turn. If the turn comes later, the plan is applied again.
+	turnWait = 20 * time.Second
+	// turnRetry is the retry interval for the lock in the store, which sends no notifications.
+	turnRetry = 10 * time.Second
+	// turnAnswerTimeout is how long to wait for any answer from the masters. Earlier releases never answer.
+	turnAnswerTimeout = 5 * time.Minute
 )
 
 // waveUnits run on every node. On nodes without a control plane they restart in waves.
 var waveUnits = []string{"containerd.service", "kubelet.service"}
 
-// lockFunc adapts a function to apply.RestartLock. A method on Agent would work too, but putting Agent behind an interface defeats the
-// linker's dead code elimination (docs/decisions/005).
-type lockFunc func(ctx context.Context, what []string) (func(context.Context, error) error, error)
-
-// Take implements apply.RestartLock.
-func (t lockFunc) Take(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-	return t(ctx, what)
-}
-
-// RestartLock returns the lock for the apply engine. Taking it also starts a trial, so that the node can roll back.
-func (r *Coordinator) RestartLock(n *node.Node) lockFunc {
-	take := r.lockOrWave(n)
-	return func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-		if err := r.imagesFirst(n); err != nil {
-			return nil, err
-		}
-		done, err := take(ctx, what)
-		if err == nil {
-			r.try(ctx, n, r.healthyParts(ctx, n))
-		}
-		return done, err
-	}
-}
-
-// lockOrWave chooses between the cluster-wide lock and a turn in a wave.
-func (r *Coordinator) lockOrWave(n *node.Node) lockFunc {
-	return func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-		own := func(name string) bool { return !slices.Contains(waveUnits, name) }
-		if !slices.ContainsFunc(what, own) {
-			kubelet, err := r.Units.State(ctx, "kubelet.service")
-			// No turn is needed at boot, when containerd may already be running, or for `run --once`, which must act immediately.
-			if err != nil || kubelet.Active != "active" || r.Once {
-				return func(context.Context, error) error { return nil }, err
-			}
-		}
-		if n.Runs != (rollout.Server{}) || !n.Registers() || slices.ContainsFunc(what, own) {
-			done, err := r.Lock(n).Take(ctx, what)
-			if errors.Is(err, ErrQueued) {
-				r.Spawn(func(ctx context.Context) {
-					if sleep.For(ctx, turnLater) == nil {
-						r.Resync()
-					}
-				})
-			}
-			return done, err
-		}
-		return r.wave(ctx, n, what)
-	}
-}
-
 // wave requests a turn from the masters through this node's Node. A Node that is not ready does not wait: it has nothing to lose, and
 // the change may fix it.
-func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (func(context.Context, error) error, error) {
+func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (releaseFunc, error) {
 	client, err := r.Client(n, kube.NodeConfig)
 	if err != nil {
 		return nil, err
 	}
-	keeps := r.baseline(ctx, n)
+	recovered := r.baseline(ctx, n)
 	done := func(ctx context.Context, failed error) error {
 		if failed != nil {
 			return nil // keep the turn, which blocks other nodes
 		}
-		healthy := restartLock{health: keeps, settle: settleTime, limit: healthTimeout(n)}
-		if err := healthy.awaitHealthy(ctx, nil); err != nil {
+		if err := awaitSettled(ctx, recovered, healthTimeout(n), nil); err != nil {
 			return err
 		}
 		own, err := kube.Get[corev1.Node](ctx, client, kube.Nodes, "", n.Want.Node)
@@ -122,27 +64,27 @@ func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (fu
 		}
 		waits := "the masters have not answered"
 		if err == nil {
-			r.silent = time.Time{}
-			ask := restartRequest(n, own, what)
+			r.apiDownSince = time.Time{}
+			request := restartRequest(n, own, what)
 			turn := nodes.TurnOf(own)
-			if was := nodes.RestartRequestOf(own); was == nil || *was != ask {
-				err = annotate(ctx, client, own.Name, map[string]any{nodes.AnnotationRestart: ask})
-			} else if turn.Grants(&ask) || turn == nil && time.Since(ask.Asked) > turnUnanswered {
-				return done, r.outdated(ctx, n)
+			if was := nodes.RestartRequestOf(own); was == nil || *was != request {
+				err = annotate(ctx, client, own.Name, map[string]any{nodes.AnnotationRestart: request})
+			} else if turn.Grants(&request) || turn == nil && time.Since(request.Asked) > turnAnswerTimeout {
+				return done, r.checkNewerEdition(ctx, n)
 			} else if turn != nil && turn.Waits != "" {
-				if waits = turn.Waits; turn.Refused == ask.Of && ask.Of != "" && r.holdBack(ctx, n, waits) {
+				if waits = turn.Waits; turn.Refused == request.Of && request.Of != "" && r.holdBack(ctx, n, waits) {
 					return nil, fmt.Errorf("%w: %s", ErrQueued, waits)
 				}
 			}
-		} else if r.silent.IsZero() {
-			r.silent = time.Now()
-		} else if time.Since(r.silent) > n.Config.Timeouts.Turn { // the change may be what lets it reach the API server again
+		} else if r.apiDownSince.IsZero() {
+			r.apiDownSince = time.Now()
+		} else if time.Since(r.apiDownSince) > n.Config.Timeouts.Turn { // the change may be what lets it reach the API server again
 			return done, nil
 		}
 		if err != nil {
 			waits = "cannot request a turn from the masters: " + err.Error()
 		}
-		if time.Since(began) > turnSoon || sleep.For(ctx, healthPause) != nil {
+		if time.Since(began) > turnWait || sleep.For(ctx, healthPause) != nil {
 			return nil, fmt.Errorf("%w: %s", ErrQueued, waits)
 		}
 	}
@@ -150,15 +92,15 @@ func (r *Coordinator) wave(ctx context.Context, n *node.Node, what []string) (fu
 
 // restartRequest returns this node's request, reusing the existing one if nothing has changed.
 func restartRequest(n *node.Node, own *corev1.Node, what []string) nodes.RestartRequest {
-	ask := nodes.RestartRequest{What: strings.Join(what, ", "), Of: Edition(n.Objects), Asked: time.Now().UTC().Truncate(time.Second)}
-	ask.AnyTime = !forPublished(n)
+	request := nodes.RestartRequest{What: strings.Join(what, ", "), Of: Edition(n.Objects), Asked: time.Now().UTC().Truncate(time.Second)}
+	request.AnyTime = !forPublished(n)
 	runs, errRuns := version.ParseGeneric(own.Status.NodeInfo.KubeletVersion)
 	next, errNext := version.ParseGeneric(n.Version)
-	ask.Drain = errRuns == nil && errNext == nil && runs.Minor() != next.Minor()
-	if was := nodes.RestartRequestOf(own); was != nil && was.What == ask.What && was.Of == ask.Of && was.Drain == ask.Drain && was.AnyTime == ask.AnyTime {
+	request.Drain = errRuns == nil && errNext == nil && runs.Minor() != next.Minor()
+	if was := nodes.RestartRequestOf(own); was != nil && was.What == request.What && was.Of == request.Of && was.Drain == request.Drain && was.AnyTime == request.AnyTime {
 		return *was
 	}
-	return ask
+	return request
 }
 
 // clearRequest removes a request that an earlier agent left or that is no longer needed, once this node is healthy.
@@ -179,16 +121,16 @@ func (r *Coordinator) clearRequest(ctx context.Context, n *node.Node) error {
 
 // endRequest removes a ready Node's request, which ends its turn.
 func endRequest(ctx context.Context, client *kube.Client, own *corev1.Node) error {
-	ask := nodes.RestartRequestOf(own)
-	if ask == nil {
+	request := nodes.RestartRequestOf(own)
+	if request == nil {
 		return nil // the Node was not ready, so it made no request
 	}
-	if says := nodes.Status(own, nil); !says.Ready {
-		return errors.New(says.Message)
+	if state := nodes.Status(own, nil); !state.Ready {
+		return errors.New(state.Message)
 	}
 	change := map[string]any{nodes.AnnotationRestart: nil}
-	if nodes.TurnOf(own).Grants(ask) {
-		change[nodes.AnnotationRestarted] = ask.Of
+	if nodes.TurnOf(own).Grants(request) {
+		change[nodes.AnnotationRestarted] = request.Of
 	}
 	return annotate(ctx, client, own.Name, change)
 }
@@ -224,19 +166,4 @@ func (r *Coordinator) AwaitTurn(ctx context.Context) {
 		case <-changed:
 		}
 	}
-}
-
-// imagesFirst postpones a restart until the new edition's images are on the node. Otherwise their pods would be down in the meantime.
-func (r *Coordinator) imagesFirst(n *node.Node) error {
-	placed, err := apply.Owned(r.Host, images.Dir)
-	if err != nil || r.Once {
-		return nil //nolint:nilerr // the apply reports this error itself
-	}
-	for _, asset := range n.Want.Assets {
-		if path.Dir(asset.Path) == images.Dir && asset.SHA256 != "" && placed[asset.Path] != asset.SHA256 {
-			r.Resync()
-			return fmt.Errorf("%w: its images are imported first", ErrQueued)
-		}
-	}
-	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/host"
 )
 
 // stateDir holds the state of started units. It is under /run, so a reboot clears it.
@@ -54,7 +53,7 @@ func (s *service) saveState(phase string) error {
 	if err := h.MkdirAll(stateDir); err != nil {
 		return err
 	}
-	_, err = h.Write(context.Background(), apply.File{Path: s.statePath(), Mode: 0o600, Content: data, Later: true})
+	_, err = h.Write(context.Background(), apply.File{Path: s.statePath(), Mode: 0o600, Content: data, DeferSync: true})
 	return err
 }
 
@@ -93,7 +92,7 @@ func (s *service) adopt() error {
 	}
 	d, err := s.runner.definition(s.name)
 	if err != nil { // the unit file is missing or invalid, but the unit must remain stoppable
-		d = &definition{unitFile: &unitFile{name: s.name}, kind: "simple", restart: "no", stopTimeout: 90 * time.Second}
+		d = &definition{unitFile: &unitFile{name: s.name}, kind: "simple", stopTimeout: 90 * time.Second}
 	}
 	s.mu.Lock()
 	s.def = d
@@ -115,8 +114,9 @@ func (s *service) adopt() error {
 	}
 	if p == nil {
 		s.removeState()
-		if s.runner.log.Info("unit ended while no agent ran", "unit", s.name); d.restarts(host.Exit{Unknown: true}) {
-			s.startLater(d)
+		s.runner.log.Info("unit ended while no agent ran", "unit", s.name)
+		if d.restart {
+			s.scheduleRestart(d)
 		} else {
 			s.set("failed", "failed")
 		}

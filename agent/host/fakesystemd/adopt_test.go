@@ -96,7 +96,7 @@ func TestStopAll(t *testing.T) {
 	if err := syscall.Kill(pid, 0); err == nil {
 		t.Error("a.service still runs")
 	}
-	if e, _ := h.Look("/run/a"); e.Kind != "" {
+	if e, _ := h.Stat("/run/a"); e.Kind != "" {
 		t.Error("its RuntimeDirectory stayed")
 	}
 }

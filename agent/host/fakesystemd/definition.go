@@ -22,8 +22,8 @@ type definition struct {
 	kind         string               // simple, notify, oneshot
 	commands     map[string][]command // by their directive: ExecStart ...
 	remain       bool
-	restart      string // no, on-failure, always
-	killMainOnly bool   // KillMode=process: children outlive the main process
+	restart      bool // Restart=always
+	killMainOnly bool // KillMode=process: children outlive the main process
 
 	startTimeout, stopTimeout, restartDelay time.Duration
 
@@ -36,7 +36,7 @@ type definition struct {
 var (
 	supportedDirectives = []string{
 		"Unit.ConditionPathExists", "Unit.StartLimitIntervalSec", "Unit.StartLimitBurst",
-		"Service.ExecStartPre", "Service.ExecStart", "Service.ExecReload", "Service.ExecStop", "Service.Restart", "Service.RestartSec",
+		"Service.ExecStartPre", "Service.ExecStart", "Service.ExecReload", "Service.Restart", "Service.RestartSec",
 		"Service.TimeoutStartSec", "Service.TimeoutStopSec", "Service.KillMode", "Service.Environment", "Service.EnvironmentFile",
 		"Service.RuntimeDirectory", "Service.RuntimeDirectoryPreserve",
 	}
@@ -66,18 +66,18 @@ func (u *unitFile) define() (*definition, error) {
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(u.settings)) {
 		if significantDirective.MatchString(key) && !slices.Contains(supportedDirectives, key) {
-			errs = append(errs, fmt.Errorf("%s=: simulated nodes do not know this directive", path.Ext(key)[1:]))
+			errs = append(errs, fmt.Errorf("%s=: simulated nodes do not support this directive", path.Ext(key)[1:]))
 		}
 	}
 	one := func(key string, known ...string) string { // the first is the default
 		value := u.last(key, known[0])
 		if !slices.Contains(known, value) {
-			errs = append(errs, fmt.Errorf("%s=%s: simulated nodes know %s only", path.Ext(key)[1:], value, strings.Join(known, ", ")))
+			errs = append(errs, fmt.Errorf("%s=%s: simulated nodes support %s only", path.Ext(key)[1:], value, strings.Join(known, ", ")))
 		}
 		return value
 	}
-	span := func(key, otherwise string) time.Duration {
-		value, err := timespan(u.last(key, otherwise))
+	span := func(key, fallback string) time.Duration {
+		value, err := timespan(u.last(key, fallback))
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", path.Ext(key)[1:], err))
 		}
@@ -85,13 +85,13 @@ func (u *unitFile) define() (*definition, error) {
 	}
 	d.kind = one("Service.Type", "simple", "notify", "oneshot")
 	d.remain = one("Service.RemainAfterExit", "no", "yes") == "yes"
-	d.restart = one("Service.Restart", "no", "on-failure", "always")
+	d.restart = one("Service.Restart", "no", "always") == "always"
 	d.killMainOnly = one("Service.KillMode", "control-group", "process") == "process"
-	patience := "90s"
+	defaultTimeout := "90s"
 	if d.kind == "oneshot" {
-		patience = "infinity"
+		defaultTimeout = "infinity"
 	}
-	d.startTimeout = cmp.Or(span("Service.TimeoutStartSec", patience), infinity)
+	d.startTimeout = cmp.Or(span("Service.TimeoutStartSec", defaultTimeout), infinity)
 	d.stopTimeout = cmp.Or(span("Service.TimeoutStopSec", "90s"), infinity)
 	d.restartDelay = span("Service.RestartSec", "100ms")
 	d.interval = span("Unit.StartLimitIntervalSec", "10s")
@@ -100,9 +100,9 @@ func (u *unitFile) define() (*definition, error) {
 		errs = append(errs, fmt.Errorf("StartLimitBurst: %w", err))
 	}
 	d.burst = burst
-	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecReload", "ExecStop"} {
+	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecReload"} {
 		for _, line := range u.settings["Service."+key] {
-			c, err := parseCommand(line, u.name)
+			c, err := parseCommand(line)
 			if err != nil {
 				errs = append(errs, fmt.Errorf("%s=%s: %w", key, line, err))
 			}
@@ -113,7 +113,7 @@ func (u *unitFile) define() (*definition, error) {
 		errs = append(errs, fmt.Errorf("Type=%s with %d ExecStart", d.kind, n))
 	}
 	if d.remain && d.kind != "oneshot" {
-		errs = append(errs, fmt.Errorf("RemainAfterExit=yes with Type=%s: simulated nodes know it with oneshot only", d.kind))
+		errs = append(errs, fmt.Errorf("RemainAfterExit=yes with Type=%s: simulated nodes support it with oneshot only", d.kind))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, fmt.Errorf("%s: %w", u.fragment, err)
@@ -125,17 +125,12 @@ func (u *unitFile) define() (*definition, error) {
 func (d *definition) conditionsMet(h *host.Host) (bool, error) {
 	for _, value := range d.settings["Unit.ConditionPathExists"] {
 		p, not := strings.CutPrefix(value, "!")
-		entry, err := h.Look(p)
+		entry, err := h.Stat(p)
 		if err != nil || (entry.Kind != "") == not {
 			return false, err
 		}
 	}
 	return true, nil
-}
-
-// restarts reports whether the unit should restart after this exit of its main process.
-func (d *definition) restarts(e host.Exit) bool {
-	return d.restart == "always" || d.restart == "on-failure" && !clean(e)
 }
 
 // clean reports whether the main process's exit counts as a success.

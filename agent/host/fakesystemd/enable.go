@@ -40,7 +40,7 @@ func (r *Runner) links(u *unitFile) (map[string]bool, error) {
 	links := map[string]bool{}
 	for _, target := range u.list("Install.WantedBy") {
 		link := path.Join("/etc/systemd/system", target+".wants", u.name)
-		entry, err := r.host.Look(link)
+		entry, err := r.host.Stat(link)
 		if err != nil {
 			return nil, err
 		}

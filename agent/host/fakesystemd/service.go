@@ -91,8 +91,8 @@ func (s *service) start(ctx context.Context, d *definition) error {
 		job = &host.JobError{Result: "failed", Status: err.Error()}
 	}
 	job.Cause = s.failureCause()
-	if d.restart != "no" && s.runner.ctx.Err() == nil {
-		s.startLater(d) // the job still fails, as in systemd
+	if d.restart && s.runner.ctx.Err() == nil {
+		s.scheduleRestart(d) // the job still fails, as in systemd
 	} else {
 		s.set("failed", "failed")
 	}
@@ -193,7 +193,7 @@ func (s *service) startMain(ctx context.Context, d *definition, l *launch) error
 				return &host.JobError{Result: "failed", Status: p.exit.String() + " before it was ready"}
 			}
 		case <-ctx.Done():
-			return &host.JobError{Result: "timeout", Status: "it did not say that it is ready: " + context.Cause(ctx).Error()}
+			return &host.JobError{Result: "timeout", Status: "it did not report readiness: " + context.Cause(ctx).Error()}
 		case <-s.runner.ctx.Done():
 			return errClosed
 		}
@@ -243,7 +243,7 @@ func (s *service) abandon(d *definition) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), min(d.stopTimeout, killGrace))
 	defer cancel()
-	if s.runner.terminate(ctx, p, !p.alone) != nil { // includes a closed runner, whose successor would not know about the process
-		_ = s.runner.kill(p, !p.alone)
+	if s.runner.terminate(ctx, p, !p.keepChildren) != nil { // includes a closed runner, whose successor would not know about the process
+		_ = s.runner.kill(p, !p.keepChildren)
 	}
 }

@@ -26,25 +26,24 @@ func (s *service) handleExit(d *definition, p *process) {
 		s.mu.Unlock()
 		return
 	}
-	restarts := d.restarts(p.exit)
 	s.main = nil
 	switch {
-	case restarts: // startLater sets the state, so the unit never briefly appears failed
+	case d.restart: // scheduleRestart sets the state, so the unit never briefly appears failed
 	case clean(p.exit):
 		s.active, s.sub = "inactive", "dead"
 	default:
 		s.active, s.sub = "failed", "failed"
 	}
 	s.mu.Unlock()
-	s.runner.log.Info("unit ended", "unit", s.name, "status", p.exit.String(), "restarts", restarts)
+	s.runner.log.Info("unit ended", "unit", s.name, "status", p.exit.String(), "restarts", d.restart)
 	s.removeState()
-	if restarts {
-		s.startLater(d)
+	if d.restart {
+		s.scheduleRestart(d)
 	}
 }
 
-// startLater starts the unit after RestartSec, unless a job comes first or it has been started too often.
-func (s *service) startLater(d *definition) {
+// scheduleRestart starts the unit after RestartSec, unless a job comes first or it has been started too often.
+func (s *service) scheduleRestart(d *definition) {
 	if s.runner.ctx.Err() != nil {
 		return
 	}
@@ -53,14 +52,14 @@ func (s *service) startLater(d *definition) {
 	s.mu.Lock()
 	s.starts = slices.DeleteFunc(s.starts, func(t time.Time) bool { return now.Sub(t) > d.interval })
 	s.starts = append(s.starts, now)
-	tooOften := d.interval > 0 && len(s.starts) >= d.burst // the initial start is not in the list
-	if tooOften {
+	limitHit := d.interval > 0 && len(s.starts) >= d.burst // the initial start is not in the list
+	if limitHit {
 		s.active, s.sub = "failed", "failed"
 	} else {
 		s.active, s.sub, s.cancelRestart = "activating", "auto-restart", cancel
 	}
 	s.mu.Unlock()
-	if tooOften {
+	if limitHit {
 		cancel()
 		s.runner.log.Warn("unit started too often", "unit", s.name, "times", d.burst, "within", d.interval)
 		return
@@ -77,9 +76,9 @@ func (s *service) startLater(d *definition) {
 		}
 		defer s.unlock()
 		s.mu.Lock()
-		mine := ctx.Err() == nil && s.sub == "auto-restart"
+		pending := ctx.Err() == nil && s.sub == "auto-restart"
 		s.mu.Unlock()
-		if !mine {
+		if !pending {
 			return
 		}
 		if err := s.start(s.runner.ctx, d); err != nil {
@@ -88,8 +87,8 @@ func (s *service) startLater(d *definition) {
 	})
 }
 
-// halt stops the unit.
-func (s *service) halt(ctx context.Context) error {
+// stop stops the unit.
+func (s *service) stop(ctx context.Context) error {
 	s.resetFailed()
 	if err := s.lock(ctx); err != nil {
 		return err
@@ -105,9 +104,6 @@ func (s *service) halt(ctx context.Context) error {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, d.stopTimeout)
 	defer cancel()
-	if err := s.control(ctx, d, "ExecStop"); err != nil {
-		s.runner.log.Warn("unit's ExecStop failed", "unit", s.name, "err", err) // like systemd, send the signal anyway
-	}
 	if p != nil {
 		if err := s.runner.terminate(ctx, p, !d.killMainOnly); err != nil {
 			s.set("active", "running") // it is still there
@@ -140,7 +136,7 @@ func (s *service) reload(ctx context.Context) error {
 	runs := s.main != nil
 	s.mu.Unlock()
 	if !runs {
-		return &host.JobError{Result: "failed", Status: "it does not run"}
+		return &host.JobError{Result: "failed", Status: "it is not running"}
 	}
 	d, err := s.runner.definition(s.name) // use the current unit file
 	if err != nil {
@@ -149,25 +145,16 @@ func (s *service) reload(ctx context.Context) error {
 	if len(d.commands["ExecReload"]) == 0 {
 		return &host.JobError{Result: "failed", Status: "it has no ExecReload"}
 	}
-	err = s.control(ctx, d, "ExecReload")
-	if job, ok := errors.AsType[*host.JobError](err); ok {
-		job.Cause = s.failureCause()
-	}
-	return err
-}
-
-// control runs a unit's ExecStop or ExecReload commands.
-func (s *service) control(ctx context.Context, d *definition, kind string) error {
-	if len(d.commands[kind]) == 0 {
-		return nil
-	}
 	l, err := s.prepare(d)
 	if err != nil {
 		return err
 	}
 	defer l.out.Close()
-	for _, c := range d.commands[kind] {
+	for _, c := range d.commands["ExecReload"] {
 		if err := s.runCommand(ctx, l, c); err != nil {
+			if job, ok := errors.AsType[*host.JobError](err); ok {
+				job.Cause = s.failureCause()
+			}
 			return err
 		}
 	}

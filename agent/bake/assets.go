@@ -12,8 +12,8 @@ import (
 	"rekindle/agent/plan"
 )
 
-// place fetches the roles' assets into the cache and installs them, by applying a plan that contains only assets.
-func (b *baker) place(ctx context.Context) (err error) {
+// installAssets fetches the roles' assets into the cache and installs them, by applying a plan that contains only assets.
+func (b *baker) installAssets(ctx context.Context) (err error) {
 	if b.assets, err = union(b.Plans); err != nil {
 		return err
 	}
@@ -24,15 +24,15 @@ func (b *baker) place(ctx context.Context) (err error) {
 	want := &plan.Plan{Assets: b.assets}
 	if b.Dry {
 		report, err := engine.Preview(ctx, want)
-		b.done.Changes = append(b.done.Changes, report.Changes...)
+		b.report.Changes = append(b.report.Changes, report.Changes...)
 		return err
 	}
 	if err := b.fetch(ctx); err != nil {
 		return err
 	}
 	report, err := engine.Apply(ctx, want)
-	b.done.Changes = append(b.done.Changes, report.Changes...)
-	b.done.Warnings = append(b.done.Warnings, report.Warnings...)
+	b.report.Changes = append(b.report.Changes, report.Changes...)
+	b.report.Warnings = append(b.report.Warnings, report.Warnings...)
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,8 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
-	"sigs.k8s.io/yaml"
 
+	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 )
 
@@ -33,35 +34,35 @@ func (m *machine) clock(ctx context.Context) error {
 	client := http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, //nolint:gosec // see above
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	asked := time.Now()
+	sent := time.Now()
 	response, err := client.Do(request)
 	if err != nil {
 		return fmt.Errorf("%w: cannot get the time from the store: %w", ErrUnknown, err)
 	}
 	defer response.Body.Close()
-	told, err := http.ParseTime(response.Header.Get("Date"))
+	reference, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
 		return fmt.Errorf("%w: cannot get the time from the store: %w", ErrUnknown, err)
 	}
-	return checkSkew(asked, time.Now(), told)
+	return checkSkew(sent, time.Now(), reference)
 }
 
 // checkSkew compares the store's time with the local times of the request and the response.
-func checkSkew(asked, answered, told time.Time) error {
+func checkSkew(sent, received, reference time.Time) error {
 	// Use only the wall clock, and allow for the Date header's one-second resolution.
-	asked, answered, told = asked.Round(0), answered.Round(0), told.Add(time.Second/2)
-	if told.After(asked.Add(-maxClockSkew)) && told.Before(answered.Add(maxClockSkew)) {
+	sent, received, reference = sent.Round(0), received.Round(0), reference.Add(time.Second/2)
+	if reference.After(sent.Add(-maxClockSkew)) && reference.Before(received.Add(maxClockSkew)) {
 		return nil
 	}
-	way, by := "behind", told.Sub(answered)
+	way, by := "behind", reference.Sub(received)
 	if by < 0 {
-		way, by = "ahead of", asked.Sub(told)
+		way, by = "ahead of", sent.Sub(reference)
 	}
 	return fmt.Errorf("the clock is %s %s the store's", by.Round(time.Minute/2), way)
 }
 
-// stalled is the failure threshold: the percentage of the last five minutes in which all processes waited for memory.
-const stalled = 25
+// maxStalledPercent is the failure threshold: the percentage of the last five minutes in which all processes waited for memory.
+const maxStalledPercent = 25
 
 // memory reports a machine that is thrashing. The kubelet evicts pods earlier if it can.
 func (m *machine) memory(context.Context) error {
@@ -82,8 +83,8 @@ func pressure(text string) error {
 			if err != nil {
 				return fmt.Errorf("%w: /proc/pressure/memory: %w", ErrUnknown, err)
 			}
-			if now >= stalled {
-				return fmt.Errorf("all processes waited for memory for more than %d %% of the last five minutes", stalled)
+			if now >= maxStalledPercent {
+				return fmt.Errorf("all processes waited for memory for more than %d %% of the last five minutes", maxStalledPercent)
 			}
 			return nil
 		}
@@ -119,35 +120,13 @@ func (m *machine) kubelet(ctx context.Context) error {
 	return node.Probe(ctx, url, nil)
 }
 
-// The kubelet merges the files in kubeletDropIns over its configuration, in name order.
-const (
-	kubeletConfig  = "/var/lib/kubelet/config.yaml"
-	kubeletDropIns = "/etc/kubernetes/kubelet.conf.d"
-)
-
 func (m *machine) kubeletURL() (string, error) {
 	at := struct {
 		Address string `json:"healthzBindAddress"`
 		Port    int    `json:"healthzPort"`
 	}{"127.0.0.1", 10248}
-	files := []string{kubeletConfig}
-	names, err := m.Host.List(kubeletDropIns)
-	if err != nil {
+	if err := kubelet.ReadConfig(m.Host, &at); err != nil {
 		return "", err
-	}
-	for _, name := range names {
-		if strings.HasSuffix(name, ".conf") {
-			files = append(files, path.Join(kubeletDropIns, name))
-		}
-	}
-	for _, file := range files {
-		data, err := m.Host.Read(file)
-		if err == nil {
-			err = yaml.Unmarshal(data, &at)
-		}
-		if err != nil {
-			return "", err
-		}
 	}
 	if at.Port == 0 {
 		return "", errors.New("healthzPort is 0")
@@ -163,21 +142,20 @@ func (m *machine) podNetwork(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	configured := false
-	for _, name := range names {
-		configured = configured || strings.HasSuffix(name, ".conflist") || strings.HasSuffix(name, ".conf") || strings.HasSuffix(name, ".json")
+	isConfig := func(name string) bool {
+		return slices.Contains([]string{".conflist", ".conf", ".json"}, path.Ext(name))
 	}
-	if !configured {
+	if !slices.ContainsFunc(names, isConfig) {
 		errs = append(errs, errors.New("/etc/cni/net.d has no CNI configuration"))
 	}
-	if !hasDefault(m.Host.Read) {
+	if !hasDefaultRoute(m.Host.Read) {
 		errs = append(errs, errors.New("the machine has no default route"))
 	}
 	return errors.Join(errs...)
 }
 
-// hasDefault reports whether the kernel has a default route. It ignores the IPv6 reject route on the loopback device.
-func hasDefault(read func(string) ([]byte, error)) bool {
+// hasDefaultRoute reports whether the kernel has a default route. It ignores the IPv6 reject route on the loopback device.
+func hasDefaultRoute(read func(string) ([]byte, error)) bool {
 	v4, _ := read("/proc/net/route")
 	for line := range strings.Lines(string(v4)) {
 		if f := strings.Fields(line); len(f) > 7 && f[1] == "00000000" && f[7] == "00000000" {

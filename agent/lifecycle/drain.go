@@ -1,0 +1,128 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"rekindle/agent/kube"
+	"rekindle/agent/node"
+	"rekindle/agent/nodes"
+	"rekindle/agent/progress"
+	"rekindle/agent/reasons"
+	"rekindle/agent/sleep"
+)
+
+// AnnotationEnding marks a Node that the agent cordoned because its instance is shutting down. The value is the reason.
+const AnnotationEnding = "rekindle/ending"
+
+// excluded is the value of the label node.kubernetes.io/exclude-from-external-load-balancers where the agent set it.
+// Cloud controllers take such a Node's instance out of load balancers, whatever the value is.
+const excluded = "rekindle"
+
+// balancerDelay is roughly how long an instance keeps running after its Node gets that label, since load balancers keep sending requests
+// for several seconds. Less fails some requests. More delays the shutdown of instances without pods.
+const balancerDelay = 20 * time.Second
+
+// object is a part of a merge patch, in which nil removes what is there.
+type object = map[string]any
+
+// outOfService returns the patch that cordons a Node and excludes it from load balancers, or nil if none is needed. An existing cordon
+// or label is not marked as the agent's, so it stays if the notice is withdrawn. own is the current Node, or nil if unknown.
+func outOfService(own *corev1.Node, why string) object {
+	if own == nil {
+		own = &corev1.Node{}
+	}
+	patch, metadata := object{}, object{}
+	if !own.Spec.Unschedulable {
+		metadata["annotations"], patch["spec"] = object{AnnotationEnding: why}, object{"unschedulable": true}
+	}
+	if _, found := own.Labels[corev1.LabelNodeExcludeBalancers]; !found {
+		metadata["labels"] = object{corev1.LabelNodeExcludeBalancers: excluded}
+	}
+	return withMetadata(patch, metadata)
+}
+
+// inService returns the patch that undoes outOfService.
+func inService(own *corev1.Node) object {
+	patch, metadata := object{}, object{}
+	if own.Annotations[AnnotationEnding] != "" {
+		metadata["annotations"], patch["spec"] = object{AnnotationEnding: nil}, object{"unschedulable": false}
+	}
+	if own.Labels[corev1.LabelNodeExcludeBalancers] == excluded {
+		metadata["labels"] = object{corev1.LabelNodeExcludeBalancers: nil}
+	}
+	return withMetadata(patch, metadata)
+}
+
+func withMetadata(patch, metadata object) object {
+	if len(metadata) == 0 {
+		return nil
+	}
+	patch["metadata"] = metadata
+	return patch
+}
+
+// awaitBalancers gives load balancers time to take the instance out. since is when the Node got the label.
+func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice, since time.Time) {
+	if !node.HasKubelet(w.Node.Want) {
+		return
+	}
+	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to deregister this instance")
+	defer wait.Done()
+	_ = sleep.For(ctx, max(0, notice.budget(balancerDelay-time.Since(since), 0))) // an error: the notice was withdrawn
+}
+
+// drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.
+func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
+	if !node.HasKubelet(w.Node.Want) {
+		return ""
+	}
+	wait := progress.WaitingOn(ctx, "drain", "this node's pods to be evicted")
+	defer wait.Done()
+	own, _, _ := w.OwnNode.Get() // the last known state if the API server is down
+	name, change := w.Node.Want.Node, outOfService(own, notice.Why)
+	for {
+		client, err := w.client()
+		if err == nil && change != nil {
+			if err = client.Patch(ctx, kube.Nodes, "", name, change, ""); err == nil {
+				change = nil
+				w.awaitControllers(ctx)
+			}
+		}
+		left := fmt.Sprint(err)
+		if err == nil {
+			left = nodes.Drain(ctx, client, name)
+		}
+		if left == "" {
+			return ""
+		}
+		wait.Update(left)
+		if sleep.For(ctx, drainEvery) != nil {
+			return left
+		}
+	}
+}
+
+// returnToService undoes the effects of a notice that was withdrawn, or that arrived before the instance was stopped.
+func (w *Watcher) returnToService(ctx context.Context) {
+	w.Recorder.Resolve(reasons.InstanceEnding)
+	w.Ending.Store(false)
+	own, _, err := w.OwnNode.Get()
+	if err != nil || own == nil {
+		return
+	}
+	change := inService(own)
+	if change == nil {
+		return
+	}
+	client, err := w.client()
+	if err == nil {
+		err = client.Patch(ctx, kube.Nodes, "", own.Name, change, "")
+	}
+	if err != nil {
+		w.Logger.Info("the Node stays out of service", "error", err)
+	}
+}
