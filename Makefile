@@ -3,7 +3,9 @@
 VERSION ?= $(shell git describe --tags --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
-LINT    := $(GO) tool -modfile=test/tools/go.mod golangci-lint
+# The compiler and the linters run faster when they collect garbage less often.
+LESS_GC := GOGC=400 GOMEMLIMIT=6GiB
+LINT    := $(LESS_GC) $(GO) tool -modfile=$(CURDIR)/test/tools/go.mod golangci-lint run --allow-parallel-runners -c $(CURDIR)/.golangci.yml
 APT     := awscli fdisk openssl spin xfsprogs
 # Extra dependencies for building packages and images, and for running machines.
 MACHINES_APT := debootstrap dnsmasq-base dosfstools iproute2 lintian mtools openssh-client packer qemu-system-x86 qemu-utils rpm \
@@ -16,9 +18,11 @@ export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -vet=off $(GOFLAGS)
 # Tests add the permissions that their agents use to this file, for test-rights.
 export REKINDLE_AWS_CALLS := $(CURDIR)/bin/aws-calls.txt
-PLAIN := $(GO) test -timeout 20m
+# Simulated nodes flush every file they write. Their tests keep temporary files in memory if it has 6 GiB free and can run programs.
+SCRATCH := $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 6 * 2^30 && $$2 !~ /noexec/ {print "TMPDIR=/dev/shm"; exit}')
+PLAIN := $(SCRATCH) $(GO) test -timeout 20m
 TESTFLAGS ?= -race -timeout 20m
-RACE  := CGO_ENABLED=1 $(GO) test $(TESTFLAGS)
+RACE  := CGO_ENABLED=1 $(SCRATCH) $(GO) test $(TESTFLAGS)
 # Agent tests that `make test` skips: those that start by checking testing.Short.
 LONGFILES = $(shell grep -rl --include='*_test.go' 'testing.Short()' agent)
 LONG      = $(shell grep -h -B1 'testing.Short()' $(LONGFILES) | grep -o 'Test[A-Za-z0-9]*' | paste -sd'|')|TestRace.*|TestHistories
@@ -62,7 +66,7 @@ endef
 
 build: ## build bin/rekindle, static and stripped, and print its size
 	@mkdir -p bin
-	@$(GO) build -ldflags '$(LDFLAGS)' -o bin/rekindle ./cmd/rekindle
+	@$(LESS_GC) $(GO) build -ldflags '$(LDFLAGS)' -o bin/rekindle ./cmd/rekindle
 	@stat -c '%s' bin/rekindle | awk '{printf "bin/rekindle %.1f MB\n", $$1/1e6; if ($$1 > 60e6) {print "larger than 60 MB: see docs/decisions/005 and 008"; exit 1}}'
 
 packages: build ## package bin/rekindle as a deb and an rpm in out/packages
@@ -91,11 +95,9 @@ lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/pla
 	@out=$$(gofmt -l agent cmd roles test); if [ -n "$$out" ]; then echo "gofmt -w needed:" $$out; exit 1; fi
 	@out=$$(grep -rn 'time\.Sleep(' --include='*.go' agent cmd roles | grep -v _test.go); if [ -n "$$out" ]; then \
 	  echo "$$out"; echo "wait on a context, a timer or an event, under a deadline"; exit 1; fi
-	$(LINT) run --allow-parallel-runners ./...
-	cd test && $(GO) tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners -c ../.golangci.yml ./...
-	cd test/alerts && $(GO) tool -modfile=../tools/go.mod golangci-lint run --allow-parallel-runners -c ../../.golangci.yml ./...
-	cd test && $(GO) tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners -c ../.golangci.yml \
-	  --build-tags "$(TAGGED)" $(TAGGED:%=./%/...)
+	$(LINT) ./...
+	cd test && $(LINT) --build-tags "$(TAGGED)" ./...
+	cd test/alerts && $(LINT) ./...
 
 golden: ## rewrite the golden files; review the diff
 	@$(GO) test -count=1 $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd roles | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
@@ -118,7 +120,7 @@ test-clusters:
 test-lint:
 	nice -n 19 $(MAKE) --no-print-directory lint
 test-races: test-survival test-rollouts test-clusters test-lint
-	CGO_ENABLED=1 $(GO) test $(TESTFLAGS) -short -p 3 $$($(GO) list ./... | grep -v '/agent/plan$$') # three at a time, because many tests wait; agent/plan is pure
+	$(RACE) -short -p 3 $$($(GO) list ./... | grep -v '/agent/plan$$') # three at a time, because many tests wait; agent/plan is pure
 	$(PLAIN) -run '^($(LONG))$$' $(sort $(dir $(addprefix ./,$(LONGFILES))))
 	cd test/alerts && $(PLAIN) ./...
 
