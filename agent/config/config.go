@@ -14,7 +14,7 @@
 //	section_*.go  declare and check one large section each
 //	problem.go    reports each mistake with its line, column and remedy
 //
-// To add a field: declare it in its section with a comment and validation tags (see validate_tags.go), and put its default in defaults.go.
+// To add a field: declare it in its section with a comment and validation tags (see validate_structtags.go), and put its default in defaults.go.
 // Checks that tags cannot express go in the section's file. Then add a row to docs/config.md (a test enforces this) and a case to testdata.
 package config
 
