@@ -5,21 +5,24 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"rekindle/agent/config"
 )
 
-// Retention is the policy for how long backups are kept. Zero fields get the defaults shown.
+// Retention is the policy for how long backups are kept. Operators set the three durations in etcd.backup.keep, whose defaults are in
+// agent/config/defaults.go. Zero fields get their defaults.
 type Retention struct {
-	All    time.Duration // every backup; 1 h
-	Hourly time.Duration // the last one of every hour, by UTC; 7 days
-	Daily  time.Duration // the last one of every day; 90 days
+	All    time.Duration // every backup
+	Hourly time.Duration // the last one of every hour, by UTC
+	Daily  time.Duration // the last one of every day
 	Least  int           // minimum number kept in the current generation, regardless of age; 3
 	AtMost int           // maximum removed per run, so that a mistake is noticed before all are gone; 20
 }
 
 func (k Retention) complete() Retention {
-	const day = 24 * time.Hour
+	keep := config.Default().Etcd.Backup.Keep
 	return Retention{
-		All: cmp.Or(k.All, time.Hour), Hourly: cmp.Or(k.Hourly, 7*day), Daily: cmp.Or(k.Daily, 90*day),
+		All: cmp.Or(k.All, keep.All), Hourly: cmp.Or(k.Hourly, keep.Hourly), Daily: cmp.Or(k.Daily, keep.Daily),
 		Least: cmp.Or(k.Least, 3), AtMost: cmp.Or(k.AtMost, 20),
 	}
 }

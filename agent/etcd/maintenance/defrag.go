@@ -39,7 +39,7 @@ func (h *housekeeping) space(ctx context.Context) error {
 	return err
 }
 
-// defragment reclaims the space of deleted keys, one member at a time.
+// defragment reclaims the space of deleted keys, one member at a time. peers.DefragPolicy defines when that is due.
 func (h *housekeeping) defragment(ctx context.Context) error {
 	if time.Since(h.defragChecked) < defragEvery {
 		return nil
