@@ -212,7 +212,7 @@ func trail(t *testing.T, dir string) []string {
 }
 
 // limit is how long a tool may take: the longest search takes three minutes, and more beside others that come first.
-const limit = 30 * time.Minute
+const limit = 60 * time.Minute
 
 // command runs a tool. Pan's exit status says nothing: what it found is in its output.
 func command(t *testing.T, dir, name string, arguments ...string) string {

@@ -76,6 +76,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"rekindle/test/boots/site"
+	"rekindle/test/lab/node"
 )
 
 // region is the S3 server's region. All scripts use it except those that test AWS partitions.
@@ -161,7 +162,7 @@ func TestScripts(t *testing.T) {
 func setup(env *testscript.Env) error {
 	env.Values[stateKey{}] = &state{machines: map[string]*site.Machine{}}
 	env.Setenv("RELEASED", filepath.Join(here, "testdata", "released.tgz"))
-	env.Vars = append(env.Vars, site.Quick)
+	env.Vars = append(append(env.Vars, site.Quick), node.RuntimeEnv()...)
 	env.Setenv("PATH", filepath.Dir(programs.Rekindle)+string(os.PathListSeparator)+env.Getenv("PATH"))
 	return nil
 }

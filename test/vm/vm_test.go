@@ -28,7 +28,7 @@ const (
 
 	// Emulated, a master of the real Kubernetes takes minutes. Two at a time take more than twice as long, for components give up on each other.
 	bootLimit = 15 * time.Minute
-	cutLimit  = 15 * time.Minute
+	cutLimit  = 25 * time.Minute // three boots: to the frozen state, to the cut, and after it
 )
 
 // bench is the VPC with what its tests share.

@@ -65,11 +65,16 @@ func (s *service) prepare(d *definition) (*launch, error) {
 // searchPath is where processes look for programs, below the root.
 const searchPath = ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// environ returns systemd's default environment plus the unit's variables.
+// environ returns systemd's default environment, the agent's settings for the Go runtime, and the unit's variables.
 func (d *definition) environ(h *host.Host, extra map[string]string) (map[string]string, error) {
 	env := map[string]string{
 		"PATH": strings.ReplaceAll(searchPath, ":", ":"+h.Root())[1:], "LANG": "C.UTF-8", "HOME": h.Root() + "/root", "USER": "root", "LOGNAME": "root",
 		host.RootEnv: h.Root(),
+	}
+	for _, name := range []string{"GOMAXPROCS", "GOGC"} {
+		if value, ok := os.LookupEnv(name); ok {
+			env[name] = value
+		}
 	}
 	maps.Copy(env, extra)
 	settings := slices.Clone(d.settings["Service.Environment"])

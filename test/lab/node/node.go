@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 
 	"rekindle/agent/progress"
@@ -27,6 +28,15 @@ const (
 // stopLimit is how long an agent may take to exit after SIGTERM.
 const stopLimit = 20 * time.Second
 
+// RuntimeEnv returns the Go runtime's settings for a node's processes. Tests run dozens of mostly idle nodes on a few CPUs, where waking
+// threads and collecting small heaps takes much of the time. Benchmarks and the demo keep the defaults.
+func RuntimeEnv() []string {
+	if !testing.Testing() {
+		return nil
+	}
+	return []string{"GOMAXPROCS=1", "GOGC=400"}
+}
+
 // Options say how an instance starts its agent.
 type Options struct {
 	ID     string // i-0123456789abcdef0
@@ -34,7 +44,7 @@ type Options struct {
 	Log    string // file that the agent's output is appended to
 	Binary string // the agent
 	Args   []string
-	Env    []string // the whole environment except agentVariable; nothing is inherited
+	Env    []string // the whole environment except RuntimeEnv and agentVariable; nothing is inherited
 }
 
 // Node is one instance. Its methods may be called from any goroutine.
@@ -65,7 +75,7 @@ func (n *Node) Start() error {
 	defer log.Close() // the process has its own copy
 	cmd := exec.Command(n.Binary, n.Args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.Root, log, log
-	cmd.Env = append(slices.Clone(n.Env), agentVariable+"="+n.Root)
+	cmd.Env = slices.Concat(n.Env, RuntimeEnv(), []string{agentVariable + "=" + n.Root})
 	// Use a separate process group, so that Ctrl-C reaches only the lab, which then stops the instances in order.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	n.started = time.Now()
