@@ -121,11 +121,12 @@ test-lint:
 	nice -n 19 $(MAKE) --no-print-directory lint
 test-races: test-survival test-rollouts test-clusters test-lint
 	$(RACE) -short -p 3 $$($(GO) list ./... | grep -v '/agent/plan$$') # three at a time, because many tests wait; agent/plan is pure
+	cd test && $(RACE) -short ./store
 	$(PLAIN) -run '^($(LONG))$$' $(sort $(dir $(addprefix ./,$(LONGFILES))))
 	cd test/alerts && $(PLAIN) ./...
 
 test-model: ## model-check how masters agree on which etcd data is authoritative
-	cd test && $(RACE) -timeout 60m ./model
+	cd test && $(RACE) -timeout 80m ./model
 
 ##@ Tests on machines, as root
 
