@@ -69,7 +69,7 @@ func serve(t *testing.T) *kube.Client {
 	go func() { ended <- command.Wait() }()
 	t.Cleanup(func() {
 		_ = command.Process.Kill()
-		<-ended
+		t.Log("the API server ended:", <-ended)
 		if text, err := os.ReadFile(log.Name()); t.Failed() && err == nil {
 			t.Logf("the API server said last:\n%s", text[max(0, len(text)-4000):])
 		}
