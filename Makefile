@@ -103,8 +103,9 @@ golden: ## rewrite the golden files; review the diff
 	@$(GO) test -count=1 $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd roles | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
 
 test-all: test ## run test, lint, the race detector and the slow tests: simulated clusters with kills, partitions, disk and clock faults (no root)
-	cd test && $(GO) list -test -deps -export ./... >/dev/null # compile everything first: the clusters need the CPUs
-	cd test && $(PLAIN) -count=1 ./bench/... # these need the disk to themselves
+	cd test && $(LESS_GC) $(GO) list -test -deps -export ./... >/dev/null # compile everything first: the clusters need the CPUs
+	CGO_ENABLED=1 $(LESS_GC) $(GO) list -race -deps -export ./cmd/rekindle >/dev/null
+	cd test && $(PLAIN) -count=1 ./bench/... # these need the machine to themselves
 	@$(MAKE) --no-print-directory --jobs 4 --output-sync=line test-races
 
 # Cluster tests mostly wait, so they run in parallel and lint uses the spare CPU time. The race detector runs last, on its own, because many
