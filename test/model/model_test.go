@@ -96,7 +96,7 @@ func TestModel(t *testing.T) {
 		for _, run := range right {
 			t.Run(run.name, func(t *testing.T) {
 				t.Parallel()
-				_, result := verify(t, run)
+				result := cachedSearch(t, run)
 				if result.errors != "0" || !result.full {
 					t.Fatalf("errors: %s, full search: %v; read the trail as README.md says\n%s", result.errors, result.full, result.output)
 				}
@@ -174,15 +174,29 @@ func verify(t *testing.T, run run) (string, result) {
 	if err := os.CopyFS(dir, sources); err != nil {
 		t.Fatal(err)
 	}
-	command(t, dir, "spin", append(append([]string{"-a"}, strings.Fields(run.defines)...), "lineage.pml")...)
-	// Spin's own code warns; without partial order reduction, which finds nothing to leave out among steps that all read
-	// the record, every state is visited.
-	command(t, dir, "gcc", "-O1", "-w", run.search.gcc, "-DNOREDUCE", "-DNOBOUNDCHECK", "-DMEMLIM=5500", "-o", "pan", "pan.c")
-	arguments := []string{"-m200000", "-w24"}
-	if strings.HasPrefix(run.search.pan, "-l") {
-		arguments = append(arguments, run.search.pan)
+	var output string
+	for _, c := range run.commands() {
+		output = command(t, dir, c[0], c[1:]...)
 	}
-	output := command(t, dir, "./pan", arguments...)
+	return dir, parseResult(output)
+}
+
+// commands returns the commands that generate, compile and run the verifier.
+func (r run) commands() [][]string {
+	pan := []string{"./pan", "-m200000", "-w24"}
+	if strings.HasPrefix(r.search.pan, "-l") {
+		pan = append(pan, r.search.pan)
+	}
+	return [][]string{
+		slices.Concat([]string{"spin", "-a"}, strings.Fields(r.defines), []string{"lineage.pml"}),
+		// Spin's own code causes warnings. Partial order reduction is off: it finds nothing to skip among steps that all read the record.
+		{"gcc", "-O1", "-w", r.search.gcc, "-DNOREDUCE", "-DNOBOUNDCHECK", "-DMEMLIM=5500", "-o", "pan", "pan.c"},
+		pan,
+	}
+}
+
+// parseResult reads the verifier's output.
+func parseResult(output string) result {
 	found := result{output: output, full: !strings.Contains(output, "Search not completed") && !strings.Contains(output, "too small")}
 	if match := errorsRE.FindStringSubmatch(output); match != nil {
 		found.errors = match[1]
@@ -193,7 +207,7 @@ func verify(t *testing.T, run run) (string, result) {
 	for _, match := range reachedRE.FindAllStringSubmatch(output, -1) {
 		found.reached = append(found.reached, match[1]+" "+match[2])
 	}
-	return dir, found
+	return found
 }
 
 // trail replays the error that the search found: one line for each step.
