@@ -140,8 +140,8 @@ test-image: build ## test image builds, on a busy machine and with Packer (root)
 test-fleet: build ## kill, isolate and replace machines in Auto Scaling groups, on lossy networks (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags fleet ./fleet
 
-test-vm: build ## cut the power to VMs with real Kubernetes while they boot and restore (root; CUTS=1)
-	cd test && $(GO) test -count=1 -v -timeout 2h -tags vm $(if $(SKIP),-skip '$(SKIP)') ./vm $(if $(CUTS),-args -cuts $(CUTS))
+test-vm: build ## cut the power to VMs with real Kubernetes while they boot and restore (root; CUTS=1, ETCD_ONLY=1)
+	cd test && $(GO) test -count=1 -v -timeout 2h -tags vm $(if $(SKIP),-skip '$(SKIP)') ./vm -args $(if $(CUTS),-cuts $(CUTS)) $(if $(ETCD_ONLY),-etcd-only)
 
 test-kubernetes: build ## test real Kubernetes on systemd machines: pods, Services, master and minion failures (root; KUBERNETES=1.36.8)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./kubernetes $(if $(KUBERNETES),-args -kubernetes $(KUBERNETES))

@@ -201,11 +201,13 @@ func (b *bench) converged(ctx context.Context, n *node, bucket string, before ma
 	if now.Generation != generation {
 		err = errors.Join(err, fmt.Errorf("generation %d, not %d", now.Generation, generation))
 	}
-	a, failed := b.administrator(ctx, n, bucket)
-	if failed == nil {
-		failed = a.runsPods(ctx, n.ID)
+	if !*etcdOnly {
+		a, failed := b.administrator(ctx, n, bucket)
+		if failed == nil {
+			failed = a.runsPods(ctx, n.ID)
+		}
+		err = errors.Join(err, failed)
 	}
-	err = errors.Join(err, failed)
 	return fmt.Sprintf("generation %d, cluster %x, %d keys", now.Generation, now.cluster, now.Keys), err
 }
 

@@ -36,6 +36,17 @@ patches:
   patch: [{op: add, path: /spec/containers/0/livenessProbe/failureThreshold, value: 60}]
 `
 
+// withoutControlPlane configures a master whose kubelet runs only etcd. A starting API server opens dozens of TLS connections to itself at
+// once, and exits if they keep missing a fixed 10 s deadline. Under emulation on a slow host, they always do.
+const withoutControlPlane = `kubernetes:
+  apiServer: {disabled: true}
+  controllerManager: {disabled: true}
+  scheduler: {disabled: true}
+  proxy: {disabled: true}
+  dns: {disabled: true}
+kubelet: {extraArgs: {register-node: "false"}}
+`
+
 // api is a cluster administrator's client for a node's API server.
 type api struct {
 	*kube.Client

@@ -25,6 +25,7 @@ var (
 	outDir   = flag.String("out", "../../out/vm", "gets the results")
 	madeDir  = flag.String("made", "", "keeps the image and its store for the next run; default: they are made each time")
 	most     = flag.Int("cuts", 10, "power cuts in the first boot, and as many in a restore: at most 10")
+	etcdOnly = flag.Bool("etcd-only", false, "only cut the power in first boots, on masters whose only pod is etcd; for slow hosts")
 )
 
 // inside is the environment variable that passes the run directory to the child process in the namespace.

@@ -39,7 +39,11 @@ type bench struct {
 }
 
 func master(store string) cloud.InstanceSpec {
-	return cloud.InstanceSpec{Role: masterRole, UserData: []byte("store: s3://" + store + "\n" + patience),
+	config := patience
+	if *etcdOnly {
+		config = withoutControlPlane
+	}
+	return cloud.InstanceSpec{Role: masterRole, UserData: []byte("store: s3://" + store + "\n" + config),
 		Tags: map[string]string{"rekindle:role": "master", "rekindle:cluster": "demo"}}
 }
 
@@ -94,11 +98,13 @@ func TestMachines(t *testing.T) {
 	b := &bench{vpc: openVPC(t)}
 	var first *node
 	var lost data
-	t.Run("first boot", func(t *testing.T) { first, lost = b.firstBoot(t) })
+	if !*etcdOnly {
+		t.Run("first boot", func(t *testing.T) { first, lost = b.firstBoot(t) })
+	}
 	if t.Failed() {
 		return
 	}
-	if first != nil { // else -skip left it out, and only a first boot can lose its power
+	if first != nil {
 		t.Run("cloud-init", func(t *testing.T) { b.minions(t, first) })
 		t.Run("hibernation", func(t *testing.T) { b.hibernate(t, first, lost) })
 		t.Run("reboot", func(t *testing.T) { b.reboot(t, first, lost) })
@@ -106,7 +112,10 @@ func TestMachines(t *testing.T) {
 	}
 	var outcomes []outcome
 	for i := range min(*most, len(firstBoot), len(restore)) {
-		outcomes = append(outcomes, b.row(t, "first boot", firstBoot[i], nil), b.row(t, "restore", restore[i], &lost))
+		outcomes = append(outcomes, b.row(t, "first boot", firstBoot[i], nil))
+		if first != nil { // a restore needs its data
+			outcomes = append(outcomes, b.row(t, "restore", restore[i], &lost))
+		}
 	}
 	outcomes = slices.DeleteFunc(outcomes, func(o outcome) bool { return o.kind == "" }) // -skip
 	text := table(outcomes)
