@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	cacheDir = flag.String("cache", "../../out/image", "where Debian's packages are kept between builds")
+	cacheDir = flag.String("cache", "/var/tmp/rekindle-machine/image", "where Debian's packages are kept; all clones share the default")
 	binary   = flag.String("binary", "../../bin/rekindle", "the agent")
 )
 

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	cacheDir = flag.String("cache", "../../out/image", "where Debian's packages are kept between builds")
+	cacheDir = flag.String("cache", "/var/tmp/rekindle-machine/image", "where Debian's packages are kept; all clones share the default")
 	binary   = flag.String("binary", "../../bin/rekindle", "the agent")
 	outDir   = flag.String("out", "../../out/vm", "gets the results")
 	madeDir  = flag.String("made", "", "keeps the image and its store for the next run; default: they are made each time")
