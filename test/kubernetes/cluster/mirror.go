@@ -20,7 +20,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/random"
-	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"rekindle/agent/config"
 	"rekindle/test/internet"
@@ -208,29 +207,4 @@ func (o Options) pushAll(ctx context.Context, i *internet.Internet) error {
 			return i.Push(ctx, tag.Name(), image, map[string]v1.Image{"s390x": other})
 		})
 	})
-}
-
-// eachImage calls do for each image in an archive.
-func eachImage(archive string, do func(name.Tag, v1.Image) error) error {
-	opener := opened(archive)
-	manifest, err := tarball.LoadManifest(opener)
-	if err != nil {
-		return err
-	}
-	for _, entry := range manifest {
-		for _, text := range entry.RepoTags {
-			tag, err := name.NewTag(text)
-			if err != nil {
-				return err
-			}
-			image, err := tarball.Image(opener, &tag)
-			if err != nil {
-				return err
-			}
-			if err := do(tag, image); err != nil {
-				return fmt.Errorf("%s: %w", text, err)
-			}
-		}
-	}
-	return nil
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
 // registryAt is the address of a registry.k8s.io mirror with Kubernetes' test images. Some tests pull even if the node has the image.
@@ -64,8 +63,4 @@ func push(ctx context.Context, archive string) error {
 		}
 		return remote.Write(to, image, remote.WithContext(ctx))
 	})
-}
-
-func opened(archive string) tarball.Opener {
-	return func() (io.ReadCloser, error) { return os.Open(archive) }
 }
