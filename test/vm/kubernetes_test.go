@@ -36,8 +36,8 @@ patches:
   patch: [{op: add, path: /spec/containers/0/livenessProbe/failureThreshold, value: 60}]
 `
 
-// withoutControlPlane configures a master whose kubelet runs only etcd. A starting API server opens dozens of TLS connections to itself at
-// once, and exits if they keep missing a fixed 10 s deadline. Under emulation on a slow host, they always do.
+// withoutControlPlane configures a master whose kubelet runs only etcd. A starting API server exits if its TLS handshakes with itself keep
+// missing a fixed 10 s deadline, which happens under emulation on a slow host.
 const withoutControlPlane = `kubernetes:
   apiServer: {disabled: true}
   controllerManager: {disabled: true}

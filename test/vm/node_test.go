@@ -4,6 +4,7 @@ package vm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -141,6 +142,9 @@ func (n *node) ready(ctx context.Context) (time.Duration, error) {
 	at, err := n.until(ctx, `^console: .*(rekindle: READY |`+frowns.String()+`)`)
 	if err == nil {
 		err = n.sober()
+	}
+	if errors.Is(err, context.DeadlineExceeded) && !*etcdOnly {
+		err = fmt.Errorf("%w\nif the API server keeps timing out, this host is too slow: use faster cores, or ETCD_ONLY=1", err)
 	}
 	if err != nil {
 		return at, err

@@ -113,7 +113,7 @@ func TestMachines(t *testing.T) {
 	var outcomes []outcome
 	for i := range min(*most, len(firstBoot), len(restore)) {
 		outcomes = append(outcomes, b.row(t, "first boot", firstBoot[i], nil))
-		if first != nil { // a restore needs its data
+		if first != nil { // a restore needs the backup that the first boot made
 			outcomes = append(outcomes, b.row(t, "restore", restore[i], &lost))
 		}
 	}
