@@ -23,6 +23,8 @@ import (
 //	objects/<sha256>         an object, complete and verified
 //	objects/<sha256>.stamp   the object's inode metadata at the time it was verified
 //	objects/<sha256>.part    a partial download, locked by its writer
+//	manifests/<sha256>       a manifest that Open has accepted, with its signature
+//	manifest.last            the newest of them
 //	lock                     held shared while fetching, exclusively while pruning
 //
 // Several processes may use one cache at a time.
@@ -146,35 +148,6 @@ func (c *cache) lock(ctx context.Context, how int) (unlock func(), err error) {
 }
 
 func tryLock(f *os.File, how int) bool { return syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB) == nil }
-
-// prune removes every object whose name is not in keep and returns the number of bytes freed. Downloads in progress are not affected.
-func (c *cache) prune(ctx context.Context, keep map[string]bool) (freed int64, err error) {
-	unlock, err := c.lock(ctx, syscall.LOCK_EX)
-	if err != nil {
-		return 0, err
-	}
-	defer unlock()
-	if err := c.sweep(); err != nil {
-		return 0, fmt.Errorf("cache: %w", err)
-	}
-	entries, err := os.ReadDir(filepath.Join(c.dir, "objects"))
-	if err != nil {
-		return 0, fmt.Errorf("cache: %w", err)
-	}
-	for _, entry := range entries {
-		name, _, _ := strings.Cut(entry.Name(), ".")
-		if keep[name] {
-			continue
-		}
-		if info, err := entry.Info(); err == nil {
-			freed += info.Size()
-		}
-		if err := os.Remove(filepath.Join(c.dir, "objects", entry.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return freed, fmt.Errorf("cache: %w", err)
-		}
-	}
-	return freed, nil
-}
 
 // sweep removes temporary files left by killed processes, that is, those written before this process opened the cache.
 func (c *cache) sweep() error {

@@ -76,16 +76,15 @@ func TestWarmCacheNeedsNoSource(t *testing.T) {
 }
 
 func TestPrune(t *testing.T) {
-	old := published(t, map[string][]byte{"a": []byte("a"), "b": []byte("old"), "c": []byte("in use")})
+	old := published(t, map[string][]byte{"a": []byte("a"), "b": []byte("old")})
 	cache := t.TempDir()
 	s := opened(t, Options{Sources: []Source{old}, CacheDir: cache})
 	if err := s.Prefetch(t.Context(), "."); err != nil {
 		t.Fatal(err)
 	}
 	before := s.Manifest()
-	inUse, _ := before.Lookup("c")
 	s = opened(t, Options{Sources: []Source{published(t, map[string][]byte{"a": []byte("a"), "b": []byte("new")})}, CacheDir: cache})
-	freed, err := s.Prune(t.Context(), inUse)
+	freed, err := s.Prune(t.Context())
 	if err != nil || freed == 0 {
 		t.Fatalf("Prune = %d, %v", freed, err)
 	}
@@ -95,8 +94,8 @@ func TestPrune(t *testing.T) {
 			t.Errorf("%s: gone is %v", o.Path, gone)
 		}
 	}
-	if left, _ := filepath.Glob(cache + "/objects/*.stamp"); len(left) != 2 {
-		t.Errorf("stamps left: %q, want those of a and c", left)
+	if left, _ := filepath.Glob(cache + "/objects/*.stamp"); len(left) != 1 {
+		t.Errorf("stamps left: %q, want that of a", left)
 	}
 }
 

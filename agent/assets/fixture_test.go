@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"aead.dev/minisign"
 	"go.uber.org/goleak"
 
 	"rekindle/agent/store"
@@ -92,3 +93,54 @@ func within(t testing.TB, d time.Duration) context.Context {
 
 // pathOf returns the path of a directory store.
 func pathOf(d *store.Dir) string { return strings.TrimPrefix(d.String(), "dir://") }
+
+// version returns the files of a publication whose only file, "a", holds text.
+func version(text string) map[string][]byte { return map[string][]byte{"a": []byte(text)} }
+
+// serves checks that s has this version, and that its Stale contains stale, or is empty if stale is.
+func serves(t *testing.T, s *Store, text, stale string) {
+	t.Helper()
+	if o, _ := s.Manifest().Lookup("a"); o.SHA256 != sha256Of([]byte(text)) {
+		t.Errorf("publication %s does not have version %q", s.Publication(), text)
+	}
+	if got := s.State().Stale; !strings.Contains(got, stale) || (got == "") != (stale == "") {
+		t.Errorf("Stale = %q, want %q", got, stale)
+	}
+}
+
+func stored(t *testing.T, target Target, key string) []byte {
+	t.Helper()
+	data, _, err := target.Get(t.Context(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+func overwrite(t *testing.T, target Target, key string, data []byte) {
+	t.Helper()
+	if err := replace(t.Context(), target, key, data, always); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// publishAsReleased publishes a manifest without a serial, and does not store it under its ID.
+func publishAsReleased(t *testing.T, target Target, key *minisign.PrivateKey, files map[string][]byte) Result {
+	t.Helper()
+	m := &Manifest{Version: manifestVersion, Objects: opened(t, Options{Sources: []Source{published(t, files)}}).Manifest().Objects}
+	data, err := m.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, content := range files {
+		overwrite(t, target, objectKey(sha256Of(content)), content)
+	}
+	overwrite(t, target, manifestKey, data)
+	if key != nil {
+		signature := minisign.Sign(*key, data)
+		overwrite(t, target, signedKey(data), signature)
+		overwrite(t, target, signatureKey, signature)
+	}
+	return Result{Manifest: sha256Of(data)}
+}

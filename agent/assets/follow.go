@@ -42,7 +42,7 @@ func (f *Follower) Current(ctx context.Context) (*Store, error) {
 		return nil, errOpen
 	}
 	f.store, f.version = now, ""
-	if err == nil && now.state.Stale == "" {
+	if err == nil && now.state.Stale == "" && now.state.Source == source.String() {
 		f.version = info.Version
 	}
 	return now, nil

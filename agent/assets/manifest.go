@@ -34,6 +34,8 @@ const manifestVersion = 1
 type Manifest struct {
 	Version int      `json:"version"`
 	Objects []Object `json:"objects"`
+
+	label label // manifest.json lists it among the objects
 }
 
 // Object is one published file. Digests are lower-case hex.
@@ -78,7 +80,7 @@ func (m *Manifest) Under(dir string) []Object {
 
 // Encode serialises the manifest for publishing. The output is deterministic.
 func (m *Manifest) Encode() ([]byte, error) {
-	data, err := json.MarshalIndent(m, "", " ")
+	data, err := json.MarshalIndent(Manifest{Version: m.Version, Objects: m.listed()}, "", " ")
 	if err != nil {
 		return nil, fmt.Errorf("manifest: %w", err)
 	}
@@ -86,7 +88,7 @@ func (m *Manifest) Encode() ([]byte, error) {
 }
 
 // ParseManifest parses a manifest strictly. It rejects unknown fields, inconsistent sizes and digests, and paths that are unclean,
-// duplicated or out of order.
+// duplicated or out of order. The object that carries the label is not among the result's Objects.
 func ParseManifest(data []byte) (*Manifest, error) {
 	if len(data) > maxManifest {
 		return nil, fmt.Errorf("manifest: %d bytes, more than %d", len(data), maxManifest)
@@ -101,6 +103,9 @@ func ParseManifest(data []byte) (*Manifest, error) {
 		return nil, errors.New("manifest: trailing data")
 	}
 	if err := m.check(); err != nil {
+		return nil, fmt.Errorf("manifest: %w", err)
+	}
+	if err := m.extractLabel(); err != nil {
 		return nil, fmt.Errorf("manifest: %w", err)
 	}
 	return m, nil

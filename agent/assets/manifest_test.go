@@ -86,6 +86,7 @@ func FuzzParseManifest(f *testing.F) {
 	f.Add([]byte(manifestOf()))
 	f.Add([]byte(manifestOf(objectOf("a/b", 1, zeros), objectOf("c", ChunkSize+1, ones))))
 	f.Add([]byte(`{"version":1,"objects":[{"path":"../a"}]}`))
+	f.Add([]byte(manifestOf(labelOf("serial=7/time=20260102T150405Z/previous="+zeros+"/later=x"), objectOf("a", 1, zeros))))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		m, err := ParseManifest(data)
 		if err != nil {

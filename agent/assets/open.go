@@ -34,41 +34,9 @@ type badManifest struct {
 func (b *badManifest) Error() string { return b.err.Error() }
 func (b *badManifest) Unwrap() error { return b.err }
 
-// cachedManifest is the cache's copy of the last good manifest or listing. It is a single file, so manifest and signature always match.
-type cachedManifest struct {
-	Source    string         `json:"source"`
-	Manifest  []byte         `json:"manifest,omitempty"`
-	Signature []byte         `json:"signature,omitempty"`
-	Listing   []listedObject `json:"listing,omitempty"`
-}
-
-func (s *Store) lastManifestPath() string { return filepath.Join(s.cache.dir, "manifest.last") }
-
-// load reads the manifest from the sources, or from the cache if none of them is accessible.
-func (s *Store) load(ctx context.Context) error {
-	last, known := s.loadCached(s.lastManifestPath())
-	loadCtx, cancel := ctx, context.CancelFunc(func() {})
-	if known {
-		loadCtx, cancel = context.WithTimeout(ctx, staleAfter)
-	}
-	defer cancel()
-	err := s.loadFromSources(loadCtx)
-	if err == nil || !known || ctx.Err() != nil {
-		return err
-	}
-	if reason, _ := reasons.Of(err); reason != reasons.StoreUnreachable && reason != reasons.StoreAccessDenied {
-		return err
-	}
-	if errLast := s.use(last); errLast != nil {
-		return fmt.Errorf("%w; the cached manifest is unusable too: %w", err, errLast)
-	}
-	s.state.Stale = err.Error()
-	s.options.Logger.Warn("assets: the store cannot be read; using the cached manifest", "source", last.Source, "error", err)
-	return nil
-}
-
-// loadFromSources queries the sources in order, repeatedly, until one returns a manifest or all have failed permanently.
-func (s *Store) loadFromSources(ctx context.Context) error {
+// ask queries the sources in order, repeatedly, until one returns a manifest or all have failed permanently. It asks for the manifest
+// with this ID, or for the newest if id is "".
+func (s *Store) ask(ctx context.Context, id string) (answer, error) {
 	errs := make([]error, len(s.sources))
 	for round := 0; ; round++ {
 		for _, i := range s.manifestOrder() {
@@ -76,10 +44,10 @@ func (s *Store) loadFromSources(ctx context.Context) error {
 			if isPermanent(errs[i]) {
 				continue
 			}
-			found, err := s.read(ctx, src, manifestKey)
+			found, err := s.read(ctx, src, id)
 			if err == nil {
 				s.health[i].recordSuccess()
-				return s.accept(found)
+				return answer{found, s.authorityError(src, errs)}, nil
 			}
 			before, _ := reasons.Of(errs[i])
 			now, _ := reasons.Of(err)
@@ -91,18 +59,28 @@ func (s *Store) loadFromSources(ctx context.Context) error {
 				s.health[i].recordFailure(errors.Is(err, errStalled))
 			}
 		}
-		if s.options.Unverified {
-			if done, err := s.loadListing(ctx, errs); done {
-				return err
+		if s.options.Unverified && id == "" {
+			if listing, done, err := s.list(ctx, errs); done {
+				return answer{cachedManifest: listing}, err
 			}
 		}
 		if !slices.ContainsFunc(errs, isTemporary) {
-			return noManifest(errs)
+			return answer{}, noManifest(errs)
 		}
 		if err := s.awaitSource(ctx, round); err != nil {
-			return noManifest(append(errs, fmt.Errorf("gave up: %w", err)))
+			return answer{}, noManifest(append(errs, fmt.Errorf("gave up: %w", err)))
 		}
 	}
+}
+
+// authorityError returns the Authority's error among errs if another source answered instead. It returns nil if the Authority confirmed
+// that it has no manifest.
+func (s *Store) authorityError(answered Source, errs []error) error {
+	i := slices.Index(s.sources, s.options.Authority)
+	if i < 0 || answered == s.options.Authority || isNotFound(errs[i]) {
+		return nil
+	}
+	return errs[i]
 }
 
 // manifestOrder returns the order in which to query the sources for the manifest. The Authority, if set, comes first: an unsigned
@@ -143,9 +121,9 @@ func noManifest(errs []error) error {
 		"run rekindle publish DIR STORE; or, for a prefix without a manifest, set assets.unverified: true", err)
 }
 
-// read fetches and verifies a manifest from one source, without retries.
-func (s *Store) read(ctx context.Context, src Source, key string) (cachedManifest, error) {
-	data, err := getOnce(ctx, src, key, maxManifest, s.options.ReadTimeout)
+// read fetches and verifies the manifest with this ID, or the newest if id is "", from one source and without retries.
+func (s *Store) read(ctx context.Context, src Source, id string) (cachedManifest, error) {
+	data, err := getManifest(ctx, src, id, s.options.ReadTimeout)
 	if err != nil {
 		return cachedManifest{}, err
 	}
@@ -191,14 +169,6 @@ func (s *Store) signed(manifest, signature []byte) bool {
 	return minisign.Verify(*s.key, manifest, signature)
 }
 
-// accept activates a manifest and caches it for boots that cannot reach the store.
-func (s *Store) accept(found cachedManifest) error {
-	if err := s.use(found); err != nil {
-		return err
-	}
-	return s.save(s.lastManifestPath(), found)
-}
-
 func (s *Store) save(path string, found cachedManifest) error {
 	data, err := json.Marshal(found)
 	if err != nil {
@@ -218,12 +188,18 @@ func (s *Store) save(path string, found cachedManifest) error {
 
 // use activates a manifest or listing. If the manifest is Options.Refused, it activates the rollback target instead.
 func (s *Store) use(found cachedManifest) error {
-	refused := ""
-	if sum := sha256Of(found.Manifest); found.Manifest != nil && sum == s.options.Refused {
+	if id := found.id(); id != "" && id == s.options.Refused {
 		if previous, ok := s.loadCached(s.rollbackPath()); ok && previous.Manifest != nil {
-			found, refused = previous, sum
+			err := s.activate(previous)
+			s.state.Refused = id
+			return err
 		}
 	}
+	return s.activate(found)
+}
+
+// activate makes the store serve a manifest or listing.
+func (s *Store) activate(found cachedManifest) error {
 	if found.Manifest == nil {
 		s.useListing(found)
 		return nil
@@ -233,7 +209,8 @@ func (s *Store) use(found cachedManifest) error {
 		return err
 	}
 	s.manifest, s.found = m, found
-	s.state = State{Source: found.Source, Manifest: sha256Of(found.Manifest), Signed: s.key != nil, Refused: refused}
+	s.publication = identify(m, found.Manifest, found.Signature, s.key)
+	s.state = State{Source: found.Source, Manifest: s.publication.ID, Signed: s.key != nil}
 	return nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"rekindle/agent/store"
 )
 
-// A node that refuses an edition uses the previous one from its cache until another is published.
+// A node that refuses a publication uses the previous one from its cache until another is published.
 func TestRefused(t *testing.T) {
 	public, secret := newKey(t)
 	origin := store.NewPublicDir(filepath.Join(t.TempDir(), "s"))
@@ -68,14 +68,14 @@ func TestRefused(t *testing.T) {
 		t.Errorf("what was before stays when it is needed no longer: %d, %v", freed, err)
 	}
 
-	// An edition kept under a different key is not used for rollback.
+	// A publication kept under a different key is not used for rollback.
 	mended.key = new(minisign.PublicKey)
 	if other, _ := newKey(t); mended.key.UnmarshalText([]byte(other)) != nil || mended.RollbackTarget() != "" {
 		t.Error("kept under another key")
 	}
 }
 
-// A new node can adopt an earlier edition that is healthy on other nodes. An unknown or modified manifest is rejected.
+// A new node can adopt an earlier publication that is healthy on other nodes. An unknown or modified manifest is rejected.
 func TestAdopt(t *testing.T) {
 	public, secret := newKey(t)
 	origin := store.NewPublicDir(filepath.Join(t.TempDir(), "s"))
@@ -87,7 +87,7 @@ func TestAdopt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Adopt(t.Context(), sha256Of([]byte("never published"))); err == nil || s.RollbackTarget() != "" {
-		t.Errorf("an edition that never was: %v", err)
+		t.Errorf("a publication that never was: %v", err)
 	}
 	if err := s.Adopt(t.Context(), good.Manifest); err != nil {
 		t.Fatal(err)
@@ -99,7 +99,7 @@ func TestAdopt(t *testing.T) {
 	if got := fetched(t, s, "a"); string(got) != "good" {
 		t.Errorf("a is %q", got)
 	}
-	if err := os.WriteFile(filepath.Join(pathOf(origin), editionKey(good.Manifest)), []byte("{}"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(pathOf(origin), publicationKey(good.Manifest)), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Adopt(t.Context(), good.Manifest); err == nil {

@@ -19,7 +19,7 @@ import (
 
 // reserved lists the top-level names that cannot be published, because the store or the agents use them. A directory that contains them
 // is itself a store, or would expose data that only masters may read.
-var reserved = []string{manifestKey, signatureKey, "objects", "pki", "etcd", "discovery", "nodes"}
+var reserved = []string{manifestKey, signatureKey, labelDir, "objects", "pki", "etcd", "discovery", "nodes"}
 
 // State that `rekindle mirror` keeps in its output directory. It is not published.
 const (

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -29,6 +28,8 @@ type Options struct {
 	Refused    string   // sha256 of a manifest that left the node unhealthy; while it is published, the rollback target is used
 	SyncLater  bool     // Fetch does not sync; the caller calls Sync later
 	Logger     *slog.Logger
+
+	Publication string // if set, Open opens the publication with this sha256, not the newest
 
 	Parallel    int           // requests at a time; default 16
 	ReadTimeout time.Duration // a request is abandoned after this long without data; default 10 s
@@ -52,6 +53,8 @@ type Store struct {
 	found   cachedManifest // the manifest or listing that state describes
 	lister  int            // for an unverified prefix: the source that listed it, the only one where its ETags are valid
 
+	publication Publication
+
 	mu       sync.Mutex // guards manifest in a store that resolves paths one by one
 	manifest *Manifest
 }
@@ -63,13 +66,19 @@ type State struct {
 	Objects    int    `json:"objects"`        // number of objects
 	Signed     bool   `json:"signed"`         // the manifest's signature was verified
 	Unverified bool   `json:"unverified"`     // there is no manifest: nothing is verified
-	Stale      string `json:"stale,omitzero"` // why the cached manifest was used, or empty
+	Stale      string `json:"stale,omitzero"` // why the manifest may not be the newest, or empty
 	Refused    string `json:"-"`              // sha256 of the published manifest, if the rollback target is used instead
 }
 
 // Open reads the manifest from the first source that has one, and verifies its signature if a key is configured. If the sources are
 // unreachable or deny access, it uses the last verified copy and marks it stale, so a node with a warm cache boots without its store. A
 // missing, malformed or badly signed manifest is an error even with a warm cache, because the operator must see it.
+//
+// The store is also stale if a mirror's manifest is used because the Authority could not be read, or if the cached manifest is used
+// because the sources return one that is Before it.
+//
+// With Options.Publication, Open takes that manifest from the cache without any request, or else from any source. The store is then
+// never stale, and the cache's record of the newest publication does not change.
 func Open(ctx context.Context, options Options) (_ *Store, err error) {
 	ctx, span := progress.Step(ctx, "manifest")
 	defer func() { span.Done(err) }()
@@ -88,7 +97,13 @@ func Open(ctx context.Context, options Options) (_ *Store, err error) {
 	}
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
-	if err := s.load(ctx); err != nil {
+
+	if options.Publication != "" {
+		err = s.loadByID(ctx, options.Publication)
+	} else {
+		err = s.loadNewest(ctx)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("assets: %w", err)
 	}
 	return s, nil
@@ -167,21 +182,6 @@ func (s *Store) syncObjects(ctx context.Context, objects []Object) error {
 		}
 	}
 	return nil
-}
-
-// Prune removes cached objects that are not in the current manifest, the rollback target or inUse, and returns the number of bytes freed.
-// It does nothing if the manifest is stale.
-func (s *Store) Prune(ctx context.Context, inUse ...Object) (freed int64, err error) {
-	if s.state.Stale != "" {
-		return 0, nil
-	}
-	ctx, cancel := withDefaultTimeout(ctx)
-	defer cancel()
-	keep := make(map[string]bool)
-	for _, o := range slices.Concat(s.Manifest().Objects, s.rollbackObjects(), inUse) {
-		keep[o.name()] = true
-	}
-	return s.cache.prune(ctx, keep)
 }
 
 // locate returns the object's key in its source.

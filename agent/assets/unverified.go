@@ -11,18 +11,18 @@ import (
 	"rekindle/agent/store"
 )
 
-// loadListing uses the first source without a manifest as an unverified prefix. done is false if no source has reported a missing
+// list lists the first source without a manifest as an unverified prefix. done is false if no source has reported a missing
 // manifest yet, or if the listing failed.
-func (s *Store) loadListing(ctx context.Context, errs []error) (done bool, err error) {
+func (s *Store) list(ctx context.Context, errs []error) (found cachedManifest, done bool, err error) {
 	if s.key != nil {
-		return true, reasons.Fail(reasons.ManifestSignatureInvalid, "publish with --sign, or remove the key from the config: an unverified prefix cannot be signed", failures(errs))
+		return found, true, reasons.Fail(reasons.ManifestSignatureInvalid, "publish with --sign, or remove the key from the config: an unverified prefix cannot be signed", failures(errs))
 	}
 	i := slices.IndexFunc(errs, isNotFound)
 	if i < 0 {
-		return false, nil
+		return found, false, nil
 	}
 	src := s.sources[i]
-	found := cachedManifest{Source: src.String(), Listing: []listedObject{}}
+	found = cachedManifest{Source: src.String(), Listing: []listedObject{}}
 	for blob, err := range src.All(ctx, "") {
 		if errors.Is(err, ErrNoListing) {
 			break // its objects are resolved one by one
@@ -30,7 +30,7 @@ func (s *Store) loadListing(ctx context.Context, errs []error) (done bool, err e
 		if err != nil {
 			s.options.Logger.Info("assets: no listing", "source", src.String(), "error", err)
 			errs[i] = fmt.Errorf("%s: listing: %w", src, err)
-			return false, nil
+			return found, false, nil
 		}
 		info := listedAs(blob)
 		if strings.HasSuffix(info.Key, "/") {
@@ -41,11 +41,11 @@ func (s *Store) loadListing(ctx context.Context, errs []error) (done bool, err e
 			continue
 		}
 		if found.Listing = append(found.Listing, info); len(found.Listing) > maxObjects {
-			return true, reasons.Fail(reasons.ConfigInvalid, "give the store a prefix of its own",
+			return found, true, reasons.Fail(reasons.ConfigInvalid, "give the store a prefix of its own",
 				fmt.Errorf("%s: more than %d objects", src, maxObjects))
 		}
 	}
-	return true, s.accept(found)
+	return found, true, nil
 }
 
 // listedObject is the cached listing entry for an object of an unverified prefix.

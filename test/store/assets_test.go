@@ -97,8 +97,8 @@ func wantReason(t *testing.T, err error, want reasons.Reason) {
 	}
 }
 
-// A new edition uploads only what changed and removes nothing.
-func TestPublishEditions(t *testing.T) {
+// A new publication uploads only what changed and removes nothing.
+func TestPublishPublications(t *testing.T) {
 	newPlace(t, plain).onFakeClock(t, func(t *testing.T, i *interceptor) {
 		public, secret := newKey(t)
 		files := map[string]string{"a": "same", "copy": "same", "small": "s", "empty": "", "cluster.yaml": "cluster: one\n"}
@@ -132,7 +132,7 @@ func TestPublishEditions(t *testing.T) {
 	})
 }
 
-// A publication is interrupted at each of its nine writes. Readers see a complete edition, and the next run sends nothing twice.
+// A publication is interrupted at each of its nine writes. Readers see a complete publication, and the next run sends nothing twice.
 func TestPublishInterrupted(t *testing.T) {
 	p := newPlace(t, plain)
 	public, secret := newKey(t)

@@ -1,0 +1,211 @@
+package assets
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"aead.dev/minisign"
+
+	"rekindle/agent/store"
+)
+
+// draft is the content of a publication whose objects are in the store.
+type draft struct {
+	objects []Object
+	cluster []byte // cluster.yaml; nil if it is not among the objects
+	repeats string // for Republish: the ID of the repeated publication
+}
+
+// targetState is the state of the store before publishing. The commit fails if the manifest or
+// cluster.yaml that it replaces has changed.
+type targetState struct {
+	manifest, signature, cluster []byte // nil if absent
+
+	parsed      *Manifest // nil if the manifest is absent or malformed
+	publication Publication
+}
+
+// readTargetState reads the store's state. It refuses a signed store if options has no key.
+func readTargetState(ctx context.Context, options PublishOptions) (state targetState, err error) {
+	for key, data := range map[string]*[]byte{manifestKey: &state.manifest, clusterKey: &state.cluster, signatureKey: &state.signature} {
+		*data, err = getRecord(ctx, options.Target, key)
+		if err != nil {
+			return state, err
+		}
+	}
+	if state.signature != nil && options.Key == nil {
+		return state, fmt.Errorf("the store is signed, and nodes that know its key would refuse an unsigned manifest: "+
+			"give --sign KEY, or delete %s first", signatureKey)
+	}
+
+	// A malformed manifest is not an error here, because publishing repairs it.
+	if m, err := ParseManifest(state.manifest); err == nil {
+		state.parsed = m
+		state.publication = identify(m, state.manifest, state.signature, options.publicKey())
+	}
+	return state, nil
+}
+
+// getRecord reads a small object, with retries. It returns nil if the object is absent.
+func getRecord(ctx context.Context, target Target, key string) ([]byte, error) {
+	data, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
+		data, _, err := target.Get(ctx, key)
+		return data, err
+	})
+	if isNotFound(err) {
+		return nil, nil
+	}
+	return data, err
+}
+
+// has reports whether the store's manifest lists exactly these objects.
+func (t targetState) has(objects []Object) bool {
+	return t.parsed != nil && slices.EqualFunc(t.parsed.Objects, objects, func(a, b Object) bool {
+		return a.Path == b.Path && a.Size == b.Size && a.SHA256 == b.SHA256 && slices.Equal(a.Chunks, b.Chunks)
+	})
+}
+
+// commit makes d the store's newest publication, and records the outcome in result.
+func commit(ctx context.Context, options PublishOptions, d draft, before targetState, result *Result) error {
+	data, err := manifestFor(d, before, options.After)
+	if err != nil {
+		return err
+	}
+	err = write(ctx, options, data, d.cluster, before, result)
+	if !errors.Is(err, store.ErrConflict) {
+		return err
+	}
+
+	// Two publishers of the same objects do not conflict, although their manifests differ in the time.
+	// The second one completes the publication of the first.
+	now, errNow := readTargetState(ctx, options)
+	overtaken := errNow == nil && !bytes.Equal(now.manifest, before.manifest) && !bytes.Equal(now.manifest, data)
+	serialTooLow := d.repeats != "" && now.publication.Serial < result.Publication.Serial
+	if !overtaken || !now.has(d.objects) || serialTooLow {
+		return err
+	}
+	now.cluster = before.cluster // an edit of cluster.yaml in the meantime is still a conflict
+	err = write(ctx, options, now.manifest, d.cluster, now, result)
+	result.Unchanged = false
+	return err
+}
+
+// manifestFor returns the manifest that publishes d: the store's own if nothing changes, and otherwise
+// one with the next serial.
+func manifestFor(d draft, before targetState, after int) ([]byte, error) {
+	if d.repeats == "" && before.has(d.objects) {
+		return before.manifest, nil
+	}
+
+	next, err := newLabel(before.publication, after, d.repeats)
+	if err != nil {
+		return nil, fmt.Errorf("manifest: %w", err)
+	}
+	m := &Manifest{Version: manifestVersion, Objects: d.objects, label: next}
+	return m.Encode()
+}
+
+// write replaces the manifest with data. It first writes the signature under the manifest's digest, so
+// no reader sees a manifest without one. The signature's well-known name is written afterwards, for
+// humans and `minisign -V`. See signatureOf.
+func write(ctx context.Context, options PublishOptions, data, cluster []byte, before targetState, result *Result) error {
+	target := options.Target
+	m, err := ParseManifest(data)
+	if err != nil {
+		return err
+	}
+	if err := uploadLabel(ctx, target, m.label); err != nil {
+		return err
+	}
+
+	signature, err := writeSignature(ctx, options, data, before)
+	if err != nil {
+		return fmt.Errorf("signature: %w", err)
+	}
+	sameManifest := bytes.Equal(before.manifest, data)
+	sameSignature := bytes.Equal(before.signature, signature)
+	sameCluster := cluster == nil || (before.cluster != nil && bytes.Equal(before.cluster, cluster))
+	result.Publication = identify(m, data, signature, options.publicKey())
+	result.Manifest = result.Publication.ID
+	result.Unchanged = sameManifest && sameSignature && sameCluster
+
+	if !sameManifest {
+		if err := writeManifest(ctx, target, data, before.manifest); err != nil {
+			return err
+		}
+	}
+	if !sameSignature {
+		if err := replace(ctx, target, signatureKey, signature, always); err != nil {
+			return fmt.Errorf("signature: %w", err)
+		}
+	}
+	if sameCluster { // this also keeps a cluster.yaml that was written to the store directly
+		return nil
+	}
+	return replace(ctx, target, clusterKey, cluster, ifUnchanged(before.cluster))
+}
+
+// uploadLabel stores the label's empty object, because a released agent may fetch every listed object.
+func uploadLabel(ctx context.Context, target Target, l label) error {
+	if l.path == "" {
+		return nil
+	}
+
+	o := l.object()
+	_, err := target.Ensure(ctx, objectKey(o.SHA256), store.Content{ReaderAt: bytes.NewReader(nil), Digest: o.SHA256})
+	if err != nil {
+		return fmt.Errorf("%s: %w", labelDir, err)
+	}
+	return nil
+}
+
+// writeSignature signs the manifest and stores the signature under the manifest's digest, unless the
+// store has both already. It returns the signature, or nil if options has no key.
+func writeSignature(ctx context.Context, options PublishOptions, data []byte, before targetState) ([]byte, error) {
+	if options.Key == nil {
+		return nil, nil
+	}
+	if bytes.Equal(before.manifest, data) && minisign.Verify(*options.publicKey(), data, before.signature) {
+		return before.signature, nil
+	}
+
+	signature := minisign.Sign(*options.Key, data)
+	return signature, replace(ctx, options.Target, signedKey(data), signature, always)
+}
+
+// writeManifest replaces the manifest old with data. Both stay available by their IDs, for nodes that
+// open an earlier publication.
+func writeManifest(ctx context.Context, target Target, data, old []byte) error {
+	for _, manifest := range [][]byte{old, data} {
+		if manifest == nil {
+			continue
+		}
+		if err := replace(ctx, target, publicationKey(sha256Of(manifest)), manifest, always); err != nil {
+			return fmt.Errorf("manifest: %w", err)
+		}
+	}
+	return replace(ctx, target, manifestKey, data, ifUnchanged(old))
+}
+
+// replace writes data to key if allowed accepts the current content (nil if absent), and returns store.ErrConflict otherwise. It skips the
+// write if the content is unchanged.
+func replace(ctx context.Context, target Target, key string, data []byte, allowed func(now []byte) bool) error {
+	return store.Change(ctx, target, key, func(now []byte) ([]byte, error) {
+		switch {
+		case now != nil && bytes.Equal(now, data):
+			return nil, nil
+		case !allowed(now):
+			return nil, fmt.Errorf("%s: %w", key, store.ErrConflict)
+		}
+		return data, nil
+	})
+}
+
+func always([]byte) bool { return true }
+
+func ifUnchanged(before []byte) func([]byte) bool {
+	return func(now []byte) bool { return bytes.Equal(now, before) }
+}

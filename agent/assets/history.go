@@ -1,0 +1,88 @@
+package assets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rekindle/agent/store"
+)
+
+// entryTimeout limits one attempt to read a manifest or another small object outside a Store. More
+// suits a slow link; less retries a stalled request sooner.
+const entryTimeout = 30 * time.Second
+
+// Entry is one publication in a store's history.
+type Entry struct {
+	Publication
+	Previous string   `json:"previous,omitempty"` // ID of the publication that this one replaced
+	Repeats  string   `json:"repeats,omitempty"`  // ID of the publication that Republish repeated
+	Objects  []Object `json:"-"`
+}
+
+// ReadEntry reads the publication with this ID, or the newest if id is "". It checks the digest, but
+// not the signature. The error wraps store.ErrAbsent if there is no such publication. Temporary
+// failures are retried until ctx ends, or for callTimeout if ctx has no deadline.
+func ReadEntry(ctx context.Context, src Source, id string) (Entry, error) {
+	m, data, err := readPublication(ctx, src, id)
+	if err != nil {
+		return Entry{}, err
+	}
+	return Entry{
+		Publication: identify(m, data, nil, nil),
+		Previous:    m.label.previous,
+		Repeats:     m.label.repeats,
+		Objects:     m.Objects,
+	}, nil
+}
+
+// readPublication is ReadEntry for callers that need the manifest and its bytes.
+func readPublication(ctx context.Context, src Source, id string) (*Manifest, []byte, error) {
+	if id != "" && !IsDigest(id) {
+		return nil, nil, fmt.Errorf("publication %q: %w; an ID is 64 lower-case hex digits", id, store.ErrAbsent)
+	}
+	ctx, cancel := withDefaultTimeout(ctx)
+	defer cancel()
+
+	data, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
+		return getManifest(ctx, src, id, entryTimeout)
+	})
+	if errors.Is(err, store.ErrNoStore) {
+		err = fmt.Errorf("%w: %w", store.ErrAbsent, err)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+
+	m, err := ParseManifest(data)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", src, err)
+	}
+	return m, data, nil
+}
+
+// getManifest reads the manifest with this ID, or the newest if id is "", without retries.
+func getManifest(ctx context.Context, src Source, id string, timeout time.Duration) ([]byte, error) {
+	if id == "" {
+		return getOnce(ctx, src, manifestKey, maxManifest, timeout)
+	}
+
+	data, err := getOnce(ctx, src, publicationKey(id), maxManifest, timeout)
+	if err == nil && sha256Of(data) != id {
+		err = &badManifest{err: fmt.Errorf("%s: %s: sha256 mismatch", src, publicationKey(id))}
+	}
+	if err == nil || isTemporary(err) {
+		return data, err
+	}
+
+	// An early `publish` wrote only manifest.json, and a mirror may have copied nothing else.
+	newest, errNewest := getOnce(ctx, src, manifestKey, maxManifest, timeout)
+	switch {
+	case errNewest == nil && sha256Of(newest) == id:
+		return newest, nil
+	case errNewest != nil && isTemporary(errNewest):
+		return nil, errNewest
+	}
+	return nil, err
+}

@@ -1,0 +1,118 @@
+package assets
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"aead.dev/minisign"
+	"golang.org/x/sync/errgroup"
+
+	"rekindle/agent/store"
+)
+
+// Republish makes a new publication with the objects of the publication id, which may be the current
+// one. It reads only the store, so options.Dir is unused. It restores the store's cluster.yaml, and
+// follows the rules of Publish for signing and for concurrent publishers.
+//
+// With a key, it refuses a publication that this key did not sign. The error wraps store.ErrAbsent if
+// the publication or one of its objects is not in the store.
+func Republish(ctx context.Context, options PublishOptions, id string) (Result, error) {
+	result, err := republish(ctx, options, id)
+	if err != nil {
+		err = withAdvice(err, "run the command again")
+		return result, fmt.Errorf("republish %.12s in %s: %w", id, options.Target, err)
+	}
+	return result, nil
+}
+
+func republish(ctx context.Context, options PublishOptions, id string) (Result, error) {
+	before, err := readTargetState(ctx, options)
+	if err != nil {
+		return Result{}, err
+	}
+	m, data, err := readPublication(ctx, options.Target, id)
+	if err != nil {
+		return Result{}, err
+	}
+
+	if err := checkSigned(ctx, options, data); err != nil {
+		return Result{}, err
+	}
+	if err := checkStored(ctx, options, m); err != nil {
+		return Result{}, err
+	}
+	cluster, err := storedCluster(ctx, options.Target, m)
+	if err != nil {
+		return Result{}, err
+	}
+
+	result := Result{Objects: len(m.Objects), Bytes: m.Total()}
+	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster, repeats: sha256Of(data)}, before, &result)
+	return result, err
+}
+
+// checkSigned refuses a manifest that options.Key did not sign. Anybody who can write to the store
+// could have put it there, and a new signature would make nodes trust it.
+func checkSigned(ctx context.Context, options PublishOptions, manifest []byte) error {
+	if options.Key == nil {
+		return nil
+	}
+
+	signature, err := getRecord(ctx, options.Target, signedKey(manifest))
+	if err != nil {
+		return err
+	}
+	if !minisign.Verify(*options.publicKey(), manifest, signature) {
+		return fmt.Errorf("%s: the signature is missing or not made with this key, so anybody who can write to the store "+
+			"could have written the publication; give the key that signed it, or run rekindle publish --sign "+
+			"on a directory with the files that you want", signedKey(manifest))
+	}
+	return nil
+}
+
+// checkStored checks that the store has every object of m, with the right size.
+func checkStored(ctx context.Context, options PublishOptions, m *Manifest) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(cmp.Or(max(options.Parallel, 0), defaultUploads))
+
+	for _, o := range m.Objects {
+		group.Go(func() error {
+			blob, err := retry(ctx, func(ctx context.Context) (store.Blob, error) {
+				return options.Target.Stat(ctx, objectKey(o.SHA256))
+			})
+			if err == nil && blob.Size != o.Size {
+				return fmt.Errorf("%s: %d bytes, the manifest says %d; %s", o.Path, blob.Size, o.Size, lostObjectHint)
+			}
+			if isNotFound(err) {
+				return fmt.Errorf("%s: %w; %s", o.Path, err, lostObjectHint)
+			}
+			if err != nil {
+				return fmt.Errorf("%s: %w", o.Path, err)
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+const lostObjectHint = "choose another publication, or run rekindle publish on a directory with this one's files"
+
+// storedCluster returns the verified cluster.yaml of m from the store's objects, or nil if m has none.
+func storedCluster(ctx context.Context, target Target, m *Manifest) ([]byte, error) {
+	o, ok := m.Lookup(clusterKey)
+	if !ok {
+		return nil, nil
+	}
+
+	data, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
+		return getOnce(ctx, target, objectKey(o.SHA256), maxRead, entryTimeout)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", clusterKey, err)
+	}
+	if sha256Of(data) != o.SHA256 {
+		return nil, fmt.Errorf("%s: %s: sha256 mismatch; %s", clusterKey, objectKey(o.SHA256), lostObjectHint)
+	}
+	return data, nil
+}
