@@ -37,7 +37,7 @@ const StoreDir = "addons"
 type File struct {
 	Name string
 	Text []byte
-	Err  error // why Text is missing; the file's existing objects are not pruned
+	Err  error // why Text is missing; the round then prunes nothing that came from the store
 }
 
 // builtin returns the name of the built-in add-on (the directory) that a file belongs to, or "" for a file from the store.
@@ -51,7 +51,8 @@ func builtin(file string) string {
 // Wanted is the desired set of add-ons.
 type Wanted struct {
 	Files []File // in the order in which they are applied
-	// Partial is the reason why Files may be incomplete. If it is set, no object from the store is pruned.
+	// Partial is the reason why Files may be incomplete or outdated. If it is set, no object from the store is pruned. Unless it is
+	// ErrNone, no file from the store is applied either.
 	Partial error
 }
 
@@ -86,6 +87,7 @@ func (rec *Reconciler) Round(ctx context.Context, want Wanted) ([]status.Addon, 
 	if err := r.skipProvidedBuiltins(ctx); err != nil {
 		return nil, err
 	}
+	r.skipReplacedBuiltins()
 	if err := r.apply(ctx); err != nil {
 		return nil, err
 	}
@@ -122,6 +124,10 @@ func (o *object) entry() entry {
 // read parses the files. An invalid file is skipped entirely, because applying half of it may be worse than changing nothing.
 func (r *round) read() {
 	for _, f := range r.want.Files {
+		if r.want.storeUnreadable() && builtin(f.Name) == "" {
+			continue // it may be older than what another master has applied
+		}
+
 		result := r.result(f.Name)
 		if slices.Contains(r.held, f.Name) {
 			result.State, result.notes = status.AddonHeld, []string{heldNote}
@@ -142,9 +148,9 @@ func (r *round) read() {
 		}
 		result.Objects = len(all)
 	}
-	if r.want.Partial != nil && !errors.Is(r.want.Partial, ErrNone) {
+	if r.want.storeUnreadable() {
 		// A failure shows in the status, and the next round follows within seconds.
-		r.result(StoreDir).fail(fmt.Errorf("the store's add-ons cannot be read, so new ones are not applied: %w "+
+		r.result(StoreDir).fail(fmt.Errorf("the store's add-ons cannot be read, so they are not applied: %w "+
 			"(check the route to the store, and allow s3:GetObject on it to the masters' role)", r.want.Partial))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,16 +20,22 @@ var statefulKinds = []string{"Namespace", "CustomResourceDefinition", "Persisten
 
 // prune deletes previously applied objects that are no longer in any file.
 func (r *round) prune(ctx context.Context) error {
+	whyStay := r.whyStoreObjectsStay()
+	entries := slices.SortedFunc(maps.Values(r.inventory.entries), func(a, b entry) int { return cmp.Compare(a.line(), b.line()) })
+
 	var gone []entry
-	for id, e := range r.inventory.entries {
+	for _, e := range entries { // in order, so that the report is the same in every round
 		switch {
-		case r.placed[id] != nil || r.broken(e.file):
-		case r.want.Partial != nil && builtin(e.file) == "":
-			r.leave(e, r.want.Partial.Error())
+		case r.placed[e.identity()] != nil:
+		case r.broken(e.file):
+			r.leave(e, "its file has an error")
+		case whyStay != "" && builtin(e.file) == "":
+			r.leave(e, whyStay)
 		default:
 			gone = append(gone, e)
 		}
 	}
+
 	// Delete in roughly the reverse order of creation, because later objects depend on earlier ones.
 	slices.SortFunc(gone, func(a, b entry) int { return cmp.Or(-cmp.Compare(a.file, b.file), cmp.Compare(a.line(), b.line())) })
 	for _, e := range gone {
@@ -49,7 +56,9 @@ func (r *round) prune(ctx context.Context) error {
 // leave records that an object is kept although no file defines it.
 func (r *round) leave(e entry, why string) {
 	result := r.result(e.file)
-	result.State = status.AddonLeft
+	if result.State != status.AddonFailed {
+		result.State = status.AddonLeft
+	}
 	result.Objects++
 	result.notes = append(result.notes, fmt.Sprintf("%s stays: %s", e, why))
 }
