@@ -33,6 +33,7 @@ func (a *Agent) startServices(n *node.Node) {
 		a.members.Watch(n, func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
 			return a.restarts.MaintenanceLock(n).Take(ctx, what)
 		})
+		a.readiness.Watch(n)
 		a.startKubeLoops(n)
 		a.Spawn(lifecycle.New(a.Base, n, lifecycle.Members{
 			Save:     func(ctx context.Context) error { return a.members.Save(ctx, n) },
@@ -51,7 +52,6 @@ func (a *Agent) startKubeLoops(n *node.Node) {
 		return
 	}
 	if n.Registers() {
-		a.readiness.WatchNode(n)
 		a.Spawn(a.restarts.AwaitTurn)
 	}
 	a.Spawn(func(ctx context.Context) { a.FollowOwnNode(ctx, n) })

@@ -155,6 +155,9 @@ func settled(st UnitState) bool {
 	return running(st) || oneshot(st) && st.Active == "inactive" && !st.Skipped
 }
 
+// Works reports whether a started unit runs, has finished as a oneshot, or was skipped by a condition.
+func (st UnitState) Works() bool { return settled(st) || st.Skipped && st.Active == "inactive" }
+
 func running(st UnitState) bool {
 	return st.Active == "active" || st.Active == "reloading" || st.Active == "refreshing"
 }

@@ -24,9 +24,11 @@ func Healthy(ctx context.Context, member plan.Etcd) error {
 
 // HasLeader reports whether the member has a leader. An unresponsive member may be starting, so it is assumed to have one.
 func HasLeader(ctx context.Context, member plan.Etcd) bool {
-	err := Healthy(ctx, member)
-	return err == nil || !strings.Contains(err.Error(), "NO LEADER")
+	return !IsLeaderless(Healthy(ctx, member))
 }
+
+// IsLeaderless reports whether an error from Healthy says that the member has no leader.
+func IsLeaderless(err error) bool { return err != nil && strings.Contains(err.Error(), "NO LEADER") }
 
 // waitHealthy polls the metrics listener, which needs no client certificate (etcd's --listen-metrics-urls).
 func (r *Reconciler) waitHealthy(ctx context.Context, member plan.Etcd) error {

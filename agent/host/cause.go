@@ -33,15 +33,17 @@ var (
 
 // Cause extracts the reason for a program's exit from its log: a panic, a fatal message or the first error. It falls back to the last lines.
 func Cause(log string) string {
+	return cmp.Or(LoggedError(log), lastLines(criLog.ReplaceAllString(log, "")))
+}
+
+// LoggedError is like Cause, but returns "" for a log without an error. It suits a program that still runs.
+func LoggedError(log string) string {
 	best, cause := severityNone, ""
 	for line := range strings.Lines(criLog.ReplaceAllString(log, "")) {
 		line = strings.TrimSpace(line)
 		if severity, text := classifyLine(line); severity > best || severity == best && severity == severityWarning {
 			best, cause = severity, text
 		}
-	}
-	if best == severityNone {
-		return lastLines(log)
 	}
 	if len(cause) > maxCauseLen {
 		cause = strings.ToValidUTF8(cause[:maxCauseLen], "") + "…"

@@ -1,4 +1,5 @@
-// Package kubelet reads the kubelet's configuration, and removes its state files when it would not start with them.
+// Package kubelet reads the kubelet's configuration, checks its static pods, makes it take changed ones, and removes its state files
+// when it would not start with them.
 package kubelet
 
 import (

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/node"
-	"rekindle/agent/plan"
 	"rekindle/agent/status"
 )
 
@@ -22,8 +21,8 @@ func TestLearnerIsNotReady(t *testing.T) {
 		tracker.Recorder.Etcd("main", func(e *status.Etcd) {
 			e.Member, e.Members = "i-1", []status.EtcdMember{{Name: "i-1", Learner: learner}, {Name: "i-2", Learner: true}}
 		})
-		if err := tracker.checkReady(t.Context(), &plan.Plan{}, status.Node{Ready: true}); (err != nil) != learner {
-			t.Errorf("learner %t: %v", learner, err)
+		if got := tracker.learnerProblems(); (len(got) > 0) != learner {
+			t.Errorf("learner %t: %v", learner, got)
 		}
 	}
 }
@@ -51,8 +50,8 @@ func TestEvaluate(t *testing.T) {
 		}
 	}
 	s := conditions{applied: start, ready: true}
-	s.setKubernetes(network, start.Add(time.Hour))
-	s.setKubernetes(network, start.Add(2*time.Hour))
+	s.setKubernetes(network, false, start.Add(time.Hour))
+	s.setKubernetes(network, false, start.Add(2*time.Hour))
 	if !s.lost.Equal(start.Add(time.Hour)) {
 		t.Errorf("lost since %s, and it was before", s.lost)
 	}

@@ -10,6 +10,7 @@ const (
 	// joinLimit is how long a node counts as booting while not yet ready in Kubernetes. A minion may be waiting for the first master.
 	joinLimit = 5 * time.Minute
 	// lostLimit is how long a previously ready node may be not ready before it is degraded, so a kubelet restart raises no alarm.
+	// It does not apply while the cluster is down.
 	lostLimit = 30 * time.Second
 )
 
@@ -19,6 +20,7 @@ type conditions struct {
 	plan       error     // why the last apply was not complete
 	kubernetes error     // why the node is not ready in Kubernetes; nil if ready or not applicable
 	lost       time.Time // when it stopped being ready there
+	outage     bool      // the cluster is down, or has been since lost
 	ready      bool      // the node has been ready
 }
 
@@ -31,7 +33,7 @@ func (c *conditions) evaluate(now time.Time) (status.State, error) {
 		return status.StateDegraded, c.plan
 	case c.kubernetes == nil:
 		return status.StateReady, nil
-	case c.ready && now.Sub(c.lost) < lostLimit:
+	case c.ready && !c.outage && now.Sub(c.lost) < lostLimit:
 		return "", nil
 	case !c.ready && now.Sub(c.applied) < joinLimit:
 		return status.StateBooting, c.kubernetes
@@ -39,10 +41,11 @@ func (c *conditions) evaluate(now time.Time) (status.State, error) {
 	return status.StateDegraded, c.kubernetes
 }
 
-// setKubernetes records why the node is not ready in Kubernetes, or nil if it is.
-func (c *conditions) setKubernetes(err error, now time.Time) {
+// setKubernetes records why the node is not ready in Kubernetes, or nil if it is. outage means that the cluster is down.
+func (c *conditions) setKubernetes(err error, outage bool, now time.Time) {
 	if err != nil && c.kubernetes == nil {
 		c.lost = now
 	}
 	c.kubernetes = err
+	c.outage = err != nil && (outage || c.outage)
 }

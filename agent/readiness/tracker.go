@@ -1,5 +1,5 @@
 // Package readiness decides whether the node is booting, ready, degraded or failed. It announces each change in the status, on the
-// console, in the journal and to systemd.
+// console, in the journal and to systemd. It also lists the node's components that do not work.
 package readiness
 
 import (
@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/display"
 	"rekindle/agent/host"
+	"rekindle/agent/kubelet"
 	"rekindle/agent/log"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
@@ -29,6 +30,9 @@ type Tracker struct {
 	Console io.Writer // receives one line at the end of a boot; may be nil
 
 	started sync.Once
+
+	podsOnce sync.Once
+	pods     *kubelet.StaticPods
 
 	mu           sync.Mutex
 	now          conditions
