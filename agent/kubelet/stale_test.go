@@ -1,0 +1,87 @@
+package kubelet
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+)
+
+// stuck returns a machine whose kubelet keeps pod a although the manifest has changed to b.
+func stuck(t *testing.T, state cri.ContainerState) *machine {
+	m := newMachine(t)
+	m.write(podPath, podWith("a"))
+	m.start("a", state, 0)
+	m.watch(2 * time.Minute)
+	m.write(podPath, podWith("b"))
+	return m
+}
+
+// expectAfter checks what the agent has done after watching for d more.
+func (m *machine) expectAfter(d time.Duration, want string) {
+	m.t.Helper()
+	m.watch(d)
+	if got := strings.Join(m.actions, ", "); got != want {
+		m.t.Errorf("the agent did %q, want %q", got, want)
+	}
+}
+
+const replaced = "restart kubelet.service, stop a0"
+
+func TestStalePodIsReplaced(t *testing.T) {
+	for state, limit := range map[cri.ContainerState]time.Duration{exited: 10 * time.Second, running: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			m := stuck(t, state)
+			m.onRestart = func() { m.start("b", running, 0) }
+			m.expectAfter(limit, "")
+			m.expectAfter(time.Second, replaced)
+			m.expectAfter(time.Minute, replaced)
+			m.expect("", 0)
+		})
+	}
+}
+
+// The kubelet sees no difference between the first and the third manifest, so it starts a new sandbox only when the old one has stopped.
+func TestManifestThatChangedBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := stuck(t, running)
+		m.watch(5 * time.Second)
+		m.write(podPath, podWith("a"))
+		m.expectAfter(61*time.Second, replaced)
+
+		m.start("a", running, 1)
+		m.expectAfter(2*time.Minute, replaced)
+		m.expect("", 0)
+	})
+}
+
+// A kubelet that was restarted for another reason starts the new pod beside the old one, which holds the ports.
+func TestStalePodBesideItsSuccessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := stuck(t, running)
+		m.start("b", running, 0)
+		m.expect("earlier manifest still runs", 0)
+		m.expectAfter(61*time.Second, "stop a0")
+		m.expect("", 0)
+	})
+}
+
+func TestPausesGrow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := stuck(t, exited)
+		const again = ", restart kubelet.service"
+		m.expectAfter(40*time.Second, replaced)
+		m.expectAfter(time.Minute, replaced+again)
+		m.expectAfter(2*time.Minute, replaced+again+again)
+	})
+}
+
+func TestStoppedKubeletStaysStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := stuck(t, exited)
+		m.kubelet = "inactive"
+		m.expectAfter(2*time.Minute, "")
+	})
+}
