@@ -328,6 +328,14 @@ func journalCause(ctx context.Context, unit string, since time.Time) string {
 	return Cause(log)
 }
 
+// causeWindow is how far back Cause reads a unit's log. It covers several restarts of a unit that keeps failing.
+const causeWindow = time.Minute
+
+// Cause returns why a unit has just failed, based on its log, or "".
+func (s *Systemd) Cause(ctx context.Context, name string) string {
+	return s.Journal(ctx, name, time.Now().Add(-causeWindow))
+}
+
 // Enable implements apply.Units.
 func (s *Systemd) Enable(ctx context.Context, name string, on bool) (changed bool, err error) {
 	st, err := s.State(ctx, name)

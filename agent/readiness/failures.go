@@ -2,6 +2,7 @@ package readiness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/kms"
 	"rekindle/agent/node"
 	"rekindle/agent/nodes"
@@ -70,13 +72,30 @@ func (t *Tracker) unitFailures(ctx context.Context, want *plan.Plan) (all []Fail
 		}
 		state, err := t.Units.State(ctx, u.Name)
 		if err == nil && !state.Works() {
-			err = fmt.Errorf("it is %s (%s); read `journalctl -u %s`", state.Active, state.Sub, u.Name)
+			err = t.unitError(ctx, u.Name, state)
 		}
 		if err != nil {
 			all = append(all, Failure{Component: u.Name, Why: err.Error()})
 		}
 	}
 	return all
+}
+
+// unitLogs is the optional part of apply.Units that explains a unit's failure. Cause returns "" if the log has no explanation.
+type unitLogs interface {
+	Cause(ctx context.Context, name string) string
+}
+
+// unitError returns the error that a crashed unit has logged, or else the unit's state.
+func (t *Tracker) unitError(ctx context.Context, name string, state apply.UnitState) error {
+	logs, hasLogs := t.Units.(unitLogs)
+	crashed := state.Active == "failed" || state.Sub == "auto-restart"
+	if hasLogs && crashed {
+		if cause := logs.Cause(ctx, name); cause != "" {
+			return errors.New(cause)
+		}
+	}
+	return fmt.Errorf("it is %s (%s); read `journalctl -u %s`", state.Active, state.Sub, name)
 }
 
 // kmsFailures checks that the KMS key for Secrets works.

@@ -37,6 +37,8 @@ func (u units) State(_ context.Context, name string) (apply.UnitState, error) {
 	return apply.UnitState{Active: "active"}, nil
 }
 
+func (units) Cause(context.Context, string) string { return "unknown flag: --x" }
+
 // newTracker returns a tracker whose loops end with the test.
 func newTracker(t *testing.T) *Tracker {
 	tracker := &Tracker{Base: node.New(t.TempDir(), "v1", units{}, slog.New(slog.DiscardHandler), false)}
@@ -115,6 +117,10 @@ func TestFailuresAreInDependencyOrder(t *testing.T) {
 		"API server false", "Node true", "pod kube-proxy false", "JoinNotServed false", "GossipOff true"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("components, and whether they are shared (-want +got):\n%s", diff)
+	}
+
+	if got := tracker.unitFailures(t.Context(), n.Want)[0].Why; got != "unknown flag: --x" {
+		t.Errorf("got %q, want the unit's own error", got)
 	}
 
 	n.Want.Etcd = nil

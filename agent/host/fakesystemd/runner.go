@@ -161,3 +161,6 @@ func (r *Runner) unit(name string) *service {
 	}
 	return s
 }
+
+// Cause returns why a unit has failed, based on its log since its last start, or "".
+func (r *Runner) Cause(_ context.Context, name string) string { return r.unit(name).failureCause() }
