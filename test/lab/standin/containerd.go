@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -17,7 +16,7 @@ import (
 
 const defaultSocket = "/run/containerd/containerd.sock"
 
-// containerd reads its configuration and every registry's, and listens where the kubelet will look for it.
+// containerd reads its configuration and every registry's, and serves the pods of the stand-in kubelet.
 func containerd(args []string) error {
 	if wantsVersion(args, "containerd github.com/containerd/containerd/v2 v"+version) {
 		return nil
@@ -58,22 +57,7 @@ func containerd(args []string) error {
 	if err := root.Ready("listening"); err != nil {
 		return err
 	}
-	return accept(l)
-}
-
-// accept takes connections and closes them: there is no runtime behind the socket.
-func accept(l net.Listener) error {
-	for {
-		conn, err := l.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			say("stopped")
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		conn.Close()
-	}
+	return serveCRI(l)
 }
 
 // readRegistries checks certs.d and lists the registries that it configures.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -51,15 +52,28 @@ func newAPIServer(pod *v1.Pod) (*apiServer, error) {
 	return s, nil
 }
 
-// serve answers until ctx ends.
-func (s *apiServer) serve(ctx context.Context) error {
+// certificateFlags name files without which the real API server exits.
+var certificateFlags = strings.Fields(`
+	client-ca-file etcd-cafile etcd-certfile etcd-keyfile kubelet-certificate-authority kubelet-client-certificate kubelet-client-key
+	proxy-client-cert-file proxy-client-key-file requestheader-client-ca-file tls-cert-file tls-private-key-file
+`)
+
+// start answers until stop is called.
+func (s *apiServer) start() (stop func(), err error) {
+	for _, name := range certificateFlags {
+		if _, err := os.Stat(root.Path(s.flags[name])); err != nil && s.flags[name] != "" {
+			return nil, fmt.Errorf("open %s: %w", s.flags[name], errors.Unwrap(err))
+		}
+	}
+
 	address := net.JoinHostPort(s.flags["advertise-address"], s.flags["secure-port"])
 	mux := http.NewServeMux()
+	mux.HandleFunc("GET /livez", answerOK)
 	mux.HandleFunc("GET /readyz", s.ready)
 	mux.HandleFunc("POST /apis/authentication.k8s.io/v1/selfsubjectreviews", s.whoAmI)
 	mux.HandleFunc("/api/", s.serveObjects)
 	mux.HandleFunc("/apis/", s.serveObjects)
-	return serveTLS(ctx, "stand-in API server", address, pair{s.flags["tls-cert-file"], s.flags["tls-private-key-file"]},
+	return serveTLS("stand-in API server", address, pair{s.flags["tls-cert-file"], s.flags["tls-private-key-file"]},
 		s.flags["client-ca-file"], mux)
 }
 

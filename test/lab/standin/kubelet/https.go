@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"time"
 
 	kubelet "k8s.io/kubelet/config/v1beta1"
 
@@ -38,20 +37,22 @@ func serveKubelet(ctx context.Context, c *kubelet.KubeletConfiguration) error {
 		}
 		fmt.Fprint(w, `{"kind":"PodList","apiVersion":"v1","items":[]}`)
 	})
-	return serveTLS(ctx, "kubelet", net.JoinHostPort(address, "10250"), pair{c.TLSCertFile, c.TLSPrivateKeyFile},
+	stop, err := serveTLS("kubelet", net.JoinHostPort(address, "10250"), pair{c.TLSCertFile, c.TLSPrivateKeyFile},
 		c.Authentication.X509.ClientCAFile, mux)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, stop)
+	return nil
 }
 
-// serveTLS starts listening and serves in the background until ctx ends. It rereads the certificate and client CA for every connection,
-// because Kubernetes components reload them without a restart.
-func serveTLS(ctx context.Context, what, address string, own pair, clientCA string, handler http.Handler) error {
+// serveTLS starts listening and serves in the background until stop is called. It rereads the certificate and client CA for every
+// connection, because Kubernetes components reload them without a restart.
+func serveTLS(what, address string, own pair, clientCA string, handler http.Handler) (stop func(), err error) {
 	if _, err := own.load(); err != nil {
-		return fmt.Errorf("%s: %w", what, err)
+		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
-	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
-	}
+
 	config := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		certificate, err := own.load()
 		if err != nil {
@@ -64,14 +65,13 @@ func serveTLS(ctx context.Context, what, address string, own pair, clientCA stri
 		return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*certificate},
 			ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: clients, NextProtos: []string{"h2", "http/1.1"}}, nil
 	}}
-	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
-	go server.Serve(tls.NewListener(l, config)) //nolint:errcheck // ends with Close below
-	go func() {
-		<-ctx.Done()
-		server.Close() //nolint:errcheck // the process ends
-	}()
-	say("%s on %s", what, l.Addr())
-	return nil
+
+	stop, err = listen(address, config, handler)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	say("%s on %s", what, address)
+	return stop, nil
 }
 
 func readPool(path string) (*x509.CertPool, error) {

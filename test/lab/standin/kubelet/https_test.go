@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -101,11 +100,11 @@ func TestAPIServerKnowsItsClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	if err := s.serve(ctx); err != nil {
+	stop, err := s.start()
+	if err != nil {
 		t.Fatal(err)
 	}
+	defer stop()
 	pool := x509.NewCertPool()
 	pool.AddCert(ca.certificate)
 	for _, c := range []struct {

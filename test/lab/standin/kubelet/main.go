@@ -1,7 +1,7 @@
 // Command kubelet stands in for the kubelet where containers cannot run. It accepts only the real kubelet's flags, and strictly decodes
 // its configuration, drop-ins, kubeconfigs and static pods. It then connects to the container runtime's socket, serves /healthz and its
-// TLS port, and reports readiness to the service manager. It runs no pods, but simulates the API server's static pod, which identifies
-// clients by their certificates.
+// TLS port, and reports readiness to the service manager. It runs no containers, but simulates the static pods: their
+// state, their liveness probes, their crashes on some wrong flags, and an API server that identifies clients by their certificates.
 package main
 
 import (
@@ -49,8 +49,7 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	pods, err := readStaticPods(c.StaticPodPath)
-	if err != nil {
+	if _, err := readStaticPods(c.StaticPodPath); err != nil {
 		return err
 	}
 	if err := errors.Join(checkFiles(c), checkKubeconfigs(flags), checkCredentialProviders(flags)); err != nil {
@@ -58,14 +57,6 @@ func run(args []string) error {
 	}
 	say("node %s, provider %s, labels %s", flags.value("hostname-override"), c.ProviderID, flags.value("node-labels"))
 	say("max pods %d, kube reserved %v, taints %d", c.MaxPods, c.KubeReserved, len(c.RegisterWithTaints))
-	var api *apiServer
-	for _, pod := range pods {
-		if pod.Name != apiServerPod {
-			say("static pod %s: read, not run", pod.Name)
-		} else if api, err = newAPIServer(pod); err != nil {
-			return err
-		}
-	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -75,11 +66,13 @@ func run(args []string) error {
 	if err := serveKubelet(ctx, c); err != nil {
 		return err
 	}
-	if api != nil {
-		if err := api.serve(ctx); err != nil {
-			return err
-		}
+
+	address, _, _ := strings.Cut(flags.value("node-ip"), ",")
+	runner, err := newPodRunner(c.StaticPodPath, flags.value("hostname-override"), address)
+	if err != nil {
+		return fmt.Errorf("static pods: %w", err)
 	}
+	go runner.run(ctx)
 	return serve(ctx, c)
 }
 
