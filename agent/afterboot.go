@@ -15,19 +15,22 @@ import (
 // afterBootTimeout bounds the work after a boot. Only the agent's shutdown waits for it.
 const afterBootTimeout = time.Minute
 
-// afterBoot runs in the background. It records the running versions if the plan was applied completely, flushes the cache, prunes
-// objects that the store no longer lists, and uploads the boot timeline.
+// afterBoot runs in the background. It records the running versions if the plan was applied completely, flushes the cache, and
+// uploads the boot timeline.
 func (a *Agent) afterBoot(n *node.Node, timeline *progress.Timeline, complete bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), afterBootTimeout)
 	defer cancel()
 	if complete {
-		a.restarts.RecordRunning(ctx, n)
-		a.Spawn(func(ctx context.Context) { a.restarts.AwaitHealthy(ctx, n) })
+		a.rollouts.Complete(ctx, n)
 	}
 	if err := n.Objects.Sync(ctx); err != nil {
 		a.Logger.Warn("cannot flush the asset cache: after a power failure the next boot fetches the assets again", "error", err)
 	}
-	a.restarts.PruneAssets(ctx, n)
+	if a.Once {
+		if err := a.rollouts.KeepApplied(ctx, n); err != nil {
+			a.Logger.Warn("cannot save which publication this node runs", "error", err)
+		}
+	}
 	if err := uploadTimeline(ctx, n, timeline); err != nil {
 		a.Logger.Info("boot record", "error", err)
 	}

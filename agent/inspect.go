@@ -17,12 +17,21 @@ type Inspection struct {
 	*node.Node
 }
 
-// Inspect loads a boot's inputs and makes its plan. It changes only the asset cache, which it reads the roles from.
+// Inspect loads the publication that the node runs, and makes its plan. It changes only the asset cache, which it reads the roles from.
 func Inspect(ctx context.Context, options Options) (*Inspection, error) {
+	return inspect(ctx, options, (*Agent).loadRunning)
+}
+
+// InspectNewest is Inspect for the newest publication, unless the node has gone back from it.
+func InspectNewest(ctx context.Context, options Options) (*Inspection, error) {
+	return inspect(ctx, options, (*Agent).loadNewest)
+}
+
+func inspect(ctx context.Context, options Options, load func(*Agent, context.Context) (*node.Node, error)) (*Inspection, error) {
 	a := newAgent(options)
-	n, err := a.load(ctx)
+	n, err := load(a, ctx)
 	if err == nil {
-		n.Want, err = a.plan(ctx, n)
+		n.Want, err = a.plan(ctx, n, nil)
 	}
 	return &Inspection{Base: a.Base, Node: n}, err
 }
@@ -30,7 +39,7 @@ func Inspect(ctx context.Context, options Options) (*Inspection, error) {
 // Load is Inspect without the plan.
 func Load(ctx context.Context, options Options) (*Inspection, error) {
 	a := newAgent(options)
-	n, err := a.load(ctx)
+	n, err := a.loadRunning(ctx)
 	return &Inspection{Base: a.Base, Node: n}, err
 }
 
@@ -62,7 +71,7 @@ func Observe(ctx context.Context, options Options) (facts.Facts, error) {
 func (a *Agent) readStoreLayer(ctx context.Context, clients *aws.Clients, launch launchConfig) ([]config.Layer, error) {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	objects, err := a.openStore(ctx, clients, launch.config)
+	objects, err := a.openStore(ctx, clients, launch.config, "")
 	if err != nil {
 		return nil, err
 	}

@@ -13,67 +13,78 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/certs"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
-	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
-	"rekindle/agent/podnet"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
+	"rekindle/agent/running"
 	"rekindle/agent/secrets"
 	"rekindle/agent/store"
 	"rekindle/roles"
 )
 
-// load reads all of a boot's inputs and changes only the cache. Each source leads to the next: the image's configuration locates IMDS,
-// IMDS provides the region and user-data, user-data names the store, and the store has the rest.
-func (a *Agent) load(ctx context.Context) (*node.Node, error) {
-	in := new(node.Inputs)
-	launch, err := a.readLaunchConfig(ctx)
-	if err != nil {
-		return nil, reasons.FromLaunch(err)
+// origin is what a node needs to read its store.
+type origin struct {
+	launchConfig
+	clients *aws.Clients
+	records *store.Prefetcher // its Store is nil if the launch configuration names none that can keep records
+}
+
+// findStore follows the sources that lead to the store: the image's configuration locates IMDS, IMDS provides the region and user-data,
+// and user-data names the store.
+func (a *Agent) findStore(ctx context.Context) (o origin, err error) {
+	if o.launchConfig, err = a.readLaunchConfig(ctx); err != nil {
+		return o, reasons.FromLaunch(err)
 	}
-	if in.Clients, err = a.connect(ctx, launch); err != nil {
-		return nil, err
+	if o.clients, err = a.connect(ctx, o.launchConfig); err != nil {
+		return o, err
 	}
-	records := new(store.Prefetcher)
-	// Read the records in the background. An error is reported below, once the configuration is complete.
-	if records.Store, err = node.OpenRecords(launch.config.Store, in.Clients.S3(launch.config.AWS.Region), launch.config); err == nil {
-		records.Prefetch(ctx, rollout.Key, podnet.RecordKey, gossip.KeyringKey, discovery.SeedsKey)
-		in.Records = records
-	}
-	if in.Objects, err = a.openStore(ctx, in.Clients, launch.config); err != nil {
-		return nil, err
-	}
-	adopted, err := a.restarts.AdoptPrevious(ctx, in.Objects, in.Records)
-	if err == nil && adopted {
-		in.Objects, err = a.openStore(ctx, in.Clients, launch.config)
-	}
-	if err != nil {
-		return nil, err
-	}
-	cluster, err := a.storeLayer(ctx, in.Objects)
+	o.records = new(store.Prefetcher)
+	o.records.Store, _ = node.OpenRecords(o.config.Store, o.clients.S3(o.config.AWS.Region), o.config) // loadFrom reports the error
+	return o, nil
+}
+
+// load reads the inputs of the publication with this ID, or of the newest if id is "". It changes only the cache.
+func (a *Agent) load(ctx context.Context, id string) (*node.Node, error) {
+	o, err := a.findStore(ctx)
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := a.resolve(slices.Concat(launch.image, cluster, launch.userData)...)
+	objects, err := a.openStore(ctx, o.clients, o.config, id)
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Store != launch.config.Store {
+	return a.loadFrom(ctx, o, objects)
+}
+
+// loadFrom reads a publication's configuration and role, and the facts.
+func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (*node.Node, error) {
+	in := &node.Inputs{Clients: o.clients, Objects: objects}
+	cluster, err := a.storeLayer(ctx, objects)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := a.resolve(slices.Concat(o.image, cluster, o.userData)...)
+	if err != nil {
+		return nil, err
+	}
+
+	records := o.records
+	if cfg.Store != o.config.Store {
 		records = new(store.Prefetcher)
 	}
 	if records.Store, err = node.OpenRecords(cfg.Store, in.Clients.S3(cfg.AWS.Region), cfg); err != nil {
 		return nil, err
 	}
 	in.Records = records
-	in.Observer = a.Observer(launch.imds, in.Clients, cfg)
-	if in.Facts, err = in.First(ctx, launch.metadata); err != nil {
+
+	in.Observer = a.Observer(o.imds, in.Clients, cfg)
+	if in.Facts, err = in.First(ctx, o.metadata); err != nil {
 		return nil, err
 	}
 	if in.Config, err = node.ResolveConfig(*cfg, in.Facts); err != nil {
@@ -83,10 +94,11 @@ func (a *Agent) load(ctx context.Context) (*node.Node, error) {
 		return nil, err
 	}
 	a.reportIdentity(in)
+
 	if in.Role, err = a.loadRole(ctx, in.Objects, in.Config.Role); err != nil {
 		return nil, err
 	}
-	records.Prefetch(ctx, append(recordKeys(in), rollout.Key)...) // the plan needs the current running versions
+	records.Prefetch(ctx, append(recordKeys(in), running.Key)...) // the plan needs the current running versions
 	if err := a.resolveNetworkMode(ctx, in); err != nil {
 		return nil, err
 	}
@@ -134,15 +146,15 @@ func (a *Agent) connect(ctx context.Context, launch launchConfig) (_ *aws.Client
 		UserAgent: "rekindle/" + a.Version})
 }
 
-// openStore opens the store and its mirrors.
-func (a *Agent) openStore(ctx context.Context, clients *aws.Clients, cfg *config.Config) (_ *assets.Store, err error) {
+// openStore opens the publication with this ID in the store and its mirrors, or the newest if id is "".
+func (a *Agent) openStore(ctx context.Context, clients *aws.Clients, cfg *config.Config, id string) (_ *assets.Store, err error) {
 	ctx, span := progress.Step(ctx, "store")
 	defer func() { span.Done(err) }()
 	options, err := a.StoreOptions(clients, cfg, node.CacheDir)
 	if err != nil {
 		return nil, reasons.FromLaunch(err) // publishing to the store cannot fix the store's location
 	}
-	options.SyncLater, options.Refused = true, a.restarts.Refused()
+	options.SyncLater, options.Publication = true, id
 	ctx, cancel := context.WithTimeout(ctx, cfg.Timeouts.Assets)
 	defer cancel()
 	objects, err := assets.Open(ctx, options)
@@ -214,15 +226,15 @@ func (a *Agent) buildEngine(in *node.Inputs) (err error) {
 	return nil
 }
 
-// plan makes the node's plan from its current facts.
-func (a *Agent) plan(ctx context.Context, n *node.Node) (_ *plan.Plan, err error) {
+// plan makes the node's plan from its current facts. Only admit writes anything.
+func (a *Agent) plan(ctx context.Context, n *node.Node, admit rollout.Admit) (_ *plan.Plan, err error) {
 	_, span := progress.Step(ctx, "plan")
 	defer func() { span.Done(err) }()
 	want, err := n.Plan(n.Config)
 	if err != nil {
 		return nil, err
 	}
-	if want, err = a.restarts.Allowed(ctx, n, want); err != nil {
+	if want, err = a.rollouts.Allowed(ctx, n, want, admit); err != nil {
 		return nil, err
 	}
 	a.Recorder.SetWarnings(reasons.PlanWarning, "", want.Warnings...)

@@ -61,11 +61,15 @@ func (a *Agent) ownsPodNetwork(ctx context.Context, in *node.Inputs) (bool, erro
 			return true, nil
 		}
 	}
-	// Nodes with a CA key are masters or run etcd, and may write to the store. Read-only commands must not.
-	mayWrite := a.Recorder != nil && slices.ContainsFunc(in.Role.Authorities, func(authority roles.Authority) bool { return authority.Key != "" })
+	mayWrite := a.Recorder != nil && holdsKeys(in.Role) // read-only commands must not write
 	ctx, cancel := context.WithTimeout(ctx, networkOwnerTimeout)
 	defer cancel()
 	return podnet.Managed(ctx, in.Records, mayWrite)
+}
+
+// holdsKeys reports whether a role has a CA's key. Such nodes are masters or run etcd, and may write to the store.
+func holdsKeys(role roles.Role) bool {
+	return slices.ContainsFunc(role.Authorities, func(authority roles.Authority) bool { return authority.Key != "" })
 }
 
 // resyncLater schedules a resync. It does nothing outside a running agent.

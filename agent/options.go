@@ -1,17 +1,19 @@
 package agent
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/lifecycle"
 	"rekindle/agent/node"
 	"rekindle/agent/readiness"
-	"rekindle/agent/restart"
+	"rekindle/agent/rollout"
 	"rekindle/agent/volumes"
 )
 
@@ -36,20 +38,36 @@ type Options struct {
 // Agent is one run of the agent on one node.
 type Agent struct {
 	*node.Base
-	hangup <-chan os.Signal // each signal triggers a resync
+	options Options
 
 	readiness *readiness.Tracker
 	members   *member.Members
-	restarts  *restart.Coordinator
+	rollouts  *rollout.Coordinator
 	volumes   *volumes.Manager
 	launch    *lifecycle.Launch
 
-	servicesOnce, discoveryOnce sync.Once
+	self    rollout.Self // what this boot has learned about the node
+	restart func()       // makes Run return ErrRestart
+
+	applying sync.Mutex                         // held by whatever applies a plan; guards the next two fields
+	serving  *node.Node                         // the node that the services were started for
+	previous *node.Node                         // the node before the current trial
+	resyncs  atomic.Pointer[context.CancelFunc] // interrupts the current resync
+
+	discoveryOnce, followOnce sync.Once
 }
 
 func newAgent(o Options) *Agent {
 	b := node.New(o.Root, o.Version, o.Units, o.Logger, o.Once)
-	m := &member.Members{Base: b}
-	return &Agent{Base: b, hangup: o.Again, readiness: &readiness.Tracker{Base: b, Console: o.Console}, members: m,
-		restarts: &restart.Coordinator{Base: b, Members: m}, launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b)}
+	a := &Agent{Base: b, options: o, readiness: &readiness.Tracker{Base: b, Console: o.Console}, members: &member.Members{Base: b},
+		launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b)}
+	a.rollouts = rollout.New(b, machine{prepare: a.prepare, apply: a.applyPublication, check: a.check})
+	a.rollouts.Members, a.rollouts.Failures = a.members, a.readiness.Failures
+	return a
+}
+
+// current returns the node as it was last applied, or nil.
+func (a *Agent) current() *node.Node {
+	n, _, _ := a.Current.Get()
+	return n
 }

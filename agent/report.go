@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
-	"rekindle/agent/restart"
 	"rekindle/agent/status"
 )
 
@@ -45,7 +43,7 @@ func (a *Agent) reportAssets(objects *assets.Store, sources []assets.Source) {
 		a.Recorder.Warn(reasons.AssetsUnverified, "", state.Source+" has no manifest: nothing that it delivers is verified")
 	}
 	if state.Stale != "" {
-		a.Recorder.Warn(reasons.ManifestStale, "", "using the cached manifest: "+state.Stale)
+		a.Recorder.Warn(reasons.ManifestStale, "", state.Stale)
 	}
 }
 
@@ -116,13 +114,10 @@ func (a *Agent) alive() error {
 	return nil
 }
 
-// reportQueued turns restart.ErrQueued into a warning, since waiting behind other nodes is not a failure. It returns other errors
-// unchanged.
-func (a *Agent) reportQueued(err error) error {
-	if !errors.Is(err, restart.ErrQueued) {
-		a.Recorder.Resolve(reasons.TurnAwaited)
-		return err
+// reportPublication records in the status that the node runs this publication, after another one was loaded.
+func (a *Agent) reportPublication(n *node.Node) {
+	if options, err := a.StoreOptions(n.Clients, &n.Config, node.CacheDir); err == nil {
+		a.reportAssets(n.Objects, options.Sources)
 	}
-	a.Recorder.SetWarnings(reasons.TurnAwaited, "", reasons.Message(err))
-	return nil
+	a.reportIdentity(n.Inputs)
 }

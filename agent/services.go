@@ -24,25 +24,28 @@ import (
 // startServices starts the background services once, including metrics, etcd maintenance and, on masters, certificate signing. It is
 // called as soon as the plan's files are in place, so joining nodes need not wait for this node's units.
 func (a *Agent) startServices(n *node.Node) {
-	a.servicesOnce.Do(func() {
-		a.Spawn(func(ctx context.Context) {
-			if err := a.Metrics.Serve(ctx, n.Config.Metrics.Listen, a.Logger); err != nil {
-				a.Logger.Warn("metrics are not served", "error", err)
-			}
-		})
-		a.members.Watch(n, func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-			return a.restarts.MaintenanceLock(n).Take(ctx, what)
-		})
-		a.readiness.Watch(n)
-		a.startKubeLoops(n)
-		a.Spawn(lifecycle.New(a.Base, n, lifecycle.Members{
-			Save:     func(ctx context.Context) error { return a.members.Save(ctx, n) },
-			StepDown: func(ctx context.Context) error { return a.members.StepDown(ctx, n) },
-		}).Run)
-		addresses.Start(a.Base, n)
-		a.Spawn(health.New(a.Base, n, func(ctx context.Context, unit string) error { return a.restarts.RestartUnit(ctx, n, unit) }).Run)
-		(&signer.Signer{Base: a.Base}).Start(n)
+	if a.Once || a.serving != nil {
+		return
+	}
+	a.serving = n
+
+	a.Spawn(func(ctx context.Context) {
+		if err := a.Metrics.Serve(ctx, n.Config.Metrics.Listen, a.Logger); err != nil {
+			a.Logger.Warn("metrics are not served", "error", err)
+		}
 	})
+	a.members.Watch(n, func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
+		return a.rollouts.MaintenanceLock(n).Take(ctx, what)
+	})
+	a.readiness.Watch(n)
+	a.startKubeLoops(n)
+	a.Spawn(lifecycle.New(a.Base, n, lifecycle.Members{
+		Save:     func(ctx context.Context) error { return a.members.Save(ctx, n) },
+		StepDown: func(ctx context.Context) error { return a.members.StepDown(ctx, n) },
+	}).Run)
+	addresses.Start(a.Base, n)
+	a.Spawn(health.New(a.Base, n, func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, n, unit) }).Run)
+	(&signer.Signer{Base: a.Base}).Start(n)
 }
 
 // startKubeLoops starts the loops that use the API server. It is called once, when the plan's files are in place. The API server may
@@ -51,16 +54,15 @@ func (a *Agent) startKubeLoops(n *node.Node) {
 	if !node.HasKubelet(n.Want) {
 		return
 	}
-	if n.Registers() {
-		a.Spawn(a.restarts.AwaitTurn)
-	}
 	a.Spawn(func(ctx context.Context) { a.FollowOwnNode(ctx, n) })
 	a.Spawn((&podnet.Reconciler{Host: a.Host, Node: n.Want.Node, Recorder: a.Recorder, Logger: a.Logger,
 		Network: a.Network, Own: a.OwnNode, Applied: a.Applied, Pods: a.Pods}).Run)
 	a.Spawn((&overlay.Reconciler{Host: a.Host, Cluster: n.Config.Cluster, Instance: n.Facts.Instance.ID, Addresses: n.Addresses(), Gossip: n.Gossips(),
 		Recorder: a.Recorder, Logger: a.Logger, Pods: a.Pods, Others: a.Others, Claim: a.Claim}).Run)
 	if _, api := node.OwnServer(n.Want); api {
-		a.Spawn(func(ctx context.Context) { nodes.Lead(ctx, a.Base, n, a.replacer(n), kms.NewRewriter(a.Base, n).Run) })
+		a.Spawn(func(ctx context.Context) {
+			nodes.Lead(ctx, a.Base, n, a.replacer(n), a.rollouts.Observe, kms.NewRewriter(a.Base, n).Run)
+		})
 		a.Spawn(func(ctx context.Context) { nodes.LabelMaster(ctx, a.Base, n) })
 	}
 	podidentity.Start(a.Base, n, certs.Masters(n.Inputs))
@@ -75,7 +77,7 @@ func (a *Agent) replacer(n *node.Node) nodes.Replacing {
 	return func(ctx context.Context, client *kube.Client, seen func() map[string]*corev1.Node) {
 		(&health.Replacer{Scaling: n.Clients.AutoScaling(), Records: n.Records, Client: client, Logger: a.Logger,
 			Masters: func(ctx context.Context, instance string) ([]string, string, error) {
-				return a.restarts.CheckRemoval(ctx, n, instance)
+				return a.members.CheckRemoval(ctx, n, instance)
 			}}).Run(ctx, seen)
 	}
 }

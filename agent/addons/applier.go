@@ -3,6 +3,7 @@ package addons
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +18,7 @@ import (
 	"rekindle/agent/status"
 )
 
-// addonsCache caches the store's add-ons and the manifest that lists them.
+// addonsCache caches the add-ons of a store without a manifest.
 const addonsCache = "/var/lib/rekindle/addons"
 
 // The backoff range after a failed round. After a successful round, the next resync triggers another.
@@ -29,42 +30,60 @@ const (
 // Applier applies the cluster's add-ons, from both the role and the store.
 type Applier struct{ *node.Base }
 
-// Start applies the cluster's add-ons in the background. Only the master that holds the lease applies them.
+// Start applies the cluster's add-ons in the background. Of the masters that run their role's stable publication, the one that holds the
+// lease applies them.
 func (a *Applier) Start(n *node.Node) {
 	if !slices.ContainsFunc(n.Want.Certs, func(c plan.Cert) bool { return c.Path == kube.AdminConfig }) {
 		return
 	}
-	self, render := n.Want.Node, renderer(n)
-	a.Applied.Set(n.Want, nil)
 	a.Spawn(func(ctx context.Context) {
-		for {
+		for a.awaitStable(ctx, true) {
 			client, err := a.Client(n, kube.AdminConfig)
-			if err == nil {
-				kube.Lead(ctx, client, "rekindle-addons", self, a.Logger, func(ctx context.Context) { a.applyAddons(ctx, n, client, render) })
-				return
+			if err != nil {
+				a.Logger.Warn("this master cannot apply add-ons", "error", err)
+				_ = sleep.For(ctx, node.RetryPause) // the loop ends with ctx
+				continue
 			}
-			a.Logger.Warn("this master cannot apply add-ons", "error", err)
-			if sleep.For(ctx, node.RetryPause) != nil {
-				return
-			}
+
+			stable, stop := context.WithCancel(ctx)
+			a.Background.Go(func() {
+				a.awaitStable(stable, false)
+				stop()
+			})
+			kube.Lead(stable, client, "rekindle-addons", n.Want.Node, a.Logger, func(ctx context.Context) { a.applyAddons(ctx, client) })
 		}
 	})
 }
 
-// applyAddons runs rounds until ctx ends.
-func (a *Applier) applyAddons(ctx context.Context, n *node.Node, client *kube.Client, render func(*File)) {
+// awaitStable waits until this master runs the stable publication, or until it does not. It returns false if ctx has ended.
+func (a *Applier) awaitStable(ctx context.Context, runs bool) bool {
+	for ctx.Err() == nil {
+		stable, changed, _ := a.Stable.Get()
+		if (stable.Node != nil) == runs {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		}
+	}
+	return false
+}
+
+// applyAddons runs rounds until ctx ends, or until this master no longer runs the stable publication.
+func (a *Applier) applyAddons(ctx context.Context, client *kube.Client) {
 	a.Logger.Info("this master applies the cluster's add-ons")
 	defer a.Recorder.SetAddons(nil)
 	defer a.Recorder.Resolve(reasons.AddonFailed)
 	reconciler := New(client, a.Logger)
-	published := a.publishedAddons(n)
 	for failures := 0; ; {
-		want, changed, _ := a.Applied.Get()
-		round := published(ctx)
-		for i := range round.Files {
-			render(&round.Files[i])
+		stable, changed, _ := a.Stable.Get()
+		if stable.Node == nil {
+			return
 		}
-		round.Files = append(a.builtinAddons(want), round.Files...)
+
+		round := a.published(ctx, stable)
+		round.Files = append(a.builtinAddons(stable.Node.Want), round.Files...)
 		report, err := reconciler.Round(ctx, round)
 		if ctx.Err() != nil {
 			return
@@ -106,42 +125,58 @@ func (a *Applier) recordRound(report []status.Addon, err error) bool {
 	return len(failed) == 0
 }
 
-// builtinAddons returns the add-on files that this node's role has written.
+// builtinAddons returns the add-on files of this node's role. The disk may already have those of a later publication.
 func (a *Applier) builtinAddons(want *plan.Plan) (files []File) {
 	for _, f := range want.Files {
-		if strings.HasPrefix(f.Path, Builtin+"/") {
-			text, err := a.Host.Read(f.Path)
-			files = append(files, File{Name: f.Path, Text: text, Err: err})
+		if !strings.HasPrefix(f.Path, Builtin+"/") {
+			continue
 		}
+		file := File{Name: f.Path, Text: []byte(f.Content)}
+		if f.From != "" {
+			file.Text, file.Err = a.Host.Read(f.Path)
+		}
+		files = append(files, file)
 	}
 	return files
 }
 
-// publishedAddons returns a function that reads the currently published add-ons from the store.
-func (a *Applier) publishedAddons(n *node.Node) func(ctx context.Context) Wanted {
-	options, err := a.StoreOptions(n.Clients, &n.Config, addonsCache)
-	follower := assets.Follow(options)
-	return func(ctx context.Context) Wanted {
-		if err != nil {
-			return Wanted{Partial: err}
-		}
-		ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Assets)
-		defer cancel()
-		store, err := follower.Current(ctx)
-		if err != nil {
-			return Wanted{Partial: err}
-		}
-		return readAddons(ctx, store)
+// published returns the add-ons of the stable publication. A store without a manifest has none, so it is listed each time.
+func (a *Applier) published(ctx context.Context, stable node.Stable) Wanted {
+	n := stable.Node
+	ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Assets)
+	defer cancel()
+
+	store, err := n.Objects, stable.Unconfirmed
+	if err == nil && store.State().Unverified {
+		store, err = a.list(ctx, n)
 	}
+	if err != nil {
+		return Wanted{Partial: fmt.Errorf("the store cannot be read: %w", err)}
+	}
+
+	want, render := readAddons(ctx, store), renderer(n)
+	for i := range want.Files {
+		render(&want.Files[i])
+	}
+	return want
+}
+
+func (a *Applier) list(ctx context.Context, n *node.Node) (*assets.Store, error) {
+	options, err := a.StoreOptions(n.Clients, &n.Config, addonsCache)
+	if err != nil {
+		return nil, err
+	}
+	store, err := assets.Open(ctx, options)
+	if err == nil && store.State().Stale != "" {
+		err = errors.New(store.State().Stale)
+	}
+	return store, err
 }
 
 func readAddons(ctx context.Context, store *assets.Store) (want Wanted) {
 	all := store.Manifest().Under(StoreDir)
 	if len(all) == 0 {
 		want.Partial = ErrNone
-	}
-	if stale := store.State().Stale; stale != "" {
-		want.Partial = errors.New("the store cannot be read: " + stale)
 	}
 	for _, object := range all {
 		if !objects.IsManifest(object.Path) {
@@ -153,7 +188,7 @@ func readAddons(ctx context.Context, store *assets.Store) (want Wanted) {
 	return want
 }
 
-// renderer returns a function that renders the store's templates with the facts gathered at boot.
+// renderer returns a function that renders the store's templates with the node's facts.
 func renderer(n *node.Node) func(*File) {
 	in := plan.Input{Config: n.Config, Facts: n.Facts, Role: n.Role}
 	return func(f *File) {

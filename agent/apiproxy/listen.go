@@ -12,19 +12,23 @@ import (
 )
 
 // passed returns the sockets that systemd passed to this process. They can be read from the environment only once.
-var passed = sync.OnceValues(activation.ListenersWithNames)
+var passed = sync.OnceValue(activation.FilesWithNames)
 
 // Listeners returns the sockets that systemd passed under name (the socket unit's FileDescriptorName=). If there are none, it listens on
-// addresses. systemd keeps its sockets open, so clients queue while the process is down. Call it at most once per name.
+// addresses. systemd keeps its sockets open, so clients queue while the process is down. Closing a listener leaves systemd's socket open
+// for the next call.
 func Listeners(ctx context.Context, name string, addresses ...netip.AddrPort) ([]net.Listener, error) {
-	given, err := passed()
-	if err != nil {
-		return nil, fmt.Errorf("systemd sockets: %w", err)
-	}
-	if len(given[name]) > 0 {
-		return given[name], nil
-	}
 	var all []net.Listener
+	for _, file := range passed()[name] {
+		l, err := net.FileListener(file)
+		if err != nil {
+			return nil, fmt.Errorf("systemd socket %s: %w", name, err)
+		}
+		all = append(all, l)
+	}
+	if len(all) > 0 {
+		return all, nil
+	}
 	var config net.ListenConfig
 	config.SetMultipathTCP(false) // there is only one path, and plain TCP is cheaper
 	for _, at := range addresses {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"rekindle/agent/plan"
 	"rekindle/agent/progress"
@@ -100,7 +101,7 @@ func (a *pass) releaseRestartLock(ctx context.Context, failed *Error) *Error {
 		outcome = failed
 	}
 	ctx, span := progress.Step(ctx, "turn: end")
-	ctx, done := withWait(ctx, a.limit.Turn, "turn: end", "this node to be healthy again")
+	ctx, done := withWait(ctx, a.limit.Turn+a.limit.Unit+time.Minute, "turn: end", "this node to be healthy again")
 	defer done()
 	err := a.unlock(ctx, outcome)
 	span.Done(err)

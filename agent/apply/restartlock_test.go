@@ -273,16 +273,16 @@ func TestTurnEnds(t *testing.T) {
 	}
 }
 
-// The wait for health after a restart times out at its deadline.
+// The wait for health after a restart times out at its deadline, which a short timeouts.turn does not bring below the time to settle.
 func TestTurnEndIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, p, s := shared(t)
-		n.Timeouts = config.Timeouts{Turn: time.Minute}
+		n.Timeouts = config.Timeouts{Turn: 10 * time.Second, Unit: 50 * time.Second}
 		s.end = func(ctx context.Context, _ error) error { <-ctx.Done(); return context.Cause(ctx) }
 		p.Files[2].Content = "2"
 		began := time.Now()
 		_, err := n.Apply(t.Context(), p)
-		if took := time.Since(began); took != time.Minute || !strings.Contains(errText(err), "turn: end: timed out after 1m0s") {
+		if took := time.Since(began); took != 2*time.Minute || !strings.Contains(errText(err), "turn: end: timed out after 2m0s") {
 			t.Errorf("after %s: %v", took, err)
 		}
 	})

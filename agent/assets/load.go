@@ -71,7 +71,7 @@ func (s *Store) loadNewest(ctx context.Context) error {
 		why := fmt.Errorf("the manifest is from the mirror %s, which may lag: %w", found.Source, found.authorityErr)
 		return s.useStale(found.cachedManifest, why)
 	}
-	return s.use(found.cachedManifest)
+	return s.activate(found.cachedManifest)
 }
 
 // outdated returns why the sources' answer loses to the cached manifest, or nil if it does not.
@@ -110,7 +110,7 @@ func (s *Store) publicationOf(c cachedManifest) Publication {
 
 // useStale activates a manifest that may not be the newest, and records why.
 func (s *Store) useStale(found cachedManifest, why error) error {
-	if err := s.use(found); err != nil {
+	if err := s.activate(found); err != nil {
 		return fmt.Errorf("%w; the cached manifest is unusable too: %w", why, err)
 	}
 

@@ -186,18 +186,6 @@ func (s *Store) save(path string, found cachedManifest) error {
 	return nil
 }
 
-// use activates a manifest or listing. If the manifest is Options.Refused, it activates the rollback target instead.
-func (s *Store) use(found cachedManifest) error {
-	if id := found.id(); id != "" && id == s.options.Refused {
-		if previous, ok := s.loadCached(s.rollbackPath()); ok && previous.Manifest != nil {
-			err := s.activate(previous)
-			s.state.Refused = id
-			return err
-		}
-	}
-	return s.activate(found)
-}
-
 // activate makes the store serve a manifest or listing.
 func (s *Store) activate(found cachedManifest) error {
 	if found.Manifest == nil {

@@ -25,7 +25,6 @@ type Options struct {
 	CacheDir   string   // /var/lib/rekindle/cache
 	PublicKey  string   // minisign key, as in minisign.pub; if empty, the signature is not checked
 	Unverified bool     // accept a prefix that was filled file by file and has no manifest
-	Refused    string   // sha256 of a manifest that left the node unhealthy; while it is published, the rollback target is used
 	SyncLater  bool     // Fetch does not sync; the caller calls Sync later
 	Logger     *slog.Logger
 
@@ -67,7 +66,6 @@ type State struct {
 	Signed     bool   `json:"signed"`         // the manifest's signature was verified
 	Unverified bool   `json:"unverified"`     // there is no manifest: nothing is verified
 	Stale      string `json:"stale,omitzero"` // why the manifest may not be the newest, or empty
-	Refused    string `json:"-"`              // sha256 of the published manifest, if the rollback target is used instead
 }
 
 // Open reads the manifest from the first source that has one, and verifies its signature if a key is configured. If the sources are

@@ -18,6 +18,8 @@ type Peer struct {
 	APIPort int    `json:"apiPort,omitempty"`
 	API     Health `json:"api,omitempty"`  // API server health, as reported by the node itself
 	Etcd    Health `json:"etcd,omitempty"` // combined health of its etcd members
+	// Rollout is the revision of the roll-out record, as a server last saw it.
+	Rollout uint32 `json:"-"`
 	// Version is the agent version.
 	Version string `json:"version,omitempty"`
 	// Pods are the node's pod networks. It is empty unless the node has advertised them.

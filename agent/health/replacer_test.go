@@ -188,7 +188,7 @@ func (g *group) RoundTrip(r *http.Request) (*http.Response, error) {
 	return (&awstest.Answer{Code: http.StatusOK, Body: text}).RoundTrip(r)
 }
 
-// spares fakes restart.Coordinator.CheckRemoval. It requires all other members to be healthy.
+// spares fakes member.Members.CheckRemoval. It requires all other members to be healthy.
 func (g *group) spares(_ context.Context, id string) ([]string, string, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
-	"rekindle/agent/restart"
+	"rekindle/agent/rollout"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 )
@@ -177,7 +177,7 @@ func (w *Watcher) repair(ctx context.Context, all []*checkState) {
 			continue
 		}
 		state, err := w.Units.State(ctx, c.Unit)
-		if c.down = err != nil || state.Active != "active"; !c.down && errors.Is(w.restart(ctx, c), restart.ErrQueued) {
+		if c.down = err != nil || state.Active != "active"; !c.down && errors.Is(w.restart(ctx, c), rollout.ErrQueued) {
 			c.next = time.Now().Add(firstPause) // another master is down, perhaps for a long time, so this attempt does not count
 			continue
 		}

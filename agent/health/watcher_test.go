@@ -20,7 +20,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
-	"rekindle/agent/restart"
+	"rekindle/agent/rollout"
 	"rekindle/agent/status"
 )
 
@@ -73,7 +73,7 @@ func watch(t *testing.T, health config.Health, check Check, story func(*patient)
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			if p.queued {
-				return fmt.Errorf("turn: %w", restart.ErrQueued)
+				return fmt.Errorf("turn: %w", rollout.ErrQueued)
 			}
 			p.restarted = append(p.restarted, time.Since(began).Round(time.Minute))
 			return nil

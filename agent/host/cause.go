@@ -6,9 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -87,32 +85,6 @@ func classifyLine(line string) (severity int, text string) {
 
 // levels maps named log levels to severities.
 var levels = map[string]int{"error": severityError, "fatal": severityFatal, "panic": severityFatal}
-
-// PodCause returns why a static pod's container failed, based on its current and previous logs.
-func (h *Host) PodCause(namespace, pod, container string) string {
-	const logs = "/var/log/pods"
-	all, err := h.List(logs)
-	if err != nil {
-		return ""
-	}
-	var log strings.Builder
-	for _, name := range all {
-		if !strings.HasPrefix(name, namespace+"_"+pod+"_") {
-			continue
-		}
-		dir := path.Join(logs, name, container)
-		files, err := h.List(dir)
-		if err != nil {
-			continue
-		}
-		files = slices.DeleteFunc(files, func(name string) bool { return !strings.HasSuffix(name, ".log") })
-		slices.SortFunc(files, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }) // "9.log", "10.log"
-		for _, file := range files[max(0, len(files)-2):] {
-			log.WriteString(h.Tail(path.Join(dir, file), 0))
-		}
-	}
-	return Cause(log.String())
-}
 
 // maxTailBytes limits how much of a log is searched for the cause of a failure. It allows for a long stack trace.
 const maxTailBytes = 256 << 10

@@ -1,8 +1,6 @@
 package host
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -44,30 +42,5 @@ containerd: failed to unmarshal TOML at row 1 column 6: toml: array is incomplet
 		if got := Cause(c.log); got != c.want {
 			t.Errorf("%s:\n got %q\nwant %q", name, got, c.want)
 		}
-	}
-}
-
-// For a crash-looping pod, PodCause also reads the previous log, because the latest run may not have failed yet.
-func TestPodCause(t *testing.T) {
-	h := New(t.TempDir())
-	dir := filepath.Join(h.Root(), "var/log/pods/kube-system_kube-scheduler-i-1_uid/kube-scheduler")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for name, text := range map[string]string{
-		"8.log":                    "2026-12-22T04:10:23.1Z stderr F Error: an older one\n",
-		"9.log":                    "2026-12-22T04:10:23.1Z stderr F Error: unknown flag: --x\n",
-		"10.log":                   "2026-12-22T04:10:23.1Z stderr F I1222 04:10:22.992446       1 flags.go:64] FLAG\n",
-		"9.log.20261222-041023.gz": "Error: packed",
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := h.PodCause("kube-system", "kube-scheduler-i-1", "kube-scheduler"); got != "Error: unknown flag: --x" {
-		t.Errorf("%q", got)
-	}
-	if got := h.PodCause("kube-system", "kube-apiserver-i-1", "kube-apiserver"); got != "" {
-		t.Errorf("a pod that never was: %q", got)
 	}
 }

@@ -20,7 +20,7 @@ import (
 
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/kube"
-	"rekindle/agent/rollout"
+	"rekindle/agent/running"
 	"rekindle/agent/store"
 )
 
@@ -191,7 +191,7 @@ func TestRewriter(t *testing.T) {
 		w := newWorld(t)
 		tell := func(instance, key string) {
 			t.Helper()
-			if err := rollout.RecordRunning(t.Context(), w.records, instance, rollout.Server{Kubernetes: "1.37.3", Encryption: key}, nil); err != nil {
+			if err := running.RecordRunning(t.Context(), w.records, instance, running.Server{Kubernetes: "1.37.3", Encryption: key}, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -199,7 +199,7 @@ func TestRewriter(t *testing.T) {
 		w.touch = func(_ context.Context, _ *kube.Client, s secret) error { w.secrets[s.name] = own; return nil }
 		expect := func(when string, under, keys string) {
 			t.Helper()
-			record, err := rollout.Read(t.Context(), w.records)
+			record, err := running.Read(t.Context(), w.records)
 			if got := strings.Join(record.EncryptionKeys, " "); err != nil || w.secrets["a"] != under || got != keys {
 				t.Errorf("%s: a Secret is under %s, want %s; keys in use are %q, want %q; %v", when, w.secrets["a"], under, got, keys, err)
 			}

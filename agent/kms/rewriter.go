@@ -16,7 +16,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
-	"rekindle/agent/rollout"
+	"rekindle/agent/running"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 )
@@ -94,7 +94,7 @@ func (r *Rewriter) Run(ctx context.Context, client *kube.Client) {
 func (r *Rewriter) pass(ctx context.Context, client *kube.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
-	record, err := rollout.Read(ctx, r.records)
+	record, err := running.Read(ctx, r.records)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (r *Rewriter) pass(ctx context.Context, client *kube.Client) error {
 			unused = append(unused, key)
 		}
 	}
-	if err := rollout.UpdateKeys(ctx, r.records, kmsKeys(slices.Sorted(maps.Keys(found))...), unused); err != nil {
+	if err := running.UpdateKeys(ctx, r.records, kmsKeys(slices.Sorted(maps.Keys(found))...), unused); err != nil {
 		return err
 	}
 	if len(stale) == 0 {

@@ -20,7 +20,7 @@ import (
 	"rekindle/agent/plan"
 )
 
-const podPath = manifestDir + "/web.yaml"
+const podPath = ManifestDir + "/web.yaml"
 
 // machine is a node with one static pod. It fakes the container runtime and systemd.
 type machine struct {

@@ -18,10 +18,11 @@ import (
 	"rekindle/agent/plan"
 )
 
-const (
-	manifestDir  = "/etc/kubernetes/manifests"
-	versionsPath = "/run/rekindle/static-pods.json" // a version for each manifest, by path
-)
+// ManifestDir is where the kubelet reads static pods.
+const ManifestDir = "/etc/kubernetes/manifests"
+
+// versionsPath has a version for each manifest, by path.
+const versionsPath = "/run/rekindle/static-pods.json"
 
 // version identifies the pod in a manifest, and says since when the manifest has had that pod.
 type version struct {
@@ -46,7 +47,7 @@ func (s *StaticPods) readManifests(ctx context.Context, want *plan.Plan) []manif
 	var all []manifest
 	for _, f := range want.Files {
 		name := path.Base(f.Path)
-		if path.Dir(f.Path) != manifestDir || strings.HasPrefix(name, ".") {
+		if path.Dir(f.Path) != ManifestDir || strings.HasPrefix(name, ".") {
 			continue
 		}
 

@@ -74,9 +74,9 @@ func TestCheck(t *testing.T) {
 			m.expect("", 0)
 		},
 		"other files are skipped": func(m *machine) {
-			m.write(manifestDir+"/.hidden", podWith("a"))
-			m.write(manifestDir+"/notes", "kind: Note")
-			m.want.Files = append(m.want.Files, plan.File{Path: manifestDir + "/.hidden"}, plan.File{Path: manifestDir + "/notes"})
+			m.write(ManifestDir+"/.hidden", podWith("a"))
+			m.write(ManifestDir+"/notes", "kind: Note")
+			m.want.Files = append(m.want.Files, plan.File{Path: ManifestDir + "/.hidden"}, plan.File{Path: ManifestDir + "/notes"})
 			m.start("a", running, 0)
 			m.expect("", 0)
 		},

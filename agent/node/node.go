@@ -27,7 +27,7 @@ import (
 	"rekindle/agent/overlay"
 	"rekindle/agent/plan"
 	"rekindle/agent/podnet"
-	"rekindle/agent/rollout"
+	"rekindle/agent/running"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
 	"rekindle/roles"
@@ -58,6 +58,10 @@ type Base struct {
 	Claim   *latest.Value[overlay.Node]           // the pod networks that this node advertises
 	Others  *latest.Value[[]discovery.PeerStatus] // all nodes, this one among them
 	Applied *latest.Value[*plan.Plan]             // the last plan whose files are in place; set again at every resync
+	Current *latest.Value[*Node]                  // the same, with its inputs
+
+	Revision *latest.Value[uint32] // of the roll-out record, on servers
+	Stable   *latest.Value[Stable] // on servers
 
 	api apiProbe
 
@@ -73,22 +77,29 @@ type Base struct {
 func New(root, version string, units apply.Units, logger *slog.Logger, once bool) *Base {
 	return &Base{Version: version, Units: units, Logger: logger, Once: once, Host: host.New(root), Wake: make(chan struct{}, 1),
 		OwnNode: latest.New[*corev1.Node](), Network: latest.New[*plan.Network](), Pods: latest.New[podnet.Pods](),
-		Claim: latest.New[overlay.Node](), Others: latest.New[[]discovery.PeerStatus](), Applied: latest.New[*plan.Plan]()}
+		Claim: latest.New[overlay.Node](), Others: latest.New[[]discovery.PeerStatus](), Applied: latest.New[*plan.Plan](),
+		Current: latest.New[*Node](), Revision: latest.New[uint32](), Stable: latest.New[Stable]()}
 }
 
-// Node holds one boot's inputs and results. Config and Role are read once; Facts are refreshed.
+// Stable says whether a server runs its role's stable publication.
+type Stable struct {
+	Node        *Node // nil if it runs another one
+	Unconfirmed error // the store does not answer, so another publication may be stable by now
+}
+
+// Node holds one apply's inputs and results. Each apply works on a copy, so a background loop's Node never changes.
 type Node struct {
 	*Inputs
 	Want   *plan.Plan
 	Report apply.Report
-	Runs   rollout.Server    // the versions to report to other nodes once the plan is applied
-	Live   *rollout.Networks // the cluster's networks; set if this node has an API server
+	Runs   running.Server    // the versions to report to other nodes once the plan is applied
+	Live   *running.Networks // the cluster's networks; set if this node has an API server
 
-	Version string // the Kubernetes version in the plan
-	Seen    string // the edition that was checked last
+	Version  string   // the Kubernetes version in the plan
+	Services []string // its networks for Services
 }
 
-// Inputs are what a plan is made from, and the means to apply it. All but the facts are read once per boot.
+// Inputs are what a plan is made from, and the means to apply it. All but the facts are read once per publication.
 type Inputs struct {
 	Config         config.Config
 	Facts          facts.Facts
@@ -100,6 +111,13 @@ type Inputs struct {
 	NetworkUnknown bool // the pod network's owner could not be read from the store
 	Reconciler     *etcd.Reconciler
 	*Observer
+}
+
+// Copy returns a node that can take new facts and another plan while others still read n.
+func (n *Node) Copy() *Node {
+	copied, inputs := *n, *n.Inputs
+	copied.Inputs = &inputs
+	return &copied
 }
 
 // Plan makes the node's plan from a configuration and the current facts.

@@ -12,7 +12,6 @@ import (
 	"rekindle/agent/discovery"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
-	"rekindle/agent/rollout"
 	"rekindle/agent/sleep"
 )
 
@@ -23,26 +22,25 @@ const ec2RequestTimeout = 10 * time.Second
 // instance ID.
 type Replacing func(ctx context.Context, client *kube.Client, seen func() map[string]*corev1.Node)
 
+// Observing is called about once a second with all Nodes, and with the roles that their instances' tags name. Both are by Node name. It
+// must not block. ctx ends when this master stops leading.
+type Observing func(ctx context.Context, client *kube.Client, nodes map[string]*corev1.Node, roles map[string]string)
+
 // Lead runs the Controller, and the function also, whenever this master is the leader, until ctx ends. replace may be nil.
-func Lead(ctx context.Context, b *node.Base, n *node.Node, replace Replacing, also func(context.Context, *kube.Client)) {
+func Lead(ctx context.Context, b *node.Base, n *node.Node, replace Replacing, observe Observing, also func(context.Context, *kube.Client)) {
 	if n.Clients == nil || n.Facts.Instance.ID == "" {
 		return // instance states are unavailable outside EC2
 	}
 	for {
 		client, err := b.Client(n, kube.AdminConfig)
 		if err == nil {
-			c := &Controller{Client: client, Silent: silentInstances(b), Replace: replace, Logger: b.Logger, EC2: &EC2{
+			c := &Controller{Client: client, Silent: silentInstances(b), Replace: replace, Observe: observe, Logger: b.Logger, EC2: &EC2{
 				Self: n.Facts.Instance.ID, Region: n.Facts.Instance.Region, Memory: &b.Memory,
 				Describe: func(ctx context.Context, input *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 					ctx, cancel := context.WithTimeout(ctx, ec2RequestTimeout)
 					defer cancel()
 					return n.Clients.DescribeInstancesLimited(ctx, input, options...)
 				},
-			}, Waves: func(now time.Time) Waves {
-				r := n.Config.Rollout
-				return Waves{Percent: r.WavePercent, Window: r.Window, Open: r.Open(now)}
-			}, Refused: func(ctx context.Context, refused map[string]string) error { // only masters may write the shared record
-				return rollout.Refuse(ctx, n.Records, refused)
 			}}
 			kube.Lead(ctx, client, "rekindle-nodes", n.Facts.Instance.ID, b.Logger, func(ctx context.Context) {
 				var wg sync.WaitGroup

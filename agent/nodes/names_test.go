@@ -9,10 +9,6 @@ func TestNames(t *testing.T) {
 		TagsApplied:           "rekindle/tags-applied",
 		AnnotationReplace:     "rekindle/replace",
 		AnnotationReplacement: "rekindle/replacement",
-		AnnotationRestart:     "rekindle/restart",
-		AnnotationTurn:        "rekindle/turn",
-		AnnotationRestarted:   "rekindle/restarted",
-		AnnotationRefused:     "rekindle/refused",
 	} {
 		if got != want {
 			t.Errorf("got the name %q, want %q", got, want)

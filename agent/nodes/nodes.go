@@ -1,5 +1,5 @@
 // Package nodes manages the cluster's Nodes. It initialises them if no cloud controller does, applies labels and taints from instance
-// tags, removes the Nodes of terminated instances, and schedules kubelet restarts in waves.
+// tags, and removes the Nodes of terminated instances.
 //
 // One master at a time runs the Controller. Decide, a pure function, determines each change to a Node. To add a change, add it there.
 package nodes
@@ -34,27 +34,21 @@ const (
 	sweepInterval = 10 * time.Minute
 )
 
-// Controller manages the Nodes. All fields but Replace are required.
+// Controller manages the Nodes. All fields but Replace and Observe are required.
 type Controller struct {
 	Client *kube.Client
 	EC2    *EC2
 	// Silent returns the instances that other nodes cannot reach. That proves nothing, but triggers an EC2 query.
-	Silent func() map[string]bool
-	// Waves returns the limits on kubelet restarts at the given time.
-	Waves func(now time.Time) Waves
-	// Refused is called with the editions that Nodes rolled back from, and the reasons, whenever they change.
-	Refused func(ctx context.Context, refused map[string]string) error
+	Silent  func() map[string]bool
 	Logger  *slog.Logger
 	Replace Replacing
+	Observe Observing
 
 	cloud   cloud
 	queries map[string]*instanceQuery
 	failed  int       // consecutive EC2 failures
 	next    time.Time // when EC2 may be queried again
 	logged  map[string]string
-
-	refused   map[string]string // as last passed to Refused
-	nextDrain time.Time         // when to check draining Nodes again
 }
 
 // instanceQuery holds an instance's polling schedule and EC2's last response.
@@ -124,7 +118,9 @@ func (c *Controller) reconcile(ctx context.Context, nodes map[string]*corev1.Nod
 		}
 		c.logChange(ctx, name, change.Why, c.apply(ctx, nodes[name], change))
 	}
-	c.syncRestarts(ctx, nodes)
+	if c.Observe != nil && nodes != nil {
+		c.Observe(ctx, c.Client, nodes, c.roles(nodes))
+	}
 	maps.DeleteFunc(c.logged, func(name, _ string) bool { return nodes[name] == nil })
 }
 

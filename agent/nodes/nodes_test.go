@@ -71,7 +71,7 @@ func play(t *testing.T, story func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{T: t, ec2: &region{states: map[string]types.InstanceStateName{"i-05": "running"}}, silent: map[string]bool{}}
 		s.server, s.client = kubetest.New(t)
-		c := &Controller{Client: s.client, Logger: slog.New(slog.DiscardHandler), Waves: func(time.Time) Waves { return Waves{Percent: 50, Open: true} },
+		c := &Controller{Client: s.client, Logger: slog.New(slog.DiscardHandler),
 			EC2: &EC2{Describe: s.ec2.describe, Self: "i-05", Region: "cn-north-1"},
 			Silent: func() map[string]bool {
 				s.mu.Lock()

@@ -26,7 +26,7 @@ type ReplaceRequest struct {
 
 // ReplaceRequestOf returns a Node's replacement request, or nil.
 func ReplaceRequestOf(node *corev1.Node) *ReplaceRequest {
-	return annotated[ReplaceRequest](node, AnnotationReplace)
+	return Annotated[ReplaceRequest](node, AnnotationReplace)
 }
 
 // verifiedNodes returns the Nodes whose names EC2 has confirmed, by instance ID, or nil if none requests replacement. The check is needed

@@ -70,6 +70,7 @@ func (t *Tracker) checkComponents(ctx context.Context, n *node.Node) (c componen
 		case slices.ContainsFunc(n.Want.Etcd, func(member plan.Etcd) bool { return pod.Name == "etcd-"+member.Name }):
 			etcdPods = append(etcdPods, p)
 		case pod.Name == "kube-apiserver":
+			p.Shared = len(n.Want.Etcd) == 0 // its liveness probe includes etcd
 			apiPod = append(apiPod, p)
 		default:
 			c.otherPods = append(c.otherPods, p)
@@ -125,6 +126,7 @@ func (t *Tracker) nodeProblems(want *plan.Plan, current status.Node) []problem {
 	case !current.Ready:
 		p.Why, p.reason, p.hint = current.Message, current.Reason, current.Hint
 		p.outage = current.Reason == reasons.APIServerSilent
+		p.Shared = current.Reason != reasons.NodeNotReady // the kubelet's own finding
 	default:
 		return nil
 	}

@@ -25,6 +25,7 @@ type Failure struct {
 	Component string // stable name: "kubelet.service", "pod kube-proxy", "etcd main", "API server", "Node", "Service", or a warning's reason
 	Why       string // the component's own error, one line
 	Shared    bool   // it can fail because of other nodes or an outage
+	Minor     bool   // the node can be ready nevertheless
 	Starts    int    // for a static pod whose container has exited: how often it was started (CRI attempt + 1); otherwise 0
 }
 
@@ -51,11 +52,30 @@ func (t *Tracker) Failures(ctx context.Context, n *node.Node) []Failure {
 		own = t.nodeProblems(n.Want, nodes.Status(object, err))
 	}
 
-	all := slices.Concat(units, failuresOf(local.controlPlane), plugin, failuresOf(own), failuresOf(local.otherPods), t.agentFailures(), service)
+	all := slices.Concat(minor(units), failuresOf(local.controlPlane), minor(plugin), failuresOf(own), failuresOf(local.otherPods),
+		minor(t.agentFailures()), minor(t.forwardingFailures(n.Want)), minor(service))
 	for i := range all {
 		all[i].Why = oneLine(all[i].Why)
 	}
 	return all
+}
+
+func minor(failures []Failure) []Failure {
+	for i := range failures {
+		failures[i].Minor = true
+	}
+	return failures
+}
+
+// forwardingFailures checks that the kernel forwards the packets of pods, in at least one IP family.
+func (t *Tracker) forwardingFailures(want *plan.Plan) []Failure {
+	v4, err := t.Host.Read("/proc/sys/net/ipv4/ip_forward")
+	v6, _ := t.Host.Read("/proc/sys/net/ipv6/conf/all/forwarding")
+	ipv4 := want.Network != nil && slices.ContainsFunc(want.Network.Pods, func(p netip.Prefix) bool { return p.Addr().Is4() })
+	if err != nil || !node.HasKubelet(want) || string(v4) != "0\n" || !ipv4 && string(v6) == "1\n" {
+		return nil
+	}
+	return []Failure{{Component: "forwarding", Why: "net.ipv4.ip_forward is 0, so pods have no network"}}
 }
 
 // unitTimeout bounds the queries for the units' states.
@@ -144,7 +164,7 @@ func (t *Tracker) serviceFailures(ctx context.Context, n *node.Node) []Failure {
 // serviceAddress returns the address of the `kubernetes` Service, if the plan has kube-proxy.
 func serviceAddress(n *node.Node) (netip.AddrPort, bool) {
 	proxied := slices.ContainsFunc(n.Want.Files, func(f plan.File) bool { return f.Path == "/etc/kubernetes/manifests/kube-proxy.yaml" })
-	networks := n.Config.Kubernetes.ServiceCIDRs
+	networks := n.Services
 	if !proxied || len(networks) == 0 {
 		return netip.AddrPort{}, false
 	}

@@ -131,7 +131,7 @@ func TestFailuresAreInDependencyOrder(t *testing.T) {
 
 func TestService(t *testing.T) {
 	n := minion()
-	n.Config.Kubernetes.ServiceCIDRs = []string{"127.96.0.0/12", "fd00::/108"}
+	n.Services = []string{"127.96.0.0/12", "fd00::/108"}
 	if _, ok := serviceAddress(n); ok {
 		t.Error("a node without kube-proxy checks the Service")
 	}

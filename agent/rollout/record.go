@@ -1,3 +1,10 @@
+// Package rollout brings publications to a cluster's nodes, and keeps a bad one from harming more than the first node that tries it.
+//
+// Every node reports what it runs and asks for turns. Servers, the nodes with an API server or etcd, pass these reports to Decide, a
+// pure function, and save the result in one Record in the store. A Follower on each node takes the newest publication in its turn, and
+// goes back if the node is then unhealthy. The Coordinator connects both to the store and to Kubernetes.
+//
+// To add a rule about who goes when, change turns.go and add its invariant to the simulation. docs/upgrades.md describes the behaviour.
 package rollout
 
 import (
@@ -5,267 +12,170 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"reflect"
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
-	"rekindle/agent/config"
+	"rekindle/agent/assets"
+	"rekindle/agent/running"
 	"rekindle/agent/store"
 )
 
-// Key is the store key of the Record. It is next to the seeds, which all nodes may read and masters may write.
-const Key = "discovery/running.json"
+// Key is the store key of the Record. All nodes may read it, and servers may write it.
+const Key = "discovery/rollout.json"
 
-// A server renews its entry every renewAge, even if nothing changed. Entries older than maxAge are ignored, because without access to
-// EC2 there is no other way to know that a server is gone.
-const (
-	renewAge = 30 * time.Minute
-	maxAge   = 2 * time.Hour
-)
+const recordVersion = 1
 
-// Record is what the cluster runs. Fields are only ever added: masters of two versions write it during an upgrade.
+// Record is the state of a cluster's roll-outs. Outside Publications it names a publication by its short ID.
 type Record struct {
-	// Servers are the nodes that have an API server or a member of etcd, by instance.
-	Servers map[string]Server `json:"servers,omitempty"`
-	// Networks are the cluster's networks, first recorded when the first master booted.
-	Networks *Networks `json:"networks,omitempty"`
-	// EncryptionKeys are the KMS keys that Secrets in etcd may be encrypted with.
-	EncryptionKeys []string `json:"encryptionKeys,omitempty"`
-	// Refused maps each rolled-back edition to the node that failed with it and the reason.
-	Refused map[string]string `json:"refused,omitempty"`
-	// Editions lists the manifest sha256 of the editions that masters were healthy with, oldest first.
-	Editions []string `json:"editions,omitempty"`
+	Version int `json:"version"`
+	// Revision changes when nodes have a reason to read the record again. Masters announce it by gossip.
+	Revision uint32 `json:"revision"`
+	// Publications are those that the servers have seen, oldest first. The last one is every role's candidate.
+	Publications []Listed `json:"publications"`
+	// Cleared is set once the servers run the candidate, so that other nodes may follow.
+	Cleared bool `json:"cleared,omitempty"`
+	// Attended is set if every master takes part in this record, which those of earlier releases do not.
+	Attended bool              `json:"attended,omitempty"`
+	Paused   time.Time         `json:"paused,omitzero"`
+	Roles    map[string]Role   `json:"roles"`
+	Servers  map[string]Report `json:"servers"` // by instance
 
-	storeDown bool // the store did not answer
+	running running.Record // has the refusals of earlier releases, and the publications that their masters ran
 }
 
-// Fallback returns the record to use during a store outage, which has only the node's own last versions and encryption keys.
-func Fallback(instance string, ran Server, keys []string) Record {
-	ran.Seen = time.Now()
-	keys = slices.DeleteFunc(keys, func(key string) bool { return key == config.Unencrypted })
-	return Record{Servers: map[string]Server{instance: ran}, EncryptionKeys: keys, storeDown: true}
+// Listed is a publication with its refusals, of which each role has at most one.
+type Listed struct {
+	assets.Publication
+	Refusals []Refusal `json:"refusals,omitempty"`
 }
 
-// maxEditions limits Editions. Several are kept because nodes of other roles may still refuse some.
-const maxEditions = 5
-
-// LastGood returns the latest edition that masters were healthy with and no node rolled back from, or "".
-func (r Record) LastGood() string {
-	for _, edition := range slices.Backward(r.Editions) {
-		if r.Refused[Short(edition)] == "" {
-			return edition
-		}
-	}
-	return ""
+// Refusal says that a node went back from a publication.
+type Refusal struct {
+	Role string `json:"role,omitempty"`
+	Why  string `json:"why"`           // names the node
+	All  bool   `json:"all,omitempty"` // it binds all roles, as a server's does
 }
 
-// Short returns the abbreviated edition that operators and other nodes see. It is "" for a store without a manifest.
-func Short(edition string) string { return edition[:min(len(edition), 12)] }
+// Role is the state of the nodes of one role.
+type Role struct {
+	Server bool   `json:"server,omitempty"`
+	Stable string `json:"stable,omitempty"` // the last publication that all of them ran
+	Booted string `json:"booted,omitempty"` // the last stable one with which a machine has also booted
 
-// Server holds the versions that a node runs. A version is "" if the node lacks that component.
-type Server struct {
-	Kubernetes string `json:"kubernetes,omitempty"` // of its API server
-	Etcd       string `json:"etcd,omitempty"`
-	// Encryption is the KMS key that its API server encrypts Secrets with, or config.Unencrypted. With "" it cannot read encrypted ones.
-	Encryption string    `json:"encryption,omitempty"`
-	Seen       time.Time `json:"seen"`
-	// Restarting lists what the node is restarting, until it is healthy again.
-	Restarting string `json:"restarting,omitempty"`
+	Turns     map[string]Turn `json:"turns,omitempty"`     // by node
+	Tried     []string        `json:"tried,omitempty"`     // nodes that took the candidate in a turn, and were healthy
+	Lost      int             `json:"lost,omitempty"`      // nodes that vanished during such a turn
+	Restarted int             `json:"restarted,omitempty"` // nodes that ended a turn for another cause, in the current series
+
+	Progress
 }
 
-// Read returns the record, or an empty one if none exists.
-func Read(ctx context.Context, records store.Records) (r Record, err error) {
+// Turn is a node's permission to disturb what runs on it.
+type Turn struct {
+	Of    string    `json:"of,omitempty"` // the publication; "" for a restart with another cause
+	Since time.Time `json:"since"`
+}
+
+// Read returns the record, or an empty one if there is none. With running.ErrDamaged it returns an empty one too; the servers replace it.
+func Read(ctx context.Context, records store.Records) (Record, error) {
 	data, _, err := records.Get(ctx, Key)
-	if errors.Is(err, store.ErrAbsent) {
-		return r, nil
+	if err != nil && !errors.Is(err, store.ErrAbsent) {
+		return Record{}, err
 	}
-	if err != nil {
-		return r, err
-	}
-	return parse(data)
+	return load(ctx, records, data)
 }
 
-func parse(data []byte) (r Record, err error) {
-	if len(data) == 0 {
+// load parses the record and adds what the servers run.
+func load(ctx context.Context, records store.Records, data []byte) (Record, error) {
+	runs, err := running.Read(ctx, records)
+	if err != nil && !errors.Is(err, running.ErrDamaged) {
+		return Record{}, err
+	}
+
+	r := Record{running: runs}
+	if data == nil {
 		return r, nil
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
-		return r, fmt.Errorf("%s: %w", Key, err)
+		return Record{running: runs}, fmt.Errorf("%s is %w: %w", Key, running.ErrDamaged, err)
 	}
-	for id, s := range r.Servers {
-		for _, text := range []string{s.Kubernetes, s.Etcd} {
-			if _, err := version.ParseSemantic(text); text != "" && err != nil {
-				return r, fmt.Errorf("%s: %s: %w", Key, id, err)
-			}
-		}
+	if r.Version > recordVersion {
+		return Record{}, fmt.Errorf("%s has version %d: use a newer rekindle", Key, r.Version)
 	}
 	return r, nil
 }
 
-// change updates the record. edit receives non-nil maps and reports whether there is anything to write.
-func change(ctx context.Context, records store.Records, edit func(r *Record) bool) error {
-	return store.Change(ctx, records, Key, func(data []byte) ([]byte, error) {
-		r, err := parse(data)
-		if r.Servers == nil {
-			r.Servers = map[string]Server{}
-		}
-		if r.Refused == nil {
-			r.Refused = map[string]string{}
-		}
-		if err != nil || !edit(&r) {
+// change updates the record by compare-and-swap, and returns the result. edit may be called several times.
+func change(ctx context.Context, records store.Records, edit func(Record) Record) (now Record, err error) {
+	err = store.Change(ctx, records, Key, func(data []byte) ([]byte, error) {
+		was, err := load(ctx, records, data)
+		if err != nil && !errors.Is(err, running.ErrDamaged) {
 			return nil, err
 		}
-		data, err = json.MarshalIndent(r, "", "  ")
-		return append(data, '\n'), err
+
+		now = edit(was)
+		now.Version = recordVersion
+		next, err := json.MarshalIndent(now, "", " ")
+		if err != nil || slices.Equal(next, data) {
+			return nil, err
+		}
+		return next, nil
 	})
+	return now, err
 }
 
-// Mark records what a node is about to restart. "" marks it healthy.
-func Mark(ctx context.Context, records store.Records, instance, restarting string) error {
-	return change(ctx, records, func(r *Record) bool {
-		s := r.Servers[instance]
-		if s.Restarting == restarting {
-			return false
+// SetPaused pauses or resumes roll-outs, and reports whether that changed anything.
+func SetPaused(ctx context.Context, records store.Records, paused bool) (changed bool, err error) {
+	_, err = change(ctx, records, func(r Record) Record {
+		if r.Paused.IsZero() != paused {
+			return r
 		}
-		s.Restarting, s.Seen = restarting, time.Now().UTC().Truncate(time.Second)
-		r.Servers[instance] = s
-		return true
+		changed, r.Paused = true, time.Time{}
+		r.Revision++
+		if paused {
+			r.Paused = time.Now().UTC().Truncate(time.Second)
+		}
+		return r
 	})
+	return changed, err
 }
 
-// Refuse records editions that nodes rolled back from, so that no other node uses them.
-func Refuse(ctx context.Context, records store.Records, refused map[string]string) error {
-	return change(ctx, records, func(r *Record) bool {
-		known := maps.Clone(r.Refused)
-		maps.Copy(r.Refused, refused)
-		return !maps.Equal(known, r.Refused)
-	})
+// Candidate returns the newest publication that the servers have seen, or the zero value.
+func (r Record) Candidate() assets.Publication {
+	if len(r.Publications) == 0 {
+		return assets.Publication{}
+	}
+	return r.Publications[len(r.Publications)-1].Publication
 }
 
-// RecordHealthy records an edition that a master is healthy with.
-func RecordHealthy(ctx context.Context, records store.Records, edition string) error {
-	return change(ctx, records, func(r *Record) bool {
-		if len(r.Editions) > 0 && r.Editions[len(r.Editions)-1] == edition {
-			return false
-		}
-		r.Editions = append(slices.DeleteFunc(r.Editions, func(was string) bool { return was == edition }), edition)
-		r.Editions = r.Editions[max(0, len(r.Editions)-maxEditions):]
-		return true
-	})
+// Find returns the publication with a short ID, or the zero value.
+func (r Record) Find(id string) Listed {
+	if at := r.position(id); at >= 0 {
+		return r.Publications[at]
+	}
+	return Listed{}
 }
 
-// ClearRefusals removes the refusals of all editions except the published one.
-func ClearRefusals(ctx context.Context, records store.Records, edition string) error {
-	return change(ctx, records, func(r *Record) bool {
-		known := len(r.Refused)
-		maps.DeleteFunc(r.Refused, func(of, _ string) bool { return of != edition })
-		return len(r.Refused) != known
-	})
+// position returns a publication's place in the list, or -1.
+func (r Record) position(id string) int {
+	return slices.IndexFunc(r.Publications, func(p Listed) bool { return p.Short() == id })
 }
 
-// RecordRunning records a node's versions and networks, and keeps its restart mark. networks is nil without an API server.
-func RecordRunning(ctx context.Context, records store.Records, instance string, runs Server, networks *Networks) error {
-	return change(ctx, records, func(r *Record) bool {
-		now := time.Now().UTC().Truncate(time.Second)
-		was := r.Servers[instance]
-		same := was.Kubernetes == runs.Kubernetes && was.Etcd == runs.Etcd && was.Encryption == runs.Encryption && now.Sub(was.Seen).Abs() < renewAge
-		if added := r.reserve(runs.Encryption); !added && same && (networks == nil || reflect.DeepEqual(networks, r.Networks)) {
-			return false
-		}
-		if networks != nil {
-			r.Networks = networks
-		}
-		runs.Seen, runs.Restarting = now, was.Restarting
-		r.Servers[instance] = runs
-		return true
-	})
+// Refusals returns the refusals of a publication. One by an earlier release binds all roles, as it does for that release.
+func (r Record) Refusals(id string) []Refusal {
+	own := r.Find(id).Refusals
+	if why := r.running.Refused[id]; why != "" && len(own) == 0 {
+		return []Refusal{{Why: why, All: true}}
+	}
+	return own
 }
 
-// Forget removes the servers that are gone.
-func Forget(ctx context.Context, records store.Records, gone func(instance string, s Server) bool) error {
-	return change(ctx, records, func(r *Record) bool {
-		known := len(r.Servers)
-		maps.DeleteFunc(r.Servers, gone)
-		return len(r.Servers) != known && len(r.Servers) > 0 // never remove all: they show the version of the cluster's data
-	})
-}
-
-// versions returns the versions of recently seen servers. If all masters are gone it uses the one seen last, because the cluster's data
-// has that version.
-func (r Record) versions(of func(Server) string) (all []string) {
-	var last Server
-	for _, s := range r.Servers {
-		if of(s) == "" {
-			continue
-		}
-		if time.Since(s.Seen) < maxAge {
-			all = append(all, of(s))
-		}
-		if s.Seen.After(last.Seen) {
-			last = s
+// refusal returns why a role must not take a publication, or "".
+func (r Record) refusal(id, role string) string {
+	for _, refusal := range r.Refusals(id) {
+		if refusal.All || refusal.Role == role {
+			return refusal.Why
 		}
 	}
-	if len(all) == 0 && of(last) != "" {
-		all = []string{of(last)}
-	}
-	return all
-}
-
-func ofKubernetes(s Server) string { return s.Kubernetes }
-func ofEtcd(s Server) string       { return s.Etcd }
-
-// Node describes the node that Settle decides for.
-type Node struct {
-	Instance  string
-	API, Etcd bool   // whether it runs an API server and etcd
-	Ran       Server // the versions that it ran last, even if it is not a server; "" if it has never run
-	KeyError  error  // why the key that NewKey returns cannot be used
-}
-
-// Restrict limits c to what the cluster can accept and returns the refused changes. An error means that there is no version to fall
-// back to.
-func (r Record) Restrict(c *config.Config, n Node) (refused []error, err error) {
-	check := Kubernetes.CheckKubelet
-	if n.API {
-		check = Kubernetes.CheckServer
-	}
-	restrict := func(s Software, wanted *string, ran string, running []string, check func(string, []string) error) error {
-		if *wanted == "" { // another layer may set it
-			return nil
-		}
-		why := check(*wanted, running)
-		if why == nil {
-			return nil
-		}
-		refused = append(refused, why)
-		*wanted, err = s.fallback(ran, running, check)
-		return err
-	}
-	if err := restrict(Kubernetes, &c.Kubernetes.Version, n.Ran.Kubernetes, r.versions(ofKubernetes), check); err != nil {
-		return refused, err
-	}
-	if n.Etcd {
-		if err := restrict(Etcd, &c.Etcd.Version, n.Ran.Etcd, r.versions(ofEtcd), Etcd.CheckServer); err != nil {
-			return refused, err
-		}
-	}
-	if r.Networks != nil {
-		refused = append(refused, r.Networks.restrict(&c.Kubernetes)...)
-	}
-	if n.API {
-		refused = append(refused, r.restrictKeys(&c.Kubernetes, n)...)
-	}
-	return refused, nil
-}
-
-// Refused returns the changes in a new cluster.yaml that the nodes of a running cluster would refuse.
-func Refused(ctx context.Context, records store.Records, wanted *config.Config) ([]error, error) {
-	record, err := Read(ctx, records)
-	if err != nil || len(record.Servers) == 0 {
-		return nil, err
-	}
-	return record.Restrict(wanted, Node{API: true, Etcd: true})
+	return ""
 }

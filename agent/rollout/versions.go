@@ -1,95 +1,247 @@
-// Package rollout decides which configuration changes a running cluster can accept, and in which order its nodes apply them.
-//
-// Kubernetes and etcd upgrade one minor version at a time, masters first. Some settings can never change in a running cluster. A record
-// in the store tracks what the cluster runs, and each master writes its own entry.
 package rollout
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
+	"rekindle/agent/aws"
+	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/backup"
+	"rekindle/agent/kms"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+	"rekindle/agent/reasons"
+	"rekindle/agent/running"
 )
 
-// Software is a component with upgrade rules.
-type Software struct {
-	Name, Setting string
-	// First maps a minor version to the patch release that all servers must run before any upgrades to it.
-	First map[uint]string
+// readRecordTimeout bounds reading the cluster's running versions. On timeout a node falls back to its own last versions.
+const readRecordTimeout = 2 * time.Second
+
+// environmentPath is where the last plan left its versions.
+const environmentPath = "/etc/rekindle/env"
+
+// Admit is called with the running record before a plan for an API server is restricted. It returns why a new KMS key cannot be used.
+type Admit func(ctx context.Context, n *node.Node, record running.Record) error
+
+// Allowed returns the plan, restricted to the changes that the cluster can accept. A version change may be deferred or refused. It writes
+// nothing to the store. A caller that goes on to apply the plan passes ReserveKey; others pass nil.
+func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan, admit Admit) (*plan.Plan, error) {
+	_, api := node.OwnServer(want)
+	ran, ranKeys := r.lastApplied()
+	self := running.Node{Instance: n.Facts.Instance.ID, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
+	record, err := r.readRecord(ctx, n, ran, ranKeys)
+	if err != nil {
+		r.Logger.Info("cannot read the cluster's running versions", "error", err)
+	}
+	if api && admit != nil {
+		self.KeyError = admit(ctx, n, record)
+	}
+	if self.KeyError != nil && len(record.Servers) == 0 { // a new cluster waits instead of storing plain Secrets
+		return nil, reasons.Fail(reasons.ChangeRefused, "correct kubernetes.encryptionKeys or the key policy: see docs/encryption.md", self.KeyError)
+	}
+	allowed := n.Config
+	refused, err := record.Restrict(&allowed, self)
+	if err != nil {
+		return nil, reasons.Fail(reasons.ConfigInvalid, "", err)
+	}
+	r.Recorder.Resolve(reasons.ChangeRefused)
+	for _, why := range refused {
+		r.Recorder.Warn(reasons.ChangeRefused, "", why.Error())
+	}
+	if len(refused) > 0 || !slices.Equal(allowed.Kubernetes.EncryptionKeys, n.Config.Kubernetes.EncryptionKeys) {
+		if want, err = n.Plan(allowed); err != nil {
+			return nil, reasons.Fail(reasons.PlanInvalid, "publish the assets of the running versions along with the new ones",
+				fmt.Errorf("%w (this node stays with what the cluster runs: %w)", err, errors.Join(refused...)))
+		}
+	}
+	if r.Recorder == nil { // read-only commands show the plan's warnings instead
+		for _, why := range refused {
+			want.Warnings = append(want.Warnings, why.Error())
+		}
+	}
+	n.Runs, n.Live, n.Version, n.Services = running.Server{}, nil, allowed.Kubernetes.Version, allowed.Kubernetes.ServiceCIDRs
+	if api {
+		networks := running.NetworksOf(allowed.Kubernetes)
+		n.Runs.Kubernetes, n.Live = allowed.Kubernetes.Version, &networks
+		if keys := allowed.Kubernetes.EncryptionKeys; len(keys) > 0 {
+			n.Runs.Encryption = keys[0]
+		}
+	}
+	if self.Etcd {
+		n.Runs.Etcd = allowed.Etcd.Version
+	}
+	return want, nil
 }
 
-// The rules come from https://kubernetes.io/releases/version-skew-policy/ and https://etcd.io/docs/latest/upgrades/. etcd 3.5.26 fixes
-// state left by promoted learners that keeps 3.6 from starting.
-var (
-	Kubernetes = Software{Name: "Kubernetes", Setting: "kubernetes.version"}
-	Etcd       = Software{Name: "etcd", Setting: "etcd.version", First: map[uint]string{6: "3.5.26", 7: "3.6.11"}}
-)
-
-// CheckServer returns an error if a server may not change to a version, given the versions that all servers run. A new cluster accepts
-// any version. A rollout that has not reached every server can be reverted.
-func (s Software) CheckServer(wanted string, running []string) error {
-	want, oldest, err := s.compare(wanted, running)
-	if err != nil || oldest == nil || want.Major() != oldest.Major() {
-		return err
+// readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions.
+func (r *Coordinator) readRecord(ctx context.Context, n *node.Node, ran running.Server, keys []string) (running.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
+	defer cancel()
+	record, err := running.Read(ctx, n.Records)
+	// A denial may also be a missing record without list permission, so the node follows its configuration. One that encrypts Secrets has
+	// written the record before.
+	if aws.Denied(err) && ran.Encryption == "" {
+		return running.Record{}, err
 	}
-	first := s.First[want.Minor()]
-	switch {
-	case want.Minor() < oldest.Minor():
-		return fmt.Errorf("%s %s: the cluster runs %s, and %s cannot be downgraded to an earlier minor version: set %d.%d again",
-			s.Setting, wanted, oldest, s.Name, oldest.Major(), oldest.Minor())
-	case want.Minor() > oldest.Minor()+1:
-		return fmt.Errorf("%s %s: the cluster runs %s, and %s must be upgraded one minor version at a time: set %s",
-			s.Setting, wanted, oldest, s.Name, steps(oldest, want))
-	case want.Minor() == oldest.Minor()+1 && first != "" && oldest.LessThan(version.MustParseSemantic(first)):
-		return fmt.Errorf("%s %s: the cluster runs %s, and all members must run %s or later first: set %[4]s, then %[2]s",
-			s.Setting, wanted, oldest, first)
+	if err != nil && ran.Kubernetes != "" {
+		return running.Fallback(n.Facts.Instance.ID, ran, keys), err
+	}
+	return record, err
+}
+
+// lastApplied returns the versions and encryption keys of the last applied plan, or those that the image was built with.
+func (r *Coordinator) lastApplied() (s running.Server, keys []string) {
+	data, err := r.Host.Read(environmentPath)
+	if err != nil {
+		return s, nil
+	}
+	for line := range strings.Lines(string(data)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		switch value = strings.Trim(value, `'"`); name {
+		case "KUBERNETES_VERSION":
+			s.Kubernetes = value
+		case "ETCD_VERSION":
+			s.Etcd = value
+		case "SECRETS_KMS_KEYS":
+			keys = strings.Split(value, ",")
+			s.Encryption = keys[0]
+		}
+	}
+	return s, keys
+}
+
+// RecordRunning writes this node's versions to the store if it runs an API server or etcd.
+func (r *Coordinator) RecordRunning(ctx context.Context, n *node.Node) {
+	if !isServer(n) {
+		return
+	}
+	err := running.RecordRunning(ctx, n.Records, n.Facts.Instance.ID, n.Runs, n.Live)
+	if err == nil {
+		err = r.forgetReplaced(ctx, n)
+	}
+	if err != nil && ctx.Err() == nil {
+		r.Logger.Warn("cannot record this node's versions in the store", "error", err)
+	}
+}
+
+// mark records what this node is restarting; "" means healthy. A node without write permission restarts anyway, as it could before the
+// record was introduced.
+func (r *Coordinator) mark(ctx context.Context, n *node.Node, restarting string) error {
+	if !isServer(n) {
+		return nil
+	}
+	err := running.Mark(ctx, n.Records, n.Facts.Instance.ID, restarting)
+	if aws.Denied(err) {
+		r.Logger.Warn("cannot report this restart to the other masters: allow s3:GetObject and s3:PutObject on discovery/* in the store", "error", err)
+		return nil
+	}
+	return err
+}
+
+// forgetReplaced removes servers from the record whose etcd members were removed by their replacements. Otherwise their versions would
+// hold other nodes back until EC2 is queried.
+func (r *Coordinator) forgetReplaced(ctx context.Context, n *node.Node) error {
+	members := map[string]bool{}
+	for _, member := range n.Want.Etcd {
+		lineage, err := n.Reconciler.Lineage(ctx, member.Name)
+		if err != nil || lineage == nil {
+			return err
+		}
+		for _, m := range lineage.Members {
+			members[m.Instance] = true
+		}
+	}
+	if len(members) == 0 {
+		return nil
+	}
+	return running.Forget(ctx, n.Records, func(instance string, s running.Server) bool { return s.Etcd != "" && !members[instance] })
+}
+
+// backUpBeforeUpgrade takes a full backup of the local members if this node is the first in the cluster to change version.
+// `rekindle etcd rollback` can restore it.
+func (r *Coordinator) backUpBeforeUpgrade(ctx context.Context, n *node.Node) error {
+	if n.Config.Etcd.Backup.Disabled || !isServer(n) {
+		return nil
+	}
+	record, err := running.Read(ctx, n.Records)
+	if err != nil {
+		return nil //nolint:nilerr // the versions are unknown without the record, and regular backups exist anyway
+	}
+	was := record.Servers[n.Facts.Instance.ID]
+	if sameVersions(was, n.Runs) || was == (running.Server{}) {
+		return nil
+	}
+	for _, other := range record.Servers {
+		if sameVersions(other, n.Runs) {
+			return nil
+		}
+	}
+	return r.backUp(ctx, n, n.Want.Etcd)
+}
+
+func (r *Coordinator) backUp(ctx context.Context, n *node.Node, members []plan.Etcd) error {
+	for _, member := range members {
+		if etcd.Healthy(ctx, member) != nil {
+			continue // an unhealthy member has no data that the others lack
+		}
+		if err := r.Members.BackUp(ctx, n, member); err != nil && !errors.Is(err, backup.ErrNotNow) {
+			return fmt.Errorf("backup of etcd %s before the change: %w", member.Name, err)
+		}
 	}
 	return nil
 }
 
-// CheckKubelet returns an error if a node without an API server must wait for a version: a kubelet must not be newer than any of them.
-func (s Software) CheckKubelet(wanted string, servers []string) error {
-	want, oldest, err := s.compare(wanted, servers)
-	if err != nil || oldest == nil || want.Major() != oldest.Major() || want.Minor() <= oldest.Minor() {
-		return err
+// sameVersions reports whether two nodes run the same versions.
+func sameVersions(a, b running.Server) bool { return a.Kubernetes == b.Kubernetes && a.Etcd == b.Etcd }
+
+// reserveTimeout limits the test of a new KMS key and its entry in the store.
+const reserveTimeout = 20 * time.Second
+
+// ReserveKey tests the key that the configuration newly encrypts Secrets with, if there is one, and records it in the store. All masters switch
+// keys at about the same time, so a wrong ARN or a missing permission would otherwise stop all writes of Secrets.
+func ReserveKey(ctx context.Context, n *node.Node, record running.Record) error {
+	key := record.NewKey(n.Config.Kubernetes)
+	if key == "" {
+		return nil
 	}
-	return fmt.Errorf("%s %s: a master still runs %s, and masters go first", s.Setting, wanted, oldest)
+	ctx, cancel := context.WithTimeout(ctx, reserveTimeout)
+	defer cancel()
+	if err := kms.NewPlugin(n.Clients.KMS(), key).Probe(ctx); err != nil {
+		return fmt.Errorf("kubernetes.encryptionKeys: %w: use an enabled key in this region, and give masters the policy that `rekindle iam` prints", err)
+	}
+	if err := running.ReserveKey(ctx, n.Records, key); err != nil {
+		return fmt.Errorf("kubernetes.encryptionKeys: recording %s in the store: %w", key, err)
+	}
+	return nil
 }
 
-// compare parses the versions. oldest is nil if nothing is running.
-func (s Software) compare(wanted string, running []string) (want, oldest *version.Version, err error) {
-	if want, err = version.ParseSemantic(wanted); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", s.Setting, err)
+// BackUpBefore takes the backups that a change from one publication to the next calls for. A backup with new settings proves them,
+// while the regular backups still run with the old ones.
+func (r *Coordinator) BackUpBefore(ctx context.Context, was, next *node.Node) error {
+	if settings := next.Config.Etcd.Backup; settings.Disabled || settings == was.Config.Etcd.Backup {
+		return r.backUpBeforeUpgrade(ctx, next)
 	}
-	for _, text := range running {
-		if v := version.MustParseSemantic(text); oldest == nil || v.LessThan(oldest) {
-			oldest = v
-		}
-	}
-	return want, oldest, nil
+	return r.backUp(ctx, next, was.Want.Etcd)
 }
 
-// steps formats the upgrade path, for example "1.35, then 1.36, then 1.37.2".
-func steps(from, to *version.Version) string {
-	var all []string
-	for minor := from.Minor() + 1; minor < to.Minor(); minor++ {
-		all = append(all, fmt.Sprintf("%d.%d", to.Major(), minor))
+// KeepEtcdVersion records etcd's version if its data can no longer be opened by the previous one, so that Allowed keeps it when the node
+// goes back to an earlier publication.
+func (r *Coordinator) KeepEtcdVersion(ctx context.Context, n *node.Node) error {
+	if !slices.ContainsFunc(n.Want.Etcd, func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil }) {
+		return nil
 	}
-	return strings.Join(append(all, to.String()), ", then ")
-}
 
-// fallback returns the version to run instead of a refused one: the node's last version if allowed, otherwise the oldest server's.
-func (s Software) fallback(own string, servers []string, check func(string, []string) error) (string, error) {
-	if own != "" && check(own, servers) == nil {
-		return own, nil
+	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
+	defer cancel()
+	record, err := running.Read(ctx, n.Records)
+	own := record.Servers[n.Facts.Instance.ID]
+	if err != nil || !record.EtcdUpgraded(n.Facts.Instance.ID, n.Runs.Etcd) {
+		return nil //nolint:nilerr // without the record, Allowed keeps the versions that the node ran last
 	}
-	if len(servers) == 0 {
-		return "", errors.New("no server is running")
-	}
-	return slices.MinFunc(servers, func(a, b string) int {
-		c, _ := version.MustParseSemantic(a).Compare(b)
-		return c
-	}), nil
+	own.Etcd = n.Runs.Etcd
+	return running.RecordRunning(ctx, n.Records, n.Facts.Instance.ID, own, nil)
 }

@@ -42,7 +42,8 @@ type Status struct {
 	Assets   Assets         `json:"assets,omitzero"`
 	Apply    Apply          `json:"apply,omitzero"`
 
-	Node *Node `json:"node,omitempty"` // on nodes with a kubelet
+	Rollout *Rollout `json:"rollout,omitempty"`
+	Node    *Node    `json:"node,omitempty"` // on nodes with a kubelet
 
 	Authorities  []Authority   `json:"authorities"`    // in the order of the plan
 	Certificates []Certificate `json:"certificates"`   // in the order of the plan

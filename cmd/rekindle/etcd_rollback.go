@@ -10,7 +10,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
-	"rekindle/agent/rollout"
+	"rekindle/agent/running"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 )
@@ -66,11 +66,11 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes bool) error {
 	}
 
 	withRollback := func(record *etcd.Lineage) (*etcd.Lineage, error) {
-		running, err := rollout.Read(ctx, d.Store)
+		runs, err := running.Read(ctx, d.Store)
 		if err != nil {
 			return nil, err
 		}
-		return etcd.RollBack(record, to, func(instance string) bool { return running.Servers[instance].Etcd != "" })
+		return etcd.RollBack(record, to, func(instance string) bool { return runs.Servers[instance].Etcd != "" })
 	}
 	if err := d.retryUntilReported(ctx, func() error { _, err := withRollback(d.Record); return err }); err != nil {
 		return fmt.Errorf("nothing was done: %w", err)

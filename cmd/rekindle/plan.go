@@ -102,7 +102,7 @@ func (f *planFlags) onThisNode(ctx context.Context, shared *globalFlags, stdout,
 		return err
 	}
 	defer closeUnits()
-	inspected, err := agent.Inspect(ctx, options)
+	inspected, err := agent.InspectNewest(ctx, options)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/human"
 	"rekindle/agent/offline"
-	"rekindle/agent/rollout"
+	"rekindle/agent/running"
 )
 
 type publishFlags struct {
@@ -131,7 +131,7 @@ func (f *publishFlags) check(ctx context.Context, common agent.Options, name str
 	opened, _, err := f.at.Open(ctx, f.at.AWS(common))
 	var refused []error
 	if err == nil {
-		refused, err = rollout.Refused(ctx, opened, cfg)
+		refused, err = running.Refused(ctx, opened, cfg)
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "warning: cannot check whether running nodes can apply %s: %v\n", name, err)

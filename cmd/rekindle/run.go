@@ -50,9 +50,6 @@ func run(ctx context.Context, shared *globalFlags, kind string, once bool, stder
 	options.Console, options.Again, options.Once = console(shared.root, stderr), resync, once
 	err = agent.Run(ctx, options)
 	for errors.Is(err, agent.ErrRestart) {
-		if os.Getenv("NOTIFY_SOCKET") != "" {
-			return nil // systemd restarts the agent and passes its sockets back
-		}
 		err = agent.Run(ctx, options)
 	}
 	if err == nil || errors.Is(err, syscall.EWOULDBLOCK) {

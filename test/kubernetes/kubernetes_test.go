@@ -21,6 +21,7 @@ import (
 
 	"rekindle/agent/kube"
 	"rekindle/agent/nodes"
+	"rekindle/agent/rollout"
 	"rekindle/test/cloud"
 	"rekindle/test/kubernetes/cluster"
 )
@@ -310,7 +311,7 @@ func set(ctx context.Context, w *world, o cluster.Options) error {
 		var errs []error
 		for _, n := range all {
 			_, master := n.Labels[nodes.LabelControlPlane]
-			if n.Status.Capacity.Pods().Value() != pods || !master && n.Annotations[nodes.AnnotationRestarted] == "" || nodes.TurnOf(&n) != nil {
+			if n.Status.Capacity.Pods().Value() != pods || !master && n.Annotations[rollout.AnnotationRestarted] == "" || n.Annotations[rollout.AnnotationTurn] != "" {
 				errs = append(errs, fmt.Errorf("%s has room for %s pods, and %v", n.Name, n.Status.Capacity.Pods(), n.Annotations))
 			}
 		}

@@ -76,15 +76,19 @@ func (f *finder) advertise(change func(*discovery.Peer)) {
 	f.changed()
 }
 
-// advertisePods advertises this node's pod networks until ctx ends.
+// advertisePods advertises this node's pod networks, and the revision of the roll-out record, until ctx ends.
 func (f *finder) advertisePods(ctx context.Context) {
 	for {
 		own, changed, _ := f.Claim.Get()
-		f.advertise(func(p *discovery.Peer) { p.Pods, p.PodsSince, p.Routed = own.Pods, own.Since, own.Routed })
+		revision, revised, _ := f.Revision.Get()
+		f.advertise(func(p *discovery.Peer) {
+			p.Pods, p.PodsSince, p.Routed, p.Rollout = own.Pods, own.Since, own.Routed, revision
+		})
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
+		case <-revised:
 		}
 	}
 }

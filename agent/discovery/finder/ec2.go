@@ -15,7 +15,7 @@ import (
 
 	"rekindle/agent/discovery"
 	"rekindle/agent/etcd"
-	"rekindle/agent/rollout"
+	"rekindle/agent/running"
 	"rekindle/agent/sleep"
 )
 
@@ -162,7 +162,7 @@ func (f *finder) withdrawGone(ctx context.Context, query func(context.Context, [
 	for _, s := range seeds {
 		others = append(others, s.Instance)
 	}
-	record, err := rollout.Read(ctx, f.n.Records)
+	record, err := running.Read(ctx, f.n.Records)
 	if err != nil {
 		return err
 	}
@@ -183,5 +183,5 @@ func (f *finder) withdrawGone(ctx context.Context, query func(context.Context, [
 	gone := slices.Sorted(maps.Keys(states.Gone))
 	f.Logger.Info("removing the seeds of terminated instances", "instances", gone)
 	return errors.Join(discovery.Withdraw(ctx, f.n.Records, gone...),
-		rollout.Forget(ctx, f.n.Records, func(id string, _ rollout.Server) bool { return states.Gone[id] }))
+		running.Forget(ctx, f.n.Records, func(id string, _ running.Server) bool { return states.Gone[id] }))
 }

@@ -33,6 +33,7 @@ const (
 	tagEtcd    = 10
 	tagVersion = 11
 	tagPods    = 12 // see pods.go
+	tagRollout = 13 // 4 bytes
 
 	maxAddresses = 4
 	maxToken     = 63  // bytes of a role, zone or version
@@ -40,7 +41,7 @@ const (
 )
 
 // fixedSizes holds the length in bytes of the fields that have only one.
-var fixedSizes = map[byte]int{tagCluster: 8, tagRun: 4, tagLeaving: 0, tagAPIPort: 2, tagAPI: 1, tagEtcd: 1}
+var fixedSizes = map[byte]int{tagCluster: 8, tagRun: 4, tagLeaving: 0, tagAPIPort: 2, tagAPI: 1, tagEtcd: 1, tagRollout: 4}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -99,6 +100,9 @@ func (m meta) encode(cluster string) ([]byte, error) {
 	}
 	if p.Etcd != "" {
 		field(tagEtcd, []byte{byte(slices.Index(healths, p.Etcd))})
+	}
+	if p.Rollout != 0 {
+		field(tagRollout, binary.BigEndian.AppendUint32(nil, p.Rollout))
 	}
 	if room := min(memberlist.MetaMaxSize-len(data)-2, 255); len(p.Pods) > 0 {
 		if value, n := encodePods(p, room); n > 0 {
@@ -179,6 +183,8 @@ func (m *meta) set(tag byte, value []byte) error {
 		p.API = health(value[0])
 	case tagEtcd:
 		p.Etcd = health(value[0])
+	case tagRollout:
+		p.Rollout = binary.BigEndian.Uint32(value)
 	case tagPods:
 		return decodePods(p, value)
 	}

@@ -172,7 +172,6 @@ func (f *fleet) lead(ctx context.Context, serving *errgroup.Group, i *cloud.Inst
 	api, client := kubetest.New(f.T)
 	f.server = api
 	controller := &nodes.Controller{Client: client, Logger: slog.New(slog.DiscardHandler), Silent: func() map[string]bool { return nil },
-		Waves: func(time.Time) nodes.Waves { return nodes.Waves{} }, Refused: func(context.Context, map[string]string) error { return nil },
 		EC2: &nodes.EC2{Self: i.ID, Region: place, Describe: clients.DescribeInstancesLimited}}
 	serving.Go(func() error { controller.Run(ctx); return nil })
 	return nil

@@ -1,0 +1,120 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/config"
+	"rekindle/agent/discovery"
+	"rekindle/agent/discovery/gossip"
+	"rekindle/agent/node"
+	"rekindle/agent/podnet"
+	"rekindle/agent/reasons"
+	"rekindle/agent/rollout"
+	"rekindle/agent/running"
+)
+
+// loadChosen loads the publication that this node is to boot. chosen says that an error may be that publication's.
+func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err error) {
+	o, err := a.findStore(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	if o.records.Store != nil {
+		o.records.Prefetch(ctx, podnet.RecordKey, gossip.KeyringKey, discovery.SeedsKey)
+	}
+	if a.Once || o.records.Store == nil {
+		n, err = a.loadNewestFrom(ctx, o)
+		return n, false, err
+	}
+
+	o.records.Prefetch(ctx, rollout.Key, running.Key)
+	newest, errNewest := a.openStore(ctx, o.clients, o.config, "")
+	if reason, _ := reasons.Of(errNewest); reasons.IsPermanent(errNewest) || reason == reasons.StoreUnreachable {
+		return nil, false, errNewest
+	}
+	view, err := rollout.ReadView(ctx, newest, o.records)
+	if runs, _ := a.rollouts.Refuses(""); err != nil && runs == "" && errNewest == nil && !view.Stale {
+		return nil, false, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", err))
+	}
+
+	// The choice depends on the role and on rollout.mode, which a publication's configuration may set.
+	for loaded := "none"; ; {
+		id := a.rollouts.Follower.Choose(ctx, view, a.self)
+		if id == loaded {
+			a.rollouts.Follower.Loaded(n.Objects.Publication(), n.Facts.Instance.ID, n.Config.Timeouts.Unit)
+			return n, true, nil
+		}
+
+		objects, err := newest, errNewest
+		if id != "" && id != view.Newest.ID && (newest == nil || !newest.State().Unverified) {
+			objects, err = a.openStore(ctx, o.clients, o.config, id)
+			a.reportNewest(newest, errNewest)
+		} else if err == nil && loaded != "none" {
+			objects, err = a.openStore(ctx, o.clients, o.config, id) // for the status
+		}
+		if err == nil {
+			n, err = a.loadFrom(ctx, o, objects)
+		}
+		if err != nil {
+			return nil, true, err
+		}
+
+		if loaded == "none" {
+			a.self.Role, a.self.Server = n.Config.Role, holdsKeys(n.Role)
+			a.self.Manual = n.Config.Rollout.Mode != config.RolloutAuto || objects != newest && a.isManual(ctx, o, newest)
+		}
+		loaded = id
+	}
+}
+
+// isManual reports whether a publication, which may be nil, sets rollout.mode to restart for this node.
+func (a *Agent) isManual(ctx context.Context, o origin, objects *assets.Store) bool {
+	if objects == nil || objects.State().Stale != "" || a.self.Running {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	cluster, err := a.storeLayer(ctx, objects)
+	result := config.Resolve(slices.Concat(o.image, cluster, o.userData)...)
+	return err == nil && result.Problems.Err() == nil && result.Config.Rollout.Mode != config.RolloutAuto
+}
+
+// reportNewest warns about the newest manifest, for a node that boots another one.
+func (a *Agent) reportNewest(newest *assets.Store, err error) {
+	if err != nil {
+		a.Recorder.SetWarnings(reasons.ManifestStale, "run `rekindle publish` again", "the newest manifest is unusable: "+reasons.Message(err))
+	} else if stale := newest.State().Stale; stale != "" {
+		a.Recorder.SetWarnings(reasons.ManifestStale, "", stale)
+	}
+}
+
+// loadRunning loads the publication that the node runs, or the newest if it runs none.
+func (a *Agent) loadRunning(ctx context.Context) (*node.Node, error) {
+	runs, _ := a.rollouts.Refuses("")
+	return a.load(ctx, runs)
+}
+
+// loadNewest loads the newest publication, unless the node has gone back from it.
+func (a *Agent) loadNewest(ctx context.Context) (*node.Node, error) {
+	o, err := a.findStore(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return a.loadNewestFrom(ctx, o)
+}
+
+func (a *Agent) loadNewestFrom(ctx context.Context, o origin) (*node.Node, error) {
+	objects, err := a.openStore(ctx, o.clients, o.config, "")
+	if err != nil {
+		return nil, err
+	}
+	if runs, refused := a.rollouts.Refuses(objects.Publication().ID); refused && runs != "" {
+		if objects, err = a.openStore(ctx, o.clients, o.config, runs); err != nil {
+			return nil, err
+		}
+	}
+	return a.loadFrom(ctx, o, objects)
+}

@@ -1,0 +1,199 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"reflect"
+	"slices"
+
+	"rekindle/agent/apply"
+	"rekindle/agent/config"
+	"rekindle/agent/images"
+	"rekindle/agent/kubelet"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+	"rekindle/agent/progress"
+	"rekindle/agent/readiness"
+	"rekindle/agent/reasons"
+	"rekindle/agent/rollout"
+	"rekindle/agent/sysctl"
+)
+
+// machine implements rollout.Machine. Putting Agent behind an interface would defeat the linker's dead code elimination
+// (docs/decisions/005).
+type machine struct {
+	prepare func(context.Context, string) (rollout.Change, error)
+	apply   func(context.Context, string, bool) error
+	check   func(context.Context) []readiness.Failure
+}
+
+func (m machine) Prepare(ctx context.Context, id string) (rollout.Change, error) {
+	return m.prepare(ctx, id)
+}
+func (m machine) Apply(ctx context.Context, id string, back bool) error {
+	return m.apply(ctx, id, back)
+}
+func (m machine) Check(ctx context.Context) []readiness.Failure { return m.check(ctx) }
+
+func (a *Agent) check(ctx context.Context) []readiness.Failure {
+	return a.readiness.Failures(ctx, a.current())
+}
+
+// prepare finds out what a publication would change, and fetches its assets. It works like a read-only command, so the status and the
+// store stay as they are.
+func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, err error) {
+	now := a.current()
+	ctx, cancel := context.WithTimeout(ctx, now.Config.Timeouts.Assets)
+	defer cancel()
+
+	next, err := newAgent(a.options).loadPlanned(ctx, id, nil)
+	if err != nil {
+		return change, err
+	}
+	change.Rollout, change.Limit = next.Config.Rollout, max(now.Config.Timeouts.Unit, next.Config.Timeouts.Unit)
+	if now.Config.Rollout.Mode != config.RolloutAuto {
+		change.Rollout.Mode = now.Config.Rollout.Mode
+	}
+	if samePlan(now, next) && sameServices(now, next) {
+		return change, nil
+	}
+
+	if err := next.Prefetch(ctx, next.Want); err != nil {
+		return change, fmt.Errorf("its assets: %w", err)
+	}
+	preview, err := next.Engine.Preview(ctx, next.Want)
+	change.What, change.Drain = summary(preview), a.rollouts.NeedsDrain(next)
+	return change, err
+}
+
+// loadPlanned loads a publication and makes its plan.
+func (a *Agent) loadPlanned(ctx context.Context, id string, admit rollout.Admit) (*node.Node, error) {
+	n, err := a.load(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if n.NetworkUnknown {
+		return nil, errors.New("the store does not say who manages the pod network")
+	}
+	n.Want, err = a.plan(ctx, n, admit)
+	return n, err
+}
+
+// applyPublication implements rollout.Machine.Apply. The services go on with the settings that they were started with, until the machine
+// has the new plan. If the publication changes those settings, the agent then restarts.
+func (a *Agent) applyPublication(ctx context.Context, id string, back bool) error {
+	if interrupt := a.resyncs.Load(); interrupt != nil { // it may be waiting for the very component that has failed
+		(*interrupt)()
+	}
+	a.applying.Lock()
+	defer a.applying.Unlock()
+
+	ctx = progress.WithWaits(ctx, a.Recorder)
+	a.Recorder.Resolve(reasons.ConfigWarning)
+	if back {
+		return a.goBack(ctx, id)
+	}
+
+	was := a.current()
+	err := a.goForward(ctx, was, id)
+	if err != nil && a.current() == was {
+		a.reportPublication(was)
+		a.Resync()
+		return fmt.Errorf("%w; %w", err, rollout.ErrUnchanged)
+	}
+	return err
+}
+
+func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error {
+	loading, cancel := context.WithTimeout(ctx, was.Config.Timeouts.Assets)
+	defer cancel()
+	next, err := a.loadPlanned(loading, id, rollout.ReserveKey)
+	if err != nil {
+		return err
+	}
+
+	if !a.rollouts.Follower.InTurn() {
+		if !samePlan(was, next) || !sameServices(was, next) {
+			return errors.New("it changes this node after all")
+		}
+		a.makeCurrent(next)
+		return nil
+	}
+
+	if err := a.rollouts.BackUpBefore(ctx, was, next); err != nil {
+		return err
+	}
+	if err := sysctl.Remember(ctx, a.Host, next.Want); err != nil {
+		return err
+	}
+	a.previous = was
+	if err := a.switchTo(ctx, was, next); err != nil || sameServices(a.serving, next) {
+		return err
+	}
+	return ErrRestart
+}
+
+// goBack returns to a publication. If this agent has run it before, it needs neither the store nor AWS for that.
+func (a *Agent) goBack(ctx context.Context, id string) (err error) {
+	was, next := a.current(), a.previous
+	if next == nil || next.Objects.Publication().ID != id {
+		if next, err = a.load(ctx, id); err != nil {
+			return err
+		}
+	}
+	if err := a.rollouts.KeepEtcdVersion(ctx, was); err != nil {
+		return err
+	}
+	next = next.Copy()
+	if next.Want, err = a.plan(ctx, next, rollout.ReserveKey); err != nil {
+		return err
+	}
+
+	if err := sysctl.Restore(ctx, a.Host, a.Units); err != nil {
+		a.Logger.Warn("cannot restore the kernel's settings", "error", err)
+	}
+	if !sameServices(a.serving, next) {
+		return ErrRestart
+	}
+	a.reportPublication(next)
+	return a.switchTo(ctx, was, next)
+}
+
+// switchTo applies another publication's plan. New images are imported first, or their pods would be down in the meantime.
+func (a *Agent) switchTo(ctx context.Context, was, next *node.Node) (err error) {
+	defer func() {
+		if a.current() != was {
+			a.readiness.Resynced(err)
+		}
+	}()
+
+	if !reflect.DeepEqual(imagesOf(was.Want), imagesOf(next.Want)) {
+		first := next.Copy()
+		first.Want = withExclusivePods(next.Want)
+		first.Engine.RestartLock = rollout.LockFunc(func(context.Context, []string) (func(context.Context, error) error, error) {
+			return nil, rollout.ErrQueued
+		})
+		if err := a.syncLocked(ctx, first, false); err != nil && !errors.Is(err, apply.ErrNoRestartLock) {
+			return err
+		}
+	}
+	return a.sync(ctx, next, false)
+}
+
+func imagesOf(want *plan.Plan) []plan.Asset {
+	return slices.DeleteFunc(slices.Clone(want.Assets), func(asset plan.Asset) bool { return path.Dir(asset.Path) != images.Dir })
+}
+
+// withExclusivePods returns a plan in which no running static pod changes without the restart lock.
+func withExclusivePods(want *plan.Plan) *plan.Plan {
+	copied := *want
+	copied.Files = slices.Clone(want.Files)
+	for i, f := range copied.Files {
+		if path.Dir(f.Path) == kubelet.ManifestDir {
+			copied.Files[i].Exclusive = "kubelet.service"
+		}
+	}
+	return &copied
+}

@@ -1,0 +1,159 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/readiness"
+	"rekindle/agent/reasons"
+)
+
+const (
+	// maxStarts is how often the agent may start during a trial. More means that the publication makes it exit.
+	maxStarts = 3
+	// lookAgain is how often a node that does not come up looks for another publication.
+	lookAgain = 15 * time.Second
+	// defaultLimit is how long a boot may fail before any configuration has been read.
+	defaultLimit = 5 * time.Minute
+)
+
+// boot is the state of the agent's start.
+type boot struct {
+	with     assets.Publication
+	newest   string        // at the start: with rollout.mode restart, the node takes no other
+	limit    time.Duration // how long it may fail
+	judged   bool          // the node has not accepted the publication yet
+	err      error         // of the last attempt
+	certain  int           // consecutive attempts that failed for a cause in the publication
+	nextLook time.Time
+}
+
+// failures describes a boot that has not applied its plan yet.
+func (b *boot) failures(up bool) []readiness.Failure {
+	if up || b.err == nil {
+		return nil
+	}
+	return []readiness.Failure{{Component: "boot", Why: reasons.Message(b.err), Shared: b.certain == 0, Starts: b.certain}}
+}
+
+// Choose returns the ID of the publication to boot, or "" if the node knows of none. The agent calls it for each attempt, and again when
+// it has learned more about the node.
+func (f *Follower) Choose(ctx context.Context, v View, self Self) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if t := f.Memory.Trial; !f.boot.judged && f.Memory.phase() == PhaseTrying {
+		t.Starts++
+		if t.Starts > maxStarts {
+			_ = f.fail(ctx, "the agent keeps exiting", false) // no restart is needed, since nothing has been chosen yet
+		}
+	}
+	f.view, f.self, f.returned = v, self, true
+	f.boot.judged, f.boot.newest, f.boot.with = true, v.Newest.ID, assets.Publication{ID: choose(f.Memory, v, self)}
+	if f.Memory.Trial != nil {
+		f.save(ctx)
+	}
+	if v.Stale {
+		f.owed = newsManifest | newsRecord
+	}
+	return f.boot.with.ID
+}
+
+// Loaded tells the Follower what the agent has loaded for this boot.
+func (f *Follower) Loaded(p assets.Publication, instance string, limit time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.boot.with, f.boot.limit, f.Instance = p, limit, instance
+}
+
+// Up tells the Follower that the agent has applied its first plan.
+func (f *Follower) Up() { f.up.Store(true) }
+
+// BootFailed takes the error of a boot attempt. It returns ErrRestart if the next attempt is to use another publication.
+func (f *Follower) BootFailed(ctx context.Context, err error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.boot.err = err
+	f.boot.certain++
+	if !isCertain(err) {
+		f.boot.certain = 0
+	}
+	if f.Memory.phase() == PhaseTrying { // the agent's services are down meanwhile
+		return f.fail(ctx, reasons.Message(err), isCertain(err))
+	}
+	if f.boot.with.ID == "" {
+		return nil
+	}
+
+	f.failures = f.boot.failures(false)
+	_, err = f.judge(ctx)
+	return err
+}
+
+// Switches returns how often this boot has changed to another publication.
+func (f *Follower) Switches() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.Memory.Switches
+}
+
+// judgeBoot accepts the publication with which the node has come up, or changes to another one. A server does not wait for its Node,
+// which may need an add-on, and is not worth the risk to a control plane that works.
+func (f *Follower) judgeBoot(ctx context.Context) error {
+	m, with := &f.Memory, f.boot.with
+	failures := essential(f.failures)
+	if f.self.Server {
+		failures = without(failures, readiness.ComponentNode)
+	}
+	resumed := f.self.Running && with.ID == m.Kept.ID || with.ID == ""
+	if f.up.Load() && (len(failures) == 0 || resumed) {
+		f.accept(ctx)
+		return nil
+	}
+
+	limit := f.boot.limit
+	if limit == 0 {
+		limit = defaultLimit
+	}
+	found := f.health.judge(failures, limit*time.Duration(1+m.Switches/2)) // a slow boot gets its time in the end
+	if found != broken && found != doubtful || time.Now().Before(f.boot.nextLook) {
+		return nil
+	}
+
+	f.boot.nextLook = time.Now().Add(lookAgain)
+	if f.boot.err == nil { // otherwise the next attempt reads the store anyway
+		f.Notify(true)
+		f.look(ctx)
+	}
+	m.Failed = append(slices.DeleteFunc(m.Failed, func(id string) bool { return id == with.ID }), with.ID)
+	m.Failed = m.Failed[max(0, len(m.Failed)-maxListed):]
+	next := choose(*m, f.view, f.self)
+	if next == with.ID || next == "" {
+		return nil
+	}
+
+	f.Logger.Error("this node does not come up, and tries another publication", "publication", with.String(), "error", explain(failures))
+	m.Switches++
+	f.save(ctx)
+	return ErrRestart
+}
+
+// accept ends the boot.
+func (f *Follower) accept(ctx context.Context) {
+	m, with := &f.Memory, f.boot.with
+	if !f.self.Running {
+		m.Booted = with.Short()
+	}
+	if t := m.Trial; t != nil && with.ID != m.Kept.ID {
+		t.Phase = PhaseReturned
+		if t.ID == with.ID {
+			m.Trial = nil
+		}
+	}
+	m.Kept, m.Failed, m.Switches = with, nil, 0
+	f.boot.judged, f.health, f.unsettled = false, watch{}, true
+	f.save(ctx)
+}

@@ -1,0 +1,338 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/config"
+	"rekindle/agent/readiness"
+	"rekindle/agent/reasons"
+	"rekindle/agent/sleep"
+)
+
+// Machine is the node that a Follower changes. The Follower calls one method at a time.
+type Machine interface {
+	// Prepare loads, plans and fetches a publication, and changes nothing that runs.
+	Prepare(ctx context.Context, id string) (Change, error)
+	// Apply makes the machine run a publication. back is set when it returns to one. ErrRestart is not a failure.
+	Apply(ctx context.Context, id string, back bool) error
+	// Check returns the components that do not work now.
+	Check(ctx context.Context) []readiness.Failure
+}
+
+// Cluster is the Follower's connection to the other nodes.
+type Cluster interface {
+	// Look reads the store. It leaves the record out if the newest publication has the ID unless.
+	Look(ctx context.Context, unless string) (View, error)
+	// Report passes the report on, unless it is unchanged, and returns the answer to its request.
+	Report(ctx context.Context, r Report, v View) Answer
+	// Lock keeps other servers from restarting until unlock is called. It fails if etcd cannot spare this node.
+	Lock(ctx context.Context, what string) (unlock func(), err error)
+	// Settle records what the node runs now, and prunes all publications but those in keep. It is called until it succeeds.
+	Settle(ctx context.Context, keep ...string) error
+}
+
+// Change is what a publication would do on a node.
+type Change struct {
+	What    string         // for people; "" if it changes nothing
+	Drain   bool           // see Request
+	Rollout config.Rollout // its settings for this node
+	Limit   time.Duration  // how long a component may fail
+}
+
+var (
+	// ErrRestart means that the agent must start again, with the publication that Choose then returns.
+	ErrRestart = errors.New("the agent restarts with another publication")
+	// ErrUnchanged is part of an error of Machine.Apply if nothing that runs was touched.
+	ErrUnchanged = errors.New("nothing was restarted")
+)
+
+// Pauses before the Follower tries again what has failed. Shorter ones recover sooner from an outage, and send more requests during it.
+const (
+	firstRetry = 10 * time.Second
+	lastRetry  = 10 * time.Minute
+)
+
+// Follower takes one node through publications. Each call of Step does what is due, and waits for nothing but its calls. All exported
+// fields are required.
+type Follower struct {
+	Machine  Machine
+	Cluster  Cluster
+	Instance string
+	Memory   Memory
+	Save     func(context.Context, Memory) error
+	Logger   *slog.Logger
+
+	up      atomic.Bool             // the agent has applied its first plan
+	inTurn  atomic.Bool             // the node tries a publication or goes back
+	news    atomic.Int32            // how much to read in the store: see Notify
+	restart atomic.Pointer[restart] // a restart for another cause than a publication
+
+	mu   sync.Mutex
+	self Self
+	view View
+	owed int32 // news that could not be read yet
+	boot boot
+
+	health    watch
+	failures  []readiness.Failure // at the last check
+	downSince time.Time
+	returned  bool // the kept publication has been applied again
+	unlock    func()
+
+	wish      wish
+	answer    Answer
+	unsettled bool
+
+	looking, settling, returning retry
+}
+
+// wish is the node's position on the newest publication.
+type wish struct {
+	of      string
+	change  *Change // nil until it is prepared
+	request *Request
+	held    Hold
+	why     string
+	retry   retry
+}
+
+// retry spaces the attempts of something that fails.
+type retry struct {
+	next     time.Time
+	failures int
+}
+
+func (r *retry) due() bool { return !time.Now().Before(r.next) }
+
+// note records an attempt's result, and reports whether it succeeded.
+func (r *retry) note(err error, longest time.Duration) bool {
+	if err == nil {
+		*r = retry{}
+		return true
+	}
+	r.next = time.Now().Add(sleep.Backoff(r.failures, firstRetry, longest))
+	r.failures++
+	return false
+}
+
+// What Notify asks for.
+const (
+	newsManifest = 1
+	newsRecord   = 2
+)
+
+// Notify makes the next step read the store. record says that the record has changed.
+func (f *Follower) Notify(record bool) {
+	f.news.Or(newsManifest)
+	if record {
+		f.news.Or(newsRecord)
+	}
+}
+
+// InTurn reports whether the node tries a publication or goes back from one.
+func (f *Follower) InTurn() bool { return f.inTurn.Load() }
+
+// Step advances the node, and returns how soon the next step is due if nothing happens. Its only error is ErrRestart.
+func (f *Follower) Step(ctx context.Context) (time.Duration, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.boot.judged || f.Memory.Trial != nil || f.wish.request != nil {
+		f.check(ctx)
+	}
+	occupied, err := f.judge(ctx)
+	if err == nil && !occupied {
+		err = f.consider(ctx)
+	}
+	if err != nil || ctx.Err() != nil {
+		return 0, err
+	}
+
+	if f.unsettled && f.settling.due() && !f.InTurn() {
+		err := errors.Join(f.Save(ctx, f.Memory), f.Cluster.Settle(ctx, f.needed()...))
+		f.unsettled = !f.settling.note(err, firstRetry)
+	}
+
+	report := f.report()
+	f.answer = f.Cluster.Report(ctx, report, f.view)
+	if waiting := f.restart.Load(); waiting != nil && report.Request == waiting.request {
+		waiting.answer.Store(new(f.answer))
+	} else if f.answer.Granted && !occupied && f.wish.request != nil {
+		err = f.begin(ctx)
+	}
+
+	if f.boot.judged || f.InTurn() || f.answer.Granted {
+		return time.Second, err
+	}
+	return 5 * time.Second, err
+}
+
+// check observes the node's health.
+func (f *Follower) check(ctx context.Context) {
+	f.failures = append(f.boot.failures(f.up.Load()), f.Machine.Check(ctx)...)
+	if len(f.failures) == 0 {
+		f.downSince = time.Time{}
+	} else if f.downSince.IsZero() {
+		f.downSince = time.Now()
+	}
+}
+
+// look reads the store if there is news, or if the last attempt has failed.
+func (f *Follower) look(ctx context.Context) {
+	news := f.news.Swap(0)
+	if news == 0 && (f.owed == 0 || !f.looking.due()) {
+		return
+	}
+
+	f.owed |= news
+	unless := ""
+	if f.owed&newsRecord == 0 && f.Memory.Trial == nil && !f.boot.judged {
+		unless = f.Memory.Kept.ID
+	}
+	view, err := f.Cluster.Look(ctx, unless)
+	if !f.looking.note(err, lastRetry) {
+		return
+	}
+	if unless != "" && view.Newest.ID == unless {
+		view.Record = f.view.Record
+	}
+	f.view, f.owed, f.wish.change, f.wish.retry = view, 0, nil, retry{}
+}
+
+// consider prepares the newest publication, and decides whether to ask for a turn.
+func (f *Follower) consider(ctx context.Context) error {
+	f.look(ctx)
+	newest, w := f.view.Newest, &f.wish
+	if w.of != newest.ID {
+		*w = wish{of: newest.ID}
+	}
+	was := w.request
+	w.request = nil
+
+	runs := f.Memory.accepted()
+	switch {
+	case newest.ID == "" || f.view.Stale || newest.ID == runs.ID || newest.Before(runs):
+		*w = wish{}
+		return nil
+	case f.Memory.refuses(newest.ID):
+		w.held, w.why = "", f.Memory.Trial.Why
+		return nil
+	case f.view.Record.refusal(newest.Short(), f.self.Role) != "":
+		w.held, w.why = "", ""
+		return nil
+	case !w.retry.due():
+		return nil
+	}
+
+	if w.change == nil {
+		change, err := f.Machine.Prepare(ctx, newest.ID)
+		if err != nil {
+			f.cannotUse(err)
+			return nil
+		}
+		w.change = &change
+	}
+
+	w.held, w.why = "", ""
+	switch manual := w.change.Rollout.Mode != config.RolloutAuto; {
+	case w.change.What == "" && (f.Memory.phase() != PhaseReturning || f.returned):
+		return f.adopt(ctx, newest)
+	case manual && newest.ID != f.boot.newest:
+		w.held, w.why = HoldRestart, "rollout.mode is restart: restart the agent, or replace the node"
+	case !manual && !w.change.Rollout.Open(time.Now()):
+		w.held, w.why = HoldWindow, windowText(w.change.Rollout.Window)
+	case f.view.Record.Paused.IsZero():
+		w.request = Request{What: w.change.What, Of: newest.Short(), Drain: w.change.Drain}.renewed(was)
+	}
+	return nil
+}
+
+// cannotUse withdraws the request for a while.
+func (f *Follower) cannotUse(err error) {
+	w := &f.wish
+	w.retry.note(err, lastRetry)
+	w.change, w.request, w.held, w.why = nil, nil, HoldUnusable, reasons.Message(err)
+}
+
+// adopt takes a publication that changes nothing on this node.
+func (f *Follower) adopt(ctx context.Context, p assets.Publication) error {
+	if err := f.Machine.Apply(ctx, p.ID, false); err != nil && !errors.Is(err, ErrRestart) {
+		f.cannotUse(err)
+		return nil
+	}
+	f.keep(ctx, p)
+	f.wish = wish{}
+	return nil
+}
+
+// keep makes p the publication that the node runs and goes back to, and ends any trial of it.
+func (f *Follower) keep(ctx context.Context, p assets.Publication) {
+	f.Memory.Kept, f.Memory.Trial, f.unsettled = p, nil, true
+	f.release()
+	f.save(ctx)
+}
+
+// save writes the memory. After an error the node goes on, and writes it again when it settles.
+func (f *Follower) save(ctx context.Context) bool {
+	phase := f.Memory.phase()
+	f.inTurn.Store(phase == PhaseTrying || phase == PhaseReturning)
+	err := f.Save(ctx, f.Memory)
+	if err != nil {
+		f.Logger.Warn("cannot save which publication this node runs", "error", err)
+	}
+	return err == nil
+}
+
+// needed returns the publications whose assets the node must keep.
+func (f *Follower) needed() []string {
+	all := []string{f.Memory.Kept.ID}
+	if f.Memory.phase() == PhasePassed {
+		all = append(all, f.Memory.Trial.ID)
+	}
+	return all
+}
+
+// report returns what the node says about itself.
+func (f *Follower) report() Report {
+	m, w := &f.Memory, &f.wish
+	r := Report{Role: f.self.Role, Booted: m.Booted, Held: w.held, Why: w.why, Request: w.request}
+	if !f.boot.judged {
+		r.Runs = m.accepted().Short()
+	}
+
+	if t := m.Trial; t != nil {
+		if t.Why != "" {
+			r.Refused = &Verdict{Of: t.Short(), Why: t.Why}
+		}
+		if f.InTurn() && (r.Request == nil || w.of == t.ID) {
+			r.Request = t.Request
+		}
+	}
+	r.Down = (r.Request != nil || m.phase() == PhasePassed) && len(essential(f.failures)) > 0
+
+	// A restart for another cause goes first. If it has failed, a publication may be what mends the node.
+	if waiting := f.restart.Load(); waiting != nil && !f.InTurn() && (r.Request == nil || !waiting.failed.Load()) {
+		r.Request = waiting.request
+	}
+	return r
+}
+
+// Stop gives the servers' lock back. The Follower must not step afterwards.
+func (f *Follower) Stop() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.release()
+}
+
+// revision returns the revision of the record that the node has read.
+func (f *Follower) revision() uint32 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.view.Record.Revision
+}

@@ -1,0 +1,176 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"rekindle/agent/kube"
+	"rekindle/agent/nodes"
+)
+
+const (
+	// drainInterval is how often a draining Node's pods are checked. kubectl also retries evictions every five seconds.
+	drainInterval = 5 * time.Second
+	// maxExcuses limits how many Nodes learn in one round why they wait, so that turns do not queue behind them.
+	maxExcuses = 20
+	// parallelReplies limits the Nodes that are drained or answered at once.
+	parallelReplies = 16
+)
+
+// led is what the leading master knows about the Nodes.
+type led struct {
+	ended  <-chan struct{} // closed when it stops leading
+	client *kube.Client
+	nodes  map[string]*corev1.Node
+	roles  map[string]string // from the instances' tags
+}
+
+// Observe implements nodes.Observing.
+func (r *Coordinator) Observe(ctx context.Context, client *kube.Client, all map[string]*corev1.Node, roles map[string]string) {
+	r.led.Store(&led{ended: ctx.Done(), client: client, nodes: all, roles: roles})
+}
+
+// leading returns nil unless this master leads.
+func (r *Coordinator) leading() *led {
+	l := r.led.Load()
+	if l == nil {
+		return nil
+	}
+	select {
+	case <-l.ended:
+		return nil
+	default:
+		return l
+	}
+}
+
+// reports returns the workers' reports. A role in the instance's tags overrides the one that the node claims.
+func (l *led) reports() map[string]Report {
+	all := map[string]Report{}
+	for name, n := range l.nodes {
+		if _, master := n.Labels[nodes.LabelControlPlane]; master {
+			continue
+		}
+
+		r := Report{Released: true, Runs: n.Annotations[AnnotationRestarted]}
+		if own := nodes.Annotated[Report](n, AnnotationReport); own != nil {
+			r = *own
+		}
+		r.Role = cmp.Or(l.roles[name], r.Role, "minion")
+		r.Request, r.Refused = nodes.Annotated[Request](n, AnnotationRestart), nodes.Annotated[Verdict](n, AnnotationRefused)
+		r.Began = replyTo(n, r.Request).Granted
+		r.Down = r.Down || !nodes.Status(n, nil).Ready
+		r.Silent = slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown
+		})
+		all[name] = r.bounded()
+	}
+	return all
+}
+
+// answerNodes writes the answers to the Nodes, and drains those that need it before they restart.
+func (s *server) answerNodes(ctx context.Context, l *led, answers map[string]Answer) {
+	drain := time.Since(s.drains) >= drainInterval
+	if drain {
+		s.drains = time.Now()
+	}
+
+	var writing errgroup.Group
+	writing.SetLimit(parallelReplies)
+	excuses := 0
+	for _, name := range slices.Sorted(maps.Keys(l.nodes)) {
+		n := l.nodes[name]
+		was, request := nodes.Annotated[Reply](n, AnnotationTurn), nodes.Annotated[Request](n, AnnotationRestart)
+		next := l.reply(n, was, request, answers[name])
+		draining := next != nil && !next.Since.IsZero() && next.Granted.IsZero() && n.Spec.Unschedulable
+		if draining && !drain || !draining && encode(next) == n.Annotations[AnnotationTurn] {
+			continue
+		}
+		if next != nil && next.Since.IsZero() {
+			excuses++
+			if excuses > maxExcuses {
+				continue
+			}
+		}
+
+		writing.Go(func() error {
+			if draining {
+				next.Waits = nodes.Drain(ctx, l.client, name)
+			}
+			if draining && next.Waits == "" {
+				next.Granted = time.Now().UTC().Truncate(time.Second)
+			}
+			s.writeReply(ctx, l.client, n, was, next)
+			return nil
+		})
+	}
+	_ = writing.Wait() // writeReply logs its errors, and the next round tries again
+}
+
+// reply returns the annotation for an answer, or nil if the Node is to have none. A Node is cordoned before it is drained. If no other
+// Node can take the pods they stay, since upgrading the kubelet under running pods is better than not running them at all.
+func (l *led) reply(n *corev1.Node, was *Reply, request *Request, answer Answer) *Reply {
+	now := time.Now().UTC().Truncate(time.Second)
+	switch {
+	case request == nil || answer == Answer{}:
+		return nil
+	case answer.Refused:
+		return &Reply{For: request.Asked, Waits: answer.Waits, Refused: request.Of}
+	case !answer.Granted:
+		return &Reply{For: request.Asked, Waits: answer.Waits}
+	}
+
+	next := replyTo(n, request)
+	if next.Since.IsZero() {
+		next = Reply{For: request.Asked, Since: now, Cordoned: was != nil && was.Cordoned}
+		if request.Drain && !n.Spec.Unschedulable && l.hasOtherNode(n.Name) {
+			next.Cordoned = true
+			return &next
+		}
+	}
+	if next.Granted.IsZero() && (!request.Drain || !n.Spec.Unschedulable) {
+		next.Granted, next.Waits = now, ""
+	}
+	return &next
+}
+
+// hasOtherNode reports whether another Node accepts pods that have no tolerations.
+func (l *led) hasOtherNode(name string) bool {
+	for other, n := range l.nodes {
+		closed := slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule })
+		if other != name && nodes.Status(n, nil).Ready && !n.Spec.Unschedulable && !closed {
+			return true
+		}
+	}
+	return false
+}
+
+// writeReply patches the Node, unless it has changed since the answer was decided.
+func (s *server) writeReply(ctx context.Context, client *kube.Client, n *corev1.Node, was, next *Reply) {
+	var text any // nil removes the annotation
+	if next != nil {
+		text = encode(next)
+	}
+	if text == n.Annotations[AnnotationTurn] {
+		return
+	}
+	patch := object{"metadata": object{"resourceVersion": n.ResourceVersion, "annotations": object{AnnotationTurn: text}}}
+	if cordoned := next != nil && next.Cordoned; cordoned != (was != nil && was.Cordoned) {
+		patch["spec"] = object{"unschedulable": cordoned}
+	}
+
+	switch err := client.Patch(ctx, kube.Nodes, "", n.Name, patch, ""); {
+	case apierrors.IsConflict(err), apierrors.IsNotFound(err), ctx.Err() != nil:
+	case err != nil:
+		s.Logger.Warn("cannot answer a node's request for a turn", "node", n.Name, "error", err)
+	case next != nil && !next.Granted.IsZero():
+		s.Logger.Info("node", "node", n.Name, "change", "may restart "+nodes.Annotated[Request](n, AnnotationRestart).What)
+	}
+}

@@ -1,0 +1,102 @@
+package rollout
+
+import (
+	"time"
+
+	"rekindle/agent/human"
+	"rekindle/agent/log"
+)
+
+// Report is what a node says about itself. Unless a server wrote it, it is a claim.
+type Report struct {
+	Role    string   `json:"role"`
+	Runs    string   `json:"runs,omitempty"`   // the last publication that it has accepted
+	Booted  string   `json:"booted,omitempty"` // the publication with which the machine booted
+	Down    bool     `json:"down,omitempty"`   // it is not ready
+	Held    Hold     `json:"held,omitempty"`   // why it does not ask for a turn
+	Why     string   `json:"why,omitempty"`    // the same, for people
+	Request *Request `json:"request,omitempty"`
+	Refused *Verdict `json:"refused,omitempty"`
+	// Seen is when the node last renewed a report in the store.
+	Seen time.Time `json:"seen,omitzero"`
+
+	// The leading master adds what it sees in the node's Node.
+	Released bool      `json:"-"` // its agent is of an earlier release, and reports only restarts
+	Silent   bool      `json:"-"` // its kubelet has stopped reporting
+	Began    time.Time `json:"-"` // when it was told to restart; zero while it waits or is drained
+}
+
+// Hold is a reason on the node for not taking the candidate.
+type Hold string
+
+// The holds.
+const (
+	HoldWindow   Hold = "window"   // rollout.window is closed
+	HoldRestart  Hold = "restart"  // rollout.mode is restart
+	HoldUnusable Hold = "unusable" // the node cannot load, plan or fetch the candidate
+)
+
+// Request asks for a turn. Earlier releases read and write it in the annotation rekindle/restart.
+type Request struct {
+	What string `json:"what"`
+	Of   string `json:"of,omitempty"` // the publication
+	// Drain asks for a drain first, which Kubernetes requires before a kubelet changes its minor version.
+	Drain bool `json:"drain,omitempty"`
+	// AnyTime marks a restart that is not for a publication. It ignores the window, because a renewed CA must be trusted before it signs.
+	AnyTime bool      `json:"anyTime,omitempty"`
+	Asked   time.Time `json:"asked"`
+}
+
+// publication returns the publication that the turn is for, or "".
+func (r *Request) publication() string {
+	if r.AnyTime {
+		return ""
+	}
+	return r.Of
+}
+
+// renewed returns was if it asks for the same as r, so that the answer to it stays valid. Otherwise it returns r, asked now.
+func (r Request) renewed(was *Request) *Request {
+	if was != nil {
+		r.Asked = was.Asked
+		if r == *was {
+			return was
+		}
+	}
+	r.Asked = time.Now().UTC().Truncate(time.Millisecond)
+	return &r
+}
+
+// Verdict names the publication that a node went back from. Earlier releases read and write it in the annotation rekindle/refused.
+type Verdict struct {
+	Of  string `json:"of"`
+	Why string `json:"why"`
+}
+
+// Answer is the reply to a Request. The zero value means that nobody has replied.
+type Answer struct {
+	Granted bool
+	Waits   string // why not
+	Refused bool   // the publication is refused for the node's role
+}
+
+// Limits on what a report may add to the record, in bytes.
+const (
+	maxText = 900
+	maxName = 63
+)
+
+// bounded returns the report with its texts on one line, without secrets, and cut to their limits.
+func (r Report) bounded() Report {
+	clean := func(text string, limit int) string { return human.Truncate(human.OneLine(log.Redact(text)), limit) }
+	r.Role, r.Runs, r.Booted, r.Why = clean(r.Role, maxName), clean(r.Runs, maxName), clean(r.Booted, maxName), clean(r.Why, maxText)
+	if r.Request != nil {
+		request := *r.Request
+		request.What, request.Of = clean(request.What, maxText), clean(request.Of, maxName)
+		r.Request = &request
+	}
+	if r.Refused != nil {
+		r.Refused = &Verdict{Of: clean(r.Refused.Of, maxName), Why: clean(r.Refused.Why, maxText)}
+	}
+	return r
+}
