@@ -40,7 +40,8 @@ GATE        := idle:programs idle:lint test-size test-fresh demo-fresh test-race
 SIMULATED   := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(SIMULATED)
 RELEASE     := $(GATE) test-long test-bench idle:test-model $(SIMULATED) test-rights test-addons test-containerd test-machine+test-image \
-               test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick
+               test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick \
+               test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
@@ -177,7 +178,7 @@ test-boots: compiled ## interrupt and disturb the boots of simulated nodes
 	cd test && $(PLAIN) -count=1 ./boots
 
 test-clusters: compiled ## run the other packages of test/: identities, Route 53, the lab and the fakes
-	cd test && $(PLAIN) -count=1 -p 1 $$($(GO) list ./... | grep -vE '/(model|survival|boots|scripts|overlay|podnet|vpc|bench|bench/.*)$$')
+	cd test && $(PLAIN) -count=1 -p 1 $$($(GO) list ./... | grep -vE '/(model|survival|boots|publications|scripts|overlay|podnet|vpc|bench|bench/.*)$$')
 
 # These three run side by side and have deadlines, so none starts until all are compiled.
 .PHONY: compiled
@@ -185,6 +186,9 @@ compiled:
 	@mkdir -p out
 	cd test && $(LESS_GC) flock ../out/compiled.lock $(GO) list -test -deps -export ./... >/dev/null
 	CGO_ENABLED=1 $(LESS_GC) flock out/compiled.lock $(GO) list -race -deps -export ./cmd/rekindle >/dev/null
+
+test-publications: ## publish a table of mistakes to simulated nodes, and lose nodes meanwhile (ONLY=kube-proxy)
+	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 70m -parallel 5 ./publications -args -only '$(ONLY)'
 
 test-model: ## model-check how masters agree on which etcd data is authoritative
 	cd test && $(RACE) -timeout 80m ./model
@@ -223,6 +227,9 @@ test-rights: ## as a part of test-release, check that agents used every permissi
 
 test-upgrade: build ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.36.8 FROM_ETCD=3.5.36)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestUpgrade ./kubernetes -args -from $(or $(FROM),1.36.8) -from-etcd $(or $(FROM_ETCD),3.5.36)
+
+test-publications-real: build ## publish a mistake for each component to real Kubernetes, and lose nodes meanwhile (root)
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run 'TestPublications|TestFirstPublication' ./kubernetes -args -publications
 
 test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestEncryption ./kubernetes -args -encryption

@@ -7,6 +7,7 @@ import (
 	"path"
 	"reflect"
 	"slices"
+	"time"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/config"
@@ -60,12 +61,31 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 		return change, nil
 	}
 
+	if !sameServices(now, next) {
+		if err := a.checkStore(ctx, next); err != nil {
+			return change, fmt.Errorf("with its settings the node could not read the next publication: %w", err)
+		}
+	}
 	if err := next.Prefetch(ctx, next.Want); err != nil {
 		return change, fmt.Errorf("its assets: %w", err)
 	}
 	preview, err := next.Engine.Preview(ctx, next.Want)
 	change.What, change.Drain = summary(preview), a.rollouts.NeedsDrain(next)
 	return change, err
+}
+
+// checkStore reads the store with n's settings. A node that could not would be beyond the reach of a correction.
+func (a *Agent) checkStore(ctx context.Context, n *node.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	objects, err := newAgent(a.options).openStore(ctx, n.Clients, &n.Config, "")
+	if err == nil && objects.State().Stale != "" {
+		err = errors.New(objects.State().Stale)
+	}
+	if err == nil {
+		_, err = rollout.ReadView(ctx, objects, n.Records)
+	}
+	return err
 }
 
 // loadPlanned loads a publication and makes its plan.

@@ -57,6 +57,7 @@ require (
 	github.com/safchain/ethtool v0.6.2 // indirect
 	golang.org/x/oauth2 v0.37.0 // indirect
 	gotest.tools/v3 v3.5.2 // indirect
+	k8s.io/kms v0.37.2 // indirect
 	oras.land/oras-go/v2 v2.7.1 // indirect
 	sigs.k8s.io/knftables v0.0.18 // indirect
 )

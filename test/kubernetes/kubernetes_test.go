@@ -32,7 +32,7 @@ var options cluster.Options
 // TestMain builds the programs and the image, and runs the tests in their own PID, mount and network namespaces.
 func TestMain(m *testing.M) {
 	os.Exit(given.Main(m.Run, &options, func(o *cluster.Options) {
-		o.CloudController = *from == "" && !*sick && !*encrypted
+		o.CloudController = *from == "" && !*sick && !*encrypted && !*publications
 		o.Registry = o.CloudController
 		if *from == "" {
 			return
@@ -95,6 +95,9 @@ func TestKubernetes(t *testing.T) {
 		{"a group that gets smaller costs no request", 4 * time.Minute, scaleIn},
 		{"a minion is killed", 2 * time.Minute, killMinion},
 		{"Secrets are under the other key", 2 * time.Minute, func(ctx context.Context, w *world) error { return w.under(ctx, second) }},
+		{"a wrong flag of the API server waits for its window", time.Minute, func(ctx context.Context, w *world) error {
+			return waitsForWindow(ctx, w, encryptWith(o, second, first), setting)
+		}},
 		{"the only master is terminated with its disk", 3 * time.Minute, killMaster},
 		{"its successor reads the Secrets", time.Minute, func(ctx context.Context, w *world) error { return w.under(ctx, second) }},
 	})

@@ -196,15 +196,24 @@ func (r *Region) publish(ctx context.Context) error {
 // Publish publishes the current contents of the assets directory.
 func (r *Region) Publish(ctx context.Context) error {
 	r.audit.Published(r.Assets)
-	admin := r.Cloud.AdminCredentials()
-	publish := exec.CommandContext(ctx, r.Binary, "publish", r.Assets, Store, "--region", r.Cloud.Region(), "--endpoint", r.S3.URL(), "--path-style")
 	start := time.Now()
-	publish.Env = []string{"AWS_ACCESS_KEY_ID=" + admin.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + admin.SecretAccessKey, "AWS_EC2_METADATA_DISABLED=true"}
-	if out, err := publish.CombinedOutput(); err != nil {
-		return fmt.Errorf("rekindle publish: %w\n%s", err, out)
+	if _, err := r.Command(ctx, "publish", r.Assets, Store); err != nil {
+		return err
 	}
 	r.Published = cmp.Or(r.Published, time.Since(start))
 	return nil
+}
+
+// Command runs rekindle as an administrator of the region's S3, and returns what it printed.
+func (r *Region) Command(ctx context.Context, args ...string) (string, error) {
+	admin := r.Cloud.AdminCredentials()
+	cmd := exec.CommandContext(ctx, r.Binary, append(args, "--region", r.Cloud.Region(), "--endpoint", r.S3.URL(), "--path-style")...)
+	cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + admin.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + admin.SecretAccessKey, "AWS_EC2_METADATA_DISABLED=true"}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return string(out), fmt.Errorf("rekindle %s: %w\n%s", args[0], err, out)
+	}
+	return string(out), nil
 }
 
 // API returns the plain HTTP endpoint of all services except S3.

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -24,8 +26,8 @@ import (
 )
 
 // apiServer stands in for the kube-apiserver static pod. It takes its address, serving certificate and client CA from the pod's flags, and
-// identifies clients by their certificates. It connects to etcd with the pod's client certificate. Objects are kept in memory and are not
-// shared between masters.
+// identifies clients by their certificates. It connects to etcd with the pod's client certificate. Objects are kept in memory, and masters
+// share them only if root.SharedAPI names a server.
 type apiServer struct {
 	flags   map[string]string
 	etcd    []string
@@ -144,7 +146,16 @@ func (s *apiServer) serveObjects(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "Unauthorized", http.StatusUnauthorized)
 		return
 	}
-	name, isNode := strings.CutPrefix(r.TLS.VerifiedChains[0][0].Subject.CommonName, "system:node:")
+	user := r.TLS.VerifiedChains[0][0].Subject.CommonName
+	if shared, err := os.ReadFile(root.Path(root.SharedAPI)); err == nil {
+		forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: string(shared)})
+		forward.FlushInterval = -1 // for watches
+		r.Header.Set(root.UserHeader, user)
+		forward.ServeHTTP(w, r)
+		return
+	}
+
+	name, isNode := strings.CutPrefix(user, "system:node:")
 	if at := "api/v1/nodes/" + name; isNode && !s.objects.Has(at) {
 		node := v1.Node{Status: v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue, Reason: "StandIn"}}}}
 		if err := s.objects.Set(at, node); err != nil {

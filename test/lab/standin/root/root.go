@@ -10,6 +10,13 @@ import (
 	"strings"
 )
 
+// A test that needs its masters to share their objects serves them itself, and writes its address to SharedAPI on every node. The
+// stand-in API servers then forward their requests, with the client's name in UserHeader.
+const (
+	SharedAPI  = "/etc/standin-api"
+	UserHeader = "X-Remote-User"
+)
+
 // Path maps a path on the node to a path on the host.
 func Path(path string) string {
 	root := os.Getenv("REKINDLE_ROOT")

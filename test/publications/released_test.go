@@ -1,0 +1,92 @@
+package publications
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"rekindle/agent/rollout"
+	"rekindle/test/apart"
+	"rekindle/test/lab/node"
+)
+
+// buildReleased builds the agent of a release from the repository's history.
+func buildReleased(t *testing.T, commit string) string {
+	dir := t.TempDir()
+	script := `git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar xf - -C "$2" && cd "$2" && go build -buildvcs=false -o released ./cmd/rekindle`
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", commit, dir).CombinedOutput(); err != nil {
+		t.Fatalf("building %s, which needs the git history: %v\n%s", commit, err, out)
+	}
+	return filepath.Join(dir, "released")
+}
+
+// A cluster of release a5a9b47a is in the middle of a roll-out, and its nodes are replaced one by one. The change reaches all nodes, and a
+// bad publication stops at the first node while both releases run.
+func TestReleasedClusterIsReplaced(t *testing.T) {
+	t.Parallel()
+	if !apart.Here() {
+		apart.Run(t, "", 20*time.Minute, nil)
+		return
+	}
+	set := programs(t)
+	image := filepath.Join(t.TempDir(), "rekindle") // what new nodes run
+	if err := os.Symlink(buildReleased(t, "a5a9b47a"), image); err != nil {
+		t.Fatal(err)
+	}
+	c := open(t, set, image)
+	old := append(c.Members("master"), c.Members("minion")...)
+
+	// A released agent looks for publications only when it resyncs.
+	c.good = []byte(c.merged("{timeouts: {resync: 10s}, kubelet: {config: {maxPods: 57}}}"))
+	c.write("cluster.yaml", c.good)
+	c.publish()
+	for _, n := range old {
+		c.must(syscall.Kill(n.PID(), syscall.SIGHUP))
+	}
+	c.await("one node has the change", func() error {
+		if has, _ := c.having("57"); has == 0 {
+			return errors.New("none has")
+		}
+		return nil
+	})
+
+	c.must(errors.Join(os.Remove(image), os.Symlink(set.Rekindle, image)))
+	for _, n := range []*node.Node{old[0], old[3], old[1]} {
+		c.lose(n)
+		c.await("its successor is ready", c.ready)
+	}
+	c.await("all nodes have the change", func() error { _, err := c.having("57"); return errors.Join(err, c.ready()) })
+
+	correct := c.spoil(mistake{file: "roles/minion/rootfs/var/lib/kubelet/rekindle-flags.env", text: "KUBELET_ARGS=--no-such-flag=x\n"})
+	role := c.reaches("minion", c.publish(), rollout.Refused)
+	c.t.Log(role.Why)
+	c.await("all nodes have recovered", c.ready)
+	for _, n := range []*node.Node{old[4], old[2]} {
+		c.lose(n)
+		c.await("its successor is ready", c.ready)
+	}
+
+	correct()
+	c.write("cluster.yaml", []byte(strings.Replace(string(c.good), "57", "58", 1)))
+	c.stable(c.publish())
+	_, err := c.having("58")
+	c.must(err)
+}
+
+// having counts the nodes whose kubelet's settings contain text, and returns an error for the others.
+func (c *cluster) having(text string) (count int, err error) {
+	for _, n := range c.Nodes() {
+		if data, _ := os.ReadFile(n.Path("/etc/kubernetes/kubelet.conf.d/50-operator.conf")); strings.Contains(string(data), text) {
+			count++
+		} else {
+			err = errors.Join(err, fmt.Errorf("%s lacks %s: %+v", n.ID, text, partOf(n)))
+		}
+	}
+	return count, err
+}
