@@ -74,6 +74,38 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} turns nodes away: {{ $labels.reason }}"
 
+  # Every master exports every role, and a master's refusal binds all roles.
+  - alert: RekindleRolloutRefused
+    expr: max by (job) (rekindle_rollout_state{state="refused"})
+    labels: {severity: warning}
+    annotations:
+      summary: "a node went back from the newest publication"
+      description: "rekindle rollout status STORE says why, and what to do"
+
+  - alert: RekindleRolloutUnusable
+    expr: max by (job, role) (rekindle_rollout_state{state="unusable"})
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "nodes of the role {{ $labels.role }} cannot use the newest publication"
+
+  # The join with rekindle_info selects the roles of masters and etcd nodes. Other roles wait for them, which does not count.
+  - alert: RekindleRolloutStuck
+    expr: |
+      time() - max by (job, role) (rekindle_rollout_progress_timestamp_seconds) > 3600
+      and on (job, role) (
+        rekindle_rollout_state{state=~"trying|rolling"}
+        or (rekindle_rollout_state{state="waiting"} and on (job, instance, role) rekindle_info)
+        or (
+          rekindle_rollout_state{state="waiting"}
+          unless on (job) (rekindle_rollout_state{state!="stable"} and on (job, instance, role) rekindle_info)
+        )
+      )
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "the roll-out to the role {{ $labels.role }} has made no progress for {{ $value | humanizeDuration }}"
+
   # A node also pauses between attempts, so the rule covers the last few minutes.
   - alert: RekindleEtcdBlocked
     expr: |

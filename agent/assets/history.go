@@ -86,3 +86,8 @@ func getManifest(ctx context.Context, src Source, id string, timeout time.Durati
 	}
 	return nil, err
 }
+
+// Cluster returns the publication's cluster.yaml, or nil if it has none.
+func (e Entry) Cluster(ctx context.Context, target Target) ([]byte, error) {
+	return storedCluster(ctx, target, &Manifest{Objects: e.Objects})
+}

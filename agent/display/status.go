@@ -106,6 +106,7 @@ func (p *page) overview(s *status.Status, line field) {
 	for _, mirror := range s.Assets.Mirrors {
 		line("assets", "also "+mirror)
 	}
+	line("publication", publicationSummary(s.Rollout))
 	if a := s.Apply; !a.At.IsZero() {
 		line("applied", fmt.Sprintf("%s, %s in %s", human.Time(a.At), human.Count(a.Changes, "change", "changes"), human.Seconds(a.Seconds)))
 		for _, changed := range a.Changed[:min(len(a.Changed), changedInText)] {
@@ -144,6 +145,19 @@ func assetsSummary(a status.Assets) string {
 	}
 	return human.List(a.Source, trust, human.When(a.Stale, "manifest from the cache"), fmt.Sprintf("%d objects", a.Objects), human.Bytes(a.Bytes),
 		human.Bytes(a.Fetched)+" fetched")
+}
+
+// publicationSummary returns a line such as "7 (f35c734e67cb), the newest is 0a1b2c3d4e5f, waits: other nodes have their turn".
+func publicationSummary(r *status.Rollout) string {
+	if r == nil {
+		return ""
+	}
+	runs := r.Publication
+	if r.Serial > 0 {
+		runs = fmt.Sprintf("%d (%s)", r.Serial, r.Publication)
+	}
+	return human.List(runs, human.When(r.Newest != "", "the newest is "+r.Newest), human.When(r.Phase != "", "trial: "+r.Phase),
+		human.When(r.Waits != "", "waits: "+r.Waits))
 }
 
 func (p *page) unit(state string) string {

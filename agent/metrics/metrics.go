@@ -107,6 +107,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 		collectEtcd(out, &s.Etcd[i], s.Waits)
 	}
 	collectDiscovery(out, s.Discovery)
+	collectRollout(out, s.Rollout)
 	m.renewals.Collect(to)
 	if s.Join == nil {
 		return
@@ -182,4 +183,20 @@ func collectDiscovery(out metricSink, d *status.Discovery) {
 	out.gauge("discovery_nodes", "Known live nodes, including this one.", d.Nodes)
 	out.gauge("discovery_masters", "Known live nodes with an API server.", d.Masters)
 	out.gauge("discovery_last_change_timestamp_seconds", "When the known nodes last changed.", d.Since)
+}
+
+// collectRollout sends the node's publication and, on servers, each role's progress.
+func collectRollout(out metricSink, r *status.Rollout) {
+	if r == nil {
+		return
+	}
+	out.gauge("publication_serial", "The serial of the publication that the node runs; 0 if it has none.", r.Serial)
+	out.gauge("publication_behind", "1 while the node does not run the newest publication, 0 otherwise.", r.Newest != "")
+
+	for _, role := range r.Roles {
+		out.gauge("rollout_state", "The role's state; always 1, and only the current state is reported.", 1, "role", role.Role, "state", role.State)
+		out.gauge("rollout_nodes_done", "Nodes of the role that run the newest publication.", role.Done, "role", role.Role)
+		out.gauge("rollout_nodes_waiting", "Nodes of the role that do not run it yet.", role.Waiting, "role", role.Role)
+		out.gauge("rollout_progress_timestamp_seconds", "When the role last made progress.", role.Since, "role", role.Role)
+	}
 }

@@ -80,7 +80,8 @@ func All() []Explanation {
 
 		{AssetsUnverified, "assets came from a prefix without a manifest (`assets.unverified: true`)",
 			"publish with `rekindle publish DIR STORE`, and remove assets.unverified"},
-		{ManifestStale, "no source answered, so the agent used the manifest of an earlier boot", "check that this subnet can reach the store"},
+		{ManifestStale, "the agent uses a manifest that it read earlier: no source answers, a mirror lags, an old manifest was put back, or the newest is unusable",
+			"check that this subnet can reach the store and that mirrors are up to date; `rekindle rollout status STORE` shows the newest publication"},
 		{InstanceTypeUnknown, "the agent does not know how many addresses this instance type has, and assumes 110 pods",
 			"set node.maxPods, or use a newer agent"},
 		{UserDataNearLimit, "the user-data is close to EC2's limit of 16384 bytes", "move what all nodes share into cluster.yaml in the store"},
@@ -90,9 +91,10 @@ func All() []Explanation {
 		{ChangeRefused, "the agent does not apply a changed setting, because the running cluster cannot take it, or not yet",
 			"follow the message; if masters have to change first, wait until they have"},
 		{ChangeUnusable, "this node cannot use the newest publication, and keeps the one before",
-			"correct what the message names, and run `rekindle publish` again"},
+			"correct what the message names and run `rekindle publish` again, or run `rekindle rollout undo STORE`"},
 		{ChangeFailed, "a node became unhealthy with the newest publication, so this node runs the one before",
-			"correct what the message names, and run `rekindle publish` again"},
+			"correct what the message names and run `rekindle publish` again, or run `rekindle rollout undo STORE`; " +
+				"if the cause was outside the publication, run `rekindle rollout retry STORE`"},
 		{TurnAwaited, "a restart is due, and this node waits for its turn; it keeps running as before",
 			"nothing while other nodes restart; otherwise follow the message"},
 		{DriftRepaired, "somebody changed the machine by hand, and the agent reverted the change",

@@ -137,7 +137,8 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	command.AddCommand(
 		runCommand(shared), upCommand(shared), planCommand(shared), checkCommand(), factsCommand(shared),
 		statusCommand(shared), healthCommand(shared), timelineCommand(shared), mirrorCommand(), publishCommand(shared), bakeCommand(shared),
-		pkiCommand(shared), kubeconfigCommand(shared), iamCommand(), etcdCommand(shared), gossipCommand(shared), versionCommand(),
+		pkiCommand(shared), kubeconfigCommand(shared), iamCommand(), etcdCommand(shared), gossipCommand(shared),
+		rolloutCommand(shared), versionCommand(),
 	)
 	return strict(command)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"rekindle/agent"
@@ -20,6 +21,8 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/human"
 	"rekindle/agent/offline"
+	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/admin"
 	"rekindle/agent/running"
 )
 
@@ -28,6 +31,8 @@ type publishFlags struct {
 	at                access.Remote
 	parallel          int
 	force             bool
+
+	target assets.Target // set by open
 }
 
 func publishCommand(shared *globalFlags) *cobra.Command {
@@ -46,40 +51,69 @@ partial publication. It is safe to interrupt or repeat.`,
 		},
 	}
 	set := command.Flags()
-	set.StringVar(&flags.key, "sign", "", "minisign secret key that signs the manifest")
-	set.StringVar(&flags.passwordFile, "password-file", "", "file with the key's password")
+	flags.addSigning(set)
 	s3Flags(set, &flags.at, "")
 	set.IntVar(&flags.parallel, "parallel", 4, "number of parallel uploads")
-	set.BoolVar(&flags.force, "force", false, "publish a cluster.yaml even if running nodes will ignore part of it")
+	flags.addForce(set)
 	return command
 }
 
-func (f *publishFlags) publish(ctx context.Context, common agent.Options, dir string, stdout, stderr io.Writer) error {
+func (f *publishFlags) addSigning(set *pflag.FlagSet) {
+	set.StringVar(&f.key, "sign", "", "minisign secret key that signs the manifest")
+	set.StringVar(&f.passwordFile, "password-file", "", "file with the key's password")
+}
+
+func (f *publishFlags) addForce(set *pflag.FlagSet) {
+	set.BoolVar(&f.force, "force", false, "publish a cluster.yaml even if running nodes will ignore part of it")
+}
+
+// open sets f.target.
+func (f *publishFlags) open(ctx context.Context, common agent.Options) error {
 	newS3, err := s3For(ctx, f.at.AWS(common), f.at.Store)
 	if err != nil {
 		return err
 	}
-	target, err := assets.ParseTarget(f.at.Store, newS3)
+	f.target, err = assets.ParseTarget(f.at.Store, newS3)
 	if err != nil {
 		return exit{exitUsage, err}
+	}
+	return nil
+}
+
+// options returns the options for publishing to f.target. It may ask for the key's password.
+func (f *publishFlags) options() (options assets.PublishOptions, err error) {
+	options = assets.PublishOptions{Target: f.target, Parallel: f.parallel}
+	if f.key != "" {
+		options.Key, err = assets.SecretKey(f.key, f.password)
+	}
+	return options, err
+}
+
+func (f *publishFlags) publish(ctx context.Context, common agent.Options, dir string, stdout, stderr io.Writer) error {
+	if err := f.open(ctx, common); err != nil {
+		return err
 	}
 	if err := f.check(ctx, common, filepath.Join(dir, "cluster.yaml"), stderr); err != nil {
 		return err
 	}
-	options := assets.PublishOptions{Dir: dir, Target: target, Parallel: f.parallel}
-	if f.key != "" {
-		if options.Key, err = assets.SecretKey(f.key, f.password); err != nil {
-			return err
-		}
+	options, err := f.options()
+	if err != nil {
+		return err
 	}
+
+	readCtx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
+	defer cancel()
+	record, errRecord := rollout.Read(readCtx, f.target) // publishing must work without it
+
 	progress := newProgressBar(stderr)
-	options.Progress = progress.show
+	options.Dir, options.After, options.Progress = dir, admin.HighestSerial(record), progress.show
 	start := time.Now()
 	result, err := assets.Publish(ctx, options)
 	progress.end()
 	if err != nil {
 		return err
 	}
+
 	how := "unsigned"
 	if f.key != "" {
 		how = "signed"
@@ -87,16 +121,28 @@ func (f *publishFlags) publish(ctx context.Context, common agent.Options, dir st
 	if result.Unchanged {
 		fmt.Fprintf(stdout, "%s: unchanged: %d objects, %s, manifest %.12s (%s)\n", f.at.Store, result.Objects,
 			human.Bytes(result.Bytes), result.Manifest, how)
-		return nil
+	} else {
+		fmt.Fprintf(stdout, "%s: published %d objects, %s, of which %d were new (%s sent) in %s; manifest %.12s (%s)\n",
+			f.at.Store, result.Objects, human.Bytes(result.Bytes), result.Uploaded, human.Bytes(result.Sent),
+			human.Duration(time.Since(start)), result.Manifest, how)
 	}
-	fmt.Fprintf(stdout, "%s: published %d objects, %s, of which %d were new (%s sent) in %s; manifest %.12s (%s)\n",
-		f.at.Store, result.Objects, human.Bytes(result.Bytes), result.Uploaded, human.Bytes(result.Sent),
-		human.Duration(time.Since(start)), result.Manifest, how)
+	fmt.Fprintf(stdout, "the newest publication is %s\n", result.Publication)
+	f.printNext(stdout, record)
+	if errRecord != nil {
+		fmt.Fprintf(stderr, "warning: cannot check whether roll-outs are paused: %v\n", errRecord)
+	}
 	return nil
 }
 
-// rolloutReadTimeout limits the query for what the cluster currently runs.
-const rolloutReadTimeout = 15 * time.Second
+// printNext says how the roll-out of a new publication goes on.
+func (f *publishFlags) printNext(w io.Writer, record rollout.Record) {
+	if !record.Paused.IsZero() {
+		fmt.Fprintf(w, "roll-outs are paused since %s: to go on, run `rekindle rollout resume %s`\n", human.Time(record.Paused), f.at.Store)
+	}
+	if record.Version > 0 {
+		fmt.Fprintf(w, "follow it with `rekindle rollout status --wait %s`\n", f.at.Store)
+	}
+}
 
 // check rejects a cluster.yaml that no node could read, or whose changes a running cluster cannot apply. A role that fails to render is
 // only a warning, because user-data may supply the values that its templates need.
@@ -122,10 +168,19 @@ func (f *publishFlags) check(ctx context.Context, common agent.Options, name str
 		}
 	}
 	printWarnings(stderr, name, findings)
-	if f.force {
+	return f.checkRunning(ctx, common, name, data, stderr)
+}
+
+// checkRunning rejects a cluster.yaml whose changes the running cluster cannot apply, unless --force is given. data may be nil.
+func (f *publishFlags) checkRunning(ctx context.Context, common agent.Options, name string, data []byte, stderr io.Writer) error {
+	if f.force || data == nil {
 		return nil
 	}
-	cfg, _ := config.Check(name, data)
+	cfg, problems := config.Check(name, data)
+	if err := problems.Err(); err != nil {
+		return exit{exitUsage, fmt.Errorf("nothing was published: no node could read its configuration (--force publishes it anyway): %w", err)}
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 	opened, _, err := f.at.Open(ctx, f.at.AWS(common))

@@ -66,7 +66,7 @@ func TestAlerts(t *testing.T) {
 	rules := readRules(t)
 	unseen := map[string]bool{}
 	for _, rule := range rules {
-		unseen[rule.Alert] = !strings.HasPrefix(rule.Alert, etcdAlerts) && !ofDiscovery(rule.Alert)
+		unseen[rule.Alert] = !strings.HasPrefix(rule.Alert, etcdAlerts) && !ofDiscovery(rule.Alert) && !strings.HasPrefix(rule.Alert, rolloutAlerts)
 	}
 	for _, tc := range []struct {
 		name  string

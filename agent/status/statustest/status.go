@@ -67,6 +67,8 @@ func Full() *status.Status {
 			Conditions: []status.Condition{{Type: "Ready", Status: "False", Reason: "KubeletNotReady", Message: "cni plugin not initialized", Since: At(7100)}}},
 		Etcd:      []status.Etcd{FullEtcd()},
 		Discovery: FullDiscovery(),
+		Rollout: &status.Rollout{Publication: "ab12cd34ef56", Serial: 7, Newest: "f35c734e67cb", Phase: "trying", Waits: "kube-apiserver is not ready",
+			Roles: []status.RolloutRole{{Role: "master", State: "trying", Since: At(7100), Waiting: 3}}},
 		Health: []status.Check{{Name: "disk", State: status.CheckOK, Since: At(0)}, {Name: "kubelet", State: status.CheckFailed, Message: "no answer", Since: At(0)},
 			{Name: "clock", State: status.CheckUnknown, Message: "the store does not answer", Since: At(0)}},
 		Addons: []status.Addon{{File: "/etc/rekindle/addons/coredns/service.yaml", Objects: 1, State: status.AddonApplied},

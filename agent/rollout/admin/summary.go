@@ -1,0 +1,164 @@
+package admin
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/human"
+	"rekindle/agent/rollout"
+)
+
+const (
+	// staleAfter is how long no server may renew its report before the record counts as out of date. Servers renew every two minutes.
+	staleAfter = 10 * time.Minute
+	// unusableFor is how long a role may be unusable before the roll-out counts as failed. Less fails pipelines over one lost request.
+	unusableFor = time.Minute
+)
+
+// The values of Summary.Result.
+const (
+	Done    = "done"
+	Failed  = "failed"
+	Pending = "pending"
+)
+
+// Summary is the output of `rekindle rollout status`. Its JSON is documented in docs/verbs.md, and fields are only ever added.
+type Summary struct {
+	Result    string             `json:"result"`
+	Newest    assets.Publication `json:"newest,omitzero"`
+	Candidate assets.Publication `json:"candidate,omitzero"`
+	Seen      bool               `json:"seen"`
+	Paused    time.Time          `json:"paused,omitzero"`
+	Roles     []Role             `json:"roles"`
+	Refusals  []Refusal          `json:"refusals"`
+	Notes     []Note             `json:"notes"`
+}
+
+// Role is how far one role is with the candidate.
+type Role struct {
+	Role     string             `json:"role"`
+	State    rollout.State      `json:"state"`
+	Since    time.Time          `json:"since,omitzero"`
+	Stable   assets.Publication `json:"stable,omitzero"`
+	Done     int                `json:"done"`
+	Waiting  int                `json:"waiting"`
+	Released int                `json:"released"`
+	Turns    []Turn             `json:"turns"`
+	Next     []string           `json:"next"`
+	Why      string             `json:"why,omitempty"`
+}
+
+// Turn names a node that may restart now.
+type Turn struct {
+	Node  string    `json:"node"`
+	Since time.Time `json:"since"`
+}
+
+// Refusal says that a node went back from a publication.
+type Refusal struct {
+	Role string `json:"role,omitempty"`
+	All  bool   `json:"all"`
+	Why  string `json:"why"`
+}
+
+// Note is a reason why the roles may not show the whole truth.
+type Note struct {
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
+}
+
+// Summarise describes the roll-out. Nodes wrote the record's texts, so it removes their control characters.
+func (s State) Summarise(now time.Time) Summary {
+	r := s.Record
+	sum := Summary{Newest: s.Newest.Publication, Candidate: r.Candidate(), Seen: s.seen(), Paused: r.Paused,
+		Roles: []Role{}, Refusals: s.refusals(r.Candidate().Short()), Notes: s.notes(now)}
+
+	for _, name := range slices.Sorted(maps.Keys(r.Roles)) {
+		from := r.Roles[name]
+		role := Role{Role: human.OneLine(name), State: rollout.State(human.OneLine(string(from.State))), Since: from.Since,
+			Stable: r.Find(from.Stable).Publication, Done: from.Done, Waiting: from.Waiting, Released: from.Released,
+			Turns: []Turn{}, Next: []string{}, Why: human.OneLine(from.Why)}
+		for _, node := range slices.Sorted(maps.Keys(from.Turns)) {
+			role.Turns = append(role.Turns, Turn{Node: human.OneLine(node), Since: from.Turns[node].Since})
+		}
+		for _, node := range from.Next {
+			if _, hasTurn := from.Turns[node]; !hasTurn {
+				role.Next = append(role.Next, human.OneLine(node))
+			}
+		}
+		sum.Roles = append(sum.Roles, role)
+	}
+
+	sum.Result = s.result(now)
+	return sum
+}
+
+// result judges the newest publication. Until the servers have seen it, the roles' states are about an earlier one.
+func (s State) result(now time.Time) string {
+	if !s.seen() {
+		return Pending
+	}
+
+	done := len(s.Record.Servers) > 0 // a first master lists the publication while it still boots
+	for _, role := range s.Record.Roles {
+		staysUnusable := role.State == rollout.Unusable && now.Sub(role.Since) > unusableFor
+		if role.State == rollout.Refused || staysUnusable {
+			return Failed
+		}
+		done = done && (role.State == rollout.Stable || role.State == rollout.Empty)
+	}
+	if done {
+		return Done
+	}
+	return Pending
+}
+
+func (s State) refusals(id string) []Refusal {
+	all := []Refusal{}
+	for _, r := range s.Record.Refusals(id) {
+		all = append(all, Refusal{Role: human.OneLine(r.Role), All: r.All, Why: human.OneLine(r.Why)})
+	}
+	return all
+}
+
+// notes lists what limits the record's worth.
+func (s State) notes(now time.Time) []Note {
+	r := s.Record
+	switch {
+	case s.Damaged != nil:
+		return []Note{{"RecordDamaged", human.OneLine(s.Damaged.Error()) + "; a running master replaces it"}}
+	case len(r.Publications) == 0 && len(r.Servers) == 0:
+		return []Note{{"NoRecord", "no master has recorded a roll-out: none has run yet, or all masters run an earlier release"}}
+	}
+
+	notes := []Note{}
+	switch {
+	case s.seen():
+	case s.Newest.ID == "":
+		notes = append(notes, Note{"NoManifest", "the store has lost its manifest: run `rekindle publish`"})
+	case s.putBack():
+		notes = append(notes, Note{"PutBack", "an old manifest was put back, and the masters ignore it; `rekindle rollout retry` rolls its files out"})
+	default:
+		notes = append(notes, Note{"NotSeen", "no master has seen the newest publication yet; if this lasts, run `rekindle status` on a master"})
+	}
+
+	var renewed time.Time
+	for _, report := range r.Servers {
+		if report.Seen.After(renewed) {
+			renewed = report.Seen
+		}
+	}
+	if now.Sub(renewed) > staleAfter {
+		since := cmp.Or(human.When(!renewed.IsZero(), "since "+human.Time(renewed)), "yet")
+		notes = append(notes, Note{"OutOfDate", "the record is out of date: no master has reported " + since + "; run `rekindle status` on a master"})
+	}
+
+	hasWorkers := func(role rollout.Role) bool { return !role.Server && role.Done+role.Waiting+role.Released > 0 }
+	if !r.Attended && slices.ContainsFunc(slices.Collect(maps.Values(r.Roles)), hasWorkers) {
+		notes = append(notes, Note{"Unattended", "a master still boots or runs an earlier release, so the other nodes' rows may be out of date"})
+	}
+	return notes
+}

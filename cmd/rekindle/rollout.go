@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rekindle/agent"
+	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/admin"
+	"rekindle/agent/store"
+)
+
+// rolloutReadTimeout limits a query for what the cluster currently runs. More suits a slow link; less reports an outage sooner.
+const rolloutReadTimeout = 15 * time.Second
+
+// rolloutFlags are the flags shared by all `rekindle rollout` subcommands.
+type rolloutFlags struct {
+	publishFlags
+	common agent.Options
+	// run is the subcommand's implementation. args are those after STORE.
+	run func(c *cobra.Command, args []string) error
+}
+
+func rolloutCommand(shared *globalFlags) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "rollout",
+		Short: "follow, pause, undo and retry the roll-out of publications",
+		Long:  "These commands need only the store: s3://BUCKET/PREFIX or dir:///PATH. See docs/upgrades.md.",
+	}
+	for _, verb := range []func(*rolloutFlags) *cobra.Command{
+		rolloutStatusCommand, rolloutHistoryCommand, rolloutUndoCommand, rolloutRetryCommand, rolloutPauseCommand, rolloutResumeCommand,
+	} {
+		flags := new(rolloutFlags)
+		subcommand := verb(flags)
+		if subcommand.Args == nil {
+			subcommand.Args = cobra.ExactArgs(1)
+		}
+		subcommand.RunE = func(c *cobra.Command, args []string) error {
+			flags.at.Store, flags.common = args[0], shared.options(c.ErrOrStderr())
+			if err := flags.open(c.Context(), flags.common); err != nil {
+				return err
+			}
+
+			err := flags.run(c, args[1:])
+			if errors.Is(err, admin.ErrEmpty) || errors.Is(err, admin.ErrUnknown) {
+				return exit{exitUsage, err}
+			}
+			return err
+		}
+		s3Flags(subcommand.Flags(), &flags.at, "")
+		command.AddCommand(subcommand)
+	}
+	return command
+}
+
+func (f *rolloutFlags) read(ctx context.Context) (admin.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
+	defer cancel()
+
+	state, err := admin.Read(ctx, f.target)
+	if errors.Is(err, store.ErrDenied) {
+		err = fmt.Errorf("%w; allow s3:GetObject and s3:ListBucket on the store", err)
+	}
+	return state, err
+}
+
+func rolloutPauseCommand(flags *rolloutFlags) *cobra.Command {
+	flags.run = func(c *cobra.Command, _ []string) error { return flags.setPaused(c, true) }
+	return &cobra.Command{Use: "pause STORE", Short: "give no more nodes a turn to take a publication"}
+}
+
+func rolloutResumeCommand(flags *rolloutFlags) *cobra.Command {
+	flags.run = func(c *cobra.Command, _ []string) error { return flags.setPaused(c, false) }
+	return &cobra.Command{Use: "resume STORE", Short: "end a pause"}
+}
+
+func (f *rolloutFlags) setPaused(c *cobra.Command, paused bool) error {
+	ctx, out := c.Context(), c.OutOrStdout()
+	state, err := f.read(ctx)
+	if err != nil {
+		return err
+	}
+
+	records, _, err := f.at.Open(ctx, f.at.AWS(f.common)) // f.target would make a directory's record world-readable
+	if err != nil {
+		return err
+	}
+	changed, err := rollout.SetPaused(ctx, records, paused)
+	if errors.Is(err, store.ErrDenied) {
+		return fmt.Errorf("%w; allow s3:PutObject on %s", err, rollout.Key)
+	}
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case paused && changed:
+		fmt.Fprintln(out, "roll-outs are paused: nodes that have their turn finish it, and no other node gets one")
+	case paused:
+		fmt.Fprintln(out, "roll-outs are already paused")
+	case changed:
+		fmt.Fprintln(out, "roll-outs are resumed: nodes take the newest publication in their turn")
+	default:
+		fmt.Fprintln(out, "roll-outs are not paused")
+	}
+	if paused {
+		fmt.Fprintf(out, "to go on, run `rekindle rollout resume %s`\n", f.at.Store)
+	}
+	if paused && !state.Record.Attended {
+		fmt.Fprintln(c.ErrOrStderr(), "warning: masters of earlier releases ignore a pause; `rekindle rollout status` shows whether there may be any")
+	}
+	return nil
+}

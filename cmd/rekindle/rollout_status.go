@@ -1,0 +1,168 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rekindle/agent/human"
+	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/admin"
+	"rekindle/agent/sleep"
+	"rekindle/agent/store"
+)
+
+// rolloutPoll is the pause between two looks at the store. Each look costs three requests.
+const rolloutPoll = 2 * time.Second
+
+var rolloutExitCodes = map[string]int{admin.Done: 0, admin.Failed: exitFailed, admin.Pending: exitNotYet}
+
+func rolloutStatusCommand(flags *rolloutFlags) *cobra.Command {
+	var wait bool
+	var timeout time.Duration
+	var format output
+	command := &cobra.Command{
+		Use:   "status STORE",
+		Short: "show how far each role is with the newest publication",
+		Long:  "Exits with 0 when all nodes run the newest publication, 1 when it is refused or unusable, and 3 otherwise.",
+		Example: `  rekindle rollout status s3://my-bucket/prod
+  rekindle publish ./assets s3://my-bucket/prod && rekindle rollout status s3://my-bucket/prod --wait`,
+	}
+	flags.run = func(c *cobra.Command, _ []string) (err error) {
+		look := func(ctx context.Context) (admin.Summary, error) {
+			state, err := flags.read(ctx)
+			return state.Summarise(time.Now()), err
+		}
+
+		var s admin.Summary
+		if wait {
+			s, err = awaitRollout(c.Context(), look, timeout, c.ErrOrStderr())
+		} else {
+			s, err = look(c.Context())
+		}
+		if err != nil {
+			return exit{exitNotYet, err} // pipelines take 1 for a bad publication
+		}
+
+		out := c.OutOrStdout()
+		return format.print(out, s, func() { printRollout(out, s, flags.at.Store, time.Now()) }, rolloutExitCodes[s.Result])
+	}
+	command.Flags().BoolVar(&wait, "wait", false, "wait until the roll-out is done or has failed")
+	command.Flags().DurationVar(&timeout, "timeout", 30*time.Minute, "how long to wait")
+	format.add(command)
+	return command
+}
+
+// awaitRollout looks until the roll-out is done or has failed, and logs each change. After the timeout it returns the last summary.
+func awaitRollout(ctx context.Context, look func(context.Context) (admin.Summary, error), timeout time.Duration, log io.Writer) (admin.Summary, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not done after %s", timeout))
+	defer cancel()
+
+	var last admin.Summary
+	var logged string
+	for {
+		s, err := look(ctx)
+		if errors.Is(err, admin.ErrEmpty) || errors.Is(err, store.ErrDenied) {
+			return last, err
+		}
+
+		line := "cannot read the store"
+		if err == nil {
+			last, line = s, rolloutLine(s)
+		}
+		if line != logged && ctx.Err() == nil {
+			fmt.Fprintln(log, time.Now().UTC().Format(time.TimeOnly), line+human.When(err != nil, human.OneLine(fmt.Sprint(": ", err))))
+			logged = line
+		}
+		if err == nil && s.Result != admin.Pending {
+			return s, nil
+		}
+
+		if cause := sleep.For(ctx, rolloutPoll); cause != nil {
+			fmt.Fprintln(log, time.Now().UTC().Format(time.TimeOnly), cause)
+			if last.Result == "" {
+				return last, err
+			}
+			return last, nil
+		}
+	}
+}
+
+// rolloutLine describes the roll-out in one line.
+func rolloutLine(s admin.Summary) string {
+	parts := []string{human.When(!s.Paused.IsZero(), "paused")}
+	for _, role := range s.Roles {
+		parts = append(parts, human.When(s.Seen, fmt.Sprintf("%s %s %d/%d", role.Role, role.State, role.Done, role.Done+role.Waiting)))
+	}
+	for _, note := range s.Notes {
+		parts = append(parts, note.Message)
+	}
+	return fmt.Sprintf("publication %s: %s", s.Newest, human.Join("; ", parts...))
+}
+
+func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
+	ago := func(t time.Time) string { return age(now.Sub(t).Seconds()) }
+	published := human.When(!s.Newest.Time.IsZero(), "published "+human.Time(s.Newest.Time)+" ("+ago(s.Newest.Time)+" ago)")
+	fmt.Fprintln(w, "newest publication:", human.List(cmp.Or(s.Newest.String(), "none"), published))
+	if !s.Paused.IsZero() {
+		fmt.Fprintf(w, "roll-outs are paused since %s (%s ago)\n", human.Time(s.Paused), ago(s.Paused))
+	}
+	for _, note := range s.Notes {
+		fmt.Fprintln(w, note.Message)
+	}
+
+	if len(s.Roles) > 0 {
+		rows := [][]string{{"ROLE", "STATE", "FOR", "STABLE", "CANDIDATE", "DONE", "WAITING"}}
+		released := slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return r.Released > 0 })
+		if released {
+			rows[0] = append(rows[0], "EARLIER RELEASE")
+		}
+		for _, r := range s.Roles {
+			row := []string{r.Role, string(r.State), ago(r.Since), r.Stable.String(), human.When(r.Stable != s.Candidate, s.Candidate.String()),
+				fmt.Sprint(r.Done), fmt.Sprint(r.Waiting), fmt.Sprint(r.Released)}
+			rows = append(rows, row[:len(rows[0])])
+		}
+		fmt.Fprintln(w)
+		printTable(w, rows)
+	}
+
+	var lines []string
+	for _, r := range s.Roles {
+		for _, turn := range r.Turns {
+			lines = append(lines, fmt.Sprintf("%s: %s has had its turn for %s", r.Role, turn.Node, ago(turn.Since)))
+		}
+		switch {
+		case r.State == rollout.Unusable:
+			lines = append(lines, fmt.Sprintf("%s: cannot use %s: %s", r.Role, s.Candidate, r.Why))
+		case r.State != rollout.Refused && len(r.Next) > 0:
+			lines = append(lines, human.Join(": ", r.Role, "waiting are "+firstFew(r.Next), r.Why))
+		}
+	}
+	for _, r := range s.Refusals {
+		lines = append(lines, fmt.Sprintf("%s: refused %s%s: %s", cmp.Or(r.Role, "an earlier release"), s.Candidate, human.When(r.All, " for all roles"), r.Why))
+	}
+	if text := human.Join("\n", append(lines, rolloutAdvice(s, place))...); text != "" {
+		fmt.Fprintf(w, "\n%s\n", text)
+	}
+}
+
+// rolloutAdvice says what to do next, or returns "" if the notes have said it.
+func rolloutAdvice(s admin.Summary, place string) string {
+	switch {
+	case s.Result == admin.Failed:
+		return "what to do: correct the files and run `rekindle publish`, or\n" +
+			"  to go back on all nodes: rekindle rollout undo " + place + "\n" +
+			"  if the cause was outside the publication: rekindle rollout retry " + place
+	case !s.Paused.IsZero():
+		return "what to do: to go on, run `rekindle rollout resume " + place + "`"
+	case s.Result == admin.Pending && len(s.Notes) == 0:
+		return "what to do: follow it with `rekindle rollout status --wait " + place + "`"
+	}
+	return ""
+}
