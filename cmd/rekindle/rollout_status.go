@@ -14,7 +14,6 @@ import (
 	"rekindle/agent/human"
 	"rekindle/agent/rollout"
 	"rekindle/agent/rollout/admin"
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 )
 
@@ -84,8 +83,10 @@ func awaitRollout(ctx context.Context, look func(context.Context) (admin.Summary
 			return s, nil
 		}
 
-		if cause := sleep.For(ctx, rolloutPoll); cause != nil {
-			fmt.Fprintln(log, time.Now().UTC().Format(time.TimeOnly), cause)
+		select {
+		case <-time.After(rolloutPoll):
+		case <-ctx.Done():
+			fmt.Fprintln(log, time.Now().UTC().Format(time.TimeOnly), context.Cause(ctx))
 			if last.Result == "" {
 				return last, err
 			}
@@ -137,11 +138,13 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 		for _, turn := range r.Turns {
 			lines = append(lines, fmt.Sprintf("%s: %s has had its turn for %s", r.Role, turn.Node, ago(turn.Since)))
 		}
+		waiting := max(r.Waiting-len(r.Turns), len(r.Next))
 		switch {
 		case r.State == rollout.Unusable:
 			lines = append(lines, fmt.Sprintf("%s: cannot use %s: %s", r.Role, s.Candidate, r.Why))
-		case r.State != rollout.Refused && len(r.Next) > 0:
-			lines = append(lines, human.Join(": ", r.Role, "waiting are "+firstFew(r.Next), r.Why))
+		case r.State != rollout.Refused && waiting > 0:
+			who := human.Count(waiting, "node waits", "nodes wait") + human.When(len(r.Next) > 0, " ("+firstFew(r.Next)+")")
+			lines = append(lines, human.Join(": ", r.Role, who, r.Why))
 		}
 	}
 	for _, r := range s.Refusals {

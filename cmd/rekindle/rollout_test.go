@@ -105,9 +105,10 @@ func TestAwaitRollout(t *testing.T) {
 		{"is denied", []any{store.ErrDenied}, "", store.ErrDenied, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			start := time.Now()
+			start, looks := time.Now(), 0
 			look := func(context.Context) (admin.Summary, error) {
-				next := tc.looks[min(int(time.Since(start)/rolloutPoll), len(tc.looks)-1)]
+				next := tc.looks[min(looks, len(tc.looks)-1)]
+				looks++
 				result, _ := next.(string)
 				err, _ := next.(error)
 				return admin.Summary{Result: result, Notes: []admin.Note{{Message: result}}}, err
@@ -115,8 +116,9 @@ func TestAwaitRollout(t *testing.T) {
 
 			var log strings.Builder
 			got, err := awaitRollout(t.Context(), look, time.Minute, &log)
-			if got.Result != tc.result || !errors.Is(err, tc.err) || time.Since(start) != tc.took || strings.Count(log.String(), "\n") != tc.lines {
-				t.Errorf("got %q, %v after %s, and the log\n%swant %+v", got.Result, err, time.Since(start), &log, tc)
+			took := time.Since(start)
+			if got.Result != tc.result || !errors.Is(err, tc.err) || took != tc.took || strings.Count(log.String(), "\n") != tc.lines {
+				t.Errorf("got %q, %v after %s, and the log\n%swant %+v", got.Result, err, took, &log, tc)
 			}
 		})
 	}
