@@ -127,10 +127,11 @@ func change(ctx context.Context, records store.Records, edit func(Record) Record
 // SetPaused pauses or resumes roll-outs, and reports whether that changed anything.
 func SetPaused(ctx context.Context, records store.Records, paused bool) (changed bool, err error) {
 	_, err = change(ctx, records, func(r Record) Record {
-		if r.Paused.IsZero() != paused {
+		changed = r.Paused.IsZero() == paused
+		if !changed {
 			return r
 		}
-		changed, r.Paused = true, time.Time{}
+		r.Paused = time.Time{}
 		r.Revision++
 		if paused {
 			r.Paused = time.Now().UTC().Truncate(time.Second)

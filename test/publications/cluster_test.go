@@ -122,9 +122,10 @@ func (c *cluster) write(name string, data []byte) {
 	c.must(errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path), os.WriteFile(path, data, 0o644)))
 }
 
-// publish publishes the directory without the command's checks, and returns the short ID.
+// publish publishes the directory, even if the command rejects it, and returns the short ID.
 func (c *cluster) publish() string {
 	c.t.Helper()
+	_ = c.Publish(c.t.Context(), c.assets, place, io.Discard) // if it succeeds, the next call changes nothing
 	result, err := assets.Publish(c.t.Context(), assets.PublishOptions{Dir: c.assets, Target: c.store})
 	c.must(err)
 	return result.Publication.Short()

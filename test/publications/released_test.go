@@ -13,6 +13,7 @@ import (
 
 	"rekindle/agent/rollout"
 	"rekindle/test/apart"
+	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/node"
 )
 
@@ -29,6 +30,9 @@ func buildReleased(t *testing.T, commit string) string {
 // A cluster of release a5a9b47a is in the middle of a roll-out, and its nodes are replaced one by one. The change reaches all nodes, and a
 // bad publication stops at the first node while both releases run.
 func TestReleasedClusterIsReplaced(t *testing.T) {
+	if *only != "" {
+		t.Skip("only some mistakes are asked for")
+	}
 	t.Parallel()
 	if !apart.Here() {
 		apart.Run(t, "", 20*time.Minute, nil)
@@ -36,7 +40,7 @@ func TestReleasedClusterIsReplaced(t *testing.T) {
 	}
 	set := programs(t)
 	image := filepath.Join(t.TempDir(), "rekindle") // what new nodes run
-	if err := os.Symlink(buildReleased(t, "a5a9b47a"), image); err != nil {
+	if err := binaries.Link(buildReleased(t, "a5a9b47a"), image); err != nil {
 		t.Fatal(err)
 	}
 	c := open(t, set, image)
@@ -56,7 +60,7 @@ func TestReleasedClusterIsReplaced(t *testing.T) {
 		return nil
 	})
 
-	c.must(errors.Join(os.Remove(image), os.Symlink(set.Rekindle, image)))
+	c.must(errors.Join(os.Remove(image), binaries.Link(set.Rekindle, image)))
 	for _, n := range []*node.Node{old[0], old[3], old[1]} {
 		c.lose(n)
 		c.await("its successor is ready", c.ready)
