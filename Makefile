@@ -163,7 +163,7 @@ test-simulations: ## run all seeds of the simulations of etcd's lineage, a part 
 	$(PLAIN) ./agent/etcd
 
 test-scripts: ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
-	cd test && $(PLAIN) -count=1 -parallel 4 ./scripts
+	cd test && $(PLAIN) -count=1 -parallel 6 ./scripts
 
 test-network: ## send packets between pods in network namespaces (root)
 	cd test && $(PLAIN) -count=1 -p 1 ./overlay ./podnet ./vpc

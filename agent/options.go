@@ -68,6 +68,6 @@ func newAgent(o Options) *Agent {
 
 // current returns the node as it was last applied, or nil.
 func (a *Agent) current() *node.Node {
-	n, _, _ := a.Current.Get()
+	n, _, _ := a.rollouts.Current.Get()
 	return n
 }

@@ -66,7 +66,7 @@ func (a *Agent) startKubeLoops(n *node.Node) {
 		a.Spawn(func(ctx context.Context) { nodes.LabelMaster(ctx, a.Base, n) })
 	}
 	podidentity.Start(a.Base, n, certs.Masters(n.Inputs))
-	(&addons.Applier{Base: a.Base}).Start(n)
+	(&addons.Applier{Base: a.Base, Stable: &a.rollouts.Stable}).Start(n)
 }
 
 // replacer returns the loop that replaces unhealthy instances, or nil if replacement is disabled.

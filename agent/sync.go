@@ -62,7 +62,7 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, confirm bool) (err
 
 // makeCurrent hands a node whose files are in place to the background loops. Nothing may change it afterwards.
 func (a *Agent) makeCurrent(n *node.Node) {
-	a.Current.Set(n, nil)
+	a.rollouts.Current.Set(n, nil)
 	a.Network.Set(n.Want.Network, nil)
 }
 

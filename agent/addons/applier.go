@@ -28,7 +28,10 @@ const (
 )
 
 // Applier applies the cluster's add-ons, from both the role and the store.
-type Applier struct{ *node.Base }
+type Applier struct {
+	*node.Base
+	Stable *node.Latest // this master, while it runs its role's stable publication
+}
 
 // Start applies the cluster's add-ons in the background. Of the masters that run their role's stable publication, the one that holds the
 // lease applies them.
@@ -59,7 +62,7 @@ func (a *Applier) Start(n *node.Node) {
 func (a *Applier) awaitStable(ctx context.Context, runs bool) bool {
 	for ctx.Err() == nil {
 		stable, changed, _ := a.Stable.Get()
-		if (stable.Node != nil) == runs {
+		if (stable != nil) == runs {
 			return true
 		}
 		select {
@@ -77,13 +80,13 @@ func (a *Applier) applyAddons(ctx context.Context, client *kube.Client) {
 	defer a.Recorder.Resolve(reasons.AddonFailed)
 	reconciler := New(client, a.Logger)
 	for failures := 0; ; {
-		stable, changed, _ := a.Stable.Get()
-		if stable.Node == nil {
+		stable, changed, doubt := a.Stable.Get()
+		if stable == nil {
 			return
 		}
 
-		round := a.published(ctx, stable)
-		round.Files = append(a.builtinAddons(stable.Node.Want), round.Files...)
+		round := a.published(ctx, stable, doubt)
+		round.Files = append(a.builtinAddons(stable.Want), round.Files...)
 		report, err := reconciler.Round(ctx, round)
 		if ctx.Err() != nil {
 			return
@@ -141,12 +144,11 @@ func (a *Applier) builtinAddons(want *plan.Plan) (files []File) {
 }
 
 // published returns the add-ons of the stable publication. A store without a manifest has none, so it is listed each time.
-func (a *Applier) published(ctx context.Context, stable node.Stable) Wanted {
-	n := stable.Node
+func (a *Applier) published(ctx context.Context, n *node.Node, doubt error) Wanted {
 	ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Assets)
 	defer cancel()
 
-	store, err := n.Objects, stable.Unconfirmed
+	store, err := n.Objects, doubt
 	if err == nil && store.State().Unverified {
 		store, err = a.list(ctx, n)
 	}

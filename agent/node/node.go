@@ -41,7 +41,8 @@ const (
 	ClusterFile = "cluster.yaml"            // the cluster-wide configuration: an object of the store like any other
 )
 
-// Base is shared by the agent's components: the machine, the status, and the values that they publish to each other.
+// Base is shared by the agent's components: the machine, the status, and the values that they publish to each other. No field may
+// lead to a Node, or the linker keeps every method of the AWS clients (docs/decisions/005).
 type Base struct {
 	Version  string
 	Units    apply.Units
@@ -58,10 +59,8 @@ type Base struct {
 	Claim   *latest.Value[overlay.Node]           // the pod networks that this node advertises
 	Others  *latest.Value[[]discovery.PeerStatus] // all nodes, this one among them
 	Applied *latest.Value[*plan.Plan]             // the last plan whose files are in place; set again at every resync
-	Current *latest.Value[*Node]                  // the same, with its inputs
 
 	Revision *latest.Value[uint32] // of the roll-out record, on servers
-	Stable   *latest.Value[Stable] // on servers
 
 	api apiProbe
 
@@ -78,13 +77,7 @@ func New(root, version string, units apply.Units, logger *slog.Logger, once bool
 	return &Base{Version: version, Units: units, Logger: logger, Once: once, Host: host.New(root), Wake: make(chan struct{}, 1),
 		OwnNode: latest.New[*corev1.Node](), Network: latest.New[*plan.Network](), Pods: latest.New[podnet.Pods](),
 		Claim: latest.New[overlay.Node](), Others: latest.New[[]discovery.PeerStatus](), Applied: latest.New[*plan.Plan](),
-		Current: latest.New[*Node](), Revision: latest.New[uint32](), Stable: latest.New[Stable]()}
-}
-
-// Stable says whether a server runs its role's stable publication.
-type Stable struct {
-	Node        *Node // nil if it runs another one
-	Unconfirmed error // the store does not answer, so another publication may be stable by now
+		Revision: latest.New[uint32]()}
 }
 
 // Node holds one apply's inputs and results. Each apply works on a copy, so a background loop's Node never changes.

@@ -31,6 +31,10 @@ type Coordinator struct {
 	Failures func(context.Context, *node.Node) []readiness.Failure
 	Follower *Follower
 
+	Current node.Latest // the node whose files were last put in place; the agent sets it
+	// Stable is Current while this server runs its role's stable publication, and otherwise nil. It is in doubt during a store outage.
+	Stable node.Latest
+
 	wake   chan struct{}                      // makes the Follower step
 	looked atomic.Pointer[assets.Publication] // the newest one at the last look
 	turn   store.ObservedLease                // the last observation of another node's lock

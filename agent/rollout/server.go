@@ -142,19 +142,19 @@ func tellReleased(ctx context.Context, n *node.Node, r Record, role string) erro
 
 // announce tells the other nodes and this node's other loops what the server has found.
 func (s *server) announce(n *node.Node, record Record, err error) {
-	stable := node.Stable{Node: n}
-	was, _, _ := s.Stable.Get()
+	stable, doubt := n, error(nil)
+	was, _, doubted := s.Stable.Get()
 	switch id := record.Roles[n.Want.Role].Stable; {
 	case err != nil && !aws.Denied(err):
-		stable.Unconfirmed = err
-		if s.Follower.InTurn() || was.Node == nil && s.decided.Load() != nil {
-			stable.Node = nil
+		doubt = err
+		if s.Follower.InTurn() || was == nil && s.decided.Load() != nil {
+			stable = nil
 		}
 	case id != "" && id != n.Objects.Publication().Short() && !n.Objects.State().Unverified:
-		stable.Node = nil
+		stable = nil
 	}
-	if stable.Node != was.Node || (stable.Unconfirmed == nil) != (was.Unconfirmed == nil) {
-		s.Stable.Set(stable, nil)
+	if stable != was || (doubt == nil) != (doubted == nil) {
+		s.Stable.Set(stable, doubt)
 	}
 
 	if err != nil {
