@@ -19,7 +19,10 @@ const kubeletUnit = "kubelet.service"
 // How long the kubelet gets to replace a pod by itself. Longer times prolong an outage, and shorter ones restart a kubelet that is only
 // slow.
 const (
-	idleLimit   = 10 * time.Second // while no container runs in the stale sandbox
+	idleLimit = 10 * time.Second // while no container runs in the stale sandbox
+	// orphanLimit applies once the successor has started. A kubelet does that only if it was restarted and does not know the old pod. It
+	// then gives that pod one second, but only after it has reached an API server (pkg/kubelet/kubelet_pods.go, HandlePodCleanups).
+	orphanLimit = 5 * time.Second
 	graceMargin = 30 * time.Second // otherwise, beyond the pod's termination grace period
 )
 
@@ -61,7 +64,7 @@ func (s *StaticPods) ReplaceStale(ctx context.Context, nodeName string, pods []P
 	}
 
 	for _, pod := range due {
-		s.Logger.Warn("the kubelet has not replaced a changed static pod, so the agent does", "path", pod.manifest.path)
+		s.Logger.Warn("the kubelet has not replaced a changed static pod, so the agent does", "path", pod.manifest.path, "started", pod.taken)
 	}
 	if err := s.replace(ctx, nodeName, due); err != nil {
 		s.Logger.Warn("cannot replace a static pod", "error", err)
@@ -111,7 +114,8 @@ func (t *staleness) isDue(pod Pod, now time.Time) bool {
 	seconds := ptr.Deref(pod.manifest.pod.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
 	graceIsOver := now.Sub(t.since) >= time.Duration(seconds)*time.Second+graceMargin
 	idle := !t.idleSince.IsZero() && now.Sub(t.idleSince) >= idleLimit
-	return (idle || graceIsOver) && !now.Before(t.next)
+	orphaned := pod.taken && now.Sub(t.since) >= orphanLimit
+	return (idle || orphaned || graceIsOver) && !now.Before(t.next)
 }
 
 // replace restarts the kubelet unless it has started all the pods' successors, and stops their stale sandboxes. In the other order, the

@@ -63,7 +63,8 @@ func TestStalePodBesideItsSuccessor(t *testing.T) {
 		m := stuck(t, running)
 		m.start("b", running, 0)
 		m.expect("earlier manifest still runs", 0)
-		m.expectAfter(61*time.Second, "stop a0")
+		m.expectAfter(4*time.Second, "")
+		m.expectAfter(2*time.Second, "stop a0")
 		m.expect("", 0)
 	})
 }

@@ -25,7 +25,7 @@ import (
 
 var publications = flag.Bool("publications", false, "publish mistakes to a running cluster: nothing else is tested")
 
-const wrongAPIFlag = "  apiServer: {extraArgs: {max-requests-inflight: many}}\n"
+const wrongAPIFlag = ", apiServer: {extraArgs: {max-requests-inflight: many}}"
 
 // mistake is a publication that breaks one component. test/publications has the whole table, for simulated nodes.
 type mistake struct {
@@ -48,14 +48,14 @@ func TestPublications(t *testing.T) {
 	life(t, o, []step{
 		{"five nodes are Ready", bootLimit, launch(3, 2)},
 		{"a Deployment of six serves", time.Minute, deploy},
-		refused("kube-proxy", mistake{kubernetes: "  proxy: {extraArgs: {conntrack-max-per-core: lots}}\n", says: "kube-proxy.*lots"}),
+		refused("kube-proxy", mistake{kubernetes: ", proxy: {extraArgs: {conntrack-max-per-core: lots}}", says: "kube-proxy.*lots"}),
 		refused("the minions' kubelet, and a new minion", mistake{file: "roles/minion/rootfs/var/lib/kubelet/rekindle-flags.env",
 			text: "KUBELET_ARGS=--no-such-flag=x\n", says: "unknown flag: --no-such-flag", meanwhile: replaces("minion", 1)}),
 		refused("etcd, and a lost master", mistake{config: "etcd: {extraArgs: {auto-compaction-mode: periodic, auto-compaction-retention: 5 minutes}}\n",
 			says: "CompactionRetention", meanwhile: replaces("master", 1)}),
 		refused("the API server, and all masters lost", mistake{kubernetes: wrongAPIFlag, says: "kube-apiserver.*many", meanwhile: replaces("master", 3)}),
-		refused("the scheduler", mistake{kubernetes: "  scheduler: {extraArgs: {no-such-flag: x}}\n", says: "kube-scheduler.*no-such-flag"}),
-		refused("the controller manager", mistake{kubernetes: "  controllerManager: {extraArgs: {kube-api-burst: lots}}\n", says: "kube-controller-manager.*lots"}),
+		refused("the scheduler", mistake{kubernetes: ", scheduler: {extraArgs: {no-such-flag: x}}", says: "kube-scheduler.*no-such-flag"}),
+		refused("the controller manager", mistake{kubernetes: ", controllerManager: {extraArgs: {kube-api-burst: lots}}", says: "kube-controller-manager.*lots"}),
 		refused("the minions' containerd", mistake{file: "roles/minion/rootfs/etc/containerd/config.toml", text: "version = 99\n", says: "containerd"}),
 		{"a renamed add-on with a tab in it", 3 * time.Minute, renamedAddon},
 		{"pods find Services by name", time.Minute, names},
