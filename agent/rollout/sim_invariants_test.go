@@ -1,0 +1,279 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// invariant is a promise that holds in every story.
+type invariant string
+
+const (
+	oneTries      invariant = "at most one node of a role runs an untried publication"
+	oneIsHarmed   invariant = "a publication that fails at once harms at most one node at a time"
+	recovers      invariant = "a harmed node recovers by itself"
+	becomesReady  invariant = "a new node becomes ready"
+	versionOrder  invariant = "versions keep their order"
+	notRefused    invariant = "a sound publication is not refused"
+	reachesAll    invariant = "a sound publication reaches every node, and is then stable"
+	ownRoleOnly   invariant = "a worker's refusal stops no other role"
+	neverOlder    invariant = "nobody goes to an older publication by accident"
+	obeysOperator invariant = "no trial begins during a pause or outside the window"
+	staysSmall    invariant = "the record stays small"
+	argumentsStay invariant = "Decide does not change its arguments"
+	noError       invariant = "the simulation itself works"
+)
+
+type violation struct {
+	invariant invariant
+	detail    string
+}
+
+func (w *world) violate(broken invariant, format string, args ...any) {
+	if w.broken == nil {
+		w.broken = &violation{broken, fmt.Sprintf(format, args...)}
+		w.note("VIOLATION", "%s", w.broken.detail)
+	}
+}
+
+func (w *world) must(err error) {
+	if err != nil {
+		w.violate(noError, "%v", err)
+	}
+}
+
+// observations is what the invariants need to know about a node.
+type observations struct {
+	exempt     bool // it may run what it runs although nobody has tried that
+	mayGoBack  bool
+	unanswered bool // it goes ahead because the masters are of an earlier release
+	oldTurn    bool // a master of release a5a9b47a gave it its turn
+	accepted   bool // it has come up once
+	phase      Phase
+}
+
+// observeBoot is called before a booting agent applies a publication.
+func (n *simNode) observeBoot(p *simPublication, view View) {
+	m := n.f.Memory
+	n.mayGoBack = len(m.Failed) > 0 || m.phase() == PhaseReturning || n.clumsy() || !n.accepted
+	if len(m.Failed) > 0 {
+		n.w.occurred["boot falls back"]++
+	}
+	if n.last == nil || p.roles[n.role] != n.last.roles[n.role] {
+		blind := view.Stale && m.Kept.ID == ""
+		n.exempt = len(m.Failed) > 0 || n.self.Manual || blind || len(n.w.published) == 1
+	}
+}
+
+// observeApply is called before a running agent applies a publication.
+func (n *simNode) observeApply(p *simPublication, back bool) {
+	w := n.w
+	n.mayGoBack = back
+	switch {
+	case back:
+		n.exempt = true
+	case n.f.InTurn():
+		n.exempt = !n.works() || n.unanswered || n.oldTurn
+		if !w.record.Paused.IsZero() || !p.rollout.Open(time.Now()) {
+			w.violate(obeysOperator, "%s tries %s", n.name, p.Short())
+		}
+	default:
+		w.occurred["publication changes nothing"]++
+	}
+}
+
+// observe is called after each step of a Follower.
+func (n *simNode) observe() {
+	m := &n.f.Memory
+	if phase := m.phase(); phase != n.phase {
+		n.phase = phase
+		n.w.note("phase "+string(phase), "%s, keeps %s", n.name, m.Kept.Short())
+	}
+	if !n.up || n.f.boot.judged || n.f.InTurn() {
+		return
+	}
+
+	if !n.accepted && n.role == "master" {
+		n.w.lastBooted = n.last
+	}
+	n.accepted = true
+	if n.last.ID == m.accepted().ID {
+		n.w.passed[roleContent{n.role, n.last.roles[n.role]}] = true
+	}
+}
+
+// observeDecision checks a new record.
+func (w *world) observeDecision(was Record, seen Seen, answers map[string]Answer) {
+	for _, n := range w.nodes {
+		request := seen.Workers[n.name].Request
+		if request == nil || !answers[n.name].Granted {
+			continue
+		}
+		if p := w.find(request.Of); p != nil && n.lie != nil {
+			p.excused[seen.Workers[n.name].Role] = true
+		}
+	}
+	for _, name := range simRoles {
+		role := w.record.Roles[name]
+		if old := was.Roles[name]; role.State != old.State || role.Stable != old.Stable {
+			w.note("state "+string(role.State), "%s, stable %s, booted %s %.80q", name, role.Stable, role.Booted, role.Why)
+		}
+	}
+
+	if len(w.data) > 16<<10 {
+		w.violate(staysSmall, "it has %d bytes", len(w.data))
+	}
+	for _, listed := range w.record.Publications {
+		for _, refusal := range listed.Refusals {
+			w.checkRefusal(w.find(listed.ID), refusal)
+		}
+	}
+}
+
+func (w *world) checkRefusal(p *simPublication, refusal Refusal) {
+	if refusal.All && !isServerRole(refusal.Role) {
+		w.violate(ownRoleOnly, "%s is refused for all: %.80q", p.Short(), refusal.Why)
+	}
+	if w.apiOutages > 1 || strings.Contains(refusal.Why, "vanished") || strings.Contains(refusal.Why, "keeps exiting") {
+		p.excused[refusal.Role] = true
+	}
+	if w.isSound(p, refusal.Role) && w.isSound(p, "master") && w.isSound(p, "etcd") && !p.excused[refusal.Role] {
+		w.violate(notRefused, "%s for %.20q: %.120q", p.Short(), refusal.Role, refusal.Why)
+	}
+}
+
+func (w *world) isSound(p *simPublication, role string) bool {
+	return p.roles[role].defect == sound && (p.roles[role].era == w.era || !slices.Contains(simRoles, role))
+}
+
+// checkChange is called before a machine's components change.
+func (w *world) checkChange(n *simNode, p *simPublication, minor int) {
+	if n.release == current && n.last != nil && p.Serial < n.last.Serial && !n.mayGoBack {
+		w.violate(neverOlder, "%s goes from %s to %s", n.name, n.last.Short(), p.Short())
+	}
+	if isServerRole(n.role) || minor <= n.minor {
+		return
+	}
+	for _, master := range w.live(ofRole("master")) {
+		if master.accepted && master.minor < minor {
+			w.violate(versionOrder, "%s takes 1.%d while %s runs 1.%d", n.name, minor, master.name, master.minor)
+		}
+	}
+}
+
+// checkAlways is called after each tick.
+func (w *world) checkAlways() {
+	var untried []*simNode
+	for _, n := range w.nodes {
+		counts := n.started && n.died.IsZero() && n.release == current && n.lie == nil && !n.exempt
+		if counts && !n.last.excused[n.role] && !w.passed[roleContent{n.role, n.last.roles[n.role]}] {
+			untried = append(untried, n)
+		}
+	}
+
+	for i, a := range untried {
+		for _, b := range untried[:i] {
+			switch {
+			case a.last != b.last:
+			case a.role == b.role:
+				w.violate(oneTries, "%s and %s run %s", a.name, b.name, a.last.Short())
+			case a.defect().failsAtOnce() && a.last.roles[a.role].defect.failsAtOnce() && b.last.roles[b.role].defect.failsAtOnce():
+				w.violate(oneIsHarmed, "%s and %s run %s", a.name, b.name, a.last.Short())
+			}
+		}
+	}
+}
+
+// calmLimit is how long a cluster gets to keep its promises once nothing disturbs it. It covers a window, an outage and aloneFor.
+const calmLimit = 100 * time.Minute
+
+// calm leaves the cluster alone until it has kept its promises. The operator resumes, and restarts the agents that wait for that.
+func (w *world) calm() {
+	w.note("calm", "")
+	w.manifest = w.newest()
+	for began := time.Now(); w.broken == nil; {
+		w.setPaused(false)
+		for _, n := range w.live(func(n *simNode) bool { return n.own.Held == HoldRestart && n.lie == nil && w.storeWorks() }) {
+			w.note("operator restarts an agent", "%s", n.name)
+			n.startAgent()
+		}
+		w.wait(time.Minute)
+
+		owed := w.owed()
+		switch {
+		case owed == nil && len(w.successor) == 0 && time.Since(began) >= 3*time.Minute:
+			return
+		case time.Since(began) < calmLimit:
+		case owed != nil:
+			w.violate(owed.invariant, "%s", owed.detail)
+		default:
+			return
+		}
+	}
+}
+
+// owed returns a promise that the cluster has yet to keep, or nil.
+func (w *world) owed() *violation {
+	for _, n := range w.live(func(n *simNode) bool { return n.release == current && n.lie == nil }) {
+		switch {
+		case !n.accepted && w.canBoot(n):
+			return &violation{becomesReady, n.name + " is not ready"}
+		case n.accepted && !n.exempt && n.started && n.last.roles[n.role].defect.failsAtOnce():
+			return &violation{recovers, n.name + " still runs " + n.last.Short()}
+		}
+	}
+
+	newest := w.newest()
+	for _, role := range w.roles {
+		if !w.mustReach(role) {
+			continue
+		}
+		for _, n := range w.live(func(n *simNode) bool { return n.role == role && n.release == current }) {
+			if n.last != newest || !n.ready() {
+				return &violation{reachesAll, n.name + " is not ready with " + newest.Short()}
+			}
+			if r := w.record.Roles[role]; r.Stable != newest.Short() || r.State != Stable {
+				return &violation{reachesAll, fmt.Sprintf("%s is %s with %s: %.100s", role, r.State, r.Stable, r.Why)}
+			}
+		}
+	}
+	return nil
+}
+
+// canBoot reports whether one of the publications that a new node must try works for it.
+func (w *world) canBoot(n *simNode) bool {
+	if n.role != "etcd" && !w.apiWorks && (isWorker(n) || w.roles[0] == "etcd") {
+		return false
+	}
+	choices := []*simPublication{w.find(w.record.Roles[n.role].Stable)}
+	if w.read().refusal(w.newest().Short(), n.role) == "" {
+		choices = append(choices, w.newest())
+	}
+	if n.role == "master" {
+		choices = append(choices, w.lastBooted)
+	}
+
+	return slices.ContainsFunc(choices, func(p *simPublication) bool {
+		if p == nil || !w.isSound(p, n.role) {
+			return false
+		}
+		_, err := n.plan(p)
+		return err == nil
+	})
+}
+
+// mustReach reports whether the newest publication must reach all nodes of a role. Liars and released agents can hold their role up.
+func (w *world) mustReach(role string) bool {
+	p := w.newest()
+	for _, r := range []string{"etcd", "master", role} {
+		holdsUp := func(n *simNode) bool {
+			return n.release != current && (n.role == r && !isWorker(n) || !n.works()) || n.lie != nil && (n.lie.Role == r || n.role == r)
+		}
+		if slices.Contains(w.roles, r) && (!w.isSound(p, r) || p.excused[r] || slices.ContainsFunc(w.nodes, holdsUp)) {
+			return false
+		}
+	}
+	return p.firstMinor == 36 || !slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.role == "master" && n.minor != p.minor })
+}

@@ -1,0 +1,309 @@
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"rekindle/agent/config"
+	"rekindle/agent/readiness"
+	"rekindle/agent/reasons"
+	"rekindle/agent/running"
+	"rekindle/agent/sleep"
+)
+
+// simNode is a machine with its agent. It implements Machine and Cluster.
+type simNode struct {
+	w          *world
+	name, role string
+	release    release
+	lie        *Report // what it reports instead of the truth
+	died       time.Time
+
+	// The machine.
+	disk       []byte          // Memory
+	last       *simPublication // the last one that was applied, also before a reboot
+	started    bool            // its components have been started since the machine booted
+	fromBoot   bool            // and have not changed since
+	since      time.Time       // when they last changed
+	bootEra    int
+	minor      int
+	settled    bool      // see runningPath
+	clumsyTill time.Time // Save, Settle and Lock fail until then
+
+	// The agent.
+	f                 *Follower
+	self              Self
+	serving           *simPublication // the services' settings
+	following, up     bool
+	attempts          int
+	nextTry, nextSync time.Time
+	old               releasedAgent
+
+	connection
+	observations
+}
+
+var errOutage = errors.New("503 SlowDown")
+
+// startAgent starts a new process, which knows only what is on the disk.
+func (n *simNode) startAgent() {
+	n.unlock()
+	n.f = &Follower{Machine: n, Cluster: n, Save: n.save, Logger: slog.New(slog.DiscardHandler)}
+	if n.disk != nil {
+		n.w.must(json.Unmarshal(n.disk, &n.f.Memory))
+	}
+	n.self, n.serving, n.following, n.up = Self{Running: n.settled}, nil, false, false
+	n.attempts, n.nextTry = n.f.Switches(), time.Time{}
+	n.own, n.decided, n.unreachable, n.hasPosted = Report{}, decided{}, time.Time{}, false
+}
+
+func (n *simNode) reboot() {
+	n.started, n.settled = false, false
+	n.startAgent()
+}
+
+func (n *simNode) clumsy() bool { return time.Now().Before(n.clumsyTill) }
+
+func (n *simNode) save(_ context.Context, m Memory) (err error) {
+	if n.clumsy() {
+		n.w.occurred["Save fails"]++
+		return errors.New("no space left on device")
+	}
+	n.disk, err = json.Marshal(m)
+	return err
+}
+
+// step does what Run in package agent and Coordinator.Run do in one tick.
+func (n *simNode) step(news bool) {
+	if n.defect() == kills && time.Since(n.since) >= tick {
+		n.w.note("machine dies", "%s", n.name)
+		n.w.terminate(n)
+		return
+	}
+	n.register()
+	if n.release != current {
+		n.stepAsReleased()
+		return
+	}
+	if !n.up && !time.Now().Before(n.nextTry) {
+		n.attempt()
+	}
+	if !n.following {
+		return
+	}
+
+	if news {
+		n.f.Notify(true)
+	}
+	if n.up && time.Now().After(n.nextSync) {
+		n.nextSync = time.Now().Add(n.w.between(resyncTime*9/10, resyncTime*11/10))
+		n.resynced()
+	}
+	if _, err := n.f.Step(n.w.ctx); err != nil {
+		n.w.note("agent restarts itself", "%s", n.name)
+		n.startAgent()
+	}
+	n.observe()
+}
+
+// attempt boots once.
+func (n *simNode) attempt() {
+	view, ok := n.bootView()
+	if !ok {
+		return
+	}
+
+	err := n.boot(view)
+	switch {
+	case err == nil:
+		n.up, n.nextSync = true, time.Now().Add(resyncTime)
+		n.f.Up()
+		if !n.f.InTurn() {
+			n.recordRunning()
+		}
+	case errors.Is(err, ErrRestart), n.f.BootFailed(n.w.ctx, err) != nil:
+		n.w.note("boot starts again", "%s: %v", n.name, err)
+		n.startAgent()
+	default:
+		n.nextTry = time.Now().Add(sleep.Backoff(n.attempts, 2*time.Second, time.Minute))
+		n.attempts++
+	}
+}
+
+// boot follows loadChosen and boot in package agent.
+func (n *simNode) boot(view View) error {
+	var p *simPublication
+	for {
+		chosen := n.w.find(n.f.Choose(n.w.ctx, view, n.self))
+		if chosen == nil || chosen.unreadable {
+			return reasons.Fail(reasons.ConfigInvalid, "", errors.New("cluster.yaml is unreadable"))
+		}
+		if chosen == p {
+			break
+		}
+		if p == nil {
+			newest := n.w.find(view.Newest.ID)
+			n.self.Role, n.self.Server = n.role, isServerRole(n.role)
+			n.self.Manual = chosen.manual() || newest.manual() && !newest.unreadable && !view.Stale && !n.self.Running
+		}
+		p = chosen
+	}
+	n.f.Loaded(p.Publication, n.name, trialLimit)
+
+	minor, err := n.plan(p)
+	if err != nil {
+		return err
+	}
+	if n.serving != nil && !n.sameServices(p) {
+		return ErrRestart
+	}
+	n.serving, n.following = p, true
+	n.observeBoot(p, view)
+	return n.run(p, minor)
+}
+
+func (p *simPublication) manual() bool { return p.rollout.Mode != config.RolloutAuto }
+
+func (n *simNode) sameServices(p *simPublication) bool {
+	return n.serving.roles[n.role].services == p.roles[n.role].services
+}
+
+func semantic(minor int) string { return fmt.Sprintf("1.%d.0", minor) }
+
+// plan returns the minor version of Kubernetes that the node would run with a publication.
+func (n *simNode) plan(p *simPublication) (minor int, err error) {
+	if p.roles[n.role].defect == unusable {
+		return 0, reasons.Fail(reasons.PlanInvalid, "", errors.New("a template is wrong"))
+	}
+	if n.role == "etcd" {
+		return 0, nil
+	}
+
+	c, self, record := config.Config{}, running.Node{Instance: n.name, API: n.role == "master"}, n.w.running
+	c.Kubernetes.Version = semantic(p.minor)
+	if n.minor != 0 {
+		self.Ran.Kubernetes = semantic(n.minor)
+	}
+	if n.minor != 0 && !n.w.storeWorks() {
+		record = running.Fallback(n.name, self.Ran, nil)
+	}
+	_, err = record.Restrict(&c, self)
+	n.w.must(err)
+	_, err = fmt.Sscanf(c.Kubernetes.Version, "1.%d.0", &minor)
+	n.w.must(err)
+
+	if minor < p.firstMinor || minor > p.minor {
+		n.w.occurred["version's assets are missing"]++
+		return 0, reasons.Fail(reasons.PlanInvalid, "", fmt.Errorf("%s has no assets of 1.%d", p.Short(), minor))
+	}
+	return minor, nil
+}
+
+func (n *simNode) changes(p *simPublication, minor int) bool {
+	return !n.started || p.roles[n.role] != n.last.roles[n.role] || minor != n.minor
+}
+
+// run makes the machine run a publication.
+func (n *simNode) run(p *simPublication, minor int) error {
+	if n.changes(p, minor) {
+		n.w.note("node changes", "%s runs %s with 1.%d %s", n.name, p.Short(), minor, n.f.Memory.phase())
+		n.w.checkChange(n, p, minor)
+		n.fromBoot, n.since, n.bootEra = !n.settled && n.release == current || !n.started, time.Now(), n.w.era
+	}
+	n.last, n.minor, n.started = p, minor, true
+
+	if n.defect() == unitFails {
+		return reasons.Fail(reasons.UnitFailed, "", errors.New("kubelet.service does not start"))
+	}
+	return nil
+}
+
+// defect returns what is wrong with the machine now.
+func (n *simNode) defect() defect {
+	if !n.started {
+		return sound
+	}
+
+	c := n.last.roles[n.role]
+	switch {
+	case c.defect == badAtBoot && n.fromBoot:
+		return unitFails
+	case c.defect == badLater && time.Since(n.since) >= c.delay:
+		return crashLoop
+	case c.defect != sound && c.defect != badAtBoot && c.defect != badLater:
+		return c.defect
+	case c.era < n.w.era && (!n.w.bootsOnly || n.fromBoot && c.era < n.bootEra):
+		return cutsOff
+	}
+	return sound
+}
+
+// works reports whether the machine's own components work.
+func (n *simNode) works() bool {
+	return n.died.IsZero() && n.started && time.Since(n.since) >= 2*tick && n.defect() == sound
+}
+
+func (n *simNode) ready() bool { return n.works() && (n.w.apiWorks || n.role == "etcd") }
+
+// Check implements Machine.
+func (n *simNode) Check(context.Context) (all []readiness.Failure) {
+	switch n.defect() {
+	case unitFails:
+		all = append(all, readiness.Failure{Component: "kubelet.service", Why: "exit status 1", Minor: true})
+	case crashLoop:
+		starts := 1 + int((time.Since(n.since)-n.last.roles[n.role].delay)/(15*time.Second))
+		all = append(all, readiness.Failure{Component: "pod", Why: "unknown flag", Starts: starts})
+	default:
+	}
+
+	if !n.ready() {
+		component := readiness.ComponentNode
+		if isServerRole(n.role) {
+			component = "API server"
+		}
+		all = append(all, readiness.Failure{Component: component, Why: "no answer", Shared: true})
+	}
+	return all
+}
+
+// Prepare implements Machine.
+func (n *simNode) Prepare(_ context.Context, id string) (Change, error) {
+	p := n.w.find(id)
+	minor, err := n.plan(p)
+	if err != nil || !n.w.storeWorks() {
+		return Change{}, errors.Join(err, errOutage)
+	}
+
+	change := Change{Rollout: p.rollout, Limit: trialLimit}
+	if n.last.manual() {
+		change.Rollout.Mode = n.last.rollout.Mode
+	}
+	if n.changes(p, minor) && !n.skipsTurn(p) {
+		change.What, change.Drain = "kubelet.service", minor != n.minor
+	}
+	return change, nil
+}
+
+// Apply implements Machine.
+func (n *simNode) Apply(_ context.Context, id string, back bool) error {
+	p := n.w.find(id)
+	minor, err := n.plan(p)
+	switch {
+	case back && err != nil:
+		return err
+	case back && !n.sameServices(p):
+		return ErrRestart
+	case !back && (err != nil || !n.w.storeWorks() || !n.f.InTurn() && n.changes(p, minor) && !n.skipsTurn(p)):
+		return errors.Join(err, ErrUnchanged)
+	}
+
+	n.observeApply(p, back)
+	if err := errors.Join(n.run(p, minor), n.blamesBookkeeping(back)); err != nil || n.sameServices(p) {
+		return err
+	}
+	return ErrRestart
+}

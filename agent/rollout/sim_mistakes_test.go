@@ -1,0 +1,128 @@
+package rollout
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/reasons"
+)
+
+// mistake is a fault of an earlier release. The functions in this file put it back from outside, by changing what the real code is told.
+type mistake string
+
+const (
+	bootsNewest        mistake = "a new node boots the newest publication"
+	bootsUnopposed     mistake = "a new node boots the last publication to which no node objected"
+	refusesWithoutTurn mistake = "a refusal counts without a turn"
+	minionBindsMasters mistake = "a minion's refusal binds masters"
+	blamesBookkeeping  mistake = "failed bookkeeping is a refusal"
+	skipsTurn          mistake = "some changes are applied without a turn"
+	trustsOldManifest  mistake = "a stale or replayed manifest counts as the newest"
+	forgetsRefusal     mistake = "a refusal is forgotten when the next publication comes"
+)
+
+// Each fault breaks the invariant that is meant to guard against it.
+func TestSimulationFindsFaults(t *testing.T) {
+	cases := []struct {
+		mistake mistake
+		breaks  invariant
+	}{
+		{bootsNewest, oneTries},
+		{bootsUnopposed, becomesReady},
+		{refusesWithoutTurn, notRefused},
+		{minionBindsMasters, ownRoleOnly},
+		{blamesBookkeeping, notRefused},
+		{skipsTurn, oneTries},
+		{trustsOldManifest, neverOlder},
+		{forgetsRefusal, becomesReady},
+	}
+	for _, c := range cases {
+		t.Run(string(c.mistake), func(t *testing.T) {
+			const seeds = 1000
+			for seed := range uint64(seeds) {
+				w := simulate(t, seed, c.mistake, map[string]int{})
+				if w.broken != nil && w.broken.invariant == c.breaks && simulate(t, seed, "", map[string]int{}).broken == nil {
+					t.Logf("seed %d violates %q: %s", seed, w.broken.invariant, w.broken.detail)
+					return
+				}
+			}
+			t.Errorf("none of %d seeds violates %q", seeds, c.breaks)
+		})
+	}
+}
+
+// misleadBoot changes what a new node reads, so that it has one choice.
+func (w *world) misleadBoot(n *simNode, v View) View {
+	if n.accepted {
+		return v
+	}
+
+	r := v.Record
+	refused := func(p Listed) bool { return len(p.Refusals) > 0 }
+	switch {
+	case w.mistake == bootsNewest:
+		return View{Newest: v.Newest}
+	case !refused(r.Find(v.Newest.Short())):
+	case w.mistake == bootsUnopposed:
+		unopposed := slices.DeleteFunc(slices.Clone(r.Publications), refused)
+		return View{Newest: Record{Publications: unopposed}.Candidate()}
+	case w.mistake == forgetsRefusal && len(r.Publications) > 1:
+		return View{Newest: r.Publications[len(r.Publications)-2].Publication}
+	}
+	return v
+}
+
+// misread returns a manifest's publication, perhaps without what shows its age.
+func (w *world) misread(p *simPublication) assets.Publication {
+	if w.mistake == trustsOldManifest {
+		return assets.Publication{ID: p.ID}
+	}
+	return p.Publication
+}
+
+// misleadDecide changes the record that Decide gets.
+func (w *world) misleadDecide(r Record, seen Seen) Record {
+	if w.mistake != refusesWithoutTurn {
+		return r
+	}
+
+	r = r.clone()
+	for name, report := range seen.Workers {
+		if role, known := r.Roles[report.Role]; known && report.Refused != nil && len(role.Turns) == 0 {
+			role.Turns = map[string]Turn{name: {Of: report.Refused.Of}}
+			r.Roles[report.Role] = role
+		}
+	}
+	return r
+}
+
+// distort changes the record that Decide has returned.
+func (w *world) distort(r Record) Record {
+	for i, p := range r.Publications {
+		switch {
+		case w.mistake == forgetsRefusal && i < len(r.Publications)-1:
+			r.Publications[i].Refusals = nil
+		case w.mistake == minionBindsMasters && len(p.Refusals) > 0:
+			r.Publications[i].Refusals = []Refusal{{Role: p.Refusals[0].Role, Why: p.Refusals[0].Why, All: true}}
+		}
+	}
+	return r
+}
+
+// skipsTurn reports whether the node takes a change for none. The released agent did so for static pods.
+func (n *simNode) skipsTurn(p *simPublication) bool {
+	return n.w.mistake == skipsTurn && p.roles[n.role].defect == crashLoop
+}
+
+// blamesBookkeeping returns the error that the released agent made of a failed request.
+func (n *simNode) blamesBookkeeping(back bool) error {
+	if n.w.mistake != blamesBookkeeping || back || isWorker(n) && n.w.apiWorks || n.w.storeWorks() && !n.clumsyBefore() {
+		return nil
+	}
+	return reasons.Fail(reasons.UnitFailed, "", errors.New("turn: 503 SlowDown"))
+}
+
+// clumsyBefore reports whether the node is one whose requests fail at times.
+func (n *simNode) clumsyBefore() bool { return !n.clumsyTill.IsZero() }

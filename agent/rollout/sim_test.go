@@ -1,0 +1,88 @@
+package rollout
+
+import (
+	"flag"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rekindle/agent/running"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 0, "the first seed of TestSimulation")
+	seedCount = flag.Uint64("seeds", 0, "how many seeds TestSimulation plays, if not the usual number")
+)
+
+// simulate plays the story of one seed in virtual time, and adds what has occurred in it.
+func simulate(t *testing.T, seed uint64, m mistake, occurred map[string]int) (w *world) {
+	synctest.Test(t, func(t *testing.T) {
+		w = &world{ctx: t.Context(), rand: rand.New(rand.NewPCG(seed, 0)), mistake: m, occurred: occurred, began: time.Now(),
+			running: running.Record{Servers: map[string]running.Server{}}, passed: map[roleContent]bool{}}
+		w.write(Record{})
+		w.play()
+	})
+	return w
+}
+
+// The real Follower and Decide keep the promises in sim_invariants_test.go, whatever the events in sim_events_test.go do to a cluster.
+func TestSimulation(t *testing.T) {
+	seeds := uint64(500)
+	switch {
+	case *seedCount > 0:
+		seeds = *seedCount
+	case testing.Short():
+		seeds = 60
+	}
+
+	occurred := map[string]int{}
+	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
+		w := simulate(t, seed, "", occurred)
+		if w.broken == nil {
+			continue
+		}
+		if !t.Failed() {
+			t.Logf("the story of -seed %d -seeds 1:\n%s\nthe record: %s", seed, strings.Join(w.story, "\n"), w.data)
+		}
+		t.Errorf("seed %d violates %q: %s", seed, w.broken.invariant, w.broken.detail)
+	}
+
+	for _, kind := range mustOccur() {
+		if occurred[kind] == 0 && *seedCount == 0 {
+			t.Errorf("%q has not occurred in %d stories", kind, seeds)
+		}
+	}
+}
+
+func mustOccur() []string {
+	all := []string{
+		"1 master", "3 master", "3 etcd", "sound publication", "publication changes nothing", "publication restarts the agent",
+		"undo", "retry", "pause", "upgrade", "version's assets are missing", "world breaks", "operator restarts an agent",
+		"scale-out", "worker is lost", "server is lost", "all masters are lost", "agent is restarted", "reboot", "machine dies",
+		"outage of the store", "long outage of the store", "outage of the API", "long outage of the API", "report through the store",
+		"Save fails", "Settle fails", "Lock fails", "boot reads the mirror", "old manifest is put back", "minion lies",
+		"release a5a9b47a takes a publication", "release 1dc4a70 takes a publication", "released master gives a turn",
+		"released agent goes back", "agent restarts itself", "boot falls back",
+	}
+	for _, d := range defects {
+		all = append(all, "publication that "+string(d))
+	}
+	for _, state := range States {
+		all = append(all, "state "+string(state))
+	}
+	for _, phase := range []Phase{PhaseTrying, PhasePassed, PhaseReturning, PhaseReturned} {
+		all = append(all, "phase "+string(phase))
+	}
+	return all
+}
+
+func TestSimulationIsDeterministic(t *testing.T) {
+	for seed := range uint64(3) {
+		first, second := simulate(t, seed, "", map[string]int{}), simulate(t, seed, "", map[string]int{})
+		if a, b := strings.Join(first.story, "\n"), strings.Join(second.story, "\n"); a != b {
+			t.Errorf("seed %d tells two stories:\n%s\n\n%s", seed, a, b)
+		}
+	}
+}

@@ -1,0 +1,251 @@
+package rollout
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/config"
+	"rekindle/agent/running"
+)
+
+const (
+	tick       = 5 * time.Second
+	trialLimit = 5 * time.Minute
+	resyncTime = 10 * time.Minute
+)
+
+// defect is what is wrong with a publication for one role.
+type defect string
+
+const (
+	sound     defect = ""
+	unusable  defect = "cannot be planned"
+	unitFails defect = "has a unit that fails"
+	crashLoop defect = "has a pod that crashes"
+	cutsOff   defect = "cuts the node off"
+	badAtBoot defect = "fails at boot"
+	badLater  defect = "fails later"
+	kills     defect = "kills the machine"
+)
+
+var defects = []defect{unusable, unitFails, crashLoop, cutsOff, badAtBoot, badLater, kills}
+
+func (d defect) failsAtOnce() bool { return d == unitFails || d == crashLoop || d == cutsOff }
+
+// content is what a publication gives one role. Equal contents change nothing on a node.
+type content struct {
+	files    int // the serial of the publication that changed them
+	services int // the same for the agent's own settings
+	era      int // it works only in this era of the world
+	defect   defect
+	delay    time.Duration // of badLater
+}
+
+// simPublication is a publication, and what the simulation knows about it.
+type simPublication struct {
+	assets.Publication
+	roles      map[string]content
+	minor      int // of Kubernetes
+	firstMinor int // it has the assets from this version on
+	rollout    config.Rollout
+	unreadable bool // its configuration does not even tell a node its role
+
+	excused map[string]bool // the roles that may refuse it although it is sound
+}
+
+var simRoles = []string{"etcd", "master", "minion", "gpu"}
+
+func isServerRole(role string) bool { return role == "master" || role == "etcd" }
+
+// world is one simulated cluster. Everything in it happens in one goroutine, and all chance comes from rand.
+type world struct {
+	ctx      context.Context //nolint:containedctx // the test's
+	rand     *rand.Rand
+	mistake  mistake
+	occurred map[string]int
+	began    time.Time
+	story    []string
+	broken   *violation
+
+	nodes     []*simNode
+	launched  int
+	successor []launch
+	roles     []string // those that the cluster has
+
+	published []*simPublication
+	manifest  *simPublication // the newest, unless an old one was put back
+	mirror    *simPublication // nil without a mirror
+	era       int
+	bootsOnly bool // the end of the last era harms only machines that boot
+
+	data      []byte // the record in the store
+	record    Record
+	running   running.Record
+	announced uint32
+	lock      *simNode
+
+	storeBack, apiBack time.Time // when their outages end
+	hadLongOutage      bool
+	apiWorks           bool
+	apiFailing         time.Time // since when; short recoveries do not reset it
+	apiFailed          time.Time // when it last did
+	apiOutages         int       // those that outlasted a trial, for whatever cause
+
+	passed     map[roleContent]bool
+	lastBooted *simPublication // by a master
+}
+
+type roleContent struct {
+	role string
+	content
+}
+
+// launch is an instance that Auto Scaling will start in place of another.
+type launch struct {
+	at       time.Time
+	replaces *simNode
+}
+
+// note counts that something has occurred, and adds it to the story.
+func (w *world) note(kind, format string, args ...any) {
+	w.occurred[kind]++
+	w.story = append(w.story, fmt.Sprintf("%9s %s: %s", time.Since(w.began), kind, fmt.Sprintf(format, args...)))
+}
+
+func (w *world) oneIn(n int) bool { return w.rand.IntN(n) == 0 }
+
+func (w *world) between(least, most time.Duration) time.Duration {
+	return least + time.Duration(w.rand.Int64N(int64(most-least))).Truncate(tick)
+}
+
+func pick[T any](w *world, from []T) T { return from[w.rand.IntN(len(from))] }
+
+func (w *world) newest() *simPublication { return w.published[len(w.published)-1] }
+func (w *world) storeWorks() bool        { return !time.Now().Before(w.storeBack) }
+
+// find returns the publication with an ID or a short ID, or nil.
+func (w *world) find(id string) *simPublication {
+	for _, p := range w.published {
+		if id != "" && strings.HasPrefix(p.ID, id) {
+			return p
+		}
+	}
+	return nil
+}
+
+// publish makes p the newest publication. Its ID begins with its serial, for the story's sake.
+func (w *world) publish(kind string, p simPublication) {
+	serial := len(w.published) + 1
+	id := fmt.Sprintf("%02d-%x", serial, sha256.Sum256([]byte{byte(serial)}))[:64]
+	p.Publication, p.excused = assets.Publication{ID: id, Serial: serial, Time: time.Now().UTC()}, map[string]bool{}
+
+	if w.mirror != nil {
+		w.mirror = pick(w, w.published)
+	}
+	w.published = append(w.published, &p)
+	w.manifest = &p
+	w.note(kind, "%s has 1.%d (assets from 1.%d), %v, %v", p.Short(), p.minor, p.firstMinor, p.rollout, p.roles)
+}
+
+// live returns the machines that run, and for which keep is true.
+func (w *world) live(keep func(*simNode) bool) (all []*simNode) {
+	for _, n := range w.nodes {
+		if n.died.IsZero() && keep(n) {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+func ofRole(role string) func(*simNode) bool { return func(n *simNode) bool { return n.role == role } }
+func anyNode(*simNode) bool                  { return true }
+
+// launch starts a new machine.
+func (w *world) launch(role string, release release) *simNode {
+	w.launched++
+	n := &simNode{w: w, name: fmt.Sprintf("%s-%02d", role, w.launched), role: role, release: release}
+	w.nodes = append(w.nodes, n)
+	n.startAgent()
+	return n
+}
+
+// terminate ends a machine. Its Node and its entries in the records stay until its successor starts.
+func (w *world) terminate(n *simNode) {
+	n.died = time.Now()
+	n.unlock()
+	w.successor = append(w.successor, launch{at: time.Now().Add(w.between(time.Minute, 4*time.Minute)), replaces: n})
+}
+
+// step lets one tick pass.
+func (w *world) step() {
+	time.Sleep(tick)
+	w.replaceMachines()
+	w.observeAPI()
+
+	news := w.announced != w.record.Revision && slices.ContainsFunc(w.nodes, (*simNode).keepsRecord)
+	if news {
+		w.announced = w.record.Revision
+	}
+	w.rand.Shuffle(len(w.nodes), func(i, j int) { w.nodes[i], w.nodes[j] = w.nodes[j], w.nodes[i] })
+	leader := w.leader()
+	for _, n := range w.nodes {
+		if n.died.IsZero() {
+			n.step(news)
+		}
+		if n.keepsRecord() && w.storeWorks() {
+			w.decide(n, n == leader)
+		}
+	}
+	if leader != nil && leader.release == releaseA5 {
+		w.scheduleAsReleased()
+	}
+	w.checkAlways()
+}
+
+// replaceMachines starts the successors that are due.
+func (w *world) replaceMachines() {
+	w.successor = slices.DeleteFunc(w.successor, func(l launch) bool {
+		if time.Now().Before(l.at) {
+			return false
+		}
+		w.nodes = slices.DeleteFunc(w.nodes, func(n *simNode) bool { return n == l.replaces })
+		w.note("successor", "%s for %s", w.launch(l.replaces.role, current).name, l.replaces.name)
+		return true
+	})
+}
+
+// observeAPI finds out whether any API server answers.
+func (w *world) observeAPI() {
+	serves := func(role string) bool {
+		return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.role == role && n.works() })
+	}
+	w.apiWorks = !time.Now().Before(w.apiBack) && serves("master") && (w.roles[0] != "etcd" || serves("etcd"))
+	if w.apiWorks {
+		return
+	}
+
+	if time.Since(w.apiFailed) > 2*settleTime {
+		w.apiFailing = time.Now()
+	}
+	const long = trialLimit - time.Minute
+	if time.Since(w.apiFailing) >= long && w.apiFailed.Sub(w.apiFailing) < long {
+		w.apiOutages++
+	}
+	w.apiFailed = time.Now()
+}
+
+// leader returns the master that runs the Node controller, or nil.
+func (w *world) leader() (leader *simNode) {
+	for _, n := range w.nodes {
+		if w.apiWorks && n.role == "master" && n.works() && n.following && (leader == nil || n.name < leader.name) {
+			leader = n
+		}
+	}
+	return leader
+}
