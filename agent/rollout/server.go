@@ -58,20 +58,24 @@ func (r *Coordinator) keepRecord(ctx context.Context) {
 		}
 		s.announce(n, record, err)
 
-		pause := idlePause
-		for _, role := range record.Roles {
-			if time.Since(role.Since) < busyFor && role.State != Stable {
-				pause = busyPause
-			}
-		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-reported:
 		case <-applied:
-		case <-time.After(pause):
+		case <-time.After(record.NextDecision()):
 		}
 	}
+}
+
+// NextDecision returns how soon a server decides again if its own report does not change.
+func (r Record) NextDecision() time.Duration {
+	for _, role := range r.Roles {
+		if time.Since(role.Since) < busyFor && role.State != Stable {
+			return busyPause
+		}
+	}
+	return idlePause
 }
 
 // decide updates the record, and passes the answers on.
