@@ -47,7 +47,7 @@ BENCHFLAGS ?=
 
 .PHONY: help demo cluster cluster-down deps deps-machines build packages image clean golden test test-all test-gate test-release test-vm \
         $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
-        bench-fleet bench-failover
+        bench-fleet bench-failover bench-rollout
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -277,6 +277,9 @@ bench-gossip: ## measure gossip membership with 100 and 1,000 nodes, in virtual 
 
 bench-fleet: build ## count EC2 and Auto Scaling requests from real nodes, and from 5,000 booting at once in virtual time
 	cd test && $(GO) run ./bench/fleet --binary ../bin/rekindle $(BENCHFLAGS)
+
+bench-rollout: ## time a harmless change on its way to 3 masters and 1,000 minions, in virtual time
+	cd test && $(GO) run ./bench/rollout $(BENCHFLAGS)
 
 bench-failover: ## kill masters while a client uses the API proxy (root: black holes need network namespaces)
 	cd test && $(GO) run ./bench/failover $(BENCHFLAGS)
