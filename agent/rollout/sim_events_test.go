@@ -158,6 +158,7 @@ func (w *world) toOne(kind string, keep func(*simNode) bool, do func(*simNode)) 
 	if len(all) > 0 {
 		n := pick(w, all)
 		w.note(kind, "%s", n.name)
+		n.disturbed = time.Now()
 		do(n)
 	}
 }

@@ -33,8 +33,8 @@ type violation struct {
 
 func (w *world) violate(broken invariant, format string, args ...any) {
 	if w.broken == nil {
+		w.note("violation", format, args...)
 		w.broken = &violation{broken, fmt.Sprintf(format, args...)}
-		w.note("VIOLATION", "%s", w.broken.detail)
 	}
 }
 
@@ -52,6 +52,7 @@ type observations struct {
 	oldTurn    bool // a master of release a5a9b47a gave it its turn
 	accepted   bool // it has come up once
 	phase      Phase
+	disturbed  time.Time // when an event last hit it
 }
 
 // observeBoot is called before a booting agent applies a publication.
@@ -63,7 +64,7 @@ func (n *simNode) observeBoot(p *simPublication, view View) {
 	}
 	if n.last == nil || p.roles[n.role] != n.last.roles[n.role] {
 		blind := view.Stale && m.Kept.ID == ""
-		n.exempt = len(m.Failed) > 0 || n.self.Manual || blind || len(n.w.published) == 1
+		n.exempt = len(m.Failed) > 0 || n.self.Manual || blind || n.w.record.Roles[n.role].Stable == ""
 	}
 }
 
@@ -174,6 +175,10 @@ func (w *world) checkAlways() {
 	}
 
 	for i, a := range untried {
+		undisturbed := min(time.Since(a.since), time.Since(a.disturbed), time.Since(w.storeBack), time.Since(a.clumsyTill))
+		if a.last.roles[a.role].defect.failsAtOnce() && undisturbed > trialLimit+2*time.Minute {
+			w.violate(recovers, "%s still runs %s", a.name, a.last.Short())
+		}
 		for _, b := range untried[:i] {
 			switch {
 			case a.last != b.last:

@@ -114,6 +114,9 @@ type launch struct {
 
 // note counts that something has occurred, and adds it to the story.
 func (w *world) note(kind, format string, args ...any) {
+	if w.broken != nil {
+		return
+	}
 	w.occurred[kind]++
 	w.story = append(w.story, fmt.Sprintf("%9s %s: %s", time.Since(w.began), kind, fmt.Sprintf(format, args...)))
 }
