@@ -138,6 +138,11 @@ func (f *Follower) Notify(record bool) {
 // InTurn reports whether the node tries a publication or goes back from one.
 func (f *Follower) InTurn() bool { return f.inTurn.Load() }
 
+// awaits reports whether a request is for a turn that the node has not begun. It may be called only from within Step.
+func (f *Follower) awaits(request *Request) bool {
+	return request != nil && (!f.InTurn() || request.Of != f.Memory.Trial.Short())
+}
+
 // Step advances the node, and returns how soon the next step is due if nothing happens. Its only error is ErrRestart.
 func (f *Follower) Step(ctx context.Context) (time.Duration, error) {
 	f.mu.Lock()

@@ -36,7 +36,7 @@ func (r *Coordinator) post(ctx context.Context, n *node.Node, own Report, v View
 		}
 		r.posted = own
 	}
-	if own.Request == nil || r.Follower.InTurn() {
+	if !r.Follower.awaits(own.Request) {
 		return Answer{}
 	}
 

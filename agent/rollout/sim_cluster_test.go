@@ -130,7 +130,7 @@ func (n *simNode) reportAsWorker(own Report, v View) Answer {
 	own.Seen, n.hasPosted = time.Now().Truncate(renewAfter), own.Request != nil
 	n.mail = map[string]Report{v.Newest.Short(): own}
 	turn, has := n.w.record.Roles[n.role].Turns[n.name]
-	return Answer{Granted: own.Request != nil && !n.f.InTurn() && has && turn.Of == own.Request.publication()}
+	return Answer{Granted: n.f.awaits(own.Request) && has && turn.Of == own.Request.publication()}
 }
 
 // Lock implements Cluster, with the checks of checkRestart.
