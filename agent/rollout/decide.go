@@ -54,6 +54,7 @@ func Decide(was Record, seen Seen, now time.Time) (Record, map[string]Answer) {
 		d.endTurns(role)
 	}
 	d.Cleared = d.serversDone()
+	slices.SortStableFunc(roles, func(a, b string) int { return d.rank(a) - d.rank(b) })
 	for _, role := range roles {
 		d.advance(role)
 		d.grantTurns(role)

@@ -113,6 +113,17 @@ func (r Report) rank() int {
 	return 3
 }
 
+// rank orders the roles by the first of their nodes that ask. Healthy servers cannot restart while a server of another role is down.
+func (d *decision) rank(name string) int {
+	first := Report{Silent: true}.rank()
+	for _, r := range d.members[name] {
+		if r.Request != nil {
+			first = min(first, r.rank())
+		}
+	}
+	return first
+}
+
 // forbidden says why no node of a role may take a publication now.
 func (d *decision) forbidden(name string, request *Request) Answer {
 	worker, why := !d.Roles[name].Server, d.refusal(request.Of, name)
