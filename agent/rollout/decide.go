@@ -115,6 +115,13 @@ func (d *decision) listPublications() {
 
 // listServers saves this server's report, and forgets the servers that are gone.
 func (d *decision) listServers() {
+	// If no server has written for long, the store was down. The first one that is back must not forget the others.
+	if !slices.ContainsFunc(slices.Collect(maps.Values(d.Servers)), func(r Report) bool { return d.now.Sub(r.Seen) < 2*renewAfter }) {
+		for instance, r := range d.Servers {
+			r.Seen = d.now
+			d.Servers[instance] = r
+		}
+	}
 	maps.DeleteFunc(d.Servers, func(instance string, r Report) bool {
 		_, runs := d.running.Servers[instance]
 		age := d.now.Sub(r.Seen)

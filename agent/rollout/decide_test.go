@@ -37,3 +37,18 @@ func TestServerThatIsDownGoesFirst(t *testing.T) {
 		t.Errorf("the answers are %+v, want a turn for i-2 alone", answers)
 	}
 }
+
+// No server can renew its report while the store is down. One that stays silent afterwards is forgotten as usual.
+func TestOutageOfTheStoreForgetsNoServer(t *testing.T) {
+	now := time.Now()
+	r := withServers(now, map[string]Report{"i-1": {Role: "master", Runs: newer.ID}, "i-2": {Role: "master", Runs: older.ID}})
+	seen := Seen{Instance: "i-1", Own: r.Servers["i-1"]}
+
+	back := now.Add(2 * forgetAfter)
+	for passed := time.Duration(0); passed < 2*forgetAfter; passed += time.Minute {
+		r, _ = Decide(r, seen, back.Add(passed))
+		if done, want := r.Cleared || r.Roles["master"].Stable == newer.ID, passed > forgetAfter; done != want {
+			t.Fatalf("%s after the outage the masters are done: %v, want %v", passed, done, want)
+		}
+	}
+}
