@@ -29,7 +29,7 @@ const (
 	forgetAfter = 10 * time.Minute
 
 	maxListed = 20  // publications, besides those that a role needs
-	maxRoles  = 100 // beyond it, roles without nodes are forgotten
+	maxRoles  = 100 // beyond it, workers' roles without nodes are forgotten, with their refusals
 )
 
 // decision is one call of Decide.
@@ -175,8 +175,11 @@ func (d *decision) listMembers() {
 	for name, role := range d.Roles {
 		switch {
 		case d.members[name] != nil, !role.Server && d.Workers == nil:
-		case crowded:
+		case crowded && !role.Server:
 			delete(d.Roles, name)
+			for i, p := range d.Publications {
+				d.Publications[i].Refusals = slices.DeleteFunc(slices.Clone(p.Refusals), func(r Refusal) bool { return r.Role == name })
+			}
 		default:
 			d.members[name] = map[string]Report{}
 		}

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -50,5 +51,21 @@ func TestOutageOfTheStoreForgetsNoServer(t *testing.T) {
 		if done, want := r.Cleared || r.Roles["master"].Stable == newer.ID, passed > forgetAfter; done != want {
 			t.Fatalf("%s after the outage the masters are done: %v, want %v", passed, done, want)
 		}
+	}
+}
+
+// A worker whose tags name no role can claim a new one again and again, and gets a turn in each.
+func TestInventedRolesDoNotFillTheRecord(t *testing.T) {
+	now := time.Now()
+	r := withServers(now, map[string]Report{"i-1": {Role: "master", Runs: newer.ID}})
+	for i := range 2 * maxRoles {
+		role := fmt.Sprint("role-", i)
+		for _, lie := range []Report{{Role: role, Request: &Request{Of: newer.ID}}, {Role: role, Refused: &Verdict{Of: newer.ID, Why: "a lie"}}} {
+			r, _ = Decide(r, Seen{Instance: "i-1", Own: r.Servers["i-1"], Workers: map[string]Report{"i-2": lie}}, now)
+		}
+	}
+
+	if got := len(r.Refusals(newer.ID)); got == 0 || got > maxRoles {
+		t.Errorf("the record has %d refusals, want 1 to %d", got, maxRoles)
 	}
 }
