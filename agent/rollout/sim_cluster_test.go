@@ -164,11 +164,13 @@ func (n *simNode) unlock() {
 // Settle implements Cluster.
 func (n *simNode) Settle(context.Context, ...string) error {
 	n.settled = true
+	if !n.clumsy() {
+		n.recordRunning()
+	}
 	if n.clumsy() || isServerRole(n.role) && (!n.w.storeWorks() || !n.ready()) {
 		n.w.occurred["Settle fails"]++
 		return errOutage
 	}
-	n.recordRunning()
 	n.editRunning(func(s *running.Server) { s.Restarting = "" })
 	return nil
 }
@@ -253,7 +255,7 @@ func (w *world) decide(n *simNode, leads bool) {
 
 	was := w.read()
 	next, answers := Decide(w.misleadDecide(was, seen), seen, time.Now())
-	if !bytes.Equal(w.encode(was), w.data) || !maps.Equal(seen.Workers, n.lastSeen.Workers) {
+	if !reflect.DeepEqual(w.record, w.pristine) || !maps.Equal(seen.Workers, n.lastSeen.Workers) {
 		w.violate(argumentsStay, "in a decision of %s", n.name)
 	}
 	w.write(w.distort(next))
@@ -288,16 +290,11 @@ func (n *simNode) answer(answer Answer) {
 	}
 }
 
-func (w *world) encode(r Record) []byte {
-	data, err := json.Marshal(r)
-	w.must(err)
-	return data
-}
-
 // write saves the record, and reads it back.
 func (w *world) write(r Record) {
-	if data := w.encode(r); !bytes.Equal(data, w.data) {
-		w.data, w.record = data, Record{}
-		w.must(json.Unmarshal(data, &w.record))
+	data, err := json.Marshal(r)
+	if !bytes.Equal(data, w.data) {
+		w.data, w.record, w.pristine = data, Record{}, Record{}
+		w.must(errors.Join(err, json.Unmarshal(data, &w.record), json.Unmarshal(data, &w.pristine)))
 	}
 }

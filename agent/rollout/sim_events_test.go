@@ -159,6 +159,9 @@ func (w *world) toOne(kind string, keep func(*simNode) bool, do func(*simNode)) 
 		n := pick(w, all)
 		w.note(kind, "%s", n.name)
 		n.disturbed = time.Now()
+		if n.f.InTurn() {
+			w.find(n.f.Memory.Trial.ID).restarts++
+		}
 		do(n)
 	}
 }

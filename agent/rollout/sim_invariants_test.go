@@ -77,7 +77,8 @@ func (n *simNode) observeApply(p *simPublication, back bool) {
 		n.exempt = true
 	case n.f.InTurn():
 		n.exempt = !n.works() || n.unanswered || n.oldTurn
-		if !w.record.Paused.IsZero() || !p.rollout.Open(time.Now()) {
+		byHand := p.manual() || n.last.manual() // the operator has chosen the moment
+		if !w.record.Paused.IsZero() || !p.rollout.Open(time.Now()) && !byHand {
 			w.violate(obeysOperator, "%s tries %s", n.name, p.Short())
 		}
 	default:
@@ -100,7 +101,7 @@ func (n *simNode) observe() {
 		n.w.lastBooted = n.last
 	}
 	n.accepted = true
-	if n.last.ID == m.accepted().ID {
+	if n.last.ID == m.accepted().ID && (n.works() || m.phase() == PhasePassed) {
 		n.w.passed[roleContent{n.role, n.last.roles[n.role]}] = true
 	}
 }
@@ -137,7 +138,10 @@ func (w *world) checkRefusal(p *simPublication, refusal Refusal) {
 	if refusal.All && !isServerRole(refusal.Role) {
 		w.violate(ownRoleOnly, "%s is refused for all: %.80q", p.Short(), refusal.Why)
 	}
-	if w.apiOutages > 1 || strings.Contains(refusal.Why, "vanished") || strings.Contains(refusal.Why, "keeps exiting") {
+	// Nothing tells these coincidences from a publication that cuts nodes off, kills machines, or makes the agent exit.
+	vanished := p.lost >= maxLost && strings.Contains(refusal.Why, "vanished")
+	exited := p.restarts > maxStarts && strings.Contains(refusal.Why, "keeps exiting")
+	if w.apiOutages > 1 || vanished || exited {
 		p.excused[refusal.Role] = true
 	}
 	if w.isSound(p, refusal.Role) && w.isSound(p, "master") && w.isSound(p, "etcd") && !p.excused[refusal.Role] {
@@ -154,12 +158,11 @@ func (w *world) checkChange(n *simNode, p *simPublication, minor int) {
 	if n.release == current && n.last != nil && p.Serial < n.last.Serial && !n.mayGoBack {
 		w.violate(neverOlder, "%s goes from %s to %s", n.name, n.last.Short(), p.Short())
 	}
-	if isServerRole(n.role) || minor <= n.minor {
-		return
-	}
-	for _, master := range w.live(ofRole("master")) {
-		if master.accepted && master.minor < minor {
-			w.violate(versionOrder, "%s takes 1.%d while %s runs 1.%d", n.name, minor, master.name, master.minor)
+	for _, other := range w.live(func(other *simNode) bool { return other.accepted && minor != n.minor }) {
+		ahead := isWorker(n) && other.role == "master" && minor > other.minor
+		behind := n.role == "master" && isWorker(other) && minor < other.minor
+		if ahead || behind {
+			w.violate(versionOrder, "%s takes 1.%d while %s runs 1.%d", n.name, minor, other.name, other.minor)
 		}
 	}
 }
@@ -224,7 +227,7 @@ func (w *world) owed() *violation {
 	for _, n := range w.live(func(n *simNode) bool { return n.release == current && n.lie == nil }) {
 		switch {
 		case !n.accepted && w.canBoot(n):
-			return &violation{becomesReady, n.name + " is not ready"}
+			return &violation{becomesReady, fmt.Sprintf("%s is not ready: %v", n.name, n.f.boot.err)}
 		case n.accepted && !n.exempt && n.started && n.last.roles[n.role].defect.failsAtOnce():
 			return &violation{recovers, n.name + " still runs " + n.last.Short()}
 		}

@@ -3,6 +3,7 @@ package rollout
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"rekindle/agent/assets"
@@ -23,28 +24,31 @@ const (
 	forgetsRefusal     mistake = "a refusal is forgotten when the next publication comes"
 )
 
-// Each fault breaks the invariant that is meant to guard against it.
+// Each fault breaks the invariant that is meant to guard against it, in a story that is sound without the fault.
 func TestSimulationFindsFaults(t *testing.T) {
 	cases := []struct {
-		mistake mistake
-		breaks  invariant
+		mistake  mistake
+		breaks   invariant
+		mentions string
+		first    uint64 // the search begins where it last succeeded, which saves time
 	}{
-		{bootsNewest, oneTries},
-		{bootsUnopposed, becomesReady},
-		{refusesWithoutTurn, notRefused},
-		{minionBindsMasters, ownRoleOnly},
-		{blamesBookkeeping, notRefused},
-		{skipsTurn, oneTries},
-		{trustsOldManifest, neverOlder},
-		{forgetsRefusal, becomesReady},
+		{mistake: bootsNewest, breaks: oneTries, first: 4},
+		{mistake: bootsUnopposed, breaks: becomesReady, mentions: "no assets", first: 41},
+		{mistake: refusesWithoutTurn, breaks: notRefused, first: 9},
+		{mistake: minionBindsMasters, breaks: ownRoleOnly, first: 4},
+		{mistake: blamesBookkeeping, breaks: notRefused, first: 29},
+		{mistake: skipsTurn, breaks: oneTries, first: 0},
+		{mistake: trustsOldManifest, breaks: neverOlder, first: 12},
+		{mistake: forgetsRefusal, breaks: becomesReady, first: 58},
 	}
 	for _, c := range cases {
 		t.Run(string(c.mistake), func(t *testing.T) {
 			const seeds = 1000
-			for seed := range uint64(seeds) {
-				w := simulate(t, seed, c.mistake, map[string]int{})
-				if w.broken != nil && w.broken.invariant == c.breaks && simulate(t, seed, "", map[string]int{}).broken == nil {
-					t.Logf("seed %d violates %q: %s", seed, w.broken.invariant, w.broken.detail)
+			for seed := c.first; seed < c.first+seeds; seed++ {
+				got := simulate(t, seed, c.mistake, map[string]int{}).broken
+				found := got != nil && got.invariant == c.breaks && strings.Contains(got.detail, c.mentions)
+				if found && simulate(t, seed, "", map[string]int{}).broken == nil {
+					t.Logf("seed %d violates %q: %s", seed, got.invariant, got.detail)
 					return
 				}
 			}

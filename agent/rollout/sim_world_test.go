@@ -56,7 +56,8 @@ type simPublication struct {
 	rollout    config.Rollout
 	unreadable bool // its configuration does not even tell a node its role
 
-	excused map[string]bool // the roles that may refuse it although it is sound
+	lost, restarts int             // of machines and of agents, while they had a turn for it
+	excused        map[string]bool // the roles that may refuse it although it is sound
 }
 
 var simRoles = []string{"etcd", "master", "minion", "gpu"}
@@ -86,6 +87,7 @@ type world struct {
 
 	data      []byte // the record in the store
 	record    Record
+	pristine  Record // a copy that no other code sees
 	running   running.Record
 	announced uint32
 	lock      *simNode
@@ -146,6 +148,7 @@ func (w *world) find(id string) *simPublication {
 func (w *world) publish(kind string, p simPublication) {
 	serial := len(w.published) + 1
 	id := fmt.Sprintf("%02d-%x", serial, sha256.Sum256([]byte{byte(serial)}))[:64]
+	p.lost, p.restarts = 0, 0
 	p.Publication, p.excused = assets.Publication{ID: id, Serial: serial, Time: time.Now().UTC()}, map[string]bool{}
 
 	if w.mirror != nil {
@@ -180,6 +183,9 @@ func (w *world) launch(role string, release release) *simNode {
 
 // terminate ends a machine. Its Node and its entries in the records stay until its successor starts.
 func (w *world) terminate(n *simNode) {
+	if p := w.find(w.record.Roles[n.role].Turns[n.name].Of); p != nil {
+		p.lost++
+	}
 	n.died = time.Now()
 	n.unlock()
 	w.successor = append(w.successor, launch{at: time.Now().Add(w.between(time.Minute, 4*time.Minute)), replaces: n})
