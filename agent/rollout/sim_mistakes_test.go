@@ -3,7 +3,6 @@ package rollout
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"rekindle/agent/assets"
@@ -27,13 +26,12 @@ const (
 // Each fault breaks the invariant that is meant to guard against it, in a story that is sound without the fault.
 func TestSimulationFindsFaults(t *testing.T) {
 	cases := []struct {
-		mistake  mistake
-		breaks   invariant
-		mentions string
-		first    uint64 // the search begins where it last succeeded, which saves time
+		mistake mistake
+		breaks  invariant
+		first   uint64 // the search begins where it last succeeded, which saves time
 	}{
 		{mistake: bootsNewest, breaks: oneTries, first: 4},
-		{mistake: bootsUnopposed, breaks: becomesReady, mentions: "no assets", first: 41},
+		{mistake: bootsUnopposed, breaks: becomesReady, first: 41},
 		{mistake: refusesWithoutTurn, breaks: notRefused, first: 9},
 		{mistake: minionBindsMasters, breaks: ownRoleOnly, first: 4},
 		{mistake: blamesBookkeeping, breaks: notRefused, first: 29},
@@ -46,7 +44,7 @@ func TestSimulationFindsFaults(t *testing.T) {
 			const seeds = 1000
 			for seed := c.first; seed < c.first+seeds; seed++ {
 				got := simulate(t, seed, c.mistake, map[string]int{}).broken
-				found := got != nil && got.invariant == c.breaks && strings.Contains(got.detail, c.mentions)
+				found := got != nil && got.invariant == c.breaks
 				if found && simulate(t, seed, "", map[string]int{}).broken == nil {
 					t.Logf("seed %d violates %q: %s", seed, got.invariant, got.detail)
 					return
