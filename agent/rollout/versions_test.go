@@ -28,3 +28,16 @@ func TestRestartsWithoutARecord(t *testing.T) {
 		t.Errorf("it never has its turn: %v", err)
 	}
 }
+
+// S3 answers 403 for a while, for example after a wrong bucket policy. A master that encrypts Secrets does not take the cluster for a new one.
+func TestADeniedRecordKeepsTheKeys(t *testing.T) {
+	r, n := newServer(t)
+	n.Records = denying{store.NewDir(t.TempDir())}
+	ran := running.Server{Kubernetes: "1.37.2", Encryption: "key"}
+	record, _ := r.readRecord(t.Context(), n, ran, []string{"key"})
+
+	n.Config.Kubernetes.EncryptionKeys = []string{"key"}
+	if len(record.Servers) == 0 || record.NewKey(n.Config.Kubernetes) != "" {
+		t.Errorf("got %+v, want the node's own versions and keys", record)
+	}
+}

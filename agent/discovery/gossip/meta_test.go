@@ -22,6 +22,7 @@ var comparable = cmp.Options{
 func TestMetaRoundTrip(t *testing.T) {
 	six := peer(1)
 	six.Addresses = append(six.Addresses, netip.MustParseAddr("fd00::4"))
+	six.Rollout = 1 << 20
 	longest := peer(2)
 	longest.Node, longest.Zone = strings.Repeat("n", maxName), strings.Repeat("z", maxToken)
 	for name, want := range map[string]meta{

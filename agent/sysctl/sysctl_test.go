@@ -1,0 +1,57 @@
+package sysctl
+
+import (
+	"context"
+	"testing"
+
+	"rekindle/agent/apply"
+	"rekindle/agent/host"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+)
+
+// systemd records what systemd-sysctl would read.
+type systemd struct {
+	apply.Units
+	machine *host.Host
+	read    []string
+}
+
+func (s *systemd) Do(_ context.Context, verb, name string) error {
+	data, err := s.machine.Read(restorePath)
+	s.read = append(s.read, verb+" "+name+": "+string(data))
+	return err
+}
+
+func TestRestoresWhatAPlanChanged(t *testing.T) {
+	machine := host.New(t.TempDir())
+	for name, value := range map[string]string{
+		"net/ipv4/ip_local_port_range": "32768\t60999\n", "net/ipv4/ip_forward": "1\n", "net/ipv4/conf/eth0.1/rp_filter": "2\n",
+	} {
+		if err := node.WriteDurably(t.Context(), machine, "/proc/sys/"+name, []byte(value), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := &plan.Plan{Files: []plan.File{
+		{Path: "/etc/motd", Content: "net.ipv4.ip_forward = 0\n"},
+		{Path: dir + "/90-rekindle.conf", Content: "# a = b\nnet.ipv4.ip_forward=1\n-net.ipv4.ip_local_port_range = 1 2\n" +
+			"net.ipv4.conf.eth0/1.rp_filter = 1\nno.such.key = 1\n"},
+	}}
+	if err := Remember(t.Context(), machine, want); err != nil {
+		t.Fatal(err)
+	}
+
+	units := &systemd{machine: machine}
+	for range 2 { // the second call has nothing left to do
+		if err := Restore(t.Context(), machine, units); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const read = "restart systemd-sysctl.service: -net.ipv4.ip_local_port_range = 32768 60999\n-net.ipv4.conf.eth0/1.rp_filter = 2\n"
+	if len(units.read) != 1 || units.read[0] != read {
+		t.Errorf("got %q, want %q", units.read, read)
+	}
+	if _, err := machine.Read(restorePath); err == nil {
+		t.Error("the file stays, and would override later publications")
+	}
+}
