@@ -154,7 +154,9 @@ func (a *Agent) attempt(ctx context.Context, stage string) (chosen bool, err err
 	}
 
 	a.readiness.Booted(n, timeline, a.rollouts.Queued(n, err))
-	a.rollouts.Follower.Up()
+	if err == nil || a.rollouts.Accepted() == n.Objects.Publication().ID { // otherwise the node does not run it until its turn
+		a.rollouts.Follower.Up()
+	}
 	a.Background.Go(func() { a.afterBoot(n, timeline, err == nil) })
 	return true, nil
 }
@@ -195,6 +197,9 @@ func (a *Agent) resync(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.resyncs.Store(&cancel)
+	if a.switching.Load() {
+		return errors.New("the node changes to another publication")
+	}
 	a.applying.Lock()
 	defer a.applying.Unlock()
 

@@ -36,7 +36,7 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 		return nil, false, errNewest
 	}
 	view, err := rollout.ReadView(ctx, newest, o.records)
-	if runs, _ := a.rollouts.Refuses(""); err != nil && runs == "" && errNewest == nil && !view.Stale {
+	if err != nil && a.rollouts.Accepted() == "" && errNewest == nil && !view.Stale {
 		return nil, false, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", err))
 	}
 
@@ -93,8 +93,7 @@ func (a *Agent) reportNewest(newest *assets.Store, err error) {
 
 // loadRunning loads the publication that the node runs, or the newest if it runs none.
 func (a *Agent) loadRunning(ctx context.Context) (*node.Node, error) {
-	runs, _ := a.rollouts.Refuses("")
-	return a.load(ctx, runs)
+	return a.load(ctx, a.rollouts.Accepted())
 }
 
 // loadNewest loads the newest publication, unless the node has gone back from it.
@@ -111,7 +110,7 @@ func (a *Agent) loadNewestFrom(ctx context.Context, o origin) (*node.Node, error
 	if err != nil {
 		return nil, err
 	}
-	if runs, refused := a.rollouts.Refuses(objects.Publication().ID); refused && runs != "" {
+	if runs := a.rollouts.Accepted(); runs != "" && a.rollouts.Refuses(objects.Publication().ID) {
 		if objects, err = a.openStore(ctx, o.clients, o.config, runs); err != nil {
 			return nil, err
 		}

@@ -104,6 +104,8 @@ func (a *Agent) loadPlanned(ctx context.Context, id string, admit rollout.Admit)
 // applyPublication implements rollout.Machine.Apply. The services go on with the settings that they were started with, until the machine
 // has the new plan. If the publication changes those settings, the agent then restarts.
 func (a *Agent) applyPublication(ctx context.Context, id string, back bool) error {
+	a.switching.Store(true)
+	defer a.switching.Store(false)
 	if interrupt := a.resyncs.Load(); interrupt != nil { // it may be waiting for the very component that has failed
 		(*interrupt)()
 	}
@@ -162,9 +164,6 @@ func (a *Agent) goBack(ctx context.Context, id string) (err error) {
 		if next, err = a.load(ctx, id); err != nil {
 			return err
 		}
-	}
-	if err := a.rollouts.KeepEtcdVersion(ctx, was); err != nil {
-		return err
 	}
 	next = next.Copy()
 	if next.Want, err = a.plan(ctx, next, rollout.ReserveKey); err != nil {

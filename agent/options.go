@@ -49,10 +49,11 @@ type Agent struct {
 	self    rollout.Self // what this boot has learned about the node
 	restart func()       // makes Run return ErrRestart
 
-	applying sync.Mutex                         // held by whatever applies a plan; guards the next two fields
-	serving  *node.Node                         // the node that the services were started for
-	previous *node.Node                         // the node before the current trial
-	resyncs  atomic.Pointer[context.CancelFunc] // interrupts the current resync
+	applying  sync.Mutex                         // held by whatever applies a plan; guards the next two fields
+	serving   *node.Node                         // the node that the services were started for
+	previous  *node.Node                         // the node before the current trial
+	resyncs   atomic.Pointer[context.CancelFunc] // interrupts the current resync
+	switching atomic.Bool                        // no resync may begin, because it could keep the node from going back
 
 	discoveryOnce, followOnce sync.Once
 }

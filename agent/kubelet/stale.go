@@ -66,7 +66,7 @@ func (s *StaticPods) ReplaceStale(ctx context.Context, nodeName string, pods []P
 	for _, pod := range due {
 		s.Logger.Warn("the kubelet has not replaced a changed static pod, so the agent does", "path", pod.manifest.path, "started", pod.taken)
 	}
-	if err := s.replace(ctx, nodeName, due); err != nil {
+	if err := s.replace(ctx, nodeName, due, pods); err != nil {
 		s.Logger.Warn("cannot replace a static pod", "error", err)
 	}
 
@@ -118,10 +118,23 @@ func (t *staleness) isDue(pod Pod, now time.Time) bool {
 	return (idle || orphaned || graceIsOver) && !now.Before(t.next)
 }
 
-// replace restarts the kubelet unless it has started all the pods' successors, and stops their stale sandboxes. In the other order, the
-// old kubelet would start the old pods again.
-func (s *StaticPods) replace(ctx context.Context, nodeName string, pods []Pod) error {
-	if slices.ContainsFunc(pods, func(p Pod) bool { return !p.taken }) {
+// The pod that the API server needs, and the API server's.
+const (
+	etcdPod = "etcd-main"
+	apiPod  = "kube-apiserver"
+)
+
+// replace restarts the kubelet unless it has started all the due pods' successors, and stops their stale sandboxes. In the other order,
+// the old kubelet would start the old pods again.
+//
+// A kubelet replaces a static pod's mirror pod before it starts the pod (pkg/kubelet/kubelet.go, tryReconcileMirrorPods). On a master
+// those requests go to the local API server, where they hang for up to a minute each while etcd is down. So for etcd the agent stops
+// that API server, which also frees its other clients. It restarts the kubelet only if that has not helped.
+func (s *StaticPods) replace(ctx context.Context, nodeName string, due, all []Pod) error {
+	api := slices.IndexFunc(all, func(p Pod) bool { return p.Name == apiPod })
+	awaitsAPI := func(p Pod) bool { return p.Name == etcdPod && !p.taken && !p.staleRuns && api >= 0 }
+	needsRestart := func(p Pod) bool { return !p.taken && (!awaitsAPI(p) || s.overdue[p.manifest.path].tries > 0) }
+	if slices.ContainsFunc(due, needsRestart) {
 		if err := s.Units.Do(ctx, "restart", kubeletUnit); err != nil {
 			return fmt.Errorf("unit %s: restart: %w", kubeletUnit, err)
 		}
@@ -132,21 +145,28 @@ func (s *StaticPods) replace(ctx context.Context, nodeName string, pods []Pod) e
 		return err
 	}
 	defer r.close()
-	all, err := r.sandboxes(ctx)
+	sandboxes, err := r.sandboxes(ctx)
 	if err != nil {
 		return fmt.Errorf("sandboxes: %w", err)
 	}
 
+	var stop []*cri.PodSandbox
+	for _, pod := range due {
+		_, stale := sandboxesOf(pod.manifest, nodeName, sandboxes)
+		stop = append(stop, stale...)
+		if awaitsAPI(pod) {
+			current, stale := sandboxesOf(all[api].manifest, nodeName, sandboxes)
+			stop = slices.Concat(stop, current, stale)
+		}
+	}
+
 	var errs []error
-	for _, pod := range pods {
-		_, stale := sandboxesOf(pod.manifest, nodeName, all)
-		for _, sandbox := range stale {
-			if !isReady(sandbox) {
-				continue
-			}
-			if _, err := r.StopPodSandbox(ctx, &cri.StopPodSandboxRequest{PodSandboxId: sandbox.Id}); err != nil {
-				errs = append(errs, fmt.Errorf("pod %s: sandbox %s: %w", pod.Name, sandbox.Id, err))
-			}
+	for _, sandbox := range stop {
+		if !isReady(sandbox) {
+			continue
+		}
+		if _, err := r.StopPodSandbox(ctx, &cri.StopPodSandboxRequest{PodSandboxId: sandbox.Id}); err != nil {
+			errs = append(errs, fmt.Errorf("pod %s: sandbox %s: %w", sandbox.GetMetadata().GetName(), sandbox.Id, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -73,6 +73,7 @@ func (t *Tracker) checkComponents(ctx context.Context, n *node.Node) (c componen
 			p.Shared = len(n.Want.Etcd) == 0 // its liveness probe includes etcd
 			apiPod = append(apiPod, p)
 		default:
+			p.Extra = true
 			c.otherPods = append(c.otherPods, p)
 		}
 	}
@@ -92,7 +93,7 @@ func memberProblems(ctx context.Context, member plan.Etcd) []problem {
 		return nil
 	}
 
-	p := problem{Failure: Failure{Component: "etcd " + member.Name, Why: err.Error()}, reason: reasons.NodeNotReady, hint: podHint}
+	p := problem{Failure: Failure{Component: ComponentEtcd + member.Name, Why: err.Error()}, reason: reasons.NodeNotReady, hint: podHint}
 	switch {
 	case etcd.IsLeaderless(err):
 		p.Shared, p.outage = true, true

@@ -26,12 +26,14 @@ type Failure struct {
 	Why       string // the component's own error, one line
 	Shared    bool   // it can fail because of other nodes or an outage
 	Minor     bool   // the node can be ready nevertheless
+	Extra     bool   // it is a static pod other than etcd and the API server
 	Starts    int    // for a static pod whose container has exited: how often it was started (CRI attempt + 1); otherwise 0
 }
 
 // The components that callers treat specially.
 const (
 	ComponentNode    = "Node"    // this node's Node in Kubernetes
+	ComponentEtcd    = "etcd "   // followed by the cluster's name: its member on this node
 	ComponentService = "Service" // the `kubernetes` Service, as reached from this node
 )
 

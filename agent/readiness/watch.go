@@ -150,7 +150,7 @@ func (t *Tracker) learnerProblems() []problem {
 		return nil
 	}
 	return []problem{{
-		Failure: Failure{Component: "etcd " + cluster, Why: "this node's member is still a learner"},
+		Failure: Failure{Component: ComponentEtcd + cluster, Why: "this node's member is still a learner"},
 		reason:  reasons.NodeNotReady,
 		hint:    "run `rekindle etcd members` on this node, and check that it reaches the store and the other masters",
 	}}

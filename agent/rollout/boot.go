@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"rekindle/agent/assets"
@@ -100,13 +101,13 @@ func (f *Follower) Switches() int {
 	return f.Memory.Switches
 }
 
-// judgeBoot accepts the publication with which the node has come up, or changes to another one. A server does not wait for its Node,
-// which may need an add-on, and is not worth the risk to a control plane that works.
+// judgeBoot accepts the publication with which the node has come up, or changes to another one. A server needs only etcd and its API
+// server. Anything else is not worth the risk to them, and can be mended in a turn.
 func (f *Follower) judgeBoot(ctx context.Context) error {
 	m, with := &f.Memory, f.boot.with
 	failures := essential(f.failures)
 	if f.self.Server {
-		failures = without(failures, readiness.ComponentNode)
+		failures = slices.DeleteFunc(failures, func(f readiness.Failure) bool { return f.Extra || f.Component == readiness.ComponentNode })
 	}
 	resumed := f.self.Running && with.ID == m.Kept.ID || with.ID == ""
 	if f.up.Load() && (len(failures) == 0 || resumed) {
@@ -119,7 +120,10 @@ func (f *Follower) judgeBoot(ctx context.Context) error {
 		limit = defaultLimit
 	}
 	found := f.health.judge(failures, limit*time.Duration(1+m.Switches/2)) // a slow boot gets its time in the end
-	if found != broken && found != doubtful || time.Now().Before(f.boot.nextLook) {
+	// A new node that cannot reach the cluster may need another publication for that. No publication brings a lost quorum back, though,
+	// and a machine that runs already has something to lose.
+	outage := found == doubtful && f.boot.err == nil && (f.self.Running || strings.HasPrefix(failures[0].Component, readiness.ComponentEtcd))
+	if found == pending || found == healthy || outage || time.Now().Before(f.boot.nextLook) {
 		return nil
 	}
 

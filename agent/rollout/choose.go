@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"maps"
 	"slices"
 
 	"rekindle/agent/assets"
@@ -44,6 +45,11 @@ func choices(m Memory, v View, self Self) []string {
 		all = slices.Insert(all, 0, fresh)
 	case r.position(m.Kept.Short()) < r.position(stable.Short()) && !stable.Before(m.Kept) && !m.refuses(stable.ID):
 		all = slices.Insert(all, 0, stable.ID)
+	}
+	if self.Server { // only a publication that other servers run may have the assets of their versions, even if it is refused
+		for _, instance := range slices.Sorted(maps.Keys(r.Servers)) {
+			all = append(all, r.Find(r.Servers[instance].Runs).ID)
+		}
 	}
 	if m.phase() == PhaseReturning { // etcd's data may keep it from going back
 		all = append(all, m.Trial.ID)

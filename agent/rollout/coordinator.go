@@ -159,6 +159,7 @@ func (r *Coordinator) listen(ctx context.Context) {
 
 // Complete is called after each boot and resync in which no part of the plan failed or was postponed.
 func (r *Coordinator) Complete(ctx context.Context, n *node.Node) {
+	r.Follower.Up()
 	if r.Follower.InTurn() {
 		return
 	}
@@ -197,10 +198,18 @@ func (r *Coordinator) prune(ctx context.Context, n *node.Node, keep ...string) {
 	}
 }
 
-// Refuses reports whether this node has gone back from a publication, and returns the one that it runs.
-func (r *Coordinator) Refuses(id string) (runs string, refused bool) {
-	m := &r.Follower.Memory
-	return m.accepted().ID, m.refuses(id)
+// Accepted returns the ID of the publication that this node runs, or "".
+func (r *Coordinator) Accepted() string {
+	r.Follower.mu.Lock()
+	defer r.Follower.mu.Unlock()
+	return r.Follower.Memory.accepted().ID
+}
+
+// Refuses reports whether this node has gone back from a publication.
+func (r *Coordinator) Refuses(id string) bool {
+	r.Follower.mu.Lock()
+	defer r.Follower.mu.Unlock()
+	return r.Follower.Memory.refuses(id)
 }
 
 // ReadView reads the record for a node that has read the newest publication, if objects is not nil. A record that the node may not read

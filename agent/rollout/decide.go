@@ -23,7 +23,7 @@ type Seen struct {
 }
 
 const (
-	// A server renews its report after renewAfter, and is forgotten after forgetAfter. Shorter times cost more writes. Longer ones let a
+	// A server renews its report after renewAfter, and is left out after forgetAfter. Shorter times cost more writes. Longer ones let a
 	// dead server hold a roll-out up for longer, unless its successor or EC2 shows that it is gone.
 	renewAfter  = 2 * time.Minute
 	forgetAfter = 10 * time.Minute
@@ -124,11 +124,10 @@ func (d *decision) listServers() {
 	}
 	maps.DeleteFunc(d.Servers, func(instance string, r Report) bool {
 		_, runs := d.running.Servers[instance]
-		age := d.now.Sub(r.Seen)
-		return instance != d.Instance && (age > forgetAfter || !runs && age > renewAfter/4)
+		return instance != d.Instance && !runs && d.now.Sub(r.Seen) > renewAfter/4
 	})
 
-	if own := d.Own; own.Runs != "" { // a server that still boots has nothing to report
+	if own := d.Own; own.Runs != "" || d.Servers[d.Instance].Runs == "" { // while the agent restarts, its last report stands
 		own.Seen = d.Servers[d.Instance].Seen
 		if d.now.Sub(own.Seen).Abs() >= renewAfter {
 			own.Seen = d.now
@@ -142,11 +141,20 @@ func (d *decision) listServers() {
 			continue
 		}
 		masters++
-		if d.Servers[instance].Runs != "" {
+		if _, reports := d.Servers[instance]; reports {
 			reporting++
 		}
 	}
 	d.Attended = masters > 0 && reporting == masters
+}
+
+// activeServers returns the reports of the servers that have booted and still report. The others stay listed, to show their release.
+func (d *decision) activeServers() map[string]Report {
+	active := maps.Clone(d.Servers)
+	maps.DeleteFunc(active, func(instance string, r Report) bool {
+		return r.Runs == "" || instance != d.Instance && d.now.Sub(r.Seen) > forgetAfter
+	})
+	return active
 }
 
 // listMembers groups the reports by role. A worker that claims a server's role gets no say in it.
@@ -164,7 +172,7 @@ func (d *decision) listMembers() {
 		}
 		d.members[r.Role][name] = r
 	}
-	for name, r := range d.Servers {
+	for name, r := range d.activeServers() {
 		add(name, r, true)
 	}
 	for name, r := range d.Workers {
@@ -188,12 +196,13 @@ func (d *decision) listMembers() {
 
 // serversDone reports whether the servers run the candidate. Those that wait for a restart by hand hold nobody up.
 func (d *decision) serversDone() bool {
-	for _, r := range d.Servers {
+	servers := d.activeServers()
+	for _, r := range servers {
 		if r.Runs != d.candidate && r.Held != HoldRestart {
 			return false
 		}
 	}
-	return len(d.Servers) > 0 && !slices.ContainsFunc(d.Refusals(d.candidate), func(r Refusal) bool { return r.All && r.Role != "" })
+	return len(servers) > 0 && !slices.ContainsFunc(d.Refusals(d.candidate), func(r Refusal) bool { return r.All && r.Role != "" })
 }
 
 // advance makes the oldest publication that a role's nodes run its stable one. The stable publication never moves backwards.
@@ -209,7 +218,7 @@ func (d *decision) advance(name string) {
 	if oldest > d.position(role.Stable) && oldest < len(d.Publications) {
 		next := d.Publications[oldest]
 		refused := slices.ContainsFunc(next.Refusals, func(r Refusal) bool { return r.Role == name })
-		early := next.Short() == d.candidate && (!d.Paused.IsZero() || !role.Server && !d.Cleared)
+		early := !d.Paused.IsZero() || next.Short() == d.candidate && !role.Server && !d.Cleared
 		if !refused && (!early || role.Server && role.Stable == "") {
 			role.Stable = next.Short()
 		}

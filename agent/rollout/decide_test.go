@@ -2,10 +2,12 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/config"
 	"rekindle/agent/running"
 )
 
@@ -67,5 +69,62 @@ func TestInventedRolesDoNotFillTheRecord(t *testing.T) {
 
 	if got := len(r.Refusals(newer.ID)); got == 0 || got > maxRoles {
 		t.Errorf("the record has %d refusals, want 1 to %d", got, maxRoles)
+	}
+}
+
+// decideAs lets a master that runs a publication decide, some time after the epoch of these tests.
+func decideAs(r Record, own Report, newest assets.Publication, workers map[string]Report, after time.Duration) (Record, map[string]Answer) {
+	seen := Seen{Instance: "i-1", Own: own, Newest: newest, Workers: workers, Nodes: len(workers), Limits: config.Default().Rollout}
+	return Decide(r, seen, time.Unix(0, 0).Add(after))
+}
+
+func numbered(serial int) assets.Publication {
+	return assets.Publication{ID: fmt.Sprint("publication", serial), Serial: serial}
+}
+
+func masterWith(p assets.Publication) Report { return Report{Role: "master", Runs: p.Short()} }
+
+// The masters take a publication with a bad add-on at once, because it changes nothing on them. The operator has paused, and undoes it.
+func TestNothingBecomesStableDuringAPause(t *testing.T) {
+	r, _ := decideAs(Record{}, masterWith(numbered(1)), numbered(1), nil, 0)
+	r.Paused = time.Unix(1, 0)
+	r, _ = decideAs(r, masterWith(numbered(2)), numbered(2), nil, 0)
+	r, _ = decideAs(r, masterWith(numbered(2)), numbered(3), nil, 0)
+	if got := r.Roles["master"].Stable; got != numbered(1).Short() {
+		t.Errorf("%s is stable, want the first publication", got)
+	}
+}
+
+// A master that has stopped holds no roll-out up, and is not taken for one of an earlier release. Workers would then go without turns.
+func TestAStoppedMasterIsNotAReleasedOne(t *testing.T) {
+	r := Record{Servers: map[string]Report{"i-2": {Role: "master", Runs: numbered(1).Short(), Seen: time.Unix(0, 0)}},
+		running: running.Record{Servers: map[string]running.Server{"i-1": {Kubernetes: "1.37.2"}, "i-2": {Kubernetes: "1.37.2"}}}}
+	for after := time.Duration(0); after < 2*forgetAfter; after += time.Minute {
+		r, _ = decideAs(r, masterWith(numbered(2)), numbered(2), nil, after)
+	}
+	if !r.Attended || !r.Cleared {
+		t.Errorf("attended: %t, cleared: %t, want both", r.Attended, r.Cleared)
+	}
+}
+
+// A node asks for its turn and is then switched off. The next roll-out does not wait for it.
+func TestAStoppedNodeKeepsNoTurn(t *testing.T) {
+	asks := func(p assets.Publication) *Request { return &Request{Of: p.Short()} }
+	workers := map[string]Report{"off": {Role: "minion", Request: asks(numbered(1)), Silent: true, Down: true, Began: time.Unix(0, 0)}}
+	r, _ := decideAs(Record{}, masterWith(numbered(1)), numbered(1), workers, 0)
+
+	workers["on"] = Report{Role: "minion", Runs: numbered(1).Short(), Request: asks(numbered(2))}
+	if _, answers := decideAs(r, masterWith(numbered(2)), numbered(2), workers, time.Hour); !answers["on"].Granted {
+		t.Errorf("got %+v, want a turn", answers["on"])
+	}
+}
+
+// Two masters have a new minor version, and the third has refused it. Only that publication has the assets that a successor needs.
+func TestAServerMayBootWhatTheOthersRun(t *testing.T) {
+	r := Record{Publications: []Listed{{Publication: numbered(1)}, {Publication: numbered(2), Refusals: []Refusal{{Why: "no", All: true}}}},
+		Roles: map[string]Role{"master": {Stable: numbered(1).Short()}}, Servers: map[string]Report{"i-1": masterWith(numbered(2))}}
+	got := choices(Memory{}, View{Newest: numbered(2), Record: r}, Self{Role: "master", Server: true})
+	if want := []string{numbered(1).ID, numbered(2).ID}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -230,7 +230,11 @@ func (f *Follower) needed() []string {
 func (f *Follower) report() Report {
 	m, w := &f.Memory, &f.wish
 	r := Report{Role: f.self.Role, Booted: m.Booted, Held: w.held, Why: w.why, Request: w.request}
-	if !f.boot.judged {
+	switch {
+	case f.boot.judged:
+	case f.unproven():
+		r.Runs, r.Why = m.Kept.Short(), "it runs the publication, and cannot judge it: "+explain(f.failures)
+	default:
 		r.Runs = m.accepted().Short()
 	}
 

@@ -33,6 +33,7 @@ type Trial struct {
 	Phase   Phase         `json:"phase"`
 	Request *Request      `json:"request,omitempty"` // for the turn in which it takes place
 	Exempt  []string      `json:"exempt,omitempty"`  // the components that failed before
+	Excused []string      `json:"excused,omitempty"` // those that failed before because of an outage; they count again once it has passed
 	Limit   time.Duration `json:"limit"`             // how long a component may fail
 	Starts  int           `json:"starts,omitempty"`  // how often the agent has started with it
 	Second  bool          `json:"second,omitempty"`  // the first attempt was inconclusive

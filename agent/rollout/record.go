@@ -74,6 +74,8 @@ type Role struct {
 type Turn struct {
 	Of    string    `json:"of,omitempty"` // the publication; "" for a restart with another cause
 	Since time.Time `json:"since"`
+	// Silent is set if the node's kubelet was silent then. The machine may be switched off, so the turn expires.
+	Silent bool `json:"silent,omitempty"`
 }
 
 // Read returns the record, or an empty one if there is none. With running.ErrDamaged it returns an empty one too; the servers replace it.

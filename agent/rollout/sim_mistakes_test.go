@@ -35,7 +35,7 @@ func TestSimulationFindsFaults(t *testing.T) {
 		{mistake: refusesWithoutTurn, breaks: notRefused, first: 9},
 		{mistake: minionBindsMasters, breaks: ownRoleOnly, first: 4},
 		{mistake: blamesBookkeeping, breaks: notRefused, first: 29},
-		{mistake: skipsTurn, breaks: oneTries, first: 0},
+		{mistake: skipsTurn, breaks: oneTries, first: 16},
 		{mistake: trustsOldManifest, breaks: neverOlder, first: 12},
 		{mistake: forgetsRefusal, breaks: becomesReady, first: 58},
 	}

@@ -44,7 +44,7 @@ func (f *Follower) describe() shown {
 	case w.held == HoldUnusable:
 		s.warnings[reasons.ChangeUnusable], s.Waits = []string{w.why}, ""
 	case f.InTurn():
-		s.Waits = explain(without(f.failures, m.Trial.Exempt...))
+		s.Waits = explain(m.Trial.counting(f.failures))
 	case w.request != nil && !f.answer.Granted:
 		s.Waits = cmp.Or(f.answer.Waits, unanswered)
 		s.warnings[reasons.TurnAwaited] = []string{"publication " + newest.String() + ": " + s.Waits}

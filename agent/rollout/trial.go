@@ -32,8 +32,12 @@ func (f *Follower) begin(ctx context.Context) error {
 
 	before, p := f.Memory, f.view.Newest
 	trial := &Trial{Publication: p, Phase: PhaseTrying, Request: granted, Exempt: components(f.failures), Limit: f.wish.change.Limit}
+	if down := essential(f.failures); len(down) > 0 && down[0].Shared {
+		trial.Excused = components(down)
+		trial.Exempt = components(without(f.failures, trial.Excused...))
+	}
 	if last := before.Trial; last != nil && last.ID == p.ID {
-		trial.Second, trial.Exempt = true, last.Exempt
+		trial.Second, trial.Exempt, trial.Excused = true, last.Exempt, last.Excused
 	}
 	f.Memory.Kept, f.Memory.Trial, f.health = before.accepted(), trial, watch{}
 
@@ -83,7 +87,7 @@ func (f *Follower) judge(ctx context.Context) (occupied bool, err error) {
 
 // judgeTrial passes or fails a trial. A node that has passed goes back only for a cause of its own, or an outage would undo a wave.
 func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err error) {
-	failures := without(f.failures, t.Exempt...)
+	failures := t.counting(f.failures)
 	found := f.health.judge(failures, t.Limit)
 	switch {
 	case found == broken, found == doubtful && (t.Phase == PhaseTrying || !f.up.Load()):
@@ -100,6 +104,27 @@ func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err
 		f.boot.judged = false
 	}
 	return f.InTurn() || !f.up.Load(), nil
+}
+
+// counting returns the failures that count in the trial's phase.
+func (t *Trial) counting(failures []readiness.Failure) []readiness.Failure {
+	if t.Phase != PhasePassed {
+		failures = without(failures, t.Excused...)
+	}
+	return without(failures, t.Exempt...)
+}
+
+// unproven reports whether the node has passed during an outage that still lasts. Its publication must not become stable on its word. A
+// server's Node does not count, because it may need an add-on of that publication.
+func (f *Follower) unproven() bool {
+	if f.Memory.phase() != PhasePassed || len(f.Memory.Trial.Excused) == 0 {
+		return false
+	}
+	failures := essential(f.Memory.Trial.counting(f.failures))
+	if f.self.Server {
+		failures = without(failures, readiness.ComponentNode)
+	}
+	return len(failures) > 0
 }
 
 // isStable reports whether the node's role has got as far as the trial's publication.
@@ -151,7 +176,7 @@ func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err err
 		f.check(ctx)
 	}
 
-	failures := without(f.failures, t.Exempt...)
+	failures := t.counting(f.failures)
 	if !f.returned {
 		failures = append(failures, readiness.Failure{Component: "rollback", Shared: true})
 	}

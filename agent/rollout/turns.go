@@ -31,7 +31,8 @@ func (d *decision) endTurns(name string) {
 	for _, node := range slices.Sorted(maps.Keys(role.Turns)) {
 		turn := role.Turns[node]
 		r, exists := d.members[name][node]
-		if r.Request != nil && r.Request.publication() == turn.Of {
+		expired := turn.Silent && r.Silent && d.now.Sub(turn.Since) >= stuckAfter
+		if r.Request != nil && r.Request.publication() == turn.Of && !expired {
 			continue
 		}
 
@@ -93,7 +94,7 @@ func (d *decision) grantTurns(name string) {
 		case !d.hasRoom(name, r.Request.publication()):
 			answer.Waits = "other nodes have their turn"
 		default:
-			role.Turns[node] = Turn{Of: r.Request.publication(), Since: d.now}
+			role.Turns[node] = Turn{Of: r.Request.publication(), Since: d.now, Silent: r.Silent}
 		}
 		answer.Granted = answer.Waits == ""
 		d.answers[node] = answer
@@ -152,7 +153,7 @@ func (d *decision) stuck(name string) string {
 	role, members := d.Roles[name], d.members[name]
 	late := slices.DeleteFunc(slices.Sorted(maps.Keys(role.Turns)), func(node string) bool {
 		began := members[node].Began
-		return began.IsZero() || d.now.Sub(began) <= stuckAfter
+		return began.IsZero() || role.Turns[node].Silent && members[node].Silent || d.now.Sub(began) <= stuckAfter
 	})
 	for _, node := range role.Tried {
 		if members[node].Down {

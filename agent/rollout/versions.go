@@ -37,6 +37,10 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 	if err != nil {
 		r.Logger.Info("cannot read the cluster's running versions", "error", err)
 	}
+	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && servesEtcd(ctx, want) {
+		own.Etcd = ran.Etcd // a trial has changed the data's format, so the version stays if the node goes back
+		record.Servers[self.Instance] = own
+	}
 	if api && admit != nil {
 		self.KeyError = admit(ctx, n, record)
 	}
@@ -75,6 +79,10 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 		n.Runs.Etcd = allowed.Etcd.Version
 	}
 	return want, nil
+}
+
+func servesEtcd(ctx context.Context, want *plan.Plan) bool {
+	return slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil })
 }
 
 // readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions.
@@ -226,22 +234,4 @@ func (r *Coordinator) BackUpBefore(ctx context.Context, was, next *node.Node) er
 		return r.backUpBeforeUpgrade(ctx, next)
 	}
 	return r.backUp(ctx, next, was.Want.Etcd)
-}
-
-// KeepEtcdVersion records etcd's version if its data can no longer be opened by the previous one, so that Allowed keeps it when the node
-// goes back to an earlier publication.
-func (r *Coordinator) KeepEtcdVersion(ctx context.Context, n *node.Node) error {
-	if !slices.ContainsFunc(n.Want.Etcd, func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil }) {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
-	defer cancel()
-	record, err := running.Read(ctx, n.Records)
-	own := record.Servers[n.Facts.Instance.ID]
-	if err != nil || !record.EtcdUpgraded(n.Facts.Instance.ID, n.Runs.Etcd) {
-		return nil //nolint:nilerr // without the record, Allowed keeps the versions that the node ran last
-	}
-	own.Etcd = n.Runs.Etcd
-	return running.RecordRunning(ctx, n.Records, n.Facts.Instance.ID, own, nil)
 }

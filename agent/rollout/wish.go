@@ -85,4 +85,3 @@ func (f *Follower) adopt(ctx context.Context, p assets.Publication) error {
 	f.wish = wish{}
 	return nil
 }
-

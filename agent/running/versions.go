@@ -98,7 +98,7 @@ func (s Software) fallback(own string, servers []string, check func(string, []st
 // data then has the new format.
 func (r Record) EtcdUpgraded(instance, now string) bool {
 	was := minor(r.Servers[instance].Etcd)
-	if was == "" || was == minor(now) {
+	if was == "" || now == "" || was == minor(now) {
 		return false
 	}
 	for id, s := range r.Servers {

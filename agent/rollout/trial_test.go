@@ -1,0 +1,77 @@
+package rollout
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rekindle/agent/config"
+	"rekindle/agent/readiness"
+)
+
+// alone is a master that gets every turn that it asks for. The second publication breaks its API server.
+type alone struct {
+	runs   string
+	outage bool
+	last   Report
+}
+
+func (a *alone) Prepare(context.Context, string) (Change, error) {
+	return Change{What: "kube-apiserver.yaml", Rollout: config.Default().Rollout, Limit: time.Minute}, nil
+}
+
+func (a *alone) Apply(_ context.Context, id string, _ bool) error {
+	a.runs = id
+	return nil
+}
+
+func (a *alone) Check(context.Context) (failures []readiness.Failure) {
+	if a.outage {
+		failures = append(failures, readiness.Failure{Component: "etcd main", Shared: true})
+	}
+	if a.outage || a.runs == numbered(2).ID {
+		failures = append(failures, readiness.Failure{Component: "pod kube-apiserver"})
+	}
+	return failures
+}
+
+func (a *alone) Look(context.Context, string) (View, error)   { return View{Newest: numbered(2)}, nil }
+func (a *alone) Lock(context.Context, string) (func(), error) { return func() {}, nil }
+func (a *alone) Settle(context.Context, ...string) error      { return nil }
+
+func (a *alone) Report(_ context.Context, r Report, _ View) Answer {
+	a.last = r
+	return Answer{Granted: r.Request != nil}
+}
+
+// A publication that is tried while etcd has no quorum proves nothing. The master goes back once the outage no longer hides the fault.
+func TestAnOutageHidesNoFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &alone{runs: numbered(1).ID, outage: true}
+		f := &Follower{Machine: a, Cluster: a, Memory: Memory{Kept: numbered(1)}, Logger: slog.New(slog.DiscardHandler),
+			Save: func(context.Context, Memory) error { return nil }}
+		f.Choose(t.Context(), View{Newest: numbered(2)}, Self{Role: "master", Server: true, Running: true})
+		f.Loaded(numbered(1), "i-1", time.Minute)
+		f.Up()
+		steps := func() {
+			for range 600 {
+				if _, err := f.Step(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Second)
+			}
+		}
+
+		steps()
+		if a.runs != numbered(2).ID || a.last.Runs != numbered(1).Short() || a.last.Refused != nil {
+			t.Errorf("during the outage it runs %s and reports %+v, want the second publication, and no word about it", a.runs, a.last)
+		}
+		a.outage = false
+		steps()
+		if a.runs != numbered(1).ID || a.last.Refused == nil {
+			t.Errorf("afterwards it runs %s and reports %+v, want the first publication, and a refusal", a.runs, a.last)
+		}
+	})
+}
