@@ -7,6 +7,8 @@ import (
 	"time"
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"rekindle/agent/plan"
 )
 
 // stuck returns a machine whose kubelet keeps pod a although the manifest has changed to b.
@@ -84,5 +86,24 @@ func TestStoppedKubeletStaysStopped(t *testing.T) {
 		m := stuck(t, exited)
 		m.kubelet = "inactive"
 		m.expectAfter(2*time.Minute, "")
+	})
+}
+
+// The kubelet waits for the local API server, which waits for etcd. A restart would only make the kubelet begin its wait again.
+func TestEtcdIsFreedFromTheAPIServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t)
+		named := func(name, image string) string { return strings.Replace(podWith(image), "web", name, 1) }
+		m.want.Files = append(m.want.Files, plan.File{Path: ManifestDir + "/api.yaml"})
+		m.write(podPath, named(etcdPod, "a"))
+		m.write(ManifestDir+"/api.yaml", named(apiPod, "a"))
+		m.start("etcd", exited, 0)
+		m.start("api", running, 0)
+		m.sandboxes[0].Metadata.Name, m.sandboxes[1].Metadata.Name = etcdPod+"-i-1", apiPod+"-i-1"
+		m.watch(time.Minute)
+
+		m.write(podPath, named(etcdPod, "b"))
+		m.expectAfter(12*time.Second, "stop etcd0, stop api1")
+		m.expectAfter(firstPause, "stop etcd0, stop api1, restart kubelet.service")
 	})
 }
