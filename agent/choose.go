@@ -64,7 +64,7 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 
 		if loaded == "none" {
 			a.self.Role, a.self.Server = n.Config.Role, holdsKeys(n.Role)
-			a.self.Manual = n.Config.Rollout.Mode != config.RolloutAuto || objects != newest && a.isManual(ctx, o, newest)
+			a.self.Manual = a.self.Manual || n.Config.Rollout.Mode != config.RolloutAuto || objects != newest && a.isManual(ctx, o, newest)
 		}
 		loaded = id
 	}

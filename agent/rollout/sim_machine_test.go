@@ -148,7 +148,7 @@ func (n *simNode) boot(view View) error {
 		if p == nil {
 			newest := n.w.find(view.Newest.ID)
 			n.self.Role, n.self.Server = n.role, isServerRole(n.role)
-			n.self.Manual = chosen.manual() || newest.manual() && !newest.unreadable && !view.Stale && !n.self.Running
+			n.self.Manual = n.self.Manual || chosen.manual() || newest.manual() && !newest.unreadable && !view.Stale && !n.self.Running
 		}
 		p = chosen
 	}
