@@ -103,7 +103,8 @@ func TestEtcdIsFreedFromTheAPIServer(t *testing.T) {
 		m.watch(time.Minute)
 
 		m.write(podPath, named(etcdPod, "b"))
-		m.expectAfter(12*time.Second, "stop etcd0, stop api1")
-		m.expectAfter(firstPause, "stop etcd0, stop api1, restart kubelet.service")
+		m.sandboxes = m.sandboxes[1:] // the kubelet has removed the old pod
+		m.expectAfter(12*time.Second, "stop api1")
+		m.expectAfter(firstPause, "stop api1, restart kubelet.service")
 	})
 }

@@ -97,7 +97,8 @@ func (c *podCheck) run(ctx context.Context, nodeName string, all []*cri.PodSandb
 		return err
 	}
 	c.taken = len(current) > 0
-	c.stale = c.staleRuns || len(stale) > 0 && !c.taken
+	awaited := len(stale) > 0 || c.Name == etcdPod && !c.manifest.since.IsZero() // see replace: etcd's waits even if the old one is gone
+	c.stale = c.staleRuns || awaited && !c.taken
 
 	policy := c.manifest.pod.Spec.RestartPolicy
 	ready := slices.IndexFunc(current, isReady)
