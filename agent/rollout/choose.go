@@ -46,7 +46,7 @@ func choices(m Memory, v View, self Self) []string {
 	case r.position(m.Kept.Short()) < r.position(stable.Short()) && !stable.Before(m.Kept) && !m.refuses(stable.ID):
 		all = slices.Insert(all, 0, stable.ID)
 	}
-	if self.Server { // only a publication that other servers run may have the assets of their versions, even if it is refused
+	if self.Server { // what other servers run works with their versions, even if it is refused
 		for _, instance := range slices.Sorted(maps.Keys(r.Servers)) {
 			all = append(all, r.Find(r.Servers[instance].Runs).ID)
 		}

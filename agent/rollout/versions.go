@@ -56,6 +56,12 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 	for _, why := range refused {
 		r.Recorder.Warn(reasons.ChangeRefused, "", why.Error())
 	}
+	if allowed.Kubernetes.Version != n.Config.Kubernetes.Version {
+		r.borrow(ctx, n, allowed.Kubernetes.Version)
+	}
+	if allowed.Etcd.Version != n.Config.Etcd.Version {
+		r.borrow(ctx, n, allowed.Etcd.Version)
+	}
 	if len(refused) > 0 || !slices.Equal(allowed.Kubernetes.EncryptionKeys, n.Config.Kubernetes.EncryptionKeys) {
 		if want, err = n.Plan(allowed); err != nil {
 			return nil, reasons.Fail(reasons.PlanInvalid, "publish the assets of the running versions along with the new ones",
