@@ -74,7 +74,7 @@ func (m *mailbox) add(ctx context.Context, records store.Records, was Record, se
 		own, has := seen.Workers[name]
 		fresh := time.Since(r.Seen) < forgetAfter
 		switch {
-		case has && own.Silent && fresh:
+		case has && own.Silent && fresh && !r.Seen.Before(own.Began): // a report from an earlier outage must not end a turn
 			r.Role = own.Role
 			seen.Workers[name] = r
 		case !has && !withNodes[r.Role] && r.Role != "" && (fresh || r.Runs == m.of):

@@ -74,7 +74,7 @@ type Role struct {
 type Turn struct {
 	Of    string    `json:"of,omitempty"` // the publication; "" for a restart with another cause
 	Since time.Time `json:"since"`
-	// Silent is set if the node's kubelet was silent then. The machine may be switched off, so the turn expires.
+	// Silent is set while the node may have been off when it got the turn: its kubelet was silent, or another server has granted it.
 	Silent bool `json:"silent,omitempty"`
 }
 

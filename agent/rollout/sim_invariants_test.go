@@ -259,7 +259,7 @@ func (w *world) canBoot(n *simNode) bool {
 	if w.read().refusal(w.newest().Short(), n.role) == "" {
 		choices = append(choices, w.newest())
 	}
-	if n.role == "master" {
+	if n.role == "master" && w.newest().roles[n.role].defect != kills { // the newest comes first
 		choices = append(choices, w.lastBooted)
 	}
 

@@ -37,7 +37,11 @@ func (f *Follower) begin(ctx context.Context) error {
 		trial.Exempt = components(without(f.failures, trial.Excused...))
 	}
 	if last := before.Trial; last != nil && last.ID == p.ID {
-		trial.Second, trial.Exempt, trial.Excused = true, last.Exempt, last.Excused
+		// Two failures convict a publication only if the node was healthy before each.
+		trial.Second, trial.Exempt = last.Phase == PhaseReturned && len(last.Excused) == 0, last.Exempt
+	}
+	if trial.Second {
+		trial.Excused = nil
 	}
 	f.Memory.Kept, f.Memory.Trial, f.health = before.accepted(), trial, watch{}
 
@@ -86,11 +90,12 @@ func (f *Follower) judge(ctx context.Context) (occupied bool, err error) {
 }
 
 // judgeTrial passes or fails a trial. A node that has passed goes back only for a cause of its own, or an outage would undo a wave.
+// One that has never been healthy with the publication goes back too, because the publication may be what prolongs its outage.
 func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err error) {
 	failures := t.counting(f.failures)
 	found := f.health.judge(failures, t.Limit)
 	switch {
-	case found == broken, found == doubtful && (t.Phase == PhaseTrying || !f.up.Load()):
+	case found == broken, found == doubtful && (t.Phase == PhaseTrying || !f.up.Load() || f.unproven()):
 		return true, f.fail(ctx, explain(failures), found == broken)
 	case t.Phase == PhaseTrying && found == healthy:
 		f.Logger.Info("this node is healthy with the publication", "publication", t.String())
@@ -162,7 +167,7 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 }
 
 // goBack applies the kept publication until that succeeds, and ends the turn once the node is as healthy as before. A node that does not
-// recover keeps its turn, which stops the others, and may use it for a later publication.
+// recover keeps its turn, which stops the others, and may use it for any publication that it has not refused.
 func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err error) {
 	if !f.returned && f.returning.due() {
 		err := f.Machine.Apply(ctx, f.Memory.Kept.ID, true)
@@ -191,7 +196,7 @@ func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err err
 	default:
 		f.release()
 		f.look(ctx)
-		return f.view.Newest.ID == t.ID, nil
+		return f.Memory.refuses(f.view.Newest.ID), nil
 	}
 }
 

@@ -33,6 +33,8 @@ func (d *decision) endTurns(name string) {
 		r, exists := d.members[name][node]
 		expired := turn.Silent && r.Silent && d.now.Sub(turn.Since) >= stuckAfter
 		if r.Request != nil && r.Request.publication() == turn.Of && !expired {
+			turn.Silent = turn.Silent && node != d.Instance
+			role.Turns[node] = turn
 			continue
 		}
 
@@ -43,7 +45,7 @@ func (d *decision) endTurns(name string) {
 		case turn.Of == "" || turn.Of != d.candidate:
 		case r.Runs == turn.Of && !r.Down && !slices.Contains(role.Tried, node):
 			role.Tried = append(role.Tried, node)
-		case !exists && len(role.Tried) == 0:
+		case !exists && !turn.Silent && len(role.Tried) == 0:
 			role.Lost++
 			if role.Lost >= maxLost {
 				why := fmt.Sprintf("%d nodes vanished while they tried publication %s, last %s", role.Lost, turn.Of, node)
@@ -91,10 +93,10 @@ func (d *decision) grantTurns(name string) {
 		case has || answer.Waits != "":
 		case stuck != "" && !r.Down: // a node that is down has nothing to lose, and the change may mend it
 			answer.Waits = stuck
-		case !d.hasRoom(name, r.Request.publication()):
+		case !d.hasRoom(name, r):
 			answer.Waits = "other nodes have their turn"
 		default:
-			role.Turns[node] = Turn{Of: r.Request.publication(), Since: d.now, Silent: r.Silent}
+			role.Turns[node] = Turn{Of: r.Request.publication(), Since: d.now, Silent: r.Silent || role.Server && node != d.Instance}
 		}
 		answer.Granted = answer.Waits == ""
 		d.answers[node] = answer
@@ -168,8 +170,8 @@ func (d *decision) stuck(name string) string {
 
 // hasRoom reports whether one more node of a role may have a turn. Servers go one at a time. The first worker of a role goes alone, and
 // each one that is healthy afterwards makes room for one more, up to rollout.wavePercent.
-func (d *decision) hasRoom(name, of string) bool {
-	role := d.Roles[name]
+func (d *decision) hasRoom(name string, asks Report) bool {
+	role, of := d.Roles[name], asks.Request.publication()
 	proofs := len(role.Tried)
 	if of == "" {
 		proofs = role.Restarted
@@ -177,12 +179,14 @@ func (d *decision) hasRoom(name, of string) bool {
 
 	active := 0
 	for _, other := range d.Roles {
-		if other.Server != role.Server {
-			continue
-		}
-		active += len(other.Turns)
-		for _, turn := range other.Turns {
-			bothFirst := of != "" && proofs == 0 && turn.Of == of && len(other.Tried) == 0
+		for node, turn := range other.Turns {
+			if asks.Down && d.Servers[node].Down && d.now.Sub(turn.Since) > forgetAfter {
+				continue // that server has not recovered, and may need this one to be mended first
+			}
+			if other.Server == role.Server {
+				active++
+			}
+			bothFirst := of != "" && proofs == 0 && turn.Of == of && len(other.Tried) == 0 && (other.Server == role.Server || !asks.Down)
 			if bothFirst && d.now.Sub(turn.Since) < aloneFor {
 				return false
 			}
