@@ -25,7 +25,7 @@ const (
 // Clusters that installed their own CNI plugin before this setting existed keep it.
 func (a *Agent) resolveNetworkMode(ctx context.Context, in *node.Inputs) (err error) {
 	mode := &in.Config.Network.Mode
-	if in.NetworkUnknown {
+	if in.NetworkUnknown != nil {
 		*mode = "auto"
 	}
 	if *mode == "auto" {
@@ -35,7 +35,7 @@ func (a *Agent) resolveNetworkMode(ctx context.Context, in *node.Inputs) (err er
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		in.NetworkUnknown = err != nil
+		in.NetworkUnknown = err
 		a.Recorder.Resolve(reasons.PodNetworkUnknown)
 		if err != nil {
 			a.Recorder.Warn(reasons.PodNetworkUnknown, "", reasons.Message(err))

@@ -99,7 +99,7 @@ func TestResolveNetworkModeAfterReboot(t *testing.T) {
 	}
 	in := &node.Inputs{Records: &deniedStore{closed: true}, Facts: facts.Facts{Instance: facts.Instance{ID: name}}}
 	in.Config.Network.Mode = "auto"
-	if err := p.resolveNetworkMode(t.Context(), in); err != nil || in.Config.Network.Mode != "overlay" || in.NetworkUnknown {
+	if err := p.resolveNetworkMode(t.Context(), in); err != nil || in.Config.Network.Mode != "overlay" || in.NetworkUnknown != nil {
 		t.Errorf("mode %s, %v", in.Config.Network.Mode, err)
 	}
 }

@@ -94,8 +94,8 @@ func (a *Agent) loadPlanned(ctx context.Context, id string, admit rollout.Admit)
 	if err != nil {
 		return nil, err
 	}
-	if n.NetworkUnknown {
-		return nil, errors.New("the store does not say who manages the pod network")
+	if n.NetworkUnknown != nil {
+		return nil, n.NetworkUnknown
 	}
 	n.Want, err = a.plan(ctx, n, admit)
 	return n, err

@@ -101,7 +101,7 @@ type Inputs struct {
 	Objects        *assets.Store
 	Records        store.Store
 	Engine         *apply.Engine
-	NetworkUnknown bool // the pod network's owner could not be read from the store
+	NetworkUnknown error // why the pod network's owner could not be read from the store
 	Reconciler     *etcd.Reconciler
 	*Observer
 }
