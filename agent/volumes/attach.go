@@ -37,7 +37,11 @@ const deviceLetters = "fghijklmnop"
 
 // attach finds the volume for a path, attaches it to this instance, and waits for its device to appear.
 func (m *Manager) attach(ctx context.Context, n *node.Node, v config.EBSVolume) (disk.Disk, error) {
-	ctx, cancel := context.WithTimeout(ctx, attachTimeout)
+	limit := attachTimeout
+	if applied, _, _ := m.Applied.Get(); applied != nil { // a running node may hold its turn meanwhile
+		limit = min(limit, n.Config.Timeouts.Unit)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	wait := progress.WaitingOn(ctx, "volume "+v.Path, "the EBS volume with the tag "+v.Tag)
 	defer wait.Done()

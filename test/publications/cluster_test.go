@@ -35,8 +35,8 @@ const (
 	place   = "s3://rekindle-publications/cluster"
 	masters = 3
 	minions = 2
-	// patience bounds each wait. The longest is the agent's five minutes for a volume that does not exist.
-	patience = 7 * time.Minute
+	// patience bounds each wait. The longest is for a mistake that is tried twice.
+	patience = 5 * time.Minute
 )
 
 // cluster is a region with a cluster of simulated nodes, whose masters share their objects.
