@@ -26,6 +26,8 @@ const (
 	apiBack     = "api_back_seconds"    // from the termination of the only master
 	masterBack  = "master_back_seconds" // until its successor's Node is Ready
 
+	apiBackHeld = "api_back_seconds_bad_publication" // as apiBack, while a bad publication waits for its window
+
 	agentShare = "agent_share_percent" // the agent's own share of both nodes' time to Ready
 )
 
@@ -57,14 +59,14 @@ func bench(ctx context.Context, o cluster.Options, runs int) error {
 		slices.Sort(all[name])
 		return all[name][len(all[name])/2]
 	}
-	for _, name := range []string{masterReady, minionReady, firstPod, apiBack, masterBack} {
+	for _, name := range []string{masterReady, minionReady, firstPod, apiBack, masterBack, apiBackHeld} {
 		fmt.Printf("%s %.1f s\n", name, median(name))
 	}
 	fmt.Printf("%s %.1f %%\n", agentShare, median(agentShare))
 	return nil
 }
 
-// once measures one cluster, from the launch of its master until that master's replacement is Ready. own is the time that both agents
+// once measures one cluster, from the launch of its master until it has been replaced twice. own is the time that both agents
 // spent on their own work before the Nodes were Ready.
 func once(ctx context.Context, o cluster.Options) (took map[string]time.Duration, own time.Duration, err error) {
 	c, err := cluster.Open(context.WithoutCancel(ctx), o)
@@ -131,28 +133,38 @@ func once(ctx context.Context, o cluster.Options) (took map[string]time.Duration
 		own += ownWork(boot)
 	}
 	start = time.Now()
+	err = replaceMaster(ctx, c, master)
+	since(apiBack, start)
+	if err == nil {
+		err = c.Await(ctx, "the next master", func(ctx context.Context) (err error) {
+			master, err = readyNode(ctx, c, "master")
+			return err
+		})
+		since(masterBack, start)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+
+	if err := errors.Join(draw(master, "successor"), c.HoldBadPublication(ctx, o, "")); err != nil {
+		return nil, 0, err
+	}
+	start = time.Now()
+	err = replaceMaster(ctx, c, master)
+	since(apiBackHeld, start)
+	return took, own, err
+}
+
+// replaceMaster terminates the only master, and waits until its successor's API server answers.
+func replaceMaster(ctx context.Context, c *cluster.Cluster, master string) error {
 	c.Cloud.Terminate(master)
-	err = c.Await(ctx, "the API of the next master", func(ctx context.Context) error {
+	return c.Await(ctx, "the API of the next master", func(ctx context.Context) error {
 		if slices.ContainsFunc(c.Machines(), func(m *region.Machine) bool { return m.ID == master }) {
 			return errors.New("the old one is still there")
 		}
 		_, err := firstPodIs(ctx, c)
 		return err
 	})
-	since(apiBack, start)
-	if err == nil {
-		err = c.Await(ctx, "the next master", func(ctx context.Context) error {
-			_, err := readyNode(ctx, c, "master")
-			return err
-		})
-		since(masterBack, start)
-	}
-	for _, m := range c.Machines() {
-		if m.Group == "master" && err == nil {
-			err = draw(m.ID, "successor")
-		}
-	}
-	return took, own, err
 }
 
 // ownWork returns the wall time covered by a boot's steps, which may overlap. It excludes steps that wait for services to start.

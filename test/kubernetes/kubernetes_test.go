@@ -96,7 +96,7 @@ func TestKubernetes(t *testing.T) {
 		{"a minion is killed", 2 * time.Minute, killMinion},
 		{"Secrets are under the other key", 2 * time.Minute, func(ctx context.Context, w *world) error { return w.under(ctx, second) }},
 		{"a wrong flag of the API server waits for its window", time.Minute, func(ctx context.Context, w *world) error {
-			return waitsForWindow(ctx, w, encryptWith(o, second, first), setting)
+			return w.HoldBadPublication(ctx, encryptWith(o, second, first), setting)
 		}},
 		{"the only master is terminated with its disk", 3 * time.Minute, killMaster},
 		{"its successor reads the Secrets", time.Minute, func(ctx context.Context, w *world) error { return w.under(ctx, second) }},

@@ -25,8 +25,6 @@ import (
 
 var publications = flag.Bool("publications", false, "publish mistakes to a running cluster: nothing else is tested")
 
-const wrongAPIFlag = ", apiServer: {extraArgs: {max-requests-inflight: many}}"
-
 // mistake is a publication that breaks one component. test/publications has the whole table, for simulated nodes.
 type mistake struct {
 	kubernetes, config string // more of cluster.yaml: see cluster.Options
@@ -50,7 +48,7 @@ func TestPublications(t *testing.T) {
 		{"a Deployment of six serves", time.Minute, deploy},
 		refused("etcd, and a lost master", mistake{config: "etcd: {extraArgs: {auto-compaction-mode: periodic, auto-compaction-retention: 5 minutes}}\n",
 			says: "CompactionRetention", meanwhile: replaces("master", 1)}),
-		refused("the API server, and all masters lost", mistake{kubernetes: wrongAPIFlag, says: "kube-apiserver.*many", meanwhile: replaces("master", 3)}),
+		refused("the API server, and all masters lost", mistake{kubernetes: cluster.WrongAPIFlag, says: "kube-apiserver.*many", meanwhile: replaces("master", 3)}),
 		refused("kube-proxy", mistake{kubernetes: ", proxy: {extraArgs: {conntrack-max-per-core: lots}}", says: "kube-proxy.*lots"}),
 		refused("the minions' kubelet, and a new minion", mistake{file: "roles/minion/rootfs/var/lib/kubelet/rekindle-flags.env",
 			text: "KUBELET_ARGS=--no-such-flag=x\n", says: "unknown flag: --no-such-flag", meanwhile: replaces("minion", 1)}),
@@ -69,7 +67,7 @@ func TestFirstPublication(t *testing.T) {
 		t.Skip("by hand: make test-publications-real")
 	}
 	bad := options
-	bad.Kubernetes += wrongAPIFlag
+	bad.Kubernetes += cluster.WrongAPIFlag
 	life(t, bad, []step{
 		{"the master shows the API server's error", bootLimit, func(ctx context.Context, w *world) error {
 			return errors.Join(w.Launch(1, 0), w.Await(ctx, "the error", func(context.Context) error {
@@ -93,7 +91,7 @@ func (w *world) refuses(ctx context.Context, o cluster.Options, m mistake) error
 	if _, err := w.KubectlInput(ctx, outside, "apply", "-f", "-"); err != nil {
 		return err
 	}
-	if _, err := w.rollout(ctx, "status", "--wait"); err != nil {
+	if _, err := w.Rollout(ctx, "status", "--wait"); err != nil {
 		return err
 	}
 	if err := w.publishPaused(ctx, o, m); err != nil {
@@ -106,10 +104,10 @@ func (w *world) refuses(ctx context.Context, o cluster.Options, m mistake) error
 	}
 
 	said, err := w.watched(ctx, func() (string, error) {
-		if _, err := w.rollout(ctx, "resume"); err != nil {
+		if _, err := w.Rollout(ctx, "resume"); err != nil {
 			return "", err
 		}
-		said, _ := w.rollout(ctx, "status", "--wait") // it exits with 1
+		said, _ := w.Rollout(ctx, "status", "--wait") // it exits with 1
 		return said, w.Await(ctx, "all nodes to recover", func(context.Context) error { return w.settled() })
 	})
 	w.Log("\n" + said)
@@ -120,16 +118,12 @@ func (w *world) refuses(ctx context.Context, o cluster.Options, m mistake) error
 		return fmt.Errorf("the status does not say %q", m.says)
 	}
 
-	_, err = w.rollout(ctx, "undo")
+	_, err = w.Rollout(ctx, "undo")
 	return errors.Join(err, os.RemoveAll(filepath.Join(w.Assets, "roles")))
 }
 
-func (w *world) rollout(ctx context.Context, verb string, flags ...string) (string, error) {
-	return w.Command(ctx, append([]string{"rollout", verb, region.Store}, flags...)...)
-}
-
 func (w *world) publishPaused(ctx context.Context, o cluster.Options, m mistake) error {
-	if _, err := w.rollout(ctx, "pause"); err != nil {
+	if _, err := w.Rollout(ctx, "pause"); err != nil {
 		return err
 	}
 	if m.file != "" {
@@ -245,23 +239,4 @@ func renamedAddon(ctx context.Context, w *world) error {
 	})
 	w.Log(w.warned(reasons.AddonFailed))
 	return errors.Join(err, exists(ctx))
-}
-
-// waitsForWindow publishes a flag with which no API server starts, and a window that is closed. A master that is lost afterwards must come
-// back with the publication before.
-func waitsForWindow(ctx context.Context, w *world, o cluster.Options, config string) error {
-	if _, err := w.rollout(ctx, "status", "--wait"); err != nil {
-		return err
-	}
-	o.Kubernetes += wrongAPIFlag
-	day := strings.ToLower(time.Now().UTC().AddDate(0, 0, 3).Format("Mon"))
-	if err := w.Change(ctx, o, config+fmt.Sprintf("rollout: {window: '%s:02:00-%[1]s:05:00'}\n", day)); err != nil {
-		return err
-	}
-	return w.Await(ctx, "the master to hold it back", func(ctx context.Context) error {
-		if said, _ := w.rollout(ctx, "status"); !strings.Contains(said, "in the window") { // it exits with 3
-			return errors.New(said)
-		}
-		return nil
-	})
 }

@@ -23,6 +23,7 @@ Use it:      $out/kubectl get nodes
 Reach it:    $out/curl http://NAME of a load balancer, or http://NODE:NODEPORT
 Look inside: $out/on INSTANCE rekindle status
 Change it:   edit $out/assets/cluster.yaml, then $out/publish
+Follow it:   $out/rollout status --wait
 Break it:    $out/terminate INSTANCE
 End it:      make cluster-down
 TXT

@@ -82,6 +82,13 @@ done
 exec nsenter --net=/proc/$(cat %[2]s)/ns/net env AWS_ACCESS_KEY_ID=%[3]s AWS_SECRET_ACCESS_KEY=%[4]s AWS_EC2_METADATA_DISABLED=true \
   %[5]s publish %[1]s %[6]s --region %[7]s --endpoint %[8]s --path-style "$@"
 `
+	rollout = `#!/bin/sh
+# rollout VERB [ARGUMENT...]: rekindle rollout, for this cluster's store.
+verb=${1:-status}
+[ $# = 0 ] || shift
+exec nsenter --net=/proc/$(cat %s)/ns/net env AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_EC2_METADATA_DISABLED=true \
+  %s rollout "$verb" %s --region %s --endpoint %s --path-style "$@"
+`
 	on = `#!/bin/sh
 # on INSTANCE COMMAND...: runs a command on a machine, such as rekindle status.
 set -eu
@@ -115,6 +122,7 @@ func (c *Cluster) Tools(dir string) error {
 	for _, tool := range []struct{ name, text string }{
 		{"terminate", fmt.Sprintf(terminate, pid, c.Cloud.Region(), admin.AccessKeyID, admin.SecretAccessKey, c.API())},
 		{"publish", fmt.Sprintf(publish, c.Assets, pid, admin.AccessKeyID, admin.SecretAccessKey, c.Binary, region.Store, c.Cloud.Region(), c.S3.URL())},
+		{"rollout", fmt.Sprintf(rollout, pid, admin.AccessKeyID, admin.SecretAccessKey, c.Binary, region.Store, c.Cloud.Region(), c.S3.URL())},
 		{"curl", fmt.Sprintf(curl, pid)},
 		{"on", on},
 		{"kubectl", fmt.Sprintf(kubectl, pid, filepath.Join(c.programs, "kubectl"), config)},

@@ -3,10 +3,14 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
+
+	"rekindle/test/machine/region"
 )
 
 // next returns the options for the upgrade's target versions.
@@ -45,4 +49,31 @@ func (c *Cluster) Upgrade(ctx context.Context, o Options) error {
 func (c *Cluster) Change(ctx context.Context, o Options, lines string) error {
 	o.Config += lines
 	return errors.Join(o.writeConfig(), c.Publish(ctx))
+}
+
+// WrongAPIFlag is an addition to Options.Kubernetes with which the API server does not start.
+const WrongAPIFlag = ", apiServer: {extraArgs: {max-requests-inflight: many}}"
+
+// Rollout runs a verb of `rekindle rollout` on the cluster's store.
+func (c *Cluster) Rollout(ctx context.Context, verb string, flags ...string) (string, error) {
+	return c.Command(ctx, append([]string{"rollout", verb, region.Store}, flags...)...)
+}
+
+// HoldBadPublication publishes WrongAPIFlag with a window that is closed, and returns once a master holds it back.
+func (c *Cluster) HoldBadPublication(ctx context.Context, o Options, lines string) error {
+	if _, err := c.Rollout(ctx, "status", "--wait"); err != nil {
+		return err
+	}
+
+	o.Kubernetes += WrongAPIFlag
+	day := strings.ToLower(time.Now().UTC().AddDate(0, 0, 3).Format("Mon"))
+	if err := c.Change(ctx, o, lines+fmt.Sprintf("rollout: {window: '%s:02:00-%[1]s:05:00'}\n", day)); err != nil {
+		return err
+	}
+	return c.Await(ctx, "the master to hold it back", func(ctx context.Context) error {
+		if said, _ := c.Rollout(ctx, "status"); !strings.Contains(said, "in the window") { // it exits with 3
+			return errors.New(said)
+		}
+		return nil
+	})
 }
