@@ -105,6 +105,9 @@ func (f *Follower) Switches() int {
 // server. Anything else is not worth the risk to them, and can be mended in a turn.
 func (f *Follower) judgeBoot(ctx context.Context) error {
 	m, with := &f.Memory, f.boot.with
+	if f.up.Load() {
+		f.boot.err = nil
+	}
 	failures := essential(f.failures)
 	if f.self.Server {
 		failures = slices.DeleteFunc(failures, func(f readiness.Failure) bool { return f.Extra || f.Component == readiness.ComponentNode })

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -236,6 +237,9 @@ func (w *world) makeUpLie(n *simNode) {
 	}
 	if w.oneIn(3) {
 		n.lie.Request = &Request{What: huge, Of: some(), AnyTime: w.oneIn(3), Asked: time.Now()}
+	}
+	if role := w.record.Roles[n.role]; role.Turns[n.name].Of != "" || slices.Contains(role.Tried, n.name) {
+		w.find(cmp.Or(role.Turns[n.name].Of, w.record.Candidate().ID)).excused[n.role] = true
 	}
 	w.note("lie", "%s: role %.8q, runs %.12q, refuses: %v, asks: %v", n.name, n.lie.Role, n.lie.Runs, n.lie.Refused != nil, n.lie.Request != nil)
 }

@@ -122,6 +122,12 @@ func (w *world) observeDecision(was Record, seen Seen, answers map[string]Answer
 		if old := was.Roles[name]; role.State != old.State || role.Stable != old.Stable {
 			w.note("state "+string(role.State), "%s, stable %s, booted %s %.80q", name, role.Stable, role.Booted, role.Why)
 		}
+
+		// A liar speaks for a role if no other node reports for it.
+		liars := w.live(func(n *simNode) bool { return n.lie != nil && n.lie.Role == name && n.lie.Runs == role.Stable })
+		if p := w.find(role.Stable); p != nil && role.Stable != was.Roles[name].Stable && !role.Server && role.Done+role.Waiting == len(liars) {
+			p.excused[name] = p.excused[name] || len(liars) > 0
+		}
 	}
 
 	if len(w.data) > 16<<10 {
@@ -253,6 +259,9 @@ func (w *world) owed() *violation {
 // canBoot reports whether one of the publications that a new node must try works for it.
 func (w *world) canBoot(n *simNode) bool {
 	if n.role != "etcd" && !w.apiWorks && (isWorker(n) || w.roles[0] == "etcd") {
+		return false
+	}
+	if p := w.newest(); p.manual() && p.roles[n.role].defect == kills { // a machine that dies cannot try another one
 		return false
 	}
 	choices := []*simPublication{w.find(w.record.Roles[n.role].Stable)}

@@ -3,6 +3,7 @@ package rollout
 import (
 	"flag"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,9 @@ var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed of TestSimulation")
 	seedCount = flag.Uint64("seeds", 0, "how many seeds TestSimulation plays, if not the usual number")
 )
+
+// telling are seeds whose stories reach a rare rule. Each fails without that rule.
+var telling = []uint64{95, 115, 137, 929, 998, 1017, 1307}
 
 // simulate plays the story of one seed in virtual time, and adds what has occurred in it.
 func simulate(t *testing.T, seed uint64, m mistake, occurred map[string]int) (w *world) {
@@ -37,8 +41,16 @@ func TestSimulation(t *testing.T) {
 		seeds = 25
 	}
 
+	var all []uint64
+	if *seedCount == 0 {
+		all = slices.Clone(telling)
+	}
+	for i := range seeds {
+		all = append(all, *firstSeed+i)
+	}
+
 	occurred := map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
+	for _, seed := range all {
 		w := simulate(t, seed, "", occurred)
 		if w.broken == nil {
 			continue

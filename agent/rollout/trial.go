@@ -82,7 +82,7 @@ func (f *Follower) judge(ctx context.Context) (occupied bool, err error) {
 		return f.judgeTrial(ctx, t)
 	case f.boot.judged:
 		err = f.judgeBoot(ctx)
-		return f.boot.judged, err
+		return f.boot.judged || f.InTurn(), err
 	case phase == PhaseReturning:
 		return f.goBack(ctx, t)
 	}

@@ -68,8 +68,14 @@ func TestReleasedClusterIsReplaced(t *testing.T) {
 	c.await("all nodes have the change", func() error { _, err := c.having("57"); return errors.Join(err, c.ready()) })
 
 	correct := c.spoil(mistake{file: "roles/minion/rootfs/var/lib/kubelet/rekindle-flags.env", text: "KUBELET_ARGS=--no-such-flag=x\n"})
-	role := c.reaches("minion", c.publish(), rollout.Refused)
-	c.t.Log(role.Why)
+	bad := c.publish()
+	c.await("the publication is refused", func() error { // a master of either release may lead
+		record, err := rollout.Read(t.Context(), c.store)
+		if err == nil && len(record.Refusals(bad)) == 0 {
+			err = fmt.Errorf("the record has %+v", record.Roles)
+		}
+		return err
+	})
 	c.await("all nodes have recovered", c.ready)
 	for _, n := range []*node.Node{old[4], old[2]} {
 		c.lose(n)
