@@ -196,7 +196,10 @@ func (f *Follower) look(ctx context.Context) {
 	if unless != "" && view.Newest.ID == unless {
 		view.Record = f.view.Record
 	}
-	f.view, f.owed, f.wish.change, f.wish.retry = view, 0, nil, retry{}
+	if f.owed&newsRecord != 0 || f.wish.request == nil { // preparing reads large files, and begin does it again anyway
+		f.wish.change, f.wish.retry = nil, retry{}
+	}
+	f.view, f.owed = view, 0
 }
 
 // keep makes p the publication that the node runs and goes back to, and ends any trial of it.

@@ -16,9 +16,13 @@ type alone struct {
 	runs   string
 	outage bool
 	last   Report
+
+	waits    bool // it gets no turn
+	prepared int
 }
 
 func (a *alone) Prepare(context.Context, string) (Change, error) {
+	a.prepared++
 	return Change{What: "kube-apiserver.yaml", Rollout: config.Default().Rollout, Limit: time.Minute}, nil
 }
 
@@ -43,18 +47,39 @@ func (a *alone) Settle(context.Context, ...string) error      { return nil }
 
 func (a *alone) Report(_ context.Context, r Report, _ View) Answer {
 	a.last = r
-	return Answer{Granted: r.Request != nil}
+	return Answer{Granted: r.Request != nil && !a.waits}
+}
+
+// follower returns the Follower of a node that runs the first publication.
+func (a *alone) follower(ctx context.Context) *Follower {
+	f := &Follower{Machine: a, Cluster: a, Memory: Memory{Kept: numbered(1)}, Logger: slog.New(slog.DiscardHandler),
+		Save: func(context.Context, Memory) error { return nil }}
+	f.Choose(ctx, View{Newest: numbered(2)}, Self{Role: "master", Server: true, Running: true})
+	f.Loaded(numbered(1), "i-1", time.Minute)
+	f.Up()
+	return f
+}
+
+// Preparing an upgrade reads hundreds of megabytes, so a node that waits for its turn does not repeat it at every resync.
+func TestPreparesOnceWhileItWaits(t *testing.T) {
+	a := &alone{runs: numbered(1).ID, waits: true}
+	f := a.follower(t.Context())
+	for range 5 {
+		f.Notify(false)
+		if _, err := f.Step(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if a.prepared != 1 || a.last.Request == nil {
+		t.Errorf("it has prepared %d times and reports %+v, want once, and a request", a.prepared, a.last)
+	}
 }
 
 // A publication that is tried while etcd has no quorum proves nothing. The master goes back once the outage no longer hides the fault.
 func TestAnOutageHidesNoFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &alone{runs: numbered(1).ID, outage: true}
-		f := &Follower{Machine: a, Cluster: a, Memory: Memory{Kept: numbered(1)}, Logger: slog.New(slog.DiscardHandler),
-			Save: func(context.Context, Memory) error { return nil }}
-		f.Choose(t.Context(), View{Newest: numbered(2)}, Self{Role: "master", Server: true, Running: true})
-		f.Loaded(numbered(1), "i-1", time.Minute)
-		f.Up()
+		f := a.follower(t.Context())
 		steps := func() {
 			for range 600 {
 				if _, err := f.Step(t.Context()); err != nil {
