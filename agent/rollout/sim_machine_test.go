@@ -198,7 +198,9 @@ func (n *simNode) plan(p *simPublication) (minor int, err error) {
 	_, err = fmt.Sscanf(c.Kubernetes.Version, "1.%d.0", &minor)
 	n.w.must(err)
 
-	has := func(q assets.Publication) bool { return n.w.find(q.ID).firstMinor <= minor && minor <= n.w.find(q.ID).minor }
+	has := func(q assets.Publication) bool {
+		return n.w.find(q.ID).firstMinor <= minor && minor <= n.w.find(q.ID).minor
+	}
 	if !has(p.Publication) && !slices.ContainsFunc(n.w.record.after(p.Publication, n.f.view.Newest), has) {
 		n.w.occurred["version's assets are missing"]++
 		return 0, reasons.Fail(reasons.PlanInvalid, "", fmt.Errorf("%s has no assets of 1.%d", p.Short(), minor))
