@@ -15,11 +15,13 @@ type Networks struct {
 	Pods     []string `json:"pods"`
 	DNS      []string `json:"dns"`
 	Domain   string   `json:"domain"`
+
+	EtcdPrefix string `json:"etcdPrefix,omitempty"` // "" if an earlier release wrote the record
 }
 
 // NetworksOf returns the networks of a configuration.
 func NetworksOf(k config.Kubernetes) Networks {
-	return Networks{Services: k.ServiceCIDRs, Pods: k.PodCIDRs, DNS: k.ClusterDNS, Domain: k.ClusterDomain}
+	return Networks{Services: k.ServiceCIDRs, Pods: k.PodCIDRs, DNS: k.ClusterDNS, Domain: k.ClusterDomain, EtcdPrefix: prefixOf(k)}
 }
 
 // restrict reverts the settings that a running cluster cannot change, and returns an error for each.

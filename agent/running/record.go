@@ -233,6 +233,10 @@ func (r Record) Restrict(c *config.Config, n Node) (refused []error, err error) 
 	if r.Networks != nil {
 		refused = append(refused, r.Networks.restrict(&c.Kubernetes)...)
 	}
+	knowsPrefix := n.Instance != "" || c.Kubernetes.APIServer.ExtraArgs[prefixFlag] != nil // a publisher does not see the other layers
+	if r.Networks != nil && n.API && knowsPrefix {
+		refused = append(refused, r.Networks.restrictPrefix(&c.Kubernetes)...)
+	}
 	if n.API {
 		refused = append(refused, r.restrictKeys(&c.Kubernetes, n)...)
 	}
