@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -136,7 +137,8 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 	var lines []string
 	for _, r := range s.Roles {
 		for _, turn := range r.Turns {
-			lines = append(lines, fmt.Sprintf("%s: %s has had its turn for %s", r.Role, turn.Node, ago(turn.Since)))
+			earlier := human.When(turn.Of != "" && turn.Of != s.Candidate.Short(), "; it is still busy with publication "+turn.Of)
+			lines = append(lines, fmt.Sprintf("%s: %s has had its turn for %s%s", r.Role, turn.Node, ago(turn.Since), earlier))
 		}
 		waiting := max(r.Waiting-len(r.Turns), len(r.Next))
 		switch {
@@ -145,6 +147,8 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 		case r.State != rollout.Refused && waiting > 0:
 			who := human.Count(waiting, "node waits", "nodes wait") + human.When(len(r.Next) > 0, " ("+firstFew(r.Next)+")")
 			lines = append(lines, human.Join(": ", r.Role, who, r.Why))
+		case r.State == rollout.Waiting && r.Why != "":
+			lines = append(lines, fmt.Sprintf("%s: %s", r.Role, r.Why))
 		}
 	}
 	for _, r := range s.Refusals {
@@ -164,6 +168,8 @@ func rolloutAdvice(s admin.Summary, place string) string {
 			"  if the cause was outside the publication: rekindle rollout retry " + place
 	case !s.Paused.IsZero():
 		return "what to do: to go on, run `rekindle rollout resume " + place + "`"
+	case slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return r.State == rollout.Held && strings.Contains(r.Why, "window") }):
+		return "what to do: wait for the window, or publish another rollout.window if the change is urgent"
 	case s.Result == admin.Pending && len(s.Notes) == 0:
 		return "what to do: follow it with `rekindle rollout status --wait " + place + "`"
 	}

@@ -61,6 +61,15 @@ func TestRolloutStatus(t *testing.T) {
 			s.Record.Servers["i-1"], s.Record.Attended = rollout.Report{Seen: now.Add(-11 * time.Minute)}, false
 		}, 0},
 		{"the first master boots", func(s *admin.State) { s.Record.Servers, s.Record.Roles = nil, nil }, 3},
+		{"all masters are replaced", func(s *admin.State) {
+			s.Record.Roles["master"] = rollout.Role{Server: true, Stable: candidate.Short(), Progress: rollout.Progress{State: rollout.Empty, Since: now}}
+		}, 3},
+		{"held, and a node still goes back", func(s *admin.State) {
+			minions(s, rollout.Held, 0, "changes are applied in the window 02:00-05:00")
+			role := s.Record.Roles["minion"]
+			role.Turns = map[string]rollout.Turn{"node-a": {Of: old.Short(), Since: now.Add(-time.Minute)}}
+			s.Record.Roles["minion"] = role
+		}, 3},
 		{"no record", func(s *admin.State) { s.Record = rollout.Record{} }, 3},
 	} {
 		stable := rollout.Progress{State: rollout.Stable, Since: now.Add(-5 * time.Minute), Done: 3}

@@ -52,7 +52,13 @@ func (f *rolloutFlags) undo(c *cobra.Command, name string) error {
 	for _, refusal := range state.Record.Refusals(old.Short()) {
 		fmt.Fprintf(c.ErrOrStderr(), "warning: publication %s was refused: %s\n", old.Publication, human.OneLine(refusal.Why))
 	}
-	return f.republish(c, state, old.Publication)
+	if err := f.republish(c, state, old.Publication); err != nil {
+		return err
+	}
+	if changed := state.Changes(old); len(changed) > 0 {
+		fmt.Fprintf(c.OutOrStdout(), "it changes %s; your directory is unchanged, so correct it before you publish again\n", human.OneLine(firstFew(changed)))
+	}
+	return nil
 }
 
 func rolloutRetryCommand(flags *rolloutFlags) *cobra.Command {

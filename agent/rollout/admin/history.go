@@ -78,6 +78,9 @@ func (s State) Find(ctx context.Context, name string) (assets.Entry, error) {
 	}
 
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return !hasSerial(e) && !hasPrefix(e) })
+	if _, err := strconv.Atoi(name); err == nil && len(entries) == 0 && len(name) < minPrefix {
+		return assets.Entry{}, fmt.Errorf("no publication has the serial %s; %w", name, ErrUnknown)
+	}
 	if len(entries) != 1 {
 		return assets.Entry{}, fmt.Errorf("%q matches %d publications: give a serial, or at least %d digits of an ID; %w",
 			name, len(entries), minPrefix, ErrUnknown)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"rekindle/agent/assets"
@@ -55,6 +56,7 @@ type Role struct {
 type Turn struct {
 	Node  string    `json:"node"`
 	Since time.Time `json:"since"`
+	Of    string    `json:"of,omitempty"` // the publication's short ID; "" for a restart with another cause
 }
 
 // Refusal says that a node went back from a publication.
@@ -82,7 +84,7 @@ func (s State) Summarise(now time.Time) Summary {
 			Stable: r.Find(from.Stable).Publication, Done: from.Done, Waiting: from.Waiting, Released: from.Released,
 			Turns: []Turn{}, Next: []string{}, Why: human.OneLine(from.Why)}
 		for _, node := range slices.Sorted(maps.Keys(from.Turns)) {
-			role.Turns = append(role.Turns, Turn{Node: human.OneLine(node), Since: from.Turns[node].Since})
+			role.Turns = append(role.Turns, Turn{Node: human.OneLine(node), Since: from.Turns[node].Since, Of: human.OneLine(from.Turns[node].Of)})
 		}
 		for _, node := range from.Next {
 			if _, hasTurn := from.Turns[node]; !hasTurn {
@@ -102,7 +104,7 @@ func (s State) result(now time.Time) string {
 		return Pending
 	}
 
-	done := len(s.Record.Servers) > 0 // a first master lists the publication while it still boots
+	done := len(s.Record.Servers) > 0 && len(s.missingServers()) == 0 // a first master lists the publication while it still boots
 	for _, role := range s.Record.Roles {
 		staysUnusable := role.State == rollout.Unusable && now.Sub(role.Since) > unusableFor
 		if role.State == rollout.Refused || staysUnusable {
@@ -114,6 +116,20 @@ func (s State) result(now time.Time) string {
 		return Done
 	}
 	return Pending
+}
+
+// missingServers returns the servers' roles if all of them are empty. One empty role may have been given up.
+func (s State) missingServers() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.Record.Roles)) {
+		role := s.Record.Roles[name]
+		if role.Server && role.State != rollout.Empty {
+			return nil
+		}
+		if role.Server {
+			names = append(names, human.OneLine(name))
+		}
+	}
+	return names
 }
 
 func (s State) refusals(id string) []Refusal {
@@ -154,6 +170,10 @@ func (s State) notes(now time.Time) []Note {
 	if now.Sub(renewed) > staleAfter {
 		since := cmp.Or(human.When(!renewed.IsZero(), "since "+human.Time(renewed)), "yet")
 		notes = append(notes, Note{"OutOfDate", "the record is out of date: no master has reported " + since + "; run `rekindle status` on a master"})
+	}
+
+	if missing := s.missingServers(); len(missing) > 0 {
+		notes = append(notes, Note{"NoServer", "no " + strings.Join(missing, " or ") + " node has come up yet; if this lasts, run `rekindle status` on one"})
 	}
 
 	hasWorkers := func(role rollout.Role) bool { return !role.Server && role.Done+role.Waiting+role.Released > 0 }
