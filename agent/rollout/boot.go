@@ -18,6 +18,8 @@ const (
 	lookAgain = 15 * time.Second
 	// defaultLimit is how long a boot may fail before any configuration has been read.
 	defaultLimit = 5 * time.Minute
+
+	componentBoot = "boot"
 )
 
 // boot is the state of the agent's start.
@@ -36,7 +38,7 @@ func (b *boot) failures(up bool) []readiness.Failure {
 	if up || b.err == nil {
 		return nil
 	}
-	return []readiness.Failure{{Component: "boot", Why: reasons.Message(b.err), Shared: b.certain == 0, Starts: b.certain}}
+	return []readiness.Failure{{Component: componentBoot, Why: reasons.Message(b.err), Shared: b.certain == 0, Starts: b.certain}}
 }
 
 // Choose returns the ID of the publication to boot, or "" if the node knows of none. The agent calls it for each attempt, and again when

@@ -29,8 +29,8 @@ func (r *Coordinator) borrow(ctx context.Context, n *node.Node, version string) 
 	}
 }
 
-// after returns the publications that are later than own, oldest first. newest need not be listed yet. An earlier publication never lends
-// assets, because it may drop off the list while own is stable.
+// after returns the publications that are later than own, best lender first. newest need not be listed yet. An earlier publication never
+// lends assets, because it may drop off the list while own is stable.
 func (r Record) after(own, newest assets.Publication) (later []assets.Publication) {
 	at := r.position(own.Short())
 	for i, p := range r.Publications {
@@ -41,5 +41,21 @@ func (r Record) after(own, newest assets.Publication) (later []assets.Publicatio
 	if r.position(newest.Short()) < 0 && own.Before(newest) {
 		later = append(later, newest)
 	}
+
+	slices.Reverse(later) // a later one may correct an asset
+	slices.SortStableFunc(later, func(a, b assets.Publication) int { return r.doubt(a) - r.doubt(b) })
 	return later
+}
+
+// doubt is lowest for a publication that a server runs. A refused one comes next, because the cluster may have its version from there.
+func (r Record) doubt(p assets.Publication) int {
+	for _, server := range r.Servers {
+		if server.Runs == p.Short() {
+			return 0
+		}
+	}
+	if len(r.Refusals(p.Short())) > 0 {
+		return 1
+	}
+	return 2
 }

@@ -69,6 +69,7 @@ type Follower struct {
 
 	up      atomic.Bool             // the agent has applied its first plan
 	inTurn  atomic.Bool             // the node tries a publication or goes back
+	served  atomic.Bool             // see Trial.Served
 	news    atomic.Int32            // how much to read in the store: see Notify
 	restart atomic.Pointer[restart] // a restart for another cause than a publication
 
@@ -213,6 +214,7 @@ func (f *Follower) keep(ctx context.Context, p assets.Publication) {
 func (f *Follower) save(ctx context.Context) bool {
 	phase := f.Memory.phase()
 	f.inTurn.Store(phase == PhaseTrying || phase == PhaseReturning)
+	f.served.Store(phase != "" && f.Memory.Trial.Served)
 	err := f.Save(ctx, f.Memory)
 	if err != nil {
 		f.Logger.Warn("cannot save which publication this node runs", "error", err)

@@ -38,6 +38,8 @@ type Trial struct {
 	Starts  int           `json:"starts,omitempty"`  // how often the agent has started with it
 	Second  bool          `json:"second,omitempty"`  // the first attempt was inconclusive
 	Why     string        `json:"why,omitempty"`     // the node's refusal
+	// Served is set once etcd has worked with the publication. A new minor version may have changed its data by then.
+	Served bool `json:"served,omitempty"`
 }
 
 // Phase is the stage of a Trial.

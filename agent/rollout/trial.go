@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"rekindle/agent/readiness"
@@ -92,6 +94,11 @@ func (f *Follower) judge(ctx context.Context) (occupied bool, err error) {
 // judgeTrial passes or fails a trial. A node that has passed goes back only for a cause of its own, or an outage would undo a wave.
 // One that has never been healthy with the publication goes back too, because the publication may be what prolongs its outage.
 func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err error) {
+	if f.self.Server && !t.Served && !slices.ContainsFunc(f.failures, mayStopEtcd) {
+		t.Served = true
+		f.save(ctx)
+	}
+
 	failures := t.counting(f.failures)
 	found := f.health.judge(failures, t.Limit)
 	switch {
@@ -109,6 +116,11 @@ func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err
 		f.boot.judged = false
 	}
 	return f.InTurn() || !f.up.Load(), nil
+}
+
+// mayStopEtcd reports whether a failure may mean that this node's etcd does not run as planned.
+func mayStopEtcd(f readiness.Failure) bool {
+	return f.Component == componentBoot || strings.Contains(f.Component, "etcd")
 }
 
 // counting returns the failures that count in the trial's phase.

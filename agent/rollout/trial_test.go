@@ -100,3 +100,24 @@ func TestAnOutageHidesNoFault(t *testing.T) {
 		}
 	})
 }
+
+// A node keeps a new minor version of etcd only if that has run. It must know even if etcd is down by the time that it goes back.
+func TestRemembersThatEtcdHasServed(t *testing.T) {
+	for _, works := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			a := &alone{runs: numbered(1).ID}
+			f := a.follower(t.Context())
+			for f.Memory.phase() != PhaseReturning {
+				tries := f.Memory.phase() == PhaseTrying
+				a.outage = tries && (!works || f.Memory.Trial.Served)
+				if _, err := f.Step(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Second)
+			}
+			if got := f.served.Load(); got != works {
+				t.Errorf("got %t, want %t", got, works)
+			}
+		})
+	}
+}

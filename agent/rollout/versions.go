@@ -37,7 +37,7 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 	if err != nil {
 		r.Logger.Info("cannot read the cluster's running versions", "error", err)
 	}
-	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && servesEtcd(ctx, want) {
+	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && (r.Follower.served.Load() || servesEtcd(ctx, want)) {
 		own.Etcd = ran.Etcd // a trial has changed the data's format, so the version stays if the node goes back
 		record.Servers[self.Instance] = own
 	}
