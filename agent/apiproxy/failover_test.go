@@ -87,17 +87,12 @@ func TestDeathOfTheOnlyOne(t *testing.T) {
 
 // A master that hangs but still accepts TCP connections is not dead. It may be busy, and a reconnect storm would not help.
 func TestSlowIsNotDead(t *testing.T) {
-	r, a, _, conns := bothUp(t, Options{Timeout: 100 * time.Millisecond, DrainTime: time.Hour}, 1)
-	at := a.listener.Addr().String()
-	a.vanish()
-	silent, err := net.Listen("tcp", at)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
+	r, a, _, conns := bothUp(t, Options{Timeout: time.Second, DrainTime: 1000 * time.Hour}, 1)
+	a.freeze()
 	r.state(a, Unready)
-	if !says(conns[0], "hello") || !r.of(a).Draining {
-		t.Error("the connection is not drained")
+	eventually(t, "its connections are drained", func() bool { return r.of(a).Draining })
+	if !says(conns[0], "hello") {
+		t.Error("the connection is reset")
 	}
 }
 

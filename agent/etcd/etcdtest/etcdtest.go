@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -192,10 +194,12 @@ func Address(t testing.TB) string {
 	return ""
 }
 
+// free reports whether nothing listens there. It does not find out by listening: a process that a parallel test forks at that moment
+// would inherit the socket, and hold the port until it has started.
 func free(address, port string) bool {
-	listener, err := net.Listen("tcp", net.JoinHostPort(address, port))
-	if err != nil {
-		return false
+	conn, err := net.Dial("tcp", net.JoinHostPort(address, port))
+	if err == nil {
+		_ = conn.Close()
 	}
-	return listener.Close() == nil
+	return errors.Is(err, syscall.ECONNREFUSED)
 }
