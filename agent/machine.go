@@ -19,6 +19,7 @@ import (
 	"rekindle/agent/readiness"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
+	"rekindle/agent/storage"
 	"rekindle/agent/sysctl"
 )
 
@@ -65,6 +66,9 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 		if err := a.checkStore(ctx, next); err != nil {
 			return change, fmt.Errorf("with its settings the node could not read the next publication: %w", err)
 		}
+	}
+	if err := storage.CheckMove(ctx, a.Host.Read, now.Want, next.Want); err != nil {
+		return change, err
 	}
 	if err := next.Prefetch(ctx, next.Want); err != nil {
 		return change, fmt.Errorf("its assets: %w", err)

@@ -23,6 +23,8 @@ const (
 	shards = 4 // clusters that share the table; they mostly wait
 	// maxGap is how long an acknowledged write may be in no backup.
 	maxGap = 30 * time.Second
+	// kubeSystem is the namespace that a real API server would have put into etcd.
+	kubeSystem = `{"kind":"Namespace","metadata":{"name":"kube-system","uid":"0b0e5f6c-3c52-4b6e-9d0a-6f1f4c1e2a77"}}`
 )
 
 // programs builds the agent and the stand-ins.
@@ -124,6 +126,8 @@ func (c *cluster) losesNodes(good string) time.Duration {
 	client, err := etcd.Dial(c.Members("master")...)
 	c.must(err)
 	defer client.Close()
+	_, err = client.Put(c.t.Context(), "/registry/namespaces/kube-system", kubeSystem)
+	c.must(err)
 	written, err := client.Put(c.t.Context(), "/test/precious", good)
 	c.must(err)
 	lineage, err := etcd.Lineage(c.t.Context())

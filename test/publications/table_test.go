@@ -66,6 +66,8 @@ var table = []mistake{
 	{name: "files", config: "files: [{path: /etc/webhook.yaml, from: 's3:secrets/webhok.yaml'}]", state: rollout.Unusable, says: "webhok"},
 	{name: "patches", state: rollout.Refused, says: "no-such-flag",
 		config: "patches: [{path: " + pods + "kube-proxy.yaml, patch: [{op: add, path: /spec/containers/0/command/-, value: --no-such-flag}]}]"},
+	{name: "empty-storage", state: rollout.Unusable, says: "kube-system below /other",
+		config: "patches: [{path: " + pods + "kube-apiserver.yaml, patch: [{op: add, path: /spec/containers/0/command/-, value: --etcd-prefix=/other}]}]"},
 	{name: "static-pods", state: rollout.Refused, says: "pod extra",
 		config: "staticPods: {extra: {apiVersion: v1, kind: Pod, metadata: {name: extra}, spec: {containers: [{name: extra, image: 'extra:missing'}]}}}"},
 	{name: "units", config: "units: [{name: nowhere.service}]", state: rollout.Unusable, says: "nowhere.service"},
