@@ -16,8 +16,50 @@ type assessment struct {
 }
 
 func (s *assessment) is(state datadir.State) bool { return s.Found.State == state }
+func (s *assessment) empty() bool                 { return s.is(datadir.Empty) }
+func (s *assessment) sound() bool                 { return s.is(datadir.Sound) }
+func (s *assessment) torn() bool                  { return s.is(datadir.Torn) }
+func (s *assessment) busy() bool                  { return s.is(datadir.Busy) }
 func (s *assessment) marked() bool                { return s.Found.Marker != nil }
-func (s *assessment) older() bool                 { return s.Found.Marker.Generation < s.Record.Generation }
+
+// These compare the data's marker with the record.
+func (s *assessment) foreign() bool { return s.Found.Marker.UID != s.Record.UID }
+func (s *assessment) older() bool   { return s.Found.Marker.Generation < s.Record.Generation }
+func (s *assessment) newer() bool   { return s.Found.Marker.Generation > s.Record.Generation }
+
+// ranHere reports whether the data is intact, and last ran on this instance.
+func (s *assessment) ranHere() bool {
+	return (s.sound() || s.busy()) && s.marked() && s.Found.Marker.Instance == s.Self
+}
+
+// superseded reports whether the record no longer lists the data's member on this instance.
+func (s *assessment) superseded() bool { return s.older() || !s.here() || s.me().Lost != "" }
+
+// expectedHere reports whether the record counts on a member with data on this instance.
+func (s *assessment) expectedHere() bool {
+	m := s.Record.on(s.Self)
+	return m != nil && m.Lost == "" && !s.adding()
+}
+
+// hasReported reports whether this node has recorded its log position, or has reported its data as lost.
+func (s *assessment) hasReported() bool { return s.me().Position != nil || s.Reported }
+
+// awaitsRescueHere reports whether the quorum is lost for good, and this member is one of those that can rescue the cluster now.
+func (s *assessment) awaitsRescueHere() bool {
+	lost := s.hasOtherVoters() && !s.reachable() && s.quorumLost()
+	return lost && s.mayRescue() && len(s.awaited()) == 0
+}
+
+// rescueUnfinished reports whether the data still has to become the new generation, and can.
+func (s *assessment) rescueUnfinished() bool {
+	givenUp := s.sound() && s.Reported
+	return !s.current() && !s.torn() && !givenUp
+}
+
+// otherRescues reports whether the rescue's holder, or another survivor, may still finish it.
+func (s *assessment) otherRescues() bool {
+	return !s.mayTakeOverRescue() || !s.holderGone() || s.anyLeft(s.Record.Former)
+}
 
 // holds reports whether this instance started the operation in progress and has not given it up.
 func (s *assessment) holds() bool {
@@ -33,13 +75,13 @@ func (s *assessment) here() bool { return s.me() != nil && s.me().Instance == s.
 
 // current reports whether the data is intact and belongs to the record's generation.
 func (s *assessment) current() bool {
-	return (s.is(datadir.Sound) || s.is(datadir.Busy)) && s.marked() && s.Found.Marker.UID == s.Record.UID && !s.older()
+	return (s.sound() || s.busy()) && s.marked() && s.Found.Marker.UID == s.Record.UID && !s.older()
 }
 
 // fresh reports whether this node started the generation and has no data for it yet.
 func (s *assessment) fresh() bool {
 	m := s.Found.Marker
-	return s.is(datadir.Empty) && m != nil && m.Fresh && m.UID == s.Record.UID && m.Generation == s.Record.Generation
+	return s.empty() && m != nil && m.Fresh && m.UID == s.Record.UID && m.Generation == s.Record.Generation
 }
 
 // adding reports whether this instance is being added as a member and has not had data yet.
@@ -57,7 +99,13 @@ func (s *assessment) mayRescue() bool {
 // A removal request cannot be withdrawn once it is sent.
 func (s *assessment) removed() bool {
 	m := s.me()
-	return m == nil || m.ID != "" && s.Found.ID != 0 && m.ID != strconv.FormatUint(s.Found.ID, 16) || s.Record.Change.removes(m.Name) && (m.Lost != "" || m.Instance != s.Self)
+	if m == nil {
+		return true
+	}
+
+	replaced := m.ID != "" && s.Found.ID != 0 && m.ID != strconv.FormatUint(s.Found.ID, 16)
+	wasGone := m.Lost != "" || m.Instance != s.Self
+	return replaced || wasGone && s.Record.Change.removes(m.Name)
 }
 
 // canFormQuorum reports whether the cluster has a quorum or, as far as is known, can form one with this data. It must not during a
@@ -80,7 +128,7 @@ func (s *assessment) hasOtherVoters() bool {
 // survivor returns the entry in Record.Former for the local data, if the data is sound and belongs to the generation that another
 // instance is rescuing. Otherwise it returns nil.
 func (s *assessment) survivor() *Member {
-	if !s.is(datadir.Sound) || s.Record.State != Rescuing || s.holds() || s.Found.Marker.Generation != s.Record.FormerGeneration {
+	if !s.sound() || s.Record.State != Rescuing || s.holds() || s.Found.Marker.Generation != s.Record.FormerGeneration {
 		return nil
 	}
 	return find(s.Record.Former, func(m Member) bool { return m.Name == s.Found.Marker.Member && m.Lost == "" })
@@ -95,7 +143,7 @@ func (s *assessment) mayTakeOverRescue() bool {
 // rescuer reports whether the rescue started from this data, which has since moved to this instance or reappeared after being reported
 // lost.
 func (s *assessment) rescuer() bool {
-	if !s.is(datadir.Sound) || s.Record.State != Rescuing || s.Found.Marker.Generation != s.Record.FormerGeneration || s.me() == nil {
+	if !s.sound() || s.Record.State != Rescuing || s.Found.Marker.Generation != s.Record.FormerGeneration || s.me() == nil {
 		return false
 	}
 	if s.here() {
@@ -115,7 +163,7 @@ func (s *assessment) gone(m Member) bool {
 		return true
 	}
 	if m.Instance == s.Self { // no need to query EC2
-		return s.is(datadir.Empty) || s.is(datadir.Torn)
+		return s.empty() || s.torn()
 	}
 	return s.instanceGone(m.Instance)
 }

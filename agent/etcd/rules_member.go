@@ -1,0 +1,150 @@
+package etcd
+
+import (
+	"fmt"
+	"strings"
+)
+
+// displacedData applies to sound data whose member is removed, has newer data, or is listed on another instance (rules 2
+// to 4). Later rules may assume that sound data is that of the member on this instance.
+var displacedData = []Rule{
+	{
+		Name: "set aside removed",
+		When: func(s *assessment) bool { return s.sound() && s.removed() },
+		Then: SetAside,
+		Why: func(s *assessment) string {
+			return fmt.Sprintf("%s is no longer a member, or is being removed", s.Found.Marker.Member)
+		},
+	},
+	{
+		Name: "set aside unseated",
+		When: func(s *assessment) bool {
+			return s.sound() && s.Record.State == Running && s.removedFromEtcd()
+		},
+		Then: SetAside,
+		Why:  func(s *assessment) string { return "etcd has removed the member that this data belongs to" },
+	},
+	{
+		Name: "set aside overtaken",
+		When: func(s *assessment) bool { return s.sound() && s.Record.State == Running && s.overtaken() },
+		Then: SetAside,
+		Why: func(s *assessment) string {
+			return fmt.Sprintf("this data ends at index %d, and its member had confirmed %d: it is an older copy",
+				s.Found.Position.Index, s.memberProgress().Confirmed)
+		},
+	},
+	{
+		Name: "set aside copy",
+		When: func(s *assessment) bool {
+			return s.sound() && s.Record.State == Running && !s.here() && s.copied() && !s.vacated(*s.me())
+		},
+		Then: SetAside,
+		Why: func(s *assessment) string {
+			return fmt.Sprintf("%s runs on %s, and this is a copy of its data", s.me().Name, s.me().Instance)
+		},
+	},
+	{
+		Name: "moved volume",
+		When: func(s *assessment) bool { return s.sound() && !s.here() && s.vacated(*s.me()) },
+		Then: Claim,
+		Why: func(s *assessment) string {
+			return fmt.Sprintf("the data of %s came here from %s", s.me().Name, s.me().Instance)
+		},
+	},
+	{
+		Name: "lost beside",
+		When: func(s *assessment) bool {
+			return s.sound() && !s.here() && s.Record.State == Running && s.expectedHere()
+		},
+		Then: Report,
+		Why: func(s *assessment) string {
+			return fmt.Sprintf("the cluster has %s on this instance, but the data here belongs to %s",
+				s.Record.on(s.Self).Name, s.me().Name)
+		},
+	},
+	{
+		Name: "wait old instance",
+		When: func(s *assessment) bool { return s.sound() && !s.here() },
+		Then: Wait,
+		Why: func(s *assessment) string {
+			return fmt.Sprintf("the data of %s is here, but %s, which ran it, may still be running",
+				s.me().Name, s.me().Instance)
+		},
+		Hint: hintCopy,
+	},
+}
+
+// ownData starts the member (rule 1), or rescues the cluster if its quorum is lost (rule 8). Later rules may assume that
+// there is no data.
+var ownData = []Rule{
+	{
+		Name: "found again",
+		When: func(s *assessment) bool { return s.sound() && s.me().Lost != "" },
+		Then: Claim,
+		Why:  why("the data that was reported lost is here"),
+	},
+	{
+		Name: "taken back",
+		When: func(s *assessment) bool {
+			return s.sound() && s.hasReported() && (s.Record.State != Running || s.canFormQuorum())
+		},
+		Then: Claim,
+		Why:  why("this node reported its data or the quorum as lost, which is no longer true"),
+	},
+	{
+		Name: "resume",
+		When: func(s *assessment) bool { return s.sound() && s.Record.State != Running },
+		Then: Start,
+		Why:  func(s *assessment) string { return "own data of a cluster that is " + s.Record.State },
+	},
+	{
+		Name: "start",
+		When: func(s *assessment) bool { return s.sound() && s.canFormQuorum() },
+		Then: Start,
+		Why: func(s *assessment) string {
+			return fmt.Sprintf("own data of generation %d", s.Found.Marker.Generation)
+		},
+	},
+	{
+		Name: "wait voters",
+		When: func(s *assessment) bool { return s.sound() && !s.mayRescue() },
+		Then: Wait,
+		Why:  why("a majority of the voters is gone: the remaining voters will rescue the cluster"),
+		Hint: hintVoters,
+	},
+	{
+		Name: "wait volumes",
+		When: func(s *assessment) bool {
+			return s.sound() && !s.Record.rollingBack() && len(s.awaited()) > 0
+		},
+		Then: Wait,
+		Why: func(s *assessment) string {
+			return fmt.Sprintf("%s, and the volumes of %s may still be attached to other instances",
+				s.rescueReason(), strings.Join(s.awaited(), ", "))
+		},
+		Hint: hintVolumes,
+	},
+	{
+		Name: "position",
+		When: func(s *assessment) bool { return s.sound() && !s.positionRecorded() },
+		Then: Position,
+		Why: func(s *assessment) string {
+			return s.rescueReason() + ": the remaining members report their log positions"
+		},
+	},
+	{
+		Name: "rescue",
+		When: func(s *assessment) bool { return s.sound() && s.best(s.Record.rescuers(s.gone)) },
+		Then: Rescue,
+		Why: func(s *assessment) string {
+			return s.rescueReason() + ", and this member has the longest log of the survivors"
+		},
+	},
+	{
+		Name: "wait survivors",
+		When: func(s *assessment) bool { return s.sound() },
+		Then: Wait,
+		Why:  func(s *assessment) string { return "another survivor rescues the cluster: " + s.survivors() },
+		Hint: hintVoters,
+	},
+}
