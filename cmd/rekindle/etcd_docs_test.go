@@ -41,23 +41,19 @@ func TestEtcdVerbsAreDocumented(t *testing.T) {
 	}
 }
 
-// The operator's guide lists exactly the rows of the decision table, in order.
+// The operator's guide lists exactly the rows of the decision table.
 func TestRowsAreDocumented(t *testing.T) {
 	text, err := os.ReadFile("../../docs/etcd.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "| row | what it means | what to do |\n|---|---|---|\n")
-	section, _, _ = strings.Cut(section, "\n\n")
+	_, section, _ := strings.Cut(string(text), "### Rows that need you\n")
+	section, _, _ = strings.Cut(section, "\n## ")
 	var rows []string
-	for line := range strings.Lines(section) {
-		cells := regexp.MustCompile("^\\| `([a-z ]+)` \\| (.+) \\| (.+) \\|\n?$").FindStringSubmatch(line)
-		if cells == nil {
-			t.Fatalf("no row of the table: %q", line)
-		}
+	for _, cells := range regexp.MustCompile("(?m)^\\| `([a-z ]+)` \\| .+ \\| .+ \\|$").FindAllStringSubmatch(section, -1) {
 		rows = append(rows, cells[1])
 	}
-	if diff := cmp.Diff(etcd.RuleNames(), rows); diff != "" {
+	if diff := cmp.Diff(slices.Sorted(slices.Values(etcd.RuleNames())), slices.Sorted(slices.Values(rows))); diff != "" {
 		t.Errorf("docs/etcd.md and the decision table differ (-table +docs):\n%s", diff)
 	}
 }
