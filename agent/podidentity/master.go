@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
@@ -45,15 +46,55 @@ type Master struct {
 
 // ServeHTTP answers a node.
 func (m *Master) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	credentials, refusal := m.credentials(r)
-	if refusal != nil {
-		m.Logger.Warn("no credentials for a pod", "reason", refusal.Code, "error", refusal.Message, "address", r.RemoteAddr)
+	node, refusal := m.node(r)
+	if refusal == nil && r.URL.Path == BatchPath {
+		m.serveBatch(w, r, node)
+		return
 	}
+
+	var credentials *Credentials
+	if refusal == nil {
+		var input Request
+		if json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(&input) != nil {
+			input.Token = ""
+		}
+		credentials, refusal = m.credentials(r.Context(), node, input)
+	}
+	m.logRefusal(r, refusal)
 	respond(w, credentials, refusal)
 }
 
+// serveBatch answers a request to BatchPath.
+func (m *Master) serveBatch(w http.ResponseWriter, r *http.Request, node string) {
+	var inputs []Request
+	err := json.NewDecoder(io.LimitReader(r.Body, maxBatchBody)).Decode(&inputs)
+	if err != nil || len(inputs) > maxBatch {
+		refusal := refuse("NotUnderstood", "the request is not a list of at most %d tokens", maxBatch)
+		m.logRefusal(r, refusal)
+		respond(w, nil, refusal)
+		return
+	}
+
+	answers := make([]Answer, len(inputs))
+	var working sync.WaitGroup
+	for i, input := range inputs {
+		working.Go(func() {
+			answers[i].Credentials, answers[i].Refusal = m.credentials(r.Context(), node, input)
+			m.logRefusal(r, answers[i].Refusal)
+		})
+	}
+	working.Wait()
+	respond(w, answers, nil)
+}
+
+func (m *Master) logRefusal(r *http.Request, refusal *Refusal) {
+	if refusal != nil {
+		m.Logger.Warn("no credentials for a pod", "reason", refusal.Code, "error", refusal.Message, "address", r.RemoteAddr)
+	}
+}
+
 // respond writes a response, which has the same form for SDKs and nodes.
-func respond(w http.ResponseWriter, credentials *Credentials, refusal *Refusal) {
+func respond(w http.ResponseWriter, answer any, refusal *Refusal) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	if refusal != nil {
@@ -61,19 +102,15 @@ func respond(w http.ResponseWriter, credentials *Credentials, refusal *Refusal) 
 		_ = json.NewEncoder(w).Encode(refusal)
 		return
 	}
-	_ = json.NewEncoder(w).Encode(credentials)
+	_ = json.NewEncoder(w).Encode(answer)
 }
 
-func (m *Master) credentials(r *http.Request) (*Credentials, *Refusal) {
-	node, refusal := m.node(r)
-	if refusal != nil {
-		return nil, refusal
-	}
-	var input Request
-	if err := json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(&input); err != nil || input.Token == "" {
+// credentials answers for one pod of a node.
+func (m *Master) credentials(ctx context.Context, node string, input Request) (*Credentials, *Refusal) {
+	if input.Token == "" {
 		return nil, refuse("NotUnderstood", "the request has no token")
 	}
-	review, err := m.Review(r.Context(), authentication.TokenReviewSpec{Token: input.Token, Audiences: []string{audience}})
+	review, err := m.Review(ctx, authentication.TokenReviewSpec{Token: input.Token, Audiences: []string{audience}})
 	if err != nil {
 		return nil, refuse("Unavailable", "TokenReview: %v", err)
 	}
@@ -92,7 +129,7 @@ func (m *Master) credentials(r *http.Request) (*Credentials, *Refusal) {
 	}
 	tags := map[string]string{"kubernetes-cluster": m.Cluster, "kubernetes-namespace": namespace, "kubernetes-service-account": name,
 		"kubernetes-pod-name": pod, "kubernetes-pod-uid": first(review.User.Extra[podUIDKey])}
-	return m.assume(r.Context(), m.Roles[i].Role, sessionName(namespace, pod), tags)
+	return m.assume(ctx, m.Roles[i].Role, sessionName(namespace, pod), tags)
 }
 
 // node verifies the client certificate and returns the name of its node.

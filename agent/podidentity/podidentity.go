@@ -11,6 +11,8 @@
 package podidentity
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -18,6 +20,15 @@ import (
 
 // Path is the join server's endpoint for pod credentials.
 const Path = "/v1/pod-credentials"
+
+// BatchPath takes a list of Requests, and returns an Answer for each, in order. Masters of earlier releases do not have it.
+const BatchPath = Path + "/batch"
+
+// Limits of a request to BatchPath. A master works on all of its tokens at once.
+const (
+	maxBatch     = 128
+	maxBatchBody = 1 << 20 // bytes
+)
 
 // audience is the audience of the projected tokens. It must match the admission policy.
 const audience = "rekindle-pod-identity"
@@ -28,6 +39,24 @@ const maxBody = 64 << 10
 // Request is what a node sends to a master.
 type Request struct {
 	Token string `json:"token"`
+}
+
+// Answer is a master's answer to one Request of a batch. It has either field.
+type Answer struct {
+	Credentials *Credentials `json:"credentials,omitempty"`
+	Refusal     *Refusal     `json:"refusal,omitempty"`
+}
+
+// result returns the credentials, or a *Refusal. A code of a later release counts as temporary.
+func (a Answer) result() (*Credentials, error) {
+	switch {
+	case a.Refusal != nil:
+		a.Refusal.status = cmp.Or(statuses[a.Refusal.Code], http.StatusServiceUnavailable)
+		return nil, a.Refusal
+	case a.Credentials == nil:
+		return nil, errors.New("the master's answer is empty")
+	}
+	return a.Credentials, nil
 }
 
 // Credentials are a role's temporary credentials, in the form that the AWS SDKs read.

@@ -1,17 +1,15 @@
 package podidentity
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -44,6 +42,7 @@ type Server struct {
 	requests    singleflight.Group
 	credentials *lru.Cache // *Credentials by the token's digest
 	limiters    *lru.Cache // *rate.Limiter by the pod's address
+	queues      sync.Map   // *queue by the master's address
 }
 
 // NewServer returns a Server. masters lists the join servers as "host:port", and client connects to them with the node's certificate.
@@ -138,18 +137,9 @@ func (s *Server) fetch(ctx context.Context, token string) (*Credentials, error) 
 	if err != nil {
 		return nil, err
 	}
-	client, err := s.client()
-	if err != nil {
-		return nil, err
-	}
-	defer client.CloseIdleConnections()
-	body, err := json.Marshal(Request{Token: token})
-	if err != nil {
-		return nil, err
-	}
 	errs := []error{errors.New("no master answered")}
 	for _, master := range masters {
-		credentials, err := fetchFrom(ctx, client, master, body)
+		credentials, err := s.queueOf(master).ask(ctx, token)
 		if refusal := (*Refusal)(nil); err == nil || errors.As(err, &refusal) && !refusal.temporary() {
 			return credentials, err
 		}
@@ -158,30 +148,7 @@ func (s *Server) fetch(ctx context.Context, token string) (*Credentials, error) 
 	return nil, errors.Join(errs...)
 }
 
-func fetchFrom(ctx context.Context, client *http.Client, master string, body []byte) (*Credentials, error) {
-	ctx, cancel := context.WithTimeout(ctx, masterTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+master+Path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxBody))
-	if err != nil {
-		return nil, err
-	}
-	if response.StatusCode == http.StatusOK {
-		credentials := &Credentials{}
-		return credentials, json.Unmarshal(data, credentials)
-	}
-	refusal := &Refusal{status: response.StatusCode}
-	if err := json.Unmarshal(data, refusal); err != nil || refusal.Code == "" {
-		// 404: a master whose agent or configuration is older.
-		return nil, errors.New(master + " returned " + response.Status)
-	}
-	return nil, refusal
+func (s *Server) queueOf(master string) *queue {
+	q, _ := s.queues.LoadOrStore(master, &queue{master: master, client: s.client})
+	return q.(*queue)
 }

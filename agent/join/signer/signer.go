@@ -105,7 +105,7 @@ func (s *Signer) serve(ctx context.Context, n *node.Node, signer plan.Authority)
 		return a.Certificates, nil
 	})
 	if handler != nil {
-		extra[podidentity.Path] = handler
+		extra[podidentity.Path], extra[podidentity.BatchPath] = handler, handler
 	}
 	server, err := join.NewServer(join.ServerOptions{
 		Cluster: n.Config.Cluster, Account: self.AccountID, Partition: self.Partition, Region: self.Region,
