@@ -157,7 +157,8 @@ func (a *Agent) attempt(ctx context.Context, stage string) (chosen bool, err err
 	if err == nil || a.rollouts.Accepted() == n.Objects.Publication().ID { // otherwise the node does not run it until its turn
 		a.rollouts.Follower.Up()
 	}
-	a.Background.Go(func() { a.afterBoot(n, timeline, err == nil) })
+	complete := err == nil
+	a.Background.Go(func() { a.afterBoot(n, timeline, complete) })
 	return true, nil
 }
 

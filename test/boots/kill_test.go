@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"rekindle/agent/status"
 	"rekindle/test/boots/site"
 )
 
@@ -100,6 +101,10 @@ func (p *place) settled(m *site.Machine) map[string]string {
 	if len(running) == 0 {
 		p.t.Errorf("%s: no unit runs", m.Root)
 	}
+	p.until(m, "accepted publication", func(*status.Status) bool { // this follows the boot within a second
+		_, err := os.Stat(filepath.Join(m.Root, "/run/rekindle/publication"))
+		return err == nil
+	})
 	if err := m.Stop(p.t.Context()); err != nil {
 		p.t.Fatal(err)
 	}
