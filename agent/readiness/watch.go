@@ -23,6 +23,9 @@ const silenceLimit = 10 * time.Second
 const (
 	probeInterval         = 5 * time.Second
 	probeIntervalNotReady = 500 * time.Millisecond
+	// A component that has failed for probeFastFor is probed less often. The machine may be overloaded, and probes add to that.
+	probeFastFor         = time.Minute
+	probeIntervalFailing = 2 * time.Second
 )
 
 var (
@@ -49,10 +52,11 @@ func (t *Tracker) Watch(n *node.Node) {
 // watcher is the state of Watch's loop.
 type watcher struct {
 	*Tracker
-	node        *node.Node // a copy, which only the loop uses
-	silentSince time.Time  // when the API server stopped answering; zero while it answers
-	recorded    status.Node
-	wait        *progress.Ongoing // set while the node is not ready
+	node         *node.Node // a copy, which only the loop uses
+	silentSince  time.Time  // when the API server stopped answering; zero while it answers
+	failingSince time.Time  // when a local component began to fail; zero while all work
+	recorded     status.Node
+	wait         *progress.Ongoing // set while the node is not ready
 }
 
 // run records the node's readiness in the status until ctx ends.
@@ -75,20 +79,36 @@ func (w *watcher) run(ctx context.Context) {
 		problems := slices.Concat(local.controlPlane, w.learnerProblems(), own, local.otherPods)
 
 		var notReady error
-		interval := probeInterval
 		if len(problems) > 0 {
-			notReady, interval = problems[0].err(), probeIntervalNotReady
+			notReady = problems[0].err()
 		}
 		outage := slices.ContainsFunc(problems, func(p problem) bool { return p.outage })
 		w.showWait(ctx, notReady)
 		w.update(func(c *conditions) { c.setKubernetes(notReady, outage, time.Now()) })
 
 		w.staticPods().ReplaceStale(ctx, w.node.Want.Node, local.pods)
-		w.pause(ctx, interval, applied, nodeChanged, mastersAreDown(others))
+		w.pause(ctx, w.nextProbe(len(problems) > len(own)), applied, nodeChanged, mastersAreDown(others))
 		if ctx.Err() != nil {
 			return
 		}
 	}
+}
+
+// nextProbe returns the time until the next probe. failing says that a component on this node fails. The Node does not count, because its
+// changes end the pause anyway. So an outage of the masters does not make every other node probe faster.
+func (w *watcher) nextProbe(failing bool) time.Duration {
+	if !failing {
+		w.failingSince = time.Time{}
+		return probeInterval
+	}
+
+	if w.failingSince.IsZero() {
+		w.failingSince = time.Now()
+	}
+	if time.Since(w.failingSince) < probeFastFor {
+		return probeIntervalNotReady
+	}
+	return probeIntervalFailing
 }
 
 // pause returns after interval, or when something that readiness depends on has changed. Most changes among the peers do not count.

@@ -95,3 +95,26 @@ func TestEtcdWithoutLeaderHasNoGrace(t *testing.T) {
 		t.Errorf("got %q, want etcd's error", got)
 	}
 }
+
+// A component that begins to fail is probed often, so that a boot is soon ready. One that keeps failing must not load the machine.
+func TestProbesSlowDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &watcher{}
+		for i, step := range []struct {
+			after   time.Duration
+			failing bool
+			want    time.Duration
+		}{
+			{want: probeInterval},
+			{after: time.Hour, failing: true, want: probeIntervalNotReady},
+			{after: probeFastFor, failing: true, want: probeIntervalFailing},
+			{want: probeInterval},
+			{failing: true, want: probeIntervalNotReady},
+		} {
+			time.Sleep(step.after)
+			if got := w.nextProbe(step.failing); got != step.want {
+				t.Errorf("step %d: got %s, want %s", i, got, step.want)
+			}
+		}
+	})
+}
