@@ -66,7 +66,11 @@ func objectKey(sha256 string) string { return objectPrefix + sha256 }
 // http:// is accepted only for loopback addresses (a proxy or mirror on the node itself). Mirrors are not trusted, but without TLS anyone
 // on the network path could impersonate one, and without a signing key nothing else authenticates the manifest.
 func ParseSource(ref string, newS3 func(bucket string) *s3.Client, client *http.Client) (Source, error) {
-	return parse(ref, func(bucket string) *s3.Client { return s3.New(newS3(bucket).Options(), oneAttempt) }, client)
+	return parse(ref, func(bucket string) *s3.Client {
+		options := newS3(bucket).Options()
+		options.ExpressCredentials = nil // s3.New would write to this provider, which the other client is using
+		return s3.New(options, oneAttempt)
+	}, client)
 }
 
 // oneAttempt disables the SDK's retries and response checksums. This package does both per chunk, where it can try another source, and

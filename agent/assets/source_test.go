@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -80,4 +81,18 @@ func TestParseSource(t *testing.T) {
 			t.Errorf("ParseSource(%q) = %v, %v; want %q", ref, src, err, want)
 		}
 	}
+}
+
+// A node opens its store again for each publication, while other loops use the same client. The race detector judges this test.
+func TestParseSourceLeavesTheClientAlone(t *testing.T) {
+	shared := s3.New(s3.Options{})
+	var opening sync.WaitGroup
+	for range 4 {
+		opening.Go(func() {
+			if _, err := ParseSource("s3://bucket/prod", func(string) *s3.Client { return shared }, nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	opening.Wait()
 }
