@@ -7,7 +7,7 @@ locals {
 resource "aws_route53_zone" "private" {
   count = var.create_private_zone ? 1 : 0
 
-  name          = "internal.${var.name}"
+  name          = "internal.${local.cluster}"
   comment       = "The masters of the cluster ${var.name} write the records"
   force_destroy = true
   tags          = local.tags
@@ -23,7 +23,7 @@ resource "aws_security_group" "api" {
   name        = "${var.name}-api"
   description = "The load balancer of the API of the cluster ${var.name}"
   vpc_id      = var.vpc_id
-  tags        = merge(local.tags, { Name = "${var.name}-api" })
+  tags        = merge(local.untagged, { Name = "${var.name}-api" })
 }
 
 resource "aws_vpc_security_group_egress_rule" "api" {

@@ -15,7 +15,7 @@ locals {
     for key, value in merge(
       {
         "enabled"                                            = "true"
-        (var.name)                                           = "owned"
+        (local.cluster)                                      = "owned"
         "node-template/label/node-role.kubernetes.io/minion" = ""
         "node-template/resources/ephemeral-storage"          = "${pool.volume_size}Gi"
       },
@@ -34,7 +34,7 @@ resource "aws_autoscaling_group" "master" {
   min_size            = var.masters.count
   desired_capacity    = var.masters.count
   max_size            = var.masters.count + 1
-  target_group_arns   = aws_lb_target_group.api[*].arn
+  target_group_arns   = concat(aws_lb_target_group.api[*].arn, var.masters.target_group_arns)
 
   # A load balancer's verdict must not terminate masters: all API servers fail together while etcd waits for a quorum.
   health_check_type         = "EC2"

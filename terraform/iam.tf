@@ -7,7 +7,7 @@ locals {
   policy_inputs = {
     partition   = local.partition
     bucket      = local.bucket
-    cluster     = var.name
+    cluster     = local.cluster
     store_key   = local.key_resources["store"]
     secrets_key = local.key_resources["secrets"]
     zone        = try(aws_route53_zone.private[0].zone_id, "")

@@ -9,7 +9,7 @@ locals {
         volume_size     = var.masters.volume_size
         labels          = tomap({})
         elastic_ips     = false
-        security_groups = [aws_security_group.this["nodes"].id, aws_security_group.this["masters"].id]
+        security_groups = concat([aws_security_group.this["nodes"].id, aws_security_group.this["masters"].id], var.masters.security_group_ids)
       }
     },
     {
@@ -19,7 +19,7 @@ locals {
         volume_size     = pool.volume_size
         labels          = pool.labels
         elastic_ips     = pool.elastic_ips
-        security_groups = [aws_security_group.this["nodes"].id, aws_security_group.pool[name].id]
+        security_groups = concat([aws_security_group.this["nodes"].id, aws_security_group.pool[name].id], pool.security_group_ids)
       }
     },
   )

@@ -7,8 +7,9 @@ locals {
   region    = data.aws_region.current.region
   account   = data.aws_caller_identity.current.account_id
 
-  tags  = merge(var.tags, { "rekindle:cluster" = var.name })
-  roles = toset(["master", "minion", "loadbalancer"])
+  cluster = coalesce(var.cluster_name, var.name)
+  tags    = merge(var.tags, { "rekindle:cluster" = local.cluster })
+  roles   = toset(["master", "minion", "loadbalancer"])
 }
 
 # Destroying begins with this resource, because it depends on all that holds the cluster together. If its command fails, the rest stays.

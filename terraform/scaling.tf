@@ -14,7 +14,7 @@ locals {
 
   # Karpenter puts both tags on all that it creates.
   karpenter_made = { for source in ["RequestTag", "ResourceTag"] : source => {
-    StringEquals = { "aws:${source}/kubernetes.io/cluster/${var.name}" = "owned" }
+    StringEquals = { "aws:${source}/kubernetes.io/cluster/${local.cluster}" = "owned" }
     StringLike   = { "aws:${source}/karpenter.sh/nodepool" = "*" }
   } }
   karpenter_kinds = [
@@ -58,7 +58,7 @@ resource "aws_iam_role_policy" "autoscaler" {
         Effect    = "Allow"
         Action    = ["autoscaling:SetDesiredCapacity", "autoscaling:TerminateInstanceInAutoScalingGroup"]
         Resource  = "*"
-        Condition = { StringEquals = { "aws:ResourceTag/k8s.io/cluster-autoscaler/${var.name}" = "owned" } }
+        Condition = { StringEquals = { "aws:ResourceTag/k8s.io/cluster-autoscaler/${local.cluster}" = "owned" } }
       },
     ]
   })

@@ -1,8 +1,15 @@
 # Every node is in the group "nodes", and masters also in "masters". generated/ports.json has the ports between them.
 
 locals {
-  ports    = jsondecode(file("${path.module}/generated/ports.json"))
+  ports = [
+    for port in jsondecode(file("${path.module}/generated/ports.json")) :
+    merge(port, { number = port.name == "api" ? coalesce(var.api_port, port.number) : port.number })
+  ]
   api_port = one([for port in local.ports : port.number if port.name == "api"])
+
+  # The cloud controller needs exactly one group with the cluster's tag on each instance. A cluster that moves in brings its own.
+  untagged  = { for key, value in local.tags : key => value if key != "KubernetesCluster" }
+  own_group = length(flatten([var.masters.security_group_ids, [for pool in var.pools : pool.security_group_ids]])) == 0
 
   ingress = merge([for name, pool in var.pools : {
     for rule in pool.ingress : "${name}/${rule.protocol}/${rule.port}/${rule.cidr_block}" => merge(rule, { pool = name })
@@ -15,7 +22,7 @@ resource "aws_security_group" "this" {
   name        = "${var.name}-${each.key}"
   description = "The ${each.key} of the cluster ${var.name}"
   vpc_id      = var.vpc_id
-  tags        = merge(local.tags, { Name = "${var.name}-${each.key}" })
+  tags        = merge(each.key == "nodes" && local.own_group ? local.tags : local.untagged, { Name = "${var.name}-${each.key}" })
 }
 
 resource "aws_vpc_security_group_ingress_rule" "between_nodes" {
@@ -66,7 +73,7 @@ resource "aws_security_group" "pool" {
   name        = "${var.name}-pool-${each.key}"
   description = "The pool ${each.key} of the cluster ${var.name}"
   vpc_id      = var.vpc_id
-  tags        = merge(local.tags, { Name = "${var.name}-pool-${each.key}" })
+  tags        = merge(local.untagged, { Name = "${var.name}-pool-${each.key}" })
 }
 
 resource "aws_vpc_security_group_ingress_rule" "pool" {

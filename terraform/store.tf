@@ -2,7 +2,7 @@
 
 locals {
   bucket = coalesce(var.bucket_name, "rekindle-${var.name}-${local.account}-${local.region}")
-  store  = "s3://${local.bucket}/${var.name}"
+  store  = "s3://${local.bucket}/${local.cluster}"
 
   keys = {
     store   = "authorities and etcd backups"
@@ -19,7 +19,7 @@ resource "terraform_data" "store" {
 
     postcondition {
       condition     = self.input == local.store
-      error_message = "The cluster's data is in ${self.input}: set name and bucket_name back."
+      error_message = "The cluster's data is in ${self.input}: set name and bucket_name back, and cluster_name if you use it."
     }
   }
 }
@@ -102,7 +102,7 @@ resource "aws_s3_bucket_lifecycle_configuration" "store" {
     status = "Enabled"
 
     filter {
-      prefix = "${var.name}/nodes/"
+      prefix = "${local.cluster}/nodes/"
     }
 
     expiration {
@@ -118,7 +118,7 @@ resource "aws_s3_bucket_lifecycle_configuration" "store" {
       status = "Enabled"
 
       filter {
-        prefix = "${var.name}/${rule.value}/"
+        prefix = "${local.cluster}/${rule.value}/"
       }
 
       noncurrent_version_expiration {

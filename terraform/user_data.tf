@@ -4,7 +4,7 @@ locals {
   hooks = { launchHook = "rekindle-launch", terminationHook = "rekindle-terminate" }
 
   common_config = merge(
-    { store = local.store, cluster = var.name },
+    { store = local.store, cluster = local.cluster },
     var.replace_unhealthy_nodes ? { health = { mode = "replace" } } : {},
   )
 

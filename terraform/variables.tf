@@ -3,7 +3,7 @@
 ################################################################################
 
 variable "name" {
-  description = "Name of the cluster, as in `cluster.yaml`. It begins the names of all resources"
+  description = "Name of the cluster, as in `cluster.yaml` unless `cluster_name` is set. It begins the names of all resources"
   type        = string
   nullable    = false
 
@@ -15,6 +15,17 @@ variable "name" {
   validation {
     condition     = !can(regex("^(sg|internal)(-|$)", var.name))
     error_message = "AWS refuses names of security groups that begin with sg-, and of load balancers that begin with internal-."
+  }
+}
+
+variable "cluster_name" {
+  description = "`cluster` in `cluster.yaml`, if that does not fit `name`, such as `prod.k8s.local`. It is also the store's prefix, so never change it"
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.cluster_name == null || can(regex("^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$", var.cluster_name))
+    error_message = "Use lower-case letters, digits, dots and hyphens, such as prod.k8s.local."
   }
 }
 
@@ -105,6 +116,17 @@ variable "api_cidr_blocks" {
   }
 }
 
+variable "api_port" {
+  description = "Port of the API servers, if `cluster.yaml` sets another than 6443, as it does for a cluster from kOps"
+  type        = number
+  default     = null
+
+  validation {
+    condition     = var.api_port == null || try(var.api_port >= 1 && var.api_port <= 65535 && floor(var.api_port) == var.api_port, false)
+    error_message = "Use a whole number from 1 to 65535."
+  }
+}
+
 variable "api_load_balancer" {
   description = "A network load balancer for clients of the API. Nodes do not need one. `subnet_ids` defaults to those of the nodes; a public one needs public subnets"
   type = object({
@@ -126,12 +148,14 @@ variable "create_private_zone" {
 ################################################################################
 
 variable "masters" {
-  description = "The masters, which also run etcd. `volume_size` is in GiB. `config` is more user-data, in YAML"
+  description = "The masters, which also run etcd. `volume_size` is in GiB. `config` is more user-data, in YAML. The security groups and target groups are added to the module's"
   type = object({
-    count         = optional(number, 1)
-    instance_type = optional(string, "m5.large")
-    volume_size   = optional(number, 60)
-    config        = optional(string, "")
+    count              = optional(number, 1)
+    instance_type      = optional(string, "m5.large")
+    volume_size        = optional(number, 60)
+    security_group_ids = optional(list(string), [])
+    target_group_arns  = optional(list(string), [])
+    config             = optional(string, "")
   })
   default  = {}
   nullable = false
@@ -150,20 +174,21 @@ variable "masters" {
 variable "pools" {
   description = "Groups of other nodes, by name: see [Pools](#pools)"
   type = map(object({
-    role              = optional(string, "minion")
-    instance_types    = optional(list(string), ["m5.large"])
-    spot              = optional(bool, false)
-    min_size          = optional(number, 1)
-    max_size          = optional(number)
-    warm_pool_size    = optional(number, 0)
-    volume_size       = optional(number, 40)
-    subnet_ids        = optional(list(string))
-    labels            = optional(map(string), {})
-    taints            = optional(list(object({ key = string, value = optional(string, ""), effect = string })), [])
-    elastic_ips       = optional(bool, false)
-    ingress           = optional(list(object({ port = number, protocol = optional(string, "tcp"), cidr_block = optional(string, "0.0.0.0/0") })), [])
-    target_group_arns = optional(list(string), [])
-    config            = optional(string, "")
+    role               = optional(string, "minion")
+    instance_types     = optional(list(string), ["m5.large"])
+    spot               = optional(bool, false)
+    min_size           = optional(number, 1)
+    max_size           = optional(number)
+    warm_pool_size     = optional(number, 0)
+    volume_size        = optional(number, 40)
+    subnet_ids         = optional(list(string))
+    labels             = optional(map(string), {})
+    taints             = optional(list(object({ key = string, value = optional(string, ""), effect = string })), [])
+    elastic_ips        = optional(bool, false)
+    ingress            = optional(list(object({ port = number, protocol = optional(string, "tcp"), cidr_block = optional(string, "0.0.0.0/0") })), [])
+    security_group_ids = optional(list(string), [])
+    target_group_arns  = optional(list(string), [])
+    config             = optional(string, "")
   }))
   default  = {}
   nullable = false
