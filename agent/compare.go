@@ -46,6 +46,7 @@ func settingsOf(n *node.Node) serviceSettings {
 	k := config.Kubernetes{APIEndpoint: c.Kubernetes.APIEndpoint}
 	if server, api := node.OwnServer(want); api {
 		s.server, s.etcdPrefix, k.EncryptionKeys = server, c.Kubernetes.APIServer.ExtraArgs["etcd-prefix"], c.Kubernetes.EncryptionKeys
+		k.EncryptionConfig = c.Kubernetes.EncryptionConfig
 	} else if len(want.Etcd) == 0 {
 		c.Etcd = config.Etcd{}
 	}

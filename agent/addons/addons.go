@@ -56,6 +56,8 @@ type Wanted struct {
 	// Partial is the reason why Files may be incomplete or outdated. If it is set, no object from the store is pruned. Unless it is
 	// ErrNone, no file from the store is applied either.
 	Partial error
+	// MovedIn reports whether the cluster came from another tool, so that all files are meant for it. It may be nil.
+	MovedIn func(context.Context) (bool, error)
 }
 
 // ErrNone is the value of Wanted.Partial when the store has no add-ons. It prevents pruning all of them at once: a directory without

@@ -10,10 +10,12 @@ import (
 
 	"rekindle/agent/addons/objects"
 	"rekindle/agent/assets"
+	"rekindle/agent/aws"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
+	"rekindle/agent/running"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 )
@@ -87,6 +89,13 @@ func (a *Applier) applyAddons(ctx context.Context, client *kube.Client) {
 
 		round := a.published(ctx, stable, doubt)
 		round.Files = append(a.builtinAddons(stable.Want), round.Files...)
+		round.MovedIn = func(ctx context.Context) (bool, error) {
+			record, err := running.Read(ctx, stable.Records)
+			if aws.Denied(err) { // a policy of an earlier release
+				return false, nil
+			}
+			return record.MovedIn, err
+		}
 		report, err := reconciler.Round(ctx, round)
 		if ctx.Err() != nil {
 			return

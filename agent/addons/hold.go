@@ -30,8 +30,17 @@ func (r *round) hold(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("cluster age: %w", err)
 		}
+		predates := time.Since(system.CreationTimestamp.Time) > newClusterAge
+		if predates && r.want.MovedIn != nil {
+			movedIn, err := r.want.MovedIn(ctx)
+			if err != nil {
+				return fmt.Errorf("whether the cluster has moved in: %w", err)
+			}
+			predates = !movedIn
+		}
+
 		var files []string
-		if time.Since(system.CreationTimestamp.Time) > newClusterAge {
+		if predates {
 			for _, f := range r.want.Files {
 				if builtin(f.Name) == "" {
 					files = append(files, f.Name)

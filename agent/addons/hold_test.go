@@ -1,6 +1,7 @@
 package addons
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -60,6 +61,17 @@ func TestAnOldClusterWithoutFilesHoldsNone(t *testing.T) {
 		time.Sleep(2 * newClusterAge)
 		c.round(Wanted{Partial: ErrNone})
 		c.round(files("addons/a.yaml", configMap("a")))
+		c.has(configMaps + "a")
+	})
+}
+
+// A cluster that has moved in is old, but its store is new.
+func TestAClusterThatMovedInAppliesAllFiles(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		time.Sleep(2 * newClusterAge)
+		want := files("addons/a.yaml", configMap("a"))
+		want.MovedIn = func(context.Context) (bool, error) { return true, nil }
+		c.round(want)
 		c.has(configMaps + "a")
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"rekindle/agent/encryption"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 )
@@ -55,7 +56,12 @@ func (a *pass) readFiles(ctx context.Context) error {
 		group.Go(func() (err error) {
 			ctx, done := withWait(ctx, a.limit.Assets, "read "+string(f.From), "the content of "+f.Path)
 			defer done()
-			if contents[i], err = a.Secrets.Read(ctx, string(f.From)); err != nil {
+			contents[i], err = a.Secrets.Read(ctx, string(f.From))
+			if err == nil && f.KMS != "" {
+				contents[i], err = encryption.WithKMS(contents[i], f.KMS)
+				err = reasons.Fail(reasons.PlanInvalid, "", err)
+			}
+			if err != nil {
 				return fmt.Errorf("%s: %s: %w", f.Path, f.From, err)
 			}
 			return nil

@@ -20,6 +20,7 @@ var partitionWords = []string{"us-east-1", "arn:aws:", "amazonaws.com"}
 var partitionAllowed = map[string]string{
 	"agent/facts/identity.go us-east-1":         "private DNS names of the oldest region have a domain of their own",
 	"agent/plan/funcs.go amazonaws.com":         "ECR's registries of all partitions, for the kubelet's credential provider",
+	"operator/oidc/oidc.go amazonaws.com":       "S3's name for the group of all users, which is no host",
 	"operator/offline/example.go amazonaws.com": "the made-up node, in China, that a role is checked with",
 }
 

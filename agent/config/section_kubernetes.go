@@ -32,6 +32,8 @@ type Kubernetes struct {
 	ServiceAccountIssuers []string `yaml:"serviceAccountIssuers,omitempty"`
 	// EncryptionKeys are the ARNs of KMS keys for Secrets in etcd: the first encrypts new ones, and all decrypt. Unencrypted may come first.
 	EncryptionKeys []string `yaml:"encryptionKeys,omitempty"`
+	// EncryptionConfig is an EncryptionConfiguration that the cluster has brought with it. EncryptionKeys are added to it.
+	EncryptionConfig Ref `yaml:"encryptionConfig,omitempty"`
 	// ImageRepository is where the control plane's images come from.
 	ImageRepository string          `yaml:"imageRepository,omitempty"`
 	FeatureGates    map[string]bool `yaml:"featureGates,omitempty" keys:"feature gate"`
@@ -198,11 +200,21 @@ func (v *validator) encryption(k *Kubernetes) {
 	}
 	v.unique(path, k.EncryptionKeys)
 	if _, given := k.APIServer.ExtraArgs[providerFlag]; given && len(k.EncryptionKeys) > 0 {
-		v.fail(path, "kubernetes.apiServer.extraArgs has "+providerFlag+" as well", "remove encryptionKeys; to switch, first decrypt all Secrets with your own configuration")
+		v.fail(path, "kubernetes.apiServer.extraArgs has "+providerFlag+" as well", "remove the flag, and name its file in kubernetes.encryptionConfig")
+	} else if given && k.EncryptionConfig != "" {
+		v.fail("kubernetes.encryptionConfig", "kubernetes.apiServer.extraArgs has "+providerFlag+" as well", "remove the flag")
 	}
 	// The masters read etcd to learn which keys are in use. In the wrong etcd they would find none.
 	overrides := k.APIServer.ExtraArgs["etcd-servers-overrides"]
 	if len(k.EncryptionKeys) > 0 && (k.APIServer.ExtraArgs["etcd-servers"] != nil || overrides != nil && strings.Contains(*overrides, "/secrets#")) {
 		v.fail(path, "kubernetes.apiServer.extraArgs stores Secrets in an etcd that the agent does not know", "name it in etcd.endpoints instead")
 	}
+}
+
+// DefaultAdmissionPlugins are those that every supported API server enables without being asked (pkg/kubeapiserver/options/plugins.go).
+var DefaultAdmissionPlugins = []string{
+	"CertificateApproval", "CertificateSigning", "CertificateSubjectRestriction", "ClusterTrustBundleAttest", "DefaultIngressClass",
+	"DefaultStorageClass", "DefaultTolerationSeconds", "LimitRanger", "MutatingAdmissionPolicy", "MutatingAdmissionWebhook",
+	"NamespaceLifecycle", "PersistentVolumeClaimResize", "PodSecurity", "PodTopologyLabels", "Priority", "ResourceQuota", "RuntimeClass",
+	"ServiceAccount", "StorageObjectInUseProtection", "TaintNodesByCondition", "ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook",
 }

@@ -8,6 +8,7 @@ import (
 
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
+	"rekindle/agent/human"
 )
 
 // assessment derives conclusions from Facts. A method that needs a fact that has not been gathered sets missing, and its result must
@@ -250,6 +251,9 @@ func (s *assessment) survivors() string {
 			continue
 		}
 		what := "has not reported its log position"
+		if m.IsForeign() {
+			what = "belongs to the old masters, and counts until `rekindle etcd recover --lost` names it"
+		}
 		if m.Position != nil {
 			what = fmt.Sprintf("at term %d, index %d", m.Position.Term, m.Position.Index)
 		}
@@ -257,7 +261,7 @@ func (s *assessment) survivors() string {
 			left := (missingFor - s.Instances.Missing[m.Instance] + time.Minute - 1) / time.Minute
 			what = fmt.Sprintf("is unknown to EC2, and counts as gone within %d min", left)
 		}
-		all = append(all, fmt.Sprintf("%s on %s %s", m.Name, m.Instance, what))
+		all = append(all, m.Name+human.When(!m.IsForeign(), " on "+m.Instance)+" "+what)
 	}
 	if s.Instances != nil && s.Instances.Unknown != nil {
 		all = append(all, fmt.Sprintf("the instance states cannot be read from EC2 (%v)", s.Instances.Unknown))

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"strings"
@@ -24,7 +25,7 @@ func (r *Reconciler) config(member plan.Etcd, marker datadir.Marker, state strin
 	if merged == nil {
 		merged = map[string]any{}
 	}
-	url := member.PeerURLOf(marker.Member)
+	url := cmp.Or(marker.PeerURL, member.PeerURLOf(marker.Member))
 	maps.Copy(merged, map[string]any{
 		"name":                        marker.Member,
 		"data-dir":                    data,

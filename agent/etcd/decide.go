@@ -56,6 +56,7 @@ var decisionTable = slices.Concat(
 	noRecord,
 	otherStore,
 	otherLineage,
+	closedByMove,
 	outdatedRecord,
 
 	// There is data.

@@ -31,7 +31,7 @@ func draw(r *rand.Rand) Facts {
 		f.Record = drawRecord(r)
 	}
 	if r.IntN(5) > 0 {
-		f.Trace = &Trace{Found: r.IntN(2) == 0}
+		f.Trace = pick(r, &Trace{}, &Trace{}, &Trace{Found: true}, &Trace{Found: true, Awaited: true})
 		if r.IntN(4) == 0 {
 			f.Trace = &Trace{Unknown: errDown}
 		}
@@ -89,6 +89,9 @@ func drawRecord(r *rand.Rand) *Lineage {
 			l.Change.Also = []string{pick(r, "a", "b", "c", "d")}
 		}
 	}
+	if r.IntN(20) == 0 {
+		l.Move = pick(r, Importing, Imported, Returned)
+	}
 	l.Store = pick(r, "", "here", "here", "here", "here", "here", "here", "there")
 	if r.IntN(20) == 0 {
 		return l.Fenced(pick(r, "here", "there"))
@@ -121,6 +124,10 @@ func TestDecideNeverForks(t *testing.T) {
 func harm(f Facts, action Action) error {
 	if err := harmToStores(f, action); err != nil || action.Row == "run on copy" {
 		return err
+	}
+	closed := f.Record != nil && (f.Record.Move == Importing || f.Record.Move == Returned)
+	if closed && slices.Contains([]Verdict{Begin, TakeOver, Restore, Join}, action.Verdict) {
+		return fmt.Errorf("starts a member while the move is %s", f.Record.Move)
 	}
 	marker := f.Found.Marker
 	switch action.Verdict {

@@ -33,6 +33,8 @@ func in(store string, r *Lineage) *Lineage {
 	return r
 }
 
+func moving(move string) func(*Lineage) { return func(r *Lineage) { r.Move = move } }
+
 func rolled(r *Lineage) { r.Rollback = &Rollback{Backup: "1/x-5", Generation: r.Generation} }
 
 func data(state datadir.State, member string, generation int) datadir.Found {
@@ -92,6 +94,10 @@ var decisions = []decision{
 	{"adopt data", Stop, Facts{Found: fresh("a", 1)}},
 	{"unknown trace", Wait, Facts{Found: empty, Trace: &Trace{Unknown: errDown}}},
 	{"adopt", Stop, Facts{Found: empty, Trace: &Trace{Found: true}}},
+	{"awaited", Stop, Facts{Found: empty, Trace: &Trace{Found: true, Awaited: true}}},
+	{"importing", Wait, Facts{Record: with(cluster(1, "b"), moving(Importing)), Found: empty, Quorum: silent, Instances: gone("i-b"), Backups: some}},
+	{"moved back", Stop, Facts{Record: with(cluster(1, "b"), moving(Returned)), Found: empty, Quorum: answers}},
+	{"running", Start, Facts{Record: with(cluster(1, "a", "b"), moving(Returned)), Found: data(datadir.Busy, "a", 1)}}, // the quorum may need it
 	{"create", Create, Facts{Found: empty, Trace: noTrace}},
 	{"halt failed over", Halt, Facts{Store: "old", Record: in("old", cluster(1, "a")).Fenced("new"), Found: data(datadir.Busy, "a", 1)}},
 	{"failed over", Stop, Facts{Store: "old", Record: in("old", cluster(1, "a")).Fenced("new"), Found: data(datadir.Sound, "a", 1)}},

@@ -39,6 +39,7 @@ type Seat struct {
 // Trace reports whether a record or a backup exists or ever existed.
 type Trace struct {
 	Found   bool
+	Awaited bool // all that was found says that the cluster exists elsewhere
 	Unknown error
 }
 

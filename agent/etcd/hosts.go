@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net/url"
+	"slices"
+	"strings"
 
 	"rekindle/agent/plan"
 )
@@ -16,11 +17,11 @@ func (r *Reconciler) updateHosts(ctx context.Context, member plan.Etcd, record *
 	}
 	var lines bytes.Buffer
 	for _, m := range record.Members {
-		u, err := url.Parse(m.PeerURL)
-		if err != nil || m.Address == "" || u.Hostname() == m.Address {
-			continue
+		names := slices.Compact([]string{hostOf(m.PeerURL), hostOf(m.ClientURL)}) // the peer URL may be about to get the second
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == m.Address })
+		if m.Address != "" && len(names) > 0 {
+			fmt.Fprintf(&lines, "%s %s\n", m.Address, strings.Join(names, " "))
 		}
-		fmt.Fprintf(&lines, "%s %s\n", m.Address, u.Hostname())
 	}
 	if lines.Len() == 0 {
 		return nil

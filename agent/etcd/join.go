@@ -39,8 +39,14 @@ func (r *Reconciler) join(ctx context.Context, member plan.Etcd, facts Facts, wa
 	if learner := c.learner(); learner != "" {
 		return nil, again("%s is joining", learner)
 	}
+	if m := c.misaddressed(); m != nil {
+		return nil, c.readdress(ctx, *m)
+	}
 	own := r.self(member, freeName(record, member.Member))
 	own.Learner = true
+	if record.HasForeign() {
+		own.PeerURL = member.PeerURLAt(own.Address)
+	}
 	return nil, c.begin(ctx, Change{Kind: Add, Member: own.Name}, &own)
 }
 
@@ -130,12 +136,18 @@ func (c *changer) recordUnlisted(ctx context.Context, missing []peers.Member) er
 		if len(m.PeerURLs) > 0 {
 			entry.PeerURL = m.PeerURLs[0]
 		}
-		if len(m.ClientURLs) > 0 {
-			entry.ClientURL = m.ClientURLs[0]
+		if len(m.ClientURLs) > 0 && AddressIn(m.ClientURLs[0]) != "" { // without an address it cannot be dialled
+			entry.ClientURL, entry.Address = m.ClientURLs[0], AddressIn(m.ClientURLs[0])
+		}
+		if m.Name != "" && record.HasForeign() {
+			entry.Instance = Foreign
 		}
 		c.Logger.Warn("etcd has a member that the lineage did not list", "etcd", c.member.Name, "member", entry.Name)
-		if known := record.Named(entry.Name); known != nil { // its URL was changed by hand
-			known.PeerURL, known.ClientURL, known.Learner = entry.PeerURL, entry.ClientURL, entry.Learner
+		if known := record.Named(entry.Name); known != nil { // its URL was changed
+			known.PeerURL, known.Learner = entry.PeerURL, entry.Learner
+			if !known.IsOurs() && entry.Address != "" {
+				known.ClientURL, known.Address = entry.ClientURL, entry.Address
+			}
 			continue
 		}
 		record.Members = append(record.Members, entry)
@@ -288,6 +300,9 @@ func (c *changer) addLearner(ctx context.Context) ([]byte, error) {
 		}
 	}
 	marker := c.marker(c.facts.Record, own.Name, false)
+	if own.PeerURL != c.member.PeerURLOf(own.Name) {
+		marker.PeerURL = own.PeerURL
+	}
 	if err := c.Disk.Mark(ctx, c.member, marker); err != nil {
 		return nil, err
 	}

@@ -56,6 +56,10 @@ func (r *Reconciler) leaveStep(ctx context.Context, member plan.Etcd) (left bool
 }
 
 func (c *changer) leave(ctx context.Context, own Member) error {
+	if missing := c.unlisted(); len(missing) > 0 {
+		return c.recordUnlisted(ctx, missing)
+	}
+
 	record := c.facts.Record
 	switch change := record.Change; {
 	case change == nil:

@@ -49,6 +49,9 @@ type Lineage struct {
 	Origin *Origin `json:"origin,omitempty"`
 	// MovedTo names the store that the cluster has failed over to. Nothing runs on this one any more.
 	MovedTo string `json:"movedTo,omitempty"`
+
+	// Move is Importing, Imported or Returned while an operator moves the cluster in. The next generation drops it.
+	Move string `json:"move,omitempty"`
 }
 
 // LastWriter identifies the instance that last changed the record. The nonce lets a writer recognise its own write after a retry.

@@ -64,6 +64,9 @@ func (r *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
 		all.Go(func() { answers[i].Found, answers[i].Unknown = r.Query.Trace(ctx, prefix) })
 	}
 	all.Wait()
+	if answers[0].Found && answers[1] == (Trace{}) {
+		answers[0].Awaited, _ = r.Query.Trace(ctx, AwaitedKey(member.Name)) // it only chooses the message
+	}
 	for _, answer := range answers {
 		if answer.Unknown != nil || answer.Found {
 			return &answer
@@ -76,7 +79,7 @@ func (r *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
 func (r *Reconciler) dial(ctx context.Context, member plan.Etcd, record *Lineage) (peers.Cluster, error) {
 	var endpoints []peers.Endpoint
 	for _, m := range record.Members {
-		if m.Instance != r.Instance && m.Lost == "" && m.ClientURL != "" {
+		if m.Instance != r.Instance && m.Lost == "" && m.ClientURL != "" && m.Address != "" {
 			endpoints = append(endpoints, m.Endpoint())
 		}
 	}

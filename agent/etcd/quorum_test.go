@@ -64,7 +64,7 @@ func TestQuorumOfTheTerminated(t *testing.T) {
 				}}
 				record := &Lineage{}
 				for _, id := range []string{"i-1", "i-2", "i-3"} {
-					record.Members = append(record.Members, Member{Instance: id, Name: id, ClientURL: "https://" + id})
+					record.Members = append(record.Members, Member{Instance: id, Name: id, Address: "10.0.0.1", ClientURL: "https://" + id})
 				}
 				began := time.Now()
 				quorum, states := k.quorum(t.Context(), plan.Etcd{Name: "main"}, Facts{Record: record})

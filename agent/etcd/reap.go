@@ -48,6 +48,9 @@ func (c *changer) reap(ctx context.Context) (string, error) {
 	if amended := c.amended(); amended != nil {
 		return "updated the lineage from etcd's member list", c.swap(ctx, c.member.Name, amended, c.was)
 	}
+	if m := c.misaddressed(); m != nil {
+		return "changed the peer URL of " + m.Name, c.readdress(ctx, *m)
+	}
 	if len(c.view.Members) < 2 {
 		return "", nil // a last member is never removed
 	}

@@ -50,6 +50,8 @@ func RollBack(record *Lineage, to backup.Entry, supports func(instance string) b
 		return nil, fmt.Errorf("the cluster is already rolling back to backup %s", record.Rollback.Backup)
 	case record.State != Running:
 		return nil, fmt.Errorf("the cluster is %s: wait until it runs", record.State)
+	case record.HasForeign():
+		return nil, errors.New("members of the old masters would not stop for it: retire them first")
 	case !to.Complete:
 		return nil, fmt.Errorf("backup %s is not complete", to.ID)
 	}

@@ -50,6 +50,13 @@ var noRecord = []Rule{
 		Hint: "allow s3:ListBucket and s3:ListBucketVersions on the store",
 	},
 	{
+		Name: "awaited",
+		When: func(s *assessment) bool { return s.Record == nil && s.trace().Awaited },
+		Then: Stop,
+		Why:  why("the authorities were imported from a cluster that exists, and its data is not here yet"),
+		Hint: hintAwaited,
+	},
+	{
 		Name: "adopt",
 		When: func(s *assessment) bool { return s.Record == nil && s.trace().Found },
 		Then: Stop,

@@ -28,12 +28,13 @@ func (w *world) check() {
 		}
 	}
 	w.unique()
+	w.checkForeigners()
 	if able > 1 {
 		w.fail("%d clusters can acknowledge writes", able)
 	}
 	if c := w.truth(); c != nil && w.record != nil {
 		for _, v := range c.voters() {
-			if find(w.record.voters(), func(m Member) bool { return m.PeerURL == v.peerURL }) == nil {
+			if find(w.record.voters(), func(m Member) bool { return m.PeerURL == v.peerURL || m.Name == v.name && w.moved }) == nil {
 				w.fail("the record does not list the voter %s", v.peerURL)
 			}
 		}
@@ -133,7 +134,7 @@ func (w *world) keeps(record *Lineage, c *cell, v *seat) *node {
 		if n.etcd && (m == nil || m.Lost != "operator") { // ignore a written-off member that returns without the record: the protocol trusts the operator
 			return n
 		}
-		if m != nil && m.Lost == "" && m.Instance == n.name {
+		if m != nil && m.Lost == "" && (m.Instance == n.name || n.foreign) {
 			return n
 		}
 	}

@@ -30,6 +30,7 @@ type node struct {
 	config  []byte
 	hosts   string
 
+	foreign    bool // another tool runs its etcd, and it has no agent
 	wanted     bool // the unit should run
 	retrying   bool // the unit will be started again
 	writtenOff bool // by the operator
@@ -86,6 +87,11 @@ func (w *world) launch() *node {
 // boot starts the machine and its agent. The agent starts etcd.
 func (n *node) boot() {
 	n.up = true
+	if n.foreign {
+		n.wanted = true
+		n.startEtcd()
+		return
+	}
 	n.startAgent()
 }
 

@@ -53,7 +53,7 @@ func (n *node) runEtcd() error {
 		// The operator declared the node lost, but it is back and cannot read the record. The protocol trusts the operator.
 		n.w.stats["open: written off, and back without the record"]++
 		return fmt.Errorf("the operator wrote it off")
-	case m != nil && n.w.record.Named(data.name) != nil && n.w.record.Named(data.name).Instance != n.name:
+	case m != nil && !n.foreign && n.w.record.Named(data.name) != nil && n.w.record.Named(data.name).Instance != n.name:
 		// A copy of the node's disk replaced it while it was stopped. Now it is back and cannot read the record, so it cannot know that.
 		n.w.stats["open: replaced by a copy, and back without the record"]++
 		return fmt.Errorf("a copy runs elsewhere")

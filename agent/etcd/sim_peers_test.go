@@ -170,6 +170,19 @@ func (c *contact) Promote(ctx context.Context, id uint64) error {
 	})
 }
 
+func (c *contact) Update(ctx context.Context, id uint64, peerURL string) error {
+	return c.change(ctx, fmt.Sprintf("update %d to %s", id, peerURL), func(cell *cell) error {
+		switch other := cell.seat(peerURL); {
+		case cell.members[id] == nil:
+			return peers.ErrNotFound
+		case other != nil && other.id != id:
+			return peers.ErrExists
+		}
+		cell.members[id].peerURL = peerURL
+		return nil
+	})
+}
+
 func (c *contact) Remove(ctx context.Context, id uint64) error {
 	return c.change(ctx, fmt.Sprintf("remove %d", id), func(cell *cell) error {
 		m := cell.members[id]

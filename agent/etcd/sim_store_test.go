@@ -111,6 +111,7 @@ func (a *agent) trace(ctx context.Context, prefix string) (found bool, err error
 		switch prefix {
 		case Key(simCluster):
 			found = a.w.known
+		case AwaitedKey(simCluster): // no simulation imports authorities
 		case backup.Prefix(simCluster):
 			found = len(a.w.backups) > 0
 		default:

@@ -83,6 +83,7 @@ type world struct {
 	failed   bool
 	lenient  bool // disables check
 	stats    map[string]int
+	moved    bool  // another tool has made the cluster, so peer URLs change
 	victim   *node // the node whose agents are killed
 }
 

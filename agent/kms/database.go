@@ -11,9 +11,15 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"k8s.io/kms/pkg/service"
+
+	"rekindle/agent/encryption"
 )
 
-// DataKeys returns, for each KMS key that a current Secret in a stopped etcd's database needs, one data key that it encrypts.
+// FormerKeys stands for the keys that a cluster has brought with it.
+const FormerKeys = "kubernetes.encryptionConfig"
+
+// DataKeys returns, for each KMS key that a current Secret in a stopped etcd's database needs, one data key that it encrypts. Objects
+// that need kubernetes.encryptionConfig give an entry for FormerKeys.
 func DataKeys(path string) (byKey map[string][]byte, err error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: 10 * time.Second})
 	if err != nil {
@@ -32,6 +38,8 @@ func DataKeys(path string) (byKey map[string][]byte, err error) {
 			delete(current, string(kv.Key))
 			if object, ok := bytes.CutPrefix(kv.Value, []byte(kmsPrefix)); ok {
 				current[string(kv.Key)] = sealed{keyOf(kv.Value), string(field(object, fieldDataKey))}
+			} else if encryption.ForeignProvider(kv.Value) != "" {
+				current[string(kv.Key)] = sealed{key: FormerKeys}
 			}
 			return nil
 		})

@@ -22,6 +22,7 @@ func TestDataKeys(t *testing.T) {
 	revisions := []mvccpb.KeyValue{
 		{Key: []byte("a"), Value: under("replaced")}, {Key: []byte("b"), Value: under("deleted")}, {Key: []byte("c"), Value: under("decrypted")},
 		{Key: []byte("a"), Value: under("current")}, {Key: []byte("b")}, {Key: []byte("c"), Value: []byte("plain")},
+		{Key: []byte("d"), Value: []byte("k8s:enc:aescbc:v1:k:sealed")},
 	}
 
 	path := filepath.Join(t.TempDir(), "db")
@@ -42,7 +43,7 @@ func TestDataKeys(t *testing.T) {
 	}
 
 	found, err := DataKeys(path)
-	if got, want := fmt.Sprintf("%s", found), "map[current:data key of current]"; err != nil || got != want {
+	if got, want := fmt.Sprintf("%s", found), "map[current:data key of current kubernetes.encryptionConfig:]"; err != nil || got != want {
 		t.Errorf("%s, error %v; want %s", got, err, want)
 	}
 }

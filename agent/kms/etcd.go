@@ -81,7 +81,8 @@ func scan(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found m
 		for _, kv := range answer.Kvs {
 			key := keyOf(kv.Value)
 			found[key]++
-			if namespace, name, ok := strings.Cut(strings.TrimPrefix(string(kv.Key), prefix), "/"); ok && key != wanted {
+			settled := key == wanted || key == unknown && wanted == config.Unencrypted // kubernetes.encryptionConfig still encrypts
+			if namespace, name, ok := strings.Cut(strings.TrimPrefix(string(kv.Key), prefix), "/"); ok && !settled {
 				stale = append(stale, secret{namespace, name})
 			}
 			from = string(kv.Key) + "\x00"

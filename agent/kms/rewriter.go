@@ -41,6 +41,7 @@ type Rewriter struct {
 	touch  func(ctx context.Context, client *kube.Client, s secret) error
 	count  *prometheus.GaugeVec
 	logger *slog.Logger
+	former formerKeys
 
 	unusedSince map[string]time.Time // by key: the first of the consecutive scans that found no Secret with it
 	settledAt   time.Time            // the last scan that found nothing to do
@@ -49,6 +50,11 @@ type Rewriter struct {
 
 // NewRewriter returns a master's Rewriter, and registers its metric.
 func NewRewriter(b *node.Base, n *node.Node) *Rewriter {
+	prefix := "/registry"
+	if custom := n.Config.Kubernetes.APIServer.ExtraArgs["etcd-prefix"]; custom != nil {
+		prefix = *custom
+	}
+
 	r := &Rewriter{self: n.Facts.Instance.ID, interval: n.Config.Timeouts.Resync, records: n.Records, logger: b.Logger,
 		count: NewSecretsGauge(),
 		touch: func(ctx context.Context, client *kube.Client, s secret) error {
@@ -59,13 +65,17 @@ func NewRewriter(b *node.Base, n *node.Node) *Rewriter {
 			if err != nil {
 				return nil, nil, err
 			}
-			prefix := "/registry"
-			if custom := n.Config.Kubernetes.APIServer.ExtraArgs["etcd-prefix"]; custom != nil {
-				prefix = *custom
-			}
 			found, stale, err := scan(ctx, etcd, prefix, wanted)
 			return found, stale, errors.Join(err, etcd.Close())
 		}}
+	r.former = formerKeys{ref: n.Config.Kubernetes.EncryptionConfig, records: n.Records, used: func(ctx context.Context) (bool, error) {
+		etcd, err := dial(ctx, b, n)
+		if err != nil {
+			return false, err
+		}
+		used, err := hasForeignValue(ctx, etcd, prefix)
+		return used, errors.Join(err, etcd.Close())
+	}}
 	if registry := b.Metrics.Registry(); registry != nil {
 		registry.MustRegister(r.count)
 	}
@@ -81,8 +91,9 @@ func NewSecretsGauge() *prometheus.GaugeVec {
 func (r *Rewriter) Run(ctx context.Context, client *kube.Client) {
 	defer r.count.Reset()
 	r.unusedSince, r.settledAt = nil, time.Time{}
+	r.former.unusedSince, r.former.releasedAt = time.Time{}, time.Time{}
 	for {
-		if err := r.pass(ctx, client); err != nil && ctx.Err() == nil {
+		if err := errors.Join(r.pass(ctx, client), r.former.pass(ctx)); err != nil && ctx.Err() == nil {
 			r.logger.Warn("not all Secrets have the current encryption key yet; trying again", "pause", r.interval, "error", err)
 		}
 		if sleep.For(ctx, r.interval) != nil {

@@ -70,7 +70,7 @@ func FindImports(dir fs.FS, only []string, now time.Time) (found []Import, notes
 		return nil, nil, err
 	}
 	if len(found) == 0 {
-		return nil, nil, blocked("name the directory with ca.crt and ca.key (kubeadm) or ca.pem and ca-key.pem (kube-aws)",
+		return nil, nil, blocked("name the directory with ca.crt and ca.key (kubeadm), pki/private (kOps), or ca.pem and ca-key.pem (kube-aws)",
 			errors.New("no authority in it"))
 	}
 	return found, notes, nil

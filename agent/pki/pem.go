@@ -36,8 +36,12 @@ func ParseCertificates(data []byte) ([]*x509.Certificate, error) {
 
 // ParsePublicKeys parses a bundle of PEM (PKIX) public keys that lists the signer's key first.
 func ParsePublicKeys(data []byte) ([]crypto.PublicKey, error) {
+	data = bytes.ReplaceAll(data, []byte(" RSA "+publicBlock+"-"), []byte(" "+publicBlock+"-")) // kOps gives PKIX keys this label
 	return parseAll(data, publicBlock, "public keys", func(der []byte) (crypto.PublicKey, error) {
 		key, err := x509.ParsePKIXPublicKey(der)
+		if pkcs1, errPKCS1 := x509.ParsePKCS1PublicKey(der); errPKCS1 == nil {
+			key, err = pkcs1, nil
+		}
 		if err == nil {
 			err = validatePublicKey(key)
 		}

@@ -17,8 +17,8 @@ import (
 // recordVersion is the format that this agent reads and writes.
 const recordVersion = 1
 
-// maxGenerations bounds what a record may hold: a rotation has two.
-const maxGenerations = maxCertificates
+// MaxGenerations bounds what a record may hold: a rotation has two.
+const MaxGenerations = maxCertificates
 
 // Record is the stored form of an authority, under pki/private/. It is only updated by compare-and-swap.
 type Record struct {
@@ -150,8 +150,8 @@ func (r *Record) validate() error {
 	switch {
 	case r.Writer.Nonce == "":
 		return errors.New("it has no holder")
-	case len(r.Generations) == 0 || len(r.Generations) > maxGenerations:
-		return fmt.Errorf("%d generations: want 1 to %d", len(r.Generations), maxGenerations)
+	case len(r.Generations) == 0 || len(r.Generations) > MaxGenerations:
+		return fmt.Errorf("%d generations: want 1 to %d", len(r.Generations), MaxGenerations)
 	}
 	for i, g := range r.Generations {
 		if g.Key != "" && r.Sealed != nil {

@@ -67,7 +67,7 @@ func (r *Record) begin(fresh *Authority, now time.Time) (*Record, error) {
 	if r.Rotation != nil {
 		return nil, r.wrongStep("begin")
 	}
-	if len(r.Generations) == maxGenerations {
+	if len(r.Generations) == MaxGenerations {
 		return nil, errors.New("begin: too many generations")
 	}
 	added, err := newRecord(r.Cluster, r.Writer.Instance, fresh, now)

@@ -72,6 +72,8 @@ type Kubernetes struct {
 	PodIdentityURL string
 	// KMSKey is the KMS key that the API server uses for Secrets in etcd, or "" if it uses none.
 	KMSKey string
+	// Encrypts is set if the API server has an EncryptionConfiguration: for KMSKey, or from kubernetes.encryptionConfig.
+	Encrypts bool
 	// AnonymousHealth limits unauthenticated requests to the API server's health endpoints. It is false if the operator's flags
 	// configure authentication.
 	AnonymousHealth bool

@@ -76,6 +76,9 @@ func items(p *Plan) (all []item) {
 		if f.From != "" {
 			head += fmt.Sprintf("# from %s\n", f.From)
 		}
+		if f.KMS != "" {
+			head += fmt.Sprintf("# with the KMS provider %s\n", f.KMS)
+		}
 		for _, in := range f.Inputs {
 			head += fmt.Sprintf("# input %s\n", in)
 		}

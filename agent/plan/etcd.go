@@ -125,6 +125,11 @@ func etcdDomain(name, cluster string) string { return name + ".etcd.internal." +
 // PeerURLOf returns the peer URL of the named member.
 func (e Etcd) PeerURLOf(member string) string { return e.urlOf(member, e.PeerPort) }
 
+// PeerURLAt returns the peer URL of a member that is known by its IP address.
+func (e Etcd) PeerURLAt(address string) string {
+	return e.Scheme + "://" + hostPort(address, e.PeerPort)
+}
+
 // ClientURLOf returns the client URL of the named member.
 func (e Etcd) ClientURLOf(member string) string { return e.urlOf(member, e.ClientPort) }
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"rekindle/agent/config"
+	"rekindle/agent/encryption"
 )
 
 // kubernetes derives the cluster's template data.
@@ -55,6 +56,7 @@ func (m *maker) kubernetes() Kubernetes {
 	if i := slices.IndexFunc(c.Kubernetes.EncryptionKeys, func(key string) bool { return key != config.Unencrypted }); i >= 0 && !c.Kubernetes.APIServer.Disabled {
 		k.KMSKey = c.Kubernetes.EncryptionKeys[i]
 	}
+	k.Encrypts = k.KMSKey != "" || c.Kubernetes.EncryptionConfig != "" && !c.Kubernetes.APIServer.Disabled
 	k.AnonymousHealth = anonymousHealth(c.Kubernetes.APIServer)
 	// Pods with VPC addresses need no per-node CIDRs.
 	k.NodeCIDRs = !c.Node.ENIPods && len(c.Kubernetes.PodCIDRs) > 0
@@ -67,6 +69,27 @@ func (m *maker) kubernetes() Kubernetes {
 		}
 	}
 	return k
+}
+
+// EncryptionConfigPath is the API server's EncryptionConfiguration.
+const EncryptionConfigPath = "/etc/kubernetes/encryption/config.yaml"
+
+// encryptionConfig puts the file that the cluster has brought with it in the place of the role's.
+func (m *maker) encryptionConfig() {
+	k, at := m.config.Kubernetes, m.find(EncryptionConfigPath)
+	if k.EncryptionConfig == "" || at < 0 {
+		return
+	}
+
+	f := &m.plan.Files[at]
+	f.Content, f.From = "", k.EncryptionConfig
+	switch {
+	case m.data.Kubernetes.KMSKey == "":
+	case k.EncryptionKeys[0] == config.Unencrypted:
+		f.KMS = encryption.Last
+	default:
+		f.KMS = encryption.First
+	}
 }
 
 // dnsAddresses returns the clusterDNS addresses that a Service can use. It skips others, such as a node-local cache.

@@ -74,6 +74,7 @@ func (m *maker) make() {
 	m.authorities()
 	m.certs()
 	m.files()
+	m.encryptionConfig()
 	m.addOperatorConfig()
 	m.fileInputs()
 	m.units()
@@ -153,7 +154,7 @@ func (m *maker) deriveData() {
 	if f.Machine.Arch == "" {
 		m.fail(problem("facts.machine.arch", "empty: gather the facts again with `rekindle facts`"))
 	}
-	if c.Hardening == "cis" && d.Kubernetes.KMSKey == "" && m.plan.Role == "master" {
+	if c.Hardening == "cis" && !d.Kubernetes.Encrypts && m.plan.Role == "master" {
 		m.warn("hardening: cis: the benchmark also wants Secrets encrypted in etcd (1.2.27): set kubernetes.encryptionKeys")
 	}
 	if !f.Machine.CgroupV2 && d.Kubernetes.Minor >= 35 && m.hasKubelet() && c.Kubelet.Config["failCgroupV1"] != false {

@@ -148,6 +148,8 @@ type File struct {
 	Mode    Mode       `yaml:"mode"`
 	Content string     `yaml:"content,omitempty"`
 	From    config.Ref `yaml:"from,omitempty"`
+	// KMS is the place of the agent's KMS provider, "first" or "last", in the EncryptionConfiguration that From names.
+	KMS string `yaml:"kms,omitempty"`
 	// Inputs are paths whose digest replaces InputsMark in Content. This restarts a static pod when files that it reads only at
 	// startup change.
 	Inputs []string `yaml:"inputs,omitempty"`

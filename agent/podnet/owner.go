@@ -85,6 +85,11 @@ func write(ctx context.Context, records store.Records, managed bool) (bool, erro
 	return managed && err == nil, err
 }
 
+// LeaveToCluster records that a cluster which moves in has its own pod network. It overrides a master that has booted before the move.
+func LeaveToCluster(ctx context.Context, records store.Records) error {
+	return store.Change(ctx, records, RecordKey, func([]byte) ([]byte, error) { return json.Marshal(record{Owner: ownerCluster}) })
+}
+
 // CopyOwner records in a clone's store who provides the original's pod network.
 func CopyOwner(ctx context.Context, from, to store.Records) error {
 	managed, err := Managed(ctx, from, false)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/aws"
+	"rekindle/agent/config"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/kms"
@@ -40,6 +41,9 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && (r.Follower.served.Load() || servesEtcd(ctx, want)) {
 		own.Etcd = ran.Etcd // a trial has changed the data's format, so the version stays if the node goes back
 		record.Servers[self.Instance] = own
+	}
+	if api && record.MovedIn && len(n.Config.Kubernetes.EncryptionKeys) > 0 {
+		self.Moving = mayHaveForeignServers(ctx, n, ran)
 	}
 	if api && admit != nil {
 		self.KeyError = admit(ctx, n, record)
@@ -77,6 +81,7 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 	if api {
 		networks := running.NetworksOf(allowed.Kubernetes)
 		n.Runs.Kubernetes, n.Live = allowed.Kubernetes.Version, &networks
+		n.Runs.EncryptionConfig = allowed.Kubernetes.EncryptionConfig
 		if keys := allowed.Kubernetes.EncryptionKeys; len(keys) > 0 {
 			n.Runs.Encryption = keys[0]
 		}
@@ -85,6 +90,17 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 		n.Runs.Etcd = allowed.Etcd.Version
 	}
 	return want, nil
+}
+
+// mayHaveForeignServers reports whether old masters still take part in etcd. If that is unknown, the node goes on as it did.
+func mayHaveForeignServers(ctx context.Context, n *node.Node, ran running.Server) bool {
+	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
+	defer cancel()
+	lineage, _, err := etcd.ReadLineage(ctx, n.Records, "main")
+	if err != nil {
+		return ran.Encryption == "" || ran.Encryption == config.Unencrypted
+	}
+	return lineage.HasForeign()
 }
 
 func servesEtcd(ctx context.Context, want *plan.Plan) bool {

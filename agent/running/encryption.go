@@ -68,6 +68,9 @@ func (r Record) lacksPlugin(n Node) bool {
 	if r.storeDown {
 		return n.Ran.Encryption == ""
 	}
+	if n.Moving {
+		return true
+	}
 	for instance, s := range r.APIServers() {
 		if instance != n.Instance && s.Encryption == "" {
 			return true

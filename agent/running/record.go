@@ -35,6 +35,11 @@ type Record struct {
 	Networks *Networks `json:"networks,omitempty"`
 	// EncryptionKeys are the KMS keys that Secrets in etcd may be encrypted with.
 	EncryptionKeys []string `json:"encryptionKeys,omitempty"`
+	// EncryptionConfig is the last kubernetes.encryptionConfig that a master ran. UnusedEncryptionConfig equals it once nothing needs it.
+	EncryptionConfig       config.Ref `json:"encryptionConfig,omitempty"`
+	UnusedEncryptionConfig config.Ref `json:"unusedEncryptionConfig,omitempty"`
+	// MovedIn is set if another tool has made the cluster.
+	MovedIn bool `json:"movedIn,omitempty"`
 	// Refused says why a node went back from the newest publication, by its short ID. Agents of release a5a9b47a obey and write it.
 	Refused map[string]string `json:"refused,omitempty"`
 	// Healthy lists the IDs of the publications that servers were healthy with, oldest first.
@@ -55,8 +60,9 @@ type Server struct {
 	Kubernetes string `json:"kubernetes,omitempty"` // of its API server
 	Etcd       string `json:"etcd,omitempty"`
 	// Encryption is the KMS key that its API server encrypts Secrets with, or config.Unencrypted. With "" it cannot read encrypted ones.
-	Encryption string    `json:"encryption,omitempty"`
-	Seen       time.Time `json:"seen"`
+	Encryption       string     `json:"encryption,omitempty"`
+	EncryptionConfig config.Ref `json:"encryptionConfig,omitempty"`
+	Seen             time.Time  `json:"seen"`
 	// Restarting lists what the node is restarting, until it is healthy again.
 	Restarting string `json:"restarting,omitempty"`
 }
@@ -149,14 +155,18 @@ func RecordRunning(ctx context.Context, records store.Records, instance string, 
 	return change(ctx, records, func(r *Record) bool {
 		now := time.Now().UTC().Truncate(time.Second)
 		was := r.Servers[instance]
-		same := was.Kubernetes == runs.Kubernetes && was.Etcd == runs.Etcd && was.Encryption == runs.Encryption && now.Sub(was.Seen).Abs() < renewAge
+		runs.Seen, runs.Restarting = was.Seen, was.Restarting
+		same := was == runs && now.Sub(was.Seen).Abs() < renewAge
 		if added := r.reserve(runs.Encryption); !added && same && (networks == nil || reflect.DeepEqual(networks, r.Networks)) {
 			return false
 		}
 		if networks != nil {
 			r.Networks = networks
 		}
-		runs.Seen, runs.Restarting = now, was.Restarting
+		runs.Seen, r.EncryptionConfig = now, cmp.Or(runs.EncryptionConfig, r.EncryptionConfig)
+		if runs.EncryptionConfig != "" && (runs.Encryption == "" || runs.Encryption == config.Unencrypted) {
+			r.UnusedEncryptionConfig = "" // this server encrypts with it
+		}
 		r.Servers[instance] = runs
 		return true
 	})
@@ -201,6 +211,7 @@ type Node struct {
 	API, Etcd bool   // whether it runs an API server and etcd
 	Ran       Server // the versions that it ran last, even if it is not a server; "" if it has never run
 	KeyError  error  // why the key that NewKey returns cannot be used
+	Moving    bool   // API servers of another tool may run, which cannot use the agent's KMS provider
 }
 
 // Restrict limits c to what the cluster can accept and returns the refused changes. An error means that there is no version to fall
@@ -238,7 +249,7 @@ func (r Record) Restrict(c *config.Config, n Node) (refused []error, err error) 
 		refused = append(refused, r.Networks.restrictPrefix(&c.Kubernetes)...)
 	}
 	if n.API {
-		refused = append(refused, r.restrictKeys(&c.Kubernetes, n)...)
+		refused = slices.Concat(refused, r.restrictKeys(&c.Kubernetes, n), r.restrictEncryptionConfig(&c.Kubernetes))
 	}
 	return refused, nil
 }
@@ -261,6 +272,7 @@ func Copy(ctx context.Context, from, to store.Records) error {
 
 	return change(ctx, to, func(r *Record) bool {
 		r.Networks, r.EncryptionKeys = original.Networks, original.EncryptionKeys
+		r.EncryptionConfig, r.MovedIn = original.EncryptionConfig, original.MovedIn
 		for instance, s := range original.Servers {
 			s.Restarting = ""
 			r.Servers[instance] = s

@@ -17,7 +17,9 @@ type etcdFlags struct {
 	shared *globalFlags
 	name   string // of the etcd cluster
 	at     access.Remote
-	run    func(ctx context.Context, d *etcdContext, args []string) error // the subcommand's implementation
+	// command is the subcommand, for those that need more than an etcdContext.
+	command *cobra.Command
+	run     func(ctx context.Context, d *etcdContext, args []string) error // the subcommand's implementation
 }
 
 func etcdCommand(shared *globalFlags) *cobra.Command {
@@ -31,10 +33,11 @@ On a node they use the node's configuration. Elsewhere, pass --store; credential
 	}
 	for _, verb := range []func(*etcdFlags) *cobra.Command{
 		etcdListCommand, etcdMembersCommand, etcdSnapshotCommand, etcdVerifyCommand, etcdRestoreCommand, etcdRecoverCommand,
-		etcdRollbackCommand, etcdAdoptCommand,
+		etcdRollbackCommand, etcdAdoptCommand, etcdImportCommand,
 	} {
 		flags := &etcdFlags{shared: shared}
 		subcommand := verb(flags)
+		flags.command = subcommand
 		subcommand.RunE = func(c *cobra.Command, args []string) error {
 			d, err := flags.open(c)
 			if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 func etcdAdoptCommand(flags *etcdFlags) *cobra.Command {
-	var members []string
+	live := liveFlags{moveFlags: moveFlags{shared: flags.shared}}
 	var others map[string]admin.Location
 	var yes bool
 	command := &cobra.Command{
@@ -27,20 +27,34 @@ On a node with data, it writes a record for that data, and the member starts. Th
 /var/lib/etcd/<main or events>/data, or from a lineage whose record was lost. If no data is left anywhere, it writes a record
 for the newest backup, which the masters then restore automatically.
 
+With --live it writes a record for an etcd that kOps or kubeadm still runs, and the masters join it: see docs/moving-in.md.
+
 It replaces a record only if a backup or the data here is of a later generation. It never changes any data.`,
 		Example: `  rekindle etcd adopt                                           # on the node that has the data
   rekindle etcd adopt --member node-b=i-0b1c2d3e4f5061728@10.0.1.5 --member node-c=i-0c1d2e3f405162738@10.0.2.5
-  rekindle etcd adopt --store s3://my-bucket/prod               # all data is gone, but backups exist`,
+  rekindle etcd adopt --store s3://my-bucket/prod               # all data is gone, but backups exist
+  rekindle etcd adopt --store s3://my-bucket/prod --live https://10.0.1.5:2379`,
 		PreRunE: func(*cobra.Command, []string) (err error) {
-			if others, err = admin.ParseLocations(members); err != nil {
+			if err := live.check(flags); err != nil || live.endpoint != "" {
+				return err
+			}
+			if others, err = admin.ParseLocations(live.members); err != nil {
 				return exit{exitUsage, err}
 			}
 			return nil
 		},
 	}
-	flags.run = func(ctx context.Context, d *etcdContext, _ []string) error { return d.adopt(ctx, others, yes) }
+	flags.run = func(ctx context.Context, d *etcdContext, _ []string) error {
+		if live.endpoint != "" {
+			return live.adopt(flags, yes)
+		}
+		return d.adopt(ctx, others, yes)
+	}
 	set := command.Flags()
-	set.StringArrayVar(&members, "member", nil, "location of another member: NAME=INSTANCE@ADDRESS; repeat for each")
+	set.StringArrayVar(&live.members, "member", nil, "location of another member: NAME=INSTANCE@ADDRESS, or with --live NAME=ADDRESS; repeat for each")
+	set.StringVar(&live.endpoint, "live", "", "client URL of a member of the living etcd that the masters are to join")
+	set.BoolVar(&live.force, "force", false, "with --live: even if the control planes differ, or cannot be compared")
+	live.addConfig(set)
 	set.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return command
 }
@@ -53,6 +67,11 @@ func (d *etcdContext) adopt(ctx context.Context, others map[string]admin.Locatio
 	adoption, err := admin.Adopt(known, etcd.NewUID())
 	if err != nil {
 		return fmt.Errorf("etcd %s: %w", d.operator.Cluster, err)
+	}
+	if adoption.Foreign { // data that has only lost its marker and its record is not another tool's
+		if adoption.Foreign, err = etcd.IsAwaited(ctx, d.Store, d.operator.Cluster); err != nil {
+			return err
+		}
 	}
 	d.printf("%s", d.title())
 	for _, line := range adoption.Explanation {
@@ -118,6 +137,11 @@ func (d *etcdContext) view(ctx context.Context, member string) *peers.View {
 
 // writeAdoption creates the record, then the marker. If it is interrupted in between, the next adopt writes only the marker.
 func (d *etcdContext) writeAdoption(ctx context.Context, adoption admin.Adoption) error {
+	if adoption.Foreign && d.operator.Cluster == "main" {
+		if err := admin.RecordArrival(ctx, d.Store); err != nil {
+			return err
+		}
+	}
 	if adoption.Record != nil {
 		write := d.operator.Create
 		if adoption.Replaces {

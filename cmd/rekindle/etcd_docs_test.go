@@ -23,7 +23,7 @@ func TestEtcdVerbsAreDocumented(t *testing.T) {
 	_, section, _ := strings.Cut(string(text), "\n## etcd\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	command, _, err := root(io.Discard, io.Discard).Find([]string{"etcd"})
-	if err != nil || len(command.Commands()) != 10 {
+	if err != nil || len(command.Commands()) != 11 {
 		t.Fatalf("%d verbs, error %v", len(command.Commands()), err)
 	}
 	for _, verb := range command.Commands() {

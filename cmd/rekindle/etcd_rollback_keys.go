@@ -27,6 +27,15 @@ func (d *etcdContext) checkKeys(ctx context.Context, to backup.Entry) error {
 		return err
 	}
 
+	if _, needed := dataKeys[kms.FormerKeys]; needed && runs.EncryptionConfig != "" { // otherwise the operator's own flag names them
+		for instance, server := range runs.APIServers() {
+			if server.EncryptionConfig == "" {
+				return fmt.Errorf("its Secrets need %s, and the API server of %s lacks it: publish kubernetes.encryptionConfig again", runs.EncryptionConfig, instance)
+			}
+		}
+	}
+	delete(dataKeys, kms.FormerKeys)
+
 	for _, key := range slices.Sorted(maps.Keys(dataKeys)) {
 		for instance, server := range runs.APIServers() {
 			if server.Encryption == "" {

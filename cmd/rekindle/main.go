@@ -139,7 +139,8 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	command.AddCommand(
 		planCommand(shared), checkCommand(), statusCommand(shared), timelineCommand(shared), mirrorCommand(), publishCommand(shared),
 		pkiCommand(shared), kubeconfigCommand(shared), iamCommand(), etcdCommand(shared), gossipCommand(shared),
-		rolloutCommand(shared), supportCommand(shared), doctorCommand(shared), initCommand(), schemaCommand(), versionCommand(),
+		moveCommand(shared), rolloutCommand(shared), supportCommand(shared), doctorCommand(shared), initCommand(),
+		schemaCommand(), versionCommand(),
 	)
 	command.AddCommand(nodeCommands(shared)...)
 	return strict(withAnyStore(command))

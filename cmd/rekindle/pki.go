@@ -25,6 +25,7 @@ type pkiFlags struct {
 	at                                 access.Remote
 	config, cluster, kmsKey, algorithm string
 	seal                               bool
+	opened                             store.Store    // set by openCAStore
 	effective                          *config.Config // the effective configuration, set by openCAStore
 }
 
@@ -38,6 +39,7 @@ automatically. See docs/pki.md.`,
 	}
 	for _, verb := range []*cobra.Command{
 		pkiInitCommand(flags), pkiImportCommand(flags), pkiShowCommand(flags), pkiRotateCommand(flags), pkiSealCommand(flags),
+		pkiPublishCommand(flags),
 	} {
 		set := verb.Flags()
 		set.StringVar(&flags.config, "config", "", "cluster.yaml to take cluster, pki and aws.region from")
@@ -99,6 +101,7 @@ func (f *pkiFlags) openCAStore(c *cobra.Command, place string) (*pki.CAStore, er
 	if err != nil {
 		return nil, err
 	}
+	f.opened = records
 	caStore := &pki.CAStore{
 		Cluster: cfg.Cluster, Instance: "rekindle pki", Records: records, Algorithm: cfg.PKI.KeyAlgorithm,
 		AuthorityLife: cfg.PKI.AuthorityLife, DedicatedEtcd: len(cfg.Etcd.Endpoints) > 0, Logger: common.Logger,

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -12,62 +14,203 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/encryption"
+	"rekindle/agent/etcd"
 	"rekindle/agent/pki"
+	"rekindle/agent/store"
+	"rekindle/operator/access"
+	"rekindle/operator/kops"
+	"rekindle/operator/oidc"
 )
 
+type pkiImportFlags struct {
+	*pkiFlags
+	only       []string
+	encryption string
+	newCluster bool
+}
+
 func pkiImportCommand(flags *pkiFlags) *cobra.Command {
-	var only []string
+	f := &pkiImportFlags{pkiFlags: flags}
 	command := &cobra.Command{
 		Use:   "import DIR STORE",
-		Short: "import existing authorities from the files of kubeadm or kube-aws",
-		Long: `Imports /etc/kubernetes/pki of a kubeadm master (ca.crt, ca.key, etcd/ca.crt, ...) or kube-aws's credentials/ (ca.pem,
-ca-key.pem, ...), and creates any missing CAs. Everything is checked before anything is written, and nothing in the
-store is replaced.`,
-		Example: "  rekindle pki import ./pki s3://my-bucket/prod --cluster prod\n" +
-			"  rekindle pki import ./credentials dir:///srv/store --cluster prod --only kubernetes,service-account",
-		Args: cobra.ExactArgs(2),
-		RunE: func(c *cobra.Command, args []string) error {
-			names, err := selectCAs(only)
-			if err != nil {
-				return err
-			}
-			caStore, err := flags.openCAStoreForCreate(c, args[1])
-			if err != nil {
-				return err
-			}
-			return pkiImport(c.Context(), caStore, args[0], only, names, c.OutOrStdout())
-		},
+		Short: "import existing authorities from kubeadm, kOps or kube-aws",
+		Long: `Imports /etc/kubernetes/pki of a kubeadm master (ca.crt, ca.key, etcd/ca.crt, ...), a cluster's directory in kOps' state
+store, or kube-aws's credentials/ (ca.pem, ca-key.pem, ...). Everything is checked before anything is written, and no
+authority in the store is replaced.
+
+Masters then create no cluster in the store, but wait for the existing one: see docs/moving-in.md.`,
+		Example: `  rekindle pki import ./pki s3://my-bucket/prod --cluster prod
+  rekindle pki import s3://kops-state/prod.k8s.local s3://my-bucket/prod --cluster prod.k8s.local
+  rekindle pki import ./credentials dir:///srv/store --cluster prod --only kubernetes,service-account --new-cluster`,
+		Args:        cobra.ExactArgs(2),
+		Annotations: map[string]string{ownSource: "true"},
+		RunE:        func(c *cobra.Command, args []string) error { return f.run(c, args[0], args[1]) },
 	}
-	command.Flags().StringSliceVar(&only, "only", nil, "only these authorities; others are neither imported nor created")
+	set := command.Flags()
+	set.StringSliceVar(&f.only, "only", nil, "only these authorities; others are neither imported nor created")
+	set.StringVar(&f.encryption, "encryption-config", "", "the old API server's EncryptionConfiguration, to keep for kubernetes.encryptionConfig")
+	set.BoolVar(&f.newCluster, "new-cluster", false, "let the first master create an empty cluster under these authorities, and create those that are missing")
 	return command
 }
 
-func pkiImport(ctx context.Context, caStore *pki.CAStore, dir string, only, names []string, w io.Writer) error {
-	if _, err := os.Stat(dir); err != nil {
-		return exit{exitUsage, err}
+// imports is what a directory has.
+type imports struct {
+	found         []pki.Import
+	notes         []string
+	encryption    []byte // nil without one
+	publishedKeys string
+}
+
+func (f *pkiImportFlags) run(c *cobra.Command, dir, place string) error {
+	ctx, out := c.Context(), c.OutOrStdout()
+	names, err := selectCAs(f.only)
+	if err != nil {
+		return err
 	}
-	found, notes, err := pki.FindImports(os.DirFS(dir), only, time.Now())
+	caStore, err := f.openCAStoreForCreate(c, place)
+	if err != nil {
+		return err
+	}
+	files, err := openKopsState(c, f.shared, f.at, dir, true)
+	if err != nil {
+		return err
+	}
+	in, err := f.read(files)
 	if err != nil {
 		return exit{exitUsage, fmt.Errorf("%s: %w", dir, err)}
 	}
-	var foreign []error
-	for _, one := range found {
+
+	conflicts := []error{checkEncryptionConfig(ctx, caStore.Records, in.encryption)}
+	for _, one := range in.found {
 		_, err := caStore.CheckImport(ctx, one.Authority)
-		foreign = append(foreign, err)
+		conflicts = append(conflicts, err)
 	}
-	if err := errors.Join(foreign...); err != nil {
+	if err := errors.Join(conflicts...); err != nil {
 		return err
 	}
-	for _, note := range notes {
-		fmt.Fprintln(w, note)
+
+	for _, note := range in.notes {
+		fmt.Fprintln(out, note)
 	}
+	waits, err := f.awaitCluster(ctx, caStore, in)
+	if err != nil {
+		return err
+	}
+	if err := in.write(ctx, caStore, names, waits, out); err != nil {
+		return err
+	}
+	if waits {
+		fmt.Fprintln(out, "Masters wait for the existing cluster's data: see `rekindle move status`. For an empty cluster, repeat this with --new-cluster.")
+	}
+	return nil
+}
+
+// openKopsState opens a local directory, or fetches a cluster's directory in a state store in S3.
+func openKopsState(c *cobra.Command, shared *globalFlags, at access.Remote, place string, secrets bool) (fs.FS, error) {
+	if !strings.HasPrefix(place, "s3://") {
+		if _, err := os.Stat(place); err != nil {
+			return nil, exit{exitUsage, err}
+		}
+		return os.DirFS(place), nil
+	}
+
+	at.Store = strings.TrimSuffix(place, "/")
+	state, _, err := at.Open(c.Context(), at.AWS(shared.options(c.ErrOrStderr())))
+	if err != nil {
+		return nil, err
+	}
+	files, err := kops.Fetch(c.Context(), state, secrets)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", place, err)
+	}
+	return files, nil
+}
+
+func (f *pkiImportFlags) read(files fs.FS) (in imports, err error) {
+	if kops.HasKeysets(files) {
+		var errSecret error
+		in.found, err = kops.Authorities(files, f.only, time.Now())
+		in.encryption, errSecret = kops.EncryptionConfig(files)
+		in.publishedKeys, err = kops.PublishedKeys(files), errors.Join(err, errSecret)
+	} else {
+		in.found, in.notes, err = pki.FindImports(files, f.only, time.Now())
+	}
+
+	if err == nil && f.encryption != "" {
+		in.encryption, err = readInput(os.Stdin, f.encryption)
+	}
+	if err == nil && in.encryption != nil {
+		_, err = encryption.Parse(in.encryption)
+	}
+	return in, err
+}
+
+// checkEncryptionConfig allows a correction of the stored file only until a master may have encrypted a Secret with it.
+func checkEncryptionConfig(ctx context.Context, records store.Records, file []byte) error {
+	if file == nil {
+		return nil
+	}
+	stored, _, err := records.Get(ctx, encryption.StoreKey)
+	if errors.Is(err, store.ErrAbsent) || err == nil && bytes.Equal(stored, file) {
+		return nil
+	}
+
+	record, _, errRecord := etcd.ReadLineage(ctx, records, "main")
+	switch {
+	case err != nil:
+		return err
+	case errors.Is(errRecord, store.ErrAbsent), errRecord == nil && record.Move != "" && !slices.ContainsFunc(record.Members, etcd.Member.IsOurs):
+		return nil
+	case errRecord != nil:
+		return errRecord
+	}
+	return fmt.Errorf("the store has another %s, whose keys Secrets may need: edit that object instead, and keep its keys", encryption.StoreKey)
+}
+
+// awaitCluster keeps masters from creating a cluster that the old kubelets would trust. It comes first, so that no master finds the
+// authority without it.
+func (f *pkiImportFlags) awaitCluster(ctx context.Context, caStore *pki.CAStore, in imports) (waits bool, err error) {
+	if !slices.ContainsFunc(in.found, func(i pki.Import) bool { return i.Name == pki.Kubernetes }) {
+		return false, nil
+	}
+	if !f.newCluster {
+		return etcd.Await(ctx, f.opened, "main")
+	}
+
+	awaited, err := etcd.IsAwaited(ctx, f.opened, "main")
+	if awaited {
+		err = etcd.BeginEmpty(ctx, f.opened, caStore.Logger, "main")
+	}
+	return false, err
+}
+
+// write stores what was found. While masters wait for a cluster it creates no authority, because the right one could not replace it.
+func (in imports) write(ctx context.Context, caStore *pki.CAStore, names []string, waits bool, w io.Writer) error {
 	caStore.Force = true // an operator who imports knows that the cluster already existed
 	for _, name := range names {
-		result, err := importOrCreate(ctx, caStore, found, name)
+		if waits && !slices.ContainsFunc(in.found, func(i pki.Import) bool { return i.Name == name }) {
+			fmt.Fprintf(w, "%s: not in the directory: import it too, or create it with `rekindle pki init --force` if the old cluster has none\n", name)
+			continue
+		}
+		result, err := importOrCreate(ctx, caStore, in.found, name)
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(w, "%s: %s\n", name, result)
+	}
+
+	if in.encryption != nil {
+		if err := store.Change(ctx, caStore.Records, encryption.StoreKey, func([]byte) ([]byte, error) { return in.encryption, nil }); err != nil {
+			return err
+		}
+		fmt.Fprintf(w, "the keys of Secrets: stored for `kubernetes.encryptionConfig: s3:%s`\n", encryption.StoreKey)
+	}
+	if in.publishedKeys != "" && slices.Contains(names, pki.ServiceAccount) {
+		if err := oidc.Remember(ctx, caStore.Records, in.publishedKeys); err != nil {
+			return err
+		}
+		fmt.Fprintf(w, "IRSA: rotations of service-account will update %s\n", in.publishedKeys)
 	}
 	return nil
 }

@@ -46,7 +46,11 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 			if guard.Settle <= 2*resync && !guard.Force {
 				return exit{exitUsage, fmt.Errorf("--settle %s: must be more than two resyncs (timeouts.resync is %s)", guard.Settle, resync)}
 			}
-			return pkiRotate(c.Context(), caStore, step, name, guard, c.OutOrStdout())
+			rotate := func() error { return pkiRotate(c.Context(), caStore, step, name, guard, c.OutOrStdout()) }
+			if name == pki.ServiceAccount {
+				return flags.whilePublished(c, caStore, rotate)
+			}
+			return rotate()
 		},
 	}
 	set := command.Flags()

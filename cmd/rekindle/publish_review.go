@@ -63,7 +63,7 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 
 	known := preview.Store{Name: f.at.Store, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(record)}
 	var newest assets.Publication
-	if known.Newest, newest, err = f.readNewest(ctx, cache); err != nil {
+	if known.Newest, newest, err = readNewest(ctx, f.target, cache); err != nil {
 		fmt.Fprintf(out, "warning: cannot compare with the newest publication: %v\n", err) // publishing must be able to repair it
 	}
 	known.Newest.Overrides = next.Overrides
@@ -81,15 +81,15 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	return nil
 }
 
-// readNewest opens the store's newest publication. It returns zero values if there is none.
-func (f *publishFlags) readNewest(ctx context.Context, cache string) (directory.Content, assets.Publication, error) {
-	entry, err := assets.ReadEntry(ctx, f.target, "")
+// readNewest opens a store's newest publication. It returns zero values if there is none.
+func readNewest(ctx context.Context, target assets.Target, cache string) (directory.Content, assets.Publication, error) {
+	entry, err := assets.ReadEntry(ctx, target, "")
 	if errors.Is(err, store.ErrAbsent) {
 		return directory.Content{}, assets.Publication{}, nil
 	}
 	var opened *assets.Store
 	if err == nil {
-		opened, err = assets.Open(ctx, assets.Options{Sources: []assets.Source{f.target}, CacheDir: cache, Publication: entry.ID, SyncLater: true})
+		opened, err = assets.Open(ctx, assets.Options{Sources: []assets.Source{target}, CacheDir: cache, Publication: entry.ID, SyncLater: true})
 	}
 	if err != nil {
 		return directory.Content{}, assets.Publication{}, err

@@ -14,7 +14,9 @@ import (
 const storeVariable = "REKINDLE_STORE"
 
 // ownStores are the commands whose stores are not simply the cluster's. A default could name the wrong one.
-var ownStores = []string{"rekindle etcd failover", "rekindle etcd clone", "rekindle init", "rekindle status", "rekindle support", "rekindle doctor"}
+var ownStores = []string{
+	"rekindle etcd failover", "rekindle etcd clone", "rekindle init", "rekindle convert", "rekindle status", "rekindle support", "rekindle doctor",
+}
 
 // withAnyStore lets a command and its subcommands take their store as an argument, as --store, or from storeVariable.
 func withAnyStore(command *cobra.Command) *cobra.Command {
@@ -23,6 +25,9 @@ func withAnyStore(command *cobra.Command) *cobra.Command {
 	}
 
 	position := slices.Index(strings.Fields(command.Use)[1:], "STORE")
+	if command.Annotations[ownSource] != "" && position > 0 {
+		position--
+	}
 	var rewrite func(c *cobra.Command, args []string) ([]string, error)
 	switch {
 	case slices.Contains(ownStores, command.CommandPath()):
@@ -34,6 +39,10 @@ func withAnyStore(command *cobra.Command) *cobra.Command {
 		rewrite = storeToFlag
 	default:
 		return command
+	}
+
+	if command.Annotations[ownSource] != "" {
+		rewrite = afterSource(rewrite)
 	}
 
 	var rewritten []string
@@ -49,6 +58,20 @@ func withAnyStore(command *cobra.Command) *cobra.Command {
 	}
 	command.RunE = func(c *cobra.Command, _ []string) error { return run(c, rewritten) }
 	return command
+}
+
+// ownSource is the annotation of a command whose first argument may be a URL, and is not the cluster's store.
+const ownSource = "source"
+
+// afterSource applies a rewrite to all arguments but the first.
+func afterSource(rewrite func(*cobra.Command, []string) ([]string, error)) func(*cobra.Command, []string) ([]string, error) {
+	return func(c *cobra.Command, args []string) ([]string, error) {
+		if len(args) == 0 {
+			return args, nil
+		}
+		rest, err := rewrite(c, args[1:])
+		return append(args[:1:1], rest...), err
+	}
 }
 
 var errTwoStores = errors.New("the store is given twice, as an argument and with --store")

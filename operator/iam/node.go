@@ -133,6 +133,9 @@ func (n Node) allowReferences(p *Policy) {
 	for _, file := range n.Config.Files {
 		refs = append(refs, file.From)
 	}
+	if slices.ContainsFunc(n.Plan.Files, func(f plan.File) bool { return f.Path == plan.EncryptionConfigPath }) {
+		refs = append(refs, n.Config.Kubernetes.EncryptionConfig)
+	}
 	for _, a := range n.Plan.Authorities {
 		external := n.Config.PKI.Authorities[a.Name]
 		refs = append(refs, external.Certificate)

@@ -32,6 +32,16 @@ var flagTypes = sync.OnceValue(func() map[string]map[string]string {
 	return all
 })
 
+// Flags returns the names of a component's flags, in any of the supported versions.
+func Flags(component string) (names []string) {
+	for name, owners := range flagTypes() {
+		if _, has := owners[component]; has {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // flagValues checks the operator's flags against the types that their component parses. A custom image may have other flags.
 func (l *linter) flagValues(c component) {
 	if c.Disabled || c.Image != "" {

@@ -19,6 +19,9 @@ func Plan(c *config.Config, p *plan.Plan) config.Problems {
 		l.pod(component)
 	}
 	l.containerd()
+	l.etcdVersion()
+	l.apiPort()
+	l.issuerBehindProxy()
 	return l.problems
 }
 

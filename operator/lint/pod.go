@@ -13,6 +13,9 @@ import (
 // fileFlag matches the names of flags whose value is a file.
 var fileFlag = regexp.MustCompile(`(file|config)$|^(audit-log-path|kubelet-client-(key|certificate)|kubelet-certificate-authority)$`)
 
+// NamesFile reports whether a flag's value is a file.
+func NamesFile(flag string) bool { return fileFlag.MatchString(flag) }
+
 // pod checks a component's static pod as it is rendered, whichever template and patches have made it.
 func (l *linter) pod(c component) {
 	var pod corev1.Pod
@@ -60,7 +63,8 @@ var admissionPlugins = regexp.MustCompile(`--enable-admission-plugins[= ]\S*Node
 
 // apiServer checks that the API server's command line keeps the cluster's protections.
 func (l *linter) apiServer(command string) {
-	if len(l.config.Kubernetes.EncryptionKeys) > 0 && !strings.Contains(command+" ", "--encryption-provider-config=") &&
+	encrypts := len(l.config.Kubernetes.EncryptionKeys) > 0 || l.config.Kubernetes.EncryptionConfig != ""
+	if encrypts && !strings.Contains(command+" ", "--encryption-provider-config=") &&
 		!strings.Contains(command, "--encryption-provider-config ") {
 		l.fail("kubernetes.encryptionKeys", "the API server's pod has no --encryption-provider-config, so it cannot encrypt or decrypt Secrets",
 			"an overlay or a patch has dropped it: start again from this release's kube-apiserver.yaml.tmpl")

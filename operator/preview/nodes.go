@@ -66,7 +66,7 @@ func effect(old, now *plan.Plan) string {
 func outputs(p *plan.Plan) map[string]string {
 	all := map[string]string{}
 	for _, f := range p.Files {
-		all[f.Path] = fmt.Sprint(f.Mode, f.From, f.Content)
+		all[f.Path] = fmt.Sprint(f.Mode, f.From, f.KMS, f.Content)
 	}
 	for _, a := range p.Assets {
 		all[a.Path] += a.SHA256

@@ -98,7 +98,7 @@ files:
   when: '{{ if .Config.Access.IAM }}{{ not .Config.Kubernetes.APIServer.Disabled }}{{ end }}'
 - path: /etc/kubernetes/encryption/config.yaml
   mode: "0600"
-  when: '{{ if .Kubernetes.KMSKey }}true{{ end }}'
+  when: '{{ .Kubernetes.Encrypts }}'
 - path: /etc/systemd/system/rekindle-kms.service
   when: '{{ if .Kubernetes.KMSKey }}true{{ end }}'
 - path: /etc/kubernetes/manifests/kube-apiserver.yaml

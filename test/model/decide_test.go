@@ -22,6 +22,9 @@ var standsFor = map[string][]string{
 	"run without record":      nil,
 	"adopt data":              nil,
 	"unknown trace":           nil,
+	"awaited":                 nil, // these three are in move.pml
+	"importing":               nil,
+	"moved back":              nil,
 	"adopt":                   nil,
 	"create":                  {"row: create"},
 	"unmarked":                nil, // the model's data is always marked
@@ -85,6 +88,7 @@ var untaken = map[string]bool{
 	"unknown trace": true, "unknown backups": true, "wait old instance": true, "wait volumes": true, "halt for rollback": true,
 	"lost beside":      true,
 	"halt failed over": true, "failed over": true, "run on copy": true, "copy": true, "newer backups": true, "relist": true,
+	"awaited": true, "importing": true, "moved back": true,
 	"set aside shrunk": true, "set aside unseated": true, "set aside overtaken": true, "set aside copy": true,
 }
 

@@ -15,19 +15,25 @@ var stores []byte
 
 // TestStores searches the model of copies, outdated records and failovers: as it is, and with each mistake put in.
 func TestStores(t *testing.T) {
-	tools(t)
-	for _, run := range []run{
+	searchSmall(t, stores, []run{
 		{"the protocol", "-DN=4", every},
 		{"C1 the record does not name its store", "-DC1", shortest},
 		{"C2 the record is not compared with the backups' generation", "-DC2", shortest},
 		{"C3 a record that says creating is believed beside backups", "-DC3", shortest},
 		{"C4 an instance that EC2 does not find is gone, whatever the dates", "-DC4", shortest},
 		{"C5 a failover takes the next generation", "-DC5", shortest},
-	} {
+	})
+}
+
+// searchSmall searches a model of one file. A search for the shortest path must violate an assertion, and any other must not.
+func searchSmall(t *testing.T, model []byte, runs []run) {
+	t.Helper()
+	tools(t)
+	for _, run := range runs {
 		t.Run(run.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			if err := os.WriteFile(filepath.Join(dir, "lineage.pml"), stores, 0o644); err != nil { // the name in run.commands
+			if err := os.WriteFile(filepath.Join(dir, "lineage.pml"), model, 0o644); err != nil { // the name in run.commands
 				t.Fatal(err)
 			}
 			var output string

@@ -35,6 +35,7 @@ type state struct {
 	current  *site.Machine
 	kms      *kms
 	internet *internet.Internet
+	kops     *kopsCluster
 }
 
 // script is a running script and its state.

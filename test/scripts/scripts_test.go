@@ -25,7 +25,7 @@
 //		runs `rekindle pki VERB` with the keys of an administrator.
 //	etcd [EXIT CODE] VERB [ARG...]
 //		runs `rekindle etcd VERB --store $STORE` with the keys of an administrator, and checks its exit code.
-//	operator ARG...
+//	operator [EXIT CODE] ARG...
 //		runs rekindle with the keys of an administrator.
 //	overview [EXIT CODE] TEXT [FLAG...]
 //		runs `rekindle status $STORE` as an administrator until it has that exit code and prints TEXT, for at most two minutes.
@@ -76,6 +76,9 @@
 //		verifies a certificate, and prints its subject and addresses.
 //	crash TEXT
 //		kills the current instance's processes whose command line contains TEXT. There must be one.
+//	kops state | start [trusting] | put KEY [VALUE] | backup | stop [MEMBER]
+//		imitates kOps: its keysets in $WORK/kops, and three members of etcd, of which $OLD is the first one's URL. $A, $B and $C are
+//		the flags that locate them. With "trusting", they accept the peers' authority from clients too.
 //	hangup
 //		sends SIGHUP to the agent of the current instance: resync now.
 //
@@ -161,7 +164,7 @@ func TestScripts(t *testing.T) {
 			"publish":      publish,
 			"pki":          pki,
 			"etcd":         command(etcdVerb),
-			"operator":     command(func(s script, args []string) error { return s.administer(0, args) }),
+			"operator":     command(func(s script, args []string) error { return s.administer(cutExitCode(args)) }),
 			"overview":     command(overview),
 			"troubleshoot": command(troubleshoot),
 			"kms":          command(serveKMS),
@@ -186,6 +189,7 @@ func TestScripts(t *testing.T) {
 			"request":      request,
 			"certificate":  command(certificate),
 			"crash":        command(crash),
+			"kops":         command(kops),
 			"spoil":        command(spoil),
 		},
 	})

@@ -162,6 +162,9 @@ func Title(l *etcd.Lineage) string {
 	if l.MovedTo != "" {
 		text += "; failed over to " + l.MovedTo
 	}
+	if l.Move != "" {
+		text += "; " + l.Move
+	}
 	if c := l.Change; c != nil && l.MovedTo == "" {
 		text += fmt.Sprintf("; under way: %s %s by %s", c.Kind, c.Member, c.Instance)
 	}

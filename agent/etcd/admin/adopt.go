@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
@@ -70,6 +68,8 @@ type Adoption struct {
 	Restores bool
 	// Replaces is set if Record takes the place of an outdated one.
 	Replaces bool
+	// Foreign is set if the data has no marker, so that it may come from another tool.
+	Foreign bool
 }
 
 // ErrNothingToAdopt means that there is neither data nor a backup, or that the cluster already has a record.
@@ -98,7 +98,9 @@ func Adopt(a Adoptable, uid string) (Adoption, error) {
 		return Adoption{}, fmt.Errorf("an etcd runs on %s that the agent did not start: stop it, so that its data can be inspected",
 			datadir.Data(a.Member.DataDir))
 	case marker == nil:
-		return a.fromData(uid, max(1, a.newest()+1), a.LocalData.Self, a.LocalData.Members)
+		adoption, err := a.fromData(uid, max(1, a.newest()+1), a.LocalData.Self, a.LocalData.Members)
+		adoption.Foreign = err == nil
+		return adoption, err
 	}
 	return a.recreate(*marker)
 }
@@ -140,18 +142,12 @@ func (a Adoptable) replace(uid string) (Adoption, error) {
 }
 
 // newest returns the highest generation of any backup.
-func (a Adoptable) newest() int {
-	highest := 0
-	for _, e := range a.Backups.Entries {
-		highest = max(highest, e.Generation)
-	}
-	return highest
-}
+func (a Adoptable) newest() int { return highestGeneration(a.Backups.Entries) }
 
 func (a Adoptable) fromBackup() (Adoption, error) {
 	if a.Newest == nil {
 		return Adoption{}, fmt.Errorf("%w: no backup is complete, and there is no data here. Masters create a new cluster automatically; "+
-			"to import an existing one, put a backup under %s, or run this on the node that has its data", ErrNothingToAdopt, backup.Prefix(a.Cluster))
+			"for one that exists, give --live ENDPOINT, use `rekindle etcd import`, or run this on the node that has its data", ErrNothingToAdopt)
 	}
 	generation := a.Newest.Generation
 	return Adoption{
@@ -232,12 +228,16 @@ func (a Adoptable) explain(record *etcd.Lineage, self string) []string {
 	if len(record.Members) > 1 {
 		lines = append(lines, "Every other master that has data of these members needs its marker: run adopt there, too, if its status says `unmarked`.")
 	}
-	at := record.Named(self).PeerURL
-	if u, err := url.Parse(at); err == nil && slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, u.Hostname()) {
-		lines = append(lines, fmt.Sprintf("Its peer URL %s is only reachable from this node. Before another master joins: etcdctl member update ID --peer-urls=%s",
-			at, a.Member.PeerURLOf(self)))
+	if len(record.Members) > 1 && slices.ContainsFunc(record.Members, func(m etcd.Member) bool { return !a.reachable(m) }) {
+		lines = append(lines, "The members' peer URLs are not those of these masters, so they will not find each other. Do not go on: "+
+			"bring a snapshot with `rekindle etcd import` instead.")
 	}
 	return lines
+}
+
+// reachable reports whether a member's peer URL leads to it, and is in its certificate.
+func (a Adoptable) reachable(m etcd.Member) bool {
+	return m.PeerURL == a.Member.PeerURLOf(m.Name) || m.PeerURL == a.Member.PeerURLAt(m.Address)
 }
 
 // entry returns the record entry for one of the data's members. flags lists what the operator still has to pass for it.
@@ -254,7 +254,7 @@ func (a Adoptable) entry(m peers.Member, self string) (entry etcd.Member, flags 
 	}
 	entry.Instance, entry.Address = at.Instance, at.Address
 	if entry.Address == "" {
-		entry.Address = addressIn(entry.PeerURL)
+		entry.Address = etcd.AddressIn(entry.PeerURL)
 	}
 	if entry.Instance == "" || entry.Address == "" {
 		return entry, []string{fmt.Sprintf("--member %s=INSTANCE@ADDRESS", m.Name)}, nil
@@ -269,17 +269,6 @@ func (a Adoptable) clientURL(name, address string) string {
 		return a.Member.ClientURLOf(name)
 	}
 	return a.Member.Scheme + "://" + net.JoinHostPort(address, strconv.Itoa(a.Member.ClientPort))
-}
-
-func addressIn(peerURL string) string {
-	u, err := url.Parse(peerURL)
-	if err != nil {
-		return ""
-	}
-	if ip, err := netip.ParseAddr(u.Hostname()); err == nil {
-		return ip.String()
-	}
-	return ""
 }
 
 // mark returns the marker for data that the record already lists, because the cluster was adopted on another master.

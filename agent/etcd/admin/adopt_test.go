@@ -69,11 +69,11 @@ func TestAdopt(t *testing.T) {
 		"backups, on an empty master": {Adoptable{StoreState: pictured(nil, 3), UID: "u", Member: &masterA, Instance: "i-a", LocalData: found(datadir.Empty, nil)},
 			Adoption{Restores: true, Record: lineage("u", 3, "i-a")}},
 		"data from elsewhere": {Adoptable{StoreState: pictured(nil), Member: &masterA, Instance: "i-a", LocalData: found(datadir.Sound, nil, alone...)},
-			Adoption{Record: lineage("new", 1, "i-a", own), Marker: mark("new", 1)}},
+			Adoption{Record: lineage("new", 1, "i-a", own), Marker: mark("new", 1), Foreign: true}},
 		"data from elsewhere, and backups": {Adoptable{StoreState: pictured(nil, 4), UID: "u", Member: &masterA, Instance: "i-a", LocalData: found(datadir.Sound, nil, alone...)},
-			Adoption{Record: lineage("new", 5, "i-a", own), Marker: mark("new", 5)}},
+			Adoption{Record: lineage("new", 5, "i-a", own), Marker: mark("new", 5), Foreign: true}},
 		"three members": {Adoptable{StoreState: pictured(nil), Member: &masterA, Instance: "i-a", LocalData: found(datadir.Sound, nil, triple...), Others: others},
-			Adoption{Record: lineage("new", 1, "i-a", own, b, c), Marker: mark("new", 1)}},
+			Adoption{Record: lineage("new", 1, "i-a", own, b, c), Marker: mark("new", 1), Foreign: true}},
 		"a record that was lost": {Adoptable{StoreState: pictured(nil, 3), UID: "u", Member: &masterA, Instance: "i-a", LocalData: found(datadir.Sound, marked, alone...)},
 			Adoption{Record: lineage("u", 3, "i-a", own)}},
 		"a record that was lost, and etcd runs": {Adoptable{StoreState: pictured(nil, 3), UID: "u", Member: &masterA, Instance: "i-a",
@@ -127,8 +127,8 @@ func TestAdoptRefuses(t *testing.T) {
 		"a record without it":      {here(pictured(cluster(1, "b")), found(datadir.Sound, nil, alone...)), `does not list the data's member "node-a" on this instance, i-a`},
 		"a record of another":      {here(pictured(unlike), found(datadir.Sound, nil, alone...)), "another cluster's data"},
 		"a record, and no data":    {here(pictured(cluster(1, "a")), found(datadir.Empty, nil)), "nothing to adopt"},
-		"nothing":                  {Adoptable{StoreState: pictured(nil), Cluster: "events"}, "put a backup under etcd/events/backups/"},
-		"nothing here":             {here(pictured(nil), found(datadir.Empty, nil)), "put a backup under etcd/"},
+		"nothing":                  {Adoptable{StoreState: pictured(nil), Cluster: "events"}, "give --live ENDPOINT"},
+		"nothing here":             {here(pictured(nil), found(datadir.Empty, nil)), "rekindle etcd import"},
 		"torn":                     {here(pictured(nil, 1), found(datadir.Torn, nil)), "page 3: no etcd would start from it. Move /var/lib/etcd/main/data away"},
 		"torn, marked":             {here(pictured(nil, 1), found(datadir.Torn, marked)), "torn"},
 		"somebody's etcd":          {here(pictured(nil), found(datadir.Busy, nil)), "stop it"},
@@ -149,8 +149,8 @@ func TestAdoptRefuses(t *testing.T) {
 	}
 }
 
-// If no certificate can cover a member's name, its client URL uses its address. Adopt points out a peer URL that other members cannot
-// reach.
+// If no certificate can cover a member's name, its client URL uses its address. The agent corrects the peer URL of a single member, but several
+// could not find each other to do that.
 func TestAdoptedAddresses(t *testing.T) {
 	h := found(datadir.Sound, nil, member("ip-10-0-0-1.ec2.internal", "http://127.0.0.1:2380"))
 	h.Self = "ip-10-0-0-1.ec2.internal"
@@ -161,8 +161,14 @@ func TestAdoptedAddresses(t *testing.T) {
 	if m := got.Record.Members[0]; m.ClientURL != "https://10.0.0.1:2379" || m.Address != "10.0.0.1" {
 		t.Errorf("%+v", m)
 	}
-	if lines := strings.Join(got.Explanation, "\n"); !strings.Contains(lines, "member update ID --peer-urls=https://ip-10-0-0-1.ec2.internal.main.etcd.internal.prod:2380") {
+	if lines := strings.Join(got.Explanation, "\n"); strings.Contains(lines, "Do not go on") {
 		t.Error(lines)
+	}
+
+	h.Members = append(h.Members, member("b", "https://etcd-b.internal.prod:2380"))
+	got, err = Adopt(Adoptable{Member: &masterA, Instance: "i-a", LocalData: h, Others: map[string]Location{"b": {"i-b", "10.0.0.2"}}}, "new")
+	if lines := strings.Join(got.Explanation, "\n"); err != nil || !strings.Contains(lines, "Do not go on") {
+		t.Error(lines, err)
 	}
 }
 

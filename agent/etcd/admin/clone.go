@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
+	"rekindle/agent/encryption"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/podnet"
@@ -89,7 +90,7 @@ func (o *Operator) Clone(ctx context.Context, from store.Store, name string, ent
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(running.Copy(ctx, from, o.Store), podnet.CopyOwner(ctx, from, o.Store)); err != nil {
+	if err := errors.Join(running.Copy(ctx, from, o.Store), podnet.CopyOwner(ctx, from, o.Store), copyEncryptionConfig(ctx, from, o.Store)); err != nil {
 		return nil, err
 	}
 
@@ -100,6 +101,18 @@ func (o *Operator) Clone(ctx context.Context, from store.Store, name string, ent
 		Holder: etcd.LastWriter{Instance: etcd.ByOperator}, Members: []etcd.Member{}, Store: name, Origin: &origin,
 	}
 	return record, o.Create(ctx, record)
+}
+
+// copyEncryptionConfig copies the keys of the Secrets that a cluster has brought with it, if there are any.
+func copyEncryptionConfig(ctx context.Context, from, to store.Records) error {
+	data, _, err := from.Get(ctx, encryption.StoreKey)
+	if err == nil {
+		_, err = to.Put(ctx, encryption.StoreKey, data, "")
+	}
+	if errors.Is(err, store.ErrAbsent) || errors.Is(err, store.ErrConflict) {
+		return nil
+	}
+	return err
 }
 
 func copyBlob(ctx context.Context, from, to store.Blobs, key string) error {

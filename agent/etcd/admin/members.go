@@ -140,6 +140,8 @@ func role(learner bool) string {
 func Waits(record *etcd.Lineage, live *LiveStatus) []string {
 	var all []string
 	switch {
+	case record.Move == etcd.Importing:
+		all = append(all, "`rekindle etcd import`: if it was interrupted, run it again")
 	case record.State == etcd.Running && len(record.Members) == 0:
 		all = append(all, "a master without data, to restore the newest backup")
 	case record.State != etcd.Running:

@@ -22,26 +22,35 @@ type contents struct {
 	storage           string // version
 }
 
-// inspect walks an open database file, which may already be unlinked. Torn pages cause an error, not a crash.
+// inspect walks an open database file, which may already be unlinked.
 func inspect(file *os.File) (c contents, err error) {
+	reopen := func(string, int, os.FileMode) (*os.File, error) {
+		return os.Open(fmt.Sprintf("/proc/self/fd/%d", file.Fd()))
+	}
+	if err := view(file.Name(), reopen, c.read); err != nil {
+		return contents{}, err
+	}
+	return c, nil
+}
+
+// view reads a database. Torn pages cause an error, not a crash.
+func view(name string, open func(string, int, os.FileMode) (*os.File, error), read func(*bolt.Tx) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if torn := recover(); torn != nil {
 			err = fmt.Errorf("database: torn: %v", torn)
 		}
 	}()
-	reopen := func(string, int, os.FileMode) (*os.File, error) {
-		return os.Open(fmt.Sprintf("/proc/self/fd/%d", file.Fd()))
-	}
-	db, err := bolt.Open(file.Name(), 0o400, &bolt.Options{ReadOnly: true, Timeout: time.Minute, OpenFile: reopen})
+
+	db, err := bolt.Open(name, 0o400, &bolt.Options{ReadOnly: true, Timeout: time.Minute, OpenFile: open})
 	if err != nil {
-		return contents{}, fmt.Errorf("database: %w", err)
+		return fmt.Errorf("database: %w", err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	if err := db.View(func(tx *bolt.Tx) error { return c.read(tx) }); err != nil {
-		return contents{}, fmt.Errorf("database: %w", err)
+	if err := db.View(read); err != nil {
+		return fmt.Errorf("database: %w", err)
 	}
-	return c, nil
+	return nil
 }
 
 func (c *contents) read(tx *bolt.Tx) error {

@@ -63,6 +63,11 @@ func (o *Options) complete() error {
 	case o.SpoolDir == "":
 		return errors.New("Options.SpoolDir is required")
 	}
+	o.setDefaults()
+	return nil
+}
+
+func (o *Options) setDefaults() {
 	o.Reserve = cmp.Or(o.Reserve, 256<<20)
 	o.Workers = cmp.Or(o.Workers, workers())
 	o.Rate = cmp.Or(o.Rate, 64<<20)
@@ -76,7 +81,6 @@ func (o *Options) complete() error {
 	if o.free == nil {
 		o.free = FreeSpace
 	}
-	return nil
 }
 
 // An unhurried backup handles unhurriedRate bytes a second, or as many as end each phase within unhurriedPhase.

@@ -185,15 +185,21 @@ func pace(ctx context.Context, begun time.Time, size, rate int64) {
 	}
 }
 
+// What seal finds. Receive has other remedies for them.
+var (
+	errNoChecksum = errors.New("truncated, or etcd's trailing checksum is missing")
+	errChecksum   = errors.New("etcd says")
+)
+
 // seal verifies the checksum that etcd appends to a snapshot, as etcd expects of its clients. The checksum stays at the end of the file,
 // where bbolt ignores it.
 func (s *spool) seal(digests *digests) error {
 	if s.size <= sha256.Size || s.size%512 != sha256.Size {
-		return fmt.Errorf("snapshot: %d bytes: truncated, or etcd's trailing checksum is missing: try again", s.size)
+		return fmt.Errorf("snapshot: %d bytes: %w: try again", s.size, errNoChecksum)
 	}
 	got, want := digests.finish()
 	if !bytes.Equal(got, want) {
-		return fmt.Errorf("snapshot: its sha256 is %x, but etcd says %x: try again", got, want)
+		return fmt.Errorf("snapshot: its sha256 is %x, but %w %x: try again", got, errChecksum, want)
 	}
 	s.size, s.sha256, s.blake3 = s.size-sha256.Size, fmt.Sprintf("%x", got), digests.chunks
 	return nil

@@ -47,6 +47,8 @@ type Marker struct {
 	Instance   string `json:"instance,omitempty"`
 	// Fresh marks the first member of a generation until it has served. Only a fresh member may be started as "new".
 	Fresh bool `json:"fresh,omitempty"`
+	// PeerURL is set if the member has joined by address, as it does during a move.
+	PeerURL string `json:"peerURL,omitempty"`
 }
 
 // State is what a data directory holds.

@@ -34,6 +34,21 @@ func checkVersion(what, text string) error {
 	return nil
 }
 
+// CheckForeignVersion returns an error unless masters can run the data of another tool's etcd, which has a version such as "3.6.5".
+func CheckForeignVersion(text string) error {
+	major, minor, err := parseVersion(text)
+	switch {
+	case err != nil:
+		return fmt.Errorf("its version of etcd is %.40q: %w", text, err)
+	case major < 3 || major == 3 && minor < 5:
+		return fmt.Errorf("it has etcd %d.%d: upgrade it to 3.5 first, one minor version at a time", major, minor)
+	case checkVersion("", text) != nil:
+		return fmt.Errorf("it has etcd %d.%d, and masters can restore up to %s: downgrade it first, as docs/moving-in.md says",
+			major, minor, version.APIVersion)
+	}
+	return nil
+}
+
 func parseVersion(text string) (major, minor int, err error) {
 	parts := strings.SplitN(text, ".", 3)
 	if len(parts) != 3 {

@@ -41,7 +41,7 @@ func (h *housekeeping) space(ctx context.Context) error {
 
 // defragment reclaims the space of deleted keys, one member at a time. peers.DefragPolicy defines when that is due.
 func (h *housekeeping) defragment(ctx context.Context) error {
-	if time.Since(h.defragChecked) < defragEvery {
+	if h.moving || time.Since(h.defragChecked) < defragEvery { // a foreign member's API server would not be warned
 		return nil
 	}
 	h.defragChecked = time.Now()

@@ -37,6 +37,7 @@ type housekeeping struct {
 	life          context.Context //nolint:containedctx // outlives the round: see withRestartLock
 	all           []peers.Endpoint
 	members       *peers.Client // connected to all members; nil: not connected
+	moving        bool          // there are foreign members
 	busy          bool          // the last round changed something, so run the next one soon
 	defragChecked time.Time     // when defragmentation was last considered
 	alarms        []string
@@ -92,6 +93,7 @@ func (h *housekeeping) dial(ctx context.Context) error {
 	if !h.isCurrent(record) {
 		return delta.ErrFenced
 	}
+	h.moving = record.HasForeign()
 	all := endpoints(record)
 	if h.members != nil && slices.Equal(all, h.all) {
 		return nil

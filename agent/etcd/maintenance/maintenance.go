@@ -82,6 +82,7 @@ func (c *Maintainer) Run(ctx context.Context) {
 	group.Go(func() { c.asides(ctx) })
 	group.Go(func() { c.watchRoom(ctx) })
 	group.Go(func() { c.deputise(ctx) })
+	group.Go(func() { c.takeOverFromForeigners(ctx) })
 	if err := c.clearScratch(); err != nil {
 		c.Logger.Warn("restore drill: cannot remove the files of an earlier drill", "etcd", c.Member.Name, "error", err)
 	}
@@ -151,7 +152,7 @@ func (c *Maintainer) mine(record *etcd.Lineage) *etcd.Member {
 func endpoints(record *etcd.Lineage) []peers.Endpoint {
 	var all []peers.Endpoint
 	for _, m := range record.Members {
-		if m.ClientURL != "" && m.Lost == "" {
+		if m.ClientURL != "" && m.Address != "" && m.Lost == "" {
 			all = append(all, m.Endpoint())
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/peers"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/progress"
@@ -111,9 +110,8 @@ func (m *Members) stepDown(ctx context.Context, n *node.Node, member plan.Etcd) 
 		return err
 	}
 	own := ""
-	var all []peers.Endpoint
+	all := record.Endpoints()
 	for _, each := range record.Members {
-		all = append(all, each.Endpoint())
 		if each.Instance == n.Facts.Instance.ID {
 			own = each.Name
 		}

@@ -55,7 +55,7 @@ func membersAndPeers(record *etcd.Lineage, instance string) (all []string, other
 // voterEndpoints returns the endpoints of the voters that can be probed, except the one on instance.
 func voterEndpoints(record *etcd.Lineage, instance string) (others []peers.Endpoint) {
 	for _, m := range record.Members {
-		if m.Instance != instance && !m.Learner && m.Lost == "" && m.ClientURL != "" {
+		if m.Instance != instance && !m.Learner && m.Lost == "" && m.ClientURL != "" && m.Address != "" {
 			others = append(others, peers.Endpoint{Name: m.Name, URL: m.ClientURL, Address: m.Address})
 		}
 	}

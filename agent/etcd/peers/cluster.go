@@ -70,6 +70,14 @@ func (c *Client) Remove(ctx context.Context, id uint64) error {
 	})
 }
 
+// Update implements Cluster.
+func (c *Client) Update(ctx context.Context, id uint64, peerURL string) error {
+	return c.change(ctx, fmt.Sprintf("update %x", id), func(ctx context.Context, conn *memberConn) error {
+		_, err := conn.cluster.MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: id, PeerURLs: []string{peerURL}})
+		return err
+	})
+}
+
 // change sends a request to one member, once. It does not retry, because the first attempt may have taken effect.
 func (c *Client) change(ctx context.Context, what string, do func(context.Context, *memberConn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)

@@ -32,6 +32,32 @@ func (c *Client) StepDown(ctx context.Context, name string) error {
 	return nil
 }
 
+// Leader returns the name of the member that says that it leads, or "".
+func (c *Client) Leader(ctx context.Context) string {
+	for _, h := range c.healths(ctx) {
+		if h.IsLeader {
+			return h.Name
+		}
+	}
+	return ""
+}
+
+// Lead transfers leadership to the named member, and waits for the transfer.
+func (c *Client) Lead(ctx context.Context, name string) error {
+	all := c.healths(ctx)
+	leader := slices.IndexFunc(all, func(h Health) bool { return h.IsLeader })
+	next := slices.IndexFunc(all, func(h Health) bool { return h.Name == name && !h.Learner && h.Problem() == "" })
+	switch {
+	case leader < 0:
+		return errors.New("no member leads")
+	case next < 0:
+		return fmt.Errorf("%s is not a healthy voter", name)
+	case leader == next:
+		return nil
+	}
+	return c.transferLeadership(ctx, all[leader], all[next].ID)
+}
+
 // unseat makes a leader step down before it is removed. Otherwise the others would send it their writes until they elect another.
 func (c *Client) unseat(ctx context.Context, conn *memberConn, id uint64) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout/2) // the removal needs the rest

@@ -39,5 +39,7 @@ type Cluster interface {
 	Promote(ctx context.Context, id uint64) error
 	// Remove removes a member for good; ErrNotFound when there is none.
 	Remove(ctx context.Context, id uint64) error
+	// Update changes a member's peer URL.
+	Update(ctx context.Context, id uint64, peerURL string) error
 	Close() error
 }

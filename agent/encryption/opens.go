@@ -1,0 +1,72 @@
+package encryption
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/json"
+	"slices"
+
+	"golang.org/x/crypto/nacl/secretbox"
+)
+
+// Secret is a Secret as etcd has it.
+type Secret struct{ Key, Value []byte }
+
+// Opens reports whether the file decrypts a Secret, given its key and its value in etcd. Of a KMS provider only the name is compared.
+// The formats are those of k8s.io/apiserver/pkg/storage/value/encrypt.
+func (f *File) Opens(key, value []byte) bool {
+	kind, name, sealed := split(value)
+	if kind == "" {
+		return slices.ContainsFunc(f.providersOf("secrets"), is("identity")) || f.providersOf("secrets") == nil
+	}
+
+	for _, p := range f.providersOf("secrets") {
+		var settings struct {
+			Name string
+			Keys []struct {
+				Name   string
+				Secret []byte
+			}
+		}
+		if json.Unmarshal(p[kind], &settings) != nil {
+			continue
+		}
+		if kind == "kms" && settings.Name == name {
+			return true
+		}
+		for _, k := range settings.Keys {
+			if k.Name == name && opens(kind, k.Secret, key, sealed) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func opens(kind string, secret, key, sealed []byte) bool {
+	const secretboxNonce = 24
+	if kind == "secretbox" {
+		if len(secret) != 32 || len(sealed) < secretboxNonce {
+			return false
+		}
+		_, ok := secretbox.Open(nil, sealed[secretboxNonce:], (*[secretboxNonce]byte)(sealed), (*[32]byte)(secret))
+		return ok
+	}
+
+	block, err := aes.NewCipher(secret)
+	if err != nil || len(sealed) < 2*aes.BlockSize {
+		return false
+	}
+	if kind == "aescbc" { // it has no checksum, but an object begins with a magic number, or is JSON
+		first := make([]byte, aes.BlockSize)
+		cipher.NewCBCDecrypter(block, sealed[:aes.BlockSize]).CryptBlocks(first, sealed[aes.BlockSize:2*aes.BlockSize])
+		return bytes.HasPrefix(first, []byte("k8s\x00")) || bytes.HasPrefix(first, []byte(`{"kind"`))
+	}
+
+	gcm, err := cipher.NewGCM(block)
+	if err == nil {
+		_, err = gcm.Open(nil, sealed[:gcm.NonceSize()], sealed[gcm.NonceSize():], key)
+	}
+	return kind == "aesgcm" && err == nil
+}

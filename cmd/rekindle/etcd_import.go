@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rekindle/agent/encryption"
+	"rekindle/agent/etcd/admin"
+	"rekindle/agent/human"
+	"rekindle/agent/store"
+	"rekindle/operator/snapshot"
+)
+
+type etcdImportFlags struct {
+	*etcdFlags
+	scratch, kmsKey string
+	yes, force      bool
+}
+
+func etcdImportCommand(flags *etcdFlags) *cobra.Command {
+	f := etcdImportFlags{etcdFlags: flags}
+	command := &cobra.Command{
+		Use:   "import FILE|URL",
+		Short: "make another cluster's snapshot the backup that the first master restores",
+		Long: `Use this for a cluster that is down. It takes a snapshot of etcdctl, plain or packed with gzip, zstd or bzip2, or a directory of
+etcd-manager's backups, of which it takes the newest. Both may be local or in S3, and a snapshot may be at an https URL.
+
+It checks the whole snapshot before it writes to the store. Until a master has begun to restore it, you can import another.`,
+		Example: `  rekindle etcd import snapshot.db --store s3://my-bucket/prod
+  rekindle etcd import s3://kops-state/prod.k8s.local/backups/etcd/main --store s3://my-bucket/prod`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: map[string]string{ownSource: "true"},
+	}
+	flags.run = func(ctx context.Context, d *etcdContext, args []string) error {
+		return f.importSnapshot(ctx, d, args[0])
+	}
+	set := command.Flags()
+	set.StringVar(&f.scratch, "scratch", os.TempDir(), "directory with room for the unpacked snapshot")
+	set.StringVar(&f.kmsKey, "kms-key", "", "KMS key that encrypts the backup in the bucket (etcd.backup.kmsKey)")
+	set.BoolVar(&f.force, "force", false, "even if the store lacks the authorities, or the keys of the Secrets")
+	set.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	return command
+}
+
+func (f *etcdImportFlags) importSnapshot(ctx context.Context, d *etcdContext, place string) error {
+	if err := d.CheckImport(); err != nil {
+		return err
+	}
+	clients := f.at.AWS(f.shared.options(d.err))
+	if f.kmsKey != "" {
+		at := f.at
+		at.Store = d.Place
+		encrypted, _, err := at.Open(ctx, clients, store.EncryptUnder("etcd/"+f.name+"/backups/", f.kmsKey))
+		if err != nil {
+			return err
+		}
+		d.operator.Store = encrypted
+	}
+
+	source, err := snapshot.Find(ctx, place, f.name, func(bucket string) (store.Blobs, error) {
+		at := f.at
+		at.Store = "s3://" + bucket
+		opened, _, err := at.Open(ctx, clients)
+		return opened, err
+	})
+	if err != nil {
+		name, _, _ := strings.Cut(place, "?")
+		return exit{exitUsage, fmt.Errorf("%s: %w", name, err)}
+	}
+	found, err := d.operator.ReadSnapshot(ctx, f.scratch, source.Open)
+	if err != nil {
+		return exit{exitUsage, fmt.Errorf("%s: %w. The store is unchanged", source.Name, err)}
+	}
+	defer found.Close()
+
+	d.describeImport(source.Name, found)
+	objections, err := d.operator.AgainstImporting(ctx, found)
+	if err == nil {
+		err = object(f.command, objections, f.force)
+	}
+	if err != nil {
+		return err
+	}
+	if err := confirm(f.yes, "yes", d.out); err != nil {
+		return err
+	}
+	entry, err := d.operator.Import(ctx, d.StoreState, found)
+	if err = d.handleConflict(ctx, err); err != nil {
+		return fmt.Errorf("%w; masters wait until an import has ended, so run it again", err)
+	}
+	d.printf("\nwritten: backup %s, %s. Launch the masters: the first one restores it.", entry.ID, human.Bytes(entry.Stored))
+	return nil
+}
+
+func (d *etcdContext) describeImport(name string, found *admin.Snapshot) {
+	d.printf("%s", d.title())
+	d.printf("%s is sound: etcd %s, revision %d, %s.", name, found.Version, found.Revision, human.Bytes(found.Size))
+	d.printf("Lost: all that the old cluster wrote after it. The old masters must never start again, or there are two clusters.")
+	if len(found.Secrets) > 0 {
+		d.printf("Its Secrets are encrypted, so cluster.yaml needs `kubernetes.encryptionConfig: s3:%s`.", encryption.StoreKey)
+	}
+}

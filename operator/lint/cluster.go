@@ -1,0 +1,57 @@
+package lint
+
+import (
+	"cmp"
+	"net/url"
+
+	"rekindle/agent/etcd/datadir"
+)
+
+// etcdVersion checks that the agent can read the data of the etcd that it starts. Otherwise the member would not survive a reboot.
+func (l *linter) etcdVersion() {
+	if len(l.plan.Etcd) > 0 && datadir.CheckForeignVersion(l.plan.Etcd[0].Version) != nil {
+		l.fail("etcd.version", "this agent cannot inspect or restore the data of etcd "+l.plan.Etcd[0].Version, "write a version of 3.5 or 3.6")
+	}
+}
+
+// apiPort checks that the API endpoint has the API server's port. Only a load balancer or the API proxy translates.
+func (l *linter) apiPort() {
+	if l.file("/etc/kubernetes/manifests/kube-apiserver.yaml") == "" {
+		return
+	}
+	endpoint, err := url.Parse(l.config.APIURL())
+	if err != nil {
+		return
+	}
+
+	serves := "6443"
+	if port := l.config.Kubernetes.APIServer.ExtraArgs["secure-port"]; port != nil {
+		serves = *port
+	}
+	asks := cmp.Or(endpoint.Port(), "443")
+	if asks == serves {
+		return
+	}
+
+	message := "clients connect to port " + asks + ", and the API server listens on " + serves
+	remedy := "make kubernetes.apiEndpoint and kubernetes.apiServer.extraArgs.secure-port agree"
+	if endpoint.Hostname() == "api.internal."+l.config.Cluster && l.config.APIProxy.Mode == "off" {
+		l.fail("kubernetes.apiEndpoint", message, remedy)
+	} else {
+		l.warn("kubernetes.apiEndpoint", message, remedy+", unless a load balancer translates")
+	}
+}
+
+// issuerBehindProxy warns if the API server would contact an identity provider without the proxy that the node uses.
+func (l *linter) issuerBehindProxy() {
+	server := l.config.Kubernetes.APIServer
+	if server.UseProxy || cmp.Or(l.config.Env["HTTPS_PROXY"], l.config.Env["https_proxy"]) == "" {
+		return
+	}
+	for _, flag := range []string{"oidc-issuer-url", "authentication-config"} {
+		if server.ExtraArgs[flag] != nil {
+			l.warn("kubernetes.apiServer.extraArgs."+flag, "env has a proxy, but the API server contacts the issuer directly",
+				"set kubernetes.apiServer.useProxy, unless the issuer is inside your network")
+		}
+	}
+}
