@@ -139,7 +139,7 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	command.AddCommand(
 		planCommand(shared), checkCommand(), statusCommand(shared), timelineCommand(shared), mirrorCommand(), publishCommand(shared),
 		pkiCommand(shared), kubeconfigCommand(shared), iamCommand(), etcdCommand(shared), gossipCommand(shared),
-		moveCommand(shared), rolloutCommand(shared), supportCommand(shared), doctorCommand(shared), initCommand(),
+		moveCommand(shared), rolloutCommand(shared), supportCommand(shared), doctorCommand(shared), initCommand(), convertCommand(shared),
 		schemaCommand(), versionCommand(),
 	)
 	command.AddCommand(nodeCommands(shared)...)

@@ -19,8 +19,9 @@ const SchemaFile = ".cluster.schema.json"
 // Options are the settings that every cluster needs. Store may be "".
 type Options struct{ Cluster, Kubernetes, Store string }
 
-const clusterFile = `# yaml-language-server: $schema=` + SchemaFile + `
-# The settings that all nodes share. docs/config.md lists them all.
+const schemaLine = "# yaml-language-server: $schema=" + SchemaFile + "\n"
+
+const clusterFile = schemaLine + `# The settings that all nodes share. docs/config.md lists them all.
 cluster: %s
 %skubernetes:
   version: %s
@@ -60,6 +61,15 @@ func Write(dir string, o Options) (written []string, err error) {
 		first := problems.Errors()[0]
 		return nil, fmt.Errorf("%s: %s (%s)", first.Path, first.Message, first.Remedy)
 	}
+	return write(dir, cluster)
+}
+
+// WriteConfig is like Write, for a cluster.yaml that is given.
+func WriteConfig(dir string, cluster []byte) (written []string, err error) {
+	return write(dir, append([]byte(schemaLine), cluster...))
+}
+
+func write(dir string, cluster []byte) (written []string, err error) {
 	if _, err := os.Lstat(filepath.Join(dir, "cluster.yaml")); err == nil {
 		return nil, fmt.Errorf("%s has a cluster.yaml already: choose another directory", dir)
 	}

@@ -1,0 +1,154 @@
+package convert
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"rekindle/agent/config"
+)
+
+var update = flag.Bool("update", false, "rewrite the golden files")
+
+func sample(t testing.TB, tool string) []byte {
+	t.Helper()
+	data, err := os.ReadFile("testdata/" + tool + ".yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+func converted(tool string, data []byte) (*Result, error) {
+	return Convert(tool, []File{{Name: "input", Data: data}}, Options{Name: "fallback"})
+}
+
+func printed(t *testing.T, tool string, data []byte) string {
+	t.Helper()
+	r, err := converted(tool, data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	r.Print(&out)
+	return fmt.Sprintf("%s# cluster.yaml\n%s\n# terraform.tfvars.json\n%s", &out, r.Config, r.Terraform)
+}
+
+func TestGolden(t *testing.T) {
+	for _, tool := range Tools {
+		got, path := printed(t, tool, sample(t, tool)), "testdata/"+tool+".golden"
+		if *update {
+			if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if want, err := os.ReadFile(path); err != nil || got != string(want) {
+			t.Errorf("%s differs (%v): run make golden\n%s", path, err, got)
+		}
+	}
+}
+
+func leaves(f *field) (all []*field) {
+	if len(f.children) == 0 {
+		return []*field{f}
+	}
+	for _, c := range f.children {
+		all = append(all, leaves(c)...)
+	}
+	return all
+}
+
+// unlisted returns the values of the input that no list covers.
+func unlisted(t *testing.T, tool string, data []byte) (missing []string, r *Result) {
+	t.Helper()
+	documents, err := parse(File{Data: data})
+	if err == nil {
+		r, err = convertDocuments(tool, documents, Options{Name: "fallback"})
+	}
+	if err != nil {
+		return nil, nil
+	}
+
+	listed := slices.Concat(r.Carried, r.NotNeeded, r.Person)
+	for _, leaf := range leaves(&field{children: documents}) {
+		if !slices.ContainsFunc(listed, func(e Entry) bool {
+			rest, below := strings.CutPrefix(leaf.path, e.Field)
+			return below && (rest == "" || rest[0] == '.' || rest[0] == '[')
+		}) {
+			missing = append(missing, leaf.path)
+		}
+	}
+	return missing, r
+}
+
+// Whatever the input, each of its values is in a list, and the result is valid.
+func FuzzNothingIsDropped(f *testing.F) {
+	for i, tool := range Tools {
+		f.Add(uint8(i), sample(f, tool))
+	}
+	f.Fuzz(func(t *testing.T, tool uint8, data []byte) {
+		missing, r := unlisted(t, Tools[int(tool)%len(Tools)], data)
+		if r == nil {
+			return
+		}
+		if errs := config.ResolveFor("master", config.Layer{Data: r.Config}).Problems.Errors(); len(missing)+len(errs) > 0 {
+			t.Errorf("these are in no list: %q; the result has the errors %v", missing, errs)
+		}
+	})
+}
+
+func TestLongName(t *testing.T) {
+	name := strings.Repeat("really.", 12) + "long.example.com"
+	if got := printed(t, Kops, bytes.ReplaceAll(sample(t, Kops), []byte("shop.k8s.local"), []byte(name))); !strings.Contains(got, "cluster: "+name) {
+		t.Errorf("want the cluster %s, got\n%s", name, got)
+	}
+}
+
+func TestAsPeopleSaveIt(t *testing.T) {
+	for _, tool := range Tools {
+		clean := string(sample(t, tool))
+		want := printed(t, tool, []byte(clean))
+
+		wide := []byte{0xff, 0xfe}
+		for _, unit := range utf16.Encode([]rune(strings.ReplaceAll(clean, "\n", "\r\n"))) {
+			wide = append(wide, byte(unit), byte(unit>>8))
+		}
+		for name, text := range map[string]string{
+			"CRLF": strings.ReplaceAll(clean, "\n", "\r\n"), "a byte order mark": "\ufeff" + clean, "PowerShell's UTF-16": string(wide),
+			"empty documents": "---\n# a comment\n---\n" + clean + "---\n", "no last line break": strings.TrimSuffix(clean, "\n"),
+		} {
+			if got := printed(t, tool, []byte(text)); got != want {
+				t.Errorf("%s with %s: got\n%s", tool, name, got)
+			}
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	laughs := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
+	for i := 1; i < 9; i++ {
+		laughs += fmt.Sprintf("a%d: &a%[1]d [%s]\n", i, strings.Repeat(fmt.Sprintf("*a%d, ", i-1), 10))
+	}
+	for want, text := range map[string]string{
+		"it is empty":                     "# nothing\n",
+		"line 2: not YAML":                "spec:\n\tkind: Cluster\n",
+		"appears twice":                   "kind: Cluster\nkind: InstanceGroup\n",
+		"render it first":                 "kind: Cluster\n{{ range .zones }}\n- a\n{{ end }}\n",
+		"convert one cluster at a time":   "kind: Cluster\n---\nkind: Cluster\n",
+		"it has no Cluster":               "kind: ClusterConfiguration\n",
+		"more than 200000 values":         laughs,
+		"100 levels":                      strings.Repeat("[", 200) + strings.Repeat("]", 200),
+		"larger than 8 MiB":               strings.Repeat("#", MaxFile+1),
+		"not a configuration in YAML":     "Using cluster from kubectl context\n",
+		"--cluster and --store may corre": "{kind: Cluster, metadata: {name: not a name}}",
+	} {
+		if _, err := converted(Kops, []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40q: got %v, want %q", text, err, want)
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package convert
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"rekindle/agent/config"
+	"rekindle/agent/encryption"
+	"rekindle/agent/human"
+	"rekindle/operator/lint"
+)
+
+// component is one of Kubernetes' programs.
+type component struct {
+	name    string
+	section place
+	// managed are patterns of the flags that the agent sets, so that their old values would do harm or nothing.
+	managed []string
+}
+
+var (
+	apiServer = component{name: "kube-apiserver", section: at("kubernetes.apiServer"), managed: []string{
+		"address", "advertise-address", "allow-privileged", "apiserver-count", "bind-address", "client-ca-file", "cloud-config", "cloud-provider",
+		"enable-aggregator-routing", "enable-bootstrap-token-auth", "encryption-provider-config-automatic-reload", "etcd-*file", "etcd-quorum-read",
+		"etcd-servers*", "insecure-*", "kubelet-certificate-authority", "kubelet-client-*", "kubelet-preferred-address-types", "proxy-client-*",
+		"requestheader-*", "service-account-*key-file", "storage-backend", "tls-cert-file", "tls-private-key-file",
+	}}
+	controllerManager = component{name: "kube-controller-manager", section: at("kubernetes.controllerManager"), managed: []string{
+		"*kubeconfig", "client-ca-file", "cloud-config", "cloud-provider", "cluster-signing-*-file", "configure-cloud-routes", "leader-elect",
+		"master", "requestheader-*", "root-ca-file", "service-account-private-key-file", "tls-*-file", "use-service-account-credentials",
+	}}
+	scheduler = component{name: "kube-scheduler", section: at("kubernetes.scheduler"), managed: []string{
+		"*kubeconfig", "leader-elect", "master", "tls-*-file",
+	}}
+	proxy = component{name: "kube-proxy", section: at("kubernetes.proxy"), managed: []string{
+		"bind-address", "cluster-cidr", "hostname-override", "kubeconfig", "master",
+	}}
+)
+
+// kubelet returns the kubelet of the nodes in a section.
+func kubelet(section place) component {
+	return component{name: "kubelet", section: section.at("kubelet"), managed: []string{
+		"*kubeconfig", "*-cgroups", "anonymous-auth", "authentication-token-webhook", "authorization-mode", "cgroup-driver", "cgroup-root",
+		"client-ca-file", "cloud-config", "cloud-provider", "config", "container-runtime*", "hostname-override", "image-credential-provider-*",
+		"node-ip", "pod-infra-container-image", "pod-manifest-path", "provider-id", "register-schedulable", "resolv-conf", "rotate-*",
+		"tls-*-file", "volume-plugin-dir",
+	}}
+}
+
+var securePort = apiServer.section.at("extraArgs.secure-port")
+
+const byAgent = "the agent sets it"
+
+// flag converts one flag. f is the field that it comes from.
+func (c *converter) flag(of component, f *field, name string, values ...string) {
+	value := strings.Join(values, ",")
+	switch {
+	case slices.ContainsFunc(of.managed, func(pattern string) bool { matches, _ := path.Match(pattern, name); return matches }):
+		c.skip(f, byAgent)
+	case placeholder.MatchString(value):
+		c.person(f, fillIn)
+	case of.name != "kubelet" && c.clusterFlag(of, f, name, values):
+	case !slices.Contains(lint.Flags(of.name), name):
+		c.person(f, of.name+" has no flag --"+name+" in the versions that masters run: look for its successor in Kubernetes' release notes")
+	case strings.HasPrefix(value, "/") && lint.NamesFile(name):
+		c.fileFlag(of, f, name, value)
+	case len(values) > 1 && of.name != "kubelet":
+		c.set(f, of.section.at("repeatedArgs").key(name), values)
+	default:
+		c.set(f, of.section.at("extraArgs").key(name), value)
+	}
+}
+
+// clusterFlag converts the flags that are settings of the whole cluster here, and reports whether the flag is one.
+func (c *converter) clusterFlag(of component, f *field, name string, values []string) bool {
+	items := strings.Split(strings.Join(values, ","), ",")
+	switch of.name + " " + name {
+	case "kube-apiserver service-cluster-ip-range", "kube-controller-manager service-cluster-ip-range":
+		c.set(f, at("kubernetes.serviceCIDRs"), items)
+	case "kube-controller-manager cluster-cidr":
+		c.set(f, at("kubernetes.podCIDRs"), items)
+	case "kube-apiserver service-account-issuer":
+		c.set(f, at("kubernetes.serviceAccountIssuers"), values)
+	case "kube-apiserver encryption-provider-config", "kube-apiserver experimental-encryption-provider-config":
+		c.encryption(f)
+	case "kube-apiserver enable-admission-plugins", "kube-apiserver admission-control":
+		c.admissionPlugins(f, items)
+	case "kube-apiserver anonymous-auth":
+		if items[0] == "true" {
+			c.person(f, "only the health endpoints allow anonymous requests: set the flag in extraArgs if a client needs more")
+		}
+		c.skip(f, "only the health endpoints allow anonymous requests")
+	case "kube-apiserver authorization-mode":
+		return c.authorization(f, items)
+	default:
+		return false
+	}
+	return true
+}
+
+// authorization reports whether it has claimed the flag. One with further modes is carried over like any other.
+func (c *converter) authorization(f *field, modes []string) bool {
+	switch {
+	case !slices.Contains(modes, "RBAC"):
+		c.person(f, "masters use RBAC: switch the old cluster to it first")
+	case !slices.ContainsFunc(modes, func(mode string) bool { return mode != "RBAC" && mode != "Node" }):
+		c.skip(f, "masters use Node and RBAC")
+	}
+	return f.claimed
+}
+
+func (c *converter) encryption(f *field) {
+	c.set(f, at("kubernetes.encryptionConfig"), "s3:"+encryption.StoreKey)
+	c.todo("Secrets", "`rekindle pki import` must store the old EncryptionConfiguration: from kOps' state store it does, and otherwise "+
+		"give it --encryption-config FILE. A KMS plugin of your own also needs staticPods, and a mount for its socket")
+}
+
+func (c *converter) admissionPlugins(f *field, names []string) {
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return name == "NodeRestriction" || slices.Contains(config.DefaultAdmissionPlugins, name)
+	})
+	switch {
+	case slices.Contains(names, "PodSecurityPolicy"), slices.Contains(names, "PersistentVolumeLabel"), slices.Contains(names, "Initializers"):
+		c.person(f, "it has plugins that Kubernetes has removed: put those that remain after the upgrades into kubernetes.admissionPlugins")
+	case len(names) == 0:
+		c.skip(f, "these plugins are on anyway")
+	default:
+		c.set(f, at("kubernetes.admissionPlugins"), names)
+	}
+}
+
+// fileFlag converts a flag that names a file. The new nodes have the file only if the input has its content.
+func (c *converter) fileFlag(of component, f *field, name, file string) {
+	known := slices.ContainsFunc(c.settings, func(s setting) bool {
+		entry, ok := s.value.(map[string]any)
+		return ok && s.place[len(s.place)-1] == "files" && entry["path"] == file
+	})
+	switch {
+	case name == "audit-log-path":
+		c.skip(f, "the audit log is in /var/log/kubernetes")
+	case !known:
+		c.person(f, "it names a file on the old nodes: bring that with `files`, and set the flag in "+of.section.String()+".extraArgs"+
+			human.When(of.name != "kubelet", " and the file in its mounts"))
+	default:
+		c.set(f, of.section.at("extraArgs").key(name), file)
+		if of.name != "kubelet" && !strings.HasPrefix(file, "/etc/kubernetes/pki/") {
+			c.implyItem(of.section.at("mounts"), map[string]any{"path": file})
+		}
+	}
+}
+
+// extraArgs converts kubeadm's flags: a mapping up to v1beta3, and a list of names and values from v1beta4.
+func (c *converter) extraArgs(f *field, convert func(f *field, name string, values ...string)) {
+	for _, arg := range f.entries() {
+		convert(arg, arg.key, arg.String())
+	}
+
+	byName := map[string][]*field{}
+	for _, arg := range f.items() {
+		byName[arg.get("name").String()] = append(byName[arg.get("name").String()], arg)
+	}
+	for _, arg := range f.items() {
+		name := arg.get("name").String()
+		if name == "" || byName[name][0] != arg {
+			continue
+		}
+		var values []string
+		for _, same := range byName[name] {
+			values = append(values, same.get("value").String())
+			same.rename(f.path + "." + name)
+			if same != arg { // the first stands for all
+				same.claim()
+			}
+		}
+		convert(arg, name, values...)
+	}
+	if f != nil && f.isEmpty() {
+		c.skip(f, "it is empty")
+	}
+}
+
+// flagsOf returns a function that converts a component's flags.
+func (c *converter) flagsOf(of component) func(*field, string, ...string) {
+	return func(f *field, name string, values ...string) { c.flag(of, f, name, values...) }
+}

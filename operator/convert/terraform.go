@@ -1,0 +1,210 @@
+package convert
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// terraform holds the variables of terraform/variables.tf.
+type terraform struct {
+	Name        string            `json:"name"`
+	ClusterName string            `json:"cluster_name"`
+	AMI         string            `json:"ami_id"`
+	VPC         string            `json:"vpc_id"`
+	Subnets     []string          `json:"subnet_ids"`
+	APIPort     int               `json:"api_port,omitempty"`
+	APIClients  []string          `json:"api_cidr_blocks,omitempty"`
+	OpenPorts   bool              `json:"open_all_ports_between_nodes,omitempty"`
+	Boundary    string            `json:"permissions_boundary_arn,omitempty"`
+	Tags        map[string]string `json:"tags,omitempty"`
+	// Policies are by role and name.
+	Policies map[string]map[string]string `json:"additional_policy_arns,omitempty"`
+	Masters  group                        `json:"masters"`
+	Pools    map[string]*group            `json:"pools"`
+}
+
+// group is the masters or a pool. Each has only some of the fields.
+type group struct {
+	Count          *int              `json:"count,omitempty"`
+	Type           string            `json:"instance_type,omitempty"`
+	Types          []string          `json:"instance_types,omitempty"`
+	Spot           bool              `json:"spot,omitempty"`
+	Min            *int              `json:"min_size,omitempty"`
+	Max            *int              `json:"max_size,omitempty"`
+	Volume         int               `json:"volume_size,omitempty"`
+	Subnets        []string          `json:"subnet_ids,omitempty"`
+	SecurityGroups []string          `json:"security_group_ids,omitempty"`
+	TargetGroups   []string          `json:"target_group_arns,omitempty"`
+	Labels         map[string]string `json:"labels,omitempty"`
+	Taints         []taint           `json:"taints,omitempty"`
+}
+
+type taint struct {
+	Key    string `json:"key"`
+	Value  string `json:"value"`
+	Effect string `json:"effect"`
+}
+
+func newTerraform() terraform {
+	return terraform{Subnets: []string{}, Tags: map[string]string{}, Pools: map[string]*group{}, Policies: map[string]map[string]string{}}
+}
+
+func (t *terraform) render() ([]byte, error) {
+	for _, pool := range t.Pools {
+		if pool.Max != nil && (pool.Min == nil && *pool.Max < 1 || pool.Min != nil && *pool.Max < *pool.Min) {
+			pool.Min = pool.Max
+		}
+	}
+	data, err := json.MarshalIndent(t, "", "  ")
+	return append(data, '\n'), err
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9]+`)
+
+// slug makes a name that the module accepts.
+func slug(name string, limit int) string {
+	name = notInName.ReplaceAllString(strings.ToLower(name), "-")
+	return strings.Trim(name[:min(len(name), limit)], "-")
+}
+
+func (t *terraform) name(cluster string) {
+	t.ClusterName, t.Name = cluster, slug(strings.TrimSuffix(cluster, ".k8s.local"), 26)
+	if first, _, _ := strings.Cut(t.Name, "-"); first == "sg" || first == "internal" {
+		t.Name = slug("k8s-"+t.Name, 26)
+	}
+}
+
+// pool adds a pool, and returns it with its name.
+func (t *terraform) pool(wanted string) (*group, string) {
+	base := cmp.Or(slug(wanted, 28), "nodes")
+	name := base
+	for n := 2; t.Pools[name] != nil || name == "master"; n++ {
+		name = fmt.Sprintf("%s-%d", base, n)
+	}
+	t.Pools[name] = &group{}
+	return t.Pools[name], name
+}
+
+// variable claims a field for one of the module's variables.
+func (c *converter) variable(f *field, name string) { c.carry(f, "Terraform: "+name) }
+
+// textVariable, countVariable and listVariable read a field, and claim it if it fits.
+func (c *converter) textVariable(f *field, name string, into *string) {
+	if c.usable(f) && f.String() != "" {
+		*into = f.text
+		c.variable(f, name)
+	}
+}
+
+func (c *converter) countVariable(f *field, name string) *int {
+	n, ok := f.count()
+	if !ok {
+		c.usable(f)
+		return nil
+	}
+	c.variable(f, name)
+	return &n
+}
+
+func (c *converter) listVariable(f *field, name string, into *[]string) {
+	if c.usable(f) {
+		*into = append(*into, slices.DeleteFunc(f.texts(), func(item string) bool { return slices.Contains(*into, item) })...)
+		c.variable(f, name)
+	}
+}
+
+// smallestVolume is what the module gives a node, and the least that it accepts for a master. It is in GiB.
+const smallestVolume = 40
+
+func (c *converter) volume(f *field, g *group, name string) {
+	if size := c.countVariable(f, name+".volume_size"); size != nil {
+		g.Volume = max(g.Volume, *size, smallestVolume)
+	}
+}
+
+// masterCount sets the smallest number of masters that the module accepts and that is at least n, up to five.
+func (c *converter) masterCount(n int) { c.terraform.Masters.Count = new(min(max(n, 1)|1, 5)) }
+
+var tagKey = regexp.MustCompile(`^[0-9A-Za-z_+=,.@:-]+$`)
+
+func (c *converter) tags(f *field) {
+	for _, tag := range f.entries() {
+		if !tagKey.MatchString(tag.key) || strings.HasPrefix(tag.key, "rekindle:") {
+			c.person(tag, "EC2 refuses this key on instances that read their tags from the metadata service: rename it in the variable tags")
+		} else if c.usable(tag) {
+			c.terraform.Tags[tag.key] = tag.String()
+			c.variable(tag, "tags")
+		}
+	}
+	c.usable(f)
+}
+
+func (c *converter) apiClients(f *field) {
+	for _, item := range f.items() {
+		if network, err := netip.ParsePrefix(item.String()); err == nil && network.Addr().Is4() {
+			c.listVariable(item, "api_cidr_blocks", &c.terraform.APIClients)
+		} else {
+			c.person(item, "the module opens the API only to IPv4 networks: add a rule to the masters' security group if you need this one")
+		}
+	}
+}
+
+func (c *converter) labels(f *field, g *group, name string) {
+	for _, label := range f.entries() {
+		if len(validation.IsQualifiedName(label.key))+len(validation.IsValidLabelValue(label.String())) > 0 {
+			c.person(label, "Kubernetes would refuse this label: correct it, and add it to "+name+".labels")
+			continue
+		}
+		if g.Labels == nil {
+			g.Labels = map[string]string{}
+		}
+		g.Labels[label.key] = label.String()
+		c.variable(label, name+".labels")
+	}
+}
+
+// taints reads a list of KEY=VALUE:EFFECT, or of mappings.
+func (c *converter) taints(f *field, g *group, name string) {
+	for _, item := range f.items() {
+		t := taint{Key: item.get("key").String(), Value: item.get("value").String(), Effect: item.get("effect").String()}
+		if item.kind == text {
+			t.Key, t.Effect, _ = strings.Cut(item.text, ":")
+			t.Key, t.Value, _ = strings.Cut(t.Key, "=")
+		}
+
+		known := slices.Contains([]string{"NoSchedule", "PreferNoSchedule", "NoExecute"}, t.Effect)
+		if !known || len(validation.IsQualifiedName(t.Key)) > 0 {
+			c.person(item, "it is not KEY=VALUE:EFFECT: correct it, and add it to "+name+".taints")
+			continue
+		}
+		g.Taints = append(g.Taints, t)
+		c.variable(item, name+".taints")
+	}
+}
+
+// infrastructure names the variables that the input has not given. beside is set if the new nodes will run beside the old ones.
+func (c *converter) infrastructure(beside bool) {
+	t := &c.terraform
+	if t.VPC == "" || len(t.Subnets) == 0 {
+		c.todo("Terraform", "set vpc_id and subnet_ids: the input does not have their IDs")
+	}
+	if !beside {
+		return
+	}
+
+	t.OpenPorts = true
+	if port, ok := c.valueAt(securePort).(string); ok && port != "6443" {
+		_, _ = fmt.Sscan(port, &t.APIPort) // the checks refuse any other text
+	}
+	c.todo("Terraform", "add the old masters' security group to security_group_ids of masters, and the old nodes' to that of each pool, so that "+
+		"etcd, the API and the pod network reach across")
+	c.todo("IAM", "pods that use their node's role, such as a CSI driver or the cloud controller, need their permissions in additional_policy_arns")
+	c.imply(at("network.mode"), "none")
+}
