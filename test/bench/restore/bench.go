@@ -23,7 +23,7 @@ import (
 // sample is one run of one command.
 type sample struct {
 	took, cpu time.Duration // cpu: user and system
-	outcome   outcome       // set only for rekindle's restore
+	outcome   outcome       // set only for rekindle's commands
 }
 
 func benchmark(ctx context.Context, s setup) (err error) {
@@ -55,7 +55,7 @@ type comparison struct {
 	url   string
 	entry backup.Entry
 
-	ours, download, etcdutl []sample
+	ours, download, etcdutl, imports []sample
 }
 
 // once runs each restore method once, syncing the disk first. If compare is set, it checks that the results match.
@@ -88,7 +88,16 @@ func (c *comparison) once(ctx context.Context, compare, profile bool) error {
 			return err
 		}
 	}
-	return errors.Join(os.RemoveAll(mine), os.Remove(file), os.RemoveAll(theirs))
+	if err := errors.Join(os.RemoveAll(mine), os.Remove(file), os.RemoveAll(theirs), os.Mkdir(mine, 0o755)); err != nil {
+		return err
+	}
+
+	four, err := measure(bench.Again(ctx, "import", c.url, mine))
+	if err != nil {
+		return fmt.Errorf("import: %w", err)
+	}
+	c.imports = append(c.imports, four)
+	return os.RemoveAll(mine)
 }
 
 func measure(cmd *exec.Cmd) (sample, error) {
@@ -154,6 +163,9 @@ func (c *comparison) report() {
 	bench.Print("restore_peak_rss_with_mapped_db_mb", mib(func(s sample) int64 { return s.outcome.All }), "MiB")
 	bench.Print("restore_db_mib", mib(func(s sample) int64 { return s.outcome.Result.Bytes }), "MiB")
 	bench.Print("restore_fetched_mib", mib(func(s sample) int64 { return s.outcome.Result.Fetched }), "MiB")
+	bench.Print("import_seconds", bench.Median(c.imports, took), "s")
+	bench.Print("import_ratio_vs_etcdutl", bench.Median(c.imports, took)/bench.Median(pair, took), "ratio")
+	bench.Print("import_peak_rss_mb", bench.Median(c.imports, func(s sample) float64 { return float64(s.outcome.Anon) / (1 << 20) }), "MiB")
 	bench.Print("restore_keys", float64(c.ours[0].outcome.Result.Keys), "keys")
 	for _, span := range []struct {
 		name string

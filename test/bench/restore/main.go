@@ -3,8 +3,8 @@
 // Both read from the same local server and write to the same disk. Each result is the median of interleaved runs, printed as "name value
 // unit".
 //
-// The command re-executes itself for parts that need their own process: "serve" is the S3 server, and "ours", "download" and "etcdutl" are
-// the measured steps. The database is generated once and cached as objects on that server.
+// The command re-executes itself for parts that need their own process: "serve" is the S3 server, and "ours", "download", "etcdutl" and
+// "import" are the measured steps. The last is `rekindle etcd import` of the same snapshot. The database is generated once and cached as objects on that server.
 package main
 
 import (
@@ -20,7 +20,7 @@ import (
 
 func main() {
 	bench.Main("restore", run, map[string]bench.Run{
-		"serve": s3server.Part, "ours": ours, "download": download, "etcdutl": etcdutl,
+		"serve": s3server.Part, "ours": ours, "download": download, "etcdutl": etcdutl, "import": importSnapshot,
 	})
 }
 
