@@ -44,7 +44,7 @@ SIMULATED   := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(SIMULATED)
 RELEASE     := $(GATE) test-long test-bench idle:test-model $(SIMULATED) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
-               test-charts test-terraform test-publications test-publications-real
+               test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
@@ -252,6 +252,9 @@ test-failover: build ## lose a region, and fail over to a replica that lags and 
 
 test-authority: build ## replace expired and leaked authorities on three masters (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestAuthority ./kubernetes -args -disasters
+
+test-move: build ## move a living cluster of the real kubeadm in, and go back halfway with another (root; ONLY=In or Back)
+	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run TestMove$(ONLY) ./kubernetes -args -move
 
 test-charts: build ## install, upgrade and remove a chart that has every kind of hook (root, helm)
 	@command -v helm >/dev/null || { echo "install helm: micromamba create -p /opt/helm -c conda-forge kubernetes-helm, and add /opt/helm/bin to PATH"; exit 1; }

@@ -66,7 +66,7 @@ func (w *world) importAuthorities(ctx context.Context, expiry time.Time) error {
 			return err
 		}
 	}
-	_, err := w.Command(ctx, "pki", "import", dir, region.Store, "--cluster", region.Cluster, "--only", "kubernetes,etcd")
+	_, err := w.Command(ctx, "pki", "import", dir, region.Store, "--cluster", region.Cluster, "--only", "kubernetes,etcd", "--new-cluster")
 	return err
 }
 

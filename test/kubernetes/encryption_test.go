@@ -76,14 +76,19 @@ func (w *world) under(ctx context.Context, key *cloud.Key) error {
 	})
 }
 
-// allUnder reads what a master's etcd has, as somebody would who has a disk or a backup.
-func allUnder(ctx context.Context, m *region.Machine, key string) error {
+// etcdOf connects to a master's etcd as its API server does.
+func etcdOf(ctx context.Context, m *region.Machine) (*clientv3.Client, error) {
 	const pair = "/etc/kubernetes/pki/apiserver-etcd-client"
 	secure, err := pki.ClientTLS(func(path string) ([]byte, error) { return os.ReadFile(m.Path(path)) }, pair+".crt", pair+".key", "/etc/kubernetes/pki/etcd/ca.crt")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	client, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: []string{"https://" + net.JoinHostPort(m.PrivateIP.String(), "2379")}, TLS: secure})
+	return clientv3.New(clientv3.Config{Context: ctx, Endpoints: []string{"https://" + net.JoinHostPort(m.PrivateIP.String(), "2379")}, TLS: secure})
+}
+
+// allUnder reads what a master's etcd has, as somebody would who has a disk or a backup.
+func allUnder(ctx context.Context, m *region.Machine, key string) error {
+	client, err := etcdOf(ctx, m)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"rekindle/agent/kube"
@@ -30,6 +31,7 @@ type Cluster struct {
 	programs  string
 	agnhost   string
 	front     *forwarder
+	targets   atomic.Pointer[func(*region.Machine) bool] // of front
 	balancers *balancers
 	registry  io.Closer // nil without Options.Suite
 }
@@ -51,6 +53,7 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	r, err := region.Open(ctx, region.Options{
 		Dir: o.Dir, Image: strings.Join([]string{o.layer(), trees, filepath.Join(baseDir, "bookworm")}, ":"), Assets: o.assets(), Binary: o.Binary,
 		Prefixes: o.Prefixes, Dual: o.Dual, Hooks: o.Hooks, Route53: o.Route53, Replica: o.Replica, Force: o.Force,
+		Unpublished: o.Kubeadm,
 		Prepare: func(m *nspawn.Options) error {
 			m.Containers = filepath.Join(m.Dir, "containerd")
 			if o.Bare {
@@ -71,7 +74,8 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
-	if c.front, err = openFront(r); err != nil {
+	c.Balance(func(m *region.Machine) bool { return m.Group == "master" })
+	if c.front, err = c.openFront(); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
 	if c.balancers, err = openBalancers(r); err != nil {

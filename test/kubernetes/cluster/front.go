@@ -10,12 +10,18 @@ import (
 	"rekindle/test/machine/region"
 )
 
+// Balance chooses the machines behind the API's load balancer. Connections that are open stay.
+func (c *Cluster) Balance(isTarget func(*region.Machine) bool) { c.targets.Store(&isTarget) }
+
+// Front returns the address and port of the API's load balancer.
+func (c *Cluster) Front() string { return c.front.Address() }
+
 // openFront simulates a load balancer for the API servers: one address that forwards to any master whose API server is ready.
-func openFront(r *region.Region) (*forwarder, error) {
-	return forward(netip.AddrPortFrom(r.Net.Gateway(), 6443), func() (net.Conn, error) {
+func (c *Cluster) openFront() (*forwarder, error) {
+	return forward(netip.AddrPortFrom(c.Net.Gateway(), 6443), func() (net.Conn, error) {
 		err := errors.New("no master")
-		for _, m := range r.Machines() {
-			if m.Group != "master" {
+		for _, m := range c.Machines() {
+			if !(*c.targets.Load())(m) {
 				continue
 			}
 			at := netip.AddrPortFrom(m.PrivateIP, 6443).String()

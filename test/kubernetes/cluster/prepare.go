@@ -46,6 +46,7 @@ type Options struct {
 	Route53         bool         // Route 53 is reachable
 	Force           bool         // publish mistakes too
 	Replica         bool         // the cluster is in the second region, whose store starts empty
+	Kubeadm         bool         // kubeadm is among the programs, and the store starts empty
 	Newer           string       // optional agent version to package for an upgrade; see NewerDeb
 }
 
@@ -129,6 +130,11 @@ func Publish(ctx context.Context, o Options) (store string, trees []string, err 
 	}
 	if o.Suite {
 		if err := programs.BuildSuite(ctx, o.Module); err != nil {
+			return "", nil, err
+		}
+	}
+	if o.Kubeadm {
+		if err := programs.BuildKubeadm(ctx, o.Module); err != nil {
 			return "", nil, err
 		}
 	}

@@ -71,8 +71,12 @@ func testImages(ctx context.Context, o Options, p release.Programs, trees []stri
 			return fmt.Errorf("test images: %w", err)
 		}
 	}
+	archive := "minion/agnhost.tar"
+	if o.Kubeadm { // its pod network runs on masters too
+		archive = "agnhost.tar"
+	}
 	return errors.Join(
-		images.Write(o.image("minion/agnhost.tar"), all...),
+		images.Write(o.image(archive), all...),
 		images.Write(o.image("minion/busybox.tar"), images.Image{Tags: tags("busybox"), Layer: busybox, Command: []string{"sh"}}),
 	)
 }

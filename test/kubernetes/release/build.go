@@ -14,7 +14,7 @@ import (
 // The end-to-end tests and the add-ons mostly wait, so they need no inlining. The last pattern that matches a package applies.
 func compilerFlags(program string) []string {
 	switch program {
-	case "kubernetes", "agnhost", "ginkgo", "nnp", "e2e.test": // one module: they share compiled packages
+	case "kubernetes", "agnhost", "ginkgo", "nnp", "e2e.test", "kubeadm": // they share compiled packages
 		return []string{"-trimpath", "-gcflags=all=-dwarf=false", "-gcflags=k8s.io/kubernetes/test/e2e/...=-dwarf=false -N -l"}
 	}
 	return []string{"-trimpath", "-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false"}

@@ -79,6 +79,8 @@ type Options struct {
 	Route53 bool
 	// Replica makes this the second region. Its store is ReplicaStore and starts empty.
 	Replica bool
+	// Unpublished leaves the store empty.
+	Unpublished bool
 	// Force publishes despite the mistakes that the command finds, to see what nodes do with them.
 	Force bool
 }
@@ -195,7 +197,7 @@ func (r *Region) publish(ctx context.Context) error {
 		s3.Statement{Principals: both, Actions: []string{"s3:GetObject", "s3:PutObject"}, Resources: []string{"nodes/*"}},
 		s3.Statement{Principals: master, Actions: []string{"s3:GetObject", "s3:PutObject", "s3:DeleteObject"}, Resources: []string{"*"}},
 	)
-	if err != nil || r.Replica {
+	if err != nil || r.Replica || r.Unpublished {
 		r.audit.Published(r.Assets)
 		return err
 	}
@@ -265,6 +267,22 @@ func (r *Region) Group(role, profile string, desired int) error {
 	})
 }
 
+// withoutAgent is the tag of an instance whose agent never starts.
+const withoutAgent = "without-agent"
+
+// LaunchWithoutAgent launches an instance for another tool, outside any group. It has the image's programs and container images.
+func (r *Region) LaunchWithoutAgent() (*Machine, error) {
+	i, err := r.Cloud.Launch(cloud.InstanceSpec{Tags: map[string]string{withoutAgent: "true", "KubernetesCluster": Cluster}, IPv4Prefixes: r.Prefixes})
+	if err != nil {
+		return nil, err
+	}
+
+	r.Cloud.Settle()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.machines[i.ID], errors.Join(r.errs...)
+}
+
 // launched creates an instance's machine. Like the other callbacks, it runs on the cloud's goroutine.
 func (r *Region) launched(i *cloud.Instance) {
 	m, err := r.newMachine(i)
@@ -320,6 +338,9 @@ func (r *Region) newMachine(i *cloud.Instance) (m *Machine, err error) {
 		return nil, err
 	}
 	o := nspawn.Options{Name: i.ID, Base: r.Image, Dir: m.dir, Namespace: m.Net.Namespace(), Files: map[string]string{trusted: r.trust}}
+	if i.Tags()[withoutAgent] != "" {
+		o.Files["/etc/systemd/system/rekindle.service"] = "" // an empty unit is masked
+	}
 	if r.Prepare != nil {
 		if err := r.Prepare(&o); err != nil {
 			return nil, err
