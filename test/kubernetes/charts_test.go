@@ -37,8 +37,9 @@ func TestCharts(t *testing.T) {
 		t.Skip("by hand: make test-charts")
 	}
 	const installed, upgraded = "pre-install post-install", " pre-upgrade post-upgrade"
-	life(t, options, []step{
+	life(t, withOpenMetrics(t, options), []step{
 		{"two nodes are Ready", bootLimit, launch(1, 1)},
+		{"Prometheus could scrape the four components", time.Minute, scrape},
 		{"the chart is installed", 3 * time.Minute, withChart("red", installed)},
 		{"the chart is upgraded", 3 * time.Minute, withChart("green", installed+upgraded)},
 		{"a Job is replaced in the next upgrade", 3 * time.Minute, withChart("blue", installed+upgraded)},
