@@ -119,6 +119,9 @@ var (
 	errHung = errors.New("no answer")
 )
 
+// untilFirstRestart covers silent's limit and two of the longest intervals that jitter allows: one to see the failure, and one to act on it.
+var untilFirstRestart = silent.Limit + 2*(checkInterval+checkInterval/4)
+
 // A hung unit is restarted three times with backoff. The count resets when it recovers.
 func TestRepair(t *testing.T) {
 	watch(t, config.Health{Mode: config.HealthRepair}, silent, func(p *patient) {
@@ -145,7 +148,7 @@ func TestRepair(t *testing.T) {
 			t.Errorf("%q", text)
 		}
 		p.be(errHung)
-		pass(210 * time.Second)
+		pass(untilFirstRestart)
 		if len(p.history()) != maxRestarts+1 {
 			t.Errorf("restarts %v", p.history())
 		}
@@ -186,7 +189,7 @@ func TestNodeIsGone(t *testing.T) {
 					t.Errorf("restarts while the API server does not answer: %v", p.history())
 				}
 				p.OwnNode.Set(nil, nil)
-				pass(3 * time.Minute)
+				pass(untilFirstRestart)
 				if text := p.warned(reasons.HealthCheckFailed); len(p.history()) != 1 || !strings.Contains(text, errNoNode.Error()) {
 					t.Errorf("restarts %v, %q", p.history(), text)
 				}
