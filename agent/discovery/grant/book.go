@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -210,7 +211,11 @@ func (b *Book) shuffled() []signed {
 	defer b.mu.Unlock()
 	now := time.Now()
 	maps.DeleteFunc(b.held, func(_ subject, s signed) bool { return s.expired(now) })
-	return slices.SortedStableFunc(maps.Values(b.held), func(a, b signed) int { return cmp.Compare(a.Kind, b.Kind) })
+
+	all := slices.Collect(maps.Values(b.held))
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) // a map's order varies too little
+	slices.SortStableFunc(all, func(a, b signed) int { return cmp.Compare(a.Kind, b.Kind) })
+	return all
 }
 
 func (b *Book) sorted() []signed {

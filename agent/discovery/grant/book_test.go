@@ -199,6 +199,31 @@ func TestLargeBookTravelsInParts(t *testing.T) {
 	}
 }
 
+// Each part is a fresh sample. Parts that mostly repeated each other would delay a node that catches up.
+func TestPartsAreIndependent(t *testing.T) {
+	a := newAuthority(t, "ECDSA-P256")
+	signer := trusting("prod", a)
+	var wanted []Grant
+	for n := range 100 {
+		wanted = append(wanted, owner(n+1, fmt.Sprintf("10.244.%d.0/24", n)))
+	}
+	issue(t, signer, a, wanted...)
+	limit := len(signer.Export(everything)) / 2
+
+	for range 200 {
+		first, second := signer.Export(limit), signer.Export(limit)
+		repeated := 0
+		for _, s := range signer.sorted() {
+			if bytes.Contains(first, s.raw) && bytes.Contains(second, s.raw) {
+				repeated++
+			}
+		}
+		if repeated > 43 { // seven standard deviations above the mean
+			t.Fatalf("two halves of the book share %d of their 50 grants", repeated)
+		}
+	}
+}
+
 // Whatever a member sends, a book only ever holds what the authority signed.
 func FuzzMerge(f *testing.F) {
 	a := newAuthority(f, "ECDSA-P256")
