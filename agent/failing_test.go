@@ -28,6 +28,9 @@ type failure struct {
 	lines    int
 }
 
+// lifecycleState is counted apart from the rest of the metadata: every node reads it every five seconds, to learn of its termination.
+const lifecycleState = "lifecycle state"
+
 // ServeHTTP implements http.Handler.
 func (f *failure) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
@@ -40,7 +43,11 @@ func (f *failure) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked[service]++
+	if key == "meta-data/autoscaling/target-lifecycle-state" {
+		f.asked[lifecycleState]++
+	} else {
+		f.asked[service]++
+	}
 	text, ok := f.metadata[key]
 	switch {
 	case service != "imds":
@@ -103,6 +110,7 @@ func TestFailingForADay(t *testing.T) {
 		{"user-data is wrong", "store: dir://STORE\nrolle: master\n", map[string]int{"imds": 300, "DescribeAutoScalingInstances": 20, "lines of log": 200}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			c.most[lifecycleState] = 800
 			f := &failure{asked: map[string]int{}, metadata: map[string]string{
 				"user-data":                          strings.Replace(c.userData, "STORE", t.TempDir(), 1),
 				"dynamic/instance-identity/document": `{"instanceId": "i-1", "region": "cn-north-1", "availabilityZone": "cn-north-1a", "privateIp": "10.0.0.1"}`,
