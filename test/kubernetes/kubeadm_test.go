@@ -92,6 +92,8 @@ apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 failCgroupV1: false
 failSwapOn: false
+evictionHard: {nodefs.available: 1Gi, imagefs.available: 1Gi}
+imageGCHighThresholdPercent: 100
 resolvConf: /etc/kubernetes/resolv.conf
 ---
 apiVersion: kubeproxy.config.k8s.io/v1alpha1

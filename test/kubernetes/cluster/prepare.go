@@ -79,8 +79,13 @@ func (o Options) writeConfig() error {
 }
 
 // imageYAML holds settings that these machines need and an AMI does not. Their hosts use cgroup v1, and forbid lowering OOM scores and
-// changing the conntrack limit. kube-proxy before 1.36 insists on changing that limit.
-const imageYAML = region.ImageYAML + `kubelet: {config: {failCgroupV1: false}}
+// changing the conntrack limit. kube-proxy before 1.36 insists on changing that limit. They share the host's disk, of which any part may be
+// full: with limits in percent, kubelets would evict pods and delete images while gigabytes are free.
+const imageYAML = region.ImageYAML + `kubelet:
+  config:
+    failCgroupV1: false
+    evictionHard: {nodefs.available: 1Gi, imagefs.available: 1Gi}
+    imageGCHighThresholdPercent: 100
 kubernetes: {proxy: {extraArgs: {conntrack-max-per-core: "0"}}}
 containerd:
   config: |
