@@ -108,6 +108,7 @@ func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, m
 		d.printf("%s", line)
 	}
 	objections := admin.Objections(next, marked, states, hasQuorum, outlook)
+	objections = append(objections, admin.AgainstLosingForeign(next, marked, live)...)
 	for _, o := range objections {
 		d.printf("\nOBJECTION: %s.\n  Instead: %s.", o.Why, o.Remedy)
 	}

@@ -74,7 +74,7 @@ func CheckForeignHealth(members []etcd.Member, live LiveStatus) error {
 }
 
 // AdoptLiving returns the record with which masters join a living etcd. During a move it only updates the foreign members' addresses,
-// because their tool may have replaced an instance.
+// because their tool may have replaced an instance. The members have passed CheckForeignHealth, so none of them stays marked as lost.
 func (p StoreState) AdoptLiving(members []etcd.Member) (*etcd.Lineage, error) {
 	if p.Record.HasForeign() && p.Record.Move == "" {
 		return p.relocated(members)
@@ -95,6 +95,7 @@ func (p StoreState) relocated(members []etcd.Member) (*etcd.Lineage, error) {
 	for _, now := range members {
 		if was := record.Named(now.Name); was != nil && was.IsForeign() && (was.ID == now.ID || was.ID == "") {
 			was.Address, was.ClientURL = now.Address, now.ClientURL
+			was.Lost = ""
 			known++
 		}
 	}

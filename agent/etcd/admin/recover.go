@@ -85,3 +85,28 @@ func Objections(next *etcd.Lineage, marked []string, states map[string]string, a
 	}
 	return all
 }
+
+// AgainstLosingForeign returns the reasons not to mark members of another tool as lost. EC2 cannot
+// say whether they run, so a master has to ask them. live is nil if nobody has.
+func AgainstLosingForeign(next *etcd.Lineage, marked []string, live *LiveStatus) []Objection {
+	foreign := slices.DeleteFunc(next.Everyone(), func(m etcd.Member) bool {
+		return !m.IsForeign() || !slices.Contains(marked, m.Name)
+	})
+	if len(foreign) > 0 && live == nil {
+		return []Objection{{
+			Why:    "the old masters' " + etcd.Names(foreign) + " may still run, and would continue as a second cluster",
+			Remedy: "run this on a new master and without --store, so that it can ask them",
+		}}
+	}
+
+	var all []Objection
+	for _, m := range foreign {
+		if _, answers := live.Health[m.Name]; answers {
+			all = append(all, Objection{
+				Why:    fmt.Sprintf("%s still answers at %s, and could continue as a second cluster", m.Name, m.Address),
+				Remedy: "scale that old master's group to zero, or terminate it",
+			})
+		}
+	}
+	return all
+}
