@@ -13,6 +13,15 @@ import (
 // Secret is a Secret as etcd has it.
 type Secret struct{ Key, Value []byte }
 
+// providerSettings has the name of a KMS provider, or the keys of another kind.
+type providerSettings struct {
+	Name string
+	Keys []struct {
+		Name   string
+		Secret []byte
+	}
+}
+
 // Opens reports whether the file decrypts a Secret, given its key and its value in etcd. Of a KMS provider only the name is compared.
 // The formats are those of k8s.io/apiserver/pkg/storage/value/encrypt.
 func (f *File) Opens(key, value []byte) bool {
@@ -22,13 +31,7 @@ func (f *File) Opens(key, value []byte) bool {
 	}
 
 	for _, p := range f.providersOf("secrets") {
-		var settings struct {
-			Name string
-			Keys []struct {
-				Name   string
-				Secret []byte
-			}
-		}
+		var settings providerSettings
 		if json.Unmarshal(p[kind], &settings) != nil {
 			continue
 		}
@@ -69,4 +72,25 @@ func opens(kind string, secret, key, sealed []byte) bool {
 		_, err = gcm.Open(nil, sealed[:gcm.NonceSize()], sealed[gcm.NonceSize():], key)
 	}
 	return kind == "aesgcm" && err == nil
+}
+
+// Writer returns the provider that encrypts new Secrets, as ForeignProvider names it. It returns ""
+// if they stay plain.
+func (f *File) Writer() string {
+	providers := f.providersOf("secrets")
+	if len(providers) == 0 {
+		return ""
+	}
+
+	for kind, raw := range providers[0] {
+		var settings providerSettings
+		switch {
+		case json.Unmarshal(raw, &settings) != nil:
+		case len(settings.Keys) > 0:
+			return kind + ":" + settings.Keys[0].Name
+		case settings.Name != "":
+			return kind + ":" + settings.Name
+		}
+	}
+	return ""
 }

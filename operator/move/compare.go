@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"maps"
@@ -47,7 +48,7 @@ type comparer struct {
 func Compare(old *Old, ours Ours) Comparison {
 	c := &comparer{Comparison: Comparison{Equal: []string{}, Differences: []Difference{}}, old: old, ours: ours,
 		api: plannedFlags(ours.Plan, "kube-apiserver")}
-	for _, part := range []func(){c.versions, c.keys, c.names, c.secrets, c.apiServer, c.tokens, c.controllers, c.nodes} {
+	for _, part := range []func(){c.versions, c.keys, c.names, c.secrets, c.newSecrets, c.apiServer, c.otherEtcds, c.tokens, c.controllers, c.nodes} {
 		part()
 	}
 	return c.Comparison
@@ -160,6 +161,39 @@ func (c *comparer) secrets() {
 	default:
 		c.note(len(unreadable) == 0, d)
 	}
+}
+
+// newSecrets checks that the old API servers can read what ours write. Their file is out of reach,
+// so the evidence is a stored Secret under the same key.
+func (c *comparer) newSecrets() {
+	if c.ours.Encryption == nil {
+		return
+	}
+
+	writer := c.ours.Encryption.Writer()
+	_, used := c.old.Secrets[writer]
+	c.note(used, Difference{
+		What: "the key for new Secrets",
+		Old:  "has stored no Secret with it, so may lack it",
+		New:  cmp.Or(writer, "identity"),
+		Remedy: "create any Secret in the old cluster. If this stays, give `rekindle pki import` the file " +
+			"that the old API servers run with, as --encryption-config",
+		Blocks: true,
+	})
+}
+
+// otherEtcds checks that both sides keep each resource in the same etcd. Only events may differ.
+func (c *comparer) otherEtcds() {
+	if c.old.APIServer == nil {
+		return
+	}
+
+	const name = "etcd-servers-overrides"
+	withoutEvents := func(f Flags) Flags {
+		isEvents := func(override string) bool { return strings.HasPrefix(override, "/events#") }
+		return Flags{name: slices.DeleteFunc(f.list(name), isEvents)}
+	}
+	c.flag(flagRule{name: name, blocks: true}, withoutEvents(c.old.APIServer), withoutEvents(c.api), "apiServer")
 }
 
 // flagRule compares one flag.

@@ -48,6 +48,7 @@ func alike(t *testing.T) (*Old, Ours) {
 
 func TestCompare(t *testing.T) {
 	same, ours := alike(t)
+	same.APIServer["etcd-servers-overrides"] = []string{"/events#https://127.0.0.1:4002"}
 	if c := Compare(same, ours); len(c.Differences) > 0 {
 		t.Fatalf("equal control planes differ: %+v", c.Differences)
 	}
@@ -65,6 +66,7 @@ func TestCompare(t *testing.T) {
 		{"the API server's names", func(o *Old) { o.Names = []string{"api.example.com"} }, true},
 		{"the keys of Secrets", func(o *Old) { o.Secrets = map[string]encryption.Secret{"aescbc:k": {}} }, true},
 		{"the keys of Secrets", flag("encryption-provider-config", "/etc/keys.yaml"), true},
+		{"--etcd-servers-overrides", flag("etcd-servers-overrides", "/events#https://a,/pods#https://b"), true},
 		{"--secure-port", flag("secure-port", "443"), true},
 		{"--service-cluster-ip-range", flag("service-cluster-ip-range", "10.96.0.0/12"), true},
 		{"the issuer of tokens", flag("service-account-issuer", "https://api.internal.prod"), true},
@@ -82,6 +84,32 @@ func TestCompare(t *testing.T) {
 		got := Compare(&old, ours).Differences
 		if !slices.ContainsFunc(got, func(d Difference) bool { return d.What == c.what && d.Blocks == c.blocks && d.Remedy != "" }) {
 			t.Errorf("got %+v, want %s with blocks %t", got, c.what, c.blocks)
+		}
+	}
+}
+
+func TestOldServersReadNewSecrets(t *testing.T) {
+	old, ours := alike(t)
+	old.Secrets = map[string]encryption.Secret{"aescbc:one": {}, "kms:theirs": {}}
+
+	for providers, want := range map[string]bool{
+		"{aescbc: {keys: [{name: one}, {name: two}]}}, {identity: {}}": false,
+		"{kms: {name: theirs}}":                           false,
+		"{aescbc: {keys: [{name: two}, {name: one}]}}":    true,
+		"{secretbox: {keys: [{name: one}]}}":              true,
+		"{identity: {}}, {aescbc: {keys: [{name: one}]}}": true,
+	} {
+		file, err := encryption.Parse([]byte("{kind: EncryptionConfiguration, resources: [{resources: [secrets], providers: [" + providers + "]}]}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		ours.Encryption = file
+		got := slices.ContainsFunc(Compare(old, ours).Differences, func(d Difference) bool {
+			return d.What == "the key for new Secrets" && d.Blocks
+		})
+		if got != want {
+			t.Errorf("%s: blocks is %t, want %t", providers, got, want)
 		}
 	}
 }
@@ -157,6 +185,7 @@ func TestObjections(t *testing.T) {
 
 	const all = "old-a old-b i-1 i-2"
 	busy := Facts{Record: record, Backups: backedUp, Cluster: &Cluster{OldNodes: []Node{{Name: "worker"}}}}
+	last := Facts{Record: lineage("", "old-a", "i-1"), Backups: backedUp, Cluster: cluster}
 	forced := survey("10.0.0.1", "old-a") // with --force-new-cluster
 	forced.Live.View = &peers.View{Members: []peers.Member{{PeerURLs: []string{"old-a"}}}}
 	for _, c := range []struct {
@@ -169,6 +198,9 @@ func TestObjections(t *testing.T) {
 		{retiring(survey("10.0.0.3", all), nil), "not stored a backup"},
 		{retiring(survey("10.0.0.3", "old-a i-1 i-2"), backedUp), "old-b is not healthy"},
 		{survey("10.0.0.3", all).AgainstRetiring(busy, record.Members[0]), "`workers` comes first"},
+		{retiring(survey("10.0.0.3 10.0.0.9", all), backedUp), ""},
+		{survey("10.0.0.2", all).AgainstRetiring(last, record.Members[0]), ""},
+		{survey("10.0.0.2 10.0.0.9", all).AgainstRetiring(last, record.Members[0]), "10.0.0.9 still runs"},
 		{forced.AgainstGoingBack(record), ""},
 		{survey("10.0.0.1", "old-a old-b").AgainstGoingBack(record), ""},
 		{survey("10.0.0.3", all).AgainstGoingBack(record), "no API server would be left"},

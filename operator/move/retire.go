@@ -81,10 +81,30 @@ func (s Survey) remaining(record *etcd.Lineage, stays func(etcd.Member) bool) (a
 	return all
 }
 
+// dependents returns the API servers that need an old member: the one on its machine, or all old
+// ones if it is the last. With kubeadm's external etcd, they run on other machines.
+func (s Survey) dependents(record *etcd.Lineage, m etcd.Member) []string {
+	var ours []string
+	for _, other := range record.Members {
+		if other.IsOurs() {
+			ours = append(ours, other.Address)
+		}
+	}
+
+	isLast := len(record.Members)-len(ours) == 1
+	switch {
+	case isLast:
+		return lacking(s.APIServers, ours)
+	case slices.Contains(s.APIServers, m.Address):
+		return []string{m.Address}
+	}
+	return nil
+}
+
 // AgainstRetiring returns the reasons not to retire a member now.
 func (s Survey) AgainstRetiring(f Facts, m etcd.Member) (all []admin.Objection) {
-	if slices.Contains(s.APIServers, m.Address) {
-		all = append(all, admin.Objection{Why: fmt.Sprintf("the API server on %s still runs, and its clients would hang", m.Address),
+	for _, address := range s.dependents(f.Record, m) {
+		all = append(all, admin.Objection{Why: fmt.Sprintf("the API server on %s still runs, and its clients would hang", address),
 			Remedy: "take it out of the load balancer, and move its kube-apiserver manifest out of /etc/kubernetes/manifests"})
 	}
 	if !HasBackup(f.Record, f.Backups) {
