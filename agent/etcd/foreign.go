@@ -70,3 +70,9 @@ func BeginEmpty(ctx context.Context, records store.Records, logger *slog.Logger,
 		Members: []Member{{Name: ByOperator, Instance: ByOperator, PeerURL: ByOperator, Lost: ByOperator}},
 	})
 }
+
+// IsUnclaimed reports whether the record is that of BeginEmpty, and no master has taken it over.
+// The record may be nil.
+func (l *Lineage) IsUnclaimed() bool {
+	return l != nil && l.State == Creating && l.on(ByOperator) != nil
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
 )
 
 func moveRetireCommand(flags *moveFlags) *cobra.Command {
@@ -105,10 +106,19 @@ func (m *moveContext) goBack(c *cobra.Command, yes, force bool) error {
 	surveying, cancel := context.WithTimeout(c.Context(), moveTimeout)
 	defer cancel()
 	survey, err := m.etcd.Survey(surveying, m.Record, m.Ours.Prefix())
-	if err != nil {
+	var objections []admin.Objection
+	switch {
+	case err == nil:
+		objections = survey.AgainstGoingBack(m.Record)
+	case slices.ContainsFunc(m.Record.Members, etcd.Member.IsOurs):
 		return fmt.Errorf("%w; without a quorum, see docs/moving-in.md", err)
+	default: // no member has to leave, so only the store changes
+		objections = []admin.Objection{{
+			Why:    "the old cluster does not answer: " + err.Error(),
+			Remedy: "start it again. If it is lost, go on, and then run `rekindle etcd import`",
+		}}
 	}
-	if err := object(c, survey.AgainstGoingBack(m.Record), force); err != nil {
+	if err := object(c, objections, force); err != nil {
 		return err
 	}
 

@@ -103,7 +103,19 @@ func (f *pkiImportFlags) run(c *cobra.Command, dir, place string) error {
 	if waits {
 		fmt.Fprintln(out, "Masters wait for the existing cluster's data: see `rekindle move status`. For an empty cluster, repeat this with --new-cluster.")
 	}
+	if !f.newCluster {
+		warnOfEmptyCluster(ctx, caStore.Records, out)
+	}
 	return nil
+}
+
+// warnOfEmptyCluster says that an earlier --new-cluster is still in force.
+func warnOfEmptyCluster(ctx context.Context, records store.Records, w io.Writer) {
+	record, _, err := etcd.ReadLineage(ctx, records, "main")
+	if err == nil && record.IsUnclaimed() {
+		fmt.Fprintln(w, "warning: after an earlier --new-cluster, the first master creates an empty cluster. "+
+			"To move a cluster in, run `rekindle etcd adopt --live` or `rekindle etcd import` before you launch one.")
+	}
 }
 
 // openKopsState opens a local directory, or fetches a cluster's directory in a state store in S3.

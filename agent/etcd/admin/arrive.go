@@ -21,7 +21,9 @@ func (p StoreState) arrivalRecord() (*etcd.Lineage, error) {
 		return nil, fmt.Errorf("the lineage cannot be read, so there may be one: %w", p.Unknown)
 	case was == nil && len(p.Backups.Entries) > 0:
 		return nil, errors.New("the store has backups of a cluster: use an unused prefix, or `rekindle etcd adopt` to restore them")
-	case was == nil:
+	case was == nil, was.IsUnclaimed() && len(p.Backups.Entries) == 0:
+	case was.Move == "" && was.CanGoBack():
+		return nil, errors.New("the store has adopted a living cluster: run `rekindle move back` first")
 	case was.Move == "" || was.MovedTo != "":
 		return nil, fmt.Errorf("the store has a cluster: %s; use an unused prefix", Title(was))
 	default:

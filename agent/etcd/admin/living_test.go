@@ -51,3 +51,15 @@ func TestAdoptingAgainWithdrawsLost(t *testing.T) {
 		t.Errorf("got %+v and %v, want only the member that has not answered to be lost", got, err)
 	}
 }
+
+func TestOnlyAnUnclaimedCreationIsReplaced(t *testing.T) {
+	for instance, want := range map[string]bool{etcd.ByOperator: true, "i-a": false} {
+		record := cluster(1, "a")
+		record.State, record.Members[0].Instance = etcd.Creating, instance
+
+		err := StoreState{Record: record}.CheckImport()
+		if (err == nil) != want {
+			t.Errorf("a creation by %s: got %v, want it replaced: %t", instance, err, want)
+		}
+	}
+}
