@@ -6,12 +6,14 @@ import (
 	"os"
 	"strings"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/encryption"
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/human"
 	"rekindle/agent/store"
+	"rekindle/operator/move"
 	"rekindle/operator/snapshot"
 )
 
@@ -80,7 +82,7 @@ func (f *etcdImportFlags) importSnapshot(ctx context.Context, d *etcdContext, pl
 	d.describeImport(source.Name, found)
 	objections, err := d.operator.AgainstImporting(ctx, found)
 	if err == nil {
-		err = object(f.command, objections, f.force)
+		err = object(f.command, append(objections, f.againstPublication(d, found)...), f.force)
 	}
 	if err != nil {
 		return err
@@ -96,11 +98,35 @@ func (f *etcdImportFlags) importSnapshot(ctx context.Context, d *etcdContext, pl
 	return nil
 }
 
+// againstPublication objects if the published masters would not decrypt the snapshot's Secrets.
+func (f *etcdImportFlags) againstPublication(d *etcdContext, found *admin.Snapshot) []admin.Objection {
+	if len(found.Secrets) == 0 {
+		return nil
+	}
+
+	var ours move.Ours
+	published := moveFlags{at: f.at}
+	published.at.Store = d.Place
+	_, clients, err := published.at.Open(f.command.Context(), f.at.AWS(f.shared.options(d.err)))
+	if err == nil {
+		err = published.readPublication(f.command, &ours, func() *s3.Client { return clients.S3("") })
+	}
+
+	why := "no publication gives the masters the keys of the Secrets"
+	switch {
+	case err != nil:
+		why = "the publication cannot be checked for the keys of the Secrets: " + err.Error()
+	case ours.Config != nil && ours.Config.Kubernetes.EncryptionConfig != "":
+		return nil
+	}
+	return []admin.Objection{{
+		Why:    why,
+		Remedy: "publish `kubernetes.encryptionConfig: s3:" + encryption.StoreKey + "`. If the masters' user-data sets it, go on",
+	}}
+}
+
 func (d *etcdContext) describeImport(name string, found *admin.Snapshot) {
 	d.printf("%s", d.title())
 	d.printf("%s is sound: etcd %s, revision %d, %s.", name, found.Version, found.Revision, human.Bytes(found.Size))
 	d.printf("Lost: all that the old cluster wrote after it. The old masters must never start again, or there are two clusters.")
-	if len(found.Secrets) > 0 {
-		d.printf("Its Secrets are encrypted, so cluster.yaml needs `kubernetes.encryptionConfig: s3:%s`.", encryption.StoreKey)
-	}
 }

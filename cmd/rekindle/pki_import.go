@@ -158,7 +158,8 @@ func (f *pkiImportFlags) read(files fs.FS) (in imports, err error) {
 	return in, err
 }
 
-// checkEncryptionConfig allows a correction of the stored file only until a master may have encrypted a Secret with it.
+// checkEncryptionConfig allows a correction of the stored file only while the old masters alone have the cluster. An imported
+// snapshot was checked against that file, and masters encrypt with it.
 func checkEncryptionConfig(ctx context.Context, records store.Records, file []byte) error {
 	if file == nil {
 		return nil
@@ -169,10 +170,11 @@ func checkEncryptionConfig(ctx context.Context, records store.Records, file []by
 	}
 
 	record, _, errRecord := etcd.ReadLineage(ctx, records, "main")
+	isBack := errRecord == nil && record.Move == etcd.Returned && !slices.ContainsFunc(record.Members, etcd.Member.IsOurs)
 	switch {
 	case err != nil:
 		return err
-	case errors.Is(errRecord, store.ErrAbsent), errRecord == nil && record.Move != "" && !slices.ContainsFunc(record.Members, etcd.Member.IsOurs):
+	case errors.Is(errRecord, store.ErrAbsent), record.IsUnclaimed(), isBack:
 		return nil
 	case errRecord != nil:
 		return errRecord

@@ -6,15 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 
 	"rekindle/agent/encryption"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
-	"rekindle/agent/pki"
-	"rekindle/agent/store"
 )
 
 // Snapshot is a checked snapshot that may be imported. It must be closed.
@@ -23,6 +19,37 @@ type Snapshot struct {
 	// Secrets has the newest Secret of each provider other than the agent's, by provider.
 	Secrets   map[string]encryption.Secret
 	FromAgent bool // its cluster was run by this product
+
+	isKubernetes bool
+	plain        map[string]bool // the keys of the Secrets whose newest revision is not encrypted
+	rootCA       []byte          // the ConfigMap with the authorities that pods trust
+}
+
+// plainSecret begins a Secret that is not encrypted: Kubernetes' magic number, then the version and
+// the kind in protobuf (k8s.io/apimachinery/pkg/runtime.Unknown).
+const plainSecret = "k8s\x00\n\x0c\n\x02v1\x12\x06Secret"
+
+// visit takes each revision of each key, oldest first. A deletion has no value.
+func (s *Snapshot) visit(key, value []byte) {
+	switch {
+	case bytes.HasSuffix(key, []byte("/namespaces/kube-system")):
+		s.isKubernetes = true
+	case bytes.HasSuffix(key, []byte("/leases/kube-system/rekindle-nodes")):
+		s.FromAgent = true
+	case bytes.HasSuffix(key, []byte("/configmaps/kube-system/kube-root-ca.crt")):
+		s.rootCA = bytes.Clone(value)
+	case bytes.HasPrefix(value, []byte(plainSecret)):
+		s.plain[string(key)] = true
+	case bytes.Contains(key, []byte("/secrets/")):
+		delete(s.plain, string(key))
+		if provider := encryption.ForeignProvider(value); provider != "" {
+			s.Secrets[provider] = encryption.Secret{Key: bytes.Clone(key), Value: bytes.Clone(value)}
+		}
+	}
+}
+
+func newSnapshot() *Snapshot {
+	return &Snapshot{Secrets: map[string]encryption.Secret{}, plain: map[string]bool{}}
 }
 
 // CheckImport fails if the store cannot take a snapshot.
@@ -33,53 +60,21 @@ func (p StoreState) CheckImport() error {
 
 // ReadSnapshot copies a snapshot into scratch, and checks that masters can run the cluster from it. It writes nothing to the store.
 func (o *Operator) ReadSnapshot(ctx context.Context, scratch string, open func(context.Context) (io.ReadCloser, error)) (*Snapshot, error) {
-	s, isKubernetes := &Snapshot{Secrets: map[string]encryption.Secret{}}, false
+	s := newSnapshot()
 	var err error
-	s.Received, err = backup.Receive(ctx, scratch, open, func(key, value []byte) {
-		isKubernetes = isKubernetes || bytes.HasSuffix(key, []byte("/namespaces/kube-system"))
-		s.FromAgent = s.FromAgent || bytes.HasSuffix(key, []byte("/leases/kube-system/rekindle-nodes"))
-		if provider := encryption.ForeignProvider(value); provider != "" && bytes.Contains(key, []byte("/secrets/")) {
-			s.Secrets[provider] = encryption.Secret{Key: bytes.Clone(key), Value: bytes.Clone(value)}
-		}
-	})
+	s.Received, err = backup.Receive(ctx, scratch, open, s.visit)
 	if err != nil {
 		return nil, err
 	}
 
 	err = datadir.CheckForeignVersion(s.Version)
-	if err == nil && o.Cluster == "main" && !isKubernetes {
+	if err == nil && o.Cluster == "main" && !s.isKubernetes {
 		err = errors.New("it has no namespace kube-system, so the cluster would start empty: is it a snapshot of the etcd for events?")
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
-}
-
-// AgainstImporting returns the reasons why the store's masters could not serve a snapshot.
-func (o *Operator) AgainstImporting(ctx context.Context, s *Snapshot) (all []Objection, err error) {
-	if _, _, err := o.Store.Get(ctx, pki.RecordKey(pki.Kubernetes)); errors.Is(err, store.ErrAbsent) {
-		all = append(all, Objection{"the store has no authorities, so the old nodes, kubeconfigs and tokens would not be valid",
-			"run `rekindle pki import` first. If pki.authorities names them, or they are lost, go on"})
-	} else if err != nil {
-		return nil, err
-	}
-
-	file := new(encryption.File)
-	data, _, err := o.Store.Get(ctx, encryption.StoreKey)
-	if err == nil {
-		file, err = encryption.Parse(data)
-	}
-	if err != nil && !errors.Is(err, store.ErrAbsent) {
-		return nil, err
-	}
-	for _, provider := range slices.Sorted(maps.Keys(s.Secrets)) {
-		if secret := s.Secrets[provider]; !file.Opens(secret.Key, secret.Value) {
-			all = append(all, Objection{fmt.Sprintf("the store has no key that decrypts the Secrets of %q", provider),
-				"give `rekindle pki import` the old API server's file with --encryption-config"})
-		}
-	}
-	return all, nil
 }
 
 // Import makes a snapshot the backup that the next master restores. Masters wait from its first write to its last, and it can be
