@@ -31,6 +31,9 @@ type Guard struct {
 	Life time.Duration
 	// Force skips the wait.
 	Force bool
+	// DropImported makes finish keep only the signer. Otherwise the further generations of an
+	// imported bundle stay trusted.
+	DropImported bool
 }
 
 func (o *Rotation) validate(r *Record) error {
@@ -116,6 +119,9 @@ func (r *Record) finish(guard Guard, now time.Time) (*Record, error) {
 	out, err := r.without(r.Rotation.Other)
 	if err != nil {
 		return nil, err
+	}
+	if guard.DropImported {
+		out.Generations = out.Generations[:1]
 	}
 	out.Retired = append(out.Retired, r.Rotation.Other)
 	out.Retired = out.Retired[max(0, len(out.Retired)-maxRetired):]

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,7 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
+	"rekindle/agent/human"
 	"rekindle/agent/pki"
+	"rekindle/agent/store"
 )
 
 func pkiRotateCommand(flags *pkiFlags) *cobra.Command {
@@ -32,6 +37,9 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 			if !slices.Contains(pki.Names, name) {
 				return exit{exitUsage, fmt.Errorf("authority %q: use one of %s", name, strings.Join(pki.Names, ", "))}
 			}
+			if guard.DropImported && step != pki.StepFinish {
+				return exit{exitUsage, errors.New("--drop-imported belongs to the step finish")}
+			}
 			caStore, err := flags.openCAStore(c, args[0])
 			if err != nil {
 				return err
@@ -46,6 +54,11 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 			if guard.Settle <= 2*resync && !guard.Force {
 				return exit{exitUsage, fmt.Errorf("--settle %s: must be more than two resyncs (timeouts.resync is %s)", guard.Settle, resync)}
 			}
+			if step != pki.StepAbort {
+				if err := object(c, againstRotating(c, caStore), guard.Force); err != nil {
+					return err
+				}
+			}
 			rotate := func() error { return pkiRotate(c.Context(), caStore, step, name, guard, c.OutOrStdout()) }
 			if name == pki.ServiceAccount {
 				return flags.whilePublished(c, caStore, rotate)
@@ -57,7 +70,25 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 	set.DurationVar(&guard.Settle, "settle", time.Hour, "shortest time from begin to promote; use more than two resyncs")
 	set.DurationVar(&guard.Life, "life", 30*24*time.Hour, "shortest time from promote to finish; use the lifetime of certificates (pki.life)")
 	set.BoolVar(&guard.Force, "force", false, "take the step now, even if it breaks connections")
+	set.BoolVar(&guard.DropImported, "drop-imported", false, "with finish: also stop trusting the other keys that pki import brought")
 	return command
+}
+
+// againstRotating objects during a move. Rotating needs no access to the lineage, so one that cannot
+// be read only causes a warning.
+func againstRotating(c *cobra.Command, caStore *pki.CAStore) []admin.Objection {
+	record, _, err := etcd.ReadLineage(c.Context(), caStore.Records, "main")
+	if err != nil && !errors.Is(err, store.ErrAbsent) {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: make sure that no move is under way, since the lineage cannot be read: %v\n", err)
+	}
+	isMoving := record != nil && (record.HasForeign() || record.Move != "")
+	if !isMoving {
+		return nil
+	}
+	return []admin.Objection{{
+		Why:    "the old nodes of a move never learn of a new generation, and would refuse all that it signs",
+		Remedy: "rotate once `rekindle move status` says done",
+	}}
 }
 
 func pkiRotate(ctx context.Context, caStore *pki.CAStore, step, name string, guard pki.Guard, w io.Writer) error {
@@ -83,6 +114,15 @@ func pkiRotate(ctx context.Context, caStore *pki.CAStore, step, name string, gua
 		result = "aborted: the new one is gone; " + signs
 	}
 	fmt.Fprintf(w, "%s: %s\n", name, result)
+
+	imported := len(record.Generations) - 1
+	if record.Rotation != nil {
+		imported--
+	}
+	if imported > 0 {
+		fmt.Fprintf(w, "%s: %s trusted until a rotation ends with finish --drop-imported\n", name,
+			human.Count(imported, "other imported key stays", "other imported keys stay"))
+	}
 	return nil
 }
 
