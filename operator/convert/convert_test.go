@@ -102,6 +102,40 @@ func FuzzNothingIsDropped(f *testing.F) {
 	})
 }
 
+// These values would do harm in cluster.yaml, or by being dropped.
+func TestLeftToAPerson(t *testing.T) {
+	const kops = "{kind: Cluster, metadata: {name: prod}, spec: {%s}}"
+	for _, c := range []struct{ tool, input, field string }{
+		{Kops, fmt.Sprintf(kops, "fileAssets: [{name: tokens, roles: [ControlPlane], content: 'hunter2,admin,1'}]"), "fileAssets[0]"},
+		{Kops, fmt.Sprintf(kops, "fileAssets: [{name: hook, roles: [Master], content: '{kind: Config, token: hunter2}'}]"), "fileAssets[0]"},
+		{Kops, fmt.Sprintf(kops, "hooks: [{roles: [Master], manifest: Environment=TOKEN=hunter2}]"), "hooks[0]"},
+		{"kube-aws", "{clusterName: prod, controller: {customFiles: [{path: /etc/tokens, content: hunter2}]}}", "customFiles[0]"},
+		{Kops, fmt.Sprintf(kops, "kubeAPIServer: {etcdServersOverrides: ['/events#https://a', '/pods#https://b']}"), "etcdServersOverrides"},
+		{"kubeadm", "{kind: ClusterConfiguration, apiServer: {extraArgs: {etcd-servers-overrides: '/pods#https://b'}}}", "etcd-servers-overrides"},
+	} {
+		r, err := converted(c.tool, []byte(c.input))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		listed := slices.ContainsFunc(r.Person, func(e Entry) bool { return strings.HasSuffix(e.Field, c.field) })
+		if got := printed(t, c.tool, []byte(c.input)); !listed || strings.Contains(got, "hunter2") {
+			t.Errorf("want %s left to a person, and no secret; got\n%s", c.field, got)
+		}
+	}
+}
+
+func TestMastersKeepTheirOwnKubeletMaps(t *testing.T) {
+	r, err := converted(Kops, []byte(`{kind: Cluster, metadata: {name: prod}, spec: {
+  kubelet: {featureGates: {KubeletPSI: "true"}}, masterKubelet: {featureGates: {MemoryQoS: "true"}}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Contains(r.Config, []byte("MemoryQoS")) {
+		t.Errorf("want the masters' MemoryQoS, got\n%s", r.Config)
+	}
+}
+
 func TestLongName(t *testing.T) {
 	name := strings.Repeat("really.", 12) + "long.example.com"
 	if got := printed(t, Kops, bytes.ReplaceAll(sample(t, Kops), []byte("shop.k8s.local"), []byte(name))); !strings.Contains(got, "cluster: "+name) {

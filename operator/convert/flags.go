@@ -23,7 +23,7 @@ var (
 	apiServer = component{name: "kube-apiserver", section: at("kubernetes.apiServer"), managed: []string{
 		"address", "advertise-address", "allow-privileged", "apiserver-count", "bind-address", "client-ca-file", "cloud-config", "cloud-provider",
 		"enable-aggregator-routing", "enable-bootstrap-token-auth", "encryption-provider-config-automatic-reload", "etcd-*file", "etcd-quorum-read",
-		"etcd-servers*", "insecure-*", "kubelet-certificate-authority", "kubelet-client-*", "kubelet-preferred-address-types", "proxy-client-*",
+		"etcd-servers", "insecure-*", "kubelet-certificate-authority", "kubelet-client-*", "kubelet-preferred-address-types", "proxy-client-*",
 		"requestheader-*", "service-account-*key-file", "storage-backend", "tls-cert-file", "tls-private-key-file",
 	}}
 	controllerManager = component{name: "kube-controller-manager", section: at("kubernetes.controllerManager"), managed: []string{
@@ -86,6 +86,8 @@ func (c *converter) clusterFlag(of component, f *field, name string, values []st
 		c.encryption(f)
 	case "kube-apiserver enable-admission-plugins", "kube-apiserver admission-control":
 		c.admissionPlugins(f, items)
+	case "kube-apiserver etcd-servers-overrides":
+		c.otherEtcds(f, items)
 	case "kube-apiserver anonymous-auth":
 		if items[0] == "true" {
 			c.person(f, "only the health endpoints allow anonymous requests: set the flag in extraArgs if a client needs more")
@@ -108,6 +110,15 @@ func (c *converter) authorization(f *field, modes []string) bool {
 		c.skip(f, "masters use Node and RBAC")
 	}
 	return f.claimed
+}
+
+// otherEtcds converts the list of resources that are kept outside the main etcd.
+func (c *converter) otherEtcds(f *field, overrides []string) {
+	if slices.ContainsFunc(overrides, func(o string) bool { return !strings.HasPrefix(o, "/events#") }) {
+		c.person(f, "masters neither join nor back up that etcd: move its resources into the main one first, or keep it running and set "+
+			"the flag in kubernetes.apiServer.extraArgs")
+	}
+	c.skip(f, byAgent)
 }
 
 func (c *converter) encryption(f *field) {

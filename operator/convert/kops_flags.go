@@ -2,6 +2,7 @@ package convert
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -90,7 +91,7 @@ func (c *converter) kopsComponents(spec *field) {
 
 	c.kopsKubelet(allNodes, spec.get("kubelet"))
 	for _, f := range spec.get("masterKubelet").entries() {
-		if same := spec.get("kubelet").child(f.key); same != nil && slices.Equal(same.texts(), f.texts()) {
+		if same := spec.get("kubelet").child(f.key); same != nil && reflect.DeepEqual(same.value(), f.value()) {
 			c.skip(f, "it is the same for all nodes")
 		}
 	}

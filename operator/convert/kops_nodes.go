@@ -63,11 +63,8 @@ func (c *converter) kopsFile(asset *field, section place) {
 	case err != nil || !utf8.Valid(content):
 		c.person(asset, "it is not text: put it into the store, and name it in `files` with from:")
 	default:
-		c.add(asset, section.at("files"), map[string]any{
-			"path":    cmp.Or(asset.get("path").String(), "/srv/kubernetes/assets/"+asset.get("name").String()),
-			"mode":    cmp.Or(asset.get("mode").String(), "0440"),
-			"content": string(content),
-		})
+		target := cmp.Or(asset.get("path").String(), "/srv/kubernetes/assets/"+asset.get("name").String())
+		c.file(asset, section, target, cmp.Or(asset.get("mode").String(), "0440"), string(content))
 	}
 }
 
@@ -96,6 +93,8 @@ func (c *converter) kopsHook(hook *field, i int, section place) {
 		c.skip(hook, "it is disabled, or no node has its role")
 	case hook.get("execContainer") != nil:
 		c.person(hook, "it runs a container: make a DaemonSet or one of `staticPods` of it")
+	case slices.Equal(section, masters):
+		c.person(hook, "only masters have it, and all nodes can read cluster.yaml: write it as one of roles.master.units, without its secrets")
 	default:
 		c.add(hook, section.at("units"), map[string]any{"name": name, "content": content})
 	}

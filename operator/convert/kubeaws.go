@@ -113,9 +113,7 @@ func (c *converter) kubeAWSInstances(f *field, g *group, name string, section pl
 		if file.get("content") == nil || err != nil {
 			c.person(file, "it is a template, or has no valid permissions: write it as one of `files`")
 		}
-		c.add(file, section.at("files"), map[string]any{
-			"path": file.get("path").String(), "mode": fmt.Sprintf("%04o", mode), "content": file.get("content").String(),
-		})
+		c.file(file, section, file.get("path").String(), fmt.Sprintf("%04o", mode), file.get("content").String())
 	}
 }
 
