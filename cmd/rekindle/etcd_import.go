@@ -129,4 +129,7 @@ func (d *etcdContext) describeImport(name string, found *admin.Snapshot) {
 	d.printf("%s", d.title())
 	d.printf("%s is sound: etcd %s, revision %d, %s.", name, found.Version, found.Revision, human.Bytes(found.Size))
 	d.printf("Lost: all that the old cluster wrote after it. The old masters must never start again, or there are two clusters.")
+	if d.Record.IsUnclaimed() {
+		d.printf("warning: if `rekindle pki import --new-cluster` has created any authority, the old cluster's is not trusted: use another store.")
+	}
 }

@@ -107,7 +107,8 @@ func (m *moveContext) refresh(ctx context.Context) (err error) {
 
 	runs, err := running.Read(ctx, m.operator.Store)
 	m.Record, m.Backups, m.MovedIn = m.state.Record, m.state.Backups.Entries, runs.MovedIn
-	if m.Record.IsUnclaimed() { // a move can still replace it
+	m.BeginsEmpty = m.Record.IsUnclaimed()
+	if m.BeginsEmpty { // a move can still replace it
 		m.Record = nil
 	}
 	return err

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
+	"rekindle/operator/move"
 )
 
 func moveRetireCommand(flags *moveFlags) *cobra.Command {
@@ -106,17 +106,12 @@ func (m *moveContext) goBack(c *cobra.Command, yes, force bool) error {
 	surveying, cancel := context.WithTimeout(c.Context(), moveTimeout)
 	defer cancel()
 	survey, err := m.etcd.Survey(surveying, m.Record, m.Ours.Prefix())
-	var objections []admin.Objection
-	switch {
-	case err == nil:
-		objections = survey.AgainstGoingBack(m.Record)
-	case slices.ContainsFunc(m.Record.Members, etcd.Member.IsOurs):
-		return fmt.Errorf("%w; without a quorum, see docs/moving-in.md", err)
-	default: // no member has to leave, so only the store changes
-		objections = []admin.Objection{{
-			Why:    "the old cluster does not answer: " + err.Error(),
-			Remedy: "start it again. If it is lost, go on, and then run `rekindle etcd import`",
-		}}
+	objections, answers := survey.AgainstGoingBack(m.Record), err == nil
+	if !answers {
+		objections, err = move.AgainstAbandoning(m.Facts, err)
+	}
+	if err != nil {
+		return err
 	}
 	if err := object(c, objections, force); err != nil {
 		return err
@@ -135,6 +130,10 @@ func (m *moveContext) goBack(c *cobra.Command, yes, force bool) error {
 	defer cancel()
 	if err := m.etcd.Reconciler(m.operator.Store, m.logger).GoBack(changing, m.operator.Cluster); err != nil {
 		return fmt.Errorf("%w; terminate no master yet, and run this again", err)
+	}
+	if !answers {
+		fmt.Fprintln(out, "The adoption is undone. Go on with `rekindle etcd import`, or with `rekindle etcd adopt --live` once etcd runs again.")
+		return nil
 	}
 	fmt.Fprintln(out, "The cluster is back with its old masters. Now terminate the new masters and minions, and delete their Nodes.")
 	return nil

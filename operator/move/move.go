@@ -21,6 +21,8 @@ type Facts struct {
 	Backups []backup.Entry
 	MovedIn bool // the store's cluster came from another tool
 	Ours    Ours
+	// BeginsEmpty is set while `pki import --new-cluster` lets the first master create a cluster.
+	BeginsEmpty bool
 
 	// Cluster is nil if the cluster was not asked, or Unreachable says why it did not answer.
 	Cluster     *Cluster

@@ -210,3 +210,19 @@ func TestObjections(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnUnusedAdoptionIsAbandoned(t *testing.T) {
+	for name, c := range map[string]struct {
+		facts    Facts
+		possible bool
+	}{
+		"no master has joined":            {Facts{Record: lineage("", "old-a")}, true},
+		"a master is a member":            {Facts{Record: lineage("", "old-a", "i-1")}, false},
+		"masters have left their backups": {Facts{Record: lineage("", "old-a"), Backups: backedUp}, false},
+	} {
+		got, err := AgainstAbandoning(c.facts, os.ErrDeadlineExceeded)
+		if (err == nil) != c.possible || (len(got) == 1) != c.possible {
+			t.Errorf("%s: got %+v and %v, want it possible with --force: %t", name, got, err, c.possible)
+		}
+	}
+}

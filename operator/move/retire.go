@@ -127,3 +127,15 @@ func (s Survey) AgainstRetiring(f Facts, m etcd.Member) (all []admin.Objection) 
 func (s Survey) AgainstGoingBack(record *etcd.Lineage) []admin.Objection {
 	return s.remaining(record, func(m etcd.Member) bool { return !m.IsOurs() })
 }
+
+// AgainstAbandoning returns the reasons not to go back although etcd is silent. It fails if a member
+// would have to leave, or if a later import would supersede the masters' backups.
+func AgainstAbandoning(f Facts, silence error) ([]admin.Objection, error) {
+	if slices.ContainsFunc(f.Record.Members, etcd.Member.IsOurs) || HasBackup(f.Record, f.Backups) {
+		return nil, fmt.Errorf("%w; without a quorum, see docs/moving-in.md", silence)
+	}
+	return []admin.Objection{{
+		Why:    "the old cluster does not answer: " + silence.Error(),
+		Remedy: "start it again. If it is lost, go on, and then run `rekindle etcd import`",
+	}}, nil
+}

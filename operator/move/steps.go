@@ -70,6 +70,9 @@ func Assess(f Facts) Report {
 	}
 
 	r.Next = next(f, r.Comparison)
+	if f.BeginsEmpty {
+		r.Next.Dangers = append(r.Next.Dangers, "launch no master yet: after `rekindle pki import --new-cluster` it creates an empty cluster")
+	}
 	if f.Record != nil && (f.Cluster == nil || f.Cluster.Tool != Kubeadm) {
 		r.Next.Dangers = append(r.Next.Dangers, dangerDelete)
 	}
@@ -127,7 +130,8 @@ func interlude(record *etcd.Lineage) Step {
 		return Step{Name: "back", Do: "run `rekindle move back` again: it was interrupted",
 			Dangers: []string{"terminate no new master before: etcd could lose its quorum"}}
 	}
-	return Step{Name: "back", Do: "terminate the new masters and minions. To try again, run `rekindle etcd adopt --live ENDPOINT`"}
+	return Step{Name: "back", Do: "terminate the new masters and minions. To try again, run `rekindle etcd adopt --live ENDPOINT`, " +
+		"or `rekindle etcd import` if the old etcd is lost"}
 }
 
 // beside returns the step while old and new masters share etcd.

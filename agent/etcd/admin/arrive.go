@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
@@ -22,7 +23,7 @@ func (p StoreState) arrivalRecord() (*etcd.Lineage, error) {
 	case was == nil && len(p.Backups.Entries) > 0:
 		return nil, errors.New("the store has backups of a cluster: use an unused prefix, or `rekindle etcd adopt` to restore them")
 	case was == nil, was.IsUnclaimed() && len(p.Backups.Entries) == 0:
-	case was.Move == "" && was.CanGoBack():
+	case p.isUnusedAdoption():
 		return nil, errors.New("the store has adopted a living cluster: run `rekindle move back` first")
 	case was.Move == "" || was.MovedTo != "":
 		return nil, fmt.Errorf("the store has a cluster: %s; use an unused prefix", Title(was))
@@ -38,6 +39,13 @@ func (p StoreState) arrivalRecord() (*etcd.Lineage, error) {
 	next.Generation++
 	next.Token = etcd.ClusterToken(next.UID, next.Generation)
 	return next, nil
+}
+
+// isUnusedAdoption reports whether the record names a living etcd that no master has joined.
+func (p StoreState) isUnusedAdoption() bool {
+	r := p.Record
+	used := slices.ContainsFunc(r.Members, etcd.Member.IsOurs) || highestGeneration(p.Backups.Entries) >= r.Generation
+	return r.Move == "" && r.CanGoBack() && !used
 }
 
 func highestGeneration(entries []backup.Entry) (highest int) {
