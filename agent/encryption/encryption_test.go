@@ -116,3 +116,25 @@ func FuzzFile(f *testing.F) {
 		}
 	})
 }
+
+func TestKeeps(t *testing.T) {
+	parsed := func(resources string) *File {
+		f, err := Parse(file(resources))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f
+	}
+	earlier := parsed("{resources: [secrets], providers: [{aescbc: KEY}, {identity: {}}]}")
+
+	for resources, want := range map[string]bool{
+		"{resources: [secrets], providers: [{secretbox: KEY}, {identity: {}}, {aescbc: KEY}]}":                 true,
+		"{resources: [secrets], providers: [{aescbc: KEY}]}":                                                   false,
+		"{resources: [secrets], providers: [{aescbc: {keys: [{name: k, secret: b3RoZXI=}]}}, {identity: {}}]}": false,
+		"{resources: [configmaps], providers: [{aescbc: KEY}, {identity: {}}]}":                                false,
+	} {
+		if got := parsed(resources).Keeps(earlier); got != want {
+			t.Errorf("%s: got %t, want %t", resources, got, want)
+		}
+	}
+}

@@ -94,3 +94,38 @@ func (f *File) Writer() string {
 	}
 	return ""
 }
+
+// Keeps reports whether the file gives each resource all the keys that an earlier file gives it.
+func (f *File) Keeps(earlier *File) bool {
+	kept := f.readers()
+	return !slices.ContainsFunc(earlier.readers(), func(r reader) bool { return !slices.Contains(kept, r) })
+}
+
+// reader is a provider of one resource, or one of its keys.
+type reader struct{ resource, kind, name, secret string }
+
+func (f *File) readers() (all []reader) {
+	for _, e := range f.Resources {
+		for _, resource := range e.Resources {
+			for _, p := range e.Providers {
+				all = append(all, p.readers(resource)...)
+			}
+		}
+	}
+	return all
+}
+
+func (p provider) readers(resource string) (all []reader) {
+	for kind, raw := range p {
+		var settings providerSettings
+		if json.Unmarshal(raw, &settings) != nil { // it reads nothing
+			continue
+		}
+
+		all = append(all, reader{resource: resource, kind: kind, name: settings.Name})
+		for _, k := range settings.Keys {
+			all = append(all, reader{resource: resource, kind: kind, name: k.Name, secret: string(k.Secret)})
+		}
+	}
+	return all
+}

@@ -159,7 +159,7 @@ func (f *pkiImportFlags) read(files fs.FS) (in imports, err error) {
 }
 
 // checkEncryptionConfig allows a correction of the stored file only while the old masters alone have the cluster. An imported
-// snapshot was checked against that file, and masters encrypt with it.
+// snapshot was checked against that file, so it may then only gain keys. Later, masters encrypt with it.
 func checkEncryptionConfig(ctx context.Context, records store.Records, file []byte) error {
 	if file == nil {
 		return nil
@@ -178,8 +178,23 @@ func checkEncryptionConfig(ctx context.Context, records store.Records, file []by
 		return nil
 	case errRecord != nil:
 		return errRecord
+	case record.Move == etcd.Importing, record.Move == etcd.Imported:
+		return checkKeysStay(stored, file)
 	}
 	return fmt.Errorf("the store has another %s, whose keys Secrets may need: edit that object instead, and keep its keys", encryption.StoreKey)
+}
+
+func checkKeysStay(stored, file []byte) error {
+	was, errWas := encryption.Parse(stored)
+	now, errNow := encryption.Parse(file)
+	if err := errors.Join(errWas, errNow); err != nil {
+		return fmt.Errorf("%s: %w", encryption.StoreKey, err)
+	}
+
+	if !now.Keeps(was) {
+		return fmt.Errorf("the imported snapshot may need the keys in the store's %s: add its providers to the new file", encryption.StoreKey)
+	}
+	return nil
 }
 
 // awaitCluster keeps masters from creating a cluster that the old kubelets would trust. It comes first, so that no master finds the
