@@ -15,9 +15,12 @@ var ErrLastMember = errors.New("no other voter would remain")
 // Leave takes this node's member out of the running cluster, before its group ends the instance (docs/lineage.md, rule 16). Members that
 // leave together do so one at a time, so the rest always has a quorum. The node then neither joins nor restores until Memory.Stay is
 // called. If ctx ends first, the member counts until its instance is gone.
-func (r *Reconciler) Leave(ctx context.Context, member plan.Etcd) error {
+//
+// stepDown runs just before each attempt at the removal, because a member that left earlier may have made this one the leader. The removal
+// goes through the other members, which cannot ask it to step down.
+func (r *Reconciler) Leave(ctx context.Context, member plan.Etcd, stepDown func()) error {
 	for {
-		left, err := r.leaveStep(ctx, member)
+		left, err := r.leaveStep(ctx, member, stepDown)
 		switch {
 		case left, errors.Is(err, ErrLastMember):
 			return err
@@ -29,7 +32,7 @@ func (r *Reconciler) Leave(ctx context.Context, member plan.Etcd) error {
 }
 
 // leaveStep makes one compare-and-swap or one change in etcd.
-func (r *Reconciler) leaveStep(ctx context.Context, member plan.Etcd) (left bool, err error) {
+func (r *Reconciler) leaveStep(ctx context.Context, member plan.Etcd, stepDown func()) (left bool, err error) {
 	record, was, err := ReadLineage(ctx, r.Records, member.Name)
 	switch {
 	case errors.Is(err, store.ErrAbsent):
@@ -52,10 +55,10 @@ func (r *Reconciler) leaveStep(ctx context.Context, member plan.Etcd) (left bool
 		return false, err
 	}
 	defer c.cluster.Close()
-	return false, c.leave(ctx, *own)
+	return false, c.leave(ctx, *own, stepDown)
 }
 
-func (c *changer) leave(ctx context.Context, own Member) error {
+func (c *changer) leave(ctx context.Context, own Member, stepDown func()) error {
 	if missing := c.unlisted(); len(missing) > 0 {
 		return c.recordUnlisted(ctx, missing)
 	}
@@ -66,6 +69,9 @@ func (c *changer) leave(ctx context.Context, own Member) error {
 	case change.Instance != c.Instance:
 		return c.takeOver(ctx)
 	case change.Kind == Remove:
+		if change.removes(own.Name) && c.inView(own) != nil {
+			stepDown()
+		}
 		return c.finish(ctx)
 	default:
 		return again("this member is still joining")

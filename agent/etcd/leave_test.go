@@ -20,7 +20,7 @@ func (w *world) scaleIn(nodes []*node, limit time.Duration) []error {
 			w.pass(time.Duration(i+1) * 313 * time.Microsecond) // for a deterministic order
 			ctx, cancel := context.WithTimeout(a.ctx, limit)
 			defer cancel()
-			results[i] = a.reconciler.Leave(ctx, a.member)
+			results[i] = a.reconciler.Leave(ctx, a.member, func() {})
 		})
 	}
 	for range nodes {
@@ -55,6 +55,23 @@ func TestLeave(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A member steps down once its removal is recorded. Before that, another one that leaves could hand the leadership back to it.
+func TestLeaveStepsDownInItsTurn(t *testing.T) {
+	simulate(t, 1, quiet, func(w *world) {
+		w.served(3)
+		var a *agent
+		w.locked(func() { a = w.masters()[0].agent })
+
+		inTurn := false
+		err := a.reconciler.Leave(a.ctx, a.member, func() {
+			w.locked(func() { inTurn = w.record.Change.removes(w.record.on(a.reconciler.Instance).Name) })
+		})
+		if err != nil || !inTurn {
+			t.Errorf("got %v; it stepped down in its turn: %t, want true", err, inTurn)
+		}
+	})
 }
 
 func TestTheLastMemberStays(t *testing.T) {

@@ -58,7 +58,7 @@ func (m *Members) Leave(ctx context.Context, n *node.Node, terminated bool) erro
 		if terminated && onVolume(n.Config.Volumes.EBS, member) {
 			continue
 		}
-		err := n.Reconciler.Leave(ctx, member)
+		err := n.Reconciler.Leave(ctx, member, func() { m.stepDownToLeave(ctx, n, member) })
 		if errors.Is(err, etcd.ErrLastMember) { // the leader may have left since this node last saved
 			m.awaitLead(ctx, member)
 			err = m.save(ctx, n, member, time.Now())
@@ -66,6 +66,17 @@ func (m *Members) Leave(ctx context.Context, n *node.Node, terminated bool) erro
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// stepsDownWithin bounds the transfer of leadership before a removal. It covers the wait for a silent member; more delays the removal.
+const stepsDownWithin = 10 * time.Second
+
+func (m *Members) stepDownToLeave(ctx context.Context, n *node.Node, member plan.Etcd) {
+	ctx, cancel := context.WithTimeout(ctx, stepsDownWithin)
+	defer cancel()
+	if err := m.stepDown(ctx, n, member); err != nil {
+		m.Logger.Warn("etcd may have to elect another leader when this member has left", "etcd", member.Name, "error", err)
+	}
 }
 
 // leadsWithin is how long the last voter may take to be elected, and its agent to notice that.
