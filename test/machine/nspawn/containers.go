@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 )
 
 // A kubelet and its containers need more from a machine than a plain service does:
@@ -57,10 +58,22 @@ func (m *Machine) withContainers(args []string) (*exec.Cmd, error) {
 		return nil, fmt.Errorf("machine %s: %w", m.Name, err)
 	}
 	args = append(args, "--capability=all", "--system-call-filter="+systemCalls, "--bind="+m.Containers+":/var/lib/containerd")
-	enter := "for group in " + strings.Join(m.hierarchies(), " ") + `; do echo 0 >"$group/cgroup.procs" || exit; done; exec systemd-nspawn "$@"`
+	enter := "for group in " + strings.Join(m.hierarchies(), " ") + `; do echo 0 >"$group/cgroup.procs" || exit; done; ` + launcher()
 	cmd := exec.Command("sh", append([]string{"-c", enter, "sh"}, args...)...)
 	cmd.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=0", "SYSTEMD_NSPAWN_API_VFS_WRITABLE=1")
 	return cmd, nil
+}
+
+// launcher returns the shell command that becomes systemd-nspawn.
+//
+// Tests run hundreds of Go programs on a few CPUs. Their short timers and wake-ups can take so much time that etcd starves. So a machine's
+// timers may fire 2 ms late, and a thread that wakes does not preempt another: see PR_SET_TIMERSLACK(2const) and sched(7). All its
+// processes inherit both settings. Benchmarks keep the defaults.
+func launcher() string {
+	if !testing.Testing() {
+		return `exec systemd-nspawn "$@"`
+	}
+	return `echo 2000000 >/proc/self/timerslack_ns && exec chrt --batch 0 systemd-nspawn "$@"`
 }
 
 // hierarchies returns the machine's cgroup in each v1 hierarchy.
