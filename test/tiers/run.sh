@@ -24,7 +24,7 @@ line() { printf '%-18s %-6s %5d s%s\n' "$@"; }
 run() {
   local target=$1 niceness=$2 start=$SECONDS note=
   if [ -f "$results/$target.passed" ]; then
-    rm -f "$results/$target.open"
+    touch "$passes/$target"
     line "$target" passed "$(cat "$results/$target.passed")" ', in an earlier run'
     return
   fi
@@ -34,7 +34,7 @@ run() {
     return
   fi
 
-  rm -f "$results/$target.open"
+  touch "$passes/$target"
   if [ "$(commit)" = "$tested" ]; then
     echo $((SECONDS - start)) >"$results/$target.passed"
   else
@@ -83,12 +83,18 @@ tested=$(commit)
 results=out/results/$tested
 [ "$EUID" = 0 ] || results+=-user
 [ -z "$variables" ] || results+=-$(cksum <<<"$variables" | cut -d' ' -f1)
-[ "$tested" != uncommitted ] || rm -rf "$results"
 mkdir -p "$results" || exit
+if [ "$tested" = uncommitted ]; then
+  resume=false
+  rm -f "$results/aws-calls.txt"
+fi
 for target in "${targets[@]}"; do
-  touch "$results/$target.open" # it counts as failed until run removes this
   $resume || rm -f "$results/$target.passed"
 done
+
+# A target has failed unless it has a file here. Other runs and make clean cannot change these files.
+passes=$(mktemp -d) || exit
+trap 'rm -rf "$passes"' EXIT
 
 # A result must come from this commit: not from Go's test cache, nor from older tests' AWS calls.
 export GOFLAGS="-count=1 ${GOFLAGS:-}"
@@ -114,7 +120,7 @@ wait
 
 failed=()
 for target in "${targets[@]}"; do
-  [ -f "$results/$target.open" ] || continue
+  [ ! -f "$passes/$target" ] || continue
   failed+=("$target")
   printf '\n=== the end of %s\n' "$results/$target.log"
   tail -n 100 "$results/$target.log"

@@ -1,5 +1,5 @@
 // Package tiers tests the scripts behind `make test-all`, `make test-gate` and `make test-release`,
-// and that the tiers leave no test out.
+// and that the tiers leave no test out. It also tests the script behind `make cluster-down`.
 package tiers
 
 import (
@@ -21,6 +21,10 @@ bad:
 	@echo bad >>out/ran; echo the cause; test -e out/mended
 editing:
 	@echo editing >>out/ran; touch edited
+clean:
+	@rm -r out/results
+again:
+	@bash test/tiers/run.sh good
 skipping:
 	@echo '=== SKIP: pkg TestRoot (0.00s)'
 left:
@@ -146,6 +150,16 @@ func TestRunKeepsNoDoubtfulPass(t *testing.T) {
 	r.want(0, run+"--resume editing && rm edited", `files have changed`)
 	r.want(0, run+"--resume editing && rm edited")
 	r.ran("editing", "editing")
+}
+
+func TestRunRemembersAFailureWhoseLogIsDeleted(t *testing.T) {
+	newRepository(t).want(1, run+"bad clean", `^failed: bad$`)
+}
+
+func TestRunIsNotMisledByAnotherRun(t *testing.T) {
+	r := newRepository(t)
+	r.write("uncommitted", "")
+	r.want(1, run+"bad again", `^the cause$`, `^1 passed, 1 failed$`)
 }
 
 func TestRunSideBySide(t *testing.T) {
