@@ -5,7 +5,8 @@ set -eu
 cd "$(dirname "$0")/.."
 out=$(cd .. && pwd)/out/cluster
 mkdir -p "$out"
-if [ -f "$out/run.pid" ] && kill -0 "$(cat "$out/run.pid")" 2>/dev/null; then
+. kubernetes/running.sh
+if running; then
   echo "a cluster is running already: use $out/kubectl, or end it with make cluster-down"
   exit 1
 fi
