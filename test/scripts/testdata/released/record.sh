@@ -28,7 +28,7 @@ names() {
 	fi
 
 	REKINDLE_RECORD_RELEASE=$scratch/items go test -count=1 -run '^TestReleased' \
-		$(find . -name 'released*_test.go' -exec dirname {} + | sort -u)
+		$(find ./agent ./cmd ./roles -name 'released*_test.go' -exec dirname {} + | sort -u)
 	{
 		echo "# What release $commit has. Written by test/scripts/testdata/released/record.sh: do not edit."
 		cat "$scratch"/items/* | LC_ALL=C sort -u
