@@ -30,9 +30,9 @@ TESTFLAGS ?= -race -timeout 20m
 RACE   = CGO_ENABLED=1 $(GOTEST) $(TESTFLAGS)
 # The directory with Kubernetes' and containerd's programs, which the first use builds.
 PROGRAMS = $$(cd $(CURDIR)/test && $(GO) run ./kubernetes/build)
-# Where test-terraform finds its programs, and their packages in conda-forge.
-TERRAFORM       ?= /opt/terraform
-TERRAFORM_TOOLS := opentofu terraform terraform-provider-aws moto
+# Where deps-release installs the programs of test-terraform and test-charts.
+TERRAFORM ?= /opt/terraform
+HELM      ?= /opt/helm
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
 SIZE_LIMIT := 80000000
 
@@ -42,13 +42,13 @@ GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh d
                test-kubernetes
 SIMULATED   := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(SIMULATED)
-RELEASE     := $(GATE) test-long test-bench idle:test-model $(SIMULATED) test-rights test-addons test-containerd test-machine+test-image \
+RELEASE     := $(GATE) test-long test-crashes test-bench idle:test-model $(SIMULATED) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
                test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
-.PHONY: help demo cluster cluster-down deps deps-machines build packages image clean golden test test-all test-gate test-release test-vm \
+.PHONY: help demo cluster cluster-down deps deps-machines deps-release build packages image clean golden test test-all test-gate test-release test-vm \
         $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
         bench-fleet bench-cost bench-failover bench-rollout bench-status
 
@@ -75,6 +75,11 @@ deps: ## install the Debian packages for tests and benchmarks, and fetch the Go 
 
 deps-machines: ## install the extra Debian packages for packaging, images and machines (root, apt)
 	$(call install,$(MACHINES_APT))
+
+deps-release: deps deps-machines ## install the programs that only test-release needs, from conda-forge (root, micromamba)
+	@command -v micromamba >/dev/null || { echo "install micromamba, and put it in PATH"; exit 1; }
+	[ -x $(TERRAFORM)/bin/moto_server ] || micromamba create -y -q -p $(TERRAFORM) -c conda-forge opentofu terraform terraform-provider-aws moto
+	[ -x $(HELM)/bin/helm ] || micromamba create -y -q -p $(HELM) -c conda-forge kubernetes-helm
 
 # install installs any of the given Debian packages that are missing.
 define install
@@ -127,13 +132,13 @@ lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/pla
 golden: ## rewrite the golden files; review the diff
 	@$(GO) test -count=1 $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
 
-test-all: ## run lint, the race detector, and all tests that boot no machine, the slow ones too (after make deps; root for a few)
+test-all: ## run lint, the race detector, the slow unit tests and scripts, and the simulated clusters (after make deps; root for a few)
 	@test/tiers/run.sh $(NO_MACHINES)
 
 test-gate: ## run what .ci/run runs (root)
 	@test/tiers/run.sh $(GATE)
 
-test-release: ## run the gate and all slower tests, resuming after those that passed on this commit (root; TARGETS='test-fleet test-sick')
+test-release: ## run the gate and all slower tests, resuming after those that passed on this commit (root, after make deps-release; TARGETS='test-fleet test-sick')
 	@test/tiers/run.sh --resume $(or $(TARGETS),$(RELEASE))
 
 ##@ Parts of the tiers
@@ -168,6 +173,9 @@ test-long: ## run the unit tests with the slow ones, the simulations, and those 
 
 test-simulations: ## run all seeds of the simulations of etcd's lineage, a part of test-long
 	$(PLAIN) ./agent/etcd
+
+test-crashes: ## at every point where an agent can crash in those simulations, try every fate of its machine
+	$(PLAIN) -timeout 60m -run TestCrash ./agent/etcd -args -sim.all
 
 test-scripts: ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
 	cd test && $(PLAIN) -count=1 -parallel 6 ./scripts
@@ -210,7 +218,7 @@ test-containerd: ## import images into a real containerd (root)
 	programs=$(PROGRAMS) && REKINDLE_PROGRAMS=$$programs $(PLAIN) -count=1 -tags containerd ./agent/images
 
 test-terraform: build ## apply the module's examples to Moto in three partitions, and boot agents from them (root; ONLY=small/aws-cn)
-	@[ -x $(TERRAFORM)/bin/moto_server ] || { echo "install the tools: micromamba create -p $(TERRAFORM) -c conda-forge $(TERRAFORM_TOOLS)"; exit 1; }
+	@[ -x $(TERRAFORM)/bin/moto_server ] || { echo "$(TERRAFORM) has no Moto: run make deps-release"; exit 1; }
 	cd test && $(GO) build -o /dev/null ./lab/... # the test has no network to fetch modules with
 	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 60m -parallel 4 -tags terraform $(if $(ONLY),-run 'TestExamples/$(ONLY)$$') ./terraform \
 	  -args -tools $(TERRAFORM)
@@ -257,8 +265,8 @@ test-move: build ## move a living cluster of the real kubeadm in, and go back ha
 	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run TestMove$(ONLY) ./kubernetes -args -move
 
 test-charts: build ## install, upgrade and remove a chart that has every kind of hook (root, helm)
-	@command -v helm >/dev/null || { echo "install helm: micromamba create -p /opt/helm -c conda-forge kubernetes-helm, and add /opt/helm/bin to PATH"; exit 1; }
-	programs=$(PROGRAMS) && cd test && PATH="$$programs:$$PATH" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestCharts ./kubernetes -args -charts
+	@PATH="$$PATH:$(HELM)/bin" command -v helm >/dev/null || { echo "helm is missing: run make deps-release"; exit 1; }
+	programs=$(PROGRAMS) && cd test && PATH="$$programs:$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestCharts ./kubernetes -args -charts
 
 test-refresh: build ## replace every node of a live cluster under load, and interrupt a spot instance (root; MINIONS=6)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestRefresh ./kubernetes -args -refresh $(or $(MINIONS),6)
