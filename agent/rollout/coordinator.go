@@ -54,7 +54,7 @@ func New(b *node.Base, machine Machine) *Coordinator {
 	r := &Coordinator{Base: b, wake: make(chan struct{}, 1), own: latest.New[Report]()}
 	r.looked.Store(new(assets.Publication))
 	r.Follower = &Follower{Machine: machine, Cluster: cluster{r.look, r.report, r.lock, r.settle}, Memory: readMemory(b.Host), Logger: b.Logger,
-		Save: func(ctx context.Context, m Memory) error { return writeMemory(ctx, b.Host, m) }}
+		Save: func(ctx context.Context, m Memory) error { return writeMemory(ctx, b.Host, m) }, show: r.show}
 	return r
 }
 
@@ -108,7 +108,6 @@ func (r *Coordinator) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.show()
 		if waiting := f.restart.Load(); waiting != nil && waiting.answer.Load().Granted && !waiting.begun.Swap(true) {
 			r.Resync()
 		}

@@ -67,6 +67,8 @@ type Follower struct {
 	Save     func(context.Context, Memory) error
 	Logger   *slog.Logger
 
+	show func(shown) // optional; it is called with mu held
+
 	up      atomic.Bool             // the agent has applied its first plan
 	inTurn  atomic.Bool             // the node tries a publication or goes back
 	served  atomic.Bool             // see Trial.Served
@@ -161,6 +163,7 @@ func (f *Follower) Step(ctx context.Context) (time.Duration, error) {
 	} else if f.answer.Granted && !occupied && f.wish.request != nil {
 		err = f.begin(ctx)
 	}
+	f.tell()
 
 	if f.boot.judged || f.InTurn() || f.answer.Granted {
 		return time.Second, err

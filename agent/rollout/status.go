@@ -18,11 +18,15 @@ type shown struct {
 	warnings map[reasons.Reason][]string
 }
 
-// describe returns the node's part in the roll-out.
-func (f *Follower) describe() shown {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+// tell shows the node's part in the roll-out: after each step, and before the restarts of a turn, which can take minutes.
+func (f *Follower) tell() {
+	if f.show != nil {
+		f.show(f.describe())
+	}
+}
 
+// describe returns the node's part in the roll-out. The caller holds f.mu.
+func (f *Follower) describe() shown {
 	m, w, newest := &f.Memory, &f.wish, f.view.Newest
 	runs := m.accepted()
 	if f.boot.judged {
@@ -58,9 +62,8 @@ func (f *Follower) describe() shown {
 	return s
 }
 
-// show updates the status, if anything has changed.
-func (r *Coordinator) show() {
-	now := r.Follower.describe()
+// show updates the status, if anything has changed. It writes the file at once, so that the status is never behind a turn's changes.
+func (r *Coordinator) show(now shown) {
 	if last := r.decided.Load(); last != nil {
 		for _, name := range slices.Sorted(maps.Keys(last.record.Roles)) {
 			role := last.record.Roles[name]
@@ -79,6 +82,7 @@ func (r *Coordinator) show() {
 	for _, reason := range []reasons.Reason{reasons.ChangeFailed, reasons.ChangeUnusable, reasons.TurnAwaited} {
 		r.Recorder.SetWarnings(reason, "", now.warnings[reason]...)
 	}
+	_ = r.Recorder.Sync() // the recorder writes again, and logs a failure
 }
 
 // Queued takes an apply's error. Waiting for a turn is not a failure, so it becomes a warning. Other errors are returned.

@@ -50,6 +50,7 @@ func (f *Follower) begin(ctx context.Context) error {
 	f.Logger.Info("this node tries a publication", "publication", p.String(), "changes", granted.What)
 	err = fmt.Errorf("the node cannot write %s; %w", memoryPath, ErrUnchanged)
 	if f.save(ctx) {
+		f.tell()
 		err = f.Machine.Apply(ctx, p.ID, false)
 	}
 	switch {
@@ -182,6 +183,7 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 // recover keeps its turn, which stops the others, and may use it for any publication that it has not refused.
 func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err error) {
 	if !f.returned && f.returning.due() {
+		f.tell()
 		err := f.Machine.Apply(ctx, f.Memory.Kept.ID, true)
 		if errors.Is(err, ErrRestart) {
 			return true, err

@@ -9,6 +9,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/readiness"
+	"rekindle/agent/reasons"
 )
 
 // alone is a master that gets every turn that it asks for. The second publication breaks its API server.
@@ -19,6 +20,9 @@ type alone struct {
 
 	waits    bool // it gets no turn
 	prepared int
+
+	status shown
+	during []shown // the status while each Apply ran
 }
 
 func (a *alone) Prepare(context.Context, string) (Change, error) {
@@ -27,7 +31,7 @@ func (a *alone) Prepare(context.Context, string) (Change, error) {
 }
 
 func (a *alone) Apply(_ context.Context, id string, _ bool) error {
-	a.runs = id
+	a.runs, a.during = id, append(a.during, a.status)
 	return nil
 }
 
@@ -120,4 +124,30 @@ func TestRemembersThatEtcdHasServed(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Restarts can take minutes. Meanwhile the status must name the phase, and must not say that the node waits for its turn.
+func TestStatusIsCurrentDuringRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &alone{runs: numbered(1).ID, waits: true}
+		f := a.follower(t.Context())
+		f.show = func(now shown) { a.status = now }
+		for i := range 600 {
+			a.waits = i < 3
+			if _, err := f.Step(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+
+		want := []Phase{PhaseTrying, PhaseReturning}
+		if len(a.during) != len(want) {
+			t.Fatalf("it applied %d times, want a trial and a return", len(a.during))
+		}
+		for i, got := range a.during {
+			if got.Phase != string(want[i]) || len(got.warnings[reasons.TurnAwaited]) > 0 {
+				t.Errorf("during apply %d the status is %+v, want the phase %s and no wait for a turn", i+1, got, want[i])
+			}
+		}
+	})
 }
