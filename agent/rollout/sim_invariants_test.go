@@ -20,6 +20,7 @@ const (
 	reachesAll    invariant = "a sound publication reaches every node, and is then stable"
 	ownRoleOnly   invariant = "a worker's refusal stops no other role"
 	neverOlder    invariant = "nobody goes to an older publication by accident"
+	acceptsItsOwn invariant = "a node accepts only the publication that it runs"
 	obeysOperator invariant = "no trial begins during a pause or outside the window"
 	staysSmall    invariant = "the record stays small"
 	argumentsStay invariant = "Decide does not change its arguments"
@@ -101,7 +102,9 @@ func (n *simNode) observe() {
 		n.w.lastBooted = n.last
 	}
 	n.accepted = true
-	if n.last.ID == m.accepted().ID && (n.works() || m.phase() == PhasePassed) {
+	if n.last.ID != m.accepted().ID {
+		n.w.violate(acceptsItsOwn, "%s runs %s and accepts %s", n.name, n.last.Short(), m.accepted().Short())
+	} else if n.works() || m.phase() == PhasePassed {
 		n.w.passed[roleContent{n.role, n.last.roles[n.role]}] = true
 	}
 }

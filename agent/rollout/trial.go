@@ -175,6 +175,7 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 		return ErrRestart
 	}
 
+	f.boot.judged = false // otherwise judgeBoot would take the node's recovery for a success of the publication that it booted
 	_, err := f.goBack(ctx, t)
 	return err
 }

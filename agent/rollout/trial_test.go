@@ -2,11 +2,13 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/readiness"
 	"rekindle/agent/reasons"
@@ -54,12 +56,22 @@ func (a *alone) Report(_ context.Context, r Report, _ View) Answer {
 	return Answer{Granted: r.Request != nil && !a.waits}
 }
 
+// restarted returns the Follower of an agent that has started with a memory, and has not ended its boot yet.
+func (a *alone) restarted(ctx context.Context, m Memory) *Follower {
+	f := &Follower{Machine: a, Cluster: a, Memory: m, Logger: slog.New(slog.DiscardHandler),
+		Save: func(context.Context, Memory) error { return nil }}
+	a.runs = f.Choose(ctx, View{Newest: numbered(2)}, Self{Role: "master", Server: true, Running: true})
+	for _, p := range []assets.Publication{numbered(1), numbered(2)} {
+		if p.ID == a.runs {
+			f.Loaded(p, "i-1", time.Minute)
+		}
+	}
+	return f
+}
+
 // follower returns the Follower of a node that runs the first publication.
 func (a *alone) follower(ctx context.Context) *Follower {
-	f := &Follower{Machine: a, Cluster: a, Memory: Memory{Kept: numbered(1)}, Logger: slog.New(slog.DiscardHandler),
-		Save: func(context.Context, Memory) error { return nil }}
-	f.Choose(ctx, View{Newest: numbered(2)}, Self{Role: "master", Server: true, Running: true})
-	f.Loaded(numbered(1), "i-1", time.Minute)
+	f := a.restarted(ctx, Memory{Kept: numbered(1)})
 	f.Up()
 	return f
 }
@@ -150,4 +162,34 @@ func TestStatusIsCurrentDuringRestarts(t *testing.T) {
 			}
 		}
 	})
+}
+
+// An agent that starts again during a trial may end its boot at any step, also just before the one that finds the node broken. The node
+// must never accept the publication that it goes back from, or others would take it on its word.
+func TestBootDuringTrialNeverAcceptsIt(t *testing.T) {
+	const limit = 10 * time.Second
+	for _, phase := range []Phase{PhaseTrying, PhasePassed} {
+		for upAt := range 2 * int(limit/time.Second) {
+			synctest.Test(t, func(t *testing.T) {
+				a := &alone{}
+				f := a.restarted(t.Context(), Memory{Kept: numbered(1), Trial: &Trial{Publication: numbered(2), Phase: phase, Limit: limit}})
+				for i := range 120 {
+					if i >= upAt {
+						f.Up()
+					}
+					if _, err := f.Step(t.Context()); errors.Is(err, ErrRestart) {
+						f = a.restarted(t.Context(), f.Memory)
+					}
+					if f.Memory.Kept.ID != numbered(1).ID {
+						t.Fatalf("%s, up after %d s: it keeps the bad publication, and reports %+v", phase, upAt, a.last)
+					}
+					time.Sleep(time.Second)
+				}
+
+				if a.runs != numbered(1).ID || a.last.Runs != numbered(1).Short() || a.last.Refused == nil {
+					t.Errorf("%s, up after %d s: it runs %s and reports %+v, want the first publication, and a refusal", phase, upAt, a.runs, a.last)
+				}
+			})
+		}
+	}
 }
