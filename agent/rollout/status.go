@@ -70,7 +70,7 @@ func (r *Coordinator) show(now shown) {
 			now.Roles = append(now.Roles, status.RolloutRole{Role: name, State: string(role.State), Since: role.Since, Done: role.Done, Waiting: role.Waiting})
 		}
 	}
-	if queued := r.queued.Load(); queued != nil {
+	if queued := r.queued.Load(); queued != nil && !r.Follower.InTurn() {
 		now.warnings[reasons.TurnAwaited] = append(now.warnings[reasons.TurnAwaited], *queued)
 	}
 	if reflect.DeepEqual(now, r.shown) {
