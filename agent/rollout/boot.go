@@ -158,7 +158,7 @@ func (f *Follower) accept(ctx context.Context) {
 	}
 	if t := m.Trial; t != nil && with.ID != m.Kept.ID {
 		t.Phase = PhaseReturned
-		if t.ID == with.ID {
+		if t.ID == with.ID && t.Why == "" { // a refusal stays: the record may not have it yet
 			m.Trial = nil
 		}
 	}

@@ -95,6 +95,10 @@ func (f *Follower) judge(ctx context.Context) (occupied bool, err error) {
 // judgeTrial passes or fails a trial. A node that has passed goes back only for a cause of its own, or an outage would undo a wave.
 // One that has never been healthy with the publication goes back too, because the publication may be what prolongs its outage.
 func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err error) {
+	up := f.up.Load()
+	if up {
+		f.boot.judged = false
+	}
 	if f.self.Server && !t.Served && !slices.ContainsFunc(f.failures, mayStopEtcd) {
 		t.Served = true
 		f.save(ctx)
@@ -103,7 +107,7 @@ func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err
 	failures := t.counting(f.failures)
 	found := f.health.judge(failures, t.Limit)
 	switch {
-	case found == broken, found == doubtful && (t.Phase == PhaseTrying || !f.up.Load() || f.unproven()):
+	case found == broken, found == doubtful && (t.Phase == PhaseTrying || !up || f.unproven()):
 		return true, f.fail(ctx, explain(failures), found == broken)
 	case t.Phase == PhaseTrying && found == healthy:
 		f.Logger.Info("this node is healthy with the publication", "publication", t.String())
@@ -113,10 +117,7 @@ func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err
 	case t.Phase == PhasePassed && len(failures) == 0 && f.isStable(t):
 		f.keep(ctx, t.Publication)
 	}
-	if f.up.Load() {
-		f.boot.judged = false
-	}
-	return f.InTurn() || !f.up.Load(), nil
+	return f.InTurn() || !up, nil
 }
 
 // mayStopEtcd reports whether a failure may mean that this node's etcd does not run as planned.
@@ -175,7 +176,7 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 		return ErrRestart
 	}
 
-	f.boot.judged = false // otherwise judgeBoot would take the node's recovery for a success of the publication that it booted
+	f.boot.judged = false // the boot may have ended just now, and judgeBoot would credit the node's recovery to the trial's publication
 	_, err := f.goBack(ctx, t)
 	return err
 }

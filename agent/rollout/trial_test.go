@@ -18,6 +18,8 @@ import (
 type alone struct {
 	runs   string
 	outage bool
+	sound  bool  // the second publication works after all
+	locked error // why it cannot get the servers' lock
 	last   Report
 
 	waits    bool // it gets no turn
@@ -41,14 +43,14 @@ func (a *alone) Check(context.Context) (failures []readiness.Failure) {
 	if a.outage {
 		failures = append(failures, readiness.Failure{Component: "etcd main", Shared: true})
 	}
-	if a.outage || a.runs == numbered(2).ID {
+	if a.outage || a.runs == numbered(2).ID && !a.sound {
 		failures = append(failures, readiness.Failure{Component: "pod kube-apiserver"})
 	}
 	return failures
 }
 
 func (a *alone) Look(context.Context, string) (View, error)   { return View{Newest: numbered(2)}, nil }
-func (a *alone) Lock(context.Context, string) (func(), error) { return func() {}, nil }
+func (a *alone) Lock(context.Context, string) (func(), error) { return func() {}, a.locked }
 func (a *alone) Settle(context.Context, ...string) error      { return nil }
 
 func (a *alone) Report(_ context.Context, r Report, _ View) Answer {
@@ -192,4 +194,41 @@ func TestBootDuringTrialNeverAcceptsIt(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A master that cannot boot the kept publication falls back to the one that it has just left. Its refusal may not have reached the record
+// yet, so it must still report it, or the next master would take its turn. After a failure that proved nothing, there is no refusal.
+func TestFallbackKeepsTheRefusal(t *testing.T) {
+	for _, why := range []string{"", "its scheduler exits"} {
+		a := &alone{sound: true}
+		f := a.restarted(t.Context(), Memory{Kept: numbered(1), Failed: []string{numbered(1).ID},
+			Trial: &Trial{Publication: numbered(2), Phase: PhaseReturning, Why: why}})
+		f.Up()
+		if _, err := f.Step(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		if a.last.Runs != numbered(2).Short() || a.last.Request != nil || (a.last.Refused != nil) != (why != "") {
+			t.Errorf("after the refusal %q it reports %+v, want the second publication, no request, and that refusal", why, a.last)
+		}
+	}
+}
+
+// A master that has passed, and is broken when its boot ends, may have to wait for the lock. Meanwhile the others must see that it is down.
+func TestBootEndsWhileTheReturnWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &alone{locked: errors.New("another master restarts")}
+		f := a.restarted(t.Context(), Memory{Kept: numbered(1), Trial: &Trial{Publication: numbered(2), Phase: PhasePassed, Limit: time.Minute}})
+		for range 2 {
+			if _, err := f.Step(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			f.Up()
+		}
+
+		if a.last.Runs != numbered(2).Short() || !a.last.Down {
+			t.Errorf("it reports %+v, want the second publication, and that it is down", a.last)
+		}
+	})
 }
