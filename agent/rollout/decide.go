@@ -48,6 +48,9 @@ func Decide(was Record, seen Seen, now time.Time) (Record, map[string]Answer) {
 	d.listPublications()
 	d.listServers()
 	d.listMembers()
+	if v := d.Own.Refused; v != nil { // also while this server boots and is no member: that may outlast its turn
+		d.refuse(v.Of, Refusal{Role: d.Own.Role, Why: v.Why, All: true})
+	}
 
 	roles := slices.Sorted(maps.Keys(d.members))
 	for _, role := range roles {

@@ -128,3 +128,18 @@ func TestAServerMayBootWhatTheOthersRun(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// A master that restarts to go back may boot for so long that it loses its turn. Its refusal must not wait for the end of that boot.
+func TestRefusalCountsWhileTheServerBoots(t *testing.T) {
+	now, request := time.Now(), &Request{Of: newer.ID}
+	asking := Report{Role: "master", Runs: older.ID, Request: request}
+	booting := Report{Role: "master", Request: request, Refused: &Verdict{Of: newer.ID, Why: "its scheduler exits"}}
+
+	for name, servers := range map[string]map[string]Report{"listed": {"i-1": asking, "i-2": asking}, "forgotten": {"i-2": asking}} {
+		r, _ := Decide(withServers(now, servers), Seen{Instance: "i-1", Own: booting}, now)
+		_, answers := Decide(r, Seen{Instance: "i-2", Own: asking}, now)
+		if !answers["i-2"].Refused {
+			t.Errorf("%s: the next master hears %+v, want the refusal", name, answers["i-2"])
+		}
+	}
+}

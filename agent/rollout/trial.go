@@ -23,14 +23,11 @@ func (f *Follower) begin(ctx context.Context) error {
 		return err
 	}
 
-	f.release()
-	unlock, err := f.Cluster.Lock(ctx, granted.What)
-	if err != nil { // the turn goes back, because the node that is down may need it
+	if err := f.lockFor(ctx, granted); err != nil { // the turn goes back, because the node that is down may need it
 		f.wish.retry.note(err, firstRetry)
 		f.wish.request, f.wish.why = nil, reasons.Message(err)
 		return nil
 	}
-	f.unlock = unlock
 
 	before, p := f.Memory, f.view.Newest
 	trial := &Trial{Publication: p, Phase: PhaseTrying, Request: granted, Exempt: components(f.failures), Limit: f.wish.change.Limit}
@@ -48,7 +45,7 @@ func (f *Follower) begin(ctx context.Context) error {
 	f.Memory.Kept, f.Memory.Trial, f.health = before.accepted(), trial, watch{}
 
 	f.Logger.Info("this node tries a publication", "publication", p.String(), "changes", granted.What)
-	err = fmt.Errorf("the node cannot write %s; %w", memoryPath, ErrUnchanged)
+	err := fmt.Errorf("the node cannot write %s; %w", memoryPath, ErrUnchanged)
 	if f.save(ctx) {
 		f.tell()
 		err = f.Machine.Apply(ctx, p.ID, false)
@@ -66,6 +63,30 @@ func (f *Follower) begin(ctx context.Context) error {
 		return nil
 	}
 	return f.fail(ctx, reasons.Message(err), isCertain(err))
+}
+
+// lockFor takes the servers' lock for a turn. The server that held this one up may have refused the publication meanwhile.
+func (f *Follower) lockFor(ctx context.Context, granted *Request) error {
+	f.release()
+	unlock, err := f.Cluster.Lock(ctx, granted.What)
+	if err != nil {
+		return err
+	}
+	f.unlock = unlock
+	if !f.self.Server {
+		return nil
+	}
+
+	view, err := f.Cluster.Look(ctx, "")
+	if why := view.Record.refusal(granted.Of, f.self.Role); err == nil && why != "" {
+		err = errors.New(why)
+	}
+	if err != nil {
+		f.unsettled = true // the lock has marked the node as restarting
+		f.release()
+		f.Notify(true)
+	}
+	return err
 }
 
 // isCertain reports whether an error has its cause on this node or in the publication.

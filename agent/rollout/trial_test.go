@@ -232,3 +232,50 @@ func TestBootEndsWhileTheReturnWaits(t *testing.T) {
 		}
 	})
 }
+
+// queued is a master that waits for the servers' lock. Afterwards the store has another record, or does not answer.
+type queued struct {
+	alone
+	record Record
+	err    error
+
+	locks, unlocks, settles int
+}
+
+func (q *queued) Lock(context.Context, string) (func(), error) {
+	q.locks++
+	return func() { q.unlocks++ }, nil
+}
+
+func (q *queued) Look(ctx context.Context, unless string) (View, error) {
+	if q.locks == 0 {
+		return q.alone.Look(ctx, unless)
+	}
+	return View{Newest: numbered(2), Record: q.record}, q.err
+}
+
+func (q *queued) Settle(context.Context, ...string) error {
+	q.settles += q.locks
+	return nil
+}
+
+// The server that a master waits for may be going back from the same publication, and its refusal may arrive during that wait.
+func TestRefusalDuringTheWaitForTheLock(t *testing.T) {
+	refused := Record{Publications: []Listed{{Publication: numbered(2), Refusals: []Refusal{{Role: "etcd", Why: "etcd exits", All: true}}}}}
+	for name, q := range map[string]*queued{"refused": {record: refused}, "unknown": {err: errors.New("the store is down")}} {
+		f := q.follower(t.Context())
+		f.Cluster = q
+		for range 3 {
+			if _, err := f.Step(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if q.runs != numbered(1).ID || f.InTurn() || q.last.Request != nil {
+			t.Errorf("%s: it runs %s and reports %+v, want the first publication and no request", name, q.runs, q.last)
+		}
+		if q.locks != 1 || q.unlocks != 1 || q.settles == 0 {
+			t.Errorf("%s: it has locked %d, unlocked %d and then settled %d times, want each once", name, q.locks, q.unlocks, q.settles)
+		}
+	}
+}
