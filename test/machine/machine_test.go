@@ -124,7 +124,7 @@ func blank(t *testing.T, o nspawn.Options) *machine {
 	t.Helper()
 	var err error
 	o.Base = base
-	o.Name = strings.ToLower(t.Name())
+	o.Name = strings.ToLower(strings.ReplaceAll(t.Name(), "/", "-"))
 	if o.Dir, err = os.MkdirTemp("/var/tmp", "machine-disk-"); err != nil {
 		t.Fatal(err)
 	}

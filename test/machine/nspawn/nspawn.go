@@ -268,6 +268,7 @@ func (m *Machine) gone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopLimit)
 	defer cancel()
 	for {
+		m.thaw()
 		reap()
 		select {
 		case <-m.ended:

@@ -1,0 +1,23 @@
+package nspawn
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// Freezer returns the machine's cgroup in the freezer hierarchy. It exists on cgroup v1 hosts, while a machine with containers runs.
+func (m *Machine) Freezer() string { return "/sys/fs/cgroup/freezer/machine-" + m.Name }
+
+// thaw lets the machine's frozen processes end. runc freezes a container for a moment to change its limits, and a runc that is killed
+// then leaves it frozen. With cgroup v1, SIGKILL waits for the thaw, and so does the machine's PID 1 (opencontainers/runc#2105).
+//
+// Cgroups vanish while a machine ends, so errors are ignored: the caller repeats this until the machine is gone.
+func (m *Machine) thaw() {
+	_ = filepath.WalkDir(m.Freezer(), func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Name() == "freezer.state" {
+			_ = os.WriteFile(path, []byte("THAWED"), 0o644)
+		}
+		return nil
+	})
+}
