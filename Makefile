@@ -61,7 +61,7 @@ demo: build ## boot a cluster on an embedded AWS, then kill one master and all m
 	@echo "building the demo; the first time takes minutes"
 	@cd test && $(GO) run ./lab --binary ../bin/rekindle --dir ../out/demo
 
-cluster: build ## boot the same cluster and leave it running, with out/cluster/kubectl (root; CLUSTERFLAGS='--masters 3')
+cluster: build ## boot a real Kubernetes cluster and leave it running, with out/cluster/kubectl (root; CLUSTERFLAGS='--masters 3')
 	test/kubernetes/up.sh $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(CLUSTERFLAGS)
 
 cluster-down: ## shut that cluster down
@@ -115,7 +115,7 @@ test: build ## run the unit tests, and test every command on simulated nodes (ne
 	@echo "building and running the unit tests; the first time takes minutes"
 	@$(PLAIN) -short ./...
 	@echo "testing the store against an S3-compatible server"
-	@cd test && $(PLAIN) -short ./store ./tiers
+	@cd test && $(PLAIN) -short ./store ./tiers ./machine/nspawn
 	@echo "testing the commands on simulated nodes"
 	@cd test && $(PLAIN) -short -count=1 -parallel 4 ./scripts # these run the built agent, which Go's test cache does not track
 	@echo "The skipped tests are slow, or need root or more programs. make test-all runs them."

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"rekindle/test/kubernetes/release"
+	"rekindle/test/machine/nspawn"
 	"rekindle/test/machine/region"
 )
 
@@ -79,6 +80,9 @@ func (f *Flags) Main(tests func() int, o *Options, change func(*Options)) int {
 
 // Begin prepares a run and re-executes this command as the process that hosts the machines.
 func Begin(ctx context.Context, o Options) (code int, err error) {
+	if err := nspawn.CheckContainers(); err != nil { // before the slow builds
+		return 1, err
+	}
 	if o.Dir, err = os.MkdirTemp("/var/tmp", "rekindle-cluster-"); err != nil {
 		return 1, err
 	}

@@ -91,6 +91,9 @@ func (m *Machine) Place(path string, data []byte, mode fs.FileMode) error {
 
 // Boot starts the machine and waits until its systemd responds. Units may still be starting.
 func (m *Machine) Boot(ctx context.Context) error {
+	if err := m.checkHost(); err != nil {
+		return fmt.Errorf("machine %s: %w", m.Name, err)
+	}
 	console, err := os.OpenFile(m.Console, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return fmt.Errorf("machine %s: %w", m.Name, err)
@@ -162,15 +165,15 @@ func (m *Machine) cgroupDir() string {
 	return filepath.Join(top, "machine-"+m.Name)
 }
 
-// ungroup removes the cgroups that the machine left behind, children first.
-func (m *Machine) ungroup() error {
+// ungroup removes the cgroups that the machine left behind below root, children first.
+func (m *Machine) ungroup(root string) error {
 	name := "machine-" + m.Name
-	tops, err := filepath.Glob("/sys/fs/cgroup/*/" + name) // systemd-nspawn mirrors them in the hierarchy of systemd
-	if _, none := os.Stat("/sys/fs/cgroup/" + name); none == nil {
-		tops = append(tops, "/sys/fs/cgroup/"+name)
-	}
+	tops, err := filepath.Glob(filepath.Join(root, "*", name)) // systemd-nspawn mirrors them in the hierarchy of systemd
 	errs := []error{err}
-	for _, top := range tops {
+	for _, top := range append(tops, filepath.Join(root, name)) {
+		if _, err := os.Stat(top); errors.Is(err, fs.ErrNotExist) {
+			continue // never made, or removed by another path: systemd links cpu and cpuacct to one hierarchy
+		}
 		var dirs []string
 		errs = append(errs, filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.IsDir() {
@@ -238,10 +241,13 @@ func (m *Machine) Run(ctx context.Context, command ...string) (string, error) {
 	return text, nil
 }
 
-// PowerOff shuts the machine down cleanly.
+// PowerOff shuts the machine down cleanly. A machine that has no PID 1 yet is killed.
 func (m *Machine) PowerOff(ctx context.Context) error {
 	if m.spawned == nil {
 		return nil
+	}
+	if m.Leader() == 0 { // a signal for PID 0 would go to our own process group
+		return m.Kill(ctx)
 	}
 	if err := syscall.Kill(m.Leader(), syscall.Signal(34+4)); err != nil { // systemd(1): poweroff
 		return fmt.Errorf("machine %s: %w", m.Name, err)
@@ -274,7 +280,7 @@ func (m *Machine) gone(ctx context.Context) error {
 		case <-m.ended:
 			m.spawned = nil
 			m.leader.Store(0)
-			return m.ungroup()
+			return m.ungroup(cgroupRoot)
 		case <-ctx.Done():
 			return fmt.Errorf("machine %s does not end: %w", m.Name, ctx.Err())
 		case <-time.After(lookAgain):
