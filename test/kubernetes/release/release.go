@@ -21,7 +21,7 @@ const Cache = "/var/tmp/rekindle-machine/programs"
 type Versions struct{ Kubernetes, Etcd, Containerd, Plugins, CoreDNS, MetricsServer string }
 
 // Default is what `make test-kubernetes` runs.
-var Default = Versions{Kubernetes: "1.37.3", Containerd: mirror.Versions["containerd"], Plugins: mirror.Versions["cni-plugins"], CoreDNS: "1.15.0", MetricsServer: "0.9.0"}
+var Default = Versions{Kubernetes: "1.37.3", Containerd: mirror.Versions["containerd"], Plugins: mirror.Versions["cni-plugins"], CoreDNS: "1.15.0", MetricsServer: "0.8.1"}
 
 // Programs is a directory with the programs, by their usual names. Kubernetes' own are links to one binary.
 type Programs struct {
