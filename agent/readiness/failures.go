@@ -25,6 +25,8 @@ type Failure struct {
 	Component string // stable name: "kubelet.service", "pod kube-proxy", "etcd main", "API server", "Node", "Service", or a warning's reason
 	Why       string // the component's own error, one line
 	Shared    bool   // it can fail because of other nodes or an outage
+	Unknown   bool   // its probe has no result for the applied plan
+	Certain   bool   // the cause is on this node, and waiting does not end it
 	Minor     bool   // the node can be ready nevertheless
 	Extra     bool   // it is a static pod other than etcd and the API server
 	Starts    int    // for a static pod whose container has exited: how often it was started (CRI attempt + 1); otherwise 0
@@ -34,6 +36,8 @@ type Failure struct {
 const (
 	ComponentNode    = "Node"    // this node's Node in Kubernetes
 	ComponentEtcd    = "etcd "   // followed by the cluster's name: its member on this node
+	ComponentRuntime = "runtime" // the start of a new pod on the host's network
+	ComponentPod     = "new pod" // the start of a new pod on the pod network
 	ComponentService = "Service" // the `kubernetes` Service, as reached from this node
 )
 

@@ -39,6 +39,8 @@ type Record struct {
 	Paused   time.Time         `json:"paused,omitzero"`
 	Roles    map[string]Role   `json:"roles"`
 	Servers  map[string]Report `json:"servers"` // by instance
+	// Kinds are keyed by Kind.String. A server of release 2c209649 drops them when it writes, and Decide finds them again.
+	Kinds map[string]Standing `json:"kinds,omitempty"`
 
 	running running.Record // has the refusals of earlier releases, and the publications that their masters ran
 }
@@ -47,6 +49,8 @@ type Record struct {
 type Listed struct {
 	assets.Publication
 	Refusals []Refusal `json:"refusals,omitempty"`
+	// WasStable is set once it has been stable for every kind that had nodes. Release 2c209649 does not record that.
+	WasStable bool `json:"wasStable,omitempty"`
 }
 
 // Refusal says that a node went back from a publication.
