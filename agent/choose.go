@@ -1,8 +1,10 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 
 	"rekindle/agent/assets"
@@ -43,34 +45,29 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 		return nil, false, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", err))
 	}
 
-	// The choice depends on the role and on rollout.mode, which a publication's configuration may set.
-	for loaded := "none"; ; {
-		id := a.rollouts.Follower.Choose(ctx, view, a.self)
-		if id == loaded {
-			a.rollouts.Follower.Loaded(n.Objects.Publication(), n.Facts.Instance.ID, n.Config.Timeouts.Unit)
-			return n, true, nil
-		}
-
+	a.self.Pool, a.self.Arch = cmp.Or(a.self.Pool, o.config.Pool), runtime.GOARCH
+	err = a.rollouts.Follower.Boot(ctx, view, &a.self, func(id string) (rollout.Loaded, error) {
 		objects, err := newest, errNewest
 		if id != "" && id != view.Newest.ID && (newest == nil || !newest.State().Unverified) {
 			objects, err = a.openStore(ctx, o.clients, o.config, id)
 			a.reportNewest(newest, errNewest)
-		} else if err == nil && loaded != "none" {
+		} else if err == nil && n != nil {
 			objects, err = a.openStore(ctx, o.clients, o.config, id) // for the status
 		}
 		if err == nil {
 			n, err = a.loadFrom(ctx, o, objects)
 		}
 		if err != nil {
-			return nil, true, err
+			return rollout.Loaded{}, err
 		}
 
-		if loaded == "none" {
-			a.self.Role, a.self.Server = n.Config.Role, holdsKeys(n.Role)
-			a.self.Manual = a.self.Manual || n.Config.Rollout.Mode != config.RolloutAuto || objects != newest && a.isManual(ctx, o, newest)
-		}
-		loaded = id
+		return rollout.Loaded{Publication: objects.Publication(), Config: &n.Config, Instance: n.Facts.Instance.ID,
+			Server: holdsKeys(n.Role), NewestIsManual: objects != newest && a.isManual(ctx, o, newest)}, nil
+	})
+	if err != nil {
+		return nil, true, err
 	}
+	return n, true, nil
 }
 
 // isManual reports whether a publication, which may be nil, sets rollout.mode to restart for this node.

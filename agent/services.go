@@ -76,8 +76,13 @@ func (a *Agent) startKubeLoops(n *node.Node) {
 }
 
 // observeNodes implements nodecontroller.Observing.
-func (a *Agent) observeNodes(ctx context.Context, client *kube.Client, all map[string]*corev1.Node, roles map[string]string) {
-	a.rollouts.Observe(ctx, client, all, roles)
+func (a *Agent) observeNodes(ctx context.Context, client *kube.Client, all map[string]*corev1.Node, instances map[string]nodecontroller.Identity) {
+	a.rollouts.Observe(ctx, client, all, instances)
+
+	roles := map[string]string{}
+	for name, instance := range instances {
+		roles[name] = instance.Role
+	}
 	a.bulletins.Observe(ctx, all, roles)
 }
 

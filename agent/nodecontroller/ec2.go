@@ -38,6 +38,8 @@ type EC2 struct {
 type Instance struct {
 	join.Instance
 	Type, Zone, Region string
+	// Arch is amd64 or arm64.
+	Arch string
 	// PrivateName is its private DNS name.
 	PrivateName string
 	// Prefixes are those that the VPC routes to it.
@@ -95,6 +97,7 @@ func (e *EC2) query(ctx context.Context, ids []string) (map[string]Instance, err
 func (e *EC2) describe(i types.Instance) Instance {
 	one := Instance{Instance: join.InstanceOf(i, e.Region), Type: string(i.InstanceType), Region: e.Region, Prefixes: prefixesOf(i)}
 	one.PrivateName = one.Names[1]
+	one.Arch = strings.Replace(string(i.Architecture), "x86_64", "amd64", 1)
 	if i.Placement != nil {
 		one.Zone = aws.ToString(i.Placement.AvailabilityZone)
 	}

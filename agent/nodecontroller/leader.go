@@ -22,9 +22,9 @@ const ec2RequestTimeout = 10 * time.Second
 // instance ID.
 type Replacing func(ctx context.Context, client *kube.Client, seen func() map[string]*corev1.Node)
 
-// Observing is called about once a second with all Nodes, and with the roles that their instances' tags name. Both are by Node name. It
+// Observing is called about once a second with all Nodes, and with what EC2 says about their instances. Both are by Node name. It
 // must not block. ctx ends when this master stops leading.
-type Observing func(ctx context.Context, client *kube.Client, nodes map[string]*corev1.Node, roles map[string]string)
+type Observing func(ctx context.Context, client *kube.Client, nodes map[string]*corev1.Node, instances map[string]Identity)
 
 // Lead runs the Controller, and the function also, whenever this master is the leader, until ctx ends. replace may be nil.
 func Lead(ctx context.Context, b *node.Base, n *node.Node, replace Replacing, observe Observing, also func(context.Context, *kube.Client)) {

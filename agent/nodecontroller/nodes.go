@@ -127,7 +127,7 @@ func (c *Controller) reconcile(ctx context.Context, nodes map[string]*corev1.Nod
 		c.logChange(ctx, name, change.Why, c.apply(ctx, nodes[name], change))
 	}
 	if c.Observe != nil && nodes != nil {
-		c.Observe(ctx, c.Client, nodes, c.roles(nodes))
+		c.Observe(ctx, c.Client, nodes, c.identities(nodes))
 	}
 	maps.DeleteFunc(c.logged, func(name, _ string) bool { return nodes[name] == nil })
 }

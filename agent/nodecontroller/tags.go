@@ -75,14 +75,3 @@ func inAutoscalerForm(tags map[string]string) map[string]string {
 func validLabel(key, value string) bool {
 	return len(validation.IsQualifiedName(key))+len(validation.IsValidLabelValue(value)) == 0
 }
-
-// roles returns the role in each instance's tags, by the name of a Node that EC2 has confirmed to be that instance's.
-func (c *Controller) roles(nodes map[string]*corev1.Node) map[string]string {
-	roles := map[string]string{}
-	for name, node := range nodes {
-		if q := c.queries[c.EC2.instance(node)]; q != nil && slices.Contains(q.instance.Names, name) {
-			_, roles[name], _ = facts.ParseTags(q.instance.Tags)
-		}
-	}
-	return roles
-}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/config"
 	"rekindle/agent/readiness"
 	"rekindle/agent/reasons"
 )
@@ -39,6 +40,38 @@ func (b *boot) failures(up bool) []readiness.Failure {
 		return nil
 	}
 	return []readiness.Failure{{Component: componentBoot, Why: reasons.Message(b.err), Shared: b.certain == 0, Starts: b.certain}}
+}
+
+// Loaded is a publication as a booting agent has read it.
+type Loaded struct {
+	assets.Publication
+	Config         *config.Config // for this node
+	Instance       string
+	Server         bool
+	NewestIsManual bool // the store's newest publication sets rollout.mode to restart
+}
+
+// Boot finds the publication for one boot attempt, which is the one that it has passed to load last. The choice depends on the node's
+// kind and on rollout.mode, which a publication may set, so Boot adds what it learns to self and chooses again.
+func (f *Follower) Boot(ctx context.Context, v View, self *Self, load func(id string) (Loaded, error)) error {
+	id := f.Choose(ctx, v, *self)
+	for first := true; ; first = false {
+		l, err := load(id)
+		if err != nil {
+			return err
+		}
+		if first {
+			self.Role, self.Pool, self.Server = l.Config.Role, l.Config.Pool, l.Server
+			self.Manual = self.Manual || l.Config.Rollout.Mode != config.RolloutAuto || l.NewestIsManual
+		}
+
+		next := f.Choose(ctx, v, *self)
+		if next == id {
+			f.Loaded(l.Publication, l.Instance, l.Config.Timeouts.Unit)
+			return nil
+		}
+		id = next
+	}
 }
 
 // Choose returns the ID of the publication to boot, or "" if the node knows of none. The agent calls it for each attempt, and again when

@@ -16,10 +16,11 @@ type View struct {
 
 // Self describes a node that boots.
 type Self struct {
-	Role    string // "" until a configuration has been read
-	Server  bool
-	Manual  bool // rollout.mode is restart
-	Running bool // only the agent starts: the machine runs a publication already
+	Role       string // "" until a configuration has been read
+	Pool, Arch string
+	Server     bool
+	Manual     bool // rollout.mode is restart
+	Running    bool // only the agent starts: the machine runs a publication already
 }
 
 // choices returns the IDs of the publications that a node may boot, best first. It is empty if the node knows of none.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/human"
+	"rekindle/agent/kube"
 	"rekindle/agent/latest"
 	"rekindle/agent/node"
 	"rekindle/agent/readiness"
@@ -41,12 +43,10 @@ type Coordinator struct {
 	queued atomic.Pointer[string]             // why a server has postponed a restart
 	shown  shown
 
-	own     *latest.Value[Report]   // on a server: its report
-	decided atomic.Pointer[decided] // on a server: the last decision
-	led     atomic.Pointer[led]     // on the leading master: the Nodes
-
-	unreachable time.Time // on a worker: since when it cannot report through its Node
-	posted      Report    // on a worker: its last report in the store
+	own    *latest.Value[Report] // on a server: its report
+	keeper Keeper                // on a server
+	led    atomic.Pointer[Led]   // on the leading master
+	worker Worker                // on other nodes
 }
 
 // New returns the Coordinator of a node. The caller sets Members and Failures.
@@ -55,6 +55,7 @@ func New(b *node.Base, machine Machine) *Coordinator {
 	r.looked.Store(new(assets.Publication))
 	r.Follower = &Follower{Machine: machine, Cluster: cluster{r.look, r.report, r.lock, r.settle}, Memory: readMemory(b.Host), Logger: b.Logger,
 		Save: func(ctx context.Context, m Memory) error { return writeMemory(ctx, b.Host, m) }, show: r.show}
+	r.worker.Follower, r.keeper.Logger = r.Follower, b.Logger
 	return r
 }
 
@@ -255,6 +256,28 @@ func (r *Coordinator) look(ctx context.Context, unless string) (View, error) {
 		return View{Newest: objects.Publication()}, nil
 	}
 	return ReadView(ctx, objects, n.Records)
+}
+
+// report implements Cluster.Report.
+func (r *Coordinator) report(ctx context.Context, own Report, v View) Answer {
+	n := r.current()
+	if isServer(n) {
+		if was, _, _ := r.own.Get(); !reflect.DeepEqual(was, own) {
+			r.own.Set(own, nil)
+		}
+		return r.keeper.Answer(own.Request)
+	}
+
+	l := Link{Name: n.Want.Node, Registers: n.Registers(), Patience: n.Config.Timeouts.Turn, Records: n.Records}
+	l.Own, _, l.OwnError = r.OwnNode.Get()
+	l.Patch = func(ctx context.Context, name string, patch object) error {
+		client, err := r.Client(n, kube.NodeConfig)
+		if err != nil {
+			return err
+		}
+		return liveNodes{client}.Patch(ctx, name, patch)
+	}
+	return r.worker.Report(ctx, l, own, v)
 }
 
 // lock implements Cluster.Lock. The node stays marked as restarting until it settles.

@@ -24,21 +24,41 @@ const (
 	parallelReplies = 16
 )
 
-// led is what the leading master knows about the Nodes.
-type led struct {
-	ended  <-chan struct{} // closed when it stops leading
-	client *kube.Client
-	nodes  map[string]*corev1.Node
-	roles  map[string]string // from the instances' tags
+// Led is what the leading master knows about the Nodes. The maps are keyed by their names.
+type Led struct {
+	API       NodeAPI
+	Nodes     map[string]*corev1.Node
+	Instances map[string]nodecontroller.Identity
+
+	ended <-chan struct{} // closed when it stops leading
+}
+
+// NodeAPI changes Nodes. It is called from several goroutines.
+type NodeAPI interface {
+	// Patch applies a JSON merge patch.
+	Patch(ctx context.Context, name string, patch map[string]any) error
+	// Drain tries once to evict a Node's pods. It returns what is left, or "".
+	Drain(ctx context.Context, name string) string
+}
+
+// liveNodes implements NodeAPI with an API server.
+type liveNodes struct{ client *kube.Client }
+
+func (l liveNodes) Patch(ctx context.Context, name string, patch object) error {
+	return l.client.Patch(ctx, kube.Nodes, "", name, patch, "")
+}
+
+func (l liveNodes) Drain(ctx context.Context, name string) string {
+	return nodecontroller.Drain(ctx, l.client, name)
 }
 
 // Observe implements nodecontroller.Observing.
-func (r *Coordinator) Observe(ctx context.Context, client *kube.Client, all map[string]*corev1.Node, roles map[string]string) {
-	r.led.Store(&led{ended: ctx.Done(), client: client, nodes: all, roles: roles})
+func (r *Coordinator) Observe(ctx context.Context, client *kube.Client, all map[string]*corev1.Node, instances map[string]nodecontroller.Identity) {
+	r.led.Store(&Led{API: liveNodes{client}, Nodes: all, Instances: instances, ended: ctx.Done()})
 }
 
 // leading returns nil unless this master leads.
-func (r *Coordinator) leading() *led {
+func (r *Coordinator) leading() *Led {
 	l := r.led.Load()
 	if l == nil {
 		return nil
@@ -52,9 +72,9 @@ func (r *Coordinator) leading() *led {
 }
 
 // reports returns the workers' reports. A role in the instance's tags overrides the one that the node claims.
-func (l *led) reports() map[string]Report {
+func (l *Led) reports() map[string]Report {
 	all := map[string]Report{}
-	for name, n := range l.nodes {
+	for name, n := range l.Nodes {
 		if _, master := n.Labels[nodecontroller.LabelControlPlane]; master {
 			continue
 		}
@@ -63,7 +83,7 @@ func (l *led) reports() map[string]Report {
 		if own := nodecontroller.Annotated[Report](n, AnnotationReport); own != nil {
 			r = *own
 		}
-		r.Role = cmp.Or(l.roles[name], r.Role, "minion")
+		r.Role = cmp.Or(l.Instances[name].Role, r.Role, "minion")
 		r.Request, r.Refused = nodecontroller.Annotated[Request](n, AnnotationRestart), nodecontroller.Annotated[Verdict](n, AnnotationRefused)
 		r.Began = replyTo(n, r.Request).Granted
 		r.Down = r.Down || !nodecontroller.Status(n, nil).Ready
@@ -76,17 +96,17 @@ func (l *led) reports() map[string]Report {
 }
 
 // answerNodes writes the answers to the Nodes, and drains those that need it before they restart.
-func (s *server) answerNodes(ctx context.Context, l *led, answers map[string]Answer) {
-	drain := time.Since(s.drains) >= drainInterval
+func (k *Keeper) answerNodes(ctx context.Context, l *Led, answers map[string]Answer) {
+	drain := time.Since(k.drains) >= drainInterval
 	if drain {
-		s.drains = time.Now()
+		k.drains = time.Now()
 	}
 
 	var writing errgroup.Group
 	writing.SetLimit(parallelReplies)
 	excuses := 0
-	for _, name := range slices.Sorted(maps.Keys(l.nodes)) {
-		n := l.nodes[name]
+	for _, name := range slices.Sorted(maps.Keys(l.Nodes)) {
+		n := l.Nodes[name]
 		was, request := nodecontroller.Annotated[Reply](n, AnnotationTurn), nodecontroller.Annotated[Request](n, AnnotationRestart)
 		next := l.reply(n, was, request, answers[name])
 		draining := next != nil && !next.Since.IsZero() && next.Granted.IsZero() && n.Spec.Unschedulable
@@ -102,12 +122,12 @@ func (s *server) answerNodes(ctx context.Context, l *led, answers map[string]Ans
 
 		writing.Go(func() error {
 			if draining {
-				next.Waits = nodecontroller.Drain(ctx, l.client, name)
+				next.Waits = l.API.Drain(ctx, name)
 			}
 			if draining && next.Waits == "" {
 				next.Granted = time.Now().UTC().Truncate(time.Second)
 			}
-			s.writeReply(ctx, l.client, n, was, next)
+			k.writeReply(ctx, l.API, n, was, next)
 			return nil
 		})
 	}
@@ -116,7 +136,7 @@ func (s *server) answerNodes(ctx context.Context, l *led, answers map[string]Ans
 
 // reply returns the annotation for an answer, or nil if the Node is to have none. A Node is cordoned before it is drained. If no other
 // Node can take the pods they stay, since upgrading the kubelet under running pods is better than not running them at all.
-func (l *led) reply(n *corev1.Node, was *Reply, request *Request, answer Answer) *Reply {
+func (l *Led) reply(n *corev1.Node, was *Reply, request *Request, answer Answer) *Reply {
 	now := time.Now().UTC().Truncate(time.Second)
 	switch {
 	case request == nil || answer == Answer{}:
@@ -142,8 +162,8 @@ func (l *led) reply(n *corev1.Node, was *Reply, request *Request, answer Answer)
 }
 
 // hasOtherNode reports whether another Node accepts pods that have no tolerations.
-func (l *led) hasOtherNode(name string) bool {
-	for other, n := range l.nodes {
+func (l *Led) hasOtherNode(name string) bool {
+	for other, n := range l.Nodes {
 		closed := slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule })
 		if other != name && nodecontroller.Status(n, nil).Ready && !n.Spec.Unschedulable && !closed {
 			return true
@@ -153,7 +173,7 @@ func (l *led) hasOtherNode(name string) bool {
 }
 
 // writeReply patches the Node, unless it has changed since the answer was decided.
-func (s *server) writeReply(ctx context.Context, client *kube.Client, n *corev1.Node, was, next *Reply) {
+func (k *Keeper) writeReply(ctx context.Context, api NodeAPI, n *corev1.Node, was, next *Reply) {
 	var text any // nil removes the annotation
 	if next != nil {
 		text = encode(next)
@@ -166,11 +186,11 @@ func (s *server) writeReply(ctx context.Context, client *kube.Client, n *corev1.
 		patch["spec"] = object{"unschedulable": cordoned}
 	}
 
-	switch err := client.Patch(ctx, kube.Nodes, "", n.Name, patch, ""); {
+	switch err := api.Patch(ctx, n.Name, patch); {
 	case apierrors.IsConflict(err), apierrors.IsNotFound(err), ctx.Err() != nil:
 	case err != nil:
-		s.Logger.Warn("cannot answer a node's request for a turn", "node", n.Name, "error", err)
+		k.Logger.Warn("cannot answer a node's request for a turn", "node", n.Name, "error", err)
 	case next != nil && !next.Granted.IsZero():
-		s.Logger.Info("node", "node", n.Name, "change", "may restart "+nodecontroller.Annotated[Request](n, AnnotationRestart).What)
+		k.Logger.Info("node", "node", n.Name, "change", "may restart "+nodecontroller.Annotated[Request](n, AnnotationRestart).What)
 	}
 }

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ type fleet struct {
 	*testing.T
 	api    *kubetest.Server
 	client *kube.Client
-	server *server
+	keeper *Keeper
 	names  []string
 	newest string // the master runs it
 	limits config.Rollout
@@ -33,8 +34,7 @@ type fleet struct {
 
 func withFleet(t *testing.T, size, percent int, story func(*fleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		coordinator, _ := newServer(t)
-		f := &fleet{T: t, server: &server{Coordinator: coordinator}, newest: "a", limits: config.Rollout{WavePercent: percent}}
+		f := &fleet{T: t, keeper: &Keeper{Logger: slog.New(slog.DiscardHandler)}, newest: "a", limits: config.Rollout{WavePercent: percent}}
 		f.api, f.client = kubetest.New(t)
 		for i := range size {
 			n := corev1.Node{}
@@ -88,16 +88,16 @@ func (f *fleet) reply(name string) Reply {
 // answer lets the master decide once, and returns the nodes that have a turn.
 func (f *fleet) answer() (have []string) {
 	time.Sleep(drainInterval)
-	l := &led{client: f.client, nodes: map[string]*corev1.Node{}}
+	l := &Led{API: liveNodes{f.client}, Nodes: map[string]*corev1.Node{}}
 	for _, name := range f.names {
-		l.nodes[name] = f.node(name)
+		l.Nodes[name] = f.node(name)
 	}
 
 	p := assets.Publication{ID: f.newest}
 	seen := Seen{Instance: "master", Own: Report{Role: "master", Runs: p.ID}, Runs: p, Newest: p, Workers: l.reports(), Nodes: len(f.names), Limits: f.limits}
 	var answers map[string]Answer
 	f.record, answers = Decide(f.record, seen, time.Now())
-	f.server.answerNodes(f.Context(), l, answers)
+	f.keeper.answerNodes(f.Context(), l, answers)
 	return slices.DeleteFunc(slices.Clone(f.names), func(name string) bool { return f.reply(name).Since.IsZero() })
 }
 

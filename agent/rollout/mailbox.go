@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"time"
 
-	"rekindle/agent/node"
 	"rekindle/agent/store"
 )
 
@@ -23,25 +22,27 @@ const (
 func mailPrefix(publication string) string { return "nodes/rollout/" + publication + "/" }
 
 // post writes a worker's report to the store, and looks for its turn in the record.
-func (r *Coordinator) post(ctx context.Context, n *node.Node, own Report, v View) Answer {
+func (w *Worker) post(ctx context.Context, l Link, own Report, v View) Answer {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
 
-	own.Seen = r.posted.Seen
-	if !reflect.DeepEqual(own, r.posted) || own.Runs != v.Newest.Short() && time.Since(own.Seen) > renewAfter {
+	own.Seen = w.posted.Seen
+	changed := !reflect.DeepEqual(own, w.posted) || w.postedFor != v.Newest.ID
+	due := own.Runs != v.Newest.Short() && time.Since(own.Seen) > renewAfter
+	if changed || due {
 		own.Seen = time.Now().UTC()
 		write := func([]byte) ([]byte, error) { return json.Marshal(own) }
-		if err := store.Change(ctx, n.Records, mailPrefix(v.Newest.Short())+n.Want.Node, write); err != nil {
+		if err := store.Change(ctx, l.Records, mailPrefix(v.Newest.Short())+l.Name, write); err != nil {
 			return Answer{Waits: "cannot ask the masters for a turn: " + err.Error()}
 		}
-		r.posted = own
+		w.posted, w.postedFor = own, v.Newest.ID
 	}
-	if !r.Follower.awaits(own.Request) {
+	if !w.Follower.awaits(own.Request) {
 		return Answer{}
 	}
 
-	record, err := Read(ctx, n.Records)
-	turn, has := record.Roles[own.Role].Turns[n.Want.Node]
+	record, err := Read(ctx, l.Records)
+	turn, has := record.Roles[own.Role].Turns[l.Name]
 	if err != nil || !has || turn.Of != own.Request.publication() {
 		return Answer{Waits: record.Roles[own.Role].Why}
 	}

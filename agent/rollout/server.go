@@ -3,14 +3,12 @@ package rollout
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"time"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
 	"rekindle/agent/discovery"
 	"rekindle/agent/node"
-	"rekindle/agent/running"
 )
 
 const (
@@ -26,20 +24,11 @@ const (
 	decideTimeout = 30 * time.Second
 )
 
-// decided is a server's last decision.
-type decided struct {
-	record  Record
-	request *Request // its own
-	answer  Answer
-}
-
 // server is the state of keepRecord.
 type server struct {
 	*Coordinator
 	manifest *assets.Follower
-	mailbox  mailbox
-	drains   time.Time // when Nodes were last drained
-	failing  bool      // the last decision failed
+	failing  bool // the last decision failed
 }
 
 // keepRecord decides again and again, until ctx ends. Every server does, so servers roll out without an API server. Only the leading
@@ -112,46 +101,20 @@ func (r Record) NextDecision() time.Duration {
 	return idlePause
 }
 
-// decide updates the record, and passes the answers on.
+// decide gives the Keeper what this server knows.
 func (s *server) decide(ctx context.Context, n *node.Node, own Report) (Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
-	defer cancel()
-
-	seen := Seen{Instance: n.Facts.Instance.ID, Own: own, Limits: n.Config.Rollout}
+	in := Round{Seen: Seen{Instance: n.Facts.Instance.ID, Own: own, Limits: n.Config.Rollout}, Records: n.Records, Led: s.leading(),
+		Newest: func(ctx context.Context) assets.Publication { return s.newest(ctx, n) }}
 	if p := n.Objects.Publication(); p.Short() == own.Runs {
-		seen.Runs = p
-	}
-	led := s.leading()
-	if led != nil {
-		seen.Nodes, seen.Workers = len(led.nodes), led.reports()
+		in.Runs = p
 	}
 
-	var answers map[string]Answer
-	record, err := change(ctx, n.Records, func(was Record) Record {
-		seen := seen
-		seen.Newest = s.newest(ctx, n) // after the record, so that it is not older than what another server has listed
-		if led != nil {
-			seen.Workers = maps.Clone(seen.Workers)
-			s.mailbox.add(ctx, n.Records, was, &seen)
-		}
-		was, answers = Decide(was, seen, time.Now())
-		return was
-	})
-	if aws.Denied(err) { // the lock still keeps the servers apart
-		s.decided.Store(&decided{request: own.Request, answer: Answer{Granted: true}})
-	}
-	if err != nil {
-		return Record{}, err
-	}
-
-	now := &decided{record: record, request: own.Request, answer: answers[seen.Instance]}
-	if was := s.decided.Swap(now); was == nil || was.answer != now.answer {
+	first, was := s.keeper.decided.Load() == nil, s.keeper.Answer(own.Request)
+	record, err := s.keeper.Decide(ctx, in)
+	if first || s.keeper.Answer(own.Request) != was {
 		s.nudge()
 	}
-	if led != nil {
-		s.answerNodes(ctx, led, answers)
-	}
-	return record, tellReleased(ctx, n, record, own.Role)
+	return record, err
 }
 
 // newest returns the store's newest publication, or the zero value if that is unknown.
@@ -166,18 +129,6 @@ func (s *server) newest(ctx context.Context, n *node.Node) assets.Publication {
 	return objects.Publication()
 }
 
-// tellReleased copies the stable publication and the candidate's refusal to where agents of release a5a9b47a read them.
-func tellReleased(ctx context.Context, n *node.Node, r Record, role string) error {
-	stable, candidate, why := r.Find(r.Roles[role].Stable).ID, r.Candidate().Short(), ""
-	if refusals := r.Refusals(candidate); len(refusals) > 0 {
-		why = refusals[0].Why
-	}
-	if !r.running.SetRollout(stable, candidate, why) {
-		return nil
-	}
-	return running.RecordRollout(ctx, n.Records, stable, candidate, why)
-}
-
 // announce tells the other nodes and this node's other loops what the server has found.
 func (s *server) announce(n *node.Node, record Record, err error) {
 	stable, doubt := n, error(nil)
@@ -185,7 +136,7 @@ func (s *server) announce(n *node.Node, record Record, err error) {
 	switch id := record.Roles[n.Want.Role].Stable; {
 	case err != nil && !aws.Denied(err):
 		doubt = err
-		if s.Follower.InTurn() || was == nil && s.decided.Load() != nil {
+		if s.Follower.InTurn() || was == nil && s.keeper.decided.Load() != nil {
 			stable = nil
 		}
 	case id != "" && id != n.Objects.Publication().Short() && !n.Objects.State().Unverified:

@@ -10,25 +10,31 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/nodecontroller"
 	"rekindle/agent/running"
+	"rekindle/agent/store"
 )
 
-// connection is what lies between a Follower and Decide: the Coordinator, the Node and the mailbox.
+// connection is what the Coordinator holds between a Follower and Decide.
 type connection struct {
-	own      Report // the Follower's last
-	bounded  Report
-	decided  decided
-	lastSeen Seen // with lastData and lastTime, it lets the simulation skip decisions that repeat the last one
-	lastData []byte
-	lastTime time.Time
+	own    Report // the Follower's last
+	worker *Worker
+	keeper *Keeper
 
-	registered  bool      // it has a Node
-	heartbeat   time.Time // of its kubelet
-	annotated   Report
-	reply       Reply
-	unreachable time.Time
-	hasPosted   bool // a request
-	mail        map[string]Report
+	heartbeat time.Time // of its kubelet
+	lastInput decisionInput
+	lastTime  time.Time
+}
+
+// decisionInput lets the simulation skip decisions that repeat the last one.
+type decisionInput struct {
+	seen           Seen
+	leads          bool
+	newest         string
+	records, nodes int // their writes
 }
 
 func (n *simNode) keepsRecord() bool {
@@ -39,15 +45,17 @@ func (n *simNode) reachesAPI() bool {
 	return n.w.apiWorks && n.started && n.defect() != cutsOff
 }
 
-// register does the kubelet's part.
+// register does the part of the kubelet, and of the controller that watches its heartbeat.
 func (n *simNode) register() {
-	if !n.reachesAPI() || n.defect() == unitFails {
-		return
+	nodes, master := &n.w.api, n.role == "master"
+	switch {
+	case n.role == "etcd":
+	case n.died.IsZero() && n.reachesAPI() && n.defect() != unitFails:
+		n.heartbeat = time.Now()
+		nodes.SetReady(n.name, master, corev1.ConditionTrue)
+	case n.w.apiWorks && nodes.Get(n.name) != nil && time.Since(n.heartbeat) > 40*time.Second:
+		nodes.SetReady(n.name, master, corev1.ConditionUnknown)
 	}
-	if !n.registered {
-		n.registered, n.annotated = true, Report{Role: n.role, Released: true}
-	}
-	n.heartbeat = time.Now()
 }
 
 // read returns the record as Read does.
@@ -84,54 +92,42 @@ func (n *simNode) Look(_ context.Context, unless string) (View, error) {
 	}
 }
 
-// Report implements Cluster, as Coordinator.report does.
-func (n *simNode) Report(_ context.Context, own Report, v View) Answer {
+// Report implements Cluster.
+func (n *simNode) Report(ctx context.Context, own Report, v View) Answer {
+	w := n.w
 	if n.lie != nil {
 		own = *n.lie
 	}
-	if !reflect.DeepEqual(own, n.own) {
-		n.own, n.bounded = own, own.bounded()
+	n.own = own
+	if isServerRole(n.role) {
+		return n.keeper.Answer(own.Request)
 	}
-	if !isServerRole(n.role) {
-		return n.reportAsWorker(n.bounded, v)
+
+	l := Link{Name: n.name, Registers: true, Patience: 30 * time.Minute, Records: &w.store, Own: w.api.Get(n.name), Patch: w.api.Patch}
+	if !n.reachesAPI() {
+		l.OwnError = errOutage
 	}
-	if own.Request != nil && reflect.DeepEqual(n.decided.request, n.bounded.Request) {
-		return n.decided.answer
+	if !w.storeWorks() { // only the store heeds the context
+		ctx = w.ended
 	}
-	return Answer{}
+	writes := w.store.Writes()
+	answer := n.worker.Report(ctx, l, own, v)
+	w.occurred["report through the store"] += w.store.Writes() - writes
+
+	n.unanswered = answer.Granted && !v.Record.Attended && n.replyTo(own.Request).Granted.IsZero()
+	answer.Granted = answer.Granted && n.lie == nil
+	return answer
 }
 
-func (n *simNode) replyTo(request *Request) Reply {
-	if request == nil || !n.reply.For.Equal(request.Asked) {
-		return Reply{}
+// object returns the node's Node, or an empty one.
+func (n *simNode) object() *corev1.Node {
+	if own := n.w.api.Get(n.name); own != nil {
+		return own
 	}
-	return n.reply
+	return new(corev1.Node)
 }
 
-func (n *simNode) reportAsWorker(own Report, v View) Answer {
-	if n.registered && n.reachesAPI() {
-		n.annotated, n.unreachable = own, time.Time{}
-		reply := n.replyTo(own.Request)
-		n.unanswered = own.Request != nil && reply == Reply{} && !v.Record.Attended && time.Since(own.Request.Asked) > answerTimeout
-		return Answer{Granted: n.lie == nil && (!reply.Granted.IsZero() || n.unanswered), Waits: reply.Waits}
-	}
-
-	if n.unreachable.IsZero() {
-		n.unreachable = time.Now()
-	}
-	cutOff := time.Since(n.unreachable)
-	n.unanswered = own.Request != nil && !v.Record.Attended && cutOff > 30*time.Minute
-	posts := v.Record.Attended && cutOff > postAfter && (own.Request != nil || n.hasPosted) && n.w.storeWorks()
-	if !posts || n.lie != nil {
-		return Answer{Granted: n.unanswered && n.lie == nil}
-	}
-
-	n.w.occurred["report through the store"]++
-	own.Seen, n.hasPosted = time.Now().Truncate(renewAfter), own.Request != nil
-	n.mail = map[string]Report{v.Newest.Short(): own}
-	turn, has := n.w.record.Roles[n.role].Turns[n.name]
-	return Answer{Granted: n.f.awaits(own.Request) && has && turn.Of == own.Request.publication()}
-}
+func (n *simNode) replyTo(request *Request) Reply { return replyTo(n.object(), request) }
 
 // Lock implements Cluster, with the checks of checkRestart.
 func (n *simNode) Lock(_ context.Context, what string) (func(), error) {
@@ -210,91 +206,72 @@ func (n *simNode) editRunning(edit func(*running.Server)) {
 	n.w.running.Servers[n.name] = s
 }
 
-// see returns what a server passes to Decide.
-func (w *world) see(n *simNode, leads bool) Seen {
-	seen := Seen{Instance: n.name, Newest: w.misread(w.manifest), Limits: n.last.rollout}
-	if n.own.Role != "" {
-		seen.Own = n.bounded
-	}
-	if n.last.Short() == seen.Own.Runs {
-		seen.Runs = w.misread(n.last)
-	}
-	if !leads {
-		return seen
-	}
-
-	box := mailbox{of: w.record.Candidate().Short(), read: time.Now(), reports: map[string]Report{}}
-	seen.Workers = map[string]Report{}
-	for _, other := range w.nodes {
-		if r, posted := other.mail[box.of]; posted {
-			box.reports[other.name] = r
-		}
-		if !other.registered || other.role == "etcd" {
-			continue
-		}
-		seen.Nodes++
-		if other.role != "master" {
-			r := other.annotated
-			r.Began, r.Silent = other.replyTo(r.Request).Granted, time.Since(other.heartbeat) > 40*time.Second
-			r.Down = r.Down || r.Silent
-			seen.Workers[other.name] = r
+// led returns what the Node controller tells the leading master.
+func (w *world) led() *Led {
+	l := &Led{API: &w.api, Nodes: w.api.All(), Instances: map[string]nodecontroller.Identity{}}
+	for _, n := range w.nodes {
+		l.Instances[n.name] = nodecontroller.Identity{}
+		if n.release != current { // the others are believed, so that they can lie
+			l.Instances[n.name] = nodecontroller.Identity{Role: n.role}
 		}
 	}
-	box.add(w.ctx, nil, w.record, &seen)
-	return seen
+	return l
 }
 
-// decide does what server.decide does.
+// decide lets a server's Keeper decide.
 func (w *world) decide(n *simNode, leads bool) {
-	seen := w.see(n, leads)
-	if time.Since(n.lastTime) < 30*time.Second && bytes.Equal(n.lastData, w.data) && reflect.DeepEqual(seen, n.lastSeen) {
+	in := Round{Seen: Seen{Instance: n.name, Own: n.own, Limits: n.last.rollout}, Records: &w.store,
+		Newest: func(context.Context) assets.Publication { return w.misread(w.manifest) }}
+	if n.last.Short() == n.own.Runs {
+		in.Runs = w.misread(n.last)
+	}
+	input := decisionInput{seen: in.Seen, leads: leads, newest: w.manifest.ID, records: w.store.Writes(), nodes: w.api.Writes()}
+	if time.Since(n.lastTime) < 30*time.Second && reflect.DeepEqual(input, n.lastInput) {
 		return
 	}
-	n.lastSeen, n.lastData, n.lastTime = seen, w.data, time.Now()
-	n.lastSeen.Workers = maps.Clone(seen.Workers)
+	n.lastInput, n.lastTime = input, time.Now()
+	if leads {
+		in.Led = w.led()
+	}
 
 	was := w.read()
-	next, answers := Decide(w.misleadDecide(was, seen), seen, time.Now())
-	if !reflect.DeepEqual(w.record, w.pristine) || !maps.Equal(seen.Workers, n.lastSeen.Workers) {
-		w.violate(argumentsStay, "in a decision of %s", n.name)
+	w.misleadDecide(in.Led)
+	w.put(running.Key, w.running)
+	writes := w.store.Writes()
+	_, err := n.keeper.Decide(w.ctx, in)
+	w.must(err)
+	if w.store.Writes() != writes {
+		w.reload()
+		w.distort()
+		w.observeDecision(was)
 	}
-	w.write(w.distort(next))
-	w.observeDecision(was, seen, answers)
+}
 
-	n.decided = decided{request: seen.Own.Request, answer: answers[n.name]}
-	for _, other := range w.nodes {
-		if leads && !isServerRole(other.role) {
-			other.answer(answers[other.name])
+// put saves a record, unless it is unchanged.
+func (w *world) put(key string, record any) {
+	w.must(store.Change(w.ctx, &w.store, key, func(was []byte) ([]byte, error) {
+		data, err := json.MarshalIndent(record, "", " ")
+		if bytes.Equal(data, was) {
+			return nil, err
 		}
-	}
-
-	why := ""
-	if refusals := w.read().Refusals(next.Candidate().Short()); len(refusals) > 0 {
-		why = refusals[0].Why
-	}
-	w.running.SetRollout(next.Find(next.Roles[n.role].Stable).ID, next.Candidate().Short(), why)
+		return data, err
+	}))
 }
 
-// answer writes the reply to a worker's Node. Drains take no time.
-func (n *simNode) answer(answer Answer) {
-	request := n.annotated.Request
-	switch {
-	case request == nil || answer == Answer{}:
-		n.reply = Reply{}
-	case answer.Refused:
-		n.reply = Reply{For: request.Asked, Waits: answer.Waits, Refused: request.Of}
-	case !answer.Granted:
-		n.reply = Reply{For: request.Asked, Waits: answer.Waits}
-	case n.replyTo(request).Granted.IsZero():
-		n.reply, n.oldTurn = Reply{For: request.Asked, Since: time.Now(), Granted: time.Now()}, false
-	}
-}
-
-// write saves the record, and reads it back.
+// write saves the roll-out's record.
 func (w *world) write(r Record) {
-	data, err := json.Marshal(r)
-	if !bytes.Equal(data, w.data) {
-		w.data, w.record, w.pristine = data, Record{}, Record{}
-		w.must(errors.Join(err, json.Unmarshal(data, &w.record), json.Unmarshal(data, &w.pristine)))
+	w.put(Key, r)
+	w.put(running.Key, w.running)
+	w.reload()
+}
+
+// reload reads both records.
+func (w *world) reload() {
+	var err error
+	w.record, err = Read(w.ctx, &w.store)
+	w.must(err)
+	w.running = w.record.running
+	if w.running.Servers == nil {
+		w.running.Servers = map[string]running.Server{}
 	}
 }

@@ -23,7 +23,6 @@ const (
 	acceptsItsOwn invariant = "a node accepts only the publication that it runs"
 	obeysOperator invariant = "no trial begins during a pause or outside the window"
 	staysSmall    invariant = "the record stays small"
-	argumentsStay invariant = "Decide does not change its arguments"
 	noError       invariant = "the simulation itself works"
 )
 
@@ -49,9 +48,9 @@ func (w *world) must(err error) {
 type observations struct {
 	exempt     bool // it may run what it runs although nobody has tried that
 	mayGoBack  bool
-	unanswered bool // it goes ahead because the masters are of an earlier release
-	oldTurn    bool // a master of release a5a9b47a gave it its turn
-	accepted   bool // it has come up once
+	unanswered bool      // it goes ahead because the masters are of an earlier release
+	oldTurn    time.Time // of the request for which a master of release a5a9b47a gave it a turn
+	accepted   bool      // it has come up once
 	phase      Phase
 	disturbed  time.Time // when an event last hit it
 }
@@ -77,7 +76,7 @@ func (n *simNode) observeApply(p *simPublication, back bool) {
 	case back:
 		n.exempt = true
 	case n.f.InTurn():
-		n.exempt = !n.works() || n.unanswered || n.oldTurn
+		n.exempt = !n.works() || n.unanswered || n.oldTurn.Equal(n.f.Memory.Trial.Request.Asked)
 		byHand := p.manual() || n.last.manual() // the operator has chosen the moment
 		if !w.record.Paused.IsZero() || !p.rollout.Open(time.Now()) && !byHand {
 			w.violate(obeysOperator, "%s tries %s", n.name, p.Short())
@@ -110,14 +109,12 @@ func (n *simNode) observe() {
 }
 
 // observeDecision checks a new record.
-func (w *world) observeDecision(was Record, seen Seen, answers map[string]Answer) {
-	for _, n := range w.nodes {
-		request := seen.Workers[n.name].Request
-		if request == nil || !answers[n.name].Granted {
-			continue
-		}
-		if p := w.find(request.Of); p != nil && n.lie != nil {
-			p.excused[seen.Workers[n.name].Role] = true
+func (w *world) observeDecision(was Record) {
+	for name, role := range w.record.Roles {
+		for _, n := range w.nodes {
+			if p := w.find(role.Turns[n.name].Of); p != nil && n.lie != nil {
+				p.excused[name] = true
+			}
 		}
 	}
 	for _, name := range simRoles {
@@ -133,8 +130,8 @@ func (w *world) observeDecision(was Record, seen Seen, answers map[string]Answer
 		}
 	}
 
-	if len(w.data) > 16<<10 {
-		w.violate(staysSmall, "it has %d bytes", len(w.data))
+	if size := len(encode(&w.record)); size > 16<<10 {
+		w.violate(staysSmall, "it has %d bytes", size)
 	}
 	for _, listed := range w.record.Publications {
 		for _, refusal := range listed.Refusals {

@@ -60,7 +60,7 @@ func (n *simNode) startAgent() {
 	}
 	n.self, n.serving, n.following, n.up = Self{Running: n.settled}, nil, false, false
 	n.attempts, n.nextTry = n.f.Switches(), time.Time{}
-	n.own, n.decided, n.unreachable, n.hasPosted = Report{}, decided{}, time.Time{}, false
+	n.own, n.worker, n.keeper = Report{}, &Worker{Follower: n.f}, &Keeper{Logger: n.f.Logger}
 }
 
 func (n *simNode) reboot() {
@@ -86,7 +86,6 @@ func (n *simNode) step(news bool) {
 		n.w.terminate(n)
 		return
 	}
-	n.register()
 	if n.release != current {
 		n.stepAsReleased()
 		return
@@ -136,25 +135,25 @@ func (n *simNode) attempt() {
 	}
 }
 
-// boot follows loadChosen and boot in package agent.
+// boot loads, plans and applies the publication that the Follower chooses.
 func (n *simNode) boot(view View) error {
 	var p *simPublication
-	for {
-		chosen := n.w.find(n.f.Choose(n.w.ctx, view, n.self))
-		if chosen == nil || chosen.unreadable {
-			return reasons.Fail(reasons.ConfigInvalid, "", errors.New("cluster.yaml is unreadable"))
+	err := n.f.Boot(n.w.ctx, view, &n.self, func(id string) (Loaded, error) {
+		p = n.w.find(id)
+		if p == nil || p.unreadable {
+			return Loaded{}, reasons.Fail(reasons.ConfigInvalid, "", errors.New("cluster.yaml is unreadable"))
 		}
-		if chosen == p {
-			break
-		}
-		if p == nil {
-			newest := n.w.find(view.Newest.ID)
-			n.self.Role, n.self.Server = n.role, isServerRole(n.role)
-			n.self.Manual = n.self.Manual || chosen.manual() || newest.manual() && !newest.unreadable && !view.Stale && !n.self.Running
-		}
-		p = chosen
+
+		c := &config.Config{Role: n.role, Rollout: p.rollout}
+		c.Timeouts.Unit, c.Kubernetes.Version = trialLimit, semantic(p.minor)
+		newest := n.w.find(view.Newest.ID)
+		readsNewest := !newest.unreadable && !view.Stale && !n.self.Running
+		return Loaded{Publication: p.Publication, Config: c, Instance: n.name, Server: isServerRole(n.role),
+			NewestIsManual: readsNewest && newest.manual()}, nil
+	})
+	if err != nil {
+		return err
 	}
-	n.f.Loaded(p.Publication, n.name, trialLimit)
 
 	minor, err := n.plan(p)
 	if err != nil {

@@ -85,23 +85,28 @@ func (w *world) misread(p *simPublication) assets.Publication {
 }
 
 // misleadDecide changes the record that Decide gets.
-func (w *world) misleadDecide(r Record, seen Seen) Record {
-	if w.mistake != refusesWithoutTurn {
-		return r
+func (w *world) misleadDecide(l *Led) {
+	if w.mistake != refusesWithoutTurn || l == nil {
+		return
 	}
 
-	r = r.clone()
-	for name, report := range seen.Workers {
+	r := w.record.clone()
+	for name, report := range l.reports() {
 		if role, known := r.Roles[report.Role]; known && report.Refused != nil && len(role.Turns) == 0 {
 			role.Turns = map[string]Turn{name: {Of: report.Refused.Of}}
 			r.Roles[report.Role] = role
 		}
 	}
-	return r
+	w.write(r)
 }
 
 // distort changes the record that Decide has returned.
-func (w *world) distort(r Record) Record {
+func (w *world) distort() {
+	if w.mistake != forgetsRefusal && w.mistake != minionBindsMasters {
+		return
+	}
+
+	r := w.record.clone()
 	for i, p := range r.Publications {
 		switch {
 		case w.mistake == forgetsRefusal && i < len(r.Publications)-1:
@@ -110,7 +115,7 @@ func (w *world) distort(r Record) Record {
 			r.Publications[i].Refusals = []Refusal{{Role: p.Refusals[0].Role, Why: p.Refusals[0].Why, All: true}}
 		}
 	}
-	return r
+	w.write(r)
 }
 
 // skipsTurn reports whether the node takes a change for none. The released agent did so for static pods.

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"rekindle/agent/nodecontroller"
 )
 
 // release is the version of a node's agent.
@@ -38,9 +40,24 @@ func (n *simNode) stepAsReleased() {
 	case o.wanted != nil:
 		n.askAsReleased()
 	}
-	if n.registered && n.reachesAPI() {
-		n.annotated = Report{Role: n.role, Released: true, Runs: o.restarted, Request: o.request, Refused: o.refusal}
+	if n.reachesAPI() {
+		n.annotate(AnnotationRestarted, o.restarted)
+		n.annotate(AnnotationRestart, encode(o.request))
+		n.annotate(AnnotationRefused, encode(o.refusal))
 	}
+}
+
+// annotate sets an annotation of the node's Node, if it has one.
+func (n *simNode) annotate(name, text string) {
+	if own := n.w.api.Get(n.name); own != nil && own.Annotations[name] != text {
+		n.w.must(n.w.api.Patch(n.w.ctx, n.name, object{"metadata": object{"annotations": object{name: text}}}))
+	}
+}
+
+// annotated returns the request on the node's Node, and whether the Node has a turn for any request.
+func (n *simNode) annotated() (request *Request, hasTurn bool) {
+	reply := nodecontroller.Annotated[Reply](n.object(), AnnotationTurn)
+	return nodecontroller.Annotated[Request](n.object(), AnnotationRestart), reply != nil && !reply.Since.IsZero()
 }
 
 // resyncAsReleased reads the manifest. A machine that boots takes it without a turn.
@@ -163,26 +180,28 @@ func (w *world) scheduleAsReleased() {
 	slices.SortFunc(workers, func(a, b *simNode) int { return cmp.Compare(a.name, b.name) })
 	refused, active := map[string]string{}, false
 	for _, n := range workers {
-		if v := n.annotated.Refused; v != nil {
+		if v := nodecontroller.Annotated[Verdict](n.object(), AnnotationRefused); v != nil {
 			refused[v.Of] = v.Why
 			w.refuseAsReleased(v)
 		}
-		active = active || n.annotated.Request != nil && !n.reply.Since.IsZero()
+		request, hasTurn := n.annotated()
+		active = active || request != nil && hasTurn
 	}
 
 	for _, n := range workers {
-		switch request := n.annotated.Request; {
+		request, hasTurn := n.annotated()
+		switch {
 		case request == nil:
-			n.answer(Answer{})
+			n.annotate(AnnotationTurn, "")
 		case !n.replyTo(request).Since.IsZero():
-		case n.reply.Since.IsZero() && refused[request.Of] != "":
-			n.answer(Answer{Waits: refused[request.Of], Refused: true})
-		case n.reply.Since.IsZero() && active:
-			n.answer(Answer{Waits: "others have their turn"})
+		case !hasTurn && refused[request.Of] != "":
+			n.annotate(AnnotationTurn, encode(&Reply{For: request.Asked, Waits: refused[request.Of], Refused: request.Of}))
+		case !hasTurn && active:
+			n.annotate(AnnotationTurn, encode(&Reply{For: request.Asked, Waits: "others have their turn"}))
 		default:
 			w.occurred["released master gives a turn"]++
-			n.answer(Answer{Granted: true})
-			active, n.oldTurn = true, true
+			n.annotate(AnnotationTurn, encode(&Reply{For: request.Asked, Since: time.Now(), Granted: time.Now()}))
+			active, n.oldTurn = true, request.Asked
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"context"
 	"flag"
 	"math/rand/v2"
 	"slices"
@@ -25,6 +26,9 @@ func simulate(t *testing.T, seed uint64, m mistake, occurred map[string]int) (w 
 	synctest.Test(t, func(t *testing.T) {
 		w = &world{ctx: t.Context(), rand: rand.New(rand.NewPCG(seed, 0)), mistake: m, occurred: occurred, began: time.Now(),
 			running: running.Record{Servers: map[string]running.Server{}}, passed: map[roleContent]bool{}}
+		ended, end := context.WithCancel(t.Context())
+		end()
+		w.ended = ended
 		w.write(Record{})
 		w.play()
 	})
@@ -56,7 +60,7 @@ func TestSimulation(t *testing.T) {
 			continue
 		}
 		if !t.Failed() {
-			t.Logf("the story of -seed %d -seeds 1:\n%s\nthe record: %s", seed, strings.Join(w.story, "\n"), w.data)
+			t.Logf("the story of -seed %d -seeds 1:\n%s\nthe record: %s", seed, strings.Join(w.story, "\n"), encode(&w.record))
 		}
 		t.Errorf("seed %d violates %q: %s", seed, w.broken.invariant, w.broken.detail)
 	}

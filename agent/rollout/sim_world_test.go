@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/agent/rollout/rollouttest"
 	"rekindle/agent/running"
 )
 
@@ -66,13 +67,13 @@ func isServerRole(role string) bool { return role == "master" || role == "etcd" 
 
 // world is one simulated cluster. Everything in it happens in one goroutine, and all chance comes from rand.
 type world struct {
-	ctx      context.Context //nolint:containedctx // the test's
-	rand     *rand.Rand
-	mistake  mistake
-	occurred map[string]int
-	began    time.Time
-	story    []string
-	broken   *violation
+	ctx, ended context.Context // the test's, and one that makes requests to the store fail
+	rand       *rand.Rand
+	mistake    mistake
+	occurred   map[string]int
+	began      time.Time
+	story      []string
+	broken     *violation
 
 	nodes     []*simNode
 	launched  int
@@ -85,9 +86,9 @@ type world struct {
 	era       int
 	bootsOnly bool // the end of the last era harms only machines that boot
 
-	data      []byte // the record in the store
+	store     rollouttest.Records
+	api       rollouttest.Nodes
 	record    Record
-	pristine  Record // a copy that no other code sees
 	running   running.Record
 	announced uint32
 	lock      *simNode
@@ -204,6 +205,7 @@ func (w *world) step() {
 	w.rand.Shuffle(len(w.nodes), func(i, j int) { w.nodes[i], w.nodes[j] = w.nodes[j], w.nodes[i] })
 	leader := w.leader()
 	for _, n := range w.nodes {
+		n.register()
 		if n.died.IsZero() {
 			n.step(news)
 		}
@@ -224,6 +226,7 @@ func (w *world) replaceMachines() {
 			return false
 		}
 		w.nodes = slices.DeleteFunc(w.nodes, func(n *simNode) bool { return n == l.replaces })
+		w.api.Delete(l.replaces.name)
 		w.note("successor", "%s for %s", w.launch(l.replaces.role, current).name, l.replaces.name)
 		return true
 	})

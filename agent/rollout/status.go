@@ -64,7 +64,7 @@ func (f *Follower) describe() shown {
 
 // show updates the status, if anything has changed. It writes the file at once, so that the status is never behind a turn's changes.
 func (r *Coordinator) show(now shown) {
-	if last := r.decided.Load(); last != nil {
+	if last := r.keeper.decided.Load(); last != nil {
 		for _, name := range slices.Sorted(maps.Keys(last.record.Roles)) {
 			role := last.record.Roles[name]
 			now.Roles = append(now.Roles, status.RolloutRole{Role: name, State: string(role.State), Since: role.Since, Done: role.Done, Waiting: role.Waiting})

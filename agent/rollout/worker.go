@@ -1,17 +1,16 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"reflect"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
-	"rekindle/agent/kube"
-	"rekindle/agent/node"
 	"rekindle/agent/nodecontroller"
+	"rekindle/agent/store"
 )
 
 // The annotations of a worker's Node. The leading master writes AnnotationTurn. The node writes the others, which its kubelet's
@@ -52,69 +51,73 @@ const (
 	unanswered = "the masters have not answered"
 )
 
-// report implements Cluster.Report.
-func (r *Coordinator) report(ctx context.Context, own Report, v View) Answer {
-	n := r.current()
-	own = own.bounded()
-	if !isServer(n) {
-		return r.reportAsWorker(ctx, n, own, v)
-	}
-
-	if was, _, _ := r.own.Get(); !reflect.DeepEqual(was, own) {
-		r.own.Set(own, nil)
-	}
-	if last := r.decided.Load(); last != nil && own.Request != nil && reflect.DeepEqual(last.request, own.Request) {
-		return last.answer
-	}
-	return Answer{}
+// Link is a worker's connection to the masters at one moment.
+type Link struct {
+	Name      string        // of its Node
+	Registers bool          // its kubelet makes a Node
+	Patience  time.Duration // timeouts.turn
+	Records   store.Records
+	Own       *corev1.Node // nil if there is none
+	OwnError  error        // why Own is unknown
+	Patch     func(ctx context.Context, name string, patch map[string]any) error
 }
 
-// reportAsWorker reports through the node's Node, or through the store if it has none that it can reach.
-func (r *Coordinator) reportAsWorker(ctx context.Context, n *node.Node, own Report, v View) Answer {
-	self, _, err := r.OwnNode.Get()
-	if own.Request != nil && own.Request.AnyTime && n.Registers() && err == nil && !nodecontroller.Status(self, nil).Ready {
+// Worker carries the reports of a node that is no server to the masters, and their answers back.
+type Worker struct {
+	Follower *Follower
+
+	unreachable time.Time // since when it cannot report through its Node
+	posted      Report    // its last report in the store
+	postedFor   string    // the publication that this was about
+}
+
+// Report implements Cluster.Report. It reports through the node's Node, or through the store if it has none that it can reach.
+func (w *Worker) Report(ctx context.Context, l Link, own Report, v View) Answer {
+	own = own.bounded()
+	asks := own.Request != nil
+	notReady := l.Registers && l.OwnError == nil && !nodecontroller.Status(l.Own, nil).Ready
+	if asks && own.Request.AnyTime && notReady {
 		return Answer{Granted: true} // it has nothing to lose, and the restart may mend it
 	}
-	if err == nil && self == nil {
-		err = errors.New("this node has no Node")
-	}
-	if err == nil {
-		err = r.annotate(ctx, n, self, own)
+	if err := l.annotate(ctx, own); err != nil {
+		return w.reportCutOff(ctx, l, own, v, err)
 	}
 
-	if err == nil {
-		r.unreachable = time.Time{}
-		reply := replyTo(self, own.Request)
-		ignored := own.Request != nil && reply == Reply{} && !v.Record.Attended && time.Since(own.Request.Asked) > answerTimeout
-		return Answer{Granted: !reply.Granted.IsZero() || ignored, Waits: reply.Waits}
-	}
+	w.unreachable = time.Time{}
+	reply := replyTo(l.Own, own.Request)
+	ignored := asks && reply == Reply{} && time.Since(own.Request.Asked) > answerTimeout
+	return Answer{Granted: !reply.Granted.IsZero() || ignored && !v.Record.Attended, Waits: reply.Waits}
+}
 
-	if r.unreachable.IsZero() {
-		r.unreachable = time.Now()
+// reportCutOff reports for a node that cannot write to a Node.
+func (w *Worker) reportCutOff(ctx context.Context, l Link, own Report, v View, why error) Answer {
+	if w.unreachable.IsZero() {
+		w.unreachable = time.Now()
 	}
-	cutOff := time.Since(r.unreachable)
+	cutOffFor := func(d time.Duration) bool { return !l.Registers || time.Since(w.unreachable) > d }
 	// Without masters that read the store, the change may be the only way for the node to reach an API server again.
 	unattended := own.Request != nil && (!v.Record.Attended || own.Request.AnyTime)
+	hasNews := !l.Registers || own.Request != nil || w.posted.Request != nil
+
 	switch {
-	case unattended && (!n.Registers() || cutOff > n.Config.Timeouts.Turn):
+	case unattended && cutOffFor(l.Patience):
 		return Answer{Granted: true}
-	case v.Record.Attended && (!n.Registers() || cutOff > postAfter && (own.Request != nil || r.posted.Request != nil)):
-		return r.post(ctx, n, own, v)
+	case v.Record.Attended && hasNews && cutOffFor(postAfter):
+		return w.post(ctx, l, own, v)
 	}
-	return Answer{Waits: "cannot ask the masters for a turn: " + err.Error()}
+	return Answer{Waits: "cannot ask the masters for a turn: " + why.Error()}
 }
 
 // annotate writes the parts of a report that the Node does not have yet.
-func (r *Coordinator) annotate(ctx context.Context, n *node.Node, self *corev1.Node, own Report) error {
-	patch := reportPatch(self, own)
+func (l Link) annotate(ctx context.Context, own Report) error {
+	if l.OwnError != nil || l.Own == nil {
+		return cmp.Or(l.OwnError, errors.New("this node has no Node"))
+	}
+	patch := reportPatch(l.Own, own)
 	if len(patch) == 0 {
 		return nil
 	}
-	client, err := r.Client(n, kube.NodeConfig)
-	if err != nil {
-		return err
-	}
-	return client.Patch(ctx, kube.Nodes, "", self.Name, object{"metadata": object{"annotations": patch}}, "")
+	return l.Patch(ctx, l.Own.Name, object{"metadata": object{"annotations": patch}})
 }
 
 type object = map[string]any

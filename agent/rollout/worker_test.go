@@ -81,14 +81,19 @@ func FuzzDecide(f *testing.F) {
 			return
 		}
 		n := annotatedNode(map[string]string{AnnotationReport: report, AnnotationRestart: request, AnnotationRefused: refused, AnnotationTurn: turn})
-		l, p := &led{nodes: map[string]*corev1.Node{n.Name: n}}, assets.Publication{ID: "b"}
+		l, p := &Led{Nodes: map[string]*corev1.Node{n.Name: n}}, assets.Publication{ID: "b"}
 		seen := Seen{Instance: "i-0", Own: Report{Role: "master", Runs: p.ID}, Runs: p, Newest: p, Nodes: 1}
+		before := encode(&was)
 		alone, _ := Decide(was, seen, time.Now())
 
 		seen.Workers = l.reports()
 		next, answers := Decide(was, seen, time.Now())
 		l.reply(n, nil, seen.Workers[n.Name].Request, answers[n.Name])
 		choose(Memory{}, View{Newest: p, Record: next}, Self{Role: "minion"})
+
+		if after := encode(&was); after != before {
+			t.Errorf("Decide has changed its argument from %s to %s", before, after)
+		}
 
 		const escaped = 6 // the most bytes that JSON needs for one
 		got, limit := len(encode(&next)), 2*len(encode(&alone))+3*escaped*maxText

@@ -1,0 +1,35 @@
+package nodecontroller
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"rekindle/agent/facts"
+)
+
+// tagPool names the instance's pool, as `pool` in its user-data does.
+const tagPool = "rekindle:pool"
+
+// Identity is what EC2 says about a Node's instance. A text is "" if EC2 does not say.
+type Identity struct {
+	Role, Pool string // from its tags
+	Arch, Zone string
+	Off        bool // it is stopped or terminated, or on its way there
+}
+
+// identities returns them by the names of the Nodes that EC2 has confirmed to be those instances'.
+func (c *Controller) identities(nodes map[string]*corev1.Node) map[string]Identity {
+	all := map[string]Identity{}
+	for name, n := range nodes {
+		q := c.queries[c.EC2.instance(n)]
+		if q == nil || !slices.Contains(q.instance.Names, name) {
+			continue
+		}
+
+		i := q.instance
+		_, role, _ := facts.ParseTags(i.Tags) // conflicting tags name no role
+		all[name] = Identity{Role: role, Pool: i.Tags[tagPool], Arch: i.Arch, Zone: i.Zone, Off: i.State != running && i.State != "pending"}
+	}
+	return all
+}

@@ -1,0 +1,96 @@
+package rollout
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/aws"
+	"rekindle/agent/running"
+	"rekindle/agent/store"
+)
+
+// Keeper makes one server's decisions: it gathers the reports, calls Decide, saves the record, and passes the answers on.
+type Keeper struct {
+	Logger *slog.Logger
+
+	decided atomic.Pointer[decided]
+	mailbox mailbox
+	drains  time.Time // when Nodes were last drained
+}
+
+// decided is a server's last decision.
+type decided struct {
+	record  Record
+	request *Request // its own
+	answer  Answer
+}
+
+// Round is the input of one decision.
+type Round struct {
+	Seen    // without Newest, Workers and Nodes, which the Keeper finds out
+	Records store.Records
+	// Newest returns the store's newest publication, or the zero value if that is unknown.
+	Newest func(context.Context) assets.Publication
+	Led    *Led // nil unless this server leads
+}
+
+// Decide decides once. Only one goroutine may call it.
+func (k *Keeper) Decide(ctx context.Context, in Round) (Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
+	defer cancel()
+
+	request := in.Own.Request
+	in.Own = in.Own.bounded()
+	if in.Led != nil {
+		in.Nodes, in.Workers = len(in.Led.Nodes), in.Led.reports()
+	}
+
+	var answers map[string]Answer
+	record, err := change(ctx, in.Records, func(was Record) Record {
+		seen := in.Seen
+		seen.Newest = in.Newest(ctx) // after the record, so that it is not older than what another server has listed
+		if in.Led != nil {
+			seen.Workers = maps.Clone(seen.Workers)
+			k.mailbox.add(ctx, in.Records, was, &seen)
+		}
+		was, answers = Decide(was, seen, time.Now())
+		return was
+	})
+	if aws.Denied(err) { // the lock still keeps the servers apart
+		k.decided.Store(&decided{request: request, answer: Answer{Granted: true}})
+	}
+	if err != nil {
+		return Record{}, err
+	}
+
+	k.decided.Store(&decided{record: record, request: request, answer: answers[in.Instance]})
+	if in.Led != nil {
+		k.answerNodes(ctx, in.Led, answers)
+	}
+	return record, tellReleased(ctx, in.Records, record, in.Own.Role)
+}
+
+// Answer returns the last decision's answer to this server's own request. It is safe for concurrent use.
+func (k *Keeper) Answer(request *Request) Answer {
+	if last := k.decided.Load(); last != nil && request != nil && reflect.DeepEqual(last.request, request) {
+		return last.answer
+	}
+	return Answer{}
+}
+
+// tellReleased copies the stable publication and the candidate's refusal to where agents of release a5a9b47a read them.
+func tellReleased(ctx context.Context, records store.Records, r Record, role string) error {
+	stable, candidate, why := r.Find(r.Roles[role].Stable).ID, r.Candidate().Short(), ""
+	if refusals := r.Refusals(candidate); len(refusals) > 0 {
+		why = refusals[0].Why
+	}
+	if !r.running.SetRollout(stable, candidate, why) {
+		return nil
+	}
+	return running.RecordRollout(ctx, records, stable, candidate, why)
+}
