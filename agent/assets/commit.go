@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"aead.dev/minisign"
-
 	"rekindle/agent/store"
 )
 
@@ -17,6 +15,9 @@ type draft struct {
 	objects []Object
 	cluster []byte // cluster.yaml; nil if it is not among the objects
 	repeats string // for Republish: the ID of the repeated publication
+
+	// upload sends the objects that the store lacks. It is nil if only the store has them.
+	upload func(context.Context) error
 }
 
 // targetState is the state of the store before publishing. The commit fails if the manifest or
@@ -26,10 +27,15 @@ type targetState struct {
 
 	parsed      *Manifest // nil if the manifest is absent or malformed
 	publication Publication
+	pruneLock   store.LockState
 }
 
 // readTargetState reads the store's state. It refuses a signed store if options has no key.
 func readTargetState(ctx context.Context, options PublishOptions) (state targetState, err error) {
+	state.pruneLock, err = readPruneLock(ctx, options.Target)
+	if err != nil {
+		return state, err
+	}
 	for key, data := range map[string]*[]byte{manifestKey: &state.manifest, clusterKey: &state.cluster, signatureKey: &state.signature} {
 		*data, err = getRecord(ctx, options.Target, key)
 		if err != nil {
@@ -49,10 +55,10 @@ func readTargetState(ctx context.Context, options PublishOptions) (state targetS
 	return state, nil
 }
 
-// getRecord reads a small object, with retries. It returns nil if the object is absent.
+// getRecord reads a small object, with retries. It returns nil if the object is absent, and no bytes if it is archived.
 func getRecord(ctx context.Context, target Target, key string) ([]byte, error) {
 	data, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
-		data, _, err := target.Get(ctx, key)
+		data, _, err := overArchives{target}.Get(ctx, key)
 		return data, err
 	})
 	if isNotFound(err) {
@@ -74,7 +80,13 @@ func commit(ctx context.Context, options PublishOptions, d draft, before targetS
 	if err != nil {
 		return err
 	}
-	err = write(ctx, options, data, d.cluster, before, result)
+	warnings, err := carrySignatures(ctx, options, before)
+	if err != nil {
+		return fmt.Errorf("signature: %w", err)
+	}
+	options.warn(warnings...)
+
+	err = write(ctx, options, data, d, before, result)
 	if !errors.Is(err, store.ErrConflict) {
 		return err
 	}
@@ -88,7 +100,7 @@ func commit(ctx context.Context, options PublishOptions, d draft, before targetS
 		return err
 	}
 	now.cluster = before.cluster // an edit of cluster.yaml in the meantime is still a conflict
-	err = write(ctx, options, now.manifest, d.cluster, now, result)
+	err = write(ctx, options, now.manifest, d, now, result)
 	result.Unchanged = false
 	return err
 }
@@ -110,9 +122,9 @@ func manifestFor(d draft, before targetState, after int) ([]byte, error) {
 
 // write replaces the manifest with data. It first writes the signature under the manifest's digest, so
 // no reader sees a manifest without one. The signature's well-known name is written afterwards, for
-// humans and `minisign -V`. See signatureOf.
-func write(ctx context.Context, options PublishOptions, data, cluster []byte, before targetState, result *Result) error {
-	target := options.Target
+// humans and `minisign -V`. See findSignature.
+func write(ctx context.Context, options PublishOptions, data []byte, d draft, before targetState, result *Result) error {
+	target, cluster := options.Target, d.cluster
 	m, err := ParseManifest(data)
 	if err != nil {
 		return err
@@ -121,7 +133,7 @@ func write(ctx context.Context, options PublishOptions, data, cluster []byte, be
 		return err
 	}
 
-	signature, err := writeSignature(ctx, options, data, before)
+	signature, err := writeSignatures(ctx, options, data, before)
 	if err != nil {
 		return fmt.Errorf("signature: %w", err)
 	}
@@ -132,8 +144,14 @@ func write(ctx context.Context, options PublishOptions, data, cluster []byte, be
 	result.Manifest = result.Publication.ID
 	result.Unchanged = sameManifest && sameSignature && sameCluster
 
+	if err := writeByID(ctx, target, before.manifest, data); err != nil {
+		return err
+	}
 	if !sameManifest {
-		if err := writeManifest(ctx, target, data, before.manifest); err != nil {
+		if err := outlastPrune(ctx, options, d, before.pruneLock); err != nil {
+			return err
+		}
+		if err := replace(ctx, target, manifestKey, data, ifUnchanged(before.manifest)); err != nil {
 			return err
 		}
 	}
@@ -162,38 +180,23 @@ func uploadLabel(ctx context.Context, target Target, l label) error {
 	return nil
 }
 
-// writeSignature signs the manifest and stores the signature under the manifest's digest, unless the
-// store has both already. It returns the signature, or nil if options has no key.
-func writeSignature(ctx context.Context, options PublishOptions, data []byte, before targetState) ([]byte, error) {
-	if options.Key == nil {
-		return nil, nil
-	}
-	if bytes.Equal(before.manifest, data) && minisign.Verify(*options.publicKey(), data, before.signature) {
-		return before.signature, nil
-	}
-
-	signature := minisign.Sign(*options.Key, data)
-	return signature, replace(ctx, options.Target, signedKey(data), signature, always)
-}
-
-// writeManifest replaces the manifest old with data. Both stay available by their IDs, for nodes that
-// open an earlier publication.
-func writeManifest(ctx context.Context, target Target, data, old []byte) error {
-	for _, manifest := range [][]byte{old, data} {
-		if manifest == nil {
+// writeByID stores manifests under their IDs, for nodes that open an earlier publication.
+func writeByID(ctx context.Context, target Target, manifests ...[]byte) error {
+	for _, manifest := range slices.CompactFunc(manifests, bytes.Equal) {
+		if len(manifest) == 0 {
 			continue
 		}
 		if err := replace(ctx, target, publicationKey(sha256Of(manifest)), manifest, always); err != nil {
 			return fmt.Errorf("manifest: %w", err)
 		}
 	}
-	return replace(ctx, target, manifestKey, data, ifUnchanged(old))
+	return nil
 }
 
 // replace writes data to key if allowed accepts the current content (nil if absent), and returns store.ErrConflict otherwise. It skips the
 // write if the content is unchanged.
 func replace(ctx context.Context, target Target, key string, data []byte, allowed func(now []byte) bool) error {
-	return store.Change(ctx, target, key, func(now []byte) ([]byte, error) {
+	return store.Change(ctx, overArchives{target}, key, func(now []byte) ([]byte, error) {
 		switch {
 		case now != nil && bytes.Equal(now, data):
 			return nil, nil

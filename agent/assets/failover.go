@@ -124,7 +124,7 @@ func (f *failover) failed(i int, err error) error {
 	case errors.Is(err, store.ErrConflict) && f.object.ETag != "":
 		return reasons.Fail(reasons.AssetCorrupt, "publish into a new path instead of overwriting, then restart the agent",
 			fmt.Errorf("%s: %w", f.store.sources[i], err))
-	case isNotFound(err), errors.Is(err, store.ErrDenied):
+	case isNotFound(err), errors.Is(err, store.ErrDenied), errors.Is(err, store.ErrArchived):
 		state.refused = true
 		logger.Warn("asset: not at this source", "error", err)
 	default:

@@ -57,7 +57,7 @@ func readPublication(ctx context.Context, src Source, id string) (*Manifest, []b
 
 	m, err := ParseManifest(data)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", src, err)
+		return nil, nil, &badManifest{err: fmt.Errorf("%s: %w", src, err)}
 	}
 	return m, data, nil
 }

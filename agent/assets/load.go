@@ -2,9 +2,11 @@ package assets
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"rekindle/agent/reasons"
+	"rekindle/agent/store"
 )
 
 // answer is the manifest or listing that the sources returned.
@@ -47,7 +49,7 @@ func (s *Store) loadNewest(ctx context.Context) error {
 	found, err := s.ask(askCtx, "")
 	if err != nil {
 		reason, _ := reasons.Of(err)
-		inaccessible := reason == reasons.StoreUnreachable || reason == reasons.StoreAccessDenied
+		inaccessible := reason == reasons.StoreUnreachable || reason == reasons.StoreAccessDenied || errors.Is(err, store.ErrArchived)
 		if known && inaccessible && ctx.Err() == nil {
 			return s.useStale(last, err)
 		}

@@ -128,7 +128,7 @@ func (s *Store) read(ctx context.Context, src Source, id string) (cachedManifest
 	}
 	found := cachedManifest{Source: src.String(), Manifest: data}
 	if s.key != nil {
-		if found.Signature, err = s.signatureOf(ctx, src, data); err != nil {
+		if found.Signature, err = findSignature(ctx, src, *s.key, data, s.options.ReadTimeout); err != nil {
 			return cachedManifest{}, err
 		}
 	}
@@ -137,32 +137,6 @@ func (s *Store) read(ctx context.Context, src Source, id string) (cachedManifest
 	}
 	return found, nil
 }
-
-// signatureOf finds the signature that matches manifest. A publisher writes the signature under the manifest's digest, then the manifest,
-// then the signature under its well-known name. One of the two names therefore always matches, even between these writes or on a mirror
-// that copied the files at different times, and replacing the manifest is a single atomic write.
-func (s *Store) signatureOf(ctx context.Context, src Source, manifest []byte) ([]byte, error) {
-	missing := 0
-	for _, key := range []string{signatureKey, signedKey(manifest)} {
-		signature, err := getOnce(ctx, src, key, 4096, s.options.ReadTimeout)
-		switch {
-		case err == nil && s.signed(manifest, signature):
-			return signature, nil
-		case isNotFound(err):
-			missing++
-		case err != nil:
-			return nil, err
-		}
-	}
-	problem := "not made with the key that the config names, or is for another manifest"
-	if missing == 2 {
-		problem = "missing"
-	}
-	return nil, &badManifest{true, fmt.Errorf("%s: %s: signature is %s", src, manifestKey, problem)}
-}
-
-// signedKey returns the key of this manifest's signature, whether or not the manifest is current.
-func signedKey(manifest []byte) string { return objectKey(sha256Of(manifest)) + ".minisig" }
 
 func (s *Store) signed(manifest, signature []byte) bool {
 	return minisign.Verify(*s.key, manifest, signature)

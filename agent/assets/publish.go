@@ -26,6 +26,13 @@ type PublishOptions struct {
 	Progress func(Progress)       // if set, called often, by one goroutine at a time
 	After    int                  // the new serial is greater than this, and greater than the current manifest's
 
+	// MoreKeys sign after Key, while nodes change from one key to another.
+	MoreKeys []*minisign.PrivateKey
+	// Bootable are the IDs of earlier publications. One that any of the keys has signed gets the others' signatures too.
+	Bootable []string
+	// Warn, if set, is told what the operator should know.
+	Warn func(text string)
+
 	// Omit, if set, reports which files and directories of Dir are left out, by their paths with slashes.
 	Omit func(path string) bool
 	// Generated maps further paths of the publication to the files that have their content.
@@ -43,6 +50,15 @@ func (o PublishOptions) publicKey() *minisign.PublicKey {
 	return new(o.Key.Public().(minisign.PublicKey))
 }
 
+func (o PublishOptions) warn(texts ...string) {
+	if o.Warn == nil {
+		return
+	}
+	for _, text := range texts {
+		o.Warn(text)
+	}
+}
+
 // Result summarises what Publish did.
 type Result struct {
 	Manifest  string // sha256 of manifest.json
@@ -57,7 +73,7 @@ type Result struct {
 	Publication Publication // the store's newest publication afterwards
 }
 
-// Publish publishes a directory to the store: it hashes the files, uploads the missing ones, and then replaces the manifest atomically.
+// Publish publishes a directory to the store: it hashes the files, uploads the missing and archived ones, and then replaces the manifest atomically.
 // Nodes see either the old or the new publication. A run after an interruption skips objects that are already uploaded. Objects of older
 // manifests are not removed. If the store's manifest already lists the same objects, it stays, and there is no new serial.
 //
@@ -107,13 +123,14 @@ func publish(ctx context.Context, options PublishOptions) (result Result, err er
 
 	result = Result{Objects: len(m.Objects), Bytes: m.Total()}
 	who := readersOf(ctx, options.Target, m.Objects, before)
-	if err := upload(ctx, from, options, m, who, &result); err != nil {
+	send := func(ctx context.Context) error { return upload(ctx, from, options, m, who, &result) }
+	if err := send(ctx); err != nil {
 		return result, err
 	}
 	if result.AddonsExposed, err = who.mark(ctx, options); err != nil {
 		return result, err
 	}
-	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster}, before, &result)
+	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster, upload: send}, before, &result)
 	return result, err
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"aead.dev/minisign"
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
@@ -55,18 +54,18 @@ func republish(ctx context.Context, options PublishOptions, id string) (Result, 
 	return result, err
 }
 
-// checkSigned refuses a manifest that options.Key did not sign. Anybody who can write to the store
+// checkSigned refuses a manifest that none of the keys has signed. Anybody who can write to the store
 // could have put it there, and a new signature would make nodes trust it.
 func checkSigned(ctx context.Context, options PublishOptions, manifest []byte) error {
 	if options.Key == nil {
 		return nil
 	}
 
-	signature, err := getRecord(ctx, options.Target, signedKey(manifest))
+	signed, err := isSignedBy(ctx, options.Target, manifest, options.publicKeys()...)
 	if err != nil {
 		return err
 	}
-	if !minisign.Verify(*options.publicKey(), manifest, signature) {
+	if !signed {
 		return fmt.Errorf("%s: the signature is missing or not made with this key, so anybody who can write to the store "+
 			"could have written the publication; give the key that signed it, or run rekindle publish --sign "+
 			"on a directory with the files that you want", signedKey(manifest))
@@ -86,6 +85,9 @@ func checkStored(ctx context.Context, options PublishOptions, m *Manifest) error
 			})
 			if err == nil && blob.Size != o.Size {
 				return fmt.Errorf("%s: %d bytes, the manifest says %d; %s", o.Path, blob.Size, o.Size, lostObjectHint)
+			}
+			if blob.Archived {
+				return fmt.Errorf("%s: %w; %s", o.Path, store.ErrArchived, lostObjectHint)
 			}
 			if isNotFound(err) {
 				return fmt.Errorf("%s: %w; %s", o.Path, err, lostObjectHint)

@@ -35,9 +35,8 @@ func retry[T any](ctx context.Context, try func(context.Context) (T, error)) (T,
 
 // isPermanent reports whether retrying the same source would return the same error.
 func isPermanent(err error) bool {
-	_, malformed := errors.AsType[*badManifest](err)
-	return malformed || isNotFound(err) || errors.Is(err, store.ErrDenied) || errors.Is(err, store.ErrConflict) ||
-		errors.Is(err, errTooLarge)
+	return isBad(err) || isNotFound(err) || errors.Is(err, store.ErrDenied) || errors.Is(err, store.ErrConflict) ||
+		errors.Is(err, errTooLarge) || errors.Is(err, store.ErrArchived)
 }
 
 func isTemporary(err error) bool { return !isPermanent(err) }

@@ -54,6 +54,7 @@ type Blob struct {
 	Size     int64     // bytes
 	Modified time.Time // by the store's clock
 	Version  Version   // changes whenever the content does
+	Archived bool      // see ErrArchived; a listing does not show the archive tiers of S3 Intelligent-Tiering
 }
 
 // Range is a part of an object, or all of it.

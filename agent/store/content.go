@@ -61,13 +61,16 @@ const ensureAttempts = 3
 
 // Ensure stores c at key and reports whether it had to upload it. It needs s3:GetObject, s3:ListBucket and s3:PutObject.
 //
-// An existing object with a different size or checksum was not written by Ensure, and is replaced. Otherwise the upload is conditional on
-// the object not existing, so that a second publisher, or a retry after a lost response, does not write it again.
+// An existing object with a different size or checksum was not written by Ensure, and is replaced. So is an archived one.
+// Otherwise the upload is conditional on the object not existing, so that a second publisher, or a retry after a lost response, does not
+// write it again.
 func (s *S3) Ensure(ctx context.Context, key string, c Content) (sent bool, err error) {
 	for attempt := 1; ; attempt++ {
 		head, err := s.head(ctx, key, types.ChecksumModeEnabled)
 		condition := aws.String("*")
 		switch {
+		case err == nil && headBlob(key, head).Archived:
+			condition = nil
 		case err == nil && aws.ToInt64(head.ContentLength) == c.Size && c.matches(aws.ToString(head.ChecksumSHA256)):
 			return sent, nil
 		case err == nil:

@@ -38,6 +38,8 @@ type Lock struct {
 	// Observed tracks another holder's lease. Callers that wait for less than LeaseDuration must share one across attempts, or they would
 	// never see a dead holder's lease expire. If nil, each Acquire starts over.
 	Observed *ObservedLease
+	// FailIfDenied ends Acquire at the first ErrDenied, for a caller that an operator waits for.
+	FailIfDenied bool
 
 	records     Records
 	key, holder string
@@ -98,6 +100,18 @@ func (l *Lock) Acquire(ctx context.Context) (release func(context.Context) error
 	}, h.lost, nil
 }
 
+// LockState is a lock at one moment. Two states are equal only if nobody has taken the lock between them.
+type LockState struct {
+	Holder  string // "" if it is free
+	Version Version
+}
+
+// State reads the lock with one request.
+func (l *Lock) State(ctx context.Context) (LockState, error) {
+	current, version, err := l.get(ctx)
+	return LockState{Holder: current.Holder, Version: version}, err
+}
+
 // hold is the state of one Acquire. Its fields are owned by acquire, then renewLoop, then release.
 type hold struct {
 	*Lock
@@ -128,6 +142,8 @@ func (h *hold) acquire(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
+		case h.FailIfDenied && errors.Is(err, ErrDenied):
+			return err
 		case errors.Is(err, errHeld):
 			lastResponse, pause = time.Now(), lockPoll
 		case errors.Is(err, ErrConflict):
@@ -247,10 +263,10 @@ func (h *hold) abandon(ctx context.Context) {
 }
 
 // get reads the record. An unparsable record is treated as an unknown holder's lease, and expires like any other.
-func (h *hold) get(ctx context.Context) (lease, Version, error) {
+func (l *Lock) get(ctx context.Context) (lease, Version, error) {
 	ctx, cancel := context.WithTimeout(ctx, lockRequestTimeout)
 	defer cancel()
-	data, version, err := h.records.Get(ctx, h.key)
+	data, version, err := l.records.Get(ctx, l.key)
 	if errors.Is(err, ErrAbsent) {
 		return lease{}, "", nil
 	}

@@ -25,8 +25,7 @@ func (s *S3) Outline(ctx context.Context, prefix string, delimiter byte) (blobs 
 		}
 
 		for _, o := range page.Contents {
-			key := strings.TrimPrefix(aws.ToString(o.Key), root)
-			blobs = append(blobs, Blob{key, aws.ToInt64(o.Size), aws.ToTime(o.LastModified), Version(aws.ToString(o.ETag))})
+			blobs = append(blobs, s.listedBlob(o))
 		}
 		for _, group := range page.CommonPrefixes {
 			groups = append(groups, strings.TrimPrefix(aws.ToString(group.Prefix), root))

@@ -119,7 +119,7 @@ func (s *S3) encryption(key string) (mode types.ServerSideEncryption, keyID *str
 func (s *S3) Delete(ctx context.Context, key string) error {
 	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: s.key(key)})
 	if err != nil {
-		return fmt.Errorf("%s/%s: %w", s, key, err)
+		return fmt.Errorf("%s/%s: %w", s, key, mapS3Error(err))
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func mapS3Error(err error) error {
 	case conflict(err, false):
 		return ErrConflict
 	case code(err) == "InvalidObjectState": // also a 403, like a missing permission
-		return fmt.Errorf("a lifecycle rule has archived the object: restore it with `aws s3api restore-object`, and exclude the store from that rule: %w", err)
+		return fmt.Errorf("%w: restore it with `aws s3api restore-object`, and exclude the store from that rule: %w", ErrArchived, err)
 	case denied(err):
 		return fmt.Errorf("%w: %w", ErrDenied, err)
 	case status(err) == http.StatusNotFound, status(err) == http.StatusGone: // NoSuchBucket, or no S3 at all

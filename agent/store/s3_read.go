@@ -120,7 +120,7 @@ func (s *S3) Stat(ctx context.Context, key string) (Blob, error) {
 	if err != nil {
 		return Blob{}, mapS3Error(err)
 	}
-	return Blob{key, aws.ToInt64(out.ContentLength), aws.ToTime(out.LastModified), Version(aws.ToString(out.ETag))}, nil
+	return headBlob(key, out), nil
 }
 
 // All lists the objects under prefix, by key. It needs s3:ListBucket. Its errors do not name the store.
@@ -143,8 +143,7 @@ func (s *S3) all(ctx context.Context, prefix string, page int) iter.Seq2[Blob, e
 				return
 			}
 			for _, o := range page.Contents {
-				key := strings.TrimPrefix(aws.ToString(o.Key), root)
-				if !yield(Blob{key, aws.ToInt64(o.Size), aws.ToTime(o.LastModified), Version(aws.ToString(o.ETag))}, nil) {
+				if !yield(s.listedBlob(o), nil) {
 					return
 				}
 			}

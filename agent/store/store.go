@@ -29,6 +29,8 @@ var (
 	ErrAgain = errors.New("rejected although the object does not exist; upload it again")
 	// ErrLocked means that S3 Object Lock or a policy prevents removing the object for now.
 	ErrLocked = errors.New("the object is locked")
+	// ErrArchived means that the object exists, and cannot be read until it is restored or written again.
+	ErrArchived = errors.New("a lifecycle rule has archived the object")
 )
 
 // Version identifies the content that a Get or Put saw. The zero Version stands for a record that does not exist.

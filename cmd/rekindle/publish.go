@@ -26,11 +26,11 @@ import (
 )
 
 type publishFlags struct {
-	key, passwordFile string
-	at                access.Remote
-	parallel          int
-	force, dryRun     bool
-	configs           []string
+	keys, passwordFiles []string
+	at                  access.Remote
+	parallel            int
+	force, dryRun       bool
+	configs             []string
 
 	target assets.Target // set by open
 }
@@ -62,8 +62,8 @@ partial publication. It is safe to interrupt or repeat.`,
 }
 
 func (f *publishFlags) addSigning(set *pflag.FlagSet) {
-	set.StringVar(&f.key, "sign", "", "minisign secret key that signs the manifest")
-	set.StringVar(&f.passwordFile, "password-file", "", "file with the key's password")
+	set.StringArrayVar(&f.keys, "sign", nil, "minisign secret key that signs the manifest; to change keys, give the old one and then the new one")
+	set.StringArrayVar(&f.passwordFiles, "password-file", nil, "file with the keys' password, or one file for each key")
 }
 
 func (f *publishFlags) addForce(set *pflag.FlagSet) {
@@ -84,12 +84,30 @@ func (f *publishFlags) open(ctx context.Context, common access.Options) error {
 }
 
 // options returns the options for publishing to f.target. It may ask for the key's password.
-func (f *publishFlags) options() (options assets.PublishOptions, err error) {
-	options = assets.PublishOptions{Target: f.target, Parallel: f.parallel}
-	if f.key != "" {
-		options.Key, err = assets.SecretKey(f.key, f.password)
+func (f *publishFlags) options(record rollout.Record, stderr io.Writer) (assets.PublishOptions, error) {
+	options := assets.PublishOptions{
+		Target:   f.target,
+		Parallel: f.parallel,
+		After:    admin.HighestSerial(record),
+		Bootable: record.Bootable(),
+		Warn:     func(text string) { fmt.Fprintln(stderr, "warning: "+text) },
 	}
-	return options, err
+
+	for i, path := range f.keys {
+		if path == "" { // a pipeline's variable that is not set
+			continue
+		}
+		key, err := assets.SecretKey(path, func() (string, error) { return f.password(i) })
+		switch {
+		case err != nil:
+			return options, err
+		case options.Key == nil:
+			options.Key = key
+		default:
+			options.MoreKeys = append(options.MoreKeys, key)
+		}
+	}
+	return options, nil
 }
 
 func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir string) (err error) {
@@ -97,7 +115,7 @@ func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir stri
 	if err := f.open(ctx, common); err != nil {
 		return err
 	}
-	d, err := readDirectory(ctx, c.InOrStdin(), dir, f.configs, f.key)
+	d, err := readDirectory(ctx, c.InOrStdin(), dir, f.configs, cmp.Or(f.keys...))
 	if err != nil {
 		return err
 	}
@@ -133,14 +151,14 @@ func (f *publishFlags) rehearse(ctx context.Context, d *directory.Directory, rec
 
 // upload publishes the directory. The changes go to standard error, so that standard output has only the result.
 func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, record rollout.Record, stdout, stderr io.Writer) error {
-	options, err := f.options()
+	options, err := f.options(record, stderr)
 	if err != nil {
 		return err
 	}
 
 	var refused error
 	progress := newProgressBar(stderr)
-	options.After, options.Progress = admin.HighestSerial(record), func(now assets.Progress) { progress.show(now) }
+	options.Progress = func(now assets.Progress) { progress.show(now) }
 	options.Approve = func(m *assets.Manifest) error {
 		progress.end()
 		refused = f.review(ctx, d.With(m), record, stderr)
@@ -155,7 +173,7 @@ func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, recor
 	}
 
 	how := "unsigned"
-	if f.key != "" {
+	if options.Key != nil {
 		how = "signed"
 	}
 	if result.Unchanged {
@@ -165,6 +183,9 @@ func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, recor
 		fmt.Fprintf(stdout, "%s: published %d objects, %s, of which %d were new (%s sent) in %s; manifest %.12s (%s)\n",
 			f.at.Store, result.Objects, human.Bytes(result.Bytes), result.Uploaded, human.Bytes(result.Sent),
 			human.Duration(time.Since(start)), result.Manifest, how)
+	}
+	if result.Unchanged && result.Uploaded > 0 {
+		fmt.Fprintf(stdout, "repaired %s missing, archived or damaged\n", human.Count(result.Uploaded, "object that was", "objects that were"))
 	}
 	fmt.Fprintf(stdout, "the newest publication is %s\n", result.Publication)
 	f.printNext(stdout, record)
@@ -212,10 +233,16 @@ func (f *publishFlags) checkRunning(ctx context.Context, common access.Options, 
 	return nil
 }
 
-// password returns the signing key's password. It is called only if the key is encrypted.
-func (f *publishFlags) password() (string, error) {
-	if f.passwordFile != "" {
-		data, err := os.ReadFile(f.passwordFile)
+// password returns the password of f.keys[i]. It is called only if the key is encrypted.
+func (f *publishFlags) password(i int) (string, error) {
+	file := ""
+	if n := len(f.passwordFiles); n == len(f.keys) {
+		file = f.passwordFiles[i]
+	} else if n > 0 {
+		file = f.passwordFiles[n-1]
+	}
+	if file != "" {
+		data, err := os.ReadFile(file)
 		return strings.TrimRight(string(data), "\r\n"), err
 	}
 	if secret, ok := os.LookupEnv("REKINDLE_SIGN_PASSWORD"); ok {
@@ -224,7 +251,7 @@ func (f *publishFlags) password() (string, error) {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return "", errors.New("none given: use --password-file, or REKINDLE_SIGN_PASSWORD")
 	}
-	_, _ = fmt.Fprint(os.Stderr, "password of the signing key: ")
+	_, _ = fmt.Fprintf(os.Stderr, "password of the signing key%s: ", human.When(len(f.keys) > 1, " "+f.keys[i]))
 	secret, err := term.ReadPassword(int(os.Stdin.Fd()))
 	_, _ = fmt.Fprintln(os.Stderr)
 	return string(secret), err

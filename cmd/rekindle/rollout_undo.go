@@ -80,11 +80,10 @@ func rolloutRetryCommand(flags *rolloutFlags) *cobra.Command {
 
 // republish makes a new publication with the files of old.
 func (f *rolloutFlags) republish(c *cobra.Command, state admin.State, old assets.Publication) error {
-	options, err := f.options()
+	options, err := f.options(state.Record, c.ErrOrStderr())
 	if err != nil {
 		return err
 	}
-	options.After = admin.HighestSerial(state.Record)
 
 	result, err := assets.Republish(c.Context(), options, old.ID)
 	if err != nil {

@@ -1,0 +1,112 @@
+package assets
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"aead.dev/minisign"
+
+	"rekindle/agent/store"
+)
+
+// publishWith publishes one version with several keys, and returns its ID and the warnings.
+func publishWith(t *testing.T, target Target, text string, bootable []string, keys ...*minisign.PrivateKey) (id, warnings string) {
+	t.Helper()
+	result, err := Publish(t.Context(), PublishOptions{Dir: tree(t, version(text)), Target: target, Key: keys[0], MoreKeys: keys[1:],
+		Bootable: bootable, Warn: func(text string) { warnings += text + "\n" }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result.Manifest, warnings
+}
+
+// releasedVerifies reports whether a signature is at one of the two names that released agents read.
+func releasedVerifies(t *testing.T, source Target, key *minisign.PrivateKey, id string) bool {
+	t.Helper()
+	manifest := stored(t, source, "objects/"+id+".json")
+	for _, name := range []string{"manifest.minisig", "objects/" + id + ".minisig"} {
+		signature, _, err := source.Get(t.Context(), name)
+		if err == nil && minisign.Verify(key.Public().(minisign.PublicKey), manifest, signature) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestNodesWithEitherKeyOpenEveryPublication(t *testing.T) {
+	oldPublic, old := newKey(t)
+	nextPublic, next := newKey(t)
+	target := store.NewPublicDir(t.TempDir())
+	fallback, _ := publishWith(t, target, "fallback", nil, old)
+	stable, _ := publishWith(t, target, "stable", nil, old)
+	newest, warnings := publishWith(t, target, "newest", []string{fallback, stable, zeros}, old, next)
+	if warnings != "" {
+		t.Errorf("warnings: %s", warnings)
+	}
+
+	mirror := store.NewPublicDir(filepath.Join(pathOf(target), fmt.Sprintf("objects/keys/%016X", next.ID())))
+	for text, id := range map[string]string{"fallback": fallback, "stable": stable, "newest": newest} {
+		for _, public := range []string{oldPublic, nextPublic} {
+			serves(t, opened(t, Options{Sources: []Source{target}, PublicKey: public, Publication: id}), text, "")
+		}
+		if !releasedVerifies(t, target, old, id) || !releasedVerifies(t, mirror, next, id) {
+			t.Errorf("a released agent cannot verify the %s publication", text)
+		}
+	}
+	if !releasedVerifies(t, target, next, newest) {
+		t.Error("a released agent with the next key cannot verify the newest publication")
+	}
+	if _, err := Republish(t.Context(), PublishOptions{Target: target, Key: next}, fallback); err != nil {
+		t.Errorf("an undo without the old key: %v", err)
+	}
+}
+
+func TestAnotherKeyDestroysNoSignature(t *testing.T) {
+	_, old := newKey(t)
+	_, next := newKey(t)
+	target := newTarget(t)
+	id, _ := publishWith(t, target, "one", nil, old)
+
+	for _, keys := range [][2]*minisign.PrivateKey{{next, old}, {old, next}} {
+		_, warnings := publishWith(t, target, "one", nil, keys[0])
+		if want := fmt.Sprintf("%016X, which you did not give", keys[1].ID()); !strings.Contains(warnings, want) {
+			t.Errorf("warnings = %q, want %q", warnings, want)
+		}
+		if !releasedVerifies(t, target, old, id) || !releasedVerifies(t, target, next, id) {
+			t.Error("a signature is gone")
+		}
+	}
+	if _, warnings := publishWith(t, target, "two", nil, next, old); !strings.Contains(warnings, "give their key first") {
+		t.Errorf("keys in the wrong order: warnings = %q", warnings)
+	}
+}
+
+func TestASignatureMadeByHandOutlivesItsName(t *testing.T) {
+	_, key := newKey(t)
+	target := newTarget(t)
+	publishTo(t, target, nil, version("one"))
+	manifest := stored(t, target, manifestKey)
+	signature := minisign.SignWithComments(*key, manifest, "by hand", "")
+	overwrite(t, target, signatureKey, signature)
+
+	publishWith(t, target, "two", nil, key)
+	if got := stored(t, target, signedKey(manifest)); !bytes.Equal(got, signature) {
+		t.Errorf("got %s, want %s", got, signature)
+	}
+}
+
+func TestNoKeySignsWhatNoneOfThemHasSigned(t *testing.T) {
+	_, stranger := newKey(t)
+	_, old := newKey(t)
+	public, next := newKey(t)
+	target := newTarget(t)
+	foreign, _ := publishWith(t, target, "foreign", nil, stranger)
+
+	publishWith(t, target, "ours", []string{foreign}, old, next)
+	if _, err := open(t, Options{Sources: []Source{target}, PublicKey: public, Publication: foreign}); !isBad(err) {
+		t.Errorf("got %v, want an invalid signature", err)
+	}
+}
