@@ -46,7 +46,7 @@ func (a *Agent) endUnbooted(ctx context.Context) {
 	unbooted := lifecycle.Unbooted{
 		Metadata: imds,
 		HasPods:  a.rollouts.Running(),
-		Booted:   a.servesNow.Load,
+		Booted:   a.heedsNotices.Load,
 		HoldBack: a.Memory.HoldBack,
 		Member:   a.groupMember,
 		Logger:   a.Logger,

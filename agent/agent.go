@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/etcd/member"
 	"rekindle/agent/host"
 	"rekindle/agent/images"
 	"rekindle/agent/join"
@@ -17,11 +18,12 @@ import (
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
+	"rekindle/agent/service"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 )
 
-// ErrRestart means that the caller must call Run again, for instance because a publication has changed the agent's own settings.
+// ErrRestart means that the caller must call Run again, for instance because a publication has changed the node's name.
 var ErrRestart = rollout.ErrRestart
 
 // Run retries the boot until it succeeds, then keeps the node in line with its plan until ctx ends.
@@ -40,7 +42,6 @@ func Run(ctx context.Context, options Options) (err error) {
 	a.Metrics = metrics.New(a.Recorder, join.Reasons()...)
 	if a.Once {
 		a.Recorder.SetOnce() // so the status does not treat the agent's exit as a problem
-		a.launch.Off()
 	}
 	defer func() { err = errors.Join(err, a.Recorder.Close()) }()
 	defer a.Background.Wait()
@@ -48,6 +49,7 @@ func Run(ctx context.Context, options Options) (err error) {
 	defer stop(nil)
 	a.restart = func() { stop(ErrRestart) }
 	a.Spawn = func(loop func(context.Context)) { a.Background.Go(func() { loop(running) }) }
+	a.supervisor = service.NewSupervisor(a.Spawn, a.Logger)
 	a.Spawn(a.feedWatchdog)
 	a.Spawn(a.bulletins.Run)
 	if !a.Once {
@@ -88,7 +90,7 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	if err != nil {
 		return nil, chosen, err
 	}
-	a.launch.Follow(n)
+	a.supervise(n, stageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
 
 	a.applying.Lock()
@@ -99,15 +101,15 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	if err := a.checkTrueStore(ctx, n); err != nil {
 		return nil, false, err
 	}
-	if a.serving != nil && !sameServices(a.serving, n) { // an earlier attempt has started them
+	if a.needsRestart(n) { // an earlier attempt has started services
 		return nil, true, ErrRestart
 	}
-	return n, true, a.sync(ctx, n, true)
+	return n, true, a.sync(ctx, n, causeBoot)
 }
 
 // checkTrueStore keeps a new server off a store on which the cluster does not run.
 func (a *Agent) checkTrueStore(ctx context.Context, n *node.Node) error {
-	a.members.HeedReplica(ctx, n)
+	a.members.HeedReplica(ctx, n.Cloud(), n.Reconciler, member.SettingsOf(n))
 	if !holdsKeys(n.Role) || a.rollouts.Accepted() != "" || a.self.Running {
 		return nil
 	}
@@ -229,9 +231,10 @@ func (a *Agent) resync(ctx context.Context) error {
 		n.Want, err = a.plan(ctx, n, rollout.ReserveKey)
 	}
 	if err == nil {
-		err = a.sync(ctx, n, true)
+		err = a.sync(ctx, n, causeResync)
 	}
 	if err == nil {
+		a.superviseResynced()
 		var imported []apply.Change
 		imported, err = images.Reimport(ctx, a.Host, n.Want, a.Logger)
 		n.Report.Changes = append(n.Report.Changes, imported...)

@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"cmp"
+	"maps"
 	"path"
 	"reflect"
 	"slices"
@@ -11,7 +13,6 @@ import (
 	"rekindle/agent/human"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
-	"rekindle/agent/plan"
 )
 
 // samePlan reports whether two nodes have the same plan, and are to run the same versions once the cluster allows it.
@@ -22,46 +23,51 @@ func samePlan(a, b *node.Node) bool {
 		(a.Runs.Etcd == "" || a.Config.Etcd.Version == b.Config.Etcd.Version)
 }
 
-// sameServices reports whether services that were started for one node also suit the other.
-func sameServices(a, b *node.Node) bool { return reflect.DeepEqual(settingsOf(a), settingsOf(b)) }
+// changedSettings names the services whose settings differ between two nodes, and then the settings of an apply that differ. Each of
+// them needs a turn, even if the plan stays the same.
+func (a *Agent) changedSettings(was, next *node.Node) (names []string) {
+	before := a.services(was, stagePlaced)
+	for i, s := range a.services(next, stagePlaced) {
+		if !s.Same(before[i]) {
+			names = append(names, s.Name)
+		}
+	}
 
-// serviceSettings are the inputs that the agent's services read only when they start.
-type serviceSettings struct {
-	config     config.Config
-	plan       plan.Plan
-	server     string
-	registers  bool
-	etcdPrefix *string
+	old, now := applySettings(was), applySettings(next)
+	for _, name := range slices.Sorted(maps.Keys(now)) {
+		if !reflect.DeepEqual(old[name], now[name]) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
-// settingsOf leaves out what reaches the machine through the plan alone. A new setting therefore restarts the agent until it is listed here.
-func settingsOf(n *node.Node) serviceSettings {
-	c, want := n.Config, n.Want
-	s := serviceSettings{registers: n.Registers(), plan: plan.Plan{Role: want.Role, Node: want.Node, Authorities: want.Authorities,
-		Certs: want.Certs, Etcd: want.Etcd}}
-	for _, u := range want.Units {
-		s.plan.Units = append(s.plan.Units, plan.Unit{Name: u.Name, State: u.State})
+// applySettings are the settings with which the agent loads and applies a plan. They need no restart of a service, but a mistake in them
+// can break the next resync or boot. TestEverySettingNeedsATurn finds a setting that is missing here.
+func applySettings(n *node.Node) map[string]any {
+	c := &n.Config
+	settings := map[string]any{
+		"identity":     identityOf(n),
+		"store":        []any{c.Store, c.Mirrors, c.Assets, c.AWS},
+		"node":         c.Node,
+		"network":      []any{c.Network, c.APIProxy},
+		"certificates": []any{c.PKI, c.Join.Port},
+		"volumes":      c.Volumes,
+		"timeouts":     c.Timeouts,
 	}
-
-	k := config.Kubernetes{APIEndpoint: c.Kubernetes.APIEndpoint}
-	if server, api := node.OwnServer(want); api {
-		s.server, s.etcdPrefix, k.EncryptionKeys = server, c.Kubernetes.APIServer.ExtraArgs["etcd-prefix"], c.Kubernetes.EncryptionKeys
-		k.EncryptionConfig = c.Kubernetes.EncryptionConfig
-	} else if len(want.Etcd) == 0 {
-		c.Etcd = config.Etcd{}
+	if isServer(n) {
+		etcd := c.Etcd
+		etcd.Backup, etcd.Replica = config.EtcdBackup{}, config.EtcdReplica{} // a service's
+		settings["etcd"] = etcd
 	}
-	c.Kubernetes, c.Kubelet, c.Containerd, c.Rollout, c.Environment = k, config.Kubelet{}, config.Containerd{}, config.Rollout{}, ""
-	c.Hardening, c.Pool, c.Images = "", "", config.Images{}
-	c.Env, c.Files, c.Patches, c.StaticPods, c.Units, c.Sysctls, c.Modules = nil, nil, nil, nil, nil, nil, nil
-	s.config = c
-	return s
+	return settings
 }
 
 // maxSummary limits how many changes summary names.
 const maxSummary = 4
 
-// summary names what a preview would restart, or else what it would change.
-func summary(preview apply.Report) string {
+// summary names what a preview would restart, or else what it would change, and then the agent's changed settings.
+func summary(preview apply.Report, settings []string) string {
 	var restarts, others []string
 	for _, change := range preview.Changes {
 		switch {
@@ -78,13 +84,18 @@ func summary(preview apply.Report) string {
 	if len(names) == 0 {
 		names = others
 	}
-	if len(names) == 0 {
-		return "the agent"
-	}
 	slices.Sort(names)
-	names = slices.Compact(names)
+	machine := shortList(slices.Compact(names))
+	if len(settings) == 0 {
+		return cmp.Or(machine, "the agent")
+	}
+	return human.Join(", ", machine, "the agent ("+shortList(settings)+")")
+}
+
+// shortList joins the first maxSummary names, and counts the rest.
+func shortList(names []string) string {
 	if more := len(names) - maxSummary; more > 0 {
-		names = append(names[:maxSummary], human.Thousands(more)+" more")
+		names = append(names[:maxSummary:maxSummary], human.Thousands(more)+" more")
 	}
 	return strings.Join(names, ", ")
 }

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 
 	"rekindle/agent/apply"
@@ -40,11 +41,17 @@ func planned(t *testing.T, role, more string) *node.Node {
 	return n
 }
 
-// A publication needs a turn if it changes the plan or the services, and restarts the agent only for the services.
+func idleAgent(t *testing.T) *Agent {
+	t.Helper()
+	return newAgent(Options{Root: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+}
+
+// A publication needs a turn if it changes the plan or any settings, and restarts only the services that read them.
 func TestWhatAPublicationChanges(t *testing.T) {
 	for _, c := range []struct {
-		role, more     string
-		plan, services bool
+		role, more string
+		plan       bool
+		settings   string
 	}{
 		{role: "minion", more: "rollout: {wavePercent: 50}"},
 		{role: "minion", more: "kubernetes: {apiServer: {extraArgs: {v: '4'}}}"},
@@ -52,15 +59,35 @@ func TestWhatAPublicationChanges(t *testing.T) {
 		{role: "minion", more: "kubernetes: {proxy: {extraArgs: {v: '4'}}}", plan: true},
 		{role: "minion", more: "sysctls: {vm.swappiness: '1'}", plan: true},
 		{role: "minion", more: "files: [{path: /etc/motd, content: x}]", plan: true},
-		{role: "minion", more: "health: {mode: report}", services: true},
-		{role: "minion", more: "kubelet: {extraArgs: {register-node: 'false'}}", plan: true, services: true},
+		{role: "minion", more: "health: {mode: report}", settings: "health"},
+		{role: "minion", more: "discovery: {gossip: {port: 4001}}", settings: "discovery, overlay"},
+		{role: "minion", more: "kubernetes: {podCIDRs: [100.96.0.0/16]}", plan: true, settings: "discovery"},
+		{role: "minion", more: "lifecycle: {drain: 7m}", settings: "lifecycle"},
+		{role: "minion", more: "mirrors: ['dir:///mirror']", settings: "store"},
+		{role: "minion", more: "timeouts: {join: 7m}", settings: "timeouts"},
 		{role: "master", more: "kubernetes: {apiServer: {extraArgs: {v: '4'}}}", plan: true},
-		{role: "master", more: "kubernetes: {apiServer: {extraArgs: {etcd-prefix: /other}}}", plan: true, services: true},
-		{role: "master", more: "etcd: {backup: {interval: 5m}}", services: true},
+		{role: "master", more: "kubernetes: {apiServer: {extraArgs: {etcd-prefix: /other}}}", plan: true, settings: "controllers"},
+		{role: "master", more: "etcd: {backup: {interval: 5m}}", settings: "etcd maintenance"},
+		{role: "master", more: "join: {iamRoles: [other]}", settings: "join server"},
 	} {
 		was, next := planned(t, c.role, ""), planned(t, c.role, c.more)
-		if changesPlan, changesServices := !samePlan(was, next), !sameServices(was, next); changesPlan != c.plan || changesServices != c.services {
-			t.Errorf("%s with %s: the plan changes: %t, the services: %t; want %t and %t", c.role, c.more, changesPlan, changesServices, c.plan, c.services)
+		changesPlan, settings := !samePlan(was, next), strings.Join(idleAgent(t).changedSettings(was, next), ", ")
+		if changesPlan != c.plan || settings != c.settings {
+			t.Errorf("%s with %s: the plan changes: %t, and the settings of %q; want %t and %q", c.role, c.more, changesPlan, settings, c.plan, c.settings)
+		}
+	}
+}
+
+func TestAnotherIdentityRestartsTheAgent(t *testing.T) {
+	a := idleAgent(t)
+	a.supervised.Set(planned(t, "minion", ""), nil)
+	for more, want := range map[string]bool{
+		"discovery: {gossip: {port: 4001}}":              false,
+		"store: s3://other/prod":                         true,
+		"kubelet: {extraArgs: {register-node: 'false'}}": true,
+	} {
+		if got := a.needsRestart(planned(t, "minion", more)); got != want {
+			t.Errorf("%s: the agent restarts: %t, want %t", more, got, want)
 		}
 	}
 }
@@ -82,7 +109,7 @@ func TestSummary(t *testing.T) {
 			{Kind: "file", Name: "/etc/kubernetes/manifests/kube-proxy.yaml"}},
 		"a, b, c, d, 2 more": {{Name: "a"}, {Name: "b"}, {Name: "c"}, {Name: "d"}, {Name: "e"}, {Name: "f"}},
 	} {
-		if got := summary(apply.Report{Changes: changes}); got != want {
+		if got := summary(apply.Report{Changes: changes}, nil); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -90,7 +117,7 @@ func TestSummary(t *testing.T) {
 
 // A resync works on a copy, so one that fails leaves the background loops their plan.
 func TestACopyLeavesTheCurrentNodeAlone(t *testing.T) {
-	a := newAgent(Options{Root: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	a := idleAgent(t)
 	a.makeCurrent(planned(t, "minion", ""))
 
 	n := a.current().Copy()

@@ -58,11 +58,12 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	if now.Config.Rollout.Mode != config.RolloutAuto {
 		change.Rollout.Mode = now.Config.Rollout.Mode
 	}
-	if samePlan(now, next) && sameServices(now, next) {
+	settings := a.changedSettings(now, next)
+	if samePlan(now, next) && len(settings) == 0 {
 		return change, nil
 	}
 
-	if !sameServices(now, next) {
+	if len(settings) > 0 {
 		if err := a.checkStore(ctx, next); err != nil {
 			return change, fmt.Errorf("with its settings the node could not read the next publication: %w", err)
 		}
@@ -74,7 +75,7 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 		return change, fmt.Errorf("its assets: %w", err)
 	}
 	preview, err := next.Engine.Preview(ctx, next.Want)
-	change.What, change.Drain = summary(preview), a.rollouts.NeedsDrain(next)
+	change.What, change.Drain = summary(preview, settings), a.rollouts.NeedsDrain(next)
 	return change, err
 }
 
@@ -106,8 +107,9 @@ func (a *Agent) loadPlanned(ctx context.Context, id string, admit rollout.Admit)
 }
 
 // applyPublication implements rollout.Machine.Apply. The services go on with the settings that they were started with, until the machine
-// has the new plan. If the publication changes those settings, the agent then restarts.
+// has the new plan. Those whose settings differ then restart.
 func (a *Agent) applyPublication(ctx context.Context, id string, back bool) error {
+	defer a.resyncIfChanged(a.current())
 	a.switching.Store(true)
 	defer a.switching.Store(false)
 	if interrupt := a.resyncs.Load(); interrupt != nil { // it may be waiting for the very component that has failed
@@ -132,6 +134,13 @@ func (a *Agent) applyPublication(ctx context.Context, id string, back bool) erro
 	return err
 }
 
+// resyncIfChanged asks for a resync if the node now has other settings for it, such as its interval.
+func (a *Agent) resyncIfChanged(was *node.Node) {
+	if !reflect.DeepEqual(applySettings(was), applySettings(a.current())) {
+		a.Resync()
+	}
+}
+
 func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error {
 	loading, cancel := context.WithTimeout(ctx, was.Config.Timeouts.Assets)
 	defer cancel()
@@ -141,7 +150,7 @@ func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error 
 	}
 
 	if !a.rollouts.Follower.InTurn() {
-		if !samePlan(was, next) || !sameServices(was, next) {
+		if !samePlan(was, next) || len(a.changedSettings(was, next)) > 0 {
 			return errors.New("it changes this node after all")
 		}
 		a.makeCurrent(next)
@@ -154,11 +163,16 @@ func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error 
 	if err := sysctl.Remember(ctx, a.Host, next.Want); err != nil {
 		return err
 	}
-	a.previous = was
-	if err := a.switchTo(ctx, was, next); err != nil || sameServices(a.serving, next) {
+	a.previous, a.abandoned = was, ""
+	if err := a.switchTo(ctx, was, next); err != nil {
 		return err
 	}
-	return ErrRestart
+
+	if a.needsRestart(next) {
+		return ErrRestart
+	}
+	a.supervise(a.current(), stagePlaced)
+	return nil
 }
 
 // goBack returns to a publication. If this agent has run it before, it needs neither the store nor AWS for that.
@@ -177,9 +191,14 @@ func (a *Agent) goBack(ctx context.Context, id string) (err error) {
 	if err := sysctl.Restore(ctx, a.Host, a.Units); err != nil {
 		a.Logger.Warn("cannot restore the kernel's settings", "error", err)
 	}
-	if !sameServices(a.serving, next) {
+	if a.needsRestart(next) {
 		return ErrRestart
 	}
+
+	if from := was.Objects.Publication().ID; from != id {
+		a.abandoned = from
+	}
+	a.supervise(next.Copy(), stagePlaced) // first, because the apply may need them to reach the masters
 	a.reportPublication(next)
 	return a.switchTo(ctx, was, next)
 }
@@ -198,11 +217,11 @@ func (a *Agent) switchTo(ctx context.Context, was, next *node.Node) (err error) 
 		first.Engine.RestartLock = rollout.LockFunc(func(context.Context, []string) (func(context.Context, error) error, error) {
 			return nil, rollout.ErrQueued
 		})
-		if err := a.syncLocked(ctx, first, false); err != nil && !errors.Is(err, apply.ErrNoRestartLock) {
+		if err := a.syncLocked(ctx, first, causeTurn); err != nil && !errors.Is(err, apply.ErrNoRestartLock) {
 			return err
 		}
 	}
-	return a.sync(ctx, next, false)
+	return a.sync(ctx, next, causeTurn)
 }
 
 func imagesOf(want *plan.Plan) []plan.Asset {

@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/readiness"
 	"rekindle/agent/rollout"
+	"rekindle/agent/service"
 	"rekindle/agent/volumes"
 )
 
@@ -51,14 +52,15 @@ type Agent struct {
 	self    rollout.Self // what this boot has learned about the node
 	restart func()       // makes Run return ErrRestart
 
+	supervisor   *service.Supervisor
+	supervised   node.Latest // the node whose settings the supervisor was last given
+	heedsNotices atomic.Bool // the lifecycle service has started
+
 	applying  sync.Mutex                         // held by whatever applies a plan; guards the next two fields
-	serving   *node.Node                         // the node that the services were started for
 	previous  *node.Node                         // the node before the current trial
+	abandoned string                             // the publication that the node is going back from
 	resyncs   atomic.Pointer[context.CancelFunc] // interrupts the current resync
 	switching atomic.Bool                        // no resync may begin, because it could keep the node from going back
-	servesNow atomic.Bool                        // serving is set
-
-	discoveryOnce, followOnce sync.Once
 }
 
 func newAgent(o Options) *Agent {

@@ -2,13 +2,15 @@ package agent
 
 import (
 	"context"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/addons"
 	"rekindle/agent/addresses"
-	"rekindle/agent/certs"
 	"rekindle/agent/config"
+	"rekindle/agent/discovery/finder"
+	"rekindle/agent/etcd/member"
 	"rekindle/agent/health"
 	"rekindle/agent/join/signer"
 	"rekindle/agent/kms"
@@ -17,62 +19,181 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/nodecontroller"
 	"rekindle/agent/overlay"
+	"rekindle/agent/plan"
 	"rekindle/agent/podidentity"
 	"rekindle/agent/podnet"
+	"rekindle/agent/reasons"
+	"rekindle/agent/service"
 )
 
-// startServices starts the background services once, including metrics, etcd maintenance and, on masters, certificate signing. It is
-// called as soon as the plan's files are in place, so joining nodes need not wait for this node's units.
-func (a *Agent) startServices(n *node.Node) {
-	if a.Once || a.serving != nil {
-		return
-	}
-	a.serving = n
-	a.servesNow.Store(true)
-	if _, api := node.OwnServer(n.Want); api || len(n.Want.Etcd) > 0 {
-		a.bulletins.Serve(api)
-	}
+// stage says how far a boot has come, and so which services can run.
+type stage int
 
-	a.Spawn(func(ctx context.Context) {
-		if err := a.Metrics.Serve(ctx, n.Config.Metrics.Listen, a.Logger); err != nil {
-			a.Logger.Warn("metrics are not served", "error", err)
+const (
+	stageLoaded  stage = iota // the configuration and the facts are known
+	stagePlanned              // the plan is made
+	stageServing              // the machine has certificates: this plan's, or those of an earlier boot
+	stagePlaced               // this plan's files are in place; its units and the API server may come much later
+)
+
+// services describes a node's services up to a stage, in the order in which they start. To add one, see CONTRIBUTING.md.
+func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
+	for _, row := range []struct {
+		name     string
+		from     stage
+		describe func(*node.Node) service.Service
+	}{
+		{"launch hook", stageLoaded, a.launchService},
+		{"discovery", stagePlanned, a.discoveryService},
+		{"metrics", stageServing, a.metricsService},
+		{"etcd maintenance", stageServing, a.etcdService},
+		{"readiness", stageServing, a.readinessService},
+		{"node watch", stageServing, a.ownNodeService},
+		{"pod network", stageServing, a.podNetworkService},
+		{"overlay", stageServing, a.overlayService},
+		{"controllers", stageServing, a.controllersService},
+		{"pod identity", stageServing, a.podIdentityService},
+		{"add-ons", stageServing, a.addonsService},
+		{"lifecycle", stageServing, a.lifecycleService},
+		{"addresses", stageServing, a.addressesService},
+		{"health", stageServing, a.healthService},
+		{"join server", stageServing, a.joinService},
+		{"roll-outs", stagePlaced, a.rolloutService},
+	} {
+		if row.from <= reached {
+			s := row.describe(n)
+			s.Name = row.name
+			all = append(all, s)
 		}
-	})
-	a.members.Watch(n, func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-		return a.rollouts.MaintenanceLock(n).Take(ctx, what)
-	})
-	a.readiness.Watch(n)
-	a.startKubeLoops(n)
-	a.Spawn(lifecycle.New(a.Base, n, lifecycle.Members{
-		Save:     func(ctx context.Context) error { return a.members.Save(ctx, n) },
-		StepDown: func(ctx context.Context) error { return a.members.StepDown(ctx, n) },
-		Leave:    func(ctx context.Context, terminated bool) error { return a.members.Leave(ctx, n, terminated) },
-	}).Run)
-	addresses.Start(a.Base, n)
-	a.Spawn(health.New(a.Base, n, func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, n, unit) }).Run)
-	(&signer.Signer{Base: a.Base}).Start(n)
+	}
+	return all
 }
 
-// startKubeLoops starts the loops that use the API server. It is called once, when the plan's files are in place. The API server may
-// come up much later.
-func (a *Agent) startKubeLoops(n *node.Node) {
+// absent describes a service that a node does not have.
+var absent service.Service
+
+// withCloud returns the settings of a service that holds n's Cloud.
+func withCloud(n *node.Node, settings ...any) any { return append(settings, n.CloudSettings()) }
+
+// resolving returns a function that removes warnings from the status.
+func (a *Agent) resolving(warnings ...reasons.Reason) func() {
+	return func() {
+		for _, reason := range warnings {
+			a.Recorder.Resolve(reason)
+		}
+	}
+}
+
+func (a *Agent) launchService(n *node.Node) service.Service {
+	hook, cloud := n.Config.Lifecycle.LaunchHook, n.Cloud() // the boot still changes n
+	return service.Service{
+		Settings: withCloud(n, hook),
+		Run:      func(ctx context.Context) { a.launch.Run(ctx, cloud, hook) },
+	}
+}
+
+func (a *Agent) discoveryService(n *node.Node) service.Service {
+	s := finder.SettingsOf(n)
+	want := func() *plan.Plan { return a.latest().Want }
+	return service.Service{
+		Settings: withCloud(n, s),
+		Run:      func(ctx context.Context) { finder.Run(ctx, a.Base, n.Cloud(), s, want) },
+		Clear:    a.resolving(finder.Warnings...),
+	}
+}
+
+func (a *Agent) metricsService(n *node.Node) service.Service {
+	s := n.Config.Metrics
+	return service.Service{
+		Settings: s,
+		Run: func(ctx context.Context) {
+			if err := a.Metrics.Serve(ctx, s.Listen, a.Logger); err != nil {
+				a.Logger.Warn("metrics are not served", "error", err)
+			}
+		},
+		Clear: a.resolving(reasons.MetricsNotServed),
+	}
+}
+
+func (a *Agent) etcdService(n *node.Node) service.Service {
+	s := member.SettingsOf(n)
+	if len(s.Members) == 0 {
+		return absent
+	}
+
+	lock := func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
+		return a.rollouts.MaintenanceLock(a.latest()).Take(ctx, what)
+	}
+	return service.Service{
+		Settings: withCloud(n, s),
+		Run:      func(ctx context.Context) { a.members.Run(ctx, n.Cloud(), n.Reconciler, s, lock) },
+		Clear:    func() { a.members.ClearWarnings(s) },
+	}
+}
+
+// readinessService has no settings: the watch follows the applied plan, and ends with the agent.
+func (a *Agent) readinessService(n *node.Node) service.Service {
+	return service.Service{
+		Begin: func() { a.readiness.Watch(n) },
+		Run:   func(ctx context.Context) { <-ctx.Done() },
+	}
+}
+
+func (a *Agent) ownNodeService(n *node.Node) service.Service {
 	if !node.HasKubelet(n.Want) {
-		return
+		return absent
 	}
-	a.Spawn(func(ctx context.Context) { a.FollowOwnNode(ctx, n) })
-	a.Spawn((&podnet.Reconciler{Host: a.Host, Node: n.Want.Node, Recorder: a.Recorder, Logger: a.Logger,
-		Network: a.Network, Own: a.OwnNode, Applied: a.Applied, Pods: a.Pods}).Run)
-	a.Spawn((&overlay.Reconciler{Host: a.Host, Cluster: n.Config.Cluster, Instance: n.Facts.Instance.ID, Addresses: n.Addresses(), Gossip: n.Gossips(),
-		GossipPort: n.Config.Discovery.Gossip.Port, JoinPort: n.Config.Join.Port,
-		Recorder: a.Recorder, Logger: a.Logger, Pods: a.Pods, Others: a.Others, Granted: a.Granted, Claim: a.Claim}).Run)
-	if _, api := node.OwnServer(n.Want); api {
-		a.Spawn(func(ctx context.Context) {
-			nodecontroller.Lead(ctx, a.Base, n, a.replacer(n), a.observeNodes, kms.NewRewriter(a.Base, n).Run)
-		})
-		a.Spawn(func(ctx context.Context) { nodecontroller.LabelMaster(ctx, a.Base, n) })
+
+	api, name := n.API(), n.Want.Node
+	return service.Service{
+		Settings: []any{api, name},
+		Run:      func(ctx context.Context) { a.FollowOwnNode(ctx, api, name) },
 	}
-	podidentity.Start(a.Base, n, certs.Masters(n.Inputs))
-	(&addons.Applier{Base: a.Base, Stable: &a.rollouts.Stable}).Start(n)
+}
+
+func (a *Agent) podNetworkService(n *node.Node) service.Service {
+	if !node.HasKubelet(n.Want) {
+		return absent
+	}
+
+	r := &podnet.Reconciler{Node: n.Want.Node, Host: a.Host, Recorder: a.Recorder, Logger: a.Logger,
+		Network: a.Network, Own: a.OwnNode, Applied: a.Applied, Pods: a.Pods}
+	return service.Service{Settings: r.Node, Run: r.Run, Clear: a.resolving(reasons.PodNetworkMissing)}
+}
+
+func (a *Agent) overlayService(n *node.Node) service.Service {
+	if !node.HasKubelet(n.Want) {
+		return absent
+	}
+
+	s := overlay.Settings{Cluster: n.Config.Cluster, Instance: n.Facts.Instance.ID, Addresses: n.Addresses(), Gossip: n.Gossips(),
+		GossipPort: n.Config.Discovery.Gossip.Port, JoinPort: n.Config.Join.Port}
+	r := &overlay.Reconciler{Settings: s, Host: a.Host, Recorder: a.Recorder, Logger: a.Logger,
+		Pods: a.Pods, Others: a.Others, Granted: a.Granted, Claim: a.Claim}
+	return service.Service{Settings: s, Run: r.Run, Clear: a.resolving(reasons.OverlayOff)}
+}
+
+// controllersService labels a master's Node, and runs what only the leading master does.
+func (a *Agent) controllersService(n *node.Node) service.Service {
+	api, secrets, replaces := n.API(), kms.SettingsOf(n), n.Config.Health.Does(config.HealthReplace)
+	if api.Own == "" || !node.HasKubelet(n.Want) {
+		return absent
+	}
+
+	cloud := n.Cloud()
+	var replace nodecontroller.Replacing
+	if replaces {
+		replace = a.replacer(cloud)
+	}
+	return service.Service{
+		Settings: withCloud(n, api, secrets, replaces),
+		Run: func(ctx context.Context) {
+			var labelling sync.WaitGroup
+			labelling.Go(func() { nodecontroller.LabelMaster(ctx, a.Base, api) })
+			nodecontroller.Lead(ctx, a.Base, cloud, api, replace, a.observeNodes, kms.NewRewriter(a.Base, cloud, secrets).Run)
+			labelling.Wait()
+		},
+	}
 }
 
 // observeNodes implements nodecontroller.Observing.
@@ -86,15 +207,97 @@ func (a *Agent) observeNodes(ctx context.Context, client *kube.Client, all map[s
 	a.bulletins.Observe(ctx, all, roles)
 }
 
-// replacer returns the loop that replaces unhealthy instances, or nil if replacement is disabled.
-func (a *Agent) replacer(n *node.Node) nodecontroller.Replacing {
-	if !n.Config.Health.Does(config.HealthReplace) {
-		return nil
-	}
+// replacer returns the loop that replaces unhealthy instances.
+func (a *Agent) replacer(cloud node.Cloud) nodecontroller.Replacing {
 	return func(ctx context.Context, client *kube.Client, seen func() map[string]*corev1.Node) {
-		(&health.Replacer{Scaling: n.Clients.AutoScaling(), Records: n.Records, Client: client, Logger: a.Logger,
+		(&health.Replacer{Scaling: cloud.Clients.AutoScaling(), Records: cloud.Records, Client: client, Logger: a.Logger,
 			Masters: func(ctx context.Context, instance string) ([]string, string, error) {
-				return a.members.CheckRemoval(ctx, n, instance)
+				return a.members.CheckRemoval(ctx, a.latest(), instance)
 			}}).Run(ctx, seen)
 	}
+}
+
+func (a *Agent) podIdentityService(n *node.Node) service.Service {
+	s, needed := podidentity.SettingsOf(n)
+	if !needed {
+		return absent
+	}
+	return service.Service{
+		Settings: withCloud(n, s),
+		Run:      func(ctx context.Context) { podidentity.Run(ctx, a.Base, n.Cloud(), s) },
+	}
+}
+
+func (a *Agent) addonsService(n *node.Node) service.Service {
+	s, applies := addons.SettingsOf(n)
+	if !applies {
+		return absent
+	}
+
+	applier := &addons.Applier{Base: a.Base, Stable: &a.rollouts.Stable}
+	return service.Service{Settings: s, Run: func(ctx context.Context) { applier.Run(ctx, s) }}
+}
+
+func (a *Agent) lifecycleService(n *node.Node) service.Service {
+	s := lifecycle.SettingsOf(n)
+	members := lifecycle.Members{
+		Save:     func(ctx context.Context) error { return a.members.Save(ctx, a.latest()) },
+		StepDown: func(ctx context.Context) error { return a.members.StepDown(ctx, a.latest()) },
+		Leave:    func(ctx context.Context, terminated bool) error { return a.members.Leave(ctx, a.latest(), terminated) },
+	}
+	return service.Service{
+		Settings: withCloud(n, s),
+		Begin:    func() { a.heedsNotices.Store(true) },
+		Run:      func(ctx context.Context) { lifecycle.New(a.Base, n.Cloud(), s, members).Run(ctx) },
+		Clear:    a.resolving(reasons.InstanceEventAhead),
+		Busy:     a.Ending.Load, // a drain keeps its deadline, and completes the hook that it began with
+	}
+}
+
+func (a *Agent) addressesService(n *node.Node) service.Service {
+	s := n.Config.Addresses
+	return service.Service{
+		Settings: withCloud(n, s),
+		Run:      func(ctx context.Context) { addresses.Run(ctx, a.Base, n.Cloud(), s) },
+		Clear:    a.resolving(addresses.Warnings...),
+	}
+}
+
+func (a *Agent) healthService(n *node.Node) service.Service {
+	var units []plan.Unit
+	for _, u := range n.Want.Units {
+		units = append(units, plan.Unit{Name: u.Name, State: u.State})
+	}
+
+	restart := func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, a.latest(), unit) }
+	return service.Service{
+		Settings: withCloud(n, n.Config.Health, n.API(), n.Want.Etcd, units),
+		Run:      func(ctx context.Context) { health.New(a.Base, n, restart).Run(ctx) },
+		Clear: func() {
+			a.Recorder.SetHealth(nil)
+			a.Recorder.Resolve(reasons.HealthCheckFailed)
+			a.Recorder.Resolve(reasons.ReplacementAsked)
+		},
+	}
+}
+
+func (a *Agent) joinService(n *node.Node) service.Service {
+	s, signs := signer.SettingsOf(n)
+	if !signs {
+		return absent
+	}
+	return service.Service{
+		Settings: withCloud(n, s),
+		Run:      func(ctx context.Context) { signer.Run(ctx, a.Base, n.Cloud(), s) },
+		Clear:    func() { a.Recorder.JoinOff(nil) },
+	}
+}
+
+// rolloutService follows the current node by itself. It must have no settings, because it is the service that updates the others.
+func (a *Agent) rolloutService(*node.Node) service.Service {
+	return service.Service{Run: func(ctx context.Context) {
+		if a.rollouts.Run(ctx) != nil {
+			a.restart()
+		}
+	}}
 }

@@ -6,22 +6,29 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/discovery/finder"
 	"rekindle/agent/join/signer"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 )
 
-// sync applies n's plan. Once its files are in place, n is the current node. With confirm it also waits for the etcd members. The caller
-// holds a.applying.
-func (a *Agent) sync(ctx context.Context, n *node.Node, confirm bool) error {
+// cause says why a plan is applied.
+type cause int
+
+const (
+	causeBoot cause = iota // the services start as the apply proceeds
+	causeResync
+	causeTurn // the trial waits for the etcd members, so the apply does not
+)
+
+// sync applies n's plan. Once its files are in place, n is the current node. The caller holds a.applying.
+func (a *Agent) sync(ctx context.Context, n *node.Node, why cause) error {
 	n.Engine.RestartLock = a.rollouts.RestartLock(n)
-	return a.syncLocked(ctx, n, confirm)
+	return a.syncLocked(ctx, n, why)
 }
 
 // syncLocked is sync with the restart lock that n's engine has.
-func (a *Agent) syncLocked(ctx context.Context, n *node.Node, confirm bool) (err error) {
+func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err error) {
 	start := time.Now()
 	if err = a.volumes.Mount(ctx, n); err != nil { // before anything checks for existing data
 		return err
@@ -34,21 +41,16 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, confirm bool) (err
 		}
 		placed = true
 		a.makeCurrent(shared)
-		a.startServices(shared)
-		a.startFollowing()
+		if why == causeBoot { // joining nodes need not wait for this node's units
+			a.supervise(shared, stagePlaced)
+		}
 	}
-	if !a.Once {
-		a.discoveryOnce.Do(func() {
-			a.Network.Set(n.Want.Network, nil)
-			finder.Start(a.Base, shared)
-		})
-	}
-	if (&signer.Signer{Base: a.Base}).Served() {
-		a.startServices(shared)
+	if why == causeBoot {
+		a.superviseEarly(shared)
 	}
 
 	n.Report, err = n.Engine.Apply(ctx, n.Want)
-	if err == nil && confirm {
+	if err == nil && why != causeTurn {
 		err = a.confirmEtcd(ctx, n)
 	}
 	if placed {
@@ -60,24 +62,23 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, confirm bool) (err
 	return err
 }
 
+// superviseEarly starts the services that need not wait for a boot's files.
+func (a *Agent) superviseEarly(n *node.Node) {
+	if a.current() == nil {
+		a.Network.Set(n.Want.Network, nil)
+	}
+
+	reached := stagePlanned
+	if signer.Served(a.Base) {
+		reached = stageServing
+	}
+	a.supervise(n, reached)
+}
+
 // makeCurrent hands a node whose files are in place to the background loops. Nothing may change it afterwards.
 func (a *Agent) makeCurrent(n *node.Node) {
 	a.rollouts.Current.Set(n, nil)
 	a.Network.Set(n.Want.Network, nil)
-}
-
-// startFollowing starts the node's part in roll-outs, once.
-func (a *Agent) startFollowing() {
-	if a.Once {
-		return
-	}
-	a.followOnce.Do(func() {
-		a.Spawn(func(ctx context.Context) {
-			if a.rollouts.Run(ctx) != nil {
-				a.restart()
-			}
-		})
-	})
 }
 
 // confirmEtcd confirms the etcd members. It applies the plan again if a member's configuration was only for its first start: one with

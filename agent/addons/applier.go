@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"rekindle/agent/addons/objects"
@@ -35,29 +36,39 @@ type Applier struct {
 	Stable *node.Latest // this master, while it runs its role's stable publication
 }
 
-// Start applies the cluster's add-ons in the background. Of the masters that run their role's stable publication, the one that holds the
-// lease applies them.
-func (a *Applier) Start(n *node.Node) {
-	if !slices.ContainsFunc(n.Want.Certs, func(c plan.Cert) bool { return c.Path == kube.AdminConfig }) {
-		return
-	}
-	a.Spawn(func(ctx context.Context) {
-		for a.awaitStable(ctx, true) {
-			client, err := a.Client(n, kube.AdminConfig)
-			if err != nil {
-				a.Logger.Warn("this master cannot apply add-ons", "error", err)
-				_ = sleep.For(ctx, node.RetryPause) // the loop ends with ctx
-				continue
-			}
+// Settings are what an Applier needs for its lease. The add-ons come from the stable publication.
+type Settings struct {
+	Node string
+	API  node.API
+}
 
-			stable, stop := context.WithCancel(ctx)
-			a.Background.Go(func() {
-				a.awaitStable(stable, false)
-				stop()
-			})
-			kube.Lead(stable, client, "rekindle-addons", n.Want.Node, a.Logger, func(ctx context.Context) { a.applyAddons(ctx, client) })
+// SettingsOf returns a node's settings, and whether it may apply add-ons.
+func SettingsOf(n *node.Node) (s Settings, applies bool) {
+	admin := slices.ContainsFunc(n.Want.Certs, func(c plan.Cert) bool { return c.Path == kube.AdminConfig })
+	return Settings{Node: n.Want.Node, API: n.API()}, admin && node.HasKubelet(n.Want)
+}
+
+// Run applies the cluster's add-ons until ctx ends. Of the masters that run their role's stable publication, the one that holds the
+// lease applies them.
+func (a *Applier) Run(ctx context.Context, s Settings) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+
+	for a.awaitStable(ctx, true) {
+		client, err := a.Client(s.API, kube.AdminConfig)
+		if err != nil {
+			a.Logger.Warn("this master cannot apply add-ons", "error", err)
+			_ = sleep.For(ctx, node.RetryPause) // the loop ends with ctx
+			continue
 		}
-	})
+
+		stable, stop := context.WithCancel(ctx)
+		watching.Go(func() {
+			a.awaitStable(stable, false)
+			stop()
+		})
+		kube.Lead(stable, client, "rekindle-addons", s.Node, a.Logger, func(ctx context.Context) { a.applyAddons(ctx, client) })
+	}
 }
 
 // awaitStable waits until this master runs the stable publication, or until it does not. It returns false if ctx has ended.

@@ -11,12 +11,14 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"rekindle/agent/aws"
+	"rekindle/agent/config"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
@@ -67,15 +69,20 @@ type item struct {
 	mine, free bool
 }
 
-// Start acquires and maintains the configured resources. It returns immediately, because the node is usable without them.
-func Start(b *node.Base, n *node.Node) {
-	r := &reconciler{Base: b, clients: n.Clients, metadata: n.Meta, self: n.Facts.Instance, public: n.Facts.Instance.PublicIPv4}
-	if tag := n.Config.Addresses.ElasticIP; tag != "" {
-		r.Spawn(func(ctx context.Context) { r.run(ctx, r.elasticIPs(tag)) })
+// Warnings are the reasons for which Run warns.
+var Warnings = []reasons.Reason{reasons.ElasticIPMissing, reasons.NetworkInterfaceMissing}
+
+// Run acquires and maintains the configured resources until ctx ends. It releases none. The node is usable without them.
+func Run(ctx context.Context, b *node.Base, cloud node.Cloud, s config.Addresses) {
+	r := &reconciler{Base: b, clients: cloud.Clients, metadata: cloud.Meta, self: cloud.Instance, public: cloud.Instance.PublicIPv4}
+	var pools sync.WaitGroup
+	if s.ElasticIP != "" {
+		pools.Go(func() { r.run(ctx, r.elasticIPs(s.ElasticIP)) })
 	}
-	if tag := n.Config.Addresses.NetworkInterface; tag != "" {
-		r.Spawn(func(ctx context.Context) { r.run(ctx, r.networkInterfaces(tag)) })
+	if s.NetworkInterface != "" {
+		pools.Go(func() { r.run(ctx, r.networkInterfaces(s.NetworkInterface)) })
 	}
+	pools.Wait()
 }
 
 // run reconciles a pool until ctx ends.

@@ -93,6 +93,13 @@ func New(o Options) *Proxy {
 	return p
 }
 
+// Unregister removes the proxy's metrics, so that another proxy can take its place.
+func (p *Proxy) Unregister() {
+	if p.o.Registerer != nil {
+		p.o.Registerer.Unregister(p.metrics)
+	}
+}
+
 // Run serves the listeners, which must be TCP, and checks the backends until ctx ends or a listener breaks. Then it
 // closes listeners and connections. It is called once; SetBackends may be called before.
 func (p *Proxy) Run(ctx context.Context, listeners ...net.Listener) error {

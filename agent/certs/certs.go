@@ -21,6 +21,7 @@ import (
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/store"
 )
 
 // New returns the node's certificate provider.
@@ -36,7 +37,8 @@ func New(b *node.Base, in *node.Inputs) *Certs {
 		Source: &pki.ExternalSource{Refs: c.Authorities, Read: in.Engine.Secrets.Read, Next: caStore},
 		Join: &join.Client{
 			Cluster: in.Config.Cluster, Instance: in.Facts.Instance.ID, Node: name,
-			Masters: Masters(in), Prove: in.Clients.ProveIdentity, Dial: dialFrom(in), Logger: b.Logger,
+			Masters: Masters(in.Records, in.Config.Discovery.Masters, in.Config.Join.Port),
+			Prove:   in.Clients.ProveIdentity, Dial: dialFrom(in), Logger: b.Logger,
 		},
 		Read: b.Host.Read, Instance: in.Facts.Instance.ID, Algorithm: c.KeyAlgorithm, Timeout: in.Config.Timeouts.Join,
 		Logger: b.Logger, Observe: func(authorities []status.Authority, certificates []status.Certificate) {
@@ -124,18 +126,18 @@ func evidence(b *node.Base, in *node.Inputs) func(ctx context.Context, name stri
 }
 
 // Masters returns a function that lists join server addresses: the configured masters, and those that announced themselves.
-func Masters(in *node.Inputs) func(ctx context.Context) ([]string, error) {
+func Masters(records store.Store, configured []string, joinPort int) func(ctx context.Context) ([]string, error) {
 	return func(ctx context.Context) ([]string, error) {
-		port := strconv.Itoa(in.Config.Join.Port)
+		port := strconv.Itoa(joinPort)
 		var all []string
-		for _, master := range in.Config.Discovery.Masters {
+		for _, master := range configured {
 			host, _, err := net.SplitHostPort(master)
 			if err != nil {
 				host = master
 			}
 			all = append(all, net.JoinHostPort(host, port))
 		}
-		seeds, err := discovery.Seeds(ctx, in.Records)
+		seeds, err := discovery.Seeds(ctx, records)
 		if all = append(all, discovery.JoinAddresses(seeds)...); len(all) > 0 {
 			return all, nil
 		}

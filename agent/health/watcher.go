@@ -51,8 +51,8 @@ type Watcher struct {
 
 // New makes the watcher of this node.
 func New(b *node.Base, n *node.Node, restart func(ctx context.Context, unit string) error) *Watcher {
-	w := &Watcher{Base: b, Node: n, Restart: restart, client: func() (*kube.Client, error) { return b.Client(n, kube.NodeConfig) },
-		others: func() (*kube.Client, error) { return b.ClientOf(n, kube.NodeConfig, n.Config.APIURL()) }}
+	w := &Watcher{Base: b, Node: n, Restart: restart, client: func() (*kube.Client, error) { return b.Client(n.API(), kube.NodeConfig) },
+		others: func() (*kube.Client, error) { return b.ClientOf(n.API(), kube.NodeConfig, n.Config.APIURL()) }}
 	w.checks = w.saveChecks
 	return w
 }

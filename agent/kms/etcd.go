@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"net"
 	"path"
-	"strconv"
 	"strings"
 	"time"
 
@@ -95,15 +93,10 @@ func scan(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found m
 }
 
 // dial connects to etcd as the API server of this node does.
-func dial(ctx context.Context, b *node.Base, n *node.Node) (*clientv3.Client, error) {
-	c := clientv3.Config{Context: ctx, Endpoints: n.Config.Etcd.Endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
-	for _, member := range n.Want.Etcd {
-		if member.Name == "main" && len(c.Endpoints) == 0 {
-			c.Endpoints = []string{member.Scheme + "://" + net.JoinHostPort(member.Address, strconv.Itoa(member.ClientPort))}
-		}
-	}
+func dial(ctx context.Context, b *node.Base, s Settings) (*clientv3.Client, error) {
+	c := clientv3.Config{Context: ctx, Endpoints: s.Endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
 	var err error
-	if !n.Config.Etcd.Plaintext {
+	if !s.Plaintext {
 		const pair = "/etc/kubernetes/pki/apiserver-etcd-client"
 		c.TLS, err = pki.ClientTLS(b.Host.Read, pair+".crt", pair+".key", node.AuthorityFiles[pki.Etcd])
 	}

@@ -36,6 +36,7 @@ type Rewriter struct {
 	self     string
 	interval time.Duration
 	records  store.Records
+	registry prometheus.Registerer // may be nil
 	// scan reads the Secrets in etcd, and touch makes the API server write a Secret again unchanged.
 	scan   func(ctx context.Context, wanted string) (map[string]int, []secret, error)
 	touch  func(ctx context.Context, client *kube.Client, s secret) error
@@ -48,37 +49,29 @@ type Rewriter struct {
 	settledKey  string               // the key that all Secrets had then
 }
 
-// NewRewriter returns a master's Rewriter, and registers its metric.
-func NewRewriter(b *node.Base, n *node.Node) *Rewriter {
-	prefix := "/registry"
-	if custom := n.Config.Kubernetes.APIServer.ExtraArgs["etcd-prefix"]; custom != nil {
-		prefix = *custom
-	}
-
-	r := &Rewriter{self: n.Facts.Instance.ID, interval: n.Config.Timeouts.Resync, records: n.Records, logger: b.Logger,
-		count: NewSecretsGauge(),
+// NewRewriter returns a master's Rewriter.
+func NewRewriter(b *node.Base, cloud node.Cloud, settings Settings) *Rewriter {
+	r := &Rewriter{self: cloud.Instance.ID, interval: settings.Interval, records: cloud.Records, logger: b.Logger,
+		count: NewSecretsGauge(), registry: b.Metrics.Registry(),
 		touch: func(ctx context.Context, client *kube.Client, s secret) error {
 			return client.Patch(ctx, kube.Secrets, s.namespace, s.name, struct{}{}, "")
 		},
 		scan: func(ctx context.Context, wanted string) (map[string]int, []secret, error) {
-			etcd, err := dial(ctx, b, n)
+			etcd, err := dial(ctx, b, settings)
 			if err != nil {
 				return nil, nil, err
 			}
-			found, stale, err := scan(ctx, etcd, prefix, wanted)
+			found, stale, err := scan(ctx, etcd, settings.Prefix, wanted)
 			return found, stale, errors.Join(err, etcd.Close())
 		}}
-	r.former = formerKeys{ref: n.Config.Kubernetes.EncryptionConfig, records: n.Records, used: func(ctx context.Context) (bool, error) {
-		etcd, err := dial(ctx, b, n)
+	r.former = formerKeys{ref: settings.EncryptionConfig, records: cloud.Records, used: func(ctx context.Context) (bool, error) {
+		etcd, err := dial(ctx, b, settings)
 		if err != nil {
 			return false, err
 		}
-		used, err := hasForeignValue(ctx, etcd, prefix)
+		used, err := hasForeignValue(ctx, etcd, settings.Prefix)
 		return used, errors.Join(err, etcd.Close())
 	}}
-	if registry := b.Metrics.Registry(); registry != nil {
-		registry.MustRegister(r.count)
-	}
 	return r
 }
 
@@ -89,7 +82,11 @@ func NewSecretsGauge() *prometheus.GaugeVec {
 
 // Run scans and rewrites Secrets until ctx ends.
 func (r *Rewriter) Run(ctx context.Context, client *kube.Client) {
+	if r.registry != nil && r.registry.Register(r.count) == nil {
+		defer r.registry.Unregister(r.count)
+	}
 	defer r.count.Reset()
+
 	r.unusedSince, r.settledAt = nil, time.Time{}
 	r.former.unusedSince, r.former.releasedAt = time.Time{}, time.Time{}
 	for {

@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/kube"
-	"rekindle/agent/node"
 	"rekindle/agent/nodecontroller"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
@@ -67,7 +66,7 @@ func withMetadata(patch, metadata object) object {
 
 // awaitBalancers gives load balancers time to take the instance out. since is when the Node got the label.
 func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice, since time.Time) {
-	if !node.HasKubelet(w.Node.Want) {
+	if !w.settings.Kubelet {
 		return
 	}
 	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to deregister this instance")
@@ -77,13 +76,13 @@ func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice, since time
 
 // drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.
 func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
-	if !node.HasKubelet(w.Node.Want) {
+	if !w.settings.Kubelet {
 		return ""
 	}
 	wait := progress.WaitingOn(ctx, "drain", "this node's pods to be evicted")
 	defer wait.Done()
 	own, _, _ := w.OwnNode.Get() // the last known state if the API server is down
-	name, change := w.Node.Want.Node, outOfService(own, notice.Why)
+	name, change := w.settings.Node, outOfService(own, notice.Why)
 	for {
 		client, err := w.client()
 		if err == nil && change != nil {

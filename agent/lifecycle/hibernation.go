@@ -16,6 +16,9 @@ type clock struct {
 	since  time.Time
 }
 
+// machineClock outlives a Watcher. A successor that did not know of a hibernation would act on the notice that announced it.
+var machineClock = sync.OnceValue(newClock)
+
 // newClock returns the real machine's clock.
 func newClock() *clock {
 	c := &clock{slept: slept}

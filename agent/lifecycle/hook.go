@@ -54,11 +54,11 @@ type hook struct {
 }
 
 // hookOf returns the named hook, or nil if name is empty.
-func hookOf(b *node.Base, n *node.Node, name string) *hook {
+func hookOf(b *node.Base, cloud node.Cloud, name string) *hook {
 	if name == "" {
 		return nil
 	}
-	return &hook{client: n.Clients.AutoScaling(), name: name, group: n.Facts.Tags.All[groupTag], id: n.Facts.Instance.ID, logger: b.Logger,
+	return &hook{client: cloud.Clients.AutoScaling(), name: name, group: cloud.Tags[groupTag], id: cloud.Instance.ID, logger: b.Logger,
 		others: b.Others}
 }
 

@@ -31,31 +31,26 @@ const launchedPath = "/run/rekindle/launched"
 // Launch reports this instance's boot progress to its Auto Scaling group.
 type Launch struct {
 	*node.Base
-	following      sync.Once
 	failing        atomic.Pointer[time.Time] // start of the current run of failed boots; nil if the last one succeeded
 	permanentSince time.Time                 // start of the current run of permanent failures; zero if there is none
 	abandonAfter   time.Duration             // how long that run may last before the launch is abandoned
 	awaitedState   bool                      // a boot attempt has waited for the target lifecycle state
 }
 
-// Off makes later calls to Follow do nothing.
-func (l *Launch) Off() { l.following.Do(func() {}) }
+// Run completes the named launch hook once the node is ready. Until then the instance is pending and an instance refresh does not
+// continue. Heartbeats stop if the node becomes degraded or fails for too long, so the hook times out and the group replaces the instance.
+func (l *Launch) Run(ctx context.Context, cloud node.Cloud, name string) {
+	hook := hookOf(l.Base, cloud, name)
+	if hook == nil {
+		return
+	}
 
-// Follow completes the launch hook once the node is ready. Until then the instance is pending and an instance refresh does not continue.
-// Heartbeats stop if the node becomes degraded or fails for too long, so the hook times out and the group replaces the instance. Only
-// the first call has an effect.
-func (l *Launch) Follow(n *node.Node) {
-	l.following.Do(func() {
-		if hook := hookOf(l.Base, n, n.Config.Lifecycle.LaunchHook); hook != nil {
-			l.Spawn(func(ctx context.Context) { l.follow(progress.WithWaits(ctx, l.Recorder), hook) })
-		}
-	})
-}
-
-func (l *Launch) follow(ctx context.Context, hook *hook) {
+	ctx = progress.WithWaits(ctx, l.Recorder)
+	var beating sync.WaitGroup
+	defer beating.Wait()
 	heartbeats, stop := context.WithCancel(ctx)
 	defer stop()
-	l.Spawn(func(context.Context) { hook.sendHeartbeats(heartbeats, l.mayBecomeReady) })
+	beating.Go(func() { hook.sendHeartbeats(heartbeats, l.mayBecomeReady) })
 	for now := l.Recorder.Snapshot(); now.State != status.StateReady || now.LearnerCluster() != ""; now = l.Recorder.Snapshot() {
 		if sleep.For(ctx, readyEvery) != nil {
 			return

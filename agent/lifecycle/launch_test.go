@@ -73,7 +73,7 @@ func TestCrowd(t *testing.T) {
 		for i := range boots {
 			boots[i] = discovery.PeerStatus{State: discovery.Alive, Peer: discovery.Peer{PodsSince: time.Now()}}
 		}
-		hook := hookOf(s.Base, s.node, "up")
+		hook := hookOf(s.Base, s.node.Cloud(), "up")
 		s.Others.Set(boots, nil)
 		if got, want := hook.stagger(), 4000*time.Second/requestRate; got != want {
 			t.Errorf("4,000 nodes take %s, want %s", got, want)

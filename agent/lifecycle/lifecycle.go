@@ -6,8 +6,10 @@ package lifecycle
 
 import (
 	"context"
+	"sync"
 	"time"
 
+	"rekindle/agent/config"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
@@ -33,10 +35,10 @@ const (
 // Watcher handles one node's notices.
 type Watcher struct {
 	*node.Base
-	Node *node.Node
-
 	Members
 
+	cloud    node.Cloud
+	settings Settings
 	metadata metadata
 	clock    *clock
 	client   func() (*kube.Client, error)
@@ -50,10 +52,23 @@ type Members struct {
 	Leave func(ctx context.Context, terminated bool) error
 }
 
+// Settings are what a Watcher takes from the configuration and the plan.
+type Settings struct {
+	config.Lifecycle
+	Node    string // the Node's name
+	Kubelet bool   // there are pods to drain
+	API     node.API
+}
+
+// SettingsOf returns a node's settings.
+func SettingsOf(n *node.Node) Settings {
+	return Settings{Lifecycle: n.Config.Lifecycle, Node: n.Want.Node, Kubelet: node.HasKubelet(n.Want), API: n.API()}
+}
+
 // New makes the watcher of this node.
-func New(b *node.Base, n *node.Node, members Members) *Watcher {
-	return &Watcher{Base: b, Node: n, Members: members, metadata: n.Meta, clock: newClock(),
-		client: func() (*kube.Client, error) { return b.Client(n, kube.NodeConfig) }}
+func New(b *node.Base, cloud node.Cloud, s Settings, members Members) *Watcher {
+	return &Watcher{Base: b, cloud: cloud, settings: s, Members: members, metadata: cloud.Meta, clock: machineClock(),
+		client: func() (*kube.Client, error) { return b.Client(s.API, kube.NodeConfig) }}
 }
 
 // Run watches until ctx ends.
@@ -81,23 +96,25 @@ func (w *Watcher) Run(ctx context.Context) {
 
 // leave takes the node out of service and lets the instance shut down. It returns when the notice changes or is withdrawn, or ctx ends.
 func (w *Watcher) leave(ctx context.Context, notice *Notice) {
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
 	ctx, finish := context.WithCancel(ctx)
 	defer finish()
-	w.Spawn(func(context.Context) { w.awaitNoticeChange(ctx, notice, finish) })
+	helpers.Go(func() { w.awaitNoticeChange(ctx, notice, finish) })
 	w.Recorder.SetWarnings(reasons.InstanceEnding, "", notice.String())
 	w.Logger.Warn("this instance is about to shut down", "notice", notice.String())
 	w.Ending.Store(true) // other nodes switch to other masters during the drain
 	var hook *hook
 	if !notice.Early {
-		hook = hookOf(w.Base, w.Node, w.Node.Config.Lifecycle.TerminationHook)
+		hook = hookOf(w.Base, w.cloud, w.settings.TerminationHook)
 	}
 	heartbeats, stop := context.WithCancel(ctx)
 	defer stop()
 	if hook != nil {
-		w.Spawn(func(context.Context) { hook.sendHeartbeats(heartbeats, func() bool { return true }) })
+		helpers.Go(func() { hook.sendHeartbeats(heartbeats, func() bool { return true }) })
 	}
 	began := time.Now()
-	draining, cancel := context.WithTimeout(ctx, notice.budget(w.Node.Config.Lifecycle.Drain, shutdownReserve))
+	draining, cancel := context.WithTimeout(ctx, notice.budget(w.settings.Drain, shutdownReserve))
 	left := w.drain(draining, notice)
 	cancel()
 	if left != "" && ctx.Err() == nil {

@@ -143,11 +143,11 @@ func play(t *testing.T, lifecycle config.Lifecycle, story func(*scene)) {
 			StepDown: func(ctx context.Context) error { s.steps.Add(1); <-ctx.Done(); return ctx.Err() },
 			Leave:    func(_ context.Context, terminated bool) error { s.left.Store(&terminated); return nil },
 		}
-		w := &Watcher{Base: s.Base, Node: n, Members: members, metadata: s.instance, clock: &clock{since: time.Now(), slept: func() time.Duration { return time.Duration(s.slept.Load()) }},
+		w := &Watcher{Base: s.Base, cloud: n.Cloud(), settings: SettingsOf(n), Members: members,
+			metadata: s.instance, clock: &clock{since: time.Now(), slept: func() time.Duration { return time.Duration(s.slept.Load()) }},
 			client: func() (*kube.Client, error) { return s.client, nil }}
 		s.node, s.launch = n, &Launch{Base: s.Base}
-		s.launch.Follow(n)
-		s.launch.Follow(n) // the next attempt to boot
+		s.Spawn(func(ctx context.Context) { s.launch.Run(ctx, n.Cloud(), lifecycle.LaunchHook) })
 		s.Spawn(w.Run)
 		s.Spawn(s.taintWhenCordoned)
 		s.Spawn(func(ctx context.Context) {

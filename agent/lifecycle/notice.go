@@ -61,7 +61,7 @@ const eventMargin = time.Minute
 // notice returns the most urgent current notice, or nil. ahead describes events that may follow later.
 func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err error) {
 	up := w.upSince()
-	isSpot := w.Node.Facts.Instance.Lifecycle == "spot"
+	isSpot := w.cloud.Instance.Lifecycle == "spot"
 	if isSpot {
 		text, err := w.read(ctx, spotKey)
 		if err != nil {
@@ -91,7 +91,7 @@ func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err 
 		return nil, nil, err
 	}
 	for _, e := range events {
-		if now == nil && e.Early && time.Until(e.At) < w.Node.Config.Lifecycle.Drain+eventMargin {
+		if now == nil && e.Early && time.Until(e.At) < w.settings.Drain+eventMargin {
 			now = &e
 			continue
 		}
@@ -104,7 +104,7 @@ func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err 
 		return now, ahead, err
 	}
 	const why = "EC2 recommends replacing this spot instance, because an interruption is likely"
-	if now == nil && w.Node.Config.Lifecycle.DrainOnRebalance {
+	if now == nil && w.settings.DrainOnRebalance {
 		return &Notice{Why: why, Early: true}, ahead, nil
 	}
 	return now, append(ahead, why), nil

@@ -87,7 +87,7 @@ func (l *Launch) AwaitService(ctx context.Context, n *node.Node) error {
 // completePoolHook completes the launch hook of an instance that enters a warm pool. The same hook opens again when the group puts the
 // instance into service, and must then wait for the node.
 func (l *Launch) completePoolHook(ctx context.Context, n *node.Node, from metadata) {
-	hook := hookOf(l.Base, n, n.Config.Lifecycle.LaunchHook)
+	hook := hookOf(l.Base, n.Cloud(), n.Config.Lifecycle.LaunchHook)
 	if hook == nil {
 		return
 	}

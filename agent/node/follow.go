@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"sync"
 
 	"rekindle/agent/kube"
 	"rekindle/agent/sleep"
@@ -10,17 +11,20 @@ import (
 
 // FollowOwnNode keeps b.OwnNode up to date until ctx ends. On a node that has booted before, it can start before the plan's files are
 // in place, so it reconnects when the kubeconfig changes.
-func (b *Base) FollowOwnNode(ctx context.Context, n *Node) {
+func (b *Base) FollowOwnNode(ctx context.Context, api API, name string) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+
 	for {
 		config, err := b.Host.Read(kube.NodeConfig)
 		var client *kube.Client
 		if err == nil {
-			client, err = b.Client(n, kube.NodeConfig)
+			client, err = b.Client(api, kube.NodeConfig)
 		}
 		if err == nil {
 			following, stop := context.WithCancel(ctx)
-			go b.whenChanged(following, kube.NodeConfig, config, stop)
-			kube.Follow(following, client, kube.Nodes, "", n.Want.Node, b.Logger, b.OwnNode.Set)
+			watching.Go(func() { b.whenChanged(following, kube.NodeConfig, config, stop) })
+			kube.Follow(following, client, kube.Nodes, "", name, b.Logger, b.OwnNode.Set)
 			stop()
 		} else {
 			b.OwnNode.Set(nil, err)

@@ -4,9 +4,7 @@ package node
 import (
 	"context"
 	"log/slog"
-	"net"
 	"net/netip"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,7 +20,6 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
 	"rekindle/agent/host"
-	"rekindle/agent/kube"
 	"rekindle/agent/latest"
 	"rekindle/agent/metrics"
 	"rekindle/agent/overlay"
@@ -72,7 +69,7 @@ type Base struct {
 	Wake         chan struct{} // triggers a resync from inside the agent
 	RestartAgent atomic.Bool   // the agent must restart
 	Background   sync.WaitGroup
-	Spawn        func(loop func(ctx context.Context)) // runs loop until the agent stops
+	Spawn        func(loop func(ctx context.Context)) // runs loop until the agent stops; a service owns its goroutines instead
 }
 
 // New returns the shared state for the machine at root.
@@ -142,25 +139,6 @@ func (b *Base) Resync() {
 	case b.Wake <- struct{}{}:
 	default: // one is already pending
 	}
-}
-
-// Client returns an API client for one of this node's kubeconfigs.
-func (b *Base) Client(n *Node, kubeconfig string) (*kube.Client, error) {
-	return b.ClientOf(n, kubeconfig, "")
-}
-
-// ClientOf is like Client, but overrides the kubeconfig's server URL.
-func (b *Base) ClientOf(n *Node, kubeconfig, server string) (*kube.Client, error) {
-	o := kube.Options{Root: b.Host.Root(), Kubeconfig: kubeconfig, Server: server, UserAgent: "rekindle/" + b.Version}
-	if at, ok := n.Proxied(); ok && filepath.Clean(o.Root) != "/" { // the resolver does not read a simulated node's hosts file
-		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-			if host, _, err := net.SplitHostPort(address); err == nil && host == discovery.APIName(n.Config.Cluster) {
-				address = at.String()
-			}
-			return new(net.Dialer).DialContext(ctx, network, address)
-		}
-	}
-	return kube.Open(o)
 }
 
 // RetryPause is the interval between retries after a temporary external problem, such as a port in use.

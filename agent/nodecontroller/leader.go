@@ -27,22 +27,24 @@ type Replacing func(ctx context.Context, client *kube.Client, seen func() map[st
 type Observing func(ctx context.Context, client *kube.Client, nodes map[string]*corev1.Node, instances map[string]Identity)
 
 // Lead runs the Controller, and the function also, whenever this master is the leader, until ctx ends. replace may be nil.
-func Lead(ctx context.Context, b *node.Base, n *node.Node, replace Replacing, observe Observing, also func(context.Context, *kube.Client)) {
-	if n.Clients == nil || n.Facts.Instance.ID == "" {
+func Lead(ctx context.Context, b *node.Base, cloud node.Cloud, api node.API,
+	replace Replacing, observe Observing, also func(context.Context, *kube.Client),
+) {
+	if cloud.Clients == nil || cloud.Instance.ID == "" {
 		return // instance states are unavailable outside EC2
 	}
 	for {
-		client, err := b.Client(n, kube.AdminConfig)
+		client, err := b.Client(api, kube.AdminConfig)
 		if err == nil {
 			c := &Controller{Client: client, Silent: silentInstances(b), Replace: replace, Observe: observe, Titles: b.Titles, Logger: b.Logger, EC2: &EC2{
-				Self: n.Facts.Instance.ID, Region: n.Facts.Instance.Region, Memory: &b.Memory,
+				Self: cloud.Instance.ID, Region: cloud.Instance.Region, Memory: &b.Memory,
 				Describe: func(ctx context.Context, input *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 					ctx, cancel := context.WithTimeout(ctx, ec2RequestTimeout)
 					defer cancel()
-					return n.Clients.DescribeInstancesLimited(ctx, input, options...)
+					return cloud.Clients.DescribeInstancesLimited(ctx, input, options...)
 				},
 			}}
-			kube.Lead(ctx, client, "rekindle-nodes", n.Facts.Instance.ID, b.Logger, func(ctx context.Context) {
+			kube.Lead(ctx, client, "rekindle-nodes", cloud.Instance.ID, b.Logger, func(ctx context.Context) {
 				var wg sync.WaitGroup
 				wg.Go(func() { also(ctx, client) })
 				c.Run(ctx)
@@ -58,11 +60,11 @@ func Lead(ctx context.Context, b *node.Base, n *node.Node, replace Replacing, ob
 
 // LabelMaster sets the control plane label on this master's Node once, and again if the Node is recreated. It uses the admin
 // certificate, which only masters have, so the instance's tags need not identify it as a master.
-func LabelMaster(ctx context.Context, b *node.Base, n *node.Node) {
+func LabelMaster(ctx context.Context, b *node.Base, api node.API) {
 	for labelled := types.UID("none yet"); ; {
 		own, changed, _ := b.OwnNode.Get()
 		if own != nil && own.UID != labelled {
-			if err := labelMaster(ctx, b, n, own); err != nil {
+			if err := labelMaster(ctx, b, api, own); err != nil {
 				b.Logger.Debug("cannot label this master's Node", "error", err)
 				if sleep.For(ctx, node.RetryPause) != nil {
 					return
@@ -79,11 +81,11 @@ func LabelMaster(ctx context.Context, b *node.Base, n *node.Node) {
 	}
 }
 
-func labelMaster(ctx context.Context, b *node.Base, n *node.Node, own *corev1.Node) error {
+func labelMaster(ctx context.Context, b *node.Base, api node.API, own *corev1.Node) error {
 	if _, ok := own.Labels[LabelControlPlane]; ok {
 		return nil
 	}
-	client, err := b.Client(n, kube.AdminConfig)
+	client, err := b.Client(api, kube.AdminConfig)
 	if err != nil {
 		return err
 	}

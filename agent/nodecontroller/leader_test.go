@@ -16,7 +16,6 @@ import (
 	"rekindle/agent/kube"
 	"rekindle/agent/kube/kubetest"
 	"rekindle/agent/node"
-	"rekindle/agent/plan"
 )
 
 // A master whose Node was deleted restores its label once the kubelet registers a new Node.
@@ -39,7 +38,7 @@ func TestLabelMasterAgain(t *testing.T) {
 	defer labelling.Wait()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	labelling.Go(func() { LabelMaster(ctx, b, &node.Node{Inputs: new(node.Inputs), Want: new(plan.Plan)}) })
+	labelling.Go(func() { LabelMaster(ctx, b, node.API{}) })
 	for _, uid := range []types.UID{"first", "second"} {
 		own := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "i-1", UID: uid}}
 		server.Put(t, "api/v1/nodes/i-1", own)

@@ -35,18 +35,23 @@ type dataplane interface {
 	Close()
 }
 
-// Reconciler maintains this node's end of the overlay. It programs routes to remote pods that the VPC does not route, and publishes this
-// node's pod networks.
-type Reconciler struct {
-	Host      *host.Host
+// Settings are what a Reconciler takes from the configuration and the facts.
+type Settings struct {
 	Cluster   string
 	Instance  string
 	Addresses []netip.Addr // the node's own
 	Gossip    bool         // all nodes take part in gossip
-	Recorder  *status.Recorder
-	Logger    *slog.Logger
 
 	GossipPort, JoinPort int // which pods must not reach
+}
+
+// Reconciler maintains this node's end of the overlay. It programs routes to remote pods that the VPC does not route, and publishes this
+// node's pod networks.
+type Reconciler struct {
+	Settings
+	Host     *host.Host
+	Recorder *status.Recorder
+	Logger   *slog.Logger
 
 	Pods    *latest.Value[podnet.Pods]            // the node's own
 	Others  *latest.Value[[]discovery.PeerStatus] // all nodes, including this one

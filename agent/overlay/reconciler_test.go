@@ -35,8 +35,9 @@ func (k *kernelNotes) Close()        {}
 func startOverlay(t *testing.T, root string, now time.Time) (*Reconciler, *kernelNotes) {
 	t.Helper()
 	k := &kernelNotes{}
-	o := &Reconciler{Host: host.New(root), Cluster: "prod", Instance: "i-1", Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}, Gossip: true,
-		Logger: slog.New(slog.DiscardHandler), Claim: latest.New[Node](), Granted: latest.New[[]Node](), open: func() (dataplane, error) { return k, nil }}
+	o := &Reconciler{Host: host.New(root),
+		Settings: Settings{Cluster: "prod", Instance: "i-1", Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}, Gossip: true},
+		Logger:   slog.New(slog.DiscardHandler), Claim: latest.New[Node](), Granted: latest.New[[]Node](), open: func() (dataplane, error) { return k, nil }}
 	if err := o.Host.MkdirAll("/var/lib/rekindle"); err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"rekindle/agent/certs"
+	"rekindle/agent/config"
 	"rekindle/agent/discovery"
 	"rekindle/agent/join"
 	"rekindle/agent/kube"
@@ -30,36 +32,53 @@ import (
 
 var tokenReviews = schema.GroupVersionResource{Group: "authentication.k8s.io", Version: "v1", Resource: "tokenreviews"}
 
-// Start serves the pods of this node, if any service account has a role. A simulated node, whose root is a directory, shares the
-// machine's network and has no pods.
-func Start(b *node.Base, n *node.Node, masters func(context.Context) ([]string, error)) {
-	if len(n.Config.Access.Pods) == 0 || filepath.Clean(b.Host.Root()) != "/" {
+// Settings are what a node's server takes from the configuration.
+type Settings struct {
+	Cluster  string
+	Listen   netip.AddrPort
+	Masters  []string // discovery.masters
+	JoinPort int
+}
+
+// SettingsOf returns a node's settings, and whether it has pods that may have a role.
+func SettingsOf(n *node.Node) (s Settings, needed bool) {
+	c := &n.Config
+	if len(c.Access.Pods) == 0 || !node.HasKubelet(n.Want) {
+		return s, false
+	}
+	return Settings{Cluster: c.Cluster, Listen: plan.PodIdentity(c), Masters: c.Discovery.Masters, JoinPort: c.Join.Port}, true
+}
+
+// Run serves the pods of this node until ctx ends. A simulated node, whose root is a directory, shares the machine's network and has
+// no pods.
+func Run(ctx context.Context, b *node.Base, cloud node.Cloud, s Settings) {
+	if filepath.Clean(b.Host.Root()) != "/" {
 		return
 	}
+
+	listed := certs.Masters(cloud.Records, s.Masters, s.JoinPort)
 	server := NewServer(func(ctx context.Context) ([]string, error) {
 		peers, _, _ := b.Others.Get()
-		if live := liveMasters(peers, n.Config.Join.Port); len(live) > 0 {
+		if live := liveMasters(peers, s.JoinPort); len(live) > 0 {
 			return live, nil
 		}
-		return masters(ctx)
-	}, func() (*http.Client, error) { return client(b, n) }, b.Logger)
-	at := plan.PodIdentity(&n.Config)
-	b.Spawn(func(ctx context.Context) {
-		for {
-			l, err := listen(ctx, at)
-			if err == nil {
-				b.Logger.Info("serving credentials to pods", "address", at)
-				err = server.Serve(ctx, l)
-			}
-			if ctx.Err() != nil {
-				return
-			}
-			b.Logger.Error("no credentials for pods: the server is not running", "error", err)
-			if sleep.For(ctx, node.RetryPause) != nil {
-				return
-			}
+		return listed(ctx)
+	}, func() (*http.Client, error) { return client(b, s.Cluster) }, b.Logger)
+
+	for {
+		l, err := listen(ctx, s.Listen)
+		if err == nil {
+			b.Logger.Info("serving credentials to pods", "address", s.Listen)
+			err = server.Serve(ctx, l)
 		}
-	})
+		if ctx.Err() != nil {
+			return
+		}
+		b.Logger.Error("no credentials for pods: the server is not running", "error", err)
+		if sleep.For(ctx, node.RetryPause) != nil {
+			return
+		}
+	}
 }
 
 // liveMasters returns the join servers of the masters that discovery sees, in random order. The seeds would need S3, and still list dead masters.
@@ -86,7 +105,7 @@ func listen(ctx context.Context, at netip.AddrPort) (net.Listener, error) {
 }
 
 // client connects to masters with the kubelet's certificate. It uses no proxy, because masters are in the VPC.
-func client(b *node.Base, n *node.Node) (*http.Client, error) {
+func client(b *node.Base, cluster string) (*http.Client, error) {
 	own, err := kube.Identity(kube.Options{Root: b.Host.Root(), Kubeconfig: kube.NodeConfig})
 	if err != nil {
 		return nil, err
@@ -101,18 +120,25 @@ func client(b *node.Base, n *node.Node) (*http.Client, error) {
 	}
 	return &http.Client{Transport: &http.Transport{
 		DialContext:     (&net.Dialer{Timeout: 2 * time.Second}).DialContext,
-		TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: join.ServerName(n.Config.Cluster), Certificates: []tls.Certificate{*own}, MinVersion: tls.VersionTLS12},
+		TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: join.ServerName(cluster), Certificates: []tls.Certificate{*own}, MinVersion: tls.VersionTLS12},
 	}}, nil
 }
 
+// MasterSettings are what a master's handler takes from the configuration and the plan.
+type MasterSettings struct {
+	Cluster string
+	Roles   []config.PodRole
+	API     node.API
+}
+
 // ForMaster returns a master's handler for Path, or nil if no service account has a role.
-func ForMaster(b *node.Base, n *node.Node, authorities func(context.Context) ([]*x509.Certificate, error)) http.Handler {
-	if len(n.Config.Access.Pods) == 0 {
+func ForMaster(b *node.Base, cloud node.Cloud, s MasterSettings, authorities func(context.Context) ([]*x509.Certificate, error)) http.Handler {
+	if len(s.Roles) == 0 {
 		return nil
 	}
-	return &Master{Cluster: n.Config.Cluster, Roles: n.Config.Access.Pods, Authorities: authorities, Logger: b.Logger, Assume: n.Clients.STS().AssumeRole,
+	return &Master{Cluster: s.Cluster, Roles: s.Roles, Authorities: authorities, Logger: b.Logger, Assume: cloud.Clients.STS().AssumeRole,
 		Review: func(ctx context.Context, spec authentication.TokenReviewSpec) (authentication.TokenReviewStatus, error) {
-			client, err := b.Client(n, kube.AdminConfig)
+			client, err := b.Client(s.API, kube.AdminConfig)
 			if err != nil {
 				return authentication.TokenReviewStatus{}, err
 			}

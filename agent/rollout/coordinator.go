@@ -271,7 +271,7 @@ func (r *Coordinator) report(ctx context.Context, own Report, v View) Answer {
 	l := Link{Name: n.Want.Node, Registers: n.Registers(), Patience: n.Config.Timeouts.Turn, Records: n.Records}
 	l.Own, _, l.OwnError = r.OwnNode.Get()
 	l.Patch = func(ctx context.Context, name string, patch object) error {
-		client, err := r.Client(n, kube.NodeConfig)
+		client, err := r.Client(n.API(), kube.NodeConfig)
 		if err != nil {
 			return err
 		}

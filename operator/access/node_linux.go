@@ -53,7 +53,7 @@ func Node(ctx context.Context, options Options, cluster string) (*Access, error)
 		}
 		out.Member = &planned
 		out.Dial = func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error) {
-			return members.Dial(ctx, n.Inputs, planned, endpoints)
+			return members.Dial(ctx, n.Facts.Instance.PrivateIPv4, planned, endpoints)
 		}
 	}
 	return out, nil

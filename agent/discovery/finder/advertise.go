@@ -37,16 +37,16 @@ func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
 	f.mu.Lock()
 	was := f.self
 	f.mu.Unlock()
-	now := was
+	now, want := was, f.want()
 	if was.API != "" {
-		now.API = f.failures.next("api", was.API, f.APIHealthy(ctx, f.want))
+		now.API = f.failures.next("api", was.API, f.APIHealthy(ctx, want))
 		if now.API == discovery.Healthy && f.Ending.Load() {
 			now.API = discovery.Leaving
 		}
 	}
-	if len(f.want.Etcd) > 0 {
+	if len(want.Etcd) > 0 {
 		var err error
-		for _, member := range f.want.Etcd {
+		for _, member := range want.Etcd {
 			if err = etcd.Healthy(ctx, member); err != nil {
 				break
 			}

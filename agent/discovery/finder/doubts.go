@@ -9,7 +9,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"rekindle/agent/discovery/grant"
-	"rekindle/agent/node"
 	"rekindle/agent/sleep"
 )
 
@@ -96,7 +95,7 @@ func (f *finder) inquireLoop(ctx context.Context) {
 // relevantDoubts returns the unconfirmed claims that matter to this node.
 func (f *finder) relevantDoubts() []grant.Doubt {
 	doubts := f.look().doubts
-	if !node.HasKubelet(f.want) {
+	if !f.settings.Kubelet {
 		return slices.DeleteFunc(doubts, func(d grant.Doubt) bool { return d.Kind == grant.Network })
 	}
 	return doubts

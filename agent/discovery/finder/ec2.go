@@ -59,12 +59,12 @@ func (b *ec2Backoff) record(err error) {
 
 // describe calls DescribeInstances without retries.
 func (f *finder) describe(ctx context.Context, input *ec2.DescribeInstancesInput, _ ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
-	if f.n.Clients == nil {
+	if f.cloud.Clients == nil {
 		return nil, errors.New("no clients")
 	}
 	ctx, cancel := context.WithTimeout(ctx, ec2Timeout)
 	defer cancel()
-	out, err := f.n.Clients.EC2().DescribeInstances(ctx, input, func(o *ec2.Options) { o.Retryer = awssdk.NopRetryer{} })
+	out, err := f.cloud.Clients.EC2().DescribeInstances(ctx, input, func(o *ec2.Options) { o.Retryer = awssdk.NopRetryer{} })
 	f.ec2.record(err)
 	return out, err
 }
@@ -74,7 +74,7 @@ func (f *finder) describe(ctx context.Context, input *ec2.DescribeInstancesInput
 func (f *finder) instanceAddresses(ctx context.Context, among []netip.Addr) (all [][]netip.Addr, err error) {
 	filter := func(name string, values ...string) types.Filter { return types.Filter{Name: &name, Values: values} }
 	if among == nil {
-		return f.addresses(ctx, filter("instance-state-name", "pending", "running"), filter("tag:rekindle:cluster", f.n.Config.Cluster))
+		return f.addresses(ctx, filter("instance-state-name", "pending", "running"), filter("tag:rekindle:cluster", f.settings.Cluster))
 	}
 	for name, of := range map[string][]netip.Addr{
 		"private-ip-address": slices.DeleteFunc(slices.Clone(among), netip.Addr.Is6),
@@ -154,7 +154,7 @@ func (f *finder) cleanUpSeeds(ctx context.Context) {
 
 // withdrawGone queries the instances of all other nodes' seeds and grants, and ends only those that EC2 reports as gone.
 func (f *finder) withdrawGone(ctx context.Context, query func(context.Context, []string) (etcd.Instances, error)) error {
-	seeds, err := discovery.Seeds(ctx, f.n.Records)
+	seeds, err := discovery.Seeds(ctx, f.cloud.Records)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (f *finder) withdrawGone(ctx context.Context, query func(context.Context, [
 	for _, s := range seeds {
 		others = append(others, s.Instance)
 	}
-	record, err := running.Read(ctx, f.n.Records)
+	record, err := running.Read(ctx, f.cloud.Records)
 	if err != nil {
 		return err
 	}
@@ -183,6 +183,6 @@ func (f *finder) withdrawGone(ctx context.Context, query func(context.Context, [
 	}
 	gone := slices.Sorted(maps.Keys(states.Gone))
 	f.Logger.Info("removing the seeds of terminated instances", "instances", gone)
-	return errors.Join(discovery.Withdraw(ctx, f.n.Records, gone...), f.revoke(states.Gone),
-		running.Forget(ctx, f.n.Records, func(id string, _ running.Server) bool { return states.Gone[id] }))
+	return errors.Join(discovery.Withdraw(ctx, f.cloud.Records, gone...), f.revoke(states.Gone),
+		running.Forget(ctx, f.cloud.Records, func(id string, _ running.Server) bool { return states.Gone[id] }))
 }

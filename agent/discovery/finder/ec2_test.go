@@ -22,6 +22,7 @@ import (
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/etcd"
 	"rekindle/agent/node"
+	"rekindle/agent/plan"
 	"rekindle/agent/store"
 )
 
@@ -30,10 +31,10 @@ func newFinder(t *testing.T, records store.Store, with *awstest.Answer) *finder 
 	t.Helper()
 	self := discovery.Peer{Instance: "i-1", Node: "n", Role: "master", API: discovery.Healthy, APIPort: 6443,
 		Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}
-	n := &node.Node{Inputs: &node.Inputs{Records: records, Clients: awstest.Clients(t, with)}}
-	n.Config = *config.Default()
-	n.Config.Cluster = "prod"
-	f := &finder{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false), n: n, own: self, self: self}
+	cloud := node.Cloud{Records: records, Clients: awstest.Clients(t, with)}
+	settings := SettingsOf(&node.Node{Inputs: &node.Inputs{Config: *config.Default()}, Want: new(plan.Plan)})
+	settings.Cluster = "prod"
+	f := &finder{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false), cloud: cloud, settings: settings, own: self, self: self}
 	f.book = grant.NewBook("prod", f.trusted, f.changed)
 	return f
 }
@@ -78,7 +79,7 @@ func TestEC2DoesNotAnswer(t *testing.T) {
 					time.Sleep(time.Minute) // fake time: let memberlist's goroutines exit
 				}()
 				begin := func(self discovery.Peer, seeds func(context.Context) []gossip.Seed) *gossip.Gossip {
-					at := netip.AddrPortFrom(self.Addresses[0], uint16(f.n.Config.Discovery.Gossip.Port))
+					at := netip.AddrPortFrom(self.Addresses[0], uint16(f.settings.Discovery.Gossip.Port))
 					g, err := gossip.Start(gossip.Options{Cluster: "prod", Self: self, Bind: at.Addr(), Port: int(at.Port()), Keys: keys,
 						Transport: network.Transport(at), Seeds: seeds})
 					if err != nil {

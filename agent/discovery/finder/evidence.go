@@ -35,8 +35,8 @@ func (f *finder) evidence() grant.Evidence {
 	f.mu.Lock()
 	listed := f.listed
 	f.mu.Unlock()
-	return grant.Evidence{Grants: f.book.Grants(), Listed: listed, Pods: networks(f.n.Config.Kubernetes.PodCIDRs),
-		VPC: f.n.Facts.Instance.VPCCIDRs, Now: time.Now()}
+	return grant.Evidence{Grants: f.book.Grants(), Listed: listed, Pods: networks(f.settings.PodCIDRs),
+		VPC: f.cloud.Instance.VPCCIDRs, Now: time.Now()}
 }
 
 // networks parses CIDRs that the configuration has validated.
@@ -74,7 +74,7 @@ func (f *finder) updateListed(change func(*grant.Listed)) {
 
 // refreshSeeds reads the seeds, and keeps them as evidence. A deleted record says nothing about the masters.
 func (f *finder) refreshSeeds(ctx context.Context) ([]discovery.Seed, error) {
-	seeds, err := discovery.Seeds(ctx, f.n.Records)
+	seeds, err := discovery.Seeds(ctx, f.cloud.Records)
 	if len(seeds) > 0 {
 		f.updateListed(func(l *grant.Listed) { l.Masters = seeds })
 	}
@@ -101,8 +101,8 @@ func (f *finder) refreshListed(ctx context.Context, doubts []grant.Doubt) error 
 
 func (f *finder) refreshEtcd(ctx context.Context) error {
 	members := map[string]netip.Addr{}
-	for _, cluster := range f.n.Config.Etcd.Clusters {
-		data, _, err := f.n.Records.Get(ctx, etcd.Key(cluster))
+	for _, cluster := range f.settings.Etcd {
+		data, _, err := f.cloud.Records.Get(ctx, etcd.Key(cluster))
 		if errors.Is(err, store.ErrAbsent) {
 			continue
 		}
@@ -125,7 +125,7 @@ func (f *finder) refreshEtcd(ctx context.Context) error {
 }
 
 func (f *finder) refreshNetworks(ctx context.Context) error {
-	record, err := running.Read(ctx, f.n.Records)
+	record, err := running.Read(ctx, f.cloud.Records)
 	if err == nil && record.Networks != nil {
 		f.updateListed(func(l *grant.Listed) { l.Networks = networks(record.Networks.Pods) })
 	}
@@ -139,7 +139,7 @@ func (f *finder) loadEvidence() {
 	if err == nil {
 		err = json.Unmarshal(data, &saved)
 	}
-	if err == nil && saved.Cluster == f.n.Config.Cluster {
+	if err == nil && saved.Cluster == f.settings.Cluster {
 		f.updateListed(func(l *grant.Listed) { *l = saved.Listed })
 		err = f.book.Restore(saved.Grants)
 	}
@@ -153,7 +153,7 @@ const maxSavedGrants = 16 << 20
 
 func (f *finder) saveEvidence(ctx context.Context) {
 	f.mu.Lock()
-	saved := savedEvidence{Cluster: f.n.Config.Cluster, Listed: f.listed}
+	saved := savedEvidence{Cluster: f.settings.Cluster, Listed: f.listed}
 	f.mu.Unlock()
 	saved.Grants = f.book.Export(maxSavedGrants)
 

@@ -3,6 +3,7 @@
 package finder
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"rekindle/agent/discovery/route53"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
+	"rekindle/agent/reasons"
 )
 
 // The files in which a node records its peers.
@@ -28,14 +30,15 @@ const (
 // finder finds the other nodes, and updates what depends on them.
 type finder struct {
 	*node.Base
-	n           *node.Node
+	cloud       node.Cloud
+	settings    Settings
 	proxy       *apiproxy.Proxy     // nil: this node has none
 	listen      netip.AddrPort      // of the proxy
 	zone        *route53.Reconciler // nil: this node maintains no zone
 	wake        chan struct{}       // wakes up publishLoop
 	selfChecked chan struct{}       // closed after the first check of this node's components, or at once if it has none
 	own         discovery.Peer      // this node's identity and components at boot
-	want        *plan.Plan          // the plan at boot; the set of components never changes
+	want        func() *plan.Plan   // the machine's plan; the set of components never changes
 	failures    failureCounts       // used only by watchSelf
 	ec2         ec2Backoff
 	book        *grant.Book
@@ -51,59 +54,62 @@ type finder struct {
 	summary     string                 // the mode, counts and names at that time
 }
 
-// Start starts discovering other nodes, advertising this node, and maintaining the cluster's names.
-func Start(b *node.Base, n *node.Node) {
-	own := self(n, b.Version)
+// Warnings are the reasons for which Run warns.
+var Warnings = []reasons.Reason{
+	reasons.GossipOff, reasons.APIProxyOff, reasons.NoMasterKnown, reasons.APIUnreachable,
+	reasons.Route53Denied, reasons.Route53ZoneUnusable, reasons.Route53NameForeign,
+}
+
+// Run discovers other nodes, advertises this node, and maintains the cluster's names, until ctx ends. It tells its peers that the node
+// leaves only if the machine shuts down. want returns the plan by which it checks this node's components.
+func Run(ctx context.Context, b *node.Base, cloud node.Cloud, s Settings, want func() *plan.Plan) {
+	own := s.Self
+	own.Version = b.Version
 	if len(own.Addresses) == 0 {
 		return // plan.Make has refused the node's address family
 	}
-	f := &finder{Base: b, n: n, wake: make(chan struct{}, 1), selfChecked: make(chan struct{}), own: own, want: n.Want, failures: failureCounts{}, self: own,
-		since: time.Now(), started: b.Recorder.Snapshot().Agent.Started}
-	f.book = grant.NewBook(n.Config.Cluster, f.trusted, f.changed)
+
+	f := &finder{Base: b, cloud: cloud, settings: s, want: want, own: own, self: own, failures: failureCounts{},
+		wake: make(chan struct{}, 1), selfChecked: make(chan struct{}), since: time.Now(), started: b.Recorder.Snapshot().Agent.Started}
+	f.book = grant.NewBook(s.Cluster, f.trusted, f.changed)
 	f.loadEvidence()
 	b.Memory.SetLivenessCheck(f.isAlive)
-	if f.own.API != "" {
-		f.startRoute53()
-		b.Spawn(f.cleanUpSeeds)
-	} else if at, ok := n.Proxied(); ok {
-		f.listen = at
-		f.proxy = apiproxy.New(apiproxy.Options{Name: discovery.APIName(n.Config.Cluster), Roots: f.apiRoots,
+	if own.API != "" {
+		f.openZone(ctx)
+	} else if s.API.Proxy.IsValid() {
+		f.listen = s.API.Proxy
+		f.proxy = apiproxy.New(apiproxy.Options{Name: s.API.Name, Roots: f.apiRoots,
 			Identity: f.apiIdentity, Registerer: b.Metrics.Registry(), Logger: b.Logger})
-		b.Spawn(f.serveProxy)
+		defer f.proxy.Unregister()
 	}
-	if f.gossips() {
-		b.Spawn(f.runGossip)
-		b.Spawn(f.inquireLoop)
+	f.runLoops(ctx)
+}
+
+// runLoops runs the loops that this node needs, and waits for them.
+func (f *finder) runLoops(ctx context.Context) {
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	runIf := func(needed bool, loop func(context.Context)) {
+		if needed {
+			loops.Go(func() { loop(ctx) })
+		}
 	}
-	if f.gossips() && f.signs() {
-		b.Spawn(f.signLoop)
-	}
-	b.Spawn(f.advertisePods)
-	if f.own.API != "" || f.own.Etcd != "" {
-		b.Spawn(f.watchSelf)
-	} else {
+
+	server := f.own.API != "" || f.own.Etcd != ""
+	if !server {
 		close(f.selfChecked)
 	}
-	b.Spawn(f.fallbackLoop)
-	b.Spawn(f.publishLoop)
-}
+	runIf(server, f.watchSelf)
+	runIf(f.zone != nil, f.maintainZone)
+	runIf(f.own.API != "", f.cleanUpSeeds)
+	runIf(f.proxy != nil, f.serveProxy)
+	runIf(f.settings.Gossips, f.runGossip)
+	runIf(f.settings.Gossips, f.inquireLoop)
+	runIf(f.settings.Gossips && f.signs(), f.signLoop)
 
-// self returns the Peer that this node advertises.
-func self(n *node.Node, version string) discovery.Peer {
-	i := n.Facts.Instance
-	p := discovery.Peer{Instance: i.ID, Node: n.Want.Node, Role: n.Want.Role, Zone: i.Zone, Addresses: n.Addresses(), Version: version}
-	if server, ok := node.OwnServer(n.Want); ok {
-		p.API, p.APIPort = discovery.Starting, node.Port(server)
-	}
-	if len(n.Want.Etcd) > 0 {
-		p.Etcd = discovery.Starting
-	}
-	return p
-}
-
-// gossips reports whether this node takes part in gossip.
-func (f *finder) gossips() bool {
-	return f.n.Gossips() || f.n.Config.Discovery.Mode != "route53" && (f.own.API != "" || f.own.Etcd != "")
+	loops.Go(func() { f.advertisePods(ctx) })
+	loops.Go(func() { f.fallbackLoop(ctx) })
+	f.publishLoop(ctx)
 }
 
 // changed wakes up publishLoop.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"rekindle/agent/discovery"
@@ -64,7 +65,7 @@ func (f *finder) runGossipOnce(ctx context.Context) error {
 	own := f.self
 	f.mu.Unlock()
 	g, err := gossip.Start(gossip.Options{
-		Cluster: f.n.Config.Cluster, Self: own, Bind: own.Addresses[0], Port: f.n.Config.Discovery.Gossip.Port, Keys: ring,
+		Cluster: f.settings.Cluster, Self: own, Bind: own.Addresses[0], Port: f.settings.Discovery.Gossip.Port, Keys: ring,
 		State: state, Seeds: f.gossipSeeds, Ledger: f.book, Logger: f.Logger, Registry: f.Metrics.Registry(),
 	})
 	if err != nil {
@@ -75,6 +76,9 @@ func (f *finder) runGossipOnce(ctx context.Context) error {
 	f.mu.Unlock()
 	f.advertise(func(*discovery.Peer) {}) // publish any changes since own was read
 	f.Recorder.GossipOff(nil)
+
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
@@ -82,8 +86,8 @@ func (f *finder) runGossipOnce(ctx context.Context) error {
 		f.gossip = nil
 		f.mu.Unlock()
 	}()
-	f.Background.Go(func() { f.syncKeys(ctx, g, version) })
-	f.Background.Go(func() { f.followGossip(ctx, g) })
+	helpers.Go(func() { f.syncKeys(ctx, g, version) })
+	helpers.Go(func() { f.followGossip(ctx, g) })
 	// On machine shutdown, notify peers immediately. An agent that only restarts is back before they declare it dead.
 	runCtx, stopRun := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopRun()

@@ -46,7 +46,7 @@ func TestMastersEndARotation(t *testing.T) {
 			}
 			all = append(all, g)
 			f := &finder{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false),
-				n: &node.Node{Inputs: &node.Inputs{Records: records}}, own: self, self: self}
+				cloud: node.Cloud{Records: records}, own: self, self: self}
 			go func() { _ = g.Run(ctx) }()
 			go f.syncKeys(ctx, g, version)
 			time.Sleep(7 * time.Second) // stagger the starts

@@ -70,8 +70,8 @@ func (f *finder) cacheKeys(ctx context.Context, ring gossip.Keyring) {
 
 // keyring reads the keys from the configured secret, or else from the store, where a master creates them.
 func (f *finder) keyring(ctx context.Context) (gossip.Keyring, store.Version, error) {
-	if ref := f.n.Config.Discovery.Gossip.Keyring; ref != "" {
-		data, err := f.n.Engine.Secrets.Read(ctx, string(ref))
+	if ref := f.settings.Discovery.Gossip.Keyring; ref != "" {
+		data, err := f.cloud.Secrets.Read(ctx, string(ref))
 		if err != nil {
 			return gossip.Keyring{}, "", err
 		}
@@ -79,9 +79,9 @@ func (f *finder) keyring(ctx context.Context) (gossip.Keyring, store.Version, er
 		return ring, store.Version(data), err
 	}
 	if f.own.API != "" {
-		return gossip.EnsureKeyring(ctx, f.n.Records)
+		return gossip.EnsureKeyring(ctx, f.cloud.Records)
 	}
-	ring, version, err := gossip.ReadKeyring(ctx, f.n.Records)
+	ring, version, err := gossip.ReadKeyring(ctx, f.cloud.Records)
 	if errors.Is(err, store.ErrAbsent) {
 		err = fmt.Errorf("the store has no %s yet: the first master creates it: %w", gossip.KeyringKey, err)
 	}
@@ -94,7 +94,7 @@ func (f *finder) syncKeys(ctx context.Context, g *gossip.Gossip, version store.V
 	for pause := keyringReloadInterval; sleep.For(ctx, pause) == nil; {
 		ring, now, err := f.keyring(ctx)
 		pause = keyringReloadInterval
-		if err == nil && len(ring.Others) == 0 && f.own.API == "" && f.n.Config.Discovery.Gossip.Keyring == "" {
+		if err == nil && len(ring.Others) == 0 && f.own.API == "" && f.settings.Discovery.Gossip.Keyring == "" {
 			pause = keyringRestInterval
 		}
 
@@ -110,11 +110,11 @@ func (f *finder) syncKeys(ctx context.Context, g *gossip.Gossip, version store.V
 			f.Logger.Info("the gossip keys changed", "primary", ring.Primary.ID, "others", len(ring.Others))
 			version, since = now, time.Now()
 		}
-		if f.own.API == "" || f.n.Config.Discovery.Gossip.Keyring != "" || time.Since(since) < rotationStepDelay {
+		if f.own.API == "" || f.settings.Discovery.Gossip.Keyring != "" || time.Since(since) < rotationStepDelay {
 			continue
 		}
 		if next, step, ok := ring.Next(); ok {
-			err := gossip.WriteKeyring(ctx, f.n.Records, next, version)
+			err := gossip.WriteKeyring(ctx, f.cloud.Records, next, version)
 			f.Logger.Info("gossip key rotation", "step", step, "error", err)
 		}
 	}
@@ -122,5 +122,5 @@ func (f *finder) syncKeys(ctx context.Context, g *gossip.Gossip, version store.V
 
 // ReadKeys reads a node's keys once, as the agent does. It never creates them.
 func ReadKeys(ctx context.Context, b *node.Base, n *node.Node) (gossip.Keyring, store.Version, error) {
-	return (&finder{Base: b, n: n}).keyring(ctx)
+	return (&finder{Base: b, cloud: n.Cloud(), settings: Settings{Discovery: n.Config.Discovery}}).keyring(ctx)
 }

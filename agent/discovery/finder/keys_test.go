@@ -36,7 +36,7 @@ func TestKeysOfTheLastRun(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			f := &finder{Base: node.New(at.Root(), "", nil, slog.New(slog.DiscardHandler), false),
-				n: &node.Node{Inputs: &node.Inputs{Records: records}}, own: discovery.Peer{Role: "minion"}}
+				cloud: node.Cloud{Records: records}, own: discovery.Peer{Role: "minion"}}
 			return f.initialKeys(ctx)
 		}
 		records := store.NewDir(t.TempDir())

@@ -49,7 +49,7 @@ func (f *finder) publish(ctx context.Context, v view) {
 	all := v.peers
 	f.Granted.Set(overlay.Granted(v.evidence), nil) // before Others, which wakes the overlay
 	f.Others.Set(all, nil)
-	cluster := f.n.Config.Cluster
+	cluster := f.settings.Cluster
 	usable := discovery.LastResort(all)
 	names := discovery.Names(cluster, usable)
 	if lines := hostLines(names); len(lines) > 0 { // otherwise keep the last known names
@@ -110,7 +110,7 @@ func (f *finder) recordPeers(v view, names map[string][]netip.Addr) {
 		}
 	}
 	if f.zone != nil {
-		s, wanted := f.zone.Status(), f.n.Config.Discovery
+		s, wanted := f.zone.Status(), f.settings.Discovery
 		zone := cmp.Or(s.Zone, wanted.ZoneID) + " " + cmp.Or(s.ZoneName, wanted.ZoneName)
 		d.Route53 = &status.Route53{Zone: strings.TrimSpace(zone), State: string(s.State), Error: s.Error, Hint: s.Hint,
 			Wrote: s.LastWrite, Next: s.NextTry, Foreign: s.Foreign, Held: texts(s.Held)}

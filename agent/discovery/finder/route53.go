@@ -7,30 +7,31 @@ import (
 	"rekindle/agent/discovery/route53"
 )
 
-// startRoute53 makes this master maintain the cluster's names in Route 53, if there is a zone.
-func (f *finder) startRoute53() {
-	d := f.n.Config.Discovery
+// openZone prepares this master to maintain the cluster's names in Route 53, if there is a zone.
+func (f *finder) openZone(ctx context.Context) {
+	d := f.settings.Discovery
 	if d.Mode == "gossip" {
 		return
 	}
 	err := errors.New("no clients")
-	if f.n.Clients != nil {
+	if f.cloud.Clients != nil {
 		var api *route53.Client
-		if api, err = route53.NewClient(context.Background(), f.n.Clients); err == nil {
-			f.zone, err = route53.New(route53.Options{Cluster: f.n.Config.Cluster, ZoneID: d.ZoneID, ZoneName: d.ZoneName,
+		if api, err = route53.NewClient(ctx, f.cloud.Clients); err == nil {
+			f.zone, err = route53.New(route53.Options{Cluster: f.settings.Cluster, ZoneID: d.ZoneID, ZoneName: d.ZoneName,
 				API: api, Gone: f.gone, Logger: f.Logger})
 		}
 	}
 	if err != nil {
 		f.Logger.Warn("route53", "error", err)
-		return
 	}
-	if r := f.Metrics.Registry(); r != nil {
-		_ = r.Register(f.zone) // an earlier boot attempt may have registered the same metrics
+}
+
+// maintainZone keeps the zone up to date until ctx ends.
+func (f *finder) maintainZone(ctx context.Context) {
+	if registry := f.Metrics.Registry(); registry != nil && registry.Register(f.zone) == nil {
+		defer registry.Unregister(f.zone)
 	}
-	f.Spawn(func(ctx context.Context) {
-		if err := f.zone.Run(ctx); err != nil && ctx.Err() == nil {
-			f.Logger.Error("route53", "error", err)
-		}
-	})
+	if err := f.zone.Run(ctx); err != nil && ctx.Err() == nil {
+		f.Logger.Error("route53", "error", err)
+	}
 }

@@ -68,9 +68,9 @@ func (f *finder) fallbackMasters(ctx context.Context) []discovery.PeerStatus {
 		all = append(all, discovery.PeerStatus{State: discovery.Alive, Since: time.Now().UTC(), Mode: mode, Through: through,
 			Peer: discovery.Peer{Instance: instance, Role: "master", Addresses: addresses, APIPort: port, API: discovery.Healthy}})
 	}
-	if f.n.Config.Discovery.Mode != "gossip" {
-		for _, address := range f.lookup(ctx, discovery.APIName(f.n.Config.Cluster)) {
-			add("", []netip.Addr{address}, "route53", discovery.APIName(f.n.Config.Cluster))
+	if f.settings.Discovery.Mode != "gossip" {
+		for _, address := range f.lookup(ctx, discovery.APIName(f.settings.Cluster)) {
+			add("", []netip.Addr{address}, "route53", discovery.APIName(f.settings.Cluster))
 		}
 	}
 	seeds, err := f.refreshSeeds(ctx)
@@ -80,7 +80,7 @@ func (f *finder) fallbackMasters(ctx context.Context) []discovery.PeerStatus {
 	for _, s := range seeds {
 		add(s.Instance, s.Addresses, "seeds", discovery.SeedsKey)
 	}
-	for _, text := range f.n.Config.Discovery.Masters {
+	for _, text := range f.settings.Discovery.Masters {
 		for _, address := range f.resolve(ctx, hostOf(text)) {
 			add("", []netip.Addr{address}, "static", text)
 		}
@@ -126,7 +126,7 @@ func (f *finder) lookup(ctx context.Context, name string) []netip.Addr {
 func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 	ctx, cancel := context.WithTimeout(ctx, fallbackInterval/2) // peers saved on disk are not tried until this returns
 	defer cancel()
-	port := uint16(f.n.Config.Discovery.Gossip.Port)
+	port := uint16(f.settings.Discovery.Gossip.Port)
 	var all []gossip.Seed
 	add := func(through string, addresses ...netip.Addr) {
 		for _, address := range addresses {
@@ -142,7 +142,7 @@ func (f *finder) gossipSeeds(ctx context.Context) []gossip.Seed {
 	for _, s := range seeds {
 		add("seeds", s.Addresses...)
 	}
-	for _, text := range f.n.Config.Discovery.Masters {
+	for _, text := range f.settings.Discovery.Masters {
 		add("static", f.resolve(ctx, hostOf(text))...)
 	}
 	g := f.currentGossip()

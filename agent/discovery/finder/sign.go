@@ -7,14 +7,12 @@ import (
 	"slices"
 
 	"rekindle/agent/discovery/grant"
-	"rekindle/agent/node"
 	"rekindle/agent/pki"
 )
 
 // signs reports whether this node issues grants: it is a master, and has the key of the Kubernetes authority.
 func (f *finder) signs() bool {
-	_, hasKey := node.SigningAuthority(f.want)
-	return hasKey && f.own.API != ""
+	return f.settings.Authority.Key != "" && f.own.API != ""
 }
 
 // signLoop issues the grants that are due, whenever the titles, the peers or the plan's files have changed, until ctx ends.
@@ -44,7 +42,7 @@ func (f *finder) signLoop(ctx context.Context) {
 
 // issue signs those of the grants that the book lacks. It reads the key each time, to follow a rotation.
 func (f *finder) issue(wanted []grant.Grant) error {
-	files, _ := node.SigningAuthority(f.want)
+	files := f.settings.Authority
 	certificates, err := f.Host.Read(files.Path)
 	if err != nil {
 		return err

@@ -113,8 +113,10 @@ func (c *cluster) member(n int, says discovery.Peer) {
 func (c *cluster) agent(n int, root string) *finder {
 	self := honest(n)
 	f := &finder{Base: node.New(root, "", nil, slog.New(slog.DiscardHandler), false), own: self, self: self, wake: make(chan struct{}, 1),
-		n: &node.Node{Inputs: &node.Inputs{Records: c.records, Config: *config.Default()}}, want: &plan.Plan{Units: []plan.Unit{{Name: "kubelet.service"}}}}
-	f.n.Config.Cluster, f.n.Config.Kubernetes.PodCIDRs = "prod", []string{"10.244.0.0/16"}
+		cloud: node.Cloud{Records: c.records}}
+	f.settings = SettingsOf(&node.Node{Inputs: &node.Inputs{Config: *config.Default()}, Want: &plan.Plan{Units: []plan.Unit{{Name: "kubelet.service"}}}})
+	f.settings.Etcd = []string{"main"}
+	f.settings.Cluster, f.settings.PodCIDRs = "prod", []string{"10.244.0.0/16"}
 	f.Recorder = status.NewRecorder(filepath.Join(root, "status.json"), "", f.Logger)
 	c.Cleanup(func() { _ = f.Recorder.Close() })
 
@@ -124,7 +126,7 @@ func (c *cluster) agent(n int, root string) *finder {
 		key, err := c.authority.KeyPEM()
 		c.check(err)
 		c.check(node.WriteDurably(c.Context(), f.Host, files.Key, key, 0o600))
-		f.want.Authorities = []plan.Authority{files}
+		f.settings.Authority = files
 	}
 
 	f.book = grant.NewBook("prod", f.trusted, f.changed)

@@ -47,7 +47,7 @@ func (v view) hearsMaster() bool {
 	return slices.ContainsFunc(v.peers, func(p discovery.PeerStatus) bool { return p.Mode == "gossip" && p.IsLiveMaster() })
 }
 
-func (f *finder) apiPort() int { return node.Port(f.n.Config.APIURL()) }
+func (f *finder) apiPort() int { return node.Port(f.settings.API.URL) }
 
 // withSilentMasters adds all confirmed masters to the proxy's backends if none of those works. Any node can have a master declared dead,
 // and keep a terminated one alive.

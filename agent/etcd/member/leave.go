@@ -32,7 +32,7 @@ func (m *Members) Save(ctx context.Context, n *node.Node) error {
 
 func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd, since time.Time) error {
 	backups := n.Config.Etcd.Backup
-	if backups.Disabled || !m.clusterStatus(member).Leads {
+	if backups.Disabled || !m.clusterStatus(member).Leads && !m.resuming() {
 		return nil
 	}
 	if backups.NoDeltas {
@@ -41,7 +41,8 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd, sinc
 	defer progress.Waiting(ctx, "etcd "+member.Name+": last delta", "the last writes to reach the store")()
 	for {
 		now := m.clusterStatus(member)
-		if !now.Leads || now.Delta != nil && now.Delta.Proved.After(since) {
+		follows := !now.Leads && !m.resuming()
+		if follows || now.Delta != nil && now.Delta.Proved.After(since) {
 			return nil // saved, or a new leader stores the rest
 		}
 		if err := sleep.For(ctx, saveEvery); err != nil {
@@ -130,7 +131,7 @@ func (m *Members) stepDown(ctx context.Context, n *node.Node, member plan.Etcd) 
 	if own == "" || len(all) < 2 {
 		return nil
 	}
-	client, err := m.Dial(ctx, n.Inputs, member, all)
+	client, err := m.Dial(ctx, n.Facts.Instance.PrivateIPv4, member, all)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 func TestSave(t *testing.T) {
 	for name, c := range map[string]struct {
 		leads, disabled bool
+		restarts        bool               // the service has just stopped
 		then            func(*status.Etcd) // after 3 s
 		takes           time.Duration
 		fails           bool
@@ -25,7 +26,9 @@ func TestSave(t *testing.T) {
 		"leads no longer":   {leads: true, then: func(e *status.Etcd) { e.Leads = false }, takes: 3 * time.Second},
 		"the store is away": {leads: true, then: func(*status.Etcd) {}, takes: 10 * time.Second, fails: true},
 		"another one leads": {then: func(*status.Etcd) {}},
-		"no backups":        {leads: true, disabled: true, then: func(*status.Etcd) {}},
+		"leads again after a restart of the service": {restarts: true, takes: 3 * time.Second,
+			then: func(e *status.Etcd) { e.Leads, e.Delta.Proved = true, time.Now() }},
+		"no backups": {leads: true, disabled: true, then: func(*status.Etcd) {}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -35,6 +38,11 @@ func TestSave(t *testing.T) {
 				})
 				n := &node.Node{Inputs: &node.Inputs{Config: config.Config{Etcd: config.Etcd{Backup: config.EtcdBackup{Disabled: c.disabled}}}},
 					Want: &plan.Plan{Etcd: []plan.Etcd{toldMember}}}
+				if c.restarts {
+					ended, end := context.WithCancel(t.Context())
+					end()
+					m.Run(ended, node.Cloud{}, nil, Settings{}, nil)
+				}
 				began := time.Now()
 				time.AfterFunc(3*time.Second, func() { m.Recorder.Etcd("main", c.then) })
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -7,11 +7,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/etcd/maintenance"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
@@ -25,7 +26,11 @@ import (
 const ec2Timeout = 10 * time.Second
 
 // Members manages this node's etcd members.
-type Members struct{ *node.Base }
+type Members struct {
+	*node.Base
+	stopped  atomic.Pointer[time.Time] // when Run last ended; nil before that
+	stopping atomic.Bool               // Run is ending
+}
 
 // Reconciler returns a reconciler for this node's etcd members.
 func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
@@ -55,7 +60,7 @@ func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
 				return states.Query(ctx, ids)
 			},
 			Dial: func(ctx context.Context, member plan.Etcd, endpoints []peers.Endpoint) (peers.Cluster, error) {
-				return m.Dial(ctx, in, member, endpoints)
+				return m.Dial(ctx, in.Facts.Instance.PrivateIPv4, member, endpoints)
 			},
 		},
 		Halt:      m.haltEtcd,
@@ -81,14 +86,14 @@ func (d Preparer) Prepare(ctx context.Context, member plan.Etcd, read func(strin
 	return d.Reconciler.Prepare(context.WithValue(ctx, readKey{}, read), member)
 }
 
-// Dial connects to members with the plan's client certificate.
-func (m *Members) Dial(ctx context.Context, in *node.Inputs, member plan.Etcd, endpoints []peers.Endpoint) (*peers.Client, error) {
+// Dial connects to members with the plan's client certificate. own is this node's address.
+func (m *Members) Dial(ctx context.Context, own netip.Addr, member plan.Etcd, endpoints []peers.Endpoint) (*peers.Client, error) {
 	secure, err := m.etcdTLS(ctx, member)
 	if err != nil {
 		return nil, err
 	}
 	o := peers.Options{Endpoints: endpoints, TLS: secure, Logger: m.Logger}
-	if own := in.Facts.Instance.PrivateIPv4; own.IsLoopback() {
+	if own.IsLoopback() {
 		o.LocalAddr = net.IP(own.AsSlice())
 	}
 	return peers.Dial(ctx, o)
@@ -139,33 +144,6 @@ func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 	}
 }
 
-// watchEvery is how often the record is read while a member runs. A joining member has to wait until the others have learned its name.
-const watchEvery = 2 * time.Second
-
-// Watch monitors the local members, and maintains the clusters that they lead, until the agent stops.
-func (m *Members) Watch(n *node.Node, acquireLock func(ctx context.Context, what []string) (func(context.Context, error) error, error)) {
-	m.watchReplica(n)
-	for _, member := range n.Want.Etcd {
-		maintainer := &maintenance.Maintainer{
-			Member: member, Instance: n.Facts.Instance.ID, Config: n.Config.Etcd.Backup, Store: n.Records, Reconciler: n.Reconciler,
-			Dial: func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error) {
-				return m.Dial(ctx, n.Inputs, member, endpoints)
-			},
-			Path: m.Host.Path, Recorder: m.Recorder, Logger: m.Logger,
-			AcquireRestartLock: func(ctx context.Context) (func(context.Context, error) error, error) {
-				return acquireLock(ctx, []string{"etcd " + member.Name})
-			},
-		}
-		m.Spawn(func(ctx context.Context) { maintainer.Run(progress.WithWaits(ctx, m.Recorder)) })
-		m.Spawn(func(ctx context.Context) {
-			n.Reconciler.Watch(progress.WithWaits(ctx, m.Recorder), member, watchEvery, func(why string) {
-				m.Logger.Info("applying again", "why", why)
-				m.Resync()
-			})
-		})
-	}
-}
-
 // BackUp takes a full backup of this node's member.
 func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd) error {
 	record, err := n.Reconciler.Lineage(ctx, member.Name)
@@ -182,7 +160,7 @@ func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd) er
 		}
 		defer progress.Waiting(ctx, "etcd "+member.Name+": backup", "a full backup before another version runs")()
 		self := own.Endpoint()
-		client, err := m.Dial(ctx, n.Inputs, member, []peers.Endpoint{self})
+		client, err := m.Dial(ctx, n.Facts.Instance.PrivateIPv4, member, []peers.Endpoint{self})
 		if err != nil {
 			return err
 		}

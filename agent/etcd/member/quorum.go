@@ -47,7 +47,7 @@ func (m *Members) healthyMembers(ctx context.Context, n *node.Node, member plan.
 	if len(others) == 0 {
 		return 0, nil
 	}
-	client, err := m.Dial(ctx, n.Inputs, member, others)
+	client, err := m.Dial(ctx, n.Facts.Instance.PrivateIPv4, member, others)
 	if err != nil {
 		return 0, err
 	}

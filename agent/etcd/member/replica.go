@@ -1,10 +1,11 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"time"
 
+	"rekindle/agent/config"
+	"rekindle/agent/etcd"
 	"rekindle/agent/node"
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
@@ -18,34 +19,31 @@ const (
 	replicaTimeout = 5 * time.Second
 )
 
-// watchReplica calls HeedReplica until the agent stops.
-func (m *Members) watchReplica(n *node.Node) {
-	if n.Config.Etcd.Replica.Store == "" || len(n.Want.Etcd) == 0 {
-		return
+// watchReplica calls HeedReplica until ctx ends. The boot has made the first call, but not for settings that came later.
+func (m *Members) watchReplica(ctx context.Context, cloud node.Cloud, reconciler *etcd.Reconciler, s Settings) {
+	if m.stopped.Load() != nil {
+		m.HeedReplica(ctx, cloud, reconciler, s)
 	}
-	m.Spawn(func(ctx context.Context) {
-		for sleep.For(ctx, sleep.Jitter(replicaEvery)) == nil {
-			m.HeedReplica(ctx, n)
-		}
-	})
+	for sleep.For(ctx, sleep.Jitter(replicaEvery)) == nil {
+		m.HeedReplica(ctx, cloud, reconciler, s)
+	}
 }
 
 // HeedReplica fences this node's store if the cluster has failed over to etcd.replica. Its members then stop.
-func (m *Members) HeedReplica(ctx context.Context, n *node.Node) {
-	replica := n.Config.Etcd.Replica
-	name := store.Name(replica.Store)
-	if name == "" || name == n.Reconciler.Store {
+func (m *Members) HeedReplica(ctx context.Context, cloud node.Cloud, reconciler *etcd.Reconciler, s Settings) {
+	name := store.Name(s.Replica.Store)
+	if name == "" || name == reconciler.Store {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
-	records, err := node.OpenRecords(name, n.Clients.S3(cmp.Or(replica.Region, n.Config.AWS.Region)), &n.Config)
+	records, err := node.OpenRecords(name, cloud.Clients.S3(s.Replica.Region), new(config.Config)) // a lineage has no KMS key of its own
 	var warnings []string
-	for _, member := range n.Want.Etcd {
+	for _, member := range s.Members {
 		fenced, failed := false, err
 		if err == nil {
-			fenced, failed = n.Reconciler.HeedReplica(ctx, records, name, member.Name)
+			fenced, failed = reconciler.HeedReplica(ctx, records, name, member.Name)
 		}
 		if fenced {
 			m.Logger.Warn("the cluster has failed over to its replica", "etcd", member.Name, "store", name)

@@ -27,7 +27,7 @@ var toldMember = plan.Etcd{Name: "main", Member: "i-1", DataDir: "/var/lib/etcd/
 func telling(t *testing.T) (*Members, func() status.Etcd) {
 	t.Helper()
 	root := t.TempDir()
-	a := &Members{node.New(root, "", nil, slog.New(slog.DiscardHandler), false)}
+	a := &Members{Base: node.New(root, "", nil, slog.New(slog.DiscardHandler), false)}
 	a.Recorder = status.NewRecorder(filepath.Join(root, "status.json"), "v1", nil)
 	if err := a.Recorder.Close(); err != nil {
 		t.Fatal(err)

@@ -9,8 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"rekindle/agent/discovery"
@@ -18,13 +18,16 @@ import (
 	"rekindle/agent/join"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
-	"rekindle/agent/plan"
 	"rekindle/agent/podidentity"
 	"rekindle/agent/sleep"
 )
 
-// Signer signs certificates for joining nodes and publishes the master's address in the store.
-type Signer struct{ *node.Base }
+// signer signs certificates for joining nodes and publishes the master's address in the store.
+type signer struct {
+	*node.Base
+	cloud    node.Cloud
+	settings Settings
+}
 
 // The join server's certificate and key, as declared by the role.
 const (
@@ -38,33 +41,26 @@ const (
 	announceInterval = 30 * time.Minute
 )
 
-// Start starts serving if the node's plan makes it a signer.
-func (s *Signer) Start(n *node.Node) {
-	signer, signs := signingCA(n.Want)
-	if !signs {
-		return
-	}
-	s.Spawn(func(ctx context.Context) { s.run(ctx, n, signer) })
-	s.Spawn(func(ctx context.Context) { s.announce(ctx, n) })
+// Run serves joins and announces this master, until ctx ends.
+func Run(ctx context.Context, b *node.Base, cloud node.Cloud, settings Settings) {
+	s := &signer{Base: b, cloud: cloud, settings: settings}
+	var announcing sync.WaitGroup
+	announcing.Go(func() { s.announce(ctx) })
+	s.run(ctx)
+	announcing.Wait()
 }
 
 // Served reports whether this machine has served joins before. If so, the agent resumes immediately, so that joining nodes are not
 // delayed by an apply that waits for the restart lock.
-func (s *Signer) Served() bool {
-	_, err := s.joinCertificate().get()
+func Served(b *node.Base) bool {
+	_, err := joinCertificate(b).get()
 	return err == nil
 }
 
-// signingCA returns the CA that signs for other nodes, if the plan includes its key and a serving certificate.
-func signingCA(want *plan.Plan) (plan.Authority, bool) {
-	authority, hasKey := node.SigningAuthority(want)
-	return authority, hasKey && slices.ContainsFunc(want.Certs, func(c plan.Cert) bool { return c.Path == joinCertPath })
-}
-
 // run serves joins until ctx is done. It retries on errors, such as a port in use.
-func (s *Signer) run(ctx context.Context, n *node.Node, signer plan.Authority) {
+func (s *signer) run(ctx context.Context) {
 	for {
-		err := s.serve(ctx, n, signer)
+		err := s.serve(ctx)
 		if ctx.Err() != nil {
 			return
 		}
@@ -77,24 +73,24 @@ func (s *Signer) run(ctx context.Context, n *node.Node, signer plan.Authority) {
 }
 
 // serve runs one server on all of the node's addresses, so that they share its limits.
-func (s *Signer) serve(ctx context.Context, n *node.Node, signer plan.Authority) error {
-	sts, err := n.Clients.STSEndpoint(ctx)
+func (s *signer) serve(ctx context.Context) error {
+	sts, err := s.cloud.Clients.STSEndpoint(ctx)
 	if err != nil {
 		return err
 	}
-	public, err := n.Clients.PublicSTSEndpoint(ctx)
+	public, err := s.cloud.Clients.PublicSTSEndpoint(ctx)
 	if err != nil { // nodes can still join
 		s.Logger.Warn("IAM authentication only accepts tokens signed for the masters' own STS endpoint", "error", err)
 	}
-	self := n.Facts.Instance
+	self, files := s.cloud.Instance, s.settings.Authority
 	authority := &keyPair[*pki.Authority]{
-		read: s.Host.Read, certificate: signer.Path, key: signer.Key,
+		read: s.Host.Read, certificate: files.Path, key: files.Key,
 		parse: func(certificates, key []byte) (*pki.Authority, error) {
-			return pki.Parse(signer.Name, certificates, key)
+			return pki.Parse(files.Name, certificates, key)
 		},
 	}
-	serving, extra := s.joinCertificate(), map[string]http.Handler{}
-	handler := podidentity.ForMaster(s.Base, n, func(context.Context) ([]*x509.Certificate, error) {
+	serving, extra := joinCertificate(s.Base), map[string]http.Handler{}
+	handler := podidentity.ForMaster(s.Base, s.cloud, s.settings.Pods, func(context.Context) ([]*x509.Certificate, error) {
 		a, err := authority.get()
 		if err != nil {
 			return nil, err
@@ -105,12 +101,13 @@ func (s *Signer) serve(ctx context.Context, n *node.Node, signer plan.Authority)
 		extra[podidentity.Path], extra[podidentity.BatchPath] = handler, handler
 	}
 	server, err := join.NewServer(join.ServerOptions{
-		Cluster: n.Config.Cluster, Account: self.AccountID, Partition: self.Partition, Region: self.Region,
-		STS: sts, PublicSTS: public, HTTP: n.Clients.HTTPClient(),
-		Instances: join.DescribeInstances(n.Clients.DescribeInstancesLimited, self.Region),
+		Cluster: s.settings.Cluster, Account: self.AccountID, Partition: self.Partition, Region: self.Region,
+		STS: sts, PublicSTS: public, HTTP: s.cloud.Clients.HTTPClient(),
+		Instances: join.DescribeInstances(s.cloud.Clients.DescribeInstancesLimited, self.Region),
 		Tags:      facts.ParseTags,
 		Authority: func(context.Context) (*pki.Authority, error) { return authority.get() },
-		Life:      n.Config.PKI.Life, IAMRoles: n.Config.Join.IAMRoles, Roles: n.Config.Join.Roles, IAMIdentities: n.Config.Access.IAM, ExtraHandlers: extra,
+		Life:      s.settings.Life, IAMRoles: s.settings.Join.IAMRoles, Roles: s.settings.Join.Roles,
+		IAMIdentities: s.settings.IAM, ExtraHandlers: extra,
 		Observe: func(reason join.Reason, instance string, took time.Duration) {
 			s.Metrics.Joined(string(reason), instance, took)
 		},
@@ -119,7 +116,7 @@ func (s *Signer) serve(ctx context.Context, n *node.Node, signer plan.Authority)
 	if err != nil {
 		return err
 	}
-	listeners, where, err := listen(ctx, n.Addresses(), n.Config.Join.Port)
+	listeners, where, err := listen(ctx, s.settings.Addresses, s.settings.Join.Port)
 	if err != nil {
 		return fmt.Errorf("join server: %w", err)
 	}
@@ -130,9 +127,9 @@ func (s *Signer) serve(ctx context.Context, n *node.Node, signer plan.Authority)
 }
 
 // joinCertificate returns the join server's serving certificate.
-func (s *Signer) joinCertificate() *keyPair[*tls.Certificate] {
+func joinCertificate(b *node.Base) *keyPair[*tls.Certificate] {
 	return &keyPair[*tls.Certificate]{
-		read: s.Host.Read, certificate: joinCertPath, key: joinKeyPath,
+		read: b.Host.Read, certificate: joinCertPath, key: joinKeyPath,
 		parse: func(certificate, key []byte) (*tls.Certificate, error) {
 			pair, err := tls.X509KeyPair(certificate, key)
 			return &pair, err
@@ -158,10 +155,10 @@ func listen(ctx context.Context, at []netip.Addr, port int) (all []net.Listener,
 }
 
 // announce periodically publishes this master's address in the store, to keep its seed fresh.
-func (s *Signer) announce(ctx context.Context, n *node.Node) {
-	self := discovery.Seed{Instance: n.Facts.Instance.ID, Addresses: n.Addresses(), JoinPort: n.Config.Join.Port, Signs: true}
+func (s *signer) announce(ctx context.Context) {
+	self := discovery.Seed{Instance: s.cloud.Instance.ID, Addresses: s.settings.Addresses, JoinPort: s.settings.Join.Port, Signs: true}
 	for next := announceInterval; ; next = announceInterval {
-		if err := discovery.Announce(ctx, n.Records, self); err != nil && ctx.Err() == nil {
+		if err := discovery.Announce(ctx, s.cloud.Records, self); err != nil && ctx.Err() == nil {
 			s.Logger.Warn("this master could not announce itself; new nodes find it only by discovery.masters", "error", err)
 			next = announceRetry
 		}

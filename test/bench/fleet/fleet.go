@@ -23,7 +23,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/config"
 	"rekindle/agent/discovery"
 	"rekindle/agent/facts"
 	"rekindle/agent/join"
@@ -197,10 +196,9 @@ func (f *fleet) minion(ctx context.Context, i *cloud.Instance) (err error) {
 	b.Others = f.others
 	b.Recorder = status.NewRecorder(filepath.Join(f.dir, i.ID), "bench", b.Logger)
 	defer func() { err = errors.Join(err, b.Recorder.Close(), os.Remove(filepath.Join(f.dir, i.ID))) }()
-	b.Spawn = func(loop func(context.Context)) { b.Background.Go(func() { loop(ctx) }) }
-	n := &node.Node{Inputs: &node.Inputs{Clients: clients, Config: config.Config{Lifecycle: config.Lifecycle{LaunchHook: hook}}}}
-	n.Facts.Instance.ID, n.Facts.Tags.All = i.ID, map[string]string{"aws:autoscaling:groupName": i.Group}
-	(&lifecycle.Launch{Base: b}).Follow(n)
+	cloud := node.Cloud{Clients: clients, Tags: map[string]string{"aws:autoscaling:groupName": i.Group}}
+	cloud.Instance.ID = i.ID
+	b.Background.Go(func() { (&lifecycle.Launch{Base: b}).Run(ctx, cloud, hook) })
 	at := map[string]*master{}
 	var addresses []string
 	for _, m := range f.masters {

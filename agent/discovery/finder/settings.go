@@ -1,0 +1,52 @@
+package finder
+
+import (
+	"rekindle/agent/config"
+	"rekindle/agent/discovery"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+)
+
+// Settings are what discovery takes from the configuration and the plan.
+type Settings struct {
+	Cluster   string
+	Discovery config.Discovery
+	Self      discovery.Peer // this node's identity and components
+	Gossips   bool           // this node takes part in gossip
+	Kubelet   bool           // this node runs pods
+	API       node.API
+	PodCIDRs  []string
+	Etcd      []string       // the names of the etcd clusters; only servers read their records
+	Authority plan.Authority // signs grants; zero if this node lacks the key
+}
+
+// SettingsOf returns a node's settings.
+func SettingsOf(n *node.Node) Settings {
+	s := Settings{
+		Cluster:   n.Config.Cluster,
+		Discovery: n.Config.Discovery,
+		Self:      self(n),
+		Gossips:   n.Gossips(),
+		Kubelet:   node.HasKubelet(n.Want),
+		API:       n.API(),
+		PodCIDRs:  n.Config.Kubernetes.PodCIDRs,
+	}
+	s.Authority, _ = node.SigningAuthority(n.Want)
+	if s.Self.API != "" || s.Self.Etcd != "" {
+		s.Gossips, s.Etcd = s.Discovery.Mode != "route53", n.Config.Etcd.Clusters
+	}
+	return s
+}
+
+// self returns the Peer that this node advertises, without the agent's version.
+func self(n *node.Node) discovery.Peer {
+	i := n.Facts.Instance
+	p := discovery.Peer{Instance: i.ID, Node: n.Want.Node, Role: n.Want.Role, Zone: i.Zone, Addresses: n.Addresses()}
+	if server, ok := node.OwnServer(n.Want); ok {
+		p.API, p.APIPort = discovery.Starting, node.Port(server)
+	}
+	if len(n.Want.Etcd) > 0 {
+		p.Etcd = discovery.Starting
+	}
+	return p
+}

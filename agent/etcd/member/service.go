@@ -1,0 +1,89 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"rekindle/agent/config"
+	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/maintenance"
+	"rekindle/agent/etcd/peers"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+	"rekindle/agent/progress"
+	"rekindle/agent/reasons"
+	"rekindle/agent/status"
+)
+
+// Settings are what the watch and the maintenance of etcd take from the configuration and the plan.
+type Settings struct {
+	Members []plan.Etcd
+	Backup  config.EtcdBackup
+	Replica config.EtcdReplica
+}
+
+// SettingsOf returns a node's settings.
+func SettingsOf(n *node.Node) Settings {
+	s := Settings{Members: n.Want.Etcd, Backup: n.Config.Etcd.Backup, Replica: n.Config.Etcd.Replica}
+	s.Replica.Region = cmp.Or(s.Replica.Region, n.Config.AWS.Region)
+	return s
+}
+
+// Lock waits until this node may disrupt etcd. done releases the lock.
+type Lock func(ctx context.Context, what []string) (done func(context.Context, error) error, err error)
+
+// watchEvery is how often the record is read while a member runs. A joining member has to wait until the others have learned its name.
+const watchEvery = 2 * time.Second
+
+// Run monitors the local members, and maintains the clusters that they lead, until ctx ends. etcd keeps running, and the next Run
+// resumes the deltas from the store, as a new leader does.
+func (m *Members) Run(ctx context.Context, cloud node.Cloud, reconciler *etcd.Reconciler, s Settings, lock Lock) {
+	running, stop := context.WithCancel(progress.WithWaits(context.WithoutCancel(ctx), m.Recorder))
+	var loops sync.WaitGroup
+	loops.Go(func() { m.watchReplica(running, cloud, reconciler, s) })
+	for _, member := range s.Members {
+		maintainer := &maintenance.Maintainer{
+			Member: member, Instance: cloud.Instance.ID, Config: s.Backup, Store: cloud.Records, Reconciler: reconciler,
+			Dial: func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error) {
+				return m.Dial(ctx, cloud.Instance.PrivateIPv4, member, endpoints)
+			},
+			Path: m.Host.Path, Recorder: m.Recorder, Logger: m.Logger,
+			AcquireRestartLock: func(ctx context.Context) (func(context.Context, error) error, error) {
+				return lock(ctx, []string{"etcd " + member.Name})
+			},
+		}
+		loops.Go(func() { maintainer.Run(running) })
+		loops.Go(func() {
+			reconciler.Watch(running, member, watchEvery, func(why string) {
+				m.Logger.Info("applying again", "why", why)
+				m.Resync()
+			})
+		})
+	}
+
+	<-ctx.Done()
+	m.stopping.Store(true) // before the status stops saying that a member leads
+	stop()
+	loops.Wait()
+	m.stopped.Store(new(time.Now()))
+	m.stopping.Store(false)
+}
+
+// resuming reports whether Run is being restarted. The status then does not say whether a member leads.
+func (m *Members) resuming() bool {
+	if m.stopping.Load() {
+		return true
+	}
+	stopped := m.stopped.Load()
+	return stopped != nil && time.Since(*stopped) < leadsWithin
+}
+
+// ClearWarnings removes the warnings that outlast Run and depend on its settings.
+func (m *Members) ClearWarnings(s Settings) {
+	m.Recorder.Resolve(reasons.EtcdReplicaUnknown)
+	for _, member := range s.Members {
+		m.Recorder.Etcd(member.Name, func(e *status.Etcd) { e.Drill = nil })
+	}
+}

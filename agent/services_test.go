@@ -1,0 +1,89 @@
+package agent
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"rekindle/agent/human"
+)
+
+// notTheAgents are the settings that reach a node through its plan alone, or that do not change a node.
+var notTheAgents = strings.Fields(`
+	Environment Hardening Role Pool Kubelet Containerd Rollout Images Env Files Patches StaticPods Units Sysctls Modules
+	Kubernetes.Version Kubernetes.ServiceCIDRs Kubernetes.ClusterDNS Kubernetes.ClusterDomain Kubernetes.ServiceAccountIssuers
+	Kubernetes.ImageRepository Kubernetes.FeatureGates Kubernetes.AdmissionPlugins Kubernetes.DNS
+	Kubernetes.APIServer Kubernetes.ControllerManager Kubernetes.Scheduler Kubernetes.Proxy`)
+
+// A setting that no service and no apply names would be taken without a turn, or not at all.
+func TestEverySettingNeedsATurn(t *testing.T) {
+	a, was := idleAgent(t), planned(t, "master", "")
+	next := was.Copy()
+
+	var visit func(name string, v reflect.Value)
+	visit = func(name string, v reflect.Value) {
+		if slices.Contains(notTheAgents, name) || !v.CanSet() {
+			return
+		}
+		if v.Kind() == reflect.Struct {
+			for field, value := range v.Fields() {
+				visit(human.Join(".", name, field.Name), value)
+			}
+			return
+		}
+
+		alter(t, v)
+		if len(a.changedSettings(was, next)) == 0 {
+			t.Errorf("%s needs no turn: add it to the settings of its service, to applySettings, or to notTheAgents", name)
+		}
+		next.Config = was.Config
+	}
+	visit("", reflect.ValueOf(&next.Config).Elem())
+}
+
+// alter gives v another value, and leaves what it refers to alone.
+func alter(t *testing.T, v reflect.Value) {
+	t.Helper()
+	switch {
+	case !v.IsZero():
+		v.SetZero()
+	case v.CanInt():
+		v.SetInt(1)
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.Kind() == reflect.String:
+		v.SetString("other")
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+	case v.Kind() == reflect.Map:
+		v.Set(reflect.MakeMap(v.Type()))
+	default:
+		t.Fatalf("cannot alter a %s", v.Type())
+	}
+}
+
+// Resyncs have no turns, so a restart there would hit all nodes at once.
+func TestNewFactsRestartNoService(t *testing.T) {
+	for _, role := range []string{"master", "minion", "etcd"} {
+		was, next := planned(t, role, ""), planned(t, role, "")
+		next.Facts.Tags.All = map[string]string{"aws:autoscaling:groupName": "late"}
+		next.Facts.Instance.PublicIPv4 = netip.MustParseAddr("192.0.2.7")
+		next.Facts.Instance.VPCCIDRs = []netip.Prefix{netip.MustParsePrefix("10.9.0.0/16")}
+		if got := idleAgent(t).changedSettings(was, next); len(got) > 0 {
+			t.Errorf("%s: %q would restart, want none", role, got)
+		}
+	}
+}
+
+func TestLifecycleIsNotRestartedDuringADrain(t *testing.T) {
+	a := idleAgent(t)
+	s := a.lifecycleService(planned(t, "minion", ""))
+	for _, ending := range []bool{false, true} {
+		a.Ending.Store(ending)
+		if got := s.Busy(); got != ending {
+			t.Errorf("busy: %t, want %t", got, ending)
+		}
+	}
+}
