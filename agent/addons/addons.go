@@ -93,6 +93,7 @@ func (rec *Reconciler) Round(ctx context.Context, want Wanted) ([]status.Addon, 
 		return nil, err
 	}
 	r.skipReplacedBuiltins()
+	r.cancelRemovals(ctx)
 	releases := r.findReleases()
 	if err := r.apply(ctx, r.objects); err != nil {
 		return nil, err
