@@ -2,14 +2,22 @@ package assets
 
 import (
 	"context"
+	"regexp"
 	"slices"
+	"strings"
 )
 
-// Borrow adds another publication's objects to this store, if wanted accepts their paths and the store has no object there. It returns
-// how many it has added. The other publication is verified like the store's own.
-func (s *Store) Borrow(ctx context.Context, id string, wanted func(path string) bool) (int, error) {
+// Loan names the assets of one version of Kubernetes or etcd in another publication: those that have the version in their path.
+type Loan struct {
+	From    Publication
+	Version string
+}
+
+// Borrow adds a loan's objects to this store, unless it has others at their paths. It returns how many it has added. The other
+// publication is verified like the store's own.
+func (s *Store) Borrow(ctx context.Context, loan Loan) (int, error) {
 	options := s.options
-	options.Publication = id
+	options.Publication = loan.From.ID
 	lender, err := Open(ctx, options)
 	if err != nil {
 		return 0, err
@@ -17,13 +25,30 @@ func (s *Store) Borrow(ctx context.Context, id string, wanted func(path string) 
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	more := slices.DeleteFunc(slices.Clone(lender.Manifest().Objects), func(o Object) bool {
-		_, has := s.manifest.Lookup(o.Path)
-		return has || !wanted(o.Path)
-	})
-
 	merged := *s.manifest // callers of Manifest may still read the old one
-	merged.Objects = slices.SortedFunc(slices.Values(slices.Concat(merged.Objects, more)), byPath)
+	merged.Objects = WithVersion(merged.Objects, lender.Manifest().Objects, loan.Version)
+	added := len(merged.Objects) - len(s.manifest.Objects)
 	s.manifest = &merged
-	return len(more), nil
+	return added, nil
+}
+
+// WithVersion returns own, and those of the lender's assets of a version whose paths own lacks. All lists are sorted by path.
+func WithVersion(own, lender []Object, version string) []Object {
+	wanted := ofVersion(version)
+	more := slices.DeleteFunc(slices.Clone(lender), func(o Object) bool {
+		_, has := slices.BinarySearchFunc(own, o, byPath)
+		return has || !wanted(o)
+	})
+	return slices.SortedFunc(slices.Values(slices.Concat(own, more)), byPath)
+}
+
+// HasVersion reports whether one of the objects is an asset of a version.
+func HasVersion(objects []Object, version string) bool {
+	return slices.ContainsFunc(objects, ofVersion(version))
+}
+
+// ofVersion returns the test for a version's assets. An add-on is none, whatever its name.
+func ofVersion(version string) func(Object) bool {
+	pattern := regexp.MustCompile(`(^|[^0-9.])` + regexp.QuoteMeta(version) + `([^0-9]|$)`)
+	return func(o Object) bool { return pattern.MatchString(o.Path) && !strings.HasPrefix(o.Path, "addons/") }
 }

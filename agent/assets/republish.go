@@ -11,13 +11,13 @@ import (
 )
 
 // Republish makes a new publication with the objects of the publication id, which may be the current
-// one. It reads only the store, so options.Dir is unused. It restores the store's cluster.yaml, and
-// follows the rules of Publish for signing and for concurrent publishers.
+// one, and those of the loans. It reads only the store, so options.Dir is unused. It restores the store's
+// cluster.yaml, and follows the rules of Publish for signing and for concurrent publishers.
 //
 // With a key, it refuses a publication that this key did not sign. The error wraps store.ErrAbsent if
 // the publication or one of its objects is not in the store.
-func Republish(ctx context.Context, options PublishOptions, id string) (Result, error) {
-	result, err := republish(ctx, options, id)
+func Republish(ctx context.Context, options PublishOptions, id string, loans ...Loan) (Result, error) {
+	result, err := republish(ctx, options, id, loans)
 	if err != nil {
 		err = withAdvice(err, "run the command again")
 		return result, fmt.Errorf("republish %.12s in %s: %w", id, options.Target, err)
@@ -25,7 +25,7 @@ func Republish(ctx context.Context, options PublishOptions, id string) (Result, 
 	return result, nil
 }
 
-func republish(ctx context.Context, options PublishOptions, id string) (Result, error) {
+func republish(ctx context.Context, options PublishOptions, id string, loans []Loan) (Result, error) {
 	before, err := readTargetState(ctx, options)
 	if err != nil {
 		return Result{}, err
@@ -38,6 +38,17 @@ func republish(ctx context.Context, options PublishOptions, id string) (Result, 
 	if err := checkSigned(ctx, options, data); err != nil {
 		return Result{}, err
 	}
+	for _, loan := range loans {
+		lender, signed, err := readPublication(ctx, options.Target, loan.From.ID)
+		if err == nil {
+			err = checkSigned(ctx, options, signed)
+		}
+		if err != nil {
+			return Result{}, fmt.Errorf("assets of version %s: %w", loan.Version, err)
+		}
+		m.Objects = WithVersion(m.Objects, lender.Objects, loan.Version)
+	}
+
 	if err := checkStored(ctx, options, m); err != nil {
 		return Result{}, err
 	}

@@ -59,6 +59,10 @@ func TestRepublishRefuses(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
+	_, err := Republish(t.Context(), options, current.Manifest, Loan{From: unsigned.Publication, Version: "1.37.2"})
+	if err == nil || !strings.Contains(err.Error(), "not made with this key") {
+		t.Errorf("a loan from an unsigned publication: %v, want a refusal", err)
+	}
 	if _, err := Republish(t.Context(), options, zeros); !errors.Is(err, store.ErrAbsent) {
 		t.Errorf("an unknown ID: %v, want store.ErrAbsent", err)
 	}

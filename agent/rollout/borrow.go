@@ -2,24 +2,23 @@ package rollout
 
 import (
 	"context"
-	"regexp"
 	"slices"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/node"
+	"rekindle/agent/running"
 )
 
 // borrow gives the node the assets of a version that the cluster cannot leave, if its publication is older than that version. A node can
 // then go back from an upgrade with everything but the version, and a new master can boot the stable publication.
 func (r *Coordinator) borrow(ctx context.Context, n *node.Node, version string) {
-	ofVersion := regexp.MustCompile(`(^|[^0-9.])` + regexp.QuoteMeta(version) + `([^0-9]|$)`).MatchString
-	if slices.ContainsFunc(n.Objects.Manifest().Objects, func(o assets.Object) bool { return ofVersion(o.Path) }) {
+	if assets.HasVersion(n.Objects.Manifest().Objects, version) {
 		return
 	}
 
 	view, _ := ReadView(ctx, nil, n.Records) // during an outage the last look has to do
 	for _, p := range view.Record.after(n.Objects.Publication(), *r.looked.Load()) {
-		added, err := n.Objects.Borrow(ctx, p.ID, ofVersion)
+		added, err := n.Objects.Borrow(ctx, assets.Loan{From: p, Version: version})
 		if err != nil {
 			r.Logger.Info("cannot look for assets in a later publication", "publication", p.String(), "error", err)
 		}
@@ -31,21 +30,30 @@ func (r *Coordinator) borrow(ctx context.Context, n *node.Node, version string) 
 
 // after returns the publications that are later than own, best lender first. newest need not be listed yet. An earlier publication never
 // lends assets, because it may drop off the list while own is stable.
-func (r Record) after(own, newest assets.Publication) (later []assets.Publication) {
+func (r Record) after(own, newest assets.Publication) []assets.Publication {
 	at := r.position(own.Short())
-	for i, p := range r.Publications {
-		if at >= 0 && i > at || own.Before(p.Publication) {
-			later = append(later, p.Publication)
-		}
+	return slices.DeleteFunc(r.Lenders(newest), func(p assets.Publication) bool {
+		listedLater := at >= 0 && r.position(p.Short()) > at
+		return !listedLater && !own.Before(p)
+	})
+}
+
+// Lenders returns the publications in which to look for the assets of a running version, best first. newest need not be listed yet.
+func (r Record) Lenders(newest assets.Publication) (all []assets.Publication) {
+	for _, p := range r.Publications {
+		all = append(all, p.Publication)
 	}
-	if r.position(newest.Short()) < 0 && own.Before(newest) {
-		later = append(later, newest)
+	if newest.ID != "" && r.position(newest.Short()) < 0 {
+		all = append(all, newest)
 	}
 
-	slices.Reverse(later) // a later one may correct an asset
-	slices.SortStableFunc(later, func(a, b assets.Publication) int { return r.doubt(a) - r.doubt(b) })
-	return later
+	slices.Reverse(all) // a later one may correct an asset
+	slices.SortStableFunc(all, func(a, b assets.Publication) int { return r.doubt(a) - r.doubt(b) })
+	return all
 }
+
+// Running returns what the servers ran when the record was read.
+func (r Record) Running() running.Record { return r.running }
 
 // doubt is lowest for a publication that a server runs. A refused one comes next, because the cluster may have its version from there.
 func (r Record) doubt(p assets.Publication) int {

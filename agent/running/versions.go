@@ -27,6 +27,9 @@ var (
 	Etcd       = Software{Name: "etcd", Setting: "etcd.version", First: map[uint]string{6: "3.5.26", 7: "3.6.11"}}
 )
 
+// ErrDowngrade means that all servers have left the wanted minor version.
+var ErrDowngrade = errors.New("cannot be downgraded to an earlier minor version")
+
 // CheckServer returns an error if a server may not change to a version, given the versions that all servers run. A new cluster accepts
 // any version. A rollout that has not reached every server can be reverted.
 func (s Software) CheckServer(wanted string, running []string) error {
@@ -37,8 +40,8 @@ func (s Software) CheckServer(wanted string, running []string) error {
 	first := s.First[want.Minor()]
 	switch {
 	case want.Minor() < oldest.Minor():
-		return fmt.Errorf("%s %s: the cluster runs %s, and %s cannot be downgraded to an earlier minor version: set %d.%d again",
-			s.Setting, wanted, oldest, s.Name, oldest.Major(), oldest.Minor())
+		return fmt.Errorf("%s %s: the cluster runs %s, and %s %w: set %d.%d again",
+			s.Setting, wanted, oldest, s.Name, ErrDowngrade, oldest.Major(), oldest.Minor())
 	case want.Minor() > oldest.Minor()+1:
 		return fmt.Errorf("%s %s: the cluster runs %s, and %s must be upgraded one minor version at a time: set %s",
 			s.Setting, wanted, oldest, s.Name, steps(oldest, want))
@@ -107,6 +110,22 @@ func (r Record) EtcdUpgraded(instance, now string) bool {
 		}
 	}
 	return true
+}
+
+// LaterMinors returns the others' versions of Kubernetes and etcd that have a later minor version than s, sorted.
+func (s Server) LaterMinors(others []Server) (later []string) {
+	for _, of := range []func(Server) string{ofKubernetes, ofEtcd} {
+		own, errOwn := version.ParseGeneric(of(s))
+		for _, other := range others {
+			v, err := version.ParseGeneric(of(other))
+			if err == nil && errOwn == nil && v.Minor() > own.Minor() {
+				later = append(later, of(other))
+			}
+		}
+	}
+
+	slices.Sort(later)
+	return slices.Compact(later)
 }
 
 // minor returns "3.6" for "3.6.16".

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,7 +33,8 @@ type publishFlags struct {
 	force, dryRun       bool
 	configs             []string
 
-	target assets.Target // set by open
+	target        assets.Target // set by open
+	keepsVersions bool          // an undo leaves the servers on the minor versions that they cannot leave
 }
 
 func publishCommand(shared *globalFlags) *cobra.Command {
@@ -226,6 +228,7 @@ func (f *publishFlags) checkRunning(ctx context.Context, common access.Options, 
 		fmt.Fprintf(stderr, "warning: cannot check whether running nodes can apply %s: %v\n", name, err)
 		return nil
 	}
+	refused = slices.DeleteFunc(refused, func(why error) bool { return f.keepsVersions && errors.Is(why, running.ErrDowngrade) })
 	if len(refused) > 0 {
 		return exit{exitUsage, fmt.Errorf("nothing was published: running nodes would not follow %s (--force publishes it anyway): %w",
 			name, errors.Join(refused...))}

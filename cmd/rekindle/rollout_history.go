@@ -37,7 +37,7 @@ func rolloutHistoryCommand(flags *rolloutFlags) *cobra.Command {
 }
 
 func printHistory(w io.Writer, history []admin.Past) {
-	rows := [][]string{{"SERIAL", "ID", "PUBLISHED", "STABLE FOR", "REFUSED FOR", "CHANGES"}}
+	rows := [][]string{{"SERIAL", "ID", "PUBLISHED", "WAS STABLE", "STABLE FOR", "REFUSED FOR", "CHANGES"}}
 	for _, p := range history {
 		var refused []string
 		for _, r := range p.Refusals {
@@ -54,7 +54,7 @@ func printHistory(w io.Writer, history []admin.Past) {
 			changes = "repeats " + p.Repeats.Short()
 		}
 		rows = append(rows, []string{human.When(p.Serial > 0, fmt.Sprint(p.Serial)), p.Short(), human.When(!p.Time.IsZero(), human.Time(p.Time)),
-			human.List(p.Stable...), human.List(refused...), changes})
+			human.When(p.WasStable, "yes"), human.List(p.Stable...), human.List(refused...), changes})
 	}
 	printTable(w, rows)
 }

@@ -1,22 +1,28 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/human"
 	"rekindle/agent/rollout/admin"
+	"rekindle/operator/directory"
 )
 
 func rolloutUndoCommand(flags *rolloutFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "undo STORE [PUBLICATION]",
 		Short: "publish the files of an earlier publication again",
-		Long: `PUBLICATION is a serial or the start of an ID. The default is the last publication that all roles have reached,
-or the one before the newest if all have reached that.`,
+		Long: `PUBLICATION is a serial or the start of an ID. The default is the last publication before the newest that was stable and is
+not refused. Like publish, it prints what changes, and stops if that does not fit the cluster.`,
 		Example: `  rekindle rollout undo s3://my-bucket/prod
   rekindle rollout undo s3://my-bucket/prod 7 --sign minisign.key`,
 		Args: cobra.RangeArgs(1, 2),
@@ -24,41 +30,83 @@ or the one before the newest if all have reached that.`,
 	flags.run = func(c *cobra.Command, args []string) error { return flags.undo(c, strings.Join(args, "")) }
 	flags.addSigning(command.Flags())
 	flags.addForce(command.Flags())
+	command.Flags().BoolVar(&flags.dryRun, "dry-run", false, "print what would change, but write nothing")
 	return command
 }
 
 func (f *rolloutFlags) undo(c *cobra.Command, name string) error {
-	ctx := c.Context()
+	ctx, stdout, stderr := c.Context(), c.OutOrStdout(), c.ErrOrStderr()
 	state, err := f.read(ctx)
 	if err != nil {
 		return err
 	}
-	old, err := state.Find(ctx, name)
+	old, err := state.PlanUndo(ctx, name)
 	if err != nil {
 		return err
 	}
-	if state.Serves(old) {
-		fmt.Fprintf(c.OutOrStdout(), "nothing was published: the newest publication, %s, already has the files of %s\n", state.Newest.Publication, old.Publication)
+	if state.Serves(old.Entry) {
+		fmt.Fprintf(stdout, "nothing was published: the newest publication, %s, already has the files of %s\n", state.Newest.Publication, old.Publication)
 		return nil
 	}
 
-	cluster, err := old.Cluster(ctx, f.target)
+	f.keepsVersions = old.Halfway
+	if err := f.checkRunning(ctx, f.common, "cluster.yaml of publication "+old.String(), old.Config, stderr); err != nil {
+		return err
+	}
+	warnOfUndo(stderr, state, old)
+
+	changes := stderr
+	if f.dryRun {
+		changes = stdout
+	}
+	if err := f.reviewUndo(ctx, state, old, changes); err != nil {
+		return err
+	}
+	if f.dryRun {
+		fmt.Fprintf(stdout, "%s: nothing was published; without --dry-run a new publication repeats %s\n", f.at.Store, old.Publication)
+		return nil
+	}
+
+	if err := f.republish(c, state, old.Publication, old.Loans...); err != nil {
+		return err
+	}
+	fmt.Fprintln(stdout, "your directory is unchanged, so correct it before you publish again")
+	return nil
+}
+
+// warnOfUndo prints what speaks against the earlier publication, and what does not go back.
+func warnOfUndo(w io.Writer, state admin.State, old admin.Undo) {
+	for _, refusal := range state.Record.Refusals(old.Short()) {
+		fmt.Fprintf(w, "warning: publication %s was refused: %s\n", old.Publication, human.OneLine(refusal.Why))
+	}
+	if !state.WasStable(old.Publication) {
+		fmt.Fprintf(w, "warning: no record says that publication %s was ever stable; see `rekindle rollout history`\n", old.Publication)
+	}
+	for _, version := range old.Later {
+		fmt.Fprintf(w, "warning: masters and etcd nodes keep version %s once all of them have run it, so its assets stay; "+
+			"they report ChangeRefused until you publish that version again\n", version)
+	}
+}
+
+// reviewUndo gives an undo the preview and the objections of a directory.
+func (f *rolloutFlags) reviewUndo(ctx context.Context, state admin.State, old admin.Undo, out io.Writer) (err error) {
+	cache, err := os.MkdirTemp("", "rekindle-undo-")
 	if err != nil {
 		return err
 	}
-	if err := f.checkRunning(ctx, f.common, "cluster.yaml of publication "+old.String(), cluster, c.ErrOrStderr()); err != nil {
-		return err
+	defer func() { err = errors.Join(err, os.RemoveAll(cache)) }()
+
+	var next directory.Content
+	opened, err := assets.Open(ctx, assets.Options{Sources: []assets.Source{f.target}, CacheDir: cache, Publication: old.ID, SyncLater: true})
+	if err == nil {
+		next, err = directory.Published(ctx, opened)
 	}
-	for _, refusal := range state.Record.Refusals(old.Short()) {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: publication %s was refused: %s\n", old.Publication, human.OneLine(refusal.Why))
+	if err != nil {
+		return fmt.Errorf("nothing was published: publication %s: %w; choose another, or run `rekindle publish`", old.Publication, err)
 	}
-	if err := f.republish(c, state, old.Publication); err != nil {
-		return err
-	}
-	if changed := state.Changes(old); len(changed) > 0 {
-		fmt.Fprintf(c.OutOrStdout(), "it changes %s; your directory is unchanged, so correct it before you publish again\n", human.OneLine(firstFew(changed)))
-	}
-	return nil
+
+	next.Name = "publication " + old.String()
+	return f.review(ctx, next.With(&assets.Manifest{Objects: old.Objects}), state.Record, out)
 }
 
 func rolloutRetryCommand(flags *rolloutFlags) *cobra.Command {
@@ -68,24 +116,29 @@ func rolloutRetryCommand(flags *rolloutFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if state.Newest.ID == "" || !state.Failed() {
-			fmt.Fprintln(c.OutOrStdout(), "nothing was published: the newest publication is neither refused nor unusable")
-			return nil
+
+		switch {
+		case state.Newest.ID == "":
+			fmt.Fprintln(c.OutOrStdout(), "nothing was published: the store has lost its manifest; run `rekindle publish`")
+		case !state.Failed() && state.Summarise(time.Now()).Result == admin.Done:
+			fmt.Fprintln(c.OutOrStdout(), "nothing was published: all nodes run the newest publication")
+		default:
+			return flags.republish(c, state, state.Newest.Publication)
 		}
-		return flags.republish(c, state, state.Newest.Publication)
+		return nil
 	}
 	flags.addSigning(command.Flags())
 	return command
 }
 
-// republish makes a new publication with the files of old.
-func (f *rolloutFlags) republish(c *cobra.Command, state admin.State, old assets.Publication) error {
+// republish makes a new publication with the files of old and of the loans.
+func (f *rolloutFlags) republish(c *cobra.Command, state admin.State, old assets.Publication, loans ...assets.Loan) error {
 	options, err := f.options(state.Record, c.ErrOrStderr())
 	if err != nil {
 		return err
 	}
 
-	result, err := assets.Republish(c.Context(), options, old.ID)
+	result, err := assets.Republish(c.Context(), options, old.ID, loans...)
 	if err != nil {
 		return err
 	}

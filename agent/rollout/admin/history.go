@@ -24,11 +24,12 @@ var ErrUnknown = errors.New("`rekindle rollout history` lists the publications")
 // Past is one row of `rekindle rollout history`. Its JSON is documented in docs/verbs.md, and fields are only ever added.
 type Past struct {
 	assets.Publication
-	Repeats  assets.Publication `json:"repeats,omitzero"`
-	Changed  []string           `json:"changed"` // nil if there is nothing to compare
-	Missing  bool               `json:"missing,omitempty"`
-	Stable   []string           `json:"stable"`
-	Refusals []Refusal          `json:"refusals"`
+	Repeats   assets.Publication `json:"repeats,omitzero"`
+	Changed   []string           `json:"changed"` // nil if there is nothing to compare
+	Missing   bool               `json:"missing,omitempty"`
+	Stable    []string           `json:"stable"`
+	WasStable bool               `json:"wasStable"`
+	Refusals  []Refusal          `json:"refusals"`
 }
 
 // History returns up to limit publications, newest first.
@@ -41,6 +42,7 @@ func (s State) History(ctx context.Context, limit int) ([]Past, error) {
 	rows := []Past{}
 	for i, e := range entries[:min(limit, len(entries))] {
 		row := Past{Publication: e.Publication, Missing: e.missing, Stable: []string{}, Refusals: s.refusals(e.Short())}
+		row.WasStable = s.WasStable(e.Publication)
 		if i+1 < len(entries) && !e.missing && !entries[i+1].missing {
 			row.Changed = changedPaths(e.Entry, entries[i+1].Entry)
 		}
@@ -61,8 +63,8 @@ func (s State) History(ctx context.Context, limit int) ([]Past, error) {
 	return rows, nil
 }
 
-// Find returns the publication with this serial or ID prefix. For "" it returns the one that an undo goes back to.
-func (s State) Find(ctx context.Context, name string) (assets.Entry, error) {
+// find returns the publication with this serial or ID prefix. For "" it returns the one that an undo goes back to.
+func (s State) find(ctx context.Context, name string) (assets.Entry, error) {
 	if name == "" {
 		return s.undoTarget(ctx)
 	}
@@ -86,32 +88,6 @@ func (s State) Find(ctx context.Context, name string) (assets.Entry, error) {
 			name, len(entries), minPrefix, ErrUnknown)
 	}
 	return entries[0].stored()
-}
-
-// undoTarget returns the oldest of the roles' stable publications. If that is the newest, it returns the one before.
-func (s State) undoTarget(ctx context.Context) (assets.Entry, error) {
-	var stable []int
-	for _, role := range s.Record.Roles {
-		if at := s.position(role.Stable); at >= 0 && role.State != rollout.Empty {
-			stable = append(stable, at)
-		}
-	}
-	if len(stable) > 0 && slices.Min(stable) != s.position(s.Newest.ID) {
-		e, err := s.read(ctx, s.Record.Publications[slices.Min(stable)].ID)
-		if err != nil {
-			return assets.Entry{}, err
-		}
-		return e.stored()
-	}
-
-	entries, err := s.walk(ctx, func(entries []entry) bool { return len(entries) == 2 })
-	if err != nil {
-		return assets.Entry{}, err
-	}
-	if len(entries) < 2 {
-		return assets.Entry{}, fmt.Errorf("there is no earlier publication; %w", ErrUnknown)
-	}
-	return entries[1].stored()
 }
 
 // entry is a publication of the history.

@@ -65,9 +65,6 @@ func (s State) Serves(e assets.Entry) bool {
 	return s.Newest.ID != "" && !s.putBack() && len(changedPaths(s.Newest, e)) == 0
 }
 
-// Changes returns the paths of the files in which e differs from the newest publication.
-func (s State) Changes(e assets.Entry) []string { return changedPaths(s.Newest, e) }
-
 // position returns the place of a publication in the record, or -1. id is short or full.
 func (s State) position(id string) int {
 	return slices.IndexFunc(s.Record.Publications, func(p rollout.Listed) bool { return p.ID == id || p.Short() == id })
