@@ -210,15 +210,15 @@ func (r *Coordinator) backUpBeforeUpgrade(ctx context.Context, n *node.Node) err
 			return nil
 		}
 	}
-	return r.backUp(ctx, n, n.Want.Etcd)
+	return r.backUp(ctx, n, n.Want.Etcd, backup.NewVersion)
 }
 
-func (r *Coordinator) backUp(ctx context.Context, n *node.Node, members []plan.Etcd) error {
+func (r *Coordinator) backUp(ctx context.Context, n *node.Node, members []plan.Etcd, reason backup.Reason) error {
 	for _, member := range members {
 		if etcd.Healthy(ctx, member) != nil {
 			continue // an unhealthy member has no data that the others lack
 		}
-		if err := r.Members.BackUp(ctx, n, member); err != nil && !errors.Is(err, backup.ErrNotNow) {
+		if err := r.Members.BackUp(ctx, n, member, reason); err != nil && !errors.Is(err, backup.ErrNotNow) {
 			return fmt.Errorf("backup of etcd %s before the change: %w", member.Name, err)
 		}
 	}
@@ -255,5 +255,8 @@ func (r *Coordinator) BackUpBefore(ctx context.Context, was, next *node.Node) er
 	if settings := next.Config.Etcd.Backup; settings.Disabled || settings == was.Config.Etcd.Backup {
 		return r.backUpBeforeUpgrade(ctx, next)
 	}
-	return r.backUp(ctx, next, was.Want.Etcd)
+	if !sameVersions(was.Runs, next.Runs) {
+		return r.backUp(ctx, next, was.Want.Etcd, backup.NewVersion)
+	}
+	return r.backUp(ctx, next, was.Want.Etcd, backup.NewSettings)
 }

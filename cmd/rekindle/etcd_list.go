@@ -60,6 +60,7 @@ type listedBackup struct {
 	UID        string    `json:"uid,omitempty"`
 	State      string    `json:"state"` // complete, incomplete, damaged or unknown
 	Why        string    `json:"why,omitempty"`
+	Reason     string    `json:"reason,omitempty"` // why it was taken outside the schedule
 }
 
 // manifestsAtOnce is how many manifests are read at a time.
@@ -82,7 +83,7 @@ func (d *etcdContext) list(ctx context.Context, now time.Time) backupList {
 	for i, e := range d.Backups.Entries {
 		l.Backups[i] = listedBackup{
 			ID: e.ID, Generation: e.Generation, Taken: e.Taken, Age: now.Sub(e.Taken).Seconds(), Revision: e.Revision, Reaches: e.Reaches(),
-			Deltas: len(e.Deltas), Stored: e.Stored, State: "incomplete",
+			Deltas: len(e.Deltas), Stored: e.Stored, State: "incomplete", Reason: string(e.Reason),
 		}
 		if !e.Complete {
 			continue
@@ -116,7 +117,7 @@ func (d *etcdContext) printList(l backupList) {
 			next = len(rest)
 		}
 		d.printf("\ngeneration %d", rest[0].Generation)
-		rows := [][]string{{"  BACKUP", "AGE", "REVISION", "REACHES", "DELTAS", "SIZE", "STORED", "STATE"}}
+		rows := [][]string{{"  BACKUP", "AGE", "REVISION", "REACHES", "DELTAS", "SIZE", "STORED", "STATE", "REASON"}}
 		for _, b := range rest[:next] {
 			mark := "  "
 			if b.ID == l.Newest {
@@ -124,7 +125,7 @@ func (d *etcdContext) printList(l backupList) {
 			}
 			rows = append(rows, []string{
 				mark + b.ID, age(b.Age), fmt.Sprint(b.Revision), fmt.Sprint(b.Reaches), fmt.Sprint(b.Deltas), sizeCell(b.Size), human.Bytes(b.Stored),
-				human.Join(": ", b.State, b.Why),
+				human.Join(": ", b.State, b.Why), b.Reason,
 			})
 		}
 		printTable(d.out, rows)

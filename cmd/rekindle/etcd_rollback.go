@@ -10,6 +10,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
+	"rekindle/agent/etcd/backup"
 	"rekindle/agent/running"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
@@ -91,7 +92,7 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes, force bool) 
 		return err
 	}
 	defer closeClient() //nolint:errcheck // the client only reads
-	now, err := d.takeBackup(ctx, local, name)
+	now, err := d.takeBackup(ctx, local, name, backup.Rollback)
 	if err != nil {
 		return fmt.Errorf("nothing was done, because the current state could not be backed up: %w", err)
 	}

@@ -41,7 +41,7 @@ func (d *etcdContext) snapshot(ctx context.Context, file string) error {
 	if file != "" {
 		return d.save(ctx, local, name, file)
 	}
-	_, err = d.takeBackup(ctx, local, name)
+	_, err = d.takeBackup(ctx, local, name, backup.Manual)
 	return err
 }
 
@@ -91,7 +91,7 @@ func (d *etcdContext) self() (peers.Endpoint, error) {
 }
 
 // takeBackup writes a full backup to the store.
-func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, name string) (entry backup.Entry, err error) {
+func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, name string, reason backup.Reason) (entry backup.Entry, err error) {
 	if d.Record == nil || d.Record.State != etcd.Running {
 		return entry, errors.New("a backup needs a running lineage: " + d.title() + "; write a file instead, with --to")
 	}
@@ -99,7 +99,7 @@ func (d *etcdContext) takeBackup(ctx context.Context, local *clientv3.Client, na
 	d.printf("taking a full backup of member %s; it is spooled in %s until it is uploaded", name, d.Spool)
 	taker, err := backup.NewTaker(backup.Options{
 		Etcd: local, Blobs: d.Store, Records: d.Store, Cluster: d.operator.Cluster, UID: d.Record.UID, Generation: d.Record.Generation,
-		Member: name, SpoolDir: d.Spool, Fence: etcd.Fence(d.operator.Store, d.operator.Cluster, d.Record),
+		Member: name, Reason: reason, SpoolDir: d.Spool, Fence: etcd.Fence(d.operator.Store, d.operator.Cluster, d.Record),
 	})
 	if err != nil {
 		return entry, err

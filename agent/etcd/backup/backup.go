@@ -2,6 +2,7 @@
 //
 //	etcd/<cluster>/backups/<generation>/<time>-<revision>/snapshot.zst   one zstd frame per chunk
 //	etcd/<cluster>/backups/<generation>/<time>-<revision>/manifest.json  written last; commits the backup
+//	etcd/<cluster>/backups/<generation>/<time>-<revision>/reason-<why>   only outside the schedule
 //	etcd/<cluster>/backups/<generation>/<time>-<revision>/deltas/<first>-<last>.zst
 //
 // Within a generation, backups are ordered by revision rather than time, because clocks can be wrong.
@@ -77,6 +78,7 @@ type Entry struct {
 	Taken      time.Time
 	Revision   int64
 	Complete   bool         // both the manifest and the snapshot exist
+	Reason     Reason       // "" for a scheduled backup
 	Stored     int64        // bytes of all its objects
 	Snapshot   int64        // bytes of snapshot.zst; 0 without one
 	Modified   time.Time    // of the manifest, or else of the newest object, by the store's clock

@@ -92,6 +92,8 @@ func (d *draft) add(name string, blob store.Blob) bool {
 		d.described, d.manifest = true, blob.Modified
 	case name == snapshotName:
 		d.Snapshot = blob.Size
+	case parseReason(name) != "":
+		d.Reason = parseReason(name)
 	case isDelta:
 		delta.Key, delta.Stored = blob.Key, blob.Size
 		d.Deltas = append(d.Deltas, delta)

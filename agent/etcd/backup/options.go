@@ -31,6 +31,7 @@ type Options struct {
 	UID        string // of the lineage
 	Generation int
 	Member     string // name of the member that Etcd connects to
+	Reason     Reason // "": a scheduled backup
 
 	SpoolDir string // on the node's disk; created if missing
 	Reserve  int64  // bytes to keep free in SpoolDir; 0: 256 MiB

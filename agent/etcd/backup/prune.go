@@ -49,6 +49,11 @@ func (p *pruning) remove(ctx context.Context, removal Removal) error {
 			return err
 		}
 	}
+	if !removal.DeltasOnly && entry.Reason != "" {
+		if _, err := p.removeObject(ctx, entry.reasonKey()); err != nil {
+			return err
+		}
+	}
 
 	var keys []string
 	for _, delta := range entry.Deltas {

@@ -13,7 +13,7 @@ import (
 // agent/config/defaults.go. Zero fields get their defaults.
 type Retention struct {
 	All    time.Duration // every backup
-	Hourly time.Duration // the last one of every hour, by UTC
+	Hourly time.Duration // the last one of every hour, by UTC, and every one with a Reason
 	Daily  time.Duration // the last one of every day
 	Least  int           // minimum number kept in the current generation, regardless of age; 3
 	AtMost int           // maximum removed per run, so that a mistake is noticed before all are gone; 20
@@ -87,7 +87,7 @@ func (k Retention) expired(entry Entry, age time.Duration, last map[slot]string)
 	switch {
 	case !entry.Complete:
 		return age > incompleteFor
-	case age <= k.All:
+	case age <= k.All, entry.Reason != "" && age <= k.Hourly:
 		return false
 	case age > k.Daily:
 		return true

@@ -154,11 +154,12 @@ func (t *Taker) store(ctx context.Context, s *spool, m *Manifest) (Entry, error)
 		return Entry{}, err
 	}
 	// The manifest may be written even if the store returns an error, so nothing is removed from here on.
-	if err := t.writeManifest(ctx, entry.ManifestKey(), text); err != nil {
+	if err := t.writeOnce(ctx, entry.ManifestKey(), text); err != nil {
 		return Entry{}, fmt.Errorf("manifest: %w", err)
 	}
 	entry.Complete, entry.Snapshot, entry.Stored, entry.Modified = true, m.Stored, m.Stored+int64(len(text)), t.now()
-	return entry, nil
+	err = t.writeReason(ctx, &entry)
+	return entry, err
 }
 
 // uploadAttempts is the maximum number of uploads while the store returns ErrAgain.
@@ -223,8 +224,8 @@ func (t *Taker) check(ctx context.Context, m *Manifest, key string) error {
 	return nil
 }
 
-// writeManifest writes the manifest. A conflict with an identical manifest means that our own write succeeded.
-func (t *Taker) writeManifest(ctx context.Context, key string, text []byte) error {
+// writeOnce creates a small object. A conflict with an identical one means that our own write succeeded.
+func (t *Taker) writeOnce(ctx context.Context, key string, text []byte) error {
 	_, err := t.Records.Put(ctx, key, text, "")
 	if !errors.Is(err, store.ErrConflict) {
 		return err

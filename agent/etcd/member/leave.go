@@ -36,7 +36,7 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd, sinc
 		return nil
 	}
 	if backups.NoDeltas {
-		return m.BackUp(ctx, n, member)
+		return m.BackUp(ctx, n, member, "")
 	}
 	defer progress.Waiting(ctx, "etcd "+member.Name+": last delta", "the last writes to reach the store")()
 	for {

@@ -145,7 +145,7 @@ func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 }
 
 // BackUp takes a full backup of this node's member.
-func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd) error {
+func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd, reason backup.Reason) error {
 	record, err := n.Reconciler.Lineage(ctx, member.Name)
 	if err != nil || record == nil || record.State != etcd.Running {
 		return err
@@ -171,7 +171,7 @@ func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd) er
 		}
 		taker, err := backup.NewTaker(backup.Options{
 			Etcd: local, Blobs: n.Records, Records: n.Records, Cluster: member.Name, UID: record.UID, Generation: record.Generation,
-			Member: own.Name, SpoolDir: spool, Fence: etcd.Fence(n.Records, member.Name, record), Log: m.Logger,
+			Member: own.Name, Reason: reason, SpoolDir: spool, Fence: etcd.Fence(n.Records, member.Name, record), Log: m.Logger,
 		})
 		if err != nil {
 			return err
