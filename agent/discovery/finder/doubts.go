@@ -78,6 +78,7 @@ func (f *finder) inquireLoop(ctx context.Context) {
 				f.Logger.Info("cannot check other nodes' claims in the store", "error", err)
 			}
 		}
+		f.book.Settle(f.look().heard())
 		f.saveEvidence(ctx)
 
 		if sleep.For(ctx, f.pauseAfter(len(due) > 0)) != nil {
@@ -87,6 +88,7 @@ func (f *finder) inquireLoop(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 			case <-changed:
+			case <-time.After(saveEvery):
 			}
 		}
 	}

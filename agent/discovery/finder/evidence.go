@@ -28,7 +28,12 @@ type savedEvidence struct {
 	Cluster string       `json:"cluster"`
 	Listed  grant.Listed `json:"listed"`
 	Grants  []byte       `json:"grants"`
+	// Current is when the node last followed the grants, rounded down to saveEvery. It is zero while some are withheld.
+	Current time.Time `json:"current,omitzero"`
 }
+
+// saveEvery is how often a node saves unchanged evidence, to record that it still runs.
+const saveEvery = grant.MissedAfter / 2
 
 // evidence returns what this node knows now.
 func (f *finder) evidence() grant.Evidence {
@@ -143,6 +148,9 @@ func (f *finder) loadEvidence() {
 		f.updateListed(func(l *grant.Listed) { *l = saved.Listed })
 		err = f.book.Restore(saved.Grants)
 	}
+	if f.own.API == "" && time.Since(saved.Current) > grant.MissedAfter { // a master asks EC2 about the silent holders instead
+		f.book.Withhold()
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.Logger.Warn("ignoring the saved grants; they will be learned again from gossip", "path", evidencePath, "error", err)
 	}
@@ -155,7 +163,10 @@ func (f *finder) saveEvidence(ctx context.Context) {
 	f.mu.Lock()
 	saved := savedEvidence{Cluster: f.settings.Cluster, Listed: f.listed}
 	f.mu.Unlock()
-	saved.Grants = f.book.Export(maxSavedGrants)
+	saved.Grants = f.book.Save(maxSavedGrants)
+	if !f.book.Withholds() {
+		saved.Current = time.Now().UTC().Truncate(saveEvery)
+	}
 
 	data, err := json.Marshal(saved)
 	if err == nil {

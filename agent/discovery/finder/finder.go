@@ -52,6 +52,8 @@ type finder struct {
 	listed      grant.Listed           // as last read from the store
 	since       time.Time              // when the names last changed
 	summary     string                 // the mode, counts and names at that time
+
+	sweepFrom string // the next silent holder to ask EC2 about; only cleanUpSeeds uses it
 }
 
 // Warnings are the reasons for which Run warns.

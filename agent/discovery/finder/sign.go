@@ -76,16 +76,36 @@ func (f *finder) revoke(terminated map[string]bool) error {
 // maxSilentHolders keeps a query within the 200 values of one EC2 filter.
 const maxSilentHolders = 100
 
-// silentHolders returns instances that have a grant and may be terminated: servers, and other nodes that gossip does not hear.
+// silentHolders returns instances that have a grant and may be terminated: servers, and other nodes that gossip does not hear. If they
+// are too many, each call goes on where the last one ended, because stopped instances stay silent and keep their grants.
 func (f *finder) silentHolders() (instances []string) {
-	v, heard := f.look(), map[string]bool{}
+	v := f.look()
+	heard := v.heard()
+	var others []string // sorted, as the grants are
+	for _, g := range v.evidence.Grants {
+		switch {
+		case g.Revoked:
+		case g.Kind == grant.Server:
+			instances = append(instances, g.Instance)
+		case !heard[g.Instance]:
+			others = append(others, g.Instance)
+		}
+	}
+
+	next, _ := slices.BinarySearch(others, f.sweepFrom)
+	instances = slices.Concat(instances, others[next:], others[:next])
+	if len(instances) <= maxSilentHolders {
+		return instances
+	}
+	f.sweepFrom = instances[maxSilentHolders]
+	return instances[:maxSilentHolders]
+}
+
+// heard returns the instances that are alive as far as gossip knows.
+func (v view) heard() map[string]bool {
+	heard := map[string]bool{}
 	for _, p := range v.claims {
 		heard[p.Instance] = p.IsLive()
 	}
-	for _, g := range v.evidence.Grants {
-		if !g.Revoked && (g.Kind == grant.Server || !heard[g.Instance]) {
-			instances = append(instances, g.Instance)
-		}
-	}
-	return instances[:min(len(instances), maxSilentHolders)]
+	return heard
 }

@@ -27,6 +27,8 @@ type Book struct {
 	mu   sync.Mutex
 	held map[subject]signed
 	news map[subject]bool // not broadcast yet
+
+	mastersSince time.Time // since when gossip hears a master; zero while it hears none
 }
 
 // NewBook returns an empty book. trusted returns the certificates of the Kubernetes authority, or nil while the node has none. changed is
@@ -57,6 +59,7 @@ func (b *Book) Merge(message []byte) error {
 		}
 		message = rest
 		if !b.isNews(s.Grant) {
+			b.confirm(s)
 			continue
 		}
 
@@ -71,7 +74,7 @@ func (b *Book) Merge(message []byte) error {
 	return nil
 }
 
-// Restore adds the grants that this node saved from Export. It verified them before, perhaps with a key that it no longer has.
+// Restore adds the grants that this node has from Save. It verified them before, perhaps with a key that it no longer has.
 func (b *Book) Restore(saved []byte) error {
 	var all []signed
 	for len(saved) > 0 {
@@ -86,13 +89,20 @@ func (b *Book) Restore(saved []byte) error {
 }
 
 // Export implements gossip.Ledger. If not all grants fit in limit bytes, it returns the servers' and a random part of the others.
-func (b *Book) Export(limit int) (message []byte) {
-	all, size := b.sorted(), 0
+func (b *Book) Export(limit int) []byte {
+	return b.encode(limit, func(s signed) bool { return s.withheld })
+}
+
+// Save is Export for this node's disk: it includes the withheld grants.
+func (b *Book) Save(limit int) []byte { return b.encode(limit, func(signed) bool { return false }) }
+
+func (b *Book) encode(limit int, skip func(signed) bool) (message []byte) {
+	all, size := slices.DeleteFunc(b.sorted(), skip), 0
 	for _, s := range all {
 		size += len(s.raw)
 	}
 	if size > limit {
-		all = b.shuffled()
+		all = slices.DeleteFunc(b.shuffled(), skip)
 	}
 
 	for _, s := range all {

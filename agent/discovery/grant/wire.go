@@ -39,6 +39,8 @@ type body struct {
 // signed is a grant with its proof.
 type signed struct {
 	Grant
+	withheld bool // see Book.Withhold
+
 	envelope
 	raw []byte // the envelope as received
 }
