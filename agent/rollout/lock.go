@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/etcd/member"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 	"rekindle/agent/readiness"
@@ -15,7 +16,7 @@ import (
 )
 
 // turnKey is the cluster's lease for restarts that other nodes would notice.
-const turnKey = "locks/turn.json"
+const turnKey = member.RestartLockKey
 
 const (
 	// turnWait is how long a server waits for the lock at once, and turnRetry is when it tries again. The store sends no notifications.

@@ -54,6 +54,13 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd, sinc
 // Leave takes this node's members out of their clusters. A member on an EBS volume stays if the instance is terminated, because its
 // successor continues with the volume.
 func (m *Members) Leave(ctx context.Context, n *node.Node, terminated bool) error {
+	if len(n.Want.Etcd) == 0 {
+		return nil
+	}
+	if err := announceDeparture(ctx, n.Records, n.Facts.Instance.ID, m.Logger); err != nil {
+		m.Logger.Warn("another member of etcd may restart while this one leaves", "error", err)
+	}
+
 	var errs []error
 	for _, member := range n.Want.Etcd {
 		if terminated && onVolume(n.Config.Volumes.EBS, member) {

@@ -3,6 +3,9 @@ package member
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/peers"
@@ -23,22 +26,43 @@ func (m *Members) CheckQuorum(ctx context.Context, n *node.Node) error {
 		if record == nil || record.State != etcd.Running {
 			continue
 		}
-		voters := 0
-		for _, other := range record.Members {
-			if !other.Learner {
-				voters++
-			}
-		}
-		if voters == 1 {
-			continue
-		}
-		healthy, err := m.healthyMembers(ctx, n, member, voterEndpoints(record, n.Facts.Instance.ID))
+
+		leaving, err := readDepartures(ctx, n.Records)
 		if err != nil {
 			return err
 		}
-		if !canRestartVoter(voters, healthy) {
-			return fmt.Errorf("etcd %s: %d of the %d other members are healthy, so restarting this one would lose quorum", member.Name, healthy, voters-1)
+		countHealthy := func(others []peers.Endpoint) (int, error) { return m.healthyMembers(ctx, n, member, others) }
+		if err := checkSpare(record, n.Facts.Instance.ID, leaving, countHealthy); err != nil {
+			return fmt.Errorf("etcd %s: %w", member.Name, err)
 		}
+	}
+	return nil
+}
+
+// checkSpare returns an error if a cluster cannot spare the member on one instance. Members that leave do not count as healthy.
+func checkSpare(record *etcd.Lineage, instance string, leaving departures, countHealthy func([]peers.Endpoint) (int, error)) error {
+	voters, staying := 0, &etcd.Lineage{}
+	for _, m := range record.Members {
+		if !m.Learner {
+			voters++
+		}
+		if _, leaves := leaving[m.Instance]; !leaves {
+			staying.Members = append(staying.Members, m)
+		}
+	}
+	if voters == 1 {
+		return nil
+	}
+
+	healthy, err := countHealthy(voterEndpoints(staying, instance))
+	switch {
+	case err != nil:
+		return err
+	case len(leaving) > 0 && healthy <= voters/2:
+		return fmt.Errorf("without %s, restarting this member would lose quorum: it waits up to %.0f minutes for a successor",
+			strings.Join(slices.Sorted(maps.Keys(leaving)), ", "), successorWithin.Minutes())
+	case !canRestartVoter(voters, healthy):
+		return fmt.Errorf("%d of the %d other members are healthy, so restarting this one would lose quorum", healthy, voters-1)
 	}
 	return nil
 }
