@@ -27,12 +27,19 @@ func buildReleased(t *testing.T, commit string) string {
 	return filepath.Join(dir, "released")
 }
 
-// A cluster of release a5a9b47a is in the middle of a roll-out, and its nodes are replaced one by one. The change reaches all nodes, and a
+// A cluster of an earlier release is in the middle of a roll-out, and its nodes are replaced one by one. The change reaches all nodes, and a
 // bad publication stops at the first node while both releases run.
 func TestReleasedClusterIsReplaced(t *testing.T) {
 	if *only != "" {
 		t.Skip("only some mistakes are asked for")
 	}
+	t.Parallel()
+	for _, commit := range []string{"a5a9b47a", "2c209649"} {
+		t.Run(commit, func(t *testing.T) { replaceReleased(t, commit) })
+	}
+}
+
+func replaceReleased(t *testing.T, commit string) {
 	t.Parallel()
 	if !apart.Here() {
 		apart.Run(t, "", 20*time.Minute, nil)
@@ -40,13 +47,13 @@ func TestReleasedClusterIsReplaced(t *testing.T) {
 	}
 	set := programs(t)
 	image := filepath.Join(t.TempDir(), "rekindle") // what new nodes run
-	if err := binaries.Link(buildReleased(t, "a5a9b47a"), image); err != nil {
+	if err := binaries.Link(buildReleased(t, commit), image); err != nil {
 		t.Fatal(err)
 	}
 	c := open(t, set, image)
 	old := append(c.Members("master"), c.Members("minion")...)
 
-	// A released agent looks for publications only when it resyncs.
+	// An agent of a5a9b47a looks for publications only when it resyncs.
 	c.good = []byte(c.merged("{timeouts: {resync: 10s}, kubelet: {config: {maxPods: 57}}}"))
 	c.write("cluster.yaml", c.good)
 	c.publish()
