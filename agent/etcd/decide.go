@@ -103,7 +103,10 @@ const (
 		"this node then continues with the data, or with a newer backup"
 	hintVoters  = "start the instances that are stopped; if one is lost for good, terminate it, or run `rekindle etcd recover`"
 	hintVolumes = "attach them to new masters; otherwise this node continues without them five minutes after it finds their instances gone"
-	hintBackup  = "bring a member's volume back, or put a backup under etcd/*/backups; then run `rekindle etcd recover`"
+	hintBackup  = "bring a member's volume back, or put a backup under etcd/*/backups; then run `rekindle etcd recover`. " + HintEmpty
 )
+
+// HintEmpty says how to begin again in place of a cluster that is gone. It advises no deletion, because the store may be all that is left.
+const HintEmpty = "To begin an empty cluster instead, publish to an unused prefix, and launch new nodes with that as their store: see docs/etcd.md"
 
 func why(text string) func(*assessment) string { return func(*assessment) string { return text } }

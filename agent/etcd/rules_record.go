@@ -61,7 +61,7 @@ var noRecord = []Rule{
 		When: func(s *assessment) bool { return s.Record == nil && s.trace().Found },
 		Then: Stop,
 		Why:  why("there is no lineage, but there are backups, or older versions of the lineage: a cluster existed in this store"),
-		Hint: hintAdopt,
+		Hint: hintAdopt + ". " + HintEmpty,
 	},
 	{
 		Name: "create",

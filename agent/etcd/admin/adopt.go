@@ -87,6 +87,9 @@ func Adopt(a Adoptable, uid string) (Adoption, error) {
 		return Adoption{}, fmt.Errorf("the lineage cannot be read, so there may be one: %w", a.Unknown)
 	case a.Record != nil && !away && marker == nil && state == datadir.Sound:
 		return a.mark()
+	case a.Record != nil && a.Newest == nil && away:
+		return Adoption{}, fmt.Errorf("%w: there is %s. If members of it are lost, use `rekindle etcd recover`. No backup is complete. %s",
+			ErrNothingToAdopt, Title(a.Record), etcd.HintEmpty)
 	case a.Record != nil:
 		return Adoption{}, fmt.Errorf("%w: there is %s. If members of it are lost, use `rekindle etcd recover`", ErrNothingToAdopt, Title(a.Record))
 	case away:
@@ -147,7 +150,8 @@ func (a Adoptable) newest() int { return highestGeneration(a.Backups.Entries) }
 func (a Adoptable) fromBackup() (Adoption, error) {
 	if a.Newest == nil {
 		return Adoption{}, fmt.Errorf("%w: no backup is complete, and there is no data here. Masters create a new cluster automatically; "+
-			"for one that exists, give --live ENDPOINT, use `rekindle etcd import`, or run this on the node that has its data", ErrNothingToAdopt)
+			"for one that exists, give --live ENDPOINT, use `rekindle etcd import`, or run this on the node that has its data. "+
+			"They create none in a store that has had one. %s", ErrNothingToAdopt, etcd.HintEmpty)
 	}
 	generation := a.Newest.Generation
 	return Adoption{
