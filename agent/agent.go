@@ -29,6 +29,7 @@ var ErrRestart = rollout.ErrRestart
 // Run retries the boot until it succeeds, then keeps the node in line with its plan until ctx ends.
 func Run(ctx context.Context, options Options) (err error) {
 	a := newAgent(options)
+	a.readOnly = false
 	unlock, err := a.lock()
 	if err != nil {
 		return err

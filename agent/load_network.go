@@ -61,7 +61,7 @@ func (a *Agent) ownsPodNetwork(ctx context.Context, in *node.Inputs) (bool, erro
 			return true, nil
 		}
 	}
-	mayWrite := a.Recorder != nil && holdsKeys(in.Role) // read-only commands must not write
+	mayWrite := !a.readOnly && holdsKeys(in.Role)
 	ctx, cancel := context.WithTimeout(ctx, networkOwnerTimeout)
 	defer cancel()
 	return podnet.Managed(ctx, in.Records, mayWrite)

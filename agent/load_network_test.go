@@ -41,6 +41,7 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 
 func TestResolveNetworkMode(t *testing.T) {
 	p := newAgent(Options{Root: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	p.readOnly = false
 	const name = "i-0abc"
 	p.Recorder = status.NewRecorder(filepath.Join(t.TempDir(), "status.json"), "test", p.Logger)
 	defer p.Recorder.Close()
@@ -86,6 +87,7 @@ func TestResolveNetworkMode(t *testing.T) {
 // A node whose pod network is already configured does not need the store.
 func TestResolveNetworkModeAfterReboot(t *testing.T) {
 	p := newAgent(Options{Root: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	p.readOnly = false
 	const name = "i-0abc"
 	if err := p.Host.MkdirAll(filepath.Dir(podnet.ConfigPath)); err != nil {
 		t.Fatal(err)

@@ -40,7 +40,8 @@ type Options struct {
 // Agent is one run of the agent on one node.
 type Agent struct {
 	*node.Base
-	options Options
+	options  Options
+	readOnly bool // it previews or inspects, and must not write to the store; only Run clears this
 
 	readiness *readiness.Tracker
 	members   *member.Members
@@ -65,7 +66,8 @@ type Agent struct {
 
 func newAgent(o Options) *Agent {
 	b := node.New(o.Root, o.Version, o.Units, o.Logger, o.Once)
-	a := &Agent{Base: b, options: o, readiness: &readiness.Tracker{Base: b, Console: o.Console}, members: &member.Members{Base: b},
+	a := &Agent{Base: b, options: o, readOnly: true,
+		readiness: &readiness.Tracker{Base: b, Console: o.Console}, members: &member.Members{Base: b},
 		launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b), bulletins: &bulletin.Poster{Base: b}}
 	a.rollouts = rollout.New(b, machine{prepare: a.prepare, apply: a.applyPublication, check: a.check})
 	a.rollouts.Members, a.rollouts.Failures = a.members, a.readiness.Failures
