@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/bulletin"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/lifecycle"
+	"rekindle/agent/newpod"
 	"rekindle/agent/node"
 	"rekindle/agent/readiness"
 	"rekindle/agent/rollout"
@@ -44,6 +45,7 @@ type Agent struct {
 	readOnly bool // it previews or inspects, and must not write to the store; only Run clears this
 
 	readiness *readiness.Tracker
+	newPods   *newpod.Prober
 	members   *member.Members
 	rollouts  *rollout.Coordinator
 	volumes   *volumes.Manager
@@ -67,8 +69,9 @@ type Agent struct {
 func newAgent(o Options) *Agent {
 	b := node.New(o.Root, o.Version, o.Units, o.Logger, o.Once)
 	a := &Agent{Base: b, options: o, readOnly: true,
-		readiness: &readiness.Tracker{Base: b, Console: o.Console}, members: &member.Members{Base: b},
+		newPods: newpod.New(b), members: &member.Members{Base: b},
 		launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b), bulletins: &bulletin.Poster{Base: b}}
+	a.readiness = readiness.NewTracker(b, a.newPods, o.Console)
 	a.rollouts = rollout.New(b, machine{prepare: a.prepare, apply: a.applyPublication, check: a.check})
 	a.rollouts.Members, a.rollouts.Failures = a.members, a.readiness.Failures
 	return a

@@ -16,12 +16,15 @@ import (
 	"rekindle/agent/kms"
 	"rekindle/agent/kube"
 	"rekindle/agent/lifecycle"
+	"rekindle/agent/newpod"
 	"rekindle/agent/node"
 	"rekindle/agent/nodecontroller"
 	"rekindle/agent/overlay"
 	"rekindle/agent/plan"
 	"rekindle/agent/podidentity"
 	"rekindle/agent/podnet"
+	"rekindle/agent/probe"
+	"rekindle/agent/readiness"
 	"rekindle/agent/reasons"
 	"rekindle/agent/service"
 )
@@ -47,6 +50,7 @@ func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
 		{"discovery", stagePlanned, a.discoveryService},
 		{"metrics", stageServing, a.metricsService},
 		{"etcd maintenance", stageServing, a.etcdService},
+		{"new pods", stageServing, a.newPodsService},
 		{"readiness", stageServing, a.readinessService},
 		{"node watch", stageServing, a.ownNodeService},
 		{"pod network", stageServing, a.podNetworkService},
@@ -131,12 +135,21 @@ func (a *Agent) etcdService(n *node.Node) service.Service {
 	}
 }
 
-// readinessService has no settings: the watch follows the applied plan, and ends with the agent.
+// newPodsService has no settings: each apply gives it its podTarget.
+func (a *Agent) newPodsService(*node.Node) service.Service {
+	return service.Service{Run: a.newPods.Run}
+}
+
+func (a *Agent) podTarget(n *node.Node) newpod.Target {
+	api := n.API()
+	return newpod.Target{Want: n.Want, Registers: n.Registers(), Service: probe.ServiceAddress(n.Services),
+		Client: func() (*kube.Client, error) { return a.Client(api, kube.NodeConfig) }}
+}
+
 func (a *Agent) readinessService(n *node.Node) service.Service {
-	return service.Service{
-		Begin: func() { a.readiness.Watch(n) },
-		Run:   func(ctx context.Context) { <-ctx.Done() },
-	}
+	s := readiness.SettingsOf(n)
+	w := a.readiness.Watcher(s, n.Want)
+	return service.Service{Settings: s, Begin: w.Begin, Run: w.Run}
 }
 
 func (a *Agent) ownNodeService(n *node.Node) service.Service {
@@ -264,15 +277,19 @@ func (a *Agent) addressesService(n *node.Node) service.Service {
 }
 
 func (a *Agent) healthService(n *node.Node) service.Service {
-	var units []plan.Unit
-	for _, u := range n.Want.Units {
-		units = append(units, plan.Unit{Name: u.Name, State: u.State})
+	api, anyServer := n.API(), n.Config.APIURL()
+	w := &health.Watcher{
+		Base:      a.Base,
+		Settings:  health.SettingsOf(n),
+		Restart:   func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, a.latest(), unit) },
+		OwnServer: func() (*kube.Client, error) { return a.Client(api, kube.NodeConfig) },
+		AnyServer: func() (*kube.Client, error) { return a.ClientOf(api, kube.NodeConfig, anyServer) },
+		BucketURL: n.Clients.BucketURL,
+		NewPods:   a.newPods,
 	}
-
-	restart := func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, a.latest(), unit) }
 	return service.Service{
-		Settings: withCloud(n, n.Config.Health, n.API(), n.Want.Etcd, units),
-		Run:      func(ctx context.Context) { health.New(a.Base, n, restart).Run(ctx) },
+		Settings: withCloud(n, w.Settings, api, anyServer),
+		Run:      w.Run,
 		Clear: func() {
 			a.Recorder.SetHealth(nil)
 			a.Recorder.Resolve(reasons.HealthCheckFailed)

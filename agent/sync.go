@@ -40,6 +40,7 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 			a.Logger.Warn("cannot check the kubelet's CPU and memory manager state", "error", err)
 		}
 		placed = true
+		a.newPods.Placed(a.podTarget(shared))
 		a.makeCurrent(shared)
 		if why == causeBoot { // joining nodes need not wait for this node's units
 			a.supervise(shared, stagePlaced)
@@ -50,6 +51,9 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 	}
 
 	n.Report, err = n.Engine.Apply(ctx, n.Want)
+	if placed { // before the wait for etcd, whose pod may be unable to start
+		a.newPods.Applied(n.Report, err)
+	}
 	if err == nil && why != causeTurn {
 		err = a.confirmEtcd(ctx, n)
 	}

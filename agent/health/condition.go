@@ -62,7 +62,7 @@ func (w *Watcher) currentCondition(ctx context.Context) (was *corev1.NodeConditi
 func (w *Watcher) patchCondition(ctx context.Context, condition any) bool {
 	client, err := w.open()
 	if err == nil {
-		err = client.Merge(ctx, kube.Nodes, "", w.Node.Want.Node, map[string]any{"status": map[string]any{"conditions": []any{condition}}}, "status")
+		err = client.Merge(ctx, kube.Nodes, "", w.Want.Node, map[string]any{"status": map[string]any{"conditions": []any{condition}}}, "status")
 	}
 	if err != nil {
 		w.Logger.Info("health: cannot update the Node condition", "error", err)
@@ -72,7 +72,7 @@ func (w *Watcher) patchCondition(ctx context.Context, condition any) bool {
 
 // withdraw removes the condition and the replacement request left from before the checks were disabled.
 func (w *Watcher) withdraw(ctx context.Context) {
-	for node.HasKubelet(w.Node.Want) {
+	for node.HasKubelet(&w.Want) {
 		was, known := w.currentCondition(ctx)
 		if known {
 			own, _, _ := w.OwnNode.Get()

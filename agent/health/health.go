@@ -1,6 +1,6 @@
 // Package health checks a node, restarts unresponsive units, and requests a replacement instance when that would help.
 //
-// To add a check, add it to Checks and to docs/health.md.
+// To add a check, add a probe of package probe to policy, and the check to docs/health.md.
 package health
 
 import (
@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"rekindle/agent/probe"
 	"rekindle/agent/status"
 )
 
@@ -25,10 +26,12 @@ type Check struct {
 	Replace bool
 	// Probe returns the problem, with a text that is stable while it lasts. It wraps ErrUnknown if the result is inconclusive.
 	Probe func(ctx context.Context) error
+
+	of probe.Name // the probe that Probe runs
 }
 
 // ErrUnknown means that a check was inconclusive: it neither passed nor failed.
-var ErrUnknown = errors.New("not known")
+var ErrUnknown = probe.ErrUnknown
 
 // probeTimeout bounds a check. A timeout is a failure, because a hung disk never responds.
 const probeTimeout = 10 * time.Second

@@ -16,7 +16,7 @@ import (
 // replaceRequest returns the reason to replace this node, or nil. It ignores checks that have not passed since the agent started: they
 // would also fail on a new machine with the same image and configuration.
 func (w *Watcher) replaceRequest(all []*checkState) *nodecontroller.ReplaceRequest {
-	h := w.Node.Config.Health
+	h := w.Health
 	for _, c := range all {
 		elapsed, counts := c.failing(time.Now())
 		if counts && h.Does(config.HealthReplace) && c.Replace && c.hasPassed && elapsed >= h.ReplaceAfter && !w.restartable(c) {
@@ -29,9 +29,9 @@ func (w *Watcher) replaceRequest(all []*checkState) *nodecontroller.ReplaceReque
 // open returns a client for this node's Node. A master whose API server is down must report that through another master.
 func (w *Watcher) open() (*kube.Client, error) {
 	if w.apiDown {
-		return w.others()
+		return w.AnyServer()
 	}
-	return w.client()
+	return w.OwnServer()
 }
 
 // ownNode returns this node's Node, or nil if there is none.
@@ -44,7 +44,7 @@ func (w *Watcher) ownNode(ctx context.Context) (*corev1.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return kube.Get[corev1.Node](ctx, client, kube.Nodes, "", w.Node.Want.Node)
+	return kube.Get[corev1.Node](ctx, client, kube.Nodes, "", w.Want.Node)
 }
 
 // requestReplacement sets or clears the request on this node's Node, and records the masters' answer in the status.

@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/nodecontroller"
 	"rekindle/agent/plan"
+	"rekindle/agent/probe"
 	"rekindle/agent/status"
 )
 
@@ -24,18 +25,18 @@ func (g *group) watched(ctx context.Context, id, mode string, check Check) *pati
 	b := node.New(g.TempDir(), "v1", p.units, slog.New(slog.DiscardHandler), false)
 	b.Recorder = status.NewRecorder(filepath.Join(g.TempDir(), "status.json"), "v1", b.Logger)
 	n := &node.Node{Inputs: &node.Inputs{Config: config.Config{Health: config.Health{Mode: mode, ReplaceAfter: 15 * time.Minute}}},
-		Want: &plan.Plan{Node: id, Units: []plan.Unit{{Name: kubeletUnit}}}}
-	p.Watcher = New(b, n, func(context.Context, string) error { return nil })
-	p.Watcher.client = func() (*kube.Client, error) { return g.client, nil }
-	p.Watcher.others = p.Watcher.client
+		Want: &plan.Plan{Node: id, Units: []plan.Unit{{Name: probe.KubeletUnit}}}}
+	p.Watcher = &Watcher{Base: b, Settings: SettingsOf(n), Restart: func(context.Context, string) error { return nil }}
+	p.OwnServer = func() (*kube.Client, error) { return g.client, nil }
+	p.AnyServer = p.OwnServer
 	check.Probe = func(context.Context) error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return p.err
 	}
-	p.checks = func(context.Context) []Check { return []Check{check} }
+	checks := func(context.Context) []Check { return []Check{check} }
 	go kube.Follow(ctx, g.client, kube.Nodes, "", id, b.Logger, b.OwnNode.Set)
-	b.Background.Go(func() { p.Run(ctx) })
+	b.Background.Go(func() { p.watch(ctx, checks) })
 	return p
 }
 
@@ -45,7 +46,7 @@ func TestWishByOthers(t *testing.T) {
 		ctx, stop := context.WithCancel(g.Context())
 		p := g.watched(ctx, "i-1", config.HealthReplace, Check{Name: apiServer, Limit: 5 * time.Minute, Replace: true})
 		pass(time.Minute)
-		p.Watcher.client = func() (*kube.Client, error) { return nil, errors.New("connection refused") }
+		p.OwnServer = func() (*kube.Client, error) { return nil, errors.New("connection refused") }
 		p.be(errHung)
 		pass(20 * time.Minute)
 		own, err := kube.Get[corev1.Node](ctx, g.client, kube.Nodes, "", "i-1")

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"rekindle/agent/config"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
+	"rekindle/agent/probe"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
@@ -37,38 +37,30 @@ const (
 // Watcher monitors one node's health.
 type Watcher struct {
 	*node.Base
-	Node *node.Node
+	Settings
 
 	// Restart restarts a unit on this node once the cluster can tolerate it.
-	Restart func(ctx context.Context, unit string) error
+	Restart   func(ctx context.Context, unit string) error
+	OwnServer func() (*kube.Client, error) // for the node's usual API server, which is local on a master
+	AnyServer func() (*kube.Client, error) // for any healthy API server
+	BucketURL func(ctx context.Context, region, bucket string) (string, error)
+	NewPods   probe.NewPods
 
-	client   func() (*kube.Client, error) // for the node's usual API server, which is local on a master
-	others   func() (*kube.Client, error) // for any healthy API server
-	apiDown  bool                         // this master's API server fails
-	checks   func(context.Context) []Check
+	apiDown  bool   // this master's API server fails
 	reported string // the checks that the Node's condition names
-}
-
-// New makes the watcher of this node.
-func New(b *node.Base, n *node.Node, restart func(ctx context.Context, unit string) error) *Watcher {
-	w := &Watcher{Base: b, Node: n, Restart: restart, client: func() (*kube.Client, error) { return b.Client(n.API(), kube.NodeConfig) },
-		others: func() (*kube.Client, error) { return b.ClientOf(n.API(), kube.NodeConfig, n.Config.APIURL()) }}
-	w.checks = w.saveChecks
-	return w
 }
 
 // saveChecks returns this node's checks, and saves their Subject for `rekindle health`.
 func (w *Watcher) saveChecks(ctx context.Context) []Check {
 	var timeURL string
-	if bucket, ok := strings.CutPrefix(w.Node.Config.Store, "s3://"); ok && w.Node.Clients != nil {
-		bucket, _, _ = strings.Cut(bucket, "/")
-		url, err := w.Node.Clients.BucketURL(ctx, w.Node.Config.AWS.Region, bucket)
+	if w.Bucket != "" {
+		url, err := w.BucketURL(ctx, w.Region, w.Bucket)
 		if err != nil {
 			w.Logger.Warn("health: no time source for the clock check", "error", err)
 		}
 		timeURL = url
 	}
-	subject := subjectOf(w.Node.Want, timeURL)
+	subject := Subject{Want: w.Want, Time: timeURL}
 	data, err := json.Marshal(subject)
 	if err == nil {
 		err = node.WriteDurably(ctx, w.Host, SubjectPath, data, 0o600)
@@ -76,9 +68,9 @@ func (w *Watcher) saveChecks(ctx context.Context) []Check {
 	if err != nil {
 		w.Logger.Warn("cannot save this node's checks for `rekindle health`", "error", err)
 	}
-	all := Checks(w.Base, subject)
+	all := checksOf(probe.Machine{Base: w.Base, Want: &w.Want, Time: timeURL, Registers: w.Registers, NewPods: w.NewPods})
 	for i := range all {
-		if all[i].Unit == kubeletUnit && w.Node.Registers() {
+		if all[i].Unit == probe.KubeletUnit && w.Registers {
 			all[i].Probe = w.registered(all[i].Probe)
 		}
 	}
@@ -95,7 +87,7 @@ func LoadChecks(b *node.Base) ([]Check, error) {
 	if err := json.Unmarshal(data, &subject); err != nil {
 		return nil, fmt.Errorf("%s: %w", SubjectPath, err)
 	}
-	return Checks(b, subject), nil
+	return checksOf(probe.Machine{Base: b, Want: &subject.Want, Time: subject.Time}), nil
 }
 
 // checkState tracks a check since the agent started.
@@ -110,15 +102,17 @@ type checkState struct {
 	down      bool      // its unit was not running when a restart was due
 }
 
-// Run watches until ctx ends.
-func (w *Watcher) Run(ctx context.Context) {
-	if !w.Node.Config.Health.Does(config.HealthReport) {
+// Run watches until ctx ends. It can be called again after it has returned.
+func (w *Watcher) Run(ctx context.Context) { w.watch(ctx, w.saveChecks) }
+
+func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Check) {
+	if !w.Health.Does(config.HealthReport) {
 		w.withdraw(ctx)
 		return
 	}
 	ctx = progress.WithWaits(ctx, w.Recorder)
 	var all []*checkState
-	for _, c := range w.checks(ctx) {
+	for _, c := range checks(ctx) {
 		all = append(all, &checkState{prober: prober{Check: c}})
 	}
 	for {
@@ -198,7 +192,7 @@ func (w *Watcher) restart(ctx context.Context, c *checkState) error {
 }
 
 func (w *Watcher) restartable(c *checkState) bool {
-	return c.Unit != "" && c.hasPassed && c.restarts < maxRestarts && w.Node.Config.Health.Does(config.HealthRepair)
+	return c.Unit != "" && c.hasPassed && c.restarts < maxRestarts && w.Health.Does(config.HealthRepair)
 }
 
 // report records the check results in the status.
@@ -230,12 +224,12 @@ func (w *Watcher) nextAction(c *checkState) string {
 		return fmt.Sprintf("the agent restarted %s %d of %d times, and tries again at %s", c.Unit, c.restarts, maxRestarts, clock(c.next))
 	case !c.Replace:
 		return "a new machine would not fix it, so this needs an operator"
-	case !w.Node.Config.Health.Does(config.HealthReplace):
+	case !w.Health.Does(config.HealthReplace):
 		return "terminate the instance if this persists: health.mode does not let the agent ask for another one"
 	case !c.hasPassed:
 		return "the agent does not ask for another machine, because this has not worked since the agent started"
 	}
-	return "this node asks for another machine at " + clock(c.since.Add(w.Node.Config.Health.ReplaceAfter))
+	return "this node asks for another machine at " + clock(c.since.Add(w.Health.ReplaceAfter))
 }
 
 // errNoNode means that the kubelet responds but the API server has no Node for it.
@@ -243,9 +237,9 @@ var errNoNode = errors.New("the API server has no Node for it")
 
 // registered extends the kubelet check to require a Node. A Node that was deleted, or lost in an etcd restore, is recreated only when
 // the kubelet starts (https://github.com/kubernetes/kubernetes/issues/71398). Until then the machine gets no pods.
-func (w *Watcher) registered(probe func(context.Context) error) func(context.Context) error {
+func (w *Watcher) registered(check func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := probe(ctx); err != nil {
+		if err := check(ctx); err != nil {
 			return err
 		}
 		if own, _, err := w.OwnNode.Get(); err == nil && own == nil { // after an error the Node's existence is unknown

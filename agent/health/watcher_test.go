@@ -17,8 +17,10 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/config"
+	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
+	"rekindle/agent/probe"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
 	"rekindle/agent/status"
@@ -69,7 +71,7 @@ func watch(t *testing.T, health config.Health, check Check, story func(*patient)
 		b := node.New(t.TempDir(), "v1", p.units, slog.New(slog.DiscardHandler), false)
 		b.Recorder = status.NewRecorder(filepath.Join(t.TempDir(), "status.json"), "v1", b.Logger)
 		n := &node.Node{Inputs: &node.Inputs{Config: config.Config{Health: health}}, Want: new(plan.Plan)}
-		p.Watcher = New(b, n, func(context.Context, string) error {
+		p.Watcher = &Watcher{Base: b, Settings: SettingsOf(n), Restart: func(context.Context, string) error {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			if p.queued {
@@ -77,18 +79,19 @@ func watch(t *testing.T, health config.Health, check Check, story func(*patient)
 			}
 			p.restarted = append(p.restarted, time.Since(began).Round(time.Minute))
 			return nil
-		})
+		}}
+		p.OwnServer = func() (*kube.Client, error) { return nil, errHung }
 		check.Probe = p.registered(func(context.Context) error {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			return p.err
 		})
 		b.OwnNode.Set(nil, errHung) // as before the API server has answered
-		p.checks = func(context.Context) []Check { return []Check{check} }
+		checks := func(context.Context) []Check { return []Check{check} }
 		ctx, stop := context.WithCancel(t.Context())
 		b.Background.Go(func() {
 			synctest.Wait() // the story sets the first state before the first check
-			p.Run(ctx)
+			p.watch(ctx, checks)
 		})
 		story(p)
 		stop()
@@ -115,7 +118,7 @@ func (p *patient) warned(reason reasons.Reason) string {
 }
 
 var (
-	silent  = Check{Name: "kubelet", Limit: 2 * time.Minute, Unit: kubeletUnit, Replace: true}
+	silent  = Check{Name: "kubelet", Limit: 2 * time.Minute, Unit: probe.KubeletUnit, Replace: true}
 	errHung = errors.New("no answer")
 )
 

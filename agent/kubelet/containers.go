@@ -23,7 +23,7 @@ const steadyTime = 10 * time.Second
 // podCheck is one check of one pod. It records its result in Pod.
 type podCheck struct {
 	*Pod
-	runtime *runtime
+	runtime *Runtime
 	host    *host.Host
 	own     netip.Addr
 }

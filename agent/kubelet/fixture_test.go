@@ -48,7 +48,7 @@ func newMachine(t *testing.T) *machine {
 
 func (m *machine) restartAgent() {
 	m.pods = &StaticPods{Base: node.New(m.root, "v1", m, slog.New(slog.DiscardHandler), false)}
-	m.pods.fakeRuntime = &runtime{RuntimeServiceClient: m, logDir: "/var/log/pods", close: func() {}}
+	m.pods.fakeRuntime = &Runtime{RuntimeServiceClient: m, logDir: "/var/log/pods", Close: func() {}}
 }
 
 // write writes a file, with the time of the test's clock.
@@ -70,7 +70,7 @@ func (m *machine) start(uid string, state cri.ContainerState, attempt uint32) {
 	id := fmt.Sprint(uid, len(m.sandboxes))
 	m.sandboxes = append(m.sandboxes, &cri.PodSandbox{Id: id, CreatedAt: time.Now().UnixNano(),
 		Metadata:    &cri.PodSandboxMetadata{Name: "web-i-1", Namespace: "default", Uid: uid},
-		Annotations: map[string]string{seenAnnotation: time.Now().Format(time.RFC3339Nano)}})
+		Annotations: map[string]string{SeenAnnotation: time.Now().Format(time.RFC3339Nano)}})
 	m.containers = append(m.containers, &cri.Container{Id: id, PodSandboxId: id, State: state, CreatedAt: time.Now().UnixNano(),
 		Metadata: &cri.ContainerMetadata{Name: "c", Attempt: attempt}})
 }

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// seenAnnotation is the time when the kubelet first read the pod (pkg/kubelet/config/config.go, recordFirstSeenTime).
-	seenAnnotation = "kubernetes.io/config.seen"
+	// SeenAnnotation is the time when the kubelet first read the pod (pkg/kubelet/config/config.go, recordFirstSeenTime).
+	SeenAnnotation = "kubernetes.io/config.seen"
 	// fileTimeSlack allows for file times, which come from a clock that ticks as rarely as every 10 ms. With more slack, a sandbox from
 	// just before a change counts as current. With less, a current sandbox may be replaced once.
 	fileTimeSlack = 20 * time.Millisecond
@@ -35,33 +35,68 @@ type settings struct {
 	LogDir   string `json:"podLogsDir"`
 }
 
-// runtime is a connection to the container runtime.
-type runtime struct {
+// Runtime is a connection to the container runtime.
+type Runtime struct {
 	cri.RuntimeServiceClient
+	Images cri.ImageServiceClient
+	Close  func()
+
 	logDir string
-	close  func()
+	socket string // the real path
 }
 
 // connect opens the kubelet's container runtime. The caller closes it.
-func (s *StaticPods) connect() (*runtime, error) {
+func (s *StaticPods) connect() (*Runtime, error) {
 	if s.fakeRuntime != nil {
 		return s.fakeRuntime, nil
 	}
+	return OpenRuntime(s.Host)
+}
 
+// OpenRuntime opens the container runtime that the kubelet's configuration names. The first call connects. The caller closes it.
+func OpenRuntime(h *host.Host) (*Runtime, error) {
 	at := settings{Endpoint: "unix:///run/containerd/containerd.sock", LogDir: "/var/log/pods"}
-	if err := ReadConfig(s.Host, &at); err != nil {
+	if err := ReadConfig(h, &at); err != nil {
 		return nil, fmt.Errorf("the kubelet's configuration: %w", err)
 	}
 
-	dial := func(ctx context.Context, _ string) (net.Conn, error) {
-		return dialSocket(ctx, s.Host, strings.TrimPrefix(at.Endpoint, "unix://"))
-	}
+	socket := strings.TrimPrefix(at.Endpoint, "unix://")
+	real, _ := h.Path(socket) // dialSocket reports the error
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return dialSocket(ctx, h, socket) }
 	conn, err := grpc.NewClient("passthrough:///localhost", grpc.WithContextDialer(dial),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswerBytes)))
 	if err != nil {
 		return nil, err
 	}
-	return &runtime{RuntimeServiceClient: cri.NewRuntimeServiceClient(conn), logDir: at.LogDir, close: func() { conn.Close() }}, nil
+	return &Runtime{RuntimeServiceClient: cri.NewRuntimeServiceClient(conn), Images: cri.NewImageServiceClient(conn),
+		Close: func() { conn.Close() }, logDir: at.LogDir, socket: real}, nil
+}
+
+// Started returns when the runtime created its socket, or the zero time.
+func (r *Runtime) Started() time.Time {
+	info, err := os.Stat(r.socket)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// HasStartedPod reports whether a pod runs that the kubelet has started with the default runtime since a time. With podNetwork, pods
+// on the host's network do not count.
+func (r *Runtime) HasStartedPod(ctx context.Context, since time.Time, podNetwork bool) bool {
+	all, _ := r.sandboxes(ctx)
+	recent := slices.DeleteFunc(all, func(s *cri.PodSandbox) bool {
+		return s.CreatedAt < since.UnixNano() || s.RuntimeHandler != "" || s.Annotations[SeenAnnotation] == ""
+	})
+	if podNetwork {
+		recent = slices.DeleteFunc(recent, func(s *cri.PodSandbox) bool {
+			answer, err := r.PodSandboxStatus(ctx, &cri.PodSandboxStatusRequest{PodSandboxId: s.Id})
+			return err != nil || answer.GetStatus().GetLinux().GetNamespaces().GetOptions().GetNetwork() == cri.NamespaceMode_NODE
+		})
+	}
+
+	runs, _ := r.anyRunning(ctx, recent)
+	return runs
 }
 
 // dialSocket connects to a unix socket on the node. It names the directory by file descriptor, because a path below a simulated node's
@@ -85,7 +120,7 @@ func dialSocket(ctx context.Context, h *host.Host, socket string) (net.Conn, err
 }
 
 // sandboxes returns all sandboxes, newest first.
-func (r *runtime) sandboxes(ctx context.Context) ([]*cri.PodSandbox, error) {
+func (r *Runtime) sandboxes(ctx context.Context) ([]*cri.PodSandbox, error) {
 	answer, err := r.ListPodSandbox(ctx, &cri.ListPodSandboxRequest{})
 	if err != nil {
 		return nil, err
@@ -95,7 +130,7 @@ func (r *runtime) sandboxes(ctx context.Context) ([]*cri.PodSandbox, error) {
 }
 
 // containers returns a sandbox's containers, latest attempt first.
-func (r *runtime) containers(ctx context.Context, sandbox *cri.PodSandbox) ([]*cri.Container, error) {
+func (r *Runtime) containers(ctx context.Context, sandbox *cri.PodSandbox) ([]*cri.Container, error) {
 	answer, err := r.ListContainers(ctx, &cri.ListContainersRequest{Filter: &cri.ContainerFilter{PodSandboxId: sandbox.Id}})
 	if err != nil {
 		return nil, err
@@ -107,7 +142,7 @@ func (r *runtime) containers(ctx context.Context, sandbox *cri.PodSandbox) ([]*c
 }
 
 // anyRunning reports whether a container runs in one of the sandboxes.
-func (r *runtime) anyRunning(ctx context.Context, sandboxes []*cri.PodSandbox) (bool, error) {
+func (r *Runtime) anyRunning(ctx context.Context, sandboxes []*cri.PodSandbox) (bool, error) {
 	for _, sandbox := range sandboxes {
 		if !isReady(sandbox) {
 			continue
@@ -131,7 +166,7 @@ func sandboxesOf(m manifest, node string, all []*cri.PodSandbox) (current, stale
 			continue
 		}
 
-		seen, err := time.Parse(time.RFC3339Nano, sandbox.Annotations[seenAnnotation])
+		seen, err := time.Parse(time.RFC3339Nano, sandbox.Annotations[SeenAnnotation])
 		if err != nil {
 			seen = time.Unix(0, sandbox.CreatedAt)
 		}

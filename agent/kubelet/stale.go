@@ -144,7 +144,7 @@ func (s *StaticPods) replace(ctx context.Context, nodeName string, due, all []Po
 	if err != nil {
 		return err
 	}
-	defer r.close()
+	defer r.Close()
 	sandboxes, err := r.sandboxes(ctx)
 	if err != nil {
 		return fmt.Errorf("sandboxes: %w", err)

@@ -26,7 +26,7 @@ type StaticPods struct {
 	versions map[string]version // by the manifest's path; nil until first used
 
 	overdue     map[string]*staleness // by the manifest's path; only ReplaceStale uses it
-	fakeRuntime *runtime              // replaces the container runtime in tests
+	fakeRuntime *Runtime              // replaces the container runtime in tests
 }
 
 // Pod is the state of a static pod.
@@ -57,7 +57,7 @@ func (s *StaticPods) Check(ctx context.Context, want *plan.Plan, own netip.Addr)
 	var sandboxes []*cri.PodSandbox
 	r, err := s.connect()
 	if err == nil {
-		defer r.close()
+		defer r.Close()
 		sandboxes, err = r.sandboxes(ctx)
 	}
 

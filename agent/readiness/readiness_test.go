@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/node"
+	"rekindle/agent/probe"
 	"rekindle/agent/status"
 )
 
@@ -21,7 +22,7 @@ func TestLearnerIsNotReady(t *testing.T) {
 		tracker.Recorder.Etcd("main", func(e *status.Etcd) {
 			e.Member, e.Members = "i-1", []status.EtcdMember{{Name: "i-1", Learner: learner}, {Name: "i-2", Learner: true}}
 		})
-		if got := tracker.learnerProblems(); (len(got) > 0) != learner {
+		if got := (probe.Machine{Base: tracker.Base}).Run(t.Context(), probe.Voter); (len(got) > 0) != learner {
 			t.Errorf("learner %t: %v", learner, got)
 		}
 	}

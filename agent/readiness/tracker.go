@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/kubelet"
 	"rekindle/agent/log"
 	"rekindle/agent/node"
+	"rekindle/agent/probe"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
@@ -31,8 +32,10 @@ type Tracker struct {
 
 	started sync.Once
 
-	podsOnce sync.Once
-	pods     *kubelet.StaticPods
+	staticPods *kubelet.StaticPods
+	newPods    probe.NewPods
+	cleared    cleared // only the running Watcher uses it
+	watched    sync.Once
 
 	mu           sync.Mutex
 	now          conditions
@@ -40,6 +43,11 @@ type Tracker struct {
 	lastConsole  string     // the subject of the last console line
 	node         *node.Node // as it booted
 	boot         *progress.Timeline
+}
+
+// NewTracker returns the tracker of a node that has not booted yet. console may be nil.
+func NewTracker(b *node.Base, newPods probe.NewPods, console io.Writer) *Tracker {
+	return &Tracker{Base: b, Console: console, staticPods: &kubelet.StaticPods{Base: b}, newPods: newPods, cleared: cleared{}}
 }
 
 // Booting announces a boot attempt. stage explains a retry, and is empty for the first attempt.

@@ -3,6 +3,7 @@ package readiness
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"reflect"
 	"slices"
 	"time"
@@ -11,6 +12,8 @@ import (
 
 	"rekindle/agent/node"
 	"rekindle/agent/nodecontroller"
+	"rekindle/agent/plan"
+	"rekindle/agent/probe"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
@@ -30,64 +33,77 @@ const (
 
 var (
 	errNoAnswerYet = reasons.Fail(reasons.APIServerSilent, "", errors.New("the API server has not answered yet"))
-	errNotChecked  = reasons.Fail(reasons.NodeNotReady, podHint, errors.New("the node's components have not been checked yet"))
+	errNotChecked  = reasons.Fail(reasons.NodeNotReady, "", errors.New("the node's components have not been checked yet"))
 )
 
-// Watch makes readiness depend on the node's etcd members, API server, Node and static pods, and follows them in the background. It also
-// makes the kubelet take changed static pods. It is called once for every node, before anything else sets OwnNode. It follows the
-// applied plan, but keeps n's configuration and facts.
-func (t *Tracker) Watch(n *node.Node) {
-	if t.Once {
-		return
-	}
-
-	w := &watcher{Tracker: t, node: &node.Node{Inputs: &node.Inputs{Config: n.Config, Facts: n.Facts}, Want: n.Want}}
-	if n.Registers() {
-		t.OwnNode.Set(nil, errNoAnswerYet)
-	}
-	t.update(func(c *conditions) { c.setKubernetes(errNotChecked, false, time.Now()) })
-	t.Spawn(w.run)
+// Settings are what a Watcher needs to know about the node, besides its plan.
+type Settings struct {
+	Registers bool       // the kubelet registers a Node
+	Address   netip.Addr // the node's own
 }
 
-// watcher is the state of Watch's loop.
-type watcher struct {
+// SettingsOf returns a node's settings.
+func SettingsOf(n *node.Node) Settings {
+	return Settings{Registers: n.Registers(), Address: n.Facts.Instance.PrivateIPv4}
+}
+
+// Watcher returns a watcher that follows the applied plan, and first until there is one.
+func (t *Tracker) Watcher(s Settings, first *plan.Plan) *Watcher {
+	return &Watcher{Tracker: t, settings: s, want: first}
+}
+
+// Watcher runs the probes that readiness depends on. It also makes the kubelet take changed static pods.
+type Watcher struct {
 	*Tracker
-	node         *node.Node // a copy, which only the loop uses
-	silentSince  time.Time  // when the API server stopped answering; zero while it answers
-	failingSince time.Time  // when a local component began to fail; zero while all work
+	settings Settings
+	want     *plan.Plan
+
+	silentSince  time.Time // when the API server stopped answering; zero while it answers
+	failingSince time.Time // when a local component began to fail; zero while all work
 	recorded     status.Node
 	wait         *progress.Ongoing // set while the node is not ready
 }
 
-// run records the node's readiness in the status until ctx ends.
-func (w *watcher) run(ctx context.Context) {
+// Begin keeps the node from being ready until a watcher finds it so. It is called before Booted, and before anything else sets OwnNode.
+// Only the tracker's first call has an effect.
+func (w *Watcher) Begin() {
+	w.watched.Do(func() {
+		if w.settings.Registers {
+			w.OwnNode.Set(nil, errNoAnswerYet)
+		}
+		w.update(func(c *conditions) { c.setKubernetes(errNotChecked, false, time.Now()) })
+	})
+}
+
+// Run records the node's readiness in the status until ctx ends. It can be called again, but only one watcher may run at a time.
+func (w *Watcher) Run(ctx context.Context) {
 	ctx = progress.WithWaits(ctx, w.Recorder)
 	defer w.showWait(ctx, nil)
 
 	for {
 		want, applied, _ := w.Applied.Get()
 		if want != nil {
-			w.node.Want = want
+			w.want = want
 		}
 
-		local := w.checkComponents(ctx, w.node)
+		others, _, _ := w.Others.Get()
+		_, podStarted := w.newPods.Results()
+		nodeChanged := w.recordNode()
+		round := &probe.Round{Machine: w.machine(w.settings, w.want, w.recorded)}
+		found := round.Run(ctx, readinessProbes...)
 		if ctx.Err() != nil {
 			return
 		}
-		others, _, _ := w.Others.Get()
-		own, nodeChanged := w.recordNode()
-		problems := slices.Concat(local.controlPlane, w.learnerProblems(), own, local.otherPods)
 
-		var notReady error
-		if len(problems) > 0 {
-			notReady = problems[0].err()
-		}
-		outage := slices.ContainsFunc(problems, func(p problem) bool { return p.outage })
+		obstacles := w.cleared.update(found)
+		notReady := statusError(obstacles)
+		outage := slices.ContainsFunc(obstacles, func(f Failure) bool { return f.Outage })
 		w.showWait(ctx, notReady)
 		w.update(func(c *conditions) { c.setKubernetes(notReady, outage, time.Now()) })
 
-		w.staticPods().ReplaceStale(ctx, w.node.Want.Node, local.pods)
-		w.pause(ctx, w.nextProbe(len(problems) > len(own)), applied, nodeChanged, mastersAreDown(others))
+		w.staticPods.ReplaceStale(ctx, w.want.Node, round.CheckedPods(ctx))
+		failing := slices.ContainsFunc(obstacles, func(f Failure) bool { return f.Probe != probe.Node && !f.Unknown })
+		w.pause(ctx, w.nextProbe(failing), applied, nodeChanged, podStarted, probe.MastersAreDown(others))
 		if ctx.Err() != nil {
 			return
 		}
@@ -96,7 +112,7 @@ func (w *watcher) run(ctx context.Context) {
 
 // nextProbe returns the time until the next probe. failing says that a component on this node fails. The Node does not count, because its
 // changes end the pause anyway. So an outage of the masters does not make every other node probe faster.
-func (w *watcher) nextProbe(failing bool) time.Duration {
+func (w *Watcher) nextProbe(failing bool) time.Duration {
 	if !failing {
 		w.failingSince = time.Time{}
 		return probeInterval
@@ -112,11 +128,11 @@ func (w *watcher) nextProbe(failing bool) time.Duration {
 }
 
 // pause returns after interval, or when something that readiness depends on has changed. Most changes among the peers do not count.
-func (w *watcher) pause(ctx context.Context, interval time.Duration, applied, nodeChanged <-chan struct{}, mastersWereDown bool) {
+func (w *Watcher) pause(ctx context.Context, interval time.Duration, applied, nodeChanged, podStarted <-chan struct{}, mastersWereDown bool) {
 	timeout := time.After(interval)
 	for {
 		others, peersChanged, _ := w.Others.Get()
-		if mastersAreDown(others) != mastersWereDown {
+		if probe.MastersAreDown(others) != mastersWereDown {
 			return
 		}
 
@@ -126,16 +142,17 @@ func (w *watcher) pause(ctx context.Context, interval time.Duration, applied, no
 		case <-ctx.Done():
 		case <-applied:
 		case <-nodeChanged:
+		case <-podStarted:
 		case <-timeout:
 		}
 		return
 	}
 }
 
-// recordNode writes the Node's state to the status. It returns the Node's problems, and a channel that is closed when the Node changes.
-func (w *watcher) recordNode() ([]problem, <-chan struct{}) {
-	if !w.node.Registers() {
-		return nil, nil
+// recordNode writes the Node's state to the status. It returns a channel that is closed when the Node changes.
+func (w *Watcher) recordNode() <-chan struct{} {
+	if !w.settings.Registers {
+		return nil
 	}
 
 	object, changed, err := w.OwnNode.Get()
@@ -151,7 +168,7 @@ func (w *watcher) recordNode() ([]problem, <-chan struct{}) {
 		w.Recorder.SetNode(current)
 		w.recorded = current
 	}
-	return w.nodeProblems(w.node.Want, current), changed
+	return changed
 }
 
 // persistent returns err, or nil if the API server's outage is so short that the last known Node is still valid.
@@ -162,22 +179,8 @@ func persistent(node *corev1.Node, err error, since time.Time) error {
 	return err
 }
 
-// learnerProblems keeps a node from being ready while its etcd member is a learner. Otherwise an instance refresh would terminate the
-// next master, and etcd would lose its quorum. A boot waits until the member is a voter, unless the store becomes unavailable.
-func (t *Tracker) learnerProblems() []problem {
-	cluster := t.Recorder.Snapshot().LearnerCluster()
-	if cluster == "" {
-		return nil
-	}
-	return []problem{{
-		Failure: Failure{Component: ComponentEtcd + cluster, Why: "this node's member is still a learner"},
-		reason:  reasons.NodeNotReady,
-		hint:    "run `rekindle etcd members` on this node, and check that it reaches the store and the other masters",
-	}}
-}
-
 // showWait lists the wait for Kubernetes in the status while notReady is set.
-func (w *watcher) showWait(ctx context.Context, notReady error) {
+func (w *Watcher) showWait(ctx context.Context, notReady error) {
 	switch {
 	case notReady == nil && w.wait != nil:
 		w.wait.Done()

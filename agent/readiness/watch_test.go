@@ -27,7 +27,9 @@ func expectAfter(t *testing.T, tracker *Tracker, d time.Duration, state status.S
 // boot returns the tracker of a node that has become ready.
 func boot(t *testing.T, n *node.Node) *Tracker {
 	tracker := newTracker(t)
-	tracker.Watch(n)
+	watcher := tracker.Watcher(SettingsOf(n), n.Want)
+	watcher.Begin()
+	tracker.Background.Go(func() { watcher.Run(t.Context()) })
 	tracker.Booted(n, progress.NewTimeline("boot", time.Now()), nil)
 	if n.Registers() {
 		expectAfter(t, tracker, 0, status.StateBooting, "has not answered yet")
@@ -77,7 +79,9 @@ func TestNoHealthyMasterHasNoGrace(t *testing.T) {
 // A node without a kubelet is watched too. The member is a real server, so this test runs on the real clock.
 func TestEtcdWithoutLeaderHasNoGrace(t *testing.T) {
 	tracker, n := newTracker(t), &node.Node{Inputs: &node.Inputs{}, Want: &plan.Plan{}}
-	tracker.Watch(n)
+	watcher := tracker.Watcher(SettingsOf(n), n.Want)
+	watcher.Begin()
+	tracker.Background.Go(func() { watcher.Run(t.Context()) })
 	tracker.Booted(n, progress.NewTimeline("boot", time.Now()), nil)
 	await := func(state status.State) {
 		t.Helper()
@@ -99,7 +103,7 @@ func TestEtcdWithoutLeaderHasNoGrace(t *testing.T) {
 // A component that begins to fail is probed often, so that a boot is soon ready. One that keeps failing must not load the machine.
 func TestProbesSlowDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &watcher{}
+		w := &Watcher{}
 		for i, step := range []struct {
 			after   time.Duration
 			failing bool

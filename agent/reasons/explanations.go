@@ -70,7 +70,7 @@ func All() []Explanation {
 		{NodeNotRegistered, "the kubelet has not registered its Node", "read `journalctl -u kubelet`"},
 		{NodeNetworkNotReady, "the pod network is not ready, so pods get no addresses",
 			"check /etc/cni/net.d and network.mode; with `none`, install a CNI plugin of your choice"},
-		{NodeNotReady, "Kubernetes reports the Node as not ready, or etcd or a static pod does not work",
+		{NodeNotReady, "Kubernetes reports the Node as not ready, or etcd, a static pod or a new pod does not work",
 			"read the message, and `journalctl -u kubelet -u containerd`"},
 		{NodeUninitialized, "the Node is not initialised yet, so it takes no pods",
 			"wait a minute; then check the cloud controller manager if you installed one, otherwise `journalctl -u rekindle -g nodes` on the masters"},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -177,11 +178,6 @@ func readConfig(path string) (*config, error) {
 		if r.RuntimeType == "" {
 			return nil, fmt.Errorf("runtime %s: no runtime_type", name)
 		}
-		if binary := r.Options.BinaryName; filepath.IsAbs(binary) {
-			if _, err := os.Stat(root.Path(binary)); err != nil {
-				return nil, fmt.Errorf("runtime %s: BinaryName: %w", name, err)
-			}
-		}
 	}
 	if name := runtimes.DefaultRuntimeName; name != "" && name != "runc" && runtimes.Runtimes[name].RuntimeType == "" {
 		return nil, fmt.Errorf("default_runtime_name %q: no such runtime", name)
@@ -198,6 +194,12 @@ func readConfig(path string) (*config, error) {
 		}
 	}
 	return &c, nil
+}
+
+// defaultRuntime returns the program that runs pods. Like the real containerd, the stand-in looks for it only when a pod starts.
+func (c *config) defaultRuntime() string {
+	runtimes := c.Plugins.Runtime.Containerd
+	return runtimes.Runtimes[cmp.Or(runtimes.DefaultRuntimeName, "runc")].Options.BinaryName
 }
 
 // decode rejects unknown keys and reports their line numbers.

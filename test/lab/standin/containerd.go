@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"rekindle/test/lab/standin/pods"
 	"rekindle/test/lab/standin/root"
 )
 
@@ -38,6 +39,10 @@ func containerd(args []string) error {
 	}
 	say("log level %q, %s", *level, c.summary())
 	say("registries: %v", registries)
+
+	if err := pods.SetRuntime(c.defaultRuntime()); err != nil {
+		return err
+	}
 
 	socket := c.GRPC.Address
 	if socket == "" {

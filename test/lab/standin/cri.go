@@ -16,11 +16,16 @@ import (
 // calls are the gRPC methods that the agent uses. The field numbers are those of k8s.io/cri-api/pkg/apis/runtime/v1/api.proto. The
 // messages are encoded by hand, because gRPC and the generated types would more than double a program that tests copy many times.
 var calls = map[string]func(request message, all []pods.Sandbox) (message, error){
-	"/grpc.health.v1.Health/Check":               checkHealth,
-	"/runtime.v1.RuntimeService/ListPodSandbox":  listSandboxes,
-	"/runtime.v1.RuntimeService/ListContainers":  listContainers,
-	"/runtime.v1.RuntimeService/ContainerStatus": containerStatus,
-	"/runtime.v1.RuntimeService/StopPodSandbox":  stopSandbox,
+	"/grpc.health.v1.Health/Check":                checkHealth,
+	"/runtime.v1.RuntimeService/ListPodSandbox":   listSandboxes,
+	"/runtime.v1.RuntimeService/ListContainers":   listContainers,
+	"/runtime.v1.RuntimeService/ContainerStatus":  containerStatus,
+	"/runtime.v1.RuntimeService/StopPodSandbox":   stopSandbox,
+	"/runtime.v1.RuntimeService/RunPodSandbox":    runSandbox,
+	"/runtime.v1.RuntimeService/RemovePodSandbox": removeSandbox,
+	"/runtime.v1.RuntimeService/CreateContainer":  createContainer,
+	"/runtime.v1.RuntimeService/StartContainer":   startContainer,
+	"/runtime.v1.ImageService/ImageStatus":        imageStatus,
 }
 
 // serveCRI answers gRPC calls until the listener is closed.
@@ -71,6 +76,7 @@ func checkHealth(message, []pods.Sandbox) (message, error) {
 
 func listSandboxes(_ message, all []pods.Sandbox) (answer message, _ error) {
 	const notReady = 1
+	answer = listDirect()
 	for _, s := range all {
 		metadata := message{}.text(1, s.Name).text(2, s.UID).text(3, s.Namespace)
 		seen := message{}.text(1, "kubernetes.io/config.seen").text(2, s.Seen.Format(time.RFC3339Nano))
@@ -110,7 +116,7 @@ func containerStatus(request message, all []pods.Sandbox) (message, error) {
 			return message{}.nested(1, status), nil
 		}
 	}
-	return nil, errors.New("container not found")
+	return directStatus(request)
 }
 
 func stopSandbox(request message, all []pods.Sandbox) (message, error) {
@@ -151,6 +157,14 @@ func (m message) text(field protowire.Number, value string) message {
 
 // field returns a string or nested message, or nil if m does not have it.
 func (m message) field(want protowire.Number) message {
+	if all := m.fields(want); len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+// fields returns the values of a repeated field.
+func (m message) fields(want protowire.Number) (all []message) {
 	for len(m) > 0 {
 		number, kind, length := protowire.ConsumeField(m)
 		if length < 0 {
@@ -158,9 +172,9 @@ func (m message) field(want protowire.Number) message {
 		}
 		if number == want && kind == protowire.BytesType {
 			value, _ := protowire.ConsumeBytes(m[protowire.SizeTag(number):])
-			return value
+			all = append(all, value)
 		}
 		m = m[length:]
 	}
-	return nil
+	return all
 }

@@ -49,7 +49,7 @@ func TestContainerdConfigIsStrict(t *testing.T) {
 		{"unknown plugin", sound + "[plugins.'io.containerd.grpc.v2.cri']\nx = 1\n", "io.containerd.grpc.v2.cri"},
 		{"old version", strings.Replace(sound, "= 3", "= 2", 1), "containerd 2 reads 3"},
 		{"no such runtime", strings.Replace(sound, `name = "runc"`, `name = "kata"`, 1), "no such runtime"},
-		{"runc is missing", strings.Replace(sound, "sbin/runc", "sbin/crun", 1), "no such file"},
+		{"a missing runc shows only in a new pod", strings.Replace(sound, "sbin/runc", "sbin/crun", 1), ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := tree(t, map[string]string{"/c.toml": c.text, "/usr/local/sbin/runc": ""})

@@ -77,6 +77,9 @@ func (r *podRunner) sync(now time.Time) error {
 	for _, pod := range r.running {
 		if pod.sandbox.ID == "" || pod.sandbox.Stopped() {
 			pod.stop()
+			if r.leftFor(pod) < 0 && pods.CheckRuntime() != nil {
+				continue
+			}
 			r.createSandbox(pod, now)
 		}
 
@@ -141,11 +144,16 @@ func listManifests(dir string) string {
 	return listing.String()
 }
 
+// leftFor returns the index in written of the pod's running sandbox, or -1.
+func (r *podRunner) leftFor(pod *staticPod) int {
+	return slices.IndexFunc(r.written, func(s pods.Sandbox) bool { return s.UID == pod.uid && !s.Stopped() })
+}
+
 // createSandbox gives the pod a new sandbox, or the one that an earlier kubelet left.
 func (r *podRunner) createSandbox(pod *staticPod, now time.Time) {
 	pod.sandbox = pods.Sandbox{ID: rand.Text(), UID: pod.uid, Name: pod.Name + "-" + r.node, Namespace: cmp.Or(pod.Namespace, "default"),
 		Seen: pod.seen, Created: now}
-	if i := slices.IndexFunc(r.written, func(s pods.Sandbox) bool { return s.UID == pod.uid && !s.Stopped() }); i >= 0 {
+	if i := r.leftFor(pod); i >= 0 {
 		pod.sandbox = r.written[i]
 	}
 

@@ -4,13 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net/http"
 	"sync"
 	"time"
 
-	"rekindle/agent/etcd"
 	"rekindle/agent/plan"
 )
 
@@ -19,15 +17,6 @@ const (
 	apiServerManifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 	schedulerConfig   = "/etc/kubernetes/scheduler.conf"
 )
-
-// Healthy checks the local components that other nodes depend on: the etcd members and the API server.
-func (b *Base) Healthy(ctx context.Context, n *Node) error {
-	var errs []error
-	for _, member := range n.Want.Etcd {
-		errs = append(errs, etcd.Healthy(ctx, member))
-	}
-	return errors.Join(append(errs, b.APIHealthy(ctx, n.Want))...)
-}
 
 // apiProbe caches the last probe of the local API server. Several loops poll it, some twice a second, and a starting API server should
 // not spend its time on their TLS handshakes.

@@ -1,24 +1,18 @@
-package health
+package probe
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"rekindle/agent/node"
-	"rekindle/agent/plan"
-	"rekindle/agent/status"
 )
 
 func TestClock(t *testing.T) {
@@ -41,7 +35,7 @@ func TestClockOfAStore(t *testing.T) {
 		w.Header().Set("Date", says.UTC().Format(http.TimeFormat))
 		w.WriteHeader(http.StatusForbidden)
 	}))
-	m := &machine{Subject: Subject{Time: server.URL}}
+	m := &Machine{Time: server.URL}
 	if err := m.clock(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -63,7 +57,7 @@ func TestWhereTheKubeletAnswers(t *testing.T) {
 		"the operator's": {"healthzBindAddress: 10.0.0.1\n", "healthzBindAddress: \"::1\"\nhealthzPort: 10350\n", "http://[::1]:10350/healthz"},
 		"off":            {"kind: KubeletConfiguration\n", "healthzPort: 0\n", ""},
 	} {
-		m := &machine{Base: node.New(t.TempDir(), "v1", nil, slog.New(slog.DiscardHandler), true)}
+		m := &Machine{Base: node.New(t.TempDir(), "v1", nil, slog.New(slog.DiscardHandler), true)}
 		for path, text := range map[string]string{"/var/lib/kubelet/config.yaml": c.config, "/etc/kubernetes/kubelet.conf.d/50-operator.conf": c.operator} {
 			real := filepath.Join(m.Host.Root(), path)
 			if err := errors.Join(os.MkdirAll(filepath.Dir(real), 0o755), os.WriteFile(real, []byte(text), 0o600)); err != nil {
@@ -83,8 +77,8 @@ func TestPressure(t *testing.T) {
 		"some avg10=0.00\n": "unknown",
 		"full nonsense\n":   "unknown",
 	} {
-		if got := result("", pressure(text), time.Time{}).State; got != want {
-			t.Errorf("%q: %s, want %s", text, got, want)
+		if err := pressure(text); (err == nil) != (want == "ok") || errors.Is(err, ErrUnknown) != (want == "unknown") {
+			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}
 }
@@ -125,66 +119,8 @@ func TestDefaultRoute(t *testing.T) {
 	}
 }
 
-// LoadChecks rebuilds working checks from the subject file that the agent writes.
-func TestLeft(t *testing.T) {
-	b := node.New(t.TempDir(), "v1", nil, slog.New(slog.DiscardHandler), true)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/health" {
-			w.WriteHeader(http.StatusNotFound)
-		}
-		_, _ = w.Write([]byte(`{"health":"true"}`))
-	}))
-	defer server.Close()
-	want := &plan.Plan{Etcd: []plan.Etcd{{Name: "main", DataDir: "/var/lib/etcd", Base: map[string]any{"listen-metrics-urls": server.URL}}},
-		Files: []plan.File{{Path: "/etc/secret", Content: "secret"}}}
-	data, err := json.Marshal(subjectOf(want, ""))
-	if err != nil || strings.Contains(string(data), `"secret"`) {
-		t.Fatalf("%v %s", err, data)
+func TestServiceAddress(t *testing.T) {
+	if got := ServiceAddress([]string{"127.96.0.0/12", "fd00::/108"}); got.String() != "127.96.0.1:443" {
+		t.Errorf("got %s, want 127.96.0.1:443", got)
 	}
-	if err := node.WriteDurably(t.Context(), b.Host, SubjectPath, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(filepath.Join(b.Host.Root(), node.StateDir), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	run := func() (all string) {
-		checks, err := LoadChecks(b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, c := range checks {
-			all += c.Name + ":" + Run(t.Context(), c).State + " "
-		}
-		return all
-	}
-	if got, want := run(), "disk:ok disk-space:ok certificates:ok etcd:ok "; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
-	if err := os.Remove(filepath.Join(b.Host.Root(), probePath)); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Mkdir(filepath.Join(b.Host.Root(), probePath), 0o700); err != nil { // makes every write fail
-		t.Fatal(err)
-	}
-	server.Close()
-	if got, want := run(), "disk:failed disk-space:ok certificates:ok etcd:failed "; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
-}
-
-// A hung probe fails the check and is not started again until it returns.
-func TestHang(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		asked, free := 0, make(chan struct{})
-		q := prober{Check: Check{Probe: func(context.Context) error { asked++; <-free; return nil }}}
-		for range 3 {
-			if r := result("", q.run(t.Context()), time.Now()); r.State != status.CheckFailed {
-				t.Errorf("%+v", r)
-			}
-		}
-		close(free)
-		if err := q.run(t.Context()); err != nil || asked != 1 {
-			t.Errorf("%v, asked %d times", err, asked)
-		}
-	})
 }

@@ -1,4 +1,4 @@
-package health
+package probe
 
 import (
 	"context"
@@ -24,7 +24,7 @@ const (
 const probePath = node.StateDir + "/health.probe"
 
 // forEachDataDir calls each for every existing directory that the node writes to.
-func (m *machine) forEachDataDir(each func(dir string, s unix.Statfs_t) error) error {
+func (m *Machine) forEachDataDir(each func(dir string, s unix.Statfs_t) error) error {
 	dirs := []string{node.StateDir, "/var/lib/kubelet", "/var/lib/containerd"}
 	for _, member := range m.Want.Etcd {
 		dirs = append(dirs, member.DataDir)
@@ -50,7 +50,7 @@ func (m *machine) forEachDataDir(each func(dir string, s unix.Statfs_t) error) e
 }
 
 // disk reports a filesystem that is not writable. The kernel remounts one read-only after errors.
-func (m *machine) disk(context.Context) error {
+func (m *Machine) disk(context.Context) error {
 	err := m.forEachDataDir(func(_ string, s unix.Statfs_t) error {
 		if s.Flags&unix.ST_RDONLY != 0 {
 			return errors.New("the file system is read-only")
@@ -64,7 +64,7 @@ func (m *machine) disk(context.Context) error {
 }
 
 // writeProbe writes and flushes a file. It ignores a full disk, which diskSpace reports.
-func (m *machine) writeProbe() (err error) {
+func (m *Machine) writeProbe() (err error) {
 	real, err := m.Host.Path(probePath)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (m *machine) writeProbe() (err error) {
 	return err
 }
 
-func (m *machine) diskSpace(context.Context) error {
+func (m *Machine) diskSpace(context.Context) error {
 	return m.forEachDataDir(func(_ string, s unix.Statfs_t) error { return full(s) })
 }
 

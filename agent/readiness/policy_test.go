@@ -5,21 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/kube"
+	"rekindle/agent/latest"
+	"rekindle/agent/newpod"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
+	"rekindle/agent/probe"
+	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
 )
@@ -41,7 +46,9 @@ func (units) Cause(context.Context, string) string { return "unknown flag: --x" 
 
 // newTracker returns a tracker whose loops end with the test.
 func newTracker(t *testing.T) *Tracker {
-	tracker := &Tracker{Base: node.New(t.TempDir(), "v1", units{}, slog.New(slog.DiscardHandler), false)}
+	b := node.New(t.TempDir(), "v1", units{}, slog.New(slog.DiscardHandler), false)
+	tracker := NewTracker(b, newPods{latest.New[newpod.Results]()}, nil)
+	setNewPods(tracker, newpod.Passed)
 	tracker.Recorder = status.NewRecorder(filepath.Join(t.TempDir(), "status.json"), "v1", nil)
 	tracker.Spawn = func(loop func(context.Context)) { tracker.Background.Go(func() { loop(t.Context()) }) }
 	t.Cleanup(func() {
@@ -105,6 +112,7 @@ func TestFailuresAreInDependencyOrder(t *testing.T) {
 	tracker.Recorder.GossipOff(errors.New("no keys"))
 	tracker.Recorder.JoinOff(errors.New("port in use"))
 	tracker.Recorder.SetWarnings(reasons.ConfigWarning, "", "harmless")
+	setNewPods(tracker, newpod.Failed)
 
 	var got []string
 	for _, f := range tracker.Failures(t.Context(), n) {
@@ -113,51 +121,78 @@ func TestFailuresAreInDependencyOrder(t *testing.T) {
 			t.Errorf("%s: got %q, want one line", f.Component, f.Why)
 		}
 	}
-	want := []string{"kubelet.service false", "pod etcd-main false", "etcd main true", "etcd events false", "pod kube-apiserver false",
-		"API server false", "Node true", "pod kube-proxy false", "JoinNotServed false", "GossipOff true"}
+	want := []string{"kubelet.service false", "runtime false", "pod etcd-main false", "etcd main true", "etcd events false", "pod kube-apiserver false",
+		"API server false", "Node true", "pod kube-proxy false", "new pod false", "JoinNotServed false", "GossipOff true", "Service false"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("components, and whether they are shared (-want +got):\n%s", diff)
 	}
 
-	if got := tracker.unitFailures(t.Context(), n.Want)[0].Why; got != "unknown flag: --x" {
+	if got := tracker.Failures(t.Context(), n)[0].Why; got != "unknown flag: --x" {
 		t.Errorf("got %q, want the unit's own error", got)
 	}
 
 	n.Want.Etcd = nil
-	if got := tracker.apiProblems(t.Context(), n.Want); !got[0].Shared {
+	if got := tracker.machine(Settings{}, n.Want, status.Node{}).Run(t.Context(), probe.APIServer); !got[0].Shared {
 		t.Error("an API server without local etcd is not shared")
 	}
 }
 
-func TestService(t *testing.T) {
-	n := minion()
-	n.Services = []string{"127.96.0.0/12", "fd00::/108"}
-	if _, ok := serviceAddress(n); ok {
-		t.Error("a node without kube-proxy checks the Service")
-	}
+// newPods fakes the results of new pods.
+type newPods struct{ *latest.Value[newpod.Results] }
 
+func (p newPods) Results() (newpod.Results, <-chan struct{}) {
+	results, changed, _ := p.Get()
+	return results, changed
+}
+
+func setNewPods(tracker *Tracker, state newpod.State) {
+	r := newpod.Result{State: state, Why: "the cause"}
+	tracker.newPods.(newPods).Set(newpod.Results{Runtime: r, Pod: r, Service: r}, nil)
+}
+
+func TestTrialWaitsOnlyForPodsThatCanStart(t *testing.T) {
 	tracker := newTracker(t)
-	addPod(t, tracker, n.Want, "kube-proxy")
-	address, _ := serviceAddress(n)
-	if address.String() != "127.96.0.1:443" {
-		t.Fatalf("got %s, want 127.96.0.1:443", address)
-	}
-	if got := tracker.serviceFailures(t.Context(), n); got != nil {
-		t.Errorf("a simulated node checks the Service: %v", got)
-	}
-
-	for refusals, want := range map[int]int{2: 0, 3: 1} {
-		left := refusals
-		got := connectToService(t.Context(), address, func(context.Context, string, string) (net.Conn, error) {
-			left--
-			if left >= 0 {
-				return nil, errors.New("refused")
-			}
-			conn, _ := net.Pipe()
-			return conn, nil
-		})
+	tracker.OwnNode.Set(readyNode, nil)
+	for state, want := range map[newpod.State]int{newpod.Pending: 3, newpod.Failed: 3, newpod.Skipped: 0} {
+		setNewPods(tracker, state)
+		got := tracker.Failures(t.Context(), minion())
 		if len(got) != want {
-			t.Errorf("%d refusals: got %v, want %d failures", refusals, got, want)
+			t.Errorf("state %d: got %+v, want %d entries", state, got, want)
+		}
+		for _, f := range got {
+			if f.Unknown != (state == newpod.Pending) || f.Minor != (f.Component == ComponentService) {
+				t.Errorf("state %d: got %+v, want Unknown only while pending, and only the Service Minor", state, f)
+			}
 		}
 	}
+}
+
+func TestReadyNeedsANewPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracker, n := newTracker(t), minion()
+		setNewPods(tracker, newpod.Pending)
+		watcher := tracker.Watcher(SettingsOf(n), n.Want)
+		watcher.Begin()
+		tracker.OwnNode.Set(readyNode, nil)
+		tracker.Booted(n, progress.NewTimeline("boot", time.Now()), nil)
+
+		for _, step := range []struct {
+			pods newpod.State
+			want status.State
+			says string
+		}{
+			{newpod.Pending, status.StateBooting, "runtime: the cause"},
+			{newpod.Passed, status.StateReady, ""},
+			{newpod.Pending, status.StateReady, ""},
+			{newpod.Failed, status.StateDegraded, "runtime: the cause"},
+			{newpod.Pending, status.StateDegraded, ""},
+			{newpod.Skipped, status.StateReady, ""},
+		} {
+			setNewPods(tracker, step.pods)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			watcher.Run(ctx) // each step also stops the watcher and runs it again
+			cancel()
+			expectAfter(t, tracker, 0, step.want, step.says)
+		}
+	})
 }

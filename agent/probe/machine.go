@@ -1,4 +1,4 @@
-package health
+package probe
 
 import (
 	"context"
@@ -19,13 +19,14 @@ import (
 
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
+	"rekindle/agent/pki"
 )
 
 // maxClockSkew is how far the clock may be off. AWS allows five minutes, but certificates and tokens are valid to the second.
 const maxClockSkew = 30 * time.Second
 
 // clock compares the machine's time with that of the store.
-func (m *machine) clock(ctx context.Context) error {
+func (m *Machine) clock(ctx context.Context) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, m.Time, nil)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
@@ -65,7 +66,7 @@ func checkSkew(sent, received, reference time.Time) error {
 const maxStalledPercent = 25
 
 // memory reports a machine that is thrashing. The kubelet evicts pods earlier if it can.
-func (m *machine) memory(context.Context) error {
+func (m *Machine) memory(context.Context) error {
 	data, err := m.Host.Read("/proc/pressure/memory")
 	if err != nil {
 		return fmt.Errorf("%w: the kernel does not report memory pressure (psi=1): %w", ErrUnknown, err)
@@ -95,7 +96,7 @@ func pressure(text string) error {
 const containerdSocket = "/run/containerd/containerd.sock"
 
 // containerd calls the gRPC health service. Connecting is not enough, because the kernel accepts connections for a hung process.
-func (m *machine) containerd(ctx context.Context) error {
+func (m *Machine) containerd(ctx context.Context) error {
 	conn, err := grpc.NewClient("unix://"+containerdSocket, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return err
@@ -112,7 +113,7 @@ func (m *machine) containerd(ctx context.Context) error {
 }
 
 // kubelet probes the health endpoint set in the kubelet's configuration.
-func (m *machine) kubelet(ctx context.Context) error {
+func (m *Machine) kubelet(ctx context.Context) error {
 	url, err := m.kubeletURL()
 	if err != nil {
 		return fmt.Errorf("%w: the kubelet's configuration: %w", ErrUnknown, err)
@@ -120,7 +121,7 @@ func (m *machine) kubelet(ctx context.Context) error {
 	return node.Probe(ctx, url, nil)
 }
 
-func (m *machine) kubeletURL() (string, error) {
+func (m *Machine) kubeletURL() (string, error) {
 	at := struct {
 		Address string `json:"healthzBindAddress"`
 		Port    int    `json:"healthzPort"`
@@ -136,7 +137,7 @@ func (m *machine) kubeletURL() (string, error) {
 
 // podNetwork checks that pods can get an address and have a route out. Package overlay handles routes to other nodes' pods and has its
 // own warning.
-func (m *machine) podNetwork(context.Context) error {
+func (m *Machine) podNetwork(context.Context) error {
 	var errs []error
 	names, err := m.Host.List("/etc/cni/net.d")
 	if err != nil {
@@ -169,4 +170,19 @@ func hasDefaultRoute(read func(string) ([]byte, error)) bool {
 		}
 	}
 	return false
+}
+
+// certificates reports expired or otherwise invalid certificates. It ignores those that are only due, which the agent renews.
+func (m *Machine) certificates(context.Context) error {
+	found, err := pki.Scan(m.Host, time.Now())
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrUnknown, err)
+	}
+	var errs []error
+	for _, c := range slices.Concat(found.Certificates, found.Authorities) {
+		if c.State == pki.Bad {
+			errs = append(errs, fmt.Errorf("%s: %s", c.Path, c.Problem))
+		}
+	}
+	return errors.Join(errs...)
 }

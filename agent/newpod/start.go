@@ -1,0 +1,100 @@
+package newpod
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rekindle/agent/kubelet"
+)
+
+const (
+	// startTimeout bounds one pod's life. With less, a busy node fails the probe. With more, a runtime that hangs shows later.
+	startTimeout = 45 * time.Second
+	// stopGrace is how long a stopping agent waits for its pod to end and be removed.
+	stopGrace = 3 * time.Second
+	// maxRaces is how many pods in a row the kubelet may cut short before an attempt makes do with what it has seen.
+	maxRaces = 4
+	// maxLeft is how many pods may wait for their removal. containerd keeps a sandbox while its network plugin fails.
+	maxLeft = 3
+)
+
+// start implements starter.
+func (m machine) start(stopping context.Context, c change, on network, started func()) (a attempt) {
+	runtime, err := kubelet.OpenRuntime(m.Host)
+	if err != nil {
+		return attempt{err: fmt.Errorf("%w: %w", errImpossible, err)}
+	}
+	defer runtime.Close()
+
+	ctx, cancel := context.WithCancel(context.WithoutCancel(stopping))
+	defer cancel()
+	defer context.AfterFunc(stopping, func() { time.AfterFunc(stopGrace, cancel) })()
+
+	for range maxRaces {
+		var raced bool
+		a, raced = m.runPod(ctx, c.Target, newPod(runtime, on, m.sandboxImage()), started)
+		if !raced || stopping.Err() != nil {
+			break
+		}
+	}
+	return a
+}
+
+// runPod runs one pod and removes it. raced means that the kubelet has removed the pod or its object too early. The next pod then has
+// most of the time until the kubelet's next round.
+func (m machine) runPod(parent context.Context, t Target, p *pod, started func()) (a attempt, raced bool) {
+	ctx, cancel := context.WithTimeout(parent, startTimeout)
+	defer cancel()
+
+	a.foreign = p.on == podNetwork && m.hasForeignPlugin(t.Want)
+	a.err = m.checkResolvConf()
+	if left, err := removePods(ctx, p.runtime, p.on); left >= maxLeft {
+		a.err = err
+	}
+	if a.err != nil {
+		return a, false
+	}
+
+	mirrored := false
+	if a.foreign {
+		remove, err := m.createMirror(parent, t, p)
+		mirrored = err == nil
+		if mirrored {
+			defer remove()
+		} else { // not every plugin needs it
+			m.Logger.Debug("new pod: it has no object in the API server", "error", err)
+		}
+	}
+	defer m.cleanUp(parent, p)
+
+	a.pulls = lacksImage(ctx, p.runtime, p.image)
+	a.err = p.runSandbox(ctx)
+	switch {
+	case a.err != nil:
+		return a, mirrored && podName.MatchString(a.err.Error())
+	case p.on == podNetwork:
+		started()
+		a.service = p.reach(ctx, t.Service)
+		return a, errors.Is(a.service, errImpossible) && p.wasStopped(ctx)
+	case p.image == "" || lacksImage(ctx, p.runtime, p.image): // the runtime has another sandbox image, so the sandbox must do
+		return a, false
+	}
+
+	_, a.err = p.runContainer(ctx, nil)
+	if a.err == nil {
+		started()
+	} else if p.wasStopped(ctx) {
+		return attempt{}, true
+	}
+	return a, false
+}
+
+func (m machine) cleanUp(ctx context.Context, p *pod) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	if _, err := removePods(ctx, p.runtime, p.on); err != nil {
+		m.Logger.Debug("new pod: its removal is left to the next probe, or to the kubelet", "error", err)
+	}
+}

@@ -1,0 +1,13 @@
+package rollout
+
+import (
+	"context"
+
+	"rekindle/agent/node"
+	"rekindle/agent/readiness"
+)
+
+// Healthy checks the local components that other nodes depend on: the etcd members and the API server.
+func (r *Coordinator) Healthy(ctx context.Context, n *node.Node) error {
+	return readiness.Serves(ctx, r.Base, n.Want)
+}
