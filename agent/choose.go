@@ -41,6 +41,7 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 		return nil, false, errNewest
 	}
 	view, err := rollout.ReadView(ctx, newest, o.records)
+	a.rollouts.NoteAddons(view.Record)
 	if err != nil && a.rollouts.Accepted() == "" && errNewest == nil && !view.Stale {
 		return nil, false, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", err))
 	}

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/addons"
+	"rekindle/agent/addons/preload"
 	"rekindle/agent/addresses"
 	"rekindle/agent/config"
 	"rekindle/agent/discovery/finder"
@@ -62,6 +63,7 @@ func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
 		{"addresses", stageServing, a.addressesService},
 		{"health", stageServing, a.healthService},
 		{"join server", stageServing, a.joinService},
+		{"add-on images", stagePlaced, a.preloadService},
 		{"roll-outs", stagePlaced, a.rolloutService},
 	} {
 		if row.from <= reached {
@@ -249,6 +251,15 @@ func (a *Agent) addonsService(n *node.Node) service.Service {
 
 	applier := &addons.Applier{Base: a.Base, Stable: &a.rollouts.Stable}
 	return service.Service{Settings: s, Run: func(ctx context.Context) { applier.Run(ctx, s) }}
+}
+
+func (a *Agent) preloadService(n *node.Node) service.Service {
+	if !node.HasKubelet(n.Want) {
+		return absent
+	}
+
+	loader := &preload.Loader{Base: a.Base, Current: &a.rollouts.Current, Addons: a.rollouts.Addons}
+	return service.Service{Run: loader.Run}
 }
 
 func (a *Agent) lifecycleService(n *node.Node) service.Service {

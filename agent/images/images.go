@@ -30,8 +30,8 @@ const importTimeout = 30 * time.Minute
 
 // Archive is an image archive on the node's disk, in `docker save` or OCI layout format, plain or compressed.
 type Archive struct {
-	Path   string
-	SHA256 string // of the file
+	Path   string `json:"path"`
+	SHA256 string `json:"sha256"` // of the file
 }
 
 // Importer manages one node's images. Its methods must not be called concurrently.
@@ -54,6 +54,12 @@ type Result struct {
 // ImportRequired imports only what the node needs to start: the archives that contain one of the named images, and those whose contents
 // are unknown until imported. It writes pull records for all images, because the kubelet is about to start.
 func (im *Importer) ImportRequired(ctx context.Context, archives []Archive, names []string) (Result, error) {
+	unlock, err := im.lock(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	defer unlock()
+
 	done, _, err := im.importMissing(ctx, archives, func(a Archive) bool { return im.containsAny(a, names) })
 	if err != nil {
 		return done, err
@@ -78,6 +84,12 @@ func (im *Importer) Sync(ctx context.Context, archives []Archive) (Result, error
 	if len(archives) == 0 {
 		return Result{}, nil
 	}
+	unlock, err := im.lock(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	defer unlock()
+
 	done, present, err := im.importMissing(ctx, archives, func(Archive) bool { return true })
 	if err != nil {
 		return done, err
@@ -111,7 +123,7 @@ func (im *Importer) importMissing(ctx context.Context, archives []Archive, wante
 // complete reports whether all images imported from an archive are still present.
 func (im *Importer) complete(a Archive, present []image) bool {
 	entry, known := im.record.Archives[a.SHA256]
-	return known && !slices.ContainsFunc(entry.Images, func(name string) bool { return find(present, name) == nil })
+	return known && !entry.Partial && !slices.ContainsFunc(entry.Images, func(name string) bool { return find(present, name) == nil })
 }
 
 // importAll imports archives in parallel, one per CPU, largest first.
@@ -174,8 +186,9 @@ func (im *Importer) pin(ctx context.Context, archives []Archive, present []image
 	return pinned, nil
 }
 
-// removeObsolete removes the images of archives that the store no longer has, except those that a container uses.
+// removeObsolete removes the images of archives that the store no longer has, except additional ones and those in use.
 func (im *Importer) removeObsolete(ctx context.Context, archives []Archive, present []image) (removed []string, err error) {
+	archives = slices.Concat(archives, im.record.additionalBeside(archives))
 	var gone []string // digests of archives
 	for sum := range im.record.Archives {
 		if !slices.ContainsFunc(archives, func(a Archive) bool { return a.SHA256 == sum }) {
@@ -216,6 +229,7 @@ func (im *Importer) removeObsolete(ctx context.Context, archives []Archive, pres
 			return removed, err
 		}
 		removed = append(removed, names...)
+		rest.Partial = im.record.Archives[sum].Partial || len(rest.Images) < len(im.record.Archives[sum].Images)
 		if im.record.Archives[sum] = rest; len(rest.Images) == 0 {
 			delete(im.record.Archives, sum)
 		}

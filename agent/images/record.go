@@ -21,12 +21,16 @@ const recordVersion = 1
 type record struct {
 	Version  int                 `json:"version"`
 	Archives map[string]contents `json:"archives"` // by their sha256
+	// Additional are the archives whose images stay although the node's own publication may lack them.
+	Additional []Archive `json:"additional,omitempty"`
 }
 
 type contents struct {
 	Path   string            `json:"path"`
 	Images []string          `json:"images"`
 	IDs    map[string]string `json:"ids"` // by name; null if the importing agent did not record IDs
+	// Partial is set if some of its images were removed, and containers still use the others.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // readRecord reads the record. It treats a damaged record or a different version as empty, because importing again is harmless.
@@ -64,6 +68,21 @@ func (r record) images(archives []Archive) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// additionalBeside returns the additional archives, except those that have lost a tag to one of own. Such an archive must not count as
+// imported any more.
+func (r record) additionalBeside(own []Archive) []Archive {
+	return slices.DeleteFunc(slices.Clone(r.Additional), func(a Archive) bool {
+		return slices.ContainsFunc(own, func(o Archive) bool { return r.Archives[a.SHA256].contradicts(r.Archives[o.SHA256]) })
+	})
+}
+
+// contradicts reports whether two archives share a name that is not known to mean the same image.
+func (c contents) contradicts(other contents) bool {
+	return slices.ContainsFunc(c.Images, func(name string) bool {
+		return slices.Contains(other.Images, name) && (c.IDs[name] == "" || c.IDs[name] != other.IDs[name])
+	})
 }
 
 // Imported reports whether the record lists all of the archives as imported.

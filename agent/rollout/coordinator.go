@@ -36,6 +36,7 @@ type Coordinator struct {
 	Current node.Latest // the node whose files were last put in place; the agent sets it
 	// Stable is Current while this server runs its role's stable publication, and otherwise nil. It is in doubt during a store outage.
 	Stable node.Latest
+	Addons *latest.Value[string] // the ID of the publication whose add-ons the masters apply; "" until it is known
 
 	wake   chan struct{}                      // makes the Follower step
 	looked atomic.Pointer[assets.Publication] // the newest one at the last look
@@ -52,6 +53,7 @@ type Coordinator struct {
 // New returns the Coordinator of a node. The caller sets Members and Failures.
 func New(b *node.Base, machine Machine) *Coordinator {
 	r := &Coordinator{Base: b, wake: make(chan struct{}, 1), own: latest.New[Report]()}
+	r.Addons = latest.New[string]()
 	r.looked.Store(new(assets.Publication))
 	r.Follower = &Follower{Machine: machine, Cluster: cluster{r.look, r.report, r.lock, r.settle}, Memory: readMemory(b.Host), Logger: b.Logger,
 		Save: func(ctx context.Context, m Memory) error { return writeMemory(ctx, b.Host, m) }, show: r.show}
@@ -255,7 +257,9 @@ func (r *Coordinator) look(ctx context.Context, unless string) (View, error) {
 	if id := objects.Publication().ID; id == unless || id == "" {
 		return View{Newest: objects.Publication()}, nil
 	}
-	return ReadView(ctx, objects, n.Records)
+	view, err := ReadView(ctx, objects, n.Records)
+	r.NoteAddons(view.Record)
+	return view, err
 }
 
 // report implements Cluster.Report.
