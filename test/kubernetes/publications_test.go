@@ -55,6 +55,9 @@ func TestPublications(t *testing.T) {
 		refused("the scheduler", mistake{kubernetes: ", scheduler: {extraArgs: {no-such-flag: x}}", says: "kube-scheduler.*no-such-flag"}),
 		refused("the controller manager", mistake{kubernetes: ", controllerManager: {extraArgs: {kube-api-burst: lots}}", says: "kube-controller-manager.*lots"}),
 		refused("the minions' containerd", mistake{file: "roles/minion/rootfs/etc/containerd/config.toml", text: "version = 99\n", says: "containerd"}),
+		refused("new pods without a runtime", mistake{config: gpuRuntime, says: "new pod.*nvidia-container-runtime"}),
+		refused("new pods without network plugins", mistake{config: wrongPluginDir, says: "new pod.*failed to find plugin"}),
+		refused("new pods without resolv.conf", mistake{config: wrongResolvConf, says: "new pod.*resolv.pods.conf"}),
 		{"a renamed add-on with a tab in it", 3 * time.Minute, renamedAddon},
 		{"pods find Services by name", time.Minute, names},
 	})
