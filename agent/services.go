@@ -9,6 +9,7 @@ import (
 	"rekindle/agent/addons"
 	"rekindle/agent/addons/preload"
 	"rekindle/agent/addresses"
+	"rekindle/agent/audit"
 	"rekindle/agent/config"
 	"rekindle/agent/discovery/finder"
 	"rekindle/agent/etcd/member"
@@ -200,12 +201,20 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 	if replaces {
 		replace = a.replacer(cloud)
 	}
+	check := &audit.Service{Settings: audit.SettingsOf(&n.Config, n.Want.Authorities), Store: audit.TargetOf(cloud.Records),
+		Recorder: a.Recorder, Logger: a.Logger}
 	return service.Service{
-		Settings: withCloud(n, api, secrets, replaces),
+		Settings: withCloud(n, api, secrets, replaces, check.Settings),
 		Run: func(ctx context.Context) {
 			var labelling sync.WaitGroup
 			labelling.Go(func() { nodecontroller.LabelMaster(ctx, a.Base, api) })
-			nodecontroller.Lead(ctx, a.Base, cloud, api, replace, a.observeNodes, kms.NewRewriter(a.Base, cloud, secrets).Run)
+			rewriter := kms.NewRewriter(a.Base, cloud, secrets)
+			nodecontroller.Lead(ctx, a.Base, cloud, api, replace, a.observeNodes, func(ctx context.Context, client *kube.Client) {
+				var checking sync.WaitGroup
+				checking.Go(func() { check.Run(ctx) })
+				rewriter.Run(ctx, client)
+				checking.Wait()
+			})
 			labelling.Wait()
 		},
 	}

@@ -74,6 +74,21 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} turns nodes away: {{ $labels.reason }}"
 
+  - alert: RekindleStoreIncomplete
+    expr: max by (job) (rekindle_store_faults) > 0
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: "the store lacks something that a new node needs"
+      description: "rekindle status STORE says what, and how to repair it"
+
+  - alert: RekindleStoreUnchecked
+    expr: max by (job) (rekindle_store_check_unknown) == 1
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: "it is unknown whether the store can boot a node"
+
   # Every master exports every role, and a master's refusal binds all roles.
   - alert: RekindleRolloutRefused
     expr: max by (job) (rekindle_rollout_state{state="refused"})

@@ -30,7 +30,7 @@ type PublishOptions struct {
 	MoreKeys []*minisign.PrivateKey
 	// Bootable are the IDs of earlier publications. One that any of the keys has signed gets the others' signatures too.
 	Bootable []string
-	// Warn, if set, is told what the operator should know.
+	// Warn, if set, is told what the operator should know. It may be called concurrently.
 	Warn func(text string)
 
 	// Omit, if set, reports which files and directories of Dir are left out, by their paths with slashes.

@@ -97,8 +97,8 @@ func checkStored(ctx context.Context, options PublishOptions, m *Manifest) error
 			if err == nil && blob.Size != o.Size {
 				return fmt.Errorf("%s: %d bytes, the manifest says %d; %s", o.Path, blob.Size, o.Size, lostObjectHint)
 			}
-			if blob.Archived {
-				return fmt.Errorf("%s: %w; %s", o.Path, store.ErrArchived, lostObjectHint)
+			if blob.Archived { // it may have a restored copy
+				options.warn(fmt.Sprintf("%s: %v; %s", o.Path, store.ErrArchived, lostObjectHint))
 			}
 			if isNotFound(err) {
 				return fmt.Errorf("%s: %w; %s", o.Path, err, lostObjectHint)

@@ -35,7 +35,7 @@ func retry[T any](ctx context.Context, try func(context.Context) (T, error)) (T,
 
 // isPermanent reports whether retrying the same source would return the same error.
 func isPermanent(err error) bool {
-	return isBad(err) || isNotFound(err) || errors.Is(err, store.ErrDenied) || errors.Is(err, store.ErrConflict) ||
+	return IsInvalid(err) || isNotFound(err) || errors.Is(err, store.ErrDenied) || errors.Is(err, store.ErrConflict) ||
 		errors.Is(err, errTooLarge) || errors.Is(err, store.ErrArchived)
 }
 

@@ -146,7 +146,7 @@ func keyWarnings(options PublishOptions, first, wellKnown []byte) (warnings []st
 // write to the store could have put another one there.
 func countersign(ctx context.Context, options PublishOptions, id string) error {
 	_, manifest, err := readPublication(ctx, options.Target, id)
-	if isNotFound(err) || isBad(err) || errors.Is(err, store.ErrArchived) {
+	if isNotFound(err) || IsInvalid(err) || errors.Is(err, store.ErrArchived) {
 		return nil // no new node can boot it, with any key
 	}
 	if err != nil {

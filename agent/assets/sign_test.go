@@ -106,7 +106,7 @@ func TestNoKeySignsWhatNoneOfThemHasSigned(t *testing.T) {
 	foreign, _ := publishWith(t, target, "foreign", nil, stranger)
 
 	publishWith(t, target, "ours", []string{foreign}, old, next)
-	if _, err := open(t, Options{Sources: []Source{target}, PublicKey: public, Publication: foreign}); !isBad(err) {
+	if _, err := open(t, Options{Sources: []Source{target}, PublicKey: public, Publication: foreign}); !IsInvalid(err) {
 		t.Errorf("got %v, want an invalid signature", err)
 	}
 }

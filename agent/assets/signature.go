@@ -58,15 +58,15 @@ func isSignedBy(ctx context.Context, src Source, manifest []byte, keys ...minisi
 		_, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
 			return findSignature(ctx, src, key, manifest, entryTimeout)
 		})
-		if !isBad(err) {
+		if !IsInvalid(err) {
 			return err == nil, err
 		}
 	}
 	return false, nil
 }
 
-// isBad reports whether a manifest or its signature was read, and is invalid.
-func isBad(err error) bool {
+// IsInvalid reports whether a manifest or its signature was read, and is invalid.
+func IsInvalid(err error) bool {
 	_, bad := errors.AsType[*badManifest](err)
 	return bad
 }

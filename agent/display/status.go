@@ -107,6 +107,7 @@ func (p *page) overview(s *status.Status, line field) {
 		line("assets", "also "+mirror)
 	}
 	line("publication", publicationSummary(s.Rollout))
+	line("store check", storeCheckSummary(s.StoreCheck))
 	if a := s.Apply; !a.At.IsZero() {
 		line("applied", fmt.Sprintf("%s, %s in %s", human.Time(a.At), human.Count(a.Changes, "change", "changes"), human.Seconds(a.Seconds)))
 		for _, changed := range a.Changed[:min(len(a.Changed), changedInText)] {
@@ -123,6 +124,16 @@ func (p *page) overview(s *status.Status, line field) {
 		line("pod network", human.List(n.Mode, strings.Join(n.Pods, " "), n.Config))
 	}
 	line("add-ons", addonSummary(s))
+}
+
+func storeCheckSummary(c *status.StoreCheck) string {
+	if c == nil {
+		return ""
+	}
+	return human.List(
+		human.When(!c.At.IsZero(), human.Time(c.At)+", "+human.Count(c.Objects, "object", "objects")),
+		human.When(!c.At.IsZero() || c.Faults > 0, human.Count(c.Faults, "fault", "faults")),
+		human.When(c.Unknown != "", "now unknown: "+c.Unknown))
 }
 
 func agentState(a status.Agent) string {

@@ -108,6 +108,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	collectDiscovery(out, s.Discovery)
 	collectRollout(out, s.Rollout)
+	collectStoreCheck(out, s.StoreCheck)
 	m.renewals.Collect(to)
 	if s.Join == nil {
 		return

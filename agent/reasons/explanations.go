@@ -82,6 +82,8 @@ func All() []Explanation {
 			"publish with `rekindle publish DIR STORE`, and remove assets.unverified"},
 		{ManifestStale, "the agent uses a manifest that it read earlier: no source answers, a mirror lags, an old manifest was put back, or the newest is unusable",
 			"check that this subnet can reach the store and that mirrors are up to date; `rekindle rollout status STORE` shows the newest publication"},
+		{StoreIncomplete, "something that a new node needs is missing from the store, archived, damaged, denied or not signed",
+			"run `rekindle publish` again, with every signing key in use; docs/store.md has the other repairs"},
 		{InstanceTypeUnknown, "the agent does not know how many addresses this instance type has, and assumes 110 pods",
 			"set node.maxPods, or use a newer agent"},
 		{UserDataNearLimit, "the user-data is close to EC2's limit of 16384 bytes", "move what all nodes share into cluster.yaml in the store"},

@@ -53,6 +53,7 @@ const (
 const (
 	AssetsUnverified        Reason = "AssetsUnverified"
 	ManifestStale           Reason = "ManifestStale"
+	StoreIncomplete         Reason = "StoreIncomplete"
 	InstanceTypeUnknown     Reason = "InstanceTypeUnknown"
 	UserDataNearLimit       Reason = "UserDataNearLimit"
 	ConfigWarning           Reason = "ConfigWarning"

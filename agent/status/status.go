@@ -43,7 +43,9 @@ type Status struct {
 	Apply    Apply          `json:"apply,omitzero"`
 
 	Rollout *Rollout `json:"rollout,omitempty"`
-	Node    *Node    `json:"node,omitempty"` // on nodes with a kubelet
+
+	StoreCheck *StoreCheck `json:"storeCheck,omitempty"`
+	Node       *Node       `json:"node,omitempty"` // on nodes with a kubelet
 
 	Authorities  []Authority   `json:"authorities"`    // in the order of the plan
 	Certificates []Certificate `json:"certificates"`   // in the order of the plan

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"rekindle/agent/audit"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/node"
@@ -29,11 +30,15 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 		return found
 	}
 
+	pools, fleet := checkFleet(ctx, clients, shared)
+	keys := publicKeys(append(pools, pool{config: config.Resolve(shared).Readable}))
+	found = append(found, checkContents(ctx, records, audit.Auditor{Settings: audit.Settings{PublicKeys: keys}})...)
+
 	b, _ := bucketOf(clients, "", place)
 	return slices.Concat(found, runAll(ctx,
 		check{"clock", b.checkClock},
 		check{"conditional writes", func(ctx context.Context) []Finding { return checkConditionalWrites(ctx, records) }},
 		check{"versioning", b.checkVersioning},
 		check{"lifecycle rules", b.checkLifecycle},
-	), checkFleet(ctx, clients, shared))
+	), fleet)
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,7 +28,14 @@ func (a account) RoundTrip(r *http.Request) (*http.Response, error) {
 		name = form.Get("Action")
 	}
 
+	if name == getObject && path.Base(r.URL.Path) != "cluster.yaml" {
+		name = path.Base(r.URL.Path)
+	}
+
 	answer := &awstest.Answer{Code: http.StatusOK, Body: a[name]}
+	if _, known := a[name]; !known && path.Ext(name) != "" {
+		answer.Body = "!NoSuchKey"
+	}
 	if code, refused := strings.CutPrefix(answer.Body, "!"); refused {
 		answer = &awstest.Answer{Code: http.StatusPreconditionFailed, Body: "<Error><Code>" + code + "</Code></Error>"}
 		if code == "AccessDenied" {
@@ -48,13 +56,19 @@ func (a account) RoundTrip(r *http.Request) (*http.Response, error) {
 const (
 	getObject = "GET x-id=GetObject"
 	putObject = "PUT x-id=PutObject"
+	listing   = "GET list-type=2&prefix=prod%2Fobjects%2F"
+	digest    = "2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881" // of "x"
 	allOpen   = `<item><ipProtocol>-1</ipProtocol><groups><item><groupId>sg-1</groupId></item></groups></item>`
 )
 
 // healthy has one master in a group, as the documentation asks.
 var healthy = account{
-	getObject:        "cluster: prod\nlifecycle: {launchHook: up}\n",
-	putObject:        "!PreconditionFailed",
+	getObject: "cluster: prod\nlifecycle: {launchHook: up}\n",
+	putObject: "!PreconditionFailed",
+	digest:    "x",
+	listing:   `<R><Contents><Key>prod/objects/` + digest + `</Key><Size>1</Size><StorageClass>GLACIER_IR</StorageClass></Contents></R>`,
+	"manifest.json": `{"version": 1, "objects": [{"path": "runc", "size": 1, "sha256": "` + digest + `",
+"chunks": [{"sha256": "` + digest + `", "blake3": "` + digest + `"}]}]}`,
 	"GET versioning": `<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>`,
 	"GET lifecycle": `<LifecycleConfiguration>
 <Rule><ID>parts</ID><Status>Enabled</Status><Filter/><AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>
@@ -93,9 +107,13 @@ func problems(all []Finding) string {
 
 func TestEachCheckOfTheAccountBreaks(t *testing.T) {
 	for name, c := range map[string]struct{ request, old, now, want string }{
-		"nothing is wrong":         {},
-		"an empty store":           {getObject, "", "!NoSuchKey", "store failed: s3://b/prod has no cluster.yaml"},
-		"a wrong clock":            {"skew", "", "-5m", "clock failed: this clock is 5m"},
+		"nothing is wrong":   {},
+		"an empty store":     {getObject, "", "!NoSuchKey", "store failed: s3://b/prod has no cluster.yaml"},
+		"a wrong clock":      {"skew", "", "-5m", "clock failed: this clock is 5m"},
+		"an archived object": {listing, "GLACIER_IR", "GLACIER", "contents failed: runc of the newest publication"},
+		"a denied object":    {digest, "", "!AccessDenied", "contents unknown: "},
+		"no signature": {getObject, "\n", "\nassets: {publicKey: RWQf6LRCGA9i53mlYecO4IzT51TGPpvWucNSCh1CBM0QTaLn73Y7GFO3}\n",
+			"contents failed: the newest publication"},
 		"no conditions":            {putObject, "", " ", "conditional writes failed"},
 		"a reader's credentials":   {putObject, "", "!AccessDenied", "conditional writes unknown: s3:PutObject is denied"},
 		"no versions":              {"GET versioning", "Enabled", "Suspended", "versioning warning"},

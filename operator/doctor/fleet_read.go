@@ -32,16 +32,16 @@ type pool struct {
 
 func (p pool) isMaster() bool { return p.role == "master" || p.role == "etcd" }
 
-// checkFleet checks the cluster's instances and their groups.
-func checkFleet(ctx context.Context, clients *aws.Clients, shared config.Layer) []Finding {
+// checkFleet checks the cluster's instances and their groups, and returns the pools that it has found.
+func checkFleet(ctx context.Context, clients *aws.Clients, shared config.Layer) ([]pool, []Finding) {
 	reading, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
 	pools, found := readPools(reading, clients, shared)
 	if len(pools) == 0 {
-		return named("instances", found)
+		return nil, named("instances", found)
 	}
 
-	return slices.Concat(named("instances", found), runAll(ctx,
+	return pools, slices.Concat(named("instances", found), runAll(ctx,
 		check{"hop limit", func(context.Context) []Finding { return judgeMetadata(pools) }},
 		check{"hooks", func(ctx context.Context) []Finding { return checkHooks(ctx, clients, pools) }},
 		check{"tags", func(ctx context.Context) []Finding { return checkGroupTags(ctx, clients, pools) }},

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"rekindle/agent/audit"
 	"rekindle/agent/discovery"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
@@ -31,7 +32,9 @@ func Node(ctx context.Context, machine *host.Host, n *node.Node) []Finding {
 	}
 
 	found := runAll(ctx, checks...)
-	return slices.Concat(found, checkPermissions(ctx, n, found[0].State == OK))
+	_, master := node.OwnServer(n.Want)
+	auditor := audit.Auditor{Settings: audit.SettingsOf(&n.Config, n.Want.Authorities), Entitled: master, SkipAddons: !master}
+	return slices.Concat(found, checkContents(ctx, n.Records, auditor), checkPermissions(ctx, n, found[0].State == OK))
 }
 
 // checkMasters connects to each TCP port of the masters that have announced themselves.

@@ -206,3 +206,15 @@ func TestKeysAreDocumented(t *testing.T) {
 		}
 	}
 }
+
+// A listing does not show a missing signature or a denied read.
+func TestTheLeadingMastersCheckOfTheStoreCounts(t *testing.T) {
+	warnings := []status.Warning{{Reason: reasons.StoreIncomplete, Message: "it is not signed"}}
+	for state, want := range map[string]int{string(status.StateReady): 1, Terminated: 0} {
+		o := Overview{Masters: []Node{{Instance: "i-1", State: state, Warnings: warnings}}}
+		o.addContents(Records{})
+		if len(o.Problems) != want {
+			t.Errorf("a master that is %s: problems %q, want %d", state, o.Problems, want)
+		}
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/audit"
 	"rekindle/agent/bulletin"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
@@ -54,6 +55,7 @@ type Source struct {
 type Records struct {
 	Place     string
 	Rollout   *rollouts.State
+	Contents  audit.Report // of the published objects, by their listing
 	Etcd      []EtcdRecords
 	Servers   map[string]Posted // by instance; the zero value for a server without a bulletin
 	Troubles  []Posted          // newest first
@@ -111,6 +113,7 @@ func Read(ctx context.Context, from Source, now time.Time) (Records, error) {
 		reading.Go(func() { r.readServer(ctx, id) })
 	}
 	reading.Go(func() { r.queryEC2(ctx, servers) })
+	reading.Go(func() { r.Contents = (&audit.Auditor{Store: r.Publish, ListOnly: true}).Check(ctx) })
 	reading.Wait()
 	return r.Records, nil
 }

@@ -50,6 +50,7 @@ func (r Records) Summarise(now time.Time) Overview {
 	o.addNodes(r)
 	o.addTroubles(r, now)
 	o.addRollout(r, now)
+	o.addContents(r)
 	o.addCertificates(r, now)
 
 	o.State = Healthy
@@ -290,6 +291,25 @@ func (o *Overview) addRollout(r Records, now time.Time) {
 	o.Rollout = new(r.Rollout.Summarise(now))
 	if o.Rollout.Result == rollouts.Failed {
 		o.problem("publication %s has failed: run `rekindle rollout status %s`", o.Rollout.Newest, r.Place)
+	}
+}
+
+// addContents says what the store lacks. The leading master finds more than a listing does, but later.
+func (o *Overview) addContents(r Records) {
+	if err := r.Contents.Unknown; err != nil {
+		o.Notes = append(o.Notes, "it is unknown whether the store can boot a node: "+reasons.Message(err))
+	}
+	if faults := r.Contents.Faults; len(faults) > 0 {
+		more := human.When(len(faults) > 1, fmt.Sprintf(" (and %d more)", len(faults)-1))
+		o.problem("new nodes may not boot: %s%s; %s", faults[0], more, reasons.StoreIncomplete.Hint())
+		return
+	}
+
+	for _, m := range o.Masters {
+		at := slices.IndexFunc(m.Warnings, func(w status.Warning) bool { return w.Reason == reasons.StoreIncomplete })
+		if at >= 0 && m.reports() {
+			o.problem("new nodes may not boot: %s has found that %s; %s", m.Instance, m.Warnings[at].Message, m.Warnings[at].Hint)
+		}
 	}
 }
 

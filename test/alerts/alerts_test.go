@@ -75,6 +75,11 @@ func TestAlerts(t *testing.T) {
 		lasts time.Duration
 		fires []string
 	}{
+		{name: "the store is complete", first: func(n *node) { n.recorder.SetStoreCheck(&status.StoreCheck{At: time.Now()}) }, lasts: 10 * time.Minute},
+		{name: "the store lacks an object", first: func(n *node) { n.recorder.SetStoreCheck(&status.StoreCheck{Faults: 1}) },
+			lasts: 6 * time.Minute, fires: []string{"RekindleStoreIncomplete"}},
+		{name: "the store cannot be checked", first: func(n *node) { n.recorder.SetStoreCheck(&status.StoreCheck{Unknown: "503"}) },
+			lasts: 61 * time.Minute, fires: []string{"RekindleStoreUnchecked"}},
 		{"all is well", nil, func(n *node, _ int) { n.join("Granted") }, 2 * time.Hour, nil},
 		{"the agent is gone", func(n *node) { n.down = true }, nil, 6 * time.Minute, []string{"RekindleDown"}},
 		{"it failed", func(n *node) { n.recorder.Fail(errors.New("x")) }, nil, 16 * time.Minute, []string{"RekindleNotReady"}},
