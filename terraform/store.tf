@@ -111,7 +111,7 @@ resource "aws_s3_bucket_lifecycle_configuration" "store" {
   }
 
   dynamic "rule" {
-    for_each = ["discovery", "locks", "nodes"]
+    for_each = ["discovery", "locks", "nodes", "objects"]
 
     content {
       id     = "old-versions-of-${rule.value}"

@@ -77,6 +77,8 @@ func (s *S3) Ensure(ctx context.Context, key string, c Content) (sent bool, err 
 			condition = nil
 		case !absent(err):
 			return sent, fmt.Errorf("%s/%s: %w", s, key, mapS3Error(err))
+		case attempt > 1: // some compatible stores take a delete marker for an object
+			condition = nil
 		}
 		err = s.sendContent(ctx, key, condition, c)
 		sent = true

@@ -138,7 +138,7 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	flags.BoolVarP(&shared.verbose, "verbose", "v", false, "also log debug messages")
 	command.AddCommand(
 		planCommand(shared), checkCommand(), statusCommand(shared), timelineCommand(shared), mirrorCommand(), publishCommand(shared),
-		pkiCommand(shared), kubeconfigCommand(shared), iamCommand(), etcdCommand(shared), gossipCommand(shared),
+		pruneCommand(shared), pkiCommand(shared), kubeconfigCommand(shared), iamCommand(), etcdCommand(shared), gossipCommand(shared),
 		moveCommand(shared), rolloutCommand(shared), supportCommand(shared), doctorCommand(shared), initCommand(), convertCommand(shared),
 		schemaCommand(), versionCommand(),
 	)
