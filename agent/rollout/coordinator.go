@@ -266,6 +266,7 @@ func (r *Coordinator) look(ctx context.Context, unless string) (View, error) {
 func (r *Coordinator) report(ctx context.Context, own Report, v View) Answer {
 	n := r.current()
 	if isServer(n) {
+		own.Queued = r.queued.Load() != nil
 		if was, _, _ := r.own.Get(); !reflect.DeepEqual(was, own) {
 			r.own.Set(own, nil)
 		}

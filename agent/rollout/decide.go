@@ -67,6 +67,7 @@ func Decide(was Record, seen Seen, now time.Time) (Record, map[string]Answer) {
 	if d.signal() != was.signal() {
 		d.Revision++
 	}
+	d.listPending()
 	return d.Record, d.answers
 }
 

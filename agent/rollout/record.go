@@ -34,6 +34,8 @@ type Record struct {
 	Publications []Listed `json:"publications"`
 	// Cleared is set once the servers run the candidate, so that other nodes may follow.
 	Cleared bool `json:"cleared,omitempty"`
+	// Restarts are the workers that wait for a restart with another cause than a publication.
+	Restarts Pending `json:"restarts,omitzero"`
 	// Attended is set if every master takes part in this record, which those of earlier releases do not.
 	Attended bool              `json:"attended,omitempty"`
 	Paused   time.Time         `json:"paused,omitzero"`

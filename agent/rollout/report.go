@@ -19,6 +19,8 @@ type Report struct {
 	Refused *Verdict `json:"refused,omitempty"`
 	// Seen is when the node last renewed a report in the store.
 	Seen time.Time `json:"seen,omitzero"`
+	// Queued is set while a server waits for the restart lock, with another cause than a publication.
+	Queued bool `json:"queued,omitempty"`
 
 	// The leading master adds what it sees in the node's Node.
 	Released bool      `json:"-"` // its agent is of an earlier release, and reports only restarts

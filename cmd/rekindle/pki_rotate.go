@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/human"
 	"rekindle/agent/pki"
+	"rekindle/agent/rollout"
 	"rekindle/agent/store"
 )
 
@@ -59,6 +60,9 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 					return err
 				}
 			}
+			if step == pki.StepPromote {
+				warnOfPendingRestarts(c.Context(), caStore.Records, c.ErrOrStderr())
+			}
 			rotate := func() error { return pkiRotate(c.Context(), caStore, step, name, guard, c.OutOrStdout()) }
 			if name == pki.ServiceAccount {
 				return flags.whilePublished(c, caStore, rotate)
@@ -89,6 +93,21 @@ func againstRotating(c *cobra.Command, caStore *pki.CAStore) []admin.Objection {
 		Why:    "the old nodes of a move never learn of a new generation, and would refuse all that it signs",
 		Remedy: "rotate once `rekindle move status` says done",
 	}}
+}
+
+// warnOfPendingRestarts names the nodes whose programs may not have loaded the new generation yet.
+func warnOfPendingRestarts(ctx context.Context, records store.Records, w io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
+	defer cancel()
+	record, err := rollout.Read(ctx, records)
+	if err != nil {
+		fmt.Fprintf(w, "warning: cannot check whether nodes still wait for a restart: %v\n", err)
+	}
+
+	if pending := record.PendingRestarts(); pending.Count > 0 {
+		fmt.Fprintf(w, "warning: %s for a restart (%s), and until then may refuse what the new generation signs; `rekindle status` there says why\n",
+			human.Count(pending.Count, "node still waits", "nodes still wait"), human.OneLine(firstFew(pending.Nodes)))
+	}
 }
 
 func pkiRotate(ctx context.Context, caStore *pki.CAStore, step, name string, guard pki.Guard, w io.Writer) error {
