@@ -21,6 +21,7 @@ import (
 	"rekindle/agent/service"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/agent/sysctl"
 )
 
 // ErrRestart means that the caller must call Run again, for instance because a publication has changed the node's name.
@@ -93,6 +94,7 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	}
 	a.supervise(n, stageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
+	fallsBack := a.rollouts.Follower.Switches() > 0
 
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -104,6 +106,13 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	}
 	if a.needsRestart(n) { // an earlier attempt has started services
 		return nil, true, ErrRestart
+	}
+
+	if fallsBack {
+		a.restoreKernel(ctx, n)
+	}
+	if err := sysctl.Remember(ctx, a.Host, n.Want); err != nil {
+		a.Logger.Warn("cannot save the kernel's settings for a way back", "error", err)
 	}
 	return n, true, a.sync(ctx, n, causeBoot)
 }

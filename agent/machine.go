@@ -76,6 +76,8 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	}
 	preview, err := next.Engine.Preview(ctx, next.Want)
 	change.What, change.Drain = summary(preview, settings), a.rollouts.NeedsDrain(next)
+	change.Touches, change.SparesEtcd = touches(preview, settings), sparesEtcd(preview, settings)
+	change.Ahead = !isServer(next) && next.Version != next.Config.Kubernetes.Version
 	return change, err
 }
 
@@ -188,9 +190,7 @@ func (a *Agent) goBack(ctx context.Context, id string) (err error) {
 		return err
 	}
 
-	if err := sysctl.Restore(ctx, a.Host, a.Units); err != nil {
-		a.Logger.Warn("cannot restore the kernel's settings", "error", err)
-	}
+	a.restoreKernel(ctx, next)
 	if a.needsRestart(next) {
 		return ErrRestart
 	}
@@ -201,6 +201,13 @@ func (a *Agent) goBack(ctx context.Context, id string) (err error) {
 	a.supervise(next.Copy(), stagePlaced) // first, because the apply may need them to reach the masters
 	a.reportPublication(next)
 	return a.switchTo(ctx, was, next)
+}
+
+// restoreKernel takes back the kernel settings that n's plan does not have.
+func (a *Agent) restoreKernel(ctx context.Context, n *node.Node) {
+	if err := sysctl.Restore(ctx, a.Host, a.Units, n.Want); err != nil {
+		a.Logger.Warn("cannot restore the kernel's settings", "error", err)
+	}
 }
 
 // switchTo applies another publication's plan. New images are imported first, or their pods would be down in the meantime.

@@ -177,7 +177,7 @@ resource "aws_autoscaling_group" "pool" {
   }
 
   dynamic "tag" {
-    for_each = merge(local.group_tags[each.key], local.autoscaler_tags[each.key])
+    for_each = merge(local.group_tags[each.key], local.autoscaler_tags[each.key], { "rekindle:pool" = each.key })
 
     content {
       key                 = tag.key

@@ -46,6 +46,12 @@ func (s *Store) Prune(ctx context.Context, keep ...string) (freed int64, err err
 	return ofManifests + ofObjects, nil
 }
 
+// IsCached reports whether the cache has the manifest of a publication.
+func (s *Store) IsCached(id string) bool {
+	_, found := s.cache.findCached(id, func(cachedManifest) bool { return true })
+	return found
+}
+
 // namesToKeep returns the names in the cache of the manifests and of the objects that Prune keeps.
 func (s *Store) namesToKeep(ids []string) (manifests, objects map[string]bool, err error) {
 	others, err := s.manifestsToKeep(ids)

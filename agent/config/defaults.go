@@ -43,7 +43,7 @@ func Default() *Config {
 
 		Join:      Join{Port: 3988, Roles: []string{"minion", "loadbalancer"}},
 		Metrics:   Metrics{Listen: "127.0.0.1:3989"},
-		Rollout:   Rollout{Mode: "auto", WavePercent: 10},
+		Rollout:   Rollout{Mode: "auto", WavePercent: 10, Soak: 20 * time.Second},
 		Lifecycle: Lifecycle{Drain: 10 * time.Minute},
 		Health:    Health{Mode: HealthRepair, ReplaceAfter: 15 * time.Minute},
 		Timeouts: Timeouts{

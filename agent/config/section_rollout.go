@@ -13,8 +13,10 @@ type Rollout struct {
 	Mode string `yaml:"mode,omitempty" oneof:"auto restart"`
 	// Window is the maintenance window, in UTC: "02:00-05:00" every day, "sat:22:00-sun:04:00" every week. Empty: at any time.
 	Window string `yaml:"window,omitempty"`
-	// WavePercent is the share of all Nodes, masters included, that may restart their kubelets at once (1 to 100). One Node always may.
+	// WavePercent is the share of all Nodes, of a pool and of a zone that may restart their kubelets at once (1 to 100). One Node always may.
 	WavePercent int `yaml:"wavePercent,omitempty" within:"1 100"`
+	// Soak is how long the first node of a kind must be healthy with a publication before the others take it.
+	Soak time.Duration `yaml:"soak,omitempty" within:"20s 24h"`
 }
 
 // Window is a daily or weekly period in which nodes may apply published changes. The zero value is always open.

@@ -1,9 +1,9 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"rekindle/agent/assets"
@@ -32,6 +32,10 @@ type boot struct {
 	err      error         // of the last attempt
 	certain  int           // consecutive attempts that failed for a cause in the publication
 	nextLook time.Time
+
+	soak  time.Duration
+	held  map[string]hold // by ID
+	waits string          // why it tries no other publication
 }
 
 // failures describes a boot that has not applied its plan yet.
@@ -54,6 +58,10 @@ type Loaded struct {
 // Boot finds the publication for one boot attempt, which is the one that it has passed to load last. The choice depends on the node's
 // kind and on rollout.mode, which a publication may set, so Boot adds what it learns to self and chooses again.
 func (f *Follower) Boot(ctx context.Context, v View, self *Self, load func(id string) (Loaded, error)) error {
+	f.mu.Lock()
+	f.boot.held = map[string]hold{}
+	f.mu.Unlock()
+
 	id := f.Choose(ctx, v, *self)
 	for first := true; ; first = false {
 		l, err := load(id)
@@ -65,6 +73,7 @@ func (f *Follower) Boot(ctx context.Context, v View, self *Self, load func(id st
 			self.Manual = self.Manual || l.Config.Rollout.Mode != config.RolloutAuto || l.NewestIsManual
 		}
 
+		f.vet(id, l.Config, self)
 		next := f.Choose(ctx, v, *self)
 		if next == id {
 			f.Loaded(l.Publication, l.Instance, l.Config.Timeouts.Unit)
@@ -87,7 +96,8 @@ func (f *Follower) Choose(ctx context.Context, v View, self Self) string {
 		}
 	}
 	f.view, f.self, f.returned = v, self, true
-	f.boot.judged, f.boot.newest, f.boot.with = true, v.Newest.ID, assets.Publication{ID: choose(f.Memory, v, self)}
+	f.boot.judged, f.boot.newest, f.boot.with = true, v.Newest.ID, assets.Publication{ID: choose(f.Memory, v, f.choosing())}
+	f.Memory.Knew = cmp.Or(f.Memory.Knew, v.Record.Candidate().ID, v.Newest.ID)
 	if f.Memory.Trial != nil {
 		f.save(ctx)
 	}
@@ -126,6 +136,7 @@ func (f *Follower) BootFailed(ctx context.Context, err error) error {
 
 	f.failures = f.boot.failures(false)
 	_, err = f.judge(ctx)
+	f.tell()
 	return err
 }
 
@@ -136,8 +147,8 @@ func (f *Follower) Switches() int {
 	return f.Memory.Switches
 }
 
-// judgeBoot accepts the publication with which the node has come up, or changes to another one. A server needs only etcd and its API
-// server. Anything else is not worth the risk to them, and can be mended in a turn.
+// judgeBoot accepts the publication with which the node has come up, or changes to another one. A server has come up when etcd and its
+// API server work. It must not risk them for anything else, which can be mended under the servers' lock.
 func (f *Follower) judgeBoot(ctx context.Context) error {
 	m, with := &f.Memory, f.boot.with
 	if f.up.Load() {
@@ -145,42 +156,24 @@ func (f *Follower) judgeBoot(ctx context.Context) error {
 	}
 	failures := essential(f.failures)
 	if f.self.Server {
-		failures = slices.DeleteFunc(failures, func(f readiness.Failure) bool { return f.Extra || f.Component == readiness.ComponentNode })
+		failures = without(failures, readiness.ComponentNode, readiness.ComponentPod, readiness.ComponentService)
+		failures = slices.DeleteFunc(failures, func(f readiness.Failure) bool { return f.Extra })
 	}
+	if f.self.Server && len(without(failures, readiness.ComponentRuntime)) == 0 {
+		failures = nil
+	}
+
 	resumed := f.self.Running && with.ID == m.Kept.ID || with.ID == ""
 	if f.up.Load() && (len(failures) == 0 || resumed) {
 		f.accept(ctx)
 		return nil
 	}
 
-	limit := f.boot.limit
-	if limit == 0 {
-		limit = defaultLimit
+	limit := cmp.Or(f.boot.limit, defaultLimit) * time.Duration(1+m.Switches/2) // a slow boot gets its time in the end
+	if found := f.health.judge(failures, limit); found == broken || found == doubtful {
+		return f.tryAnother(ctx, failures, found)
 	}
-	found := f.health.judge(failures, limit*time.Duration(1+m.Switches/2)) // a slow boot gets its time in the end
-	// A new node that cannot reach the cluster may need another publication for that. No publication brings a lost quorum back, though,
-	// and a machine that runs already has something to lose.
-	outage := found == doubtful && f.boot.err == nil && (f.self.Running || strings.HasPrefix(failures[0].Component, readiness.ComponentEtcd))
-	if found == pending || found == healthy || outage || time.Now().Before(f.boot.nextLook) {
-		return nil
-	}
-
-	f.boot.nextLook = time.Now().Add(lookAgain)
-	if f.boot.err == nil { // otherwise the next attempt reads the store anyway
-		f.Notify(true)
-		f.look(ctx)
-	}
-	m.Failed = append(slices.DeleteFunc(m.Failed, func(id string) bool { return id == with.ID }), with.ID)
-	m.Failed = m.Failed[max(0, len(m.Failed)-maxListed):]
-	next := choose(*m, f.view, f.self)
-	if next == with.ID || next == "" {
-		return nil
-	}
-
-	f.Logger.Error("this node does not come up, and tries another publication", "publication", with.String(), "error", explain(failures))
-	m.Switches++
-	f.save(ctx)
-	return ErrRestart
+	return nil
 }
 
 // accept ends the boot.
@@ -189,13 +182,69 @@ func (f *Follower) accept(ctx context.Context) {
 	if !f.self.Running {
 		m.Booted = with.Short()
 	}
-	if t := m.Trial; t != nil && with.ID != m.Kept.ID {
-		t.Phase = PhaseReturned
-		if t.ID == with.ID && t.Why == "" { // a refusal stays: the record may not have it yet
+	m.Rejected = withoutRejection(withRejections(m.Rejected, m.Blamed...), with.ID)
+
+	changed := with.ID != m.accepted().ID
+	if t := m.Trial; t != nil && changed {
+		if t.Why == "" && (t.ID == with.ID || t.Phase == PhasePassed) { // a refusal stays: the record may not have it yet
 			m.Trial = nil
 		}
+		t.Phase = PhaseReturned
 	}
-	m.Kept, m.Failed, m.Switches = with, nil, 0
-	f.boot.judged, f.health, f.unsettled = false, watch{}, true
+	m.Kept = with
+	if changed {
+		m.Earlier, m.Doubt = nil, nil
+	}
+	if changed && with.ID != "" && !m.refuses(with.ID) {
+		f.putOnTrial(with)
+	}
+
+	f.endBoot()
+	f.health, f.unsettled = watch{}, true
 	f.save(ctx)
+}
+
+// putOnTrial treats a boot like a turn that has passed. The node has to prove a publication that is not stable for its kind. It can go
+// back from that, and from a stable one from which the other nodes still can.
+func (f *Follower) putOnTrial(p assets.Publication) {
+	m, r := &f.Memory, f.view.Record
+	standing := r.Kinds[f.self.kind().String()]
+	var ways []string
+	for _, former := range standing.Former {
+		if time.Now().Before(former.Until) {
+			ways = append(ways, former.Of)
+		}
+	}
+
+	stable := r.stableOf(f.self.kind())
+	switch {
+	case stable != "" && !f.isStable(p):
+		m.Doubt, ways = &Doubt{Proved: stable, Boot: true, Soak: settleTime}, append(ways, stable)
+		if f.isFirst(p) {
+			m.Doubt.Soak = max(f.boot.soak, settleTime)
+		}
+		m.Doubt.Until = time.Now().Add(m.Doubt.Soak)
+	case standing.Stable == "":
+		m.Doubt = &Doubt{Boot: true}
+	}
+
+	minor := without(f.failures, components(essential(f.failures))...)
+	for _, id := range ways {
+		from := r.Find(id).Publication
+		earlier := r.position(p.Short()) < 0 || r.later(p.Short(), id)
+		if from.ID != "" && earlier && !m.refuses(from.ID) {
+			m.Earlier = append(m.Earlier, Step{From: from, Until: time.Now().Add(wayBackFor), Limit: cmp.Or(f.boot.limit, defaultLimit),
+				Exempt: components(minor)})
+		}
+	}
+	if len(m.Earlier) > 0 {
+		m.pop()
+	}
+}
+
+// endBoot forgets the boot's attempts.
+func (f *Follower) endBoot() {
+	m := &f.Memory
+	m.Failed, m.Blamed, m.Switches, m.Knew, m.Outage = nil, nil, 0, "", false
+	f.boot.judged = false
 }

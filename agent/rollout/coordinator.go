@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -56,7 +57,7 @@ func New(b *node.Base, machine Machine) *Coordinator {
 	r.Addons = latest.New[string]()
 	r.looked.Store(new(assets.Publication))
 	r.Follower = &Follower{Machine: machine, Cluster: cluster{r.look, r.report, r.lock, r.settle}, Memory: readMemory(b.Host), Logger: b.Logger,
-		Save: func(ctx context.Context, m Memory) error { return writeMemory(ctx, b.Host, m) }, show: r.show}
+		Save: func(ctx context.Context, m Memory) error { return writeMemory(ctx, b.Host, m) }, show: r.show, ending: b.Ending.Load}
 	r.worker.Follower, r.keeper.Logger = r.Follower, b.Logger
 	return r
 }
@@ -188,11 +189,13 @@ func (r *Coordinator) KeepApplied(ctx context.Context, n *node.Node) error {
 	if m.Kept = n.Objects.Publication(); m.phase() != PhaseReturned {
 		m.Trial = nil
 	}
+	m.Earlier, m.Doubt = nil, nil
 	r.prune(ctx, n)
 	return writeMemory(ctx, r.Host, m)
 }
 
 func (r *Coordinator) prune(ctx context.Context, n *node.Node, keep ...string) {
+	keep = slices.DeleteFunc(keep, func(id string) bool { return !n.Objects.IsCached(id) }) // a new node has never run its way back
 	if freed, err := n.Objects.Prune(ctx, keep...); err != nil {
 		r.Logger.Warn("cannot prune the asset cache", "error", err)
 	} else if freed > 0 {
@@ -293,6 +296,9 @@ func (r *Coordinator) lock(ctx context.Context, what string) (func(), error) {
 	}
 
 	lock := r.newLock(n)
+	if r.Follower.sparesEtcd {
+		lock.others = func(ctx context.Context) error { return r.checkRollout(ctx, n) }
+	}
 	release, _, err := lock.acquire(ctx, what)
 	return func() {
 		if err := lock.unlock(ctx, release); err != nil {

@@ -20,6 +20,7 @@ type Seen struct {
 	Workers map[string]Report
 	Nodes   int // how many Nodes there are, masters included
 	Limits  config.Rollout
+	Dead    map[string]bool // the instances that gossip has lost
 }
 
 const (
@@ -28,9 +29,23 @@ const (
 	renewAfter  = 2 * time.Minute
 	forgetAfter = 10 * time.Minute
 
-	maxListed = 20  // publications, besides those that a role needs
+	maxListed = 20  // publications, besides those that a kind needs
 	maxRoles  = 100 // beyond it, workers' roles without nodes are forgotten, with their refusals
 )
+
+// group is the reports of some nodes, by name.
+type group map[string]Report
+
+func (g group) names() []string { return slices.Sorted(maps.Keys(g)) }
+
+func (g group) count(is func(Report) bool) (n int) {
+	for _, r := range g {
+		if is(r) {
+			n++
+		}
+	}
+	return n
+}
 
 // decision is one call of Decide.
 type decision struct {
@@ -38,7 +53,8 @@ type decision struct {
 	Seen
 	now       time.Time
 	candidate string
-	members   map[string]map[string]Report // by role and node; a role is absent if its nodes are unknown
+	members   map[string]group // by role; a role is absent if its nodes are unknown
+	kinds     map[Kind]group   // the same nodes
 	answers   map[string]Answer
 }
 
@@ -46,23 +62,26 @@ type decision struct {
 func Decide(was Record, seen Seen, now time.Time) (Record, map[string]Answer) {
 	d := &decision{Record: was.clone(), Seen: seen, now: now.UTC().Truncate(time.Second), answers: map[string]Answer{}}
 	d.listPublications()
+	d.forgetPublications()
 	d.listServers()
 	d.listMembers()
-	if v := d.Own.Refused; v != nil { // also while this server boots and is no member: that may outlast its turn
-		d.refuse(v.Of, Refusal{Role: d.Own.Role, Why: v.Why, All: true})
-	}
+	d.listKinds()
 
+	d.hearRefusals()
 	roles := slices.Sorted(maps.Keys(d.members))
 	for _, role := range roles {
 		d.endTurns(role)
+		d.noteTrouble(role)
 	}
-	d.Cleared = d.serversDone()
+	d.advance()
+
 	slices.SortStableFunc(roles, func(a, b string) int { return d.rank(a) - d.rank(b) })
+	wave := d.newWave()
 	for _, role := range roles {
-		d.advance(role)
-		d.grantTurns(role)
-		d.describe(role, was.Roles[role])
+		d.grantTurns(role, wave)
 	}
+	d.describe(was)
+	d.markStable()
 
 	if d.signal() != was.signal() {
 		d.Revision++
@@ -73,14 +92,21 @@ func Decide(was Record, seen Seen, now time.Time) (Record, map[string]Answer) {
 
 // clone returns a copy that shares nothing that Decide changes.
 func (r Record) clone() Record {
-	roles, servers := map[string]Role{}, map[string]Report{}
+	roles := map[string]Role{}
 	for name, role := range r.Roles {
-		role.Turns, role.Tried = maps.Clone(role.Turns), slices.Clip(role.Tried)
+		role.Turns, role.Tried = writable(role.Turns), slices.Clip(role.Tried)
+		role.Troubled, role.Deferred = writable(role.Troubled), writable(role.Deferred)
 		roles[name] = role
 	}
-	maps.Copy(servers, r.Servers)
-	r.Roles, r.Servers, r.Publications = roles, servers, slices.Clone(r.Publications)
+	r.Roles, r.Kinds, r.Servers, r.Publications = roles, writable(r.Kinds), writable(r.Servers), slices.Clone(r.Publications)
 	return r
+}
+
+// writable returns a copy of a map that is never nil.
+func writable[V any](m map[string]V) map[string]V {
+	copied := make(map[string]V, len(m))
+	maps.Copy(copied, m)
+	return copied
 }
 
 // signal summarises what nodes act on.
@@ -99,141 +125,42 @@ func (d *decision) listPublications() {
 		d.Publications = append(d.Publications, Listed{Publication: d.Newest})
 		for name, role := range d.Roles {
 			role.Tried, role.Lost, role.Progress = nil, 0, role.Progress.restarted(d.now)
+			clear(role.Deferred)
 			d.Roles[name] = role
+		}
+		for key, standing := range d.Kinds {
+			standing.Progress = standing.Progress.restarted(d.now)
+			d.Kinds[key] = standing
 		}
 	}
 	if d.Runs.ID != "" && d.position(d.Runs.Short()) < 0 {
 		d.Publications = slices.Insert(d.Publications, 0, Listed{Publication: d.Runs})
 	}
 	d.candidate = d.Candidate().Short()
+}
 
+// forgetPublications drops the old publications that no node may boot, and that no undo would go to.
+func (d *decision) forgetPublications() {
 	needed := map[string]bool{d.Runs.Short(): true}
 	for _, role := range d.Roles {
 		needed[role.Stable], needed[role.Booted] = true, true
 	}
-	for _, p := range d.Publications[max(0, len(d.Publications)-maxListed):] {
+	for _, standing := range d.Kinds {
+		needed[standing.Stable], needed[standing.Booted] = true, true
+		for _, former := range standing.Former {
+			needed[former.Of] = true
+		}
+	}
+	for _, r := range d.Servers {
+		needed[r.took()], needed[r.From] = true, true
+	}
+
+	stable := slices.DeleteFunc(slices.Clone(d.Publications), func(p Listed) bool { return !p.WasStable })
+	for _, p := range slices.Concat(last(stable, maxWaysBack), last(d.Publications, maxListed)) {
 		needed[p.Short()] = true
 	}
 	d.Publications = slices.DeleteFunc(d.Publications, func(p Listed) bool { return !needed[p.Short()] })
 }
 
-// listServers saves this server's report, and forgets the servers that are gone.
-func (d *decision) listServers() {
-	// If no server has written for long, the store was down. The first one that is back must not forget the others.
-	if !slices.ContainsFunc(slices.Collect(maps.Values(d.Servers)), func(r Report) bool { return d.now.Sub(r.Seen) < 2*renewAfter }) {
-		for instance, r := range d.Servers {
-			r.Seen = d.now
-			d.Servers[instance] = r
-		}
-	}
-	maps.DeleteFunc(d.Servers, func(instance string, r Report) bool {
-		_, runs := d.running.Servers[instance]
-		return instance != d.Instance && !runs && d.now.Sub(r.Seen) > renewAfter/4
-	})
-
-	if own := d.Own; own.Runs != "" || d.Servers[d.Instance].Runs == "" { // while the agent restarts, its last report stands
-		own.Seen = d.Servers[d.Instance].Seen
-		if d.now.Sub(own.Seen).Abs() >= renewAfter {
-			own.Seen = d.now
-		}
-		d.Servers[d.Instance] = own
-	}
-
-	masters, reporting := 0, 0
-	for instance, s := range d.running.Servers {
-		if s.Kubernetes == "" {
-			continue
-		}
-		masters++
-		if _, reports := d.Servers[instance]; reports {
-			reporting++
-		}
-	}
-	d.Attended = masters > 0 && reporting == masters
-}
-
-// activeServers returns the reports of the servers that have booted and still report. The others stay listed, to show their release.
-func (d *decision) activeServers() map[string]Report {
-	active := maps.Clone(d.Servers)
-	maps.DeleteFunc(active, func(instance string, r Report) bool {
-		return r.Runs == "" || instance != d.Instance && d.now.Sub(r.Seen) > forgetAfter
-	})
-	return active
-}
-
-// listMembers groups the reports by role. A worker that claims a server's role gets no say in it.
-func (d *decision) listMembers() {
-	d.members = map[string]map[string]Report{}
-	add := func(name string, r Report, server bool) {
-		role := d.Roles[r.Role]
-		if role.Server && !server {
-			return
-		}
-		role.Server = server
-		d.Roles[r.Role] = role
-		if d.members[r.Role] == nil {
-			d.members[r.Role] = map[string]Report{}
-		}
-		d.members[r.Role][name] = r
-	}
-	for name, r := range d.activeServers() {
-		add(name, r, true)
-	}
-	for name, r := range d.Workers {
-		add(name, r, false)
-	}
-
-	crowded := len(d.Roles) > maxRoles
-	for name, role := range d.Roles {
-		switch {
-		case d.members[name] != nil, !role.Server && d.Workers == nil:
-		case crowded && !role.Server:
-			delete(d.Roles, name)
-			for i, p := range d.Publications {
-				d.Publications[i].Refusals = slices.DeleteFunc(slices.Clone(p.Refusals), func(r Refusal) bool { return r.Role == name })
-			}
-		default:
-			d.members[name] = map[string]Report{}
-		}
-	}
-}
-
-// serversDone reports whether the servers run the candidate. Those that wait for a restart by hand hold nobody up.
-func (d *decision) serversDone() bool {
-	servers := d.activeServers()
-	for _, r := range servers {
-		if r.Runs != d.candidate && r.Held != HoldRestart {
-			return false
-		}
-	}
-	return len(servers) > 0 && !slices.ContainsFunc(d.Refusals(d.candidate), func(r Refusal) bool { return r.All && r.Role != "" })
-}
-
-// advance makes the oldest publication that a role's nodes run its stable one. The stable publication never moves backwards.
-func (d *decision) advance(name string) {
-	role := d.Roles[name]
-	oldest := len(d.Publications)
-	for _, r := range d.members[name] {
-		if r.counts() {
-			oldest = min(oldest, d.position(r.Runs))
-		}
-	}
-
-	if oldest > d.position(role.Stable) && oldest < len(d.Publications) {
-		next := d.Publications[oldest]
-		refused := slices.ContainsFunc(next.Refusals, func(r Refusal) bool { return r.Role == name })
-		early := !d.Paused.IsZero() || next.Short() == d.candidate && !role.Server && !d.Cleared
-		if !refused && (!early || role.Server && role.Stable == "") {
-			role.Stable = next.Short()
-		}
-	}
-	for _, r := range d.members[name] {
-		if r.Booted == role.Stable {
-			role.Booted = role.Stable
-		}
-	}
-	d.Roles[name] = role
-}
-
-// counts reports whether a roll-out waits for the node. One that is switched off takes its turn when it is back.
-func (r Report) counts() bool { return !r.Silent && (!r.Released || r.Request != nil) }
+// last returns the last n elements, or all if there are fewer.
+func last[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }

@@ -1,9 +1,11 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,10 +40,13 @@ type Cluster interface {
 
 // Change is what a publication would do on a node.
 type Change struct {
-	What    string         // for people; "" if it changes nothing
-	Drain   bool           // see Request
-	Rollout config.Rollout // its settings for this node
-	Limit   time.Duration  // how long a component may fail
+	What       string         // for people; "" if it changes nothing
+	Drain      bool           // see Request
+	Ahead      bool           // see Request
+	Touches    []string       // the components that it changes, as readiness.Failure names them
+	SparesEtcd bool           // it leaves etcd and the machine alone, so it needs no spare member
+	Rollout    config.Rollout // its settings for this node
+	Limit      time.Duration  // how long a component may fail
 }
 
 var (
@@ -67,7 +72,8 @@ type Follower struct {
 	Save     func(context.Context, Memory) error
 	Logger   *slog.Logger
 
-	show func(shown) // optional; it is called with mu held
+	show   func(shown) // optional; it is called with mu held
+	ending func() bool // optional; it reports whether the instance is about to stop
 
 	up      atomic.Bool             // the agent has applied its first plan
 	inTurn  atomic.Bool             // the node tries a publication or goes back
@@ -81,11 +87,13 @@ type Follower struct {
 	owed int32 // news that could not be read yet
 	boot boot
 
-	health    watch
-	failures  []readiness.Failure // at the last check
-	downSince time.Time
-	returned  bool // the kept publication has been applied again
-	unlock    func()
+	health     watch
+	failures   []readiness.Failure // at the last check
+	downSince  time.Time
+	returned   bool // the kept publication has been applied again
+	unlock     func()
+	sparesEtcd bool  // the change for which it calls Cluster.Lock does
+	proving    watch // of the components that a Doubt is about
 
 	wish      wish
 	answer    Answer
@@ -140,10 +148,17 @@ func (f *Follower) Step(ctx context.Context) (time.Duration, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if f.boot.judged || f.Memory.Trial != nil || f.wish.request != nil {
+	if f.ending != nil && f.ending() {
+		f.standAside(ctx)
+		return 5 * time.Second, nil
+	}
+
+	watches := f.Memory.Trial != nil || f.Memory.Doubt != nil || len(f.Memory.Earlier) > 0
+	if watches || f.boot.judged || f.wish.request != nil {
 		f.check(ctx)
 	}
 	occupied, err := f.judge(ctx)
+	f.prove(ctx)
 	if err == nil && !occupied {
 		err = f.consider(ctx)
 	}
@@ -165,15 +180,26 @@ func (f *Follower) Step(ctx context.Context) (time.Duration, error) {
 	}
 	f.tell()
 
-	if f.boot.judged || f.InTurn() || f.answer.Granted {
+	busy := f.boot.judged || f.InTurn() || f.answer.Granted
+	if busy || f.provesFirstBoot() {
 		return time.Second, err
 	}
 	return 5 * time.Second, err
 }
 
+// standAside reports for a node that is ending. What fails on it now is no evidence.
+func (f *Follower) standAside(ctx context.Context) {
+	f.release()
+	f.health, f.proving = watch{}, watch{}
+	report := f.report()
+	report.Ending, report.Request = true, nil
+	f.Cluster.Report(ctx, report, f.view)
+}
+
 // check observes the node's health.
 func (f *Follower) check(ctx context.Context) {
 	f.failures = append(f.boot.failures(f.up.Load()), f.Machine.Check(ctx)...)
+	slices.SortStableFunc(f.failures, func(a, b readiness.Failure) int { return one(a.Unknown) - one(b.Unknown) })
 	if len(f.failures) == 0 {
 		f.downSince = time.Time{}
 	} else if f.downSince.IsZero() {
@@ -208,7 +234,8 @@ func (f *Follower) look(ctx context.Context) {
 
 // keep makes p the publication that the node runs and goes back to, and ends any trial of it.
 func (f *Follower) keep(ctx context.Context, p assets.Publication) {
-	f.Memory.Kept, f.Memory.Trial, f.unsettled = p, nil, true
+	f.Memory.setTrial(nil)
+	f.Memory.Kept, f.health, f.unsettled = p, watch{}, true
 	f.release()
 	f.save(ctx)
 }
@@ -231,17 +258,21 @@ func (f *Follower) needed() []string {
 	if f.Memory.phase() == PhasePassed {
 		all = append(all, f.Memory.Trial.ID)
 	}
+	for _, step := range f.Memory.Earlier {
+		all = append(all, step.From.ID)
+	}
 	return all
 }
 
 // report returns what the node says about itself.
 func (f *Follower) report() Report {
 	m, w := &f.Memory, &f.wish
-	r := Report{Role: f.self.Role, Booted: m.Booted, Held: w.held, Why: w.why, Request: w.request}
+	r := Report{Role: f.self.Role, Pool: f.self.Pool, Arch: f.self.Arch, Booted: m.Booted, Held: w.held, Why: w.why, Request: w.request}
 	switch {
 	case f.boot.judged:
-	case f.unproven():
-		r.Runs, r.Why = m.Kept.Short(), "it runs the publication, and cannot judge it: "+explain(f.failures)
+	case m.Doubt != nil:
+		r.Runs, r.Unproved, r.Soaks = m.Doubt.Proved, m.accepted().Short(), f.soaks()
+		r.Why = cmp.Or(r.Why, f.explainDoubt())
 	default:
 		r.Runs = m.accepted().Short()
 	}
@@ -254,10 +285,23 @@ func (f *Follower) report() Report {
 			r.Request = t.Request
 		}
 	}
-	r.Down = (r.Request != nil || m.phase() == PhasePassed) && len(essential(f.failures)) > 0
+	if m.phase() == PhasePassed {
+		r.From = m.Kept.Short()
+	}
+	for _, rejected := range m.Rejected {
+		if f.self.Server || !rejected.Boot { // a worker's failed boot binds only itself
+			r.Left = append(r.Left, rejected.Verdict)
+		}
+	}
+
+	observed := r.Request != nil || m.phase() == PhasePassed
+	fails := slices.ContainsFunc(essential(f.failures), func(f readiness.Failure) bool { return !f.Unknown })
+	r.Down = observed && fails || m.phase() == PhaseReturning
 
 	// A restart for another cause goes first. If it has failed, a publication may be what mends the node.
-	if waiting := f.restart.Load(); waiting != nil && !f.InTurn() && (r.Request == nil || !waiting.failed.Load()) {
+	waiting := f.restart.Load()
+	goesFirst := waiting != nil && (r.Request == nil || !waiting.failed.Load())
+	if goesFirst && !f.InTurn() {
 		r.Request = waiting.request
 	}
 	return r

@@ -1,5 +1,11 @@
 package rollout
 
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
 // Kind is a group of nodes that get the same plan from a publication. A proof holds for one kind.
 type Kind struct {
 	Role string `json:"role"`
@@ -15,5 +21,30 @@ type Standing struct {
 	Kind
 	Stable string `json:"stable,omitempty"` // the publication that a new node boots
 	Booted string `json:"booted,omitempty"` // the last stable one with which a machine has also booted
+	Proved string `json:"proved,omitempty"` // the last candidate that a node has proved in a turn
+	// Former are the stable publications before the last changes of the kind's plan, oldest first.
+	Former []Former `json:"former,omitempty"`
 	Progress
+}
+
+// Former is a publication that was stable for a kind.
+type Former struct {
+	Of    string    `json:"of"`
+	Until time.Time `json:"until"` // nodes that boot before this time have it as their way back
+}
+
+// fallbacks returns the publications that have been stable for the kind, and that the record still knows, the latest first.
+func (s Standing) fallbacks(r Record) []string {
+	all := []string{s.Booted}
+	for _, former := range s.Former {
+		all = append(all, former.Of)
+	}
+	all = slices.DeleteFunc(all, func(id string) bool { return r.position(id) < 0 })
+	slices.SortFunc(all, func(a, b string) int { return r.position(b) - r.position(a) })
+	return all
+}
+
+// stableOf returns the short ID of a kind's stable publication, or else of its role's.
+func (r Record) stableOf(k Kind) string {
+	return cmp.Or(r.Kinds[k.String()].Stable, r.Roles[k.Role].Stable)
 }

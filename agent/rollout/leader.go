@@ -71,7 +71,7 @@ func (r *Coordinator) leading() *Led {
 	}
 }
 
-// reports returns the workers' reports. A role in the instance's tags overrides the one that the node claims.
+// reports returns the workers' reports. What EC2 says about a node's kind overrides what the node claims.
 func (l *Led) reports() map[string]Report {
 	all := map[string]Report{}
 	for name, n := range l.Nodes {
@@ -83,9 +83,18 @@ func (l *Led) reports() map[string]Report {
 		if own := nodecontroller.Annotated[Report](n, AnnotationReport); own != nil {
 			r = *own
 		}
-		r.Role = cmp.Or(l.Instances[name].Role, r.Role, "minion")
+		i := l.Instances[name]
+		r.Role, r.Pool = cmp.Or(i.Role, r.Role, "minion"), cmp.Or(i.Pool, r.Pool)
+		r.Arch, r.Zone = cmp.Or(i.Arch, r.Arch, n.Labels[corev1.LabelArchStable]), cmp.Or(i.Zone, n.Labels[corev1.LabelTopologyZone])
+		r.Off, r.Ending = i.Off, r.Ending || isEnding(n)
+
 		r.Request, r.Refused = nodecontroller.Annotated[Request](n, AnnotationRestart), nodecontroller.Annotated[Verdict](n, AnnotationRefused)
-		r.Began = replyTo(n, r.Request).Granted
+		reply := replyTo(n, r.Request)
+		r.Began = reply.Granted
+		if reply.drains() {
+			r.Draining = cmp.Or(reply.Waits, "its pods are evicted")
+		}
+
 		r.Down = r.Down || !nodecontroller.Status(n, nil).Ready
 		r.Silent = slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown
@@ -93,6 +102,13 @@ func (l *Led) reports() map[string]Report {
 		all[name] = r.bounded()
 	}
 	return all
+}
+
+// endingTaints are those with which the cluster autoscaler and Karpenter mark a Node that they remove.
+var endingTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted"}
+
+func isEnding(n *corev1.Node) bool {
+	return n.DeletionTimestamp != nil || slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return slices.Contains(endingTaints, t.Key) })
 }
 
 // answerNodes writes the answers to the Nodes, and drains those that need it before they restart.
@@ -109,8 +125,9 @@ func (k *Keeper) answerNodes(ctx context.Context, l *Led, answers map[string]Ans
 		n := l.Nodes[name]
 		was, request := nodecontroller.Annotated[Reply](n, AnnotationTurn), nodecontroller.Annotated[Request](n, AnnotationRestart)
 		next := l.reply(n, was, request, answers[name])
-		draining := next != nil && !next.Since.IsZero() && next.Granted.IsZero() && n.Spec.Unschedulable
-		if draining && !drain || !draining && encode(next) == n.Annotations[AnnotationTurn] {
+		draining := next != nil && next.drains() && n.Spec.Unschedulable
+		upToDate := !draining && encode(next) == n.Annotations[AnnotationTurn]
+		if upToDate || draining && !drain {
 			continue
 		}
 		if next != nil && next.Since.IsZero() {
@@ -165,7 +182,8 @@ func (l *Led) reply(n *corev1.Node, was *Reply, request *Request, answer Answer)
 func (l *Led) hasOtherNode(name string) bool {
 	for other, n := range l.Nodes {
 		closed := slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule })
-		if other != name && nodecontroller.Status(n, nil).Ready && !n.Spec.Unschedulable && !closed {
+		accepts := nodecontroller.Status(n, nil).Ready && !n.Spec.Unschedulable && !closed
+		if other != name && accepts {
 			return true
 		}
 	}

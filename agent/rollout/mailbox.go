@@ -1,12 +1,15 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"maps"
+	"errors"
 	"path"
 	"reflect"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
 )
@@ -15,7 +18,10 @@ const (
 	// mailPause is how often the leading master reads the reports in the store, and a worker looks for its answer. It adds to each turn of
 	// a node without a Node.
 	mailPause = 10 * time.Second
-	maxMail   = 1000 // reports that the master reads
+	maxMail   = 10000 // reports that the master lists
+	// mailTime is how long one decision may spend on reading them, with mailReaders requests at once. The next one reads the rest.
+	mailTime    = 2 * time.Second
+	mailReaders = 32
 )
 
 // mailPrefix returns where workers without a Node that they can reach put their reports about a publication. All nodes may write there.
@@ -54,15 +60,18 @@ type mailbox struct {
 	of      string // the publication
 	read    time.Time
 	reports map[string]Report
+	unread  []string // nodes whose reports are yet to be read in this pass
+	known   bool     // one pass is complete
 }
 
 // add adds the reports in the store to those of the Nodes. Any worker can write them, so they count only for a Node that is down, or for
 // a role without Nodes. While they are unknown, so are all workers.
 func (m *mailbox) add(ctx context.Context, records store.Records, was Record, seen *Seen) {
-	if candidate := was.Candidate().Short(); m.of != candidate {
-		*m = mailbox{of: candidate}
+	if candidate := was.Candidate().Short(); m.of != candidate || m.reports == nil {
+		*m = mailbox{of: candidate, reports: map[string]Report{}}
 	}
-	if time.Since(m.read) >= mailPause && m.refresh(ctx, records) != nil && m.reports == nil {
+	m.refresh(ctx, records, seen.Workers)
+	if !m.known {
 		seen.Workers = nil
 		return
 	}
@@ -74,40 +83,77 @@ func (m *mailbox) add(ctx context.Context, records store.Records, was Record, se
 	for name, r := range m.reports {
 		own, has := seen.Workers[name]
 		fresh := time.Since(r.Seen) < forgetAfter
+		current := fresh && !r.Seen.Before(own.Began) // a report from an earlier outage must not end a turn
+		nodeless := !has && !withNodes[r.Role] && r.Role != ""
+		r.Began = was.Roles[cmp.Or(own.Role, r.Role)].Turns[name].Since
 		switch {
-		case has && own.Silent && fresh && !r.Seen.Before(own.Began): // a report from an earlier outage must not end a turn
-			r.Role = own.Role
+		case own.Silent && current:
+			r.Role, r.Pool, r.Arch, r.Zone, r.Off = own.Role, own.Pool, own.Arch, own.Zone, own.Off
 			seen.Workers[name] = r
-		case !has && !withNodes[r.Role] && r.Role != "" && (fresh || r.Runs == m.of):
+		case nodeless && (fresh || r.Runs == m.of):
 			seen.Workers[name] = r
 			seen.Nodes++
 		}
 	}
 }
 
-// refresh reads the reports, except those of nodes that have long been done.
-func (m *mailbox) refresh(ctx context.Context, records store.Records) error {
+// refresh reads the reports that can count, as far as mailTime allows.
+func (m *mailbox) refresh(ctx context.Context, records store.Records, workers map[string]Report) {
+	if len(m.unread) == 0 && (time.Since(m.read) < mailPause || m.list(ctx, records, workers) != nil) {
+		return
+	}
+
+	for began := time.Now(); len(m.unread) > 0; {
+		batch := m.unread[:min(len(m.unread), mailReaders)]
+		if time.Since(began) > mailTime || m.fetch(ctx, records, batch) != nil {
+			return
+		}
+		m.unread = m.unread[len(batch):]
+	}
+	m.read, m.known = time.Now(), true
+}
+
+// list begins a pass. It leaves out the nodes whose Nodes speak for them, and those that have long been done.
+func (m *mailbox) list(ctx context.Context, records store.Records, workers map[string]Report) error {
 	keys, err := records.List(ctx, mailPrefix(m.of), maxMail)
 	if err != nil {
 		return err
 	}
 
-	reports := map[string]Report{}
-	maps.Copy(reports, m.reports)
 	for _, key := range keys {
 		name := path.Base(key)
-		if r := reports[name]; r.Runs == m.of && r.Request == nil && time.Since(r.Seen) > aloneFor {
-			continue
-		}
-		data, _, err := records.Get(ctx, key)
-		if err != nil {
-			return err
-		}
-		var r Report
-		if json.Unmarshal(data, &r) == nil {
-			reports[name] = r.bounded()
+		own, hasNode := workers[name]
+		r := m.reports[name]
+		done := r.Runs == m.of && r.Request == nil && time.Since(r.Seen) > 2*wayBackFor
+		if hasNode && !own.Silent {
+			delete(m.reports, name)
+		} else if !done {
+			m.unread = append(m.unread, name)
 		}
 	}
-	m.reports, m.read = reports, time.Now()
 	return nil
+}
+
+// fetch reads some nodes' reports at once.
+func (m *mailbox) fetch(ctx context.Context, records store.Records, names []string) error {
+	texts := make([][]byte, len(names))
+	var reading errgroup.Group
+	for i, name := range names {
+		reading.Go(func() (err error) {
+			texts[i], _, err = records.Get(ctx, mailPrefix(m.of)+name)
+			if errors.Is(err, store.ErrAbsent) || m.known { // the last report stands
+				return nil
+			}
+			return err
+		})
+	}
+	err := reading.Wait()
+
+	for i, name := range names {
+		var r Report
+		if json.Unmarshal(texts[i], &r) == nil {
+			m.reports[name] = r.bounded()
+		}
+	}
+	return err
 }

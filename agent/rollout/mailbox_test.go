@@ -3,10 +3,14 @@ package rollout
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/rollout/rollouttest"
+	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 )
 
@@ -61,4 +65,42 @@ func TestMailboxThatCannotBeRead(t *testing.T) {
 	if seen.Workers != nil {
 		t.Errorf("the workers are %v, want them unknown", seen.Workers)
 	}
+}
+
+// distant is a store whose reads take 50 ms.
+type distant struct{ store.Records }
+
+func (d distant) Get(ctx context.Context, key string) ([]byte, store.Version, error) {
+	if err := sleep.For(ctx, 50*time.Millisecond); err != nil {
+		return nil, "", err
+	}
+	return d.Records.Get(ctx, key)
+}
+
+// After an outage of the API every minion has posted a report. The leader must go on deciding, and read them all in the end.
+func TestMuchMailStopsNoDecision(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const minions = 3000
+		records, p := new(rollouttest.Records), numbered(1)
+		mail := encode(&Report{Role: "minion", Request: &Request{Of: p.Short()}, Seen: time.Now()})
+		for i := range minions {
+			if _, err := records.Put(t.Context(), fmt.Sprint(mailPrefix(p.Short()), "i-", i), []byte(mail), ""); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		var keeper Keeper
+		var record Record
+		for range 5 {
+			var err error
+			record, err = keeper.Decide(t.Context(), Round{Seen: Seen{Instance: "master", Own: masterWith(p)}, Records: distant{records},
+				Newest: func(context.Context) assets.Publication { return p }, Led: &Led{}})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := record.Roles["minion"].Waiting; got != minions {
+			t.Errorf("%d minions wait, want %d", got, minions)
+		}
+	})
 }

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"rekindle/agent/assets"
@@ -19,25 +20,69 @@ const (
 
 // Memory is what a node keeps on its disk about publications.
 type Memory struct {
-	Kept   assets.Publication `json:"kept"`             // the publication that it runs, or goes back to
-	Booted string             `json:"booted,omitempty"` // see Report
-	Trial  *Trial             `json:"trial,omitempty"`
+	Kept    assets.Publication `json:"kept"`             // the publication that it runs, or goes back to
+	Booted  string             `json:"booted,omitempty"` // see Report
+	Trial   *Trial             `json:"trial,omitempty"`
+	Earlier []Step             `json:"earlier,omitempty"` // the ways back from Kept, oldest first
+	Doubt   *Doubt             `json:"doubt,omitempty"`
+	// Rejected are the publications that the node does not take again, besides that of a refused Trial.
+	Rejected []Rejection `json:"rejected,omitempty"`
+
 	// Failed lists the publications with which the current boot has failed, the latest last. Switches counts how often it has changed.
 	Failed   []string `json:"failed,omitempty"`
 	Switches int      `json:"switches,omitempty"`
+	// Outage is set if the last of them may have failed for a cause outside it.
+	Outage bool `json:"outage,omitempty"`
+	// Blamed are those among them that were at fault themselves. They are rejected once another one has booted.
+	Blamed []Rejection `json:"blamed,omitempty"`
+	// Knew is the masters' candidate when the current boot began. A later publication may be the operator's answer to its failure.
+	Knew string `json:"knew,omitempty"`
+}
+
+// Rejection is a node's finding that a publication does not work on it.
+type Rejection struct {
+	Verdict
+	Boot bool `json:"boot,omitempty"` // the node could not boot it
+}
+
+// maxRejected limits Memory.Rejected and Memory.Blamed.
+const maxRejected = 4
+
+// withRejections returns a list with more rejections, and one for each publication at most.
+func withRejections(all []Rejection, more ...Rejection) []Rejection {
+	for _, r := range more {
+		all = append(withoutRejection(all, r.Of), r)
+	}
+	return last(all, maxRejected)
+}
+
+func withoutRejection(all []Rejection, id string) []Rejection {
+	return slices.DeleteFunc(slices.Clone(all), func(r Rejection) bool { return r.Of == short(id) })
+}
+
+// rejection returns why a list has a publication, or "".
+func rejection(all []Rejection, id string) string {
+	if at := slices.IndexFunc(all, func(r Rejection) bool { return r.Of == short(id) }); at >= 0 {
+		return all[at].Why
+	}
+	return ""
 }
 
 // Trial is a node's attempt to run a publication.
 type Trial struct {
 	assets.Publication
-	Phase   Phase         `json:"phase"`
-	Request *Request      `json:"request,omitempty"` // for the turn in which it takes place
-	Exempt  []string      `json:"exempt,omitempty"`  // the components that failed before
-	Excused []string      `json:"excused,omitempty"` // those that failed before because of an outage; they count again once it has passed
-	Limit   time.Duration `json:"limit"`             // how long a component may fail
-	Starts  int           `json:"starts,omitempty"`  // how often the agent has started with it
-	Second  bool          `json:"second,omitempty"`  // the first attempt was inconclusive
-	Why     string        `json:"why,omitempty"`     // the node's refusal
+	Phase      Phase         `json:"phase"`
+	Request    *Request      `json:"request,omitempty"`    // for the turn in which it takes place; nil after a pass
+	Exempt     []string      `json:"exempt,omitempty"`     // the components that failed before
+	Excused    []string      `json:"excused,omitempty"`    // those that failed before because of an outage; they count again once it has passed
+	Limit      time.Duration `json:"limit"`                // how long a component may fail
+	Starts     int           `json:"starts,omitempty"`     // how often the agent has started with it
+	Second     bool          `json:"second,omitempty"`     // the first attempt was inconclusive
+	Why        string        `json:"why,omitempty"`        // the node's refusal
+	Touches    []string      `json:"touches,omitempty"`    // see Change
+	SparesEtcd bool          `json:"sparesEtcd,omitempty"` // see Change
+	Soak       time.Duration `json:"soak,omitempty"`       // rollout.soak, if the node is the first of its kind
+	Until      time.Time     `json:"until,omitzero"`       // the way back lasts at least until then
 	// Served is set once etcd has worked with the publication. A new minor version may have changed its data by then.
 	Served bool `json:"served,omitempty"`
 }
@@ -45,7 +90,7 @@ type Trial struct {
 // Phase is the stage of a Trial.
 type Phase string
 
-// The phases. A trial ends when its publication is stable, or when the node takes another one.
+// The phases. A trial ends when its publication is stable and wayBackFor has passed, or when the node takes another one.
 const (
 	PhaseTrying    Phase = "trying"    // the node runs the publication, in its turn
 	PhasePassed    Phase = "passed"    // it was healthy, and still goes back if that changes
@@ -69,9 +114,22 @@ func (m *Memory) accepted() assets.Publication {
 	return m.Kept
 }
 
-// refuses reports whether the node itself has refused a publication.
-func (m *Memory) refuses(id string) bool {
-	return m.Trial != nil && m.Trial.ID == id && m.Trial.Why != ""
+// refusal returns why the node itself has refused a publication, or "".
+func (m *Memory) refusal(id string) string {
+	if m.Trial != nil && m.Trial.ID == id && m.Trial.Why != "" {
+		return m.Trial.Why
+	}
+	return rejection(m.Rejected, id)
+}
+
+func (m *Memory) refuses(id string) bool { return m.refusal(id) != "" }
+
+// setTrial replaces the trial, and keeps the refusal of the last one.
+func (m *Memory) setTrial(next *Trial) {
+	if t := m.Trial; t != nil && t.Why != "" {
+		m.Rejected = withRejections(m.Rejected, Rejection{Verdict: Verdict{Of: t.Short(), Why: t.Why}})
+	}
+	m.Trial = next
 }
 
 // readMemory returns what the node has saved. If that is missing or damaged, it returns what an earlier release saved, or nothing.

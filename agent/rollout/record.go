@@ -1,10 +1,3 @@
-// Package rollout brings publications to a cluster's nodes, and keeps a bad one from harming more than the first node that tries it.
-//
-// Every node reports what it runs and asks for turns. Servers, the nodes with an API server or etcd, pass these reports to Decide, a
-// pure function, and save the result in one Record in the store. A Follower on each node takes the newest publication in its turn, and
-// goes back if the node is then unhealthy. The Coordinator connects both to the store and to Kubernetes.
-//
-// To add a rule about who goes when, change turns.go and add its invariant to the simulation. docs/upgrades.md describes the behaviour.
 package rollout
 
 import (
@@ -62,16 +55,19 @@ type Refusal struct {
 	All  bool   `json:"all,omitempty"` // it binds all roles, as a server's does
 }
 
-// Role is the state of the nodes of one role.
+// Role has the turns of one role's nodes, and sums up its kinds for the add-ons and for earlier releases.
 type Role struct {
 	Server bool   `json:"server,omitempty"`
-	Stable string `json:"stable,omitempty"` // the last publication that all of them ran
+	Stable string `json:"stable,omitempty"` // the last publication that was stable for all its kinds; it never moves back
 	Booted string `json:"booted,omitempty"` // the last stable one with which a machine has also booted
 
 	Turns     map[string]Turn `json:"turns,omitempty"`     // by node
 	Tried     []string        `json:"tried,omitempty"`     // nodes that took the candidate in a turn, and were healthy
 	Lost      int             `json:"lost,omitempty"`      // nodes that vanished during such a turn
 	Restarted int             `json:"restarted,omitempty"` // nodes that ended a turn for another cause, in the current series
+
+	Troubled map[string]time.Time `json:"troubled,omitempty"` // since when a node has not recovered from its turn
+	Deferred map[string]time.Time `json:"deferred,omitempty"` // when a node gave its turn up, because its drain did not end
 
 	Progress
 }
@@ -80,8 +76,12 @@ type Role struct {
 type Turn struct {
 	Of    string    `json:"of,omitempty"` // the publication; "" for a restart with another cause
 	Since time.Time `json:"since"`
-	// Silent is set while the node may have been off when it got the turn: its kubelet was silent, or another server has granted it.
+	// Silent is set while the node may have been on its way out when it got the turn: it was down, or another server has granted it.
 	Silent bool `json:"silent,omitempty"`
+	// First is set if no node of its kind had proved the publication.
+	First bool `json:"first,omitempty"`
+	// Yields is set while the turn is taken back from a node that cannot be drained.
+	Yields bool `json:"yields,omitempty"`
 }
 
 // Read returns the record, or an empty one if there is none. With running.ErrDamaged it returns an empty one too; the servers replace it.
@@ -188,3 +188,14 @@ func (r Record) refusal(id, role string) string {
 	}
 	return ""
 }
+
+// refusedBy reports whether a node of this very role has refused a publication.
+func (r Record) refusedBy(id, role string) bool {
+	return slices.ContainsFunc(r.Find(id).Refusals, func(r Refusal) bool { return r.Role == role })
+}
+
+// later reports whether a is listed after b. Every listed publication is later than one that is not.
+func (r Record) later(a, b string) bool { return r.position(a) > r.position(b) }
+
+// short returns the short form of a publication's ID.
+func short(id string) string { return assets.Publication{ID: id}.Short() }

@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"rekindle/agent/human"
@@ -10,22 +12,62 @@ import (
 // Report is what a node says about itself. Unless a server wrote it, it is a claim.
 type Report struct {
 	Role    string   `json:"role"`
-	Runs    string   `json:"runs,omitempty"`   // the last publication that it has accepted
+	Pool    string   `json:"pool,omitempty"`
+	Arch    string   `json:"arch,omitempty"`
+	Runs    string   `json:"runs,omitempty"`   // the last publication that it vouches for
 	Booted  string   `json:"booted,omitempty"` // the publication with which the machine booted
 	Down    bool     `json:"down,omitempty"`   // it is not ready
 	Held    Hold     `json:"held,omitempty"`   // why it does not ask for a turn
 	Why     string   `json:"why,omitempty"`    // the same, for people
 	Request *Request `json:"request,omitempty"`
 	Refused *Verdict `json:"refused,omitempty"`
+
+	Unproved string    `json:"unproved,omitempty"` // the publication that it runs, if it cannot vouch for that yet
+	Soaks    bool      `json:"soaks,omitempty"`    // only time is missing for that
+	From     string    `json:"from,omitempty"`     // the publication that it would go back to
+	Left     []Verdict `json:"left,omitempty"`     // refusals besides Refused
+	Ending   bool      `json:"ending,omitempty"`   // its instance is about to stop
+
+	// Leads is since when a master has been managing the Nodes, which shows that the API works.
+	Leads time.Time `json:"leads,omitzero"`
 	// Seen is when the node last renewed a report in the store.
 	Seen time.Time `json:"seen,omitzero"`
 	// Queued is set while a server waits for the restart lock, with another cause than a publication.
 	Queued bool `json:"queued,omitempty"`
 
-	// The leading master adds what it sees in the node's Node.
+	// The leading master adds what it sees in the node's Node, and in EC2.
 	Released bool      `json:"-"` // its agent is of an earlier release, and reports only restarts
-	Silent   bool      `json:"-"` // its kubelet has stopped reporting
+	Silent   bool      `json:"-"` // its kubelet has stopped reporting; gossip says that of a server
 	Began    time.Time `json:"-"` // when it was told to restart; zero while it waits or is drained
+	Draining string    `json:"-"` // what its drain waits for; "" unless it is drained
+	Zone     string    `json:"-"`
+	Off      bool      `json:"-"` // its instance does not run
+}
+
+func (r Report) kind() Kind { return Kind{Role: r.Role, Pool: r.Pool, Arch: r.Arch} }
+
+// took returns the publication that the node runs, proved or not. It is "" while the node boots.
+func (r Report) took() string { return cmp.Or(r.Unproved, r.Runs) }
+
+// counts reports whether a roll-out waits for the node. One that is switched off takes its turn when it is back.
+func (r Report) counts() bool { return !r.Silent && (!r.Released || r.Request != nil) }
+
+// verdicts returns all refusals of the node.
+func (r Report) verdicts() []Verdict {
+	if r.Refused == nil {
+		return r.Left
+	}
+	return append(slices.Clip(r.Left), *r.Refused)
+}
+
+// refusal returns why the node has gone back from a publication, or "".
+func (r Report) refusal(id string) string {
+	for _, v := range r.verdicts() {
+		if v.Of == id {
+			return v.Why
+		}
+	}
+	return ""
 }
 
 // Hold is a reason on the node for not taking the candidate.
@@ -35,7 +77,7 @@ type Hold string
 const (
 	HoldWindow   Hold = "window"   // rollout.window is closed
 	HoldRestart  Hold = "restart"  // rollout.mode is restart
-	HoldUnusable Hold = "unusable" // the node cannot load, plan or fetch the candidate
+	HoldUnusable Hold = "unusable" // the node cannot load, plan, fetch or boot the candidate
 )
 
 // Request asks for a turn. Earlier releases read and write it in the annotation rekindle/restart.
@@ -44,6 +86,8 @@ type Request struct {
 	Of   string `json:"of,omitempty"` // the publication
 	// Drain asks for a drain first, which Kubernetes requires before a kubelet changes its minor version.
 	Drain bool `json:"drain,omitempty"`
+	// Ahead is set if the node would take the publication without its Kubernetes version, because a master has an older one.
+	Ahead bool `json:"ahead,omitempty"`
 	// AnyTime marks a restart that is not for a publication. It ignores the window, because a renewed CA must be trusted before it signs.
 	AnyTime bool      `json:"anyTime,omitempty"`
 	Asked   time.Time `json:"asked"`
@@ -90,8 +134,20 @@ const (
 
 // bounded returns the report with its texts on one line, without secrets, and cut to their limits.
 func (r Report) bounded() Report {
-	clean := func(text string, limit int) string { return human.Truncate(human.OneLine(log.Redact(text)), limit) }
+	clean := func(text string, limit int) string {
+		if text == "" {
+			return ""
+		}
+		return human.Truncate(human.OneLine(log.Redact(text)), limit)
+	}
+
 	r.Role, r.Runs, r.Booted, r.Why = clean(r.Role, maxName), clean(r.Runs, maxName), clean(r.Booted, maxName), clean(r.Why, maxText)
+	r.Pool, r.Arch, r.Unproved, r.From = clean(r.Pool, maxName), clean(r.Arch, maxName), clean(r.Unproved, maxName), clean(r.From, maxName)
+	r.Draining, r.Left = clean(r.Draining, maxText), slices.Clone(r.Left[:min(len(r.Left), maxRejected)])
+	for i, v := range r.Left {
+		r.Left[i] = Verdict{Of: clean(v.Of, maxName), Why: clean(v.Why, maxText)}
+	}
+
 	if r.Request != nil {
 		request := *r.Request
 		request.What, request.Of = clean(request.What, maxText), clean(request.Of, maxName)

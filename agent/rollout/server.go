@@ -105,8 +105,13 @@ func (r Record) NextDecision() time.Duration {
 func (s *server) decide(ctx context.Context, n *node.Node, own Report) (Record, error) {
 	in := Round{Seen: Seen{Instance: n.Facts.Instance.ID, Own: own, Limits: n.Config.Rollout}, Records: n.Records, Led: s.leading(),
 		Newest: func(ctx context.Context) assets.Publication { return s.newest(ctx, n) }}
-	if p := n.Objects.Publication(); p.Short() == own.Runs {
+	if p := n.Objects.Publication(); p.Short() == own.took() {
 		in.Runs = p
+	}
+	peers, _, _ := s.Others.Get()
+	in.Dead = map[string]bool{}
+	for _, p := range peers {
+		in.Dead[p.Instance] = p.State == discovery.Dead || p.State == discovery.Left
 	}
 
 	first, was := s.keeper.decided.Load() == nil, s.keeper.Answer(own.Request)

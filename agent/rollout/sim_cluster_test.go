@@ -52,7 +52,11 @@ func (n *simNode) register() {
 	case n.role == "etcd":
 	case n.died.IsZero() && n.reachesAPI() && n.defect() != unitFails:
 		n.heartbeat = time.Now()
-		nodes.SetReady(n.name, master, corev1.ConditionTrue)
+		ready := corev1.ConditionTrue
+		if !n.ends.IsZero() {
+			ready = corev1.ConditionFalse
+		}
+		nodes.SetReady(n.name, master, ready)
 	case n.w.apiWorks && nodes.Get(n.name) != nil && time.Since(n.heartbeat) > 40*time.Second:
 		nodes.SetReady(n.name, master, corev1.ConditionUnknown)
 	}
@@ -114,6 +118,7 @@ func (n *simNode) Report(ctx context.Context, own Report, v View) Answer {
 	answer := n.worker.Report(ctx, l, own, v)
 	w.occurred["report through the store"] += w.store.Writes() - writes
 
+	n.reportedEnd = n.reportedEnd || !n.ends.IsZero() && l.OwnError == nil
 	n.unanswered = answer.Granted && !v.Record.Attended && n.replyTo(own.Request).Granted.IsZero()
 	answer.Granted = answer.Granted && n.lie == nil
 	return answer
@@ -210,10 +215,12 @@ func (n *simNode) editRunning(edit func(*running.Server)) {
 func (w *world) led() *Led {
 	l := &Led{API: &w.api, Nodes: w.api.All(), Instances: map[string]nodecontroller.Identity{}}
 	for _, n := range w.nodes {
-		l.Instances[n.name] = nodecontroller.Identity{}
-		if n.release != current { // the others are believed, so that they can lie
-			l.Instances[n.name] = nodecontroller.Identity{Role: n.role}
+		kind := kindOf(n.group)
+		i := nodecontroller.Identity{Arch: kind.Arch, Zone: n.zone, Off: n.stopped && w.tagged}
+		if w.tagged || n.release != current {
+			i.Role, i.Pool = kind.Role, kind.Pool
 		}
+		l.Instances[n.name] = i
 	}
 	return l
 }
@@ -222,9 +229,16 @@ func (w *world) led() *Led {
 func (w *world) decide(n *simNode, leads bool) {
 	in := Round{Seen: Seen{Instance: n.name, Own: n.own, Limits: n.last.rollout}, Records: &w.store,
 		Newest: func(context.Context) assets.Publication { return w.misread(w.manifest) }}
-	if n.last.Short() == n.own.Runs {
+	if n.last.Short() == n.own.took() {
 		in.Runs = w.misread(n.last)
 	}
+	in.Dead = map[string]bool{}
+	for _, other := range w.nodes {
+		if !other.died.IsZero() && time.Since(other.died) > 15*time.Second {
+			in.Dead[other.name] = true
+		}
+	}
+
 	input := decisionInput{seen: in.Seen, leads: leads, newest: w.manifest.ID, records: w.store.Writes(), nodes: w.api.Writes()}
 	if time.Since(n.lastTime) < 30*time.Second && reflect.DeepEqual(input, n.lastInput) {
 		return
@@ -244,6 +258,8 @@ func (w *world) decide(n *simNode, leads bool) {
 		w.reload()
 		w.distort()
 		w.observeDecision(was)
+		w.checkTurns(was)
+		w.checkStable()
 	}
 }
 

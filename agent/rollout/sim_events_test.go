@@ -15,27 +15,34 @@ import (
 func (w *world) play() {
 	w.found()
 	for range 2 + w.rand.IntN(3) {
+		if w.oneIn(2) {
+			pick(w, conditions)(w)
+			w.wait(time.Minute)
+		}
 		w.publishSomething()
 		for range w.rand.IntN(6) {
 			w.wait(w.between(0, pick(w, []time.Duration{30 * time.Second, 2 * time.Minute, 8 * time.Minute})))
-			pick(w, events)(w)
+			pick(w, slices.Concat(events, conditions))(w)
 		}
 		w.wait(w.between(tick, 2*time.Minute))
 		if !w.oneIn(3) {
 			w.calm()
 		}
+		if w.oneIn(2) {
+			w.awaitLateFaults()
+		}
 	}
 
 	for _, n := range w.live(func(n *simNode) bool {
-		return n.lie != nil || n.release != current && (isServerRole(n.role) || !n.works())
+		return n.lie != nil || n.sick || n.release != current && (isServerRole(n.role) || !n.works())
 	}) {
 		w.note("operator replaces a node", "%s", n.name)
 		w.terminate(n)
 		w.wait(6 * time.Minute)
 	}
 	w.calm()
-	if w.broken == nil && slices.ContainsFunc(w.roles, func(role string) bool { return !w.mustReach(role) }) {
-		w.publish("sound publication", w.edited(w.lastSound(), simRoles))
+	if w.broken == nil && slices.ContainsFunc(w.groups, func(group string) bool { return !w.mustReach(kindOf(group).Role) }) {
+		w.publish("sound publication", w.edited(w.lastSound(), simGroups))
 		w.calm()
 	}
 }
@@ -48,62 +55,65 @@ func (w *world) wait(d time.Duration) {
 
 // found starts a cluster, sometimes with agents of an earlier release.
 func (w *world) found() {
-	w.publish("first publication", simPublication{roles: map[string]content{}, minor: 36, firstMinor: 36, rollout: config.Default().Rollout})
-	w.published[0].rollout.WavePercent = pick(w, []int{10, 30, 100})
+	w.publish("first publication", simPublication{gives: map[string]content{}, minor: 36, firstMinor: 36, rollout: config.Default().Rollout})
+	w.published[0].rollout.WavePercent = pick(w, []int{10, 30, 50, 100})
+	w.tagged = w.oneIn(2)
 	if w.oneIn(2) {
 		w.mirror = w.manifest
 	}
 
-	w.roles = simRoles[1:]
+	w.groups = simGroups[1:]
 	if w.oneIn(4) {
-		w.roles = simRoles
+		w.groups = simGroups
 	}
 	releases := pick(w, [][]release{{current}, {current}, {current}, {current}, {current, releaseA5}, {current, current, releaseA5, release1D}})
-	sizes := map[string]int{"etcd": pick(w, []int{1, 3}), "master": pick(w, []int{1, 3}), "minion": 2 + w.rand.IntN(5), "gpu": 1 + w.rand.IntN(3)}
-	for _, role := range w.roles {
-		w.occurred[fmt.Sprint(sizes[role], " ", role)]++
-		for range sizes[role] {
-			n := w.launch(role, pick(w, releases))
+	sizes := map[string]int{"etcd": pick(w, []int{1, 3}), "master": pick(w, []int{1, 3}), "minion": 2 + w.rand.IntN(5),
+		"gpu": 1 + w.rand.IntN(2), "ingress": 1 + w.rand.IntN(3), "arm": w.rand.IntN(3)}
+	for _, group := range w.groups {
+		w.occurred[fmt.Sprint(sizes[group], " ", group)]++
+		for range sizes[group] {
+			n := w.launch(group, pick(w, releases))
 			w.note("launch", "%s %s", n.name, n.release)
 		}
 	}
 	w.wait(2 * time.Minute)
+	w.founders = slices.DeleteFunc(slices.Clone(w.groups), func(group string) bool { return sizes[group] == 0 })
 }
 
 // lastSound returns the last publication without a defect.
 func (w *world) lastSound() *simPublication {
 	for _, p := range slices.Backward(w.published) {
-		if !slices.ContainsFunc(simRoles, func(role string) bool { return p.roles[role].defect != sound }) {
+		if !slices.ContainsFunc(simGroups, func(group string) bool { return p.gives[group].defect != sound }) {
 			return p
 		}
 	}
 	return nil
 }
 
-// edited returns a publication like from, for the present era and version, in which the files of some roles differ.
-func (w *world) edited(from *simPublication, roles []string) simPublication {
+// edited returns a publication like from, for the present era and version, in which the files of some groups differ.
+func (w *world) edited(from *simPublication, groups []string) simPublication {
 	p := *from
-	p.roles, p.rollout.Mode, p.rollout.Window = maps.Clone(from.roles), config.RolloutAuto, ""
+	p.gives, p.rollout.Mode, p.rollout.Window = maps.Clone(from.gives), config.RolloutAuto, ""
 	p.minor = w.newest().minor
-	for _, role := range simRoles {
-		c := p.roles[role]
+	for _, group := range simGroups {
+		c := p.gives[group]
 		c.era = w.era
-		if slices.Contains(roles, role) {
+		if slices.Contains(groups, group) {
 			c.files = len(w.published) + 1
 		}
-		p.roles[role] = c
+		p.gives[group] = c
 	}
 	return p
 }
 
 func (w *world) publishSomething() {
-	roles := pick(w, [][]string{simRoles, simRoles, {"master"}, {"minion"}, {"minion"}, {"minion", "gpu"}, {pick(w, w.roles)}})
-	p, kind := w.edited(w.lastSound(), roles), "sound publication"
+	groups := pick(w, [][]string{simGroups, simGroups, {"master"}, {"minion"}, simGroups[2:], simGroups[2:], {pick(w, w.groups)}})
+	p, kind := w.edited(w.lastSound(), groups), "sound publication"
 	edit := func(change func(*content)) {
-		for _, role := range roles {
-			c := p.roles[role]
+		for _, group := range groups {
+			c := p.gives[group]
 			change(&c)
-			p.roles[role] = c
+			p.gives[group] = c
 		}
 	}
 
@@ -123,16 +133,25 @@ func (w *world) publishSomething() {
 		p.rollout.Mode = "restart"
 	}
 
+	if w.oneIn(6) { // such as an add-on
+		p = *w.newest()
+		w.publish("publication for no node", p)
+		return
+	}
+
 	switch choice := w.rand.IntN(14); {
 	case choice < 7:
-		d, delay := pick(w, defects), w.between(time.Minute, 3*time.Minute)
+		d, delay := pick(w, defects), w.between(time.Minute, pick(w, []time.Duration{3 * time.Minute, 50 * time.Minute}))
+		if w.oneIn(3) { // it changes more groups than it breaks
+			groups = []string{pick(w, groups)}
+		}
 		edit(func(c *content) {
 			c.defect = d
 			if d == badLater {
 				c.delay = delay
 			}
 		})
-		kind, p.unreadable = "publication that "+string(d), d == unusable && len(roles) == len(simRoles)
+		kind, p.unreadable = "publication that "+string(d), d == unusable && len(groups) == len(simGroups)
 	case choice == 7:
 		kind, p = "undo", *pick(w, w.published)
 	case choice == 8:
@@ -144,7 +163,7 @@ func (w *world) publishSomething() {
 			old.excused["master"] = true
 		}
 		w.wait(w.between(0, 10*time.Minute))
-		p = w.edited(w.lastSound(), simRoles)
+		p = w.edited(w.lastSound(), simGroups)
 	}
 	p.minor = max(p.minor, w.newest().minor)
 	w.publish(kind, p)
@@ -197,9 +216,9 @@ var events = []func(*world){
 		}
 	},
 	func(w *world) {
-		role := pick(w, simRoles[2:])
-		for i := 0; i < 2 && len(w.live(isWorker)) < 12; i++ {
-			w.note("scale-out", "%s", w.launch(role, current).name)
+		group := pick(w, simGroups[2:])
+		for i := 0; i < 2 && len(w.live(isWorker)) < 14; i++ {
+			w.note("scale-out", "%s", w.launch(group, current).name)
 		}
 	},
 	func(w *world) {
@@ -209,6 +228,62 @@ var events = []func(*world){
 	func(w *world) {
 		w.toOne("minion lies", func(n *simNode) bool { return n.role == "minion" && n.release == current && n.up }, w.makeUpLie)
 	},
+}
+
+// conditions are events that last, and may also come before a publication.
+var conditions = []func(*world){
+	func(w *world) {
+		w.toOne("node falls sick", func(n *simNode) bool { return n.accepted }, func(n *simNode) {
+			n.sick = true
+			for _, p := range w.published { // nothing tells this from a late fault
+				p.excused[n.role] = true
+			}
+		})
+	},
+	func(w *world) { w.toOne("node is stopped", isWorker, w.stop) },
+	func(w *world) { w.toOne("budget blocks", isWorker, func(n *simNode) { n.blocked = true }) },
+	func(w *world) {
+		for range 2 {
+			w.toOne("scale-in", isWorker, w.scaleIn)
+		}
+	},
+	func(w *world) {
+		group := pick(w, simGroups[3:])
+		w.note("group is emptied", "%s", group)
+		for _, n := range w.live(func(n *simNode) bool { return n.group == group }) {
+			w.scaleIn(n)
+		}
+	},
+	func(w *world) {
+		w.toOne("outage during a boot", func(n *simNode) bool { return n.role != "etcd" }, func(n *simNode) {
+			w.terminate(n)
+			w.successor[len(w.successor)-1].outage = w.between(trialLimit, 3*trialLimit)
+		})
+	},
+	func(w *world) { w.setPaused(true) },
+}
+
+// stop switches a machine off for good. Its Node stays. A story stops only one, since two that go silent look like a late fault.
+func (w *world) stop(n *simNode) {
+	if !slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.stopped }) {
+		w.terminate(n)
+		n.stopped, w.successor = true, w.successor[:len(w.successor)-1]
+	}
+}
+
+func (w *world) scaleIn(n *simNode) {
+	if n.ready() && n.up && n.release == current {
+		n.ends = time.Now().Add(w.between(15*time.Second, 2*time.Minute))
+	}
+}
+
+// awaitLateFaults lets the time pass in which a late fault shows, and the nodes must recover.
+func (w *world) awaitLateFaults() {
+	for range 70 {
+		if len(w.live(func(n *simNode) bool { return n.started && n.last.gives[n.group].defect == badLater })) > 0 {
+			w.wait(time.Minute)
+		}
+	}
 }
 
 func (w *world) setPaused(paused bool) {
@@ -226,6 +301,7 @@ func (w *world) setPaused(paused bool) {
 
 // makeUpLie gives a node a false report.
 func (w *world) makeUpLie(n *simNode) {
+	w.hadLiar = true
 	huge := strings.Repeat("ü\n", 1000)
 	some := func() string {
 		return pick(w, []string{w.newest().Short(), w.newest().Short(), pick(w, w.published).Short(), "", huge})

@@ -11,7 +11,7 @@ import (
 type invariant string
 
 const (
-	oneTries      invariant = "at most one node of a role runs an untried publication"
+	oneTries      invariant = "at most one node of a kind runs an untried publication"
 	oneIsHarmed   invariant = "a publication that fails at once harms at most one node at a time"
 	recovers      invariant = "a harmed node recovers by itself"
 	becomesReady  invariant = "a new node becomes ready"
@@ -59,12 +59,13 @@ type observations struct {
 func (n *simNode) observeBoot(p *simPublication, view View) {
 	m := n.f.Memory
 	n.mayGoBack = len(m.Failed) > 0 || m.phase() == PhaseReturning || n.clumsy() || !n.accepted
+	n.checkBoot(p, view)
 	if len(m.Failed) > 0 {
 		n.w.occurred["boot falls back"]++
 	}
-	if n.last == nil || p.roles[n.role] != n.last.roles[n.role] {
+	if n.last == nil || p.gives[n.group] != n.last.gives[n.group] {
 		blind := view.Stale && m.Kept.ID == ""
-		n.exempt = len(m.Failed) > 0 || n.self.Manual || blind || n.w.record.Roles[n.role].Stable == ""
+		n.exempt = len(m.Failed) > 0 || n.self.Manual || blind || !n.w.passedAny(n.group) || n.w.record.Roles[n.role].Stable == ""
 	}
 }
 
@@ -76,7 +77,8 @@ func (n *simNode) observeApply(p *simPublication, back bool) {
 	case back:
 		n.exempt = true
 	case n.f.InTurn():
-		n.exempt = !n.works() || n.unanswered || n.oldTurn.Equal(n.f.Memory.Trial.Request.Asked)
+		n.checkRetake(p)
+		n.exempt = !n.works() || n.sick || n.defect() != sound || n.unanswered || n.oldTurn.Equal(n.f.Memory.Trial.Request.Asked)
 		byHand := p.manual() || n.last.manual() // the operator has chosen the moment
 		if !w.record.Paused.IsZero() || !p.rollout.Open(time.Now()) && !byHand {
 			w.violate(obeysOperator, "%s tries %s", n.name, p.Short())
@@ -103,8 +105,8 @@ func (n *simNode) observe() {
 	n.accepted = true
 	if n.last.ID != m.accepted().ID {
 		n.w.violate(acceptsItsOwn, "%s runs %s and accepts %s", n.name, n.last.Short(), m.accepted().Short())
-	} else if n.works() || m.phase() == PhasePassed {
-		n.w.passed[roleContent{n.role, n.last.roles[n.role]}] = true
+	} else if n.works() && n.defect() == sound {
+		n.w.passed[groupContent{n.group, n.last.gives[n.group]}] = true
 	}
 }
 
@@ -117,7 +119,7 @@ func (w *world) observeDecision(was Record) {
 			}
 		}
 	}
-	for _, name := range simRoles {
+	for _, name := range simGroups {
 		role := w.record.Roles[name]
 		if old := was.Roles[name]; role.State != old.State || role.Stable != old.Stable {
 			w.note("state "+string(role.State), "%s, stable %s, booted %s %.80q", name, role.Stable, role.Booted, role.Why)
@@ -147,16 +149,27 @@ func (w *world) checkRefusal(p *simPublication, refusal Refusal) {
 	// Nothing tells these coincidences from a publication that cuts nodes off, kills machines, or makes the agent exit.
 	vanished := p.lost >= maxLost && strings.Contains(refusal.Why, "vanished")
 	exited := p.restarts > maxStarts && strings.Contains(refusal.Why, "keeps exiting")
-	if w.apiOutages > 1 || vanished || exited {
+	sick := slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.sick && n.role == refusal.Role })
+	hidden := sick && !w.apiFailed.Before(p.Time) // the outage seems to be why its pod has failed before
+	if w.apiOutages > 1 || vanished || exited || hidden {
 		p.excused[refusal.Role] = true
 	}
-	if w.isSound(p, refusal.Role) && w.isSound(p, "master") && w.isSound(p, "etcd") && !p.excused[refusal.Role] {
+	if w.isSoundForRole(p, refusal.Role) && w.isSound(p, "master") && w.isSound(p, "etcd") && !p.excused[refusal.Role] {
 		w.violate(notRefused, "%s for %.20q: %.120q", p.Short(), refusal.Role, refusal.Why)
 	}
 }
 
-func (w *world) isSound(p *simPublication, role string) bool {
-	return p.roles[role].defect == sound && (p.roles[role].era == w.era || !slices.Contains(simRoles, role))
+func (w *world) isSound(p *simPublication, group string) bool {
+	return p.gives[group].defect == sound && p.gives[group].era == w.era
+}
+
+func (w *world) isSoundForRole(p *simPublication, role string) bool {
+	return !slices.ContainsFunc(simGroups, func(group string) bool { return kindOf(group).Role == role && !w.isSound(p, group) })
+}
+
+// isHindered reports whether a node of the role cannot take or prove a publication.
+func (w *world) isHindered(role string) bool {
+	return len(w.live(func(n *simNode) bool { return n.role == role && (n.sick || n.blocked) })) > 0
 }
 
 // checkChange is called before a machine's components change.
@@ -177,23 +190,24 @@ func (w *world) checkChange(n *simNode, p *simPublication, minor int) {
 func (w *world) checkAlways() {
 	var untried []*simNode
 	for _, n := range w.nodes {
-		counts := n.started && n.died.IsZero() && n.release == current && n.lie == nil && !n.exempt
-		if counts && !n.last.excused[n.role] && !w.passed[roleContent{n.role, n.last.roles[n.role]}] {
+		counts := n.started && n.died.IsZero() && n.release == current && n.lie == nil && !n.exempt && n.ends.IsZero()
+		if counts && !n.last.excused[n.role] && !w.passed[groupContent{n.group, n.last.gives[n.group]}] {
 			untried = append(untried, n)
 		}
 	}
 
 	for i, a := range untried {
 		undisturbed := min(time.Since(a.since), time.Since(a.disturbed), time.Since(w.storeBack), time.Since(a.clumsyTill))
-		if a.last.roles[a.role].defect.failsAtOnce() && undisturbed > trialLimit+2*time.Minute {
+		if a.last.gives[a.group].defect.failsAtOnce() && undisturbed > trialLimit+2*time.Minute {
 			w.violate(recovers, "%s still runs %s", a.name, a.last.Short())
 		}
 		for _, b := range untried[:i] {
 			switch {
 			case a.last != b.last:
-			case a.role == b.role:
+			case a.group == b.group:
 				w.violate(oneTries, "%s and %s run %s", a.name, b.name, a.last.Short())
-			case a.defect().failsAtOnce() && a.last.roles[a.role].defect.failsAtOnce() && b.last.roles[b.role].defect.failsAtOnce():
+			case w.passedInRole(a.last, a.role), w.passedInRole(a.last, b.role): // the first nodes of its other kinds go together
+			case a.defect().failsAtOnce() && a.last.gives[a.group].defect.failsAtOnce() && b.last.gives[b.group].defect.failsAtOnce():
 				w.violate(oneIsHarmed, "%s and %s run %s", a.name, b.name, a.last.Short())
 			}
 		}
@@ -234,21 +248,24 @@ func (w *world) owed() *violation {
 		switch {
 		case !n.accepted && w.canBoot(n):
 			return &violation{becomesReady, fmt.Sprintf("%s is not ready: %v", n.name, n.f.boot.err)}
-		case n.accepted && !n.exempt && n.started && n.last.roles[n.role].defect.failsAtOnce():
+		case n.accepted && !n.exempt && n.started && n.last.gives[n.group].defect.failsAtOnce():
 			return &violation{recovers, n.name + " still runs " + n.last.Short()}
 		}
 	}
 
 	newest := w.newest()
-	for _, role := range w.roles {
+	for _, role := range simGroups[:4] {
 		if !w.mustReach(role) {
 			continue
 		}
 		for _, n := range w.live(func(n *simNode) bool { return n.role == role && n.release == current }) {
+			if n.blocked && n.minor != newest.minor {
+				continue
+			}
 			if n.last != newest || !n.ready() {
 				return &violation{reachesAll, n.name + " is not ready with " + newest.Short()}
 			}
-			if r := w.record.Roles[role]; r.Stable != newest.Short() || r.State != Stable {
+			if r := w.record.Roles[role]; !w.isHindered(role) && (r.Stable != newest.Short() || r.State != Stable) {
 				return &violation{reachesAll, fmt.Sprintf("%s is %s with %s: %.100s", role, r.State, r.Stable, r.Why)}
 			}
 		}
@@ -258,22 +275,22 @@ func (w *world) owed() *violation {
 
 // canBoot reports whether one of the publications that a new node must try works for it.
 func (w *world) canBoot(n *simNode) bool {
-	if n.role != "etcd" && !w.apiWorks && (isWorker(n) || w.roles[0] == "etcd") {
+	if n.role != "etcd" && !w.apiWorks && (isWorker(n) || w.groups[0] == "etcd") {
 		return false
 	}
-	if p := w.newest(); p.manual() && p.roles[n.role].defect == kills { // a machine that dies cannot try another one
+	if p := w.newest(); p.manual() && p.gives[n.group].defect == kills { // a machine that dies cannot try another one
 		return false
 	}
-	choices := []*simPublication{w.find(w.record.Roles[n.role].Stable)}
-	if w.read().refusal(w.newest().Short(), n.role) == "" {
+	choices := []*simPublication{w.bootsFirst(n.group)}
+	if w.read().refusal(w.newest().Short(), n.role) == "" && w.newest().minor == 36 {
 		choices = append(choices, w.newest())
 	}
-	if n.role == "master" && w.newest().roles[n.role].defect != kills { // the newest comes first
+	if n.role == "master" && w.newest().gives[n.group].defect != kills { // the newest comes first
 		choices = append(choices, w.lastBooted)
 	}
 
 	return slices.ContainsFunc(choices, func(p *simPublication) bool {
-		if p == nil || !w.isSound(p, n.role) {
+		if p == nil || !w.isSound(p, n.group) {
 			return false
 		}
 		_, err := n.plan(p)
@@ -286,9 +303,9 @@ func (w *world) mustReach(role string) bool {
 	p := w.newest()
 	for _, r := range []string{"etcd", "master", role} {
 		holdsUp := func(n *simNode) bool {
-			return n.release != current && (n.role == r && !isWorker(n) || !n.works()) || n.lie != nil && (n.lie.Role == r || n.role == r)
+			return n.sick && !isWorker(n) || n.release != current && (n.role == r && !isWorker(n) || !n.works()) || n.lie != nil && (n.lie.Role == r || n.role == r)
 		}
-		if slices.Contains(w.roles, r) && (!w.isSound(p, r) || p.excused[r] || slices.ContainsFunc(w.nodes, holdsUp)) {
+		if slices.Contains(w.groups, r) && (!w.isSoundForRole(p, r) || p.excused[r] || slices.ContainsFunc(w.nodes, holdsUp)) {
 			return false
 		}
 	}

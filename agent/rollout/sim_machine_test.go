@@ -19,11 +19,17 @@ import (
 
 // simNode is a machine with its agent. It implements Machine and Cluster.
 type simNode struct {
-	w          *world
-	name, role string
-	release    release
-	lie        *Report // what it reports instead of the truth
-	died       time.Time
+	w           *world
+	name, role  string
+	group, zone string
+	release     release
+	lie         *Report   // what it reports instead of the truth
+	died        time.Time // or was stopped
+	stopped     bool
+	ends        time.Time // when a scale-in ends it
+	sick        bool      // its minor pod crashes for a cause on the machine
+	blocked     bool      // a disruption budget keeps its pods
+	waitsTill   time.Time // its boot fails until then, because of KMS or a quorum
 
 	// The machine.
 	disk       []byte          // Memory
@@ -47,6 +53,7 @@ type simNode struct {
 
 	connection
 	observations
+	history
 }
 
 var errOutage = errors.New("503 SlowDown")
@@ -55,10 +62,11 @@ var errOutage = errors.New("503 SlowDown")
 func (n *simNode) startAgent() {
 	n.unlock()
 	n.f = &Follower{Machine: n, Cluster: n, Save: n.save, Logger: slog.New(slog.DiscardHandler)}
+	n.f.ending = func() bool { return !n.ends.IsZero() }
 	if n.disk != nil {
 		n.w.must(json.Unmarshal(n.disk, &n.f.Memory))
 	}
-	n.self, n.serving, n.following, n.up = Self{Running: n.settled}, nil, false, false
+	n.self, n.serving, n.following, n.up = Self{Pool: kindOf(n.group).Pool, Arch: kindOf(n.group).Arch, Running: n.settled}, nil, false, false
 	n.attempts, n.nextTry = n.f.Switches(), time.Time{}
 	n.own, n.worker, n.keeper = Report{}, &Worker{Follower: n.f}, &Keeper{Logger: n.f.Logger}
 }
@@ -81,7 +89,8 @@ func (n *simNode) save(_ context.Context, m Memory) (err error) {
 
 // step does what Run in package agent and Coordinator.Run do in one tick.
 func (n *simNode) step(news bool) {
-	if n.defect() == kills && time.Since(n.since) >= tick {
+	scaledIn := !n.ends.IsZero() && time.Now().After(n.ends)
+	if scaledIn || n.defect() == kills && time.Since(n.since) >= tick {
 		n.w.note("machine dies", "%s", n.name)
 		n.w.terminate(n)
 		return
@@ -144,7 +153,7 @@ func (n *simNode) boot(view View) error {
 			return Loaded{}, reasons.Fail(reasons.ConfigInvalid, "", errors.New("cluster.yaml is unreadable"))
 		}
 
-		c := &config.Config{Role: n.role, Rollout: p.rollout}
+		c := &config.Config{Role: n.role, Pool: kindOf(n.group).Pool, Rollout: p.rollout}
 		c.Timeouts.Unit, c.Kubernetes.Version = trialLimit, semantic(p.minor)
 		newest := n.w.find(view.Newest.ID)
 		readsNewest := !newest.unreadable && !view.Stale && !n.self.Running
@@ -159,6 +168,9 @@ func (n *simNode) boot(view View) error {
 	if err != nil {
 		return err
 	}
+	if time.Now().Before(n.waitsTill) {
+		return reasons.Fail(reasons.PKIBlocked, "", errOutage)
+	}
 	if n.serving != nil && !n.sameServices(p) {
 		return ErrRestart
 	}
@@ -170,14 +182,14 @@ func (n *simNode) boot(view View) error {
 func (p *simPublication) manual() bool { return p.rollout.Mode != config.RolloutAuto }
 
 func (n *simNode) sameServices(p *simPublication) bool {
-	return n.serving.roles[n.role].services == p.roles[n.role].services
+	return n.serving.gives[n.group].services == p.gives[n.group].services
 }
 
 func semantic(minor int) string { return fmt.Sprintf("1.%d.0", minor) }
 
 // plan returns the minor version of Kubernetes that the node would run with a publication.
 func (n *simNode) plan(p *simPublication) (minor int, err error) {
-	if p.roles[n.role].defect == unusable {
+	if p.gives[n.group].defect == unusable {
 		return 0, reasons.Fail(reasons.PlanInvalid, "", errors.New("a template is wrong"))
 	}
 	if n.role == "etcd" {
@@ -208,7 +220,7 @@ func (n *simNode) plan(p *simPublication) (minor int, err error) {
 }
 
 func (n *simNode) changes(p *simPublication, minor int) bool {
-	return !n.started || p.roles[n.role] != n.last.roles[n.role] || minor != n.minor
+	return !n.started || p.gives[n.group] != n.last.gives[n.group] || minor != n.minor
 }
 
 // run makes the machine run a publication.
@@ -219,6 +231,7 @@ func (n *simNode) run(p *simPublication, minor int) error {
 		n.fromBoot, n.since, n.bootEra = !n.settled && n.release == current || !n.started, time.Now(), n.w.era
 	}
 	n.last, n.minor, n.started = p, minor, true
+	n.observeRun()
 
 	if n.defect() == unitFails {
 		return reasons.Fail(reasons.UnitFailed, "", errors.New("kubelet.service does not start"))
@@ -232,7 +245,7 @@ func (n *simNode) defect() defect {
 		return sound
 	}
 
-	c := n.last.roles[n.role]
+	c := n.last.gives[n.group]
 	switch {
 	case c.defect == badAtBoot && n.fromBoot:
 		return unitFails
@@ -248,7 +261,9 @@ func (n *simNode) defect() defect {
 
 // works reports whether the machine's own components work.
 func (n *simNode) works() bool {
-	return n.died.IsZero() && n.started && time.Since(n.since) >= 2*tick && n.defect() == sound
+	d := n.defect()
+	serves := d == sound || d == sideFails || d == noPods && !n.fromBoot // what runs already survives a broken runtime
+	return n.died.IsZero() && n.started && time.Since(n.since) >= 2*tick && serves
 }
 
 func (n *simNode) ready() bool { return n.works() && (n.w.apiWorks || n.role == "etcd") }
@@ -259,9 +274,15 @@ func (n *simNode) Check(context.Context) (all []readiness.Failure) {
 	case unitFails:
 		all = append(all, readiness.Failure{Component: "kubelet.service", Why: "exit status 1", Minor: true})
 	case crashLoop:
-		starts := 1 + int((time.Since(n.since)-n.last.roles[n.role].delay)/(15*time.Second))
+		starts := 1 + int((time.Since(n.since)-n.last.gives[n.group].delay)/(15*time.Second))
 		all = append(all, readiness.Failure{Component: "pod", Why: "unknown flag", Starts: starts})
+	case noPods: // the probe takes longer than a node needs to settle
+		found := time.Since(n.since) > 2*settleTime
+		all = append(all, readiness.Failure{Component: readiness.ComponentRuntime, Why: "no such runtime", Unknown: !found, Certain: found})
 	default:
+	}
+	if !n.ends.IsZero() {
+		all = append(all, readiness.Failure{Component: readiness.ComponentNode, Why: "node is shutting down"})
 	}
 
 	if !n.ready() {
@@ -270,6 +291,10 @@ func (n *simNode) Check(context.Context) (all []readiness.Failure) {
 			component = "API server"
 		}
 		all = append(all, readiness.Failure{Component: component, Why: "no answer", Shared: true})
+	}
+	if n.sick || n.defect() == sideFails {
+		starts := 1 + int(time.Since(n.since)/(15*time.Second))
+		all = append(all, readiness.Failure{Component: "pod side", Why: "it exits", Extra: true, Starts: starts})
 	}
 	return all
 }
@@ -288,6 +313,7 @@ func (n *simNode) Prepare(_ context.Context, id string) (Change, error) {
 	}
 	if n.changes(p, minor) && !n.skipsTurn(p) {
 		change.What, change.Drain = "kubelet.service", minor != n.minor
+		change.Touches, change.Ahead = []string{"pod", "pod side"}, isWorker(n) && minor < p.minor
 	}
 	return change, nil
 }

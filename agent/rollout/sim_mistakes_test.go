@@ -120,7 +120,7 @@ func (w *world) distort() {
 
 // skipsTurn reports whether the node takes a change for none. The released agent did so for static pods.
 func (n *simNode) skipsTurn(p *simPublication) bool {
-	return n.w.mistake == skipsTurn && p.roles[n.role].defect == crashLoop
+	return n.w.mistake == skipsTurn && p.gives[n.group].defect == crashLoop
 }
 
 // blamesBookkeeping returns the error that the released agent made of a failed request.

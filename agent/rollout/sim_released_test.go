@@ -139,7 +139,7 @@ func (n *simNode) judgeAsReleased() {
 			o.restarted = p.Short()
 		}
 		o.good, o.trying, o.request = p, time.Time{}, nil
-		n.w.passed[roleContent{n.role, p.roles[n.role]}] = true
+		n.w.passed[groupContent{n.group, p.gives[n.group]}] = true
 		n.unlock()
 		_ = n.Settle(n.w.ctx) // the next resync tries again
 		if isServerRole(n.role) && n.w.storeWorks() && !slices.Contains(n.w.running.Healthy, p.ID) {

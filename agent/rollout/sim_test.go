@@ -25,7 +25,11 @@ var telling = []uint64{95, 115, 137, 929, 998, 1017, 1307}
 func simulate(t *testing.T, seed uint64, m mistake, occurred map[string]int) (w *world) {
 	synctest.Test(t, func(t *testing.T) {
 		w = &world{ctx: t.Context(), rand: rand.New(rand.NewPCG(seed, 0)), mistake: m, occurred: occurred, began: time.Now(),
-			running: running.Record{Servers: map[string]running.Server{}}, passed: map[roleContent]bool{}}
+			running: running.Record{Servers: map[string]running.Server{}}, passed: map[groupContent]bool{},
+			soundAt: map[string]time.Time{}, unbootable: map[*simPublication]time.Time{}}
+		w.api.Blocked = func(name string) bool {
+			return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.name == name && n.blocked })
+		}
 		ended, end := context.WithCancel(t.Context())
 		end()
 		w.ended = ended
@@ -81,6 +85,7 @@ func mustOccur() []string {
 		"Save fails", "Settle fails", "Lock fails", "boot reads the mirror", "old manifest is put back", "minion lies",
 		"release a5a9b47a takes a publication", "release 1dc4a70 takes a publication", "released master gives a turn",
 		"released agent goes back", "agent restarts itself", "boot falls back",
+		"node falls sick", "node is stopped", "scale-in", "group is emptied", "budget blocks", "outage during a boot",
 	}
 	for _, d := range defects {
 		all = append(all, "publication that "+string(d))

@@ -21,7 +21,7 @@ const (
 	resyncTime = 10 * time.Minute
 )
 
-// defect is what is wrong with a publication for one role.
+// defect is what is wrong with a publication for one group.
 type defect string
 
 const (
@@ -32,14 +32,18 @@ const (
 	cutsOff   defect = "cuts the node off"
 	badAtBoot defect = "fails at boot"
 	badLater  defect = "fails later"
+	noPods    defect = "lets no new pod start"
+	sideFails defect = "has a minor pod that crashes"
 	kills     defect = "kills the machine"
 )
 
-var defects = []defect{unusable, unitFails, crashLoop, cutsOff, badAtBoot, badLater, kills}
+var defects = []defect{unusable, unitFails, crashLoop, cutsOff, badAtBoot, badLater, badLater, noPods, sideFails, kills}
 
-func (d defect) failsAtOnce() bool { return d == unitFails || d == crashLoop || d == cutsOff }
+func (d defect) failsAtOnce() bool {
+	return slices.Contains([]defect{unitFails, crashLoop, cutsOff, noPods, sideFails}, d)
+}
 
-// content is what a publication gives one role. Equal contents change nothing on a node.
+// content is what a publication gives one group. Equal contents change nothing on a node.
 type content struct {
 	files    int // the serial of the publication that changed them
 	services int // the same for the agent's own settings
@@ -51,9 +55,9 @@ type content struct {
 // simPublication is a publication, and what the simulation knows about it.
 type simPublication struct {
 	assets.Publication
-	roles      map[string]content
-	minor      int // of Kubernetes
-	firstMinor int // it has the assets from this version on
+	gives      map[string]content // by group
+	minor      int                // of Kubernetes
+	firstMinor int                // it has the assets from this version on
 	rollout    config.Rollout
 	unreadable bool // its configuration does not even tell a node its role
 
@@ -61,7 +65,18 @@ type simPublication struct {
 	excused        map[string]bool // the roles that may refuse it although it is sound
 }
 
-var simRoles = []string{"etcd", "master", "minion", "gpu"}
+// simGroups are the Auto Scaling groups, each with one kind of node.
+var simGroups = []string{"etcd", "master", "minion", "gpu", "ingress", "arm"}
+
+func kindOf(group string) Kind {
+	switch group {
+	case "ingress":
+		return Kind{Role: "minion", Pool: group, Arch: "amd64"}
+	case "arm":
+		return Kind{Role: "minion", Arch: "arm64"}
+	}
+	return Kind{Role: group, Arch: "amd64"}
+}
 
 func isServerRole(role string) bool { return role == "master" || role == "etcd" }
 
@@ -75,10 +90,14 @@ type world struct {
 	story      []string
 	broken     *violation
 
-	nodes     []*simNode
-	launched  int
-	successor []launch
-	roles     []string // those that the cluster has
+	nodes             []*simNode
+	launched          int
+	successor         []launch
+	groups            []string // those that the cluster has
+	founders          []string // those that had nodes at first
+	hadLiar, upgraded bool
+	tagged            bool // EC2 knows each role and pool
+	mixed             bool // agents of earlier releases have taken part
 
 	published []*simPublication
 	manifest  *simPublication // the newest, unless an old one was put back
@@ -100,12 +119,14 @@ type world struct {
 	apiFailed          time.Time // when it last did
 	apiOutages         int       // those that outlasted a trial, for whatever cause
 
-	passed     map[roleContent]bool
-	lastBooted *simPublication // by a master
+	passed     map[groupContent]bool         // a node has worked with it
+	soundAt    map[string]time.Time          // when a group's new nodes last got a sound publication
+	unbootable map[*simPublication]time.Time // when a master found that it is
+	lastBooted *simPublication               // by a master
 }
 
-type roleContent struct {
-	role string
+type groupContent struct {
+	group string
 	content
 }
 
@@ -113,6 +134,7 @@ type roleContent struct {
 type launch struct {
 	at       time.Time
 	replaces *simNode
+	outage   time.Duration // of something that its boot needs
 }
 
 // note counts that something has occurred, and adds it to the story.
@@ -157,13 +179,13 @@ func (w *world) publish(kind string, p simPublication) {
 	}
 	w.published = append(w.published, &p)
 	w.manifest = &p
-	w.note(kind, "%s has 1.%d (assets from 1.%d), %v, %v", p.Short(), p.minor, p.firstMinor, p.rollout, p.roles)
+	w.note(kind, "%s has 1.%d (assets from 1.%d), %v, %v", p.Short(), p.minor, p.firstMinor, p.rollout, p.gives)
 }
 
 // live returns the machines that run, and for which keep is true.
 func (w *world) live(keep func(*simNode) bool) (all []*simNode) {
 	for _, n := range w.nodes {
-		if n.died.IsZero() && keep(n) {
+		if n.died.IsZero() && n.ends.IsZero() && keep(n) {
 			all = append(all, n)
 		}
 	}
@@ -174,9 +196,11 @@ func ofRole(role string) func(*simNode) bool { return func(n *simNode) bool { re
 func anyNode(*simNode) bool                  { return true }
 
 // launch starts a new machine.
-func (w *world) launch(role string, release release) *simNode {
+func (w *world) launch(group string, release release) *simNode {
 	w.launched++
-	n := &simNode{w: w, name: fmt.Sprintf("%s-%02d", role, w.launched), role: role, release: release}
+	n := &simNode{w: w, name: fmt.Sprintf("%s-%02d", group, w.launched), role: kindOf(group).Role, group: group,
+		zone: pick(w, []string{"a", "b"}), release: release}
+	n.knewOf, w.mixed = w.record.Candidate().Serial, w.mixed || release != current
 	w.nodes = append(w.nodes, n)
 	n.startAgent()
 	return n
@@ -184,7 +208,7 @@ func (w *world) launch(role string, release release) *simNode {
 
 // terminate ends a machine. Its Node and its entries in the records stay until its successor starts.
 func (w *world) terminate(n *simNode) {
-	if p := w.find(w.record.Roles[n.role].Turns[n.name].Of); p != nil {
+	if p := w.find(w.record.Roles[n.role].Turns[n.name].Of); p != nil && n.ends.IsZero() {
 		p.lost++
 	}
 	n.died = time.Now()
@@ -217,6 +241,7 @@ func (w *world) step() {
 		w.scheduleAsReleased()
 	}
 	w.checkAlways()
+	w.checkEvidence()
 }
 
 // replaceMachines starts the successors that are due.
@@ -227,7 +252,12 @@ func (w *world) replaceMachines() {
 		}
 		w.nodes = slices.DeleteFunc(w.nodes, func(n *simNode) bool { return n == l.replaces })
 		w.api.Delete(l.replaces.name)
-		w.note("successor", "%s for %s", w.launch(l.replaces.role, current).name, l.replaces.name)
+		if !l.replaces.ends.IsZero() { // a scale-in
+			return true
+		}
+		n := w.launch(l.replaces.group, current)
+		n.waitsTill = time.Now().Add(l.outage)
+		w.note("successor", "%s for %s", n.name, l.replaces.name)
 		return true
 	})
 }
@@ -237,7 +267,7 @@ func (w *world) observeAPI() {
 	serves := func(role string) bool {
 		return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.role == role && n.works() })
 	}
-	w.apiWorks = !time.Now().Before(w.apiBack) && serves("master") && (w.roles[0] != "etcd" || serves("etcd"))
+	w.apiWorks = !time.Now().Before(w.apiBack) && serves("master") && (w.groups[0] != "etcd" || serves("etcd"))
 	if w.apiWorks {
 		return
 	}

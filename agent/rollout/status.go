@@ -42,10 +42,12 @@ func (f *Follower) describe() shown {
 		s.warnings[reasons.ChangeFailed] = append(s.warnings[reasons.ChangeFailed], refusal.Why)
 	}
 	if m.refuses(newest.ID) {
-		s.warnings[reasons.ChangeFailed], s.Waits = []string{m.Trial.Why}, ""
+		s.warnings[reasons.ChangeFailed], s.Waits = []string{m.refusal(newest.ID)}, ""
 	}
 	switch {
-	case w.held == HoldUnusable:
+	case f.boot.judged && f.boot.waits != "":
+		s.Waits = f.boot.waits
+	case w.held == HoldUnusable && !m.refuses(newest.ID):
 		s.warnings[reasons.ChangeUnusable], s.Waits = []string{w.why}, ""
 	case f.InTurn():
 		s.Waits = explain(m.Trial.counting(f.failures))
@@ -54,6 +56,8 @@ func (f *Follower) describe() shown {
 		s.warnings[reasons.TurnAwaited] = []string{"publication " + newest.String() + ": " + s.Waits}
 	case s.Newest != "" && !f.view.Record.Paused.IsZero():
 		s.Waits = pausedText
+	case m.Doubt != nil && m.Doubt.Proved != "" && s.Waits == "":
+		s.Waits = f.explainDoubt()
 	}
 	if waiting := f.restart.Load(); waiting != nil && !waiting.answer.Load().Granted {
 		why := cmp.Or(waiting.answer.Load().Waits, unanswered)

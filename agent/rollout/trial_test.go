@@ -279,3 +279,13 @@ func TestRefusalDuringTheWaitForTheLock(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAgentThatKeepsExitingGoesBack(t *testing.T) {
+	a, m := &alone{}, Memory{Kept: numbered(1), Trial: &Trial{Publication: numbered(2), Phase: PhaseTrying}}
+	for start := 1; start <= maxStarts+1; start++ {
+		m = a.restarted(t.Context(), m).Memory
+		if back := a.runs == numbered(1).ID; back != (start > maxStarts) {
+			t.Errorf("at start %d it runs %s", start, a.runs)
+		}
+	}
+}

@@ -5,47 +5,38 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
+
+	"rekindle/agent/human"
 )
 
-const (
-	// stuckAfter is how long a node may be in its turn before it stops the other nodes of its role. About 30 seconds is typical. A shorter
-	// time pauses a wave for nodes that are only slow; a longer one lets the rest of the wave go on past a broken node.
-	stuckAfter = 2 * time.Minute
-	// aloneFor is how long the first node of one role keeps those of other roles waiting. By then it has gone back, if it ever will.
-	aloneFor = 30 * time.Minute
-	// maxLost is how many nodes may vanish while they try a publication before it counts as refused. One may be a coincidence.
-	maxLost = 2
-)
+// maxLost is how many nodes may vanish while they try a publication before it counts as refused. One may be a coincidence.
+const maxLost = 2
 
-// endTurns records the outcome of a role's turns. A worker's refusal counts only if it was given a turn for that publication.
+// endTurns records the outcome of a role's turns.
 func (d *decision) endTurns(name string) {
 	role := d.Roles[name]
-	for _, node := range slices.Sorted(maps.Keys(d.members[name])) {
-		v := d.members[name][node].Refused
-		if v != nil && (role.Server || role.Turns[node].Of == v.Of || v.Of == d.candidate && slices.Contains(role.Tried, node)) {
-			d.refuse(v.Of, Refusal{Role: name, Why: v.Why, All: role.Server})
-		}
-	}
-
 	for _, node := range slices.Sorted(maps.Keys(role.Turns)) {
 		turn := role.Turns[node]
 		r, exists := d.members[name][node]
-		expired := turn.Silent && r.Silent && d.now.Sub(turn.Since) >= stuckAfter
-		if r.Request != nil && r.Request.publication() == turn.Of && !expired {
-			turn.Silent = turn.Silent && node != d.Instance
+		if d.goesOn(turn, r) {
+			turn.Silent, turn.Yields = turn.Silent && node != d.Instance, d.mustYield(node, turn, r)
 			role.Turns[node] = turn
 			continue
 		}
 
 		delete(role.Turns, node)
+		passed := r.Runs == turn.Of || r.Unproved == turn.Of && r.Soaks
+		foreseen := turn.Silent || d.Workers[node].Ending || d.Servers[node].Ending
+		first := turn.First || len(role.Tried) == 0 && role.Stable != turn.Of // release 2c209649 does not set First
 		switch {
+		case turn.Yields:
+			role.Deferred[node] = d.now
 		case turn.Of == "" && exists && !r.Down:
 			role.Restarted++
 		case turn.Of == "" || turn.Of != d.candidate:
-		case r.Runs == turn.Of && !r.Down && !slices.Contains(role.Tried, node):
+		case passed && !r.Down && !slices.Contains(role.Tried, node):
 			role.Tried = append(role.Tried, node)
-		case !exists && !turn.Silent && len(role.Tried) == 0:
+		case !exists && !foreseen && first:
 			role.Lost++
 			if role.Lost >= maxLost {
 				why := fmt.Sprintf("%d nodes vanished while they tried publication %s, last %s", role.Lost, turn.Of, node)
@@ -56,47 +47,48 @@ func (d *decision) endTurns(name string) {
 	d.Roles[name] = role
 }
 
-// refuse adds a role's first refusal of a listed publication.
-func (d *decision) refuse(id string, refusal Refusal) {
-	at := d.position(id)
-	if at >= 0 && !slices.ContainsFunc(d.Publications[at].Refusals, func(r Refusal) bool { return r.Role == refusal.Role }) {
-		d.Publications[at].Refusals = append(slices.Clip(d.Publications[at].Refusals), refusal)
+// goesOn reports whether a node keeps its turn. A silent one keeps it while the turn may be the cause of its silence.
+func (d *decision) goesOn(turn Turn, r Report) bool {
+	age := d.now.Sub(turn.Since)
+	switch {
+	case r.Request == nil || r.Request.publication() != turn.Of:
+		return false
+	case turn.Yields: // until its Node shows that the drain has stopped
+		return r.Draining != "" || !r.Began.IsZero()
+	case !r.Silent:
+		return true
+	case d.Roles[r.Role].Server:
+		return !turn.Silent
+	case turn.Silent:
+		return age < stuckAfter
 	}
+	return turn.Of == d.candidate || age < patience
 }
 
 // grantTurns answers the requests of a role's nodes.
-func (d *decision) grantTurns(name string) {
-	members := d.members[name]
-	asking := slices.DeleteFunc(slices.Collect(maps.Keys(members)), func(node string) bool { return members[node].Request == nil })
-	slices.SortFunc(asking, func(a, b string) int { return cmp.Or(members[a].rank()-members[b].rank(), cmp.Compare(a, b)) })
-
-	role, stuck := d.Roles[name], d.stuck(name)
-	if role.Turns == nil {
-		role.Turns = map[string]Turn{}
-	}
+func (d *decision) grantTurns(name string, wave *wave) {
+	role, members := d.Roles[name], d.members[name]
+	asking := slices.DeleteFunc(members.names(), func(node string) bool { return members[node].Request == nil })
+	slices.SortStableFunc(asking, func(a, b string) int {
+		return cmp.Or(members[a].rank()-members[b].rank(), role.Deferred[a].Compare(role.Deferred[b]))
+	})
 	if len(asking) == 0 {
 		role.Restarted = 0
 		if role.Stable == d.candidate {
 			role.Tried = nil
 		}
+		d.Roles[name] = role
 	}
-	d.Roles[name] = role
 
 	for _, node := range asking {
 		r := members[node]
-		_, has := role.Turns[node]
-		answer := Answer{}
+		turn, has := role.Turns[node]
+		answer := Answer{Waits: human.When(turn.Yields, "its drain has not ended, so other nodes go first")}
 		if !has {
-			answer = d.forbidden(name, r.Request)
+			answer = d.forbidden(r)
 		}
-		switch {
-		case has || answer.Waits != "":
-		case stuck != "" && !r.Down: // a node that is down has nothing to lose, and the change may mend it
-			answer.Waits = stuck
-		case !d.hasRoom(name, r):
-			answer.Waits = "other nodes have their turn"
-		default:
-			role.Turns[node] = Turn{Of: r.Request.publication(), Since: d.now, Silent: r.Silent || role.Server && node != d.Instance}
+		if !has && answer.Waits == "" {
+			answer.Waits = wave.admit(node, r)
 		}
 		answer.Granted = answer.Waits == ""
 		d.answers[node] = answer
@@ -127,10 +119,13 @@ func (d *decision) rank(name string) int {
 	return first
 }
 
-// forbidden says why no node of a role may take a publication now.
-func (d *decision) forbidden(name string, request *Request) Answer {
-	worker, why := !d.Roles[name].Server, d.refusal(request.Of, name)
+// forbidden says why a node may not have a turn now, however many others have one.
+func (d *decision) forbidden(r Report) Answer {
+	request := r.Request
+	worker, why := !d.Roles[r.Role].Server, d.refusal(request.Of, r.Role)
 	switch {
+	case r.Silent:
+		return Answer{Waits: "the masters do not hear from this node"}
 	case request.AnyTime:
 	case why != "":
 		return Answer{Waits: why, Refused: true}
@@ -139,63 +134,28 @@ func (d *decision) forbidden(name string, request *Request) Answer {
 	case request.Of != "" && request.Of != d.candidate:
 		return Answer{Waits: "the masters roll out another publication"}
 	case request.Of != "" && worker && !d.Cleared:
-		return Answer{Waits: "masters and etcd nodes go first"}
-	case worker && !d.Limits.Open(d.now):
+		return Answer{Waits: serversFirstText}
+	case request.Ahead && d.masterBehind() != "":
+		return Answer{Waits: d.masterBehind() + " must get the new version of Kubernetes first: run `systemctl restart rekindle` there, or terminate it"}
+	case r.Released && !d.Limits.Open(d.now): // later agents keep their own window
 		return Answer{Waits: windowText(d.Limits.Window)}
 	}
 	return Answer{}
 }
 
-const pausedText = "roll-outs are paused: run `rekindle rollout resume`"
+// masterBehind names a master, alive or not, that has not taken the candidate, or returns "".
+func (d *decision) masterBehind() string {
+	for _, instance := range group(d.Servers).names() {
+		if d.running.HoldsKubeletsBack(instance, d.now) && d.Servers[instance].took() != d.candidate {
+			return instance
+		}
+	}
+	return ""
+}
+
+const (
+	pausedText       = "roll-outs are paused: run `rekindle rollout resume`"
+	serversFirstText = "masters and etcd nodes go first"
+)
 
 func windowText(window string) string { return "changes are applied in the window " + window }
-
-// stuck describes a node of the role that has not recovered from its turn, or returns "".
-func (d *decision) stuck(name string) string {
-	role, members := d.Roles[name], d.members[name]
-	late := slices.DeleteFunc(slices.Sorted(maps.Keys(role.Turns)), func(node string) bool {
-		began := members[node].Began
-		return began.IsZero() || role.Turns[node].Silent && members[node].Silent || d.now.Sub(began) <= stuckAfter
-	})
-	for _, node := range role.Tried {
-		if members[node].Down {
-			late = append(late, node)
-		}
-	}
-	if len(late) == 0 {
-		return ""
-	}
-	return late[0] + " has had its turn and is not healthy: fix it, revert the change, or terminate it"
-}
-
-// hasRoom reports whether one more node of a role may have a turn. Servers go one at a time. The first worker of a role goes alone, and
-// each one that is healthy afterwards makes room for one more, up to rollout.wavePercent.
-func (d *decision) hasRoom(name string, asks Report) bool {
-	role, of := d.Roles[name], asks.Request.publication()
-	proofs := len(role.Tried)
-	if of == "" {
-		proofs = role.Restarted
-	}
-
-	active := 0
-	for _, other := range d.Roles {
-		for node, turn := range other.Turns {
-			if asks.Down && d.Servers[node].Down && d.now.Sub(turn.Since) > forgetAfter {
-				continue // that server has not recovered, and may need this one to be mended first
-			}
-			if other.Server == role.Server {
-				active++
-			}
-			bothFirst := of != "" && proofs == 0 && turn.Of == of && len(other.Tried) == 0 && (other.Server == role.Server || !asks.Down)
-			if bothFirst && d.now.Sub(turn.Since) < aloneFor {
-				return false
-			}
-		}
-	}
-	if role.Server {
-		return active == 0
-	}
-
-	// A role without a turn always gets one, so that a stuck node of another role cannot hold it up for ever.
-	return len(role.Turns) == 0 || len(role.Turns) <= proofs && active < d.Nodes*d.Limits.WavePercent/100
-}

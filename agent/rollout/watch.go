@@ -55,7 +55,7 @@ func (w *watch) judge(failures []readiness.Failure, limit time.Duration) finding
 	if w.failing.IsZero() {
 		w.failing = now
 	}
-	if first.Component != w.cause.Component || first.Shared != w.cause.Shared {
+	if first.Component != w.cause.Component || first.Shared != w.cause.Shared || first.Unknown != w.cause.Unknown {
 		w.cause, w.causes = first, now
 	}
 	if w.cause.Starts == 0 {
@@ -63,11 +63,11 @@ func (w *watch) judge(failures []readiness.Failure, limit time.Duration) finding
 	}
 
 	switch {
-	case first.Starts >= w.cause.Starts+crashes-1:
+	case slices.ContainsFunc(failures, func(f readiness.Failure) bool { return f.Certain }), first.Starts >= w.cause.Starts+crashes-1:
 		return broken
 	case now.Sub(w.failing) < limit:
 		return pending
-	case first.Shared || now.Sub(w.causes) < min(blameAfter, limit/2):
+	case first.Shared || first.Unknown || now.Sub(w.causes) < min(blameAfter, limit/2):
 		return doubtful
 	}
 	return broken

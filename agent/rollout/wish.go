@@ -25,18 +25,23 @@ func (f *Follower) consider(ctx context.Context) error {
 	f.look(ctx)
 	newest, w := f.view.Newest, &f.wish
 	if w.of != newest.ID {
+		f.unsettled = f.unsettled || w.of != "" // its assets leave the cache
 		*w = wish{of: newest.ID}
 	}
 	was := w.request
 	w.request = nil
 
 	runs := f.Memory.accepted()
+	unknown := newest.ID == "" || f.view.Stale
 	switch {
-	case newest.ID == "" || f.view.Stale || newest.ID == runs.ID || newest.Before(runs):
+	case unknown || newest.ID == runs.ID || newest.Before(runs):
 		*w = wish{}
 		return nil
 	case f.Memory.refuses(newest.ID):
-		w.held, w.why = "", f.Memory.Trial.Why
+		w.held, w.why = "", f.Memory.refusal(newest.ID)
+		if rejection(f.Memory.Rejected, newest.ID) != "" {
+			w.held = HoldUnusable
+		}
 		return nil
 	case f.view.Record.refusal(newest.Short(), f.self.Role) != "":
 		w.held, w.why = "", ""
@@ -63,7 +68,7 @@ func (f *Follower) consider(ctx context.Context) error {
 	case !manual && !w.change.Rollout.Open(time.Now()):
 		w.held, w.why = HoldWindow, windowText(w.change.Rollout.Window)
 	case f.view.Record.Paused.IsZero():
-		w.request = Request{What: w.change.What, Of: newest.Short(), Drain: w.change.Drain}.renewed(was)
+		w.request = Request{What: w.change.What, Of: newest.Short(), Drain: w.change.Drain, Ahead: w.change.Ahead}.renewed(was)
 	}
 	return nil
 }
@@ -75,13 +80,19 @@ func (f *Follower) cannotUse(err error) {
 	w.change, w.request, w.held, w.why = nil, nil, HoldUnusable, reasons.Message(err)
 }
 
-// adopt takes a publication that changes nothing on this node.
+// adopt takes a publication that changes nothing on this node. The way back and any doubt stay as they are.
 func (f *Follower) adopt(ctx context.Context, p assets.Publication) error {
 	if err := f.Machine.Apply(ctx, p.ID, false); err != nil && !errors.Is(err, ErrRestart) {
 		f.cannotUse(err)
 		return nil
 	}
-	f.keep(ctx, p)
+
 	f.wish = wish{}
+	if f.Memory.phase() == PhasePassed {
+		f.Memory.Trial.Publication, f.unsettled = p, true
+		f.save(ctx)
+		return nil
+	}
+	f.keep(ctx, p)
 	return nil
 }

@@ -34,6 +34,9 @@ type Reply struct {
 	Cordoned bool      `json:"cordoned,omitempty"` // the master has cordoned the Node, and must uncordon it
 }
 
+// drains reports whether the turn has begun, and the node may not restart yet.
+func (r Reply) drains() bool { return !r.Since.IsZero() && r.Granted.IsZero() }
+
 // replyTo returns a Node's reply to a request, or the zero value.
 func replyTo(n *corev1.Node, request *Request) Reply {
 	if reply := nodecontroller.Annotated[Reply](n, AnnotationTurn); reply != nil && request != nil && reply.For.Equal(request.Asked) {

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"context"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -11,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/nodecontroller"
 )
 
 func annotatedNode(annotations map[string]string) *corev1.Node {
@@ -101,4 +103,25 @@ func FuzzDecide(f *testing.F) {
 			t.Errorf("the record has %d bytes, want 1 to %d", got, limit)
 		}
 	})
+}
+
+// A worker goes ahead without an answer only if the masters are of a release that gives none.
+func TestAWorkerWaitsForMastersThatAttend(t *testing.T) {
+	l := Link{Registers: true, Own: annotatedNode(nil), Patch: func(context.Context, string, object) error { return nil }}
+	own := Report{Request: &Request{Of: "b", Asked: time.Now().Add(-2 * answerTimeout)}}
+	for _, attended := range []bool{false, true} {
+		if got := new(Worker).Report(t.Context(), l, own, View{Record: Record{Attended: attended}}); got.Granted == attended {
+			t.Errorf("attended: %t, and the answer is %+v", attended, got)
+		}
+	}
+}
+
+func TestEC2OverridesTheKindThatANodeClaims(t *testing.T) {
+	n := annotatedNode(map[string]string{AnnotationReport: `{"role":"etcd","pool":"gpu","arch":"arm64"}`})
+	want := Kind{Role: "minion", Pool: "general", Arch: "amd64"}
+	l := &Led{Nodes: map[string]*corev1.Node{n.Name: n},
+		Instances: map[string]nodecontroller.Identity{n.Name: {Role: want.Role, Pool: want.Pool, Arch: want.Arch}}}
+	if got := l.reports()[n.Name].kind(); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }

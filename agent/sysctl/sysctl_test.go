@@ -2,6 +2,8 @@ package sysctl
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"testing"
 
 	"rekindle/agent/apply"
@@ -42,14 +44,23 @@ func TestRestoresWhatAPlanChanged(t *testing.T) {
 	}
 
 	units := &systemd{machine: machine}
-	for range 2 { // the second call has nothing left to do
-		if err := Restore(t.Context(), machine, units); err != nil {
-			t.Fatal(err)
-		}
+	later := &plan.Plan{Files: []plan.File{{Path: dir + "/90-rekindle.conf", Content: "net.ipv4.ip_local_port_range = 3 4\n"}}}
+	err := errors.Join(
+		Restore(t.Context(), machine, units, &plan.Plan{}), // the kernel is unchanged so far
+		node.WriteDurably(t.Context(), machine, "/proc/sys/net/ipv4/ip_local_port_range", []byte("1\t2\n"), 0o644),
+		Remember(t.Context(), machine, later),
+		Restore(t.Context(), machine, units, want),
+		Restore(t.Context(), machine, units, &plan.Plan{}))
+	if err != nil {
+		t.Fatal(err)
 	}
-	const read = "restart systemd-sysctl.service: -net.ipv4.ip_local_port_range = 32768 60999\n-net.ipv4.conf.eth0/1.rp_filter = 2\n"
-	if len(units.read) != 1 || units.read[0] != read {
-		t.Errorf("got %q, want %q", units.read, read)
+
+	read := []string{
+		"restart systemd-sysctl.service: -net.ipv4.conf.eth0/1.rp_filter = 1\n-net.ipv4.ip_local_port_range = 1 2\n",
+		"restart systemd-sysctl.service: -net.ipv4.conf.eth0/1.rp_filter = 2\n-net.ipv4.ip_local_port_range = 32768 60999\n",
+	}
+	if !slices.Equal(units.read, read) {
+		t.Errorf("two steps back give %q, want %q", units.read, read)
 	}
 	if _, err := machine.Read(restorePath); err == nil {
 		t.Error("the file stays, and would override later publications")

@@ -29,15 +29,19 @@ func rolloutStatusCommand(flags *rolloutFlags) *cobra.Command {
 	var format output
 	command := &cobra.Command{
 		Use:   "status STORE",
-		Short: "show how far each role is with the newest publication",
+		Short: "show how far each role and pool is with the newest publication",
 		Long:  "Exits with 0 when all nodes run the newest publication, 1 when it is refused or unusable, and 3 otherwise.",
 		Example: `  rekindle rollout status s3://my-bucket/prod
   rekindle publish ./assets s3://my-bucket/prod && rekindle rollout status s3://my-bucket/prod --wait`,
 	}
 	flags.run = func(c *cobra.Command, _ []string) (err error) {
+		var state admin.State
 		look := func(ctx context.Context) (admin.Summary, error) {
-			state, err := flags.read(ctx)
-			return state.Summarise(time.Now()), err
+			read, err := flags.read(ctx)
+			if err == nil {
+				state = read
+			}
+			return read.Summarise(time.Now()), err
 		}
 
 		var s admin.Summary
@@ -50,6 +54,7 @@ func rolloutStatusCommand(flags *rolloutFlags) *cobra.Command {
 			return exit{exitNotYet, err} // pipelines take 1 for a bad publication
 		}
 
+		s.AddUnusedPools(c.Context(), state.Store)
 		out := c.OutOrStdout()
 		return format.print(out, s, func() { printRollout(out, s, flags.at.Store, time.Now()) }, rolloutExitCodes[s.Result])
 	}
@@ -134,7 +139,7 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 		printTable(w, rows)
 	}
 
-	var lines []string
+	lines := printKinds(w, s)
 	for _, r := range s.Roles {
 		for _, turn := range r.Turns {
 			earlier := human.When(turn.Of != "" && turn.Of != s.Candidate.Short(), "; it is still busy with publication "+turn.Of)
@@ -157,6 +162,31 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 	if text := human.Join("\n", append(lines, rolloutAdvice(s, place))...); text != "" {
 		fmt.Fprintf(w, "\n%s\n", text)
 	}
+}
+
+// printKinds prints a table of the kinds if it says more than that of the roles. It returns a line for each kind that needs explaining.
+func printKinds(w io.Writer, s admin.Summary) (lines []string) {
+	if len(s.Kinds) <= len(s.Roles) && !slices.ContainsFunc(s.Kinds, func(k admin.Kind) bool { return k.Pool != "" || k.State == rollout.Refused }) {
+		return nil
+	}
+
+	rows := [][]string{{"POOL", "ROLE", "ARCH", "STATE", "NEW NODES BOOT", "DONE", "WAITING"}}
+	for _, k := range s.Kinds {
+		rows = append(rows, []string{cmp.Or(k.Pool, "-"), cmp.Or(k.Role, "-"), cmp.Or(k.Arch, "-"), string(k.State),
+			cmp.Or(k.Stable.String(), "-"), fmt.Sprint(k.Done), fmt.Sprint(k.Waiting)})
+
+		name := human.Join(" ", k.Role, human.When(k.Pool != "", "pool "+k.Pool), human.When(k.Arch != "", "("+k.Arch+")"))
+		saidForRole := slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return r.Role == k.Role && r.Why == k.Why })
+		switch {
+		case k.State == rollout.Untried:
+			lines = append(lines, name+": untried, because no node reports; its first node will try the publication")
+		case k.Why != "" && !saidForRole:
+			lines = append(lines, name+": "+k.Why)
+		}
+	}
+	fmt.Fprintln(w)
+	printTable(w, rows)
+	return lines
 }
 
 // rolloutAdvice says what to do next, or returns "" if the notes have said it.

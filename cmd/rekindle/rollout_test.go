@@ -45,6 +45,17 @@ func TestRolloutStatus(t *testing.T) {
 		{"an empty role is behind", func(s *admin.State) {
 			s.Record.Roles["gpu"] = rollout.Role{Stable: old.Short(), Progress: rollout.Progress{State: rollout.Empty, Since: now, Released: 4}}
 		}, 0},
+		{"pools", func(s *admin.State) {
+			s.Record.Kinds = map[string]rollout.Standing{}
+			for pool, standing := range map[string]rollout.Standing{
+				"general": {Stable: candidate.Short(), Progress: rollout.Progress{State: rollout.Stable, Done: 3}},
+				"gpu":     {Stable: old.Short(), Progress: rollout.Progress{State: rollout.Untried}},
+				"night":   {Stable: candidate.Short(), Progress: rollout.Progress{State: rollout.Untried}},
+			} {
+				standing.Kind = rollout.Kind{Role: "minion", Pool: pool, Arch: "amd64"}
+				s.Record.Kinds[standing.String()] = standing
+			}
+		}, 0},
 		{"trying", func(s *admin.State) {
 			minions(s, rollout.Trying, 0, "other nodes have their turn")
 			role := s.Record.Roles["minion"]

@@ -34,6 +34,7 @@ type Summary struct {
 	Seen      bool               `json:"seen"`
 	Paused    time.Time          `json:"paused,omitzero"`
 	Roles     []Role             `json:"roles"`
+	Kinds     []Kind             `json:"kinds"`
 	Refusals  []Refusal          `json:"refusals"`
 	Notes     []Note             `json:"notes"`
 }
@@ -76,7 +77,7 @@ type Note struct {
 func (s State) Summarise(now time.Time) Summary {
 	r := s.Record
 	sum := Summary{Newest: s.Newest.Publication, Candidate: r.Candidate(), Seen: s.seen(), Paused: r.Paused,
-		Roles: []Role{}, Refusals: s.refusals(r.Candidate().Short()), Notes: s.notes(now)}
+		Roles: []Role{}, Kinds: s.kinds(), Refusals: s.refusals(r.Candidate().Short()), Notes: s.notes(now)}
 
 	for _, name := range slices.Sorted(maps.Keys(r.Roles)) {
 		from := r.Roles[name]

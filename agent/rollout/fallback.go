@@ -1,0 +1,113 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rekindle/agent/config"
+	"rekindle/agent/readiness"
+)
+
+// hold is what may keep a booting node from a publication that is not stable.
+type hold struct {
+	rollout config.Rollout
+	oneWay  string // a change that cannot be undone
+}
+
+// why says what holds the publication now, or returns "".
+func (h hold) why() string {
+	switch {
+	case h.oneWay != "":
+		return "it has " + h.oneWay + ", which cannot be undone: publish the correction without that"
+	case !h.rollout.Open(time.Now()):
+		return windowText(h.rollout.Window) + ": publish the correction without rollout.window"
+	}
+	return ""
+}
+
+// vet notes what speaks against a publication whose configuration the booting node has read.
+func (f *Follower) vet(id string, c *config.Config, self *Self) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	r, h := f.view.Record, hold{rollout: c.Rollout}
+	if self.Server {
+		h.oneWay = r.running.OneWay(c)
+	}
+	if !self.Manual { // there the operator has chosen the moment
+		f.boot.held[id] = h
+	}
+	if short(id) == r.stableOf(self.kind()) {
+		self.outdated = r.running.HasLeft(c.Kubernetes.Version)
+	}
+	f.boot.soak = c.Rollout.Soak
+}
+
+// choosing returns the node with the publications that are held now.
+func (f *Follower) choosing() Self {
+	self := f.self
+	for id, h := range f.boot.held {
+		if h.why() != "" {
+			self.held = append(self.held, id)
+		}
+	}
+	return self
+}
+
+// tryAnother returns ErrRestart if a node that does not come up is to boot another publication.
+func (f *Follower) tryAnother(ctx context.Context, failures []readiness.Failure, found finding) error {
+	m, with := &f.Memory, f.boot.with
+	// No publication brings a lost quorum back, and a machine that runs already has something to lose.
+	mustWait := f.boot.err == nil && (f.self.Running || strings.HasPrefix(failures[0].Component, readiness.ComponentEtcd))
+	if found == doubtful && mustWait || time.Now().Before(f.boot.nextLook) {
+		return nil
+	}
+	f.boot.nextLook = time.Now().Add(lookAgain)
+	if f.boot.err == nil { // otherwise the next attempt reads the store anyway
+		f.Notify(true)
+		f.look(ctx)
+	}
+
+	all := choices(*m, f.view, f.choosing())
+	if found == broken {
+		why := fmt.Sprintf("%s could not boot publication %s: %s", cmp.Or(f.Instance, "a node"), with.Short(), explain(failures))
+		m.Blamed = withRejections(m.Blamed, Rejection{Verdict: Verdict{Of: with.Short(), Why: why}, Boot: true})
+	}
+	failed := append(slices.DeleteFunc(slices.Clone(m.Failed), func(id string) bool { return id == with.ID }), with.ID)
+	m.Failed = last(failed, maxListed)
+	m.Outage = found == doubtful
+
+	if next := choose(*m, f.view, f.choosing()); next == with.ID || next == "" {
+		f.boot.waits = f.explainWait(all)
+		return nil
+	}
+	f.Logger.Error("this node does not come up, and tries another publication", "publication", with.String(), "error", explain(failures))
+	m.Switches++
+	f.save(ctx)
+	return ErrRestart
+}
+
+// explainWait says why a node that does not come up leaves the newest publication alone, or returns "".
+func (f *Follower) explainWait(choices []string) string {
+	newest := f.view.Newest
+	var why string
+	switch {
+	case newest.ID == "" || newest.ID == f.boot.with.ID:
+		return ""
+	case !f.view.Record.Paused.IsZero():
+		why = pausedText
+	case f.boot.held[newest.ID].why() != "":
+		why = f.boot.held[newest.ID].why()
+	case !slices.Contains(choices, newest.ID):
+		why = "it is refused: publish a correction, or run `rekindle rollout retry`"
+	case f.self.Server:
+		why = "the cause may be an outage; if that publication mends it, run `rekindle rollout retry`"
+	default:
+		why = serversFirstText
+	}
+	return "this node does not try publication " + newest.String() + ": " + why
+}

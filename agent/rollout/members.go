@@ -1,0 +1,132 @@
+package rollout
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// keepEmpty is how long the record remembers a kind without nodes. A longer time keeps the fallback of a pool that is rarely used,
+	// and also the assets of one that was deleted.
+	keepEmpty = 30 * 24 * time.Hour
+	// maxKinds is the number of kinds beyond which those of workers are forgotten as soon as they have no nodes.
+	maxKinds = 200
+)
+
+// listServers saves this server's report, and forgets the servers that are gone.
+func (d *decision) listServers() {
+	// If no server has written for long, the store was down. The first one that is back must not forget the others.
+	if !slices.ContainsFunc(slices.Collect(maps.Values(d.Servers)), func(r Report) bool { return d.now.Sub(r.Seen) < 2*renewAfter }) {
+		for instance, r := range d.Servers {
+			r.Seen = d.now
+			d.Servers[instance] = r
+		}
+	}
+	maps.DeleteFunc(d.Servers, func(instance string, r Report) bool {
+		_, runs := d.running.Servers[instance]
+		return instance != d.Instance && !runs && d.now.Sub(r.Seen) > renewAfter/4
+	})
+
+	if own, was := d.Own, d.Servers[d.Instance]; own.took() != "" || was.took() == "" { // while the agent restarts, its last report stands
+		own.Seen, own.Leads = was.Seen, time.Time{}
+		if d.Workers != nil {
+			own.Leads = cmp.Or(was.Leads, d.now)
+		}
+		if d.now.Sub(own.Seen).Abs() >= renewAfter {
+			own.Seen = d.now
+		}
+		d.Servers[d.Instance] = own
+	}
+
+	masters, reporting := 0, 0
+	for instance, s := range d.running.Servers {
+		if s.Kubernetes == "" {
+			continue
+		}
+		masters++
+		if _, reports := d.Servers[instance]; reports {
+			reporting++
+		}
+	}
+	d.Attended = masters > 0 && reporting == masters
+}
+
+// activeServers returns the reports of the servers that have booted and still report. The others stay listed, to show their release.
+func (d *decision) activeServers() group {
+	active := maps.Clone(d.Servers)
+	maps.DeleteFunc(active, func(instance string, r Report) bool {
+		return r.took() == "" || instance != d.Instance && d.now.Sub(r.Seen) > forgetAfter
+	})
+	return active
+}
+
+// listMembers groups the reports by role. A worker that claims a server's role gets no say in it, and neither
+// does a node that is ending or off.
+func (d *decision) listMembers() {
+	d.members = map[string]group{}
+	add := func(name string, r Report, server bool) {
+		role, known := d.Roles[r.Role]
+		if gone := r.Ending || r.Off; gone || role.Server && !server {
+			return
+		}
+		if !known {
+			role = Role{Turns: map[string]Turn{}, Troubled: map[string]time.Time{}, Deferred: map[string]time.Time{}}
+		}
+		role.Server = server
+		d.Roles[r.Role] = role
+		if d.members[r.Role] == nil {
+			d.members[r.Role] = group{}
+		}
+		d.members[r.Role][name] = r
+	}
+	for name, r := range d.activeServers() {
+		r.Silent = d.Dead[name] && name != d.Instance
+		add(name, r, true)
+	}
+	for name, r := range d.Workers {
+		add(name, r, false)
+	}
+
+	crowded := len(d.Roles) > maxRoles
+	for name, role := range d.Roles {
+		switch {
+		case d.members[name] != nil, !role.Server && d.Workers == nil:
+		case crowded && !role.Server:
+			delete(d.Roles, name)
+			for i, p := range d.Publications {
+				d.Publications[i].Refusals = slices.DeleteFunc(slices.Clone(p.Refusals), func(r Refusal) bool { return r.Role == name })
+			}
+		default:
+			d.members[name] = group{}
+		}
+	}
+}
+
+// listKinds groups the members by kind, and forgets the kinds that are gone.
+func (d *decision) listKinds() {
+	d.kinds = map[Kind]group{}
+	for _, members := range d.members {
+		for name, r := range members {
+			if d.kinds[r.kind()] == nil {
+				d.kinds[r.kind()] = group{}
+			}
+			d.kinds[r.kind()][name] = r
+		}
+	}
+
+	crowded := len(d.Kinds) > maxKinds
+	for key, standing := range d.Kinds {
+		role, exists := d.Roles[standing.Role]
+		expired := standing.State == Untried && d.now.Sub(standing.Since) > keepEmpty
+		worthless := standing.Arch == "" || standing.Stable == ""
+		switch {
+		case d.kinds[standing.Kind] != nil, exists && d.members[standing.Role] == nil:
+		case !exists, expired, worthless, crowded && !role.Server && standing.State != Untried: // the newest go first
+			delete(d.Kinds, key)
+		default:
+			d.kinds[standing.Kind] = group{}
+		}
+	}
+}

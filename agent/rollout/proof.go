@@ -1,0 +1,114 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/human"
+	"rekindle/agent/readiness"
+)
+
+// Doubt says what a node has yet to see before it vouches for the publication that it runs.
+type Doubt struct {
+	Proved string   `json:"proved,omitempty"` // the publication that it vouches for meanwhile
+	Owes   []string `json:"owes,omitempty"`   // components that have not worked since they changed
+	Boot   bool     `json:"boot,omitempty"`   // it owes all that a ready node needs
+
+	Soak  time.Duration `json:"soak,omitempty"` // how long they must work
+	Until time.Time     `json:"until,omitzero"` // when that is over
+}
+
+// newWork are the probes that every trial must pass, whatever it changes.
+var newWork = []string{readiness.ComponentRuntime, readiness.ComponentPod}
+
+// isFirst reports whether no node of this kind has proved a publication. Masters of release 2c209649 know only roles.
+func (f *Follower) isFirst(p assets.Publication) bool {
+	standing, known := f.view.Record.Kinds[f.self.kind().String()]
+	if !known && len(f.view.Record.Roles[f.self.Role].Tried) > 0 {
+		return false
+	}
+	return standing.Proved != p.Short() && standing.Stable != p.Short()
+}
+
+// doubtTrial notes what a trial that has just passed leaves unproved. A component that failed before cannot fail a trial, and does not
+// prove it either.
+func (f *Follower) doubtTrial(t *Trial) {
+	m := &f.Memory
+	was := cmp.Or(m.Doubt, &Doubt{Proved: m.Kept.Short()})
+	needed := slices.Concat(newWork, t.Touches, was.Owes)
+	owes := slices.DeleteFunc(slices.Clone(t.Exempt), func(name string) bool { return !slices.Contains(needed, name) })
+
+	m.Doubt, f.proving = nil, watch{}
+	doubt := &Doubt{Proved: was.Proved, Owes: append(owes, t.Excused...), Boot: was.Boot && len(t.Exempt) > 0,
+		Soak: max(t.Soak, settleTime), Until: time.Now().Add(t.Soak - settleTime)}
+	if len(doubt.Owes) > 0 || doubt.Boot || t.Soak > settleTime {
+		m.Doubt = doubt
+	}
+}
+
+// owing returns the failures of the components that the node's doubt is about. A server does not owe what depends on a Node that is not
+// ready, because that may need an add-on, and add-ons wait for the servers' proof.
+func (f *Follower) owing() []readiness.Failure {
+	doubt := f.Memory.Doubt
+	if doubt == nil {
+		return nil
+	}
+
+	failures := f.failures
+	if f.self.Server && slices.Contains(components(failures), readiness.ComponentNode) {
+		failures = without(failures, readiness.ComponentNode, readiness.ComponentPod, readiness.ComponentService)
+	}
+	return slices.DeleteFunc(slices.Clone(failures), func(failure readiness.Failure) bool {
+		return !slices.Contains(doubt.Owes, failure.Component) && (!doubt.Boot || failure.Minor)
+	})
+}
+
+// missing returns the failures that stand between the node and a proof.
+func (f *Follower) missing() []readiness.Failure {
+	failures := f.owing()
+	if t := f.Memory.Trial; f.Memory.phase() == PhasePassed {
+		failures = append(failures, without(f.failures, slices.Concat(t.Exempt, t.Excused, components(failures))...)...)
+	}
+	return failures
+}
+
+// prove ends the node's doubt once all that it owes has worked for long enough, or another node of its kind has proved the publication.
+func (f *Follower) prove(ctx context.Context) {
+	doubt := f.Memory.Doubt
+	if doubt == nil || f.boot.judged || f.InTurn() {
+		f.proving = watch{}
+		return
+	}
+
+	missing := f.missing()
+	if len(missing) > 0 && !missing[0].Shared && !missing[0].Unknown {
+		doubt.Until = time.Now().Add(doubt.Soak)
+	}
+	steady := f.proving.judge(missing, 0) == healthy || len(missing) == 0 && doubt.Soak == 0
+	byOthers := f.view.Record.Kinds[f.self.kind().String()].Stable == f.Memory.accepted().Short()
+	if byOthers || steady && !time.Now().Before(doubt.Until) {
+		f.Memory.Doubt = nil
+		f.save(ctx)
+	}
+}
+
+// soaks reports whether the node has a doubt that time alone can end.
+func (f *Follower) soaks() bool { return !f.InTurn() && len(f.owing()) == 0 }
+
+// provesFirstBoot reports whether the node is about to give its kind the first stable publication.
+func (f *Follower) provesFirstBoot() bool {
+	return f.Memory.Doubt != nil && f.Memory.Doubt.Soak == 0 && time.Since(f.downSince) < time.Minute
+}
+
+// explainDoubt says what the proof waits for. It names only components, since each change of the text is a write to the record.
+func (f *Follower) explainDoubt() string {
+	if missing := f.missing(); len(missing) > 0 {
+		return "the publication is not proved until these work: " + strings.Join(components(missing), ", ") +
+			"; run `rekindle status` on the node, and mend or terminate it"
+	}
+	return "the publication is proved if the node stays healthy until " + human.Time(f.Memory.Doubt.Until) + " (rollout.soak)"
+}

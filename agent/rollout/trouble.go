@@ -1,0 +1,81 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"rekindle/agent/human"
+)
+
+const (
+	// stuckAfter is how long a node may be in its turn before it stops the other nodes of its kind. About 30 seconds is typical. A shorter
+	// time pauses a wave for nodes that are only slow; a longer one lets the rest of the wave go on past a broken node.
+	stuckAfter = 2 * time.Minute
+	// patience is how long one node may hold its kind up. A node that a publication has cut off needs timeouts.unit to go back, so a
+	// shorter time exposes a second node. A longer one delays roll-outs past a dead node or a blocked drain.
+	patience = 15 * time.Minute
+	// drainAgainFor is how long a node may be drained once it has given a turn up.
+	drainAgainFor = time.Hour
+)
+
+// noteTrouble records since when each node of a role has failed to recover from its turn.
+func (d *decision) noteTrouble(name string) {
+	role, members := d.Roles[name], d.members[name]
+	troubled := map[string]time.Time{}
+	for node := range role.Turns {
+		if began := members[node].Began; !began.IsZero() && d.now.Sub(began) > stuckAfter {
+			troubled[node] = cmp.Or(role.Troubled[node], d.now)
+		}
+	}
+	for _, node := range role.Tried {
+		if members[node].Down {
+			troubled[node] = cmp.Or(role.Troubled[node], d.now)
+		}
+	}
+
+	role.Troubled = troubled
+	maps.DeleteFunc(role.Deferred, func(node string, _ time.Time) bool { return members[node].Request == nil })
+	d.Roles[name] = role
+}
+
+// stuck describes the nodes that keep their kind from turns for a publication, or for other restarts if of is "". It returns "" if there
+// are none. A single node is passed over after a while if it is silent, or if the publication works on another node.
+func (d *decision) stuck(kind Kind, of string) string {
+	role, nodes := d.Roles[kind.Role], d.kinds[kind]
+	var all []string
+	for node := range role.Troubled {
+		turn, hasTurn := role.Turns[node]
+		sameCause := of != "" || hasTurn && turn.Of == ""
+		if _, ofKind := nodes[node]; ofKind && sameCause {
+			all = append(all, node)
+		}
+	}
+	if len(all) == 0 {
+		return ""
+	}
+
+	first := slices.Min(all)
+	if len(all) == 1 && d.now.Sub(role.Troubled[first]) >= patience {
+		worksElsewhere := slices.ContainsFunc(role.Tried, func(node string) bool { return node != first && nodes[node].Runs == d.candidate })
+		if nodes[first].Silent || worksElsewhere {
+			return ""
+		}
+	}
+	return first + " has had its turn and is not healthy" + human.When(len(all) > 1, fmt.Sprintf(", like %d more", len(all)-1)) +
+		": fix or terminate it, or run `rekindle rollout undo`, or `rekindle rollout retry` if the cause lies elsewhere"
+}
+
+// mustYield reports whether a worker's drain has kept other nodes waiting for too long.
+func (d *decision) mustYield(node string, turn Turn, r Report) bool {
+	role, limit := d.Roles[r.Role], patience
+	if !role.Deferred[node].IsZero() {
+		limit = drainAgainFor
+	}
+	if role.Server || !r.Began.IsZero() || d.now.Sub(turn.Since) < limit {
+		return false
+	}
+	return d.members[r.Role].count(func(r Report) bool { return r.Request != nil && !r.Silent }) > len(role.Turns)
+}

@@ -1,0 +1,178 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/readiness"
+)
+
+const (
+	// wayBackFor is how long after its turn a node still goes back. A longer time catches later faults. It also keeps more assets on the
+	// disk, and makes more nodes go back for a fault of their own.
+	wayBackFor = time.Hour
+	// maxWaysBack limits the steps that a node or a kind remembers.
+	maxWaysBack = 3
+)
+
+// Step is a change that the node has passed before its last one, and can still take back.
+type Step struct {
+	From   assets.Publication `json:"from"`
+	Until  time.Time          `json:"until"`
+	Limit  time.Duration      `json:"limit"`
+	Exempt []string           `json:"exempt,omitempty"`
+}
+
+// thinned drops one of too many steps. The oldest stays until it has expired, because it lies before all changes of the hour.
+func thinned[T any](steps []T, oldestExpired bool) []T {
+	switch {
+	case len(steps) <= maxWaysBack:
+		return steps
+	case oldestExpired:
+		return steps[1:]
+	}
+	return slices.Concat(steps[:1], steps[2:])
+}
+
+// push begins a trial. The way back from the last one stays.
+func (m *Memory) push(next *Trial) {
+	if t := m.Trial; m.phase() == PhasePassed {
+		m.Earlier = append(slices.Clip(m.Earlier), Step{From: m.Kept, Until: t.Until, Limit: t.Limit, Exempt: t.Exempt})
+	}
+	m.expire()
+	m.Kept, m.Earlier = m.accepted(), thinned(m.Earlier, false)
+	m.setTrial(next)
+}
+
+// pop puts the kept publication on trial again, with the last step as its way back.
+func (m *Memory) pop() {
+	at := len(m.Earlier) - 1
+	step := m.Earlier[at]
+	m.setTrial(&Trial{Publication: m.Kept, Phase: PhasePassed, Until: step.Until, Limit: step.Limit, Exempt: step.Exempt, Served: true})
+	m.Kept, m.Earlier = step.From, m.Earlier[:at]
+}
+
+// expire forgets the steps whose time is over, and reports whether there were any. A fault that has shown in time can still be judged.
+func (m *Memory) expire() bool {
+	had := len(m.Earlier)
+	m.Earlier = slices.DeleteFunc(slices.Clone(m.Earlier), func(s Step) bool { return time.Since(s.Until) > 2*s.Limit })
+	return len(m.Earlier) < had
+}
+
+// judgeKept watches a node that has no trial running, for as long as it can take an earlier step back.
+func (f *Follower) judgeKept(ctx context.Context) (occupied bool, err error) {
+	m := &f.Memory
+	f.unsettled = m.expire() || f.unsettled
+	if len(m.Earlier) == 0 {
+		return false, nil
+	}
+
+	step := m.Earlier[len(m.Earlier)-1]
+	failures := without(f.failures, step.Exempt...)
+	if f.health.judge(failures, step.Limit) != broken {
+		return false, nil
+	}
+	return f.goFurtherBack(ctx, failures)
+}
+
+// goFurtherBack leaves the kept publication too.
+func (f *Follower) goFurtherBack(ctx context.Context, failures []readiness.Failure) (occupied bool, err error) {
+	f.release()
+	f.Memory.pop()
+	f.save(ctx)
+	err = f.fail(ctx, explain(failures), true)
+	return f.InTurn(), err
+}
+
+// fail makes the node go back. It refuses the publication unless this is the first attempt, and the cause may lie elsewhere.
+func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
+	t := f.Memory.Trial
+	if t.Phase == PhasePassed && f.up.Load() { // its turn is over, and another server may be restarting
+		f.sparesEtcd = t.SparesEtcd
+		unlock, err := f.Cluster.Lock(ctx, "its return from publication "+t.Short())
+		if err != nil {
+			f.Logger.Warn("this node is unhealthy with the publication, and cannot go back yet", "error", err)
+			return nil
+		}
+		f.unlock = unlock
+	}
+
+	f.Logger.Error("this node is unhealthy with the publication and is rolling back", "publication", t.String(), "error", why)
+	if certain || t.Second {
+		t.Why = fmt.Sprintf("%s was unhealthy with publication %s: %s", f.Instance, t.Short(), why)
+	}
+	t.Phase, f.health, f.returned, f.returning = PhaseReturning, watch{}, false, retry{}
+	f.wish = wish{of: t.ID, request: t.Request}
+	if doubt := f.Memory.Doubt; doubt != nil && (doubt.Proved == f.Memory.Kept.Short() || f.isStable(f.Memory.Kept)) {
+		f.Memory.Doubt = nil
+	}
+	f.Memory.expire()
+	for i := range f.Memory.Earlier { // the return restarts components, so a late fault takes its time again
+		f.Memory.Earlier[i].Until = time.Now().Add(wayBackFor)
+	}
+	f.save(ctx)
+	if !f.up.Load() {
+		return ErrRestart
+	}
+
+	f.endBoot() // the boot may have ended just now, and judgeBoot would credit the node's recovery to the trial's publication
+	_, err := f.goBack(ctx, t)
+	return err
+}
+
+// goBack applies the kept publication until that succeeds, and ends the turn once the node is as healthy as before. A node that does not
+// recover keeps its turn, which stops the others, and may use it for any publication that it has not refused.
+func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err error) {
+	if !f.returned && f.returning.due() {
+		f.tell()
+		err := f.Machine.Apply(ctx, f.Memory.Kept.ID, true)
+		if errors.Is(err, ErrRestart) {
+			return true, err
+		}
+		f.returned = f.returning.note(err, time.Minute)
+		if err != nil {
+			f.Logger.Warn("this node cannot roll back yet", "error", err)
+		}
+		f.check(ctx)
+	}
+
+	failures := t.counting(f.failures)
+	if !f.returned {
+		failures = append(failures, readiness.Failure{Component: "rollback", Shared: true})
+	}
+	late, limit := t.Request == nil, t.Limit
+	if late && len(f.Memory.Earlier) > 0 {
+		limit /= 2
+	}
+	if waitsForOthers := f.returned && len(failures) > 0 && failures[0].Shared; late && waitsForOthers {
+		f.release() // they may have to go back too
+	}
+
+	found := f.health.judge(failures, limit)
+	inVain := found == broken && f.returned
+	switch {
+	case found == pending:
+		return true, nil
+	case inVain && len(f.Memory.Earlier) > 0:
+		return f.goFurtherBack(ctx, failures)
+	case inVain && late:
+		f.Logger.Warn("going back has not helped, so the cause is not in the publication", "error", explain(failures))
+		f.Memory.Rejected = slices.DeleteFunc(f.Memory.Rejected, func(r Rejection) bool { return !r.Boot })
+		f.Memory.Trial = nil
+		f.keep(ctx, f.Memory.Kept)
+		return false, nil
+	case found == healthy:
+		t.Phase, f.unsettled = PhaseReturned, true
+		f.release()
+		f.save(ctx)
+		return false, nil
+	default:
+		f.release()
+		f.look(ctx)
+		return f.Memory.refuses(f.view.Newest.ID), nil
+	}
+}

@@ -1,0 +1,43 @@
+package running
+
+import (
+	"slices"
+	"time"
+
+	"rekindle/agent/config"
+)
+
+// OneWay names a change in a server's configuration that the cluster could not take back, or returns "".
+func (r Record) OneWay(c *config.Config) string {
+	switch {
+	case Kubernetes.minorsAhead(c.Kubernetes.Version, r.versions(ofKubernetes)) > 0:
+		return "Kubernetes " + c.Kubernetes.Version
+	case Etcd.minorsAhead(c.Etcd.Version, r.versions(ofEtcd)) > 0:
+		return "etcd " + c.Etcd.Version
+	case r.NewKey(c.Kubernetes) != "":
+		return "a new key for Secrets"
+	case r.Networks != nil && !slices.Equal(r.Networks.Pods, NetworksOf(c.Kubernetes).Pods):
+		return "other pod networks"
+	}
+	return ""
+}
+
+// HasLeft reports whether all masters run a later minor version of Kubernetes than this one.
+func (r Record) HasLeft(kubernetes string) bool {
+	return Kubernetes.minorsAhead(kubernetes, r.versions(ofKubernetes)) < 0
+}
+
+// HoldsKubeletsBack reports whether an instance is a master whose version still limits that of the kubelets.
+func (r Record) HoldsKubeletsBack(instance string, now time.Time) bool {
+	s := r.Servers[instance]
+	return s.Kubernetes != "" && now.Sub(s.Seen) < maxAge
+}
+
+// minorsAhead returns by how many minor versions wanted is ahead of the oldest running one, or 0 if either is unknown.
+func (s Software) minorsAhead(wanted string, running []string) int {
+	want, oldest, err := s.compare(wanted, running)
+	if err != nil || oldest == nil {
+		return 0
+	}
+	return int(want.Minor()) - int(oldest.Minor())
+}

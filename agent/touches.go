@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"rekindle/agent/apply"
+	"rekindle/agent/kubelet"
+	"rekindle/agent/readiness"
+	"rekindle/agent/reasons"
+)
+
+// dependants are the components that a change of another one also changes. An agent's service is judged by its warning.
+var dependants = map[string][]string{
+	"kubelet.service":    {readiness.ComponentNode},
+	"pod kube-apiserver": {"API server"},
+	"pod kube-proxy":     {readiness.ComponentService},
+	"discovery":          {string(reasons.GossipOff), string(reasons.APIProxyOff)},
+	"metrics":            {string(reasons.MetricsNotServed)},
+	"join server":        {string(reasons.JoinNotServed)},
+}
+
+// componentOf names the component that a change restarts, as a readiness.Failure does, or returns "".
+func componentOf(change apply.Change) string {
+	switch {
+	case change.Kind == "unit":
+		return change.Name
+	case change.Kind == "etcd":
+		return readiness.ComponentEtcd + change.Name
+	case path.Dir(change.Name) == kubelet.ManifestDir:
+		return "pod " + strings.TrimSuffix(path.Base(change.Name), path.Ext(change.Name))
+	}
+	return ""
+}
+
+// touches returns the components that a publication changes. A repair of drift is not its doing.
+func touches(preview apply.Report, settings []string) (all []string) {
+	for _, change := range preview.Changes {
+		if name := componentOf(change); name != "" && !change.Drift {
+			all = append(all, name)
+		}
+	}
+	for _, name := range slices.Concat(all, settings) {
+		all = append(all, dependants[name]...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// sparesEtcd reports whether a turn only writes files and restarts static pods other than etcd's. Any unit or setting might stop etcd.
+func sparesEtcd(preview apply.Report, settings []string) bool {
+	return len(settings) == 0 && !slices.ContainsFunc(preview.Changes, func(change apply.Change) bool {
+		return change.Kind == "unit" || change.Kind == "etcd" || strings.Contains(change.Name, "etcd")
+	})
+}
