@@ -42,7 +42,7 @@ GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh d
                test-kubernetes
 SIMULATED   := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(SIMULATED)
-RELEASE     := $(GATE) test-long test-crashes test-bench idle:test-model $(SIMULATED) test-rights test-addons test-containerd test-machine+test-image \
+RELEASE     := $(GATE) test-long test-crashes test-rules test-bench idle:test-model $(SIMULATED) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
                test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
@@ -176,6 +176,9 @@ test-simulations: ## run all seeds of the simulations of etcd's lineage, a part 
 
 test-crashes: ## at every point where an agent can crash in those simulations, try every fate of its machine
 	$(PLAIN) -timeout 60m -run TestCrash ./agent/etcd -args -sim.all
+
+test-rules: ## take each rule of evidence out of the roll-outs, and see their simulation fail
+	$(GO) test -count=1 -v -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
 
 test-scripts: ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
 	cd test && $(PLAIN) -count=1 -parallel 6 ./scripts

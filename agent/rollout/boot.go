@@ -97,7 +97,7 @@ func (f *Follower) Choose(ctx context.Context, v View, self Self) string {
 	}
 	f.view, f.self, f.returned = v, self, true
 	f.boot.judged, f.boot.newest, f.boot.with = true, v.Newest.ID, assets.Publication{ID: choose(f.Memory, v, f.choosing())}
-	f.Memory.Knew = cmp.Or(f.Memory.Knew, v.Record.Candidate().ID, v.Newest.ID)
+	f.Memory.Knew = cmp.Or(f.Memory.Knew, v.Record.Heard, v.Record.Candidate().Short(), v.Newest.Short())
 	if f.Memory.Trial != nil {
 		f.save(ctx)
 	}

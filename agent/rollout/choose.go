@@ -24,7 +24,7 @@ type Self struct {
 	Running    bool // only the agent starts: the machine runs a publication already
 
 	held     []string // publications that it may boot only once they are stable
-	outdated bool     // its kind's stable publication has a version of Kubernetes that the masters have left
+	outdated bool     // its kind's stable publication has a kubelet that is too old for the masters
 }
 
 func (s Self) kind() Kind { return Kind{Role: s.Role, Pool: s.Pool, Arch: s.Arch} }
@@ -97,10 +97,10 @@ func (r Record) supersedes(id string, runs assets.Publication) bool {
 	return r.later(short(id), runs.Short()) && !r.Find(short(id)).Before(runs)
 }
 
-// ofServers returns the IDs of the publications that the servers vouch for.
+// ofServers returns the IDs of the publications that the servers run.
 func (r Record) ofServers() (all []string) {
 	for _, instance := range group(r.Servers).names() {
-		all = append(all, r.Find(r.Servers[instance].Runs).ID)
+		all = append(all, r.Find(r.Servers[instance].took()).ID)
 	}
 	return all
 }
@@ -169,15 +169,16 @@ func (r Record) ofPool(self Self) (all []string) {
 }
 
 // despiteOutage returns the choices of a node whose boot may be failing because of an outage. It stays with the best one. It tries
-// another only if the working cluster has moved there, or if the operator has published it since the boot began.
+// another only if the working cluster has moved there, or if the operator has published it since the cluster last worked.
 func despiteOutage(all []string, m Memory, v View, self Self) []string {
 	r := v.Record
 	best := all[max(0, slices.IndexFunc(all, func(id string) bool { return rejection(m.Blamed, id) == "" }))]
 	return slices.DeleteFunc(all, func(id string) bool {
-		correction := self.Server && id == v.newest().ID && id != m.Knew
+		correction := self.Server && id == v.newest().ID && short(id) != m.Knew
 		inUse := short(id) == r.Roles[self.Role].Stable || slices.Contains(r.ofServers(), id)
 		movedThere := inUse && r.later(short(id), short(best)) && r.serves()
-		return id != best && !correction && !movedThere
+		refused := r.refusal(short(id), self.Role) != "" || rejection(m.Blamed, id) != ""
+		return id != best && (refused || !correction && !movedThere)
 	})
 }
 

@@ -137,6 +137,9 @@ func (d *decision) listPublications() {
 		d.Publications = slices.Insert(d.Publications, 0, Listed{Publication: d.Runs})
 	}
 	d.candidate = d.Candidate().Short()
+	if d.Workers != nil {
+		d.Heard = d.candidate
+	}
 }
 
 // forgetPublications drops the old publications that no node may boot, and that no undo would go to.

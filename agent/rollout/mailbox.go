@@ -88,7 +88,8 @@ func (m *mailbox) add(ctx context.Context, records store.Records, was Record, se
 		r.Began = was.Roles[cmp.Or(own.Role, r.Role)].Turns[name].Since
 		switch {
 		case own.Silent && current:
-			r.Role, r.Pool, r.Arch, r.Zone, r.Off = own.Role, own.Pool, own.Arch, own.Zone, own.Off
+			r.Role, r.Pool, r.Arch, r.Zone = own.Role, own.Pool, own.Arch, own.Zone
+			r.Off, r.Ending = own.Off, r.Ending || own.Ending
 			seen.Workers[name] = r
 		case nodeless && (fresh || r.Runs == m.of):
 			seen.Workers[name] = r

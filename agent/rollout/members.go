@@ -10,7 +10,7 @@ import (
 const (
 	// keepEmpty is how long the record remembers a kind without nodes. A longer time keeps the fallback of a pool that is rarely used,
 	// and also the assets of one that was deleted.
-	keepEmpty = 30 * 24 * time.Hour
+	keepEmpty = 90 * 24 * time.Hour
 	// maxKinds is the number of kinds beyond which those of workers are forgotten as soon as they have no nodes.
 	maxKinds = 200
 )

@@ -35,7 +35,7 @@ type Memory struct {
 	Outage bool `json:"outage,omitempty"`
 	// Blamed are those among them that were at fault themselves. They are rejected once another one has booted.
 	Blamed []Rejection `json:"blamed,omitempty"`
-	// Knew is the masters' candidate when the current boot began. A later publication may be the operator's answer to its failure.
+	// Knew is Record.Heard when the current boot began. A later publication may be the operator's answer to its failure.
 	Knew string `json:"knew,omitempty"`
 }
 

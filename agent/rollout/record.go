@@ -29,6 +29,8 @@ type Record struct {
 	Cleared bool `json:"cleared,omitempty"`
 	// Restarts are the workers that wait for a restart with another cause than a publication.
 	Restarts Pending `json:"restarts,omitzero"`
+	// Heard is the last candidate that a master has seen while the API worked.
+	Heard string `json:"heard,omitempty"`
 	// Attended is set if every master takes part in this record, which those of earlier releases do not.
 	Attended bool              `json:"attended,omitempty"`
 	Paused   time.Time         `json:"paused,omitzero"`

@@ -49,7 +49,8 @@ func (d *decision) isConfirmed(r Report, id string, server bool) bool {
 	}
 
 	kind, standing := d.kinds[r.kind()], d.Kinds[r.kind().String()]
-	alone := len(kind) == 1 && standing.Stable == id && len(standing.Former) > 0
+	recent := slices.ContainsFunc(standing.Former, func(f Former) bool { return d.now.Sub(f.Until) < wayBackFor })
+	alone := len(kind) == 1 && standing.Stable == id && recent
 	return alone || kind.count(recovered) >= witnesses
 }
 

@@ -261,6 +261,9 @@ func (w *world) decide(n *simNode, leads bool) {
 		w.checkTurns(was)
 		w.checkStable()
 	}
+	if leads {
+		w.ledWith = w.record.Candidate().Serial
+	}
 }
 
 // put saves a record, unless it is unchanged.

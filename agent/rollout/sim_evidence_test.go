@@ -18,7 +18,7 @@ const (
 
 // history is what these invariants need to know about a node.
 type history struct {
-	knewOf      int // the serial of the masters' candidate when the machine was launched
+	knewOf      int // world.ledWith when the machine was launched
 	failedBoots []*simPublication
 	lastSound   time.Time // when it last ran a sound publication
 	reportedEnd bool      // its agent has reached an API server since the scale-in began

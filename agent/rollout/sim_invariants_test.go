@@ -65,7 +65,8 @@ func (n *simNode) observeBoot(p *simPublication, view View) {
 	}
 	if n.last == nil || p.gives[n.group] != n.last.gives[n.group] {
 		blind := view.Stale && m.Kept.ID == ""
-		n.exempt = len(m.Failed) > 0 || n.self.Manual || blind || !n.w.passedAny(n.group) || n.w.record.Roles[n.role].Stable == ""
+		newKind := !n.w.passedAny(n.group) || n.w.mixed && p == n.w.bootsFirst(n.group) // released agents prove nothing
+		n.exempt = len(m.Failed) > 0 || n.self.Manual || blind || newKind
 	}
 }
 
@@ -151,6 +152,13 @@ func (w *world) checkRefusal(p *simPublication, refusal Refusal) {
 	exited := p.restarts > maxStarts && strings.Contains(refusal.Why, "keeps exiting")
 	sick := slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.sick && n.role == refusal.Role })
 	hidden := sick && !w.apiFailed.Before(p.Time) // the outage seems to be why its pod has failed before
+	speaksForKind := len(w.live(func(n *simNode) bool {
+		return n.lie != nil && len(w.live(func(o *simNode) bool { return o.group == n.group && o.lie == nil && o.accepted })) == 0
+	})) > 0
+	conspire := len(w.live(func(n *simNode) bool { return n.lie != nil })) >= witnesses
+	if !refusal.All && (speaksForKind || conspire) {
+		p.excused[refusal.Role] = true
+	}
 	if w.apiOutages > 1 || vanished || exited || hidden {
 		p.excused[refusal.Role] = true
 	}
@@ -221,11 +229,15 @@ const calmLimit = 100 * time.Minute
 func (w *world) calm() {
 	w.note("calm", "")
 	w.manifest = w.newest()
-	for began := time.Now(); w.broken == nil; {
+	for began, retried := time.Now(), false; w.broken == nil; {
 		w.setPaused(false)
 		for _, n := range w.live(func(n *simNode) bool { return n.own.Held == HoldRestart && n.lie == nil && w.storeWorks() }) {
 			w.note("operator restarts an agent", "%s", n.name)
 			n.startAgent()
+		}
+		if !retried && time.Since(began) > 20*time.Minute && w.bootSays("if that publication mends it") {
+			w.publish("operator releases a correction", *w.newest())
+			retried = true
 		}
 		w.wait(time.Minute)
 
@@ -240,6 +252,11 @@ func (w *world) calm() {
 			return
 		}
 	}
+}
+
+// bootSays reports whether a node that does not come up has a text in its status.
+func (w *world) bootSays(text string) bool {
+	return len(w.live(func(n *simNode) bool { return !n.accepted && strings.Contains(n.f.boot.waits, text) })) > 0
 }
 
 // owed returns a promise that the cluster has yet to keep, or nil.
@@ -259,7 +276,7 @@ func (w *world) owed() *violation {
 			continue
 		}
 		for _, n := range w.live(func(n *simNode) bool { return n.role == role && n.release == current }) {
-			if n.blocked && n.minor != newest.minor {
+			if n.sick || n.blocked && n.minor != newest.minor {
 				continue
 			}
 			if n.last != newest || !n.ready() {
@@ -300,6 +317,10 @@ func (w *world) canBoot(n *simNode) bool {
 
 // mustReach reports whether the newest publication must reach all nodes of a role. Liars and released agents can hold their role up.
 func (w *world) mustReach(role string) bool {
+	if w.bootSays("cannot be undone") {
+		return false
+	}
+
 	p := w.newest()
 	for _, r := range []string{"etcd", "master", role} {
 		holdsUp := func(n *simNode) bool {

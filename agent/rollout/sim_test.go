@@ -16,6 +16,7 @@ import (
 var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed of TestSimulation")
 	seedCount = flag.Uint64("seeds", 0, "how many seeds TestSimulation plays, if not the usual number")
+	sought    = flag.String("find", "", "make TestSimulation stop at the first story that violates this invariant, and ignore the others")
 )
 
 // telling are seeds whose stories reach a rare rule. Each fails without that rule.
@@ -60,7 +61,10 @@ func TestSimulation(t *testing.T) {
 	occurred := map[string]int{}
 	for _, seed := range all {
 		w := simulate(t, seed, "", occurred)
-		if w.broken == nil {
+		if w.broken != nil && string(w.broken.invariant) == *sought {
+			t.Fatalf("found: seed %d violates %q: %s", seed, w.broken.invariant, w.broken.detail)
+		}
+		if w.broken == nil || *sought != "" {
 			continue
 		}
 		if !t.Failed() {

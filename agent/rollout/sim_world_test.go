@@ -95,6 +95,7 @@ type world struct {
 	successor         []launch
 	groups            []string // those that the cluster has
 	founders          []string // those that had nodes at first
+	ledWith           int      // the serial of the last candidate that a leading master has seen
 	hadLiar, upgraded bool
 	tagged            bool // EC2 knows each role and pool
 	mixed             bool // agents of earlier releases have taken part
@@ -200,7 +201,7 @@ func (w *world) launch(group string, release release) *simNode {
 	w.launched++
 	n := &simNode{w: w, name: fmt.Sprintf("%s-%02d", group, w.launched), role: kindOf(group).Role, group: group,
 		zone: pick(w, []string{"a", "b"}), release: release}
-	n.knewOf, w.mixed = w.record.Candidate().Serial, w.mixed || release != current
+	n.knewOf, w.mixed = w.ledWith, w.mixed || release != current
 	w.nodes = append(w.nodes, n)
 	n.startAgent()
 	return n

@@ -22,9 +22,12 @@ func (r Record) OneWay(c *config.Config) string {
 	return ""
 }
 
-// HasLeft reports whether all masters run a later minor version of Kubernetes than this one.
+// maxSkew is by how many minor versions a kubelet may be older than an API server.
+const maxSkew = 3
+
+// HasLeft reports whether a kubelet of this version would be too old for the masters.
 func (r Record) HasLeft(kubernetes string) bool {
-	return Kubernetes.minorsAhead(kubernetes, r.versions(ofKubernetes)) < 0
+	return Kubernetes.minorsAhead(kubernetes, r.versions(ofKubernetes)) < -maxSkew
 }
 
 // HoldsKubeletsBack reports whether an instance is a master whose version still limits that of the kubelets.

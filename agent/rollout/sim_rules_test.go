@@ -1,0 +1,80 @@
+package rollout
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var withoutRules = flag.Bool("rules", false, "run TestEachRuleIsNeeded, which compiles this package once for each rule")
+
+// rules says how to take each rule of doc.go out of the source, and which invariant must then break. The search begins at seed.
+var rules = []struct {
+	name, file, has, without string
+	breaks                   invariant
+	seed                     int
+}{
+	{name: "1 an outage is no failure", file: "fallback.go", breaks: unknownWaits, seed: 0,
+		has: "m.Outage = found == doubtful", without: "m.Outage = false"},
+	{name: "2 a probe without a result is no pass", file: "trial.go", breaks: oneTries, seed: 0,
+		has: "failures := t.counting(f.failures)", without: "failures := slices.DeleteFunc(t.counting(f.failures), func(f readiness.Failure) bool { return f.Unknown })"},
+	{name: "2 a sick node proves nothing", file: "proof.go", breaks: stableIsProved, seed: 0,
+		has: "newWork, t.Touches,", without: "newWork,"},
+	{name: "3 each kind has a first node", file: "wave.go", breaks: oneTries, seed: 0,
+		has: "inKind <= w.proofs[kind]", without: "inKind <= len(w.Roles[r.Role].Tried)"},
+	{name: "3 each kind has a stable publication", file: "choose.go", breaks: stableIsProved, seed: 0,
+		has: "= ids(standing.Stable),", without: "= ids(role.Stable),"},
+	{name: "3 a wave takes its share", file: "wave.go", breaks: fairWaves, seed: 0,
+		has: "earned && fair &&", without: "earned && (fair || true) &&"},
+	{name: "4 a boot is a trial", file: "boot.go", breaks: stableIsProved, seed: 0,
+		has: "f.putOnTrial(with)", without: ""},
+	{name: "4 no fallback takes what is held", file: "choose.go", breaks: safeFallback, seed: 0,
+		has: "!r.Paused.IsZero() || slices.Contains", without: "slices.Contains"},
+	{name: "4 no fallback upgrades", file: "fallback.go", breaks: safeFallback, seed: 0,
+		has: "h.oneWay = r.running.OneWay(c)", without: ""},
+	{name: "5 a failed boot is evidence", file: "boot.go", breaks: failedBootBinds, seed: 0,
+		has: "withRejections(m.Rejected, m.Blamed...)", without: "m.Rejected"},
+	{name: "6 the way back outlasts the roll-out", file: "wayback.go", breaks: lateRecovers, seed: 0,
+		has: "wayBackFor = time.Hour", without: "wayBackFor = time.Second"},
+	{name: "6 the way back outlasts the next publication", file: "wish.go", breaks: lateRecovers, seed: 0,
+		has: "if f.Memory.phase() == PhasePassed {", without: "if false {"},
+	{name: "7 an ending node gets no turn", file: "follower.go", breaks: noTurnForEnding, seed: 0,
+		has: "f.ending != nil && f.ending()", without: "false"},
+	{name: "7 no node holds the others up", file: "trouble.go", breaks: reachesAll, seed: 0,
+		has: "patience = 15 * time.Minute", without: "patience = 15 * time.Hour"},
+}
+
+// The simulation fails without each rule. Without -rules, this only checks that the table fits the source.
+func TestEachRuleIsNeeded(t *testing.T) {
+	for _, rule := range rules {
+		t.Run(rule.name, func(t *testing.T) {
+			source, err := os.ReadFile(rule.file)
+			if got := strings.Count(string(source), rule.has); err != nil || got != 1 {
+				t.Fatalf("%s has %q %d times (%v), want once", rule.file, rule.has, got, err)
+			}
+			if !*withoutRules {
+				return
+			}
+
+			changed, overlay := filepath.Join(t.TempDir(), rule.file), filepath.Join(t.TempDir(), "overlay.json")
+			err = errors.Join(os.WriteFile(changed, []byte(strings.Replace(string(source), rule.has, rule.without, 1)), 0o600),
+				os.WriteFile(overlay, []byte(encode(&object{"Replace": object{rule.file: changed}})), 0o600))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			out, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay, "-run", "TestSimulation$", ".",
+				"-args", "-seed", fmt.Sprint(rule.seed), "-seeds", "500", "-find", string(rule.breaks)).CombinedOutput()
+			_, found, fails := strings.Cut(string(out), "found: ")
+			if !fails {
+				t.Fatalf("no seed violates %q:\n%s", rule.breaks, out)
+			}
+			t.Log(strings.SplitN(found, "\n", 2)[0])
+		})
+	}
+}
