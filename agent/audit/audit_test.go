@@ -127,6 +127,13 @@ func TestCheck(t *testing.T) {
 			s.save()
 			s.lose(keyOf(arm))
 		}},
+		"a way back": {fault: "first of the fallback", spoil: func(s *site) {
+			standing := s.record.Kinds["minion//amd64"]
+			standing.Booted, standing.Former = standing.Stable, []rollout.Former{{Of: standing.Booted}}
+			s.record.Kinds["minion//amd64"] = standing
+			s.save()
+			s.lose(keyOf("first"))
+		}},
 		"no kubelet": {spoil: func(s *site) { s.addKind("arm64", s.fallback[:12]) }, fault: "no kubelet for minion//arm64"},
 		"stable":     {spoil: func(s *site) { s.lose(keyOf(amd)) }, fault: amd + " of the stable publication 3"},
 		"fallback":   {spoil: func(s *site) { s.lose(keyOf("first")) }, fault: "first of the fallback publication 2"},

@@ -39,10 +39,13 @@ func Needs(r rollout.Record, latest assets.Publication) (all []Need) {
 
 	kinds := standings(r)
 	for _, s := range kinds {
-		add(cmp.Or(r.Find(s.Stable).ID, r.LastHealthy()), stable, s.Kind)
+		add(cmp.Or(r.Find(s.Stable).ID, r.Find(r.Roles[s.Role].Stable).ID, r.LastHealthy()), stable, s.Kind)
 	}
 	for _, s := range kinds {
 		add(r.Find(s.Booted).ID, fallback, s.Kind)
+		for _, former := range s.Former {
+			add(r.Find(former.Of).ID, fallback, s.Kind)
+		}
 		for _, instance := range slices.Sorted(maps.Keys(r.Servers)) {
 			if server := r.Servers[instance]; server.Role == s.Role {
 				add(r.Find(server.Runs).ID, inUse, s.Kind)
