@@ -137,6 +137,9 @@ func (d *decision) listPublications() {
 		d.Publications = slices.Insert(d.Publications, 0, Listed{Publication: d.Runs})
 	}
 	d.candidate = d.Candidate().Short()
+	if len(d.Publications) > 0 {
+		d.Publications[len(d.Publications)-1].Held = !d.Paused.IsZero()
+	}
 	if d.Workers != nil {
 		d.Heard = d.candidate
 	}

@@ -143,3 +143,17 @@ func TestRefusalCountsWhileTheServerBoots(t *testing.T) {
 		}
 	}
 }
+
+// The operator corrects a paused publication and resumes at once. The mistake must not be stable in between, or its add-ons are applied.
+func TestWhatAPauseHeldIsSkipped(t *testing.T) {
+	r, _ := decideAs(Record{}, masterWith(numbered(1)), numbered(1), nil, 0)
+	r.Paused = time.Unix(1, 0)
+	r, _ = decideAs(r, masterWith(numbered(2)), numbered(2), nil, 0)
+	r.Paused = time.Time{}
+	for _, step := range []struct{ runs, stable int }{{2, 1}, {3, 3}} {
+		r, _ = decideAs(r, masterWith(numbered(step.runs)), numbered(3), nil, 0)
+		if got := r.Roles["master"].Stable; got != numbered(step.stable).Short() {
+			t.Errorf("the master runs publication %d and %s is stable, want publication %d", step.runs, got, step.stable)
+		}
+	}
+}

@@ -46,6 +46,8 @@ type Record struct {
 type Listed struct {
 	assets.Publication
 	Refusals []Refusal `json:"refusals,omitempty"`
+	// Held is set if a pause holds it, or held it when it was last the candidate. The next publication may be its correction.
+	Held bool `json:"held,omitempty"`
 	// WasStable is set once it has been stable for every kind that had nodes. Release 2c209649 does not record that.
 	WasStable bool `json:"wasStable,omitempty"`
 }

@@ -108,7 +108,7 @@ func (d *decision) mayBeStable(id, name string) bool {
 		return true
 	}
 	beforeServers := id == d.candidate && !role.Server && !d.Cleared
-	return d.Paused.IsZero() && !beforeServers
+	return d.Paused.IsZero() && !d.Find(id).Held && !beforeServers
 }
 
 // advanceRole makes a publication stable for a role once it is for all of the role's kinds that have nodes.
