@@ -318,7 +318,7 @@ bench-fleet: build ## count EC2 and Auto Scaling requests from real nodes, and f
 bench-cost: build ## count the S3 requests of an idle cluster for 15 minutes, and price a month of them
 	cd test && $(GO) run ./bench/cost --binary ../bin/rekindle $(BENCHFLAGS)
 
-bench-rollout: ## time a harmless change on its way to 3 masters and 1,000 minions, in virtual time
+bench-rollout: ## time a harmless change on its way to 1,000 minions, in virtual time, and count its requests
 	cd test && $(GO) run ./bench/rollout $(BENCHFLAGS)
 
 bench-status: build ## time rekindle status STORE with one master, and with 1,000 minions in trouble

@@ -2,9 +2,11 @@ package main
 
 import "testing"
 
-// With 37 minions there are 40 Nodes, of which the defaults let 4 restart at once.
-func TestSmallCluster(t *testing.T) {
-	r, err := measure(t, 37)
+// small runs a scenario with 37 minions. That makes 40 Nodes, of which the defaults let 4 restart at once.
+func small(t *testing.T, s scenario) result {
+	t.Helper()
+	s.minions = 37
+	r, err := measure(t, s)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -12,8 +14,22 @@ func TestSmallCluster(t *testing.T) {
 		t.Error(err)
 	}
 
-	inOrder := prepareTime <= r.firstTurn && r.firstTurn+masters*applyTime < r.mastersDone && r.mastersDone < r.stable
-	if !inOrder || r.mostTurns != 4 || r.writes == 0 || r.largestRecord == 0 || r.requests == 0 {
-		t.Errorf("got %+v, want times in order, 4 turns at once, and all counts above 0", r)
+	inOrder := gossipTime < r.firstTurn && r.firstTurn+masters*applyTime < r.mastersDone && r.mastersDone < r.stable
+	counted := min(r.recordWrites, r.largestRecord, r.masterRequests, r.minionRequests, r.patches) > 0
+	if !inOrder || !counted {
+		t.Errorf("got %+v, want times in order, and all counts above 0", r)
+	}
+	return r
+}
+
+func TestCalmRunFillsItsWavesThroughTheAPI(t *testing.T) {
+	if r := small(t, scenario{}); r.posts != 0 || r.mostTurns != 4 {
+		t.Errorf("got %d reports through the store and %d turns at once, want 0 and 4", r.posts, r.mostTurns)
+	}
+}
+
+func TestOutageMakesMinionsReportThroughTheStore(t *testing.T) {
+	if r := small(t, withOutage); r.posts < int64(r.minions/2) {
+		t.Errorf("got %d reports through the store, want one from most of %d minions", r.posts, r.minions)
 	}
 }

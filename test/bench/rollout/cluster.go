@@ -2,191 +2,164 @@ package main
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"maps"
+	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/agent/nodecontroller"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/rollouttest"
 	"rekindle/agent/running"
-	"rekindle/agent/sleep"
-	"rekindle/agent/store"
 )
-
-const masters = 3
 
 var (
 	before = assets.Publication{ID: "4bf5122f344554c53bde2ebb8cd2b7e3d1600ad631c385a5d7cce23c7785459a", Serial: 1}
 	after  = assets.Publication{ID: "dbc1b4c900ffe48d575b5da5c638040125f65db0fe3e24494b76ea986457d986", Serial: 2}
 
-	limits = config.Default().Rollout
+	defaults = config.Default()
 )
 
-// cluster is the store, the API and gossip.
+// cluster is the nodes, the store, the API and gossip, in virtual time.
 type cluster struct {
-	nodes  map[string]*node
-	leader *node
-	work   sync.WaitGroup
+	scenario
+	nodes     map[string]*node
+	instances map[string]nodecontroller.Identity
+	leader    *node
 
-	mu        sync.Mutex // guards the rest, and the nodes' reports and answers
-	newest    assets.Publication
-	due       bool // the operator is about to publish
-	published time.Time
-	data      []byte // the record in the store
-	record    rollout.Record
-	workers   map[string]rollout.Report // as the leader sees them
-	result    result
+	records              rollouttest.Records
+	ofMasters, ofMinions meter
+
+	api     rollouttest.Nodes
+	away    atomic.Bool
+	patches atomic.Int64
+
+	revision atomic.Uint32 // the last one that a master has announced
+	resting  atomic.Bool   // only the leader decides, as in an idle cluster
+	decided  chan decision
+
+	work  sync.WaitGroup
+	ended <-chan struct{}
+}
+
+// decision is the outcome of one call of Keeper.Decide.
+type decision struct {
+	rollout.Record
+	took time.Duration
+	err  error
 }
 
 // rollOut starts a cluster, publishes once it is at rest, and waits until the publication is stable.
-func rollOut(ctx context.Context, minions int) (result, error) {
-	c := &cluster{nodes: map[string]*node{}, newest: before, workers: map[string]rollout.Report{}}
-	servers := map[string]running.Server{}
-	for i := range masters + minions {
-		n := newNode(c, fmt.Sprintf("i-%017x", i), i < masters)
-		c.nodes[n.name] = n
-		if n.master {
-			c.leader, servers[n.name] = n, running.Server{Kubernetes: "1.36.0"}
-		}
-	}
-	var err error
-	if c.record, err = rollout.Read(ctx, founded{servers: servers}); err != nil {
+func rollOut(ctx context.Context, s scenario) (result, error) {
+	c := &cluster{scenario: s, nodes: map[string]*node{}, instances: map[string]nodecontroller.Identity{},
+		decided: make(chan decision)}
+	if err := c.populate(ctx); err != nil {
 		return result{}, err
 	}
 
-	ctx, stop := context.WithTimeout(ctx, 2*time.Hour)
+	ctx, stop := context.WithTimeoutCause(ctx, time.Hour, errors.New("the cluster is not stable after an hour"))
 	defer c.work.Wait()
 	defer stop()
+	c.ended = ctx.Done()
 	for _, n := range c.nodes {
-		c.work.Go(func() { n.follow(ctx) })
-		if n.master {
+		c.later(rand.N(5*time.Second), func() { n.follow(ctx) }) // so that they do not step together
+		if n.self.Server {
 			c.work.Go(func() { c.keepRecord(ctx, n) })
 		}
 	}
 
-	_ = sleep.For(ctx, 2*time.Minute) // the loop below reports the end of ctx
-	c.mu.Lock()
-	c.due = true
-	c.mu.Unlock()
+	if err := c.publish(ctx); err != nil {
+		return result{}, err
+	}
+	return c.watch(ctx)
+}
 
-	for sleep.For(ctx, time.Second) == nil {
-		if r := c.measured(); r.stable > 0 {
-			return r, nil
+// populate makes the nodes and the store. Like instance IDs, the names say nothing about pool or zone.
+func (c *cluster) populate(ctx context.Context) error {
+	c.ofMasters = meter{records: &c.records, latency: c.latency}
+	c.ofMinions = meter{records: &c.records, latency: c.latency}
+
+	servers := map[string]running.Server{}
+	for i, id := range rand.Perm(masters + c.minions) {
+		name := fmt.Sprintf("i-%017x", id)
+		self, store := rollout.Self{Role: "master", Arch: "amd64", Server: true}, &c.ofMasters
+		if i >= masters {
+			self = rollout.Self{Role: "minion", Arch: "amd64", Pool: fmt.Sprint("pool-", poolOf(i-masters, c.minions))}
+			store = &c.ofMinions
+		}
+
+		c.api.SetReady(name, self.Server, corev1.ConditionTrue)
+		c.nodes[name] = newNode(c, name, self, store)
+		c.instances[name] = nodecontroller.Identity{Role: self.Role, Pool: self.Pool, Arch: self.Arch, Zone: zones[i%len(zones)]}
+		if self.Server {
+			c.leader, servers[name] = c.nodes[name], running.Server{Kubernetes: "1.36.0"}
 		}
 	}
-	return result{}, fmt.Errorf("the publication is not stable after two hours: %w", ctx.Err())
+	return errors.Join(write(ctx, &c.records, running.Key, running.Record{Servers: servers}), write(ctx, &c.records, manifestKey, before))
 }
 
-// founded is a store that has only the masters' versions.
-type founded struct {
-	store.Records
-	servers map[string]running.Server
-}
-
-func (f founded) Get(_ context.Context, key string) ([]byte, store.Version, error) {
-	if key != running.Key {
-		return nil, "", store.ErrAbsent
-	}
-	data, err := json.Marshal(running.Record{Servers: f.servers})
-	return data, "", err
-}
-
-func (c *cluster) measured() result {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.result
-}
-
-// later changes the cluster after a delay.
-func (c *cluster) later(ctx context.Context, delay time.Duration, change func()) {
+// later calls a function after a delay, unless the run has ended.
+func (c *cluster) later(delay time.Duration, do func()) {
 	c.work.Go(func() {
-		if sleep.For(ctx, delay) == nil {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			change()
+		select {
+		case <-c.ended:
+		case <-time.After(delay):
+			do()
 		}
 	})
 }
 
-// keepRecord is a master's loop.
+// keepRecord is a master's loop. It begins with the master's first report.
 func (c *cluster) keepRecord(ctx context.Context, n *node) {
-	for {
+	var last decision
+	for due := (<-chan time.Time)(nil); ; due = time.After(last.NextDecision()) {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.reported:
-		case <-time.After(c.decide(ctx, n)):
+		case <-due:
+		}
+		if n != c.leader && c.resting.Load() {
+			continue
+		}
+
+		last = c.decide(ctx, n)
+		select {
+		case <-ctx.Done():
+		case c.decided <- last:
 		}
 	}
 }
 
-// decide updates the record, passes the answers on, and returns when the next decision is due.
-func (c *cluster) decide(ctx context.Context, n *node) time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	seen := rollout.Seen{Instance: n.name, Own: n.report, Newest: c.newest, Limits: limits}
-	if n.report.Runs == c.newest.Short() {
-		seen.Runs = c.newest
-	}
+// decide lets a master's Keeper decide, and tells the nodes that have to know.
+func (c *cluster) decide(ctx context.Context, n *node) decision {
+	own := *n.report.Load()
+	in := rollout.Round{Seen: rollout.Seen{Instance: n.name, Own: own, Limits: defaults.Rollout}, Records: n.store, Newest: n.store.newest}
 	if n == c.leader {
-		seen.Nodes, seen.Workers = len(c.nodes), maps.Clone(c.workers)
+		in.Led = c.led()
 	}
-	next, answers := rollout.Decide(c.record, seen, time.Now())
 
-	for name, answer := range answers {
-		asker := c.nodes[name]
-		switch {
-		case asker == n:
-			n.receive(n.report.Request, answer)
-		case !asker.master && answer.Granted && asker.granted != c.workers[name].Request:
-			request := c.workers[name].Request
-			asker.granted = request
-			c.later(ctx, apiHop, func() { asker.receive(request, answer) })
-		}
+	began, was := time.Now(), n.keeper.Answer(own.Request)
+	record, err := n.keeper.Decide(ctx, in)
+	if n.keeper.Answer(own.Request) != was {
+		nudge(n.wake)
 	}
-	if next.Revision != c.record.Revision {
-		c.later(ctx, gossipTime, c.announce)
+	if known := c.revision.Load(); record.Revision > known && c.revision.CompareAndSwap(known, record.Revision) {
+		c.later(gossipTime, c.announce)
 	}
-	c.save(next)
-
-	if c.due { // just after the masters have looked, which is the worst moment
-		c.due = false
-		c.later(ctx, time.Millisecond, func() { c.newest, c.published, c.result = after, time.Now(), result{} })
-	}
-	return next.NextDecision()
+	return decision{Record: record, took: time.Since(began), err: err}
 }
 
 func (c *cluster) announce() {
+	c.resting.Store(false)
 	for _, n := range c.nodes {
 		n.follower.Notify(true)
-		signal(n.wake)
+		nudge(n.wake)
 	}
-}
-
-// save writes the record if it has changed, and notes how far the roll-out is.
-func (c *cluster) save(record rollout.Record) {
-	c.record = record
-	data, _ := json.MarshalIndent(record, "", " ") // a Record always marshals
-	if string(data) == string(c.data) {
-		return
-	}
-	c.data = data
-
-	r, master, minion := &c.result, record.Roles["master"], record.Roles["minion"]
-	turns := len(master.Turns) + len(minion.Turns)
-	r.writes++
-	r.largestRecord, r.mostTurns = max(r.largestRecord, len(data)), max(r.mostTurns, turns)
-
-	reach := func(at *time.Duration, reached bool) {
-		if reached && *at == 0 {
-			*at = time.Since(c.published)
-		}
-	}
-	reach(&r.firstTurn, turns > 0)
-	reach(&r.mastersDone, master.Stable == after.Short())
-	reach(&r.stable, minion.Stable == after.Short() && minion.Done == len(c.nodes)-masters)
 }

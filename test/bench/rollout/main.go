@@ -1,14 +1,18 @@
-// Command rollout measures how soon a harmless publication, which restarts the kubelet, reaches 3 masters and 1,000 minions that have the
-// default configuration.
+// Command rollout measures how soon a harmless publication, which restarts the kubelet, reaches a cluster with the default settings, and
+// how many requests that takes. It has three runs:
 //
-// Every node runs the real rollout.Follower, and every master the real rollout.Decide, in a testing/synctest bubble. So durations depend
-// on the protocol and on the delays in node.go, and not on the machine. Store requests are those for the manifest and the records, without
-// the publication's assets. Results are printed as "name value unit". The command exits with 1 if it misses a target: the first turn
-// within 15 seconds, and all nodes stable within 15 minutes.
+//   - calm: 3 masters and 1,000 minions, in ten pools and three zones.
+//   - outage: the same, with a slow store, and with the API away for long enough that minions report through the store.
+//   - agents: real agents on a few simulated nodes, whose requests are counted at the S3 server.
+//
+// The first two run the real rollout.Follower, Worker and Keeper in a testing/synctest bubble. So their durations depend on the protocol
+// and on assumptions.go, and not on the machine. They count only the protocol's own requests.
+//
+// Results are printed as "name value unit". The command exits with 1 if it misses a target: the first turn within 15 seconds, and all
+// nodes stable within 15 minutes.
 package main
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -18,69 +22,68 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-
-	"rekindle/test/bench"
 )
 
-const (
-	firstTurnTarget = 15 * time.Second
-	stableTarget    = 15 * time.Minute
-)
+// withOutage has the defaults of the second run. Minions turn to the store after a minute, so ten more seconds let all of them do it.
+var withOutage = scenario{name: "outage", minions: 1000, latency: 50 * time.Millisecond, outage: 70 * time.Second, outageAt: 25}
 
-// result is what one roll-out has cost. Times count from the publication.
-type result struct {
-	firstTurn, mastersDone, stable time.Duration
-
-	mostTurns     int
-	largestRecord int // bytes
-	writes        int // of the record
-	requests      int // to the store, by all minions
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "bench-rollout:", err)
+		os.Exit(1)
+	}
 }
 
-// main runs under testing.Main, because only tests can use synctest.
-func main() {
-	minions := pflag.Int("minions", 1000, "minions in the cluster")
-	pflag.Parse()
+// run ends in testing.Main, because only tests can use synctest.
+func run(args []string) error {
+	s, flags := withOutage, pflag.NewFlagSet("rollout", pflag.ExitOnError)
+	names := flags.StringSlice("runs", []string{"calm", "outage", "agents"}, "the runs; a name may be repeated")
+	binary := flags.String("binary", "", "agents: the rekindle binary; default: built from this checkout")
+	flags.IntVar(&s.minions, "minions", s.minions, "calm and outage: minions in the cluster")
+	flags.DurationVar(&s.latency, "latency", s.latency, "outage: the time for each request to the store")
+	flags.DurationVar(&s.outage, "outage", s.outage, "outage: how long the API is away")
+	flags.IntVar(&s.outageAt, "outage-at", s.outageAt, "outage: the percentage of minions that are done when it begins")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if s.minions < 1 {
+		return fmt.Errorf("--minions %d: give at least 1", s.minions)
+	}
+
+	runs := map[string]func(*testing.T) error{
+		"calm":   func(t *testing.T) error { return report(t, scenario{name: "calm", minions: s.minions}) },
+		"outage": func(t *testing.T) error { return report(t, s) },
+		"agents": func(t *testing.T) error { return countAgents(t.Context(), t.TempDir(), *binary) },
+	}
+	var tests []testing.InternalTest
+	for _, name := range *names {
+		if runs[name] == nil {
+			return fmt.Errorf("--runs %s: give calm, outage or agents", name)
+		}
+		tests = append(tests, testing.InternalTest{Name: name, F: func(t *testing.T) {
+			if err := runs[name](t); err != nil {
+				t.Error(err)
+			}
+		}})
+	}
 
 	testing.Init()
 	_ = flag.CommandLine.Parse(nil) // pflag handles the arguments; parsing none cannot fail
-	testing.Main(regexp.MatchString, []testing.InternalTest{{Name: "rollout", F: func(t *testing.T) {
-		r, err := measure(t, *minions)
-		if err == nil {
-			r.print(*minions)
-			err = r.check()
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "bench-rollout:", err)
-			t.Fail()
-		}
-	}}}, nil, nil)
+	testing.Main(regexp.MatchString, tests, nil, nil)
+	return nil
 }
 
-func measure(t *testing.T, minions int) (r result, err error) {
-	if minions < 1 {
-		return r, fmt.Errorf("%d minions: at least 1", minions)
+// report prints the result of a run in virtual time, and compares it with the targets.
+func report(t *testing.T, s scenario) error {
+	r, err := measure(t, s)
+	if err != nil {
+		return err
 	}
-	synctest.Test(t, func(t *testing.T) { r, err = rollOut(t.Context(), minions) })
+	r.print()
+	return r.check()
+}
+
+func measure(t *testing.T, s scenario) (r result, err error) {
+	synctest.Test(t, func(t *testing.T) { r, err = rollOut(t.Context(), s) })
 	return r, err
-}
-
-func (r result) print(minions int) {
-	bench.Print("first_turn", r.firstTurn.Seconds(), "s")
-	bench.Print("masters_done", r.mastersDone.Seconds(), "s")
-	bench.Print("all_stable", r.stable.Minutes(), "min")
-	bench.Print("most_turns_at_once", float64(r.mostTurns), "nodes")
-	bench.Print("largest_record", float64(r.largestRecord)/1024, "KiB")
-	bench.Print("record_writes", float64(r.writes), "writes")
-	bench.Print("store_requests_per_minion", float64(r.requests)/float64(minions), "requests")
-}
-
-func (r result) check() (err error) {
-	if r.firstTurn > firstTurnTarget {
-		err = fmt.Errorf("the first turn began after %s, and the target is %s", r.firstTurn, firstTurnTarget)
-	}
-	if r.stable > stableTarget {
-		err = errors.Join(err, fmt.Errorf("all nodes were stable after %s, and the target is %s", r.stable, stableTarget))
-	}
-	return err
 }

@@ -4,125 +4,137 @@ import (
 	"context"
 	"log/slog"
 	"reflect"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"rekindle/agent/config"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/util/flowcontrol"
+
 	"rekindle/agent/readiness"
 	"rekindle/agent/rollout"
 	"rekindle/agent/sleep"
 )
 
-// The delays of the world around the roll-out.
-const (
-	prepareTime = 5 * time.Second
-	applyTime   = 10 * time.Second
-	apiHop      = time.Second // from a patch of a Node until its watcher has it
-	gossipTime  = 3 * time.Second
-)
-
-// node is a healthy machine. It implements rollout.Machine and rollout.Cluster.
+// node is a healthy machine. It implements rollout.Machine and rollout.Cluster, and stands in for the rollout.Coordinator.
 type node struct {
-	cluster  *cluster
-	name     string
-	master   bool
-	follower *rollout.Follower
+	name   string
+	self   rollout.Self
+	store  *meter
+	client client
+
+	follower rollout.Follower
+	worker   rollout.Worker // on a minion
+	keeper   rollout.Keeper // on a master
 
 	wake, reported chan struct{}
+	report         atomic.Pointer[rollout.Report] // a master's last
+	podRuns        time.Time
 
-	report            rollout.Report
-	granted, answered *rollout.Request // as the leader and as the node know it
-	answer            rollout.Answer
+	mu     sync.Mutex
+	object *corev1.Node // as its watchers see it
 }
 
-func newNode(c *cluster, name string, master bool) *node {
-	n := &node{cluster: c, name: name, master: master, wake: make(chan struct{}, 1), reported: make(chan struct{}, 1)}
-	n.follower = &rollout.Follower{Machine: n, Cluster: n, Logger: slog.New(slog.DiscardHandler),
+func newNode(c *cluster, name string, self rollout.Self, store *meter) *node {
+	n := &node{name: name, self: self, store: store, object: c.api.Get(name),
+		wake: make(chan struct{}, 1), reported: make(chan struct{}, 1)}
+	n.client = client{cluster: c, limiter: flowcontrol.NewTokenBucketRateLimiter(patchRate, patchBurst)}
+	n.follower = rollout.Follower{Machine: n, Cluster: n, Logger: slog.New(slog.DiscardHandler),
 		Save: func(context.Context, rollout.Memory) error { return nil }}
+	n.worker.Follower, n.keeper.Logger = &n.follower, n.follower.Logger
+	n.report.Store(new(rollout.Report))
 	return n
 }
 
-func signal(c chan struct{}) {
+func nudge(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default: // one is already pending
 	}
 }
 
-// follow boots the node, and steps its Follower as the agent does.
-func (n *node) follow(ctx context.Context) {
-	self := rollout.Self{Role: "minion", Server: n.master}
-	if n.master {
-		self.Role = "master"
+// see passes a Node to its watchers. Timers that are due together fire in any order, so it drops an older version.
+func (n *node) see(object *corev1.Node) {
+	version := func(of *corev1.Node) int {
+		number, _ := strconv.Atoi(of.ResourceVersion) // rollouttest counts them
+		return number
 	}
-	n.follower.Choose(ctx, rollout.View{Newest: before}, self)
-	n.follower.Loaded(before, n.name, config.Default().Timeouts.Unit)
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if version(object) > version(n.object) {
+		n.object = object
+		nudge(n.wake)
+	}
+}
+
+func (n *node) watched() *corev1.Node {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.object
+}
+
+// follow boots the node, and steps its Follower.
+func (n *node) follow(ctx context.Context) {
+	n.follower.Choose(ctx, rollout.View{Newest: before}, n.self)
+	n.follower.Loaded(before, n.name, defaults.Timeouts.Unit)
 	n.follower.Up()
 
-	for {
+	for ctx.Err() == nil {
 		pause, _ := n.follower.Step(ctx) // Apply never asks for a restart
 		select {
 		case <-ctx.Done():
-			return
 		case <-n.wake:
 		case <-time.After(pause):
 		}
 	}
 }
 
-// receive passes an answer to the node. The caller holds the cluster's lock.
-func (n *node) receive(request *rollout.Request, answer rollout.Answer) {
-	if request != n.answered || answer != n.answer {
-		n.answered, n.answer = request, answer
-		signal(n.wake)
-	}
-}
-
-// count adds a minion's requests to the store.
-func (n *node) count(requests int) {
-	n.cluster.mu.Lock()
-	defer n.cluster.mu.Unlock()
-	if !n.master {
-		n.cluster.result.requests += requests
-	}
-}
-
-func (n *node) Prepare(ctx context.Context, _ string) (rollout.Change, error) {
-	n.count(1)
-	return rollout.Change{What: "kubelet.service", Rollout: limits, Limit: config.Default().Timeouts.Unit}, sleep.For(ctx, prepareTime)
+func (*node) Prepare(ctx context.Context, _ string) (rollout.Change, error) {
+	change := rollout.Change{What: "kubelet.service", Rollout: defaults.Rollout, Limit: defaults.Timeouts.Unit}
+	return change, sleep.For(ctx, prepareTime)
 }
 
 func (n *node) Apply(ctx context.Context, _ string, _ bool) error {
-	n.count(1)
-	return sleep.For(ctx, applyTime)
+	err := sleep.For(ctx, applyTime)
+	n.podRuns = time.Now().Add(sleep.Jitter(podTime))
+	return err
 }
 
-func (*node) Check(context.Context) []readiness.Failure    { return nil }
+func (n *node) Check(context.Context) (all []readiness.Failure) {
+	if n.client.broken.Load() {
+		all = append(all, readiness.Failure{Component: readiness.ComponentNode, Why: errAway.Error(), Shared: true, Outage: true})
+	}
+	if time.Now().Before(n.podRuns) {
+		all = append(all, readiness.Failure{Component: readiness.ComponentPod, Why: "it is starting", Unknown: true})
+	}
+	return all
+}
+
 func (*node) Lock(context.Context, string) (func(), error) { return func() {}, nil }
 func (*node) Settle(context.Context, ...string) error      { return nil }
 
-func (n *node) Look(context.Context, string) (rollout.View, error) {
-	n.count(3) // the manifest and two records
-	n.cluster.mu.Lock()
-	defer n.cluster.mu.Unlock()
-	return rollout.View{Newest: n.cluster.newest, Record: n.cluster.record}, nil
+func (n *node) Look(ctx context.Context, unless string) (v rollout.View, err error) {
+	v.Newest = n.store.newest(ctx)
+	if v.Newest.ID != unless {
+		v.Record, err = rollout.Read(ctx, n.store)
+	}
+	return v, err
 }
 
-func (n *node) Report(ctx context.Context, r rollout.Report, _ rollout.View) rollout.Answer {
-	c := n.cluster
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	changed := !reflect.DeepEqual(r, n.report)
-	n.report = r
-	switch {
-	case changed && n.master:
-		signal(n.reported)
-	case changed:
-		c.later(ctx, apiHop, func() { c.workers[n.name] = r })
+func (n *node) Report(ctx context.Context, own rollout.Report, v rollout.View) rollout.Answer {
+	if n.self.Server {
+		if was := n.report.Swap(&own); !reflect.DeepEqual(*was, own) {
+			nudge(n.reported)
+		}
+		return n.keeper.Answer(own.Request)
 	}
 
-	if r.Request == nil || r.Request != n.answered {
-		return rollout.Answer{}
+	l := rollout.Link{Name: n.name, Registers: true, Patience: defaults.Timeouts.Turn, Records: n.store, Own: n.watched(),
+		Patch: n.client.Patch}
+	if n.client.broken.Load() {
+		l.OwnError = errAway
 	}
-	return n.answer
+	return n.worker.Report(ctx, l, own, v)
 }
