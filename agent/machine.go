@@ -19,6 +19,7 @@ import (
 	"rekindle/agent/readiness"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
+	"rekindle/agent/running"
 	"rekindle/agent/storage"
 	"rekindle/agent/sysctl"
 )
@@ -40,7 +41,7 @@ func (m machine) Apply(ctx context.Context, id string, back bool) error {
 func (m machine) Check(ctx context.Context) []readiness.Failure { return m.check(ctx) }
 
 func (a *Agent) check(ctx context.Context) []readiness.Failure {
-	return a.readiness.Failures(ctx, a.current())
+	return a.readiness.Evidence(ctx, a.current())
 }
 
 // prepare finds out what a publication would change, and fetches its assets. It works like a read-only command, so the status and the
@@ -77,6 +78,7 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	preview, err := next.Engine.Preview(ctx, next.Want)
 	change.What, change.Drain = summary(preview, settings), a.rollouts.NeedsDrain(next)
 	change.Touches, change.SparesEtcd = touches(preview, settings), sparesEtcd(preview, settings)
+	change.MovesData = next.Runs.Kubernetes != "" && running.StorageOf(&now.Config) != running.StorageOf(&next.Config)
 	change.Ahead = !isServer(next) && next.Version != next.Config.Kubernetes.Version
 	return change, err
 }

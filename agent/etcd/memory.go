@@ -41,8 +41,9 @@ type clusterMemory struct {
 	leaderless time.Time               // when the leader was lost; zero: there is a leader
 	gone       map[[2]string]time.Time // when a member was first known to be gone, by name and instance
 	halts      int                     // how often a guard stopped etcd
-	haltReason string                  // the reason for the last halt
-	dataMoves  int                     // how often the reconciler set the data aside or rebuilt it
+	haltedAt   time.Time
+	haltReason string // the reason for the last halt
+	dataMoves  int    // how often the reconciler set the data aside or rebuilt it
 }
 
 // of calls use with a cluster's state while holding the lock.
@@ -108,6 +109,12 @@ func (r *Reconciler) recordDataMove(member plan.Etcd) {
 func (r *Reconciler) dataMoves(member plan.Etcd) (times int) {
 	r.memory().of(member.Name, func(w *clusterMemory) { times = w.dataMoves })
 	return times
+}
+
+// HaltedAt returns when a guard last stopped the member of a cluster, or the zero time.
+func (m *Memory) HaltedAt(cluster string) (at time.Time) {
+	m.of(cluster, func(w *clusterMemory) { at = w.haltedAt })
+	return at
 }
 
 // halted returns how often a guard has stopped the member, and the most recent reason.

@@ -125,7 +125,7 @@ func (r *Reconciler) stop(ctx context.Context, member plan.Etcd, why string) err
 	r.Logger.Warn("stopping etcd", "etcd", member.Name, "why", why)
 	err := r.Halt(ctx, member)
 	if err == nil {
-		r.memory().of(member.Name, func(w *clusterMemory) { w.haltReason, w.halts = why, w.halts+1 })
+		r.memory().of(member.Name, func(w *clusterMemory) { w.haltReason, w.halts, w.haltedAt = why, w.halts+1, time.Now() })
 	}
 	return err
 }

@@ -39,11 +39,17 @@ var (
 // dependency order, so the first is the likely cause. A probe that cannot be carried out is left out, or it would hold roll-outs up for
 // ever. Failures is safe for concurrent use.
 func (t *Tracker) Failures(ctx context.Context, n *node.Node) []Failure {
+	return slices.DeleteFunc(t.Evidence(ctx, n), func(f Failure) bool { return f.Skipped })
+}
+
+// Evidence is Failures with the probes that could not be carried out.
+func (t *Tracker) Evidence(ctx context.Context, n *node.Node) []Failure {
 	own, _, err := t.OwnNode.Get()
 	m := t.machine(SettingsOf(n), n.Want, nodecontroller.Status(own, err))
 	m.Service = probe.ServiceAddress(n.Services)
 
-	all := slices.DeleteFunc(m.Run(ctx, trialProbes...), func(f Failure) bool { return f.Skipped })
+	all := m.Run(ctx, trialProbes...)
+	t.attribute(ctx, n.Want, all)
 	for i, f := range all {
 		all[i].Minor = !slices.Contains(essential, f.Probe)
 	}

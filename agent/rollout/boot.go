@@ -33,9 +33,10 @@ type boot struct {
 	certain  int           // consecutive attempts that failed for a cause in the publication
 	nextLook time.Time
 
-	soak  time.Duration
-	held  map[string]hold // by ID
-	waits string          // why it tries no other publication
+	soak      time.Duration
+	held      map[string]hold // by ID
+	elsewhere []string        // see Self
+	waits     string          // why it tries no other publication
 }
 
 // failures describes a boot that has not applied its plan yet.
@@ -59,7 +60,7 @@ type Loaded struct {
 // kind and on rollout.mode, which a publication may set, so Boot adds what it learns to self and chooses again.
 func (f *Follower) Boot(ctx context.Context, v View, self *Self, load func(id string) (Loaded, error)) error {
 	f.mu.Lock()
-	f.boot.held = map[string]hold{}
+	f.boot.held, f.boot.elsewhere = map[string]hold{}, nil
 	f.mu.Unlock()
 
 	id := f.Choose(ctx, v, *self)
@@ -226,6 +227,10 @@ func (f *Follower) putOnTrial(p assets.Publication) {
 		m.Doubt.Until = time.Now().Add(m.Doubt.Soak)
 	case standing.Stable == "":
 		m.Doubt = &Doubt{Boot: true}
+	}
+
+	if slices.Contains(f.boot.elsewhere, p.ID) {
+		return
 	}
 
 	minor := without(f.failures, components(essential(f.failures))...)

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -23,11 +22,16 @@ type Self struct {
 	Manual     bool // rollout.mode is restart
 	Running    bool // only the agent starts: the machine runs a publication already
 
-	held     []string // publications that it may boot only once they are stable
-	outdated bool     // its kind's stable publication has a kubelet that is too old for the masters
+	held      []string // publications that it may boot only once they are stable
+	elsewhere []string // those that keep the objects elsewhere than the stable one, or with other keys
+	outdated  bool     // its kind's stable publication has a kubelet that is too old for the masters
 }
 
 func (s Self) kind() Kind { return Kind{Role: s.Role, Pool: s.Pool, Arch: s.Arch} }
+
+func (s Self) withSameStorage(ids []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(s.elsewhere, id) })
+}
 
 // newest returns the newest publication that the node knows of.
 func (v View) newest() assets.Publication {
@@ -48,13 +52,14 @@ func choices(m Memory, v View, self Self) []string {
 	r, runs := v.Record, m.accepted()
 	stable, fallbacks := r.proved(self)
 	fresh := untried(m, v, self, len(stable)+len(fallbacks) > 0)
+	fallbacks = self.withSameStorage(fallbacks)
 	all := slices.Concat([]string{runs.ID}, stable, []string{fresh, m.Kept.ID}, fallbacks)
 	switch {
 	case self.Running && runs.ID != "", m.phase() == PhaseReturning:
 	case self.Manual && fresh != "":
 		all = slices.Insert(all, 0, fresh)
 	case len(stable) > 0 && r.supersedes(stable[0], runs) && !m.refuses(stable[0]):
-		all = slices.Insert(all, 0, stable[0])
+		all = slices.Insert(self.withSameStorage(all), 0, stable[0])
 	}
 	if self.Server { // what other servers run works with their versions, even if it is refused
 		all = append(all, slices.DeleteFunc(r.ofServers(), func(id string) bool { return r.holds(id, self) })...)
@@ -97,77 +102,6 @@ func (r Record) supersedes(id string, runs assets.Publication) bool {
 	return r.later(short(id), runs.Short()) && !r.Find(short(id)).Before(runs)
 }
 
-// ofServers returns the IDs of the publications that the servers run.
-func (r Record) ofServers() (all []string) {
-	for _, instance := range group(r.Servers).names() {
-		all = append(all, r.Find(r.Servers[instance].took()).ID)
-	}
-	return all
-}
-
-// proved returns the IDs of the stable publications that a node may boot, and of those that were stable before, each best first. A kind
-// without a stable publication gets its role's, or else the masters'.
-func (r Record) proved(self Self) (stable, fallbacks []string) {
-	standing, role := r.Kinds[self.kind().String()], r.Roles[self.Role]
-	ids := func(shorts ...string) (all []string) {
-		for _, id := range shorts {
-			if p := r.Find(id); p.ID != "" {
-				all = append(all, p.ID)
-			}
-		}
-		return all
-	}
-
-	stable, fallbacks = ids(standing.Stable), ids(append([]string{standing.Booted}, standing.fallbacks(r)...)...)
-	if r.later(role.Stable, standing.Stable) && !r.refusedBy(role.Stable, self.Role) {
-		stable = append(stable, ids(role.Stable)...)
-		if standing.State == Untried && (self.Server || self.outdated) {
-			slices.Reverse(stable)
-		}
-	}
-	if standing.Booted == "" {
-		fallbacks = append(fallbacks, ids(role.Booted)...)
-	}
-	if standing.Stable == "" {
-		fallbacks = slices.Concat(fallbacks, r.ofMasters(self), ids(r.ofPool(self)...))
-	}
-	if len(stable) == 0 && len(fallbacks) > 0 {
-		stable = fallbacks[:1]
-	}
-
-	// What one server could not boot is the last resort of the others.
-	for _, id := range slices.Concat(stable, fallbacks, ids(role.Stable)) {
-		if self.Server && r.refusedBy(short(id), self.Role) {
-			isRefused := func(other string) bool { return other == id }
-			stable = slices.DeleteFunc(slices.Clone(stable), isRefused)
-			fallbacks = append(slices.DeleteFunc(slices.Clone(fallbacks), isRefused), id)
-		}
-	}
-	return stable, fallbacks
-}
-
-// ofMasters returns the IDs of the masters' last stable publications that are not refused for a node, the latest first.
-func (r Record) ofMasters(self Self) (all []string) {
-	for _, p := range r.Publications {
-		if p.WasStable {
-			all = append(all, p.ID)
-		}
-	}
-	all = append(last(all, maxWaysBack), r.running.Healthy...)
-	slices.Reverse(all)
-	return slices.DeleteFunc(all, func(id string) bool { return !self.Server && r.refusal(short(id), self.Role) != "" })
-}
-
-// ofPool returns the stable publications of the kinds in a node's pool. With one of them it can learn its role.
-func (r Record) ofPool(self Self) (all []string) {
-	for _, key := range slices.Sorted(maps.Keys(r.Kinds)) {
-		if standing := r.Kinds[key]; self.Role == "" && standing.Pool == self.Pool {
-			all = append(all, standing.Stable)
-		}
-	}
-	return all
-}
-
 // despiteOutage returns the choices of a node whose boot may be failing because of an outage. It stays with the best one. It tries
 // another only if the working cluster has moved there, or if the operator has published it since the cluster last worked.
 func despiteOutage(all []string, m Memory, v View, self Self) []string {
@@ -176,19 +110,19 @@ func despiteOutage(all []string, m Memory, v View, self Self) []string {
 	return slices.DeleteFunc(all, func(id string) bool {
 		correction := self.Server && id == v.newest().ID && short(id) != m.Knew
 		inUse := short(id) == r.Roles[self.Role].Stable || slices.Contains(r.ofServers(), id)
-		movedThere := inUse && r.later(short(id), short(best)) && r.serves()
+		movedThere := inUse && r.later(short(id), short(best)) && r.serves(time.Now().Add(-renewAfter-time.Minute))
 		refused := r.refusal(short(id), self.Role) != "" || rejection(m.Blamed, id) != ""
 		return id != best && (refused || !correction && !movedThere)
 	})
 }
 
-// serves reports whether a master manages the Nodes, and has done so for long enough that a node could have joined. A master of release
-// 2c209649 does not say so, and counts while it reports.
-func (r Record) serves() bool {
+// serves reports whether a master has said since some time that it manages the Nodes, for long enough that a node could have joined.
+// A master of release 2c209649 does not say so, and counts while it reports.
+func (r Record) serves(since time.Time) bool {
 	return group(r.Servers).count(func(s Report) bool {
 		leads := !s.Leads.IsZero() && time.Since(s.Leads) > renewAfter
 		released := s.Arch == "" && s.Runs != ""
-		return (leads || released) && time.Since(s.Seen) < renewAfter+time.Minute
+		return (leads || released) && s.Seen.After(since)
 	}) > 0
 }
 

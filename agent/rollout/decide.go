@@ -15,6 +15,7 @@ type Seen struct {
 	Instance string
 	Own      Report
 	Runs     assets.Publication // the publication in Own
+	Storage  string             // running.StorageOf that publication, if this server has an API server
 	Newest   assets.Publication // in the store; zero if unknown
 	// Workers are the reports of the nodes that are no servers, by name. It is nil unless this server leads and has listed the Nodes.
 	Workers map[string]Report
@@ -125,6 +126,7 @@ func (d *decision) listPublications() {
 		d.Publications = append(d.Publications, Listed{Publication: d.Newest})
 		for name, role := range d.Roles {
 			role.Tried, role.Lost, role.Progress = nil, 0, role.Progress.restarted(d.now)
+			role.Inconclusive = nil
 			clear(role.Deferred)
 			d.Roles[name] = role
 		}

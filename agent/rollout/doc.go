@@ -44,7 +44,8 @@ back when nodes have left it and recovered. Role.Stable never moves back, becaus
  4. A boot with anything but the stable publication is a trial (boot.go). No fallback takes what is held, or what cannot be undone
     (choose.go, fallback.go).
  5. A failed boot is evidence once another publication has booted. A server's binds all servers, and a worker's only itself (refusals.go).
- 6. The way back lasts for wayBackFor, whatever becomes stable meanwhile (wayback.go).
+ 6. The way back lasts for wayBackFor, whatever becomes stable meanwhile (wayback.go). It never leads across a change of where the
+    API server keeps its objects, or with which keys: the data comes first.
  7. No node holds the others up for ever (members.go, trouble.go), and each wait has a reason (progress.go).
 
 # Why they hold
@@ -60,8 +61,8 @@ second witness. It can vouch falsely for its own kind, whose other nodes then fi
 # Earlier releases
 
 Release 2c209649 shares the record, and drops the fields that it does not know whenever it writes. So turns and refusals stay in [Role],
-Decide can rebuild Record.Kinds from the reports, and Report.Runs keeps its meaning. Release a5a9b47a reads only the annotations and the
-record of package running.
+and Report.Runs keeps its meaning. The leading Keeper puts the rest back, or Decide finds the kinds anew. Release a5a9b47a reads only the
+annotations and the record of package running.
 
 # To add a rule
 

@@ -10,6 +10,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/readiness"
+	"rekindle/agent/running"
 )
 
 // hold is what may keep a booting node from a publication that is not stable.
@@ -22,7 +23,7 @@ type hold struct {
 func (h hold) why() string {
 	switch {
 	case h.oneWay != "":
-		return "it has " + h.oneWay + ", which cannot be undone: publish the correction without that"
+		return "it has " + h.oneWay + ", which cannot be undone: publish the correction without that, or with rollout.mode restart"
 	case !h.rollout.Open(time.Now()):
 		return windowText(h.rollout.Window) + ": publish the correction without rollout.window"
 	}
@@ -38,6 +39,10 @@ func (f *Follower) vet(id string, c *config.Config, self *Self) {
 	if self.Server {
 		h.oneWay = r.running.OneWay(c)
 	}
+	if stable := r.Roles[self.Role].Storage; stable != "" && stable != running.StorageOf(c) {
+		h.oneWay = "other etcd servers or keys for Secrets"
+		f.boot.elsewhere = append(f.boot.elsewhere, id)
+	}
 	if !self.Manual { // there the operator has chosen the moment
 		f.boot.held[id] = h
 	}
@@ -50,6 +55,7 @@ func (f *Follower) vet(id string, c *config.Config, self *Self) {
 // choosing returns the node with the publications that are held now.
 func (f *Follower) choosing() Self {
 	self := f.self
+	self.elsewhere = f.boot.elsewhere
 	for id, h := range f.boot.held {
 		if h.why() != "" {
 			self.held = append(self.held, id)

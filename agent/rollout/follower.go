@@ -44,6 +44,7 @@ type Change struct {
 	Drain      bool           // see Request
 	Ahead      bool           // see Request
 	Touches    []string       // the components that it changes, as readiness.Failure names them
+	MovesData  bool           // it changes running.StorageOf, so the node does not go back once it has passed
 	SparesEtcd bool           // it leaves etcd and the machine alone, so it needs no spare member
 	Rollout    config.Rollout // its settings for this node
 	Limit      time.Duration  // how long a component may fail
@@ -89,6 +90,8 @@ type Follower struct {
 
 	health     watch
 	failures   []readiness.Failure // at the last check
+	skipped    []readiness.Failure // the probes that could not be carried out
+	lastAsked  time.Time           // whether the masters work
 	downSince  time.Time
 	returned   bool // the kept publication has been applied again
 	unlock     func()
@@ -199,6 +202,8 @@ func (f *Follower) standAside(ctx context.Context) {
 // check observes the node's health.
 func (f *Follower) check(ctx context.Context) {
 	f.failures = append(f.boot.failures(f.up.Load()), f.Machine.Check(ctx)...)
+	f.skipped = slices.DeleteFunc(slices.Clone(f.failures), func(f readiness.Failure) bool { return !f.Skipped || f.Minor })
+	f.failures = slices.DeleteFunc(f.failures, func(f readiness.Failure) bool { return f.Skipped })
 	slices.SortStableFunc(f.failures, func(a, b readiness.Failure) int { return one(a.Unknown) - one(b.Unknown) })
 	if len(f.failures) == 0 {
 		f.downSince = time.Time{}

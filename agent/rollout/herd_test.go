@@ -39,15 +39,16 @@ type herdNode struct {
 	runs  string
 	since time.Time // when its plan last changed
 
-	same     []string           // publications that leave its plan as it is
-	fault    *readiness.Failure // of all publications but the first
-	after    time.Duration      // when the fault shows
-	unusable bool               // it cannot fetch
-	blocked  bool               // its drain does not end
-	ahead    bool               // see Request
-	notReady bool
-	stopped  bool
-	harmed   bool
+	same      []string           // publications that leave its plan as it is
+	fault     *readiness.Failure // of all publications but the first
+	after     time.Duration      // when the fault shows
+	unusable  bool               // it cannot fetch
+	blocked   bool               // its drain does not end
+	movesData bool               // see Change
+	ahead     bool               // see Request
+	notReady  bool
+	stopped   bool
+	harmed    bool
 }
 
 func inHerd(t *testing.T, masters, minions int, story func(*herd)) {
@@ -139,7 +140,8 @@ func (n *herdNode) Prepare(_ context.Context, id string) (Change, error) {
 	if n.unusable {
 		return Change{}, errors.New("no space left on device")
 	}
-	change := Change{What: "kubelet.service", Ahead: n.ahead, Rollout: n.limits, Limit: config.Default().Timeouts.Unit}
+	change := Change{What: "kubelet.service", Ahead: n.ahead, MovesData: n.movesData,
+		Rollout: n.limits, Limit: config.Default().Timeouts.Unit}
 	if slices.Contains(n.same, id) {
 		change.What = ""
 	}

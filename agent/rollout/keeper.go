@@ -55,6 +55,7 @@ func (k *Keeper) Decide(ctx context.Context, in Round) (Record, error) {
 		seen := in.Seen
 		seen.Newest = in.Newest(ctx) // after the record, so that it is not older than what another server has listed
 		if in.Led != nil {
+			was = k.restored(was)
 			seen.Workers = maps.Clone(seen.Workers)
 			k.mailbox.add(ctx, in.Records, was, &seen)
 		}
@@ -73,6 +74,32 @@ func (k *Keeper) Decide(ctx context.Context, in Round) (Record, error) {
 		k.answerNodes(ctx, in.Led, answers)
 	}
 	return record, tellReleased(ctx, in.Records, record, in.Own.Role)
+}
+
+// restored returns the record with what a server of release 2c209649 has dropped since this one last led.
+func (k *Keeper) restored(r Record) Record {
+	own := k.decided.Load()
+	if own == nil || r.Version == 0 || r.Heard != "" {
+		return r
+	}
+
+	r, before := r.clone(), own.record
+	maps.Copy(r.Kinds, before.Kinds)
+	for name, role := range r.Roles {
+		was := before.Roles[name]
+		role.Troubled, role.Deferred, role.Storage = was.Troubled, was.Deferred, was.Storage
+		for node, turn := range role.Turns {
+			if old := was.Turns[node]; old.Since.Equal(turn.Since) {
+				turn.First, turn.Yields = old.First, old.Yields
+				role.Turns[node] = turn
+			}
+		}
+		r.Roles[name] = role
+	}
+	for i, p := range r.Publications {
+		r.Publications[i].WasStable, r.Publications[i].Held = before.Find(p.Short()).WasStable, before.Find(p.Short()).Held
+	}
+	return r
 }
 
 // Answer returns the last decision's answer to this server's own request. It is safe for concurrent use.

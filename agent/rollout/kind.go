@@ -19,9 +19,10 @@ func (k Kind) String() string { return k.Role + "/" + k.Pool + "/" + k.Arch }
 // Standing is what the record knows about a kind.
 type Standing struct {
 	Kind
-	Stable string `json:"stable,omitempty"` // the publication that a new node boots
-	Booted string `json:"booted,omitempty"` // the last stable one with which a machine has also booted
-	Proved string `json:"proved,omitempty"` // the last candidate that a node has proved in a turn
+	Stable  string    `json:"stable,omitempty"` // the publication that a new node boots
+	Booted  string    `json:"booted,omitempty"` // the last stable one with which a machine has also booted
+	Proved  string    `json:"proved,omitempty"` // the last candidate that a node has proved in a turn
+	Exposed time.Time `json:"exposed,omitzero"` // when a node last got a turn for a candidate without proof
 	// Former are the stable publications before the last changes of the kind's plan, oldest first.
 	Former []Former `json:"former,omitempty"`
 	Progress

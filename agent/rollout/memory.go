@@ -71,18 +71,22 @@ func rejection(all []Rejection, id string) string {
 // Trial is a node's attempt to run a publication.
 type Trial struct {
 	assets.Publication
-	Phase      Phase         `json:"phase"`
-	Request    *Request      `json:"request,omitempty"`    // for the turn in which it takes place; nil after a pass
-	Exempt     []string      `json:"exempt,omitempty"`     // the components that failed before
-	Excused    []string      `json:"excused,omitempty"`    // those that failed before because of an outage; they count again once it has passed
-	Limit      time.Duration `json:"limit"`                // how long a component may fail
-	Starts     int           `json:"starts,omitempty"`     // how often the agent has started with it
-	Second     bool          `json:"second,omitempty"`     // the first attempt was inconclusive
-	Why        string        `json:"why,omitempty"`        // the node's refusal
-	Touches    []string      `json:"touches,omitempty"`    // see Change
-	SparesEtcd bool          `json:"sparesEtcd,omitempty"` // see Change
-	Soak       time.Duration `json:"soak,omitempty"`       // rollout.soak, if the node is the first of its kind
-	Until      time.Time     `json:"until,omitzero"`       // the way back lasts at least until then
+	Phase     Phase         `json:"phase"`
+	Request   *Request      `json:"request,omitempty"`   // for the turn in which it takes place; nil after a pass
+	Exempt    []string      `json:"exempt,omitempty"`    // the components that failed before
+	Excused   []string      `json:"excused,omitempty"`   // those that failed before because of an outage; they count again once it has passed
+	Limit     time.Duration `json:"limit"`               // how long a component may fail
+	Starts    int           `json:"starts,omitempty"`    // how often the agent has started with it
+	Second    bool          `json:"second,omitempty"`    // the first attempt was inconclusive
+	Why       string        `json:"why,omitempty"`       // the node's refusal
+	Touches   []string      `json:"touches,omitempty"`   // see Change
+	MovesData bool          `json:"movesData,omitempty"` // see Change
+	Hopeless  []string      `json:"hopeless,omitempty"`  // the components whose failure was certain before
+	Soak      time.Duration `json:"soak,omitempty"`      // rollout.soak, if the node is the first of its kind
+	Until     time.Time     `json:"until,omitzero"`      // the way back lasts at least until then
+	// Suspicion becomes the refusal if the node is healthy again by Verdict, which shows that going back was the cure.
+	Suspicion string    `json:"suspicion,omitempty"`
+	Verdict   time.Time `json:"verdict,omitzero"`
 	// Served is set once etcd has worked with the publication. A new minor version may have changed its data by then.
 	Served bool `json:"served,omitempty"`
 }

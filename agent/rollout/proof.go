@@ -20,7 +20,13 @@ type Doubt struct {
 
 	Soak  time.Duration `json:"soak,omitempty"` // how long they must work
 	Until time.Time     `json:"until,omitzero"` // when that is over
+	// Abstains is until when the node leaves the proof to others of its kind, because it cannot start the probe's pod.
+	Abstains time.Time `json:"abstains,omitzero"`
 }
+
+// abstainFor is how long a first node whose probe was skipped leaves the proof to others. After that no node of the kind may be able to run
+// the probe, and its other probes have to do.
+const abstainFor = 3 * time.Minute
 
 // newWork are the probes that every trial must pass, whatever it changes.
 var newWork = []string{readiness.ComponentRuntime, readiness.ComponentPod}
@@ -45,7 +51,13 @@ func (f *Follower) doubtTrial(t *Trial) {
 	m.Doubt, f.proving = nil, watch{}
 	doubt := &Doubt{Proved: was.Proved, Owes: append(owes, t.Excused...), Boot: was.Boot && len(t.Exempt) > 0,
 		Soak: max(t.Soak, settleTime), Until: time.Now().Add(t.Soak - settleTime)}
-	if len(doubt.Owes) > 0 || doubt.Boot || t.Soak > settleTime {
+	hasOthers := f.view.Record.Kinds[f.self.kind().String()].Waiting > 1
+	if first := t.Soak > 0; first && hasOthers && len(f.skipped) > 0 {
+		doubt.Abstains = time.Now().Add(abstainFor)
+	}
+
+	incomplete := len(doubt.Owes) > 0 || doubt.Boot || !doubt.Abstains.IsZero()
+	if incomplete || t.Soak > settleTime {
 		m.Doubt = doubt
 	}
 }
@@ -56,6 +68,10 @@ func (f *Follower) owing() []readiness.Failure {
 	doubt := f.Memory.Doubt
 	if doubt == nil {
 		return nil
+	}
+
+	if len(f.skipped) > 0 && time.Now().Before(doubt.Abstains) {
+		return slices.Clone(f.skipped)
 	}
 
 	failures := f.failures

@@ -70,8 +70,12 @@ type Role struct {
 	Lost      int             `json:"lost,omitempty"`      // nodes that vanished during such a turn
 	Restarted int             `json:"restarted,omitempty"` // nodes that ended a turn for another cause, in the current series
 
-	Troubled map[string]time.Time `json:"troubled,omitempty"` // since when a node has not recovered from its turn
-	Deferred map[string]time.Time `json:"deferred,omitempty"` // when a node gave its turn up, because its drain did not end
+	// Storage is running.StorageOf the stable publication, in a role with an API server.
+	Storage string `json:"storage,omitempty"`
+
+	Inconclusive []string             `json:"inconclusive,omitempty"` // nodes that took the candidate in a turn, and were as sick as before
+	Troubled     map[string]time.Time `json:"troubled,omitempty"`     // since when a node has not recovered from its turn
+	Deferred     map[string]time.Time `json:"deferred,omitempty"`     // when a node gave its turn up, because its drain did not end
 
 	Progress
 }

@@ -24,7 +24,7 @@ func (d *decision) hear(node string, r Report, server bool) {
 	role := d.Roles[r.Role]
 	for _, v := range r.verdicts() {
 		stable := d.stableOf(r.kind())
-		hadTurn := role.Turns[node].Of == v.Of || v.Of == d.candidate && slices.Contains(role.Tried, node)
+		hadTurn := role.Turns[node].Of == v.Of || v.Of == d.candidate && slices.Contains(slices.Concat(role.Tried, role.Inconclusive), node)
 		onTrial := d.later(v.Of, stable) && (server || hadTurn)
 		settled := d.refusedBy(v.Of, r.Role) && v.Of != stable
 		if settled || !onTrial && !d.isConfirmed(r, v.Of, server) {

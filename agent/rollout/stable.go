@@ -15,6 +15,25 @@ func (d *decision) advance() {
 	for role := range d.members {
 		d.advanceRole(role)
 	}
+	d.noteStorage()
+}
+
+// noteStorage records where the stable masters keep the cluster's objects. No way back leads across a change of that.
+func (d *decision) noteStorage() {
+	role := d.Roles[d.Own.Role]
+	runsStable := role.Stable != "" && role.Stable == d.Own.took()
+	if !runsStable || d.Storage == "" || d.Storage == role.Storage {
+		return
+	}
+
+	for key, standing := range d.Kinds {
+		if standing.Role == d.Own.Role && role.Storage != "" {
+			standing.Former = nil
+			d.Kinds[key] = standing
+		}
+	}
+	role.Storage = d.Storage
+	d.Roles[d.Own.Role] = role
 }
 
 // advanceKind makes the oldest publication that a kind's nodes run its stable one, if one of them has proved it.
@@ -98,6 +117,21 @@ func (d *decision) onlyStragglersLeft(kind Kind) bool {
 	return lead >= 0
 }
 
+// isLeftBehind reports whether a kind's only node has long been unable to prove the candidate, and another kind of its role has.
+func (d *decision) isLeftBehind(kind Kind) bool {
+	standing := d.Kinds[kind.String()]
+	unable := standing.State == Unusable || standing.State == Waiting
+	if !unable || standing.Done+standing.Waiting != 1 || d.now.Sub(standing.Since) < patience {
+		return false
+	}
+	for _, other := range d.Kinds {
+		if other.Role == kind.Role && other.State == Stable && d.now.Sub(other.Since) >= patience {
+			return true
+		}
+	}
+	return false
+}
+
 // mayBeStable reports whether nothing but a proof is needed to make a publication stable in a role.
 func (d *decision) mayBeStable(id, name string) bool {
 	role := d.Roles[name]
@@ -115,7 +149,7 @@ func (d *decision) mayBeStable(id, name string) bool {
 func (d *decision) advanceRole(name string) {
 	role, oldest := d.Roles[name], len(d.Publications)
 	for kind, nodes := range d.kinds {
-		if kind.Role == name && nodes.count(Report.counts) > 0 {
+		if kind.Role == name && nodes.count(Report.counts) > 0 && !d.isLeftBehind(kind) {
 			oldest = min(oldest, d.position(d.Kinds[kind.String()].Stable))
 		}
 	}
@@ -138,7 +172,7 @@ func (d *decision) serversDone() bool {
 		}
 		servers += len(nodes)
 		behind := nodes.count(func(r Report) bool { return r.counts() && r.Runs != d.candidate && r.Held != HoldRestart })
-		if behind > 0 && d.Kinds[kind.String()].Stable != d.candidate {
+		if behind > 0 && d.Kinds[kind.String()].Stable != d.candidate && !d.isLeftBehind(kind) {
 			return false
 		}
 	}

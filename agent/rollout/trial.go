@@ -59,7 +59,7 @@ func (f *Follower) begin(ctx context.Context) error {
 func (f *Follower) newTrial(p assets.Publication, granted *Request) *Trial {
 	change := f.wish.change
 	t := &Trial{Publication: p, Phase: PhaseTrying, Request: granted, Exempt: components(f.failures), Limit: change.Limit,
-		Touches: change.Touches, SparesEtcd: change.SparesEtcd}
+		Touches: change.Touches, MovesData: change.MovesData, Hopeless: components(certain(f.failures))}
 	if f.isFirst(p) {
 		t.Soak = change.Rollout.Soak
 	}
@@ -129,7 +129,7 @@ func (f *Follower) judge(ctx context.Context) (occupied bool, err error) {
 	return f.judgeKept(ctx)
 }
 
-// judgeTrial passes or fails a trial. A node that has passed goes back only for a cause of its own, or an outage would undo a wave.
+// judgeTrial passes or fails a trial. A node that has passed does not go back for an outage, or that would undo a wave.
 // One that has never been healthy with the publication goes back too, because the publication may be what prolongs its outage.
 func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err error) {
 	up := f.up.Load()
@@ -142,15 +142,15 @@ func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err
 	}
 
 	failures := t.counting(f.failures)
+	f.health.inTurn = t.Phase == PhaseTrying
 	found := f.health.judge(failures, t.Limit)
 	neverHealthy := t.Phase == PhaseTrying || len(t.Excused) > 0 && len(f.owing()) > 0
-	over := t.Phase == PhasePassed && time.Now().After(t.Until) && f.isStable(t.Publication)
 	switch {
-	case over && up && (len(failures) == 0 || time.Since(t.Until) > 2*t.Limit):
-		f.Memory.Earlier = nil
-		f.keep(ctx, t.Publication)
-	case found == broken, found == doubtful && neverHealthy:
-		err = f.fail(ctx, explain(failures), found == broken)
+	case up && f.wayBackIsOver(t, failures):
+		f.endWayBack(ctx)
+	case found == broken, found == doubtful && (neverHealthy || up && f.failsAlone(ctx, failures)):
+		onTrial := t.Phase == PhaseTrying || !f.isStable(t.Publication)
+		err = f.fail(ctx, explain(failures), found == broken && (onTrial || f.health.sure))
 	case found == doubtful && !up:
 		return true, f.tryAnother(ctx, failures, found)
 	case t.Phase == PhaseTrying && found == healthy:
@@ -158,6 +158,9 @@ func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err
 		t.Phase, t.Request, t.Until = PhasePassed, nil, time.Now().Add(wayBackFor)
 		f.unsettled, f.wish = true, wish{}
 		f.doubtTrial(t)
+		if t.MovesData && len(t.Excused) == 0 {
+			f.endWayBack(ctx)
+		}
 		f.release()
 		f.save(ctx)
 	}
@@ -169,8 +172,11 @@ func mayStopEtcd(f readiness.Failure) bool {
 	return f.Component == componentBoot || strings.Contains(f.Component, "etcd")
 }
 
-// counting returns the failures that count in the trial's phase.
+// counting returns the failures that count in the trial's phase. No exemption covers a failure that has become certain.
 func (t *Trial) counting(failures []readiness.Failure) []readiness.Failure {
+	if worse := without(certain(failures), t.Hopeless...); len(worse) > 0 {
+		return worse
+	}
 	if t.Phase != PhasePassed {
 		failures = without(failures, t.Excused...)
 	}

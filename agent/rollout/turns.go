@@ -36,6 +36,8 @@ func (d *decision) endTurns(name string) {
 		case turn.Of == "" || turn.Of != d.candidate:
 		case passed && !r.Down && !slices.Contains(role.Tried, node):
 			role.Tried = append(role.Tried, node)
+		case r.took() == turn.Of && !slices.Contains(role.Inconclusive, node):
+			role.Inconclusive = append(slices.Clip(role.Inconclusive), node)
 		case !exists && !foreseen && first:
 			role.Lost++
 			if role.Lost >= maxLost {
@@ -75,7 +77,7 @@ func (d *decision) grantTurns(name string, wave *wave) {
 	if len(asking) == 0 {
 		role.Restarted = 0
 		if role.Stable == d.candidate {
-			role.Tried = nil
+			role.Tried, role.Inconclusive = nil, nil
 		}
 		d.Roles[name] = role
 	}

@@ -34,6 +34,9 @@ type watch struct {
 
 	cause  readiness.Failure // the first failure in the order of dependencies, as first seen
 	causes time.Time         // since when it is the first
+
+	inTurn bool // the node has just changed, so a container that exits counts even if an outage could explain it
+	sure   bool // the last finding rests on more than a time-out
 }
 
 // judge takes one more observation. limit is how long the node may fail; the time that it then needs to settle does not count.
@@ -62,8 +65,10 @@ func (w *watch) judge(failures []readiness.Failure, limit time.Duration) finding
 		w.cause.Starts = first.Starts
 	}
 
+	keepsExiting := first.Starts >= w.cause.Starts+crashes-1 && (w.inTurn || !first.Shared)
+	w.sure = keepsExiting || len(certain(failures)) > 0
 	switch {
-	case slices.ContainsFunc(failures, func(f readiness.Failure) bool { return f.Certain }), first.Starts >= w.cause.Starts+crashes-1:
+	case w.sure:
 		return broken
 	case now.Sub(w.failing) < limit:
 		return pending
@@ -89,6 +94,11 @@ func without(failures []readiness.Failure, names ...string) []readiness.Failure 
 // essential returns the failures that keep a node from being ready.
 func essential(failures []readiness.Failure) []readiness.Failure {
 	return slices.DeleteFunc(slices.Clone(failures), func(f readiness.Failure) bool { return f.Minor })
+}
+
+// certain returns the failures that waiting does not end.
+func certain(failures []readiness.Failure) []readiness.Failure {
+	return slices.DeleteFunc(slices.Clone(failures), func(f readiness.Failure) bool { return !f.Certain })
 }
 
 // maxCauses limits how many failures explain names.

@@ -16,6 +16,7 @@ type wave struct {
 	busy    []busyNode
 	proofs  map[Kind]int
 	soaking map[Kind]string // a node that needs only time to prove the candidate
+	ailing  map[Kind]string // a node that runs the candidate, and is as down as before
 	pools   map[Kind]int    // how many workers each has
 	zones   map[string]int
 }
@@ -35,7 +36,8 @@ type busyNode struct {
 func (k Kind) pool() Kind { return Kind{Role: k.Role, Pool: k.Pool} }
 
 func (d *decision) newWave() *wave {
-	w := &wave{decision: d, proofs: map[Kind]int{}, soaking: map[Kind]string{}, pools: map[Kind]int{}, zones: map[string]int{}}
+	w := &wave{decision: d, proofs: map[Kind]int{}, soaking: map[Kind]string{}, ailing: map[Kind]string{},
+		pools: map[Kind]int{}, zones: map[string]int{}}
 	for kind, nodes := range d.kinds {
 		w.proofs[kind] = d.proofs(kind)
 		for name, r := range nodes {
@@ -43,8 +45,12 @@ func (d *decision) newWave() *wave {
 				w.pools[kind.pool()]++
 				w.zones[r.Zone]++
 			}
-			if r.Soaks && !r.Silent && r.Unproved == d.candidate {
+			switch {
+			case r.Silent || r.Unproved != d.candidate:
+			case r.Soaks:
 				w.soaking[kind] = max(w.soaking[kind], name)
+			case r.Down:
+				w.ailing[kind] = max(w.ailing[kind], name)
 			}
 		}
 	}
@@ -68,17 +74,24 @@ func (w *wave) admit(node string, r Report) (waits string) {
 	role, kind, of := w.Roles[r.Role], r.kind(), r.Request.publication()
 	standing, stuck := w.Kinds[kind.String()], w.stuck(kind, of)
 	first := of != "" && standing.Proved != of && standing.Stable != of
+	inVain := first && w.ailing[kind] != "" && w.now.Sub(standing.Exposed) < patience
 	switch {
 	case stuck != "" && !r.Down: // a node that is down has nothing to lose, and the change may mend it
 		return stuck
 	case first && w.soaking[kind] != "" && !r.Down:
 		return w.soaking[kind] + " must first be healthy for rollout.soak"
+	case inVain && r.Down && !role.Server: // servers may all need it before one works
+		return "the publication has not mended " + w.ailing[kind] + ", so one more node that is down tries it every " + patience.String()
 	case w.awaitsPioneer(r), role.Server && !w.fitsServer(r), !role.Server && !w.fitsWorker(r, stuck != ""):
 		return othersText
 	}
 
 	role.Turns[node] = Turn{Of: of, Since: w.now, First: first, Silent: node != w.Instance && (role.Server || r.Down)}
 	w.add(r.Role, node, role.Turns[node])
+	if first {
+		standing.Exposed = w.now
+		w.Kinds[kind.String()] = standing
+	}
 	return ""
 }
 

@@ -17,6 +17,9 @@ const (
 	wayBackFor = time.Hour
 	// maxWaysBack limits the steps that a node or a kind remembers.
 	maxWaysBack = 3
+	// curedWithin is how soon after it began to go back a node must be healthy for that to count as the cure. With more, the end of an
+	// outage convicts more publications. With less, more nodes have to fail twice.
+	curedWithin = 100 * time.Second
 )
 
 // Step is a change that the node has passed before its last one, and can still take back.
@@ -63,6 +66,41 @@ func (m *Memory) expire() bool {
 	return len(m.Earlier) < had
 }
 
+// wayBackIsOver reports whether a trial that has passed can end. A fault that has shown in time is judged first.
+func (f *Follower) wayBackIsOver(t *Trial, failures []readiness.Failure) bool {
+	r := f.view.Record
+	wasStable := f.isStable(t.Publication) || r.position(t.Short()) >= 0 && !r.later(t.Short(), r.Roles[f.self.Role].Stable)
+	switch {
+	case t.Phase != PhasePassed:
+		return false
+	case t.MovesData:
+		return !slices.Contains(components(f.failures), "API server")
+	case len(failures) > 0:
+		return wasStable && time.Since(t.Until) > 2*t.Limit
+	}
+	return wasStable && time.Now().After(t.Until)
+}
+
+// endWayBack makes the trial's publication the only one that the node has.
+func (f *Follower) endWayBack(ctx context.Context) {
+	f.Memory.Earlier = nil
+	f.keep(ctx, f.Memory.Trial.Publication)
+}
+
+// failsAlone reports whether the node or its pods are cut off from a cluster that has gone on working. That is no outage.
+func (f *Follower) failsAlone(ctx context.Context, failures []readiness.Failure) bool {
+	ofNetwork := []string{readiness.ComponentNode, readiness.ComponentPod, readiness.ComponentService}
+	if failures[0].Unknown || !slices.Contains(ofNetwork, failures[0].Component) {
+		return false
+	}
+	if time.Since(f.lastAsked) > time.Minute {
+		f.lastAsked = time.Now()
+		f.Notify(false)
+		f.look(ctx)
+	}
+	return f.view.Record.serves(f.health.failing.Add(time.Minute))
+}
+
 // judgeKept watches a node that has no trial running, for as long as it can take an earlier step back.
 func (f *Follower) judgeKept(ctx context.Context) (occupied bool, err error) {
 	m := &f.Memory
@@ -84,7 +122,7 @@ func (f *Follower) goFurtherBack(ctx context.Context, failures []readiness.Failu
 	f.release()
 	f.Memory.pop()
 	f.save(ctx)
-	err = f.fail(ctx, explain(failures), true)
+	err = f.fail(ctx, explain(failures), f.health.sure)
 	return f.InTurn(), err
 }
 
@@ -92,7 +130,7 @@ func (f *Follower) goFurtherBack(ctx context.Context, failures []readiness.Failu
 func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 	t := f.Memory.Trial
 	if t.Phase == PhasePassed && f.up.Load() { // its turn is over, and another server may be restarting
-		f.sparesEtcd = t.SparesEtcd
+		f.sparesEtcd = f.self.Server && f.returnSparesEtcd(ctx)
 		unlock, err := f.Cluster.Lock(ctx, "its return from publication "+t.Short())
 		if err != nil {
 			f.Logger.Warn("this node is unhealthy with the publication, and cannot go back yet", "error", err)
@@ -102,9 +140,13 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 	}
 
 	f.Logger.Error("this node is unhealthy with the publication and is rolling back", "publication", t.String(), "error", why)
+	why = fmt.Sprintf("%s was unhealthy with publication %s: %s", f.Instance, t.Short(), why)
 	if certain || t.Second {
-		t.Why = fmt.Sprintf("%s was unhealthy with publication %s: %s", f.Instance, t.Short(), why)
+		t.Why = why
+	} else if t.Phase == PhasePassed && len(t.Excused) == 0 {
+		t.Suspicion, t.Verdict = why, time.Now().Add(curedWithin)
 	}
+
 	t.Phase, f.health, f.returned, f.returning = PhaseReturning, watch{}, false, retry{}
 	f.wish = wish{of: t.ID, request: t.Request}
 	if doubt := f.Memory.Doubt; doubt != nil && (doubt.Proved == f.Memory.Kept.Short() || f.isStable(f.Memory.Kept)) {
@@ -122,6 +164,12 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 	f.endBoot() // the boot may have ended just now, and judgeBoot would credit the node's recovery to the trial's publication
 	_, err := f.goBack(ctx, t)
 	return err
+}
+
+// returnSparesEtcd plans the return anew, because a restart of etcd may have been postponed since the turn.
+func (f *Follower) returnSparesEtcd(ctx context.Context) bool {
+	change, err := f.Machine.Prepare(ctx, f.Memory.Kept.ID)
+	return err == nil && change.SparesEtcd
 }
 
 // goBack applies the kept publication until that succeeds, and ends the turn once the node is as healthy as before. A node that does not
@@ -148,12 +196,14 @@ func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err err
 	if late && len(f.Memory.Earlier) > 0 {
 		limit /= 2
 	}
-	if waitsForOthers := f.returned && len(failures) > 0 && failures[0].Shared; late && waitsForOthers {
+	waitsForOthers := f.returned && len(failures) > 0 && failures[0].Shared
+	if late && waitsForOthers {
 		f.release() // they may have to go back too
 	}
 
 	found := f.health.judge(failures, limit)
-	inVain := found == broken && f.returned
+	lasts := found == broken || found == doubtful && late && f.failsAlone(ctx, failures)
+	inVain := lasts && f.returned
 	switch {
 	case found == pending:
 		return true, nil
@@ -166,6 +216,9 @@ func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err err
 		f.keep(ctx, f.Memory.Kept)
 		return false, nil
 	case found == healthy:
+		if time.Now().Before(t.Verdict) {
+			t.Why = t.Suspicion
+		}
 		t.Phase, f.unsettled = PhaseReturned, true
 		f.release()
 		f.save(ctx)

@@ -1,6 +1,8 @@
 package running
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"time"
 
@@ -43,4 +45,17 @@ func (s Software) minorsAhead(wanted string, running []string) int {
 		return 0
 	}
 	return int(want.Minor()) - int(oldest.Minor())
+}
+
+// StorageOf returns a digest of where an API server keeps its objects, and with which keys. A master that changed these by itself could
+// serve stale data, lose the key of a Secret, or decrypt all Secrets.
+func StorageOf(c *config.Config) string {
+	k := c.Kubernetes
+	parts := slices.Concat(slices.Sorted(slices.Values(c.Etcd.Endpoints)), k.EncryptionKeys, []string{string(k.EncryptionConfig)})
+	for _, flag := range []string{"etcd-servers", "etcd-servers-overrides", "encryption-provider-config"} {
+		if value := k.APIServer.ExtraArgs[flag]; value != nil {
+			parts = append(parts, flag+"="+*value)
+		}
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", parts)))
 }

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -63,6 +65,26 @@ func CheckMove(ctx context.Context, read ReadFile, now, next *plan.Plan) error {
 		}
 	}
 	return nil
+}
+
+// Answers reports whether any of the etcd servers of a plan's API server serves a read before ctx ends.
+func Answers(ctx context.Context, read ReadFile, want *plan.Plan) bool {
+	ctx, found := context.WithCancel(ctx)
+	defer found()
+
+	l := locate(want)
+	var answered atomic.Bool
+	var asking sync.WaitGroup
+	for _, server := range l.servers {
+		asking.Go(func() {
+			if _, err := l.clusterUID(ctx, read, server); err == nil {
+				answered.Store(true)
+				found()
+			}
+		})
+	}
+	asking.Wait()
+	return answered.Load()
 }
 
 // locate reads the flags of a plan's API server, so that patches and overlays count too. Without an API server there are no servers.
