@@ -13,17 +13,17 @@ import (
 )
 
 // readDirectory reads a cluster's directory, with the files that override its cluster.yaml. The caller closes it.
-func readDirectory(ctx context.Context, stdin io.Reader, dir string, configs []string, signingKey string) (*directory.Directory, error) {
+func readDirectory(ctx context.Context, stdin io.Reader, dir string, configs []string, signingKeys ...string) (*directory.Directory, error) {
 	layers, problems, err := readLayers(stdin, configs)
 	if err = cmp.Or(err, problems.Err()); err != nil {
 		return nil, exit{exitUsage, err}
 	}
-	return directory.Read(ctx, dir, directory.Options{Layers: layers, SigningKey: signingKey})
+	return directory.Read(ctx, dir, directory.Options{Layers: layers, SigningKeys: signingKeys})
 }
 
 // checkDirectory prints what is wrong with a directory, and reports whether it has no errors.
 func (f *checkFlags) checkDirectory(ctx context.Context, stdin io.Reader, stdout io.Writer, dir string) (ok bool, err error) {
-	d, err := readDirectory(ctx, stdin, dir, f.configs, "")
+	d, err := readDirectory(ctx, stdin, dir, f.configs)
 	if err != nil {
 		return false, err
 	}

@@ -117,7 +117,7 @@ func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir stri
 	if err := f.open(ctx, common); err != nil {
 		return err
 	}
-	d, err := readDirectory(ctx, c.InOrStdin(), dir, f.configs, cmp.Or(f.keys...))
+	d, err := readDirectory(ctx, c.InOrStdin(), dir, f.configs, f.keys...)
 	if err != nil {
 		return err
 	}

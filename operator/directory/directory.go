@@ -22,8 +22,8 @@ import (
 
 // Options says what else is known about a directory.
 type Options struct {
-	Layers     []config.Layer // override its cluster.yaml, as user-data does
-	SigningKey string         // a file that is never published
+	Layers      []config.Layer // override its cluster.yaml, as user-data does
+	SigningKeys []string       // files that are never published
 }
 
 // Directory is a cluster's directory. Close removes what was rendered for it.
@@ -55,13 +55,19 @@ func Read(ctx context.Context, dir string, o Options) (*Directory, error) {
 	if _, err := fs.Stat(d.files, ClusterFile); err == nil {
 		d.Digests[ClusterFile] = "" // charts need its version before the walk reaches it
 	}
-	key, _ := os.Stat(o.SigningKey) // nil without one
+
+	var keys []fs.FileInfo
+	for _, file := range o.SigningKeys {
+		if key, err := os.Stat(file); err == nil { // signing reports the error
+			keys = append(keys, key)
+		}
+	}
 
 	err := fs.WalkDir(d.files, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
 		}
-		return d.visit(ctx, name, entry, key)
+		return d.visit(ctx, name, entry, keys)
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), d.Close())
@@ -94,14 +100,14 @@ func isLitter(name string) bool {
 	return name[0] == '.' || name == assets.MirrorLock || slices.Contains(litter, base) || strings.HasPrefix(base, "._")
 }
 
-func (d *Directory) visit(ctx context.Context, name string, entry fs.DirEntry, key fs.FileInfo) error {
+func (d *Directory) visit(ctx context.Context, name string, entry fs.DirEntry, keys []fs.FileInfo) error {
 	if entry.IsDir() && !d.omits(name) && isBelow(name+"/", addons.StoreDir) {
 		if err := d.render(ctx, name); err != nil {
 			return err
 		}
 	}
 	if !entry.IsDir() && !d.omits(name) {
-		d.screen(name, key)
+		d.screen(name, keys)
 	}
 
 	switch omitted := d.omits(name); {

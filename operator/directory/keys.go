@@ -21,14 +21,14 @@ var privateKey = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?--
 
 // screen leaves a file out if it has a private key, since every node can read what is published. A role's file cannot simply be left
 // out, so it is an error. Add-ons may have keys in their Secrets: only masters can read them.
-func (d *Directory) screen(name string, signingKey fs.FileInfo) {
+func (d *Directory) screen(name string, signingKeys []fs.FileInfo) {
 	info, err := fs.Stat(d.files, name)
 	if err != nil || !info.Mode().IsRegular() {
 		return // publishing reports it
 	}
 
 	switch {
-	case signingKey != nil && os.SameFile(info, signingKey):
+	case slices.ContainsFunc(signingKeys, func(key fs.FileInfo) bool { return os.SameFile(info, key) }):
 	case name == ClusterFile, isBelow(name, addons.StoreDir) && objects.IsManifest(name), !d.hasKey(name, info):
 		return
 	case isBelow(name, RolesDir):
