@@ -3,6 +3,7 @@ package assets
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"aead.dev/minisign"
 )
@@ -13,7 +14,11 @@ func SecretKey(path string, password func() (string, error)) (*minisign.PrivateK
 	if err != nil {
 		return nil, fmt.Errorf("signing key: %w", err)
 	}
+
 	key := new(minisign.PrivateKey)
+	if !minisign.IsEncrypted(data) && key.UnmarshalText(data) != nil {
+		data = bareKey(data)
+	}
 	if !minisign.IsEncrypted(data) {
 		if err := key.UnmarshalText(data); err != nil {
 			return nil, fmt.Errorf("signing key %s: %w; want the secret key that minisign -G writes", path, err)
@@ -28,4 +33,15 @@ func SecretKey(path string, password func() (string, error)) (*minisign.PrivateK
 		return nil, fmt.Errorf("signing key %s: %w; is the password right?", path, err)
 	}
 	return key, nil
+}
+
+// bareKey removes what pasting adds to a key: a byte order mark, comments and white space.
+func bareKey(data []byte) (bare []byte) {
+	for line := range strings.Lines(strings.TrimPrefix(string(data), "\ufeff")) {
+		line = strings.TrimSpace(line)
+		if !strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "untrusted comment:") {
+			bare = append(bare, line...)
+		}
+	}
+	return bare
 }

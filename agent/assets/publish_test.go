@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -241,6 +242,24 @@ func TestSecretKey(t *testing.T) {
 	}
 	if _, err := SecretKey("testdata/locked.key", func() (string, error) { return "wrong", nil }); err == nil {
 		t.Error("a wrong password was taken")
+	}
+}
+
+func TestPastedSecretKey(t *testing.T) {
+	_, secret := newKey(t)
+	plain, err := secret.MarshalText()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for format, valid := range map[string]bool{
+		"\r\n%s\r\n": true, "# prod\n%s\n# end\n": true, "  %s \n": true, "\ufeff%s": true, "%[1]s\n%[1]s": false,
+	} {
+		dir := tree(t, map[string][]byte{"key": fmt.Appendf(nil, format, plain)})
+		key, err := SecretKey(dir+"/key", nil)
+		if got := err == nil && key.Equal(*secret); got != valid {
+			t.Errorf("%q: accepted %t (%v), want %t", format, got, err, valid)
+		}
 	}
 }
 
