@@ -48,7 +48,7 @@ func outlastPrune(ctx context.Context, options PublishOptions, d draft, before s
 	if d.upload != nil {
 		return d.upload(ctx)
 	}
-	return checkStored(ctx, options, &Manifest{Objects: d.objects})
+	return CheckStored(ctx, options, &Manifest{Objects: d.objects})
 }
 
 // awaitPrune takes the lock for a moment. That also stops a prune that has stalled, should it go on.

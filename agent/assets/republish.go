@@ -49,7 +49,7 @@ func republish(ctx context.Context, options PublishOptions, id string, loans []L
 		m.Objects = WithVersion(m.Objects, lender.Objects, loan.Version)
 	}
 
-	if err := checkStored(ctx, options, m); err != nil {
+	if err := CheckStored(ctx, options, m); err != nil {
 		return Result{}, err
 	}
 	cluster, err := storedCluster(ctx, options.Target, m)
@@ -84,8 +84,8 @@ func checkSigned(ctx context.Context, options PublishOptions, manifest []byte) e
 	return nil
 }
 
-// checkStored checks that the store has every object of m, with the right size.
-func checkStored(ctx context.Context, options PublishOptions, m *Manifest) error {
+// CheckStored checks that the store has every object of m, with the right size.
+func CheckStored(ctx context.Context, options PublishOptions, m *Manifest) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(cmp.Or(max(options.Parallel, 0), defaultUploads))
 

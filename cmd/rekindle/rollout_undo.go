@@ -63,14 +63,24 @@ func (f *rolloutFlags) undo(c *cobra.Command, name string) error {
 		return err
 	}
 	if f.dryRun {
-		fmt.Fprintf(stdout, "%s: nothing was published; without --dry-run a new publication repeats %s\n", f.at.Store, old.Publication)
-		return nil
+		return f.rehearseUndo(c, old)
 	}
 
 	if err := f.republish(c, state, old.Publication, old.Loans...); err != nil {
 		return err
 	}
 	fmt.Fprintln(stdout, "your directory is unchanged, so correct it before you publish again")
+	return nil
+}
+
+// rehearseUndo fails as the undo would if the store has lost one of the files.
+func (f *rolloutFlags) rehearseUndo(c *cobra.Command, old admin.Undo) error {
+	options := assets.PublishOptions{Target: f.target, Warn: func(text string) { fmt.Fprintln(c.ErrOrStderr(), "warning: "+text) }}
+	if err := assets.CheckStored(c.Context(), options, &assets.Manifest{Objects: old.Objects}); err != nil {
+		return fmt.Errorf("publication %s cannot be repeated: %w", old.Publication, err)
+	}
+
+	fmt.Fprintf(c.OutOrStdout(), "%s: nothing was published; without --dry-run a new publication repeats %s\n", f.at.Store, old.Publication)
 	return nil
 }
 
