@@ -135,8 +135,8 @@ func keyWarnings(options PublishOptions, first, wellKnown []byte) (warnings []st
 			warnings = append(warnings, fmt.Sprintf("the store was signed with key %016X, which you did not give: "+
 				"while any node or launch template has that key, publish with --sign OLD --sign NEW", signer))
 		case at > 0 && bytes.Equal(signature, first):
-			warnings = append(warnings, fmt.Sprintf("key %016X was the first to sign until now, and agents of earlier "+
-				"releases find only the first signature of a stable publication: give their key first", signer))
+			warnings = append(warnings, fmt.Sprintf("the keys have changed places: %016X was the first to sign until now. "+
+				"Agents of earlier releases find only the first signature of a stable publication, so the old key must come first", signer))
 		}
 	}
 	return warnings

@@ -79,7 +79,7 @@ func TestAnotherKeyDestroysNoSignature(t *testing.T) {
 			t.Error("a signature is gone")
 		}
 	}
-	if _, warnings := publishWith(t, target, "two", nil, next, old); !strings.Contains(warnings, "give their key first") {
+	if _, warnings := publishWith(t, target, "two", nil, next, old); !strings.Contains(warnings, "the old key must come first") {
 		t.Errorf("keys in the wrong order: warnings = %q", warnings)
 	}
 }
