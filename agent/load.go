@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -98,6 +99,10 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 	}
 	if err := a.reportProblems(node.Overlaps(&in.Config, in.Facts)); err != nil {
 		return nil, err
+	}
+	if tagged := in.Facts.Tags.All[facts.TagPool]; tagged != "" && tagged != in.Config.Pool {
+		a.Recorder.Warn(reasons.ConfigWarning, "give both the same value, or the node proves publications for the wrong pool",
+			fmt.Sprintf("the tag %s is %q, and `pool` is %q", facts.TagPool, tagged, in.Config.Pool))
 	}
 	a.reportIdentity(in)
 

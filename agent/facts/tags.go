@@ -30,6 +30,9 @@ const (
 	tagRolePrefix    = "k8s.io/role/"           // + master, control-plane or node; the value is 1 or anything true
 )
 
+// TagPool tells the masters the pool that the instance's user-data names.
+const TagPool = "rekindle:pool"
+
 // roleOfTag translates the last part of k8s.io/role/*.
 var roleOfTag = map[string]string{"master": "master", "control-plane": "master", "node": "minion"}
 

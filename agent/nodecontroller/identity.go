@@ -8,9 +8,6 @@ import (
 	"rekindle/agent/facts"
 )
 
-// tagPool names the instance's pool, as `pool` in its user-data does.
-const tagPool = "rekindle:pool"
-
 // Identity is what EC2 says about a Node's instance. A text is "" if EC2 does not say.
 type Identity struct {
 	Role, Pool string // from its tags
@@ -29,7 +26,7 @@ func (c *Controller) identities(nodes map[string]*corev1.Node) map[string]Identi
 
 		i := q.instance
 		_, role, _ := facts.ParseTags(i.Tags) // conflicting tags name no role
-		all[name] = Identity{Role: role, Pool: i.Tags[tagPool], Arch: i.Arch, Zone: i.Zone, Off: i.State != running && i.State != "pending"}
+		all[name] = Identity{Role: role, Pool: i.Tags[facts.TagPool], Arch: i.Arch, Zone: i.Zone, Off: i.State != running && i.State != "pending"}
 	}
 	return all
 }

@@ -20,7 +20,7 @@ func (d *decision) listServers() {
 	// If no server has written for long, the store was down. The first one that is back must not forget the others.
 	if !slices.ContainsFunc(slices.Collect(maps.Values(d.Servers)), func(r Report) bool { return d.now.Sub(r.Seen) < 2*renewAfter }) {
 		for instance, r := range d.Servers {
-			r.Seen = d.now
+			r.Seen, r.Leads = d.now, time.Time{}
 			d.Servers[instance] = r
 		}
 	}

@@ -27,7 +27,7 @@ var rules = []struct {
 		has: "newWork, t.Touches,", without: "newWork,"},
 	{name: "3 each kind has a first node", file: "wave.go", breaks: oneTries, seed: 0,
 		has: "inKind <= w.proofs[kind]", without: "inKind <= len(w.Roles[r.Role].Tried)"},
-	{name: "3 each kind has a stable publication", file: "choose.go", breaks: stableIsProved, seed: 0,
+	{name: "3 each kind has a stable publication", file: "proved.go", breaks: stableIsProved, seed: 0,
 		has: "= ids(standing.Stable),", without: "= ids(role.Stable),"},
 	{name: "3 a wave takes its share", file: "wave.go", breaks: fairWaves, seed: 0,
 		has: "earned && fair &&", without: "earned && (fair || true) &&"},

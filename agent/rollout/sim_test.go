@@ -20,7 +20,7 @@ var (
 )
 
 // telling are seeds whose stories reach a rare rule. Each fails without that rule.
-var telling = []uint64{95, 115, 137, 929, 998, 1017, 1307}
+var telling = []uint64{124, 181, 234}
 
 // simulate plays the story of one seed in virtual time, and adds what has occurred in it.
 func simulate(t *testing.T, seed uint64, m mistake, occurred map[string]int) (w *world) {

@@ -44,7 +44,7 @@ See docs/store.md.`,
 	set := command.Flags()
 	s3Flags(set, &flags.at, "")
 	set.IntVar(&flags.keep.Count, "keep", 20, "also keep this many of the newest publications")
-	set.DurationVar(&flags.keep.Age, "keep-for", 30*24*time.Hour, "also keep what was uploaded, or was the newest publication, within this time")
+	set.DurationVar(&flags.keep.Age, "keep-for", 30*24*time.Hour, "also keep what was uploaded, or was the newest publication, within this time, in hours: 720h")
 	set.BoolVar(&flags.dryRun, "dry-run", false, "print what would be removed, but write nothing")
 	flags.format.add(command)
 	return command

@@ -73,6 +73,9 @@ func (s State) undoTarget(ctx context.Context) (assets.Entry, error) {
 	if len(entries) < 2 {
 		return assets.Entry{}, fmt.Errorf("there is no earlier publication; %w", ErrUnknown)
 	}
+	if newestIsStable && s.isRefused(entries[1].Publication) { // a second undo must not bring the mistake back
+		return entries[0].stored()
+	}
 	return entries[1].stored()
 }
 

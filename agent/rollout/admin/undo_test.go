@@ -129,3 +129,12 @@ func TestUndoKeepsTheAssetsOfALaterMinorVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestASecondUndoDoesNotRepeatTheMistake(t *testing.T) {
+	p := newPast(t, "1.36.1", "1.36.2", "1.36.1")
+	p.listed(1).WasStable, p.listed(3).WasStable = true, true
+	p.listed(2).Refusals = []rollout.Refusal{{Role: "minion", Why: "broken"}}
+	if got := p.undo().Serial; got != 3 {
+		t.Errorf("got publication %d, want the newest, so that nothing is published", got)
+	}
+}
