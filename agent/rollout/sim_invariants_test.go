@@ -77,7 +77,7 @@ func (n *simNode) observeApply(p *simPublication, back bool) {
 	switch {
 	case back:
 		n.exempt = true
-	case n.f.InTurn():
+	case n.f.Memory.phase() == PhaseTrying:
 		n.checkRetake(p)
 		n.exempt = !n.works() || n.sick || n.defect() != sound || n.unanswered || n.oldTurn.Equal(n.f.Memory.Trial.Request.Asked)
 		byHand := p.manual() || n.last.manual() // the operator has chosen the moment

@@ -30,14 +30,14 @@ func TestSimulationFindsFaults(t *testing.T) {
 		breaks  invariant
 		first   uint64 // the search begins where it last succeeded, which saves time
 	}{
-		{mistake: bootsNewest, breaks: oneTries, first: 4},
-		{mistake: bootsUnopposed, breaks: becomesReady, first: 41},
-		{mistake: refusesWithoutTurn, breaks: notRefused, first: 9},
-		{mistake: minionBindsMasters, breaks: ownRoleOnly, first: 4},
-		{mistake: blamesBookkeeping, breaks: notRefused, first: 29},
-		{mistake: skipsTurn, breaks: oneTries, first: 16},
-		{mistake: trustsOldManifest, breaks: neverOlder, first: 12},
-		{mistake: forgetsRefusal, breaks: becomesReady, first: 58},
+		{mistake: bootsNewest, breaks: oneTries, first: 5},
+		{mistake: bootsUnopposed, breaks: becomesReady, first: 77},
+		{mistake: refusesWithoutTurn, breaks: notRefused, first: 43},
+		{mistake: minionBindsMasters, breaks: ownRoleOnly, first: 5},
+		{mistake: blamesBookkeeping, breaks: notRefused, first: 38},
+		{mistake: skipsTurn, breaks: oneTries, first: 32},
+		{mistake: trustsOldManifest, breaks: neverOlder, first: 46},
+		{mistake: forgetsRefusal, breaks: becomesReady, first: 84},
 	}
 	for _, c := range cases {
 		t.Run(string(c.mistake), func(t *testing.T) {

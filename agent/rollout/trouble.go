@@ -25,8 +25,12 @@ const (
 func (d *decision) noteTrouble(name string) {
 	role, members := d.Roles[name], d.members[name]
 	troubled := map[string]time.Time{}
+	// No node can recover while the API is away, so a master that has just begun to lead gives them their time again.
+	watched := d.now.Sub(d.Servers[d.Instance].Leads) > stuckAfter
 	for node := range role.Turns {
-		if began := members[node].Began; !began.IsZero() && d.now.Sub(began) > stuckAfter {
+		began := members[node].Began
+		overdue := !began.IsZero() && d.now.Sub(began) > stuckAfter
+		if overdue && (watched || !role.Troubled[node].IsZero()) {
 			troubled[node] = cmp.Or(role.Troubled[node], d.now)
 		}
 	}

@@ -29,7 +29,8 @@ func TestCalmRunFillsItsWavesThroughTheAPI(t *testing.T) {
 }
 
 func TestOutageMakesMinionsReportThroughTheStore(t *testing.T) {
-	if r := small(t, withOutage); r.posts < int64(r.minions/2) {
-		t.Errorf("got %d reports through the store, want one from most of %d minions", r.posts, r.minions)
+	if r := small(t, withOutage); r.posts < int64(r.minions/2) || r.mostTurns != 4 {
+		t.Errorf("got %d reports through the store and %d turns at once, want one from most of %d minions, and 4",
+			r.posts, r.mostTurns, r.minions)
 	}
 }
