@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"path"
 	"slices"
 	"time"
@@ -16,9 +17,10 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"rekindle/agent/facts"
+	"rekindle/agent/host"
 	"rekindle/agent/kube"
 	"rekindle/agent/kubelet"
-	"rekindle/agent/node"
+	"rekindle/agent/latest"
 	"rekindle/agent/nodecontroller"
 	"rekindle/agent/plan"
 	"rekindle/agent/podnet"
@@ -31,8 +33,13 @@ const (
 	stuckAfter = 30 * time.Second
 )
 
-// machine is the starter of a node.
-type machine struct{ *node.Base }
+// machine is the starter of a node. Like the Prober it is used through an interface, so it must not hold a node.Base: the linker would
+// keep every method of the AWS clients (docs/decisions/005).
+type machine struct {
+	Host    *host.Host
+	OwnNode *latest.Value[*corev1.Node]
+	Logger  *slog.Logger
+}
 
 // missing implements starter.
 func (m machine) missing(ctx context.Context, c change, on network) string {

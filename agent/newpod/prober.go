@@ -2,11 +2,13 @@ package newpod
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rekindle/agent/apply"
@@ -63,7 +65,8 @@ type starter interface {
 
 // Prober starts pods in the background, and keeps the results. It is safe for concurrent use.
 type Prober struct {
-	base    *node.Base
+	logger  *slog.Logger
+	ending  *atomic.Bool // the instance is about to shut down
 	starter starter
 	results *latest.Value[Results]
 
@@ -75,7 +78,8 @@ type Prober struct {
 
 // New returns a prober that waits for Placed.
 func New(b *node.Base) *Prober {
-	p := &Prober{base: b, starter: machine{b}, results: latest.New[Results]()}
+	p := &Prober{logger: b.Logger, ending: &b.Ending, results: latest.New[Results](),
+		starter: machine{Host: b.Host, OwnNode: b.OwnNode, Logger: b.Logger}}
 	p.invalidate(waitsForUnits)
 	return p
 }
@@ -161,7 +165,7 @@ func (p *Prober) step(ctx context.Context, on network, h *startHistory) time.Dur
 	c, before, runtime := p.change, *h, p.runtime.result.State
 	p.mu.Unlock()
 
-	if !c.hasPodsOn(on) || p.base.Ending.Load() {
+	if !c.hasPodsOn(on) || p.ending.Load() {
 		return watchedInterval
 	}
 	if time.Now().Before(before.due) {
@@ -235,11 +239,11 @@ func (p *Prober) log(probe string, was, now Result) {
 	switch now.State {
 	case was.State, Pending:
 	case Passed:
-		p.base.Logger.Info("new pod: passed", "probe", probe)
+		p.logger.Info("new pod: passed", "probe", probe)
 	case Skipped:
-		p.base.Logger.Info("new pod: skipped", "probe", probe, "why", now.Why)
+		p.logger.Info("new pod: skipped", "probe", probe, "why", now.Why)
 	case Failed:
-		p.base.Logger.Warn("new pod: failed", "probe", probe, "error", now.Why, "certain", now.Certain)
+		p.logger.Warn("new pod: failed", "probe", probe, "error", now.Why, "certain", now.Certain)
 	}
 }
 

@@ -59,10 +59,11 @@ func newBase(t *testing.T) *node.Base {
 // play runs a prober during story, in virtual time.
 func play(t *testing.T, story func(*testing.T, *Prober, *fakeStarter)) {
 	synctest.Test(t, func(t *testing.T) {
-		p, fake := New(newBase(t)), &fakeStarter{}
+		b := newBase(t)
+		p, fake := New(b), &fakeStarter{}
 		p.starter = fake
-		p.base.Background.Go(func() { p.Run(t.Context()) })
-		t.Cleanup(p.base.Background.Wait)
+		b.Background.Go(func() { p.Run(t.Context()) })
+		t.Cleanup(b.Background.Wait)
 		story(t, p, fake)
 	})
 }

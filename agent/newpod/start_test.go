@@ -91,7 +91,7 @@ func startOn(t *testing.T, f *fakeRuntime, target Target, config string) attempt
 	b.Background.Go(func() { _ = server.Serve(listener) })
 	defer b.Background.Wait()
 	defer server.Stop()
-	return machine{b}.start(t.Context(), change{Target: target}, podNetwork, func() {})
+	return New(b).starter.start(t.Context(), change{Target: target}, podNetwork, func() {})
 }
 
 func TestPodOutlastsTheKubeletAndLeavesNothing(t *testing.T) {
