@@ -20,7 +20,7 @@ const (
 	connectTimeout = 500 * time.Millisecond
 )
 
-// The pod has no log, so Verb answers with its exit code. Other codes mean that the program did not get that far.
+// Verb answers with its exit code. Other codes mean that the program did not get that far.
 const (
 	exitSilent      = 10
 	exitRefused     = 11

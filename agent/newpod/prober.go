@@ -26,6 +26,8 @@ const (
 	idleInterval    = 10 * time.Minute
 	firstRetry      = time.Second
 	lastRetry       = 15 * time.Second
+	// restFactor makes each pause that many times as long as the last pod took, so that the probe does not add to a node's overload.
+	restFactor = 3
 )
 
 // How often a missing prerequisite is looked for: often in the first minute after a change, so that a boot is soon ready.
@@ -195,7 +197,9 @@ func (p *Prober) step(ctx context.Context, on network, h *startHistory) time.Dur
 
 // try starts one pod, and records what it shows and when the next one is due.
 func (p *Prober) try(ctx context.Context, c change, on network, h *startHistory, doubted time.Time) {
+	began := time.Now()
 	a := p.starter.start(ctx, c, on, func() { p.record(ctx, c, h.pass) })
+	rest := min(restFactor*time.Since(began), watchedInterval)
 	var o others
 	if a.err != nil {
 		o = p.starter.others(ctx, c, on, doubted)
@@ -208,7 +212,10 @@ func (p *Prober) try(ctx context.Context, c change, on network, h *startHistory,
 			p.service.judge(a, h.result)
 			retries = max(retries, retriesOf(p.service.result, p.service.tries))
 		}
-		h.due = time.Now().Add(c.interval(retries))
+		if h.cause != "" { // a missing program is no sign of load
+			rest = 0
+		}
+		h.due = time.Now().Add(max(c.interval(retries), rest))
 	})
 }
 

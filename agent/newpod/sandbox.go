@@ -34,6 +34,10 @@ const (
 	stopLag = 300 * time.Millisecond
 )
 
+// logDir has the containers' logs. Each needs one: when the kubelet removes a container it deletes all files whose names begin with the
+// log's path (pkg/kubelet/logs, Clean). With an empty path those are the files in /, such as the link /bin.
+const logDir = "/run/rekindle"
+
 // pod is one of the probe's pods.
 type pod struct {
 	runtime   *kubelet.Runtime
@@ -56,6 +60,8 @@ func (p *pod) labels() map[string]string {
 		"io.kubernetes.pod.uid": p.uid}
 }
 
+func (p *pod) logName() string { return "probe-" + string(p.on) + ".log" }
+
 func (p *pod) namespaces() *cri.NamespaceOption {
 	if p.on == hostNetwork {
 		return &cri.NamespaceOption{Network: cri.NamespaceMode_NODE, Pid: cri.NamespaceMode_CONTAINER}
@@ -72,8 +78,9 @@ func (p *pod) runSandbox(ctx context.Context) error {
 	}
 
 	p.config = &cri.PodSandboxConfig{
-		Metadata: &cri.PodSandboxMetadata{Name: p.name, Namespace: namespace, Uid: p.uid},
-		Labels:   p.labels(),
+		Metadata:     &cri.PodSandboxMetadata{Name: p.name, Namespace: namespace, Uid: p.uid},
+		Labels:       p.labels(),
+		LogDirectory: logDir,
 		// Without this, containerd copies /etc/resolv.conf, which a node need not have. The pod resolves no names.
 		DnsConfig: &cri.DNSConfig{Servers: []string{"127.0.0.1"}},
 		Linux: &cri.LinuxPodSandboxConfig{CgroupParent: parent, SecurityContext: &cri.LinuxSandboxSecurityContext{
@@ -97,6 +104,7 @@ func (p *pod) runContainer(ctx context.Context, command []string, mounts ...*cri
 		Image:    &cri.ImageSpec{Image: p.image},
 		Command:  command,
 		Mounts:   mounts,
+		LogPath:  p.logName(),
 		Labels:   p.labels(),
 		// The kubelet logs an error for each of these that a container lacks (pkg/kubelet/kuberuntime/labels.go).
 		Annotations: map[string]string{"io.kubernetes.container.hash": "0", "io.kubernetes.container.restartCount": "0",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"time"
 
 	"rekindle/agent/kubelet"
@@ -16,6 +17,8 @@ const (
 	stopGrace = 3 * time.Second
 	// maxRaces is how many pods in a row the kubelet may cut short before an attempt makes do with what it has seen.
 	maxRaces = 4
+	// raceFor ends those tries sooner on a node that is too busy to win the race.
+	raceFor = 5 * time.Second
 	// maxLeft is how many pods may wait for their removal. containerd keeps a sandbox while its network plugin fails.
 	maxLeft = 3
 )
@@ -32,10 +35,11 @@ func (m machine) start(stopping context.Context, c change, on network, started f
 	defer cancel()
 	defer context.AfterFunc(stopping, func() { time.AfterFunc(stopGrace, cancel) })()
 
+	began := time.Now()
 	for range maxRaces {
 		var raced bool
 		a, raced = m.runPod(ctx, c.Target, newPod(runtime, on, m.sandboxImage()), started)
-		if !raced || stopping.Err() != nil {
+		if !raced || stopping.Err() != nil || time.Since(began) > raceFor {
 			break
 		}
 	}
@@ -94,7 +98,8 @@ func (m machine) runPod(parent context.Context, t Target, p *pod, started func()
 func (m machine) cleanUp(ctx context.Context, p *pod) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if _, err := removePods(ctx, p.runtime, p.on); err != nil {
+	_, err := removePods(ctx, p.runtime, p.on)
+	if err := errors.Join(err, m.Host.Remove(path.Join(logDir, p.logName()))); err != nil {
 		m.Logger.Debug("new pod: its removal is left to the next probe, or to the kubelet", "error", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -56,7 +57,10 @@ func (f *fakeRuntime) RemovePodSandbox(_ context.Context, r *cri.RemovePodSandbo
 	return nil, nil
 }
 
-func (f *fakeRuntime) CreateContainer(_ context.Context, _ *cri.CreateContainerRequest) (*cri.CreateContainerResponse, error) {
+func (f *fakeRuntime) CreateContainer(_ context.Context, r *cri.CreateContainerRequest) (*cri.CreateContainerResponse, error) {
+	if !path.IsAbs(r.SandboxConfig.LogDirectory) || r.Config.LogPath == "" {
+		return nil, errors.New("without a log path, the kubelet would delete /bin with the container")
+	}
 	f.races--
 	if f.races >= 0 {
 		return nil, errors.New("sandbox is not running")

@@ -28,14 +28,19 @@ import (
 var withOutage = scenario{name: "outage", minions: 1000, latency: 50 * time.Millisecond, outage: 70 * time.Second, outageAt: 25}
 
 func main() {
-	if err := run(os.Args[1:]); err != nil {
+	tests, err := parse(os.Args[1:])
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench-rollout:", err)
 		os.Exit(1)
 	}
+
+	testing.Init()
+	_ = flag.CommandLine.Parse(nil) // pflag handles the arguments; parsing none cannot fail
+	testing.Main(regexp.MatchString, tests, nil, nil)
 }
 
-// run ends in testing.Main, because only tests can use synctest.
-func run(args []string) error {
+// parse returns the runs as tests, because only tests can use synctest.
+func parse(args []string) ([]testing.InternalTest, error) {
 	s, flags := withOutage, pflag.NewFlagSet("rollout", pflag.ExitOnError)
 	names := flags.StringSlice("runs", []string{"calm", "outage", "agents"}, "the runs; a name may be repeated")
 	binary := flags.String("binary", "", "agents: the rekindle binary; default: built from this checkout")
@@ -44,10 +49,10 @@ func run(args []string) error {
 	flags.DurationVar(&s.outage, "outage", s.outage, "outage: how long the API is away")
 	flags.IntVar(&s.outageAt, "outage-at", s.outageAt, "outage: the percentage of minions that are done when it begins")
 	if err := flags.Parse(args); err != nil {
-		return err
+		return nil, err
 	}
 	if s.minions < 1 {
-		return fmt.Errorf("--minions %d: give at least 1", s.minions)
+		return nil, fmt.Errorf("--minions %d: give at least 1", s.minions)
 	}
 
 	runs := map[string]func(*testing.T) error{
@@ -58,7 +63,7 @@ func run(args []string) error {
 	var tests []testing.InternalTest
 	for _, name := range *names {
 		if runs[name] == nil {
-			return fmt.Errorf("--runs %s: give calm, outage or agents", name)
+			return nil, fmt.Errorf("--runs %s: give calm, outage or agents", name)
 		}
 		tests = append(tests, testing.InternalTest{Name: name, F: func(t *testing.T) {
 			if err := runs[name](t); err != nil {
@@ -66,11 +71,7 @@ func run(args []string) error {
 			}
 		}})
 	}
-
-	testing.Init()
-	_ = flag.CommandLine.Parse(nil) // pflag handles the arguments; parsing none cannot fail
-	testing.Main(regexp.MatchString, tests, nil, nil)
-	return nil
+	return tests, nil
 }
 
 // report prints the result of a run in virtual time, and compares it with the targets.
