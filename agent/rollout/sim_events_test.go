@@ -14,6 +14,12 @@ import (
 // play tells one story: a cluster is founded, suffers some episodes, and is then left alone with a sound publication.
 func (w *world) play() {
 	w.found()
+	if w.scene != nil {
+		w.scene(w)
+		w.wait(20 * time.Minute)
+		w.calm()
+	}
+
 	for range 2 + w.rand.IntN(3) {
 		if w.oneIn(2) {
 			pick(w, conditions)(w)
@@ -67,6 +73,9 @@ func (w *world) found() {
 		w.groups = simGroups
 	}
 	releases := pick(w, [][]release{{current}, {current}, {current}, {current}, {current, releaseA5}, {current, current, releaseA5, release1D}})
+	if w.scene != nil {
+		releases = []release{current}
+	}
 	sizes := map[string]int{"etcd": pick(w, []int{1, 3}), "master": pick(w, []int{1, 3}), "minion": 2 + w.rand.IntN(5),
 		"gpu": 1 + w.rand.IntN(2), "ingress": 1 + w.rand.IntN(3), "arm": w.rand.IntN(3)}
 	for _, group := range w.groups {

@@ -19,33 +19,33 @@ var rules = []struct {
 	breaks                   invariant
 	seed                     int
 }{
-	{name: "1 an outage is no failure", file: "fallback.go", breaks: unknownWaits, seed: 0,
+	{name: "1 an outage is no failure", file: "fallback.go", breaks: unknownWaits, seed: 60,
 		has: "m.Outage = found == doubtful", without: "m.Outage = false"},
-	{name: "2 a probe without a result is no pass", file: "trial.go", breaks: oneTries, seed: 0,
+	{name: "2 a probe without a result is no pass", file: "trial.go", breaks: oneTries, seed: 2,
 		has: "failures := t.counting(f.failures)", without: "failures := slices.DeleteFunc(t.counting(f.failures), func(f readiness.Failure) bool { return f.Unknown })"},
-	{name: "2 a sick node proves nothing", file: "proof.go", breaks: stableIsProved, seed: 0,
+	{name: "2 a sick node proves nothing", file: "proof.go", breaks: stableIsProved, seed: firstScene,
 		has: "newWork, t.Touches,", without: "newWork,"},
 	{name: "3 each kind has a first node", file: "wave.go", breaks: oneTries, seed: 0,
 		has: "inKind <= w.proofs[kind]", without: "inKind <= len(w.Roles[r.Role].Tried)"},
-	{name: "3 each kind has a stable publication", file: "proved.go", breaks: stableIsProved, seed: 0,
+	{name: "3 each kind has a stable publication", file: "proved.go", breaks: stableIsProved, seed: firstScene + 7,
 		has: "= ids(standing.Stable),", without: "= ids(role.Stable),"},
 	{name: "3 a wave takes its share", file: "wave.go", breaks: fairWaves, seed: 0,
 		has: "earned && fair &&", without: "earned && (fair || true) &&"},
-	{name: "4 a boot is a trial", file: "boot.go", breaks: stableIsProved, seed: 0,
+	{name: "4 a boot is a trial", file: "boot.go", breaks: stableIsProved, seed: firstScene + 4,
 		has: "f.putOnTrial(with)", without: ""},
-	{name: "4 no fallback takes what is held", file: "choose.go", breaks: safeFallback, seed: 0,
+	{name: "4 no fallback takes what is held", file: "choose.go", breaks: safeFallback, seed: firstScene + 2,
 		has: "!r.Paused.IsZero() || slices.Contains", without: "slices.Contains"},
-	{name: "4 no fallback upgrades", file: "fallback.go", breaks: safeFallback, seed: 0,
+	{name: "4 no fallback upgrades", file: "fallback.go", breaks: safeFallback, seed: firstScene + 3,
 		has: "h.oneWay = r.running.OneWay(c)", without: ""},
-	{name: "5 a failed boot is evidence", file: "boot.go", breaks: failedBootBinds, seed: 0,
+	{name: "5 a failed boot is evidence", file: "boot.go", breaks: failedBootBinds, seed: firstScene + 1,
 		has: "withRejections(m.Rejected, m.Blamed...)", without: "m.Rejected"},
-	{name: "6 the way back outlasts the roll-out", file: "wayback.go", breaks: lateRecovers, seed: 0,
+	{name: "6 the way back outlasts the roll-out", file: "wayback.go", breaks: lateRecovers, seed: firstScene + 5,
 		has: "wayBackFor = time.Hour", without: "wayBackFor = time.Second"},
-	{name: "6 the way back outlasts the next publication", file: "wish.go", breaks: lateRecovers, seed: 0,
+	{name: "6 the way back outlasts the next publication", file: "wish.go", breaks: lateRecovers, seed: firstScene + 5,
 		has: "if f.Memory.phase() == PhasePassed {", without: "if false {"},
 	{name: "7 an ending node gets no turn", file: "follower.go", breaks: noTurnForEnding, seed: 0,
 		has: "f.ending != nil && f.ending()", without: "false"},
-	{name: "7 no node holds the others up", file: "trouble.go", breaks: reachesAll, seed: 0,
+	{name: "7 no node holds the others up", file: "trouble.go", breaks: reachesAll, seed: firstScene + 6,
 		has: "patience = 15 * time.Minute", without: "patience = 15 * time.Hour"},
 }
 
@@ -69,7 +69,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 			}
 
 			out, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay, "-run", "TestSimulation$", ".",
-				"-args", "-seed", fmt.Sprint(rule.seed), "-seeds", "500", "-find", string(rule.breaks)).CombinedOutput()
+				"-args", "-seed", fmt.Sprint(rule.seed), "-seeds", "100", "-find", string(rule.breaks)).CombinedOutput()
 			_, found, fails := strings.Cut(string(out), "found: ")
 			if !fails {
 				t.Fatalf("no seed violates %q:\n%s", rule.breaks, out)

@@ -34,6 +34,9 @@ func simulate(t *testing.T, seed uint64, m mistake, occurred map[string]int) (w 
 		ended, end := context.WithCancel(t.Context())
 		end()
 		w.ended = ended
+		if seed >= firstScene {
+			w.scene = scenes[int(seed-firstScene)%len(scenes)]
+		}
 		w.write(Record{})
 		w.play()
 	})
@@ -47,12 +50,15 @@ func TestSimulation(t *testing.T) {
 	case *seedCount > 0:
 		seeds = *seedCount
 	case testing.Short():
-		seeds = 25
+		seeds = 15
 	}
 
 	var all []uint64
 	if *seedCount == 0 {
 		all = slices.Clone(telling)
+		for i := range max(uint64(len(scenes)), seeds/5) {
+			all = append(all, firstScene+i)
+		}
 	}
 	for i := range seeds {
 		all = append(all, *firstSeed+i)

@@ -84,6 +84,7 @@ func isServerRole(role string) bool { return role == "master" || role == "etcd" 
 type world struct {
 	ctx, ended context.Context // the test's, and one that makes requests to the store fail
 	rand       *rand.Rand
+	scene      func(*world) // nil for most stories
 	mistake    mistake
 	occurred   map[string]int
 	began      time.Time
