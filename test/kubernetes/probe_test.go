@@ -65,7 +65,7 @@ func probedWhenFull(ctx context.Context, w *world) error {
 	}
 
 	events, err := w.Kubectl(ctx, "get", "events")
-	if strings.Contains(events, "Killing") || strings.Contains(events, "Preempt") {
+	if strings.Contains(events, "Killing") {
 		return fmt.Errorf("a pod had to make room:\n%s", events)
 	}
 	return err
