@@ -76,11 +76,12 @@ type Follower struct {
 	show   func(shown) // optional; it is called with mu held
 	ending func() bool // optional; it reports whether the instance is about to stop
 
-	up      atomic.Bool             // the agent has applied its first plan
-	inTurn  atomic.Bool             // the node tries a publication or goes back
-	served  atomic.Bool             // see Trial.Served
-	news    atomic.Int32            // how much to read in the store: see Notify
-	restart atomic.Pointer[restart] // a restart for another cause than a publication
+	up             atomic.Bool             // the agent has applied its first plan
+	inTurn         atomic.Bool             // the node tries a publication or goes back
+	restartsFreely atomic.Bool             // it is in its turn, and that covers any restart
+	served         atomic.Bool             // see Trial.Served
+	news           atomic.Int32            // how much to read in the store: see Notify
+	restart        atomic.Pointer[restart] // a restart for another cause than a publication
 
 	mu   sync.Mutex
 	self Self
@@ -249,6 +250,7 @@ func (f *Follower) keep(ctx context.Context, p assets.Publication) {
 func (f *Follower) save(ctx context.Context) bool {
 	phase := f.Memory.phase()
 	f.inTurn.Store(phase == PhaseTrying || phase == PhaseReturning)
+	f.restartsFreely.Store(f.InTurn() && !f.Memory.Trial.Unlocked)
 	f.served.Store(phase != "" && f.Memory.Trial.Served)
 	err := f.Save(ctx, f.Memory)
 	if err != nil {

@@ -111,6 +111,11 @@ func isEnding(n *corev1.Node) bool {
 	return n.DeletionTimestamp != nil || slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return slices.Contains(endingTaints, t.Key) })
 }
 
+func saysItEnds(n *corev1.Node) bool {
+	own := nodecontroller.Annotated[Report](n, AnnotationReport)
+	return own != nil && own.Ending
+}
+
 // answerNodes writes the answers to the Nodes, and drains those that need it before they restart.
 func (k *Keeper) answerNodes(ctx context.Context, l *Led, answers map[string]Answer) {
 	drain := time.Since(k.drains) >= drainInterval
@@ -155,7 +160,10 @@ func (k *Keeper) answerNodes(ctx context.Context, l *Led, answers map[string]Ans
 // Node can take the pods they stay, since upgrading the kubelet under running pods is better than not running them at all.
 func (l *Led) reply(n *corev1.Node, was *Reply, request *Request, answer Answer) *Reply {
 	now := time.Now().UTC().Truncate(time.Second)
+	cordoned := was != nil && was.Cordoned
 	switch {
+	case cordoned && saysItEnds(n): // its own drain relies on the cordon
+		return &Reply{Cordoned: true}
 	case request == nil || answer == Answer{}:
 		return nil
 	case answer.Refused:
@@ -166,7 +174,7 @@ func (l *Led) reply(n *corev1.Node, was *Reply, request *Request, answer Answer)
 
 	next := replyTo(n, request)
 	if next.Since.IsZero() {
-		next = Reply{For: request.Asked, Since: now, Cordoned: was != nil && was.Cordoned}
+		next = Reply{For: request.Asked, Since: now, Cordoned: cordoned}
 		if request.Drain && !n.Spec.Unschedulable && l.hasOtherNode(n.Name) {
 			next.Cordoned = true
 			return &next

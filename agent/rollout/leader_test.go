@@ -284,3 +284,16 @@ func TestDrain(t *testing.T) {
 		}
 	})
 }
+
+// A node that begins to end during its drain loses its turn. It stays cordoned, unless it comes back.
+func TestAnEndingNodeStaysCordoned(t *testing.T) {
+	withFleet(t, 2, 100, func(f *fleet) {
+		f.ask(Request{Of: "a", Drain: true}, "i-00")
+		f.wantTurns("i-00")
+		for _, ending := range []bool{true, false} {
+			f.annotate("i-00", object{AnnotationRestart: nil, AnnotationReport: encode(&Report{Ending: ending})})
+			f.wantTurns()
+			f.wantCordon("i-00", ending)
+		}
+	})
+}

@@ -26,7 +26,7 @@ func (d *decision) hear(node string, r Report, server bool) {
 		stable := d.stableOf(r.kind())
 		hadTurn := role.Turns[node].Of == v.Of || v.Of == d.candidate && slices.Contains(slices.Concat(role.Tried, role.Inconclusive), node)
 		onTrial := d.later(v.Of, stable) && (server || hadTurn)
-		settled := d.refusedBy(v.Of, r.Role) && v.Of != stable
+		settled := d.position(v.Of) < 0 || d.refusedBy(v.Of, r.Role) && v.Of != stable
 		if settled || !onTrial && !d.isConfirmed(r, v.Of, server) {
 			continue
 		}

@@ -37,7 +37,7 @@ var everywhere = []string{"containerd.service", "kubelet.service"}
 func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 	return LockFunc(func(ctx context.Context, what []string) (releaseFunc, error) {
 		free := func(context.Context, error) error { return nil }
-		if r.Follower.InTurn() {
+		if r.Follower.restartsFreely.Load() {
 			return free, nil
 		}
 		if !slices.ContainsFunc(what, func(name string) bool { return !slices.Contains(everywhere, name) }) {

@@ -289,3 +289,17 @@ func TestAnAgentThatKeepsExitingGoesBack(t *testing.T) {
 		}
 	}
 }
+
+// The agents of all masters may start at once within the hour, and fail alike. Their returns must not restart etcd together.
+func TestAReturnAtTheAgentsStartNeedsTheLock(t *testing.T) {
+	a := &alone{}
+	f := a.restarted(t.Context(), Memory{Kept: numbered(1), Trial: &Trial{Publication: second, Phase: PhasePassed, Limit: time.Minute}})
+	for range crashes {
+		_ = f.BootFailed(t.Context(), reasons.Fail(reasons.AssetMissing, "", errors.New("no such secret")))
+	}
+
+	f = a.restarted(t.Context(), f.Memory)
+	if a.runs != numbered(1).ID || f.restartsFreely.Load() {
+		t.Errorf("it boots %s, and restarts without the lock: %t; want the first publication, and the lock", a.runs, f.restartsFreely.Load())
+	}
+}

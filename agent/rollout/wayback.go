@@ -147,6 +147,8 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 		t.Suspicion, t.Verdict = why, time.Now().Add(curedWithin)
 	}
 
+	runningServer := f.self.Server && f.self.Running
+	t.Unlocked = runningServer && t.Phase == PhasePassed && !f.up.Load()
 	t.Phase, f.health, f.returned, f.returning = PhaseReturning, watch{}, false, retry{}
 	f.wish = wish{of: t.ID, request: t.Request}
 	if doubt := f.Memory.Doubt; doubt != nil && (doubt.Proved == f.Memory.Kept.Short() || f.isStable(f.Memory.Kept)) {

@@ -1,10 +1,12 @@
 package storage
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -80,5 +82,18 @@ func TestCheckMove(t *testing.T) {
 func TestNodesWithoutAnAPIServerPass(t *testing.T) {
 	if err := CheckMove(t.Context(), os.ReadFile, &plan.Plan{}, &plan.Plan{}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAnswers(t *testing.T) {
+	up, down := serve(t, ""), "http://"+etcdtest.Address(t)+":2379"
+	if !Answers(t.Context(), os.ReadFile, apiServer(t, "--etcd-servers="+down+","+up)) {
+		t.Error("one of two servers works, and none counts as answering")
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if Answers(ctx, os.ReadFile, apiServer(t, "--etcd-servers="+down)) {
+		t.Error("a server that is down counts as answering")
 	}
 }
