@@ -17,20 +17,37 @@ const (
 	etcdTimeout = 2 * time.Second
 )
 
-// attribute corrects whether the control plane's failures may have their cause outside the node.
-func (t *Tracker) attribute(ctx context.Context, want *plan.Plan, failures []Failure) {
-	ctx, cancel := context.WithTimeout(ctx, etcdTimeout)
-	defer cancel()
-	halted := slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return time.Since(t.Memory.HaltedAt(member.Name)) < haltExplains })
+// etcdState is what a node knows about etcd, besides its probes.
+type etcdState struct {
+	halted  time.Time   // when the agent last stopped a member on this node
+	answers func() bool // asks the API server's etcd, which may take etcdTimeout
+}
 
-	for i, f := range failures {
-		isEtcdUnit := slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return member.Unit == f.Component })
-		isEtcd := f.Probe == probe.EtcdPods || f.Probe == probe.Etcd || isEtcdUnit
-		switch {
-		case isEtcd && halted && f.Starts == 0:
-			failures[i].Shared = true
-		case f.Probe == probe.APIServerPod && f.Shared:
-			failures[i].Shared = !storage.Answers(ctx, t.Host.Read, want)
+func (t *Tracker) etcdState(ctx context.Context, want *plan.Plan) etcdState {
+	state := etcdState{answers: func() bool {
+		ctx, cancel := context.WithTimeout(ctx, etcdTimeout)
+		defer cancel()
+		return storage.Answers(ctx, t.Host.Read, want)
+	}}
+
+	for _, member := range want.Etcd {
+		if at := t.Memory.HaltedAt(member.Name); at.After(state.halted) {
+			state.halted = at
 		}
 	}
+	return state
+}
+
+// isShared reports whether a failure may have its cause outside the node. For the control plane that depends on etcd.
+func (s etcdState) isShared(want *plan.Plan, f Failure) bool {
+	isEtcdUnit := slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return member.Unit == f.Component })
+	isEtcd := f.Probe == probe.EtcdPods || f.Probe == probe.Etcd || isEtcdUnit
+
+	switch {
+	case isEtcd && time.Since(s.halted) < haltExplains && f.Starts == 0:
+		return true
+	case f.Probe == probe.APIServerPod && f.Shared:
+		return !s.answers()
+	}
+	return f.Shared
 }

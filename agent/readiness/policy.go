@@ -49,8 +49,9 @@ func (t *Tracker) Evidence(ctx context.Context, n *node.Node) []Failure {
 	m.Service = probe.ServiceAddress(n.Services)
 
 	all := m.Run(ctx, trialProbes...)
-	t.attribute(ctx, n.Want, all)
+	etcd := t.etcdState(ctx, n.Want)
 	for i, f := range all {
+		all[i].Shared = etcd.isShared(n.Want, f)
 		all[i].Minor = !slices.Contains(essential, f.Probe)
 	}
 	return all
