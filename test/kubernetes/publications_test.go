@@ -58,7 +58,12 @@ func TestPublications(t *testing.T) {
 		refused("new pods without a runtime", mistake{config: gpuRuntime, says: "new pod.*nvidia-container-runtime"}),
 		refused("new pods without network plugins", mistake{config: wrongPluginDir, says: "new pod.*failed to find plugin"}),
 		refused("new pods without resolv.conf", mistake{config: wrongResolvConf, says: "new pod.*resolv.pods.conf"}),
-		{"a renamed add-on with a tab in it", 3 * time.Minute, renamedAddon},
+		{"a renamed add-on with a tab in it", 3 * time.Minute, func(ctx context.Context, w *world) error {
+			if err := w.Change(ctx, o, ""); err != nil { // the last mistake is still in the directory
+				return err
+			}
+			return renamedAddon(ctx, w)
+		}},
 		{"pods find Services by name", time.Minute, names},
 	})
 }
