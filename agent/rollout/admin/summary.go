@@ -130,7 +130,7 @@ func (s State) missingServers() (names []string) {
 			names = append(names, human.OneLine(name))
 		}
 	}
-	if len(names) == 0 { // a role is listed when its first node has booted
+	if len(names) == 0 && len(s.Record.Servers) > 0 { // a role is listed when its first node has booted
 		return []string{"master"}
 	}
 	return names
