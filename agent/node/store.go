@@ -55,7 +55,7 @@ func OpenRecords(place string, client *s3.Client, cfg *config.Config) (store.Sto
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	var options []store.S3Option
 	if key := cfg.PKI.KMSKey; key != "" {
-		options = append(options, store.EncryptUnder("pki/private/", aws.KeyInRegion(key, client.Options().Region)))
+		options = append(options, store.EncryptUnder(store.PrivatePrefix, aws.KeyInRegion(key, client.Options().Region)))
 	}
 	if key := cfg.Etcd.Backup.KMSKey; key != "" {
 		for _, cluster := range cfg.Etcd.Clusters {

@@ -38,6 +38,7 @@ type Blobs interface {
 type Store interface {
 	Records
 	Blobs
+	History
 }
 
 var (

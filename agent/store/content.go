@@ -80,7 +80,14 @@ func (s *S3) Ensure(ctx context.Context, key string, c Content) (sent bool, err 
 		case attempt > 1: // some compatible stores take a delete marker for an object
 			condition = nil
 		}
-		err = s.sendContent(ctx, key, condition, c)
+
+		var replaced encryption
+		if err == nil {
+			replaced = encryptionOf(head.ServerSideEncryption, head.SSEKMSKeyId, head.BucketKeyEnabled)
+		}
+		err = s.writeEncrypted(key, replaced, func(e encryption) error {
+			return s.sendContent(ctx, key, uploadOptions{ifNoneMatch: condition, encryption: e}, c)
+		})
 		sent = true
 		if attempt == ensureAttempts || !errors.Is(err, ErrConflict) && !errors.Is(err, ErrAgain) {
 			return sent, err
@@ -89,14 +96,16 @@ func (s *S3) Ensure(ctx context.Context, key string, c Content) (sent bool, err 
 }
 
 // sendContent uploads c once, or a second time without its tag.
-func (s *S3) sendContent(ctx context.Context, key string, ifNoneMatch *string, c Content) error {
+func (s *S3) sendContent(ctx context.Context, key string, options uploadOptions, c Content) error {
 	open := func(context.Context, *watchdog.Timer) source { return c.split() }
 	if c.MastersOnly {
-		if _, err := s.send(ctx, key, ifNoneMatch, restricted(), open); !refusesTags(err) {
+		tagged := options
+		tagged.tagging = restricted()
+		if _, err := s.send(ctx, key, tagged, open); !refusesTags(err) {
 			return err
 		}
 	}
-	_, err := s.send(ctx, key, ifNoneMatch, nil, open)
+	_, err := s.send(ctx, key, options, open)
 	return err
 }
 

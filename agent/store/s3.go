@@ -10,7 +10,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 // S3 keeps records and blobs in a bucket, by conditional writes: If-None-Match: * creates, If-Match: <etag> replaces
@@ -19,21 +18,13 @@ type S3 struct {
 	client *s3.Client
 	bucket string
 	prefix string // no trailing slash; may be empty
-	keys   []encryption
+	keys   []prefixKey
+	seen   *seenRecords
 	stall  time.Duration // a transfer is abandoned after this long without progress
 }
 
 // S3Option changes how records are kept in S3.
 type S3Option func(*S3)
-
-// encryption is the KMS key for the objects under a prefix.
-type encryption struct{ under, keyID string }
-
-// EncryptUnder makes S3 encrypt objects under prefix (relative, like keys) with a KMS key. keyID is an ID, ARN or alias; empty selects the
-// account's default S3 key. Readers need kms:Decrypt on the key, and writers kms:GenerateDataKey.
-func EncryptUnder(prefix, keyID string) S3Option {
-	return func(s *S3) { s.keys = append(s.keys, encryption{strings.Trim(prefix, "/") + "/", keyID}) }
-}
 
 // WithStallTimeout sets how long a blob transfer may make no progress; default one minute. It should exceed the client's response timeout.
 func WithStallTimeout(stall time.Duration) S3Option {
@@ -42,7 +33,7 @@ func WithStallTimeout(stall time.Duration) S3Option {
 
 // NewS3 returns the store at s3://bucket/prefix.
 func NewS3(client *s3.Client, bucket, prefix string, options ...S3Option) *S3 {
-	s := &S3{client: client, bucket: bucket, prefix: strings.Trim(prefix, "/"), stall: stallTimeout}
+	s := &S3{client: client, bucket: bucket, prefix: strings.Trim(prefix, "/"), stall: stallTimeout, seen: new(seenRecords)}
 	for _, option := range options {
 		option(s)
 	}
@@ -72,47 +63,52 @@ func (s *S3) Get(ctx context.Context, key string) ([]byte, Version, error) {
 	if err != nil {
 		return nil, "", fmt.Errorf("%s/%s: %w", s, key, err)
 	}
+	s.seen.set(key, body.version, body.encryption)
 	return data, body.version, nil
 }
 
 // Put implements Records. 412 and 409 are ErrConflict, as is 404 to If-Match: the record was deleted meanwhile.
-func (s *S3) Put(ctx context.Context, key string, data []byte, was Version) (Version, error) {
+// The record keeps its KMS key unless another is configured.
+func (s *S3) Put(ctx context.Context, key string, data []byte, was Version) (version Version, err error) {
+	replaced, err := s.encryptionAt(ctx, key, was)
+	if err == nil {
+		err = s.writeEncrypted(key, replaced, func(e encryption) (err error) {
+			version, err = s.putRecord(ctx, key, data, was, e)
+			return err
+		})
+	}
+
+	switch {
+	case err == nil:
+		return version, nil
+	case conflict(err, was != ""), was != "" && absent(err):
+		return "", fmt.Errorf("%s/%s: %w", s, key, ErrConflict)
+	}
+	return "", fmt.Errorf("%s/%s: %w", s, key, mapS3Error(err))
+}
+
+func (s *S3) putRecord(ctx context.Context, key string, data []byte, was Version, e encryption) (Version, error) {
 	in := &s3.PutObjectInput{Body: bytes.NewReader(data), ContentType: aws.String("application/json")}
 	if was == "" {
 		in.IfNoneMatch = aws.String("*")
 	} else {
 		in.IfMatch = aws.String(string(was))
 	}
-	out, err := s.put(ctx, key, sha256Of(data), in)
+	out, err := s.put(ctx, key, sha256Of(data), e, in)
 	if err != nil {
-		if conflict(err, was != "") {
-			return "", fmt.Errorf("%s/%s: %w", s, key, ErrConflict)
-		}
-		return "", fmt.Errorf("%s/%s: %w", s, key, mapS3Error(err))
+		return "", err
 	}
-	return Version(aws.ToString(out.ETag)), nil
+
+	version := Version(aws.ToString(out.ETag))
+	s.seen.set(key, version, encryptionOf(out.ServerSideEncryption, out.SSEKMSKeyId, out.BucketKeyEnabled))
+	return version, nil
 }
 
 // put writes an object in one request. S3 verifies the body against digest.
-func (s *S3) put(ctx context.Context, key, digest string, in *s3.PutObjectInput) (*s3.PutObjectOutput, error) {
+func (s *S3) put(ctx context.Context, key, digest string, e encryption, in *s3.PutObjectInput) (*s3.PutObjectOutput, error) {
 	in.Bucket, in.Key, in.ChecksumSHA256 = &s.bucket, s.key(key), checksum(digest)
-	in.ServerSideEncryption, in.SSEKMSKeyId, in.BucketKeyEnabled = s.encryption(key)
+	in.ServerSideEncryption, in.SSEKMSKeyId, in.BucketKeyEnabled = e.headers()
 	return s.client.PutObject(ctx, in, withPayloadHash(digest))
-}
-
-// encryption returns the encryption settings for key. The last matching prefix wins.
-func (s *S3) encryption(key string) (mode types.ServerSideEncryption, keyID *string, bucketKey *bool) {
-	for _, e := range s.keys {
-		if !strings.HasPrefix(key, e.under) {
-			continue
-		}
-		mode, keyID = types.ServerSideEncryptionAwsKms, nil
-		bucketKey = aws.Bool(true) // S3 then calls KMS once for many objects
-		if e.keyID != "" {
-			keyID = aws.String(e.keyID)
-		}
-	}
-	return mode, keyID, bucketKey
 }
 
 // Delete implements Records.

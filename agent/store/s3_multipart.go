@@ -67,7 +67,7 @@ func (u *upload) create(ctx context.Context, algorithm types.ChecksumAlgorithm) 
 		Bucket: &u.bucket, Key: u.key(u.name), Metadata: u.metadata(), ContentType: aws.String(blobType),
 		ChecksumAlgorithm: algorithm, Tagging: u.tagging,
 	}
-	in.ServerSideEncryption, in.SSEKMSKeyId, in.BucketKeyEnabled = u.encryption(u.name)
+	in.ServerSideEncryption, in.SSEKMSKeyId, in.BucketKeyEnabled = u.encryption.headers()
 	err = withRetries(ctx, func(ctx context.Context) error {
 		out, err := u.client.CreateMultipartUpload(ctx, in)
 		if err == nil {

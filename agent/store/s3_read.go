@@ -77,7 +77,8 @@ func (s *S3) getObject(ctx context.Context, in *s3.GetObjectInput, r Range) (*re
 	if err != nil {
 		return nil, errors.Join(err, out.Body.Close())
 	}
-	return &responseBody{ReadCloser: out.Body, ctx: ctx, left: size, version: Version(aws.ToString(out.ETag))}, nil
+	return &responseBody{ReadCloser: out.Body, ctx: ctx, left: size, version: Version(aws.ToString(out.ETag)),
+		encryption: encryptionOf(out.ServerSideEncryption, out.SSEKMSKeyId, out.BucketKeyEnabled)}, nil
 }
 
 func (r Range) check() error {

@@ -22,15 +22,21 @@ import (
 // nonceKey is the metadata key that lets an upload recognise its own object (x-amz-meta-rekindle-upload).
 const nonceKey = "rekindle-upload"
 
+// uploadOptions say how an object is written.
+type uploadOptions struct {
+	ifNoneMatch *string // "*": the object must not exist; nil: overwrite
+	tagging     *string // the object's tags, as a URL query; may be nil
+	encryption  encryption
+}
+
 // upload is the state of one object upload. send owns the fields; the part goroutines only read them.
 type upload struct {
 	*S3
-	name        string
-	nonce       string
-	ifNoneMatch *string // "*": the object must not exist; nil: overwrite
-	tagging     *string // the object's tags, as a URL query; may be nil
-	watch       *watchdog.Timer
-	size        int64 // bytes read so far
+	uploadOptions
+	name  string
+	nonce string
+	watch *watchdog.Timer
+	size  int64 // bytes read so far
 }
 
 // Upload implements Blobs. It needs s3:PutObject, s3:AbortMultipartUpload, and s3:GetObject to check a write whose response was lost.
@@ -38,16 +44,17 @@ type upload struct {
 // Objects with more than one part use a multipart upload, which is aborted on failure. If the process is killed or the response to
 // CreateMultipartUpload is lost, the bucket's lifecycle rule (AbortIncompleteMultipartUpload) has to clean up.
 func (s *S3) Upload(ctx context.Context, key string, r io.Reader) (Blob, error) {
-	return s.send(ctx, key, aws.String("*"), nil, func(ctx context.Context, watch *watchdog.Timer) source { return split(ctx, r, watch) })
+	options := uploadOptions{ifNoneMatch: aws.String("*"), encryption: s.configured(key)}
+	return s.send(ctx, key, options, func(ctx context.Context, watch *watchdog.Timer) source { return split(ctx, r, watch) })
 }
 
-func (s *S3) send(ctx context.Context, key string, ifNoneMatch, tagging *string, open func(context.Context, *watchdog.Timer) source) (Blob, error) {
+func (s *S3) send(ctx context.Context, key string, options uploadOptions, open func(context.Context, *watchdog.Timer) source) (Blob, error) {
 	if err := checkKey(key); err != nil {
 		return Blob{}, fmt.Errorf("%s: %w", s, err)
 	}
 	ctx, watch := watchdog.Start(ctx, s.stall, errStalled)
 	defer watch.Stop()
-	u := &upload{S3: s, name: key, nonce: rand.Text(), ifNoneMatch: ifNoneMatch, tagging: tagging, watch: watch}
+	u := &upload{S3: s, name: key, nonce: rand.Text(), uploadOptions: options, watch: watch}
 	blob, err := u.run(ctx, open(ctx, watch))
 	if denied(err) {
 		err = fmt.Errorf("%w: %w", ErrDenied, err)
@@ -72,7 +79,7 @@ func (u *upload) run(ctx context.Context, parts source) (Blob, error) {
 
 // singlePart writes a small object in one request.
 func (u *upload) singlePart(ctx context.Context, p part) (Blob, error) {
-	out, err := u.put(ctx, u.name, p.sha256(), &s3.PutObjectInput{
+	out, err := u.put(ctx, u.name, p.sha256(), u.encryption, &s3.PutObjectInput{
 		Body: u.body(p), IfNoneMatch: u.ifNoneMatch, Metadata: u.metadata(), ContentType: aws.String(blobType), Tagging: u.tagging,
 	})
 	if err != nil {

@@ -52,7 +52,8 @@ type responseBody struct {
 	left      int64  // bytes still to come
 	errPrefix string // optional prefix for errors
 
-	version Version // of the object
+	version    Version // of the object
+	encryption encryption
 }
 
 // Read implements io.Reader. Only time spent inside Read counts as a stall, so the caller may pause between reads.

@@ -92,7 +92,7 @@ func (f *pkiFlags) openCAStore(c *cobra.Command, place string) (*pki.CAStore, er
 	common := f.shared.options(c.ErrOrStderr())
 	var encrypted []store.S3Option
 	if cfg.PKI.KMSKey != "" {
-		encrypted = append(encrypted, store.EncryptUnder("pki/private/", cfg.PKI.KMSKey))
+		encrypted = append(encrypted, store.EncryptUnder(store.PrivatePrefix, cfg.PKI.KMSKey))
 	}
 	records, clients, err := f.at.Open(c.Context(), f.at.AWS(common), encrypted...)
 	if err == nil && clients == nil && cfg.PKI.KMSKey != "" { // a directory, with keys that KMS sealed

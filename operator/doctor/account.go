@@ -31,7 +31,8 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 	}
 
 	pools, fleet := checkFleet(ctx, clients, shared)
-	keys := publicKeys(append(pools, pool{config: config.Resolve(shared).Readable}))
+	pools = append(pools, pool{config: config.Resolve(shared).Readable})
+	keys := publicKeys(pools)
 	found = append(found, checkContents(ctx, records, audit.Auditor{Settings: audit.Settings{PublicKeys: keys}})...)
 
 	b, _ := bucketOf(clients, "", place)
@@ -40,5 +41,6 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 		check{"conditional writes", func(ctx context.Context) []Finding { return checkConditionalWrites(ctx, records) }},
 		check{"versioning", b.checkVersioning},
 		check{"lifecycle rules", b.checkLifecycle},
+		check{"private keys", func(ctx context.Context) []Finding { return b.checkPrivateKeys(ctx, privateKeysKey(pools)) }},
 	), fleet)
 }

@@ -37,6 +37,7 @@ type recorder struct {
 	// orphan removes the metadata of /bucket/key if there is no such object.
 	orphan func(path string) (removed bool, err error)
 	paths  sync.Map // path -> *sync.RWMutex
+	keys   encryptions
 
 	mu  sync.Mutex
 	all []Request
@@ -96,6 +97,7 @@ func (r *recorder) handle(c fiber.Ctx) error {
 	fault := r.faults.match(q)
 	q.Fault = fault.name
 	err := fault.act(c, r.serve)
+	r.keys.answer(c, q)
 	if !fault.lost {
 		q.Status = c.Response().StatusCode()
 		q.Bytes = max(0, int64(c.Response().Header.ContentLength()))

@@ -185,3 +185,24 @@ func TestPermissions(t *testing.T) {
 	}
 	p.nothingLeft()
 }
+
+func TestEarlierVersionsComeNewestFirst(t *testing.T) {
+	s := store.NewS3(newPlace(t, versioned).s3(), bucket, "prod")
+	for _, write := range []string{"a=1", "a.more=x", "a=2", "a.more=y", "a=3"} {
+		key, text, _ := strings.Cut(write, "=")
+		if err := store.Change(t.Context(), s, key, func([]byte) ([]byte, error) { return []byte(text), nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	var got []byte
+	for data, err := range s.Earlier(t.Context(), "a") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		got = append(got, data...)
+	}
+	if string(got) != "21" {
+		t.Errorf("got the versions %q, want 2 and then 1", got)
+	}
+}
