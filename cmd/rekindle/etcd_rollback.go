@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,14 +14,19 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/running"
 	"rekindle/agent/sleep"
+	"rekindle/agent/status"
 	"rekindle/agent/store"
 )
 
 // capabilityTimeout is how long a newly joined member may take to report its agent's capabilities.
 const capabilityTimeout = 30 * time.Second
 
+// etcdRollbackFlags are the flags of a rollback.
+type etcdRollbackFlags struct{ yes, force, ignoreSilent bool }
+
 func etcdRollbackCommand(flags *etcdFlags) *cobra.Command {
-	var cancel, yes, force bool
+	var cancel bool
+	var opts etcdRollbackFlags
 	command := &cobra.Command{
 		Use:   "rollback BACKUP",
 		Short: "roll a running cluster back to a backup, for instance after the wrong namespace was deleted",
@@ -49,16 +55,17 @@ Run it on a node with a member, without --store. Only --cancel also works elsewh
 		case cancel:
 			return d.updateLineage(ctx, etcd.CancelRollback, "the rollback is cancelled: the members continue with their data")
 		}
-		return d.rollBack(ctx, args[0], yes, force)
+		return d.rollBack(ctx, args[0], opts)
 	}
 	set := command.Flags()
 	set.BoolVar(&cancel, "cancel", false, "cancel a rollback while its members are still stopping; they keep their data")
-	set.BoolVar(&force, "force", false, "roll back although the Secrets of BACKUP cannot be decrypted")
-	set.BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	set.BoolVar(&opts.force, "force", false, "roll back although the Secrets of BACKUP cannot be decrypted")
+	set.BoolVar(&opts.ignoreSilent, "ignore-silent", false, "roll back although a member does not answer; the API is away until it does")
+	set.BoolVar(&opts.yes, "yes", false, "do not ask for confirmation")
 	return command
 }
 
-func (d *etcdContext) rollBack(ctx context.Context, id string, yes, force bool) error {
+func (d *etcdContext) rollBack(ctx context.Context, id string, opts etcdRollbackFlags) error {
 	to, err := d.Choose(id)
 	if err != nil {
 		return err
@@ -77,11 +84,14 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes, force bool) 
 	if err := d.retryUntilReported(ctx, func() error { _, err := withRollback(d.Record); return err }); err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
+	if err := d.checkAllAnswer(ctx, opts); err != nil {
+		return err
+	}
 	checked, err := d.operator.Verify(ctx, to, func(int64, int64) {})
 	if err == nil && len(checked.Damaged) > 0 {
 		err = fmt.Errorf("damaged: %v", checked.Damaged)
 	}
-	if err == nil && !force {
+	if err == nil && !opts.force {
 		err = d.checkKeys(ctx, to)
 	}
 	if err != nil {
@@ -99,12 +109,37 @@ func (d *etcdContext) rollBack(ctx context.Context, id string, yes, force bool) 
 	d.printf("\nBackup %s is at revision %d, taken %s. The cluster is at revision %d now.", to.ID, to.Revision, admin.Age(time.Now(), to.Taken), now.Revision)
 	d.printf("Everything that was written since then is undone, in the whole cluster. The API is unavailable for about a minute.")
 	d.printf("To undo the rollback: rekindle etcd rollback %s", now.ID)
-	if err := confirm(yes, d.confirmationText(), d.out); err != nil {
+	if err := confirm(opts.yes, d.confirmationText(), d.out); err != nil {
+		return err
+	}
+	if err := d.checkAllAnswer(ctx, opts); err != nil { // the backup and the question may have taken long
 		return err
 	}
 	return d.retryUntilReported(ctx, func() error {
 		return d.updateLineage(ctx, withRollback, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
 	})
+}
+
+// checkAllAnswer fails if the members would stop and then wait for one that is silent.
+func (d *etcdContext) checkAllAnswer(ctx context.Context, opts etcdRollbackFlags) error {
+	if opts.ignoreSilent {
+		return nil
+	}
+	path, err := d.Path(peersPath)
+	if err = errors.Join(err, d.refresh(ctx)); err != nil {
+		return err
+	}
+
+	report, _, _ := d.queryMembership(ctx)
+	var known []status.Peer
+	if peers, err := status.ReadPeers(path); err == nil && !peers.Stale(time.Now()) {
+		known = peers.Peers
+	}
+	if silent := admin.SilentVoters(report.Members, known); len(silent) > 0 {
+		return fmt.Errorf("nothing was done: all members would stop, and wait for %s; mend or terminate that instance, or give --ignore-silent",
+			strings.Join(silent, ", and for "))
+	}
+	return nil
 }
 
 // checkLocalMember fails unless this node runs a member. A rollback backs up the current state through that member.

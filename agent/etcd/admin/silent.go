@@ -1,0 +1,40 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"rekindle/agent/discovery"
+	"rekindle/agent/status"
+)
+
+// SilentVoters describes the voters that a rollback would wait for in vain, with all others stopped. Each voter's agent must record
+// that it has stopped, unless the instance is gone. peers are the nodes that this one knows.
+func SilentVoters(members []MemberState, peers []status.Peer) (silent []string) {
+	for _, m := range members {
+		gone := m.Lost != "" || m.EC2 == "terminated" || m.EC2 == "shutting-down"
+		if !m.Listed || m.Role != role(false) || gone {
+			continue
+		}
+		if why := silence(m, peers); why != "" {
+			silent = append(silent, fmt.Sprintf("%s (EC2: %s): %s", m.Instance, cmp.Or(m.EC2, "not asked"), why))
+		}
+	}
+	return silent
+}
+
+// silence says why a member's agent seems absent, or returns "". Gossip takes seconds to notice a loss, so etcd must answer too, unless
+// the agent itself says that etcd does not.
+func silence(m MemberState, peers []status.Peer) string {
+	at := slices.IndexFunc(peers, func(p status.Peer) bool { return p.Instance == m.Instance && p.Mode == "gossip" })
+	switch {
+	case at >= 0 && peers[at].State != string(discovery.Alive):
+		return "its agent does not answer"
+	case at >= 0 && peers[at].Etcd == string(discovery.Unhealthy):
+		return ""
+	case m.Version == "":
+		return "its etcd does not answer"
+	}
+	return ""
+}
