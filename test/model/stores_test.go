@@ -16,12 +16,17 @@ var stores []byte
 // TestStores searches the model of copies, outdated records and failovers: as it is, and with each mistake put in.
 func TestStores(t *testing.T) {
 	searchSmall(t, stores, []run{
-		{"the protocol", "-DN=4", every},
+		{"the protocol", "-DN=3", every},
+		{"four masters, and a failover as planned", "-DN=4 -DDISASTER=0", every},
 		{"C1 the record does not name its store", "-DC1", shortest},
 		{"C2 the record is not compared with the backups' generation", "-DC2", shortest},
 		{"C3 a record that says creating is believed beside backups", "-DC3", shortest},
 		{"C4 an instance that EC2 does not find is gone, whatever the dates", "-DC4", shortest},
 		{"C5 a failover takes the next generation", "-DC5", shortest},
+		{"C6 an old master stops only by the fence in its own store", "-DC6", shortest},
+		{"C7 an old master stops, and forgets why", "-DC7", shortest},
+		{"C8 a replicated fence stays", "-DC8", shortest},
+		{"C9 the failover's own record is put back, not the last one", "-DC9", shortest},
 	})
 }
 
