@@ -14,6 +14,7 @@ const (
 	Join     Verdict = "join"      // join the running cluster
 	Claim    Verdict = "claim"     // swap: this data is on this instance, and not lost
 	Relist   Verdict = "relist"    // swap: this running member is in the cluster, although the record lacks it
+	PutBack  Verdict = "put back"  // swap in the record that a replication has overwritten
 	Report   Verdict = "report"    // swap: this instance's data is lost
 	Position Verdict = "position"  // swap: record this data's log position
 	TakeOver Verdict = "take over" // swap: start the next generation in place of a holder that is gone
@@ -52,6 +53,7 @@ type Rule struct {
 // To add a rule, put it into its group, into docs/etcd.md and into the model in test/model. Tests fail until all three agree.
 var decisionTable = slices.Concat(
 	// Is there a record, and does the data belong to it?
+	afterFailover,
 	unreadableRecord,
 	noRecord,
 	otherStore,

@@ -56,6 +56,15 @@ func draw(r *rand.Rand) Facts {
 		f.Backups = pick(r, some, none, reaching(1+r.IntN(3), int64(1+r.IntN(3))), &Backups{Unknown: errDown})
 	}
 	f.Store, f.Seat = "here", pick(r, nil, new(Seat), &Seat{Member: new(peers.Member)})
+	if r.IntN(20) == 0 {
+		f.Successor = &Successor{Store: pick(r, "here", "there"), UID: pick(r, "u", "v"), Generation: pick(r, 2, 1002)}
+	}
+	if r.IntN(5) > 0 {
+		f.Overwritten = pick(r, new(Overwritten), &Overwritten{Unknown: errDown}, &Overwritten{Record: drawRecord(r)})
+		if last := f.Overwritten.Record; last != nil {
+			last.Origin = pick(r, nil, &Origin{Store: "there"})
+		}
+	}
 	return f
 }
 
@@ -122,6 +131,9 @@ func TestDecideNeverForks(t *testing.T) {
 }
 
 func harm(f Facts, action Action) error {
+	if settled, err := harmAfterFailover(f, action); settled {
+		return err
+	}
 	if err := harmToStores(f, action); err != nil || action.Row == "run on copy" {
 		return err
 	}
@@ -175,6 +187,30 @@ func harm(f Facts, action Action) error {
 		return fmt.Errorf("acts although the record is unknown")
 	}
 	return nil
+}
+
+// harmAfterFailover checks what a node does with a successor and with an overwritten record. settled says that no other rule applies.
+func harmAfterFailover(f Facts, action Action) (settled bool, err error) {
+	if action.Verdict == PutBack {
+		last := f.Overwritten.Record
+		own := f.Record.Store != "there" && f.Record.MovedTo == ""
+		lives := last.Store == "here" && last.MovedTo == ""
+		if own || !lives || last.Generation < f.Record.Generation {
+			err = fmt.Errorf("puts back %+v", last)
+		}
+		return true, err
+	}
+
+	next, marker := f.Successor, f.Found.Marker
+	if next == nil || marker == nil || next.Store == "here" {
+		return false, nil
+	}
+	recordIsOlder := f.Record == nil || f.Record.UID == next.UID && f.Record.Generation < next.Generation
+	replaced := marker.UID == next.UID && marker.Generation < next.Generation && recordIsOlder
+	if action.Verdict != Halt && (action.Verdict != Stop || f.Found.State == datadir.Busy) {
+		err = fmt.Errorf("goes on beside its successor")
+	}
+	return replaced, err
 }
 
 // harmToStores checks what a node does with a record that is another store's, or older than the backups.

@@ -104,7 +104,10 @@ var decisions = []decision{
 	{"failed over", Stop, Facts{Store: "old", Record: in("old", cluster(1, "b")).Fenced("new"), Found: empty, Instances: gone("i-b"), Backups: some}},
 	{"run on copy", Start, Facts{Store: "new", Record: in("old", cluster(1, "a")), Found: data(datadir.Sound, "a", 1)}},
 	// The fence was replicated over the new store's record.
-	{"run on copy", Start, Facts{Store: "new", Record: in("old", cluster(1, "b")).Fenced("new"), Found: data(datadir.Busy, "a", 1002)}},
+	{"run on copy", Start, Facts{Store: "new", Record: in("old", cluster(1, "b")).Fenced("new"), Found: data(datadir.Busy, "a", 1002),
+		Overwritten: &Overwritten{Unknown: errDown}}},
+	{"put back", PutBack, Facts{Store: "new", Record: in("old", cluster(1, "b")).Fenced("new"), Found: empty,
+		Overwritten: &Overwritten{Record: failedOver("c")}}},
 	{"copy", Stop, Facts{Store: "new", Record: in("old", cluster(1, "b")), Found: empty, Quorum: answers}},
 	{"copy", Stop, Facts{Store: "new", Record: in("old", cluster(1, "b")), Found: data(datadir.Sound, "b", 1), Instances: gone("i-b")}},
 	{"join", Join, Facts{Store: "old", Record: in("old", cluster(1, "b")), Found: empty, Quorum: answers}},
@@ -350,6 +353,7 @@ func TestDecideAsks(t *testing.T) {
 			needs = append(needs, action.Need)
 			asked.Trace, asked.Quorum = or(action, NeedTrace, asked.Trace, full.Trace), or(action, NeedQuorum, asked.Quorum, full.Quorum)
 			asked.Seat = or(action, NeedSeat, asked.Seat, full.Seat)
+			asked.Overwritten = or(action, NeedOverwritten, asked.Overwritten, full.Overwritten)
 			asked.Instances, asked.Backups = or(action, NeedInstances, asked.Instances, full.Instances), or(action, NeedBackups, asked.Backups, full.Backups)
 		}
 		if d.row == "running" && !full.Leaderless && len(needs) > 0 {

@@ -40,6 +40,17 @@ var staleKeys = []string{
 // that found them would detach the instances' volumes. Kubernetes then deletes the pods of the missing Nodes.
 var foreignKeys = []string{"/registry/minions/", "/registry/leases/kube-node-lease/", "/registry/csinodes/", "/registry/volumeattachments/"}
 
+// leftOut returns what a restore of that backup deletes.
+func (b Build) leftOut(entry backup.Entry) (prefixes []string, filters []restore.Filter) {
+	if entry.Generation > b.Elsewhere {
+		return staleKeys, nil
+	}
+	if b.Clone {
+		filters = originalsOnly
+	}
+	return slices.Concat(staleKeys, foreignKeys), filters
+}
+
 // Directory is the Disk of a real node.
 type Directory struct {
 	Blobs  store.Blobs
@@ -142,10 +153,8 @@ func (d *Directory) fromBackups(
 		seen = max(seen, entry.Reaches())
 	}
 	for _, entry := range entries {
-		o.Backup, o.Bump, o.Drop = entry, restore.Bump+uint64(seen-entry.Reaches()), staleKeys
-		if entry.Generation <= request.Elsewhere {
-			o.Drop = slices.Concat(staleKeys, foreignKeys)
-		}
+		o.Backup, o.Bump = entry, restore.Bump+uint64(seen-entry.Reaches())
+		o.Drop, o.Filters = request.leftOut(entry)
 		result, err := restore.Restore(ctx, d.Blobs, o)
 		if errors.Is(err, restore.ErrCorrupt) {
 			built.Warnings = append(built.Warnings, fmt.Sprintf("backup %s is corrupt and was passed over: %v", entry.ID, err))

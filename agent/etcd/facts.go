@@ -17,6 +17,8 @@ type Facts struct {
 	Reported bool
 	// Leaderless is set if the local etcd is running and has had no leader for a while.
 	Leaderless bool
+	// Successor is the cluster that this node has seen running on etcd.replica, or nil.
+	Successor *Successor
 
 	// Record is the lineage. If RecordUnknown is set, it could not be read and may or may not exist.
 	Record        *Lineage
@@ -29,6 +31,17 @@ type Facts struct {
 	Instances *Instances
 	Backups   *Backups
 	Seat      *Seat
+
+	Overwritten *Overwritten
+}
+
+// ownRecord returns the record, or nil if it is older than the local data and so lists other members.
+func (f Facts) ownRecord() *Lineage {
+	hasData := f.Found.Marker != nil && f.Found.State != datadir.Empty
+	if f.Record != nil && hasData && f.Found.Marker.Generation > f.Record.Generation {
+		return nil
+	}
+	return f.Record
 }
 
 // Seat is what a quorum says about the member that runs here.
@@ -82,4 +95,6 @@ const (
 	NeedInstances Need = "instances"
 	NeedBackups   Need = "backups"
 	NeedSeat      Need = "seat"
+
+	NeedOverwritten Need = "overwritten"
 )

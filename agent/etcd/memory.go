@@ -44,6 +44,7 @@ type clusterMemory struct {
 	haltedAt   time.Time
 	haltReason string // the reason for the last halt
 	dataMoves  int    // how often the reconciler set the data aside or rebuilt it
+	successor  *Successor
 }
 
 // of calls use with a cluster's state while holding the lock.

@@ -33,6 +33,9 @@ func (r *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, stor
 	if facts.Reported, err = r.Reports.Has(member); err != nil {
 		return facts, "", err
 	}
+	if facts.Successor, err = r.successor(member.Name); err != nil {
+		return facts, "", err
+	}
 	record, version, err := r.read(ctx, member.Name)
 	if errors.Is(err, store.ErrAbsent) {
 		err = nil

@@ -44,6 +44,8 @@ type Build struct {
 	Rollback []backup.Entry
 	// Elsewhere is the last generation that ran on another store, with other Nodes.
 	Elsewhere int
+	// Clone says that the cluster on that store goes on.
+	Clone bool
 }
 
 // Built is the result of a Build.
@@ -77,6 +79,8 @@ type Reconciler struct {
 	Reports  Reports
 	Query    Queries
 	Instance string // this instance's id
+	// Successors keeps what HeedReplica has found.
+	Successors SuccessorFiles
 	// Store and Region name the store behind Records. Without a name, no record counts as a copy.
 	Store, Region string
 	// Path maps a path in the plan to the host path.
@@ -135,7 +139,7 @@ func (r *Reconciler) Prepare(ctx context.Context, member plan.Etcd) ([]byte, err
 		case err != nil:
 			return nil, fmt.Errorf("etcd %s: %s: %w", member.Name, action.Verdict, err)
 		case done != nil:
-			return done, r.updateHosts(ctx, member, facts.Record)
+			return done, r.updateHosts(ctx, member, facts.ownRecord())
 		}
 	}
 }
@@ -172,6 +176,8 @@ func (r *Reconciler) decide(ctx context.Context, member plan.Etcd, facts *Facts)
 			if r.overtaken(ctx, member.Name, *facts) {
 				return Action{Verdict: Wait, Row: "wait holder", Why: "another master has just written the record"}
 			}
+		case NeedOverwritten:
+			facts.Overwritten = r.overwritten(ctx, member.Name)
 		case NeedSeat:
 			facts.Seat = r.seat(ctx, member, facts.Found.Marker.Member)
 		default:
@@ -212,6 +218,8 @@ func (r *Reconciler) do(ctx context.Context, member plan.Etcd, facts Facts, was 
 		return nil, r.openGeneration(ctx, member, r.nextGeneration(member, facts.Record, Creating, member.Member), was)
 	case Claim:
 		return nil, r.claim(ctx, member, facts, was)
+	case PutBack:
+		return nil, r.putBack(ctx, member.Name, facts, was)
 	case Relist:
 		return nil, r.relist(ctx, member, facts, was)
 	case Report:

@@ -8,10 +8,13 @@ const (
 	hintMoved    = "terminate this instance; its data is left as it is. To come back to this store, see docs/disaster-recovery.md"
 	hintOutdated = "restore the newest version of etcd/*/lineage.json in the store. If it is lost, run `rekindle etcd adopt` on a master " +
 		"that runs etcd, or anywhere if none does"
+	hintReplicated = "deny s3:Replicate* in this bucket's policy: see docs/disaster-recovery.md"
+
+	replicatedOver = "the old store's lineage was copied over this one's after the failover"
 )
 
-// otherStore applies if the cluster runs on another store (rule 13). A copy's record allows as little as one that cannot be read.
-var otherStore = []Rule{
+// afterFailover applies if the cluster has left this store (rule 13), also while the store does not answer.
+var afterFailover = []Rule{
 	{
 		Name: "halt failed over",
 		When: func(s *assessment) bool { return s.failedOver() && s.busy() },
@@ -24,6 +27,17 @@ var otherStore = []Rule{
 		Then: Stop,
 		Why:  (*assessment).elsewhere,
 		Hint: hintMoved,
+	},
+}
+
+// otherStore applies if the record came from another store (rule 13). It allows as little as one that cannot be read.
+var otherStore = []Rule{
+	{
+		Name: "put back",
+		When: (*assessment).mayPutBack,
+		Then: PutBack,
+		Why:  why(replicatedOver),
+		Hint: hintReplicated,
 	},
 	{
 		Name: "run on copy",
@@ -66,17 +80,59 @@ var outdatedRecord = []Rule{
 	},
 }
 
-func (s *assessment) failedOver() bool { return s.Record.MovedTo != "" && s.Record.MovedTo != s.Store }
+func (s *assessment) failedOver() bool { return s.movedTo() != "" }
 
-// onCopy reports whether the record came from another store. So has a fence that names this store.
-func (s *assessment) onCopy() bool { return s.Record.IsCopyIn(s.Store) || s.Record.MovedTo != "" }
+// movedTo returns the store that the cluster has failed over to, by the fence or by this node's note, or "".
+func (s *assessment) movedTo() string {
+	switch {
+	case s.Record != nil && s.Record.MovedTo != "" && s.Record.MovedTo != s.Store:
+		return s.Record.MovedTo
+	case s.Successor != nil && s.Successor.Store != s.Store && s.replaced():
+		return s.Successor.Store
+	}
+	return ""
+}
+
+// replaced reports whether the successor is newer than both the record and the data, as far as there are any.
+func (s *assessment) replaced() bool {
+	if s.Record != nil && !s.Successor.replaces(s.Record.UID, s.Record.Generation) {
+		return false
+	}
+	if s.marked() {
+		return s.Successor.replaces(s.Found.Marker.UID, s.Found.Marker.Generation)
+	}
+	return s.Record != nil
+}
+
+func (s *assessment) onCopy() bool { return s.Record.cameInto(s.Store) }
+
+// mayPutBack reports whether the record has overwritten that of a cluster that lives on this store. A former record alone does not show
+// that, since a failover may have been given up. The old store's fence does, and so does a member that runs.
+func (s *assessment) mayPutBack() bool {
+	fence := s.Record.MovedTo != ""
+	runs := s.busy() && s.marked() && FailedOverSince(s.Record.Generation, s.Found.Marker.Generation)
+	if !s.onCopy() || !fence && !runs {
+		return false
+	}
+	if s.Overwritten == nil {
+		s.missing = NeedOverwritten
+		return false
+	}
+
+	last := s.Overwritten.Record
+	return last != nil && last.Store == s.Store && last.succeeds(s.Record)
+}
+
+func failedOverTo(name string) string { return "the cluster has failed over to the store " + name }
 
 func (s *assessment) elsewhere() string {
 	switch {
 	case s.failedOver():
-		return "the cluster has failed over to the store " + s.Record.MovedTo
+		return failedOverTo(s.movedTo())
+	case s.Overwritten != nil && s.Overwritten.Unknown != nil:
+		return fmt.Sprintf("%s, and the earlier versions cannot be read: %v", replicatedOver, s.Overwritten.Unknown)
 	case s.Record.MovedTo != "":
-		return "the old store's lineage was copied over this one's after the failover: stop the replication"
+		return replicatedOver + ": stop the replication"
 	}
 	return fmt.Sprintf("the store %s is a copy: its lineage belongs to %s", s.Store, s.Record.Store)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"rekindle/agent/reasons"
@@ -19,6 +20,8 @@ type Origin struct {
 	Generation int `json:"generation,omitempty"`
 	// Unfenced is set while masters could still run on that store.
 	Unfenced bool `json:"unfenced,omitempty"`
+	// Clone is set if the cluster there goes on, and keeps its load balancers and volumes.
+	Clone bool `json:"clone,omitempty"`
 }
 
 // FailoverGap is what a failover adds to the generation. The old region may begin further generations, and their backups may still be
@@ -88,38 +91,25 @@ func FenceStore(ctx context.Context, old store.Records, logger *slog.Logger, clu
 	}
 }
 
-// HeedReplica fences this node's store if the cluster has failed over to the replica with that name. It reports whether it has.
-func (r *Reconciler) HeedReplica(ctx context.Context, replica store.Records, name, cluster string) (bool, error) {
-	there, _, err := ReadLineage(ctx, replica, cluster)
-	if errors.Is(err, store.ErrAbsent) {
-		return false, nil
-	}
-	if err != nil || there.Store != name || there.MovedTo != "" {
-		return false, err
-	}
-
-	here, err := r.Lineage(ctx, cluster)
-	if err != nil || here == nil || here.UID != there.UID || here.Generation > there.Generation {
-		return false, err
-	}
-	if here.Generation == there.Generation { // neither is the newer one, so an operator has to choose
-		if here.MovedTo != "" {
-			return false, nil
-		}
-		return false, fmt.Errorf("%s claims generation %d too, so two clusters may run: stop the masters of one, and run "+
-			"`rekindle etcd failover STORE --old-store THAT` on the other", name, there.Generation)
-	}
-	return true, FenceStore(ctx, r.Records, r.Logger, cluster, there)
-}
-
 // CheckStore returns an error if a new node must not run on this store. It lets a boot stop before the node takes volumes or joins gossip.
 func (r *Reconciler) CheckStore(ctx context.Context, cluster string) error {
-	record, _ := r.Lineage(ctx, cluster) // the decision table deals with a record that cannot be read
-	s := &assessment{Facts: Facts{Self: r.Instance, Store: r.Store, Record: record}}
-	for _, row := range otherStore {
-		if record != nil && row.Then == Stop && row.When(s) {
-			return reasons.Fail(reasons.EtcdBlocked, row.Hint, fmt.Errorf("etcd %s: %s", cluster, row.Why(s)))
-		}
+	record, _ := r.Lineage(ctx, cluster)
+	if record == nil { // the decision table deals with a record that cannot be read
+		return nil
+	}
+	successor, err := r.successor(cluster)
+	if err != nil {
+		return err
+	}
+
+	facts := Facts{Self: r.Instance, Store: r.Store, Record: record, Successor: successor}
+	if Decide(facts).Need == NeedOverwritten {
+		facts.Overwritten = r.overwritten(ctx, cluster)
+	}
+	action := Decide(facts)
+	aboutStores := slices.ContainsFunc(slices.Concat(afterFailover, otherStore), func(row Rule) bool { return row.Name == action.Row })
+	if aboutStores && action.Verdict == Stop {
+		return reasons.Fail(reasons.EtcdBlocked, action.Hint, fmt.Errorf("etcd %s: %s", cluster, action.Why))
 	}
 	return nil
 }

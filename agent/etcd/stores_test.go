@@ -18,8 +18,8 @@ func TestTwoStoresWithOneGeneration(t *testing.T) {
 		}
 	}
 
-	east := &Reconciler{Records: stores["east"], Store: "east", Logger: silentLogger}
-	fenced, err := east.HeedReplica(t.Context(), stores["west"], "west", "main")
+	east, _ := servingOn(t, "east", stores["east"], 1001)
+	fenced, err := east.HeedReplica(t.Context(), stores["west"], "west", mainMember)
 	if fenced || err == nil || !strings.Contains(err.Error(), "two clusters may run") {
 		t.Errorf("fenced %t, error %v", fenced, err)
 	}

@@ -80,7 +80,7 @@ func (w *watch) poll(ctx context.Context) error {
 	if err != nil || halted != "" || facts.Found.State != datadir.Busy || facts.Record == nil {
 		return err
 	}
-	if err := w.updateHosts(ctx, w.member, facts.Record); err != nil {
+	if err := w.updateHosts(ctx, w.member, facts.ownRecord()); err != nil {
 		return err
 	}
 	if w.unfinished(facts) && w.serves(ctx) {
@@ -113,6 +113,9 @@ func (r *Reconciler) guard(ctx context.Context, member plan.Etcd) (facts Facts, 
 	if action.Verdict == Relist {
 		r.Logger.Warn("putting this member back into the lineage", "etcd", member.Name, "why", action.Why)
 		return facts, "", r.relist(ctx, member, facts, was)
+	}
+	if action.Verdict == PutBack {
+		return facts, "", r.putBack(ctx, member.Name, facts, was)
 	}
 	if action.Verdict != Halt {
 		return facts, "", nil

@@ -98,6 +98,7 @@ func (c *cloning) run(ctx context.Context) (err error) {
 	if _, _, err := c.target.Get(ctx, node.ClusterFile); err != nil {
 		fmt.Fprintln(c.out, "It has no cluster.yaml, so no settings were checked. Publish none that lead to the original: see docs/disaster-recovery.md.")
 	}
+	fmt.Fprintln(c.out, "It leaves out the original's PersistentVolumes, and the Services and Ingresses that have a load balancer in AWS.")
 	fmt.Fprintln(c.out, "The original's workloads start on its minions, with their Secrets. Keep them from what the original uses.")
 	return nil
 }

@@ -53,6 +53,7 @@ func (n Node) Policy() Policy {
 		}
 		if len(n.Plan.Etcd) > 0 {
 			p.allow(bucket.objects("etcd/*"), "s3:AbortMultipartUpload")
+			p.allow(bucket.objects("etcd/*/lineage.json"), "s3:GetObjectVersion")
 			p.allow(bucket.objects("etcd/*/backups/*", "etcd/*/selftest-*"), "s3:DeleteObject", "s3:DeleteObjectVersion")
 		}
 	}

@@ -65,6 +65,7 @@ func TestFailover(t *testing.T) {
 			{"pods find Services by name", 3 * time.Minute, names},
 			{"the master warns of the old store", time.Minute, unfenced},
 			{"a rollback needs the backup's key", 2 * time.Minute, d.rollBackWithoutKey},
+			{"a clone goes without load balancers and volumes", 3 * time.Minute, restoreAsClone},
 		})
 	})
 }

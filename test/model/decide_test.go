@@ -28,8 +28,9 @@ var standsFor = map[string][]string{
 	"adopt":                   nil,
 	"create":                  {"row: create"},
 	"unmarked":                nil, // the model's data is always marked
-	"halt failed over":        nil, // these five are in stores.pml
+	"halt failed over":        nil, // these six are in stores.pml
 	"failed over":             nil,
+	"put back":                nil,
 	"run on copy":             nil,
 	"copy":                    nil,
 	"newer backups":           nil,
@@ -87,7 +88,7 @@ var untaken = map[string]bool{
 	"unmarked": true, "halt foreign": true, "foreign": true, "run beside older record": true, "older record": true, "set aside torn": true,
 	"unknown trace": true, "unknown backups": true, "wait old instance": true, "wait volumes": true, "halt for rollback": true,
 	"lost beside":      true,
-	"halt failed over": true, "failed over": true, "run on copy": true, "copy": true, "newer backups": true, "relist": true,
+	"halt failed over": true, "failed over": true, "put back": true, "run on copy": true, "copy": true, "newer backups": true, "relist": true,
 	"awaited": true, "importing": true, "moved back": true,
 	"set aside shrunk": true, "set aside unseated": true, "set aside overtaken": true, "set aside copy": true,
 }

@@ -95,7 +95,7 @@ func (o *Operator) Clone(ctx context.Context, from store.Store, name string, ent
 	}
 
 	uid := etcd.NewUID()
-	origin.Generation = entry.Generation
+	origin.Generation, origin.Clone = entry.Generation, true
 	record := &etcd.Lineage{
 		UID: uid, Generation: entry.Generation, State: etcd.Running, Token: etcd.ClusterToken(uid, entry.Generation),
 		Holder: etcd.LastWriter{Instance: etcd.ByOperator}, Members: []etcd.Member{}, Store: name, Origin: &origin,

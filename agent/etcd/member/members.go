@@ -44,7 +44,7 @@ func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
 		Records: in.Records, Instance: in.Facts.Instance.ID, Path: m.Host.Path, Logger: m.Logger,
 		Store: store.Name(in.Config.Store), Region: cmp.Or(in.Config.AWS.Region, in.Facts.Instance.Region),
 		Disk:    &etcd.Directory{Blobs: in.Records, Path: m.Host.Path, Logger: m.Logger},
-		Reports: etcd.ReportFiles{Dir: stateDir},
+		Reports: etcd.ReportFiles{Dir: stateDir}, Successors: etcd.SuccessorFiles{Dir: stateDir},
 		Query: etcd.Queries{
 			Trace: in.Records.Trace,
 			Backups: func(ctx context.Context, cluster string) ([]backup.Entry, error) {

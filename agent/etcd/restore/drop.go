@@ -14,9 +14,15 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 )
 
-// drop deletes the keys under the Drop prefixes at one new revision, as a single client transaction would.
+// Filter selects keys under a prefix.
+type Filter struct {
+	Prefix string
+	Drops  func(value []byte) bool // nil: all of them
+}
+
+// drop deletes the keys that Drop and Filters select at one new revision, as a single client transaction would.
 func (b *build) drop(ctx context.Context, tx *bbolt.Tx) error {
-	if len(b.Drop) == 0 {
+	if len(b.Drop)+len(b.Filters) == 0 {
 		return nil
 	}
 	keys := tx.Bucket(schema.Key.Name())
@@ -42,9 +48,15 @@ func (b *build) drop(ctx context.Context, tx *bbolt.Tx) error {
 	return nil
 }
 
-// keysToDrop returns the live keys under the Drop prefixes, sorted. The bucket is ordered by revision, so this scans all of it, but it
-// decodes only the keys.
+// keysToDrop returns the live keys that are selected, sorted. The bucket is ordered by revision, so this scans all of it, but it
+// decodes only the keys, and the values that a filter asks for.
 func (b *build) keysToDrop(ctx context.Context, keys *bbolt.Bucket) ([]string, error) {
+	var filters []Filter
+	for _, prefix := range b.Drop {
+		filters = append(filters, Filter{Prefix: prefix})
+	}
+	filters = append(filters, b.Filters...)
+
 	live := make(map[string]struct{})
 	cursor := keys.Cursor()
 	n := 0
@@ -56,15 +68,22 @@ func (b *build) keysToDrop(ctx context.Context, keys *bbolt.Bucket) ([]string, e
 		if err != nil {
 			return nil, fmt.Errorf("revision %x: %w", rev, err)
 		}
+		at := slices.IndexFunc(filters, func(f Filter) bool { return bytes.HasPrefix(key, []byte(f.Prefix)) })
 		switch {
-		case !slices.ContainsFunc(b.Drop, func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }):
-		case mvcc.IsTombstone(rev):
+		case at < 0:
+		case mvcc.IsTombstone(rev), !filters[at].selects(value):
 			delete(live, string(key))
 		default:
 			live[string(key)] = struct{}{}
 		}
 	}
 	return slices.Sorted(maps.Keys(live)), nil
+}
+
+// selects judges a stored mvccpb.KeyValue.
+func (f Filter) selects(stored []byte) bool {
+	var kv mvccpb.KeyValue
+	return f.Drops == nil || kv.Unmarshal(stored) != nil || f.Drops(kv.Value)
 }
 
 // keyOf returns the key of a stored mvccpb.KeyValue. etcd writes that field first, so the rest need not be unmarshalled.

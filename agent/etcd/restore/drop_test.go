@@ -143,3 +143,29 @@ func FuzzKeyOf(f *testing.F) {
 		}
 	})
 }
+
+func TestFilterJudgesTheLastValue(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.Start(t, 1, etcdtest.Options{Plaintext: true})
+	client := cluster.Client(t)
+	for _, write := range []string{"/s/was=go", "/s/was=stay", "/s/is=stay", "/s/is=go", "/t/other=go"} {
+		key, value, _ := strings.Cut(write, "=")
+		if _, err := client.Put(deadline(t), key, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	blobs, e := stored(t, snapshotOf(t, client))
+	member, o := cluster.New(t), order(t, e)
+	o.Name, o.PeerURL, member.DataDir = member.Name, member.PeerURL, o.Dir
+	o.Filters = []Filter{{Prefix: "/s/", Drops: func(value []byte) bool { return string(value) == "go" }}}
+	if _, err := Restore(deadline(t), blobs, o); err != nil {
+		t.Fatal(err)
+	}
+
+	member.Begin(t)
+	got, err := member.Client(t).Get(deadline(t), "/", clientv3.WithPrefix())
+	if err != nil || len(got.Kvs) != 2 || string(got.Kvs[0].Key) != "/s/was" {
+		t.Errorf("got %v, %v; want /s/was and /t/other", got, err)
+	}
+}

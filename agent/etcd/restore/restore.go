@@ -39,6 +39,8 @@ type Options struct {
 
 	Bump uint64   // 0: revisions stay as they are, and nothing is marked compacted
 	Drop []string // prefixes of keys that are deleted after the restore: /registry/masterleases/
+	// Filters select more keys to delete, by their last values.
+	Filters []Filter
 
 	MaxEtcd  string // the etcd that will run, "3.6.16"; a backup of a newer minor is refused
 	Parallel int    // ranges read at once; 0: 8

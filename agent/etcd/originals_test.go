@@ -1,0 +1,51 @@
+package etcd
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+
+	"rekindle/agent/etcd/backup"
+	"rekindle/agent/etcd/restore"
+)
+
+func TestOnlyACloneGoesWithoutTheOriginalsResources(t *testing.T) {
+	stored := func(object runtime.Object) string {
+		return runtime.EncodeOrDie(protobuf.NewSerializer(nil, nil), object)
+	}
+	cleanup := metav1.ObjectMeta{Finalizers: []string{"service.kubernetes.io/load-balancer-cleanup"}}
+	for key, c := range map[string]struct {
+		value string
+		goes  bool
+	}{
+		"services/specs/a/inside":          {value: stored(&corev1.Service{Spec: corev1.ServiceSpec{Type: "NodePort"}})},
+		"services/specs/a/json":            {value: `{"spec": {"type": "ClusterIP"}}`},
+		"services/specs/a/balanced":        {value: stored(&corev1.Service{Spec: corev1.ServiceSpec{Type: "LoadBalancer"}}), goes: true},
+		"services/specs/a/was-balanced":    {value: stored(&corev1.Service{ObjectMeta: cleanup}), goes: true},
+		"services/specs/a/encrypted":       {value: "k8s:enc:aescbc:v1:key:", goes: true},
+		"ingress/a/nginx":                  {value: `{"spec": {"ingressClassName": "nginx"}}`},
+		"ingress/a/alb":                    {value: `{"metadata": {"finalizers": ["group.ingress.k8s.aws/shop"]}}`, goes: true},
+		"persistentvolumes/pvc-1":          {goes: true},
+		"persistentvolumeclaims/a/bound":   {value: stored(&corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pvc-1"}})},
+		"persistentvolumeclaims/a/pending": {value: stored(&corev1.PersistentVolumeClaim{}), goes: true},
+	} {
+		_, filters := Build{Elsewhere: 3, Clone: true}.leftOut(backup.Entry{Generation: 3})
+		goes := slices.ContainsFunc(filters, func(f restore.Filter) bool {
+			return strings.HasPrefix("/registry/"+key, f.Prefix) && (f.Drops == nil || f.Drops([]byte(c.value)))
+		})
+		if goes != c.goes {
+			t.Errorf("%s is left out: %t, want %t", key, goes, c.goes)
+		}
+	}
+
+	for name, build := range map[string]Build{"a restore": {}, "a failover": {Elsewhere: 1004}, "the clone's own backup": {Elsewhere: 3, Clone: true}} {
+		if _, filters := build.leftOut(backup.Entry{Generation: 4}); filters != nil {
+			t.Errorf("%s loses load balancers and volumes", name)
+		}
+	}
+}
