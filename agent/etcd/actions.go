@@ -181,7 +181,7 @@ func (r *Reconciler) rescue(ctx context.Context, member plan.Etcd, facts Facts, 
 // build creates the data directory. If another generation starts meanwhile, the next pass detects that before etcd is started.
 func (r *Reconciler) build(ctx context.Context, member plan.Etcd, record *Lineage, request Build) error {
 	if record.Origin != nil {
-		request.Elsewhere, request.Clone = record.Origin.Generation, record.Origin.Clone
+		request.Origin = *record.Origin
 	}
 
 	defer progress.Waiting(ctx, "etcd "+member.Name+": data", "the data of generation "+fmt.Sprint(request.Marker.Generation))()

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -40,15 +42,23 @@ var staleKeys = []string{
 // that found them would detach the instances' volumes. Kubernetes then deletes the pods of the missing Nodes.
 var foreignKeys = []string{"/registry/minions/", "/registry/leases/kube-node-lease/", "/registry/csinodes/", "/registry/volumeattachments/"}
 
-// leftOut returns what a restore of that backup deletes.
-func (b Build) leftOut(entry backup.Entry) (prefixes []string, filters []restore.Filter) {
-	if entry.Generation > b.Elsewhere {
-		return staleKeys, nil
+// leftOut returns what a restore of that backup deletes, besides staleKeys.
+func (o Origin) leftOut(entry backup.Entry) (filters []restore.Filter) {
+	if entry.Generation > o.Generation {
+		return nil
 	}
-	if b.Clone {
-		filters = originalsOnly
+	for _, prefix := range foreignKeys {
+		filters = append(filters, restore.Filter{Prefix: prefix})
 	}
-	return slices.Concat(staleKeys, foreignKeys), filters
+	if o.Clone {
+		filters = append(filters, originalsOnly...)
+	}
+
+	root := strings.TrimSuffix(cmp.Or(o.Prefix, "/registry"), "/")
+	for i, filter := range filters {
+		filters[i].Prefix = root + strings.TrimPrefix(filter.Prefix, "/registry")
+	}
+	return filters
 }
 
 // Directory is the Disk of a real node.
@@ -154,7 +164,7 @@ func (d *Directory) fromBackups(
 	}
 	for _, entry := range entries {
 		o.Backup, o.Bump = entry, restore.Bump+uint64(seen-entry.Reaches())
-		o.Drop, o.Filters = request.leftOut(entry)
+		o.Filters = request.Origin.leftOut(entry)
 		result, err := restore.Restore(ctx, d.Blobs, o)
 		if errors.Is(err, restore.ErrCorrupt) {
 			built.Warnings = append(built.Warnings, fmt.Sprintf("backup %s is corrupt and was passed over: %v", entry.ID, err))

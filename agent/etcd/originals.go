@@ -12,7 +12,7 @@ import (
 )
 
 // originalsOnly selects the objects that a clone goes without, because they stand for the original's load balancers, volumes and
-// instances. The clone's controllers would take those over, and delete them with the objects. An object that cannot be read is selected.
+// instances. The clone's controllers would take those over, and delete them with the objects. If such an object cannot be read, it goes.
 var originalsOnly = []restore.Filter{
 	{Prefix: "/registry/services/specs/", Drops: hasLoadBalancer},
 	{Prefix: "/registry/ingress/", Drops: mentions("ingress.k8s.aws/", "alb.ingress.kubernetes.io/")},
@@ -23,7 +23,13 @@ var originalsOnly = []restore.Filter{
 	{Prefix: "/registry/snapshot.storage.k8s.io/volumesnapshots/"},
 	{Prefix: "/registry/snapshot.storage.k8s.io/volumesnapshotcontents/"},
 	{Prefix: "/registry/karpenter.sh/nodeclaims/"},
+	{Prefix: "/registry/deployments/", Drops: isKarpenter},
+	{Prefix: "/registry/replicasets/", Drops: isKarpenter},
+	{Prefix: "/registry/pods/", Drops: isKarpenter},
 }
+
+// isKarpenter knows the controller by a variable that its chart sets. It terminates its cluster's instances that have no NodeClaim.
+func isKarpenter(value []byte) bool { return bytes.Contains(value, []byte("KARPENTER_SERVICE")) }
 
 // loadBalancerFinalizers stay on a Service of any type until cloud-provider-aws or the AWS Load Balancer Controller has deleted its balancer.
 var loadBalancerFinalizers = []string{"service.kubernetes.io/load-balancer-cleanup", "service.k8s.aws/resources"}

@@ -33,19 +33,25 @@ func TestOnlyACloneGoesWithoutTheOriginalsResources(t *testing.T) {
 		"persistentvolumes/pvc-1":          {goes: true},
 		"persistentvolumeclaims/a/bound":   {value: stored(&corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pvc-1"}})},
 		"persistentvolumeclaims/a/pending": {value: stored(&corev1.PersistentVolumeClaim{}), goes: true},
+		"deployments/a/web":                {value: "PORT"},
+		"deployments/a/karpenter":          {value: "KARPENTER_SERVICE", goes: true},
 	} {
-		_, filters := Build{Elsewhere: 3, Clone: true}.leftOut(backup.Entry{Generation: 3})
-		goes := slices.ContainsFunc(filters, func(f restore.Filter) bool {
-			return strings.HasPrefix("/registry/"+key, f.Prefix) && (f.Drops == nil || f.Drops([]byte(c.value)))
-		})
-		if goes != c.goes {
-			t.Errorf("%s is left out: %t, want %t", key, goes, c.goes)
+		for prefix, root := range map[string]string{"": "/registry/", "/prod": "/prod/", "/": "/"} {
+			if got := leavesOut(Origin{Generation: 4, Clone: true, Prefix: prefix}, root+key, c.value); got != c.goes {
+				t.Errorf("%s is left out: %t, want %t", root+key, got, c.goes)
+			}
+		}
+		for name, origin := range map[string]Origin{"a restore": {}, "a failover": {Generation: 1004}, "a clone's own backup": {Generation: 3, Clone: true}} {
+			if leavesOut(origin, "/registry/"+key, c.value) {
+				t.Errorf("%s loses %s", name, key)
+			}
 		}
 	}
+}
 
-	for name, build := range map[string]Build{"a restore": {}, "a failover": {Elsewhere: 1004}, "the clone's own backup": {Elsewhere: 3, Clone: true}} {
-		if _, filters := build.leftOut(backup.Entry{Generation: 4}); filters != nil {
-			t.Errorf("%s loses load balancers and volumes", name)
-		}
-	}
+// leavesOut judges a key in a backup of generation 4.
+func leavesOut(origin Origin, key, value string) bool {
+	return slices.ContainsFunc(origin.leftOut(backup.Entry{Generation: 4}), func(f restore.Filter) bool {
+		return strings.HasPrefix(key, f.Prefix) && (f.Drops == nil || f.Drops([]byte(value)))
+	})
 }

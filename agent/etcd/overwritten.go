@@ -43,6 +43,9 @@ func (r *Reconciler) overwritten(ctx context.Context, cluster string) *Overwritt
 		if err != nil || !record.cameInto(r.Store) {
 			return &Overwritten{Record: record, Unknown: err}
 		}
+		if record.MovedTo != "" && record.MovedTo != r.Store { // perhaps this store's own fence, written on a copied record
+			break
+		}
 	}
 	return new(Overwritten)
 }

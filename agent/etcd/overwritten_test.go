@@ -14,6 +14,7 @@ func TestOverwrittenRecordIsPutBack(t *testing.T) {
 		"a restore in the old region":   {written: []*Lineage{last, in("old", cluster(2, "y"))}, byRunning: true},
 		"before the failover":           {written: []*Lineage{old, fence}},
 		"the cluster has moved on":      {written: []*Lineage{last, last.Fenced("third"), fence}},
+		"it moved on while overwritten": {written: []*Lineage{last, old, old.Fenced("third"), fence}},
 		"a copy of a third store":       {written: []*Lineage{last, in("third", cluster(1, "y")).Fenced("new")}},
 		"an earlier release wrote last": {written: []*Lineage{last, cluster(1002, "a", "b", "c"), fence}},
 	} {

@@ -42,10 +42,8 @@ type Build struct {
 	Backups []backup.Entry
 	// Rollback holds the backups for a rollback. They take precedence over the local data, even if it is newer.
 	Rollback []backup.Entry
-	// Elsewhere is the last generation that ran on another store, with other Nodes.
-	Elsewhere int
-	// Clone says that the cluster on that store goes on.
-	Clone bool
+	// Origin says which generations ran on another store, with other Nodes.
+	Origin Origin
 }
 
 // Built is the result of a Build.

@@ -5,7 +5,8 @@ import "fmt"
 const (
 	hintCopiedStore = "correct `store`. For a rehearsal, make a store with `rekindle etcd clone`. If this store is to replace the other, " +
 		"run `rekindle etcd failover` on it: see docs/disaster-recovery.md"
-	hintMoved    = "terminate this instance; its data is left as it is. To come back to this store, see docs/disaster-recovery.md"
+	hintMoved = "scale this group to zero once the new cluster works: only these disks have the last writes. To come back to this store, " +
+		"see docs/disaster-recovery.md"
 	hintOutdated = "restore the newest version of etcd/*/lineage.json in the store. If it is lost, run `rekindle etcd adopt` on a master " +
 		"that runs etcd, or anywhere if none does"
 	hintReplicated = "deny s3:Replicate* in this bucket's policy: see docs/disaster-recovery.md"

@@ -22,6 +22,8 @@ type Origin struct {
 	Unfenced bool `json:"unfenced,omitempty"`
 	// Clone is set if the cluster there goes on, and keeps its load balancers and volumes.
 	Clone bool `json:"clone,omitempty"`
+	// Prefix is the API server's etcd-prefix in a clone's data; "" stands for /registry.
+	Prefix string `json:"prefix,omitempty"`
 }
 
 // FailoverGap is what a failover adds to the generation. The old region may begin further generations, and their backups may still be

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"rekindle/agent/osfile"
 	"rekindle/agent/plan"
@@ -20,6 +21,8 @@ type Successor struct {
 	Store      string `json:"store"`
 	UID        string `json:"uid"`
 	Generation int    `json:"generation"`
+	// Indirect says that the replica's fence named the store. The cluster may have left that one too.
+	Indirect bool `json:"indirect,omitempty"`
 }
 
 // replaces reports whether the successor is a later generation of that lineage.
@@ -71,37 +74,33 @@ func (r *Reconciler) successor(cluster string) (noted *Successor, err error) {
 	return r.Successors.read(cluster)
 }
 
-// noteSuccessor keeps an older member from starting again. If the disk is full, that holds until the agent ends.
-func (r *Reconciler) noteSuccessor(cluster string, successor *Successor) error {
-	r.memory().of(cluster, func(w *clusterMemory) { w.successor = successor })
-	return r.Successors.write(cluster, successor)
-}
-
-func (r *Reconciler) forgetSuccessor(cluster string) error {
-	r.memory().of(cluster, func(w *clusterMemory) { w.successor = nil })
-	return os.RemoveAll(r.Successors.path(cluster))
-}
-
 // HeedReplica stops the member and fences this node's store, if the cluster has failed over to the replica with that name. It reports
-// whether it has. The member stops first, and even after ctx has ended, since the store may not answer.
+// whether it has. ctx bounds only the read of the replica. The member stops first, since the store may not answer.
 func (r *Reconciler) HeedReplica(ctx context.Context, replica store.Records, name string, member plan.Etcd) (bool, error) {
-	there, _, err := ReadLineage(ctx, replica, member.Name)
-	switch {
-	case errors.Is(err, store.ErrAbsent):
-		return false, nil
-	case err != nil || there.Store != name:
-		return false, err
-	case there.MovedTo == r.Store: // the cluster has come back
-		return false, r.forgetSuccessor(member.Name)
-	case there.MovedTo != "":
-		return false, nil
+	readErr := r.noteReplica(ctx, replica, name, member.Name)
+	successor, err := r.successor(member.Name)
+	if successor == nil || successor.Store == r.Store {
+		return false, errors.Join(readErr, err)
 	}
 
-	successor := &Successor{Store: name, UID: there.UID, Generation: there.Generation}
-	noteErr := r.noteSuccessor(member.Name, successor)
 	stopped, stopErr := r.stopFor(context.WithoutCancel(ctx), member, successor)
-	fenced, fenceErr := r.fenceFor(ctx, member.Name, there)
-	return stopped || fenced, errors.Join(noteErr, stopErr, fenceErr)
+	fenced, fenceErr := r.fenceFor(context.WithoutCancel(ctx), member.Name, successor)
+	return stopped || fenced, errors.Join(readErr, stopErr, fenceErr)
+}
+
+// noteReplica notes where the cluster runs, if the replica has a record of its own. If that is a fence, the cluster has moved on, or back.
+func (r *Reconciler) noteReplica(ctx context.Context, replica store.Records, name, cluster string) error {
+	there, _, err := ReadLineage(ctx, replica, cluster)
+	if errors.Is(err, store.ErrAbsent) {
+		return nil
+	}
+	if err != nil || there.Store != name {
+		return err
+	}
+
+	successor := &Successor{Store: there.Home(), UID: there.Unfenced().UID, Generation: there.Generation, Indirect: there.MovedTo != ""}
+	r.memory().of(cluster, func(w *clusterMemory) { w.successor = successor }) // the disk may be full
+	return r.Successors.write(cluster, successor)
 }
 
 // stopFor stops the member if it runs, and the successor replaces it.
@@ -116,18 +115,23 @@ func (r *Reconciler) stopFor(ctx context.Context, member plan.Etcd, successor *S
 	return true, r.stop(ctx, member, failedOverTo(successor.Store))
 }
 
-// fenceFor fences this node's store, if the record of another store is the newer one.
-func (r *Reconciler) fenceFor(ctx context.Context, cluster string, there *Lineage) (replaced bool, err error) {
+// fenceTimeout is how long one attempt to fence the node's own store takes at most. A boot waits for it.
+const fenceTimeout = 5 * time.Second
+
+// fenceFor fences this node's store, if the successor is newer than its record.
+func (r *Reconciler) fenceFor(ctx context.Context, cluster string, next *Successor) (replaced bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
+	defer cancel()
 	here, err := r.Lineage(ctx, cluster)
-	if err != nil || here == nil || here.UID != there.UID || here.Generation > there.Generation {
+
+	switch {
+	case err != nil || here == nil || here.IsCopyIn(r.Store): // a copy says nothing about the cluster that runs here
 		return false, err
-	}
-	if here.IsCopyIn(r.Store) { // it says nothing about the cluster that runs here
-		return false, nil
-	}
-	if here.Generation == there.Generation { // neither is the newer one, so an operator has to choose
+	case next.replaces(here.UID, here.Generation):
+		return true, FenceStore(ctx, r.Records, r.Logger, cluster, &Lineage{Store: next.Store, UID: next.UID, Generation: next.Generation})
+	case here.UID == next.UID && here.Generation == next.Generation && !next.Indirect: // an operator has to choose
 		return false, fmt.Errorf("%s claims generation %d too, so two clusters may run: stop the masters of one, and run "+
-			"`rekindle etcd failover STORE --old-store THAT` on the other", there.Store, there.Generation)
+			"`rekindle etcd failover STORE --old-store THAT` on the other", next.Store, next.Generation)
 	}
-	return true, FenceStore(ctx, r.Records, r.Logger, cluster, there)
+	return false, nil
 }

@@ -139,3 +139,21 @@ func TestOnlyASuccessorStopsAMaster(t *testing.T) {
 		}
 	}
 }
+
+func TestNoteBecomesTheFence(t *testing.T) {
+	for want, there := range map[string]*Lineage{"new": failedOver("b"), "third": failedOver("b").Fenced("third")} {
+		own, replica := bucketWith(in("old", cluster(1, "a"))), bucketWith(there)
+		old, _ := servingOn(t, "old", own, 1)
+		for _, down := range []*bucket{own, replica} {
+			down.down = errDown
+			if replaced, err := old.HeedReplica(t.Context(), replica, "new", mainMember); !replaced {
+				t.Errorf("the cluster runs on %s, and the old master goes on: %v", want, err)
+			}
+			down.down = nil
+		}
+
+		if got, err := old.Lineage(t.Context(), "main"); err != nil || got.MovedTo != want {
+			t.Errorf("got %+v, %v; want a fence that names %s", got, err, want)
+		}
+	}
+}

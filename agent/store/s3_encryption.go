@@ -67,7 +67,8 @@ func (s *S3) writeEncrypted(key string, replaced encryption, write func(encrypti
 	}
 
 	err := write(replaced)
-	if denied(err) && !strings.HasPrefix(key, PrivatePrefix) {
+	refused := denied(err) || strings.HasPrefix(code(err), "KMS.") // such as KMS.DisabledException
+	if refused && !strings.HasPrefix(key, PrivatePrefix) {
 		return write(encryption{})
 	}
 	return err

@@ -169,7 +169,7 @@ func (f *failover) preview(ctx context.Context, all []takeover) error {
 	lacking = append(lacking, f.rival(ctx, *first, published)...)
 	old := first.next.Origin
 	f.printf("\nStop these first:\n  - the replication into %s, which would overwrite its records.", f.Store)
-	f.printf("    Deny s3:Replicate* in this bucket's policy: that works while the old region is down.")
+	f.printf("    Once nothing more arrives, deny s3:Replicate* in this bucket's policy: that works while the old region is down.")
 	if !f.Moved {
 		f.printf("  - the old masters and their Auto Scaling group%s. The lineage lists: %s",
 			human.When(old.Region != "", " in "+old.Region), admin.Instances(first.Record))

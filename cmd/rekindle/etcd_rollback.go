@@ -132,11 +132,15 @@ func (d *etcdContext) checkAllAnswer(ctx context.Context, opts etcdRollbackFlags
 
 	report, _, _ := d.queryMembership(ctx)
 	var known []status.Peer
-	if peers, err := status.ReadPeers(path); err == nil && !peers.Stale(time.Now()) {
+	if peers, err := status.ReadPeers(path); err == nil {
+		if peers.Stale(time.Now()) && len(report.Members) > 1 {
+			return errors.New("nothing was done: the other members would stop, and wait for this node's agent: run `systemctl start rekindle`")
+		}
 		known = peers.Peers
 	}
 	if silent := admin.SilentVoters(report.Members, known); len(silent) > 0 {
-		return fmt.Errorf("nothing was done: all members would stop, and wait for %s; mend or terminate that instance, or give --ignore-silent",
+		return fmt.Errorf("nothing was done: all members would stop, and wait for %s; mend or terminate that instance, "+
+			"declare it lost with `rekindle etcd recover`, or give --ignore-silent",
 			strings.Join(silent, ", and for "))
 	}
 	return nil

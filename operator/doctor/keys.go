@@ -5,6 +5,10 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/kms"
 
 	"rekindle/agent/human"
 	"rekindle/agent/store"
@@ -15,6 +19,9 @@ const (
 	hintExposed = "rotate what it holds, unless you have since, and delete that version; see docs/pki.md"
 )
 
+// aliasTimeout leaves the check time for S3 where KMS has no endpoint.
+const aliasTimeout = 2 * time.Second
+
 // checkPrivateKeys finds the private keys that lack their KMS key, or have lacked it. wanted is pki.kmsKey.
 func (b bucket) checkPrivateKeys(ctx context.Context, wanted string) (problems []Finding) {
 	records := store.NewS3(b.clients.S3(b.region), b.name, b.prefix)
@@ -23,6 +30,7 @@ func (b bucket) checkPrivateKeys(ctx context.Context, wanted string) (problems [
 		return cannotAsk("s3:ListBucket", err)
 	}
 
+	wanted = b.resolveAlias(ctx, wanted)
 	verdict := "no private key has lost a KMS key"
 	for _, key := range keys {
 		versions, err := records.Protections(ctx, key)
@@ -39,9 +47,23 @@ func (b bucket) checkPrivateKeys(ctx context.Context, wanted string) (problems [
 	return orPassed(problems, "%s", verdict)
 }
 
+// resolveAlias returns the ARN of the key that an alias names. It returns any other name as it is, and so if KMS does not tell.
+func (b bucket) resolveAlias(ctx context.Context, name string) string {
+	if !strings.Contains(name, "alias/") {
+		return name
+	}
+	ctx, cancel := context.WithTimeout(ctx, aliasTimeout)
+	defer cancel()
+	found, err := b.clients.KMS().DescribeKey(ctx, &kms.DescribeKeyInput{KeyId: &name})
+	if err != nil || found.KeyMetadata == nil {
+		return name
+	}
+	return sdk.ToString(found.KeyMetadata.Arn)
+}
+
 // judgeProtections judges an object's versions, newest first.
 func judgeProtections(key string, versions []store.Protection, wanted string) []Finding {
-	hasKey := func(p store.Protection) bool { return p.KMSKey != "" }
+	hasKey := func(p store.Protection) bool { return mayBeKey(p.KMSKey, wanted) }
 	for i, version := range versions {
 		before := slices.IndexFunc(versions[i:], hasKey)
 		switch {
@@ -59,7 +81,8 @@ func judgeProtections(key string, versions []store.Protection, wanted string) []
 	return nil
 }
 
-// mayBeKey compares a key's ARN with a configured name. An alias may stand for any key, and a multi-Region key has one ID everywhere.
+// mayBeKey compares a key's ARN with a configured name. No name or an alias may stand for any key, and
+// a multi-Region key has one ID everywhere.
 func mayBeKey(arn, name string) bool {
 	id := name[strings.LastIndex(name, "/")+1:]
 	return arn != "" && (strings.Contains(name, "alias/") || strings.HasSuffix(arn, id))

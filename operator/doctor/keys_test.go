@@ -19,7 +19,8 @@ func TestWeakenedKeysAreFound(t *testing.T) {
 		"rewritten twice":         {versions: []string{"", "", ours}, want: "rewritten without its KMS key " + ours},
 		"encrypted again":         {versions: []string{ours, "", ours}, want: "has a version of"},
 		"without versions":        {versions: []string{""}, wanted: "alias/pki", want: "not encrypted with pki.kmsKey"},
-		"with the bucket's other": {versions: []string{buckets, ours}, wanted: ours, want: "not encrypted with pki.kmsKey"},
+		"with the bucket's other": {versions: []string{buckets, ours}, wanted: ours, want: "rewritten without its KMS key"},
+		"with ours again":         {versions: []string{ours, buckets, ours}, wanted: ours, want: "has a version of"},
 	} {
 		var versions []store.Protection
 		for _, key := range c.versions {

@@ -94,6 +94,14 @@ func (o *Operator) Clone(ctx context.Context, from store.Store, name string, ent
 		return nil, err
 	}
 
+	runs, err := running.Read(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	if runs.Networks != nil {
+		origin.Prefix = runs.Networks.EtcdPrefix
+	}
+
 	uid := etcd.NewUID()
 	origin.Generation, origin.Clone = entry.Generation, true
 	record := &etcd.Lineage{

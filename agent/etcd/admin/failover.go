@@ -52,7 +52,7 @@ func (f Failover) Record(p StoreState) (*etcd.Lineage, error) {
 	next.Store, next.Region = f.Store, f.Region
 	if f.Moved {
 		if was := p.Record.Origin; was != nil {
-			next.Origin.Generation, next.Origin.Clone = was.Generation, was.Clone
+			next.Origin.Generation, next.Origin.Clone, next.Origin.Prefix = was.Generation, was.Clone, was.Prefix
 		}
 		return next, nil
 	}

@@ -27,11 +27,13 @@ func SilentVoters(members []MemberState, peers []status.Peer) (silent []string) 
 // silence says why a member's agent seems absent, or returns "". Gossip takes seconds to notice a loss, so etcd must answer too, unless
 // the agent itself says that etcd does not.
 func silence(m MemberState, peers []status.Peer) string {
-	at := slices.IndexFunc(peers, func(p status.Peer) bool { return p.Instance == m.Instance && p.Mode == "gossip" })
+	byGossip := func(p status.Peer) bool { return p.Mode == "gossip" }
+	at := slices.IndexFunc(peers, func(p status.Peer) bool { return p.Instance == m.Instance })
+	heard := at >= 0 && byGossip(peers[at])
 	switch {
-	case at >= 0 && peers[at].State != string(discovery.Alive):
+	case at < 0 && slices.ContainsFunc(peers, byGossip), heard && peers[at].State != string(discovery.Alive):
 		return "its agent does not answer"
-	case at >= 0 && peers[at].Etcd == string(discovery.Unhealthy):
+	case heard && peers[at].Etcd != string(discovery.Healthy):
 		return ""
 	case m.Version == "":
 		return "its etcd does not answer"

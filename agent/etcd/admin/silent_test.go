@@ -16,12 +16,15 @@ func TestSilentVoters(t *testing.T) {
 		peers  []status.Peer
 		want   string
 	}{
-		"it answers":              {member: MemberState{Version: "3.6.16"}},
-		"it is cut off":           {member: MemberState{EC2: "running"}, want: "i-a (EC2: running): its etcd does not answer"},
-		"it is stopped":           {member: MemberState{EC2: "stopped"}, want: "i-a (EC2: stopped): its etcd does not answer"},
-		"it is terminated":        {member: MemberState{EC2: "terminated"}, peers: heard("dead", "")},
-		"it is declared lost":     {member: MemberState{Lost: "operator"}},
-		"only its etcd is down":   {peers: heard("alive", "unhealthy")},
+		"it answers":             {member: MemberState{Version: "3.6.16"}},
+		"it is cut off":          {member: MemberState{EC2: "running"}, want: "i-a (EC2: running): its etcd does not answer"},
+		"it is stopped":          {member: MemberState{EC2: "stopped"}, want: "i-a (EC2: stopped): its etcd does not answer"},
+		"it is terminated":       {member: MemberState{EC2: "terminated"}, peers: heard("dead", "")},
+		"it is declared lost":    {member: MemberState{Lost: "operator"}},
+		"only its etcd is down":  {peers: heard("alive", "unhealthy")},
+		"its etcd never started": {peers: heard("alive", "starting")},
+		"gossip has forgotten it": {member: MemberState{Version: "3.6.16"}, peers: []status.Peer{{Instance: "i-c", Mode: "gossip"}},
+			want: "i-a (EC2: not asked): its agent does not answer"},
 		"gossip has not noticed":  {peers: heard("alive", "healthy"), want: "i-a (EC2: not asked): its etcd does not answer"},
 		"only its agent is ended": {member: MemberState{Version: "3.6.16"}, peers: heard("left", ""), want: "i-a (EC2: not asked): its agent does not answer"},
 	} {
