@@ -60,9 +60,10 @@ type Stream struct {
 func (s *Stream) Run(ctx context.Context, base backup.Entry, manifest backup.Manifest) error {
 	r, err := s.begin(base, manifest)
 	if err == nil {
-		group, ctx := errgroup.WithContext(ctx)
-		group.Go(func() error { return r.watch(ctx) })
-		group.Go(func() error { return r.flushLoop(ctx) })
+		// The watch outlives ctx, to deliver the last writes for the final delta.
+		group, watching := errgroup.WithContext(context.WithoutCancel(ctx))
+		group.Go(func() error { return r.watch(watching) })
+		group.Go(func() error { return r.flushLoop(ctx, watching) })
 		err = group.Wait()
 	}
 	if err != nil {
@@ -147,8 +148,12 @@ func (s *Stream) fill() {
 	s.Log = s.Log.With("etcd", "deltas")
 }
 
-// flushLoop stores a delta every interval, whenever the buffer is half full, and once more on shutdown.
-func (r *run) flushLoop(ctx context.Context) error {
+// flushLoop stores a delta every interval, whenever the buffer is half full, and once more when ctx or the watch ends.
+func (r *run) flushLoop(ctx, watching context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(watching, stop)()
+
 	r.leases.list(ctx)
 	working, end := watchdog.WithGracePeriod(ctx, shutdownGrace)
 	defer end()
@@ -157,6 +162,7 @@ func (r *run) flushLoop(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
+			r.catchUp(watching)
 			if err := r.store(working, 0); err != nil {
 				r.Log.Info("deltas: the final delta was not stored", "error", err)
 			}
@@ -172,7 +178,19 @@ func (r *run) flushLoop(ctx context.Context) error {
 
 // shutdownGrace is how long a stopped stream may take to store its final delta. The machine may be shutting down, and in a single-member
 // cluster no other node has those writes.
-const shutdownGrace = 5 * time.Second
+const shutdownGrace = catchUpWithin + 5*time.Second
+
+// catchUpWithin is the part of that time in which the stream waits for etcd. A stop takes that much longer if etcd has ended first.
+const catchUpWithin = time.Second
+
+// catchUp waits until the watch has delivered every write that etcd has acknowledged.
+func (r *run) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpWithin)
+	defer cancel()
+	if present, err := r.currentRevision(ctx); err == nil {
+		r.buffer.await(ctx, present, catchUpWithin)
+	}
+}
 
 // flush stores the events seen so far, and checks whether they include all writes made before it started.
 func (r *run) flush(ctx context.Context) error {

@@ -231,7 +231,7 @@ func TestTheLastDelta(t *testing.T) {
 		if err := r.buffer.add([]*clientv3.Event{{Kv: &mvccpb.KeyValue{Key: []byte("k"), CreateRevision: last, ModRevision: last, Version: 1}}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := r.flushLoop(ctx); !errors.Is(err, context.Canceled) {
+		if err := r.flushLoop(ctx, ctx); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if at := contiguous(t, base, objects.all(t)); at != last {
@@ -349,5 +349,27 @@ func TestRunLeavesNothingBehind(t *testing.T) {
 	goleak.VerifyNone(t, was)
 	if !bytes.Contains([]byte(f.err.Error()), []byte(base.entry.ID)) {
 		t.Errorf("error %v does not say which backup", f.err)
+	}
+}
+
+func TestFinalDeltaHasEveryAcknowledgedWrite(t *testing.T) {
+	t.Parallel()
+	_, client := single(t)
+	stops := 100
+	if testing.Short() {
+		stops = 10
+	}
+
+	for n := range stops {
+		base := take(t, client)
+		f := follow(t, client, base, newBlobs(), Options{}, nil)
+		last := f.mark(t, client)
+		for range n % 20 {
+			last = put(t, client, "k", "v")
+		}
+		_ = f.stop() // it returns the cancellation
+		if got := contiguous(t, base, f.all(t)); got < last {
+			t.Errorf("stop %d: the deltas reach revision %d, want %d", n, got, last)
+		}
 	}
 }
