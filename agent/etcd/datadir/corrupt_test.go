@@ -136,9 +136,9 @@ var ofLog = []damage{
 	{name: "no log file", do: func(t *testing.T, data, _ string) { remove(t, walFiles(t, data)...) }, want: Torn, why: "it has no file"},
 	{name: "no log", do: func(t *testing.T, data, _ string) { remove(t, walDir(data)) }, want: Torn, why: "the log, wal is missing"},
 	{name: "log without an entry", do: begun, want: Torn, why: "its log has no entry"},
-	{name: "log bit flipped", do: onLog(1, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), want: Torn, why: ".wal"},
+	{name: "log bit flipped", do: onLog(1, flipRecord), want: Torn, why: ".wal"},
 	{name: "log sector zeroed", do: onLog(1, func(b []byte) []byte { clear(b[len(b)/2:][:512]); return b }), want: Torn, why: ".wal"},
-	{name: "first log file flipped", do: onLog(0, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), want: Torn, why: ".wal"},
+	{name: "first log file flipped", do: onLog(0, flipRecord), want: Torn, why: ".wal"},
 	{name: "last log file empty", do: onLog(2, func(b []byte) []byte { return nil }), want: Torn, why: "has no WAL header"},
 	{name: "last log file half", do: onLog(2, func(b []byte) []byte { return b[:tail(b)/2] }), want: Torn, why: "the log"},
 	{name: "last log file without its zeros", do: onLog(2, func(b []byte) []byte { return b[:tail(b)] }), want: Sound},
@@ -362,4 +362,15 @@ func remove(t *testing.T, paths ...string) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// flipRecord flips a bit in the data of the record in the middle of a log file. No checksum covers the padding between records.
+func flipRecord(b []byte) []byte {
+	end := 0
+	for end < len(b)/2 {
+		frame := (end + 7) / 8 * 8
+		end = frame + 8 + int(binary.LittleEndian.Uint32(b[frame:]))
+	}
+	b[end-1] ^= 4
+	return b
 }
