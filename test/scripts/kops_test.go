@@ -160,7 +160,23 @@ func (k *kopsCluster) start(ctx context.Context, s script, trusting bool) error 
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	return k.connect(ctx, root, addresses["etcd-c"])
+	if err := k.connect(ctx, root, addresses["etcd-c"]); err != nil {
+		return err
+	}
+	return k.awaitVersion(ctx)
+}
+
+// awaitVersion waits until the database names its version. A new cluster may serve for seconds before its members agree on one.
+func (k *kopsCluster) awaitVersion(ctx context.Context) error {
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		now, err := k.client.Status(ctx, k.client.Endpoints()[0])
+		if err != nil {
+			return fmt.Errorf("waiting for etcd's storage version: %w", err)
+		}
+		if minor, named := strings.CutSuffix(now.StorageVersion, ".0"); named && strings.HasPrefix(now.Version, minor+".") {
+			return nil
+		}
+	}
 }
 
 // connect reaches the member that is retired last, and writes enough to compact the log.
