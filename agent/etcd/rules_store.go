@@ -131,7 +131,8 @@ func (s *assessment) elsewhere() string {
 	case s.failedOver():
 		return failedOverTo(s.movedTo())
 	case s.Overwritten != nil && s.Overwritten.Unknown != nil:
-		return fmt.Sprintf("%s, and the earlier versions cannot be read: %v", replicatedOver, s.Overwritten.Unknown)
+		return fmt.Sprintf("%s, and the earlier versions cannot be read: %v; "+
+			"allow s3:GetObjectVersion on etcd/*/lineage.json, or restore its last version by hand", replicatedOver, s.Overwritten.Unknown)
 	case s.Record.MovedTo != "":
 		return replicatedOver + ": stop the replication"
 	}
