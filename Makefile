@@ -44,7 +44,7 @@ SIMULATED   := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(SIMULATED)
 RELEASE     := $(GATE) test-long test-crashes test-rules test-bench idle:test-model $(SIMULATED) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
-               test-charts test-move test-terraform test-publications test-publications-real
+               test-planned test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
@@ -270,6 +270,9 @@ test-move: build ## move a living cluster of the real kubeadm in, and go back ha
 test-charts: build ## install, upgrade and remove a chart that has every kind of hook (root, helm)
 	@PATH="$$PATH:$(HELM)/bin" command -v helm >/dev/null || { echo "helm is missing: run make deps-release"; exit 1; }
 	programs=$(PROGRAMS) && cd test && PATH="$$programs:$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestCharts ./kubernetes -args -charts
+
+test-planned: build ## do each kind of planned work on three masters, and check that no client notices (root; ONLY=reboots)
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run 'TestPlannedWork/(Ready|$(ONLY))' ./kubernetes -args -planned
 
 test-refresh: build ## replace every node of a live cluster under load, and interrupt a spot instance (root; MINIONS=6)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestRefresh ./kubernetes -args -refresh $(or $(MINIONS),6)

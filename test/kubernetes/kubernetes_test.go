@@ -32,7 +32,7 @@ var options cluster.Options
 // TestMain builds the programs and the image, and runs the tests in their own PID, mount and network namespaces.
 func TestMain(m *testing.M) {
 	os.Exit(given.Main(m.Run, &options, func(o *cluster.Options) {
-		o.CloudController = *from == "" && !*sick && !*encrypted && !*publications && !*disasters && !*moving
+		o.CloudController = *from == "" && !*sick && !*encrypted && !*publications && !*disasters && !*moving && !*plannedWork
 		o.Kubeadm = *moving
 		o.Registry = o.CloudController
 		if *from == "" {

@@ -49,7 +49,7 @@ type Machine struct {
 // Time limits of a machine.
 const (
 	bootLimit = 60 * time.Second // until PID 1 answers
-	stopLimit = 30 * time.Second
+	stopLimit = 2 * time.Minute
 	lookAgain = 50 * time.Millisecond
 )
 

@@ -220,12 +220,24 @@ func (r *Region) Command(ctx context.Context, args ...string) (string, error) {
 	admin := r.Cloud.AdminCredentials()
 	cmd := exec.CommandContext(ctx, r.Binary, append(args, "--region", r.Cloud.Region(), "--endpoint", r.S3.URL(), "--path-style")...)
 	cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + admin.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + admin.SecretAccessKey, "AWS_EC2_METADATA_DISABLED=true"}
+	cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL="+r.API())
 	cmd.Env = append(cmd.Env, "PATH="+os.Getenv("PATH")) // for helm and kubectl
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return string(out), fmt.Errorf("rekindle %s: %w\n%s", args[0], err, out)
 	}
 	return string(out), nil
+}
+
+// Store returns the URL of this region's store.
+func (r *Region) Store() string { return "s3://" + r.bucket() }
+
+// Reboot shuts a machine down in order and boots it again, in the background. EC2 says `running` throughout.
+func (r *Region) Reboot(id string) {
+	r.power(func(m *Machine) {
+		m.halt()
+		m.boot()
+	})(r.Cloud.Instance(id))
 }
 
 // API returns the plain HTTP endpoint of all services except S3.

@@ -1,0 +1,45 @@
+package witness
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	"fmt"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+// Credentials is a kubeconfig that its user replaces only when a rotation or its expiry requires that. The zero value has none.
+type Credentials struct {
+	ID     string // changes with Config
+	Config *rest.Config
+
+	trust   string // names the trusted authorities and the issuer
+	renewAt time.Time
+}
+
+// Offer takes a kubeconfig with embedded certificates, if it is needed.
+func (c *Credentials) Offer(kubeconfig []byte) error {
+	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	if err != nil {
+		return err
+	}
+	pair, err := tls.X509KeyPair(config.CertData, config.KeyData)
+	if err != nil {
+		return err
+	}
+
+	trust := fmt.Sprintf("%x %x", sha256.Sum256(config.CAData), pair.Leaf.AuthorityKeyId)
+	if trust != c.trust || time.Now().After(c.renewAt) {
+		*c = Credentials{ID: fmt.Sprint(trust, pair.Leaf.SerialNumber), Config: config, trust: trust, renewAt: pair.Leaf.NotAfter.Add(-time.Minute)}
+	}
+	return nil
+}
+
+// To returns the configuration for an API server's address, whose certificate has the given name.
+func (c *Credentials) To(address, name string, dial Dial) *rest.Config {
+	config := rest.CopyConfig(c.Config)
+	config.Host, config.ServerName, config.Dial = "https://"+address, name, dial
+	return config
+}

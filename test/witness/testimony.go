@@ -1,0 +1,156 @@
+package witness
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// LongestWrite is how long a request may take during planned work.
+	LongestWrite = 2 * time.Second
+	// admitWithin is how long a witness may suffer before the status must stop saying HEALTHY.
+	admitWithin = 2 * time.Minute
+	// clock is the format of times, which matches the machines' journals.
+	clock = "15:04:05.000"
+)
+
+// Span is a period of time.
+type Span struct{ From, To time.Time }
+
+// Length returns its duration.
+func (s Span) Length() time.Duration { return s.To.Sub(s.From) }
+
+// Overlaps reports whether two spans share a moment.
+func (s Span) Overlaps(other Span) bool { return !s.From.After(other.To) && !other.From.After(s.To) }
+
+// Observation is one attempt of a witness.
+type Observation struct {
+	Span
+	Witness string
+	Error   string // empty if it succeeded
+}
+
+func (o Observation) String() string {
+	return fmt.Sprintf("%s at %s, after %s: %s", o.Witness, o.From.Format(clock), o.Length().Round(time.Millisecond), o.Error)
+}
+
+// Verdict is one answer of `rekindle status STORE`.
+type Verdict struct {
+	At      time.Time
+	Healthy bool
+}
+
+// Testimony is what a Group has seen. Its span begins when every witness has first succeeded.
+type Testimony struct {
+	Span
+	Observations []Observation // in the order of their ends
+	History      []Operation
+	Gaps         []Observation // where a watch has missed or repeated a write
+	Verdicts     []Verdict
+	Stalls       []Span // of the host
+}
+
+// Harm returns the attempts that began in a span and failed or, if they are requests of writers, took longer than LongestWrite.
+// unjudged has the slow requests during which the host stalled. A stall excuses no failure.
+func (t Testimony) Harm(during Span) (harm, unjudged []Observation) {
+	begins := func(s Span) bool { return during.Overlaps(Span{s.From, s.From}) }
+	for _, o := range t.Observations {
+		if o.Error != "" && begins(o.Span) {
+			harm = append(harm, o)
+		}
+	}
+
+	for _, op := range t.History {
+		slow := Observation{Span: op.Span, Witness: "a writer", Error: "the request took too long"}
+		switch {
+		case op.Length() <= LongestWrite || !begins(op.Span):
+		case slices.ContainsFunc(t.Stalls, op.Overlaps):
+			unjudged = append(unjudged, slow)
+		default:
+			harm = append(harm, slow)
+		}
+	}
+	return harm, unjudged
+}
+
+// Unharmed returns an error if a witness has noticed anything.
+func (t Testimony) Unharmed() error {
+	harm, _ := t.Harm(t.Span)
+	return Complaint(harm)
+}
+
+// Served returns an error if an attempt of the named witness has failed.
+func (t Testimony) Served(name string) error {
+	harm, _ := t.Harm(t.Span)
+	return Complaint(slices.DeleteFunc(harm, func(o Observation) bool { return o.Witness != name }))
+}
+
+// Complaint returns an error that lists the first observations, or nil if there are none.
+func Complaint(all []Observation) error {
+	if len(all) == 0 {
+		return nil
+	}
+	lines := []string{fmt.Sprintf("the witnesses have %d complaints:", len(all))}
+	for _, o := range all[:min(len(all), 12)] {
+		lines = append(lines, "  "+o.String())
+	}
+	return errors.New(strings.Join(lines, "\n"))
+}
+
+// Sufferings returns the periods in which all attempts of a witness failed, each with its first error.
+func (t Testimony) Sufferings() (all []Observation) {
+	open := map[string]int{} // by witness, the index in all
+	for _, o := range t.Observations {
+		i, suffers := open[o.Witness]
+		switch {
+		case o.Error == "" || o.From.Before(t.From):
+			delete(open, o.Witness)
+		case suffers:
+			all[i].To = o.To
+		default:
+			open[o.Witness] = len(all)
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// Admitted returns an error if the status said HEALTHY when a witness had suffered for two minutes.
+func (t Testimony) Admitted() error {
+	for _, suffering := range t.Sufferings() {
+		for _, v := range t.Verdicts {
+			if v.Healthy && v.At.Sub(suffering.From) >= admitWithin && v.At.Before(suffering.To) {
+				return fmt.Errorf("the status said HEALTHY at %s, despite %s", v.At.Format(clock), suffering)
+			}
+		}
+	}
+	return nil
+}
+
+// String sums the testimony up in one line.
+func (t Testimony) String() string {
+	attempts, failed, writes, longest := 0, 0, 0, time.Duration(0)
+	for _, o := range t.Observations {
+		if o.From.Before(t.From) {
+			continue
+		}
+		attempts++
+		if o.Error != "" {
+			failed++
+		}
+	}
+	for _, op := range t.History {
+		if op.isWrite() && !op.From.Before(t.From) {
+			writes, longest = writes+1, max(longest, op.Length())
+		}
+	}
+
+	text := fmt.Sprintf("%d attempts, %d failed; %d writes, the longest took %s", attempts, failed, writes, longest.Round(time.Millisecond))
+	if _, unjudged := t.Harm(t.Span); len(unjudged) > 0 {
+		text += fmt.Sprintf("; the host was too busy to judge %d slow requests", len(unjudged))
+	}
+	return text
+}
