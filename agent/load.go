@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/facts"
+	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
@@ -223,7 +224,8 @@ func (a *Agent) buildEngine(in *node.Inputs) (err error) {
 		return err
 	}
 	in.Engine = &apply.Engine{
-		Host: a.Host, Units: a.Units, Assets: &node.Assets{Store: in.Objects}, Etcd: member.Preparer{Reconciler: in.Reconciler},
+		Host: kubelet.Parking{Host: a.Host}, Units: a.Units,
+		Assets: &node.Assets{Store: in.Objects}, Etcd: member.Preparer{Reconciler: in.Reconciler},
 		Secrets: &secrets.Reader{Records: in.Records, S3: func() *s3.Client { return in.Clients.S3(in.Config.AWS.Region) },
 			Parameter: func(ctx context.Context, input *ssm.GetParameterInput, options ...func(*ssm.Options)) (*ssm.GetParameterOutput, error) {
 				return in.Clients.SSM().GetParameter(ctx, input, options...)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/aside"
 	"rekindle/agent/bulletin"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/lifecycle"
@@ -47,6 +48,7 @@ type Agent struct {
 	readiness *readiness.Tracker
 	newPods   *newpod.Prober
 	members   *member.Members
+	master    *aside.Master
 	rollouts  *rollout.Coordinator
 	volumes   *volumes.Manager
 	launch    *lifecycle.Launch
@@ -74,6 +76,10 @@ func newAgent(o Options) *Agent {
 	a.readiness = readiness.NewTracker(b, a.newPods, o.Console)
 	a.rollouts = rollout.New(b, machine{prepare: a.prepare, apply: a.applyPublication, check: a.check})
 	a.rollouts.Members, a.rollouts.Failures = a.members, a.readiness.Failures
+	a.master = &aside.Master{Base: b, Parts: a.asideParts()}
+	a.members.StepAside = func(ctx context.Context, why string) func() {
+		return a.master.Step(ctx, aside.Work{Why: why, StopsEtcd: true})
+	}
 	return a
 }
 

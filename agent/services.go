@@ -205,7 +205,7 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 		Recorder: a.Recorder, Logger: a.Logger}
 	return service.Service{
 		Settings: withCloud(n, api, secrets, replaces, check.Settings),
-		Run: func(ctx context.Context) {
+		Run: a.inService(func(ctx context.Context) {
 			var labelling sync.WaitGroup
 			labelling.Go(func() { nodecontroller.LabelMaster(ctx, a.Base, api) })
 			rewriter := kms.NewRewriter(a.Base, cloud, secrets)
@@ -216,7 +216,7 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 				checking.Wait()
 			})
 			labelling.Wait()
-		},
+		}),
 	}
 }
 
@@ -259,7 +259,7 @@ func (a *Agent) addonsService(n *node.Node) service.Service {
 	}
 
 	applier := &addons.Applier{Base: a.Base, Stable: &a.rollouts.Stable}
-	return service.Service{Settings: s, Run: func(ctx context.Context) { applier.Run(ctx, s) }}
+	return service.Service{Settings: s, Run: a.inService(func(ctx context.Context) { applier.Run(ctx, s) })}
 }
 
 func (a *Agent) preloadService(n *node.Node) service.Service {
@@ -273,15 +273,17 @@ func (a *Agent) preloadService(n *node.Node) service.Service {
 
 func (a *Agent) lifecycleService(n *node.Node) service.Service {
 	s := lifecycle.SettingsOf(n)
-	members := lifecycle.Members{
-		Save:     func(ctx context.Context) error { return a.members.Save(ctx, a.latest()) },
-		StepDown: func(ctx context.Context) error { return a.members.StepDown(ctx, a.latest()) },
-		Leave:    func(ctx context.Context, terminated bool) error { return a.members.Leave(ctx, a.latest(), terminated) },
+	server := lifecycle.Server{
+		Announce:  func(ctx context.Context) error { return a.members.Announce(ctx, a.latest()) },
+		StepAside: a.master.Step,
+		Save:      func(ctx context.Context) error { return a.members.Save(ctx, a.latest()) },
+		Close:     func(ctx context.Context) error { return a.members.Close(ctx, a.latest()) },
+		Leave:     func(ctx context.Context, terminated bool) error { return a.members.Leave(ctx, a.latest(), terminated) },
 	}
 	return service.Service{
 		Settings: withCloud(n, s),
 		Begin:    func() { a.heedsNotices.Store(true) },
-		Run:      func(ctx context.Context) { lifecycle.New(a.Base, n.Cloud(), s, members).Run(ctx) },
+		Run:      func(ctx context.Context) { lifecycle.New(a.Base, n.Cloud(), s, server).Run(ctx) },
 		Clear:    a.resolving(reasons.InstanceEventAhead),
 		Busy:     a.Ending.Load, // a drain keeps its deadline, and completes the hook that it began with
 	}

@@ -23,7 +23,7 @@ const (
 
 // sync applies n's plan. Once its files are in place, n is the current node. The caller holds a.applying.
 func (a *Agent) sync(ctx context.Context, n *node.Node, why cause) error {
-	n.Engine.RestartLock = a.rollouts.RestartLock(n)
+	n.Engine.RestartLock = a.restartLock(n)
 	return a.syncLocked(ctx, n, why)
 }
 

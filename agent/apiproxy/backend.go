@@ -2,6 +2,7 @@ package apiproxy
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"net"
@@ -34,7 +35,8 @@ type backend struct {
 	Backend
 	gone    bool // no longer listed by discovery; kept until its last connection closes
 	state   State
-	suspect bool // a dial failed since the last check
+	suspect bool      // a dial failed since the last check
+	stops   time.Time // when it last said that it is shutting down; zero once it is up
 	relays  map[*relay]struct{}
 	dialing int
 	total   int // cumulative connection count
@@ -147,12 +149,22 @@ func (p *Proxy) checked(b *backend, state State, why error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	b.suspect = false
+	switch {
+	case errors.Is(why, errStopping):
+		b.stops = time.Now()
+	case state == Up:
+		b.stops = time.Time{}
+	}
 	if b.state != state {
 		p.log.Info("API server", "instance", b.Instance, "address", b.Address, "state", state, "was", b.state, "error", why)
 		b.state = state
 	}
 	p.failOver()
 }
+
+// stopsWithin is how long the proxy leaves the connections of an API server alone that shuts down. The server moves its clients between
+// their requests, which the proxy cannot see.
+const stopsWithin = 20 * time.Second
 
 // failOver moves connections off backends that are leaving or down, provided that another backend is up.
 func (p *Proxy) failOver() {
@@ -161,6 +173,7 @@ func (p *Proxy) failOver() {
 		for _, other := range p.backends {
 			elsewhere = elsewhere || other != b && other.state == Up && other.rank() == 0
 		}
+		elsewhere = elsewhere && time.Since(b.stops) > stopsWithin
 		if elsewhere && b.state == Down {
 			for c := range b.relays {
 				// On a bad network a check may fail while a connection works.

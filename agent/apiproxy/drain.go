@@ -38,11 +38,15 @@ func (p *Proxy) drainSome(ctx context.Context, b *backend, states map[*relay]*dr
 	if ctx.Err() != nil {
 		return // cancelled while waiting for the lock
 	}
-	now := time.Now()
+	now, earliest := time.Now(), time.Duration(0)
+	if b.state == Up { // its next check may find it shutting down
+		earliest = p.o.DrainTime / 2
+	}
 	for c := range b.relays {
 		s := states[c]
 		if s == nil {
-			states[c] = &drainState{due: now.Add(rand.N(p.o.DrainTime * 3 / 4)), deadline: now.Add(p.o.DrainTime), moved: c.moved.Load()}
+			due := now.Add(earliest + rand.N(p.o.DrainTime*3/4-earliest))
+			states[c] = &drainState{due: due, deadline: now.Add(p.o.DrainTime), moved: c.moved.Load()}
 			continue
 		}
 		moved := c.moved.Load()

@@ -1,6 +1,7 @@
 package apiproxy
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -34,6 +35,9 @@ type healthCheck struct {
 	failures int // in a row
 }
 
+// errStopping is the answer of an API server that shuts down gracefully.
+var errStopping = errors.New("/readyz: it is shutting down")
+
 // unreachable is the error of a probe that could not open a TCP connection.
 type unreachable struct{ error }
 
@@ -63,7 +67,7 @@ func (c *healthCheck) run(ctx context.Context, report func(State, error)) {
 			if c.failures == 1 && !answered {
 				next = 0
 			}
-			if c.failures > 1 {
+			if c.failures > 1 || errors.Is(err, errStopping) {
 				report(stateOf(err), err)
 			}
 		}
@@ -123,9 +127,12 @@ func (c *healthCheck) probe(ctx context.Context) (answered bool, err error) {
 		return false, fmt.Errorf("/readyz: %w", err)
 	}
 	c.pings = response.ProtoMajor == 2
-	_, err = io.Copy(io.Discard, io.LimitReader(response.Body, 64<<10))
+	checks, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	if err := errors.Join(err, response.Body.Close()); err != nil {
 		return true, fmt.Errorf("/readyz: %w", err)
+	}
+	if bytes.Contains(checks, []byte("[-]shutdown failed")) {
+		return true, errStopping
 	}
 	// If anonymous requests are disabled, the response is 401 or 403, which still shows that the server is up.
 	if response.StatusCode >= 500 {

@@ -37,6 +37,9 @@ func (p *page) etcd(e *status.Etcd) {
 			}
 			line("built", fmt.Sprintf("generation %d from %s, revision %d, in %s, %s ago", b.Generation, from, b.Revision,
 				human.Seconds(b.Seconds), p.longAge(b.At)))
+			if !b.Closed.IsZero() {
+				line("built", "with every write until the last master closed the cluster, "+p.longAge(b.Closed)+" ago")
+			}
 			for _, warning := range b.Warnings {
 				line("built", warning)
 			}

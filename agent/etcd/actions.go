@@ -197,6 +197,7 @@ func (r *Reconciler) build(ctx context.Context, member plan.Etcd, record *Lineag
 		}
 		return again("%v", err)
 	}
+	r.compareWithClosure(ctx, member.Name, request, &built)
 	for _, warning := range built.Warnings {
 		r.Logger.Warn("etcd data", "etcd", member.Name, "warning", warning)
 	}

@@ -176,7 +176,7 @@ func (d *Directory) fromBackups(
 		span.AddBytes(result.Fetched)
 		d.Logger.Info("etcd restored", "etcd", member.Name, "backup", entry.ID, "bytes", result.Bytes, "fetch", result.Took.Fetch,
 			"deltas", result.Took.Deltas, "rewrite", result.Took.Rewrite, "verify", result.Took.Verify, "sync", result.Took.Sync)
-		built.Backup, built.Revision = entry.ID, result.Revision
+		built.Backup, built.Revision, built.Reached = entry.ID, result.Revision, result.Reached
 		built.Warnings = append(built.Warnings, result.Warnings...)
 		return built, nil
 	}

@@ -50,6 +50,8 @@ type Build struct {
 type Built struct {
 	Backup   string // what it was restored from; empty: own data
 	Revision int64
+	Reached  int64     // the revision of the backup with its deltas
+	Closed   time.Time // of the Closure whose revision it has; zero if there is none
 	Warnings []string
 }
 

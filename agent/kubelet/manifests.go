@@ -53,6 +53,9 @@ func (s *StaticPods) readManifests(ctx context.Context, want *plan.Plan) []manif
 
 		m := manifest{path: f.Path}
 		digest, modified, err := m.read(s.Host)
+		if err != nil && IsParked(s.Host, f.Path) {
+			err = errParked
+		}
 		switch {
 		case err != nil:
 			m.pod.Name, m.err = strings.TrimSuffix(name, path.Ext(name)), err

@@ -7,9 +7,7 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
-	"k8s.io/utils/ptr"
 
 	"rekindle/agent/sleep"
 )
@@ -111,8 +109,7 @@ func (s *StaticPods) trackStale(pods []Pod, now time.Time) (due []Pod) {
 }
 
 func (t *staleness) isDue(pod Pod, now time.Time) bool {
-	seconds := ptr.Deref(pod.manifest.pod.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
-	graceIsOver := now.Sub(t.since) >= time.Duration(seconds)*time.Second+graceMargin
+	graceIsOver := now.Sub(t.since) >= pod.manifest.gracePeriod()+graceMargin
 	idle := !t.idleSince.IsZero() && now.Sub(t.idleSince) >= idleLimit
 	orphaned := pod.taken && now.Sub(t.since) >= orphanLimit
 	return (idle || orphaned || graceIsOver) && !now.Before(t.next)

@@ -76,7 +76,7 @@ func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice, since time
 
 // drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.
 func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
-	if !w.settings.Kubelet {
+	if !w.settings.Kubelet || w.back != nil { // a master that is aside has been drained
 		return ""
 	}
 	wait := progress.WaitingOn(ctx, "drain", "this node's pods to be evicted")
@@ -110,6 +110,7 @@ func (w *Watcher) returnToService(ctx context.Context) {
 	w.Recorder.Resolve(reasons.InstanceEnding)
 	w.Ending.Store(false)
 	w.Memory.Stay()
+	w.comeBack()
 	own, _, err := w.OwnNode.Get()
 	if err != nil || own == nil {
 		return

@@ -25,6 +25,8 @@ type Notice struct {
 	Early bool      // the group is unaware of it, so no hook is pending
 	Group bool      // the Auto Scaling group has decided it
 	Pool  bool      // it goes back to the group's warm pool, and may serve again
+
+	Shutdown bool // the operating system has begun to shut down
 }
 
 func (n Notice) String() string {
@@ -60,6 +62,9 @@ const eventMargin = time.Minute
 
 // notice returns the most urgent current notice, or nil. ahead describes events that may follow later.
 func (w *Watcher) notice(ctx context.Context) (now *Notice, ahead []string, err error) {
+	if now := w.shutdown(ctx); now != nil {
+		return now, nil, nil
+	}
 	up := w.upSince()
 	isSpot := w.cloud.Instance.Lifecycle == "spot"
 	if isSpot {

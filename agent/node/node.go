@@ -64,7 +64,8 @@ type Base struct {
 
 	api apiProbe
 
-	Ending atomic.Bool // the instance is about to shut down, so other nodes should send it no new work
+	Aside  *latest.Value[bool] // this master has stepped aside
+	Ending atomic.Bool         // the instance is about to shut down, so other nodes should send it no new work
 
 	Wake         chan struct{} // triggers a resync from inside the agent
 	RestartAgent atomic.Bool   // the agent must restart
@@ -77,7 +78,8 @@ func New(root, version string, units apply.Units, logger *slog.Logger, once bool
 	return &Base{Version: version, Units: units, Logger: logger, Once: once, Host: host.New(root), Wake: make(chan struct{}, 1),
 		OwnNode: latest.New[*corev1.Node](), Network: latest.New[*plan.Network](), Pods: latest.New[podnet.Pods](),
 		Claim: latest.New[overlay.Node](), Others: latest.New[[]discovery.PeerStatus](), Applied: latest.New[*plan.Plan](),
-		Revision: latest.New[uint32](), Titles: latest.New[map[string]grant.Title](), Granted: latest.New[[]overlay.Node]()}
+		Revision: latest.New[uint32](), Titles: latest.New[map[string]grant.Title](), Granted: latest.New[[]overlay.Node](),
+		Aside: latest.New[bool]()}
 }
 
 // Node holds one apply's inputs and results. Each apply works on a copy, so a background loop's Node never changes.

@@ -159,3 +159,6 @@ func (t *Tracker) notify(state string) {
 		t.Logger.Debug("notify", "error", err)
 	}
 }
+
+// StaticPods returns the tracker's view of the static pods, which knows since when each manifest has been as it is.
+func (t *Tracker) StaticPods() *kubelet.StaticPods { return t.staticPods }

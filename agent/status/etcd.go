@@ -118,6 +118,7 @@ type EtcdBuilt struct {
 	Backup     string    `json:"backup,omitempty"` // empty: from its own data
 	Revision   int64     `json:"revision"`
 	Seconds    float64   `json:"seconds"`
+	Closed     time.Time `json:"closed,omitzero"` // the last master stopped all writes then, and the data has them all
 	Warnings   []string  `json:"warnings,omitempty"`
 }
 

@@ -40,7 +40,7 @@ func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
 	now, want := was, f.want()
 	if was.API != "" {
 		now.API = f.failures.next("api", was.API, f.APIHealthy(ctx, want))
-		if now.API == discovery.Healthy && f.Ending.Load() {
+		if now.API == discovery.Healthy && f.IsAside() {
 			now.API = discovery.Leaving
 		}
 	}

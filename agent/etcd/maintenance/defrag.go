@@ -3,76 +3,85 @@ package maintenance
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
+	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/peers"
+	"rekindle/agent/sleep"
 )
 
-// space clears a NOSPACE alarm if it can, and records the remaining alarms.
-func (h *housekeeping) space(ctx context.Context) error {
-	all, err := h.members.Alarms(ctx)
+// defragmentations reclaims the space of deleted keys in this node's member, until ctx ends. peers.DefragPolicy defines when that is due.
+// Each node does its own member, because its API server has to step aside meanwhile.
+func (c *Maintainer) defragmentations(ctx context.Context) {
+	last := map[string]time.Time{}
+	for failures := 0; sleep.For(ctx, sleep.Jitter(c.tuning.housekeeping<<min(failures, 6))) == nil; {
+		err := c.defragmentIfDue(ctx, last)
+		if err == nil || ctx.Err() != nil {
+			failures = 0
+			continue
+		}
+
+		failures++
+		c.Logger.Warn("housekeeping of etcd", "etcd", c.Member.Name, "what", "defragmentation", "error", err)
+	}
+}
+
+func (c *Maintainer) defragmentIfDue(ctx context.Context, last map[string]time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, disruptionTimeout)
+	defer cancel()
+	record, _, _ := c.Reconciler.RecentLineage(ctx, c.Member.Name, c.tuning.housekeeping) // the watch reports a store that is away
+	if record == nil || record.State != etcd.Running {
+		return nil
+	}
+	mine := c.mine(record)
+	if mine == nil || record.HasForeign() { // the other tool does not heed the restart lock
+		return nil
+	}
+
+	members, err := c.Dial(ctx, endpoints(record))
 	if err != nil {
 		return err
 	}
-	var result peers.Space
-	if slices.ContainsFunc(all, func(a peers.Alarm) bool { return a.Kind == peers.NoSpace }) {
-		err = h.withRestartLock(ctx, func(ctx context.Context) (err error) {
-			result, err = h.members.FreeSpace(ctx)
-			return err
-		})
+	defer members.Close()
+	policy := peers.DefragPolicy{Only: mine.Name, Spare: c.tuning.spare}
+	isDue := func() bool {
+		step, err := members.DueDefrag(ctx, policy, last)
+		return err == nil && step.Member.Name != ""
 	}
-	if result.Disarmed {
-		h.Logger.Warn("etcd was full: compacted and defragmented", "etcd", h.Member.Name, "compacted", result.Compacted)
-		all = slices.DeleteFunc(all, func(a peers.Alarm) bool { return a.Kind == peers.NoSpace })
+	if !isDue() {
+		return nil
 	}
-	h.alarms = nil
-	for _, a := range all {
-		text := strings.TrimSpace(a.Kind + " " + a.Name + " " + a.Remedy)
-		if a.Kind == peers.NoSpace && result.Advice != "" {
-			text += ": " + result.Advice
-		}
-		h.alarms = append(h.alarms, text)
+
+	done, err := c.lock(ctx)
+	if err != nil {
+		return nil //nolint:nilerr // another node has its turn
 	}
+	if isDue() {
+		err = c.defragment(ctx, members, policy, last, len(record.Members))
+	}
+	return errors.Join(err, done(ctx, err))
+}
+
+// defragment steps aside only with three members or more. Fewer cannot write meanwhile, and a restart would only prolong that.
+func (c *Maintainer) defragment(ctx context.Context, members *peers.Client, p peers.DefragPolicy, last map[string]time.Time, count int) error {
+	if count >= 3 && c.StepAside != nil {
+		defer c.StepAside(ctx)()
+	}
+
+	done, err := members.Defragment(ctx, p, last)
+	if done.Name == "" && err == nil {
+		return errors.New(done.Why)
+	}
+	last[done.Name] = time.Now()
 	return err
 }
 
-// defragment reclaims the space of deleted keys, one member at a time. peers.DefragPolicy defines when that is due.
-func (h *housekeeping) defragment(ctx context.Context) error {
-	if h.moving || time.Since(h.defragChecked) < defragEvery { // a foreign member's API server would not be warned
-		return nil
+// lock waits for the restart lock.
+func (c *Maintainer) lock(ctx context.Context) (done func(context.Context, error) error, err error) {
+	if c.AcquireRestartLock == nil {
+		return func(context.Context, error) error { return nil }, nil
 	}
-	h.defragChecked = time.Now()
-	if step, err := h.members.DueDefrag(ctx, peers.DefragPolicy{}, h.history.defragmented); err != nil || step.Member.Name == "" {
-		return err // do not take the restart lock if there is nothing to do
-	}
-	return h.withRestartLock(ctx, func(ctx context.Context) error {
-		done, err := h.members.Defragment(ctx, peers.DefragPolicy{}, h.history.defragmented)
-		if done.Name != "" {
-			h.history.defragmented[done.Name] = time.Now()
-			h.defragChecked = time.Time{} // check the next member in the next round
-			h.Logger.Info("defragmented", "etcd", h.Member.Name, "member", done.Name)
-		}
-		return err
-	})
-}
-
-// withRestartLock runs a disruptive operation while holding the restart lock. A leader transfers leadership before it is defragmented,
-// which ends its term, so the operation outlives the term and keeps the lock until it is done.
-func (h *housekeeping) withRestartLock(ctx context.Context, do func(context.Context) error) error {
-	done := func(context.Context, error) error { return nil }
-	if h.AcquireRestartLock != nil {
-		waiting, cancel := context.WithTimeoutCause(ctx, h.tuning.lockWait, errors.New("another node holds the restart lock"))
-		defer cancel()
-		var err error
-		if done, err = h.AcquireRestartLock(waiting); err != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeoutCause(h.life, disruptionTimeout, fmt.Errorf("not done within %s", disruptionTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, c.tuning.lockWait, errors.New("another node holds the restart lock"))
 	defer cancel()
-	err := do(ctx)
-	return errors.Join(err, done(ctx, err))
+	return c.AcquireRestartLock(ctx)
 }

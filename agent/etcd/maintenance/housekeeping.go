@@ -17,7 +17,6 @@ const (
 	reapLimit         = 2 * time.Minute
 	stepLimit         = time.Minute   // for read-only steps
 	disruptionTimeout = 2 * time.Hour // for disruptive steps: a slow disk copies 5 MiB/s, and there are several members
-	defragEvery       = time.Hour     // how often to check whether defragmentation is worthwhile
 	compareLimit      = 30 * time.Minute
 	compareSoon       = 10 * time.Minute // the retry delay after an inconclusive comparison
 	alarmAfter        = 3                // consecutive failures of a step before it is reported as an alarm
@@ -34,15 +33,13 @@ func (t *leaderTerm) housekeeping(ctx, life context.Context) {
 
 type housekeeping struct {
 	*leaderTerm
-	life          context.Context //nolint:containedctx // outlives the round: see withRestartLock
-	all           []peers.Endpoint
-	members       *peers.Client // connected to all members; nil: not connected
-	moving        bool          // there are foreign members
-	busy          bool          // the last round changed something, so run the next one soon
-	defragChecked time.Time     // when defragmentation was last considered
-	alarms        []string
-	failing       map[string]int // consecutive failures, by step
-	failed        []string       // in this round
+	life    context.Context //nolint:containedctx // outlives the round: see withRestartLock
+	all     []peers.Endpoint
+	members *peers.Client // connected to all members; nil: not connected
+	busy    bool          // the last round changed something, so run the next one soon
+	alarms  []string
+	failing map[string]int // consecutive failures, by step
+	failed  []string       // in this round
 }
 
 func (h *housekeeping) next() time.Duration {
@@ -59,7 +56,6 @@ func (h *housekeeping) round(ctx context.Context) {
 		h.step(ctx, "members", reapLimit, h.reap)
 		h.healths(ctx)
 		h.step(ctx, "space", disruptionTimeout, h.space)
-		h.step(ctx, "defragmentation", disruptionTimeout, h.defragment)
 	}
 	shown := append(slices.Clone(h.alarms), h.failed...)
 	h.updateStatus(func(s *status.Etcd) { s.Alarms = shown })
@@ -93,7 +89,6 @@ func (h *housekeeping) dial(ctx context.Context) error {
 	if !h.isCurrent(record) {
 		return delta.ErrFenced
 	}
-	h.moving = record.HasForeign()
 	all := endpoints(record)
 	if h.members != nil && slices.Equal(all, h.all) {
 		return nil

@@ -1,6 +1,6 @@
 // Package maintenance maintains an etcd cluster from the leader's node: backups, deltas, restore drills and housekeeping. There is one
 // leader at a time, so no work is done twice. When leadership moves, the work on this node stops and the next node resumes it from the
-// store. Only the scheduled full backups are left to a follower's node, if there is one.
+// store. Only the scheduled full backups are left to a follower's node, if there is one, and each node defragments its own member.
 //
 // A failing task never stops etcd or another task. The failure is reported and the task is retried.
 package maintenance
@@ -23,7 +23,7 @@ import (
 	"rekindle/agent/store"
 )
 
-// Maintainer maintains one etcd cluster. All fields except AcquireRestartLock and Recorder are required.
+// Maintainer maintains one etcd cluster. All fields except AcquireRestartLock, StepAside and Recorder are required.
 type Maintainer struct {
 	Member     plan.Etcd
 	Instance   string
@@ -35,8 +35,10 @@ type Maintainer struct {
 	Path func(path string) (string, error)
 	// AcquireRestartLock waits until this node may disrupt the cluster; nil: no lock is needed.
 	AcquireRestartLock func(ctx context.Context) (done func(context.Context, error) error, err error)
-	Recorder           *status.Recorder
-	Logger             *slog.Logger
+	// StepAside takes this master out of service for a defragmentation.
+	StepAside func(context.Context) (back func())
+	Recorder  *status.Recorder
+	Logger    *slog.Logger
 
 	tuning  tuning
 	history history
@@ -54,6 +56,7 @@ type tuning struct {
 	asides       time.Duration // between checks of data that was set aside; 1 h
 	compare      time.Duration // between two comparisons of hashes; 6 h
 	held         int           // bytes that each of the two delta streams may buffer; 32 MiB
+	spare        int64         // see peers.DefragPolicy
 }
 
 func (p tuning) complete() tuning {
@@ -61,14 +64,13 @@ func (p tuning) complete() tuning {
 		poll: cmp.Or(p.poll, 2*time.Second), due: cmp.Or(p.due, time.Minute), retry: cmp.Or(p.retry, 5*time.Second),
 		housekeeping: cmp.Or(p.housekeeping, time.Minute), lockWait: cmp.Or(p.lockWait, time.Minute), drill: cmp.Or(p.drill, 5*time.Minute),
 		asides: cmp.Or(p.asides, time.Hour), compare: cmp.Or(p.compare, 6*time.Hour),
-		held: cmp.Or(p.held, 32<<20),
+		held: cmp.Or(p.held, 32<<20), spare: p.spare,
 	}
 }
 
 // history is the state that a node carries from one term to the next. Terms never overlap.
 type history struct {
-	earlyBackups backoff              // rate-limits unscheduled full backups
-	defragmented map[string]time.Time // by member
+	earlyBackups backoff // rate-limits unscheduled full backups
 	compared     time.Time
 	equal        string // the result of the last comparison
 }
@@ -76,11 +78,11 @@ type history struct {
 // Run maintains the cluster whenever this node's member is the leader, and prunes data that was set aside here, until ctx ends.
 func (c *Maintainer) Run(ctx context.Context) {
 	c.tuning = c.tuning.complete()
-	c.history.defragmented = map[string]time.Time{}
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() { c.asides(ctx) })
 	group.Go(func() { c.watchRoom(ctx) })
+	group.Go(func() { c.defragmentations(ctx) })
 	group.Go(func() { c.deputise(ctx) })
 	group.Go(func() { c.takeOverFromForeigners(ctx) })
 	if err := c.clearScratch(); err != nil {

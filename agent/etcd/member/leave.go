@@ -51,27 +51,26 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd, sinc
 	}
 }
 
-// Leave takes this node's members out of their clusters. A member on an EBS volume stays if the instance is terminated, because its
-// successor continues with the volume.
-func (m *Members) Leave(ctx context.Context, n *node.Node, terminated bool) error {
+// Announce records that this node's members are about to leave, and waits for the end of another member's restart.
+func (m *Members) Announce(ctx context.Context, n *node.Node) error {
 	if len(n.Want.Etcd) == 0 {
 		return nil
 	}
-	if err := announceDeparture(ctx, n.Records, n.Facts.Instance.ID, m.Logger); err != nil {
-		m.Logger.Warn("another member of etcd may restart while this one leaves", "error", err)
-	}
+	return announceDeparture(ctx, n.Records, n.Facts.Instance.ID, m.Logger)
+}
 
+// Leave takes this node's members out of their clusters. A member on an EBS volume stays if the instance is terminated, because its
+// successor continues with the volume.
+func (m *Members) Leave(ctx context.Context, n *node.Node, terminated bool) error {
 	var errs []error
 	for _, member := range n.Want.Etcd {
 		if terminated && onVolume(n.Config.Volumes.EBS, member) {
 			continue
 		}
 		err := n.Reconciler.Leave(ctx, member, func() { m.stepDownToLeave(ctx, n, member) })
-		if errors.Is(err, etcd.ErrLastMember) { // the leader may have left since this node last saved
-			m.awaitLead(ctx, member)
-			err = m.save(ctx, n, member, time.Now())
+		if !errors.Is(err, etcd.ErrLastMember) {
+			errs = append(errs, err)
 		}
-		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
@@ -87,18 +86,8 @@ func (m *Members) stepDownToLeave(ctx context.Context, n *node.Node, member plan
 	}
 }
 
-// leadsWithin is how long the last voter may take to be elected, and its agent to notice that.
+// leadsWithin is how long the maintenance may take to notice that its member leads.
 const leadsWithin = 15 * time.Second
-
-func (m *Members) awaitLead(ctx context.Context, member plan.Etcd) {
-	ctx, cancel := context.WithTimeout(ctx, leadsWithin)
-	defer cancel()
-	for !m.clusterStatus(member).Leads {
-		if sleep.For(ctx, saveEvery) != nil {
-			return
-		}
-	}
-}
 
 func onVolume(volumes []config.EBSVolume, member plan.Etcd) bool {
 	return slices.ContainsFunc(volumes, func(v config.EBSVolume) bool { return strings.HasPrefix(member.DataDir+"/", v.Path+"/") })
@@ -124,6 +113,9 @@ func (m *Members) StepDown(ctx context.Context, n *node.Node) error {
 }
 
 func (m *Members) stepDown(ctx context.Context, n *node.Node, member plan.Etcd) error {
+	if etcd.Healthy(ctx, member) != nil {
+		return nil //nolint:nilerr // it does not lead
+	}
 	record, err := n.Reconciler.Lineage(ctx, member.Name)
 	if err != nil || record == nil {
 		return err

@@ -28,6 +28,9 @@ const ec2Timeout = 10 * time.Second
 // Members manages this node's etcd members.
 type Members struct {
 	*node.Base
+	// StepAside takes this master out of service before its members stop answering. Only Run needs it.
+	StepAside func(ctx context.Context, why string) (back func())
+
 	stopped  atomic.Pointer[time.Time] // when Run last ended; nil before that
 	stopping atomic.Bool               // Run is ending
 }

@@ -53,7 +53,9 @@ func (m *Members) Run(ctx context.Context, cloud node.Cloud, reconciler *etcd.Re
 			AcquireRestartLock: func(ctx context.Context) (func(context.Context, error) error, error) {
 				return lock(ctx, []string{"etcd " + member.Name})
 			},
+			StepAside: func(ctx context.Context) func() { return m.StepAside(ctx, "defragmentation of etcd "+member.Name) },
 		}
+		loops.Go(func() { m.attend(running, member) })
 		loops.Go(func() { maintainer.Run(running) })
 		loops.Go(func() {
 			reconciler.Watch(running, member, watchEvery, func(why string) {

@@ -100,7 +100,7 @@ func (m *Members) recordBuilt(member plan.Etcd, request etcd.Build, built etcd.B
 	m.Recorder.Etcd(member.Name, func(e *status.Etcd) {
 		e.Built = &status.EtcdBuilt{
 			At: time.Now(), Generation: request.Marker.Generation, Backup: built.Backup, Revision: built.Revision,
-			Seconds: took.Seconds(), Warnings: built.Warnings,
+			Seconds: took.Seconds(), Closed: built.Closed, Warnings: built.Warnings,
 		}
 	})
 }

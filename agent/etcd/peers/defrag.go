@@ -23,7 +23,7 @@ type Defragmented struct {
 // Defragment defragments the member that is due and waits until it serves again. A leader first transfers leadership, and does not get
 // it back.
 //
-// The member is blocked meanwhile, so two at a time could cost the quorum. Call Defragment only on the leader's node, and hold the
+// The member is blocked meanwhile, so two at a time could cost the quorum. Hold the
 // restart lock until it returns, even if it fails. It returns once the member is healthy, the time allowed for a slow disk has passed,
 // or ctx ends.
 func (c *Client) Defragment(ctx context.Context, p DefragPolicy, last map[string]time.Time) (Defragmented, error) {

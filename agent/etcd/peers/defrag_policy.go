@@ -13,6 +13,7 @@ type DefragPolicy struct {
 	Spare int64         // minimum bytes to reclaim; 0: 100 MiB, negative: no minimum
 	Share float64       // minimum fraction of the database size to reclaim; 0: 0.3
 	Every time.Duration // minimum interval per member; 0: 24 h
+	Only  string        // the one member that may be chosen; empty: any
 	// Stall allows defragmentation while there is a learner, and at any database size with one or two voters, where it blocks all
 	// writes. Without Stall, such small clusters wait until the database fills half of its quota.
 	Stall bool
@@ -39,6 +40,7 @@ func NextDefrag(view View, all []Health, last map[string]time.Time, now time.Tim
 	for _, h := range voters {
 		gain := h.DBSize - h.DBInUse
 		switch {
+		case p.Only != "" && h.Name != p.Only:
 		case gain < max(p.Spare, int64(p.Share*float64(h.DBSize))):
 		case now.Sub(last[h.Name]) < p.Every:
 			why = h.Name + " was defragmented recently"

@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// StepDown transfers leadership from the named member to the follower with the highest applied index, and waits for the transfer. It does
+// StepDown transfers leadership from the named member to the newest one that stays, and waits for the transfer. It does
 // nothing if the member is not the leader. Without it, stopping the leader blocks writes for an election timeout.
 func (c *Client) StepDown(ctx context.Context, name string) error {
 	all := c.healths(ctx)
@@ -22,12 +22,18 @@ func (c *Client) StepDown(ctx context.Context, name string) error {
 		return nil
 	}
 	leader := all[i]
-	to := successor(slices.DeleteFunc(all, func(h Health) bool { return h.Learner || h.Problem() != "" }))
-	if to == 0 {
+
+	var candidates []uint64
+	for _, h := range slices.Backward(all) { // a group ends its oldest instances first
+		if !h.IsLeader && !h.Learner && h.Problem() == "" {
+			candidates = append(candidates, h.ID)
+		}
+	}
+	if len(candidates) == 0 {
 		return errors.New("no other member can lead")
 	}
-	if err := c.transferLeadership(ctx, leader, to); err != nil {
-		return fmt.Errorf("transfer leadership to %x: %w", to, err)
+	if err := c.transferLeadership(ctx, leader, candidates...); err != nil {
+		return fmt.Errorf("transfer leadership: %w", err)
 	}
 	return nil
 }
@@ -82,11 +88,16 @@ func successor(voters []Health) uint64 {
 	return best.ID
 }
 
-// transferLeadership makes another member the leader, and waits until the old leader is a follower.
-func (c *Client) transferLeadership(ctx context.Context, leader Health, to uint64) error {
+// transferLeadership makes the first candidate that stays the leader, or else the first. It waits until the old leader is a follower.
+func (c *Client) transferLeadership(ctx context.Context, leader Health, candidates ...uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
 	defer cancel()
 	conn := c.member(leader)
+	answers, release := c.holdClients(ctx, conn)
+	defer release()
+
+	to := candidates[max(0, slices.IndexFunc(candidates, func(id uint64) bool { return answers[id] != answerLeaves }))]
+	c.logger.Info("handing over etcd's leadership", "from", leader.Name, "to", fmt.Sprintf("%x", to), "held", len(answers))
 	if _, err := conn.maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to}); err != nil {
 		return rpctypes.Error(err)
 	}

@@ -1,0 +1,51 @@
+//go:build linux
+
+package podnet
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+)
+
+// Hold delays the clients of a local TCP port for a moment. Their packets are dropped, and TCP sends them again, so no connection breaks.
+type Hold struct{ Port uint16 }
+
+func (h Hold) table() *nftables.Table {
+	return &nftables.Table{Name: fmt.Sprint("rekindle-hold-", h.Port), Family: nftables.TableFamilyINet}
+}
+
+// Begin holds back all but some addresses. The kernel ends the hold after limit, even if the agent has died.
+func (h Hold) Begin(except []netip.Addr, limit time.Duration) error {
+	c, table := &nftables.Conn{}, h.table()
+	clearTable(c, table)
+	held := &nftables.Set{Table: table, Name: "held", KeyType: nftables.TypeInetService, HasTimeout: true}
+	if err := c.AddSet(held, []nftables.SetElement{{Key: binary.BigEndian.AppendUint16(nil, h.Port), Timeout: limit}}); err != nil {
+		return err
+	}
+
+	input := filter(table, "input", nftables.ChainHookInput)
+	for _, a := range except {
+		input.add("from "+a.String()+": accepted", address(netip.PrefixFrom(a, a.BitLen()), source), verdict(expr.VerdictAccept))
+	}
+	input.add("to a held port: dropped", []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_TCP}},
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+		&expr.Lookup{SourceRegister: 1, SetName: held.Name, SetID: held.ID},
+	}, verdict(expr.VerdictDrop))
+	addChains(c, []chain{input})
+	return c.Flush()
+}
+
+// End ends a hold, if there is one.
+func (h Hold) End() error {
+	c := &nftables.Conn{}
+	c.DelTable(c.AddTable(h.table()))
+	return c.Flush()
+}

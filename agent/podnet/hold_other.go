@@ -1,0 +1,18 @@
+//go:build !linux
+
+package podnet
+
+import (
+	"errors"
+	"net/netip"
+	"time"
+)
+
+// Hold needs Linux. On other systems only the operator's commands are built.
+type Hold struct{ Port uint16 }
+
+// Begin fails.
+func (Hold) Begin([]netip.Addr, time.Duration) error { return errors.ErrUnsupported }
+
+// End fails.
+func (Hold) End() error { return errors.ErrUnsupported }
