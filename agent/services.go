@@ -283,9 +283,13 @@ func (a *Agent) lifecycleService(n *node.Node) service.Service {
 	return service.Service{
 		Settings: withCloud(n, s),
 		Begin:    func() { a.heedsNotices.Store(true) },
-		Run:      func(ctx context.Context) { lifecycle.New(a.Base, n.Cloud(), s, server).Run(ctx) },
-		Clear:    a.resolving(reasons.InstanceEventAhead),
-		Busy:     a.Ending.Load, // a drain keeps its deadline, and completes the hook that it began with
+		Run: func(ctx context.Context) {
+			w := lifecycle.New(a.Base, n.Cloud(), s, server)
+			w.ReleaseAddress = func(ctx context.Context) error { return addresses.Release(ctx, n.Cloud(), a.latest().Config.Addresses) }
+			w.Run(ctx)
+		},
+		Clear: a.resolving(reasons.InstanceEventAhead),
+		Busy:  a.Ending.Load, // a drain keeps its deadline, and completes the hook that it began with
 	}
 }
 

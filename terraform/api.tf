@@ -75,9 +75,15 @@ resource "aws_lb_target_group" "api" {
   health_check {
     protocol            = "HTTPS"
     path                = "/readyz?exclude=kms-providers" # an outage of KMS fails that check on all masters at once
-    interval            = 10
+    interval            = 5                               # an API server that shuts down serves for 15 s more
     healthy_threshold   = 2
     unhealthy_threshold = 2
+  }
+
+  # An API server that shuts down fails the check, and then moves its clients between their requests.
+  target_health_state {
+    enable_unhealthy_connection_termination = false
+    unhealthy_draining_interval             = 30
   }
 }
 

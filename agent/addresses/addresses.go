@@ -6,6 +6,7 @@ package addresses
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"net/netip"
@@ -32,6 +33,9 @@ const (
 	checkInterval = 30 * time.Second
 	// firstBackoff is the delay after the first failed attempt. Later delays grow to checkInterval.
 	firstBackoff = 2 * time.Second
+	// eagerFor is how long a node that finds all taken looks every firstBackoff. In an instance refresh its predecessor releases one in
+	// that time, and the address is dark until the node looks.
+	eagerFor = 15 * time.Minute
 	// attemptTimeout bounds one attempt, allowing for EC2 throttling.
 	attemptTimeout = time.Minute
 )
@@ -52,12 +56,13 @@ type metadata interface {
 
 // pool is the set of resources with a given tag. A node takes one of them.
 type pool struct {
-	name   string // the kind of resource, in the singular
-	tag    string // KEY=VALUE
-	reason reasons.Reason
-	find   func(context.Context, types.Filter) ([]item, error)
-	take   func(ctx context.Context, id string) error
-	setUp  func(context.Context) error // sets up the node's resource; called on every check
+	name     string // the kind of resource, in the singular
+	tag      string // KEY=VALUE
+	reason   reasons.Reason
+	find     func(context.Context, types.Filter) ([]item, error)
+	take     func(ctx context.Context, id string) error
+	setUp    func(context.Context) error // sets up the node's resource; called on every check
+	released bool                        // a node that is ending releases its resource, and takes none
 
 	has   bool      // the node had a resource at the last check
 	taken time.Time // when the node last acquired one
@@ -68,6 +73,9 @@ type item struct {
 	id         string
 	mine, free bool
 }
+
+// errNoneFree ends the message that other nodes have all of a pool.
+var errNoneFree = errors.New("is free")
 
 // Warnings are the reasons for which Run warns.
 var Warnings = []reasons.Reason{reasons.ElasticIPMissing, reasons.NetworkInterfaceMissing}
@@ -101,13 +109,16 @@ func (r *reconciler) await(ctx context.Context, p *pool, err error) {
 	wait := progress.WaitingOn(ctx, p.name, "one with the tag "+p.tag+" that is free")
 	defer wait.Done()
 	r.Logger.Info("address not acquired yet; retrying in the background", "error", err)
-	for n := 0; err != nil; n++ {
+	for n, began := 0, time.Now(); err != nil; n++ {
 		if ctx.Err() != nil {
 			return
 		}
 		_, hint := reasons.Of(err)
 		wait.Update(reasons.Message(err))
 		r.Recorder.SetWarnings(p.reason, hint, reasons.Message(err))
+		if p.released && errors.Is(err, errNoneFree) && time.Since(began) < eagerFor {
+			n = 0
+		}
 		if sleep.For(ctx, sleep.Backoff(n, firstBackoff, checkInterval)) != nil {
 			return
 		}
@@ -118,6 +129,9 @@ func (r *reconciler) await(ctx context.Context, p *pool, err error) {
 
 // reconcile acquires a resource if the node has none. While EC2 is unavailable, it assumes that the node still has its resource.
 func (r *reconciler) reconcile(ctx context.Context, p *pool) error {
+	if p.released && r.Ending.Load() {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	key, value, _ := strings.Cut(p.tag, "=")
@@ -135,7 +149,7 @@ func (r *reconciler) reconcile(ctx context.Context, p *pool) error {
 	}
 	free := slices.DeleteFunc(slices.Clone(all), func(i item) bool { return !i.free })
 	if len(free) == 0 {
-		return fmt.Errorf("%s: none of the %d with the tag %s is free", p.name, len(all), p.tag)
+		return fmt.Errorf("%s: none of the %d with the tag %s %w", p.name, len(all), p.tag, errNoneFree)
 	}
 	// Nodes that start together begin at different offsets. A node that loses a race is rejected and tries the next resource.
 	slices.SortFunc(free, func(a, b item) int { return strings.Compare(a.id, b.id) })

@@ -15,7 +15,7 @@ import (
 
 func (r *reconciler) elasticIPs(tag string) *pool {
 	return &pool{name: "elastic IP address", tag: tag, reason: reasons.ElasticIPMissing, find: r.findIPs, take: r.associate,
-		setUp: func(ctx context.Context) error { r.resyncOnNewIP(ctx); return nil }}
+		released: true, setUp: func(ctx context.Context) error { r.resyncOnNewIP(ctx); return nil }}
 }
 
 func (r *reconciler) findIPs(ctx context.Context, tagged types.Filter) (all []item, err error) {

@@ -91,7 +91,7 @@ func (w *worker) stream(ctx context.Context, src Source, from, to int) (n int, e
 	}
 	defer body.Close()
 	for i := from; i < to; i++ {
-		if err := w.chunk(body, i, stall.Reset); err != nil {
+		if err := w.chunk(ctx, body, i, stall.Reset); err != nil {
 			return n, cause(ctx, err)
 		}
 		w.part.flush(i)
@@ -101,7 +101,7 @@ func (w *worker) stream(ctx context.Context, src Source, from, to int) (n int, e
 }
 
 // chunk reads one chunk. The bytes are written to disk before they are verified.
-func (w *worker) chunk(body io.Reader, i int, onData func()) error {
+func (w *worker) chunk(ctx context.Context, body io.Reader, i int, onData func()) error {
 	p := w.part
 	offset, left := p.spanOf(i)
 	w.hash.Reset()
@@ -114,6 +114,7 @@ func (w *worker) chunk(body io.Reader, i int, onData func()) error {
 			if _, err := p.file.WriteAt(w.buf[:n], offset); err != nil {
 				return &diskFailure{diskError(p.cache, p.object, err)}
 			}
+			pace(ctx, p.file, offset, n)
 			offset, left = offset+int64(n), left-int64(n)
 		}
 		if err != nil && left > 0 {

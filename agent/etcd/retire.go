@@ -30,14 +30,8 @@ func (r *Reconciler) Retire(ctx context.Context, cluster, name string) error {
 
 // GoBack ends a move: no master joins any more, and the members of all of them are removed. It can be repeated like Retire.
 func (r *Reconciler) GoBack(ctx context.Context, cluster string) error {
-	for {
-		err := r.closeToMasters(ctx, cluster)
-		if err == nil {
-			break
-		}
-		if !isTransient(err) || r.pause(ctx, pollEvery) != nil {
-			return err
-		}
+	if err := r.BeginGoingBack(ctx, cluster); err != nil {
+		return err
 	}
 
 	return r.removeAll(ctx, cluster, func(record *Lineage) (*Member, error) {
@@ -46,6 +40,16 @@ func (r *Reconciler) GoBack(ctx context.Context, cluster string) error {
 		}
 		return find(record.Members, func(m Member) bool { return m.IsOurs() || !m.IsForeign() && m.Learner }), nil
 	})
+}
+
+// BeginGoingBack is the first step of GoBack. The masters step aside when they see it.
+func (r *Reconciler) BeginGoingBack(ctx context.Context, cluster string) error {
+	for {
+		err := r.closeToMasters(ctx, cluster)
+		if !isTransient(err) || r.pause(ctx, pollEvery) != nil {
+			return err
+		}
+	}
 }
 
 // ErrNoWayBack means that no foreign member would remain.

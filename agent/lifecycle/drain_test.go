@@ -39,7 +39,7 @@ func TestLoadBalancers(t *testing.T) {
 		if heard := s.actions(); strings.Contains(heard, "Complete") {
 			t.Errorf("the instance may end after %s: %s", balancerDelay/2, heard)
 		}
-		time.Sleep(balancerDelay + stepDownLimit)
+		time.Sleep(balancerDelay)
 		if heard := s.actions(); !strings.HasSuffix(heard, "CompleteLifecycleAction minions down") {
 			t.Errorf("actions: %s", heard)
 		}

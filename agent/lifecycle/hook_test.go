@@ -147,7 +147,7 @@ func TestWhoLeavesEtcd(t *testing.T) {
 		"no hook":             {config.Lifecycle{Drain: time.Minute}, groupKey, "Terminated", "stays"},
 		"a spot interruption": {hooks, spotKey, `{"action": "stop", "time": "2000-01-01T00:02:00Z"}`, "stays"},
 	} {
-		play(t, c.hooks, func(s *scene) {
+		playAs(t, true, c.hooks, func(s *scene) {
 			s.set(c.key, c.text)
 			time.Sleep(10 * time.Minute)
 

@@ -24,12 +24,16 @@ const (
 	drainEvery = 5 * time.Second
 	// shutdownReserve is the part of the notice period reserved for the kubelet to stop pods that could not be evicted.
 	shutdownReserve = 15 * time.Second
+	// releaseLimit is how long EC2 may take to free an elastic IP address. Its answer may be lost with that address.
+	releaseLimit = 10 * time.Second
 )
 
 // Watcher handles one node's notices.
 type Watcher struct {
 	*node.Base
 	Server
+	// ReleaseAddress frees the node's elastic IP address.
+	ReleaseAddress func(context.Context) error
 
 	cloud    node.Cloud
 	settings Settings
@@ -106,6 +110,9 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	defer stop()
 	if hook != nil {
 		helpers.Go(func() { hook.sendHeartbeats(heartbeats, func() bool { return true }) })
+	}
+	if !notice.Early { // otherwise the instance may come back, and has no successor
+		w.runStep(ctx, releaseLimit, w.ReleaseAddress, "the elastic IP address stays until the instance is terminated")
 	}
 	began, reserve := time.Now(), shutdownReserve
 	if w.settings.Server {

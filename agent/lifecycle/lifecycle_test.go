@@ -98,21 +98,27 @@ type scene struct {
 	*testing.T
 	*instance
 	*node.Base
-	node   *node.Node
-	launch *Launch
-	began  time.Time
-	server *kubetest.Server
-	client *kube.Client
-	mu     sync.Mutex
-	budget bool // protects the pod "guarded"
-	steps  atomic.Int32
-	saved  atomic.Int32         // 1 if Save ran before StepDown
-	slept  atomic.Int64         // nanoseconds that the machine was hibernated
-	left   atomic.Pointer[bool] // the argument of Leave
-	vacant atomic.Bool          // the controller manager has no leader
+	node     *node.Node
+	launch   *Launch
+	began    time.Time
+	server   *kubetest.Server
+	client   *kube.Client
+	mu       sync.Mutex
+	budget   bool                 // protects the pod "guarded"
+	steps    []string             // what the server was told to do
+	stopping atomic.Bool          // the machine shuts down
+	unsaved  atomic.Bool          // the store lacks the last voter's writes
+	slept    atomic.Int64         // nanoseconds that the machine was hibernated
+	left     atomic.Pointer[bool] // the argument of Leave
+	vacant   atomic.Bool          // the controller manager has no leader
 }
 
 func play(t *testing.T, lifecycle config.Lifecycle, story func(*scene)) {
+	t.Helper()
+	playAs(t, false, lifecycle, story)
+}
+
+func playAs(t *testing.T, isServer bool, lifecycle config.Lifecycle, story func(*scene)) {
 	t.Helper()
 	i := &instance{says: map[string]string{groupKey: "InService"}}
 	clients := awstest.Clients(t, i)
@@ -138,12 +144,14 @@ func play(t *testing.T, lifecycle config.Lifecycle, story func(*scene)) {
 		n := &node.Node{Inputs: &node.Inputs{Clients: clients, Config: config.Config{Lifecycle: lifecycle},
 			Facts: facts.Facts{Instance: facts.Instance{ID: "i-1", Lifecycle: "spot"}, Tags: facts.Tags{All: map[string]string{groupTag: "minions"}}}},
 			Want: &plan.Plan{Node: "i-1", Units: []plan.Unit{{Name: "kubelet.service"}}}}
-		members := Members{
-			Save:     func(context.Context) error { s.saved.Store(1 - s.steps.Load()); return nil },
-			StepDown: func(ctx context.Context) error { s.steps.Add(1); <-ctx.Done(); return ctx.Err() },
-			Leave:    func(_ context.Context, terminated bool) error { s.left.Store(&terminated); return nil },
+		if isServer {
+			n.Want.Etcd = []plan.Etcd{{Name: "main"}}
 		}
-		w := &Watcher{Base: s.Base, cloud: n.Cloud(), settings: SettingsOf(n), Members: members,
+		s.Units = systemd{stopping: &s.stopping}
+		if err := s.Host.MkdirAll("/run/rekindle"); err != nil {
+			t.Fatal(err)
+		}
+		w := &Watcher{Base: s.Base, cloud: n.Cloud(), settings: SettingsOf(n), Server: s.parts(), ReleaseAddress: s.step("release"),
 			metadata: s.instance, clock: &clock{since: time.Now(), slept: func() time.Duration { return time.Duration(s.slept.Load()) }},
 			client: func() (*kube.Client, error) { return s.client, nil }}
 		s.node, s.launch = n, &Launch{Base: s.Base}
@@ -251,23 +259,18 @@ func TestTermination(t *testing.T) {
 			t.Errorf("actions: %s", heard)
 		}
 		s.want("the Node", s.state(), "true guarded")
-		if s.steps.Load() > 0 {
-			t.Error("etcd's leader steps down before the pods have moved")
-		}
+		s.want("the steps before the drain", s.done(), "release")
 		warned := slices.ContainsFunc(s.Recorder.Snapshot().Warnings, func(w status.Warning) bool { return w.Reason == reasons.InstanceEnding })
 		waits := s.Recorder.Snapshot().Waits
 		if !warned || len(waits) != 1 || !strings.Contains(waits[0].Last, "default/guarded") {
 			t.Errorf("warned %t, waits %+v", warned, waits)
 		}
 		s.protect(false)
-		time.Sleep(4*drainEvery + stepDownLimit) // one round evicts, the next finds nothing left; etcd never answers
+		time.Sleep(4 * drainEvery) // one round evicts, the next finds nothing left
 		if heard := s.actions(); !strings.HasSuffix(heard, "CompleteLifecycleAction minions down") {
 			t.Errorf("actions: %s", heard)
 		}
 		s.want("the Node", s.state(), "true")
-		if n := s.steps.Load(); n != 1 || s.saved.Load() != 1 {
-			t.Errorf("etcd's leader stepped down %d times; what was written was saved before: %d", n, s.saved.Load())
-		}
 		if !s.Ending.Load() {
 			t.Error("other nodes do not hear that this one ends")
 		}
@@ -297,7 +300,7 @@ func TestDrainEnds(t *testing.T) {
 				if heard := s.actions(); strings.Contains(heard, "CompleteLifecycleAction minions down") {
 					t.Errorf("completed early: %s", heard)
 				}
-				time.Sleep(2*pollInterval + stepDownLimit)
+				time.Sleep(2 * pollInterval)
 				if heard := s.actions(); !strings.HasSuffix(heard, "CompleteLifecycleAction minions down") {
 					t.Errorf("actions: %s", heard)
 				}

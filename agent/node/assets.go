@@ -40,12 +40,15 @@ func (a *Assets) File(asset plan.Asset) (path, sha256 string, err error) {
 	return a.Store.File(object), object.SHA256, nil
 }
 
-// Prefetch downloads and flushes a plan's assets without applying the plan.
+// Prefetch downloads and flushes a plan's assets without applying the plan. It takes its time on a node with etcd.
 func (n *Node) Prefetch(ctx context.Context, want *plan.Plan) (err error) {
 	ctx, span := progress.Step(ctx, "fetch")
 	defer func() { span.Done(err) }()
 	ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Assets)
 	defer cancel()
+	if len(want.Etcd) > 0 {
+		ctx = assets.Paced(ctx)
+	}
 	if err := n.Engine.Assets.Fetch(ctx, want.Assets); err != nil {
 		return err
 	}

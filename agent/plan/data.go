@@ -106,6 +106,7 @@ type EtcdCluster struct {
 	PeerPort    int
 	MetricsPort int
 	MetricsHost string
+	CPU         string // the request of its pod
 	// Digest changes with the member's configuration, which restarts its pod or unit.
 	Digest string
 }

@@ -59,7 +59,7 @@ func (m *maker) etcdData() EtcdData {
 		}
 		e.Clusters = append(e.Clusters, EtcdCluster{
 			Name: name, DataDir: "/var/lib/etcd/" + name, ConfigPath: "/etc/etcd/" + name + ".yaml",
-			ClientPort: p.client, PeerPort: p.peer, MetricsPort: p.metrics, MetricsHost: host,
+			ClientPort: p.client, PeerPort: p.peer, MetricsPort: p.metrics, MetricsHost: host, CPU: m.etcdCPU(name),
 		})
 		if len(c.Endpoints) > 0 {
 			continue
@@ -72,6 +72,15 @@ func (m *maker) etcdData() EtcdData {
 		}
 	}
 	return e
+}
+
+// etcdCPU returns the request of a member's pod, which is its weight on a busy master. The main one outweighs the API server, where the
+// static pods still fit.
+func (m *maker) etcdCPU(cluster string) string {
+	if cluster == "main" && m.in.Facts.Machine.CPUs >= 2 {
+		return "300m"
+	}
+	return "100m"
 }
 
 func (e EtcdData) url(host string, port int) string { return e.scheme() + "://" + hostPort(host, port) }

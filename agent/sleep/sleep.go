@@ -9,7 +9,7 @@ import (
 
 // For waits for Jitter(d). It returns the context's cause if ctx ends first.
 func For(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(Jitter(d))
+	timer := time.NewTimer(Jitter(max(d, 0)))
 	defer timer.Stop()
 	select {
 	case <-timer.C:

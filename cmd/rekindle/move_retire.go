@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -126,9 +127,7 @@ func (m *moveContext) goBack(c *cobra.Command, yes, force bool) error {
 		return err
 	}
 
-	changing, cancel := context.WithTimeout(c.Context(), moveTimeout)
-	defer cancel()
-	if err := m.etcd.Reconciler(m.operator.Store, m.logger).GoBack(changing, m.operator.Cluster); err != nil {
+	if err := m.removeOurs(c, survey); err != nil {
 		return fmt.Errorf("%w; terminate no master yet, and run this again", err)
 	}
 	if !answers {
@@ -137,4 +136,22 @@ func (m *moveContext) goBack(c *cobra.Command, yes, force bool) error {
 	}
 	fmt.Fprintln(out, "The cluster is back with its old masters. Now terminate the new masters and minions, and delete their Nodes.")
 	return nil
+}
+
+// removeOurs removes the new masters' members once their API servers have no clients.
+func (m *moveContext) removeOurs(c *cobra.Command, survey move.Survey) error {
+	ctx, cancel := context.WithTimeout(c.Context(), moveTimeout+time.Minute)
+	defer cancel()
+	reconciler := m.etcd.Reconciler(m.operator.Store, m.logger)
+	if err := reconciler.BeginGoingBack(ctx, m.operator.Cluster); err != nil {
+		return err
+	}
+
+	if survey.ServesOurs(m.Record) {
+		fmt.Fprintln(c.OutOrStdout(), "Waiting up to a minute for the new masters to step aside.")
+		if !m.etcd.AwaitAside(ctx, m.Record, m.Ours.Prefix()) {
+			fmt.Fprintln(c.OutOrStdout(), "An API server of a new master still runs. Its clients may hang until you terminate that master.")
+		}
+	}
+	return reconciler.GoBack(ctx, m.operator.Cluster)
 }

@@ -207,6 +207,8 @@ func (n Node) allowTagged(p *Policy) {
 		p.allow(all, "ec2:DescribeAddresses")
 		p.allow([]string{instances, n.arn("ec2", "network-interface/*")}, "ec2:AssociateAddress")
 		tagged("elastic-ip/*", "ec2:AssociateAddress", tag)
+		p.allow([]string{n.arn("ec2", "network-interface/*")}, "ec2:DisassociateAddress")
+		tagged("elastic-ip/*", "ec2:DisassociateAddress", tag)
 	}
 	if tag := n.Config.Addresses.NetworkInterface; tag != "" {
 		p.allow(all, "ec2:DescribeNetworkInterfaces")

@@ -99,6 +99,8 @@ files:
 - path: /etc/kubernetes/encryption/config.yaml
   mode: "0600"
   when: '{{ .Kubernetes.Encrypts }}'
+- path: /etc/systemd/system/system.slice.d/10-rekindle.conf
+  when: '{{ carries "main" "pod" }}'
 - path: /etc/systemd/system/rekindle-kms.service
   when: '{{ if .Kubernetes.KMSKey }}true{{ end }}'
 - path: /etc/kubernetes/manifests/kube-apiserver.yaml

@@ -25,7 +25,7 @@ import (
 const store = "s3://rekindle-addresses/cluster"
 
 // Five load balancers race for three addresses. Three get one each, and the other two become ready with a warning. When a holder
-// terminates, one of the two takes over its address. The master attaches the network interface of its zone.
+// gets notice, one of the two takes over its address. The master attaches the network interface of its zone.
 func TestRace(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and boots a cluster")
@@ -64,7 +64,7 @@ func TestRace(t *testing.T) {
 	userData = append(userData, "addresses: {elasticIP: rekindle:address=ingress}\n"...)
 	var all []string
 	for range 5 {
-		i, err := r.Cloud.Launch(cloud.InstanceSpec{Role: region.NodeProfile, UserData: userData, Metadata: cloud.MetadataOptions{Tags: true},
+		i, err := r.Cloud.Launch(cloud.InstanceSpec{Role: region.NodeProfile, UserData: userData, Spot: true, Metadata: cloud.MetadataOptions{Tags: true},
 			Tags: map[string]string{"rekindle:role": "loadbalancer", "rekindle:cluster": "demo"}})
 		if err != nil {
 			t.Fatal(err)
@@ -117,11 +117,11 @@ func TestRace(t *testing.T) {
 	}
 
 	a, _ := r.Cloud.Address(pool[0])
-	r.Cloud.Terminate(a.Instance)
+	r.Cloud.InterruptSpot(a.Instance, time.Now().Add(2*time.Minute))
 	all = slices.DeleteFunc(all, func(id string) bool { return id == a.Instance })
 	took = labtest.Await(ctx, t, "four nodes and three addresses", func() error {
-		if len(has()) < 3 {
-			return errors.New("an address is free")
+		if now := has(); len(now) < 3 || now[a.PublicIP.String()] == a.Instance {
+			return errors.New("the address has not moved")
 		}
 		return settled()
 	})

@@ -124,7 +124,7 @@ func (g *Group) record(change func(*Testimony)) {
 }
 
 func (g *Group) repeat(ctx context.Context, check Check) {
-	for ; ctx.Err() == nil; _ = sleep.For(ctx, sleep.Jitter(check.Pause)) {
+	for ; ctx.Err() == nil; _ = sleep.For(ctx, check.Pause) {
 		start := time.Now()
 		err := check.Do(ctx)
 		if ctx.Err() != nil || errors.Is(err, ErrMoved) {

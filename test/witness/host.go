@@ -4,8 +4,6 @@ import (
 	"context"
 	"os"
 	"time"
-
-	"rekindle/agent/sleep"
 )
 
 const (
@@ -25,7 +23,8 @@ func (g *Group) measureHost(ctx context.Context) {
 	defer file.Close()
 	_ = os.Remove(file.Name())
 
-	for due := time.Now(); sleep.For(ctx, time.Until(due)) == nil; due = time.Now().Add(hostEvery) {
+	for due := time.Now(); ctx.Err() == nil; due = time.Now().Add(hostEvery) {
+		time.Sleep(time.Until(due))
 		if _, err := file.WriteAt([]byte{0}, 0); err != nil || file.Sync() != nil {
 			return
 		}

@@ -55,6 +55,7 @@ func (m *Members) Run(ctx context.Context, cloud node.Cloud, reconciler *etcd.Re
 			},
 			StepAside: func(ctx context.Context) func() { return m.StepAside(ctx, "defragmentation of etcd "+member.Name) },
 		}
+		loops.Go(func() { m.yieldToOldMasters(running, reconciler, member) })
 		loops.Go(func() { m.attend(running, member) })
 		loops.Go(func() { maintainer.Run(running) })
 		loops.Go(func() {

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -95,8 +94,8 @@ type seats struct {
 
 func (s *seats) clients() witness.Options {
 	healthy := func(ctx context.Context) bool {
-		said, _ := s.cluster.Command(ctx, "status", s.cluster.Store()) // the exit code repeats the verdict
-		return slices.Contains(strings.Fields(said), "HEALTHY")
+		_, err := s.cluster.Command(ctx, "status", s.cluster.Store())
+		return err == nil
 	}
 	return witness.Options{Routes: []*witness.Route{s.route("Service", apiService), s.route("proxy", apiProxy)}, Healthy: healthy}
 }

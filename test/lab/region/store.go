@@ -16,6 +16,7 @@ import (
 
 	agentstore "rekindle/agent/store"
 	example "rekindle/examples/aws"
+	"rekindle/test/cloud"
 	"rekindle/test/s3"
 )
 
@@ -28,18 +29,23 @@ const (
 
 // CreateStore creates the bucket for a store (s3://bucket/prefix) and grants both profiles the same permissions as examples/aws.
 func (r *Region) CreateStore(ctx context.Context, store string) error {
+	return CreateStore(ctx, r.Cloud, r.S3, store, r.options.NodeProfile)
+}
+
+// CreateStore is Region.CreateStore for any cloud and S3 server.
+func CreateStore(ctx context.Context, c *cloud.Cloud, server *s3.Server, store, nodeProfile string) error {
 	bucket, prefix, err := splitStore(store)
 	if err != nil {
 		return err
 	}
-	if err := r.S3.CreateBucket(ctx, bucket); err != nil {
+	if err := server.CreateBucket(ctx, bucket); err != nil {
 		return err
 	}
 	policies := map[string][]byte{}
-	for role, policy := range map[string][]byte{MasterProfile: example.Masters, r.options.NodeProfile: example.Nodes} {
-		policies[role] = []byte(strings.NewReplacer("PARTITION", r.Cloud.Partition(), "BUCKET/PREFIX/", bucket+"/"+prefix, "BUCKET", bucket).Replace(string(policy)))
+	for role, policy := range map[string][]byte{MasterProfile: example.Masters, nodeProfile: example.Nodes} {
+		policies[role] = []byte(strings.NewReplacer("PARTITION", c.Partition(), "BUCKET/PREFIX/", bucket+"/"+prefix, "BUCKET", bucket).Replace(string(policy)))
 	}
-	_, err = r.allow(ctx, bucket, policies)
+	_, err = allow(ctx, c, server, bucket, policies)
 	return err
 }
 
@@ -49,7 +55,7 @@ func (r *Region) Limit(ctx context.Context, store string, policies map[string][]
 	if err != nil {
 		return err
 	}
-	actions, err := r.allow(ctx, bucket, policies)
+	actions, err := allow(ctx, r.Cloud, r.S3, bucket, policies)
 	for role := range policies {
 		r.Cloud.Limit(role, actions[role]...)
 	}
@@ -57,7 +63,7 @@ func (r *Region) Limit(ctx context.Context, store string, policies map[string][]
 }
 
 // allow derives a bucket's policy from the roles' IAM policies. It returns all allowed actions, by role.
-func (r *Region) allow(ctx context.Context, bucket string, policies map[string][]byte) (actions map[string][]string, err error) {
+func allow(ctx context.Context, c *cloud.Cloud, server *s3.Server, bucket string, policies map[string][]byte) (actions map[string][]string, err error) {
 	actions = map[string][]string{}
 	var all []s3.Statement
 	for role, policy := range policies {
@@ -69,9 +75,9 @@ func (r *Region) allow(ctx context.Context, bucket string, policies map[string][
 		}
 		for _, s := range parsed.Statement {
 			actions[role] = append(actions[role], s.Action...)
-			out := s3.Statement{Actions: s.Action, Principals: []string{fmt.Sprintf("arn:%s:iam::%s:role/%s", r.Cloud.Partition(), r.Cloud.AccountID(), role)}}
+			out := s3.Statement{Actions: s.Action, Principals: []string{fmt.Sprintf("arn:%s:iam::%s:role/%s", c.Partition(), c.AccountID(), role)}}
 			for _, resource := range s.Resource {
-				if path, ok := strings.CutPrefix(resource, "arn:"+r.Cloud.Partition()+":s3:::"+bucket); ok {
+				if path, ok := strings.CutPrefix(resource, "arn:"+c.Partition()+":s3:::"+bucket); ok {
 					out.Resources = append(out.Resources, strings.TrimPrefix(path, "/"))
 				}
 			}
@@ -80,7 +86,7 @@ func (r *Region) allow(ctx context.Context, bucket string, policies map[string][
 			}
 		}
 	}
-	return actions, r.S3.SetPolicy(ctx, bucket, all...)
+	return actions, server.SetPolicy(ctx, bucket, all...)
 }
 
 // oneOrMore is a JSON string or list of strings.

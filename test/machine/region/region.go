@@ -182,21 +182,9 @@ func (r *Region) identify(key string) (s3.Identity, bool) {
 	return s3.Identity{}, false
 }
 
-// publish creates the bucket, grants both instance profiles the access that a cluster needs, and publishes the assets.
+// publish creates the bucket, grants both instance profiles what `rekindle iam` prints, and publishes the assets.
 func (r *Region) publish(ctx context.Context) error {
-	if err := r.S3.CreateBucket(ctx, r.bucket()); err != nil {
-		return err
-	}
-	master := []string{r.arn("iam", "role/"+lab.MasterProfile)}
-	both := append(master, r.arn("iam", "role/"+lab.NodeProfile))
-	err := r.S3.SetPolicy(ctx, r.bucket(),
-		s3.Statement{Principals: both, Actions: []string{"s3:ListBucket"}, Resources: []string{""}},
-		s3.Statement{Principals: master, Actions: []string{"s3:ListBucketVersions"}, Resources: []string{""}},
-		s3.Statement{Principals: both, Actions: []string{"s3:GetObject"}, Resources: []string{
-			"cluster.yaml", "manifest.json", "manifest.minisig", "objects/*", "roles/*", "pki/public/*", "discovery/*"}},
-		s3.Statement{Principals: both, Actions: []string{"s3:GetObject", "s3:PutObject"}, Resources: []string{"nodes/*"}},
-		s3.Statement{Principals: master, Actions: []string{"s3:GetObject", "s3:PutObject", "s3:DeleteObject"}, Resources: []string{"*"}},
-	)
+	err := lab.CreateStore(ctx, r.Cloud, r.S3, r.Store(), lab.NodeProfile)
 	if err != nil || r.Replica || r.Unpublished {
 		r.audit.Published(r.Assets)
 		return err

@@ -1,0 +1,131 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"rekindle/agent/apply"
+	"rekindle/agent/aside"
+	"rekindle/agent/config"
+	"rekindle/agent/osfile"
+	"rekindle/agent/sleep"
+)
+
+type systemd struct {
+	apply.Units
+	stopping *atomic.Bool
+}
+
+func (s systemd) Stopping(context.Context) (bool, error) { return s.stopping.Load(), nil }
+
+func (s *scene) note(step string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.steps = append(s.steps, step)
+}
+
+func (s *scene) step(name string) func(context.Context) error {
+	return func(context.Context) error { s.note(name); return nil }
+}
+
+func (s *scene) done() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return strings.Join(s.steps, " ")
+}
+
+func (s *scene) parts() Server {
+	return Server{
+		Announce: s.step("announce"),
+		Save:     s.step("save"),
+		StepAside: func(context.Context, aside.Work) func() {
+			s.note("aside")
+			return func() { s.note("back") }
+		},
+		Leave: func(_ context.Context, terminated bool) error {
+			s.note("leave")
+			s.left.Store(&terminated)
+			return nil
+		},
+		Close: func(ctx context.Context) (err error) {
+			s.note("close")
+			for err == nil && s.unsaved.Load() {
+				err = sleep.For(ctx, time.Second)
+			}
+			return err
+		},
+	}
+}
+
+// A master steps aside only when its end is certain and near, because it may be the only one.
+func TestWhenAServerStepsAside(t *testing.T) {
+	const spot = `{"action": "terminate", "time": "2000-01-01T00:02:00Z"}` // synctest's clock begins two minutes earlier
+	for name, c := range map[string]struct {
+		hooks       config.Lifecycle
+		key, text   string
+		soon, later string
+	}{
+		"its group waits":         {hooks, groupKey, "Terminated", "release save announce aside leave close", ""},
+		"its group does not wait": {config.Lifecycle{Drain: time.Minute}, groupKey, "Terminated", "release save", ""},
+		"a spot interruption":     {hooks, spotKey, spot, "release save", " aside close"},
+		"a recommendation":        {config.Lifecycle{Drain: time.Minute, DrainOnRebalance: true}, rebalanceKey, "{}", "save", ""},
+	} {
+		playAs(t, true, c.hooks, func(s *scene) {
+			s.set(c.key, c.text)
+			time.Sleep(50 * time.Second)
+			s.want(name+", soon", s.done(), c.soon)
+			time.Sleep(20 * time.Second)
+			s.want(name+", later", s.done(), c.soon+c.later)
+
+			s.set(c.key, "")
+			time.Sleep(time.Minute)
+			if done := s.done(); strings.Count(done, "aside") != strings.Count(done, "back") {
+				t.Errorf("%s, withdrawn: got %q, want the master back", name, done)
+			}
+		})
+	}
+}
+
+func TestLastVoterKeepsItsInstanceForItsWrites(t *testing.T) {
+	playAs(t, true, hooks, func(s *scene) {
+		ended := func() string {
+			return fmt.Sprint(strings.Contains(s.actions(), "CompleteLifecycleAction minions down"))
+		}
+		s.unsaved.Store(true)
+		s.set(groupKey, "Terminated")
+		time.Sleep(30 * time.Minute)
+		s.want("ended without the store", ended(), "false")
+
+		s.unsaved.Store(false)
+		time.Sleep(time.Minute)
+		s.want("ended with the store", ended(), "true")
+	})
+}
+
+func TestShutdownWaitsForAServer(t *testing.T) {
+	playAs(t, true, hooks, func(s *scene) {
+		waits := func() string {
+			file, err := os.Open(s.Host.Root() + servingPath)
+			if err != nil {
+				s.Fatal(err)
+			}
+			defer file.Close()
+			return fmt.Sprint(osfile.TryLock(file, osfile.Exclusive) != nil)
+		}
+
+		s.protect(true)
+		s.unsaved.Store(true)
+		s.stopping.Store(true)
+		time.Sleep(time.Minute)
+		s.want("the steps", s.done(), "save aside close")
+		s.want("the shutdown waits", waits(), "true")
+
+		time.Sleep(time.Minute)
+		s.want("the shutdown still waits", waits(), "false")
+	})
+}
