@@ -40,15 +40,15 @@ SIZE_LIMIT := 80000000
 # have no deadlines, and get the processor time that the others leave.
 GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh demo-fresh test-race test-simulations+test-scripts test-network test-golden \
                test-kubernetes
-SIMULATED   := test-survival+test-boots+test-clusters
-NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(SIMULATED)
-RELEASE     := $(GATE) test-long test-crashes test-rules test-bench idle:test-model $(SIMULATED) test-rights test-addons test-containerd test-machine+test-image \
+IN_THE_LAB  := test-survival+test-boots+test-clusters
+NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
+RELEASE     := $(GATE) test-long test-crashes test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
                test-planned test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
-.PHONY: help demo cluster cluster-down deps deps-machines deps-release build packages image clean golden test test-all test-gate test-release test-vm \
+.PHONY: help storm demo cluster cluster-down deps deps-machines deps-release build packages image clean golden test test-all test-gate test-release test-vm \
         $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
         bench-fleet bench-cost bench-failover bench-rollout bench-status
 
@@ -131,6 +131,13 @@ lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/pla
 
 golden: ## rewrite the golden files; review the diff
 	@$(GO) test -count=1 $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
+
+storm: NAME = $(if $(SIMULATED),simulated,real)-$(if $(SCHEDULE),$(basename $(notdir $(SCHEDULE))),$(or $(SEED),1))$(if $(AGENT),-$(AGENT))
+storm: $(if $(SIMULATED),,build) ## throw faults and planned work at a cluster, and check its promises (root; SEED=1 FOR=30m, SIMULATED=1, SCHEDULE=FILE, AGENT=COMMIT)
+	@$(if $(SIMULATED),,test/lab/binaries/released.sh 2c209649 >/dev/null) # the machines have no network to fetch modules with
+	@agent=$(if $(AGENT),$$(test/lab/binaries/released.sh $(AGENT))) && cd test && \
+	 $(if $(SIMULATED),$(SCRATCH) $(GO) test ./storm/simulated,$(GO) test -tags kubernetes ./kubernetes) -count=1 -v -timeout 0 -run TestStorm \
+	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),30m) -schedule '$(abspath $(SCHEDULE))' -binary "$$agent"
 
 test-all: ## run lint, the race detector, the slow unit tests and scripts, and the simulated clusters (after make deps; root for a few)
 	@test/tiers/run.sh $(NO_MACHINES)

@@ -18,7 +18,7 @@ import (
 const (
 	// askLimit bounds a question to the local API server.
 	askLimit = 3 * time.Second
-	// renewsWithin is longer than the two seconds in which a living holder renews its Lease.
+	// renewsWithin is longer than the two seconds in which a living holder renews its Lease, also with jitter.
 	renewsWithin = 3 * time.Second
 )
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"rekindle/agent/aside"
-	"rekindle/agent/sleep"
 )
 
 const (
@@ -41,7 +40,10 @@ func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
 	case notice.Early || notice.Group:
 		return
 	default: // a spot interruption
-		_ = sleep.For(ctx, time.Until(notice.At.Add(-asideReserve))) // an error: the notice has changed
+		select {
+		case <-time.After(time.Until(notice.At) - asideReserve):
+		case <-ctx.Done():
+		}
 	}
 	if ctx.Err() != nil {
 		return

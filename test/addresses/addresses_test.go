@@ -20,6 +20,7 @@ import (
 	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
+	"rekindle/test/witness/wait"
 )
 
 const store = "s3://rekindle-addresses/cluster"
@@ -90,7 +91,7 @@ func TestRace(t *testing.T) {
 		}
 		return errors.Join(errs...)
 	}
-	took := labtest.Await(ctx, t, "five nodes and three addresses", settled)
+	took := wait.Must(ctx, t, "five nodes and three addresses", settled)
 	first := has()
 	t.Logf("after %s: %v", took, first)
 	if len(first) != 3 {
@@ -119,7 +120,7 @@ func TestRace(t *testing.T) {
 	a, _ := r.Cloud.Address(pool[0])
 	r.Cloud.InterruptSpot(a.Instance, time.Now().Add(2*time.Minute))
 	all = slices.DeleteFunc(all, func(id string) bool { return id == a.Instance })
-	took = labtest.Await(ctx, t, "four nodes and three addresses", func() error {
+	took = wait.Must(ctx, t, "four nodes and three addresses", func() error {
 		if now := has(); len(now) < 3 || now[a.PublicIP.String()] == a.Instance {
 			return errors.New("the address has not moved")
 		}

@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/status"
 	"rekindle/test/boots/site"
 	"rekindle/test/cloud"
+	"rekindle/test/witness/wait"
 )
 
 // bootLimit bounds every wait for a node, on top of the test's own delays. It allows for a slow, shared host.
@@ -197,17 +198,13 @@ func (p *place) waits(m *site.Machine, name string) status.Pending {
 func (p *place) until(m *site.Machine, what string, done func(*status.Status) bool) *status.Status {
 	p.t.Helper()
 	var last *status.Status
-	for end := time.Now().Add(bootLimit); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		now, err := m.Status()
-		if err != nil {
-			continue
+	wait.Within(p.t, bootLimit, what, func() (err error) {
+		if last, err = m.Status(); err == nil && !done(last) {
+			err = fmt.Errorf("%+v", last)
 		}
-		if last = now; done(now) {
-			return now
-		}
-	}
-	p.t.Fatalf("no %s within %s: %+v", what, bootLimit, last)
-	return nil
+		return err
+	})
+	return last
 }
 
 // took returns the time since the agent was started.

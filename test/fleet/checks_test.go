@@ -187,7 +187,7 @@ func (f *fleet) member(ctx context.Context, masters []*machine) error {
 	if want := ids(masters); !slices.Equal(listed, want) {
 		return fmt.Errorf("the record has the members %v; the masters are %v", listed, want)
 	}
-	members, err := f.writer.client.MemberList(ctx)
+	members, err := f.writer.Client.MemberList(ctx)
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (f *fleet) member(ctx context.Context, masters []*machine) error {
 
 // same checks that all members have the same leader and the same KV hash at one revision.
 func (f *fleet) same(ctx context.Context, masters []*machine) error {
-	now, err := f.writer.client.Get(ctx, "\x00")
+	now, err := f.writer.Client.Get(ctx, "\x00")
 	if err != nil {
 		return err
 	}
@@ -218,11 +218,11 @@ func (f *fleet) same(ctx context.Context, masters []*machine) error {
 	}
 	var first view
 	for i, endpoint := range f.endpoints(masters) {
-		says, err := f.writer.client.Status(ctx, endpoint)
+		says, err := f.writer.Client.Status(ctx, endpoint)
 		if err != nil {
 			return err
 		}
-		hash, err := f.writer.client.HashKV(ctx, endpoint, now.Header.Revision)
+		hash, err := f.writer.Client.HashKV(ctx, endpoint, now.Header.Revision)
 		if err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/status"
 	"rekindle/test/kubernetes/cluster"
 	lab "rekindle/test/lab/region"
+	"rekindle/test/witness/wait"
 )
 
 // sizes maps each role to its group size.
@@ -140,20 +141,12 @@ func (f *fleet) await(ctx context.Context, what string, ask func(context.Context
 
 // awaited polls ask until it succeeds, or returns its last error when ctx ends. Meanwhile it keeps the writer's endpoints current.
 func (f *fleet) awaited(ctx context.Context, ask func(context.Context) error) error {
-	for {
+	return wait.For(ctx, "the fleet", func() error {
 		f.follow()
 		asking, cancel := context.WithTimeout(ctx, askLimit)
-		err := errors.Join(f.Err(), ask(asking))
-		cancel()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-time.After(lookEvery):
-		case <-ctx.Done():
-			return fmt.Errorf("not in time: %w", err)
-		}
-	}
+		defer cancel()
+		return errors.Join(f.Err(), ask(asking))
+	})
 }
 
 // follow points the writer at the ready masters.
@@ -165,7 +158,7 @@ func (f *fleet) follow() {
 		s, err := m.Status()
 		return err != nil || f.apart[m.ID] || s.State != status.StateReady && s.State != status.StateDegraded
 	})
-	f.writer.speak(f.endpoints(ready))
+	f.writer.Follow(f.endpoints(ready))
 }
 
 // tell prints a scenario's result and appends it to scenarios.txt.

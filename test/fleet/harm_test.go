@@ -4,7 +4,6 @@ package fleet
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"strings"
 	"time"
@@ -13,7 +12,7 @@ import (
 // harm tests the checks themselves. It injects small faults into a healthy cluster, expects look to detect each, and undoes them.
 func (f *fleet) harm() {
 	minion, master := of(f.all(), "minion")[0], of(f.all(), "master")[0]
-	key := fmt.Sprintf("%s%06d", writePrefix, 0)
+	key := f.writer.Key(0)
 	on := func(m *machine, command string) func(context.Context) error {
 		return func(ctx context.Context) error {
 			_, err := m.Run(ctx, "sh", "-c", command)
@@ -25,8 +24,8 @@ func (f *fleet) harm() {
 		found    string // expected in look's error
 		do, undo func(ctx context.Context) error
 	}{
-		{"acknowledged and are not there", func(ctx context.Context) error { _, err := f.writer.client.Delete(ctx, key); return err },
-			func(ctx context.Context) error { _, err := f.writer.client.Put(ctx, key, key); return err }},
+		{"acknowledged and are not there", func(ctx context.Context) error { _, err := f.writer.Client.Delete(ctx, key); return err },
+			func(ctx context.Context) error { _, err := f.writer.Client.Put(ctx, key, "0"); return err }},
 		{"failed units: broken.service", on(minion, "systemd-run --quiet --wait --unit=broken false || true"), on(minion, "systemctl reset-failed")},
 		{"etcd-gone.internal.demo", on(minion, "echo 10.61.0.99 etcd-gone.internal.demo >> /etc/hosts"),
 			on(minion, "grep -v etcd-gone /etc/hosts > /tmp/hosts; cat /tmp/hosts > /etc/hosts")},

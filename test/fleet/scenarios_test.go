@@ -84,7 +84,7 @@ func allMasters(ctx context.Context, f *fleet) (string, error) {
 		return "", err
 	}
 	served := time.Since(killed)
-	f.writer.speak(client.Endpoints())
+	f.writer.Follow(client.Endpoints())
 	lost, err := f.writer.forgive(ctx, killed, deltasBehind)
 	return fmt.Sprintf(", etcd served after %.1f s, %d keys of the last seconds were lost", served.Seconds(), lost), errors.Join(err, client.Close())
 }

@@ -20,6 +20,7 @@ import (
 	"rekindle/test/kubernetes/cluster"
 	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/region"
+	"rekindle/test/witness"
 )
 
 var disasters = flag.Bool("disasters", false, "lose a region, and replace authorities")
@@ -33,7 +34,7 @@ type disaster struct {
 	replica string // a directory
 	key     *cloud.Key
 	uid     string // of the Deployment
-	writer  *writer
+	seen    witness.Testimony
 	lost    time.Time
 	stop    func() error // ends the replication
 }
@@ -94,14 +95,10 @@ func (d *disaster) prepare(ctx context.Context, w *world) (err error) {
 	return errors.Join(err, w.under(ctx, d.key))
 }
 
-func (d *disaster) lose(ctx context.Context, w *world) error {
-	writing, stop := context.WithTimeout(ctx, 4*replicaLag)
-	defer stop()
-	d.writer = newWriter(w)
-	d.writer.pause = 100 * time.Millisecond
-	d.writer.run(writing)
+func (d *disaster) lose(ctx context.Context, w *world) (err error) {
+	d.seen, err = w.witnessed(ctx, w.Outsiders(), func(ctx context.Context) error { return sleep.For(ctx, 4*replicaLag) })
 	d.lost = time.Now()
-	return d.stop()
+	return errors.Join(err, d.stop())
 }
 
 func (d *disaster) failOver(ctx context.Context, w *world) error {
@@ -138,22 +135,19 @@ func (d *disaster) failOver(ctx context.Context, w *world) error {
 	return nil
 }
 
-// count checks that the writes that arrived are the first ones, without a gap, and that the loss is within the lag.
+// count checks that the loss is within the lag.
 func (d *disaster) count(ctx context.Context, w *world) error {
-	out, err := w.Kubectl(ctx, "get", "configmaps", "--selector=by=writer", "--output=name")
-	if err != nil {
+	lost, err := w.lost(ctx, d.seen)
+	if err != nil || len(lost) == 0 {
 		return err
 	}
-	acknowledged, arrived := d.writer.acknowledged.Load(), int64(len(strings.Fields(out)))
-	loss := time.Duration(acknowledged-arrived) * 4 * replicaLag / time.Duration(acknowledged)
-	w.Logf("measured: %d of %d acknowledged writes are lost, those of the last %s", acknowledged-arrived, acknowledged, loss.Round(time.Second))
+
+	loss := d.lost.Sub(lost[0].To)
+	w.Logf("measured: %d of %d acknowledged writes are lost, those of the last %s", len(lost), len(d.seen.Beyond(0)), loss.Round(time.Second))
 	if loss > 2*replicaLag {
 		return errors.New("more is lost than the replica's lag explains")
 	}
-
-	d.writer.world = w
-	d.writer.acknowledged.Store(arrived)
-	return d.writer.kept(ctx)
+	return nil
 }
 
 func unfenced(ctx context.Context, w *world) error {

@@ -35,6 +35,12 @@ func TestMain(m *testing.M) {
 		o.CloudController = *from == "" && !*sick && !*encrypted && !*publications && !*disasters && !*moving && !*plannedWork
 		o.Kubeadm = *moving
 		o.Registry = o.CloudController
+		if storming.Out != "" {
+			o.CloudController, o.Registry = false, false
+		}
+		if storming.MayHave("upgrade") {
+			o.Next, o.Versions.Kubernetes = o.Versions, "1.36.8"
+		}
 		if *from == "" {
 			return
 		}
@@ -122,7 +128,11 @@ func life(t *testing.T, o cluster.Options, steps []step) {
 				errs = append(errs, m.Save(context.Background(), given.Out))
 			}
 		}
-		if err := errors.Join(append(errs, c.Close())...); err != nil {
+		errs = append(errs, c.Close())
+		if t.Failed() {
+			errs = append(errs, c.SaveLogs(given.Out))
+		}
+		if err := errors.Join(errs...); err != nil {
 			t.Error(err)
 		}
 	})

@@ -11,12 +11,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"rekindle/agent/kube"
@@ -250,109 +248,4 @@ func (w *world) succeeded(ctx context.Context, nodes int, gone ...string) error 
 		}
 	}
 	return w.NodesReady(ctx, nodes)
-}
-
-// whileWriting calls happens under API write load, and checks that no acknowledged write is lost.
-func (w *world) whileWriting(ctx context.Context, happens func(context.Context) error) error {
-	writing, stop := context.WithCancel(ctx)
-	writer := newWriter(w)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		writer.run(writing)
-	}()
-	defer func() { stop(); <-done }()
-	if err := w.Await(ctx, "writes", writer.reached(20)); err != nil {
-		return err
-	}
-	if err := happens(ctx); err != nil {
-		return err
-	}
-	if err := w.Await(ctx, "writes", writer.reached(writer.acknowledged.Load()+20)); err != nil {
-		return err
-	}
-	stop()
-	<-done
-	if err := writer.kept(ctx); err != nil {
-		return err
-	}
-	w.Logf("measured: %d writes, the longest took %s, none lost", writer.acknowledged.Load(), writer.longest.Round(time.Millisecond))
-	return nil
-}
-
-// writer creates ConfigMaps in sequence and retries each until it is acknowledged.
-type writer struct {
-	*world
-	pause        time.Duration // between writes
-	begun        int64         // makes this writer's ConfigMap names unique
-	acknowledged atomic.Int64
-	longest      time.Duration // read only after run returns
-	when         time.Time     // start of the longest write
-}
-
-func newWriter(w *world) *writer { return &writer{world: w, begun: time.Now().Unix()} }
-
-func (w *writer) name(i int64) string { return fmt.Sprintf("written-%d-%d", w.begun, i) }
-
-func (w *writer) run(ctx context.Context) {
-	client, err := w.Client()
-	for start := time.Now(); ctx.Err() == nil; {
-		if err == nil {
-			err = w.write(ctx, client)
-		}
-		if err == nil {
-			if took := time.Since(start); took > w.longest {
-				w.longest, w.when = took, start
-			}
-			w.acknowledged.Add(1)
-			time.Sleep(w.pause)
-			start = time.Now()
-			continue
-		}
-		client, err = w.Client() // reconnect, to reach a live master
-	}
-}
-
-func (w *writer) write(ctx context.Context, client *kube.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	_, err := kube.Write(ctx, client, kube.ConfigMaps, &corev1.ConfigMap{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Name: w.name(w.acknowledged.Load()), Namespace: "default", Labels: map[string]string{"by": "writer"}},
-	})
-	if apierrors.IsAlreadyExists(err) { // the response to the previous attempt was lost
-		return nil
-	}
-	return err
-}
-
-// kept returns an error if an acknowledged ConfigMap is missing.
-func (w *writer) kept(ctx context.Context) error {
-	client, err := w.Client()
-	if err != nil {
-		return err
-	}
-	all, err := kube.List[corev1.ConfigMap](ctx, client, kube.ConfigMaps, "default", metav1.ListOptions{LabelSelector: "by=writer"})
-	if err != nil {
-		return err
-	}
-	there := map[string]bool{}
-	for _, m := range all {
-		there[m.Name] = true
-	}
-	for i := range w.acknowledged.Load() {
-		if !there[w.name(i)] {
-			return fmt.Errorf("%s was acknowledged, and is not there", w.name(i))
-		}
-	}
-	return nil
-}
-
-func (w *writer) reached(n int64) func(context.Context) error {
-	return func(context.Context) error {
-		if now := w.acknowledged.Load(); now < n {
-			return fmt.Errorf("%d acknowledged", now)
-		}
-		return nil
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/status"
 	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/region"
+	"rekindle/test/witness"
 )
 
 var moving = flag.Bool("move", false, "move a cluster of kubeadm in: nothing else is tested")
@@ -306,11 +307,11 @@ func (r *removal) cleanUp(ctx context.Context, w *world) error {
 // loseMasters terminates all masters with their disks. The cluster that the store brings back is the old one.
 func (r *removal) loseMasters(ctx context.Context, w *world) error {
 	s, lost := r.witnesses, w.of("master")
-	v := &visitor{url: s.visitors[len(s.visitors)-1].url}
-	visiting, leave := context.WithCancel(ctx)
-	s.running.Go(func() { v.run(visiting) })
-	defer s.running.Wait()
-	defer leave()
+	visitor, err := witness.Start(ctx, witness.Options{Checks: s.visitor()})
+	if err != nil {
+		return err
+	}
+	defer visitor.Stop()
 
 	if err := w.backedUp(ctx); err != nil {
 		return err
@@ -325,10 +326,12 @@ func (r *removal) loseMasters(ctx context.Context, w *world) error {
 	}
 	w.Logf("measured: the old token reads the Secret %s after the loss", time.Since(start).Round(100*time.Millisecond))
 
-	err := w.Await(ctx, "the successors", func(ctx context.Context) error { return errors.Join(w.settled(), w.NodesReady(ctx, 5)) })
-	leave()
-	s.running.Wait()
-	return errors.Join(err, v.err(), s.sameObjects(ctx, w), s.writer.kept(ctx))
+	settled := w.Await(ctx, "the successors", func(ctx context.Context) error { return errors.Join(w.settled(), w.NodesReady(ctx, 5)) })
+	missing, err := w.lost(ctx, s.group.Testimony())
+	if len(missing) > 0 {
+		err = fmt.Errorf("%d acknowledged writes are lost", len(missing))
+	}
+	return errors.Join(settled, err, visitor.Stop().Unharmed(), s.sameObjects(ctx, w))
 }
 
 // backedUp waits until the store has all that etcd has now.

@@ -9,15 +9,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rekindle/agent/sleep"
+	"rekindle/test/kubernetes/cluster"
 	"rekindle/test/machine/region"
+	"rekindle/test/witness"
 )
 
 // movePauseLimit is the longest that a write to the API may take during a move.
@@ -55,20 +59,18 @@ subjects: [{kind: ServiceAccount, name: reader, namespace: default}]
 // witnesses use the cluster throughout a move: a writer, clients of a Service, and the holder of an old token.
 type witnesses struct {
 	running sync.WaitGroup
-	life    context.Context //nolint:containedctx // they outlive the steps
 	stop    context.CancelFunc
 
-	writer   *writer
+	group    *witness.Group
 	nodePort string
-	visitors []*visitor
-	leave    context.CancelFunc // ends the newest visitor
+	via      atomic.Pointer[string] // the address at which the Service is asked
 	holder   holder
 	objects  []string // from before the move, with their UIDs
 }
 
 // startWitnesses creates the workloads, and starts to use them. The Service is asked at a node port of via.
 func startWitnesses(ctx context.Context, w *world, via *region.Machine) (*witnesses, error) {
-	for _, manifest := range []string{steady, tenants} {
+	for _, manifest := range []string{cluster.Steady, tenants} {
 		if _, err := w.KubectlInput(ctx, fmt.Sprintf(manifest, w.Agnhost()), "apply", "-f", "-"); err != nil {
 			return nil, err
 		}
@@ -77,7 +79,7 @@ func startWitnesses(ctx context.Context, w *world, via *region.Machine) (*witnes
 		return nil, err
 	}
 
-	s := &witnesses{writer: newWriter(&world{Cluster: w.Cluster})}
+	s := &witnesses{}
 	var errs [4]error
 	s.nodePort, errs[0] = w.Kubectl(ctx, "get", "service/steady", "-o", "jsonpath={.spec.ports[0].nodePort}")
 	s.holder.token, errs[1] = w.Kubectl(ctx, "create", "token", "reader", "--duration=3h")
@@ -87,11 +89,30 @@ func startWitnesses(ctx context.Context, w *world, via *region.Machine) (*witnes
 		return nil, err
 	}
 
-	s.life, s.stop = context.WithCancel(context.WithoutCancel(ctx))
-	s.writer.pause = 200 * time.Millisecond
-	s.running.Go(func() { s.writer.run(s.life) })
-	s.running.Go(func() { s.holder.run(s.life, w.Front()) })
-	return s, s.visit(ctx, w, via)
+	users := w.Outsiders()
+	users.Checks = s.visitor()
+	err := s.visit(ctx, w, via)
+	if err == nil {
+		s.group, err = witness.Start(ctx, users)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	s.stop = stop
+	s.running.Go(func() { s.holder.run(life, w.Front()) })
+	return s, nil
+}
+
+// atNodePort names the client of the Service.
+const atNodePort = "node port"
+
+func (s *witnesses) visitor() []witness.Check {
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, *s.via.Load())
+	}
+	return []witness.Check{witness.Visitor(atNodePort, "http://steady/hostname", dial)}
 }
 
 func (w *world) workloadsReady(ctx context.Context) error {
@@ -107,23 +128,15 @@ func (w *world) workloadsReady(ctx context.Context) error {
 
 // visit moves the Service's client to another node once that answers, as a load balancer would.
 func (s *witnesses) visit(ctx context.Context, w *world, via *region.Machine) error {
-	v := &visitor{url: fmt.Sprintf("http://%s:%s/hostname", via.PrivateIP, s.nodePort)}
-	if err := w.Await(ctx, "the node port", func(ctx context.Context) error { _, err := fetch(ctx, v.url); return err }); err != nil {
-		return err
-	}
-
-	visiting, leave := context.WithCancel(s.life)
-	s.running.Go(func() { v.run(visiting) })
-	if s.leave != nil {
-		s.leave()
-	}
-	s.visitors, s.leave = append(s.visitors, v), leave
-	return nil
+	address := net.JoinHostPort(via.PrivateIP.String(), s.nodePort)
+	defer s.via.Store(&address)
+	return w.Await(ctx, "the node port", func(ctx context.Context) error { _, err := fetch(ctx, "http://"+address+"/hostname"); return err })
 }
 
 // end stops the witnesses. It may be called twice, and on nil.
 func (s *witnesses) end() {
 	if s != nil {
+		s.group.Stop()
 		s.stop()
 		s.running.Wait()
 	}
@@ -131,20 +144,21 @@ func (s *witnesses) end() {
 
 // testify stops the witnesses, and fails if any of them has suffered.
 func (s *witnesses) testify(ctx context.Context, w *world) error {
+	content := s.group.Await(ctx)
 	s.end()
-	asked, errs := 0, []error{s.writer.kept(ctx), s.sameObjects(ctx, w)}
-	for _, v := range s.visitors {
-		asked, errs = asked+v.asked, append(errs, v.err())
+	seen := s.group.Testimony()
+	errs := []error{content, seen.Consistent(), seen.Served(atNodePort), s.sameObjects(ctx, w)}
+	if pause := seen.LongestPause(); pause > movePauseLimit {
+		errs = append(errs, fmt.Errorf("no write succeeded for %s", pause))
 	}
-	if s.writer.longest > movePauseLimit {
-		errs = append(errs, fmt.Errorf("a write took %s, from %s", s.writer.longest, s.writer.when.Format(time.TimeOnly)))
+	if harm := seen.Unharmed(); harm != nil { // kubeadm's API servers do not step aside
+		w.Log(harm)
 	}
 	if len(s.holder.refusals) > 0 || s.holder.reads == 0 {
 		errs = append(errs, fmt.Errorf("the old token read the Secret %d times, and was refused: %q", s.holder.reads, s.holder.refusals))
 	}
 
-	w.Logf("measured: %d requests to the Service; %d writes, the longest took %s; %d reads of the Secret with the old token; %d UIDs", asked,
-		s.writer.acknowledged.Load(), s.writer.longest.Round(time.Millisecond), s.holder.reads, len(s.objects))
+	w.Logf("measured: %s; %d reads of the Secret with the old token; %d UIDs", seen, s.holder.reads, len(s.objects))
 	return errors.Join(errs...)
 }
 
@@ -152,7 +166,7 @@ func (s *witnesses) testify(ctx context.Context, w *world) error {
 func (w *world) objects(ctx context.Context) ([]string, error) {
 	const kinds = "namespaces,deployments,replicasets,statefulsets,daemonsets,services,secrets,configmaps,serviceaccounts,roles,rolebindings," +
 		"clusterroles,clusterrolebindings,poddisruptionbudgets"
-	out, err := w.Kubectl(ctx, "get", kinds, "--all-namespaces", "--selector=by!=writer",
+	out, err := w.Kubectl(ctx, "get", kinds, "--all-namespaces",
 		"-o", `jsonpath={range .items[*]}{.kind}/{.metadata.namespace}/{.metadata.name}={.metadata.uid} {end}`)
 	return strings.Fields(out), err
 }

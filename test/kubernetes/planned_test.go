@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"rekindle/agent/status"
-	"rekindle/test/witness"
 )
 
 var plannedWork = flag.Bool("planned", false, "do each kind of planned work on three masters, beside the witnesses")
@@ -39,29 +38,6 @@ func TestPlannedWork(t *testing.T) {
 			return errors.Join(w.Cloud.SetDesired("master", 1), w.Await(ctx, "nodes", func(ctx context.Context) error { return w.NodesReady(ctx, 2) }))
 		})},
 	})
-}
-
-// witnessed does something beside witnesses, and logs their figures. It fails if data is lost, or if the status hides their suffering.
-func (w *world) witnessed(ctx context.Context, o witness.Options, do func(context.Context) error) (witness.Testimony, error) {
-	group, err := witness.Start(ctx, o)
-	if err != nil {
-		return witness.Testimony{}, err
-	}
-	if err = do(ctx); err == nil {
-		err = group.Await(ctx)
-	}
-
-	seen := group.Stop()
-	w.Logf("measured: %s", seen)
-	return seen, errors.Join(err, seen.Consistent(), seen.Admitted())
-}
-
-// unnoticed returns a step that fails if any of the cluster's users notices the work.
-func unnoticed(work func(context.Context, *world) error) func(context.Context, *world) error {
-	return func(ctx context.Context, w *world) error {
-		seen, err := w.witnessed(ctx, w.Users(), func(ctx context.Context) error { return work(ctx, w) })
-		return errors.Join(err, seen.Unharmed())
-	}
 }
 
 // settle waits for the end of the roll-out, and for every agent to be ready.

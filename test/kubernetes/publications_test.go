@@ -97,7 +97,7 @@ func TestFirstPublication(t *testing.T) {
 
 // refuses publishes a mistake, and checks that one node tries it and recovers. Then it undoes the publication.
 func (w *world) refuses(ctx context.Context, o cluster.Options, m mistake) error {
-	if _, err := w.KubectlInput(ctx, outside, "apply", "-f", "-"); err != nil {
+	if err := w.DeploySteady(ctx); err != nil {
 		return err
 	}
 	if _, err := w.Rollout(ctx, "status", "--wait"); err != nil {
@@ -149,12 +149,8 @@ func (w *world) publishPaused(ctx context.Context, o cluster.Options, m mistake)
 func (w *world) watched(ctx context.Context, happens func() (string, error)) (string, error) {
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
-	client, api := newCaller(w), newWriter(w)
-	api.pause = 200 * time.Millisecond
 	tried, behind := map[string]bool{}, time.Duration(0)
 	var running sync.WaitGroup
-	running.Go(func() { client.run(watching) })
-	running.Go(func() { api.run(watching) })
 	running.Go(func() {
 		for stored, since := int64(0), time.Now(); watching.Err() == nil; time.Sleep(250 * time.Millisecond) {
 			for _, m := range w.Machines() {
@@ -170,15 +166,19 @@ func (w *world) watched(ctx context.Context, happens func() (string, error)) (st
 		}
 	})
 
-	said, err := happens()
+	var said string
+	seen, err := w.witnessed(ctx, w.Users(), func(context.Context) (err error) {
+		said, err = happens()
+		return err
+	})
 	stop()
 	running.Wait()
-	w.Logf("measured: %d nodes tried it; the longest pause of the Service %s, of %d writes to the API %s, of backups %s", len(tried),
-		client.longest.Round(time.Millisecond), api.acknowledged.Load(), api.longest.Round(time.Millisecond), behind.Round(time.Second))
-	if err == nil && (len(tried) != 1 || client.longest > pauseLimit || behind > 30*time.Second) {
+
+	w.Logf("measured: %d nodes tried it; the longest pause of backups was %s", len(tried), behind.Round(time.Second))
+	if err == nil && (len(tried) != 1 || behind > 30*time.Second) {
 		err = errors.New("more was harmed than one node")
 	}
-	return said, errors.Join(err, api.kept(ctx))
+	return said, errors.Join(err, seen.Served(cluster.ByName))
 }
 
 func inTurn(s *status.Status) bool {

@@ -18,7 +18,9 @@ import (
 
 	"rekindle/agent/kube"
 	"rekindle/test/cloud"
+	"rekindle/test/kubernetes/cluster"
 	"rekindle/test/machine/region"
+	"rekindle/test/witness"
 )
 
 var refreshed = flag.Int("refresh", 0, "replace every node of a cluster with three masters and so many minions")
@@ -59,7 +61,7 @@ func launchSpot(ctx context.Context, w *world) error {
 const warmup = 5 * time.Second
 
 // refresh replaces the masters one at a time, then the minions a third at a time. Meanwhile one client queries three pods behind a load
-// balancer every 50 ms, and another writes to the API.
+// balancer, beside the other witnesses.
 func refresh(ctx context.Context, w *world) error {
 	url, err := w.balanced(ctx)
 	if err != nil {
@@ -68,34 +70,20 @@ func refresh(ctx context.Context, w *world) error {
 	early := &earlyEnds{cloud: w.Cloud}
 	w.Cloud.Subscribe(cloud.Subscriber{OnTerminate: early.note})
 
-	working, stop := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	client, api := &visitor{url: url}, newWriter(w)
-	api.pause = 20 * time.Millisecond
-	running.Go(func() { client.run(working) })
-	running.Go(func() { api.run(working) })
-	start := time.Now()
-	for _, group := range []string{"master", "minion"} {
-		if err = w.replace(ctx, group); err != nil {
-			break
+	users := w.Users()
+	users.Checks = append(users.Checks, witness.Visitor("load balancer", url, nil))
+	seen, err := w.witnessed(ctx, users, func(ctx context.Context) error {
+		if err := w.replace(ctx, "master"); err != nil {
+			return err
 		}
-	}
-	took := time.Since(start)
-	stop()
-	running.Wait()
-	w.Logf("measured: %d requests, %d failed", client.asked, len(client.failures))
-	w.Logf("measured: %d writes, the longest took %s, after %s", api.acknowledged.Load(),
-		api.longest.Round(time.Millisecond), api.when.Sub(start).Round(time.Second))
-	w.Logf("measured: the whole took %s", took.Round(time.Second))
-	if err = errors.Join(err, client.err(), early.err()); err != nil {
-		return err
-	}
-	return api.kept(ctx)
+		return w.replace(ctx, "minion")
+	})
+	return errors.Join(err, seen.Unharmed(), early.err())
 }
 
 // balanced creates a LoadBalancer Service with three pods and returns its URL.
 func (w *world) balanced(ctx context.Context) (url string, err error) {
-	text := strings.Replace(fmt.Sprintf(steady, w.Agnhost()), "type: NodePort", "type: LoadBalancer", 1)
+	text := strings.Replace(fmt.Sprintf(cluster.Steady, w.Agnhost()), "type: NodePort", "type: LoadBalancer", 1)
 	if out, err := w.KubectlInput(ctx, text, "apply", "-f", "-"); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)
 	}

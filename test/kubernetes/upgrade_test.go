@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -26,7 +25,7 @@ var (
 )
 
 // TestUpgrade changes two lines in the cluster.yaml of a running three-master cluster. Kubernetes and etcd then upgrade by one minor
-// version automatically, and pods serve throughout.
+// version automatically, and no client notices.
 func TestUpgrade(t *testing.T) {
 	if *from == "" {
 		t.Skip("by hand: make test-upgrade")
@@ -36,41 +35,20 @@ func TestUpgrade(t *testing.T) {
 	life(t, o, []step{
 		{"six nodes are Ready", bootLimit, launch(3, 3)},
 		{"a Deployment of six serves", time.Minute, deploy},
-		{"all run the next versions", 25 * time.Minute, func(ctx context.Context, w *world) error { return upgrade(ctx, w, o) }},
+		{"the cluster is at rest", 3 * time.Minute, func(ctx context.Context, w *world) error {
+			return errors.Join(w.DeploySteady(ctx), w.settle(ctx))
+		}},
+		{"all run the next versions", 25 * time.Minute, unnoticed(func(ctx context.Context, w *world) error { return upgrade(ctx, w, o) })},
 		{"pods find Services by name", time.Minute, names},
 	})
 }
 
-// outside exposes the web pods on a NodePort and keeps at least four of them available.
-const outside = `apiVersion: v1
-kind: Service
-metadata: {name: outside}
-spec: {type: NodePort, selector: {app: web}, ports: [{port: 80, targetPort: 8080, nodePort: 30080}]}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata: {name: web}
-spec: {minAvailable: 4, selector: {matchLabels: {app: web}}}
-`
-
 func upgrade(ctx context.Context, w *world, o cluster.Options) error {
-	if _, err := w.KubectlInput(ctx, outside, "apply", "-f", "-"); err != nil {
-		return err
-	}
-	asking, stop := context.WithCancel(ctx)
-	defer stop()
-	client, api := newCaller(w), newWriter(w)
-	done := make(chan struct{}, 2)
-	go func() { client.run(asking); done <- struct{}{} }()
-	go func() { api.run(asking); done <- struct{}{} }()
-	if err := w.Await(ctx, "writes", api.reached(10)); err != nil {
-		return err
-	}
 	if err := w.Upgrade(ctx, o); err != nil {
 		return err
 	}
 	said, start := "", time.Now()
-	err := w.Await(ctx, "the next versions", func(ctx context.Context) error {
+	return w.Await(ctx, "the next versions", func(ctx context.Context) error {
 		now, all, err := w.versions(ctx)
 		if err == nil && now != said {
 			w.Logf("measured: after %s: %s", time.Since(start).Round(time.Second), now)
@@ -81,22 +59,7 @@ func upgrade(ctx context.Context, w *world, o cluster.Options) error {
 		}
 		return err
 	})
-	stop()
-	<-done
-	<-done
-	w.Logf("measured: %d answers of pods, the longest pause %s; %d writes to the API, the longest took %s, after %s", client.answers,
-		client.longest.Round(time.Millisecond), api.acknowledged.Load(), api.longest.Round(time.Millisecond), api.when.Sub(start).Round(time.Second))
-	if err == nil && client.longest > pauseLimit {
-		err = fmt.Errorf("no pod answered for %s", client.longest)
-	}
-	if err != nil {
-		return err
-	}
-	return api.kept(ctx)
 }
-
-// pauseLimit is the longest allowed gap between responses, for a client that tries another node after one second.
-const pauseLimit = 5 * time.Second
 
 // versions summarises the versions of the kubelets and static pods, and reports whether all are upgraded and no Node is cordoned.
 func (w *world) versions(ctx context.Context) (now string, all bool, err error) {
@@ -135,32 +98,4 @@ func (w *world) versions(ctx context.Context) (now string, all bool, err error) 
 	}
 	slices.Sort(texts)
 	return strings.Join(texts, ", "), all, nil
-}
-
-// caller queries the Service from outside the cluster. Like a load balancer, it moves to the next node after a failure.
-type caller struct {
-	*world
-	answers int
-	longest time.Duration // read answers and longest only after run returns
-}
-
-func newCaller(w *world) *caller { return &caller{world: w} }
-
-func (c *caller) run(ctx context.Context) {
-	last, next := time.Now(), 0
-	for ctx.Err() == nil {
-		machines := c.Machines()
-		m := machines[next%len(machines)]
-		trying, cancel := context.WithTimeout(ctx, time.Second)
-		_, err := fetch(trying, "http://"+net.JoinHostPort(m.PrivateIP.String(), "30080")+"/hostname")
-		cancel()
-		if err != nil {
-			next++
-			continue
-		}
-		c.answers++
-		c.longest = max(c.longest, time.Since(last))
-		last = time.Now()
-		time.Sleep(20 * time.Millisecond)
-	}
 }

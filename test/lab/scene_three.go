@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"rekindle/agent/etcd"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/verify"
+	"rekindle/test/witness/ledger"
 )
 
 // three scales up to three masters, kills the leader under write load, and then kills all three at once.
@@ -60,8 +62,8 @@ func (s *stage) loseLeader(ctx context.Context, before held) error {
 		return err
 	}
 	defer followers.stop()
-	writer := startWriter(ctx, client)
-	defer writer.stop()
+	writer := ledger.Start(ctx, ledger.Options{Client: client, Prefix: "/writer/", Pause: 10 * time.Millisecond, Limit: 200 * time.Millisecond})
+	defer writer.Stop()
 	killed, err := s.kill([]*node.Node{leader})
 	if err != nil {
 		return err
@@ -69,7 +71,7 @@ func (s *stage) loseLeader(ctx context.Context, before held) error {
 	if err := s.ready(ctx, "replace", 3, []*node.Node{leader}); err != nil {
 		return err
 	}
-	writer.stop()
+	writer.Stop()
 	if err := followers.settle(ctx, killed); err != nil {
 		return err
 	}
@@ -81,11 +83,16 @@ func (s *stage) loseLeader(ctx context.Context, before held) error {
 	if err != nil {
 		return err
 	}
-	s.losses = append(s.losses, loss{"the leader of three", writer.longest, before.State, after, record.Generation, now.Generation})
+	lost, err := writer.Lost(ctx)
+	if err != nil {
+		return err
+	}
+	pause := writer.LongestGap(time.Time{})
+	s.losses = append(s.losses, loss{"the leader of three", pause, before.State, after, record.Generation, now.Generation})
 	return errors.Join(
 		s.told("data", fmt.Sprintf("all %s keys have the values that were written", count(after.Keys)), same(before.State, after)),
 		s.told("writes", fmt.Sprintf("etcd acknowledged %s writes meanwhile and lost none; the longest pause was %s",
-			count(len(writer.acknowledged)), duration(writer.longest)), writer.check(ctx, client)),
+			count(len(writer.Acked())), duration(pause)), wrongIf(len(lost) > 0, "etcd has lost %d of them", len(lost))),
 		s.told("lineage", fmt.Sprintf("the generation is still %d, and etcd has %s", now.Generation, voters(now)),
 			wrongIf(now.Generation != record.Generation || now.State != etcd.Running || voters(now) != "3 voters", "%+v", now)),
 		followers.told(goOnLimit),

@@ -6,6 +6,7 @@ package machine
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -19,6 +20,7 @@ import (
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/node"
 	"rekindle/test/machine/nspawn"
+	"rekindle/test/witness/wait"
 )
 
 const (
@@ -200,12 +202,12 @@ func (m *machine) until(unit, name, want string) {
 
 func (m *machine) eventually(what string, done func() bool) {
 	m.t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(lookAgain) {
-		if done() {
-			return
+	wait.Within(m.t, patience, what, func() error {
+		if !done() {
+			return errors.New("not yet")
 		}
-	}
-	m.t.Fatalf("not within %s: %s", patience, what)
+		return nil
+	})
 }
 
 // journal returns the output of journalctl with the given arguments.

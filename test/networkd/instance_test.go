@@ -26,6 +26,7 @@ import (
 	"rekindle/test/cloud"
 	"rekindle/test/machine/nspawn"
 	"rekindle/test/vpc"
+	"rekindle/test/witness/wait"
 )
 
 const (
@@ -224,15 +225,7 @@ func (i *instance) settle(name string) {
 
 func (i *instance) eventually(what string, try func() error) {
 	i.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		err := try()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			i.t.Fatalf("not within %s: %s: %v", patience, what, err)
-		}
-	}
+	wait.Within(i.t, patience, what, try)
 }
 
 // attachSecond moves another port of the VPC into the instance, as eth1.

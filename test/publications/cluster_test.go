@@ -26,6 +26,7 @@ import (
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 	"rekindle/test/lab/sharedapi"
+	"rekindle/test/witness/wait"
 )
 
 const (
@@ -92,12 +93,7 @@ func (c *cluster) must(err error) {
 
 func (c *cluster) await(what string, ask func() error) time.Duration {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
-	defer cancel()
-	return labtest.Await(ctx, c.t, what, func() error {
-		time.Sleep(200 * time.Millisecond)
-		return ask()
-	})
+	return wait.Within(c.t, patience, what, ask)
 }
 
 // write replaces a file of the directory. It may be a link to a shared program, so it is removed first.

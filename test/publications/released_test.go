@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,16 +14,6 @@ import (
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/node"
 )
-
-// buildReleased builds the agent of a release from the repository's history.
-func buildReleased(t *testing.T, commit string) string {
-	dir := t.TempDir()
-	script := `git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar xf - -C "$2" && cd "$2" && go build -buildvcs=false -o released ./cmd/rekindle`
-	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", commit, dir).CombinedOutput(); err != nil {
-		t.Fatalf("building %s, which needs the git history: %v\n%s", commit, err, out)
-	}
-	return filepath.Join(dir, "released")
-}
 
 // A cluster of an earlier release is in the middle of a roll-out, and its nodes are replaced one by one. The change reaches all nodes, and a
 // bad publication stops at the first node while both releases run.
@@ -46,11 +34,11 @@ func replaceReleased(t *testing.T, commit string) {
 		return
 	}
 	set := programs(t)
-	image := filepath.Join(t.TempDir(), "rekindle") // what new nodes run
-	if err := binaries.Link(buildReleased(t, commit), image); err != nil {
+	released, err := binaries.Released(t.Context(), commit)
+	if err != nil {
 		t.Fatal(err)
 	}
-	c := open(t, set, image)
+	c := open(t, set, released)
 	old := append(c.Members("master"), c.Members("minion")...)
 
 	// An agent of a5a9b47a looks for publications only when it resyncs.
@@ -67,7 +55,7 @@ func replaceReleased(t *testing.T, commit string) {
 		return nil
 	})
 
-	c.must(errors.Join(os.Remove(image), binaries.Link(set.Rekindle, image)))
+	c.UseAgent(set.Rekindle)
 	for _, n := range []*node.Node{old[0], old[3], old[1]} {
 		c.lose(n)
 		c.await("its successor is ready", c.ready)
@@ -92,7 +80,7 @@ func replaceReleased(t *testing.T, commit string) {
 	correct()
 	c.write("cluster.yaml", []byte(strings.Replace(string(c.good), "57", "58", 1)))
 	c.stable(c.publish())
-	_, err := c.having("58")
+	_, err = c.having("58")
 	c.must(err)
 }
 

@@ -16,6 +16,7 @@ import (
 	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
+	"rekindle/test/witness/wait"
 )
 
 // The store's bucket and prefix.
@@ -155,7 +156,7 @@ func (c *Cluster) End(nodes ...*node.Node) {
 // Await polls ask until it returns nil. On timeout it fails the test with the last error.
 func (c *Cluster) Await(ctx context.Context, what string, ask func() error) {
 	c.t.Helper()
-	labtest.Await(ctx, c.t, what, ask)
+	wait.Must(ctx, c.t, what, ask)
 }
 
 // Says waits until the agent's status for etcd main satisfies holds.

@@ -44,7 +44,7 @@ func TestReplacedUnderLoad(t *testing.T) {
 		w.More(ctx, 50)
 		w.Stop()
 		acked := w.Acked()
-		pause := w.Pause()
+		pause := w.LongestGap(time.Time{})
 		client := c.Client(c.Masters()...)
 		after := c.Read(ctx, client)
 		if n := w.Survived(t, after); n != len(acked) {
@@ -59,7 +59,7 @@ func TestReplacedUnderLoad(t *testing.T) {
 		}
 		c.Generation(1)
 		c.Whole(ctx, client, 3)
-		c.sawAll(ctx, client, len(acked), seen)
+		c.sawAll(ctx, client, w.LatestKey(), len(acked), seen)
 		t.Logf("measured: %d masters replaced, %d of them the leader, %d elections, %d writes acknowledged and none lost, longest pause %v",
 			replacements, leaders, last-first, len(acked), pause.Round(time.Millisecond))
 	})
@@ -81,7 +81,7 @@ func (c *Cluster) replace(ctx context.Context, w *Writer, victim *node.Node) {
 
 // sawAll checks that the watcher saw every write to the watched key, in order. A value appears twice if a write was retried after a lost
 // response.
-func (c *Cluster) sawAll(ctx context.Context, client *clientv3.Client, writes int, seen func() []string) {
+func (c *Cluster) sawAll(ctx context.Context, client *clientv3.Client, watched string, writes int, seen func() []string) {
 	c.t.Helper()
 	now, err := client.Get(ctx, watched)
 	if err != nil || len(now.Kvs) != 1 {

@@ -11,53 +11,34 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/status"
+	"rekindle/test/witness/ledger"
 )
 
-// watched is the key that the writer changes again and again.
-const watched = "/test/watched"
-
-// Acked is a write that etcd acknowledged.
-type Acked struct {
-	Revision int64
-	At       time.Time
-}
-
-// Writer writes keys in sequence and waits for each to be acknowledged.
+// Writer is a ledger whose client follows the ready masters.
 type Writer struct {
-	Name   string // part of its key prefix
-	c      *Cluster
-	Client *clientv3.Client
-	stop   context.CancelFunc
-	done   sync.WaitGroup
-
-	mu    sync.Mutex
-	acked []Acked // indexed by key number
-	began time.Time
+	*ledger.Writer
+	c *Cluster
 }
-
-// pace is the pause between two writes.
-const pace = 5 * time.Millisecond
 
 // NewWriter starts a writer with its own key prefix.
 func (c *Cluster) NewWriter(ctx context.Context, name string) *Writer {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(ctx)
-	w := &Writer{Name: name, c: c, Client: c.Client(c.Masters()...), stop: cancel, began: time.Now()}
-	w.done.Go(func() { w.follow(ctx) })
-	w.done.Go(func() { w.write(ctx) })
-	c.whole.Cleanup(w.Stop)
-	return w
-}
+	o := ledger.Options{Client: c.Client(c.Masters()...), Prefix: "/test/" + name + "/", Pause: 5 * time.Millisecond, Limit: 2 * time.Second}
+	w := &Writer{Writer: ledger.Start(ctx, o), c: c}
 
-// Stop stops the writer and waits for it.
-func (w *Writer) Stop() {
-	w.stop()
-	w.done.Wait()
+	var following sync.WaitGroup
+	following.Go(func() { w.follow(ctx) })
+	c.t.Cleanup(func() {
+		cancel()
+		w.Stop()
+		following.Wait()
+	})
+	return w
 }
 
 // follow keeps the client's endpoints in sync with the ready masters.
 func (w *Writer) follow(ctx context.Context) {
-	var known []string
 	for {
 		select {
 		case <-ctx.Done():
@@ -70,49 +51,8 @@ func (w *Writer) follow(ctx context.Context) {
 				now = append(now, w.c.Etcd("main").Endpoints(n)...)
 			}
 		}
-		if len(now) > 0 && !slices.Equal(now, known) {
-			w.Client.SetEndpoints(now...)
-			known = now
-		}
+		w.Follow(now)
 	}
-}
-
-func (w *Writer) key(number int) string { return fmt.Sprintf("/test/%s/%06d", w.Name, number) }
-
-// write writes the keys. Writes are idempotent, so it retries unacknowledged ones.
-func (w *Writer) write(ctx context.Context) {
-	for number := 0; ctx.Err() == nil; {
-		revision, err := w.put(ctx, number)
-		if err == nil {
-			w.mu.Lock()
-			w.acked = append(w.acked, Acked{revision, time.Now()})
-			w.mu.Unlock()
-			number++
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pace):
-		}
-	}
-}
-
-// put writes a key and changes the watched one, in one transaction.
-func (w *Writer) put(ctx context.Context, number int) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	value := fmt.Sprint(number)
-	answer, err := w.Client.Txn(ctx).Then(clientv3.OpPut(w.key(number), value), clientv3.OpPut(watched, value)).Commit()
-	if err != nil {
-		return 0, err
-	}
-	return answer.Header.Revision, nil
-}
-
-// Acked returns the writes acknowledged so far.
-func (w *Writer) Acked() []Acked {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.acked)
 }
 
 // More waits until n more writes are acknowledged.
@@ -127,24 +67,15 @@ func (w *Writer) More(ctx context.Context, n int) {
 	})
 }
 
-// Pause returns the longest time without an acknowledged write.
-func (w *Writer) Pause() time.Duration {
-	longest, last := time.Duration(0), w.began
-	for _, a := range w.Acked() {
-		longest, last = max(longest, a.At.Sub(last)), a.At
-	}
-	return longest
-}
-
 // Survived returns how many acknowledged writes s holds, counting from the first. It fails the test if there is a gap.
 func (w *Writer) Survived(t *testing.T, s State) int {
 	t.Helper()
 	survived, acked := 0, w.Acked()
-	for survived < len(acked) && s.Keys[w.key(survived)] == fmt.Sprint(survived) {
+	for survived < len(acked) && s.Keys[w.Key(survived)] == fmt.Sprint(survived) {
 		survived++
 	}
 	for n := survived; n < len(acked); n++ {
-		if _, there := s.Keys[w.key(n)]; there {
+		if _, there := s.Keys[w.Key(n)]; there {
 			t.Errorf("write %d is there, and %d, which was before it, is not", n, survived)
 		}
 	}
@@ -155,7 +86,7 @@ func (w *Writer) Survived(t *testing.T, s State) int {
 func (w *Writer) Seen(ctx context.Context) (so func() []string) {
 	var mu sync.Mutex
 	var seen []string
-	events := w.Client.Watch(clientv3.WithRequireLeader(ctx), watched, clientv3.WithRev(1))
+	events := w.Client.Watch(clientv3.WithRequireLeader(ctx), w.LatestKey(), clientv3.WithRev(1))
 	go func() { // until the client ends
 		for answer := range events {
 			mu.Lock()

@@ -21,9 +21,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 
-	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/node"
 	"rekindle/test/vpc"
+	"rekindle/test/witness/wait"
 )
 
 var tools = flag.String("tools", "/opt/terraform", "the conda-forge environment with OpenTofu, Terraform, the AWS provider and Moto")
@@ -93,9 +93,7 @@ func startMoto(t *testing.T, region string) *moto {
 
 func await(t *testing.T, what string, limit time.Duration, ask func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	t.Logf("%s after %s", what, labtest.Await(ctx, t, what, ask))
+	t.Logf("%s after %s", what, wait.Within(t, limit, what, ask))
 }
 
 func (m *moto) url() string { return fmt.Sprintf("http://127.0.0.1:%d", m.port) }

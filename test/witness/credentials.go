@@ -37,9 +37,9 @@ func (c *Credentials) Offer(kubeconfig []byte) error {
 	return nil
 }
 
-// To returns the configuration for an API server's address, whose certificate has the given name.
-func (c *Credentials) To(address, name string, dial Dial) *rest.Config {
+// To returns the configuration for an API server's address.
+func (c *Credentials) To(address string, dial Dial) *rest.Config {
 	config := rest.CopyConfig(c.Config)
-	config.Host, config.ServerName, config.Dial = "https://"+address, name, dial
+	config.Host, config.ServerName, config.Dial = "https://"+address, "kubernetes.default.svc", dial
 	return config
 }

@@ -113,7 +113,7 @@ func (g *Group) Testimony() Testimony {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	t := g.seen // its slices only grow
-	t.To = time.Now()
+	t.To, t.Object = time.Now(), g.object
 	return t
 }
 

@@ -46,6 +46,7 @@ type Verdict struct {
 // Testimony is what a Group has seen. Its span begins when every witness has first succeeded.
 type Testimony struct {
 	Span
+	Object       string        // the name of the writers' ConfigMap
 	Observations []Observation // in the order of their ends
 	History      []Operation
 	Gaps         []Observation // where a watch has missed or repeated a write
@@ -153,4 +154,20 @@ func (t Testimony) String() string {
 		text += fmt.Sprintf("; the host was too busy to judge %d slow requests", len(unjudged))
 	}
 	return text
+}
+
+// LongestPause returns the longest time in which no write was acknowledged.
+func (t Testimony) LongestPause() (longest time.Duration) {
+	last := t.From
+	for _, op := range t.History {
+		if op.isWrite() && op.Acknowledged && op.To.After(last) {
+			longest, last = max(longest, op.To.Sub(last)), op.To
+		}
+	}
+	return longest
+}
+
+// Beyond returns the acknowledged writes that a ConfigMap with that number lacks.
+func (t Testimony) Beyond(number int) []Operation {
+	return slices.DeleteFunc(slices.Clone(t.History), func(op Operation) bool { return !op.Acknowledged || op.Wrote.Number <= number })
 }

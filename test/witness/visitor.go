@@ -38,8 +38,8 @@ func Visitor(name, url string, dial Dial) Check {
 	return Check{Name: name, Pause: 100 * time.Millisecond, Do: visit}
 }
 
-// Resolving returns a Dial that asks a DNS server for each connection's host.
-func Resolving(server string, dial Dial) Dial {
+// resolving returns a Dial that asks a DNS server for each connection's host.
+func resolving(server string, dial Dial) Dial {
 	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return dial(ctx, network, server)
 	}}

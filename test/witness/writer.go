@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// Namespace has the witnesses' objects. Their names begin with "witness-".
-const Namespace = "default"
+// Namespace has the witnesses' objects. Every cluster has it, and no other test uses it.
+const Namespace = "kube-public"
 
 // writer returns a witness that reads and replaces the ConfigMap. Its pause keeps it below client-go's five requests a second.
 func (g *Group) writer(route *Route, number int) Check {

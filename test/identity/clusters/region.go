@@ -14,8 +14,8 @@ import (
 
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
-	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/region"
+	"rekindle/test/witness/wait"
 )
 
 // regionName is in the China partition, the project's primary target.
@@ -80,5 +80,5 @@ func Await(ctx context.Context, t testing.TB, what string, ask func() error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
-	labtest.Await(ctx, t, what, ask)
+	wait.Must(ctx, t, what, ask)
 }

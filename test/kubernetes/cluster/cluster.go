@@ -18,6 +18,7 @@ import (
 	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/nspawn"
 	"rekindle/test/machine/region"
+	"rekindle/test/witness/wait"
 )
 
 // clone copies containerd's store as quickly as a disk snapshot. It hard-links the immutable layers and copies only the databases.
@@ -53,9 +54,14 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	r, err := region.Open(ctx, region.Options{
 		Dir: o.Dir, Image: strings.Join([]string{o.layer(), trees, filepath.Join(baseDir, "bookworm")}, ":"), Assets: o.assets(), Binary: o.Binary,
 		Prefixes: o.Prefixes, Dual: o.Dual, Hooks: o.Hooks, Route53: o.Route53, Replica: o.Replica, Force: o.Force,
-		Unpublished: o.Kubeadm,
+		Unpublished: o.Kubeadm || o.Unpublished,
 		Prepare: func(m *nspawn.Options) error {
 			m.Containers = filepath.Join(m.Dir, "containerd")
+			if o.Machine != nil {
+				if err := o.Machine(m); err != nil {
+					return err
+				}
+			}
 			if o.Bare {
 				return nil
 			}
@@ -192,17 +198,9 @@ func (c *Cluster) Kubeconfig() (string, error) {
 
 // Await polls ask until it succeeds. If ctx ends first, it returns the last error.
 func (c *Cluster) Await(ctx context.Context, what string, ask func(context.Context) error) error {
-	for {
+	return wait.For(ctx, what, func() error {
 		asking, cancel := context.WithTimeout(ctx, 20*time.Second)
-		err := errors.Join(c.Err(), ask(asking))
-		cancel()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("%s: not in time: %w", what, err)
-		}
-	}
+		defer cancel()
+		return errors.Join(c.Err(), ask(asking))
+	})
 }

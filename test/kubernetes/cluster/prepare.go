@@ -48,6 +48,9 @@ type Options struct {
 	Replica         bool         // the cluster is in the second region, whose store starts empty
 	Kubeadm         bool         // kubeadm is among the programs, and the store starts empty
 	Newer           string       // optional agent version to package for an upgrade; see NewerDeb
+	Unpublished     bool         // the store starts empty
+	// Machine, if set, adjusts each machine before it boots.
+	Machine func(*nspawn.Options) error
 }
 
 // clusterYAML is the base of the store's cluster.yaml. Options.Config is appended.

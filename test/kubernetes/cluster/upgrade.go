@@ -21,11 +21,19 @@ func (o Options) next() Options {
 
 // Upgrade publishes the next versions alongside the current ones, as an operator would: more assets and a new cluster.yaml.
 func (c *Cluster) Upgrade(ctx context.Context, o Options) error {
+	if err := o.AddNext(); err != nil {
+		return err
+	}
+	return c.Publish(ctx)
+}
+
+// AddNext is Upgrade without the publication.
+func (o Options) AddNext() error {
 	from := o.next().assets()
 	if err := o.next().writeConfig(); err != nil {
 		return err
 	}
-	err := filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
+	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
@@ -39,10 +47,6 @@ func (c *Cluster) Upgrade(ctx context.Context, o Options) error {
 		}
 		return copyFile(path, to)
 	})
-	if err != nil {
-		return err
-	}
-	return c.Publish(ctx)
 }
 
 // Change adds lines to the store's cluster.yaml.

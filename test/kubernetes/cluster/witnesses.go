@@ -5,15 +5,9 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
-	"sync"
-	"time"
 
 	"k8s.io/client-go/rest"
 
-	"rekindle/agent/reasons"
-	"rekindle/agent/status"
-	"rekindle/test/machine/region"
 	"rekindle/test/witness"
 )
 
@@ -68,92 +62,47 @@ func (c *Cluster) DeploySteady(ctx context.Context) error {
 	return err
 }
 
+// Nodes returns the machines that are up.
+func (c *Cluster) Nodes() (all []witness.Node) {
+	for _, m := range c.Machines() {
+		if m.Up() == nil {
+			all = append(all, witness.Node{ID: m.ID, Group: m.Group, Root: m.Path(""), Dial: m.Net.Dial})
+		}
+	}
+	return all
+}
+
 // Clients returns the witnesses of the API. They sit on a minion, and use the Service `kubernetes` and the node's proxy.
-func (c *Cluster) Clients() witness.Options { return (&seats{cluster: c}).clients() }
+func (c *Cluster) Clients() witness.Options {
+	seats := &witness.Seats{Nodes: c.Nodes}
+	healthy := func(ctx context.Context) bool {
+		_, err := c.Command(ctx, "status", c.Store())
+		return err == nil
+	}
+	return witness.Options{Routes: []*witness.Route{seats.Route("Service", apiService), seats.Route("proxy", apiProxy)}, Healthy: healthy}
+}
 
 // Users returns all witnesses: the Clients, new pods, and a visitor of Steady, which must exist.
 func (c *Cluster) Users() witness.Options {
-	s := &seats{cluster: c}
-	o := s.clients()
+	o, seats := c.Clients(), &witness.Seats{Nodes: c.Nodes}
 	o.Checks = []witness.Check{
 		witness.NewPods(o.Routes[0], sandboxImage),
-		witness.Visitor(ByName, "http://steady.default.svc.cluster.local./hostname", s.dialByName),
+		witness.Visitor(ByName, "http://steady.default.svc.cluster.local./hostname", seats.DialByName(dnsService)),
 	}
 	return o
 }
 
-// seats keeps the witnesses on a minion until that ends, as Kubernetes keeps a pod.
-type seats struct {
-	cluster *Cluster
-
-	mu          sync.Mutex
-	looked      time.Time
-	minion      *region.Machine // nil if there is none
-	credentials witness.Credentials
-}
-
-func (s *seats) clients() witness.Options {
-	healthy := func(ctx context.Context) bool {
-		_, err := s.cluster.Command(ctx, "status", s.cluster.Store())
-		return err == nil
-	}
-	return witness.Options{Routes: []*witness.Route{s.route("Service", apiService), s.route("proxy", apiProxy)}, Healthy: healthy}
-}
-
-func (s *seats) route(name, address string) *witness.Route {
-	return &witness.Route{Name: name, Seat: func() (string, *rest.Config) {
-		minion, credentials := s.current()
-		if minion == nil || credentials.Config == nil {
-			return "", nil
+// Outsiders returns witnesses that reach the API through its load balancer, and so need no minion.
+func (c *Cluster) Outsiders() witness.Options {
+	var credentials witness.Credentials
+	seat := func() (string, *rest.Config) {
+		if credentials.Config == nil {
+			path, _ := c.Kubeconfig()
+			if data, err := os.ReadFile(path); err != nil || credentials.Offer(data) != nil {
+				return "", nil
+			}
 		}
-		return minion.ID + credentials.ID, credentials.To(address, "kubernetes.default.svc", minion.Net.Dial)
-	}}
-}
-
-func (s *seats) dialByName(ctx context.Context, network, address string) (net.Conn, error) {
-	minion, _ := s.current()
-	if minion == nil {
-		return nil, witness.ErrMoved
+		return credentials.ID, credentials.To(c.Front(), new(net.Dialer).DialContext)
 	}
-	return witness.Resolving(dnsService, minion.Net.Dial)(ctx, network, address)
-}
-
-// current returns the witnesses' minion and credentials. It looks for others once a second.
-func (s *seats) current() (*region.Machine, witness.Credentials) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if time.Since(s.looked) < time.Second {
-		return s.minion, s.credentials
-	}
-	s.looked = time.Now()
-
-	all := s.cluster.Machines()
-	if !slices.Contains(all, s.minion) || isEnding(s.minion) {
-		s.minion = nil
-	}
-	for _, m := range slices.Backward(all) {
-		if s.minion == nil && m.Group == "minion" && isReady(m) {
-			s.minion = m
-		}
-	}
-
-	for _, m := range all {
-		if m.Group != "master" || m.Up() != nil {
-			continue
-		}
-		if data, err := os.ReadFile(m.Path("/etc/kubernetes/admin.conf")); err == nil && s.credentials.Offer(data) == nil {
-			break
-		}
-	}
-	return s.minion, s.credentials
-}
-
-func isEnding(m *region.Machine) bool {
-	s, err := m.Status()
-	return err != nil || slices.ContainsFunc(s.Warnings, func(w status.Warning) bool { return w.Reason == reasons.InstanceEnding })
-}
-
-func isReady(m *region.Machine) bool {
-	s, err := m.Status()
-	return err == nil && s.State == status.StateReady && !isEnding(m)
+	return witness.Options{Routes: []*witness.Route{{Name: "balancer", Seat: seat}}}
 }

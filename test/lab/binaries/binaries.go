@@ -61,6 +61,7 @@ type program struct {
 	module    string // relative to the test module
 	version   string // stamped as main.version
 	race      bool
+	clock     bool // see WithMovableClocks
 }
 
 // place builds the program in out/programs and links it into dir. Go skips the linker when its output is up to date, so test packages
@@ -78,6 +79,9 @@ func (p program) place(ctx context.Context, dir string) (string, error) {
 	if p.race {
 		built, cgo = built+"-race", "1"
 	}
+	if p.clock {
+		built += "-clock"
+	}
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.MkdirAll(filepath.Dir(built), 0o755)); err != nil {
 		return "", err
 	}
@@ -89,7 +93,10 @@ func (p program) place(ctx context.Context, dir string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("lock %s: %w", lock.Name(), err)
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", fmt.Sprint("-race=", p.race),
+	if err := p.writeOverlay(module, built+".json"); err != nil {
+		return "", err
+	}
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-overlay", built+".json", "-buildvcs=false", fmt.Sprint("-race=", p.race),
 		"-ldflags", "-s -w -X main.version="+p.version, "-o", built, p.pkg)
 	cmd.Dir, cmd.Env = filepath.Join(module, p.module), append(os.Environ(), "CGO_ENABLED="+cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {

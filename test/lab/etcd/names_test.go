@@ -22,6 +22,7 @@ import (
 
 	"rekindle/agent/host"
 	"rekindle/agent/pki"
+	"rekindle/test/witness/wait"
 )
 
 // asEtcd is the environment variable that makes the test binary run as etcd.
@@ -228,19 +229,11 @@ func to(ctx context.Context, t *testing.T, m *machine) *clientv3.Client {
 // eventually retries until try succeeds or ctx ends.
 func eventually(ctx context.Context, t *testing.T, what string, try func(ctx context.Context) error) {
 	t.Helper()
-	for {
+	wait.Must(ctx, t, what, func() error {
 		once, cancel := context.WithTimeout(ctx, 2*time.Second)
-		err := try(once)
-		cancel()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("%s: %v", what, err)
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+		defer cancel()
+		return try(once)
+	})
 }
 
 func put(ctx context.Context, t *testing.T, m *machine, value string) {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
@@ -77,23 +76,6 @@ func Step(current **testing.T, name string, step func(t *testing.T)) {
 	*current = whole
 	if !passed {
 		whole.FailNow()
-	}
-}
-
-// Await polls ask until it succeeds and returns the elapsed time. If ctx ends first, it fails the test with the last error.
-func Await(ctx context.Context, t testing.TB, what string, ask func() error) time.Duration {
-	t.Helper()
-	begun := time.Now()
-	for {
-		err := ask()
-		if err == nil {
-			return time.Since(begun).Round(10 * time.Millisecond)
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("%s: %v: %v", what, ctx.Err(), err)
-		}
 	}
 }
 

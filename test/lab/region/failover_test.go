@@ -13,8 +13,8 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/region"
+	"rekindle/test/witness/wait"
 )
 
 // The old store's fence is replicated over the lineage twice: beside a running master, and when no master is left.
@@ -36,7 +36,7 @@ func TestReplicatedFenceIsUndone(t *testing.T) {
 		}
 	}
 	runs := func(generation int) (record *etcd.Lineage) {
-		labtest.Await(ctx, t, fmt.Sprint("generation ", generation, " with a backup"), func() (err error) {
+		wait.Must(ctx, t, fmt.Sprint("generation ", generation, " with a backup"), func() (err error) {
 			if record, _, err = etcd.ReadLineage(ctx, records, "main"); err != nil || record.Store != store {
 				return errors.Join(err, fmt.Errorf("the record is %+v", record))
 			}

@@ -21,10 +21,10 @@ import (
 	"rekindle/operator/iam"
 	"rekindle/test/cloud"
 	"rekindle/test/lab/keyspace"
-	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 	"rekindle/test/s3"
+	"rekindle/test/witness/wait"
 )
 
 // With exactly the policies that `rekindle iam` prints, nodes become ready, clean up after failed backups and are never denied. They use
@@ -96,7 +96,7 @@ func TestLeastRights(t *testing.T) {
 // awaitAction waits until a node of the role has made that request.
 func awaitAction(ctx context.Context, t *testing.T, r *region.Region, role, action string) {
 	t.Helper()
-	labtest.Await(ctx, t, action+" by a "+role, func() error {
+	wait.Must(ctx, t, action+" by a "+role, func() error {
 		for _, request := range r.Cloud.Requests() {
 			if i := r.Cloud.Instance(request.Instance); i != nil && i.Group == role && request.Service+":"+request.Action == action {
 				return nil

@@ -56,6 +56,8 @@ func (r *Region) TerminateAll(ids []string, keep ...string) ([]*Volume, error) {
 
 // terminated powers off and removes a node. Like stopped and started, it runs on the cloud's goroutine.
 func (r *Region) terminated(i *cloud.Instance) {
+	r.powering.Lock()
+	defer r.powering.Unlock()
 	r.mu.Lock()
 	n := r.nodes[i.ID]
 	r.mu.Unlock()
@@ -75,6 +77,8 @@ func (r *Region) terminated(i *cloud.Instance) {
 
 // stopped powers off a node and keeps its disk.
 func (r *Region) stopped(i *cloud.Instance) {
+	r.powering.Lock()
+	defer r.powering.Unlock()
 	r.mu.Lock()
 	n := r.nodes[i.ID]
 	r.mu.Unlock()
@@ -91,6 +95,8 @@ func (r *Region) stopped(i *cloud.Instance) {
 
 // started boots a node that was stopped.
 func (r *Region) started(i *cloud.Instance) {
+	r.powering.Lock()
+	defer r.powering.Unlock()
 	r.mu.Lock()
 	n := r.nodes[i.ID]
 	r.mu.Unlock()
@@ -106,6 +112,17 @@ func (r *Region) started(i *cloud.Instance) {
 	n.halted = false
 	r.note(i, err)
 	r.tell()
+}
+
+// Reboot resets a running node, while EC2 says `running`.
+func (r *Region) Reboot(id string) error {
+	r.powering.Lock()
+	defer r.powering.Unlock()
+	n := r.Node(id)
+	if n == nil || n.PID() == 0 {
+		return fmt.Errorf("%s does not run", id)
+	}
+	return errors.Join(n.Destroy(), image.Boot(n.Root), n.Start())
 }
 
 // note records an instance's error, if any. The caller holds mu.

@@ -6,6 +6,7 @@
 package region
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rekindle/test/cloud"
@@ -45,14 +47,16 @@ type Region struct {
 	Cloud *cloud.Cloud
 	S3    *s3.Server
 
-	options Options
-	net     network
-	api     *cloud.Server
-	keys    keys
-	guard   *guard
-	audit   rights.Audit
-	stop    context.CancelFunc
-	ticking sync.WaitGroup
+	options  Options
+	net      network
+	api      *cloud.Server
+	keys     keys
+	guard    *guard
+	audit    rights.Audit
+	stop     context.CancelFunc
+	ticking  sync.WaitGroup
+	agent    atomic.Value // see UseAgent
+	powering sync.Mutex   // held while a node is switched on or off
 
 	mu      sync.Mutex
 	nodes   map[string]*instance
@@ -163,6 +167,9 @@ func (r *Region) launched(i *cloud.Instance) {
 	r.tell()
 }
 
+// UseAgent chooses the agent of the instances that launch from now on. "" is Options.Binary.
+func (r *Region) UseAgent(path string) { r.agent.Store(path) }
+
 // tell wakes the goroutines that wait for node changes. The caller holds mu.
 func (r *Region) tell() {
 	close(r.changed)
@@ -175,8 +182,10 @@ func (r *Region) build(i *cloud.Instance) (*instance, error) {
 	if err != nil {
 		return nil, err
 	}
+	chosen, _ := r.agent.Load().(string)
+	agent := cmp.Or(chosen, r.options.Binary)
 	err = image.Make(root, image.Options{
-		Standin: r.options.Standin, Agent: r.options.Binary, Files: map[string]string{"/etc/rekindle/10-lab.yaml": config},
+		Standin: r.options.Standin, Agent: agent, Files: map[string]string{"/etc/rekindle/10-lab.yaml": config},
 	})
 	if err != nil {
 		return nil, err
@@ -197,7 +206,7 @@ func (r *Region) build(i *cloud.Instance) (*instance, error) {
 		ID:     i.ID,
 		Root:   root,
 		Log:    filepath.Join(r.options.Dir, "nodes", i.ID, "agent.log"),
-		Binary: r.options.Binary,
+		Binary: agent,
 		Args:   []string{"run", "--root", root, "--units", "process", "--log-format", "text"},
 		Env: []string{
 			"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",

@@ -9,9 +9,9 @@ import (
 
 	"rekindle/test/cloud"
 	"rekindle/test/lab/keyspace"
-	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
+	"rekindle/test/witness/wait"
 )
 
 // lateHooks returns a group whose hooks open well after the instance metadata has announced them.
@@ -28,7 +28,7 @@ func lateHooks(role, profile string, desired int) cloud.GroupSpec {
 // awaitStates waits until a group's instances are in these states, in any order.
 func awaitStates(ctx context.Context, t *testing.T, r *region.Region, group string, want ...string) {
 	t.Helper()
-	labtest.Await(ctx, t, fmt.Sprint(group, " ", want), func() error {
+	wait.Must(ctx, t, fmt.Sprint(group, " ", want), func() error {
 		var got []string
 		for _, m := range r.Cloud.Group(group).Members {
 			got = append(got, m.State)

@@ -130,13 +130,22 @@ func (r *Region) Status(ctx context.Context, store string, out io.Writer) error 
 	return r.command(ctx, out, "status", store)
 }
 
+// Command runs rekindle as the region's administrator, and returns what it printed. An error has that too.
+func (r *Region) Command(ctx context.Context, args ...string) (string, error) {
+	var said strings.Builder
+	if err := r.command(ctx, &said, args...); err != nil {
+		return said.String(), fmt.Errorf("%w\n%s", err, &said)
+	}
+	return said.String(), nil
+}
+
 // command runs rekindle with administrator credentials for the region's S3.
 func (r *Region) command(ctx context.Context, out io.Writer, args ...string) error {
 	admin := r.Cloud.AdminCredentials()
 	cmd := exec.CommandContext(ctx, r.options.Binary, append(args, "--region", r.options.Name, "--endpoint", r.S3.URL(), "--path-style")...)
 	cmd.Env = []string{
 		"AWS_ACCESS_KEY_ID=" + admin.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + admin.SecretAccessKey,
-		"AWS_EC2_METADATA_DISABLED=true",
+		"AWS_EC2_METADATA_DISABLED=true", "AWS_ENDPOINT_URL_EC2=http://" + r.net.api(),
 	}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Run(); err != nil {

@@ -21,3 +21,12 @@ func (m *Machine) thaw() {
 		return nil
 	})
 }
+
+// Freeze halts all processes of a machine with containers, or lets them go on.
+func (m *Machine) Freeze(frozen bool) error {
+	state := "THAWED"
+	if frozen {
+		state = "FROZEN"
+	}
+	return os.WriteFile(filepath.Join(m.Freezer(), "freezer.state"), []byte(state), 0o644)
+}

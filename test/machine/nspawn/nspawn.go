@@ -30,6 +30,7 @@ type Options struct {
 	PrivateNetwork bool              // use a private loopback interface only, instead of the host's network
 	Namespace      string            // path of a network namespace to join; excludes PrivateNetwork
 	NetAdmin       bool              // the machine may configure the interfaces of Namespace
+	Binds          []string          // HOST:MACHINE, paths to mount
 	// Containers, if set, lets the machine run containers. It is a host directory for their file systems, because overlays cannot be nested.
 	// See containers.go.
 	Containers string
@@ -108,6 +109,9 @@ func (m *Machine) Boot(ctx context.Context) error {
 	}
 	if m.Namespace != "" {
 		args = append(args, "--network-namespace-path="+m.Namespace)
+	}
+	for _, bind := range m.Binds {
+		args = append(args, "--bind="+bind)
 	}
 	if m.NetAdmin {
 		args = append(args, "--capability=CAP_NET_ADMIN")

@@ -71,7 +71,9 @@ func (m *Machine) next(do func()) {
 func (m *Machine) end() error {
 	m.stop()
 	<-m.last
-	return errors.Join(m.Close(), m.imds.Close(), m.Net.Close(),
+	err := m.Close()
+	m.keepLogs()
+	return errors.Join(err, m.imds.Close(), m.Net.Close(),
 		os.Rename(m.Console, m.dir+".console.log"), os.RemoveAll(m.dir))
 }
 

@@ -41,7 +41,7 @@ func Must(ctx context.Context, t testing.TB, what string, ask func() error) time
 	if err := For(ctx, what, ask); err != nil {
 		t.Fatal(err)
 	}
-	return time.Since(start)
+	return time.Since(start).Round(10 * time.Millisecond)
 }
 
 // Within is Must with a limit in place of a context.

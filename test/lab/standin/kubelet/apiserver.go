@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	authentication "k8s.io/api/authentication/v1"
@@ -32,6 +33,7 @@ type apiServer struct {
 	flags   map[string]string
 	etcd    []string
 	objects *kubetest.Server
+	storage func() (*clientv3.Client, error) // connects once, and lasts as long as the pod
 }
 
 const apiServerPod = "kube-apiserver"
@@ -75,8 +77,17 @@ func (s *apiServer) start() (stop func(), err error) {
 	mux.HandleFunc("POST /apis/authentication.k8s.io/v1/selfsubjectreviews", s.whoAmI)
 	mux.HandleFunc("/api/", s.serveObjects)
 	mux.HandleFunc("/apis/", s.serveObjects)
-	return serveTLS("stand-in API server", address, pair{s.flags["tls-cert-file"], s.flags["tls-private-key-file"]},
+	s.serveConfigMaps(mux)
+
+	life, end := context.WithCancel(context.Background())
+	s.storage = sync.OnceValues(func() (*clientv3.Client, error) { return s.dial(life, s.etcd[0]) })
+	stopServing, err := serveTLS("stand-in API server", address, pair{s.flags["tls-cert-file"], s.flags["tls-private-key-file"]},
 		s.flags["client-ca-file"], mux)
+	if err != nil {
+		end()
+		return nil, err
+	}
+	return func() { stopServing(); end() }, nil
 }
 
 // ready reads from every etcd server, as the real one's check does.
@@ -95,27 +106,33 @@ func (s *apiServer) ready(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *apiServer) read(ctx context.Context, server string) error {
-	options := clientv3.Config{Endpoints: []string{server}, Context: ctx, DialTimeout: 3 * time.Second}
-	if strings.HasPrefix(server, "https:") {
-		own, err := pair{s.flags["etcd-certfile"], s.flags["etcd-keyfile"]}.load()
-		if err != nil {
-			return err
-		}
-		roots, err := readPool(s.flags["etcd-cafile"])
-		if err != nil {
-			return err
-		}
-		options.TLS = &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{*own}}
+	client, err := s.dial(ctx, server)
+	if err == nil {
+		_, err = client.Get(ctx, "/registry/health")
 	}
-	client, err := clientv3.New(options)
 	if err != nil {
 		return fmt.Errorf("etcd %s: %w", server, err)
 	}
-	defer client.Close()
-	if _, err := client.Get(ctx, "/registry/health"); err != nil {
-		return fmt.Errorf("etcd %s: %w", server, err)
-	}
 	return nil
+}
+
+// dial returns a client that is closed when ctx ends. Like the real one, it reads its certificate for each connection.
+func (s *apiServer) dial(ctx context.Context, server string) (*clientv3.Client, error) {
+	options := clientv3.Config{Endpoints: []string{server}, Context: ctx, DialTimeout: 3 * time.Second}
+	if strings.HasPrefix(server, "https:") {
+		roots, err := readPool(s.flags["etcd-cafile"])
+		if err != nil {
+			return nil, err
+		}
+		own := pair{s.flags["etcd-certfile"], s.flags["etcd-keyfile"]}
+		options.TLS = &tls.Config{RootCAs: roots, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own.load() }}
+	}
+
+	client, err := clientv3.New(options)
+	if err == nil {
+		context.AfterFunc(ctx, func() { _ = client.Close() })
+	}
+	return client, err
 }
 
 // whoAmI answers a SelfSubjectReview: the user and groups that the client's certificate stands for

@@ -2,12 +2,11 @@
 package main
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // offset is what the process adds to the machine's wall clock, in seconds.
@@ -18,15 +17,16 @@ func install()
 
 // The node says by how much its clock is off. The agent runs in the node's root, and its units are told where that is.
 func init() {
-	text, err := os.ReadFile(filepath.Join(os.Getenv("REKINDLE_ROOT"), "etc/clock-offset"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
-	if err == nil {
-		offset, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	}
-	if err != nil {
-		panic(err)
-	}
+	readOffset()
 	install()
+	go func() {
+		for range time.Tick(time.Second) {
+			readOffset()
+		}
+	}()
+}
+
+func readOffset() {
+	text, _ := os.ReadFile(filepath.Join(os.Getenv("REKINDLE_ROOT"), "etc/clock-offset"))
+	offset, _ = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // 0 without the file
 }

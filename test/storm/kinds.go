@@ -1,0 +1,79 @@
+package storm
+
+import (
+	"context"
+	"slices"
+
+	"rekindle/test/vpc"
+)
+
+// action makes an event happen. It returns when the event is over: a fault is mended, or a command has succeeded.
+type action func(context.Context, *storm, *Happening) error
+
+type kind struct {
+	name string
+	do   action
+
+	cards    int  // how often it is in the deck; 0 means once
+	planned  bool // no client may notice it
+	destroys bool // it may cost the writes that the store does not have
+	delays   bool // it may keep writes from the store
+}
+
+func kinds() []kind {
+	return []kind{
+		{name: "terminate-minion", do: terminate(minions, 1), cards: 2},
+		{name: "terminate-master", do: terminate(masters, 1), cards: 3, destroys: true},
+		{name: "terminate-two-masters", do: terminate(masters, 2), destroys: true},
+		{name: "terminate-all-masters", do: terminate(masters, 9), destroys: true},
+		{name: "stop-minion", do: stop(minions)},
+		{name: "stop-master", do: stop(masters), delays: true},
+		{name: "freeze-minion", do: freeze(minions)},
+		{name: "freeze-master", do: freeze(masters), delays: true},
+		{name: "reboot-minion", do: reboot(minions)},
+		{name: "spot-minion", do: interrupt(minions)},
+		{name: "spot-master", do: interrupt(masters), destroys: true},
+		{name: "kill-agent", do: killAgent, delays: true},
+		{name: "cut-zone", do: cutZone, delays: true},
+		{name: "one-way-link", do: link(vpc.Link{Cut: true}), delays: true},
+		{name: "lossy-link", do: link(vpc.Link{Loss: 0.2}), delays: true},
+		{name: "s3-trouble", do: troubleS3, cards: 2, delays: true},
+		{name: "ec2-trouble", do: trouble("ec2")},
+		{name: "sts-trouble", do: trouble("sts")},
+		{name: "kms-trouble", do: trouble("kms")},
+		{name: "full-disk", do: fillDisk, delays: true},
+		{name: "clock-jump", do: jumpClock, delays: true},
+		{name: "closed-webhook", do: closeWebhook},
+		{name: "released-ami", do: releasedAMI, destroys: true},
+
+		{name: "publish-bad-flag", do: publishBad("kubernetes.apiServer.extraArgs.max-requests-inflight", "many")},
+		{name: "publish-bad-kubelet", do: publishBad("roles.minion.kubelet.extraArgs.no-such-flag", "x")},
+		{name: "publish-bad-runtime", do: publishBad("containerd", missingRuntime)},
+		{name: "rollback", do: rollBack, destroys: true},
+		{name: "masters-to-zero", do: resize(masters, 0)},
+		{name: "masters-to-one", do: resize(masters, 1)},
+
+		{name: "publish-etcd", do: publishFlag("etcd.extraArgs.snapshot-count", 20000), planned: true},
+		{name: "publish-apiserver", do: publishFlag("kubernetes.apiServer.extraArgs.audit-log-maxage", 40), planned: true},
+		{name: "publish-kubelet", do: publishFlag("kubelet.extraArgs.max-pods", 50), planned: true},
+		{name: "pause", do: pause, planned: true},
+		{name: "upgrade", do: upgrade, planned: true},
+		{name: "refresh-masters", do: refresh(masters), planned: true},
+		{name: "refresh-minions", do: refresh(minions), planned: true},
+		{name: "masters-to-five", do: resize(masters, 5), planned: true},
+		{name: "pool-from-zero", do: resize(pool, 1), planned: true},
+		{name: "reboot-master", do: reboot(masters), planned: true},
+		{name: "rotate-authority", do: rotateAuthority, planned: true},
+		{name: "rotate-gossip-key", do: rotateGossipKey, planned: true},
+		{name: "rotate-secrets-key", do: rotateSecretsKey, planned: true},
+	}
+}
+
+// kindOf returns the zero kind for an unknown name.
+func kindOf(e Event) kind {
+	all := kinds()
+	if i := slices.IndexFunc(all, func(k kind) bool { return k.name == e.Kind }); i >= 0 {
+		return all[i]
+	}
+	return kind{}
+}

@@ -1,0 +1,90 @@
+package storm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rekindle/test/witness"
+)
+
+// Report is what happened in a storm.
+type Report struct {
+	Title      string
+	Findings   []string // the broken promises
+	Passages   []Passage
+	Happenings []*Happening
+	States     []State
+	Levels     []Level
+	Restores   []witness.Restore
+	Seen       witness.Testimony
+	Replaced   int // machines
+}
+
+func (r *Report) String() string {
+	happened, longest := 0, time.Duration(0)
+	for _, h := range r.Happenings {
+		if !h.LeftOut {
+			happened++
+		}
+	}
+	for _, p := range r.Passages {
+		longest = max(longest, p.Healing)
+	}
+	return fmt.Sprintf("%d broken promises in %s: %d fronts, %d events (%d more left out), %d machines replaced, whole again within %s; %s",
+		len(r.Findings), r.Seen.Length().Round(time.Second), len(r.Passages), happened, len(r.Happenings)-happened, r.Replaced, longest, r.Seen)
+}
+
+// Schedule returns the file that replays the storm.
+func (r *Report) Schedule() string {
+	text := scheduleHeader
+	for _, p := range r.Passages {
+		text += fmt.Sprintf("\n# at %s\n%s", p.From.Format(time.TimeOnly), p.Front)
+	}
+	return text
+}
+
+// Happening is an event as it took place.
+type Happening struct {
+	Event
+	Span    witness.Span
+	Notes   []string // what it has picked, or why it was left out
+	LeftOut bool
+}
+
+func (h *Happening) note(text string) { h.Notes = append(h.Notes, strings.TrimSpace(text)) }
+
+func (h *Happening) String() string {
+	end := "is over"
+	if h.LeftOut {
+		end = "is left out"
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%s %s: %s", h.Kind, end, strings.Join(h.Notes, ", ")), ": ")
+}
+
+// Passage is a front as it took place, until the cluster was whole.
+type Passage struct {
+	witness.Span
+	Front   Front
+	Planned bool
+	Healing time.Duration // from the end of its last event
+}
+
+// lostAtMost is how old a lost write may be. A delta is due every 2 s, and a new leader's agent takes a few seconds to resume them.
+const lostAtMost = 10 * time.Second
+
+// restores returns the losses that the front explains, if it has led to so many new generations.
+func (p Passage) restores(generations int) []witness.Restore {
+	if !slices.ContainsFunc(p.Front, func(e Event) bool { return kindOf(e).destroys }) {
+		return nil
+	}
+
+	first := p.Length()
+	for _, e := range p.Front {
+		if k := kindOf(e); k.destroys || k.delays {
+			first = min(first, e.After)
+		}
+	}
+	return slices.Repeat([]witness.Restore{{Span: p.Span, Keeps: p.From.Add(first - lostAtMost)}}, max(generations, 0))
+}

@@ -1,0 +1,183 @@
+package storm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rekindle/agent/etcd"
+	"rekindle/agent/store"
+	"rekindle/test/cloud"
+	"rekindle/test/lab/region"
+	"rekindle/test/witness"
+)
+
+// storm is one run.
+type storm struct {
+	*World
+	records   *store.S3
+	witnesses *witness.Group
+	log       func(format string, args ...any)
+
+	publishing sync.Mutex // guards the directory, and settings
+	original   []byte     // the world's cluster.yaml
+	settings   settings
+
+	rotating   sync.Mutex
+	rotation   [][2]string // the steps that are left, with their authority
+	hadWebhook atomic.Bool // in this front
+
+	mu     sync.Mutex
+	report Report
+}
+
+// blow boots a cluster, and sends it fronts until one does not pass or a time is over. An error means that the storm could not begin.
+func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Duration) error {
+	if err := s.boot(ctx); err != nil {
+		return err
+	}
+	sampling, stop := context.WithCancel(ctx)
+	var samplers sync.WaitGroup
+	samplers.Go(func() { s.sampleStates(sampling) })
+	samplers.Go(func() { s.sampleLevels(sampling) })
+
+	start := time.Now()
+	for front := range fronts {
+		if time.Since(start) >= length || !s.endure(ctx, front) {
+			break
+		}
+	}
+
+	stop()
+	samplers.Wait()
+	r := &s.report
+	r.Seen, r.Replaced = s.witnesses.Stop(), len(s.Cloud.Instances())-len(s.Nodes())
+	s.find(r.Seen.Consistent(r.Restores...), r.Seen.Admitted(), checkLevels(r.Levels))
+	return nil
+}
+
+func (s *storm) boot(ctx context.Context) (err error) {
+	s.records, s.settings = store.NewS3(s.S3.Client(), s.Bucket, ""), hurried()
+	s.Cloud.Subscribe(cloud.Subscriber{OnTerminate: func(i *cloud.Instance) { s.find(s.Disks.unmount(i.ID)) }})
+	if s.original, err = os.ReadFile(filepath.Join(s.Assets, "cluster.yaml")); err != nil {
+		return err
+	}
+	if err := s.publish(ctx, s.settings); err != nil {
+		return err
+	}
+
+	err = errors.Join(s.launch(masters, "master", region.MasterProfile, ""), s.launch(minions, "minion", region.NodeProfile, ""),
+		s.launch(pool, "minion", region.NodeProfile, "pool: spare\n"))
+	if err != nil {
+		return err
+	}
+	if err := s.awaitWhole(ctx, false); err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, wholeWithin/2)
+	defer cancel()
+	users, err := s.Witnesses(ctx)
+	if err == nil {
+		s.witnesses, err = witness.Start(ctx, users)
+	}
+	return err
+}
+
+func (s *storm) launch(group, role, profile, userData string) error {
+	return s.Cloud.CreateGroup(cloud.GroupSpec{
+		Name:    group,
+		Desired: sizes[group],
+		Hooks:   []cloud.Hook{{Name: "up", Transition: cloud.Launching}, {Name: "down", Transition: cloud.Terminating}},
+		Tags:    map[string]string{"rekindle:role": role, "rekindle:cluster": "demo"},
+		Template: cloud.InstanceSpec{Type: "m5.large", Role: profile, Spot: true, Metadata: cloud.MetadataOptions{Tags: true},
+			UserData: []byte("store: " + s.store() + "\n" + userData)},
+	})
+}
+
+// endure lets a front pass, and reports whether the cluster is whole again.
+func (s *storm) endure(ctx context.Context, front Front) bool {
+	passage := Passage{Front: front, Planned: !slices.ContainsFunc(front, func(e Event) bool { return !kindOf(e).planned })}
+	passage.From = time.Now()
+	generation := s.generation(ctx)
+	s.hadWebhook.Store(false)
+
+	var events sync.WaitGroup
+	for _, e := range front {
+		events.Go(func() {
+			pass(ctx, e.After)
+			s.happen(ctx, &Happening{Event: e}, kindOf(e).do)
+		})
+	}
+	events.Wait()
+	if s.Net != nil {
+		s.Net.Mend()
+	}
+
+	over := time.Now()
+	err := s.awaitWhole(ctx, !passage.Planned)
+	passage.To, passage.Healing = time.Now(), time.Since(over).Round(time.Second)
+	s.find(err)
+	s.log("front %d is over, %s after its last event", len(s.report.Passages)+1, passage.Healing)
+
+	if passage.Planned && s.Real {
+		if harm, _ := s.witnesses.Testimony().Harm(passage.Span); len(harm) > 0 {
+			s.find(fmt.Errorf("planned work was noticed: %w", witness.Complaint(harm)))
+		}
+	}
+	s.report.Passages = append(s.report.Passages, passage)
+	s.report.Restores = append(s.report.Restores, passage.restores(s.generation(ctx)-generation)...)
+	return err == nil
+}
+
+func (s *storm) generation(ctx context.Context) int {
+	lineage, _, err := etcd.ReadLineage(ctx, s.records, "main")
+	if err != nil {
+		s.find(err)
+		return 0
+	}
+	return lineage.Generation
+}
+
+// happen does an event, and records it.
+func (s *storm) happen(ctx context.Context, h *Happening, do action) {
+	s.log("%s begins", h.Kind)
+	h.Span.From = time.Now()
+	err := do(ctx, s, h)
+	h.Span.To, h.LeftOut = time.Now(), errors.Is(err, errLeftOut)
+	s.log("%s", h)
+	if err != nil && !h.LeftOut {
+		s.find(fmt.Errorf("%s: %w", h.Kind, err))
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.report.Happenings = append(s.report.Happenings, h)
+}
+
+// find records broken promises. It ignores nil.
+func (s *storm) find(errs ...error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, err := range errs {
+		if err != nil {
+			s.log("BROKEN: %v", err)
+			s.report.Findings = append(s.report.Findings, time.Now().Format(time.TimeOnly)+" "+err.Error())
+		}
+	}
+}
+
+// pass waits for a time, or until ctx ends.
+func pass(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,121 @@
+package storm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"rekindle/agent/etcd"
+	"rekindle/agent/reasons"
+	"rekindle/agent/status"
+	"rekindle/test/cloud"
+)
+
+const (
+	// wholeWithin is how long a cluster may take to become whole after the last fault.
+	wholeWithin = 10 * time.Minute
+	// wholeFor is how long it must stay so. An agent notices a shutdown or a publication within this time.
+	wholeFor = 10 * time.Second
+)
+
+// awaitWhole waits until nothing is left of a front. After faults, it types the command that the status names, once.
+func (s *storm) awaitWhole(ctx context.Context, mayNeedPerson bool) error {
+	begun, since := time.Now(), time.Now()
+	return insist(ctx, "a whole cluster", func(ctx context.Context) error {
+		if s.hadWebhook.Load() {
+			_ = s.removeWebhook(ctx) // a restore may have brought it back
+		}
+		err := s.checkNodes(ctx)
+		if err == nil && time.Since(since) < wholeFor {
+			return errors.New("the nodes have only just settled")
+		}
+		if err != nil {
+			since = time.Now()
+			return err
+		}
+
+		err = s.checkStatus(ctx)
+		if err != nil && mayNeedPerson {
+			mayNeedPerson = !s.obey(ctx, err.Error())
+		}
+		if err != nil || s.witnesses == nil {
+			return err
+		}
+		return s.checkUsers(ctx, begun)
+	})
+}
+
+// checkNodes returns an error unless all instances are in service and ready, and exactly the masters are members of etcd.
+func (s *storm) checkNodes(ctx context.Context) error {
+	errs := []error{s.inService(masters), s.inService(minions), s.inService(pool)}
+	for _, n := range s.Nodes() {
+		now, err := n.Status()
+		switch {
+		case err != nil:
+			errs = append(errs, fmt.Errorf("%s: %w", n.ID, err))
+		case now.State != status.StateReady || slices.ContainsFunc(now.Warnings, isPassing) || slices.ContainsFunc(now.Waits, isTurn):
+			errs = append(errs, fmt.Errorf("%s is %s: %s %+v %+v", n.ID, now.State, now.Message, now.Waits, now.Warnings))
+		}
+	}
+
+	lineage, _, err := etcd.ReadLineage(ctx, s.records, "main")
+	if err == nil && (lineage.State != etcd.Running || len(lineage.Members) != sizes[masters]) {
+		err = fmt.Errorf("etcd is %s, on %v", lineage.State, lineage.Instances())
+	}
+	return errors.Join(append(errs, err)...)
+}
+
+func isPassing(w status.Warning) bool {
+	return w.Reason == reasons.InstanceEnding || w.Reason == reasons.TurnAwaited
+}
+
+func isTurn(w status.Pending) bool { return strings.HasPrefix(w.Name, "turn") }
+
+// inService returns an error unless a group has as many running instances in service as it should, and no others.
+func (s *storm) inService(name string) error {
+	group := s.Cloud.Group(name)
+	changes := group.Refreshing || slices.ContainsFunc(group.Members, func(m cloud.Member) bool { return m.State != "InService" })
+	if changes || len(group.Members) != group.Desired || len(s.running(name)) != group.Desired {
+		return fmt.Errorf("the group %s wants %d, and has %v", name, group.Desired, group.Members)
+	}
+	return nil
+}
+
+func (s *storm) checkStatus(ctx context.Context) error {
+	if _, err := s.Command(ctx, "rollout", "status", s.store()); err != nil {
+		return err
+	}
+	_, err := s.Command(ctx, "status", s.store())
+	return err
+}
+
+func (s *storm) checkUsers(ctx context.Context, since time.Time) error {
+	if s.Real {
+		if err := s.NodesReady(ctx, len(s.Nodes())); err != nil {
+			return err
+		}
+	}
+	return s.witnesses.Content(since)
+}
+
+// remedy matches the documented case that needs a person once the faults are over: they have made a good publication fail.
+var remedy = regexp.MustCompile("rekindle (rollout retry)")
+
+// obey types the command that a status names, and reports whether there is one.
+func (s *storm) obey(ctx context.Context, said string) bool {
+	found := remedy.FindStringSubmatch(said)
+	if found == nil {
+		return false
+	}
+
+	h := &Happening{Event: Event{Kind: "the operator types " + found[1]}, Notes: []string{said}}
+	s.happen(ctx, h, func(ctx context.Context, s *storm, _ *Happening) error {
+		_, err := s.Command(ctx, append(strings.Fields(found[1]), s.store())...)
+		return err
+	})
+	return true
+}

@@ -1,0 +1,66 @@
+package storm
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"rekindle/test/cloud"
+	"rekindle/test/s3"
+	"rekindle/test/vpc"
+	"rekindle/test/witness"
+)
+
+// World is a region without instances, whose machines are real or simulated. Functions take instance IDs.
+type World struct {
+	Real   bool // Kubernetes is real, so it shows whether clients notice planned work
+	Cloud  *cloud.Cloud
+	S3     *s3.Server
+	Bucket string // the store
+	Assets string // the directory that is published
+	Disks  *Disks
+
+	Nodes     func() []witness.Node
+	Witnesses func(context.Context) (witness.Options, error) // called once the nodes are ready
+	Publish   func(context.Context) error                    // also with mistakes
+	Command   func(ctx context.Context, args ...string) (string, error)
+	CommandOn func(ctx context.Context, id string, args ...string) (string, error)
+	// AddNext adds the files of the next Kubernetes to Assets.
+	AddNext     func() (version string, err error)
+	UseReleased func(bool) // chooses the agent of the instances that launch from now on
+
+	Reboot    func(id string) error
+	Freeze    func(id string, frozen bool) error
+	KillAgent func(ctx context.Context, id string) error // it starts again
+
+	// A world lacks some of these. Events that need them are left out, and the report says so.
+	Net        *vpc.VPC
+	Kubectl    func(ctx context.Context, input string, args ...string) (string, error)
+	NodesReady func(ctx context.Context, count int) error
+	ShiftClock func(id string, by time.Duration) error
+}
+
+// errLeftOut means that an event cannot happen in this world, or finds no node to happen to.
+var errLeftOut = errors.New("left out")
+
+// The Auto Scaling groups.
+const (
+	masters = "master"
+	minions = "minion"
+	pool    = "pool" // minions of another kind
+)
+
+// sizes are the groups' sizes between fronts.
+var sizes = map[string]int{masters: 3, minions: 2, pool: 0}
+
+func (w *World) store() string { return "s3://" + w.Bucket }
+
+// running returns a group's running instances, oldest first.
+func (w *World) running(group string) (all []*cloud.Instance) {
+	for _, n := range w.Nodes() {
+		if n.Group == group {
+			all = append(all, w.Cloud.Instance(n.ID))
+		}
+	}
+	return all
+}
