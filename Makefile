@@ -212,6 +212,10 @@ compiled:
 	cd test && $(LESS_GC) flock ../out/compiled.lock $(GO) list -test -deps -export ./... >/dev/null
 	CGO_ENABLED=1 $(LESS_GC) flock out/compiled.lock $(GO) list -race -deps -export ./cmd/rekindle >/dev/null
 
+test-closing: compiled ## end the only master in order 100 times while clients write, on ten simulated clusters
+	cd test && $(GO) test -c -o ../out/programs/closing.test ./storm/simulated
+	cd test && seq 10 | $(SCRATCH) xargs -P 10 -I{} ../out/programs/closing.test -test.v -test.run TestLastMaster -closings 10
+
 test-publications: ## publish a table of mistakes to simulated nodes, and lose nodes meanwhile (ONLY=kube-proxy)
 	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 70m -parallel 5 ./publications -args -only '$(ONLY)'
 

@@ -229,6 +229,9 @@ func (a *Agent) resync(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.resyncs.Store(&cancel)
+	if a.ShutsDown(ctx) { // systemd starts no unit any more
+		return nil
+	}
 	if a.switching.Load() {
 		return errors.New("the node changes to another publication")
 	}

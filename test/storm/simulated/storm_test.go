@@ -105,6 +105,9 @@ func removePrograms(root string) {
 
 // saveLogs copies the logs of all instances that there have been.
 func saveLogs(dir string) error {
+	if flags.Out == "" {
+		return nil
+	}
 	logs, err := filepath.Glob(filepath.Join(dir, "nodes/*/agent.log"))
 	for _, log := range logs {
 		from := filepath.Dir(log)

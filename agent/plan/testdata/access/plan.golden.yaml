@@ -519,7 +519,7 @@ files:
           failureThreshold: 3
         resources:
           requests:
-            cpu: 100m
+            cpu: 300m
             memory: 100Mi
         volumeMounts:
         - name: config
@@ -632,6 +632,8 @@ files:
         - "--audit-log-maxbackup=10"
         - "--audit-log-maxsize=100"
         - "--profiling=false"
+        - "--shutdown-delay-duration=15s"
+        - "--shutdown-watch-termination-grace-period=10s"
         - "--feature-gates=ImageVolume=true,MutatingAdmissionPolicy=true"
         - "--runtime-config=admissionregistration.k8s.io/v1beta1=true"
         - "--v=2"
@@ -1431,6 +1433,12 @@ files:
 
     [Install]
     WantedBy=multi-user.target
+- path: /etc/systemd/system/cri-containerd-.scope.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. They run until this master has stepped aside.
+    [Unit]
+    Before=rekindle-shutdown.service
 - path: /etc/systemd/system/kubelet.service
   mode: "0600"
   content: |
@@ -1514,6 +1522,14 @@ files:
     NoNewPrivileges=yes
     RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
     CapabilityBoundingSet=
+- path: /etc/systemd/system/system.slice.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. Fetches, imports of images and backups run in this slice, and yield to etcd's pod. The kubelet gives pods a
+    # processor weight of 39 for each core, so a busy master leaves this slice about one core at most.
+    [Slice]
+    CPUWeight=40
+    IOWeight=40
 - path: /var/lib/kubelet/config.yaml
   mode: "0600"
   content: |
@@ -1588,8 +1604,6 @@ files:
       nodefs.inodesFree: 5%
       imagefs.available: 10%
       imagefs.inodesFree: 5%
-    shutdownGracePeriod: 1m30s
-    shutdownGracePeriodCriticalPods: 30s
     featureGates:
       ImageVolume: true
 - path: /var/lib/kubelet/rekindle-flags.env

@@ -211,6 +211,8 @@ files:
     TimeoutStartSec=infinity
     LimitNOFILE=65536
     OOMScoreAdjust=-999
+    CPUWeight=1000
+    IOWeight=1000
     IOSchedulingClass=best-effort
     IOSchedulingPriority=0
     # It runs as root, as in the pod, because what it may touch is restored and replaced by the agent; but it can do
@@ -248,6 +250,8 @@ files:
     TimeoutStartSec=infinity
     LimitNOFILE=65536
     OOMScoreAdjust=-999
+    CPUWeight=1000
+    IOWeight=1000
     IOSchedulingClass=best-effort
     IOSchedulingPriority=0
     # It runs as root, as in the pod, because what it may touch is restored and replaced by the agent; but it can do

@@ -540,6 +540,8 @@ files:
         - "--audit-log-maxbackup=10"
         - "--audit-log-maxsize=100"
         - "--profiling=false"
+        - "--shutdown-delay-duration=15s"
+        - "--shutdown-watch-termination-grace-period=10s"
         - "--v=2"
         startupProbe:
           httpGet:
@@ -1254,6 +1256,12 @@ files:
 
     [Install]
     WantedBy=multi-user.target
+- path: /etc/systemd/system/cri-containerd-.scope.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. They run until this master has stepped aside.
+    [Unit]
+    Before=rekindle-shutdown.service
 - path: /etc/systemd/system/etcd-events.service
   mode: "0644"
   content: |
@@ -1276,6 +1284,8 @@ files:
     TimeoutStartSec=infinity
     LimitNOFILE=65536
     OOMScoreAdjust=-999
+    CPUWeight=1000
+    IOWeight=1000
     IOSchedulingClass=best-effort
     IOSchedulingPriority=0
     # It runs as root, as in the pod, because what it may touch is restored and replaced by the agent; but it can do
@@ -1313,6 +1323,8 @@ files:
     TimeoutStartSec=infinity
     LimitNOFILE=65536
     OOMScoreAdjust=-999
+    CPUWeight=1000
+    IOWeight=1000
     IOSchedulingClass=best-effort
     IOSchedulingPriority=0
     # It runs as root, as in the pod, because what it may touch is restored and replaced by the agent; but it can do
@@ -1458,8 +1470,6 @@ files:
       nodefs.inodesFree: 5%
       imagefs.available: 10%
       imagefs.inodesFree: 5%
-    shutdownGracePeriod: 1m30s
-    shutdownGracePeriodCriticalPods: 30s
 - path: /var/lib/kubelet/rekindle-flags.env
   mode: "0644"
   content: |

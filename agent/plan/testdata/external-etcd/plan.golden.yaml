@@ -417,6 +417,8 @@ files:
         - "--audit-log-maxbackup=10"
         - "--audit-log-maxsize=100"
         - "--profiling=false"
+        - "--shutdown-delay-duration=15s"
+        - "--shutdown-watch-termination-grace-period=10s"
         - "--v=2"
         startupProbe:
           httpGet:
@@ -1131,6 +1133,12 @@ files:
 
     [Install]
     WantedBy=multi-user.target
+- path: /etc/systemd/system/cri-containerd-.scope.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. They run until this master has stepped aside.
+    [Unit]
+    Before=rekindle-shutdown.service
 - path: /etc/systemd/system/kubelet.service
   mode: "0600"
   content: |

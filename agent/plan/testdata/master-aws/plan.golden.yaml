@@ -490,7 +490,7 @@ files:
           failureThreshold: 3
         resources:
           requests:
-            cpu: 100m
+            cpu: 300m
             memory: 100Mi
         volumeMounts:
         - name: config
@@ -598,6 +598,8 @@ files:
         - "--audit-log-maxbackup=10"
         - "--audit-log-maxsize=100"
         - "--profiling=false"
+        - "--shutdown-delay-duration=15s"
+        - "--shutdown-watch-termination-grace-period=10s"
         - "--v=2"
         startupProbe:
           httpGet:
@@ -1312,6 +1314,12 @@ files:
 
     [Install]
     WantedBy=multi-user.target
+- path: /etc/systemd/system/cri-containerd-.scope.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. They run until this master has stepped aside.
+    [Unit]
+    Before=rekindle-shutdown.service
 - path: /etc/systemd/system/kubelet.service
   mode: "0600"
   content: |
@@ -1368,6 +1376,14 @@ files:
     Type=oneshot
     RemainAfterExit=yes
     ExecStart=/usr/bin/rekindle import-images
+- path: /etc/systemd/system/system.slice.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. Fetches, imports of images and backups run in this slice, and yield to etcd's pod. The kubelet gives pods a
+    # processor weight of 39 for each core, so a busy master leaves this slice about one core at most.
+    [Slice]
+    CPUWeight=40
+    IOWeight=40
 - path: /var/lib/kubelet/config.yaml
   mode: "0600"
   content: |
@@ -1442,8 +1458,6 @@ files:
       nodefs.inodesFree: 5%
       imagefs.available: 10%
       imagefs.inodesFree: 5%
-    shutdownGracePeriod: 1m30s
-    shutdownGracePeriodCriticalPods: 30s
 - path: /var/lib/kubelet/rekindle-flags.env
   mode: "0644"
   content: |
