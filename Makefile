@@ -44,7 +44,7 @@ IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-long test-crashes test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
-               test-planned test-charts test-move test-terraform test-publications test-publications-real
+               test-closing test-storms test-planned test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
@@ -133,7 +133,7 @@ golden: ## rewrite the golden files; review the diff
 	@$(GO) test -count=1 $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
 
 storm: NAME = $(if $(SIMULATED),simulated,real)-$(if $(SCHEDULE),$(basename $(notdir $(SCHEDULE))),$(or $(SEED),1))$(if $(AGENT),-$(AGENT))
-storm: $(if $(SIMULATED),,build) ## throw faults and planned work at a cluster, and check its promises (root; SEED=1 FOR=30m, SIMULATED=1, SCHEDULE=FILE, AGENT=COMMIT)
+storm: build ## throw faults and planned work at a cluster, and check its promises (root; SEED=1 FOR=30m, SIMULATED=1, SCHEDULE=FILE, AGENT=COMMIT)
 	@$(if $(SIMULATED),,test/lab/binaries/released.sh 2c209649 >/dev/null) # the machines have no network to fetch modules with
 	@agent=$(if $(AGENT),$$(test/lab/binaries/released.sh $(AGENT))) && cd test && \
 	 $(if $(SIMULATED),$(SCRATCH) $(GO) test ./storm/simulated,$(GO) test -tags kubernetes ./kubernetes) -count=1 -v -timeout 0 -run TestStorm \
@@ -212,7 +212,13 @@ compiled:
 	cd test && $(LESS_GC) flock ../out/compiled.lock $(GO) list -test -deps -export ./... >/dev/null
 	CGO_ENABLED=1 $(LESS_GC) flock out/compiled.lock $(GO) list -race -deps -export ./cmd/rekindle >/dev/null
 
-test-closing: compiled ## end the only master in order 100 times while clients write, on ten simulated clusters
+test-storms: build ## run short storms on simulated nodes, side by side (SEEDS='1 8' FOR=3m AT_ONCE=4)
+	cd test && $(GO) test -c -o ../out/programs/storm.test ./storm/simulated
+	@cd test && mkdir -p ../out/storm && seq $(or $(SEEDS),1 8) | $(SCRATCH) xargs -P $(or $(AT_ONCE),4) -I{} sh -c \
+	 'to=$(CURDIR)/out/storm/simulated-{}; ../out/programs/storm.test -test.v -test.run TestStorm -storm $$to -seed {} -for $(or $(FOR),3m) >$$to.log 2>&1; \
+	  code=$$?; grep -HE "BROKEN|broken promises|^FAIL" $$to.log; exit $$code'
+
+test-closing: build ## end the only master in order 100 times while clients write, on ten simulated clusters
 	cd test && $(GO) test -c -o ../out/programs/closing.test ./storm/simulated
 	cd test && seq 10 | $(SCRATCH) xargs -P 10 -I{} ../out/programs/closing.test -test.v -test.run TestLastMaster -closings 10
 
