@@ -54,7 +54,8 @@ func TestMain(m *testing.M) {
 type world struct {
 	*cluster.Cluster
 	*testing.T
-	booted time.Duration // until all nodes were Ready
+	booted     time.Duration // until all nodes were Ready
+	complaints error         // of the witnesses
 }
 
 // step is one stage of a scenario. It starts from the state that the previous step left.
@@ -128,10 +129,7 @@ func life(t *testing.T, o cluster.Options, steps []step) {
 				errs = append(errs, m.Save(context.Background(), given.Out))
 			}
 		}
-		errs = append(errs, c.Close())
-		if t.Failed() {
-			errs = append(errs, c.SaveLogs(given.Out))
-		}
+		errs = append(errs, c.Close(), c.SaveLogs(given.Out))
 		if err := errors.Join(errs...); err != nil {
 			t.Error(err)
 		}
@@ -150,6 +148,9 @@ func life(t *testing.T, o cluster.Options, steps []step) {
 		if !passed {
 			break
 		}
+	}
+	if w.complaints != nil {
+		t.Error(w.complaints)
 	}
 }
 

@@ -25,11 +25,12 @@ func (w *world) witnessed(ctx context.Context, o witness.Options, do func(contex
 	return seen, errors.Join(err, seen.Consistent(), seen.Admitted())
 }
 
-// unnoticed returns a step that fails if any of the cluster's users notices the work.
+// unnoticed returns a step that fails the test if any of the cluster's users notices the work. The later steps still run.
 func unnoticed(work func(context.Context, *world) error) func(context.Context, *world) error {
 	return func(ctx context.Context, w *world) error {
 		seen, err := w.witnessed(ctx, w.Users(), func(ctx context.Context) error { return work(ctx, w) })
-		return errors.Join(err, seen.Unharmed())
+		w.complaints = errors.Join(w.complaints, seen.Unharmed())
+		return err
 	}
 }
 
