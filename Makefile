@@ -38,17 +38,17 @@ SIZE_LIMIT := 80000000
 
 # The tiers. test/tiers/run.sh runs their targets in order. Those joined by + mostly wait, and run side by side. Those with idle:
 # have no deadlines, and get the processor time that the others leave.
-GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh demo-fresh test-race test-simulations+test-scripts test-network test-golden \
-               test-kubernetes
+GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh demo-fresh test-race test-simulations+test-scripts \
+               test-network+test-storm test-golden test-kubernetes
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-long test-crashes test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
-               test-closing test-storms test-planned test-charts test-move test-terraform test-publications test-publications-real
+               test-closing test-storms storm test-planned test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
-.PHONY: help storm demo cluster cluster-down deps deps-machines deps-release build packages image clean golden test test-all test-gate test-release test-vm \
+.PHONY: help demo cluster cluster-down deps deps-machines deps-release build packages image clean golden test test-all test-gate test-release test-vm \
         $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
         bench-fleet bench-cost bench-failover bench-rollout bench-status
 
@@ -211,6 +211,9 @@ compiled:
 	@mkdir -p out
 	cd test && $(LESS_GC) flock ../out/compiled.lock $(GO) list -test -deps -export ./... >/dev/null
 	CGO_ENABLED=1 $(LESS_GC) flock out/compiled.lock $(GO) list -race -deps -export ./cmd/rekindle >/dev/null
+
+test-storm: ## run two minutes of a storm on simulated nodes
+	@$(MAKE) --no-print-directory storm SIMULATED=1 SEED=1 FOR=80s
 
 test-storms: build ## run short storms on simulated nodes, side by side (SEEDS='1 8' FOR=3m AT_ONCE=4)
 	cd test && $(GO) test -c -o ../out/programs/storm.test ./storm/simulated

@@ -226,3 +226,19 @@ func TestDroppedWhileDialing(t *testing.T) {
 		t.Error("a backend that the proxy has dropped gets a connection")
 	}
 }
+
+// The proxy cannot tell an idle connection from one that waits for an answer. An API server that shuts down can.
+func TestServerThatShutsDownKeepsItsConnections(t *testing.T) {
+	r, a, _, conns := bothUp(t, Options{}, 1)
+	a.stopping.Store(true)
+	r.state(a, Unready)
+	if _, name := r.connect(); name != "mb" || r.of(a).Draining {
+		t.Errorf("a new connection goes to %s, and the old server has %+v; want mb, and no drain", name, r.of(a))
+	}
+
+	a.vanish()
+	r.state(a, Down)
+	if !says(conns[0], "the last request") {
+		t.Error("the connection was closed with the server's listener")
+	}
+}

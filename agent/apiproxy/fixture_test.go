@@ -49,6 +49,7 @@ type master struct {
 	over     <-chan struct{}
 	server   *httptest.Server
 	ready    atomic.Bool
+	stopping atomic.Bool
 	once     atomic.Bool  // fail only the next probe
 	looks    atomic.Int64 // requests to /readyz
 	reads    atomic.Int64 // approximate number of TLS records read
@@ -70,6 +71,10 @@ func newMaster(t *testing.T, name string) *master {
 		m.looks.Add(1)
 		if m.wary.Load() && len(r.TLS.PeerCertificates) == 0 {
 			w.Header().Set("Connection", "close")
+		}
+		if m.stopping.Load() {
+			http.Error(w, "[+]ping ok\n[-]shutdown failed: reason withheld\nreadyz check failed", http.StatusInternalServerError)
+			return
 		}
 		if r.URL.Path != "/readyz" || !m.ready.Load() || m.once.CompareAndSwap(true, false) {
 			w.WriteHeader(http.StatusInternalServerError)

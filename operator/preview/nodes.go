@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rekindle/agent/human"
+	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/operator/directory"
 )
@@ -51,6 +52,9 @@ func effect(old, now *plan.Plan) string {
 			restarts = append(restarts, strings.TrimSuffix(path.Base(f.Path), ".yaml"))
 		}
 	}
+	if _, serves := node.OwnServer(now); serves && slices.ContainsFunc(restarts, stepsAside) {
+		restarts = append(restarts, "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+	}
 	slices.Sort(restarts)
 
 	switch {
@@ -78,4 +82,9 @@ func outputs(p *plan.Plan) map[string]string {
 		all[u.Name] = u.State
 	}
 	return all
+}
+
+// stepsAside reports whether a master stops its control plane for the restart of a unit or pod.
+func stepsAside(name string) bool {
+	return slices.Contains([]string{"etcd-main", "etcd-events", "kube-apiserver"}, strings.TrimSuffix(name, ".service"))
 }
