@@ -63,7 +63,7 @@ func kinds() []kind {
 		{name: "masters-to-five", do: resize(masters, 5), planned: true},
 		{name: "pool-from-zero", do: resize(pool, 1), planned: true},
 		{name: "reboot-master", do: reboot(masters), planned: true},
-		{name: "rotate-authority", do: rotateAuthority, planned: true},
+		{name: "rotate-authority", do: rotateAuthority, cards: 3, planned: true},
 		{name: "rotate-gossip-key", do: rotateGossipKey, planned: true},
 		{name: "rotate-secrets-key", do: rotateSecretsKey, planned: true},
 	}

@@ -74,7 +74,7 @@ func rotateAuthority(ctx context.Context, s *storm, h *Happening) error {
 	h.note(step + " " + name)
 
 	s.rotation = s.rotation[1:]
-	if said, err := s.Command(ctx, "pki", "rotate", s.store(), step, name, "--settle=1s", "--life=1s"); err != nil {
+	if said, err := s.Command(ctx, "pki", "rotate", s.store(), step, name, "--force"); err != nil {
 		h.note(said)
 		s.rotation = nil
 		return errLeftOut
