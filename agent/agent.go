@@ -58,9 +58,7 @@ func Run(ctx context.Context, options Options) (err error) {
 		a.Spawn(a.endUnbooted)
 	}
 
-	if err := a.master.Recover(); err != nil {
-		a.Logger.Warn("the master cannot return to service", "error", err)
-	}
+	a.master.Recover()
 	a.self.Running = a.rollouts.Running()
 	if err = a.bootUntilReady(running); err == nil && !a.Once {
 		a.resyncLoop(running)

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"slices"
+	"time"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/aside"
@@ -15,8 +16,8 @@ import (
 // asideParts connects stepping aside to the node as it is when a step needs it.
 func (a *Agent) asideParts() aside.Parts {
 	return aside.Parts{
-		AwaitExit: func(ctx context.Context, manifest string, graceful bool) error {
-			return a.readiness.StaticPods().AwaitExit(ctx, a.latest().Want.Node, manifest, graceful)
+		AwaitExit: func(ctx context.Context, manifest string, by time.Time) error {
+			return a.readiness.StaticPods().AwaitExit(ctx, a.latest().Want.Node, manifest, by)
 		},
 		Admin:       func() (*kube.Client, error) { return a.Client(a.latest().API(), kube.AdminConfig) },
 		APIServes:   func(ctx context.Context) bool { return a.APIHealthy(ctx, a.latest().Want) == nil },

@@ -80,6 +80,9 @@ func newAgent(o Options) *Agent {
 	a.members.StepAside = func(ctx context.Context, why string) func() {
 		return a.master.Step(ctx, aside.Work{Why: why, StopsEtcd: true})
 	}
+	a.members.OthersServe = func(ctx context.Context) bool {
+		return a.rollouts.MayRestart(ctx, a.latest()) && !a.master.IsAlone(ctx)
+	}
 	return a
 }
 

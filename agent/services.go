@@ -277,7 +277,6 @@ func (a *Agent) lifecycleService(n *node.Node) service.Service {
 		Announce:  func(ctx context.Context) error { return a.members.Announce(ctx, a.latest()) },
 		StepAside: a.master.Step,
 		Save:      func(ctx context.Context) error { return a.members.Save(ctx, a.latest()) },
-		Close:     func(ctx context.Context) error { return a.members.Close(ctx, a.latest()) },
 		Leave:     func(ctx context.Context, terminated bool) error { return a.members.Leave(ctx, a.latest(), terminated) },
 	}
 	return service.Service{

@@ -18,7 +18,8 @@ type drainState struct {
 }
 
 // drain starts closing a backend's connections one by one. Each becomes due at a random time, so that clients do not all reconnect at
-// once. A due connection is closed as soon as it is idle, or at its deadline.
+// once. A due connection is closed as soon as it is idle, or at its deadline. None is due in the first half of the time: a server that is
+// slow for a moment has connections that only look idle, and one that leaves may yet shut down gracefully.
 func (p *Proxy) drain(b *backend) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	b.stopDrain = cancel
@@ -38,14 +39,11 @@ func (p *Proxy) drainSome(ctx context.Context, b *backend, states map[*relay]*dr
 	if ctx.Err() != nil {
 		return // cancelled while waiting for the lock
 	}
-	now, earliest := time.Now(), time.Duration(0)
-	if b.state == Up { // its next check may find it shutting down
-		earliest = p.o.DrainTime / 2
-	}
+	now := time.Now()
 	for c := range b.relays {
 		s := states[c]
 		if s == nil {
-			due := now.Add(earliest + rand.N(p.o.DrainTime*3/4-earliest))
+			due := now.Add(p.o.DrainTime/2 + rand.N(p.o.DrainTime*2/5))
 			states[c] = &drainState{due: due, deadline: now.Add(p.o.DrainTime), moved: c.moved.Load()}
 			continue
 		}

@@ -120,6 +120,7 @@ func TestDrain(t *testing.T) {
 				for says(busy, "busy") {
 				}
 			}()
+			left := time.Now()
 			c.leave(r, a, b)
 			eventually(t, "new connections go elsewhere", func() bool {
 				conn, name := r.connect()
@@ -138,6 +139,9 @@ func TestDrain(t *testing.T) {
 			first, last := <-closed, time.Time{}
 			for range quiet - 1 {
 				last = <-closed
+			}
+			if early := first.Sub(left); early < time.Second/2 {
+				t.Errorf("the first was closed after %v, want half of the time", early)
 			}
 			if between := last.Sub(first); between < 200*time.Millisecond {
 				t.Errorf("all were closed within %v", between)

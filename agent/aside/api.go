@@ -24,8 +24,8 @@ const (
 
 var endpointSlices = schema.GroupVersionResource{Group: "discovery.k8s.io", Version: "v1", Resource: "endpointslices"}
 
-// isAlone reports whether the Service `kubernetes` is known to have no other API server.
-func (m *Master) isAlone(ctx context.Context) bool {
+// IsAlone reports whether the Service `kubernetes` is known to have no other API server.
+func (m *Master) IsAlone(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	client, err := m.Admin()

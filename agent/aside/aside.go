@@ -35,13 +35,14 @@ var pods = []string{apiServer, controllerManager, scheduler}
 type Work struct {
 	Why       string
 	StopsEtcd bool
-	Final     bool // the instance ends, so no write may follow
+	Final     bool      // the instance ends, so no write may follow
+	By        time.Time // when pods that still run are killed; zero leaves them their grace periods
 }
 
 // Parts are the master's components. All are required.
 type Parts struct {
 	// AwaitExit is that of kubelet.StaticPods.
-	AwaitExit   func(ctx context.Context, manifest string, graceful bool) error
+	AwaitExit   func(ctx context.Context, manifest string, by time.Time) error
 	Admin       func() (*kube.Client, error) // of the local API server, as its administrator
 	APIServes   func(context.Context) bool
 	EtcdAnswers func(context.Context) bool // the members run as the files on disk say
@@ -71,7 +72,7 @@ func (m *Master) Step(ctx context.Context, work Work) (back func()) {
 	serves := m.APIServes(ctx)
 	if serves || work.Final || m.isParked() {
 		m.Aside.Set(true, nil)
-		m.warn(ctx, "the API server may still have clients", m.stopPods(ctx, serves))
+		m.warn(ctx, "the API server may still have clients", m.stopPods(ctx, serves, work.By))
 	}
 
 	if work.StopsEtcd {
@@ -85,8 +86,8 @@ func (m *Master) Step(ctx context.Context, work Work) (back func()) {
 func (m *Master) isParked() bool { return kubelet.IsParked(m.Host, kubelet.ManifestOf(apiServer)) }
 
 // stopPods ends the three pods. The only API server does not wait, since its clients have nowhere to go.
-func (m *Master) stopPods(ctx context.Context, serves bool) error {
-	alone := serves && m.isAlone(ctx)
+func (m *Master) stopPods(ctx context.Context, serves bool, by time.Time) error {
+	alone := serves && m.IsAlone(ctx)
 	for _, pod := range pods {
 		if err := kubelet.Park(m.Host, kubelet.ManifestOf(pod)); err != nil {
 			return err
@@ -96,7 +97,7 @@ func (m *Master) stopPods(ctx context.Context, serves bool) error {
 	var handing sync.WaitGroup
 	for _, pod := range []string{controllerManager, scheduler} {
 		handing.Go(func() {
-			err := m.AwaitExit(ctx, kubelet.ManifestOf(pod), true)
+			err := m.AwaitExit(ctx, kubelet.ManifestOf(pod), by)
 			if err == nil && serves && m.isParked() {
 				err = m.releaseLease(ctx, pod)
 			}
@@ -105,8 +106,13 @@ func (m *Master) stopPods(ctx context.Context, serves bool) error {
 			}
 		})
 	}
-	handing.Wait()
-	return m.AwaitExit(ctx, kubelet.ManifestOf(apiServer), !alone)
+	defer handing.Wait()
+
+	if alone {
+		handing.Wait()
+		by = time.Now()
+	}
+	return m.AwaitExit(ctx, kubelet.ManifestOf(apiServer), by)
 }
 
 func (m *Master) endWork() {
@@ -125,7 +131,10 @@ func (m *Master) comeBack(ctx context.Context, steps int) {
 	for m.isParked() && waiting.Err() == nil && !m.EtcdAnswers(waiting) {
 		_ = sleep.For(waiting, returnPoll) // the loop ends with the context
 	}
+	m.insistOnReturn(ctx, steps)
+}
 
+func (m *Master) insistOnReturn(ctx context.Context, steps int) {
 	for {
 		err := m.returnAfter(steps)
 		m.warn(ctx, "the master cannot return to service", err)
@@ -154,7 +163,11 @@ func (m *Master) returnAfter(steps int) error {
 }
 
 // Recover returns a master to service that an earlier agent has left aside. It needs no plan and no store.
-func (m *Master) Recover() error { return m.returnAfter(0) }
+func (m *Master) Recover() {
+	if m.returnAfter(0) != nil {
+		m.Spawn(func(ctx context.Context) { m.insistOnReturn(ctx, 0) })
+	}
+}
 
 func (m *Master) warn(ctx context.Context, text string, err error) {
 	if err != nil && ctx.Err() == nil {

@@ -42,8 +42,8 @@ func play(t *testing.T, story func(*scene)) {
 		server, client := kubetest.New(t)
 		s := &scene{t: t, server: server}
 		s.Master = &Master{Base: b, Parts: Parts{
-			AwaitExit: func(_ context.Context, manifest string, graceful bool) error {
-				if graceful && strings.Contains(manifest, apiServer) {
+			AwaitExit: func(_ context.Context, manifest string, by time.Time) error {
+				if by.IsZero() && strings.Contains(manifest, apiServer) {
 					time.Sleep(15 * time.Second)
 				}
 				return nil
@@ -112,9 +112,7 @@ func TestEndOfOneWorkLeavesAnotherAlone(t *testing.T) {
 func TestNextAgentReturnsTheMaster(t *testing.T) {
 	play(t, func(s *scene) {
 		s.Step(s.t.Context(), Work{})
-		if err := (&Master{Base: s.Base}).Recover(); err != nil {
-			t.Fatal(err)
-		}
+		(&Master{Base: s.Base}).Recover()
 		s.wantRuns(0, "old")
 	})
 }

@@ -9,7 +9,7 @@
 //  6. After the work, the manifests return once etcd answers.
 //
 // So no API server accepts a request while planned work keeps its etcd from answering. Each step has a deadline, and a step that fails does
-// not hold the work up. The parked manifests are the only state, and an agent that starts or stops puts them back.
+// not hold the work up. The parked manifests are the only state, and an agent that starts puts them back.
 //
 // Package aside does not decide when a master may go: callers hold the restart lock, or their instance is ending.
 package aside

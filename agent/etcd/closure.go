@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -29,6 +30,24 @@ func (r *Reconciler) RecordClosure(ctx context.Context, cluster string, revision
 
 	c := Closure{UID: record.UID, Generation: record.Generation, Revision: revision, At: time.Now().UTC().Truncate(time.Second)}
 	return store.Change(ctx, r.Records, closureKey(cluster), func([]byte) ([]byte, error) { return json.Marshal(c) })
+}
+
+// WithdrawClosure empties the closure of a generation that goes on with this node's member.
+func (r *Reconciler) WithdrawClosure(ctx context.Context, cluster string) error {
+	data, _, err := r.Records.Get(ctx, closureKey(cluster))
+	if err != nil && !errors.Is(err, store.ErrAbsent) {
+		return err
+	}
+	var c Closure
+	if json.Unmarshal(data, &c) != nil || c.UID == "" {
+		return nil //nolint:nilerr // there is none
+	}
+
+	record, _, err := ReadLineage(ctx, r.Records, cluster)
+	if err != nil || record.Generation != c.Generation || record.on(r.Instance) == nil {
+		return err
+	}
+	return store.Change(ctx, r.Records, closureKey(cluster), func([]byte) ([]byte, error) { return []byte("{}"), nil })
 }
 
 // closureLimit is how long a restore waits for the closure, without which it merely says less.

@@ -19,8 +19,8 @@ const (
 	noticeWithin = 5 * time.Second
 )
 
-// AwaitExit returns once no container of a parked pod runs. It kills the pod after its grace period, or at once unless graceful.
-func (s *StaticPods) AwaitExit(ctx context.Context, nodeName, name string, graceful bool) error {
+// AwaitExit returns once no container of a parked pod runs. It kills the pod after its grace period, or at by if that is earlier.
+func (s *StaticPods) AwaitExit(ctx context.Context, nodeName, name string, by time.Time) error {
 	if !IsParked(s.Host, name) {
 		return nil
 	}
@@ -29,11 +29,11 @@ func (s *StaticPods) AwaitExit(ctx context.Context, nodeName, name string, grace
 		return err
 	}
 
-	killAt := time.Now()
-	if graceful {
-		killAt = killAt.Add(m.gracePeriod() + noticeWithin)
+	killAt := time.Now().Add(m.gracePeriod() + noticeWithin)
+	if !by.IsZero() && by.Before(killAt) {
+		killAt = by
 	}
-	ctx, cancel := context.WithDeadline(ctx, killAt.Add(checkTimeout))
+	ctx, cancel := context.WithTimeout(ctx, max(time.Until(killAt), 0)+checkTimeout)
 	defer cancel()
 	r, err := s.connect()
 	if err != nil {

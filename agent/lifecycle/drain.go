@@ -2,7 +2,9 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -95,8 +97,8 @@ func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
 		if err == nil {
 			left = nodecontroller.Drain(ctx, client, name)
 		}
-		if left == "" {
-			return ""
+		if left == "" || notice.Shutdown && errors.Is(err, syscall.ECONNREFUSED) { // no API server starts during a shutdown
+			return left
 		}
 		wait.Update(left)
 		if sleep.For(ctx, drainEvery) != nil {

@@ -82,7 +82,7 @@ func (w *Watcher) Run(ctx context.Context) {
 			w.Logger.Debug("lifecycle: metadata", "error", err)
 		case notice != nil:
 			w.leave(ctx, notice)
-			if notice.Pool && ctx.Err() == nil { // the group waits for its launch hook again, which the next boot completes
+			if notice.Pool && ctx.Err() == nil && !w.ShutsDown(ctx) { // the group waits for its launch hook again, which the next boot completes
 				w.RestartAgent.Store(true)
 				w.Resync()
 			}
@@ -111,8 +111,8 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	if hook != nil {
 		helpers.Go(func() { hook.sendHeartbeats(heartbeats, func() bool { return true }) })
 	}
-	if !notice.Early { // otherwise the instance may come back, and has no successor
-		w.runStep(ctx, releaseLimit, w.ReleaseAddress, "the elastic IP address stays until the instance is terminated")
+	if !w.settings.Server {
+		w.releaseAddress(ctx, notice)
 	}
 	began, reserve := time.Now(), shutdownReserve
 	if w.settings.Server {
@@ -126,6 +126,7 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	}
 	if w.settings.Server {
 		w.retire(ctx, notice, hook != nil && notice.Group)
+		w.releaseAddress(ctx, notice) // only now, because it may be the way to the store
 	}
 	if notice.Shutdown {
 		w.allowShutdown()
@@ -137,6 +138,13 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 		hook.complete(ctx, resultContinue)
 	}
 	<-ctx.Done()
+}
+
+// releaseAddress frees the elastic IP address of an instance that will not come back by itself.
+func (w *Watcher) releaseAddress(ctx context.Context, notice *Notice) {
+	if notice.Group || notice.Terminates {
+		w.runStep(ctx, releaseLimit, w.ReleaseAddress, "the elastic IP address stays until the instance is terminated")
+	}
 }
 
 // runStep runs a step with a timeout, so it cannot hold up the shutdown. On failure it logs the warning.

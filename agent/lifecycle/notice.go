@@ -26,7 +26,8 @@ type Notice struct {
 	Group bool      // the Auto Scaling group has decided it
 	Pool  bool      // it goes back to the group's warm pool, and may serve again
 
-	Shutdown bool // the operating system has begun to shut down
+	Terminates bool // a spot interruption that neither stops nor hibernates it
+	Shutdown   bool // the operating system has begun to shut down
 }
 
 func (n Notice) String() string {
@@ -127,7 +128,7 @@ func spot(text string) (*Notice, error) {
 	if err := json.Unmarshal([]byte(text), &parsed); err != nil {
 		return nil, fmt.Errorf("imds: %s: %w", spotKey, err)
 	}
-	return &Notice{Why: "spot interruption: " + parsed.Action, At: parsed.Time}, nil
+	return &Notice{Why: "spot interruption: " + parsed.Action, At: parsed.Time, Terminates: parsed.Action == "terminate"}, nil
 }
 
 // stopping lists the event codes that stop, reboot or retire the instance. The remaining code, system-maintenance, may be only a brief

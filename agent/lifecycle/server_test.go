@@ -42,7 +42,6 @@ func (s *scene) done() string {
 func (s *scene) parts() Server {
 	return Server{
 		Announce: s.step("announce"),
-		Save:     s.step("save"),
 		StepAside: func(context.Context, aside.Work) func() {
 			s.note("aside")
 			return func() { s.note("back") }
@@ -52,8 +51,8 @@ func (s *scene) parts() Server {
 			s.left.Store(&terminated)
 			return nil
 		},
-		Close: func(ctx context.Context) (err error) {
-			s.note("close")
+		Save: func(ctx context.Context) (err error) {
+			s.note("save")
 			for err == nil && s.unsaved.Load() {
 				err = sleep.For(ctx, time.Second)
 			}
@@ -70,9 +69,9 @@ func TestWhenAServerStepsAside(t *testing.T) {
 		key, text   string
 		soon, later string
 	}{
-		"its group waits":         {hooks, groupKey, "Terminated", "release save announce aside leave close", ""},
-		"its group does not wait": {config.Lifecycle{Drain: time.Minute}, groupKey, "Terminated", "release save", ""},
-		"a spot interruption":     {hooks, spotKey, spot, "release save", " aside close"},
+		"its group waits":         {hooks, groupKey, "Terminated", "save announce aside leave save release", ""},
+		"its group does not wait": {config.Lifecycle{Drain: time.Minute}, groupKey, "Terminated", "save release", ""},
+		"a spot interruption":     {hooks, spotKey, spot, "save", " aside save release"},
 		"a recommendation":        {config.Lifecycle{Drain: time.Minute, DrainOnRebalance: true}, rebalanceKey, "{}", "save", ""},
 	} {
 		playAs(t, true, c.hooks, func(s *scene) {
@@ -100,6 +99,7 @@ func TestLastVoterKeepsItsInstanceForItsWrites(t *testing.T) {
 		s.set(groupKey, "Terminated")
 		time.Sleep(30 * time.Minute)
 		s.want("ended without the store", ended(), "false")
+		s.want("the steps of a master that goes on serving", s.done(), "save")
 
 		s.unsaved.Store(false)
 		time.Sleep(time.Minute)
@@ -122,10 +122,21 @@ func TestShutdownWaitsForAServer(t *testing.T) {
 		s.unsaved.Store(true)
 		s.stopping.Store(true)
 		time.Sleep(time.Minute)
-		s.want("the steps", s.done(), "save aside close")
+		s.want("the steps", s.done(), "aside save")
 		s.want("the shutdown waits", waits(), "true")
 
 		time.Sleep(time.Minute)
 		s.want("the shutdown still waits", waits(), "false")
+	})
+}
+
+func TestDistantEndBringsAMasterBack(t *testing.T) {
+	playAs(t, true, config.Lifecycle{Drain: time.Minute, DrainOnRebalance: true}, func(s *scene) {
+		s.set(rebalanceKey, "{}")
+		s.set(spotKey, `{"action": "hibernate", "time": "2000-01-01T00:02:00Z"}`)
+		time.Sleep(2 * time.Minute)
+		s.set(spotKey, "")
+		time.Sleep(time.Minute)
+		s.want("the steps", s.done(), "save aside save back save")
 	})
 }

@@ -42,3 +42,8 @@ func (r *Coordinator) checkRollout(ctx context.Context, n *node.Node) error {
 	}
 	return nil
 }
+
+// MayRestart reports whether this server is healthy, and no other one is down since its restart.
+func (r *Coordinator) MayRestart(ctx context.Context, n *node.Node) bool {
+	return r.Healthy(ctx, n) == nil && r.checkRollout(ctx, n) == nil
+}

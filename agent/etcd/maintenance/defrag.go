@@ -44,9 +44,10 @@ func (c *Maintainer) defragmentIfDue(ctx context.Context, last map[string]time.T
 	}
 	defer members.Close()
 	policy := peers.DefragPolicy{Only: mine.Name, Spare: c.tuning.spare}
+	stepsAside := len(record.Members) >= 3 && c.StepAside != nil // fewer cannot write meanwhile, and a restart would prolong that
 	isDue := func() bool {
 		step, err := members.DueDefrag(ctx, policy, last)
-		return err == nil && step.Member.Name != ""
+		return err == nil && step.Member.Name != "" && (!stepsAside || c.OthersServe(ctx))
 	}
 	if !isDue() {
 		return nil
@@ -57,14 +58,13 @@ func (c *Maintainer) defragmentIfDue(ctx context.Context, last map[string]time.T
 		return nil //nolint:nilerr // another node has its turn
 	}
 	if isDue() {
-		err = c.defragment(ctx, members, policy, last, len(record.Members))
+		err = c.defragment(ctx, members, policy, last, stepsAside)
 	}
-	return errors.Join(err, done(ctx, err))
+	return errors.Join(err, done(ctx, nil)) // also after a failure, the next node waits until this one serves
 }
 
-// defragment steps aside only with three members or more. Fewer cannot write meanwhile, and a restart would only prolong that.
-func (c *Maintainer) defragment(ctx context.Context, members *peers.Client, p peers.DefragPolicy, last map[string]time.Time, count int) error {
-	if count >= 3 && c.StepAside != nil {
+func (c *Maintainer) defragment(ctx context.Context, members *peers.Client, p peers.DefragPolicy, last map[string]time.Time, aside bool) error {
+	if aside {
 		defer c.StepAside(ctx)()
 	}
 

@@ -36,6 +36,17 @@ func TestNodeStepsAsideToDefragmentItsMember(t *testing.T) {
 		return func() { steps += " back" }
 	}
 
+	asked := false
+	c.OthersServe = func(context.Context) bool { asked = true; return false }
+	w.until("a defragmentation to be due", func() bool {
+		_, err := w.client.Put(t.Context(), "key", "small")
+		return err == nil && c.defragmentIfDue(t.Context(), last) == nil && asked
+	})
+	if steps != "" {
+		t.Errorf("got %q while the other API servers are down, want nothing", steps)
+	}
+
+	c.OthersServe = func(context.Context) bool { return true }
 	w.until("a defragmentation", func() bool {
 		_, err := w.client.Put(t.Context(), "key", "small") // etcd counts the free pages when it commits
 		return err == nil && c.defragmentIfDue(t.Context(), last) == nil && len(last) > 0

@@ -23,7 +23,7 @@ import (
 	"rekindle/agent/store"
 )
 
-// Maintainer maintains one etcd cluster. All fields except AcquireRestartLock, StepAside and Recorder are required.
+// Maintainer maintains one etcd cluster. AcquireRestartLock and Recorder are optional, and so are OthersServe and StepAside together.
 type Maintainer struct {
 	Member     plan.Etcd
 	Instance   string
@@ -35,6 +35,8 @@ type Maintainer struct {
 	Path func(path string) (string, error)
 	// AcquireRestartLock waits until this node may disrupt the cluster; nil: no lock is needed.
 	AcquireRestartLock func(ctx context.Context) (done func(context.Context, error) error, err error)
+	// OthersServe reports whether the API can spare this master.
+	OthersServe func(context.Context) bool
 	// StepAside takes this master out of service for a defragmentation.
 	StepAside func(context.Context) (back func())
 	Recorder  *status.Recorder

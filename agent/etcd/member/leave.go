@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,44 +11,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
-	"rekindle/agent/status"
 )
-
-// saveEvery is how often Save checks the progress of the deltas.
-const saveEvery = 200 * time.Millisecond
-
-// Save waits until all writes made before the call are in the store: in the next delta, or in a full backup if deltas are disabled. Only
-// the leader's node stores backups, so Save does nothing on other nodes.
-func (m *Members) Save(ctx context.Context, n *node.Node) error {
-	var errs []error
-	for _, member := range n.Want.Etcd {
-		errs = append(errs, m.save(ctx, n, member, time.Now()))
-	}
-	return errors.Join(errs...)
-}
-
-func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd, since time.Time) error {
-	backups := n.Config.Etcd.Backup
-	if backups.Disabled || !m.clusterStatus(member).Leads && !m.resuming() {
-		return nil
-	}
-	if backups.NoDeltas {
-		return m.BackUp(ctx, n, member, "")
-	}
-	defer progress.Waiting(ctx, "etcd "+member.Name+": last delta", "the last writes to reach the store")()
-	for {
-		now := m.clusterStatus(member)
-		follows := !now.Leads && !m.resuming()
-		if follows || now.Delta != nil && now.Delta.Proved.After(since) {
-			return nil // saved, or a new leader stores the rest
-		}
-		if err := sleep.For(ctx, saveEvery); err != nil {
-			return fmt.Errorf("etcd %s: `rekindle etcd list` shows the last revision in the store: %w", member.Name, err)
-		}
-	}
-}
 
 // Announce records that this node's members are about to leave, and waits for the end of another member's restart.
 func (m *Members) Announce(ctx context.Context, n *node.Node) error {
@@ -86,21 +48,8 @@ func (m *Members) stepDownToLeave(ctx context.Context, n *node.Node, member plan
 	}
 }
 
-// leadsWithin is how long the maintenance may take to notice that its member leads.
-const leadsWithin = 15 * time.Second
-
 func onVolume(volumes []config.EBSVolume, member plan.Etcd) bool {
 	return slices.ContainsFunc(volumes, func(v config.EBSVolume) bool { return strings.HasPrefix(member.DataDir+"/", v.Path+"/") })
-}
-
-// clusterStatus returns the recorded status of a member's cluster.
-func (m *Members) clusterStatus(member plan.Etcd) status.Etcd {
-	for _, e := range m.Recorder.Snapshot().Etcd {
-		if e.Cluster == member.Name {
-			return e
-		}
-	}
-	return status.Etcd{}
 }
 
 // StepDown makes this node's members transfer leadership of their clusters.

@@ -30,9 +30,10 @@ type Members struct {
 	*node.Base
 	// StepAside takes this master out of service before its members stop answering. Only Run needs it.
 	StepAside func(ctx context.Context, why string) (back func())
+	// OthersServe reports whether the API can spare this master. Only Run needs it.
+	OthersServe func(context.Context) bool
 
-	stopped  atomic.Pointer[time.Time] // when Run last ended; nil before that
-	stopping atomic.Bool               // Run is ending
+	hasRun atomic.Bool // a Run has ended
 }
 
 // Reconciler returns a reconciler for this node's etcd members.

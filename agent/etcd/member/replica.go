@@ -21,7 +21,7 @@ const (
 
 // watchReplica calls HeedReplica until ctx ends. The boot has made the first call, but not for settings that came later.
 func (m *Members) watchReplica(ctx context.Context, cloud node.Cloud, reconciler *etcd.Reconciler, s Settings) {
-	if m.stopped.Load() != nil {
+	if m.hasRun.Load() {
 		m.HeedReplica(ctx, cloud, reconciler, s)
 	}
 	for sleep.For(ctx, sleep.Jitter(replicaEvery)) == nil {

@@ -53,9 +53,11 @@ func (m *Members) Run(ctx context.Context, cloud node.Cloud, reconciler *etcd.Re
 			AcquireRestartLock: func(ctx context.Context) (func(context.Context, error) error, error) {
 				return lock(ctx, []string{"etcd " + member.Name})
 			},
-			StepAside: func(ctx context.Context) func() { return m.StepAside(ctx, "defragmentation of etcd "+member.Name) },
+			OthersServe: m.OthersServe,
+			StepAside:   func(ctx context.Context) func() { return m.StepAside(ctx, "defragmentation of etcd "+member.Name) },
 		}
 		loops.Go(func() { m.yieldToOldMasters(running, reconciler, member) })
+		loops.Go(func() { m.reopen(running, reconciler, member) })
 		loops.Go(func() { m.attend(running, member) })
 		loops.Go(func() { maintainer.Run(running) })
 		loops.Go(func() {
@@ -67,20 +69,9 @@ func (m *Members) Run(ctx context.Context, cloud node.Cloud, reconciler *etcd.Re
 	}
 
 	<-ctx.Done()
-	m.stopping.Store(true) // before the status stops saying that a member leads
 	stop()
 	loops.Wait()
-	m.stopped.Store(new(time.Now()))
-	m.stopping.Store(false)
-}
-
-// resuming reports whether Run is being restarted. The status then does not say whether a member leads.
-func (m *Members) resuming() bool {
-	if m.stopping.Load() {
-		return true
-	}
-	stopped := m.stopped.Load()
-	return stopped != nil && time.Since(*stopped) < leadsWithin
+	m.hasRun.Store(true)
 }
 
 // ClearWarnings removes the warnings that outlast Run and depend on its settings.

@@ -1,0 +1,139 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/backup"
+	"rekindle/agent/etcd/peers"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+	"rekindle/agent/progress"
+	"rekindle/agent/sleep"
+)
+
+const (
+	// savedWithin is how long the last writes may take to reach a store that answers, while other voters have them too. A member that
+	// has just become the last one is also elected within this time.
+	savedWithin = 15 * time.Second
+	// returnsWithin is how long a member may be silent that is known to have writes which the store lacks. More delays the restore.
+	returnsWithin = 5 * time.Minute
+)
+
+var errBehind = errors.New("the backups are behind: `rekindle etcd list` shows the last revision in the store")
+
+// Save waits until the store has all that this node's members have now. The last voter waits until ctx ends. So does any member while the
+// store is away, since all may be ending. If the API server has ended, the last voter also records the revision as the cluster's last.
+func (m *Members) Save(ctx context.Context, n *node.Node) error {
+	if n.Config.Etcd.Backup.Disabled {
+		return nil
+	}
+
+	var errs []error
+	for _, member := range n.Want.Etcd {
+		saved, err := m.save(ctx, n, member)
+		if err == nil && saved.isLast && m.IsAside() && m.APIHealthy(ctx, n.Want) != nil {
+			m.recordClosure(ctx, n, member, saved.revision)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// position is where a member stands.
+type position struct {
+	revision      int64
+	leads, isLast bool
+}
+
+func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd) (at position, err error) {
+	wait := progress.WaitingOn(ctx, "etcd "+member.Name+": last delta", "the last writes to reach the store")
+	defer wait.Done()
+
+	patience := savedWithin + n.Config.Etcd.Backup.Deltas
+	for tries, giveUp := 0, time.Now().Add(savedWithin); !m.hasLeft(ctx, n, member); tries++ {
+		now, err := m.position(ctx, member)
+		if err == nil {
+			now.revision = cmp.Or(at.revision, now.revision)
+			at = now
+			err = m.checkStored(ctx, n, member, at)
+			switch {
+			case at.isLast:
+				giveUp = time.Now().Add(returnsWithin)
+			case tries == 0 || !errors.Is(err, errBehind):
+				giveUp = time.Now().Add(patience)
+			}
+		}
+
+		if err == nil || time.Now().After(giveUp) || sleep.For(ctx, sleep.Backoff(tries/5, time.Second/2, 10*time.Second)) != nil {
+			return at, err
+		}
+		wait.Update(err.Error())
+	}
+	return position{}, nil
+}
+
+func (m *Members) position(ctx context.Context, member plan.Etcd) (position, error) {
+	client, own, err := m.dialOwn(ctx, member)
+	if err != nil {
+		return position{}, err
+	}
+	defer client.Close()
+
+	view, err := client.View(ctx) // linearizable, so the member has applied all writes
+	if err != nil {
+		return position{}, err
+	}
+	health, err := client.Health(ctx, own)
+	others := slices.ContainsFunc(view.Members, func(other peers.Member) bool { return other.ID != health.ID && !other.Learner })
+	return position{revision: health.Revision, leads: health.IsLeader, isLast: !others}, err
+}
+
+// checkStored returns errBehind if the store lacks a revision. Without deltas, the leader takes a backup instead.
+func (m *Members) checkStored(ctx context.Context, n *node.Node, member plan.Etcd, at position) error {
+	if n.Config.Etcd.Backup.NoDeltas {
+		if !at.leads {
+			return nil
+		}
+		return m.BackUp(ctx, n, member, "")
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	all, err := backup.List(ctx, n.Records, member.Name)
+	if best := backup.Newest(all, etcd.AnyGeneration); err == nil && (best == nil || best.Reaches() < at.revision) {
+		return errBehind
+	}
+	return err
+}
+
+func (m *Members) recordClosure(ctx context.Context, n *node.Node, member plan.Etcd, revision int64) {
+	m.Logger.Info("the store has the cluster's last write", "etcd", member.Name, "revision", revision)
+	ctx, cancel := context.WithTimeout(ctx, savedWithin)
+	defer cancel()
+	if err := n.Reconciler.RecordClosure(ctx, member.Name, revision); err != nil {
+		m.Logger.Warn("the next master cannot prove that nothing is lost", "etcd", member.Name, "error", err)
+	}
+}
+
+// reopen withdraws a closure whenever this master serves again, until ctx ends.
+func (m *Members) reopen(ctx context.Context, reconciler *etcd.Reconciler, member plan.Etcd) {
+	m.WhileInService(ctx, func(ctx context.Context) {
+		for tries := 0; ctx.Err() == nil && reconciler.WithdrawClosure(ctx, member.Name) != nil; tries++ {
+			_ = sleep.For(ctx, sleep.Backoff(tries, node.RetryPause, 10*time.Minute)) // the loop ends with ctx
+		}
+	})
+}
+
+// hasLeft reports whether the lineage is known to have no member on this instance.
+func (m *Members) hasLeft(ctx context.Context, n *node.Node, member plan.Etcd) bool {
+	ctx, cancel := context.WithTimeout(ctx, savedWithin)
+	defer cancel()
+	record, err := n.Reconciler.Lineage(ctx, member.Name)
+	all, _ := membersAndPeers(record, n.Facts.Instance.ID)
+	return err == nil && all == nil
+}

@@ -1,0 +1,65 @@
+package member
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/etcdtest"
+	"rekindle/agent/facts"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+	"rekindle/agent/store"
+)
+
+// The only member has a write that the store lacks, and then takes a backup.
+func TestSaveWaitsForTheStore(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	own, records := etcdtest.Start(t, 1, etcdtest.Options{Plaintext: true}).Members[0], store.NewDir(t.TempDir())
+	must(store.Change(t.Context(), records, etcd.Key("main"), func([]byte) ([]byte, error) {
+		return json.Marshal(etcd.Lineage{UID: "u", Generation: 1, State: etcd.Running, Token: "u-g1", Holder: etcd.LastWriter{Instance: "i-1", Nonce: "n"},
+			Members: []etcd.Member{{Name: own.Name, Instance: "i-1", Address: own.Address, PeerURL: own.PeerURL, ClientURL: own.ClientURL}}})
+	}))
+
+	m := &Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}
+	member := plan.Etcd{Name: "main", Member: own.Name, Scheme: "http", Address: own.Address, ClientPort: 2379}
+	n := &node.Node{Want: &plan.Plan{Etcd: []plan.Etcd{member}}, Inputs: &node.Inputs{Records: records,
+		Facts: facts.Facts{Instance: facts.Instance{ID: "i-1"}}, Reconciler: &etcd.Reconciler{Records: records, Instance: "i-1"}}}
+	n.Config.Etcd.Backup.SpoolDir = "/spool"
+	must(m.BackUp(t.Context(), n, member, ""))
+	_, err := own.Client(t).Put(t.Context(), "key", "the last write")
+	must(err)
+
+	briefly, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if err := m.Save(briefly, n); err == nil || !errors.Is(briefly.Err(), context.DeadlineExceeded) {
+		t.Errorf("got %v before the store has the write, want it to wait", err)
+	}
+
+	must(m.BackUp(t.Context(), n, member, ""))
+	at, err := m.save(t.Context(), n, member)
+	if want := (position{revision: 2, leads: true, isLast: true}); err != nil || at != want {
+		t.Fatalf("got %+v and %v, want %+v", at, err, want)
+	}
+
+	closed := func() bool {
+		data, _, _ := records.Get(t.Context(), "locks/closed-main.json")
+		return strings.Contains(string(data), `"revision":2`)
+	}
+	m.recordClosure(t.Context(), n, member, at.revision)
+	before := closed()
+	must(n.Reconciler.WithdrawClosure(t.Context(), "main"))
+	if !before || closed() {
+		t.Errorf("closed: got %t, and %t once the master serves again; want true and false", before, closed())
+	}
+}
