@@ -1255,9 +1255,10 @@ files:
 - path: /etc/systemd/system/cri-containerd-.scope.d/10-rekindle.conf
   mode: "0644"
   content: |
-    # Written by rekindle. At a shutdown, systemd would end all containers at once. They run until this master has stepped aside.
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. rekindle-shutdown.service does that once this master has
+    # stepped aside. An ordering cannot replace this: runc waits for the stop job of each container that has exited.
     [Unit]
-    Before=rekindle-shutdown.service
+    DefaultDependencies=no
 - path: /etc/systemd/system/data.mount
   mode: "0644"
   content: |
@@ -1301,6 +1302,20 @@ files:
   content: |
     [Service]
     LimitNOFILE=1048576
+- path: /etc/systemd/system/kubepods-.slice.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. rekindle-shutdown.service does that once this master has
+    # stepped aside. An ordering cannot replace this: runc waits for the stop job of each container that has exited.
+    [Unit]
+    DefaultDependencies=no
+- path: /etc/systemd/system/kubepods.slice.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. rekindle-shutdown.service does that once this master has
+    # stepped aside. An ordering cannot replace this: runc waits for the stop job of each container that has exited.
+    [Unit]
+    DefaultDependencies=no
 - path: /etc/systemd/system/prepare.service
   mode: "0644"
   content: |

@@ -1317,9 +1317,10 @@ files:
 - path: /etc/systemd/system/cri-containerd-.scope.d/10-rekindle.conf
   mode: "0644"
   content: |
-    # Written by rekindle. At a shutdown, systemd would end all containers at once. They run until this master has stepped aside.
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. rekindle-shutdown.service does that once this master has
+    # stepped aside. An ordering cannot replace this: runc waits for the stop job of each container that has exited.
     [Unit]
-    Before=rekindle-shutdown.service
+    DefaultDependencies=no
 - path: /etc/systemd/system/kubelet.service
   mode: "0600"
   content: |
@@ -1351,6 +1352,20 @@ files:
     EnvironmentFile=/var/lib/kubelet/rekindle-flags.env
     ExecStart=
     ExecStart=/usr/local/bin/kubelet $KUBELET_ARGS
+- path: /etc/systemd/system/kubepods-.slice.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. rekindle-shutdown.service does that once this master has
+    # stepped aside. An ordering cannot replace this: runc waits for the stop job of each container that has exited.
+    [Unit]
+    DefaultDependencies=no
+- path: /etc/systemd/system/kubepods.slice.d/10-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. At a shutdown, systemd would end all containers at once. rekindle-shutdown.service does that once this master has
+    # stepped aside. An ordering cannot replace this: runc waits for the stop job of each container that has exited.
+    [Unit]
+    DefaultDependencies=no
 - path: /etc/systemd/system/rekindle-images-first.service
   mode: "0644"
   content: |
