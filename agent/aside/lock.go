@@ -5,10 +5,13 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/plan"
+	"rekindle/agent/progress"
+	"rekindle/agent/sleep"
 )
 
 // Lock is a restart lock whose holder steps aside before it restarts etcd or the API server.
@@ -16,7 +19,16 @@ type Lock struct {
 	apply.RestartLock
 	Members []plan.Etcd
 	Step    func(context.Context, Work) (back func())
+	// CheckQuorum returns an error if etcd cannot spare this node's members now.
+	CheckQuorum func(context.Context) error
 }
+
+const (
+	// quorumWithin is how long a restart waits for a member that has gone while this master stepped aside. Its API server is off meanwhile.
+	quorumWithin = 3 * time.Minute
+	// quorumLimit bounds one check, which needs the store. A node must be able to go back without that.
+	quorumLimit = 10 * time.Second
+)
 
 // Take implements apply.RestartLock.
 func (l Lock) Take(ctx context.Context, what []string) (func(context.Context, error) error, error) {
@@ -26,11 +38,34 @@ func (l Lock) Take(ctx context.Context, what []string) (func(context.Context, er
 		return done, err
 	}
 
+	wasSpare := work.StopsEtcd && l.checkQuorum(ctx) == nil
 	back := l.Step(ctx, work)
+	if wasSpare {
+		l.awaitQuorum(ctx)
+	}
+
 	return func(ctx context.Context, failed error) error {
 		back()
 		return done(ctx, failed)
 	}, nil
+}
+
+func (l Lock) checkQuorum(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, quorumLimit)
+	defer cancel()
+	return l.CheckQuorum(ctx)
+}
+
+// awaitQuorum repeats the lock's check, because stepping aside takes long enough for another master to fail.
+func (l Lock) awaitQuorum(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, quorumWithin)
+	defer cancel()
+	wait := progress.WaitingOn(ctx, "turn: others", "etcd to spare this member")
+	defer wait.Done()
+
+	for err := l.checkQuorum(ctx); err != nil && sleep.For(ctx, 2*time.Second) == nil; err = l.checkQuorum(ctx) {
+		wait.Update(err.Error())
+	}
 }
 
 // For returns the work of restarting these units and manifests, and whether a master steps aside for it.

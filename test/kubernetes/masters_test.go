@@ -37,7 +37,7 @@ func TestThreeMasters(t *testing.T) {
 		{"the agents' pods reach the Service, and leave nothing", time.Minute, probed},
 		{"the AWS cloud controller runs", time.Minute, controlled},
 		{"a Service of type LoadBalancer answers, and goes", 2 * time.Minute, balance},
-		{"the master that leads is terminated under load", 3 * time.Minute, killLeader},
+		{"the master that leads is terminated under load", 5 * time.Minute, killLeader},
 		{"the cloud controller initialised the next one's Node", time.Minute, initialised},
 		{"a minion that asks for it is replaced", 3 * time.Minute, replaceOnRequest},
 	})

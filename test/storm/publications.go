@@ -27,7 +27,6 @@ func hurried() settings {
 		"etcd.backup.keep.hourly":   "1h",
 		"pki.life":                  "1h",
 		"timeouts.resync":           resync.String(),
-		"timeouts.unit":             "2m",
 		"lifecycle.drain":           "2m",
 		"lifecycle.launchHook":      "up",
 		"lifecycle.terminationHook": "down",

@@ -55,7 +55,7 @@ type Testimony struct {
 }
 
 // Harm returns the attempts that began in a span and failed or, if they are requests of writers, took longer than LongestWrite.
-// unjudged has the slow requests during which the host stalled. A stall excuses no failure.
+// unjudged has the slow requests that the host's stalls explain. A stall excuses no failure.
 func (t Testimony) Harm(during Span) (harm, unjudged []Observation) {
 	begins := func(s Span) bool { return during.Overlaps(Span{s.From, s.From}) }
 	for _, o := range t.Observations {
@@ -68,13 +68,27 @@ func (t Testimony) Harm(during Span) (harm, unjudged []Observation) {
 		slow := Observation{Span: op.Span, Witness: "a writer", Error: "the request took too long"}
 		switch {
 		case op.Length() <= LongestWrite || !begins(op.Span):
-		case slices.ContainsFunc(t.Stalls, op.Overlaps):
+		case op.Length()-t.stalled(op.Span) <= LongestWrite:
 			unjudged = append(unjudged, slow)
 		default:
 			harm = append(harm, slow)
 		}
 	}
 	return harm, unjudged
+}
+
+// stalled returns for how much of a span the host was too busy.
+func (t Testimony) stalled(rest Span) (total time.Duration) {
+	for _, stall := range t.Stalls {
+		if stall.Overlaps(rest) {
+			total += min(stall.Length(), rest.Length(), stall.To.Sub(rest.From), rest.To.Sub(stall.From))
+			rest.From = stall.To
+		}
+		if rest.Length() <= 0 {
+			break
+		}
+	}
+	return total
 }
 
 // Unharmed returns an error if a witness has noticed anything.

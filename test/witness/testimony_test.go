@@ -47,7 +47,7 @@ func TestBusyHostExcusesOnlySlowness(t *testing.T) {
 	seen := Testimony{
 		Observations: []Observation{{Span: span(10, 15), Error: "EOF"}},
 		History:      []Operation{{Span: span(10, 15)}, {Span: span(20, 25)}, {Span: span(30, 31)}},
-		Stalls:       []Span{span(11, 14)},
+		Stalls:       []Span{span(11, 14), span(18, 21), span(24, 29)},
 	}
 	if harm, unjudged := seen.Harm(span(0, 50)); len(harm) != 2 || len(unjudged) != 1 {
 		t.Errorf("got the harm %v and unjudged %v, want the failure and the second request, and the first", harm, unjudged)
