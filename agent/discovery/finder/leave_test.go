@@ -41,7 +41,7 @@ func TestEndingMaster(t *testing.T) {
 	f := newFinder(t, store.NewDir(t.TempDir()), awstest.Instances(nil))
 	f.want, f.failures, f.wake = func() *plan.Plan { return new(plan.Plan) }, failureCounts{}, make(chan struct{}, 1)
 	for _, ending := range []bool{false, true, true, false} {
-		f.Ending.Store(ending)
+		f.Aside.Set(ending, nil)
 		want := discovery.Healthy
 		if ending {
 			want = discovery.Leaving

@@ -26,7 +26,7 @@ func TestLeavingWaitsForARestart(t *testing.T) {
 		}
 
 		left := make(chan error, 1)
-		go func() { left <- m.Leave(t.Context(), n, true) }()
+		go func() { left <- m.Announce(t.Context(), n) }()
 		time.Sleep(time.Minute)
 		if len(left) > 0 {
 			t.Error("it has left during another member's restart")
