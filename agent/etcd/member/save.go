@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"rekindle/agent/etcd"
@@ -36,12 +37,17 @@ func (m *Members) Save(ctx context.Context, n *node.Node) error {
 	var errs []error
 	for _, member := range n.Want.Etcd {
 		saved, err := m.save(ctx, n, member)
-		if err == nil && saved.isLast && m.IsAside() && m.APIHealthy(ctx, n.Want) != nil {
+		if err == nil && saved.isLast && m.IsAside() && hasEnded(ctx, n.API().Own) {
 			m.recordClosure(ctx, n, member, saved.revision)
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// hasEnded reports whether nothing listens at an API server's URL. APIHealthy may have an answer from before its end.
+func hasEnded(ctx context.Context, server string) bool {
+	return errors.Is(node.Probe(ctx, server+node.Readyz, nil), syscall.ECONNREFUSED)
 }
 
 // position is where a member stands.
