@@ -36,7 +36,7 @@ func (g *gate) write(ctx context.Context, t *testing.T, client *clientv3.Client)
 	}
 }
 
-// Without the hold, most of these handovers make a write wait for seven seconds and fail.
+// Without the hold, a handover can make a write wait for seven seconds and fail.
 func TestHandoverFailsNoWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs a machine that answers within the protocol's limits")
