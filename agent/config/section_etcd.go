@@ -46,8 +46,8 @@ type EtcdBackup struct {
 	Deltas time.Duration `yaml:"deltas,omitempty" within:"1s 10m"`
 	// NoDeltas stores full backups only.
 	NoDeltas bool `yaml:"noDeltas,omitempty"`
-	// Drill is how often a test restore runs (1h to 720h).
-	Drill time.Duration `yaml:"drill,omitempty" within:"1h 720h"`
+	// Drill is how often a test restore runs (1m to 720h).
+	Drill time.Duration `yaml:"drill,omitempty" within:"1m 720h"`
 	// Keep is the retention policy.
 	Keep EtcdKeep `yaml:"keep,omitempty"`
 	// SpoolDir holds a snapshot during its upload. It needs as much space as etcd's database.

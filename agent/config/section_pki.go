@@ -16,8 +16,8 @@ type PKI struct {
 	Seal bool `yaml:"seal,omitempty"`
 	// KeyAlgorithm applies to new keys and uses kubeadm's names: ECDSA-P256, ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096.
 	KeyAlgorithm string `yaml:"keyAlgorithm,omitempty" oneof:"ECDSA-P256 ECDSA-P384 RSA-2048 RSA-3072 RSA-4096"`
-	// Life is how long a component's certificate is valid (1h to 8760h); it is renewed after two thirds of it.
-	Life time.Duration `yaml:"life,omitempty" within:"1h 8760h"`
+	// Life is how long a component's certificate is valid (15m to 8760h); it is renewed after two thirds of it.
+	Life time.Duration `yaml:"life,omitempty" within:"15m 8760h"`
 	// AuthorityLife is the lifetime of CAs that the agent creates (8760h to 262800h).
 	AuthorityLife time.Duration `yaml:"authorityLife,omitempty" within:"8760h 262800h"`
 	// Names are additional DNS names and IP addresses of the API server, such as a load balancer's.
@@ -58,7 +58,7 @@ func (v *validator) pki() {
 			"write at least "+(minCALifeFactor*p.Life).String()+", so that a CA can be replaced in time")
 	}
 	// A certificate is due for renewal with a third of its lifetime left, and the daemon checks it on every resync.
-	if p.Life >= time.Hour && p.Life < 6*v.config.Timeouts.Resync {
+	if p.Life >= 15*time.Minute && p.Life < 6*v.config.Timeouts.Resync {
 		v.fail("pki.life", p.Life.String()+" leaves no time to renew: the agent checks every "+v.config.Timeouts.Resync.String(),
 			"write at least "+(6*v.config.Timeouts.Resync).String()+", or a shorter timeouts.resync")
 	}

@@ -23,6 +23,7 @@ type Flags struct {
 	seed     uint64
 	length   time.Duration
 	schedule string
+	earlier  bool
 }
 
 // AddFlags registers the flags.
@@ -32,6 +33,7 @@ func AddFlags() *Flags {
 	flag.Uint64Var(&f.seed, "seed", 1, "the storm's seed")
 	flag.DurationVar(&f.length, "for", 30*time.Minute, "no front begins after this time")
 	flag.StringVar(&f.schedule, "schedule", "", "replay all of this file instead of a seed")
+	flag.BoolVar(&f.earlier, "earlier", false, "-binary is the agent of an earlier commit")
 	return f
 }
 
@@ -78,7 +80,7 @@ func (f *Flags) Run(t *testing.T, w *World) {
 		t.Fatal(err)
 	}
 
-	s := &storm{World: w, log: func(format string, args ...any) {
+	s := &storm{World: w, earlier: f.earlier, scratch: t.TempDir(), log: func(format string, args ...any) {
 		fmt.Fprintf(t.Output(), time.Now().Format(time.TimeOnly)+" "+format+"\n", args...)
 	}}
 	s.report.Title = filepath.Base(f.Out)

@@ -66,6 +66,8 @@ func kinds() []kind {
 		{name: "rotate-authority", do: rotateAuthority, cards: 3, planned: true},
 		{name: "rotate-gossip-key", do: rotateGossipKey, planned: true},
 		{name: "rotate-secrets-key", do: rotateSecretsKey, planned: true},
+		{name: "rotate-signing-key", do: rotateSigningKey, planned: true},
+		{name: "prune", do: prune, planned: true},
 	}
 }
 

@@ -113,12 +113,14 @@ var jumpClock = hitting(masters, func(ctx context.Context, s *storm, h *Happenin
 // releasedAMI replaces a master and a minion from an image with a released agent. That keeps fewer promises, so they go again.
 func releasedAMI(ctx context.Context, s *storm, h *Happening) error {
 	before := s.Cloud.Instances()
+	s.changeLaunch(func(l *launchSettings) { l.released = true })
 	s.UseReleased(true)
 	for _, group := range []string{masters, minions} {
 		_ = terminate(group, 1)(ctx, s, h) // it never fails
 	}
 	pass(ctx, h.Length+time.Minute/2)
 	s.UseReleased(false)
+	s.changeLaunch(func(l *launchSettings) { l.released = false })
 
 	for _, i := range s.Cloud.Instances() {
 		if !slices.Contains(before, i) {

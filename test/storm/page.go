@@ -149,6 +149,8 @@ func (r *Report) levelSection() *section {
 		s.add("largest agent, MiB", shown, bar{Class: "label", Text: fmt.Sprint(l.Memory)})
 		s.add("fullest disk, MiB", shown, bar{Class: "label", Text: fmt.Sprint(l.Disk)})
 		s.add("backups in the store", shown, bar{Class: "label", Text: fmt.Sprint(l.Backups)})
+		s.add("their objects", shown, bar{Class: "label", Text: fmt.Sprint(l.BackupObjects)})
+		s.add("records in the store", shown, bar{Class: "label", Text: fmt.Sprint(l.Records)})
 	}
 	return s
 }

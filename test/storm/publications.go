@@ -18,7 +18,7 @@ import (
 // settings are values for cluster.yaml, by their dotted paths.
 type settings map[string]any
 
-// hurried makes time pass: the intervals are the shortest that the configuration allows.
+// hurried makes time pass: the intervals are the shortest that released agents allow. User-data shortens two of them further.
 func hurried() settings {
 	return settings{
 		"etcd.backup.interval":      "1m",
@@ -69,7 +69,7 @@ func (s *storm) publish(ctx context.Context, with settings) error {
 	if err != nil {
 		return err
 	}
-	return insist(ctx, "publish", s.Publish)
+	return insist(ctx, "publish", func(ctx context.Context) error { return s.Publish(ctx, s.signing()...) })
 }
 
 // change publishes a good change.
@@ -136,7 +136,7 @@ func publishBad(path string, value any) action {
 		}
 
 		if h.Pick%2 == 0 {
-			_, refused := s.Command(ctx, "rollout", "undo", s.store())
+			_, refused := s.Command(ctx, append([]string{"rollout", "undo", s.store()}, s.signing()...)...)
 			h.note(fmt.Sprint("undone: ", refused == nil))
 		}
 		return errors.Join(err, s.publish(ctx, s.settings))
@@ -149,4 +149,12 @@ func pause(ctx context.Context, s *storm, h *Happening) error {
 	}
 	pass(ctx, h.Length)
 	return s.run(ctx, "rollout", "resume", s.store())
+}
+
+// prune removes all published files that the product does not need. It may refuse that while the store is in trouble.
+func prune(ctx context.Context, s *storm, _ *Happening) error {
+	if s.earlier {
+		return errLeftOut
+	}
+	return s.run(ctx, "prune", s.store(), "--keep", "0", "--keep-for", "0s")
 }

@@ -17,6 +17,7 @@ type Report struct {
 	Happenings []*Happening
 	States     []State
 	Levels     []Level
+	Routine    Routine
 	Restores   []witness.Restore
 	Seen       witness.Testimony
 	Replaced   int // machines
@@ -32,8 +33,9 @@ func (r *Report) String() string {
 	for _, p := range r.Passages {
 		longest = max(longest, p.Healing)
 	}
-	return fmt.Sprintf("%d broken promises in %s: %d fronts, %d events (%d more left out), %d machines replaced, whole again within %s; %s",
-		len(r.Findings), r.Seen.Length().Round(time.Second), len(r.Passages), happened, len(r.Happenings)-happened, r.Replaced, longest, r.Seen)
+	return fmt.Sprintf("%d broken promises in %s: %d fronts, %d events (%d more left out), %d machines replaced, whole again within %s; %s; %s",
+		len(r.Findings), r.Seen.Length().Round(time.Second), len(r.Passages), happened, len(r.Happenings)-happened, r.Replaced, longest,
+		&r.Routine, r.Seen)
 }
 
 // Schedule returns the file that replays the storm.

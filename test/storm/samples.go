@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"rekindle/agent/etcd/backup"
@@ -27,6 +29,7 @@ func (s *storm) sampleStates(ctx context.Context) {
 			now := State{Span: witness.Span{From: time.Now(), To: time.Now().Add(time.Second)}, Node: n.Group + " " + n.ID, State: "booting"}
 			if said, err := n.Status(); err == nil {
 				now.State, now.Why = string(said.State), said.Message
+				s.find(s.report.Routine.noteStatus(n.ID, said))
 			}
 
 			i, known := was[n.ID]
@@ -45,6 +48,9 @@ type Level struct {
 	Disk    int // of the largest /var/lib/etcd and /var/lib/rekindle, without published files
 	Backups int
 	Overdue int // backups that retention should have removed
+
+	BackupObjects int // snapshots, manifests and deltas
+	Records       int // the store's other objects, without those that stay until the operator removes them
 }
 
 // The bounds. An agent at rest has about 80 MiB, and a member with its log about 130 MiB, also each time that it is set aside.
@@ -52,6 +58,7 @@ const (
 	mostMemory  = 300
 	mostDisk    = 1500
 	mostOverdue = 10
+	mostRecords = 60
 )
 
 func (s *storm) sampleLevels(ctx context.Context) {
@@ -60,14 +67,34 @@ func (s *storm) sampleLevels(ctx context.Context) {
 		if err != nil {
 			continue
 		}
+		keys, err := s.records.List(ctx, "", 0)
+		if err != nil {
+			continue
+		}
+		s.report.Routine.noteBackups(backups)
 
 		l := Level{At: time.Now(), Backups: len(backups), Overdue: overdue(backups, time.Now())}
+		l.BackupObjects, l.Records = countObjects(keys)
 		for _, n := range s.Nodes() {
 			l.Memory = max(l.Memory, s.memory(n))
 			l.Disk = max(l.Disk, size(n.Root+"/var/lib/etcd")+size(n.Root+"/var/lib/rekindle"))
 		}
 		s.report.Levels = append(s.report.Levels, l)
 	}
+}
+
+// countObjects sorts the store's keys. `prune` removes published files and former masters' reports, and a lifecycle rule the troubles.
+func countObjects(keys []string) (ofBackups, records int) {
+	operators := []string{"objects/", "locks/status/", "nodes/trouble/"}
+	for _, key := range keys {
+		switch {
+		case strings.HasPrefix(key, "etcd/main/backups/"):
+			ofBackups++
+		case !slices.ContainsFunc(operators, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
+			records++
+		}
+	}
+	return ofBackups, records
 }
 
 // overdue counts the old backups beyond one for each hour of each generation.
@@ -120,7 +147,7 @@ func size(dir string) int {
 func checkLevels(all []Level) error {
 	var most Level
 	for _, l := range all {
-		most = Level{Memory: max(most.Memory, l.Memory), Disk: max(most.Disk, l.Disk), Overdue: l.Overdue} // outages delay retention
+		most = Level{Memory: max(most.Memory, l.Memory), Disk: max(most.Disk, l.Disk), Overdue: l.Overdue, Records: l.Records} // outages delay removals
 	}
 
 	above := func(what string, is, bound int) error {
@@ -130,5 +157,5 @@ func checkLevels(all []Level) error {
 		return nil
 	}
 	return errors.Join(above("MiB of an agent's memory", most.Memory, mostMemory), above("MiB on a disk", most.Disk, mostDisk),
-		above("backups that retention has left", most.Overdue, mostOverdue))
+		above("backups that retention has left", most.Overdue, mostOverdue), above("records in the store", most.Records, mostRecords))
 }

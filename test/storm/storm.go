@@ -15,7 +15,6 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/store"
 	"rekindle/test/cloud"
-	"rekindle/test/lab/region"
 	"rekindle/test/witness"
 )
 
@@ -25,10 +24,16 @@ type storm struct {
 	records   *store.S3
 	witnesses *witness.Group
 	log       func(format string, args ...any)
+	earlier   bool   // the agent and the commands are those of an earlier commit
+	scratch   string // a directory
 
-	publishing sync.Mutex // guards the directory, and settings
+	publishing sync.Mutex // guards the directory, settings and keys
 	original   []byte     // the world's cluster.yaml
 	settings   settings
+	keys       []signingKey // in use, oldest first
+
+	launching sync.Mutex // guards launch
+	launch    launchSettings
 
 	rotating   sync.Mutex
 	rotation   [][2]string // the steps that are left, with their authority
@@ -60,6 +65,9 @@ func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Du
 	r := &s.report
 	r.Seen, r.Replaced = s.witnesses.Stop(), len(s.Cloud.Instances())-len(s.Nodes())
 	s.find(r.Seen.Consistent(r.Restores...), r.Seen.Admitted(), checkLevels(r.Levels))
+	if !s.earlier {
+		s.find(r.Routine.check(r.Seen.Length()))
+	}
 	return nil
 }
 
@@ -69,13 +77,11 @@ func (s *storm) boot(ctx context.Context) (err error) {
 	if s.original, err = os.ReadFile(filepath.Join(s.Assets, "cluster.yaml")); err != nil {
 		return err
 	}
-	if err := s.publish(ctx, s.settings); err != nil {
+	if err := s.publishWithNewKey(ctx); err != nil {
 		return err
 	}
 
-	err = errors.Join(s.launch(masters, "master", region.MasterProfile, ""), s.launch(minions, "minion", region.NodeProfile, ""),
-		s.launch(pool, "minion", region.NodeProfile, "pool: spare\n"))
-	if err != nil {
+	if err := s.createGroups(); err != nil {
 		return err
 	}
 	if err := s.awaitWhole(ctx, false); err != nil {
@@ -89,17 +95,6 @@ func (s *storm) boot(ctx context.Context) (err error) {
 		s.witnesses, err = witness.Start(ctx, users)
 	}
 	return err
-}
-
-func (s *storm) launch(group, role, profile, userData string) error {
-	return s.Cloud.CreateGroup(cloud.GroupSpec{
-		Name:    group,
-		Desired: sizes[group],
-		Hooks:   []cloud.Hook{{Name: "up", Transition: cloud.Launching}, {Name: "down", Transition: cloud.Terminating}},
-		Tags:    map[string]string{"rekindle:role": role, "rekindle:cluster": "demo"},
-		Template: cloud.InstanceSpec{Type: "m5.large", Role: profile, Spot: true, Metadata: cloud.MetadataOptions{Tags: true},
-			UserData: []byte("store: " + s.store() + "\n" + userData)},
-	})
 }
 
 // endure lets a front pass, and reports whether the cluster is whole again.

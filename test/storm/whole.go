@@ -114,7 +114,9 @@ func (s *storm) obey(ctx context.Context, said string) bool {
 
 	h := &Happening{Event: Event{Kind: "the operator types " + found[1]}, Notes: []string{said}}
 	s.happen(ctx, h, func(ctx context.Context, s *storm, _ *Happening) error {
-		_, err := s.Command(ctx, append(strings.Fields(found[1]), s.store())...)
+		s.publishing.Lock()
+		defer s.publishing.Unlock()
+		_, err := s.Command(ctx, slices.Concat(strings.Fields(found[1]), []string{s.store()}, s.signing())...)
 		return err
 	})
 	return true

@@ -21,8 +21,8 @@ type World struct {
 	Disks  *Disks
 
 	Nodes     func() []witness.Node
-	Witnesses func(context.Context) (witness.Options, error) // called once the nodes are ready
-	Publish   func(context.Context) error                    // also with mistakes
+	Witnesses func(context.Context) (witness.Options, error)   // called once the nodes are ready
+	Publish   func(ctx context.Context, flags ...string) error // also with mistakes
 	Command   func(ctx context.Context, args ...string) (string, error)
 	CommandOn func(ctx context.Context, id string, args ...string) (string, error)
 	// AddNext adds the files of the next Kubernetes to Assets.
@@ -43,24 +43,4 @@ type World struct {
 // errLeftOut means that an event cannot happen in this world, or finds no node to happen to.
 var errLeftOut = errors.New("left out")
 
-// The Auto Scaling groups.
-const (
-	masters = "master"
-	minions = "minion"
-	pool    = "pool" // minions of another kind
-)
-
-// sizes are the groups' sizes between fronts.
-var sizes = map[string]int{masters: 3, minions: 2, pool: 0}
-
 func (w *World) store() string { return "s3://" + w.Bucket }
-
-// running returns a group's running instances, oldest first.
-func (w *World) running(group string) (all []*cloud.Instance) {
-	for _, n := range w.Nodes() {
-		if n.Group == group {
-			all = append(all, w.Cloud.Instance(n.ID))
-		}
-	}
-	return all
-}

@@ -1,7 +1,7 @@
 pki:
   seal: true
   keyAlgorithm: rsa-4096
-  life: 30m
+  life: 10m
   authorityLife: 300000h
   names:
     - https://api.example.com:6443

@@ -193,10 +193,11 @@ func (r *Region) publish(ctx context.Context) error {
 }
 
 // Publish publishes the current contents of the assets directory.
-func (r *Region) Publish(ctx context.Context) error {
+func (r *Region) Publish(ctx context.Context, flags ...string) error {
 	r.audit.Published(r.Assets)
 	start := time.Now()
-	if _, err := r.Command(ctx, "publish", r.Assets, "s3://"+r.bucket(), fmt.Sprint("--force=", r.Force)); err != nil {
+	args := append([]string{"publish", r.Assets, r.Store(), fmt.Sprint("--force=", r.Force)}, flags...)
+	if _, err := r.Command(ctx, args...); err != nil {
 		return err
 	}
 	r.Published = cmp.Or(r.Published, time.Since(start))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -50,7 +49,13 @@ func TestStorm(t *testing.T) {
 		Cloud: l.Cloud, S3: l.S3, Bucket: bucket, Assets: l.assets, Disks: &l.disks,
 
 		Nodes: l.nodes, Witnesses: l.witnesses, Command: l.Command, CommandOn: l.commandOn, AddNext: l.addNext,
-		Publish:     func(ctx context.Context) error { return l.Publish(ctx, l.assets, store, io.Discard, "--force") },
+		Publish: func(ctx context.Context, flags ...string) error {
+			var said strings.Builder
+			if err := l.Publish(ctx, l.assets, store, &said, append(flags, "--force")...); err != nil {
+				return fmt.Errorf("%w\n%s", err, &said)
+			}
+			return nil
+		},
 		UseReleased: func(use bool) { l.UseAgent(map[bool]string{true: l.released}[use]) },
 
 		Reboot: l.Reboot, Freeze: l.freeze, KillAgent: l.killAgent,

@@ -1,0 +1,85 @@
+package storm
+
+import (
+	"errors"
+	"fmt"
+
+	"rekindle/test/cloud"
+	"rekindle/test/lab/region"
+)
+
+// The Auto Scaling groups.
+const (
+	masters = "master"
+	minions = "minion"
+	pool    = "pool" // minions of another kind
+)
+
+// sizes are the groups' sizes between fronts.
+var sizes = map[string]int{masters: 3, minions: 2, pool: 0}
+
+// launchSettings are what events change in all launch templates.
+type launchSettings struct {
+	key      signingKey
+	released bool // the image has a released agent
+}
+
+// hurriedFurther has intervals that released agents refuse. Certificates are then renewed every five minutes.
+const hurriedFurther = "pki: {life: 15m}\netcd: {backup: {drill: 2m}}\n"
+
+func (s *storm) createGroups() (err error) {
+	for _, group := range []string{masters, minions, pool} {
+		role := "minion"
+		if group == masters {
+			role = "master"
+		}
+
+		err = errors.Join(err, s.Cloud.CreateGroup(cloud.GroupSpec{
+			Name:     group,
+			Desired:  sizes[group],
+			Hooks:    []cloud.Hook{{Name: "up", Transition: cloud.Launching}, {Name: "down", Transition: cloud.Terminating}},
+			Tags:     map[string]string{"rekindle:role": role, "rekindle:cluster": "demo"},
+			Template: s.template(group),
+		}))
+	}
+	return err
+}
+
+// changeLaunch changes how instances launch from now on.
+func (s *storm) changeLaunch(change func(*launchSettings)) {
+	s.launching.Lock()
+	defer s.launching.Unlock()
+	change(&s.launch)
+	for group := range sizes {
+		s.Cloud.SetTemplate(group, s.template(group))
+	}
+}
+
+func (s *storm) template(group string) cloud.InstanceSpec {
+	userData := fmt.Sprintf("store: %s\nassets: {publicKey: %s}\n", s.store(), s.launch.key.public)
+	switch {
+	case s.launch.released && !s.earlier: // as docs/store.md says, for a key that was not the first to sign
+		userData += fmt.Sprintf("mirrors: [%s/objects/keys/%016X]\n", s.store(), s.launch.key.public.ID())
+	case !s.earlier:
+		userData += hurriedFurther
+	}
+	if group == pool {
+		userData += "pool: spare\n"
+	}
+
+	profile := region.NodeProfile
+	if group == masters {
+		profile = region.MasterProfile
+	}
+	return cloud.InstanceSpec{Type: "m5.large", Role: profile, Spot: true, Metadata: cloud.MetadataOptions{Tags: true}, UserData: []byte(userData)}
+}
+
+// running returns a group's running instances, oldest first.
+func (w *World) running(group string) (all []*cloud.Instance) {
+	for _, n := range w.Nodes() {
+		if n.Group == group {
+			all = append(all, w.Cloud.Instance(n.ID))
+		}
+	}
+	return all
+}
