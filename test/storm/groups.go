@@ -25,7 +25,7 @@ type launchSettings struct {
 }
 
 // hurriedFurther has intervals that released agents refuse. Certificates are then renewed every five minutes.
-const hurriedFurther = "pki: {life: 15m}\netcd: {backup: {drill: 2m}}\n"
+var hurriedFurther = fmt.Sprintf("pki: {life: 15m}\ntimeouts: {resync: %s}\netcd: {backup: {drill: 2m}}\n", resync)
 
 func (s *storm) createGroups() (err error) {
 	for _, group := range []string{masters, minions, pool} {

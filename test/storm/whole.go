@@ -24,8 +24,8 @@ const (
 
 // awaitWhole waits until nothing is left of a front. After faults, it types the command that the status names, once.
 func (s *storm) awaitWhole(ctx context.Context, mayNeedPerson bool) error {
-	begun, since := time.Now(), time.Now()
-	return insist(ctx, "a whole cluster", func(ctx context.Context) error {
+	begun, since, told := time.Now(), time.Now(), time.Now()
+	check := func(ctx context.Context) error {
 		if s.hadWebhook.Load() {
 			_ = s.removeWebhook(ctx) // a restore may have brought it back
 		}
@@ -46,6 +46,15 @@ func (s *storm) awaitWhole(ctx context.Context, mayNeedPerson bool) error {
 			return err
 		}
 		return s.checkUsers(ctx, begun)
+	}
+
+	return insist(ctx, "a whole cluster", func(ctx context.Context) error {
+		err := check(ctx)
+		if err != nil && time.Since(told) >= time.Minute {
+			told = time.Now()
+			s.log("not whole yet: %.600s", err)
+		}
+		return err
 	})
 }
 
