@@ -52,7 +52,7 @@ func (s *storm) awaitWhole(ctx context.Context, mayNeedPerson bool) error {
 		err := check(ctx)
 		if err != nil && time.Since(told) >= time.Minute {
 			told = time.Now()
-			s.log("not whole yet: %.600s", err)
+			s.log("not whole yet: %.900s", err)
 		}
 		return err
 	})
@@ -67,7 +67,7 @@ func (s *storm) checkNodes(ctx context.Context) error {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s: %w", n.ID, err))
 		case now.State != status.StateReady || slices.ContainsFunc(now.Warnings, isPassing) || slices.ContainsFunc(now.Waits, isTurn):
-			errs = append(errs, fmt.Errorf("%s is %s: %s %+v %+v", n.ID, now.State, now.Message, now.Waits, now.Warnings))
+			errs = append(errs, fmt.Errorf("%s is %s", n.ID, describe(now)))
 		}
 	}
 
@@ -76,6 +76,20 @@ func (s *storm) checkNodes(ctx context.Context) error {
 		err = fmt.Errorf("etcd is %s, on %v", lineage.State, lineage.Instances())
 	}
 	return errors.Join(append(errs, err)...)
+}
+
+// describe returns a node's state, with what it waits for and warns of.
+func describe(now *status.Status) string {
+	parts := []string{strings.TrimSpace(string(now.State) + " " + now.Message)}
+	for _, w := range now.Waits {
+		parts = append(parts, strings.TrimSuffix(fmt.Sprintf("waits for %s: %s", w.For, w.Last), ": "))
+	}
+	for _, w := range now.Warnings {
+		if w.Reason != reasons.PlanWarning { // about the test's machines
+			parts = append(parts, fmt.Sprintf("%s: %s", w.Reason, w.Message))
+		}
+	}
+	return strings.Join(parts, "; ")
 }
 
 func isPassing(w status.Warning) bool {
