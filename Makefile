@@ -137,7 +137,7 @@ storm: build ## throw faults and planned work at a cluster, and check its promis
 	@$(if $(SIMULATED),,test/lab/binaries/released.sh 2c209649 >/dev/null) # the machines have no network to fetch modules with
 	@agent=$(if $(AGENT),$$(test/lab/binaries/released.sh $(AGENT))) && cd test && \
 	 $(if $(SIMULATED),$(SCRATCH) $(GO) test ./storm/simulated,$(GO) test -tags kubernetes ./kubernetes) -count=1 -v -timeout 0 -run TestStorm \
-	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),30m) -schedule '$(abspath $(SCHEDULE))' -binary "$$agent" $(if $(AGENT),-earlier)
+	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),0) -schedule '$(abspath $(SCHEDULE))' -binary "$$agent" $(if $(AGENT),-earlier)
 
 test-all: ## run lint, the race detector, the slow unit tests and scripts, and the simulated clusters (after make deps; root for a few)
 	@test/tiers/run.sh $(NO_MACHINES)

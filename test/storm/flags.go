@@ -1,6 +1,7 @@
 package storm
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -31,8 +32,8 @@ func AddFlags() *Flags {
 	f := &Flags{}
 	flag.StringVar(&f.Out, "storm", "", "run a storm, and leave its results in this absolute directory")
 	flag.Uint64Var(&f.seed, "seed", 1, "the storm's seed")
-	flag.DurationVar(&f.length, "for", 30*time.Minute, "no front begins after this time")
-	flag.StringVar(&f.schedule, "schedule", "", "replay all of this file instead of a seed")
+	flag.DurationVar(&f.length, "for", 0, "no front begins after this time (default: 30m, or all of a schedule)")
+	flag.StringVar(&f.schedule, "schedule", "", "replay this file instead of a seed")
 	flag.BoolVar(&f.earlier, "earlier", false, "-binary is the agent of an earlier commit")
 	return f
 }
@@ -40,7 +41,7 @@ func AddFlags() *Flags {
 // fronts returns the schedule, and for how long to follow it.
 func (f *Flags) fronts() (iter.Seq[Front], time.Duration, error) {
 	if f.schedule == "" {
-		return Generate(f.seed), f.length, nil
+		return Generate(f.seed), cmp.Or(f.length, 30*time.Minute), nil
 	}
 	text, err := os.ReadFile(f.schedule)
 	if err != nil {
@@ -54,7 +55,7 @@ func (f *Flags) fronts() (iter.Seq[Front], time.Duration, error) {
 	if err != nil {
 		return nil, 0, fmt.Errorf("%s: %w", f.schedule, err)
 	}
-	return slices.Values(fronts), math.MaxInt64, nil
+	return slices.Values(fronts), cmp.Or(f.length, math.MaxInt64), nil
 }
 
 // MayHave reports whether the storm can get as far as an event of a kind, so that a world builds only what it needs.
