@@ -14,6 +14,7 @@ import (
 
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
+	"rekindle/test/witness/wait"
 )
 
 // marker is a file on a member's volume.
@@ -42,17 +43,7 @@ func serves(ctx context.Context, n *node.Node, r *region.Region) error {
 // awaitEtcd waits until a node's etcd serves.
 func awaitEtcd(ctx context.Context, t *testing.T, n *node.Node, r *region.Region) {
 	t.Helper()
-	for {
-		err := serves(ctx, n, r)
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("etcd of %s: %v", n.ID, err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+	wait.Must(ctx, t, "etcd of "+n.ID, func() error { return serves(ctx, n, r) })
 }
 
 // TestMasterLosesThings makes a master unreachable, denies it the store, stops it, and finally terminates it but keeps its etcd volume.
