@@ -24,8 +24,15 @@ type launchSettings struct {
 	released bool // the image has a released agent
 }
 
-// hurriedFurther has intervals that released agents refuse. Certificates are then renewed every five minutes.
-var hurriedFurther = fmt.Sprintf("pki: {life: 15m}\ntimeouts: {resync: %s}\netcd: {backup: {drill: 2m}}\n", resync)
+// hurriedFurther returns intervals that released agents refuse. Minions renew their certificates every five minutes. Masters take a turn
+// for that, so they do it every 15 minutes: with less, the cluster would hardly ever be at rest.
+func hurriedFurther(group string) string {
+	life := "15m"
+	if group == masters {
+		life = "30m"
+	}
+	return fmt.Sprintf("pki: {life: %s}\ntimeouts: {resync: %s}\netcd: {backup: {drill: 2m}}\n", life, resync)
+}
 
 func (s *storm) createGroups() (err error) {
 	for _, group := range []string{masters, minions, pool} {
@@ -61,7 +68,7 @@ func (s *storm) template(group string) cloud.InstanceSpec {
 	case s.launch.released && !s.earlier: // as docs/store.md says, for a key that was not the first to sign
 		userData += fmt.Sprintf("mirrors: [%s/objects/keys/%016X]\n", s.store(), s.launch.key.public.ID())
 	case !s.earlier:
-		userData += hurriedFurther
+		userData += hurriedFurther(group)
 	}
 	if group == pool {
 		userData += "pool: spare\n"
