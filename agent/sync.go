@@ -46,14 +46,17 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 			a.supervise(shared, stagePlaced)
 		}
 	}
+	n.Engine.Ended = func(report apply.Report, err error) {
+		if placed { // before the waits for health and for etcd, which need the result of a new pod
+			a.newPods.Applied(report, err)
+		}
+	}
 	if why == causeBoot {
 		a.superviseEarly(shared)
 	}
 
 	n.Report, err = n.Engine.Apply(ctx, n.Want)
-	if placed { // before the wait for etcd, whose pod may be unable to start
-		a.newPods.Applied(n.Report, err)
-	}
+	n.Engine.Ended = nil // confirmEtcd changes nothing that pods need
 	if err == nil && why != causeTurn {
 		err = a.confirmEtcd(ctx, n)
 	}

@@ -95,6 +95,8 @@ type Engine struct {
 	RestartLock RestartLock // may be nil if there are no other nodes
 	// Placed, unless nil, is called when all files are in place and before units are touched.
 	Placed func()
+	// Ended, unless nil, gets the outcome of an apply before the restart lock does. The lock waits for health, which may depend on it.
+	Ended func(Report, error)
 	// Unpack extracts a cached archive into an empty directory. Both are real paths. It rejects entries that would escape the directory.
 	Unpack   func(ctx context.Context, archive, dir string) error
 	Timeouts config.Timeouts
@@ -138,8 +140,16 @@ func (a *pass) run(ctx context.Context) (failed *Error) {
 		{"units", a.units}, // also removes leftovers of earlier plans
 	} {
 		if err := a.step(ctx, step.name, step.do); err != nil {
+			a.end(err)
 			return &Error{Step: step.name, Report: a.report, Err: err}
 		}
 	}
+	a.end(nil)
 	return nil
+}
+
+func (a *pass) end(err error) {
+	if !a.dry && a.Ended != nil {
+		a.Ended(a.report, err)
+	}
 }

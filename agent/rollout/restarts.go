@@ -12,6 +12,7 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/node"
+	"rekindle/agent/readiness"
 	"rekindle/agent/sleep"
 )
 
@@ -46,6 +47,9 @@ func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 			if err != nil || kubelet.Active != "active" || r.Once {
 				return free, err
 			}
+		}
+		if r.Ending.Load() && r.IsAside() { // it would never be healthy again, and so hold up the nodes that stay
+			return nil, fmt.Errorf("%w: this instance is about to end", ErrQueued)
 		}
 		if !isServer(n) && !r.Once {
 			return r.askToRestart(ctx, n, what)
@@ -116,7 +120,11 @@ func (r *Coordinator) NeedsDrain(n *node.Node) bool {
 func (r *Coordinator) baseline(ctx context.Context, n *node.Node) func(context.Context) error {
 	exempt := components(r.Failures(ctx, n))
 	return func(ctx context.Context) error {
-		if failures := without(r.Failures(ctx, n), exempt...); len(failures) > 0 {
+		failures := without(r.Failures(ctx, n), exempt...)
+		if r.Ending.Load() { // the node starts no more pods, so their results would never come
+			failures = slices.DeleteFunc(failures, func(f readiness.Failure) bool { return f.Unknown })
+		}
+		if len(failures) > 0 {
 			return errors.New(explain(failures))
 		}
 		return nil
