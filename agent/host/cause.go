@@ -22,6 +22,9 @@ const (
 // maxCauseLen limits the reported line, in bytes.
 const maxCauseLen = 500
 
+// alwaysLogged is the first error of every API server without --allow-metric-labels-manifest (k8s.io/component-base, metrics/options.go).
+const alwaysLogged = "The manifest file is empty, ignoring."
+
 var (
 	klog   = regexp.MustCompile(`^([IWEF])\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ [^ ]+\] `)         // Kubernetes: "E1222 04:10:22.9 1 run.go:72] …"
 	logrus = regexp.MustCompile(`\blevel="?(error|fatal|panic)"?\b`)                        // containerd: "time=… level=fatal msg=…"
@@ -59,7 +62,7 @@ func classifyLine(line string) (severity int, text string) {
 		switch {
 		case found[1] == "F", strings.HasPrefix(text, `"command failed"`): // logged by all Kubernetes components on a failed exit
 			return severityFatal, text
-		case found[1] == "E":
+		case found[1] == "E" && text != alwaysLogged:
 			return severityError, text
 		}
 		return severityNone, ""

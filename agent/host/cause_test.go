@@ -18,6 +18,10 @@ E1222 04:13:24.193907    1519 run.go:72] "command failed" err="failed to parse k
 2026-12-22T04:10:23.1Z stderr F Error: unknown flag: --no-such-flag
 2026-12-22T04:10:23.2Z stderr F See 'kube-scheduler --help' for usage.
 `, "Error: unknown flag: --no-such-flag"},
+		"an API server, whose first error means nothing": {
+			`E1230 23:25:01.376611       1 options.go:205] The manifest file is empty, ignoring.
+E1230 23:25:06.952676       1 handler_proxy.go:144] error resolving kube-system/metrics-server
+`, "error resolving kube-system/metrics-server"},
 		"etcd with a wrong value": {
 			`{"level":"info","ts":"2026-12-22T04:13:38.792416Z","caller":"embed/etcd.go:428","msg":"closed etcd server","name":"default"}
 {"level":"fatal","ts":"2026-12-22T04:13:38.792489Z","caller":"etcdmain/etcd.go:183","msg":"discovery failed","error":"error parsing CompactionRetention: time: unknown unit \" minutes\"","stacktrace":"go.etcd.io/etcd"}
