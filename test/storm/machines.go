@@ -114,6 +114,7 @@ var jumpClock = hitting(masters, func(ctx context.Context, s *storm, h *Happenin
 func releasedAMI(ctx context.Context, s *storm, h *Happening) error {
 	before := s.Cloud.Instances()
 	s.changeLaunch(func(l *launchSettings) { l.released = true })
+	pass(ctx, 3*time.Second) // instances with the earlier user-data get their image
 	s.UseReleased(true)
 	for _, group := range []string{masters, minions} {
 		_ = terminate(group, 1)(ctx, s, h) // it never fails

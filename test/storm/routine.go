@@ -3,10 +3,12 @@ package storm
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/status"
+	"rekindle/test/witness"
 )
 
 // routineWithin is how long a storm must last until each routine is overdue. Retention begins after keepAll.
@@ -19,15 +21,16 @@ type Routine struct {
 
 	due      map[string]time.Time // by instance, when the first of its certificates is to be renewed
 	restores map[time.Time]bool
-	backups  map[string]bool // in the last listing
+	failures []witness.Observation // of test restores
+	backups  map[string]bool       // in the last listing
 }
 
 func (r *Routine) String() string {
 	return fmt.Sprintf("%d renewals, %d test restores, %d backups removed", r.Renewals, r.TestRestores, r.Removals)
 }
 
-// noteStatus takes what a node says. It returns an error once for each test restore that has failed.
-func (r *Routine) noteStatus(instance string, said *status.Status) (err error) {
+// noteStatus takes what a node says.
+func (r *Routine) noteStatus(instance string, said *status.Status) {
 	if r.due == nil {
 		r.due, r.restores = map[string]time.Time{}, map[time.Time]bool{}
 	}
@@ -47,10 +50,11 @@ func (r *Routine) noteStatus(instance string, said *status.Status) (err error) {
 		r.restores[e.Drill.At] = true
 		r.TestRestores++
 		if e.Drill.Failed != "" {
-			err = fmt.Errorf("the test restore of %s on %s has failed: %s", e.Drill.Backup, instance, e.Drill.Failed)
+			took := time.Duration(e.Drill.Seconds * float64(time.Second))
+			span := witness.Span{From: time.Now().Add(-took), To: time.Now()} // the node's clock may have jumped
+			r.failures = append(r.failures, witness.Observation{Span: span, Witness: "the test restore on " + instance, Error: e.Drill.Failed})
 		}
 	}
-	return err
 }
 
 // noteBackups takes a listing of the store.
@@ -64,10 +68,15 @@ func (r *Routine) noteBackups(all []backup.Entry) {
 	r.Removals += len(gone)
 }
 
-// check returns an error if a storm of this length has not seen each routine.
-func (r *Routine) check(length time.Duration) error {
-	if length < routineWithin || min(r.Renewals, r.TestRestores, r.Removals) > 0 {
-		return nil
+// check returns an error if a test restore has failed without a fault, or if a storm of this length has not seen each routine.
+func (r *Routine) check(length time.Duration, fronts []Passage) error {
+	hasCause := func(o witness.Observation) bool {
+		return slices.ContainsFunc(fronts, func(p Passage) bool { return !p.Planned && p.Overlaps(o.Span) })
 	}
-	return errors.New("a routine has never run: " + r.String())
+	err := witness.Complaint(slices.DeleteFunc(slices.Clone(r.failures), hasCause))
+
+	if length >= routineWithin && min(r.Renewals, r.TestRestores, r.Removals) == 0 {
+		err = errors.Join(err, errors.New("a routine has never run: "+r.String()))
+	}
+	return err
 }

@@ -29,7 +29,7 @@ func (s *storm) sampleStates(ctx context.Context) {
 			now := State{Span: witness.Span{From: time.Now(), To: time.Now().Add(time.Second)}, Node: n.Group + " " + n.ID, State: "booting"}
 			if said, err := n.Status(); err == nil {
 				now.State, now.Why = string(said.State), said.Message
-				s.find(s.report.Routine.noteStatus(n.ID, said))
+				s.report.Routine.noteStatus(n.ID, said)
 			}
 
 			i, known := was[n.ID]

@@ -66,7 +66,7 @@ func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Du
 	r.Seen, r.Replaced = s.witnesses.Stop(), len(s.Cloud.Instances())-len(s.Nodes())
 	s.find(r.Seen.Consistent(r.Restores...), r.Seen.Admitted(), checkLevels(r.Levels))
 	if !s.earlier {
-		s.find(r.Routine.check(r.Seen.Length()))
+		s.find(r.Routine.check(r.Seen.Length(), r.Passages))
 	}
 	return nil
 }
