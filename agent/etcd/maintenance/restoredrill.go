@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"rekindle/agent/etcd/backup"
@@ -26,13 +27,16 @@ type drillRecord struct {
 	Good  string    `json:"good,omitempty"` // the last backup that was restored successfully
 	Begun time.Time `json:"begun,omitzero"` // when the drill in progress started; zero: there is none
 	By    string    `json:"by,omitempty"`   // the instance that runs it
+
+	Failures int `json:"failures,omitempty"` // in a row
 }
 
 const (
 	drillLimit    = time.Hour
-	drillSkew     = 2 * time.Hour // tolerated clock skew between nodes; times further in the future are ignored
-	drillParallel = 2             // ranges read in parallel; low because a drill is not urgent
-	drillReserve  = 512 << 20     // bytes to keep free in addition to a drill and a backup
+	drillSkew     = 2 * time.Hour   // tolerated clock skew between nodes; times further in the future are ignored
+	drillRetry    = 4 * time.Minute // after a failure, which an outage may have caused; it doubles with each further one
+	drillParallel = 2               // ranges read in parallel; low because a drill is not urgent
+	drillReserve  = 512 << 20       // bytes to keep free in addition to a drill and a backup
 )
 
 // due reports whether a drill is due. The times come from other nodes' clocks. A clock that is off by an hour shifts the drill by that
@@ -40,6 +44,9 @@ const (
 func (d *drillRecord) due(now time.Time, every time.Duration) bool {
 	if since := now.Sub(d.Begun); !d.Begun.IsZero() && since > -drillSkew && since < drillLimit+drillSkew {
 		return false
+	}
+	if d.Failed != "" {
+		every = min(every, drillRetry<<min(max(d.Failures-1, 0), 16))
 	}
 	since := now.Sub(d.At)
 	return d.At.IsZero() || since >= every || since < -drillSkew
@@ -63,6 +70,9 @@ func (t *leaderTerm) drillIfDue(ctx context.Context) error {
 	if !last.At.IsZero() {
 		t.updateStatus(func(e *status.Etcd) { e.Drill = &last.EtcdDrill })
 	}
+	if last.By != "" && t.hasDropped(ctx, last.By) {
+		last.Begun, last.By = time.Time{}, ""
+	}
 	if !last.due(time.Now(), t.Config.Drill) {
 		return nil
 	}
@@ -75,6 +85,12 @@ func (t *leaderTerm) drillIfDue(ctx context.Context) error {
 		return nil
 	}
 	return t.drillNow(ctx, candidates[0], last, was)
+}
+
+// hasDropped reports whether an instance's claim is known to be left over: it is this node's own, or the instance has no member any more.
+func (t *leaderTerm) hasDropped(ctx context.Context, instance string) bool {
+	record, _, _ := t.Reconciler.RecentLineage(ctx, t.Member.Name, fenceFor) // nil if it is unknown
+	return instance == t.Instance || record != nil && !slices.Contains(record.Instances(), instance)
 }
 
 // drillNow runs a drill. It first claims it in the record, so that no other node runs one at the same time.
@@ -97,8 +113,9 @@ func (t *leaderTerm) drillNow(ctx context.Context, entry backup.Entry, last dril
 	next.Begun, next.By = time.Time{}, ""
 	if ctx.Err() == nil { // an interrupted drill is left to the next leader
 		next.EtcdDrill = result
+		next.Failures++
 		if result.Failed == "" {
-			next.Good = entry.ID
+			next.Good, next.Failures = entry.ID, 0
 		}
 		t.updateStatus(func(e *status.Etcd) { e.Drill = &result })
 		t.Logger.Info("restore drill", "etcd", t.Member.Name, "backup", result.Backup, "failed", result.Failed, "seconds", result.Seconds)

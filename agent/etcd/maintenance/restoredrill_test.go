@@ -46,7 +46,7 @@ func TestDrill(t *testing.T) {
 	w.aDrillIsDue(good)
 	w.until("a failed drill", func() bool { return w.drilled().Failed != "" })
 	bad := w.drilled()
-	if bad.Good != good.Good || bad.Backup != good.Backup || !bad.At.After(good.At.Add(-time.Minute)) {
+	if bad.Failures != 1 || bad.Good != good.Good || bad.Backup != good.Backup || !bad.At.After(good.At.Add(-time.Minute)) {
 		t.Errorf("%+v", bad)
 	}
 	w.until("it to be shown", func() bool { return n.seen().Drill.Failed == bad.Failed })
@@ -55,6 +55,20 @@ func TestDrill(t *testing.T) {
 		_, err := os.Stat(scratch)
 		return os.IsNotExist(err)
 	})
+	w.end()
+}
+
+// A claim holds no drill up if its instance has left the cluster, or if this node's own agent has died with it.
+func TestDrillAfterItsNodeHasDied(t *testing.T) {
+	w := newWorld(t, 1, etcdtest.Options{})
+	n := w.start(w.cluster.Members[0], rarely())
+	w.until("a drill", func() bool { return n.seen().Drill != nil && w.drilled().Begun.IsZero() })
+	for _, by := range []string{"i-gone", n.Instance} {
+		last := w.drilled()
+		last.Begun, last.By = time.Now(), by
+		w.aDrillIsDue(last)
+		w.until("a drill after that of "+by, func() bool { return w.drilled().At.After(last.At) })
+	}
 	w.end()
 }
 
@@ -151,6 +165,9 @@ func TestDrillDue(t *testing.T) {
 		return drillRecord{EtcdDrill: status.EtcdDrill{At: now.Add(-ago)}}
 	}
 	begun := func(ago time.Duration) drillRecord { return drillRecord{Begun: now.Add(-ago), By: "i-2"} }
+	failed := func(times int, ago time.Duration) drillRecord {
+		return drillRecord{EtcdDrill: status.EtcdDrill{At: now.Add(-ago), Failed: "503"}, Failures: times}
+	}
 	for name, c := range map[string]struct {
 		last drillRecord
 		want bool
@@ -160,6 +177,11 @@ func TestDrillDue(t *testing.T) {
 		"a day ago":                            {at(24 * time.Hour), true},
 		"by a clock that is an hour ahead":     {at(-time.Hour), false},
 		"by a clock that is a year ahead":      {at(-365 * 24 * time.Hour), true},
+		"failed a moment ago":                  {failed(1, time.Minute), false},
+		"failed five minutes ago":              {failed(1, 5*time.Minute), true},
+		"failed under a released agent":        {failed(0, 5*time.Minute), true},
+		"failed three times":                   {failed(3, 15*time.Minute), false},
+		"failed for months":                    {failed(100, 23*time.Hour), false},
 		"under way":                            {begun(time.Minute), false},
 		"under way, by a clock an hour ahead":  {begun(-59 * time.Minute), false},
 		"under way, by a clock an hour behind": {begun(119 * time.Minute), false},
