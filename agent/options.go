@@ -75,7 +75,7 @@ func newAgent(o Options) *Agent {
 		launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b), bulletins: &bulletin.Poster{Base: b}}
 	a.readiness = readiness.NewTracker(b, a.newPods, o.Console)
 	a.rollouts = rollout.New(b, machine{prepare: a.prepare, apply: a.applyPublication, check: a.check})
-	a.rollouts.Members, a.rollouts.Failures = a.members, a.readiness.Failures
+	a.rollouts.Members, a.rollouts.Failures, a.rollouts.Evidence = a.members, a.readiness.Failures, a.readiness.Evidence
 	a.master = &aside.Master{Base: b, Parts: a.asideParts()}
 	a.members.StepAside = func(ctx context.Context, why string) func() {
 		return a.master.Step(ctx, aside.Work{Why: why, StopsEtcd: true})

@@ -65,6 +65,9 @@ func (m *Master) Step(ctx context.Context, work Work) (back func()) {
 	defer m.mu.Unlock()
 	m.works++
 	m.steps++
+	if work.Final {
+		m.Retired.Store(true)
+	}
 
 	m.Logger.Info("stepping aside", "why", work.Why)
 	defer progress.Waiting(ctx, "stepping aside", "clients to move to other masters: "+work.Why)()
@@ -159,6 +162,7 @@ func (m *Master) returnAfter(steps int) error {
 		errs = append(errs, kubelet.Unpark(m.Host, kubelet.ManifestOf(pod)))
 	}
 	m.Aside.Set(false, nil)
+	m.Retired.Store(false)
 	return errors.Join(errs...)
 }
 

@@ -156,3 +156,20 @@ func TestOnlyTheLeaseOfAnEndedHolderIsReleased(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyFinalWorkRetiresAMaster(t *testing.T) {
+	for _, final := range []bool{true, false} {
+		play(t, func(s *scene) {
+			back := s.Step(s.t.Context(), Work{Final: final})
+			if got := s.Retired.Load(); got != final {
+				s.t.Errorf("final %t: retired is %t", final, got)
+			}
+
+			back()
+			s.wantRuns(time.Second, "old")
+			if s.Retired.Load() {
+				s.t.Error("the master is back, but still retired")
+			}
+		})
+	}
+}

@@ -64,8 +64,9 @@ type Base struct {
 
 	api apiProbe
 
-	Aside  *latest.Value[bool] // this master has stepped aside
-	Ending atomic.Bool         // the instance is about to shut down, so other nodes should send it no new work
+	Aside   *latest.Value[bool] // this master has stepped aside
+	Ending  atomic.Bool         // the instance is about to shut down, so other nodes should send it no new work
+	Retired atomic.Bool         // this master has stepped aside for its instance's end
 
 	Wake         chan struct{} // triggers a resync from inside the agent
 	RestartAgent atomic.Bool   // the agent must restart

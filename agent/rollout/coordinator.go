@@ -32,6 +32,8 @@ type Coordinator struct {
 	*node.Base
 	Members  *member.Members
 	Failures func(context.Context, *node.Node) []readiness.Failure
+	// Evidence is Failures with the probes that could not be carried out.
+	Evidence func(context.Context, *node.Node) []readiness.Failure
 	Follower *Follower
 
 	Current node.Latest // the node whose files were last put in place; the agent sets it
@@ -51,7 +53,7 @@ type Coordinator struct {
 	worker Worker                // on other nodes
 }
 
-// New returns the Coordinator of a node. The caller sets Members and Failures.
+// New returns the Coordinator of a node. The caller sets Members, Failures and Evidence.
 func New(b *node.Base, machine Machine) *Coordinator {
 	r := &Coordinator{Base: b, wake: make(chan struct{}, 1), own: latest.New[Report]()}
 	r.Addons = latest.New[string]()

@@ -28,6 +28,9 @@ const (
 // ErrQueued means that this node is still waiting for its turn. It keeps running unchanged; this is not a failure.
 var ErrQueued = errors.New("not yet")
 
+// errRetired ends a turn, or the wait for one. A master that has retired is never healthy again, and would hold up those that stay.
+var errRetired = errors.New("this master has stepped aside, because its instance is about to end")
+
 // releaseFunc ends a turn with the restart's outcome: see apply.RestartLock.
 type releaseFunc = func(ctx context.Context, failed error) error
 
@@ -39,6 +42,7 @@ type restartLock struct {
 	before   func(ctx context.Context) error                       // runs before the restart; may be nil
 	baseline func(ctx context.Context) func(context.Context) error // see Coordinator.baseline; may be nil
 	mark     func(ctx context.Context, restarting string) error    // records what this node restarts; "" means healthy again
+	retired  func() bool                                           // see errRetired; may be nil
 	limit    time.Duration                                         // how long the node may take to become healthy
 	maxWait  time.Duration                                         // how long Take waits before it returns ErrQueued; 0 means no limit
 }
@@ -50,7 +54,7 @@ func (r *Coordinator) newLock(n *node.Node) *restartLock {
 	}
 	lock := store.NewLock(n.Records, turnKey, n.Facts.Instance.ID, r.Logger)
 	lock.Observed = &r.turn
-	return &restartLock{maxWait: maxWait, lock: lock,
+	return &restartLock{maxWait: maxWait, lock: lock, retired: r.Retired.Load,
 		health:   func(ctx context.Context) error { return r.Healthy(ctx, n) },
 		others:   func(ctx context.Context) error { return r.checkRestart(ctx, n) },
 		baseline: func(ctx context.Context) func(context.Context) error { return r.baseline(ctx, n) },
@@ -79,13 +83,13 @@ func (t *restartLock) acquire(ctx context.Context, what string) (func(context.Co
 	}
 	defer cancel()
 	for shown := ""; ; {
-		err := t.others(ctx) // also check before acquiring: the lease holder may be the node that is down
+		err := t.checkSpare(ctx) // also check before acquiring: the lease holder may be the node that is down
 		if err == nil {
 			release, lost, failed := t.lock.Acquire(waiting)
 			if failed != nil {
 				return nil, nil, failed // apply adds the context
 			}
-			if err = t.others(ctx); err == nil && t.before != nil {
+			if err = t.checkSpare(ctx); err == nil && t.before != nil {
 				err = t.before(ctx)
 			}
 			if err == nil {
@@ -108,13 +112,28 @@ func (t *restartLock) acquire(ctx context.Context, what string) (func(context.Co
 	}
 }
 
+// checkSpare returns an error unless the node may restart now.
+func (t *restartLock) checkSpare(ctx context.Context) error {
+	if t.isRetired() {
+		return errRetired
+	}
+	return t.others(ctx)
+}
+
+func (t *restartLock) isRetired() bool { return t.retired != nil && t.retired() }
+
 // recoveryCheck returns a health check that also covers everything that is healthy now.
 func (t *restartLock) recoveryCheck(ctx context.Context) func(context.Context) error {
-	if t.baseline == nil {
-		return t.health
+	recovered := func(context.Context) error { return nil }
+	if t.baseline != nil {
+		recovered = t.baseline(ctx)
 	}
-	recovered := t.baseline(ctx)
-	return func(ctx context.Context) error { return errors.Join(t.health(ctx), recovered(ctx)) }
+	return func(ctx context.Context) error {
+		if t.isRetired() {
+			return errRetired
+		}
+		return errors.Join(t.health(ctx), recovered(ctx))
+	}
 }
 
 // done returns the function that releases the lock once the node has recovered.
@@ -150,6 +169,9 @@ func awaitSettled(ctx context.Context, check func(context.Context) error, limit 
 	for {
 		var failures []readiness.Failure
 		err := check(ctx)
+		if errors.Is(err, errRetired) {
+			return err
+		}
 		if err != nil {
 			wait.Update(err.Error())
 			failures = []readiness.Failure{{}}

@@ -48,9 +48,6 @@ func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 				return free, err
 			}
 		}
-		if r.Ending.Load() && r.IsAside() { // it would never be healthy again, and so hold up the nodes that stay
-			return nil, fmt.Errorf("%w: this instance is about to end", ErrQueued)
-		}
 		if !isServer(n) && !r.Once {
 			return r.askToRestart(ctx, n, what)
 		}
@@ -118,7 +115,7 @@ func (r *Coordinator) NeedsDrain(n *node.Node) bool {
 
 // baseline returns a check, for after a restart, that nothing fails that works now.
 func (r *Coordinator) baseline(ctx context.Context, n *node.Node) func(context.Context) error {
-	exempt := components(r.Failures(ctx, n))
+	exempt := components(r.Evidence(ctx, n)) // a probe that was skipped may fail when it is repeated
 	return func(ctx context.Context) error {
 		failures := without(r.Failures(ctx, n), exempt...)
 		if r.Ending.Load() { // the node starts no more pods, so their results would never come

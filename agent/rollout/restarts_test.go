@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/node"
-	"rekindle/agent/plan"
 	"rekindle/agent/readiness"
 )
 
@@ -35,12 +35,38 @@ func TestRestartOfAnEndingServerEndsWithoutANewPod(t *testing.T) {
 	}
 }
 
-func TestServerThatHasRetiredTakesNoTurn(t *testing.T) {
+func TestServerThatRetiresGivesUpItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, n := newServer(t)
+		what := []string{"etcd-main.service"}
+		done, err := r.newLock(n).Take(t.Context(), what)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		r.Retired.Store(true)
+		start := time.Now()
+		if err := done(t.Context(), nil); !errors.Is(err, errRetired) || time.Since(start) > time.Second {
+			t.Errorf("the turn ends with %v after %s, want %v at once", err, time.Since(start), errRetired)
+		}
+		for _, lock := range []apply.RestartLock{r.newLock(n), r.MaintenanceLock(n)} {
+			if _, err := lock.Take(t.Context(), what); !errors.Is(err, ErrQueued) {
+				t.Errorf("another turn: got %v, want %v", err, ErrQueued)
+			}
+		}
+	})
+}
+
+func TestRestartIsNotBlamedForAProbeThatWasSkipped(t *testing.T) {
 	r, n := newServer(t)
-	n.Want.Etcd = []plan.Etcd{{Name: "main"}}
-	r.Ending.Store(true)
-	r.Aside.Set(true, nil)
-	if _, err := r.RestartLock(n).Take(t.Context(), []string{"etcd-main.service"}); !errors.Is(err, ErrQueued) {
-		t.Errorf("got %v, want %v", err, ErrQueued)
+	finds := func(f readiness.Failure) func(context.Context, *node.Node) []readiness.Failure {
+		return func(context.Context, *node.Node) []readiness.Failure { return []readiness.Failure{f} }
+	}
+	r.Evidence = finds(readiness.Failure{Component: readiness.ComponentPod, Unknown: true, Skipped: true})
+	recovered := r.baseline(t.Context(), n)
+
+	r.Failures = finds(readiness.Failure{Component: readiness.ComponentPod})
+	if err := recovered(t.Context()); err != nil {
+		t.Errorf("got %v, want the probe to be exempt", err)
 	}
 }
