@@ -212,7 +212,7 @@ compiled:
 	cd test && $(LESS_GC) flock ../out/compiled.lock $(GO) list -test -deps -export ./... >/dev/null
 	CGO_ENABLED=1 $(LESS_GC) flock out/compiled.lock $(GO) list -race -deps -export ./cmd/rekindle >/dev/null
 
-test-storm: ## run two fronts of a storm on simulated nodes
+test-storm: ## run two minutes of a storm on simulated nodes
 	@$(MAKE) --no-print-directory storm SIMULATED=1 SEED=1 FOR=80s
 
 test-storms: build ## run short storms on simulated nodes, side by side (SEEDS='1 8' FOR=3m AT_ONCE=4)
