@@ -83,9 +83,9 @@ func (s *storm) sampleLevels(ctx context.Context) {
 	}
 }
 
-// countObjects sorts the store's keys. `prune` removes published files and former masters' reports, and a lifecycle rule the troubles.
+// countObjects sorts the store's keys. `prune` removes published files and former masters' reports, and a lifecycle rule all below nodes/.
 func countObjects(keys []string) (ofBackups, records int) {
-	operators := []string{"objects/", "locks/status/", "nodes/trouble/"}
+	operators := []string{"objects/", "locks/status/", "nodes/"}
 	for _, key := range keys {
 		switch {
 		case strings.HasPrefix(key, "etcd/main/backups/"):
