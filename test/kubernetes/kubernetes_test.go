@@ -97,7 +97,7 @@ func TestKubernetes(t *testing.T) {
 		}},
 		{"Secrets are encrypted", 2 * time.Minute, func(ctx context.Context, w *world) error { return w.under(ctx, first) }},
 		{"add-ons follow the store", 2 * time.Minute, follow},
-		{"the agents' pods reach the Service, and leave nothing", time.Minute, probed},
+		{"the agents' pods reach the Service, and leave nothing", probeLimit, probed},
 		{"all health checks pass", time.Minute, healthy},
 		{"another key is published for Secrets", time.Minute, func(ctx context.Context, w *world) error {
 			second = w.newKey()

@@ -34,7 +34,7 @@ func TestThreeMasters(t *testing.T) {
 		{"pods find Services by name", time.Minute, names},
 		{"a Service answers at both of its addresses", time.Minute, families},
 		{"pods do not reach the metadata service", time.Minute, metadata},
-		{"the agents' pods reach the Service, and leave nothing", time.Minute, probed},
+		{"the agents' pods reach the Service, and leave nothing", probeLimit, probed},
 		{"the AWS cloud controller runs", time.Minute, controlled},
 		{"a Service of type LoadBalancer answers, and goes", 2 * time.Minute, balance},
 		{"the master that leads is terminated under load", 5 * time.Minute, killLeader},

@@ -13,6 +13,10 @@ import (
 	"rekindle/test/machine/region"
 )
 
+// probeLimit allows for two more probes. On a busy host the kubelet ends the probe's pods before they connect. The agent then skips the
+// probe, and tries again after a minute.
+const probeLimit = 3 * time.Minute
+
 // probed waits until a pod of each agent has reached the Service, and checks that those pods have left the machines as they were.
 func probed(ctx context.Context, w *world) error {
 	return w.Await(ctx, "the probe's pods to pass and go", func(ctx context.Context) error {
@@ -30,7 +34,8 @@ func probed(ctx context.Context, w *world) error {
 
 func hasProbed(ctx context.Context, m *region.Machine) error {
 	_, err := m.Run(ctx, "sh", "-exc", `
-		journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show rekindle -P InvocationID) | grep -q 'new pod: passed probe=Service'
+		said=$(journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show rekindle -P InvocationID) | grep 'new pod:')
+		echo "$said" | grep -q 'new pod: passed probe=Service'
 		test -e /bin
 		left=$(PATH=$PATH:/opt/containerd/bin ctr -n k8s.io containers list -q 'labels."rekindle/probe"')
 		test -z "$left" -a ! -e /run/rekindle/probe-pod.log`)
