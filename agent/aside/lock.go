@@ -2,12 +2,15 @@ package aside
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/etcd"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/plan"
 	"rekindle/agent/progress"
@@ -19,7 +22,8 @@ type Lock struct {
 	apply.RestartLock
 	Members []plan.Etcd
 	Step    func(context.Context, Work) (back func())
-	// CheckQuorum returns an error if etcd cannot spare this node's members now.
+	Logger  *slog.Logger
+	// CheckQuorum returns etcd.ErrNoSpare if etcd needs this node's members now. Other errors mean that it cannot tell.
 	CheckQuorum func(context.Context) error
 }
 
@@ -38,9 +42,8 @@ func (l Lock) Take(ctx context.Context, what []string) (func(context.Context, er
 		return done, err
 	}
 
-	wasSpare := work.StopsEtcd && l.checkQuorum(ctx) == nil
 	back := l.Step(ctx, work)
-	if wasSpare {
+	if work.StopsEtcd {
 		l.awaitQuorum(ctx)
 	}
 
@@ -56,15 +59,25 @@ func (l Lock) checkQuorum(ctx context.Context) error {
 	return l.CheckQuorum(ctx)
 }
 
-// awaitQuorum repeats the lock's check, because stepping aside takes long enough for another master to fail.
+// awaitQuorum repeats the lock's check, because another master may have failed since the turn began. It waits only for a known lack:
+// the API server is off meanwhile, and may be the only one.
 func (l Lock) awaitQuorum(ctx context.Context) {
+	err := l.checkQuorum(ctx)
+	if !errors.Is(err, etcd.ErrNoSpare) {
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, quorumWithin)
 	defer cancel()
 	wait := progress.WaitingOn(ctx, "turn: others", "etcd to spare this member")
 	defer wait.Done()
 
-	for err := l.checkQuorum(ctx); err != nil && sleep.For(ctx, 2*time.Second) == nil; err = l.checkQuorum(ctx) {
+	for ; err != nil; err = l.checkQuorum(ctx) {
 		wait.Update(err.Error())
+		if sleep.For(ctx, 2*time.Second) != nil {
+			l.Logger.Warn("etcd restarts although it may lose its quorum", "error", err)
+			return
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"rekindle/agent/etcd"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/plan"
 )
@@ -16,30 +17,33 @@ func (freeLock) Take(context.Context, []string) (func(context.Context, error) er
 	return func(context.Context, error) error { return nil }, nil
 }
 
-// Another member is away for a while, from five seconds after this master has begun to step aside.
+// The check fails from the start until some time has passed.
 func TestRestartWaitsForTheQuorum(t *testing.T) {
+	storeAway := errors.New("the store is away")
 	for _, c := range []struct {
-		what        string
-		away, waits time.Duration
+		what          string
+		err           error
+		lasts, waited time.Duration
 	}{
-		{what: "kubelet.service", away: time.Hour},
-		{what: kubelet.ManifestOf(apiServer), away: time.Hour, waits: 15 * time.Second},
-		{what: "etcd-main.service", away: time.Minute, waits: time.Minute},
-		{what: kubelet.ManifestOf("etcd-main"), away: time.Hour, waits: 15*time.Second + quorumWithin},
+		{"kubelet.service", etcd.ErrNoSpare, time.Hour, 0},
+		{kubelet.ManifestOf(apiServer), etcd.ErrNoSpare, time.Hour, 15 * time.Second},
+		{"etcd-main.service", etcd.ErrNoSpare, time.Minute, time.Minute},
+		{"etcd-main.service", storeAway, time.Hour, 15 * time.Second},
+		{kubelet.ManifestOf("etcd-main"), etcd.ErrNoSpare, time.Hour, 15*time.Second + quorumWithin},
 	} {
 		play(t, func(s *scene) {
 			start := time.Now()
-			l := Lock{RestartLock: freeLock{}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step}
+			l := Lock{RestartLock: freeLock{}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step, Logger: s.Logger}
 			l.CheckQuorum = func(context.Context) error {
-				if since := time.Since(start); since > 5*time.Second && since < c.away {
-					return errors.New("a member is away")
+				if time.Since(start) < c.lasts {
+					return c.err
 				}
 				return nil
 			}
 
 			_, err := l.Take(s.t.Context(), []string{c.what})
-			if waited := time.Since(start).Truncate(5 * time.Second); err != nil || waited != c.waits {
-				t.Errorf("%s: waited %s and got %v, want %s", c.what, waited, err, c.waits)
+			if waited := time.Since(start).Truncate(5 * time.Second); err != nil || waited != c.waited {
+				t.Errorf("%s, while %v: waited %s and got %v, want %s", c.what, c.err, waited, err, c.waited)
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -12,6 +13,9 @@ import (
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 )
+
+// ErrNoSpare says that too few of the other members are healthy for a restart.
+var ErrNoSpare = errors.New("restarting this one would lose quorum")
 
 // Healthy probes the member's health endpoint once.
 func Healthy(ctx context.Context, member plan.Etcd) error {

@@ -15,6 +15,19 @@ import (
 
 // CheckQuorum returns an error if stopping this node's etcd members would cost a cluster its quorum.
 func (m *Members) CheckQuorum(ctx context.Context, n *node.Node) error {
+	return m.checkQuorum(ctx, n, func() (departures, error) { return readDepartures(ctx, n.Records) })
+}
+
+// RecheckQuorum is CheckQuorum for the holder of the restart lock. A member that leaves counts as healthy, because it waits for that
+// lock. A node that is locked out may always restart.
+func (m *Members) RecheckQuorum(ctx context.Context, n *node.Node) error {
+	if m.LockedOut(ctx, n) {
+		return nil
+	}
+	return m.checkQuorum(ctx, n, func() (departures, error) { return nil, nil })
+}
+
+func (m *Members) checkQuorum(ctx context.Context, n *node.Node, whoLeaves func() (departures, error)) error {
 	for _, member := range n.Want.Etcd {
 		if etcd.Healthy(ctx, member) != nil {
 			continue // there is nothing to lose here
@@ -27,7 +40,7 @@ func (m *Members) CheckQuorum(ctx context.Context, n *node.Node) error {
 			continue
 		}
 
-		leaving, err := readDepartures(ctx, n.Records)
+		leaving, err := whoLeaves()
 		if err != nil {
 			return err
 		}
@@ -62,7 +75,7 @@ func checkSpare(record *etcd.Lineage, instance string, leaving departures, count
 		return fmt.Errorf("without %s, restarting this member would lose quorum: it waits up to %.0f minutes for a successor",
 			strings.Join(slices.Sorted(maps.Keys(leaving)), ", "), successorWithin.Minutes())
 	case !canRestartVoter(voters, healthy):
-		return fmt.Errorf("%d of the %d other members are healthy, so restarting this one would lose quorum", healthy, voters-1)
+		return fmt.Errorf("%d of the %d other members are healthy, so %w", healthy, voters-1, etcd.ErrNoSpare)
 	}
 	return nil
 }

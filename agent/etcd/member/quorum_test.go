@@ -1,8 +1,17 @@
 package member
 
 import (
+	"encoding/json"
+	"errors"
+	"log/slog"
 	"strings"
 	"testing"
+
+	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/etcdtest"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+	"rekindle/agent/store"
 )
 
 func TestSpared(t *testing.T) {
@@ -16,5 +25,35 @@ func TestSpared(t *testing.T) {
 		if text := strings.Join(got, " "); text != want {
 			t.Errorf("%d voters: %s, want %s", voters, text, want)
 		}
+	}
+}
+
+// A member that leaves waits for the restart lock. If the holder waited for that member's successor, both would give up at the same time.
+func TestHolderOfTheLockWaitsOnlyForAFailedMember(t *testing.T) {
+	cluster, records := etcdtest.Start(t, 3, etcdtest.Options{Plaintext: true}), store.NewDir(t.TempDir())
+	own, other := cluster.Leader(t), cluster.Members[0]
+	if other == own {
+		other = cluster.Members[1]
+	}
+	record := etcd.Lineage{UID: "u", Generation: 1, State: etcd.Running, Token: "u-g1", Holder: etcd.LastWriter{Instance: own.Name, Nonce: "n"}}
+	for _, m := range cluster.Members {
+		record.Members = append(record.Members, etcd.Member{Name: m.Name, Instance: m.Name, Address: m.Address, PeerURL: m.PeerURL, ClientURL: m.ClientURL})
+	}
+	m := &Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}
+	err := store.Change(t.Context(), records, etcd.Key("main"), func([]byte) ([]byte, error) { return json.Marshal(record) })
+	if err = errors.Join(err, announceDeparture(t.Context(), records, other.Name, m.Logger)); err != nil {
+		t.Fatal(err)
+	}
+
+	n := &node.Node{Want: &plan.Plan{Etcd: []plan.Etcd{{Name: "main", Base: map[string]any{"listen-metrics-urls": "http://" + own.Address + ":2379"}}}},
+		Inputs: &node.Inputs{Records: records, Reconciler: &etcd.Reconciler{Records: records}}}
+	n.Facts.Instance.ID = own.Name
+	if before, holding := m.CheckQuorum(t.Context(), n), m.RecheckQuorum(t.Context(), n); before == nil || holding != nil {
+		t.Errorf("while a member leaves: got %v before the lock and %v with it, want only the first to wait", before, holding)
+	}
+
+	other.Stop()
+	if err := m.RecheckQuorum(t.Context(), n); !errors.Is(err, etcd.ErrNoSpare) {
+		t.Errorf("without a member: got %v, want %v", err, etcd.ErrNoSpare)
 	}
 }
