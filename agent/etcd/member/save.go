@@ -22,6 +22,7 @@ const (
 	// has just become the last one is also elected within this time.
 	savedWithin = 15 * time.Second
 	// returnsWithin is how long a member may be silent that is known to have writes which the store lacks. More delays the restore.
+	// It also applies while the store is away, since no restore can begin then.
 	returnsWithin = 5 * time.Minute
 )
 
@@ -61,7 +62,15 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd) (at 
 	defer wait.Done()
 
 	patience := savedWithin + n.Config.Etcd.Backup.Deltas
-	for tries, giveUp := 0, time.Now().Add(savedWithin); !m.hasLeft(ctx, n, member); tries++ {
+	for tries, giveUp := 0, time.Now().Add(savedWithin); ; tries++ {
+		left, away := m.hasLeft(ctx, n, member)
+		if left {
+			return position{}, nil
+		}
+		if tries == 0 && away != nil {
+			giveUp = time.Now().Add(returnsWithin)
+		}
+
 		now, err := m.position(ctx, member)
 		if err == nil {
 			now.revision = cmp.Or(at.revision, now.revision)
@@ -80,7 +89,6 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd) (at 
 		}
 		wait.Update(err.Error())
 	}
-	return position{}, nil
 }
 
 func (m *Members) position(ctx context.Context, member plan.Etcd) (position, error) {
@@ -135,11 +143,11 @@ func (m *Members) reopen(ctx context.Context, reconciler *etcd.Reconciler, membe
 	})
 }
 
-// hasLeft reports whether the lineage is known to have no member on this instance.
-func (m *Members) hasLeft(ctx context.Context, n *node.Node, member plan.Etcd) bool {
+// hasLeft reports whether the lineage is known to have no member on this instance. The error is the store's.
+func (m *Members) hasLeft(ctx context.Context, n *node.Node, member plan.Etcd) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, savedWithin)
 	defer cancel()
 	record, err := n.Reconciler.Lineage(ctx, member.Name)
 	all, _ := membersAndPeers(record, n.Facts.Instance.ID)
-	return err == nil && all == nil
+	return err == nil && all == nil, err
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"rekindle/agent/etcd"
@@ -62,4 +63,23 @@ func TestSaveWaitsForTheStore(t *testing.T) {
 	if !before || closed() {
 		t.Errorf("closed: got %t, and %t once the master serves again; want true and false", before, closed())
 	}
+}
+
+// awayStore is a store that does not answer.
+type awayStore struct{ store.Records }
+
+func (awayStore) Get(context.Context, string) ([]byte, store.Version, error) {
+	return nil, "", errors.New("the store is away")
+}
+
+func TestSilentMemberIsAwaitedWhileTheStoreIsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := telling(t)
+		n := &node.Node{Want: &plan.Plan{Etcd: []plan.Etcd{{Name: "main"}}}, Inputs: &node.Inputs{Reconciler: &etcd.Reconciler{Records: awayStore{}}}}
+		start := time.Now()
+		err := m.Save(t.Context(), n)
+		if waited := time.Since(start).Truncate(time.Minute); err == nil || waited != returnsWithin {
+			t.Errorf("got %v after %s, want an error after %s", err, waited, returnsWithin)
+		}
+	})
 }
