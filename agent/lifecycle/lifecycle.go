@@ -113,6 +113,8 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	}
 	if !w.settings.Server {
 		w.releaseAddress(ctx, notice)
+	} else if notice.isInterruption() { // it cannot wait for another master's restart, so none may begin during the drain
+		helpers.Go(func() { w.announce(ctx) })
 	}
 	began, reserve := time.Now(), shutdownReserve
 	if w.settings.Server {
@@ -126,7 +128,9 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	}
 	if w.settings.Server {
 		w.retire(ctx, notice, hook != nil && notice.Group)
-		w.releaseAddress(ctx, notice) // only now, because it may be the way to the store
+	}
+	if w.back != nil { // only now, because the address may be the way to the store or to the API server
+		w.releaseAddress(ctx, notice)
 	}
 	if notice.Shutdown {
 		w.allowShutdown()

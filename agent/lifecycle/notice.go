@@ -30,6 +30,9 @@ type Notice struct {
 	Shutdown   bool // the operating system has begun to shut down
 }
 
+// isInterruption reports whether EC2 takes a spot instance away.
+func (n Notice) isInterruption() bool { return !n.Early && !n.Group && !n.Shutdown }
+
 func (n Notice) String() string {
 	if n.At.IsZero() {
 		return n.Why

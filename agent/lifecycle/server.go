@@ -36,7 +36,7 @@ func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
 	if !notice.At.IsZero() {
 		saveBy, work.By = notice.At, notice.At.Add(-saveReserve)
 	}
-	near := held || notice.Shutdown || !notice.Early && !notice.Group
+	near := held || notice.Shutdown || notice.isInterruption()
 	if !near {
 		w.comeBack() // from the notice that this one has replaced
 	}
@@ -49,8 +49,8 @@ func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
 	case !near:
 		return
 	case held:
-		w.runStep(ctx, leaveLimit, w.Announce, "another member of etcd may restart while this one leaves")
-	case !notice.Shutdown: // a spot interruption
+		w.announce(ctx)
+	case notice.isInterruption():
 		select {
 		case <-time.After(time.Until(notice.At) - asideReserve):
 		case <-ctx.Done():
@@ -68,6 +68,10 @@ func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
 		w.runStep(ctx, leaveLimit, leave, "this master stays a member of etcd until its instance is terminated")
 	}
 	w.runStep(ctx, max(time.Until(saveBy), saveReserve), w.Save, unsaved)
+}
+
+func (w *Watcher) announce(ctx context.Context) {
+	w.runStep(ctx, leaveLimit, w.Announce, "another member of etcd may restart while this one leaves")
 }
 
 // comeBack ends what retire has stepped aside for.

@@ -70,8 +70,8 @@ func TestWhenAServerStepsAside(t *testing.T) {
 		soon, later string
 	}{
 		"its group waits":         {hooks, groupKey, "Terminated", "save announce aside leave save release", ""},
-		"its group does not wait": {config.Lifecycle{Drain: time.Minute}, groupKey, "Terminated", "save release", ""},
-		"a spot interruption":     {hooks, spotKey, spot, "save", " aside save release"},
+		"its group does not wait": {config.Lifecycle{Drain: time.Minute}, groupKey, "Terminated", "save", ""},
+		"a spot interruption":     {hooks, spotKey, spot, "announce save", " aside save release"},
 		"a recommendation":        {config.Lifecycle{Drain: time.Minute, DrainOnRebalance: true}, rebalanceKey, "{}", "save", ""},
 	} {
 		playAs(t, true, c.hooks, func(s *scene) {
@@ -137,6 +137,6 @@ func TestDistantEndBringsAMasterBack(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		s.set(spotKey, "")
 		time.Sleep(time.Minute)
-		s.want("the steps", s.done(), "save aside save back save")
+		s.want("the steps", s.done(), "announce save aside save back save")
 	})
 }
