@@ -217,7 +217,7 @@ test-storm: ## run two minutes of a storm on simulated nodes
 
 test-storms: build ## run short storms on simulated nodes, side by side (SEEDS='1 8' FOR=3m AT_ONCE=4)
 	cd test && $(GO) test -c -o ../out/programs/storm.test ./storm/simulated
-	@cd test && mkdir -p ../out/storm && seq $(or $(SEEDS),1 8) | $(SCRATCH) xargs -P $(or $(AT_ONCE),4) -I{} sh -c \
+	@cd test && mkdir -p ../out/storm && seq $(or $(SEEDS),1 8) | $(SCRATCH) REKINDLE_BUILT_SINCE=$$(date +%s) xargs -P $(or $(AT_ONCE),4) -I{} sh -c \
 	 'to=$(CURDIR)/out/storm/simulated-{}; ../out/programs/storm.test -test.v -test.run TestStorm -storm $$to -seed {} -for $(or $(FOR),3m) >$$to.log 2>&1; \
 	  code=$$?; grep -HE "BROKEN|broken promises|^FAIL" $$to.log; exit $$code'
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 )
@@ -93,19 +94,36 @@ func (p program) place(ctx context.Context, dir string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("lock %s: %w", lock.Name(), err)
 	}
-	if err := p.writeOverlay(module, built+".json"); err != nil {
-		return "", err
-	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-overlay", built+".json", "-buildvcs=false", fmt.Sprint("-race=", p.race),
-		"-ldflags", "-s -w -X main.version="+p.version, "-o", built, p.pkg)
-	cmd.Dir, cmd.Env = filepath.Join(module, p.module), append(os.Environ(), "CGO_ENABLED="+cgo)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build %s: %w\n%s", p.pkg, err, out)
+	if !isFresh(built) {
+		if err := p.build(ctx, module, built, cgo); err != nil {
+			return "", err
+		}
 	}
 	if err := os.RemoveAll(path); err != nil {
 		return "", err
 	}
 	return path, Link(built, path)
+}
+
+// isFresh reports whether a program was built after the Unix time in REKINDLE_BUILT_SINCE. A target that starts many processes sets
+// that, because Go needs seconds to find that there is nothing to do.
+func isFresh(built string) bool {
+	since, errSince := strconv.ParseInt(os.Getenv("REKINDLE_BUILT_SINCE"), 10, 64)
+	info, err := os.Stat(built)
+	return errSince == nil && err == nil && info.ModTime().Unix() > since
+}
+
+func (p program) build(ctx context.Context, module, built, cgo string) error {
+	if err := p.writeOverlay(module, built+".json"); err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-overlay", built+".json", "-buildvcs=false", fmt.Sprint("-race=", p.race),
+		"-ldflags", "-s -w -X main.version="+p.version, "-o", built, p.pkg)
+	cmd.Dir, cmd.Env = filepath.Join(module, p.module), append(os.Environ(), "CGO_ENABLED="+cgo)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("go build %s: %w\n%s", p.pkg, err, out)
+	}
+	return nil
 }
 
 // Link hard-links a program, or copies it across file systems. Linking is safe because programs are replaced, never edited.
