@@ -26,9 +26,11 @@ func Healthy(ctx context.Context, member plan.Etcd) error {
 	return probe(ctx, url)
 }
 
-// HasLeader reports whether the member has a leader. An unresponsive member may be starting, so it is assumed to have one.
+// HasLeader reports whether the member has a leader that answers. A learner stands for no election, so it never forgets its last
+// leader: only its reads hang. A member that does not listen may be starting, so it is assumed to have one.
 func HasLeader(ctx context.Context, member plan.Etcd) bool {
-	return !IsLeaderless(Healthy(ctx, member))
+	err := Healthy(ctx, member)
+	return !IsLeaderless(err) && !errors.Is(err, context.DeadlineExceeded)
 }
 
 // IsLeaderless reports whether an error from Healthy says that the member has no leader.
