@@ -31,6 +31,7 @@ type service struct {
 	startID       string      // the value of startEnv for the current start
 	starts        []time.Time // within the interval of the start limit
 	cancelRestart context.CancelFunc
+	cancelStart   context.CancelFunc
 	logStart      int64
 }
 
@@ -67,7 +68,10 @@ func (s *service) start(ctx context.Context, d *definition) error {
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	s.mu.Lock()
+	s.cancelStart = cancel
 	if s.active == "active" {
 		s.mu.Unlock()
 		return nil

@@ -87,13 +87,19 @@ func (s *service) scheduleRestart(d *definition) {
 	})
 }
 
-// stop stops the unit.
+// stop stops the unit. It replaces a start that is under way, as systemd's job does.
 func (s *service) stop(ctx context.Context) error {
 	s.resetFailed()
+	s.mu.Lock()
+	if s.cancelStart != nil {
+		s.cancelStart()
+	}
+	s.mu.Unlock()
 	if err := s.lock(ctx); err != nil {
 		return err
 	}
 	defer s.unlock()
+	s.resetFailed() // that start has scheduled a restart
 	s.mu.Lock()
 	d, p := s.def, s.main
 	if d == nil || s.active == "inactive" || s.active == "failed" {

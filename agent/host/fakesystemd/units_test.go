@@ -24,6 +24,7 @@ func testUnits(t *testing.T, open func(t *testing.T, h *host.Host) apply.Units) 
 		"simple":         simpleUnit,
 		"notify":         notifyUnit,
 		"never ready":    neverReady,
+		"stopped early":  stoppedWhileStarting,
 		"dies unready":   diesUnready,
 		"fails and heal": failsAndHeals,
 		"oneshot":        oneshotUnit,
@@ -126,6 +127,24 @@ func notifyUnit(t *testing.T, b bench) {
 	if st.Type != "notify" {
 		t.Errorf("type %q", st.Type)
 	}
+}
+
+// An etcd without a quorum never becomes ready, and must stop for a rescue.
+func stoppedWhileStarting(t *testing.T, b bench) {
+	b.install(t, "a.service", "[Service]\nType=notify\nTimeoutStartSec=1h\nRestart=always\nExecStart=/usr/bin/helper stay\n")
+	started := make(chan error, 1)
+	go func() { started <- b.Do(t.Context(), "start", "a.service") }()
+	for state := ""; state != "activating"; time.Sleep(10 * time.Millisecond) {
+		st, err := b.State(t.Context(), "a.service")
+		check(t, err)
+		state = st.Active
+	}
+
+	b.do(t, "stop", "a.service")
+	if <-started == nil {
+		t.Error("the start has succeeded")
+	}
+	b.is(t, "a.service", "inactive", "dead")
 }
 
 func neverReady(t *testing.T, b bench) {
