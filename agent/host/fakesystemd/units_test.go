@@ -134,11 +134,10 @@ func stoppedWhileStarting(t *testing.T, b bench) {
 	b.install(t, "a.service", "[Service]\nType=notify\nTimeoutStartSec=1h\nRestart=always\nExecStart=/usr/bin/helper stay\n")
 	started := make(chan error, 1)
 	go func() { started <- b.Do(t.Context(), "start", "a.service") }()
-	for state := ""; state != "activating"; time.Sleep(10 * time.Millisecond) {
+	eventually(t, "the start begins", func() bool {
 		st, err := b.State(t.Context(), "a.service")
-		check(t, err)
-		state = st.Active
-	}
+		return err == nil && st.Active == "activating"
+	})
 
 	b.do(t, "stop", "a.service")
 	if <-started == nil {
