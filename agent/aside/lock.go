@@ -75,7 +75,7 @@ func (l Lock) awaitQuorum(ctx context.Context) {
 	for ; err != nil; err = l.checkQuorum(ctx) {
 		wait.Update(err.Error())
 		if sleep.For(ctx, 2*time.Second) != nil {
-			l.Logger.Warn("etcd restarts although it may lose its quorum", "error", err)
+			l.Logger.Warn("etcd restarts although it may lose its quorum: `rekindle etcd members` shows which member is missing", "error", err)
 			return
 		}
 	}
