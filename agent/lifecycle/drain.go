@@ -66,14 +66,14 @@ func withMetadata(patch, metadata object) object {
 	return patch
 }
 
-// awaitBalancers gives load balancers time to take the instance out. since is when the Node got the label.
-func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice, since time.Time) {
+// awaitBalancers gives load balancers time to take the instance out.
+func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice) {
 	if !w.settings.Kubelet {
 		return
 	}
 	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to deregister this instance")
 	defer wait.Done()
-	_ = sleep.For(ctx, max(0, notice.budget(balancerDelay-time.Since(since), 0))) // an error: the notice was withdrawn
+	_ = sleep.For(ctx, max(0, notice.budget(balancerDelay-time.Since(w.labelled), 0))) // an error: the notice was withdrawn
 }
 
 // drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.
@@ -89,7 +89,7 @@ func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
 		client, err := w.client()
 		if err == nil && change != nil {
 			if err = client.Patch(ctx, kube.Nodes, "", name, change, ""); err == nil {
-				change = nil
+				change, w.labelled = nil, time.Now()
 				w.awaitControllers(ctx)
 			}
 		}

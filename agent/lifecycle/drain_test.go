@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +48,32 @@ func TestLoadBalancers(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.want("the notice was withdrawn", s.excludes(), "")
 	})
+}
+
+func TestLoadBalancersGetTheirTimeAfterAnOutageOfTheAPI(t *testing.T) {
+	for _, outage := range []time.Duration{12 * time.Second, time.Minute, 5 * time.Minute} {
+		play(t, hooks, func(s *scene) {
+			s.Recorder.Ready()
+			time.Sleep(time.Minute)
+			s.actions()
+			returns := time.Now().Add(pollInterval + outage)
+			s.server.Refuse(func(r *http.Request) int {
+				if r.Method == http.MethodPatch && time.Now().Before(returns) {
+					return http.StatusInternalServerError
+				}
+				return 0
+			})
+
+			s.set(groupKey, "Terminated")
+			for s.excludes() == "" {
+				time.Sleep(time.Second)
+			}
+			time.Sleep(balancerDelay * 2 / 3)
+			if heard := s.actions(); strings.Contains(heard, "Complete") {
+				t.Errorf("after an outage of %s, the instance may end too soon after its label: %s", outage, heard)
+			}
+		})
+	}
 }
 
 // A Node that was already excluded from load balancers stays excluded when a notice is withdrawn.

@@ -43,6 +43,7 @@ type Watcher struct {
 
 	back          func() // returns a server that has stepped aside; otherwise nil
 	allowShutdown func()
+	labelled      time.Time // when the Node was excluded from load balancers; the notice's time until the API has taken that
 }
 
 // Settings are what a Watcher takes from the configuration and the plan.
@@ -116,7 +117,8 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	} else if notice.isInterruption() { // it cannot wait for another master's restart, so none may begin during the drain
 		helpers.Go(func() { w.announce(ctx) })
 	}
-	began, reserve := time.Now(), shutdownReserve
+	w.labelled = time.Now()
+	reserve := shutdownReserve
 	if w.settings.Server {
 		reserve = asideReserve
 	}
@@ -136,7 +138,7 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 		w.allowShutdown()
 	}
 	if hook != nil {
-		w.awaitBalancers(ctx, notice, began)
+		w.awaitBalancers(ctx, notice)
 		stop()
 		hook.opensWithin = terminationOpensWithin
 		hook.complete(ctx, resultContinue)
