@@ -16,6 +16,8 @@ import (
 	"rekindle/agent/sleep"
 )
 
+const leaseDuration = 15 * time.Second
+
 var errLeaseLost = errors.New("the controller does not hold its Lease")
 
 // controller holds a Lease with the timings of Kubernetes' own controllers, which exit when they lose it.
@@ -47,7 +49,7 @@ func (c *controller) lead(ctx context.Context, api kubernetes.Interface) error {
 			Client:     api.CoordinationV1(),
 			LockConfig: resourcelock.ResourceLockConfig{Identity: "witness"},
 		},
-		LeaseDuration: 15 * time.Second,
+		LeaseDuration: leaseDuration,
 		RenewDeadline: 10 * time.Second,
 		RetryPeriod:   2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{

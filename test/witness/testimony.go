@@ -60,6 +60,7 @@ func (t Testimony) Harm(during Span) (harm, unjudged []Observation) {
 	begins := func(s Span) bool { return during.Overlaps(Span{s.From, s.From}) }
 	for _, o := range t.Observations {
 		if o.Error != "" && begins(o.Span) {
+			o.Error += t.busyBefore(o.To)
 			harm = append(harm, o)
 		}
 	}
@@ -75,6 +76,15 @@ func (t Testimony) Harm(during Span) (harm, unjudged []Observation) {
 		}
 	}
 	return harm, unjudged
+}
+
+// busyBefore returns a remark on the host's stalls before a failure, or "" if they were too short to make anything time out.
+func (t Testimony) busyBefore(failure time.Time) string {
+	busy := t.stalled(Span{failure.Add(-leaseDuration), failure})
+	if busy < LongestWrite {
+		return ""
+	}
+	return fmt.Sprintf(" (the host was too busy for %s of the last %s)", busy.Round(time.Second), leaseDuration)
 }
 
 // stalled returns for how much of a span the host was too busy.

@@ -49,8 +49,12 @@ func TestBusyHostExcusesOnlySlowness(t *testing.T) {
 		History:      []Operation{{Span: span(10, 15)}, {Span: span(20, 25)}, {Span: span(30, 31)}},
 		Stalls:       []Span{span(11, 14), span(18, 21), span(24, 29)},
 	}
-	if harm, unjudged := seen.Harm(span(0, 50)); len(harm) != 2 || len(unjudged) != 1 {
-		t.Errorf("got the harm %v and unjudged %v, want the failure and the second request, and the first", harm, unjudged)
+	harm, unjudged := seen.Harm(span(0, 50))
+	if len(harm) != 2 || len(unjudged) != 1 {
+		t.Fatalf("got the harm %v and unjudged %v, want the failure and the second request, and the first", harm, unjudged)
+	}
+	if want := "EOF (the host was too busy for 3s of the last 15s)"; harm[0].Error != want {
+		t.Errorf("got %q, want %q", harm[0].Error, want)
 	}
 }
 
