@@ -41,6 +41,9 @@ func (m *Machine) withContainers(args []string) (*exec.Cmd, error) {
 		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, fmt.Errorf("machine %s: %w", m.Name, err)
 		}
+		if err := m.favour(dir); err != nil {
+			return nil, fmt.Errorf("machine %s: %w", m.Name, err)
+		}
 		if filepath.Base(filepath.Dir(dir)) != "cpuset" {
 			continue
 		}
@@ -62,6 +65,18 @@ func (m *Machine) withContainers(args []string) (*exec.Cmd, error) {
 	cmd := exec.Command("sh", append([]string{"-c", enter, "sh"}, args...)...)
 	cmd.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=0", "SYSTEMD_NSPAWN_API_VFS_WRITABLE=1")
 	return cmd, nil
+}
+
+// favouredShares is four times the default weight of a cgroup.
+const favouredShares = "4096"
+
+// favour raises the weight of a favoured machine's cgroup, if that has the processor's controller.
+func (m *Machine) favour(dir string) error {
+	shares := filepath.Join(dir, "cpu.shares")
+	if _, err := os.Stat(shares); err == nil && m.Favoured {
+		return os.WriteFile(shares, []byte(favouredShares), 0o644)
+	}
+	return nil
 }
 
 // launcher returns the shell command that becomes systemd-nspawn.

@@ -34,6 +34,8 @@ type Options struct {
 	// Containers, if set, lets the machine run containers. It is a host directory for their file systems, because overlays cannot be nested.
 	// See containers.go.
 	Containers string
+	// Favoured gives a machine with containers more processor time than others when the host has too little.
+	Favoured bool
 }
 
 // Machine is a systemd-nspawn machine. Only Path, Leader and Run are safe for concurrent use.

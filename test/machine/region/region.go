@@ -339,6 +339,7 @@ func (r *Region) newMachine(i *cloud.Instance) (m *Machine, err error) {
 		return nil, err
 	}
 	o := nspawn.Options{Name: i.ID, Base: r.Image, Dir: m.dir, Namespace: m.Net.Namespace(), Files: map[string]string{trusted: r.trust}}
+	o.Favoured = i.Tags()["rekindle:role"] == "master" // real minions cannot starve their masters
 	if i.Tags()[withoutAgent] != "" {
 		o.Files["/etc/systemd/system/rekindle.service"] = "" // an empty unit is masked
 	}
