@@ -65,9 +65,10 @@ func TestLoadBalancersGetTheirTimeAfterAnOutageOfTheAPI(t *testing.T) {
 			})
 
 			s.set(groupKey, "Terminated")
-			for s.excludes() == "" {
+			for s.excludes() == "" && time.Since(returns) < time.Minute {
 				time.Sleep(time.Second)
 			}
+			s.want("the label", s.excludes(), excluded)
 			time.Sleep(balancerDelay * 2 / 3)
 			if heard := s.actions(); strings.Contains(heard, "Complete") {
 				t.Errorf("after an outage of %s, the instance may end too soon after its label: %s", outage, heard)

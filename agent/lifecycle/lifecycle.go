@@ -43,7 +43,7 @@ type Watcher struct {
 
 	back          func() // returns a server that has stepped aside; otherwise nil
 	allowShutdown func()
-	labelled      time.Time // when the Node was excluded from load balancers; the notice's time until the API has taken that
+	labelled      time.Time // when the Node got its label for load balancers; until then, when the notice came
 }
 
 // Settings are what a Watcher takes from the configuration and the plan.
