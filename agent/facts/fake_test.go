@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"go.uber.org/goleak"
@@ -17,6 +18,7 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
+	"rekindle/agent/sleep"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -89,13 +91,19 @@ func loadIMDS(t *testing.T, partition string) *memory {
 // tagsAPI is ec2:DescribeTags in memory.
 type tagsAPI struct {
 	calls int
+	delay time.Duration // of each answer
 	do    func(in *ec2.DescribeTagsInput) (*ec2.DescribeTagsOutput, error)
 }
 
 func (a *tagsAPI) DescribeTags(
-	_ context.Context, in *ec2.DescribeTagsInput, _ ...func(*ec2.Options),
+	ctx context.Context, in *ec2.DescribeTagsInput, _ ...func(*ec2.Options),
 ) (*ec2.DescribeTagsOutput, error) {
 	a.calls++
+	if a.delay > 0 {
+		if err := sleep.For(ctx, a.delay); err != nil {
+			return nil, err
+		}
+	}
 	return a.do(in)
 }
 

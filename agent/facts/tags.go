@@ -120,8 +120,15 @@ func (r *tagReader) read(ctx context.Context) (Tags, error) {
 	defer cancel()
 	start, pause, endWait := time.Now(), tagMinPause, func() {}
 	defer func() { endWait() }()
+	var tags Tags
+	var err error
 	for first := true; ; first = false {
-		tags, err := r.poll(ctx)
+		asked := time.Now()
+		answer, failure := r.poll(ctx)
+		// A request that the deadline cut short says nothing about the network, so the answer before it stands.
+		if cutShort := failure != nil && ctx.Err() != nil && time.Since(asked) < tagMaxPause; first || !cutShort {
+			tags, err = answer, failure
+		}
 		if err == nil && r.hasRequired(tags) {
 			return tags, nil
 		}

@@ -184,6 +184,34 @@ func TestRoleThatNeverComes(t *testing.T) {
 	})
 }
 
+// The reason does not depend on whether the deadline falls into a pause or into a request.
+func TestDeadlineInARequestForTags(t *testing.T) {
+	for timeout := 1500 * time.Millisecond; timeout < 10*time.Second; timeout += 170 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			api := &tagsAPI{delay: time.Second, do: func(*ec2.DescribeTagsInput) (*ec2.DescribeTagsOutput, error) {
+				return page("", "KubernetesCluster", "prod"), nil
+			}}
+			r := reader(&memory{}, api)
+			r.timeout = timeout
+			_, err := r.read(t.Context())
+			wantReason(t, err, reasons.RoleUnknown, "among the 1 tags of i-0abc")
+		})
+	}
+}
+
+func TestEC2ThatStopsAnsweringDuringTheWaitForTags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := &tagsAPI{}
+		api.do = func(*ec2.DescribeTagsInput) (*ec2.DescribeTagsOutput, error) {
+			api.delay = time.Hour
+			return page(""), nil
+		}
+		if _, err := reader(&memory{}, api).read(t.Context()); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the error is %v, want the deadline of the request", err)
+		}
+	})
+}
+
 func TestTagsDenied(t *testing.T) {
 	denied := &smithy.OperationError{
 		ServiceID: "EC2", OperationName: "DescribeTags", Err: &smithy.GenericAPIError{Code: "UnauthorizedOperation"},
