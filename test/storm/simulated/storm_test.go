@@ -95,15 +95,15 @@ func open(t *testing.T) *lab {
 	}
 	l.Region, err = region.Start(ctx, region.Options{Dir: dir, Name: "cn-northwest-1", Binary: programs.Rekindle, Standin: programs.Standin, Bake: bake})
 	must(err)
-	l.Cloud.Subscribe(cloud.Subscriber{OnTerminate: func(i *cloud.Instance) { removePrograms(filepath.Join(dir, "nodes", i.ID, "root")) }})
+	l.Cloud.Subscribe(cloud.Subscriber{OnTerminate: func(i *cloud.Instance) { freeDisk(filepath.Join(dir, "nodes", i.ID, "root")) }})
 	t.Cleanup(func() { must(errors.Join(l.Close(), l.disks.Close(), saveLogs(dir))) })
 	must(l.CreateStore(ctx, store))
 	return l
 }
 
-// removePrograms frees most of a terminated node's disk, which may be in memory.
-func removePrograms(root string) {
-	for _, dir := range []string{"opt", "usr", "var/lib/rekindle"} {
+// freeDisk frees most of a terminated node's disk, which may be in memory.
+func freeDisk(root string) {
+	for _, dir := range []string{"opt", "usr", "var/lib/rekindle", "var/lib/etcd/main"} {
 		_ = os.RemoveAll(filepath.Join(root, dir)) // the test removes the rest
 	}
 }
