@@ -147,10 +147,7 @@ func (s *witnesses) testify(ctx context.Context, w *world) error {
 	content := s.group.Await(ctx)
 	s.end()
 	seen := s.group.Testimony()
-	errs := []error{content, seen.Consistent(), seen.Served(atNodePort), s.sameObjects(ctx, w)}
-	if pause := seen.LongestPause(); pause > movePauseLimit {
-		errs = append(errs, fmt.Errorf("no write succeeded for %s", pause))
-	}
+	errs := []error{content, seen.Consistent(), seen.Unbroken(movePauseLimit), seen.Served(atNodePort), s.sameObjects(ctx, w)}
 	if harm := seen.Unharmed(); harm != nil { // kubeadm's API servers do not step aside
 		w.Log(harm)
 	}

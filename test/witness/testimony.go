@@ -180,15 +180,20 @@ func (t Testimony) String() string {
 	return text
 }
 
-// LongestPause returns the longest time in which no write was acknowledged.
-func (t Testimony) LongestPause() (longest time.Duration) {
+// Unbroken returns an error if no write was acknowledged for longer than a limit, not counting the time in which the host was too busy.
+func (t Testimony) Unbroken(limit time.Duration) error {
+	var pauses []Observation
 	last := t.From
 	for _, op := range t.History {
-		if op.isWrite() && op.Acknowledged && op.To.After(last) {
-			longest, last = max(longest, op.To.Sub(last)), op.To
+		if !op.isWrite() || !op.Acknowledged || !op.To.After(last) {
+			continue
 		}
+		if pause := (Span{last, op.To}); pause.Length()-t.stalled(pause) > limit {
+			pauses = append(pauses, Observation{Span: pause, Witness: "all writers", Error: "no write succeeded"})
+		}
+		last = op.To
 	}
-	return longest
+	return Complaint(pauses)
 }
 
 // Beyond returns the acknowledged writes that a ConfigMap with that number lacks.

@@ -58,6 +58,19 @@ func TestBusyHostExcusesOnlySlowness(t *testing.T) {
 	}
 }
 
+func TestPauseOfWritesCountsWithoutTheHostsStalls(t *testing.T) {
+	write := func(at int) Operation {
+		return Operation{Span: span(at-1, at), Wrote: Value{at, "a"}, Acknowledged: true}
+	}
+	seen := Testimony{Span: span(0, 20), History: []Operation{write(2), write(10), write(12)}}
+	for busy, want := range []bool{false, false, false, true} {
+		seen.Stalls = []Span{span(4, 4+busy)}
+		if err := seen.Unbroken(5 * time.Second); (err == nil) != want {
+			t.Errorf("a pause of 8 s, of which the host was busy for %d: got %v, want accepted: %t", busy, err, want)
+		}
+	}
+}
+
 func TestStatusMustAdmitSuffering(t *testing.T) {
 	seen := Testimony{Observations: []Observation{
 		{Span: span(0, 90), Error: "Pending"}, {Span: span(95, 96), Witness: "another"}, {Span: span(100, 190), Error: "Pending"},
