@@ -108,6 +108,7 @@ type scene struct {
 	steps    []string             // what the server was told to do
 	stopping atomic.Bool          // the machine shuts down
 	unsaved  atomic.Bool          // the store lacks the last voter's writes
+	behind   atomic.Bool          // the store lacks writes, and no member can leave
 	slept    atomic.Int64         // nanoseconds that the machine was hibernated
 	left     atomic.Pointer[bool] // the argument of Leave
 	vacant   atomic.Bool          // the controller manager has no leader

@@ -2,9 +2,11 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"rekindle/agent/aside"
+	"rekindle/agent/etcd/member"
 )
 
 const (
@@ -19,6 +21,8 @@ const (
 	saveLimit = time.Hour
 )
 
+const unsaved = "the last writes of etcd may not be in the store"
+
 // Server controls this node's API server and etcd members: see docs/decisions/016.
 type Server struct {
 	Announce  func(context.Context) error // keeps other members from restarting
@@ -31,7 +35,6 @@ type Server struct {
 // retire takes a server out of service, if its end is certain and near. Otherwise it serves until the machine shuts down. held says that
 // the instance waits for the termination hook.
 func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
-	const unsaved = "the last writes of etcd may not be in the store"
 	saveBy, work := time.Now().Add(saveLimit), aside.Work{Why: notice.Why, StopsEtcd: true, Final: true}
 	if !notice.At.IsZero() {
 		saveBy, work.By = notice.At, notice.At.Add(-saveReserve)
@@ -63,11 +66,24 @@ func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
 	back := w.StepAside(ctx, work)
 	w.comeBack()
 	w.back = back
-	if held { // so the removal is not cut short
-		leave := func(ctx context.Context) error { return w.Leave(ctx, !notice.Pool) }
-		w.runStep(ctx, leaveLimit, leave, "this master stays a member of etcd until its instance is terminated")
+	w.leaveAndSave(ctx, notice, held, saveBy)
+}
+
+// leaveAndSave repeats a failed removal while the store lacks writes. Only the last voter waits for those without a limit, and if all
+// members end together and none can leave, there is no last one.
+func (w *Watcher) leaveAndSave(ctx context.Context, notice *Notice, held bool, saveBy time.Time) {
+	var left, saved error
+	leave := func(ctx context.Context) error { left = w.Leave(ctx, !notice.Pool); return left }
+	save := func(ctx context.Context) error { saved = w.Save(ctx); return saved }
+	for {
+		if held { // so the removal is not cut short
+			w.runStep(ctx, leaveLimit, leave, "this master stays a member of etcd until its instance is terminated")
+		}
+		w.runStep(ctx, max(time.Until(saveBy), saveReserve), save, unsaved)
+		if left == nil || !errors.Is(saved, member.ErrBehind) || ctx.Err() != nil || time.Now().After(saveBy) {
+			return
+		}
 	}
-	w.runStep(ctx, max(time.Until(saveBy), saveReserve), w.Save, unsaved)
 }
 
 func (w *Watcher) announce(ctx context.Context) {

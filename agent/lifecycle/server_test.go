@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/aside"
 	"rekindle/agent/config"
+	"rekindle/agent/etcd/member"
 	"rekindle/agent/osfile"
 	"rekindle/agent/sleep"
 )
@@ -48,11 +50,17 @@ func (s *scene) parts() Server {
 		},
 		Leave: func(_ context.Context, terminated bool) error {
 			s.note("leave")
+			if s.behind.Load() {
+				return errors.New("the store was away")
+			}
 			s.left.Store(&terminated)
 			return nil
 		},
 		Save: func(ctx context.Context) (err error) {
 			s.note("save")
+			if s.behind.Load() {
+				return errors.Join(sleep.For(ctx, 17*time.Second), member.ErrBehind)
+			}
 			for err == nil && s.unsaved.Load() {
 				err = sleep.For(ctx, time.Second)
 			}
@@ -105,6 +113,25 @@ func TestLastVoterKeepsItsInstanceForItsWrites(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.want("ended with the store", ended(), "true")
 	})
+}
+
+// If all members end and none can leave, none is the last voter.
+func TestMemberThatCannotLeaveKeepsItsInstanceForItsWrites(t *testing.T) {
+	for lasts, ends := range map[time.Duration]time.Duration{20 * time.Minute: 21 * time.Minute, 5 * time.Hour: saveLimit + 5*time.Minute} {
+		playAs(t, true, hooks, func(s *scene) {
+			ended := func() string {
+				return fmt.Sprint(strings.Contains(s.actions(), "CompleteLifecycleAction minions down"))
+			}
+			s.behind.Store(true)
+			defer time.AfterFunc(lasts, func() { s.behind.Store(false) }).Stop()
+			s.set(groupKey, "Terminated")
+			time.Sleep(19 * time.Minute)
+			s.want("ended while the store is behind", ended(), "false")
+
+			time.Sleep(ends - 19*time.Minute)
+			s.want(fmt.Sprint("ended after ", ends), ended(), "true")
+		})
+	}
 }
 
 func TestShutdownWaitsForAServer(t *testing.T) {

@@ -22,11 +22,12 @@ const (
 	// has just become the last one is also elected within this time.
 	savedWithin = 15 * time.Second
 	// returnsWithin is how long a member may be silent that is known to have writes which the store lacks. More delays the restore.
-	// It also applies while the store is away, since no restore can begin then.
+	// It also applies while the store is away, since no restore can begin then, and after that, for the uploads to resume.
 	returnsWithin = 5 * time.Minute
 )
 
-var errBehind = errors.New("the backups are behind: `rekindle etcd list` shows the last revision in the store")
+// ErrBehind means that a member and the store both answer, and the store lacks writes.
+var ErrBehind = errors.New("the backups are behind: `rekindle etcd list` shows the last revision in the store")
 
 // Save waits until the store has all that this node's members have now. The last voter waits until ctx ends. So does any member while the
 // store is away, since all may be ending. If the API server has ended, the last voter also records the revision as the cluster's last.
@@ -77,9 +78,9 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd) (at 
 			at = now
 			err = m.checkStored(ctx, n, member, at)
 			switch {
-			case at.isLast:
+			case at.isLast, err != nil && !errors.Is(err, ErrBehind):
 				giveUp = time.Now().Add(returnsWithin)
-			case tries == 0 || !errors.Is(err, errBehind):
+			case tries == 0:
 				giveUp = time.Now().Add(patience)
 			}
 		}
@@ -107,7 +108,7 @@ func (m *Members) position(ctx context.Context, member plan.Etcd) (position, err
 	return position{revision: health.Revision, leads: health.IsLeader, isLast: !others}, err
 }
 
-// checkStored returns errBehind if the store lacks a revision. Without deltas, the leader takes a backup instead.
+// checkStored returns ErrBehind if the store lacks a revision. Without deltas, the leader takes a backup instead.
 func (m *Members) checkStored(ctx context.Context, n *node.Node, member plan.Etcd, at position) error {
 	if n.Config.Etcd.Backup.NoDeltas {
 		if !at.leads {
@@ -120,7 +121,7 @@ func (m *Members) checkStored(ctx context.Context, n *node.Node, member plan.Etc
 	defer cancel()
 	all, err := backup.List(ctx, n.Records, member.Name)
 	if best := backup.Newest(all, etcd.AnyGeneration); err == nil && (best == nil || best.Reaches() < at.revision) {
-		return errBehind
+		return ErrBehind
 	}
 	return err
 }

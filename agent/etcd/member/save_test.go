@@ -66,7 +66,11 @@ func TestSaveWaitsForTheStore(t *testing.T) {
 }
 
 // awayStore is a store that does not answer.
-type awayStore struct{ store.Records }
+type awayStore struct{ store.Store }
+
+func (awayStore) Outline(context.Context, string, byte) ([]store.Blob, []string, error) {
+	return nil, nil, errors.New("the store is away")
+}
 
 func (awayStore) Get(context.Context, string) ([]byte, store.Version, error) {
 	return nil, "", errors.New("the store is away")
@@ -82,4 +86,19 @@ func TestSilentMemberIsAwaitedWhileTheStoreIsAway(t *testing.T) {
 			t.Errorf("got %v after %s, want an error after %s", err, waited, returnsWithin)
 		}
 	})
+}
+
+func TestMemberThatHasAnsweredWaitsLongerForAStoreThatIsAway(t *testing.T) {
+	cluster := etcdtest.Start(t, 2, etcdtest.Options{Plaintext: true})
+	own := cluster.Members[0]
+	m := &Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}
+	member := plan.Etcd{Name: "main", Member: own.Name, Scheme: "http", Address: own.Address, ClientPort: 2379}
+	n := &node.Node{Inputs: &node.Inputs{Records: awayStore{}, Reconciler: &etcd.Reconciler{Records: awayStore{}}}}
+	n.Config.Etcd.Backup.Deltas = -savedWithin // no patience with a store that answers
+
+	briefly, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	defer cancel()
+	if _, err := m.save(briefly, n, member); err == nil || briefly.Err() == nil {
+		t.Errorf("got %v at once, want it to wait", err)
+	}
 }
