@@ -45,7 +45,8 @@ func (a *Agent) restartLock(n *node.Node) apply.RestartLock {
 		return a.rollouts.RestartLock(n)
 	}
 	return aside.Lock{RestartLock: a.rollouts.RestartLock(n), Members: n.Want.Etcd, Step: a.master.Step, Logger: a.Logger,
-		CheckQuorum: func(ctx context.Context) error { return a.members.RecheckQuorum(ctx, n) }}
+		CheckQuorum: func(ctx context.Context) error { return a.members.RecheckQuorum(ctx, n) },
+		Insists:     func() bool { return a.rollouts.Follower.MustRestart() }}
 }
 
 // inService returns the Run of a service that holds a Lease. It pauses while this master is aside, so another one takes over at once.

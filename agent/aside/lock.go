@@ -25,6 +25,8 @@ type Lock struct {
 	Logger  *slog.Logger
 	// CheckQuorum returns etcd.ErrNoSpare if etcd needs this node's members now. Other errors mean that it cannot tell.
 	CheckQuorum func(context.Context) error
+	// Insists reports whether a restart goes ahead after waiting for the quorum in vain. Otherwise it is given up.
+	Insists func() bool
 }
 
 const (
@@ -43,14 +45,21 @@ func (l Lock) Take(ctx context.Context, what []string) (func(context.Context, er
 	}
 
 	back := l.Step(ctx, work)
-	if work.StopsEtcd {
-		l.awaitQuorum(ctx)
-	}
-
-	return func(ctx context.Context, failed error) error {
+	finish := func(ctx context.Context, failed error) error {
 		back()
 		return done(ctx, failed)
-	}, nil
+	}
+	if !work.StopsEtcd {
+		return finish, nil
+	}
+
+	if err := l.awaitQuorum(ctx); err != nil {
+		if !l.Insists() {
+			return nil, errors.Join(err, finish(ctx, nil))
+		}
+		l.Logger.Warn("etcd restarts although it may lose its quorum: `rekindle etcd members` shows which member is missing", "error", err)
+	}
+	return finish, nil
 }
 
 func (l Lock) checkQuorum(ctx context.Context) error {
@@ -61,10 +70,10 @@ func (l Lock) checkQuorum(ctx context.Context) error {
 
 // awaitQuorum repeats the lock's check, because another master may have failed since the turn began. It waits only for a known lack:
 // the API server is off meanwhile, and may be the only one.
-func (l Lock) awaitQuorum(ctx context.Context) {
+func (l Lock) awaitQuorum(ctx context.Context) error {
 	err := l.checkQuorum(ctx)
 	if !errors.Is(err, etcd.ErrNoSpare) {
-		return
+		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, quorumWithin)
@@ -75,10 +84,10 @@ func (l Lock) awaitQuorum(ctx context.Context) {
 	for ; err != nil; err = l.checkQuorum(ctx) {
 		wait.Update(err.Error())
 		if sleep.For(ctx, 2*time.Second) != nil {
-			l.Logger.Warn("etcd restarts although it may lose its quorum: `rekindle etcd members` shows which member is missing", "error", err)
-			return
+			return err
 		}
 	}
+	return nil
 }
 
 // For returns the work of restarting these units and manifests, and whether a master steps aside for it.

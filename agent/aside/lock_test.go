@@ -11,10 +11,10 @@ import (
 	"rekindle/agent/plan"
 )
 
-type freeLock struct{}
+type freeLock struct{ released *bool }
 
-func (freeLock) Take(context.Context, []string) (func(context.Context, error) error, error) {
-	return func(context.Context, error) error { return nil }, nil
+func (l freeLock) Take(context.Context, []string) (func(context.Context, error) error, error) {
+	return func(context.Context, error) error { *l.released = true; return nil }, nil
 }
 
 // The check fails from the start until some time has passed.
@@ -33,7 +33,8 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 	} {
 		play(t, func(s *scene) {
 			start := time.Now()
-			l := Lock{RestartLock: freeLock{}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step, Logger: s.Logger}
+			l := Lock{RestartLock: freeLock{new(bool)}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step, Logger: s.Logger,
+				Insists: func() bool { return true }}
 			l.CheckQuorum = func(context.Context) error {
 				if time.Since(start) < c.lasts {
 					return c.err
@@ -47,4 +48,18 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRestartThatWouldCostTheQuorumIsGivenUp(t *testing.T) {
+	play(t, func(s *scene) {
+		released := false
+		l := Lock{RestartLock: freeLock{&released}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step, Logger: s.Logger,
+			CheckQuorum: func(context.Context) error { return etcd.ErrNoSpare }, Insists: func() bool { return false }}
+
+		_, err := l.Take(s.t.Context(), []string{"etcd-main.service"})
+		time.Sleep(etcdReturnsWithin + time.Second)
+		if !errors.Is(err, etcd.ErrNoSpare) || !released || s.IsAside() {
+			t.Errorf("got %v; released: %t, aside: %t; want the lack of a spare member, and the master back without the lock", err, released, s.IsAside())
+		}
+	})
 }

@@ -78,6 +78,7 @@ type Follower struct {
 
 	up             atomic.Bool             // the agent has applied its first plan
 	inTurn         atomic.Bool             // the node tries a publication or goes back
+	goesBack       atomic.Bool             // it is in its turn for the latter
 	restartsFreely atomic.Bool             // it is in its turn, and that covers any restart
 	served         atomic.Bool             // see Trial.Served
 	news           atomic.Int32            // how much to read in the store: see Notify
@@ -250,6 +251,7 @@ func (f *Follower) keep(ctx context.Context, p assets.Publication) {
 func (f *Follower) save(ctx context.Context) bool {
 	phase := f.Memory.phase()
 	f.inTurn.Store(phase == PhaseTrying || phase == PhaseReturning)
+	f.goesBack.Store(phase == PhaseReturning)
 	f.restartsFreely.Store(f.InTurn() && !f.Memory.Trial.Unlocked)
 	f.served.Store(phase != "" && f.Memory.Trial.Served)
 	err := f.Save(ctx, f.Memory)

@@ -71,6 +71,9 @@ func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 	})
 }
 
+// MustRestart reports whether a restart cannot be left for later: the node goes back, or a new agent goes on with its turn.
+func (f *Follower) MustRestart() bool { return f.goesBack.Load() || f.InTurn() && !f.up.Load() }
+
 // askToRestart asks for a turn through the Follower. It does not wait: the answer triggers another resync.
 func (r *Coordinator) askToRestart(ctx context.Context, n *node.Node, what []string) (releaseFunc, error) {
 	f := r.Follower

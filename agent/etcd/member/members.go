@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,7 +34,8 @@ type Members struct {
 	// OthersServe reports whether the API can spare this master. Only Run needs it.
 	OthersServe func(context.Context) bool
 
-	hasRun atomic.Bool // a Run has ended
+	hasRun  atomic.Bool // a Run has ended
+	checked sync.Map    // the lineage that CheckQuorum has last read, by cluster
 }
 
 // Reconciler returns a reconciler for this node's etcd members.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/peers"
@@ -15,8 +16,18 @@ import (
 
 // CheckQuorum returns an error if stopping this node's etcd members would cost a cluster its quorum.
 func (m *Members) CheckQuorum(ctx context.Context, n *node.Node) error {
-	return m.checkQuorum(ctx, n, func() (departures, error) { return readDepartures(ctx, n.Records) })
+	lineage := func(cluster string) (*etcd.Lineage, error) {
+		record, err := n.Reconciler.Lineage(ctx, cluster)
+		if err == nil {
+			m.checked.Store(cluster, record)
+		}
+		return record, err
+	}
+	return m.checkQuorum(ctx, n, lineage, func() (departures, error) { return readDepartures(ctx, n.Records) })
 }
+
+// rereadWithin is how long RecheckQuorum waits for the store, before it uses the lineage that CheckQuorum has read.
+const rereadWithin = 2 * time.Second
 
 // RecheckQuorum is CheckQuorum for the holder of the restart lock. A member that leaves counts as healthy, because it waits for that
 // lock. A node that is locked out may always restart.
@@ -24,15 +35,26 @@ func (m *Members) RecheckQuorum(ctx context.Context, n *node.Node) error {
 	if m.LockedOut(ctx, n) {
 		return nil
 	}
-	return m.checkQuorum(ctx, n, func() (departures, error) { return nil, nil })
+	lineage := func(cluster string) (*etcd.Lineage, error) {
+		limited, cancel := context.WithTimeout(ctx, rereadWithin)
+		defer cancel()
+		record, err := n.Reconciler.Lineage(limited, cluster)
+		if before, found := m.checked.Load(cluster); err != nil && found {
+			return before.(*etcd.Lineage), nil
+		}
+		return record, err
+	}
+	return m.checkQuorum(ctx, n, lineage, func() (departures, error) { return nil, nil })
 }
 
-func (m *Members) checkQuorum(ctx context.Context, n *node.Node, whoLeaves func() (departures, error)) error {
+func (m *Members) checkQuorum(
+	ctx context.Context, n *node.Node, lineage func(cluster string) (*etcd.Lineage, error), whoLeaves func() (departures, error),
+) error {
 	for _, member := range n.Want.Etcd {
 		if etcd.Healthy(ctx, member) != nil {
 			continue // there is nothing to lose here
 		}
-		record, err := n.Reconciler.Lineage(ctx, member.Name)
+		record, err := lineage(member.Name)
 		if err != nil {
 			return err
 		}

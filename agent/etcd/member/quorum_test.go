@@ -56,4 +56,9 @@ func TestHolderOfTheLockWaitsOnlyForAFailedMember(t *testing.T) {
 	if err := m.RecheckQuorum(t.Context(), n); !errors.Is(err, etcd.ErrNoSpare) {
 		t.Errorf("without a member: got %v, want %v", err, etcd.ErrNoSpare)
 	}
+
+	n.Reconciler.Records = awayStore{}
+	if err := m.RecheckQuorum(t.Context(), n); !errors.Is(err, etcd.ErrNoSpare) {
+		t.Errorf("without a member and the store: got %v, want %v", err, etcd.ErrNoSpare)
+	}
 }
