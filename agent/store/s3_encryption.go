@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
@@ -57,6 +58,11 @@ func (s *S3) configured(key string) (e encryption) {
 	return e
 }
 
+// unusableKey has S3's codes for a KMS key that stays unusable. Other codes of KMS, such as throttling, pass.
+var unusableKey = []string{
+	"KMS.AccessDeniedException", "KMS.DisabledException", "KMS.InvalidKeyUsageException", "KMS.KMSInvalidStateException", "KMS.NotFoundException",
+}
+
 // writeEncrypted calls write with the configured key, or else with that of the replaced object, which S3 does not carry over.
 //
 // That may be a former default key of the bucket, with which the caller may only decrypt. Masters must still be able to write their
@@ -67,7 +73,7 @@ func (s *S3) writeEncrypted(key string, replaced encryption, write func(encrypti
 	}
 
 	err := write(replaced)
-	refused := denied(err) || strings.HasPrefix(code(err), "KMS.") // such as KMS.DisabledException
+	refused := denied(err) || slices.Contains(unusableKey, code(err))
 	if refused && !strings.HasPrefix(key, PrivatePrefix) {
 		return write(encryption{})
 	}

@@ -73,6 +73,26 @@ func TestS3Unknown(t *testing.T) {
 	}
 }
 
+func TestOnlyAnUnusableKeyIsDroppedFromARecord(t *testing.T) {
+	for code, want := range map[string]bool{"KMS.DisabledException": true, "KMS.ThrottlingException": false, "KMS.KMSInternalException": false} {
+		const mode = "X-Amz-Server-Side-Encryption"
+		dropped := false
+		records := open(func(r *http.Request) (*http.Response, error) {
+			switch {
+			case r.Method != http.MethodPut:
+				return respond(200, http.NoBody, mode, "aws:kms", "ETag", "v")(r)
+			case r.Header.Get(mode) != "":
+				return failWith(400, code)(r)
+			}
+			dropped = true
+			return respond(200, http.NoBody, "ETag", "w")(r)
+		})
+		if _, err := records.Put(t.Context(), "k", []byte("new"), "v"); dropped != want || (err == nil) != want {
+			t.Errorf("%s: got %v, and written without the key: %t; want %t", code, err, dropped, want)
+		}
+	}
+}
+
 // A response that does not match the request is an error, never a successful short read.
 func TestS3OpenAnswers(t *testing.T) {
 	body := func() io.Reader { return strings.NewReader("0123456789") }
