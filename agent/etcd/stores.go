@@ -22,7 +22,7 @@ type Origin struct {
 	Unfenced bool `json:"unfenced,omitempty"`
 	// Clone is set if the cluster there goes on, and keeps its load balancers and volumes.
 	Clone bool `json:"clone,omitempty"`
-	// Prefix is the API server's etcd-prefix in a clone's data; "" stands for /registry.
+	// Prefix is the API server's etcd-prefix in the data from there; "" stands for /registry.
 	Prefix string `json:"prefix,omitempty"`
 }
 

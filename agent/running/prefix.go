@@ -1,11 +1,13 @@
 package running
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"path"
 
 	"rekindle/agent/config"
+	"rekindle/agent/store"
 )
 
 const prefixFlag = "etcd-prefix"
@@ -16,6 +18,15 @@ func prefixOf(k config.Kubernetes) string {
 		return path.Join("/", *custom)
 	}
 	return "/registry"
+}
+
+// EtcdPrefix returns the prefix that a cluster's objects have, or "" if its store does not say.
+func EtcdPrefix(ctx context.Context, records store.Records) (string, error) {
+	runs, err := Read(ctx, records)
+	if err != nil || runs.Networks == nil {
+		return "", err
+	}
+	return runs.Networks.EtcdPrefix, nil
 }
 
 // restrictPrefix keeps the prefix that the cluster's objects have. With another one, a master would be healthy, and serve an empty cluster.

@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/human"
+	"rekindle/agent/running"
 	"rekindle/agent/store"
 	"rekindle/operator/access"
 )
@@ -128,6 +129,8 @@ func (f *failover) inspect(ctx context.Context) (all []takeover, err error) {
 		t.next, err = f.Record(t.StoreState)
 		switch {
 		case err == nil:
+			prefix, _ := running.EtcdPrefix(ctx, f.replica) // a damaged record must not stop a failover
+			t.next.Origin.Prefix = cmp.Or(prefix, t.next.Origin.Prefix)
 			all = append(all, t)
 		case !errors.Is(err, admin.ErrNoCopy) && cluster != "main":
 			return nil, fmt.Errorf("etcd %s in %s: %w; to give up the events, delete etcd/%[1]s/ there with all versions", cluster, f.Store, err)

@@ -94,12 +94,8 @@ func (o *Operator) Clone(ctx context.Context, from store.Store, name string, ent
 		return nil, err
 	}
 
-	runs, err := running.Read(ctx, from)
-	if err != nil {
+	if origin.Prefix, err = running.EtcdPrefix(ctx, from); err != nil {
 		return nil, err
-	}
-	if runs.Networks != nil {
-		origin.Prefix = runs.Networks.EtcdPrefix
 	}
 
 	uid := etcd.NewUID()
