@@ -2,14 +2,18 @@ package storm
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"iter"
 	"math"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -23,47 +27,72 @@ type Flags struct {
 
 	seed     uint64
 	length   time.Duration
-	schedule string
+	schedule []Front
 	earlier  bool
 }
 
 // AddFlags registers the flags.
 func AddFlags() *Flags {
-	f := &Flags{}
+	f := &Flags{seed: 1}
 	flag.StringVar(&f.Out, "storm", "", "run a storm, and leave its results in this absolute directory")
-	flag.Uint64Var(&f.seed, "seed", 1, "the storm's seed")
-	flag.DurationVar(&f.length, "for", 0, "no front begins after this time (default: 30m, or all of a schedule)")
-	flag.StringVar(&f.schedule, "schedule", "", "replay this file instead of a seed")
 	flag.BoolVar(&f.earlier, "earlier", false, "-binary is the agent of an earlier commit")
+	addFlag("seed", "the storm's seed (default 1)", func(text string) (err error) {
+		if f.seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			return errors.New("write a number from 0 on")
+		}
+		return nil
+	})
+	addFlag("for", "no front begins after this time (default: 30m, or all of a schedule)", func(text string) (err error) {
+		if f.length, err = time.ParseDuration(text); err != nil || f.length < 0 {
+			return errors.New("write a time with its unit, such as 30m")
+		}
+		return nil
+	})
+	addFlag("schedule", "replay this file instead of a seed", f.readSchedule)
 	return f
 }
 
-// fronts returns the schedule, and for how long to follow it.
-func (f *Flags) fronts() (iter.Seq[Front], time.Duration, error) {
-	if f.schedule == "" {
-		return Generate(f.seed), cmp.Or(f.length, 30*time.Minute), nil
+// addFlag registers a flag whose error is not followed by the list of all flags of a test.
+func addFlag(name, usage string, set func(string) error) {
+	flag.Func(name, usage, func(text string) error {
+		err := set(text)
+		if err != nil {
+			flag.CommandLine.Usage = func() {}
+		}
+		return err
+	})
+}
+
+func (f *Flags) readSchedule(file string) error {
+	if file == "" {
+		return nil
 	}
-	text, err := os.ReadFile(f.schedule)
+	text, err := os.ReadFile(file)
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
 
-	fronts, err := Parse(string(text))
-	if err == nil && len(fronts) == 0 {
-		err = errors.New("it has no event")
+	f.schedule, err = Parse(string(text))
+	if err == nil && len(f.schedule) == 0 {
+		return errors.New("it has no event")
 	}
-	if err != nil {
-		return nil, 0, fmt.Errorf("%s: %w", f.schedule, err)
+	return err
+}
+
+// fronts returns the schedule, and for how long to follow it.
+func (f *Flags) fronts() (iter.Seq[Front], time.Duration) {
+	if f.schedule == nil {
+		return Generate(f.seed), cmp.Or(f.length, 30*time.Minute)
 	}
-	return slices.Values(fronts), cmp.Or(f.length, math.MaxInt64), nil
+	return slices.Values(f.schedule), cmp.Or(f.length, math.MaxInt64)
 }
 
 // MayHave reports whether the storm can get as far as an event of a kind, so that a world builds only what it needs.
 func (f *Flags) MayHave(kind string) bool {
-	fronts, left, err := f.fronts()
-	if err != nil || f.Out == "" {
-		return false // Run reports it
+	if f.Out == "" {
+		return false
 	}
+	fronts, left := f.fronts()
 	for front := range fronts {
 		if left <= 0 || slices.ContainsFunc(front, func(e Event) bool { return e.Kind == kind }) {
 			return left > 0
@@ -73,20 +102,26 @@ func (f *Flags) MayHave(kind string) bool {
 	return false
 }
 
-// Run runs the storm, and fails the test for a broken promise.
+// Run runs the storm, and fails the test for a broken promise. After Ctrl-C it leaves its results too.
 func (f *Flags) Run(t *testing.T, w *World) {
 	t.Helper()
-	fronts, length, err := f.fronts()
-	if err = errors.Join(err, os.RemoveAll(filepath.Join(f.Out, "logs")), os.MkdirAll(f.Out, 0o755)); err != nil {
+	if err := errors.Join(os.RemoveAll(filepath.Join(f.Out, "logs")), os.MkdirAll(f.Out, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 
-	s := &storm{World: w, earlier: f.earlier, scratch: t.TempDir(), log: func(format string, args ...any) {
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second signal ends the process
+	s := &storm{World: w, interrupted: ctx.Err, earlier: f.earlier, scratch: t.TempDir(), log: func(format string, args ...any) {
 		fmt.Fprintf(t.Output(), time.Now().Format(time.TimeOnly)+" "+format+"\n", args...)
 	}}
 	s.report.Title = filepath.Base(f.Out)
-	if err := s.blow(t.Context(), fronts, length); err != nil {
+	fronts, length := f.fronts()
+	if err := s.blow(ctx, fronts, length); err != nil {
 		t.Fatal(err)
+	}
+	if ctx.Err() != nil {
+		s.report.Title += ", interrupted"
+		t.Error("interrupted: the last front and the history of writes are not judged")
 	}
 
 	page := filepath.Join(f.Out, "index.html")

@@ -27,6 +27,8 @@ type storm struct {
 	earlier   bool   // the agent and the commands are those of an earlier commit
 	scratch   string // a directory
 
+	interrupted func() error // by the user, after which all fails
+
 	publishing sync.Mutex // guards the directory, settings and keys
 	original   []byte     // the world's cluster.yaml
 	settings   settings
@@ -45,6 +47,7 @@ type storm struct {
 
 // blow boots a cluster, and sends it fronts until one does not pass or a time is over. An error means that the storm could not begin.
 func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Duration) error {
+	s.log("the cluster boots")
 	if err := s.boot(ctx); err != nil {
 		return err
 	}
@@ -162,7 +165,7 @@ func (s *storm) find(errs ...error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, err := range errs {
-		if err != nil {
+		if err != nil && s.interrupted() == nil {
 			s.log("BROKEN: %v", err)
 			s.report.Findings = append(s.report.Findings, time.Now().Format(time.TimeOnly)+" "+err.Error())
 		}

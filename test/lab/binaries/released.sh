@@ -2,7 +2,7 @@
 # released.sh COMMIT: builds that commit's agent unless out/programs has it, and prints its path.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
-commit=$(git rev-parse --verify --short=12 "$1^{commit}")
+commit=$(git rev-parse --quiet --verify --short=12 "$1^{commit}") || { echo "this clone has no commit $1: check the name, or run git fetch --unshallow" >&2; exit 1; }
 agent=$PWD/out/programs/rekindle-$commit
 
 mkdir -p out/programs
