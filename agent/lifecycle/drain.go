@@ -23,7 +23,7 @@ const AnnotationEnding = "rekindle/ending"
 // Cloud controllers take such a Node's instance out of load balancers, whatever the value is.
 const excluded = "rekindle"
 
-// balancerDelay is roughly how long an instance keeps running after its Node gets that label, since load balancers keep sending requests
+// balancerDelay is how long an instance keeps running after its Node gets that label, since load balancers keep sending requests
 // for several seconds. Less fails some requests. More delays the shutdown of instances without pods.
 const balancerDelay = 20 * time.Second
 
@@ -73,7 +73,10 @@ func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice) {
 	}
 	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to deregister this instance")
 	defer wait.Done()
-	_ = sleep.For(ctx, max(0, notice.budget(balancerDelay-time.Since(w.labelled), 0))) // an error: the notice was withdrawn
+	select { // sleep.For may end a quarter sooner
+	case <-time.After(notice.budget(balancerDelay-time.Since(w.labelled), 0)):
+	case <-ctx.Done():
+	}
 }
 
 // drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.

@@ -35,10 +35,10 @@ func TestLoadBalancers(t *testing.T) {
 		}
 		s.actions()
 		s.set(groupKey, "Terminated")
-		time.Sleep(pollInterval + balancerDelay/2 + 2*time.Second)
+		time.Sleep(balancerDelay - time.Second)
 		s.want("the label", s.excludes(), excluded)
 		if heard := s.actions(); strings.Contains(heard, "Complete") {
-			t.Errorf("the instance may end after %s: %s", balancerDelay/2, heard)
+			t.Errorf("the instance may end after %s: %s", balancerDelay-time.Second, heard)
 		}
 		time.Sleep(balancerDelay)
 		if heard := s.actions(); !strings.HasSuffix(heard, "CompleteLifecycleAction minions down") {
