@@ -110,8 +110,9 @@ func (s *storm) endure(ctx context.Context, front Front) bool {
 	var events sync.WaitGroup
 	for _, e := range front {
 		events.Go(func() {
-			pass(ctx, e.After)
-			s.happen(ctx, &Happening{Event: e}, kindOf(e).do)
+			if pass(ctx, e.After); ctx.Err() == nil {
+				s.happen(ctx, &Happening{Event: e}, kindOf(e).do)
+			}
 		})
 	}
 	events.Wait()
