@@ -69,7 +69,7 @@ func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
 	w.leaveAndSave(ctx, notice, held, saveBy)
 }
 
-// leaveAndSave repeats a failed removal while the store lacks writes. Only the last voter waits for those without a limit, and if all
+// leaveAndSave repeats a failed removal while the store lacks writes. Only the last voter waits for those until saveBy, and if all
 // members end together and none can leave, there is no last one.
 func (w *Watcher) leaveAndSave(ctx context.Context, notice *Notice, held bool, saveBy time.Time) {
 	var left, saved error

@@ -78,7 +78,7 @@ type Follower struct {
 
 	up             atomic.Bool             // the agent has applied its first plan
 	inTurn         atomic.Bool             // the node tries a publication or goes back
-	goesBack       atomic.Bool             // it is in its turn for the latter
+	goesBack       atomic.Bool             // it returns to the publication that it kept
 	restartsFreely atomic.Bool             // it is in its turn, and that covers any restart
 	served         atomic.Bool             // see Trial.Served
 	news           atomic.Int32            // how much to read in the store: see Notify

@@ -58,7 +58,7 @@ func (s *S3) configured(key string) (e encryption) {
 	return e
 }
 
-// unusableKey has S3's codes for a KMS key that stays unusable. Other codes of KMS, such as throttling, pass.
+// unusableKey has S3's codes for a KMS key that stays unusable. Other codes of KMS, such as throttling, are temporary.
 var unusableKey = []string{
 	"KMS.AccessDeniedException", "KMS.DisabledException", "KMS.InvalidKeyUsageException", "KMS.KMSInvalidStateException", "KMS.NotFoundException",
 }
