@@ -87,6 +87,8 @@ type Trial struct {
 	// Suspicion becomes the refusal if the node is healthy again by Verdict, which shows that going back was the cure.
 	Suspicion string    `json:"suspicion,omitempty"`
 	Verdict   time.Time `json:"verdict,omitzero"`
+	// GivenUp is set if the node went back because etcd could not spare it. Such an attempt counts neither for nor against.
+	GivenUp bool `json:"givenUp,omitempty"`
 	// Unlocked is set if a running server goes back without having had the lock. It then needs that for each restart.
 	Unlocked bool `json:"unlocked,omitempty"`
 	// Served is set once etcd has worked with the publication. A new minor version may have changed its data by then.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/assets"
 	"rekindle/agent/readiness"
 	"rekindle/agent/reasons"
@@ -52,6 +53,8 @@ func (f *Follower) begin(ctx context.Context) error {
 		f.cannotUse(err)
 		return nil
 	}
+
+	f.Memory.Trial.GivenUp = errors.Is(err, apply.ErrNoRestartLock) && !isCertain(err)
 	return f.fail(ctx, reasons.Message(err), isCertain(err))
 }
 
@@ -71,6 +74,9 @@ func (f *Follower) newTrial(p assets.Publication, granted *Request) *Trial {
 	if last := f.Memory.Trial; last != nil && last.ID == p.ID {
 		// Two failures convict a publication only if the node was healthy before each.
 		t.Second, t.Exempt = last.Phase == PhaseReturned && len(last.Excused) == 0, last.Exempt
+		if last.GivenUp {
+			t.Second = last.Second
+		}
 	}
 	if t.Second {
 		t.Excused = nil

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/readiness"
@@ -24,6 +25,7 @@ type alone struct {
 
 	waits    bool // it gets no turn
 	prepared int
+	attempts []error // what the next applies of the second publication return
 
 	status shown
 	during []shown // the status while each Apply ran
@@ -34,9 +36,12 @@ func (a *alone) Prepare(context.Context, string) (Change, error) {
 	return Change{What: "kube-apiserver.yaml", Rollout: config.Default().Rollout, Limit: time.Minute}, nil
 }
 
-func (a *alone) Apply(_ context.Context, id string, _ bool) error {
+func (a *alone) Apply(_ context.Context, id string, back bool) (err error) {
 	a.runs, a.during = id, append(a.during, a.status)
-	return nil
+	if !back && len(a.attempts) > 0 {
+		err, a.attempts = a.attempts[0], a.attempts[1:]
+	}
+	return err
 }
 
 func (a *alone) Check(context.Context) (failures []readiness.Failure) {
@@ -117,6 +122,38 @@ func TestAnOutageHidesNoFault(t *testing.T) {
 			t.Errorf("afterwards it runs %s and reports %+v, want the first publication, and a refusal", a.runs, a.last)
 		}
 	})
+}
+
+// Another master's failure says nothing about a publication, and does not hide what this master has found.
+func TestRestartThatIsGivenUpIsNoEvidence(t *testing.T) {
+	givenUp, unclear := apply.ErrNoRestartLock, errors.New("a time-out")
+	certain := reasons.Fail(reasons.UnitFailed, "", errors.New("a unit has failed"))
+	for _, c := range []struct {
+		attempts []error
+		refused  bool
+	}{
+		{attempts: []error{givenUp, givenUp, givenUp}},
+		{attempts: []error{givenUp, unclear}},
+		{attempts: []error{unclear, givenUp}},
+		{attempts: []error{unclear, givenUp, unclear}, refused: true},
+		{attempts: []error{errors.Join(certain, givenUp)}, refused: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := &alone{runs: numbered(1).ID, sound: true, attempts: c.attempts}
+			f := a.follower(t.Context())
+			for range 600 {
+				if _, err := f.Step(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Second)
+			}
+
+			refused, takes := a.last.Refused != nil, a.runs == numbered(2).ID
+			if refused != c.refused || takes == c.refused {
+				t.Errorf("after %q it runs %s and reports %+v, want a refusal: %t", c.attempts, a.runs, a.last, c.refused)
+			}
+		})
+	}
 }
 
 // A node keeps a new minor version of etcd only if that has run. It must know even if etcd is down by the time that it goes back.

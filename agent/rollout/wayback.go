@@ -139,9 +139,14 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 		f.unlock = unlock
 	}
 
-	f.Logger.Error("this node is unhealthy with the publication and is rolling back", "publication", t.String(), "error", why)
+	if t.GivenUp {
+		f.Logger.Warn("this node gives its turn back, and tries the publication again later", "publication", t.String(), "error", why)
+	} else {
+		f.Logger.Error("this node is unhealthy with the publication and is rolling back", "publication", t.String(), "error", why)
+	}
+
 	why = fmt.Sprintf("%s was unhealthy with publication %s: %s", f.Instance, t.Short(), why)
-	if certain || t.Second {
+	if certain || t.Second && !t.GivenUp {
 		t.Why = why
 	} else if t.Phase == PhasePassed && len(t.Excused) == 0 {
 		t.Suspicion, t.Verdict = why, time.Now().Add(curedWithin)
