@@ -1,6 +1,7 @@
 package aside
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -34,6 +35,9 @@ const (
 	quorumWithin = 3 * time.Minute
 	// quorumLimit bounds one check, which needs the store. A node must be able to go back without that.
 	quorumLimit = 10 * time.Second
+	// spareChecks is how many checks in a row must pass to end that wait. A check also passes if the quorum seems lost anyway, which one
+	// late answer can cause. More keep the API server off for two seconds each.
+	spareChecks = 3
 )
 
 // Take implements apply.RestartLock.
@@ -62,10 +66,11 @@ func (l Lock) Take(ctx context.Context, what []string) (func(context.Context, er
 	return finish, nil
 }
 
+// checkQuorum fails if the check was cut short, because all members look dead then.
 func (l Lock) checkQuorum(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, quorumLimit)
 	defer cancel()
-	return l.CheckQuorum(ctx)
+	return cmp.Or(l.CheckQuorum(ctx), ctx.Err())
 }
 
 // awaitQuorum repeats the lock's check, because another master may have failed since the turn began. It waits only for a known lack:
@@ -81,10 +86,15 @@ func (l Lock) awaitQuorum(ctx context.Context) error {
 	wait := progress.WaitingOn(ctx, "turn: others", "etcd to spare this member")
 	defer wait.Done()
 
-	for ; err != nil; err = l.checkQuorum(ctx) {
-		wait.Update(err.Error())
+	wait.Update(err.Error())
+	for passed := 0; passed < spareChecks; {
 		if sleep.For(ctx, 2*time.Second) != nil {
 			return err
+		}
+		passed++
+		if failed := l.checkQuorum(ctx); failed != nil {
+			wait.Update(failed.Error())
+			passed = 0
 		}
 	}
 	return nil

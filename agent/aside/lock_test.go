@@ -27,7 +27,7 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 	}{
 		{"kubelet.service", etcd.ErrNoSpare, time.Hour, 0},
 		{kubelet.ManifestOf(apiServer), etcd.ErrNoSpare, time.Hour, 15 * time.Second},
-		{"etcd-main.service", etcd.ErrNoSpare, time.Minute, time.Minute},
+		{"etcd-main.service", etcd.ErrNoSpare, time.Minute, time.Minute + 5*time.Second},
 		{"etcd-main.service", storeAway, time.Hour, 15 * time.Second},
 		{kubelet.ManifestOf("etcd-main"), etcd.ErrNoSpare, time.Hour, 15*time.Second + quorumWithin},
 	} {
@@ -50,16 +50,31 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 	}
 }
 
+// A check passes if no member answers. That must not end the wait while the answers are only late.
 func TestRestartThatWouldCostTheQuorumIsGivenUp(t *testing.T) {
-	play(t, func(s *scene) {
-		released := false
-		l := Lock{RestartLock: freeLock{&released}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step, Logger: s.Logger,
-			CheckQuorum: func(context.Context) error { return etcd.ErrNoSpare }, Insists: func() bool { return false }}
+	for name, passes := range map[string]func(ctx context.Context, check int) bool{
+		"a member is missing":   func(context.Context, int) bool { return false },
+		"some answers are late": func(_ context.Context, check int) bool { return check%2 == 0 },
+		"checks are cut short":  func(ctx context.Context, _ int) bool { <-ctx.Done(); return true },
+	} {
+		play(t, func(s *scene) {
+			released, checks := false, 0
+			l := Lock{RestartLock: freeLock{&released}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step, Logger: s.Logger,
+				Insists: func() bool { return false }}
+			l.CheckQuorum = func(ctx context.Context) error {
+				checks++
+				if checks > 1 && passes(ctx, checks) {
+					return nil
+				}
+				return etcd.ErrNoSpare
+			}
 
-		_, err := l.Take(s.t.Context(), []string{"etcd-main.service"})
-		time.Sleep(etcdReturnsWithin + time.Second)
-		if !errors.Is(err, etcd.ErrNoSpare) || !released || s.IsAside() {
-			t.Errorf("got %v; released: %t, aside: %t; want the lack of a spare member, and the master back without the lock", err, released, s.IsAside())
-		}
-	})
+			_, err := l.Take(s.t.Context(), []string{"etcd-main.service"})
+			time.Sleep(etcdReturnsWithin + time.Second)
+			if !errors.Is(err, etcd.ErrNoSpare) || !released || s.IsAside() {
+				t.Errorf("%s: got %v; released: %t, aside: %t; want the lack of a spare member, and the master back without the lock",
+					name, err, released, s.IsAside())
+			}
+		})
+	}
 }
