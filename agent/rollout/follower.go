@@ -78,7 +78,7 @@ type Follower struct {
 
 	up             atomic.Bool             // the agent has applied its first plan
 	inTurn         atomic.Bool             // the node tries a publication or goes back
-	goesBack       atomic.Bool             // it returns to the publication that it kept
+	goesBack       atomic.Bool             // it returns from a publication that has failed
 	restartsFreely atomic.Bool             // it is in its turn, and that covers any restart
 	served         atomic.Bool             // see Trial.Served
 	news           atomic.Int32            // how much to read in the store: see Notify
@@ -251,7 +251,7 @@ func (f *Follower) keep(ctx context.Context, p assets.Publication) {
 func (f *Follower) save(ctx context.Context) bool {
 	phase := f.Memory.phase()
 	f.inTurn.Store(phase == PhaseTrying || phase == PhaseReturning)
-	f.goesBack.Store(phase == PhaseReturning)
+	f.goesBack.Store(phase == PhaseReturning && !f.Memory.Trial.GivenUp)
 	f.restartsFreely.Store(f.InTurn() && !f.Memory.Trial.Unlocked)
 	f.served.Store(phase != "" && f.Memory.Trial.Served)
 	err := f.Save(ctx, f.Memory)

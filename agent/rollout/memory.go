@@ -89,7 +89,7 @@ type Trial struct {
 	Verdict   time.Time `json:"verdict,omitzero"`
 	// GivenUp is set if the node went back because etcd could not spare it. Such an attempt counts neither for nor against.
 	GivenUp bool `json:"givenUp,omitempty"`
-	// Unlocked is set if a running server goes back without having had the lock. It then needs that for each restart.
+	// Unlocked is set if a running server goes back without the lock. It then needs that for each restart.
 	Unlocked bool `json:"unlocked,omitempty"`
 	// Served is set once etcd has worked with the publication. A new minor version may have changed its data by then.
 	Served bool `json:"served,omitempty"`

@@ -145,6 +145,10 @@ func TestRestartThatIsGivenUpIsNoEvidence(t *testing.T) {
 				if _, err := f.Step(t.Context()); err != nil {
 					t.Fatal(err)
 				}
+				forces := f.MustRestart() || f.restartsFreely.Load() || f.unlock != nil
+				if f.Memory.phase() == PhaseReturning && f.Memory.Trial.GivenUp && forces {
+					t.Fatalf("after %q the way back may force the restart, want it to wait for the lock", c.attempts)
+				}
 				time.Sleep(time.Second)
 			}
 

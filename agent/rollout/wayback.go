@@ -140,6 +140,7 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 	}
 
 	if t.GivenUp {
+		f.release() // the way back may need the same restart, which must wait for a spare member too
 		f.Logger.Warn("this node gives its turn back, and tries the publication again later", "publication", t.String(), "error", why)
 	} else {
 		f.Logger.Error("this node is unhealthy with the publication and is rolling back", "publication", t.String(), "error", why)
@@ -153,7 +154,8 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 	}
 
 	runningServer := f.self.Server && f.self.Running
-	t.Unlocked = runningServer && t.Phase == PhasePassed && !f.up.Load()
+	lacksLock := runningServer && t.Phase == PhasePassed && !f.up.Load()
+	t.Unlocked = lacksLock || t.GivenUp
 	t.Phase, f.health, f.returned, f.returning = PhaseReturning, watch{}, false, retry{}
 	f.wish = wish{of: t.ID, request: t.Request}
 	if doubt := f.Memory.Doubt; doubt != nil && (doubt.Proved == f.Memory.Kept.Short() || f.isStable(f.Memory.Kept)) {
