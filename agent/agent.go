@@ -56,6 +56,7 @@ func Run(ctx context.Context, options Options) (err error) {
 	a.Spawn(a.bulletins.Run)
 	if !a.Once {
 		a.Spawn(a.endUnbooted)
+		a.Spawn(a.resumeDataServices)
 	}
 
 	a.master.Recover()
@@ -144,7 +145,9 @@ func (a *Agent) bootUntilReady(ctx context.Context) error {
 		if abandon {
 			a.abandonLaunch(ctx)
 		}
-		if chosen && !reasons.IsPermanent(err) && f.BootFailed(ctx, err) != nil {
+		ending := a.Ending.Load() || a.ShutsDown(ctx) // a failure is no evidence then, and a restart would cut the orderly end short
+		counts := chosen && !ending && !reasons.IsPermanent(err)
+		if counts && f.BootFailed(ctx, err) != nil {
 			return ErrRestart
 		}
 

@@ -59,6 +59,8 @@ type Agent struct {
 
 	supervisor   *service.Supervisor
 	supervised   node.Latest // the node whose settings the supervisor was last given
+	resumed      node.Latest // the last agent's node, if resumeDataServices has needed it
+	supervising  sync.Mutex  // keeps its services from replacing the boot's
 	heedsNotices atomic.Bool // the lifecycle service has started
 
 	applying  sync.Mutex                         // held by whatever applies a plan; guards the next two fields

@@ -41,6 +41,12 @@ const (
 	stagePlaced               // this plan's files are in place; its units and the API server may come much later
 )
 
+// The services that resumeDataServices may start before the boot does.
+const (
+	etcdServiceName      = "etcd maintenance"
+	lifecycleServiceName = "lifecycle"
+)
+
 // services describes a node's services up to a stage, in the order in which they start. To add one, see CONTRIBUTING.md.
 func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
 	for _, row := range []struct {
@@ -51,7 +57,7 @@ func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
 		{"launch hook", stageLoaded, a.launchService},
 		{"discovery", stagePlanned, a.discoveryService},
 		{"metrics", stageServing, a.metricsService},
-		{"etcd maintenance", stageServing, a.etcdService},
+		{etcdServiceName, stageServing, a.etcdService},
 		{"new pods", stageServing, a.newPodsService},
 		{"readiness", stageServing, a.readinessService},
 		{"node watch", stageServing, a.ownNodeService},
@@ -60,7 +66,7 @@ func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
 		{"controllers", stageServing, a.controllersService},
 		{"pod identity", stageServing, a.podIdentityService},
 		{"add-ons", stageServing, a.addonsService},
-		{"lifecycle", stageServing, a.lifecycleService},
+		{lifecycleServiceName, stageServing, a.lifecycleService},
 		{"addresses", stageServing, a.addressesService},
 		{"health", stageServing, a.healthService},
 		{"join server", stageServing, a.joinService},

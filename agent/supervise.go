@@ -9,6 +9,8 @@ func (a *Agent) supervise(n *node.Node, reached stage) {
 	if a.Once {
 		return
 	}
+	a.supervising.Lock()
+	defer a.supervising.Unlock()
 
 	if reached >= stagePlanned {
 		a.supervised.Set(n, nil)
@@ -36,13 +38,16 @@ func (a *Agent) superviseResynced() {
 	}
 }
 
-// latest returns the current node or, until the first files are in place, the one that boots. A service's calls to other parts of the
-// agent use it, so that their settings are not among its own.
+// latest returns the current node or, until the first files are in place, the one that boots or the last agent's. A service's calls to
+// other parts of the agent use it, so that their settings are not among its own.
 func (a *Agent) latest() *node.Node {
 	if n := a.current(); n != nil {
 		return n
 	}
-	n, _, _ := a.supervised.Get()
+	if n, _, _ := a.supervised.Get(); n != nil {
+		return n
+	}
+	n, _, _ := a.resumed.Get()
 	return n
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"rekindle/agent/status"
 	"rekindle/test/cloud"
+	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 	"rekindle/test/witness"
 	"rekindle/test/witness/wait"
@@ -22,6 +23,30 @@ var closings = flag.Int("closings", 1, "how often the only master ends")
 
 // The only master's group ends it while clients write. Its successor has every acknowledged write, and says so.
 func TestLastMasterLosesNothing(t *testing.T) {
+	endOnlyMaster(t, func(*lab, *node.Node) {})
+}
+
+// etcd and the API server outlive the agent. Their writes must not depend on the next agent's boot.
+func TestStuckBootLosesNothing(t *testing.T) {
+	endOnlyMaster(t, func(l *lab, n *node.Node) {
+		tag := func(name string) error { return l.Cloud.SetTags(n.ID, map[string]string{"KubernetesCluster": name}) }
+		t.Cleanup(func() { _ = tag("demo") }) // otherwise the check of permissions fails
+		if err := errors.Join(tag("another"), n.Kill(), n.Start()); err != nil {
+			t.Fatal(err)
+		}
+
+		wait.Within(t, time.Minute, "the boot to fail", func() error {
+			said, err := l.nodes()[0].Status()
+			if err == nil && said.State != status.StateFailed {
+				return fmt.Errorf("it is %s", said.State)
+			}
+			return err
+		})
+	})
+}
+
+// endOnlyMaster calls before ahead of each end.
+func endOnlyMaster(t *testing.T, before func(*lab, *node.Node)) {
 	l := open(t)
 	err := errors.Join(l.Publish(t.Context(), l.assets, store, io.Discard), l.Cloud.CreateGroup(cloud.GroupSpec{
 		Name:  "master",
@@ -41,6 +66,7 @@ func TestLastMasterLosesNothing(t *testing.T) {
 	defer clients.Stop()
 
 	for range *closings {
+		before(l, l.Nodes()[0])
 		l.resize(t, 0)
 		built, since := l.resize(t, 1).Etcd[0].Built, time.Now()
 		if built == nil || built.Closed.IsZero() || len(built.Warnings) > 0 {
