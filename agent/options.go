@@ -83,7 +83,8 @@ func newAgent(o Options) *Agent {
 		return a.master.Step(ctx, aside.Work{Why: why, StopsEtcd: true})
 	}
 	a.members.OthersServe = func(ctx context.Context) bool {
-		return a.rollouts.MayRestart(ctx, a.latest()) && !a.master.IsAlone(ctx)
+		n := a.current() // a master whose boot is stuck does not step aside for routine work
+		return n != nil && a.rollouts.MayRestart(ctx, n) && !a.master.IsAlone(ctx)
 	}
 	return a
 }

@@ -4,17 +4,27 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"time"
 
 	"rekindle/agent/aws"
+	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
+	"rekindle/agent/plan"
 	"rekindle/agent/service"
 	"rekindle/agent/sleep"
 )
 
 // resumeAfter is how long a restarted agent's boot may keep etcd without backups. With less, more boots start those services twice.
 const resumeAfter = 10 * time.Second
+
+// prepareResume keeps the services' settings for the next agent, also if this one is stopping.
+func (a *Agent) prepareResume(n *node.Node) {
+	if err := a.SaveApplied(context.Background(), n); err != nil {
+		a.Logger.Warn("cannot save the settings with which a restarted agent resumes etcd's backups", "error", err)
+	}
+}
 
 // resumeDataServices protects etcd's data while the boot of a restarted agent waits or fails. etcd and the API server go on accepting
 // writes meanwhile, so the backups and the orderly end run with the settings of the last apply.
@@ -28,13 +38,23 @@ func (a *Agent) resumeDataServices(ctx context.Context) {
 	}
 
 	for sleep.For(ctx, resumeAfter) == nil && !a.heedsNotices.Load() {
-		if err = a.reconnect(ctx, n.Inputs); err == nil {
+		err = a.reconnect(ctx, n.Inputs)
+		if err == nil && a.hasLeftForPool(ctx, n) {
+			return
+		}
+		if err == nil {
 			err = a.superviseResumed(n)
 		}
 		if err != nil && ctx.Err() == nil {
 			a.Logger.Warn("the backups of etcd cannot resume yet", "error", err)
 		}
 	}
+}
+
+// hasLeftForPool reports whether the boot only waits in a warm pool, where no member takes writes.
+func (a *Agent) hasLeftForPool(ctx context.Context, n *node.Node) bool {
+	serves := func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil }
+	return a.launch.InWarmPool(ctx, n, true) && !slices.ContainsFunc(n.Want.Etcd, serves)
 }
 
 // reconnect gives saved inputs their access to AWS and to the store.
@@ -49,6 +69,7 @@ func (a *Agent) reconnect(ctx context.Context, in *node.Inputs) (err error) {
 	if self.ID != in.Facts.Instance.ID {
 		return errors.New("the last apply was on the instance " + in.Facts.Instance.ID)
 	}
+	in.Facts.Instance = self
 
 	if in.Clients, err = a.connect(ctx, launchConfig{config: cfg, imds: imds, metadata: metadata}); err != nil {
 		return err
@@ -61,7 +82,7 @@ func (a *Agent) reconnect(ctx context.Context, in *node.Inputs) (err error) {
 	return err
 }
 
-// superviseResumed starts the two services, unless the boot has done so. They have no settings, so the boot replaces them.
+// superviseResumed starts the services, unless the boot has done so. They have no settings, so the boot replaces them.
 func (a *Agent) superviseResumed(n *node.Node) error {
 	a.supervising.Lock()
 	defer a.supervising.Unlock()
@@ -71,8 +92,13 @@ func (a *Agent) superviseResumed(n *node.Node) error {
 
 	a.Logger.Info("the boot is not over: etcd's backups and the lifecycle notices resume with the settings of the last apply")
 	a.resumed.Set(n, nil)
-	maintenance, notices := a.etcdService(n), a.lifecycleService(n)
-	maintenance.Name, maintenance.Settings = etcdServiceName, nil
-	notices.Name, notices.Settings = lifecycleServiceName, nil
-	return a.supervisor.Update([]service.Service{maintenance, notices})
+	named := func(name string, s service.Service) service.Service {
+		s.Name, s.Settings = name, nil
+		return s
+	}
+	return a.supervisor.Update([]service.Service{
+		named(etcdServiceName, a.etcdService(n)),
+		named(ownNodeServiceName, a.ownNodeService(n)), // the drain reads the Node from it
+		named(lifecycleServiceName, a.lifecycleService(n)),
+	})
 }

@@ -44,6 +44,7 @@ const (
 // The services that resumeDataServices may start before the boot does.
 const (
 	etcdServiceName      = "etcd maintenance"
+	ownNodeServiceName   = "node watch"
 	lifecycleServiceName = "lifecycle"
 )
 
@@ -60,7 +61,7 @@ func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
 		{etcdServiceName, stageServing, a.etcdService},
 		{"new pods", stageServing, a.newPodsService},
 		{"readiness", stageServing, a.readinessService},
-		{"node watch", stageServing, a.ownNodeService},
+		{ownNodeServiceName, stageServing, a.ownNodeService},
 		{"pod network", stageServing, a.podNetworkService},
 		{"overlay", stageServing, a.overlayService},
 		{"controllers", stageServing, a.controllersService},

@@ -6,6 +6,9 @@ import (
 
 // supervise gives n's settings to the services up to a stage. From stagePlanned on, nothing may change n afterwards.
 func (a *Agent) supervise(n *node.Node, reached stage) {
+	if reached == stagePlaced {
+		a.prepareResume(n)
+	}
 	if a.Once {
 		return
 	}

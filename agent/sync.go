@@ -57,11 +57,6 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 
 	n.Report, err = n.Engine.Apply(ctx, n.Want)
 	n.Engine.Ended = nil // confirmEtcd changes nothing that pods need
-	if placed {
-		if err := a.SaveApplied(ctx, n); err != nil && ctx.Err() == nil {
-			a.Logger.Warn("after a restart of the agent, etcd's backups will have to wait for its boot", "error", err)
-		}
-	}
 	if err == nil && why != causeTurn {
 		err = a.confirmEtcd(ctx, n)
 	}
