@@ -38,8 +38,11 @@ func (s *storm) awaitWhole(ctx context.Context, mayNeedPerson bool) error {
 			return err
 		}
 
-		err = s.checkStatus(ctx)
-		if err != nil && mayNeedPerson {
+		// Only the roll-out's status can ask for a person. A node's report may still warn of a publication that is undone.
+		_, err = s.Command(ctx, "rollout", "status", s.store())
+		if err == nil {
+			_, err = s.Command(ctx, "status", s.store())
+		} else if mayNeedPerson {
 			mayNeedPerson = !s.obey(ctx, err.Error())
 		}
 		if err != nil || s.witnesses == nil {
@@ -106,14 +109,6 @@ func (s *storm) inService(name string) error {
 		return fmt.Errorf("the group %s wants %d, and has %v", name, group.Desired, group.Members)
 	}
 	return nil
-}
-
-func (s *storm) checkStatus(ctx context.Context) error {
-	if _, err := s.Command(ctx, "rollout", "status", s.store()); err != nil {
-		return err
-	}
-	_, err := s.Command(ctx, "status", s.store())
-	return err
 }
 
 func (s *storm) checkUsers(ctx context.Context, since time.Time) error {
