@@ -1,9 +1,11 @@
 package witness
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
+	"net"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -37,9 +39,17 @@ func (c *Credentials) Offer(kubeconfig []byte) error {
 	return nil
 }
 
+// dialLimit is client-go's, which it does not apply to a configuration's own Dial. The kernel would try a dead address for two minutes.
+const dialLimit = 30 * time.Second
+
 // To returns the configuration for an API server's address.
 func (c *Credentials) To(address string, dial Dial) *rest.Config {
 	config := rest.CopyConfig(c.Config)
-	config.Host, config.ServerName, config.Dial = "https://"+address, "kubernetes.default.svc", dial
+	config.Host, config.ServerName = "https://"+address, "kubernetes.default.svc"
+	config.Dial = func(ctx context.Context, network, to string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialLimit)
+		defer cancel()
+		return dial(ctx, network, to)
+	}
 	return config
 }

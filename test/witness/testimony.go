@@ -113,14 +113,21 @@ func (t Testimony) Served(name string) error {
 	return Complaint(slices.DeleteFunc(harm, func(o Observation) bool { return o.Witness != name }))
 }
 
-// Complaint returns an error that lists the first observations, or nil if there are none.
+// listedEach is how many observations of one witness a complaint lists.
+const listedEach = 3
+
+// Complaint returns an error that lists each witness's first observations, or nil if there are none.
 func Complaint(all []Observation) error {
 	if len(all) == 0 {
 		return nil
 	}
 	lines := []string{fmt.Sprintf("the witnesses have %d complaints:", len(all))}
-	for _, o := range all[:min(len(all), 12)] {
-		lines = append(lines, "  "+o.String())
+	counts := map[string]int{}
+	for _, o := range all {
+		counts[o.Witness]++
+		if counts[o.Witness] <= listedEach {
+			lines = append(lines, "  "+o.String())
+		}
 	}
 	return errors.New(strings.Join(lines, "\n"))
 }
