@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -54,6 +55,7 @@ func TestStorm(t *testing.T) {
 
 	w := stormWorld(c)
 	w.Disks, w.UseReleased = disks, useReleased.Store
+	w.Room = 3*runtime.NumCPU() + 1 // six masters on two cores starve the minions' pods
 	w.AddNext = func() (string, error) { return o.Next.Kubernetes, o.AddNext() }
 	storming.Run(t, w)
 }

@@ -52,6 +52,27 @@ func (s *storm) createGroups() (err error) {
 	return err
 }
 
+// grow makes a change that adds so many machines, if the host can carry them.
+func (s *storm) grow(h *Happening, more int, change func() error) error {
+	s.launching.Lock()
+	defer s.launching.Unlock()
+
+	count := more
+	for name := range sizes {
+		group := s.Cloud.Group(name)
+		count += group.Desired
+		if group.Refreshing {
+			count++
+		}
+	}
+
+	if s.Room > 0 && more > 0 && count > s.Room {
+		h.note(fmt.Sprintf("this host has room for %d machines, not %d", s.Room, count))
+		return errLeftOut
+	}
+	return change()
+}
+
 // changeLaunch changes how instances launch from now on.
 func (s *storm) changeLaunch(change func(*launchSettings)) {
 	s.launching.Lock()

@@ -36,8 +36,9 @@ func (s *storm) run(ctx context.Context, args ...string) error {
 
 // refresh replaces a group's instances as the Terraform module does: each successor is launched first.
 func refresh(group string) action {
-	return func(_ context.Context, s *storm, _ *Happening) error {
-		if s.Cloud.Refresh(group, cloud.Refresh{MinHealthy: 100, MaxHealthy: 110, Warmup: 5 * time.Second}) != nil { // one is under way
+	return func(_ context.Context, s *storm, h *Happening) error {
+		how := cloud.Refresh{MinHealthy: 100, MaxHealthy: 110, Warmup: 5 * time.Second}
+		if s.grow(h, 1, func() error { return s.Cloud.Refresh(group, how) }) != nil { // one may be under way
 			return errLeftOut
 		}
 		return nil
@@ -46,8 +47,8 @@ func refresh(group string) action {
 
 // resize gives a group another size, and then its usual one.
 func resize(group string, size int) action {
-	return func(ctx context.Context, s *storm, _ *Happening) error {
-		if err := s.Cloud.SetDesired(group, size); err != nil {
+	return func(ctx context.Context, s *storm, h *Happening) error {
+		if err := s.grow(h, size-sizes[group], func() error { return s.Cloud.SetDesired(group, size) }); err != nil {
 			return err
 		}
 		err := insist(ctx, "the group's new size", func(context.Context) error { return s.inService(group) })

@@ -34,7 +34,7 @@ type storm struct {
 	settings   settings
 	keys       []signingKey // in use, oldest first
 
-	launching sync.Mutex // guards launch
+	launching sync.Mutex // guards launch, and the room for more machines
 	launch    launchSettings
 
 	rotating   sync.Mutex

@@ -19,6 +19,7 @@ type World struct {
 	Bucket string // the store
 	Assets string // the directory that is published
 	Disks  *Disks
+	Room   int // how many machines the host can carry; 0 means any number
 
 	Nodes     func() []witness.Node
 	Witnesses func(context.Context) (witness.Options, error)   // called once the nodes are ready

@@ -25,7 +25,7 @@ const sandboxImage = "registry.k8s.io/pause:3.10.1"
 const ByName = "Service by name"
 
 // Steady is a typical zero-downtime Deployment of the image %s. It has a disruption budget, and its pods keep serving while their
-// endpoints are removed.
+// endpoints are removed. Its probe is quick to pass, and fails after the 30 s that the default one takes.
 const Steady = `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: steady}
@@ -39,7 +39,7 @@ spec:
       - name: steady
         image: %s
         args: [netexec, --http-port=8080]
-        readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 1}
+        readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 1, failureThreshold: 30}
         lifecycle: {preStop: {sleep: {seconds: 5}}}
 ---
 apiVersion: policy/v1
