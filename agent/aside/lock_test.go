@@ -27,7 +27,7 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 	}{
 		{"kubelet.service", etcd.ErrNoSpare, time.Hour, 0},
 		{kubelet.ManifestOf(apiServer), etcd.ErrNoSpare, time.Hour, 15 * time.Second},
-		{"etcd-main.service", etcd.ErrNoSpare, time.Minute, time.Minute + 5*time.Second},
+		{"etcd-main.service", etcd.ErrNoSpare, time.Minute, time.Minute},
 		{"etcd-main.service", storeAway, time.Hour, 15 * time.Second},
 		{kubelet.ManifestOf("etcd-main"), etcd.ErrNoSpare, time.Hour, 15*time.Second + quorumWithin},
 	} {
@@ -43,7 +43,8 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 			}
 
 			_, err := l.Take(s.t.Context(), []string{c.what})
-			if waited := time.Since(start).Truncate(5 * time.Second); err != nil || waited != c.waited {
+			const slack = spareChecks * 3 * time.Second // their pauses have jitter
+			if waited := time.Since(start); err != nil || waited < c.waited || waited > c.waited+slack {
 				t.Errorf("%s, while %v: waited %s and got %v, want %s", c.what, c.err, waited, err, c.waited)
 			}
 		})
