@@ -22,7 +22,7 @@ const resumeAfter = 10 * time.Second
 // prepareResume keeps the services' settings for the next agent, also if this one is stopping.
 func (a *Agent) prepareResume(n *node.Node) {
 	if err := a.SaveApplied(context.Background(), n); err != nil {
-		a.Logger.Warn("cannot save the settings with which a restarted agent resumes etcd's backups", "error", err)
+		a.Logger.Warn("cannot save the settings with which a restarted agent resumes etcd's backups: check for a full /run", "error", err)
 	}
 }
 
@@ -32,7 +32,7 @@ func (a *Agent) resumeDataServices(ctx context.Context) {
 	n, err := a.ReadApplied()
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			a.Logger.Warn("etcd has no backups until this boot succeeds", "error", err)
+			a.Logger.Warn("etcd has no backups until this boot succeeds: follow it with `rekindle status`", "error", err)
 		}
 		return
 	}
@@ -46,7 +46,7 @@ func (a *Agent) resumeDataServices(ctx context.Context) {
 			err = a.superviseResumed(n)
 		}
 		if err != nil && ctx.Err() == nil {
-			a.Logger.Warn("the backups of etcd cannot resume yet", "error", err)
+			a.Logger.Warn("the backups of etcd cannot resume yet: keep this instance, and mend what `rekindle status` names", "error", err)
 		}
 	}
 }
