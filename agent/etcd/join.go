@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -309,11 +310,17 @@ func (c *changer) addLearner(ctx context.Context) ([]byte, error) {
 	if err := c.Reports.Clear(c.member); err != nil {
 		return nil, err
 	}
-	var others []string
+	return c.config(c.member, marker, "existing", c.peersOf(*own))
+}
+
+// peersOf returns etcd's other members, as name=URL. etcd refuses an initial-cluster that lacks one. A new member can be a voter before
+// it has published its name, which the record then supplies.
+func (c *changer) peersOf(own Member) (others []string) {
 	for _, m := range c.view.Members {
-		if m.Name != "" && (there == nil || m.ID != there.ID) && len(m.PeerURLs) > 0 {
-			others = append(others, m.Name+"="+m.PeerURLs[0])
+		entry := c.listed(m)
+		if entry != nil && !slices.Contains(m.PeerURLs, own.PeerURL) {
+			others = append(others, cmp.Or(m.Name, entry.Name)+"="+m.PeerURLs[0])
 		}
 	}
-	return c.config(c.member, marker, "existing", others)
+	return others
 }

@@ -1,12 +1,16 @@
 package etcd
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"sigs.k8s.io/yaml"
+
+	"rekindle/agent/etcd/peers"
+	"rekindle/agent/plan"
 )
 
 // joined joins a manually driven agent (see hand) to the cluster and returns its etcd configuration.
@@ -49,6 +53,40 @@ func TestJoin(t *testing.T) {
 		names := strings.Join(a.names, " ") // all operations, in order
 		if ahead, asked := strings.Index(names, "put "+Key(simCluster)), strings.Index(names, "add https"); ahead < 0 || ahead > asked {
 			t.Errorf("etcd was asked before the record said so: %s", names)
+		}
+	})
+}
+
+// unpublished is a cluster in which one member has not yet published its name and its client URLs.
+type unpublished struct {
+	peers.Cluster
+	name string
+}
+
+func (u unpublished) View(ctx context.Context) (peers.View, error) {
+	view, err := u.Cluster.View(ctx)
+	for i, m := range view.Members {
+		if m.Name == u.name {
+			view.Members[i].Name, view.Members[i].ClientURLs = "", nil
+		}
+	}
+	return view, err
+}
+
+// etcd promotes a learner that has not published its name yet, and refuses an initial-cluster that lacks any member.
+func TestJoinBesideAVoterWithoutAName(t *testing.T) {
+	simulate(t, 1, quiet, func(w *world) {
+		w.lived(2, 0)
+		a, last := w.hand(), w.record.Members[1]
+		dial := a.reconciler.Query.Dial
+		a.reconciler.Query.Dial = func(ctx context.Context, member plan.Etcd, endpoints []peers.Endpoint) (peers.Cluster, error) {
+			cluster, err := dial(ctx, member, endpoints)
+			return unpublished{Cluster: cluster, name: last.Name}, err
+		}
+
+		got, _ := joined(t, w, a)["initial-cluster"].(string)
+		if want := last.Name + "=" + last.PeerURL; !strings.Contains(got, want) {
+			t.Errorf("initial-cluster is %s, want it to have %s", got, want)
 		}
 	})
 }
