@@ -81,9 +81,10 @@ func changed(report apply.Report) []string {
 
 // reportDrift warns about changes that were made outside the agent.
 func (a *Agent) reportDrift(report apply.Report) {
+	halted := a.members.TakeHalted()
 	var drifted []string
 	for _, change := range report.Changes {
-		if change.Drift {
+		if change.Drift && !halted[change.Name] {
 			drifted = append(drifted, change.String())
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"net"
 	"net/netip"
 	"sync"
@@ -19,7 +18,6 @@ import (
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
 	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 )
 
@@ -36,6 +34,7 @@ type Members struct {
 
 	hasRun  atomic.Bool // a Run has ended
 	checked sync.Map    // the lineage that CheckQuorum has last read, by cluster
+	halted  sync.Map    // its keys are the units and manifests for TakeHalted
 }
 
 // Reconciler returns a reconciler for this node's etcd members.
@@ -114,40 +113,6 @@ func (m *Members) etcdTLS(ctx context.Context, member plan.Etcd) (*tls.Config, e
 		read = m.Host.Read
 	}
 	return pki.ClientTLS(read, member.ClientCert, member.ClientKey, member.TrustedCA)
-}
-
-// How long etcd may take to stop, and how often that is checked.
-const (
-	haltLimit = 2 * time.Minute
-	haltPause = 100 * time.Millisecond
-)
-
-// haltEtcd stops a member's unit or static pod. The plan brings it back once the member may start.
-func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, haltLimit, errors.New("etcd did not stop"))
-	defer cancel()
-	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to exit")()
-	if member.Unit != "" {
-		state, err := m.Units.State(ctx, member.Unit)
-		if err == nil && state.Load != "not-found" {
-			err = m.Units.Do(ctx, "stop", member.Unit)
-		}
-		if err != nil {
-			return err
-		}
-	} else if err := m.Host.Remove("/etc/kubernetes/manifests/etcd-" + member.Name + ".yaml"); err != nil {
-		return err
-	}
-	disk := &etcd.Directory{Path: m.Host.Path}
-	for {
-		busy, err := disk.Busy(ctx, member)
-		if err != nil || !busy {
-			return err
-		}
-		if err := sleep.For(ctx, haltPause); err != nil {
-			return err
-		}
-	}
 }
 
 // BackUp takes a full backup of this node's member.

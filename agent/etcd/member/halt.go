@@ -1,0 +1,62 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"rekindle/agent/etcd"
+	"rekindle/agent/plan"
+	"rekindle/agent/progress"
+	"rekindle/agent/sleep"
+)
+
+// How long etcd may take to stop, and how often that is checked.
+const (
+	haltLimit = 2 * time.Minute
+	haltPause = 100 * time.Millisecond
+)
+
+// haltEtcd stops a member's unit or static pod. The plan brings it back once the member may start.
+func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, haltLimit, errors.New("etcd did not stop"))
+	defer cancel()
+	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to exit")()
+
+	manifest := "/etc/kubernetes/manifests/etcd-" + member.Name + ".yaml"
+	m.halted.Store(cmp.Or(member.Unit, manifest), nil)
+	if member.Unit != "" {
+		state, err := m.Units.State(ctx, member.Unit)
+		if err == nil && state.Load != "not-found" {
+			err = m.Units.Do(ctx, "stop", member.Unit)
+		}
+		if err != nil {
+			return err
+		}
+	} else if err := m.Host.Remove(manifest); err != nil {
+		return err
+	}
+
+	disk := &etcd.Directory{Path: m.Host.Path}
+	for {
+		busy, err := disk.Busy(ctx, member)
+		if err != nil || !busy {
+			return err
+		}
+		if err := sleep.For(ctx, haltPause); err != nil {
+			return err
+		}
+	}
+}
+
+// TakeHalted returns the units that the agent has stopped, and the manifests that it has removed, since the last call. To an apply they
+// look like changes by hand.
+func (m *Members) TakeHalted() map[string]bool {
+	names := map[string]bool{}
+	for name := range m.halted.Range {
+		names[name.(string)] = true
+		m.halted.Delete(name)
+	}
+	return names
+}

@@ -1,0 +1,33 @@
+package agent
+
+import (
+	"testing"
+
+	"rekindle/agent/apply"
+	"rekindle/agent/aws/awstest"
+	"rekindle/agent/kubelet"
+	"rekindle/agent/status"
+	"rekindle/agent/store"
+)
+
+// The agent halts etcd for a rollback or a rescue. The operator must not then look for somebody who has changed the machine.
+func TestOwnHaltIsNoDrift(t *testing.T) {
+	a, n := idleAgent(t), planned(t, "master", "")
+	a.Recorder = status.NewRecorder(t.TempDir()+"/status.json", "v1", nil)
+	n.Records, n.Clients = store.NewDir(t.TempDir()), awstest.Clients(t, &awstest.Answer{Silent: true})
+	reconciler, err := a.members.Reconciler(n.Inputs)
+	if err == nil {
+		err = reconciler.Halt(t.Context(), n.Want.Etcd[0])
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	repair := apply.Report{Changes: []apply.Change{{Kind: "file", Name: kubelet.ManifestOf("etcd-main"), Action: "create", Drift: true}}}
+	for want, after := range []string{"the halt", "a later removal by hand"} {
+		a.reportDrift(repair)
+		if got := a.Recorder.Snapshot().Warnings; len(got) != want {
+			t.Errorf("after %s the warnings are %v, want %d", after, got, want)
+		}
+	}
+}
