@@ -8,6 +8,9 @@ import (
 	"rekindle/test/lab/region"
 )
 
+// cluster is the cluster's name in both worlds.
+const cluster = "demo"
+
 // The Auto Scaling groups.
 const (
 	masters = "master"
@@ -45,7 +48,7 @@ func (s *storm) createGroups() (err error) {
 			Name:     group,
 			Desired:  sizes[group],
 			Hooks:    []cloud.Hook{{Name: "up", Transition: cloud.Launching}, {Name: "down", Transition: cloud.Terminating}},
-			Tags:     map[string]string{"rekindle:role": role, "rekindle:cluster": "demo"},
+			Tags:     map[string]string{"rekindle:role": role, "rekindle:cluster": cluster},
 			Template: s.template(group),
 		}))
 	}

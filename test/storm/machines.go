@@ -2,6 +2,7 @@ package storm
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -86,7 +87,18 @@ func interrupt(group string) action {
 	})
 }
 
-var killAgent = hitting(masters, func(ctx context.Context, s *storm, _ *Happening, id string) error { return s.KillAgent(ctx, id) })
+// killAgent kills a master's agent. With an odd pick, a wrong tag keeps the next agent from booting, while etcd goes on taking writes.
+var killAgent = hitting(masters, func(ctx context.Context, s *storm, h *Happening, id string) error {
+	if h.Pick%2 == 0 {
+		return s.KillAgent(ctx, id)
+	}
+	h.note("its next boot is stuck")
+
+	tag := func(name string) error { return s.Cloud.SetTags(id, map[string]string{"KubernetesCluster": name}) }
+	err := errors.Join(tag("another"), s.KillAgent(ctx, id))
+	pass(ctx, h.Length)
+	return errors.Join(err, tag(cluster))
+})
 
 var fillDisk = hitting(masters, func(ctx context.Context, s *storm, h *Happening, id string) error {
 	free, err := s.Disks.fill(id)
