@@ -126,6 +126,16 @@ func TestVerdicts(t *testing.T) {
 		"boots fail": {func(r *Records) {
 			r.Troubles = []Posted{posted("i-m", "minion", status.StateFailed, 0), posted("i-n", "minion", status.StateFailed, 0)}
 		}, Degraded, "and 1 more like it: UnitFailed: kubelet.service"},
+		"a master's restarted agent cannot boot": {func(r *Records) {
+			r.Troubles = []Posted{posted("i-a", "master", status.StateFailed, 0)}
+		}, Degraded, "UnitFailed: kubelet.service"},
+		"that master has been silent since": {func(r *Records) {
+			r.Servers["i-a"] = posted("i-a", "master", status.StateReady, time.Hour)
+			r.Troubles = []Posted{posted("i-a", "master", status.StateFailed, time.Minute)}
+		}, Degraded, "UnitFailed: kubelet.service"},
+		"that master has booted since": {func(r *Records) {
+			r.Troubles = []Posted{posted("i-a", "master", status.StateFailed, 2*time.Minute)}
+		}, Healthy, ""},
 		"a boot failed on an instance that is gone": {func(r *Records) {
 			r.Troubles, r.Instances["i-m"] = []Posted{posted("i-m", "minion", status.StateFailed, 0)}, "terminated"
 		}, Healthy, "i-m (minion, did not boot, terminated"},

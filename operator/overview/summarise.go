@@ -270,8 +270,9 @@ func (o *Overview) addTroubles(r Records, now time.Time) {
 	current := 0
 	for _, p := range r.Troubles {
 		n := r.nodeOf(p, p.At, now.Sub(p.At) > troubleLasts)
-		isMaster := slices.ContainsFunc(o.Masters, func(m Node) bool { return m.Instance == n.Instance && r.Servers[m.Instance].Status != nil })
-		if isMaster || n.Booted && !n.reports() {
+		isMaster := slices.ContainsFunc(o.Masters, func(m Node) bool { return m.Instance == n.Instance })
+		isKnown := isMaster && r.Servers[n.Instance].covers(p)
+		if isKnown || n.Booted && !n.reports() {
 			continue
 		}
 		if n.reports() {
@@ -282,6 +283,12 @@ func (o *Overview) addTroubles(r Records, now time.Time) {
 	if current > 0 {
 		o.problem("%s trouble", human.When(r.More > 0, "at least ")+human.Count(current, "node reports", "nodes report"))
 	}
+}
+
+// covers reports whether a server's bulletin repeats its trouble or outdates it. A restarted agent that cannot boot posts only the
+// trouble, while the bulletin of the agent before it still says ready.
+func (p Posted) covers(trouble Posted) bool {
+	return p.Status != nil && (p.Status.State == trouble.Status.State || !p.At.Before(trouble.At))
 }
 
 func (o *Overview) addRollout(r Records, now time.Time) {
