@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,10 +36,14 @@ func TestStuckBootLosesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		wait.Within(t, time.Minute, "the boot to fail", func() error {
-			said, err := l.nodes()[0].Status()
-			if err == nil && said.State != status.StateFailed {
-				return fmt.Errorf("it is %s", said.State)
+		wait.Within(t, time.Minute, "the cluster's status to name the wrong tag", func() error {
+			said, err := l.Command(t.Context(), "status", store)
+			if err == nil {
+				return errors.New(said)
+			}
+			if strings.Contains(err.Error(), "KubernetesCluster") {
+				t.Log(err)
+				return nil
 			}
 			return err
 		})
