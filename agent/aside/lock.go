@@ -1,7 +1,6 @@
 package aside
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -35,9 +34,11 @@ const (
 	quorumWithin = 3 * time.Minute
 	// quorumLimit bounds one check, which needs the store. A node must be able to go back without that.
 	quorumLimit = 10 * time.Second
-	// spareChecks is how many checks in a row must pass to end that wait. A check also passes if the quorum seems lost anyway, which one
-	// late answer can cause. More keep the API server off for two seconds each.
+	// spareChecks is how many checks in a row end that wait, or skip it without a clear answer. One late answer can make etcd seem down.
+	// More keep the API server off for longer.
 	spareChecks = 3
+	// checkEvery is the pause between two checks. It outlasts an election.
+	checkEvery = 2 * time.Second
 )
 
 // Take implements apply.RestartLock.
@@ -70,14 +71,31 @@ func (l Lock) Take(ctx context.Context, what []string) (func(context.Context, er
 func (l Lock) checkQuorum(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, quorumLimit)
 	defer cancel()
-	return cmp.Or(l.CheckQuorum(ctx), ctx.Err())
+
+	err := l.CheckQuorum(ctx)
+	if ctx.Err() != nil && !errors.Is(err, etcd.ErrNoSpare) {
+		return ctx.Err()
+	}
+	return err
+}
+
+// knownLack returns etcd.ErrNoSpare or nil. It repeats a check that cannot tell.
+func (l Lock) knownLack(ctx context.Context) error {
+	for checks := 1; ; checks++ {
+		if err := l.checkQuorum(ctx); err == nil || errors.Is(err, etcd.ErrNoSpare) {
+			return err
+		}
+		if checks == spareChecks || sleep.For(ctx, checkEvery) != nil {
+			return nil
+		}
+	}
 }
 
 // awaitQuorum repeats the lock's check, because another master may have failed since the turn began. It waits only for a known lack:
 // the API server is off meanwhile, and may be the only one.
 func (l Lock) awaitQuorum(ctx context.Context) error {
-	err := l.checkQuorum(ctx)
-	if !errors.Is(err, etcd.ErrNoSpare) {
+	err := l.knownLack(ctx)
+	if err == nil {
 		return nil
 	}
 
@@ -88,11 +106,11 @@ func (l Lock) awaitQuorum(ctx context.Context) error {
 
 	wait.Update(err.Error())
 	for passed := 0; passed < spareChecks; {
-		if sleep.For(ctx, 2*time.Second) != nil {
+		if sleep.For(ctx, checkEvery) != nil {
 			return err
 		}
 		passed++
-		if failed := l.checkQuorum(ctx); failed != nil {
+		if failed := l.checkQuorum(ctx); failed != nil && !errors.Is(failed, etcd.ErrSeemsDown) {
 			wait.Update(failed.Error())
 			passed = 0
 		}

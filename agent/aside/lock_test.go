@@ -28,6 +28,7 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 		{"kubelet.service", etcd.ErrNoSpare, time.Hour, 0},
 		{kubelet.ManifestOf(apiServer), etcd.ErrNoSpare, time.Hour, 15 * time.Second},
 		{"etcd-main.service", etcd.ErrNoSpare, time.Minute, time.Minute},
+		{"etcd-main.service", etcd.ErrSeemsDown, time.Hour, 15 * time.Second},
 		{"etcd-main.service", storeAway, time.Hour, 15 * time.Second},
 		{kubelet.ManifestOf("etcd-main"), etcd.ErrNoSpare, time.Hour, 15*time.Second + quorumWithin},
 	} {
@@ -51,12 +52,18 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 	}
 }
 
-// A check passes if no member answers. That must not end the wait while the answers are only late.
+// etcd seems down if no member answers. That must neither skip nor end the wait while the answers are only late.
 func TestRestartThatWouldCostTheQuorumIsGivenUp(t *testing.T) {
-	for name, passes := range map[string]func(ctx context.Context, check int) bool{
-		"a member is missing":   func(context.Context, int) bool { return false },
-		"some answers are late": func(_ context.Context, check int) bool { return check%2 == 0 },
-		"checks are cut short":  func(ctx context.Context, _ int) bool { <-ctx.Done(); return true },
+	for name, isLate := range map[string]func(ctx context.Context, check int) bool{
+		"a member is missing":    func(context.Context, int) bool { return false },
+		"some answers are late":  func(_ context.Context, check int) bool { return check%2 == 0 },
+		"the first two are late": func(_ context.Context, check int) bool { return check <= 2 },
+		"checks are cut short": func(ctx context.Context, check int) bool {
+			if check != 2 {
+				<-ctx.Done()
+			}
+			return check != 2
+		},
 	} {
 		play(t, func(s *scene) {
 			released, checks := false, 0
@@ -64,8 +71,8 @@ func TestRestartThatWouldCostTheQuorumIsGivenUp(t *testing.T) {
 				Insists: func() bool { return false }}
 			l.CheckQuorum = func(ctx context.Context) error {
 				checks++
-				if checks > 1 && passes(ctx, checks) {
-					return nil
+				if isLate(ctx, checks) {
+					return etcd.ErrSeemsDown
 				}
 				return etcd.ErrNoSpare
 			}
@@ -78,4 +85,21 @@ func TestRestartThatWouldCostTheQuorumIsGivenUp(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The restart may be what brings etcd back.
+func TestWaitEndsWhenTheQuorumIsLostAnyway(t *testing.T) {
+	play(t, func(s *scene) {
+		lost := time.Now().Add(time.Minute)
+		l := Lock{CheckQuorum: func(context.Context) error {
+			if time.Now().Before(lost) {
+				return etcd.ErrNoSpare
+			}
+			return etcd.ErrSeemsDown
+		}}
+
+		if err := l.awaitQuorum(s.t.Context()); err != nil || time.Now().Before(lost) {
+			t.Errorf("got %v, %s after the loss; want the restart to follow the loss", err, time.Since(lost))
+		}
+	})
 }

@@ -17,6 +17,10 @@ import (
 // ErrNoSpare says that too few of the other members are healthy for a restart.
 var ErrNoSpare = errors.New("restarting this one would lose quorum")
 
+// ErrSeemsDown says that a restart seems to cost nothing, because the member or its cluster is down. An election or a late answer looks
+// the same.
+var ErrSeemsDown = errors.New("this member or its quorum seems to be down already")
+
 // Healthy probes the member's health endpoint once.
 func Healthy(ctx context.Context, member plan.Etcd) error {
 	url, err := healthURL(member)

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,14 +24,19 @@ func (m *Members) CheckQuorum(ctx context.Context, n *node.Node) error {
 		}
 		return record, err
 	}
-	return m.checkQuorum(ctx, n, lineage, func() (departures, error) { return readDepartures(ctx, n.Records) })
+
+	err := m.checkQuorum(ctx, n, lineage, func() (departures, error) { return readDepartures(ctx, n.Records) })
+	if errors.Is(err, etcd.ErrSeemsDown) {
+		return nil // the restart may be what mends it
+	}
+	return err
 }
 
 // rereadWithin is how long RecheckQuorum waits for the store, before it uses the lineage that CheckQuorum has read.
 const rereadWithin = 2 * time.Second
 
 // RecheckQuorum is CheckQuorum for the holder of the restart lock. A member that leaves counts as healthy, because it waits for that
-// lock. A node that is locked out may always restart.
+// lock. A node that is locked out may always restart. It returns etcd.ErrSeemsDown where only that lets CheckQuorum pass.
 func (m *Members) RecheckQuorum(ctx context.Context, n *node.Node) error {
 	if m.LockedOut(ctx, n) {
 		return nil
@@ -50,9 +56,11 @@ func (m *Members) RecheckQuorum(ctx context.Context, n *node.Node) error {
 func (m *Members) checkQuorum(
 	ctx context.Context, n *node.Node, lineage func(cluster string) (*etcd.Lineage, error), whoLeaves func() (departures, error),
 ) error {
+	var doubt error
 	for _, member := range n.Want.Etcd {
 		if etcd.Healthy(ctx, member) != nil {
-			continue // there is nothing to lose here
+			doubt = etcd.ErrSeemsDown
+			continue
 		}
 		record, err := lineage(member.Name)
 		if err != nil {
@@ -67,11 +75,14 @@ func (m *Members) checkQuorum(
 			return err
 		}
 		countHealthy := func(others []peers.Endpoint) (int, error) { return m.healthyMembers(ctx, n, member, others) }
-		if err := checkSpare(record, n.Facts.Instance.ID, leaving, countHealthy); err != nil {
+		switch err := checkSpare(record, n.Facts.Instance.ID, leaving, countHealthy); {
+		case errors.Is(err, etcd.ErrSeemsDown):
+			doubt = err
+		case err != nil:
 			return fmt.Errorf("etcd %s: %w", member.Name, err)
 		}
 	}
-	return nil
+	return doubt
 }
 
 // checkSpare returns an error if a cluster cannot spare the member on one instance. Members that leave do not count as healthy.
@@ -98,6 +109,8 @@ func checkSpare(record *etcd.Lineage, instance string, leaving departures, count
 			strings.Join(slices.Sorted(maps.Keys(leaving)), ", "), successorWithin.Minutes())
 	case !canRestartVoter(voters, healthy):
 		return fmt.Errorf("%d of the %d other members are healthy, so %w", healthy, voters-1, etcd.ErrNoSpare)
+	case healthy < voters/2:
+		return etcd.ErrSeemsDown
 	}
 	return nil
 }

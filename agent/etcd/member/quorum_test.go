@@ -9,6 +9,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/etcdtest"
+	"rekindle/agent/etcd/peers"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
@@ -60,5 +61,27 @@ func TestHolderOfTheLockWaitsOnlyForAFailedMember(t *testing.T) {
 	n.Reconciler.Records = awayStore{}
 	if err := m.RecheckQuorum(t.Context(), n); !errors.Is(err, etcd.ErrNoSpare) {
 		t.Errorf("without a member and the store: got %v, want %v", err, etcd.ErrNoSpare)
+	}
+
+	own.Stop()
+	if before, holding := m.CheckQuorum(t.Context(), n), m.RecheckQuorum(t.Context(), n); before != nil || !errors.Is(holding, etcd.ErrSeemsDown) {
+		t.Errorf("without its own member: got %v before the lock and %v with it, want only the second to doubt", before, holding)
+	}
+}
+
+func TestSilenceIsNoSpare(t *testing.T) {
+	for voters, wants := range map[int][]error{ // one result per number of healthy other voters
+		1: {nil},
+		2: {etcd.ErrSeemsDown, nil},
+		3: {etcd.ErrSeemsDown, etcd.ErrNoSpare, nil},
+		4: {etcd.ErrSeemsDown, etcd.ErrSeemsDown, etcd.ErrNoSpare, nil},
+		5: {etcd.ErrSeemsDown, etcd.ErrSeemsDown, etcd.ErrNoSpare, nil, nil},
+	} {
+		record := &etcd.Lineage{Members: make([]etcd.Member, voters)}
+		for healthy, want := range wants {
+			if err := checkSpare(record, "a", nil, func([]peers.Endpoint) (int, error) { return healthy, nil }); !errors.Is(err, want) {
+				t.Errorf("%d voters, of which %d others answer: got %v, want %v", voters, healthy, err, want)
+			}
+		}
 	}
 }
