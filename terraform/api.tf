@@ -76,6 +76,7 @@ resource "aws_lb_target_group" "api" {
     protocol            = "HTTPS"
     path                = "/readyz?exclude=kms-providers" # an outage of KMS fails that check on all masters at once
     interval            = 5                               # an API server that shuts down serves for 15 s more
+    timeout             = 4                               # AWS refuses one above the interval, such as its default
     healthy_threshold   = 2
     unhealthy_threshold = 2
   }
