@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/sleep"
 	"rekindle/test/machine/region"
+	"rekindle/test/witness/wait"
 )
 
 // TestAuthority follows docs/pki.md on three masters: first for imported authorities that expire, then for one that has leaked.
@@ -36,7 +36,7 @@ func TestAuthority(t *testing.T) {
 		}},
 		{"a Deployment of six serves", 2 * time.Minute, deploy},
 		{"the authorities expire", 5 * time.Minute, func(ctx context.Context, w *world) error {
-			if err := sleep.For(ctx, time.Until(expiry.Add(20*time.Second))); err != nil {
+			if err := wait.Until(ctx, expiry.Add(20*time.Second)); err != nil {
 				return err
 			}
 			if out, err := w.Kubectl(ctx, "get", "nodes"); err == nil {

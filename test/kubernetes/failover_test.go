@@ -21,6 +21,7 @@ import (
 	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/region"
 	"rekindle/test/witness"
+	"rekindle/test/witness/wait"
 )
 
 var disasters = flag.Bool("disasters", false, "lose a region, and replace authorities")
@@ -104,7 +105,7 @@ func (d *disaster) lose(ctx context.Context, w *world) (err error) {
 func (d *disaster) failOver(ctx context.Context, w *world) error {
 	replica := w.Cloud.ReplicateKey(d.key)
 	replica.Allow(lab.MasterProfile, "Encrypt", "Decrypt")
-	if err := sleep.For(ctx, time.Until(d.lost.Add(30*time.Second))); err != nil { // or the command takes the old cluster for alive
+	if err := wait.Until(ctx, d.lost.Add(30*time.Second)); err != nil { // or the command takes the old cluster for alive
 		return err
 	}
 

@@ -51,3 +51,13 @@ func Within(t testing.TB, limit time.Duration, what string, ask func() error) ti
 	defer cancel()
 	return Must(ctx, t, what, ask)
 }
+
+// Until returns at a moment, or with the cause of ctx if that ends first. Unlike sleep.For it has no jitter, so it is never early.
+func Until(ctx context.Context, moment time.Time) error {
+	select {
+	case <-time.After(time.Until(moment)):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
