@@ -23,11 +23,26 @@ func (s Survey) ServesOurs(record *etcd.Lineage) bool {
 
 // AwaitAside waits until the new masters' API servers have ended, and reports whether they did.
 func (e Etcd) AwaitAside(ctx context.Context, record *etcd.Lineage, prefix string) bool {
+	return awaitEnd(ctx, func(ctx context.Context) bool {
+		s, err := e.Survey(ctx, record, prefix)
+		return err == nil && !s.ServesOurs(record)
+	})
+}
+
+// awaitEnd waits until the API servers have left the Service, and then for their whole grace period.
+func awaitEnd(ctx context.Context, haveLeft func(context.Context) bool) bool {
 	leaving, cancel := context.WithTimeout(ctx, leavesWithin)
 	defer cancel()
 	for sleep.For(leaving, time.Second) == nil {
-		if s, err := e.Survey(leaving, record, prefix); err == nil && !s.ServesOurs(record) {
-			return sleep.For(ctx, servesFor) == nil
+		if !haveLeft(leaving) {
+			continue
+		}
+
+		select {
+		case <-time.After(servesFor): // jitter could cut it short
+			return true
+		case <-ctx.Done():
+			return false
 		}
 	}
 	return false
