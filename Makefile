@@ -42,7 +42,7 @@ GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh d
                test-network+test-storm test-golden test-kubernetes
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
-RELEASE     := $(GATE) test-long test-crashes test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
+RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
                test-closing test-storms storm test-planned test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
@@ -71,7 +71,7 @@ cluster-down: ## shut that cluster down
 
 deps: ## install the Debian packages for tests and benchmarks, and fetch the Go modules (root, apt)
 	$(call install,$(APT))
-	@$(GO) mod download && cd test && $(GO) mod download && (cd alerts && $(GO) mod download) && cd tools && $(GO) mod download
+	@$(GO) mod download && cd test && $(GO) mod download && for module in alerts tools lab/etcd/v3.6; do $(GO) -C $$module mod download || exit 1; done
 
 deps-machines: ## install the extra Debian packages for packaging, images and machines (root, apt)
 	$(call install,$(MACHINES_APT))
@@ -184,6 +184,9 @@ test-simulations: ## run all seeds of the simulations of etcd's lineage, a part 
 test-crashes: ## at every point where an agent can crash in those simulations, try every fate of its machine
 	$(PLAIN) -timeout 60m -run TestCrash ./agent/etcd -args -sim.all
 
+test-versions: build ## rescue and restore the data of each supported etcd, and start it with that etcd (ROUNDS=100)
+	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 30m -parallel 3 ./versions -args -rounds $(or $(ROUNDS),100)
+
 test-rules: ## take each rule of evidence out of the roll-outs, and see their simulation fail
 	$(GO) test -count=1 -v -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
 
@@ -242,7 +245,7 @@ test-containerd: ## import images into a real containerd (root)
 
 test-terraform: build ## apply the module's examples to Moto in three partitions, and boot agents from them (root; ONLY=small/aws-cn)
 	@[ -x $(TERRAFORM)/bin/moto_server ] || { echo "$(TERRAFORM) has no Moto: run make deps-release"; exit 1; }
-	cd test && $(GO) build -o /dev/null ./lab/... # the test has no network to fetch modules with
+	cd test && $(GO) build -o /dev/null ./lab/... && $(GO) -C lab/etcd/v3.6 mod download # the test has no network to fetch modules with
 	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 60m -parallel 4 -tags terraform $(if $(ONLY),-run 'TestExamples/$(ONLY)$$') ./terraform \
 	  -args -tools $(TERRAFORM)
 
@@ -269,8 +272,9 @@ test-kubernetes: build ## test real Kubernetes on systemd machines: pods, Servic
 test-rights: ## as a part of test-release, check that agents used every permission `rekindle iam` prints
 	cd test && $(GO) run ./rights/unused
 
-test-upgrade: build ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.36.8 FROM_ETCD=3.5.36)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestUpgrade ./kubernetes -args -from $(or $(FROM),1.36.8) -from-etcd $(or $(FROM_ETCD),3.5.36)
+test-upgrade: build ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.36.8 FROM_ETCD=3.5.36 TO_ETCD=3.6.17)
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestUpgrade ./kubernetes -args -from $(or $(FROM),1.36.8) -from-etcd $(or $(FROM_ETCD),3.5.36) \
+	  -to-etcd $(or $(TO_ETCD),3.6.17)
 
 test-publications-real: build ## publish a mistake for each component to real Kubernetes, and lose nodes meanwhile (root)
 	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run 'TestPublications|TestFirstPublication|TestMastersThatCannotStartPods|TestProbeOnAFullNode' ./kubernetes -args -publications

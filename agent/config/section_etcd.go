@@ -7,6 +7,12 @@ import (
 	"time"
 )
 
+// The minor versions of etcd 3 that nodes run, restore and rescue. The agent links the server of the newest.
+const (
+	OldestEtcdMinor = 5
+	NewestEtcdMinor = 7
+)
+
 // Etcd describes the etcd clusters that a master (or a dedicated etcd node) runs.
 type Etcd struct {
 	// Clusters are "main" and, when events have a cluster of their own, "events".
@@ -73,8 +79,9 @@ func (v *validator) etcd() {
 	}
 	v.unique("etcd.clusters", e.Clusters)
 	if e.Version != "" {
-		if major, minor, ok := v.semver("etcd.version", e.Version, "3.6.16"); ok && (major != 3 || minor < 5 || minor > 7) {
-			v.fail("etcd.version", fmt.Sprintf("etcd %d.%d is not known to this agent", major, minor), "write a version from 3.5 to 3.7, all three numbers")
+		if major, minor, ok := v.semver("etcd.version", e.Version, "3.6.16"); ok && (major != 3 || minor < OldestEtcdMinor || minor > NewestEtcdMinor) {
+			v.fail("etcd.version", fmt.Sprintf("etcd %d.%d is not known to this agent", major, minor),
+				fmt.Sprintf("write a version from 3.%d to 3.%d, all three numbers", OldestEtcdMinor, NewestEtcdMinor))
 		}
 	}
 	schemes := []string{"https"}

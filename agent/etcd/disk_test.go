@@ -51,7 +51,7 @@ func TestBuildInAnEmptiedDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		order.Marker = marker
-		return d.Build(t.Context(), plan.Etcd{Name: "main", DataDir: dir, Version: "3.6.16", Scheme: "https", Domain: "main", PeerPort: 2380}, order)
+		return d.Build(t.Context(), plan.Etcd{Name: "main", DataDir: dir, Version: "3.7.3", Scheme: "https", Domain: "main", PeerPort: 2380}, order)
 	}
 	if built, err := build(Build{Backups: []backup.Entry{entry}}); err != nil || built.Backup != entry.ID {
 		t.Errorf("restored %q: %v", built.Backup, err)

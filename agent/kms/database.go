@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
 	"k8s.io/kms/pkg/service"
 
 	"rekindle/agent/encryption"
@@ -32,7 +33,7 @@ func DataKeys(path string) (byKey map[string][]byte, err error) {
 	err = db.View(func(tx *bbolt.Tx) error {
 		return tx.Bucket(schema.Key.Name()).ForEach(func(_, stored []byte) error { // by revision; a deletion has no value
 			var kv mvccpb.KeyValue
-			if err := kv.Unmarshal(stored); err != nil {
+			if err := proto.Unmarshal(stored, &kv); err != nil {
 				return err
 			}
 			delete(current, string(kv.Key))

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 )
 
 // Only the last revision of each Secret counts, so a key that was replaced or whose Secret was deleted is not needed.
@@ -19,7 +20,7 @@ func TestDataKeys(t *testing.T) {
 		}
 		return value
 	}
-	revisions := []mvccpb.KeyValue{
+	revisions := []*mvccpb.KeyValue{
 		{Key: []byte("a"), Value: under("replaced")}, {Key: []byte("b"), Value: under("deleted")}, {Key: []byte("c"), Value: under("decrypted")},
 		{Key: []byte("a"), Value: under("current")}, {Key: []byte("b")}, {Key: []byte("c"), Value: []byte("plain")},
 		{Key: []byte("d"), Value: []byte("k8s:enc:aescbc:v1:k:sealed")},
@@ -33,7 +34,7 @@ func TestDataKeys(t *testing.T) {
 	err = db.Update(func(tx *bbolt.Tx) error {
 		keys, err := tx.CreateBucket([]byte("key"))
 		for i := 0; err == nil && i < len(revisions); i++ {
-			stored, _ := revisions[i].Marshal()
+			stored, _ := proto.Marshal(revisions[i])
 			err = keys.Put([]byte{byte(i)}, stored)
 		}
 		return err

@@ -59,6 +59,8 @@ func Fallback(instance string, ran Server, keys []string) Record {
 type Server struct {
 	Kubernetes string `json:"kubernetes,omitempty"` // of its API server
 	Etcd       string `json:"etcd,omitempty"`
+	// RestoresEtcd is the newest minor version of etcd 3 whose data its agent reads. Releases up to 2c209649 drop it.
+	RestoresEtcd uint `json:"restoresEtcd,omitempty"`
 	// Encryption is the KMS key that its API server encrypts Secrets with, or config.Unencrypted. With "" it cannot read encrypted ones.
 	Encryption       string     `json:"encryption,omitempty"`
 	EncryptionConfig config.Ref `json:"encryptionConfig,omitempty"`
@@ -156,6 +158,7 @@ func RecordRunning(ctx context.Context, records store.Records, instance string, 
 		now := time.Now().UTC().Truncate(time.Second)
 		was := r.Servers[instance]
 		runs.Seen, runs.Restarting = was.Seen, was.Restarting
+		runs.RestoresEtcd = config.NewestEtcdMinor
 		same := was == runs && now.Sub(was.Seen).Abs() < renewAge
 		if added := r.reserve(runs.Encryption); !added && same && (networks == nil || reflect.DeepEqual(networks, r.Networks)) {
 			return false
@@ -260,7 +263,8 @@ func Refused(ctx context.Context, records store.Records, wanted *config.Config) 
 	if err != nil || len(record.Servers) == 0 {
 		return nil, err
 	}
-	return record.Restrict(wanted, Node{API: true, Etcd: true})
+	refused, err := record.Restrict(wanted, Node{API: true, Etcd: true})
+	return append(refused, record.unreadableEtcd(wanted.Etcd.Version)...), err
 }
 
 // Copy gives a clone's store the versions, networks and keys that its data needs. Nothing of the original's roll-outs is kept.

@@ -7,8 +7,10 @@ package running
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
 )
@@ -110,6 +112,27 @@ func (r Record) EtcdUpgraded(instance, now string) bool {
 		}
 	}
 	return true
+}
+
+// releasedEtcdMinor is the newest minor version of etcd whose data all releases read.
+const releasedEtcdMinor = 6
+
+// unreadableEtcd returns an error for each member whose agent would start a version of etcd, and could not read its data at the next boot.
+func (r Record) unreadableEtcd(wanted string) (refused []error) {
+	want, err := version.ParseSemantic(wanted)
+	if err != nil {
+		return nil // another layer sets it
+	}
+
+	for _, instance := range slices.Sorted(maps.Keys(r.Servers)) {
+		s := r.Servers[instance]
+		upgrades := s.Etcd != "" && minor(s.Etcd) != minor(wanted) && time.Since(s.Seen) < maxAge
+		if upgrades && want.Minor() > max(s.RestoresEtcd, releasedEtcdMinor) {
+			refused = append(refused, fmt.Errorf("etcd.version %s: the agent of %s has not reported that it can restore such data: "+
+				"give all masters an image with this release first", wanted, instance))
+		}
+	}
+	return refused
 }
 
 // LaterMinors returns the others' versions of Kubernetes and etcd that have a later minor version than s, sorted.

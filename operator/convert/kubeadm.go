@@ -123,7 +123,7 @@ func (c *converter) kubeadmEtcd(etcd *field, minor uint) {
 	c.person(etcd.get("external"), "give one of these endpoints to `rekindle etcd adopt --live`, and put etcd's CA into the directory for "+
 		"`rekindle pki import`, as etcd/ca.crt and etcd/ca.key. The old API servers lose their etcd with the last retired member")
 	if local.get("imageTag") == nil && etcd.get("external") == nil && minor >= firstEtcd37 {
-		c.todo("etcd", "kubeadm 1.37 installs etcd 3.7. If the cluster runs that, "+downgradeEtcd)
+		c.todo("etcd", "kubeadm 1.37 installs etcd 3.7. If the cluster runs that, set etcd.version to its version")
 	}
 
 	c.etcdVersion(local.get("imageTag"))

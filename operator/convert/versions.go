@@ -44,8 +44,6 @@ func upgrades(from uint) string {
 	return strings.Join(all, ", then ")
 }
 
-const downgradeEtcd = "masters cannot restore the data of etcd 3.7: downgrade it to 3.6 first, as docs/moving-in.md says"
-
 // etcdVersion reads a version, or the tag of an image such as 3.6.5-0.
 func (c *converter) etcdVersion(f *field) {
 	if !c.usable(f) {
@@ -54,10 +52,10 @@ func (c *converter) etcdVersion(f *field) {
 	switch v, err := version.ParseGeneric(f.String()); {
 	case err != nil || v.Major() != 3:
 		c.person(f, "set etcd.version to the one that etcd runs")
-	case v.Minor() < 5:
+	case v.Minor() < config.OldestEtcdMinor:
 		c.person(f, fmt.Sprintf("3.%d is too old: upgrade etcd to 3.5.26 or later first, and then set etcd.version", v.Minor()))
-	case v.Minor() > 6:
-		c.person(f, downgradeEtcd)
+	case v.Minor() > config.NewestEtcdMinor:
+		c.person(f, fmt.Sprintf("this release knows etcd up to 3.%d: use a newer one", config.NewestEtcdMinor))
 	default:
 		c.set(f, at("etcd.version"), fmt.Sprintf("3.%d.%d", v.Minor(), v.Patch()))
 	}

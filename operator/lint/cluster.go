@@ -3,16 +3,7 @@ package lint
 import (
 	"cmp"
 	"net/url"
-
-	"rekindle/agent/etcd/datadir"
 )
-
-// etcdVersion checks that the agent can read the data of the etcd that it starts. Otherwise the member would not survive a reboot.
-func (l *linter) etcdVersion() {
-	if len(l.plan.Etcd) > 0 && datadir.CheckForeignVersion(l.plan.Etcd[0].Version) != nil {
-		l.fail("etcd.version", "this agent cannot inspect or restore the data of etcd "+l.plan.Etcd[0].Version, "write a version of 3.5 or 3.6")
-	}
-}
 
 // apiPort checks that the API endpoint has the API server's port. Only a load balancer or the API proxy translates.
 func (l *linter) apiPort() {

@@ -19,7 +19,6 @@ func Plan(c *config.Config, p *plan.Plan) config.Problems {
 		l.pod(component)
 	}
 	l.containerd()
-	l.etcdVersion()
 	l.apiPort()
 	l.issuerBehindProxy()
 	return l.problems

@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 			return
 		}
 		o.Next = o.Versions
-		o.Next.Etcd = "3.6.17"
+		o.Next.Etcd = *toEtcd
 		o.Versions.Kubernetes, o.Versions.Etcd = *from, *fromEtcd
 	}))
 }

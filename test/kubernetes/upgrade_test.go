@@ -22,6 +22,7 @@ import (
 var (
 	from     = flag.String("from", "", "an older version of Kubernetes, from which a cluster is upgraded: nothing else is tested")
 	fromEtcd = flag.String("from-etcd", "3.5.36", "that of etcd")
+	toEtcd   = flag.String("to-etcd", "3.6.17", "the version of etcd to upgrade to")
 )
 
 // TestUpgrade changes two lines in the cluster.yaml of a running three-master cluster. Kubernetes and etcd then upgrade by one minor

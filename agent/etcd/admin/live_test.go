@@ -91,7 +91,7 @@ func asks(t *testing.T, cluster *etcdtest.Cluster, record *etcd.Lineage) {
 	yes, no := true, false
 	want := []MemberState{
 		{Name: member.Name, Instance: "i-a", EC2: "running", Address: member.Address, PeerURL: member.PeerURL, Role: "voter", Listed: true, InEtcd: &yes,
-			EtcdRole: "voter", Leader: true, Health: "ok", Version: "3.6.16", Revision: 6, Alarms: []string{"NOSPACE"}},
+			EtcdRole: "voter", Leader: true, Health: "ok", Version: etcdtest.Version, Revision: 6, Alarms: []string{"NOSPACE"}},
 		{Name: "never", Instance: "i-b", EC2: etcd.NotFound, PeerURL: "https://never:2380", Role: "learner", Listed: true, InEtcd: &no, Health: "refused"},
 		{Name: "ff", PeerURL: "https://byhand:2380", Role: "learner", InEtcd: &yes, EtcdRole: "learner"},
 	}
@@ -148,7 +148,7 @@ func saves(t *testing.T, member *etcdtest.Member) {
 		t.Fatal(err)
 	}
 	raw, err := os.ReadFile(path)
-	if err != nil || int64(len(raw)) != saved.Size || told != saved.Size || saved.Revision != 6 || saved.Version != "3.6.16" {
+	if err != nil || int64(len(raw)) != saved.Size || told != saved.Size || saved.Revision != 6 || saved.Version != etcdtest.Version {
 		t.Fatalf("%d bytes, %d told, %+v, error %v", len(raw), told, saved, err)
 	}
 	sum := sha256.Sum256(raw[:len(raw)-32])
@@ -178,7 +178,7 @@ func verifies(t *testing.T, o *Operator) {
 	for base := int64(6); base < 9; base++ {
 		var raw strings.Builder
 		d := delta.Delta{Header: delta.Header{Cluster: "main", UID: "u", Generation: 1, Base: base, Last: base + 1, Events: 1, Taken: until}}
-		d.Changes = []mvccpb.Event{{Type: mvccpb.PUT, Kv: &mvccpb.KeyValue{Key: []byte("later"), Value: []byte("x"), CreateRevision: 7, ModRevision: base + 1, Version: base - 5}}}
+		d.Changes = []*mvccpb.Event{{Type: mvccpb.Event_PUT, Kv: &mvccpb.KeyValue{Key: []byte("later"), Value: []byte("x"), CreateRevision: 7, ModRevision: base + 1, Version: base - 5}}}
 		if err := delta.Write(&raw, &d); err != nil {
 			t.Fatal(err)
 		}

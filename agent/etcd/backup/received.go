@@ -12,6 +12,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
 
 	"rekindle/agent/etcd/boltpages"
 	"rekindle/agent/watchdog"
@@ -98,7 +99,7 @@ func (r *Received) inspect(visit func(key, value []byte)) error {
 
 		return tx.Bucket(schema.Key.Name()).ForEach(func(_, stored []byte) error {
 			var kv mvccpb.KeyValue
-			if err := kv.Unmarshal(stored); err != nil {
+			if err := proto.Unmarshal(stored, &kv); err != nil {
 				return err
 			}
 			visit(kv.Key, kv.Value)

@@ -76,7 +76,7 @@ func TestTake(t *testing.T) {
 	if manifest.StorageVersion != status.Version {
 		t.Errorf("storage version %q, etcdutl says %q", manifest.StorageVersion, status.Version)
 	}
-	if manifest.Members != 1 || manifest.EtcdVersion != "3.6.16" || manifest.Member != member.Name {
+	if manifest.Members != 1 || manifest.EtcdVersion != etcdtest.Version || manifest.Member != member.Name {
 		t.Errorf("%d voters, etcd %s, member %s", manifest.Members, manifest.EtcdVersion, manifest.Member)
 	}
 	list, err := etcd.MemberList(t.Context())

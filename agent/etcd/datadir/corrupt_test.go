@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 const pageSize = 4096
@@ -95,8 +96,8 @@ var ofDatabase = []damage{
 	{name: "lease that is none", do: inBucket("lease", "12345678", "\xff\xff"), want: Torn, why: "bucket lease"},
 	{name: "member that is none", do: inBucket("members", "zz", "{}"), want: Torn, why: "bucket members"},
 	{name: "member with nonsense", do: inBucket("members", "1f", "{"), want: Torn, why: "member 1f"},
-	{name: "storage of a newer etcd", do: inBucket("meta", "storageVersion", "3.7.0"), err: "install a newer agent"},
-	{name: "cluster of a newer etcd", do: inBucket("cluster", "clusterVersion", "3.7.0"), err: "install a newer agent"},
+	{name: "storage of a newer etcd", do: inBucket("meta", "storageVersion", "3.8.0"), err: "install a newer agent"},
+	{name: "cluster of a newer etcd", do: inBucket("cluster", "clusterVersion", "3.8.0"), err: "install a newer agent"},
 	{name: "version that is none", do: inBucket("cluster", "clusterVersion", "new"), want: Torn, why: "no version"},
 	{name: "db of another cluster", do: func(t *testing.T, data, other string) {
 		change(t, dbPath(data), func([]byte) []byte { return read(t, dbPath(other)) })
@@ -178,6 +179,11 @@ var ofLog = []damage{
 	}), want: Torn, why: "ends at 5"},
 	{name: "no snapshot", do: func(t *testing.T, data, _ string) { remove(t, snapshots(t, data)...) }, want: Sound},
 	{name: "no snapshot and no first log file", do: func(t *testing.T, data, _ string) {
+		remove(t, snapshots(t, data)...)
+		remove(t, walFiles(t, data)[0])
+	}, want: Sound},
+	{name: "no snapshot and no first log file, before 3.7", do: func(t *testing.T, data, other string) {
+		inBucket("cluster", "clusterVersion", "3.6.0")(t, data, other)
 		remove(t, snapshots(t, data)...)
 		remove(t, walFiles(t, data)[0])
 	}, want: Torn, why: "the log begins at"},
@@ -271,13 +277,13 @@ func addEntry(request string) func(*testing.T, string, string) {
 		m, err := openMember(data)
 		must(t, nil, err)
 		defer m.close()
-		entry := raftpb.Entry{Term: m.end().Term, Index: m.end().Index + 1, Data: []byte(request)}
-		body, err := entry.Marshal()
+		entry := &raftpb.Entry{Term: new(m.end().Term), Index: new(m.end().Index + 1), Data: []byte(request)}
+		body, err := proto.Marshal(entry)
 		must(t, nil, err)
 		onLog(2, func(b []byte) []byte {
 			end, table := tail(b), crc32.MakeTable(crc32.Castagnoli)
-			record := walpb.Record{Type: 2, Crc: crc32.Update(lastSum(b), table, body), Data: body}
-			frame, err := record.Marshal()
+			record := &walpb.Record{Type: new(int64(2)), Crc: new(crc32.Update(lastSum(b), table, body)), Data: body}
+			frame, err := proto.Marshal(record)
 			must(t, nil, err)
 			out := binary.LittleEndian.AppendUint64(b[:end:end], uint64(len(frame)))
 			return append(append(out, frame...), make([]byte, 512)...)
@@ -290,10 +296,10 @@ func lastSum(b []byte) (sum uint32) {
 	for at := 0; at < tail(b); {
 		length := binary.LittleEndian.Uint64(b[at:])
 		var r walpb.Record
-		if err := r.Unmarshal(b[at+8:][:length&(1<<56-1)]); err != nil {
+		if err := proto.Unmarshal(b[at+8:][:length&(1<<56-1)], &r); err != nil {
 			panic(err)
 		}
-		sum = r.Crc
+		sum = r.GetCrc()
 		at += 8 + int(length&(1<<56-1))
 		if int64(length) < 0 {
 			at += int(length >> 56 & 7)

@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"rekindle/agent/etcd/boltpages"
 	"rekindle/agent/osfile"
@@ -34,6 +35,7 @@ type database struct {
 	revision int64
 	members  []membership.Member // a member has no name until it has published one
 	removed  map[uint64]bool
+	versions versions
 }
 
 // lockTimeout bounds the wait for the database lock. It must exceed bbolt's retry interval of 50 ms.
@@ -63,6 +65,7 @@ func readDatabase(path string) (*database, error) {
 		if first != nil {
 			return first
 		}
+		d.versions = readVersions(tx)
 		return d.read(tx)
 	})
 	return d, err
@@ -186,8 +189,7 @@ func (d *database) readKeys() func(k, v []byte) error {
 		}
 		lastMain, lastSub = main, sub
 		d.revision = max(d.revision, main)
-		kv.Reset()
-		if err := kv.Unmarshal(v); err != nil {
+		if err := proto.Unmarshal(v, &kv); err != nil {
 			return fmt.Errorf("revision %d.%d: %w", main, sub, err)
 		}
 		return nil
@@ -198,12 +200,12 @@ func readLease(k, v []byte) error {
 	if len(k) != 8 {
 		return fmt.Errorf("%.40x is not a lease ID", k)
 	}
-	return new(leasepb.Lease).Unmarshal(v)
+	return proto.Unmarshal(v, new(leasepb.Lease))
 }
 
-func readAlarm(k, _ []byte) error { return new(etcdserverpb.AlarmMember).Unmarshal(k) }
-func readUser(_, v []byte) error  { return new(authpb.User).Unmarshal(v) }
-func readRole(_, v []byte) error  { return new(authpb.Role).Unmarshal(v) }
+func readAlarm(k, _ []byte) error { return proto.Unmarshal(k, new(etcdserverpb.AlarmMember)) }
+func readUser(_, v []byte) error  { return proto.Unmarshal(v, new(authpb.User)) }
+func readRole(_, v []byte) error  { return proto.Unmarshal(v, new(authpb.Role)) }
 
 func readAuth(k, v []byte) error {
 	if string(k) == string(schema.AuthRevisionKeyName) && len(v) != 8 {

@@ -161,7 +161,7 @@ func mostAdvanced(t *testing.T, c *etcdtest.Cluster, leader *etcdtest.Member) (b
 		must(t, nil, err)
 		if end := seen.end(); furthest.Less(end) {
 			best, furthest = dir, end
-			if seen.wal.state.Commit == end.Index {
+			if seen.wal.state.GetCommit() == end.Index {
 				best = ""
 			}
 		}
@@ -290,7 +290,7 @@ func TestWhatAKilledEtcdLeavesIsSound(t *testing.T) {
 
 	m, err := openMember(Data(dir))
 	must(t, nil, err)
-	ahead := m.db.index > m.wal.state.Commit
+	ahead := m.db.index > m.wal.state.GetCommit()
 	m.close()
 	if !ahead {
 		t.Error("the database is not ahead of the log: this test shows nothing")

@@ -14,6 +14,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // scratch is a directory that lasts as long as the tests.
@@ -89,7 +90,7 @@ func keys(t testing.TB, path string) map[string]string {
 	err = db.View(func(tx *bolt.Tx) error {
 		return tx.Bucket([]byte("key")).ForEach(func(k, v []byte) error {
 			var kv mvccpb.KeyValue
-			if err := kv.Unmarshal(v); err != nil {
+			if err := proto.Unmarshal(v, &kv); err != nil {
 				return err
 			}
 			if len(k) == 18 {

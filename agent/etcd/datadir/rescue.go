@@ -10,10 +10,6 @@ import (
 	"strconv"
 
 	bolt "go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/server/v3/etcdserver"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v2store"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
@@ -38,6 +34,9 @@ func rescueJob(ctx context.Context, dir string) (report, error) {
 	err = m.rebuild(ctx, scratch)
 	if err == nil {
 		err = serve(ctx, scratch, m.name())
+	}
+	if err == nil {
+		err = update(dbPath(scratch), m.db.versions.write)
 	}
 	if err == nil {
 		err = m.checkApplied(scratch)
@@ -87,19 +86,24 @@ func (m *member) begin() (Position, error) {
 	if m.db.index > 0 {
 		return Position{Term: m.term(m.db.index), Index: m.db.index}, nil
 	}
-	if len(m.entries) == 0 || m.entries[0].Type == raftpb.EntryNormal && len(m.entries[0].Data) > 0 {
+	if len(m.entries) == 0 || m.entries[0].GetType() == raftpb.EntryNormal && len(m.entries[0].Data) > 0 {
 		return Position{}, errors.New("its log does not begin with a member")
 	}
-	return Position{Term: m.entries[0].Term, Index: 1}, nil
+	return Position{Term: m.entries[0].GetTerm(), Index: 1}, nil
 }
 
-// makeSoleMember makes the member the only one in the copy of its database.
-func (m *member) makeSoleMember(path string, begin Position) error {
+// update changes a database in one transaction.
+func update(path string, change func(*bolt.Tx) error) error {
 	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: lockTimeout, NoFreelistSync: true, FreelistType: bolt.FreelistMapType})
 	if err != nil {
 		return err
 	}
-	err = db.Update(func(tx *bolt.Tx) error {
+	return errors.Join(db.Update(change), db.Close())
+}
+
+// makeSoleMember makes the member the only one in the copy of its database.
+func (m *member) makeSoleMember(path string, begin Position) error {
+	return update(path, func(tx *bolt.Tx) error {
 		meta, err := tx.CreateBucketIfNotExists(schema.Meta.Name())
 		if err != nil {
 			return err
@@ -125,7 +129,6 @@ func (m *member) makeSoleMember(path string, begin Position) error {
 		}
 		return tx.Bucket(schema.Members.Name()).Put([]byte(strconv.FormatUint(id, 16)), record)
 	})
-	return errors.Join(err, db.Close())
 }
 
 // writeLog writes a log that begins with a snapshot of one voter and has all entries after it, as committed.
@@ -137,44 +140,27 @@ func (m *member) writeLog(scratch string, begin Position) error {
 	}
 	end := m.end()
 	for _, e := range m.entries {
-		if e.Index > begin.Index {
-			if err := w.Save(raftpb.HardState{}, []raftpb.Entry{withoutMembers(e)}); err != nil {
+		if e.GetIndex() > begin.Index {
+			if err := w.Save(&raftpb.HardState{}, []*raftpb.Entry{withoutMembers(e)}); err != nil {
 				return errors.Join(err, w.Close())
 			}
 		}
 	}
-	err = w.Save(raftpb.HardState{Term: max(end.Term, m.wal.state.Term), Commit: end.Index}, nil)
+	err = w.Save(&raftpb.HardState{Term: new(max(end.Term, m.wal.state.GetTerm())), Commit: new(end.Index)}, nil)
 	if err == nil {
-		err = m.writeSnapshot(w, snapDir(scratch), begin)
+		voter := &raftpb.ConfState{Voters: []uint64{m.wal.node}}
+		err = w.SaveSnapshot(&walpb.Snapshot{Index: &begin.Index, Term: &begin.Term, ConfState: voter})
 	}
 	return errors.Join(err, w.Close())
 }
 
-func (m *member) writeSnapshot(w *wal.WAL, dir string, begin Position) error {
-	store, err := v2store.New(etcdserver.StoreClusterPrefix, etcdserver.StoreKeysPrefix).Save()
-	if err != nil {
-		return err
+// withoutMembers empties the entries about members, and those of the v2 API. Such entries change no keys.
+func withoutMembers(e *raftpb.Entry) *raftpb.Entry {
+	request, err := requestOf(e)
+	if err != nil || request != nil && request.ClusterMemberAttrSet == nil {
+		return e
 	}
-	voter := raftpb.ConfState{Voters: []uint64{m.wal.node}}
-	err = snap.New(quietLogger(), dir).SaveSnap(raftpb.Snapshot{
-		Data:     store,
-		Metadata: raftpb.SnapshotMetadata{ConfState: voter, Index: begin.Index, Term: begin.Term},
-	})
-	if err != nil {
-		return err
-	}
-	return w.SaveSnapshot(walpb.Snapshot{Index: begin.Index, Term: begin.Term, ConfState: &voter})
-}
-
-// withoutMembers turns a membership entry into an empty one. Such entries change no keys.
-func withoutMembers(e raftpb.Entry) raftpb.Entry {
-	if e.Type == raftpb.EntryNormal {
-		var request etcdserverpb.InternalRaftRequest
-		if len(e.Data) == 0 || request.Unmarshal(e.Data) != nil || request.ClusterMemberAttrSet == nil {
-			return e
-		}
-	}
-	return raftpb.Entry{Term: e.Term, Index: e.Index, Type: raftpb.EntryNormal}
+	return &raftpb.Entry{Term: e.Term, Index: e.Index}
 }
 
 // checkApplied checks that the whole log was applied to the new database.

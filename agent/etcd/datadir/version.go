@@ -5,9 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"rekindle/agent/config"
 )
 
 // newerVersionError is the error for data written by a newer etcd than this agent supports. Such data is neither sound nor torn.
@@ -18,7 +19,7 @@ func (n newerVersionError) Error() string {
 		string(n), version.APIVersion)
 }
 
-// checkVersion rejects a version, such as "3.7.0", from a later minor release than the linked etcd library.
+// checkVersion rejects a version, such as "4.0.0", from a later minor release than the linked etcd library.
 func checkVersion(what, text string) error {
 	major, minor, err := parseVersion(text)
 	if err != nil {
@@ -40,10 +41,10 @@ func CheckForeignVersion(text string) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("its version of etcd is %.40q: %w", text, err)
-	case major < 3 || major == 3 && minor < 5:
-		return fmt.Errorf("it has etcd %d.%d: upgrade it to 3.5 first, one minor version at a time", major, minor)
+	case major < 3 || major == 3 && minor < config.OldestEtcdMinor:
+		return fmt.Errorf("it has etcd %d.%d: upgrade it to 3.%d first, one minor version at a time", major, minor, config.OldestEtcdMinor)
 	case checkVersion("", text) != nil:
-		return fmt.Errorf("it has etcd %d.%d, and masters can restore up to %s: downgrade it first, as docs/moving-in.md says",
+		return fmt.Errorf("it has etcd %d.%d, and masters can restore up to %s: use a newer rekindle, or downgrade etcd first",
 			major, minor, version.APIVersion)
 	}
 	return nil
@@ -62,22 +63,15 @@ func parseVersion(text string) (major, minor int, err error) {
 
 // checkEntryVersion rejects entries that this etcd cannot apply because a newer version wrote them. Their checksum is valid, so they
 // are not damaged.
-func checkEntryVersion(e raftpb.Entry) error {
-	if e.Type != raftpb.EntryNormal || len(e.Data) == 0 {
-		return nil
+func checkEntryVersion(e *raftpb.Entry) error {
+	request, err := requestOf(e)
+	if err != nil {
+		return newerVersionError(fmt.Sprintf("entry %d of the log cannot be read", e.GetIndex()))
 	}
-	var request etcdserverpb.InternalRaftRequest
-	if err := request.Unmarshal(e.Data); err != nil {
-		var old etcdserverpb.Request // the format of the v2 API
-		if old.Unmarshal(e.Data) == nil {
-			return nil
-		}
-		return newerVersionError(fmt.Sprintf("entry %d of the log cannot be read", e.Index))
+	if len(request.ProtoReflect().GetUnknown()) > 0 {
+		return newerVersionError(fmt.Sprintf("entry %d of the log is of a newer kind", e.GetIndex()))
 	}
-	if len(request.XXX_unrecognized) > 0 {
-		return newerVersionError(fmt.Sprintf("entry %d of the log is of a newer kind", e.Index))
-	}
-	if set := request.ClusterVersionSet; set != nil {
+	if set := request.GetClusterVersionSet(); set != nil {
 		return checkVersion("the cluster's version", set.Ver)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // walContents is etcd's write-ahead log (WAL), as read from its files.
@@ -26,7 +27,7 @@ type walContents struct {
 	metadata []byte
 	node     uint64 // the ID of the member that owns the log
 	state    raftpb.HardState
-	snaps    []walpb.Snapshot // the committed snapshots
+	snaps    []*walpb.Snapshot // the committed snapshots
 }
 
 type walFile struct {
@@ -47,85 +48,84 @@ func readWAL(dir string) (*walContents, error) {
 		return nil, tornf("%s: no metadata record", filepath.Base(files[0].path))
 	}
 	var metadata etcdserverpb.Metadata
-	if err := metadata.Unmarshal(j.metadata); err != nil {
+	if err := proto.Unmarshal(j.metadata, &metadata); err != nil {
 		return nil, tornf("metadata record: %v", err)
 	}
-	j.node = metadata.NodeID
-	j.snaps = slices.DeleteFunc(j.snaps, func(s walpb.Snapshot) bool { return s.Index > j.state.Commit })
+	j.node = metadata.GetNodeID()
+	j.snaps = slices.DeleteFunc(j.snaps, func(s *walpb.Snapshot) bool { return s.GetIndex() > j.state.GetCommit() })
 	return j, nil
 }
 
 // readRecord processes the records that are not entries.
 func (j *walContents) readRecord(r *walpb.Record) error {
-	switch r.Type {
+	switch r.GetType() {
 	case wal.MetadataType:
 		if j.metadata != nil && !bytes.Equal(j.metadata, r.Data) {
 			return errors.New("it belongs to a different member than the previous file")
 		}
 		j.metadata = append([]byte{}, r.Data...)
 	case wal.StateType:
-		j.state = raftpb.HardState{}
-		return j.state.Unmarshal(r.Data)
+		return proto.Unmarshal(r.Data, &j.state)
 	case wal.SnapshotType:
 		var s walpb.Snapshot
-		if err := s.Unmarshal(r.Data); err != nil {
+		if err := proto.Unmarshal(r.Data, &s); err != nil {
 			return err
 		}
-		j.snaps = append(j.snaps, s)
+		j.snaps = append(j.snaps, &s)
 	case wal.EntryType, wal.CrcType:
 	default:
-		return fmt.Errorf("a record of unknown type %d", r.Type)
+		return fmt.Errorf("a record of unknown type %d", r.GetType())
 	}
 	return nil
 }
 
 // entries returns the entries after a snapshot, without those that were later overwritten. It drops the payload of normal entries up to
 // applied.
-func (j *walContents) entries(after walpb.Snapshot, applied uint64) ([]raftpb.Entry, error) {
+func (j *walContents) entries(after *walpb.Snapshot, applied uint64) ([]*raftpb.Entry, error) {
 	from := len(j.files) - 1
-	for from >= 0 && j.files[from].first > after.Index {
+	for from >= 0 && j.files[from].first > after.GetIndex() {
 		from--
 	}
 	if from < 0 {
-		return nil, tornf("the log begins at %d, and the snapshot ends at %d", j.files[0].first, after.Index)
+		return nil, tornf("the log begins at %d, and the snapshot ends at %d", j.files[0].first, after.GetIndex())
 	}
-	var entries []raftpb.Entry
+	var entries []*raftpb.Entry
 	known := false
 	err := scan(j.files[from:], func(r *walpb.Record) error {
-		switch r.Type {
+		switch r.GetType() {
 		case wal.SnapshotType:
 			var s walpb.Snapshot
-			if err := s.Unmarshal(r.Data); err != nil {
+			if err := proto.Unmarshal(r.Data, &s); err != nil {
 				return err
 			}
-			if s.Index == after.Index && s.Term != after.Term {
-				return fmt.Errorf("the snapshot at %d is of term %d, not %d", s.Index, s.Term, after.Term)
+			if s.GetIndex() == after.GetIndex() && s.GetTerm() != after.GetTerm() {
+				return fmt.Errorf("the snapshot at %d is of term %d, not %d", s.GetIndex(), s.GetTerm(), after.GetTerm())
 			}
-			known = known || s.Index == after.Index
+			known = known || s.GetIndex() == after.GetIndex()
 		case wal.EntryType:
 			var e raftpb.Entry
-			if err := e.Unmarshal(r.Data); err != nil {
+			if err := proto.Unmarshal(r.Data, &e); err != nil {
 				return err
 			}
-			if e.Index <= after.Index {
+			if e.GetIndex() <= after.GetIndex() {
 				return nil
 			}
-			place := e.Index - after.Index - 1
+			place := e.GetIndex() - after.GetIndex() - 1
 			if place > uint64(len(entries)) {
-				return fmt.Errorf("entry %d follows entry %d", e.Index, after.Index+uint64(len(entries)))
+				return fmt.Errorf("entry %d follows entry %d", e.GetIndex(), after.GetIndex()+uint64(len(entries)))
 			}
-			if err := checkEntryVersion(e); err != nil {
+			if err := checkEntryVersion(&e); err != nil {
 				return err
 			}
-			if e.Type == raftpb.EntryNormal && e.Index <= applied {
+			if e.GetType() == raftpb.EntryNormal && e.GetIndex() <= applied {
 				e.Data = nil
 			}
-			entries = append(entries[:place], e)
+			entries = append(entries[:place], &e)
 		}
 		return nil
 	})
 	if err == nil && !known {
-		err = tornf("the log has no record of the snapshot at %d", after.Index)
+		err = tornf("the log has no record of the snapshot at %d", after.GetIndex())
 	}
 	return entries, err
 }
@@ -181,7 +181,7 @@ func scanFile(path string, sum *uint32, each func(*walpb.Record) error) error {
 	var r walpb.Record
 	for begun := false; ; begun = true {
 		err := decoder.Decode(&r)
-		if !begun && (err != nil && isEnd(err) || err == nil && r.Type != wal.CrcType) {
+		if !begun && (err != nil && isEnd(err) || err == nil && r.GetType() != wal.CrcType) {
 			return tornf("it has no WAL header")
 		}
 		if errors.Is(err, io.EOF) {
@@ -191,11 +191,11 @@ func scanFile(path string, sum *uint32, each func(*walpb.Record) error) error {
 		if err != nil {
 			return err
 		}
-		if r.Type == wal.CrcType {
+		if r.GetType() == wal.CrcType {
 			if last := decoder.LastCRC(); last != 0 && r.Validate(last) != nil {
 				return tornf("it does not follow the previous file: records are missing")
 			}
-			decoder.UpdateCRC(r.Crc)
+			decoder.UpdateCRC(r.GetCrc())
 		}
 		if err := each(&r); err != nil {
 			return classify(fmt.Sprintf("the record before byte %d", decoder.LastOffset()), err)

@@ -19,7 +19,7 @@ type buffer struct {
 	freed chan struct{} // signalled when events were stored
 
 	mu       sync.Mutex
-	changes  []mvccpb.Event
+	changes  []*mvccpb.Event
 	last     int64 // revision of the last change that was added
 	waiting  int   // bytes in changes
 	inFlight int   // bytes that were cut and are not stored yet
@@ -42,9 +42,9 @@ func (b *buffer) add(events []*clientv3.Event) error {
 		at = e.Kv.ModRevision
 	}
 	for _, e := range events {
-		change := mvccpb.Event{Type: e.Type, Kv: e.Kv}
+		change := &mvccpb.Event{Type: e.Type, Kv: e.Kv}
 		b.changes = append(b.changes, change)
-		b.waiting += size(&change)
+		b.waiting += size(change)
 	}
 	b.last = at
 	send(b.moved)
@@ -56,12 +56,12 @@ func (b *buffer) add(events []*clientv3.Event) error {
 
 // cut removes and returns whole revisions, up to half the limit but at least one. If events remain, it requests another flush right away.
 // The previous cut must have been stored.
-func (b *buffer) cut() (changes []mvccpb.Event, last int64) {
+func (b *buffer) cut() (changes []*mvccpb.Event, last int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	end, bytes := 0, 0
 	for i := range b.changes {
-		bytes += size(&b.changes[i])
+		bytes += size(b.changes[i])
 		if bytes > min(b.limit, MaxSize)/2 && end > 0 {
 			break
 		}

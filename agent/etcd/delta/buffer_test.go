@@ -68,7 +68,7 @@ func TestBufferCutsBetweenRevisions(t *testing.T) {
 				bytes := 0
 				for i := range changes {
 					got = append(got, changes[i].Kv.ModRevision)
-					bytes += size(&changes[i])
+					bytes += size(changes[i])
 				}
 				if changes[0].Kv.ModRevision != at+1 || changes[len(changes)-1].Kv.ModRevision != last {
 					t.Fatalf("seed %d: cut %d..%d after %d", seed, changes[0].Kv.ModRevision, last, at)

@@ -36,8 +36,8 @@ var (
 // Delta is everything that was written after revision Base, up to and including Last.
 type Delta struct {
 	Header
-	Changes []mvccpb.Event // ordered by revision, then by position in the transaction; without PrevKv
-	Leases  []Lease        // the leases alive at Last, sorted by ID; see Settled
+	Changes []*mvccpb.Event // ordered by revision, then by position in the transaction; without PrevKv
+	Leases  []Lease         // the leases alive at Last, sorted by ID; see Settled
 }
 
 // Header identifies a delta's lineage and revision range.
@@ -76,7 +76,7 @@ const overhead = 200
 
 // size returns the memory that an event uses, in bytes.
 func size(e *mvccpb.Event) int {
-	return overhead + len(e.Kv.Key) + len(e.Kv.Value) + len(e.Kv.XXX_unrecognized)
+	return overhead + len(e.Kv.Key) + len(e.Kv.Value) + len(e.Kv.ProtoReflect().GetUnknown())
 }
 
 // Check validates a delta: every revision in (Base, Last] has events, in order, and each event is one that etcd could have produced.
@@ -89,7 +89,7 @@ func (d *Delta) Check() error {
 	}
 	at, bytes := d.Base, 0
 	for i := range d.Changes {
-		e := &d.Changes[i]
+		e := d.Changes[i]
 		if err := checkEvent(e); err != nil {
 			return fmt.Errorf("event %d: %w", i, err)
 		}
@@ -122,12 +122,12 @@ func checkEvent(e *mvccpb.Event) error {
 		return fmt.Errorf("missing key, or unexpected previous value: %w", ErrDamaged)
 	}
 	switch e.Type {
-	case mvccpb.PUT:
+	case mvccpb.Event_PUT:
 		if kv.CreateRevision < 1 || kv.CreateRevision > kv.ModRevision || kv.Version < 1 {
 			return fmt.Errorf("key %q: version %d, created at %d, changed at %d: %w",
 				kv.Key, kv.Version, kv.CreateRevision, kv.ModRevision, ErrDamaged)
 		}
-	case mvccpb.DELETE:
+	case mvccpb.Event_DELETE:
 		if kv.CreateRevision != 0 || kv.Version != 0 || kv.Lease != 0 || len(kv.Value) != 0 {
 			return fmt.Errorf("key %q: a deletion must have only a key: %w", kv.Key, ErrDamaged)
 		}

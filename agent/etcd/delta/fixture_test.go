@@ -123,12 +123,12 @@ func sample(random *rand.Rand, base int64, n int) *Delta {
 	return d
 }
 
-func change(random *rand.Rand, rev int64) mvccpb.Event {
+func change(random *rand.Rand, rev int64) *mvccpb.Event {
 	key := []byte{'k', byte('a' + random.IntN(26))}
 	if random.IntN(4) == 0 {
-		return mvccpb.Event{Type: mvccpb.DELETE, Kv: &mvccpb.KeyValue{Key: key, ModRevision: rev}}
+		return &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: key, ModRevision: rev}}
 	}
-	return mvccpb.Event{Kv: &mvccpb.KeyValue{
+	return &mvccpb.Event{Kv: &mvccpb.KeyValue{
 		Key: key, Value: bytes.Repeat([]byte{byte(random.IntN(256))}, random.IntN(100)),
 		CreateRevision: 1 + random.Int64N(rev), ModRevision: rev, Version: 1 + random.Int64N(9), Lease: random.Int64N(3),
 	}}

@@ -18,9 +18,10 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/zeebo/blake3"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
-var same = cmpopts.EquateEmpty()
+var same = cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(proto.Equal)}
 
 func TestFormatKeepsADelta(t *testing.T) {
 	for seed := range 40 {
@@ -40,28 +41,28 @@ func TestFormatKeepsADelta(t *testing.T) {
 }
 
 func TestWriteRefuses(t *testing.T) {
-	put := func(rev int64) mvccpb.Event {
-		return mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("k"), CreateRevision: 1, ModRevision: rev, Version: 1}}
+	put := func(rev int64) *mvccpb.Event {
+		return &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("k"), CreateRevision: 1, ModRevision: rev, Version: 1}}
 	}
-	drop := func(rev int64, version int64) mvccpb.Event {
-		return mvccpb.Event{Type: mvccpb.DELETE, Kv: &mvccpb.KeyValue{Key: []byte("k"), ModRevision: rev, Version: version}}
+	drop := func(rev int64, version int64) *mvccpb.Event {
+		return &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte("k"), ModRevision: rev, Version: version}}
 	}
 	large := put(6)
 	large.Kv.Value = make([]byte, MaxSize)
 	for name, d := range map[string]Delta{
-		"a hole":                   {Changes: []mvccpb.Event{put(6), put(8)}, Header: Header{Base: 5, Last: 8}},
-		"backwards":                {Changes: []mvccpb.Event{put(6), put(7), put(6)}, Header: Header{Base: 5, Last: 7}},
-		"begins at the base":       {Changes: []mvccpb.Event{put(5), put(6)}, Header: Header{Base: 5, Last: 6}},
-		"begins late":              {Changes: []mvccpb.Event{put(7)}, Header: Header{Base: 5, Last: 7}},
-		"ends early":               {Changes: []mvccpb.Event{put(6)}, Header: Header{Base: 5, Last: 7}},
-		"ends late":                {Changes: []mvccpb.Event{put(6), put(7)}, Header: Header{Base: 5, Last: 6}},
+		"a hole":                   {Changes: []*mvccpb.Event{put(6), put(8)}, Header: Header{Base: 5, Last: 8}},
+		"backwards":                {Changes: []*mvccpb.Event{put(6), put(7), put(6)}, Header: Header{Base: 5, Last: 7}},
+		"begins at the base":       {Changes: []*mvccpb.Event{put(5), put(6)}, Header: Header{Base: 5, Last: 6}},
+		"begins late":              {Changes: []*mvccpb.Event{put(7)}, Header: Header{Base: 5, Last: 7}},
+		"ends early":               {Changes: []*mvccpb.Event{put(6)}, Header: Header{Base: 5, Last: 7}},
+		"ends late":                {Changes: []*mvccpb.Event{put(6), put(7)}, Header: Header{Base: 5, Last: 6}},
 		"last before base":         {Header: Header{Base: 5, Last: 4}},
 		"no base":                  {Header: Header{}},
-		"no key":                   {Changes: []mvccpb.Event{{Kv: &mvccpb.KeyValue{ModRevision: 6, CreateRevision: 1, Version: 1}}}, Header: Header{Base: 5, Last: 6}},
-		"nothing":                  {Changes: []mvccpb.Event{{}}, Header: Header{Base: 5, Last: 6}},
-		"kind":                     {Changes: []mvccpb.Event{{Type: 2, Kv: put(6).Kv}}, Header: Header{Base: 5, Last: 6}},
-		"a deletion with contents": {Changes: []mvccpb.Event{drop(6, 1)}, Header: Header{Base: 5, Last: 6}},
-		"too large":                {Changes: []mvccpb.Event{large}, Header: Header{Base: 5, Last: 6}},
+		"no key":                   {Changes: []*mvccpb.Event{{Kv: &mvccpb.KeyValue{ModRevision: 6, CreateRevision: 1, Version: 1}}}, Header: Header{Base: 5, Last: 6}},
+		"nothing":                  {Changes: []*mvccpb.Event{{}}, Header: Header{Base: 5, Last: 6}},
+		"kind":                     {Changes: []*mvccpb.Event{{Type: 2, Kv: put(6).Kv}}, Header: Header{Base: 5, Last: 6}},
+		"a deletion with contents": {Changes: []*mvccpb.Event{drop(6, 1)}, Header: Header{Base: 5, Last: 6}},
+		"too large":                {Changes: []*mvccpb.Event{large}, Header: Header{Base: 5, Last: 6}},
 		"leases out of order":      {Header: Header{Base: 5, Last: 5}, Leases: []Lease{{ID: 2, TTL: 1}, {ID: 1, TTL: 1}}},
 		"lease zero":               {Header: Header{Base: 5, Last: 5}, Leases: []Lease{{TTL: 1}}},
 		"more left than granted":   {Header: Header{Base: 5, Last: 5}, Leases: []Lease{{ID: 1, TTL: 1, Remaining: 2}}},
@@ -70,7 +71,7 @@ func TestWriteRefuses(t *testing.T) {
 			t.Errorf("%s: error %v, want ErrDamaged", name, err)
 		}
 	}
-	if err := Write(io.Discard, &Delta{Changes: []mvccpb.Event{put(6), drop(6, 0), put(7)}, Header: Header{Base: 5, Last: 7}}); err != nil {
+	if err := Write(io.Discard, &Delta{Changes: []*mvccpb.Event{put(6), drop(6, 0), put(7)}, Header: Header{Base: 5, Last: 7}}); err != nil {
 		t.Errorf("a good one: %v", err)
 	}
 }

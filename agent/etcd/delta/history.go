@@ -29,7 +29,7 @@ func (r *run) checkHistory(ctx context.Context) error {
 		return err
 	}
 	for _, change := range slices.Backward(last.Changes) {
-		if change.Type == mvccpb.PUT { // a deletion leaves nothing to compare
+		if change.Type == mvccpb.Event_PUT { // a deletion leaves nothing to compare
 			return r.checkWrite(ctx, change)
 		}
 	}
@@ -37,7 +37,7 @@ func (r *run) checkHistory(ctx context.Context) error {
 }
 
 // checkWrite returns an error unless etcd also contains the stored write.
-func (r *run) checkWrite(ctx context.Context, write mvccpb.Event) error {
+func (r *run) checkWrite(ctx context.Context, write *mvccpb.Event) error {
 	key, at := string(write.Kv.Key), write.Kv.ModRevision
 	answer, err := r.Client.Get(ctx, key, clientv3.WithRev(at))
 	switch {
@@ -45,7 +45,7 @@ func (r *run) checkWrite(ctx context.Context, write mvccpb.Event) error {
 		return fmt.Errorf("revision %d is compacted, so it cannot be compared with what is stored: %w", at, ErrGap)
 	case err != nil && !errors.Is(err, rpctypes.ErrFutureRev):
 		return fmt.Errorf("querying etcd for revision %d: %w", at, err)
-	case err == nil && len(answer.Kvs) == 1 && equal([]mvccpb.Event{{Kv: answer.Kvs[0]}}, []mvccpb.Event{write}):
+	case err == nil && len(answer.Kvs) == 1 && equal([]*mvccpb.Event{{Kv: answer.Kvs[0]}}, []*mvccpb.Event{write}):
 		return nil
 	}
 	return r.staleDataError("revision %d of %q differs from the stored one", at, key)

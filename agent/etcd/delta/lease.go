@@ -64,7 +64,7 @@ func (l *leases) list(ctx context.Context) {
 // alive returns every lease that was alive at the last of changes, and possibly some that ended since the previous delta. Each such lease
 // is in the previous list (made before these changes were complete) or the current one, or it was granted and revoked between the two;
 // then changes refer to it if it has keys. all is false if either list failed.
-func (l *leases) alive(ctx context.Context, changes []mvccpb.Event) (alive []Lease, all bool) {
+func (l *leases) alive(ctx context.Context, changes []*mvccpb.Event) (alive []Lease, all bool) {
 	earlier, before := l.listed, l.fresh
 	l.list(ctx)
 	ids := map[int64]bool{}

@@ -26,8 +26,8 @@ func revoke(t *testing.T, client *clientv3.Client, id int64) {
 }
 
 // attached returns a put of a key attached to the given lease.
-func attached(id int64) []mvccpb.Event {
-	return []mvccpb.Event{{Kv: &mvccpb.KeyValue{Key: []byte("k"), ModRevision: 2, CreateRevision: 2, Version: 1, Lease: id}}}
+func attached(id int64) []*mvccpb.Event {
+	return []*mvccpb.Event{{Kv: &mvccpb.KeyValue{Key: []byte("k"), ModRevision: 2, CreateRevision: 2, Version: 1, Lease: id}}}
 }
 
 // Every lease that was alive at the last change is listed, even though etcd is queried later.

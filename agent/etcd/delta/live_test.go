@@ -22,6 +22,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/etcdtest"
@@ -244,18 +245,18 @@ func storage(t testing.TB, path string) (opened, func()) {
 }
 
 // contents returns the latest state of every key in a file, and the leases.
-func contents(t testing.TB, path string) (map[string]mvccpb.KeyValue, map[int64]leasepb.Lease) {
+func contents(t testing.TB, path string) (map[string]*mvccpb.KeyValue, map[int64]*leasepb.Lease) {
 	t.Helper()
-	keys, leases := map[string]mvccpb.KeyValue{}, map[int64]leasepb.Lease{}
+	keys, leases := map[string]*mvccpb.KeyValue{}, map[int64]*leasepb.Lease{}
 	db := open(t, path)
 	defer db.Close()
 	err := db.View(func(tx *bbolt.Tx) error {
 		err := tx.Bucket(schema.Key.Name()).ForEach(func(k, v []byte) error {
 			var kv mvccpb.KeyValue
-			if err := kv.Unmarshal(v); err != nil {
+			if err := proto.Unmarshal(v, &kv); err != nil {
 				return err
 			}
-			if keys[string(kv.Key)] = kv; len(k) > revisionSize {
+			if keys[string(kv.Key)] = &kv; len(k) > revisionSize {
 				delete(keys, string(kv.Key))
 			}
 			return nil
@@ -265,8 +266,8 @@ func contents(t testing.TB, path string) (map[string]mvccpb.KeyValue, map[int64]
 		}
 		return tx.Bucket(schema.Lease.Name()).ForEach(func(k, v []byte) error {
 			var l leasepb.Lease
-			err := l.Unmarshal(v)
-			leases[int64(binary.BigEndian.Uint64(k))] = l
+			err := proto.Unmarshal(v, &l)
+			leases[int64(binary.BigEndian.Uint64(k))] = &l
 			return err
 		})
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/zeebo/blake3"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // zstd window sizes of the encoder and the decoder, in bytes. The decoder accepts more so that the encoder's window can be raised later.
@@ -91,8 +92,8 @@ func readHeader(s io.Reader) (*Header, error) {
 }
 
 // readEvents reads n events, whose total size must not exceed room bytes.
-func readEvents(r *bufio.Reader, n, room int) ([]mvccpb.Event, error) {
-	var all []mvccpb.Event
+func readEvents(r *bufio.Reader, n, room int) ([]*mvccpb.Event, error) {
+	var all []*mvccpb.Event
 	scratch := make([]byte, 16<<10)
 	for i := range n {
 		kind, err := r.ReadByte()
@@ -104,11 +105,11 @@ func readEvents(r *bufio.Reader, n, room int) ([]mvccpb.Event, error) {
 			return nil, fmt.Errorf("event %d of %d: %w", i, n, err)
 		}
 		var kv mvccpb.KeyValue
-		if err := kv.Unmarshal(raw); err != nil { // copies
+		if err := proto.Unmarshal(raw, &kv); err != nil { // copies
 			return nil, fmt.Errorf("event %d of %d: %w", i, n, err)
 		}
-		all = append(all, mvccpb.Event{Type: mvccpb.Event_EventType(kind), Kv: &kv})
-		room -= size(&all[i])
+		all = append(all, &mvccpb.Event{Type: mvccpb.Event_EventType(kind), Kv: &kv})
+		room -= size(all[i])
 	}
 	return all, nil
 }

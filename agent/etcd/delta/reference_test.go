@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -228,7 +227,7 @@ func served(t *testing.T, want, got *clientv3.Client, end int64) {
 		if err := errors.Join(err, also); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(a.Kvs, b.Kvs); diff != "" {
+		if diff := cmp.Diff(a.Kvs, b.Kvs, same); diff != "" {
 			t.Fatalf("keys at revision %d:\n%s", rev, diff)
 		}
 		compared++
@@ -291,11 +290,11 @@ func ends(t *testing.T, client *clientv3.Client, path string, rev int64, before,
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]mvccpb.KeyValue{}
+	want := map[string]*mvccpb.KeyValue{}
 	for _, kv := range answer.Kvs {
-		want[string(kv.Key)] = *kv
+		want[string(kv.Key)] = kv
 	}
-	if diff := cmp.Diff(want, keys, cmpopts.EquateEmpty()); diff != "" {
+	if diff := cmp.Diff(want, keys, same); diff != "" {
 		t.Fatalf("keys at revision %d:\n%s", rev, diff)
 	}
 	for id, ttl := range after {

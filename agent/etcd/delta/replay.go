@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
 )
 
 // Replay applies a delta to a database that no server has open, in one transaction, exactly as etcd's storage layer originally wrote it.
@@ -97,7 +98,7 @@ func appendRevision(to []byte, main, sub int64, deleted bool) []byte {
 	return to
 }
 
-func putChanges(tx *bbolt.Tx, all []mvccpb.Event, present int64) error {
+func putChanges(tx *bbolt.Tx, all []*mvccpb.Event, present int64) error {
 	keys := tx.Bucket(schema.Key.Name())
 	keys.FillPercent = 0.9 // as in etcd: the bucket is append-only
 	at, sub := int64(0), int64(0)
@@ -110,11 +111,11 @@ func putChanges(tx *bbolt.Tx, all []mvccpb.Event, present int64) error {
 		if kv.ModRevision != at {
 			at, sub = kv.ModRevision, 0
 		}
-		deleted := all[i].Type == mvccpb.DELETE
+		deleted := all[i].Type == mvccpb.Event_DELETE
 		if deleted {
 			kv = &mvccpb.KeyValue{Key: kv.Key} // watch events carry the revision, but stored tombstones do not
 		}
-		raw, err := kv.Marshal()
+		raw, err := proto.Marshal(kv)
 		if err != nil {
 			return fmt.Errorf("key %q: %w", kv.Key, err)
 		}
@@ -136,7 +137,7 @@ func putLeases(tx *bbolt.Tx, d *Delta) error {
 	for _, l := range d.Leases {
 		key := binary.BigEndian.AppendUint64(nil, uint64(l.ID))
 		alive[string(key)] = true
-		raw, err := leaseProto(l).Marshal()
+		raw, err := proto.Marshal(leaseProto(l))
 		if err != nil {
 			return fmt.Errorf("lease %x: %w", l.ID, err)
 		}

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
 )
 
 // database returns an etcd database at the given revision, with leases 1 and 9.
@@ -31,7 +32,7 @@ func database(t testing.TB, at int64) *bbolt.DB {
 			}
 		}
 		for _, id := range []int64{1, 9} {
-			raw, _ := (&leasepb.Lease{ID: id, TTL: 77}).Marshal()
+			raw, _ := proto.Marshal(&leasepb.Lease{ID: id, TTL: 77})
 			if err := tx.Bucket(schema.Lease.Name()).Put(binary.BigEndian.AppendUint64(nil, uint64(id)), raw); err != nil {
 				return err
 			}
@@ -151,19 +152,19 @@ func TestReplayRefusesWhatIsNotWhole(t *testing.T) {
 }
 
 func TestReplayPlacesChangesAsEtcdDoes(t *testing.T) {
-	d := &Delta{Header: Header{Base: 5, Last: 7, Events: 4, Settled: true}, Changes: []mvccpb.Event{
+	d := &Delta{Header: Header{Base: 5, Last: 7, Events: 4, Settled: true}, Changes: []*mvccpb.Event{
 		{Kv: &mvccpb.KeyValue{Key: []byte("a"), Value: []byte("1"), CreateRevision: 6, ModRevision: 6, Version: 1, Lease: 9}},
-		{Type: mvccpb.DELETE, Kv: &mvccpb.KeyValue{Key: []byte("b"), ModRevision: 6}},
+		{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte("b"), ModRevision: 6}},
 		{Kv: &mvccpb.KeyValue{Key: []byte("c"), CreateRevision: 3, ModRevision: 6, Version: 2}},
-		{Type: mvccpb.DELETE, Kv: &mvccpb.KeyValue{Key: []byte("a"), ModRevision: 7}},
+		{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte("a"), ModRevision: 7}},
 	}, Leases: []Lease{{ID: 9, TTL: 60, Remaining: 60}, {ID: 10, TTL: 600, Remaining: 30}, {ID: 11, TTL: 600}}}
 	db := database(t, 5)
 	if err := Replay(db, d); err != nil {
 		t.Fatal(err)
 	}
-	tomb := func(key string) []byte { raw, _ := (&mvccpb.KeyValue{Key: []byte(key)}).Marshal(); return raw }
-	value := func(i int) []byte { raw, _ := d.Changes[i].Kv.Marshal(); return raw }
-	lease := func(l leasepb.Lease) []byte { raw, _ := l.Marshal(); return raw }
+	tomb := func(key string) []byte { raw, _ := proto.Marshal(&mvccpb.KeyValue{Key: []byte(key)}); return raw }
+	value := func(i int) []byte { raw, _ := proto.Marshal(d.Changes[i].Kv); return raw }
+	lease := func(l *leasepb.Lease) []byte { raw, _ := proto.Marshal(l); return raw }
 	const zeros = "0000000000000000"
 	want := []string{
 		fmt.Sprintf("key 00000000000000055f%s 78", zeros),
@@ -171,9 +172,9 @@ func TestReplayPlacesChangesAsEtcdDoes(t *testing.T) {
 		fmt.Sprintf("key 00000000000000065f000000000000000174 %x", tomb("b")),
 		fmt.Sprintf("key 00000000000000065f0000000000000002 %x", value(2)),
 		fmt.Sprintf("key 00000000000000075f%s74 %x", zeros, tomb("a")),
-		fmt.Sprintf("lease 0000000000000009 %x", lease(leasepb.Lease{ID: 9, TTL: 60})),
-		fmt.Sprintf("lease 000000000000000a %x", lease(leasepb.Lease{ID: 10, TTL: 600, RemainingTTL: 30})),
-		fmt.Sprintf("lease 000000000000000b %x", lease(leasepb.Lease{ID: 11, TTL: 600, RemainingTTL: 1})),
+		fmt.Sprintf("lease 0000000000000009 %x", lease(&leasepb.Lease{ID: 9, TTL: 60})),
+		fmt.Sprintf("lease 000000000000000a %x", lease(&leasepb.Lease{ID: 10, TTL: 600, RemainingTTL: 30})),
+		fmt.Sprintf("lease 000000000000000b %x", lease(&leasepb.Lease{ID: 11, TTL: 600, RemainingTTL: 1})),
 	}
 	if diff := cmp.Diff(want, dump(t, db)); diff != "" {
 		t.Error(diff)

@@ -73,15 +73,15 @@ func (r *run) compare(ctx context.Context, key string, d *Delta) error {
 	return nil
 }
 
-func equal(a, b []mvccpb.Event) bool {
+func equal(a, b []*mvccpb.Event) bool {
 	if len(a) != len(b) {
 		return false
 	}
 	var left, right []byte
 	for i := range a {
 		var errs [2]error
-		left, errs[0] = appendEvent(left[:0], &a[i])
-		right, errs[1] = appendEvent(right[:0], &b[i])
+		left, errs[0] = appendEvent(left[:0], a[i])
+		right, errs[1] = appendEvent(right[:0], b[i])
 		if errors.Join(errs[:]...) != nil || !bytes.Equal(left, right) {
 			return false
 		}

@@ -121,7 +121,7 @@ func TestSlowStore(t *testing.T) {
 
 func held(d *Delta) (n int) {
 	for i := range d.Changes {
-		n += size(&d.Changes[i])
+		n += size(d.Changes[i])
 	}
 	return n
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/zeebo/blake3"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // The format, in order:
@@ -76,7 +77,7 @@ func writeBody(w io.Writer, d *Delta) error {
 	buffered := bufio.NewWriterSize(packed, 64<<10)
 	var scratch []byte
 	for i := range d.Changes {
-		if scratch, err = appendEvent(scratch[:0], &d.Changes[i]); err != nil {
+		if scratch, err = appendEvent(scratch[:0], d.Changes[i]); err != nil {
 			return err
 		}
 		if _, err := buffered.Write(scratch); err != nil {
@@ -93,16 +94,9 @@ func writeBody(w io.Writer, d *Delta) error {
 }
 
 func appendEvent(to []byte, e *mvccpb.Event) ([]byte, error) {
-	length := e.Kv.Size()
 	to = append(to, byte(e.Type))
-	to = binary.AppendUvarint(to, uint64(length))
-	at := len(to)
-	to = append(to, make([]byte, length)...)
-	n, err := e.Kv.MarshalToSizedBuffer(to[at:])
-	if err == nil && n != length {
-		err = fmt.Errorf("key %q: %d bytes of protobuf where %d were expected", e.Kv.Key, n, length)
-	}
-	return to, err
+	to = binary.AppendUvarint(to, uint64(proto.Size(e.Kv)))
+	return proto.MarshalOptions{}.MarshalAppend(to, e.Kv)
 }
 
 func appendLeases(to []byte, all []Lease) []byte {

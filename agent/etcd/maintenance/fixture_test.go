@@ -267,7 +267,7 @@ func (w *world) carer(m *etcdtest.Member, c config.EtcdBackup) *Maintainer {
 	board := status.NewRecorder(filepath.Join(root, "status.json"), "test", logger)
 	w.t.Cleanup(func() { _ = board.Close() })
 	return &Maintainer{
-		Member: plan.Etcd{Name: "main", DataDir: "/etcd", Version: "3.6.16"}, Instance: m.Name, Config: c, Store: w.store,
+		Member: plan.Etcd{Name: "main", DataDir: "/etcd", Version: etcdtest.Version}, Instance: m.Name, Config: c, Store: w.store,
 		Reconciler: &etcd.Reconciler{
 			Records: w.store, Instance: m.Name, Path: path, Logger: logger,
 			Query: etcd.Queries{Instances: func(context.Context, []string) (etcd.Instances, error) { return etcd.Instances{}, nil }},

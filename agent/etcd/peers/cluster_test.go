@@ -165,7 +165,7 @@ func testHealth(t *testing.T, c *etcdtest.Cluster) {
 			leaders++
 		}
 		if h.Name != m.Name || h.ID != m.ID() || h.Leader == 0 || h.Learner || h.DBSize == 0 || h.Quota != 2<<30 ||
-			!strings.HasPrefix(h.Version, "3.6.") || len(h.Errors) != 0 {
+			h.Version != etcdtest.Version || len(h.Errors) != 0 {
 			t.Errorf("%+v", h)
 		}
 	}

@@ -69,7 +69,7 @@ func take(t *testing.T) taken {
 	return taken{blobs, entries[0], cluster.New(t), sum.Hash, last.Header.Revision}
 }
 
-func watched(t *testing.T, c *clientv3.Client, base, last int64) (all []mvccpb.Event) {
+func watched(t *testing.T, c *clientv3.Client, base, last int64) (all []*mvccpb.Event) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(deadline(t))
 	defer cancel()
@@ -79,13 +79,13 @@ func watched(t *testing.T, c *clientv3.Client, base, last int64) (all []mvccpb.E
 			t.Fatal(answer.Err())
 		}
 		for _, event := range answer.Events {
-			all, at = append(all, mvccpb.Event(*event)), event.Kv.ModRevision
+			all, at = append(all, event), event.Kv.ModRevision
 		}
 	}
 	return all
 }
 
-func put(t *testing.T, blobs *store.Dir, e backup.Entry, base, last int64, all []mvccpb.Event, leases []delta.Lease) {
+func put(t *testing.T, blobs *store.Dir, e backup.Entry, base, last int64, all []*mvccpb.Event, leases []delta.Lease) {
 	t.Helper()
 	d := &delta.Delta{Header: delta.Header{Cluster: "main", UID: restoretest.UID, Generation: e.Generation, Base: base, Last: last,
 		Taken: time.Now(), Settled: true}, Leases: leases}

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
 )
 
 // Filter selects keys under a prefix.
@@ -36,7 +37,7 @@ func (b *build) drop(ctx context.Context, tx *bbolt.Tx) error {
 	}
 	b.result.Revision++
 	for sub, key := range live {
-		value, err := (&mvccpb.KeyValue{Key: []byte(key)}).Marshal()
+		value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte(key)})
 		if err != nil {
 			return err
 		}
@@ -83,7 +84,7 @@ func (b *build) keysToDrop(ctx context.Context, keys *bbolt.Bucket) ([]string, e
 // selects judges a stored mvccpb.KeyValue.
 func (f Filter) selects(stored []byte) bool {
 	var kv mvccpb.KeyValue
-	return f.Drops == nil || kv.Unmarshal(stored) != nil || f.Drops(kv.Value)
+	return f.Drops == nil || proto.Unmarshal(stored, &kv) != nil || f.Drops(kv.Value)
 }
 
 // keyOf returns the key of a stored mvccpb.KeyValue. etcd writes that field first, so the rest need not be unmarshalled.
@@ -99,7 +100,7 @@ func keyOf(value []byte) ([]byte, error) {
 		}
 	}
 	var kv mvccpb.KeyValue
-	if err := kv.Unmarshal(value); err != nil {
+	if err := proto.Unmarshal(value, &kv); err != nil {
 		return nil, corrupt("%w", err)
 	}
 	return kv.Key, nil

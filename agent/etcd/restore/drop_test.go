@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 
 	"rekindle/agent/etcd/etcdtest"
 )
@@ -121,8 +122,8 @@ func TestDropRevisions(t *testing.T) {
 
 // keyOf returns the same key as Unmarshal and handles arbitrary bytes.
 func FuzzKeyOf(f *testing.F) {
-	for _, kv := range []mvccpb.KeyValue{{}, {Key: []byte("k")}, {Key: []byte(strings.Repeat("k", 300)), Value: []byte("v"), Version: 1}, {Value: []byte("v")}} {
-		raw, err := kv.Marshal()
+	for _, kv := range []*mvccpb.KeyValue{{}, {Key: []byte("k")}, {Key: []byte(strings.Repeat("k", 300)), Value: []byte("v"), Version: 1}, {Value: []byte("v")}} {
+		raw, err := proto.Marshal(kv)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -132,10 +133,10 @@ func FuzzKeyOf(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		key, err := keyOf(raw)
 		var kv mvccpb.KeyValue
-		if kv.Unmarshal(raw) != nil {
+		if proto.Unmarshal(raw, &kv) != nil {
 			return // etcd never writes this, and would crash on it
 		}
-		if again, _ := kv.Marshal(); string(again) != string(raw) {
+		if again, _ := proto.Marshal(&kv); string(again) != string(raw) {
 			return // etcd never writes a non-canonical encoding
 		}
 		if err != nil || string(key) != string(kv.Key) {

@@ -135,8 +135,8 @@ func TestFailures(t *testing.T) {
 		}, ErrNewer, "update the agent"},
 		"a newer etcd": {func(_ int, key string, _ int64, b io.ReadCloser) (io.ReadCloser, error) {
 			data, _ := io.ReadAll(b)
-			return body{bytes.NewReader(bytes.Replace(data, []byte(`"etcdVersion":"3.6`), []byte(`"etcdVersion":"3.7`), 1)), b}, nil
-		}, ErrNewer, "3.7"},
+			return body{bytes.NewReader(bytes.Replace(data, []byte(`"etcdVersion":"3.7`), []byte(`"etcdVersion":"3.8`), 1)), b}, nil
+		}, ErrNewer, "3.8"},
 		"an outage that goes on": {func(_ int, _ string, _ int64, b io.ReadCloser) (io.ReadCloser, error) {
 			return nil, errors.Join(b.Close(), errors.New("503 slow down"))
 		}, context.DeadlineExceeded, "503"},

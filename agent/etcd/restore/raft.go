@@ -14,12 +14,13 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 )
 
 // A restored member's log starts with a single entry, which adds it as the only member.
 const (
-	firstIndex = 1
-	firstTerm  = 1
+	firstIndex uint64 = 1
+	firstTerm  uint64 = 1
 )
 
 // writeRaftState writes the raft log and raft snapshot of the new cluster, which do not depend on the database. It runs first, because
@@ -35,20 +36,20 @@ func (b *build) writeRaftState() error {
 	}
 	b.member = cluster.MemberByName(b.Name)
 	id := uint64(b.member.ID)
-	metadata, err := (&etcdserverpb.Metadata{NodeID: id, ClusterID: uint64(cluster.ID())}).Marshal()
+	metadata, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(id), ClusterID: new(uint64(cluster.ID()))})
 	if err != nil {
 		return fmt.Errorf("log: %w", err)
 	}
-	state := raftpb.ConfState{Voters: []uint64{id}}
+	state := &raftpb.ConfState{Voters: []uint64{id}}
 	if err := b.writeLog(metadata, state); err != nil {
 		return fmt.Errorf("log: %w", err)
 	}
 	if err := b.step("write raft snapshot"); err != nil {
 		return err
 	}
-	err = snap.New(zap.NewNop(), b.snapDir()).SaveSnap(raftpb.Snapshot{
+	err = snap.New(zap.NewNop(), b.snapDir()).SaveSnap(&raftpb.Snapshot{
 		Data:     etcdserver.GetMembershipInfoInV2Format(zap.NewNop(), cluster),
-		Metadata: raftpb.SnapshotMetadata{Index: firstIndex, Term: firstTerm, ConfState: state},
+		Metadata: &raftpb.SnapshotMetadata{Index: new(firstIndex), Term: new(firstTerm), ConfState: state},
 	})
 	if err != nil {
 		return fmt.Errorf("raft snapshot: %w", err)
@@ -56,13 +57,13 @@ func (b *build) writeRaftState() error {
 	return nil
 }
 
-func (b *build) writeLog(metadata []byte, state raftpb.ConfState) (err error) {
+func (b *build) writeLog(metadata []byte, state *raftpb.ConfState) (err error) {
 	member, err := json.Marshal(b.member)
 	if err != nil {
 		return err
 	}
 	id := uint64(b.member.ID)
-	change, err := (&raftpb.ConfChange{Type: raftpb.ConfChangeAddNode, NodeID: id, Context: member}).Marshal()
+	change, err := proto.Marshal(&raftpb.ConfChange{Type: new(raftpb.ConfChangeAddNode), NodeId: new(id), Context: member})
 	if err != nil {
 		return err
 	}
@@ -77,9 +78,9 @@ func (b *build) writeLog(metadata []byte, state raftpb.ConfState) (err error) {
 	if err := b.step("write log"); err != nil {
 		return err
 	}
-	entry := raftpb.Entry{Type: raftpb.EntryConfChange, Term: firstTerm, Index: firstIndex, Data: change}
-	if err := w.Save(raftpb.HardState{Term: firstTerm, Vote: id, Commit: firstIndex}, []raftpb.Entry{entry}); err != nil {
+	entry := &raftpb.Entry{Type: new(raftpb.EntryConfChange), Term: new(firstTerm), Index: new(firstIndex), Data: change}
+	if err := w.Save(&raftpb.HardState{Term: new(firstTerm), Vote: new(id), Commit: new(firstIndex)}, []*raftpb.Entry{entry}); err != nil {
 		return err
 	}
-	return w.SaveSnapshot(walpb.Snapshot{Index: firstIndex, Term: firstTerm, ConfState: &state})
+	return w.SaveSnapshot(&walpb.Snapshot{Index: new(firstIndex), Term: new(firstTerm), ConfState: state})
 }

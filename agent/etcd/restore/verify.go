@@ -75,8 +75,8 @@ func (b *build) verifyLog() error {
 	if err != nil {
 		return fmt.Errorf("log: %w", err)
 	}
-	if last.Index != firstIndex || state.Commit != firstIndex || state.Term != firstTerm {
-		return fmt.Errorf("log: snapshot at %d, commit %d, term %d", last.Index, state.Commit, state.Term)
+	if last.GetIndex() != firstIndex || state.GetCommit() != firstIndex || state.GetTerm() != firstTerm {
+		return fmt.Errorf("log: snapshot at %d, commit %d, term %d", last.GetIndex(), state.GetCommit(), state.GetTerm())
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+
+	"rekindle/test/lab/binaries"
 )
 
 const etcdMain = `package main
@@ -18,13 +20,13 @@ import (
 func main() { etcdmain.Main(os.Args) }
 `
 
-// buildEtcd builds etcd at version p.Etcd, or by default at the test module's version. Each version needs its own module.
+// buildEtcd builds etcd at version p.Etcd, or by default at the lab's version. Each version needs its own module.
 func (p Programs) buildEtcd(ctx context.Context, module string) error {
 	if p.Etcd == "" {
 		if err := os.RemoveAll(p.stampPath("etcd")); err != nil { // it would describe the version that this build replaces
 			return err
 		}
-		return command(ctx, module, nil, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", p.Path("etcd"), "./lab/etcd") // imports agent packages
+		return command(ctx, filepath.Join(module, binaries.EtcdModule), nil, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", p.Path("etcd"), ".")
 	}
 	source := filepath.Join(p.Dir, "etcd-"+p.Etcd)
 	if _, err := os.Stat(filepath.Join(source, "go.sum")); err != nil {

@@ -17,7 +17,7 @@ import (
 // Cache is the directory that keeps the programs, which take minutes to link. All clones of the repository share it.
 const Cache = "/var/tmp/rekindle-machine/programs"
 
-// Versions holds the programs' versions, without "v". An empty Etcd selects the test module's version.
+// Versions holds the programs' versions, without "v". An empty Etcd selects the lab's version.
 type Versions struct{ Kubernetes, Etcd, Containerd, Plugins, CoreDNS, MetricsServer string }
 
 // Default is what `make test-kubernetes` runs.

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"rekindle/agent/config"
 )
 
 // Set holds the paths of the programs.
@@ -26,7 +28,7 @@ type Set struct {
 // Versions holds the versions that the programs report.
 type Versions struct{ Kubernetes, Containerd, Etcd string }
 
-// Default holds the demo's versions. Etcd matches the test module's go.mod.
+// Default holds the demo's versions. Etcd matches lab/etcd/v3.6/go.mod.
 var Default = Versions{Kubernetes: "1.37.2", Containerd: "2.1.4", Etcd: "3.6.16"}
 
 // Build places the programs in dir. If rekindle is set, it is used as the agent. The working directory must be in the test module.
@@ -41,7 +43,7 @@ func Build(ctx context.Context, dir, rekindle string, v Versions) (set Set, err 
 	if err != nil {
 		return Set{}, err
 	}
-	if set.Etcd, err = (program{name: "etcd", pkg: "./lab/etcd"}).place(ctx, dir); err != nil {
+	if set.Etcd, err = (program{name: "etcd", module: EtcdModule, pkg: "."}).place(ctx, dir); err != nil {
 		return Set{}, err
 	}
 	if set.Standin, err = (program{name: "standin", pkg: "./lab/standin", version: v.Containerd}).place(ctx, dir); err != nil {
@@ -49,6 +51,18 @@ func Build(ctx context.Context, dir, rekindle string, v Versions) (set Set, err 
 	}
 	set.Kubelet, err = program{name: "kubelet", pkg: "./lab/standin/kubelet", version: v.Kubernetes}.place(ctx, dir)
 	return set, err
+}
+
+// EtcdModule builds the default version of etcd. It is relative to the test module.
+const EtcdModule = "lab/etcd/v3.6"
+
+// Etcd places a minor version of etcd 3 in dir, and returns its path.
+func Etcd(ctx context.Context, dir string, minor int) (string, error) {
+	p := program{name: fmt.Sprint("etcd-3.", minor), module: fmt.Sprint("lab/etcd/v3.", minor), pkg: "."}
+	if minor == config.NewestEtcdMinor {
+		p.module = "lab/etcd"
+	}
+	return p.place(ctx, dir)
 }
 
 // Agent places the agent in dir and returns its path. With the race detector, each start costs half a second of CPU time.

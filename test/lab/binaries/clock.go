@@ -12,7 +12,7 @@ import (
 func (s Set) WithMovableClocks(ctx context.Context, dir string) (_ Set, err error) {
 	s.Rekindle, err = program{name: "rekindle", module: "..", pkg: "./cmd/rekindle", version: "v0.0.0-test", clock: true}.place(ctx, dir)
 	if err == nil {
-		s.Etcd, err = program{name: "etcd", pkg: "./lab/etcd", clock: true}.place(ctx, dir)
+		s.Etcd, err = program{name: "etcd", module: EtcdModule, pkg: ".", clock: true}.place(ctx, dir)
 	}
 	return s, err
 }
