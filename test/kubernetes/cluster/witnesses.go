@@ -40,7 +40,7 @@ spec:
         image: %s
         args: [netexec, --http-port=8080]
         readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 1, failureThreshold: 30}
-        lifecycle: {preStop: {sleep: {seconds: 5}}}
+        lifecycle: {preStop: {sleep: {seconds: 12}}} # among eleven machines on two cores, kube-proxy needs up to 8 s
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
