@@ -68,6 +68,8 @@ type EtcdKeep struct {
 	All    time.Duration `yaml:"all,omitempty" within:"10m 720h"`
 	Hourly time.Duration `yaml:"hourly,omitempty" within:"1h 8760h"`
 	Daily  time.Duration `yaml:"daily,omitempty" within:"24h 87600h"`
+	// History is how long every write is kept. 0: as long as the hourly backups, up to seven days.
+	History time.Duration `yaml:"history,omitempty" within:"1h 720h"`
 }
 
 var replicaURL = lazyRegexp(`^(s3://[a-z0-9][a-z0-9.-]+(/.*)?|dir:///.+)$`)

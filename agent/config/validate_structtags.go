@@ -124,7 +124,8 @@ func (v *validator) within(path string, value reflect.Value, limits string) {
 	if d, ok := value.Interface().(time.Duration); ok {
 		minimum, _ := time.ParseDuration(low)
 		maximum, _ := time.ParseDuration(high)
-		if d < minimum || d > maximum {
+		unset := d == 0 && !v.isSet(path) // its default depends on other settings
+		if !unset && (d < minimum || d > maximum) {
 			v.fail(path, fmt.Sprintf("%s is out of range", d), fmt.Sprintf("write a duration from %s to %s", minimum, maximum))
 		}
 		return

@@ -58,8 +58,9 @@ func OpenRecords(place string, client *s3.Client, cfg *config.Config) (store.Sto
 		options = append(options, store.EncryptUnder(store.PrivatePrefix, aws.KeyInRegion(key, client.Options().Region)))
 	}
 	if key := cfg.Etcd.Backup.KMSKey; key != "" {
+		key = aws.KeyInRegion(key, client.Options().Region)
 		for _, cluster := range cfg.Etcd.Clusters {
-			options = append(options, store.EncryptUnder(backup.Prefix(cluster), aws.KeyInRegion(key, client.Options().Region)))
+			options = append(options, store.EncryptUnder(backup.Prefix(cluster), key), store.EncryptUnder(backup.HistoryPrefix(cluster), key))
 		}
 	}
 	return store.NewS3(client, bucket, prefix, options...), nil

@@ -88,7 +88,7 @@ func countObjects(keys []string) (ofBackups, records int) {
 	operators := []string{"objects/", "locks/status/", "nodes/"}
 	for _, key := range keys {
 		switch {
-		case strings.HasPrefix(key, "etcd/main/backups/"):
+		case strings.HasPrefix(key, backup.Prefix("main")), strings.HasPrefix(key, backup.HistoryPrefix("main")):
 			ofBackups++
 		case !slices.ContainsFunc(operators, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
 			records++

@@ -14,10 +14,11 @@ type Reason string
 
 // The reasons.
 const (
-	NewVersion  Reason = "new-version"  // before another version of Kubernetes or etcd runs
-	NewSettings Reason = "new-settings" // to prove a change of etcd.backup
-	Rollback    Reason = "rollback"     // the state that a rollback leaves
-	Manual      Reason = "manual"       // rekindle etcd snapshot
+	NewVersion  Reason = "new-version"   // before another version of Kubernetes or etcd runs
+	NewSettings Reason = "new-settings"  // to prove a change of etcd.backup
+	Rollback    Reason = "rollback"      // the state that a rollback leaves
+	PointInTime Reason = "point-in-time" // made from the history, for --at
+	Manual      Reason = "manual"        // rekindle etcd snapshot
 )
 
 const reasonPrefix = "reason-"

@@ -9,20 +9,23 @@ import (
 	"rekindle/agent/config"
 )
 
-// Retention is the policy for how long backups are kept. Operators set the three durations in etcd.backup.keep, whose defaults are in
+// Retention is the policy for how long backups are kept. Operators set the durations in etcd.backup.keep, whose defaults are in
 // agent/config/defaults.go. Zero fields get their defaults.
 type Retention struct {
-	All    time.Duration // every backup
-	Hourly time.Duration // the last one of every hour, by UTC, and every one with a Reason
-	Daily  time.Duration // the last one of every day
-	Least  int           // minimum number kept in the current generation, regardless of age; 3
-	AtMost int           // maximum removed per run, so that a mistake is noticed before all are gone; 20
+	All     time.Duration // every backup
+	Hourly  time.Duration // the last one of every hour, by UTC, and every one with a Reason
+	Daily   time.Duration // the last one of every day
+	History time.Duration // every write
+	Least   int           // minimum number kept in the current generation, regardless of age; 3
+	AtMost  int           // maximum removed per run, so that a mistake is noticed before all are gone; 20
 }
 
 func (k Retention) complete() Retention {
 	keep := config.Default().Etcd.Backup.Keep
+	hourly, daily := cmp.Or(k.Hourly, keep.Hourly), cmp.Or(k.Daily, keep.Daily)
+	history := cmp.Or(k.History, min(defaultHistory, hourly, daily))
 	return Retention{
-		All: cmp.Or(k.All, keep.All), Hourly: cmp.Or(k.Hourly, keep.Hourly), Daily: cmp.Or(k.Daily, keep.Daily),
+		All: cmp.Or(k.All, keep.All), Hourly: hourly, Daily: max(daily, history), History: history,
 		Least: cmp.Or(k.Least, 3), AtMost: cmp.Or(k.AtMost, 20),
 	}
 }
@@ -32,6 +35,7 @@ type RetentionState struct {
 	Generation int    // the current generation
 	LastGood   string // ID of the last backup that was restored or verified successfully; may be empty
 	Taking     string // ID of the backup that this node is taking; may be empty
+	History    HistoryNeeds
 }
 
 // Removal is a backup, or just its deltas, that can be removed.
@@ -62,14 +66,17 @@ func Plan(entries []Entry, now time.Time, keep Retention, state RetentionState) 
 	kept, last := protected(entries, keep, state), lastPerSlot(entries)
 	var removals []Removal
 	gone := map[string]bool{}
+	unjoined := func(i int) bool { return state.History.Unjoined[entries[i].ID] && ages[i] <= unjoinedFor }
 	for i, entry := range entries {
-		if !kept[entry.ID] && len(removals) < keep.AtMost && keep.expired(entry, ages[i], last) {
+		needed := kept[entry.ID] || state.History.Bases[entry.ID] || unjoined(i)
+		if !needed && len(removals) < keep.AtMost && keep.expired(entry, ages[i], last) {
 			removals = append(removals, Removal{Entry: entry})
 			gone[entry.ID] = true
 		}
 	}
 	for i, entry := range entries {
-		if gone[entry.ID] || entry.ID == state.LastGood || !entry.Complete || len(entry.Deltas) == 0 {
+		needed := entry.ID == state.LastGood || unjoined(i)
+		if gone[entry.ID] || needed || !entry.Complete || len(entry.Deltas) == 0 {
 			continue
 		}
 		for j, later := range entries[i+1:] { // find a backup that covers all the deltas

@@ -201,11 +201,8 @@ func (b *backups) prune(ctx context.Context, entries []backup.Entry) {
 	limited, cancel := context.WithTimeoutCause(ctx, pruningLimit, fmt.Errorf("not done within %s", pruningLimit))
 	defer cancel()
 	var done backup.Pruned
-	drill, _, err := b.lastDrill(limited)
+	plan, err := b.removals(limited, entries)
 	if err == nil {
-		k := b.Config.Keep
-		plan := backup.Plan(entries, time.Now(), backup.Retention{All: k.All, Hourly: k.Hourly, Daily: k.Daily},
-			backup.RetentionState{Generation: b.record.Generation, LastGood: drill.Good})
 		done, err = backup.Prune(limited, b.Store, plan)
 	}
 	if err != nil && ctx.Err() == nil {

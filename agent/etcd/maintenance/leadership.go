@@ -52,6 +52,7 @@ func (t *leaderTerm) run(life context.Context) error {
 	group.Go(func() error { t.comparisons(ctx); return nil })
 	if !t.Config.Disabled {
 		group.Go(func() error { t.backups(ctx); return nil })
+		group.Go(func() error { t.segments(ctx); return nil })
 		group.Go(func() error { t.drills(ctx); return nil })
 	}
 	if err := group.Wait(); !errors.Is(err, errOver) {

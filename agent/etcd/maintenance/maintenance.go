@@ -43,7 +43,7 @@ type Maintainer struct {
 	Logger    *slog.Logger
 
 	tuning  tuning
-	history history
+	history pastTerms
 	free    func(dir string) (int64, error) // nil: query the file system
 }
 
@@ -70,8 +70,8 @@ func (p tuning) complete() tuning {
 	}
 }
 
-// history is the state that a node carries from one term to the next. Terms never overlap.
-type history struct {
+// pastTerms is the state that a node carries from one term to the next. Terms never overlap.
+type pastTerms struct {
 	earlyBackups backoff // rate-limits unscheduled full backups
 	compared     time.Time
 	equal        string // the result of the last comparison

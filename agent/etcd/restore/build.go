@@ -72,6 +72,9 @@ func (b *build) restore(ctx context.Context, blobs store.Blobs) (_ Result, err e
 		return Result{}, err
 	}
 	b.spent(&b.result.Took.Fetch)
+	if b.History != nil {
+		return b.finish(ctx, func(db *bbolt.DB) error { return b.replayHistory(ctx, db) })
+	}
 	return b.finish(ctx, func(db *bbolt.DB) error { return b.replay(ctx, blobs, db) })
 }
 

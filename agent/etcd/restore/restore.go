@@ -12,6 +12,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
+	"rekindle/agent/etcd/delta"
 	"rekindle/agent/store"
 )
 
@@ -32,6 +33,9 @@ type Options struct {
 	Backup backup.Entry // the snapshot and all contiguous deltas are restored
 	Dir    string       // becomes etcd's data directory; must not exist. It is built in Part and renamed.
 	Part   string       // staging directory on the same file system as Dir; existing contents are replaced
+
+	// History, if set, supplies the writes after the snapshot in place of the deltas. The result has no earlier values.
+	History func(ctx context.Context, m backup.Manifest, apply func(*delta.Delta) error) error
 
 	Name    string // of the member
 	PeerURL string
