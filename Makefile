@@ -43,14 +43,14 @@ GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh d
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
-               test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-encryption test-sick test-failover test-authority \
+               test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-history test-encryption test-sick test-failover test-authority \
                test-closing test-storms storm test-planned test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
 .PHONY: help demo cluster cluster-down deps deps-machines deps-release build packages image clean golden test test-all test-gate test-release test-vm \
         $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
-        bench-fleet bench-cost bench-failover bench-rollout bench-status
+        bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -282,6 +282,9 @@ test-publications-real: build ## publish a mistake for each component to real Ku
 test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestEncryption ./kubernetes -args -encryption
 
+test-history: build ## delete a namespace and a definition, bring them back, and roll back to a time (root)
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./kubernetes -args -history
+
 test-failover: build ## lose a region, and fail over to a replica that lags and reorders (root)
 	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestFailover ./kubernetes -args -disasters
 
@@ -350,6 +353,9 @@ bench-rollout: ## time a harmless change on its way to 1,000 minions, in virtual
 
 bench-status: build ## time rekindle status STORE with one master, and with 1,000 minions in trouble
 	cd test && $(GO) run ./bench/status --binary ../bin/rekindle $(BENCHFLAGS)
+
+bench-history: build ## list one object's history in a day of 100 writes a second
+	cd test && $(GO) run ./bench/history $(BENCHFLAGS)
 
 bench-failover: ## kill masters while a client uses the API proxy (root: black holes need network namespaces)
 	cd test && $(GO) run ./bench/failover $(BENCHFLAGS)

@@ -1,13 +1,8 @@
 package encryption
 
 import (
-	"bytes"
-	"crypto/aes"
-	"crypto/cipher"
 	"encoding/json"
 	"slices"
-
-	"golang.org/x/crypto/nacl/secretbox"
 )
 
 // Secret is a Secret as etcd has it.
@@ -39,39 +34,12 @@ func (f *File) Opens(key, value []byte) bool {
 			return true
 		}
 		for _, k := range settings.Keys {
-			if k.Name == name && opens(kind, k.Secret, key, sealed) {
+			if k.Name == name && unseal(kind, k.Secret, key, sealed) != nil {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-func opens(kind string, secret, key, sealed []byte) bool {
-	const secretboxNonce = 24
-	if kind == "secretbox" {
-		if len(secret) != 32 || len(sealed) < secretboxNonce {
-			return false
-		}
-		_, ok := secretbox.Open(nil, sealed[secretboxNonce:], (*[secretboxNonce]byte)(sealed), (*[32]byte)(secret))
-		return ok
-	}
-
-	block, err := aes.NewCipher(secret)
-	if err != nil || len(sealed) < 2*aes.BlockSize {
-		return false
-	}
-	if kind == "aescbc" { // it has no checksum, but an object begins with a magic number, or is JSON
-		first := make([]byte, aes.BlockSize)
-		cipher.NewCBCDecrypter(block, sealed[:aes.BlockSize]).CryptBlocks(first, sealed[aes.BlockSize:2*aes.BlockSize])
-		return bytes.HasPrefix(first, []byte("k8s\x00")) || bytes.HasPrefix(first, []byte(`{"kind"`))
-	}
-
-	gcm, err := cipher.NewGCM(block)
-	if err == nil {
-		_, err = gcm.Open(nil, sealed[:gcm.NonceSize()], sealed[gcm.NonceSize():], key)
-	}
-	return kind == "aesgcm" && err == nil
 }
 
 // Writer returns the provider that encrypts new Secrets, as ForeignProvider names it. It returns ""

@@ -53,8 +53,7 @@ func DataKeys(path string) (byKey map[string][]byte, err error) {
 	return byKey, err
 }
 
-// Opens returns an error unless KMS decrypts a data key for this node.
-func (p *Plugin) Opens(ctx context.Context, key string, dataKey []byte) error {
-	_, err := p.Decrypt(ctx, "", &service.DecryptRequest{Ciphertext: dataKey, KeyID: key})
-	return err
+// DataKey has KMS decrypt a data key.
+func (p *Plugin) DataKey(ctx context.Context, key string, sealed []byte) ([]byte, error) {
+	return p.Decrypt(ctx, "", &service.DecryptRequest{Ciphertext: sealed, KeyID: key})
 }

@@ -22,7 +22,8 @@ import (
 const (
 	encryptedPrefix = "k8s:enc:"
 	kmsPrefix       = encryptedPrefix + "kms:v2:rekindle:"
-	fieldKeyID      = 2 // of EncryptedObject
+	fieldData       = 1 // of EncryptedObject
+	fieldKeyID      = 2
 	fieldDataKey    = 3 // encrypted by that key
 )
 

@@ -23,6 +23,7 @@ import (
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
 	"rekindle/operator/access"
+	"rekindle/operator/past"
 )
 
 // cloning is one run of `rekindle etcd clone`.
@@ -30,8 +31,10 @@ type cloning struct {
 	from, to         access.Remote
 	cluster, backup  string
 	noDeltas         bool
+	at               momentFlag
+	scratch          string
 	options          access.Options
-	out              io.Writer
+	out, err         io.Writer
 	original, target store.Store
 }
 
@@ -52,6 +55,10 @@ original are refused. The clone has the original's workloads and Secrets. See do
 			c.from.Store = args[0]
 			c.to = access.Remote{Store: args[1], Region: cmp.Or(c.to.Region, c.from.Region), Endpoint: c.from.Endpoint, PathStyle: c.from.PathStyle}
 			c.options, c.out = shared.options(command.ErrOrStderr()), command.OutOrStdout()
+			c.err = command.ErrOrStderr()
+			if c.at.given() && (command.Flag("backup").Changed || c.noDeltas) {
+				return errAtAndBackup
+			}
 			return c.run(command.Context())
 		},
 	}
@@ -61,6 +68,8 @@ original are refused. The clone has the original's workloads and Secrets. See do
 	set.StringVar(&c.to.Region, "to-region", "", "the region of TO's bucket (default: that of FROM)")
 	set.StringVar(&c.cluster, "cluster", "", "the clone's name (default: from TO's cluster.yaml)")
 	set.StringVar(&c.backup, "backup", admin.Newest, "the backup, as `rekindle etcd list` names it")
+	set.Var(&c.at, "at", atUsage)
+	set.StringVar(&c.scratch, "scratch", "", "with --at: "+scratchUsage)
 	set.BoolVar(&c.noDeltas, "no-deltas", false, "clone only the snapshot, without the deltas")
 	return command
 }
@@ -74,6 +83,10 @@ func (c *cloning) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if c.at.given() {
+		d := &etcdContext{Access: &access.Access{Place: c.from.Store, Store: c.original}, StoreState: state, operator: source, out: c.out, err: c.err}
+		return d.withPast(ctx, c.scratch, func(p *past.Past) error { return c.clonePoint(ctx, d, p) })
+	}
 	entry, err := state.Choose(c.backup)
 	if err == nil && !entry.Complete {
 		err = fmt.Errorf("backup %s is not complete; see `rekindle etcd list`", entry.ID)
@@ -85,26 +98,52 @@ func (c *cloning) run(ctx context.Context) (err error) {
 		entry.Deltas = nil
 	}
 
-	record, err := c.write(ctx, entry)
+	record, err := c.write(ctx, entry, func(target *admin.Operator) error { return target.CopyBackup(ctx, c.original, entry) })
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.to.Store, err)
 	}
 
 	reach := source.Reach(ctx, entry)
+	c.report(ctx, record, fmt.Sprintf("backup %s with %s, up to revision %d, written %s",
+		entry.ID, admin.Count(reach.Deltas, "delta"), reach.Revision, admin.Age(time.Now(), reach.Until)))
+	return nil
+}
+
+// clonePoint gives the clone a backup of the state at --at.
+func (c *cloning) clonePoint(ctx context.Context, d *etcdContext, p *past.Past) error {
+	point, err := d.explainPoint(ctx, p, c.at.Moment)
+	if err != nil {
+		return err
+	}
+	bases, err := p.History.Bases(ctx, point.Revision)
+	if err != nil {
+		return err
+	}
+
+	record, err := c.write(ctx, backup.Entry{Generation: bases[0].Generation, Revision: point.Revision}, func(target *admin.Operator) error {
+		_, err := p.SaveBackup(ctx, point.Revision, target.Store)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.to.Store, err)
+	}
+	c.report(ctx, record, point.String())
+	return nil
+}
+
+func (c *cloning) report(ctx context.Context, record *etcd.Lineage, restores string) {
 	fmt.Fprintf(c.out, "%s is the cluster %s: %s\n", c.to.Store, c.cluster, admin.Title(record))
-	fmt.Fprintf(c.out, "Its first master restores backup %s with %s, up to revision %d, written %s.\n",
-		entry.ID, admin.Count(reach.Deltas, "delta"), reach.Revision, admin.Age(time.Now(), reach.Until))
+	fmt.Fprintf(c.out, "Its first master restores %s.\n", restores)
 	fmt.Fprintf(c.out, "Launch its nodes with the tag rekindle:cluster=%s, and with roles of their own: see `rekindle iam`.\n", c.cluster)
 	if _, _, err := c.target.Get(ctx, node.ClusterFile); err != nil {
 		fmt.Fprintln(c.out, "It has no cluster.yaml, so no settings were checked. Publish none that lead to the original: see docs/disaster-recovery.md.")
 	}
 	fmt.Fprintln(c.out, "It leaves out the original's PersistentVolumes, and the Services and Ingresses that have a load balancer in AWS.")
 	fmt.Fprintln(c.out, "The original's workloads start on its minions, with their Secrets. Keep them from what the original uses.")
-	return nil
 }
 
 // write checks the target, and gives it authorities and the backup.
-func (c *cloning) write(ctx context.Context, entry backup.Entry) (*etcd.Lineage, error) {
+func (c *cloning) write(ctx context.Context, entry backup.Entry, storeBackup func(target *admin.Operator) error) (*etcd.Lineage, error) {
 	cfg, caStore, err := c.openTarget(ctx)
 	if err != nil {
 		return nil, err
@@ -124,6 +163,9 @@ func (c *cloning) write(ctx context.Context, entry backup.Entry) (*etcd.Lineage,
 		if _, _, err := ensureCA(ctx, caStore, name); err != nil {
 			return nil, err
 		}
+	}
+	if err := storeBackup(target); err != nil {
+		return nil, err
 	}
 	return target.Clone(ctx, c.original, store.Name(c.to.Store), entry, etcd.Origin{Store: store.Name(c.from.Store)})
 }

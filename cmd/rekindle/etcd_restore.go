@@ -19,12 +19,14 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/restore"
 	"rekindle/agent/human"
+	"rekindle/operator/past"
 )
 
 type etcdRestoreFlags struct {
 	to, name, peerURL, token string
 	bump                     uint64
 	noDeltas, yes            bool
+	at                       momentFlag
 }
 
 func etcdRestoreCommand(flags *etcdFlags) *cobra.Command {
@@ -52,6 +54,12 @@ old data for new. Use --bump 0 to keep the revisions for inspection.`,
 		},
 	}
 	flags.run = func(ctx context.Context, d *etcdContext, args []string) error {
+		if opts.at.given() && (len(args) > 0 || opts.noDeltas) {
+			return errAtAndBackup
+		}
+		if opts.at.given() {
+			return d.withPast(ctx, "", func(p *past.Past) error { return d.restorePoint(ctx, p, opts) })
+		}
 		entry, err := d.Choose(strings.Join(args, ""))
 		if err != nil {
 			return err
@@ -60,6 +68,7 @@ old data for new. Use --bump 0 to keep the revisions for inspection.`,
 	}
 	set := command.Flags()
 	set.StringVar(&opts.to, "to", "", "data directory to create; it must be empty or not exist")
+	set.Var(&opts.at, "at", atUsage)
 	set.StringVar(&opts.name, "name", "restored", "the member's name")
 	set.StringVar(&opts.peerURL, "peer-url", "http://127.0.0.1:12380", "the member's peer URL")
 	set.StringVar(&opts.token, "token", "", "initial cluster token (default: a random one)")
@@ -82,6 +91,28 @@ func (d *etcdContext) restore(ctx context.Context, entry backup.Entry, opts etcd
 		return err
 	}
 	d.explainRestore(ctx, entry, manifest, dir, opts)
+	return d.buildDataDir(dir, opts, func(o restore.Options) (restore.Result, error) {
+		o.Backup = entry
+		return restore.Restore(ctx, d.Store, o)
+	})
+}
+
+func (d *etcdContext) restorePoint(ctx context.Context, p *past.Past, opts etcdRestoreFlags) error {
+	dir, err := filepath.Abs(opts.to)
+	if err != nil {
+		return err
+	}
+	point, err := d.explainPoint(ctx, p, opts.at.Moment)
+	if err != nil {
+		return err
+	}
+
+	d.printf("That state becomes %s. The cluster, its lineage and its members are not touched.", dir)
+	return d.buildDataDir(dir, opts, func(o restore.Options) (restore.Result, error) { return p.History.Restore(ctx, point.Revision, o) })
+}
+
+// buildDataDir asks for confirmation, calls build, and says how to start the result.
+func (d *etcdContext) buildDataDir(dir string, opts etcdRestoreFlags, build func(restore.Options) (restore.Result, error)) error {
 	if err := confirm(opts.yes, "yes", d.out); err != nil {
 		return err
 	}
@@ -92,7 +123,7 @@ func (d *etcdContext) restore(ctx context.Context, entry backup.Entry, opts etcd
 		opts.token = "restored-" + etcd.NewUID()
 	}
 	options := restore.Options{
-		Backup: entry, Dir: dir, Part: filepath.Join(filepath.Dir(dir), "."+filepath.Base(dir)+".rekindle-part"), Name: opts.name,
+		Dir: dir, Part: filepath.Join(filepath.Dir(dir), "."+filepath.Base(dir)+".rekindle-part"), Name: opts.name,
 		PeerURL: opts.peerURL, Token: opts.token, Bump: opts.bump, Log: d.operator.Logger,
 	}
 	if d.Member != nil {
@@ -101,7 +132,7 @@ func (d *etcdContext) restore(ctx context.Context, entry backup.Entry, opts etcd
 	bar := newProgressBar(d.err)
 	options.Progress = bar.reporter("restore")
 	start := time.Now()
-	result, err := restore.Restore(ctx, d.Store, options)
+	result, err := build(options)
 	bar.end()
 	if err != nil {
 		return err

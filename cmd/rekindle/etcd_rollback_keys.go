@@ -45,7 +45,7 @@ func (d *etcdContext) checkKeys(ctx context.Context, to backup.Entry) error {
 		}
 		if d.Decrypt == nil {
 			d.printf("warning: its Secrets need %s, which this node cannot test: check that the masters may use it", key)
-		} else if err := d.Decrypt(ctx, key, dataKeys[key]); err != nil {
+		} else if _, err := d.Decrypt(ctx, key, dataKeys[key]); err != nil {
 			return fmt.Errorf("its Secrets cannot be read: %w; enable the key, and allow the masters kms:Decrypt on it", err)
 		}
 	}

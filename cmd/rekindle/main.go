@@ -140,7 +140,7 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 		planCommand(shared), checkCommand(), statusCommand(shared), timelineCommand(shared), mirrorCommand(), publishCommand(shared),
 		pruneCommand(shared), pkiCommand(shared), kubeconfigCommand(shared), iamCommand(), etcdCommand(shared), gossipCommand(shared),
 		moveCommand(shared), rolloutCommand(shared), supportCommand(shared), doctorCommand(shared), initCommand(), convertCommand(shared),
-		schemaCommand(), versionCommand(),
+		historyCommand(shared), undeleteCommand(shared), schemaCommand(), versionCommand(),
 	)
 	command.AddCommand(nodeCommands(shared)...)
 	return strict(withAnyStore(command))

@@ -38,8 +38,8 @@ type Access struct {
 	Spool  string     // the directory for temporary snapshots; empty when not on a node
 	// Dial connects to members with this node's certificates. It is nil if Member is nil.
 	Dial func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error)
-	// Decrypt tests a KMS key of Secrets with this node's role. It is nil unless the node runs an API server.
-	Decrypt func(ctx context.Context, key string, dataKey []byte) error
+	// Decrypt opens a data key of Secrets with this node's role. It is nil unless the node runs an API server.
+	Decrypt func(ctx context.Context, key string, dataKey []byte) ([]byte, error)
 	// Path maps a path in the plan to the real filesystem.
 	Path func(path string) (string, error)
 }

@@ -44,7 +44,7 @@ func Node(ctx context.Context, options Options, cluster string) (*Access, error)
 		return nil, err
 	}
 	if _, serves := node.OwnServer(n.Want); serves {
-		out.Decrypt = kms.NewPlugin(n.Clients.KMS(), "").Opens
+		out.Decrypt = kms.NewPlugin(n.Clients.KMS(), "").DataKey
 	}
 	members := &member.Members{Base: loaded.Base}
 	for _, planned := range n.Want.Etcd {

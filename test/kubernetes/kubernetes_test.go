@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 		o.CloudController = *from == "" && !*sick && !*encrypted && !*publications && !*disasters && !*moving && !*plannedWork
 		o.Kubeadm = *moving
 		o.Registry = o.CloudController
-		if storming.Out != "" {
+		if storming.Out != "" || *undeleting {
 			o.CloudController, o.Registry = false, false
 		}
 		if storming.MayHave("upgrade") {

@@ -44,10 +44,10 @@ func (s script) ask(request func(context.Context, *clientv3.Client) error) error
 
 // put writes a key.
 func put(s script, args []string) error {
-	if len(args) != 1 {
-		return errors.New("usage: put KEY")
+	if len(args) == 0 || len(args) > 2 {
+		return errors.New("usage: put KEY [VALUE]")
 	}
-	return s.write(args[0], "v")
+	return s.write(args[0], append(args, "v")[1])
 }
 
 func (s script) write(key, value string) error {

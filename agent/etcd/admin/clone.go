@@ -46,6 +46,7 @@ func SharedSettings(original, clone *config.Config, from string) (paths []string
 }
 
 // CheckUnused fails unless the store can take a clone of a backup: it has no cluster, and at most the rest of an interrupted attempt.
+// A backup that is still to be made from the history has no ID.
 func (o *Operator) CheckUnused(ctx context.Context, entry backup.Entry) error {
 	p, err := o.Inspect(ctx)
 	switch {
@@ -60,16 +61,19 @@ func (o *Operator) CheckUnused(ctx context.Context, entry backup.Entry) error {
 	}
 
 	for _, e := range p.Backups.Entries {
-		if e.ID != entry.ID || len(e.Deltas) > len(entry.Deltas) {
-			return fmt.Errorf("it has the backup %s: clone into an unused prefix, or finish an interrupted clone with --backup %[1]s", e.ID)
+		same, again := e.ID == entry.ID, "--backup "+e.ID
+		if entry.ID == "" {
+			same, again = e.Revision == entry.Revision, fmt.Sprint("--at ", e.Revision)
+		}
+		if !same || len(e.Deltas) > len(entry.Deltas) {
+			return fmt.Errorf("it has the backup %s: clone into an unused prefix, or finish an interrupted clone with %s", e.ID, again)
 		}
 	}
 	return nil
 }
 
-// Clone copies a backup from another store, with what the masters must know about its data. It writes the record last, under a new UID,
-// so it can be repeated after an interruption and no disk of the original fits the clone.
-func (o *Operator) Clone(ctx context.Context, from store.Store, name string, entry backup.Entry, origin etcd.Origin) (*etcd.Lineage, error) {
+// CopyBackup copies a backup from another store, and verifies the copy. It can be repeated after an interruption.
+func (o *Operator) CopyBackup(ctx context.Context, from store.Store, entry backup.Entry) error {
 	reaches := entry.Reaches()
 	entry.Deltas = slices.DeleteFunc(slices.Clone(entry.Deltas), func(d backup.DeltaEntry) bool { return d.Last > reaches }) // after a gap
 
@@ -79,7 +83,7 @@ func (o *Operator) Clone(ctx context.Context, from store.Store, name string, ent
 	}
 	for _, key := range append(keys, entry.ManifestKey()) {
 		if err := copyBlob(ctx, from, o.Store, key); err != nil {
-			return nil, err
+			return err
 		}
 	}
 
@@ -87,9 +91,12 @@ func (o *Operator) Clone(ctx context.Context, from store.Store, name string, ent
 	if err == nil && len(checked.Damaged) > 0 {
 		err = fmt.Errorf("backup %s is damaged: %s; clone another into an unused prefix", entry.ID, strings.Join(checked.Damaged, "; "))
 	}
-	if err != nil {
-		return nil, err
-	}
+	return err
+}
+
+// Clone makes a cluster of a backup that this store has got from another. It copies what the masters must know about the data. It writes
+// the record last, under a new UID, so it can be repeated after an interruption and no disk of the original fits the clone.
+func (o *Operator) Clone(ctx context.Context, from store.Store, name string, entry backup.Entry, origin etcd.Origin) (_ *etcd.Lineage, err error) {
 	if err := errors.Join(running.Copy(ctx, from, o.Store), podnet.CopyOwner(ctx, from, o.Store), copyEncryptionConfig(ctx, from, o.Store)); err != nil {
 		return nil, err
 	}

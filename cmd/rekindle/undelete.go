@@ -1,0 +1,164 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"rekindle/agent/human"
+	"rekindle/agent/kube"
+	"rekindle/operator/objects"
+	"rekindle/operator/undelete"
+)
+
+// undeletion is one run of `rekindle undelete`.
+type undeletion struct {
+	shared              *globalFlags
+	at                  momentFlag
+	kubeconfig, context string
+	skip                []string
+	dryRun, yes         bool
+}
+
+func undeleteCommand(shared *globalFlags) *cobra.Command {
+	u := &undeletion{shared: shared}
+	command := withHistory(shared, &cobra.Command{
+		Use:   "undelete TYPE/NAME",
+		Short: "bring back a deleted object or namespace, while all other writes stay",
+		Long: `Reads the object from the store as it was just before its deletion began, with all that was deleted along with it. Prints a plan,
+asks for confirmation, and creates the objects through the API. It overwrites nothing, and can be run again after an interruption.
+Exits with 3 if something cannot return. See docs/history.md.`,
+		Example: `  rekindle undelete ns/shop --store s3://my-bucket/prod
+  rekindle undelete deploy/web -n shop --dry-run
+  rekindle undelete ns/shop --at 14:03`,
+		Args: objectArgs,
+	}, u.run)
+
+	set := command.Flags()
+	set.Var(&u.at, "at", atUsage+" (default: just before the deletion)")
+	set.StringVar(&u.kubeconfig, "kubeconfig", "", "the kubeconfig (default: that of kubectl; on a master, the administrator's)")
+	set.StringVar(&u.context, "context", "", "the kubeconfig's context")
+	set.StringSliceVar(&u.skip, "skip", nil, "leave out a TYPE or TYPE/NAME; repeatable")
+	set.BoolVar(&u.dryRun, "dry-run", false, "only print the plan")
+	set.BoolVar(&u.yes, "yes", false, "do not ask for confirmation")
+	return command
+}
+
+func (u *undeletion) run(ctx context.Context, h *historyContext) error {
+	cluster, server, err := u.connect()
+	if err != nil {
+		return exit{exitUsage, fmt.Errorf("kubeconfig: %w: give --kubeconfig, or make one with `rekindle kubeconfig`", err)}
+	}
+	skip, err := u.skipped(ctx, h)
+	if err != nil {
+		return fmt.Errorf("--skip: %w", err)
+	}
+	facts, err := u.gather(ctx, h)
+	if err != nil {
+		return err
+	}
+	if err := cluster.Observe(ctx, facts); err != nil {
+		return fmt.Errorf("nothing was done: %s: %w", server, err)
+	}
+	plan, err := undelete.Make(facts, skip)
+	if err != nil {
+		return exit{exitNotYet, err}
+	}
+
+	writes, lost := plan.Count(undelete.Action.Writes), plan.Count(func(a undelete.Action) bool { return a == undelete.Cannot })
+	rows := [][]string{{"ACTION", "OBJECT", "NOTE"}}
+	for _, s := range plan {
+		rows = append(rows, []string{string(s.Action), human.OneLine(s.String()), human.OneLine(s.Note)})
+	}
+	printTable(h.out, rows)
+	if len(facts.Unread) > 0 {
+		fmt.Fprintf(h.out, "warning: %s cannot be read, and may have belonged to it: encrypted Secrets need kms:Decrypt\n",
+			human.Count(len(facts.Unread), "other object", "other objects"))
+	}
+	fmt.Fprintf(h.out, "\n%s to write to %s; %d cannot return.\n", human.Count(writes, "object", "objects"), server, lost)
+
+	if writes > 0 && !u.dryRun {
+		err = u.apply(ctx, h, cluster, plan)
+	}
+	if err == nil && lost > 0 {
+		return exit{code: exitNotYet}
+	}
+	return err
+}
+
+func (u *undeletion) connect() (cluster *undelete.Cluster, server string, err error) {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath, rules.MigrationRules = u.kubeconfig, nil
+	loaded, err := rules.Load()
+	if err == nil && len(loaded.Clusters) == 0 {
+		loaded, err = clientcmd.LoadFromFile(u.shared.path(kube.AdminConfig))
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	config, err := clientcmd.NewDefaultClientConfig(*loaded, &clientcmd.ConfigOverrides{CurrentContext: u.context}).ClientConfig()
+	if err != nil {
+		return nil, "", err
+	}
+
+	config.UserAgent, config.Timeout, config.QPS = "rekindle/"+version, time.Minute, -1 // undelete limits its requests itself
+	client, err := kube.New(config)
+	return &undelete.Cluster{Client: client}, config.Host, err
+}
+
+func (u *undeletion) skipped(ctx context.Context, h *historyContext) (all []objects.Ref, err error) {
+	for _, text := range u.skip {
+		ref, err := objects.ParseArgs([]string{text}, "")
+		if err == nil {
+			ref.Type, err = h.Type(ctx, ref.Type)
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, ref)
+	}
+	return all, nil
+}
+
+// gather says which state it takes, and reads it. It removes the temporary files, which must not outlast the question that follows.
+func (u *undeletion) gather(ctx context.Context, h *historyContext) (*undelete.Facts, error) {
+	defer h.Close()
+	if u.at.given() {
+		point, err := h.Point(ctx, u.at.Moment)
+		if err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(h.out, "This plan brings back %s as it was at %s.\n\n", h.selector, point)
+		return undelete.Gather(ctx, h.Past, h.object(), point.Revision)
+	}
+
+	began, err := undelete.Began(ctx, h.Past, h.object(), func(doubt string) { fmt.Fprintln(h.err, "warning:", doubt) })
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(h.out, "The deletion of %s began at %s. This plan brings back the state before it.\n\n", h.selector, began)
+	return undelete.Gather(ctx, h.Past, h.object(), began.Revision-1)
+}
+
+func (u *undeletion) apply(ctx context.Context, h *historyContext, cluster *undelete.Cluster, plan undelete.Plan) error {
+	if err := confirm(u.yes, "yes", h.out); err != nil {
+		return err
+	}
+
+	start, done, total := time.Now(), 0, plan.Count(undelete.Action.Writes)
+	err := cluster.Apply(ctx, plan, undelete.Report{
+		Done: func(s undelete.Step) {
+			done++
+			fmt.Fprintf(h.out, "[%d/%d] %s\n", done, total, human.OneLine(s.String()))
+		},
+		Note: func(s undelete.Step, note string) { fmt.Fprintln(h.out, human.OneLine("note: "+s.String()+": "+note)) },
+	})
+	if err != nil {
+		return fmt.Errorf("%w\nstopped after %d of %d objects: run the command again to go on; --skip TYPE/NAME leaves one out", err, done, total)
+	}
+	fmt.Fprintf(h.out, "done in %s\n", human.Duration(time.Since(start)))
+	return nil
+}

@@ -1,0 +1,26 @@
+// Package undelete brings deleted objects back through the API, as they were just before their deletion began.
+//
+//	Began -> Gather -> Observe -> Make -> Apply
+//
+// Make is a pure function of what the store and the API have said. These rules hold:
+//
+//   - Objects are only created. Two others are changed: a retained volume forgets its deleted claim's UID, and the new namespace's
+//     default ServiceAccount gets the settings that it lacks.
+//   - Data comes before what uses it. Otherwise a controller would make an empty claim, or a new password.
+//   - An object is created without its owners, whose old UIDs would have it collected as garbage. It carries Label until it has them
+//     again. That is all the state there is, so a second run goes on where the first has stopped.
+package undelete
+
+// Label marks an object that is created and not finished yet. Its value is the UID of the deleted object. An annotation would be
+// copied to a Deployment's ReplicaSets.
+const Label = "rekindle/undeleting"
+
+// The types that need special care.
+const (
+	claims   = "persistentvolumeclaims"
+	volumes  = "persistentvolumes"
+	accounts = "serviceaccounts"
+	services = "services"
+	jobs     = "jobs"
+	pods     = "pods"
+)

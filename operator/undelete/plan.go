@@ -1,0 +1,159 @@
+package undelete
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"rekindle/operator/objects"
+)
+
+// Action says what becomes of an object.
+type Action string
+
+// The actions.
+const (
+	Create  Action = "create"
+	Finish  Action = "finish"  // an interrupted run has created it
+	Reserve Action = "reserve" // a retained volume waits for the new claim
+	Amend   Action = "amend"   // the default ServiceAccount gets its settings
+	Keep    Action = "keep"
+	Skip    Action = "skip"
+	Cannot  Action = "cannot"
+)
+
+// Writes reports whether the action changes the cluster.
+func (a Action) Writes() bool { return a != Keep && a != Skip && a != Cannot }
+
+// Step is one object's part of a plan.
+type Step struct {
+	*Object
+	Action Action
+	Note   string
+	New    *unstructured.Unstructured // for Create
+}
+
+// Plan lists steps in the order of their stages.
+type Plan []Step
+
+// stage orders the steps. A stage begins once the one before has succeeded.
+type stage int
+
+const (
+	containers  stage = iota
+	foundations       // volumes before their claims; accounts before their tokens
+	data
+	workloads
+	quotas // a new quota refuses everything until its controller has counted
+)
+
+func stageOf(r objects.Ref) stage {
+	switch r.Type {
+	case objects.Namespaces, objects.Definitions:
+		return containers
+	case volumes, accounts, "roles", "limitranges", "networkpolicies":
+		return foundations
+	case claims, objects.Secrets, "configmaps", "rolebindings", services:
+		return data
+	case "resourcequotas":
+		return quotas
+	}
+	return workloads
+}
+
+// Make decides what becomes of each object. It leaves out those that a selector in skip matches.
+func Make(f *Facts, skip []objects.Ref) (plan Plan, err error) {
+	root := f.Objects[slices.IndexFunc(f.Objects, func(o *Object) bool { return o.Ref == f.Root })]
+	if root.Is != nil && !lives(root.Is) {
+		return nil, fmt.Errorf("%s is still being deleted: wait until it is gone", f.Root)
+	}
+
+	skipped := func(r objects.Ref) bool {
+		return slices.ContainsFunc(skip, func(selector objects.Ref) bool { return selector.Selects(r) })
+	}
+	for _, o := range f.Objects {
+		s := f.decide(o)
+		switch {
+		case skipped(o.Ref):
+			s = Step{Object: o, Action: Skip, Note: "by --skip"}
+		case o.isDefaultAccount() && f.inNamespace(o.Ref) && f.decide(root).Action.Writes():
+			s = amendAccount(o)
+		case s.Action == Create && o.volumeName() != "":
+			volume := bind(&s, f.Volumes[o.volumeName()])
+			plan = append(plan, slices.DeleteFunc(volume, func(s Step) bool { return skipped(s.Ref) })...)
+		}
+		plan = append(plan, s)
+	}
+
+	slices.SortFunc(plan, func(a, b Step) int { return cmp.Or(cmp.Compare(stageOf(a.Ref), stageOf(b.Ref)), a.Compare(b.Ref)) })
+	plan.holdWorkloads(slices.DeleteFunc(slices.Clone(f.Unread), skipped))
+	return plan, nil
+}
+
+// holdWorkloads keeps a namespace's workloads away while some of its data cannot return. Their controllers would replace that for good.
+// An object that was not read may have belonged to a custom resource.
+func (p Plan) holdWorkloads(unread []objects.Ref) {
+	missing, unknown := map[string]objects.Ref{}, map[string]objects.Ref{}
+	for _, r := range unread {
+		unknown[r.Namespace] = r
+	}
+
+	for i, s := range p {
+		if s.Action == Cannot && slices.Contains(withData, s.Type) {
+			missing[s.Namespace] = s.Ref
+		}
+		needs := missing[s.Namespace]
+		if s.IsCustom() {
+			needs = cmp.Or(needs, unknown[s.Namespace])
+		}
+		if s.Action == Create && stageOf(s.Ref) == workloads && needs.Name != "" {
+			p[i].Action, p[i].Note = Cannot, fmt.Sprintf("it may need %s/%s: mend that, or give --skip %[1]s/%[2]s", needs.Type, needs.Name)
+		}
+	}
+}
+
+// holds reports whether an owner's step is left for a later run.
+func (p Plan) holds(owner metav1.OwnerReference) bool {
+	return slices.ContainsFunc(p, func(s Step) bool { return s.Action == Cannot && s.Was != nil && s.Was.GetUID() == owner.UID })
+}
+
+func (f *Facts) decide(o *Object) Step {
+	s := Step{Object: o}
+	switch {
+	case o.Problem != "":
+		s.Action, s.Note = Cannot, o.Problem
+	case f.leftOut(o) != "":
+		s.Action, s.Note = Skip, f.leftOut(o)
+	case o.Is == nil:
+		s.Action = Create
+		s.New, s.Note = fresh(o)
+	case !lives(o.Is):
+		s.Action, s.Note = Cannot, "it is still being deleted: run this again when it is gone"
+	case o.unfinished(o.Is):
+		s.Action = Finish
+	case o.volumeName() != "" && objects.Text(o.Is, "spec", "volumeName") != o.volumeName():
+		s.Action, s.Note = Cannot, "a new claim has its name, without the volume "+o.volumeName()+
+			": stop its pods, delete it, and run this again with --at before the first deletion"
+	default:
+		s.Action, s.Note = Keep, "it exists"
+	}
+	return s
+}
+
+// unfinished reports whether a living object was made from this one, and lacks its owners.
+func (o *Object) unfinished(is *unstructured.Unstructured) bool {
+	return is != nil && is.GetLabels()[Label] == string(o.Was.GetUID())
+}
+
+// Count returns how many steps have an action for which is returns true.
+func (p Plan) Count(is func(Action) bool) (n int) {
+	for _, s := range p {
+		if is(s.Action) {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,120 @@
+package undelete
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"rekindle/operator/objects"
+)
+
+func parse(t *testing.T, text string) *unstructured.Unstructured {
+	t.Helper()
+	if text == "" {
+		return nil
+	}
+	o := new(unstructured.Unstructured)
+	if err := yaml.Unmarshal([]byte(text), &o.Object); err != nil {
+		t.Fatal(err)
+	}
+	if o.GetUID() == "" {
+		o.SetUID("old")
+	}
+	return o
+}
+
+// planFor returns the steps after that of the namespace.
+func planFor(t *testing.T, o *Object, disks map[string]*Object) Plan {
+	t.Helper()
+	root := &Object{Ref: namespaceOf(o.Ref), Was: parse(t, "{}")}
+	plan, err := Make(&Facts{Root: root.Ref, Objects: []*Object{o, root}, Volumes: disks}, nil)
+	if err != nil || plan[0].Object != root {
+		t.Fatalf("plan %v, error %v; want the namespace first", plan, err)
+	}
+	return plan[1:]
+}
+
+func TestWhatReturns(t *testing.T) {
+	const (
+		owned   = "metadata: {ownerReferences: [{kind: Database, controller: true}]}"
+		deleted = "metadata: {deletionTimestamp: '2027-01-01T00:00:00Z'}"
+	)
+	for _, c := range []struct {
+		object, was, is string
+		want            Action
+	}{
+		{object: "deployments/a", was: "{}", want: Create},
+		{object: "deployments/a", was: "{}", is: "{}", want: Keep},
+		{object: "deployments/a", was: "{}", is: deleted, want: Cannot},
+		{object: "deployments/a", was: "{}", is: "metadata: {labels: {" + Label + ": old}}", want: Finish},
+		{object: "deployments/a", was: deleted, want: Skip},
+		{object: "statefulsets/a", was: owned, want: Skip},
+		{object: "secrets/a", was: owned, want: Create},
+		{object: "pods/a", was: "status: {phase: Running}", want: Create},
+		{object: "pods/a", was: "status: {phase: Succeeded}", want: Skip},
+		{object: "jobs/a", was: "status: {conditions: [{type: Suspended, status: 'True'}]}", want: Create},
+		{object: "jobs/a", was: "status: {conditions: [{type: Failed, status: 'True'}]}", want: Skip},
+		{object: "restores.example.com/a", was: "status: {phase: Completed}", want: Skip},
+		{object: claims + "/a", was: "spec: {volumeName: old}", is: "spec: {volumeName: empty}", want: Cannot},
+		{object: "serviceaccounts/default", was: "{}", want: Skip},
+		{object: "serviceaccounts/default", was: "imagePullSecrets: [{name: a}]", want: Amend},
+	} {
+		ref, _ := objects.ParseArgs([]string{c.object}, "shop")
+		s := planFor(t, &Object{Ref: ref, Was: parse(t, c.was), Is: parse(t, c.is)}, nil)[0]
+		if s.Action != c.want {
+			t.Errorf("%+v: got %s", c, s.Action)
+		}
+		if s.New != nil && (s.New.GetUID() != "" || s.New.GetOwnerReferences() != nil) {
+			t.Errorf("%+v: it is created with old UIDs: %v", c, s.New)
+		}
+	}
+}
+
+func TestAClaimGetsOnlyItsOwnVolume(t *testing.T) {
+	volume := func(policy, claim string) string {
+		return fmt.Sprintf("spec: {persistentVolumeReclaimPolicy: %s, claimRef: {namespace: shop, %s}}", policy, claim)
+	}
+	retained, doomed := volume("Retain", "name: data, uid: old"), volume("Delete", "name: data, uid: old")
+
+	for _, c := range []struct{ was, is, want string }{
+		{was: retained, is: retained, want: "reserve create disk"},
+		{was: doomed, is: retained, want: "reserve create disk"},
+		{was: retained, is: volume("Retain", "name: data"), want: "create disk"},
+		{was: retained, is: volume("Retain", "name: other, uid: new"), want: "cannot create disk"},
+		{was: retained, want: "create create disk"},
+		{was: doomed, is: doomed, want: "cannot create disk"},
+		{was: doomed, want: "cannot create "},
+	} {
+		claim := &Object{Ref: objects.Ref{Type: claims, Namespace: "shop", Name: "data"}, Was: parse(t, "spec: {volumeName: disk}")}
+		disk := &Object{Ref: objects.Ref{Type: volumes, Name: "disk"}, Was: parse(t, c.was), Is: parse(t, c.is)}
+		plan := planFor(t, claim, map[string]*Object{"disk": disk})
+
+		var got strings.Builder
+		for _, s := range plan {
+			fmt.Fprint(&got, s.Action, " ")
+		}
+		got.WriteString(objects.Text(plan[len(plan)-1].New, "spec", "volumeName"))
+		if got.String() != c.want {
+			t.Errorf("%+v: got %q", c, &got)
+		}
+	}
+}
+
+func TestWorkloadsWaitForTheirData(t *testing.T) {
+	database := &Object{Ref: objects.Ref{Type: "databases.example.com", Namespace: "shop", Name: "db"}, Was: parse(t, "{}")}
+	secret := &Object{Ref: objects.Ref{Type: objects.Secrets, Namespace: "shop", Name: "login"}, Problem: "it is encrypted"}
+
+	for _, f := range []*Facts{
+		{Root: database.Ref, Objects: []*Object{database, secret}},
+		{Root: database.Ref, Objects: []*Object{database}, Unread: []objects.Ref{secret.Ref}},
+	} {
+		for want, skip := range map[Action][]objects.Ref{Cannot: nil, Create: {{Type: objects.Secrets}}} {
+			if plan, err := Make(f, skip); err != nil || plan[len(plan)-1].Action != want {
+				t.Errorf("with --skip %v: plan %v, error %v; want %s", skip, plan, err, want)
+			}
+		}
+	}
+}
