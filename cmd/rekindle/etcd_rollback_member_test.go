@@ -58,7 +58,7 @@ func TestRollbackWithoutAMemberRefusesFirst(t *testing.T) {
 			}
 
 			var stderr strings.Builder
-			got := code(&stderr, d.rollBack(t.Context(), id, etcdRollbackFlags{yes: true}))
+			got := code(&stderr, d.rollBack(t.Context(), id, etcdRollbackFlags{yes: true}, d.backUpPresent))
 			if got != exitFailed || !strings.Contains(stderr.String(), c.want) {
 				t.Errorf("got exit code %d and %q, want %d and %q", got, stderr.String(), exitFailed, c.want)
 			}

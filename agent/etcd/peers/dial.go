@@ -86,6 +86,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("%s: %w", e.Name, err), c.Close())
 		}
+		client.ActiveConnection().Connect() // otherwise the first request pays for the handshake
 		c.conns = append(c.conns, &memberConn{
 			Endpoint: e, client: client,
 			cluster:     pb.NewClusterClient(client.ActiveConnection()),
