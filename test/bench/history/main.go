@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -41,6 +42,9 @@ func run(ctx context.Context, args []string) (err error) {
 	span := flags.Duration("span", 24*time.Hour, "of the history")
 	latency := flags.Duration("latency", 30*time.Millisecond, "added to each request to S3, as from a laptop")
 	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if *binary, err = filepath.Abs(*binary); err != nil { // the S3 server changes the working directory
 		return err
 	}
 	dir, err := os.MkdirTemp("", "rekindle-bench-")
