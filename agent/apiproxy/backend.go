@@ -35,6 +35,8 @@ type backend struct {
 	Backend
 	gone    bool // no longer listed by discovery; kept until its last connection closes
 	state   State
+	since   time.Time // when it entered that state
+	checked time.Time // when a check last confirmed that state
 	suspect bool      // a dial failed since the last check
 	stops   time.Time // when it last said that it is shutting down; zero once it is up
 	relays  map[*relay]struct{}
@@ -148,7 +150,7 @@ func (p *Proxy) watch(b *backend) {
 func (p *Proxy) checked(b *backend, state State, why error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b.suspect = false
+	b.suspect, b.checked = false, time.Now()
 	switch {
 	case errors.Is(why, errStopping):
 		b.stops = time.Now()
@@ -157,9 +159,26 @@ func (p *Proxy) checked(b *backend, state State, why error) {
 	}
 	if b.state != state {
 		p.log.Info("API server", "instance", b.Instance, "address", b.Address, "state", state, "was", b.state, "error", why)
-		b.state = state
+		b.state, b.since = state, b.checked
+		if state == Down && len(b.relays) > 0 {
+			for _, other := range p.backends {
+				other.requestCheck() // for failsAlone
+			}
+		}
 	}
 	p.failOver()
+}
+
+// failsAlone reports whether a backend is down while this node reaches another. When the node or its network stalls, all backends fail
+// and recover within moments of each other, and their connections survive.
+func (p *Proxy) failsAlone(b *backend) bool {
+	for _, other := range p.backends {
+		upBefore, upAfter := b.checked.Sub(other.since) > p.o.Timeout, other.checked.After(b.since)
+		if other.state == Up && upBefore && upAfter {
+			return b.state == Down
+		}
+	}
+	return false
 }
 
 // stopsWithin is how long the proxy leaves the connections of an API server alone that shuts down. The server moves its clients between
@@ -174,7 +193,7 @@ func (p *Proxy) failOver() {
 			elsewhere = elsewhere || other != b && other.state == Up && other.rank() == 0
 		}
 		elsewhere = elsewhere && time.Since(b.stops) > stopsWithin
-		if elsewhere && b.state == Down {
+		if elsewhere && p.failsAlone(b) {
 			for c := range b.relays {
 				// On a bad network a check may fail while a connection works.
 				if time.Since(time.Unix(0, c.lastRead.Load())) > p.o.Timeout && c.reset() {

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"unicode"
 
 	"rekindle/agent/discovery"
 )
@@ -244,5 +245,36 @@ func TestServerThatShutsDownKeepsItsConnections(t *testing.T) {
 	r.state(a, Down)
 	if !says(conns[0], "the last request") {
 		t.Error("the connection was closed with the server's listener")
+	}
+}
+
+// The checks of a node that stalls fail for all masters, and succeed again, in any order.
+func TestStalledNodeKeepsItsConnections(t *testing.T) {
+	for _, order := range []string{"abAB", "abBA", "baAB", "baBA"} { // a capital is a success
+		t.Run(order, func(t *testing.T) {
+			r, _, _, conns := bothUp(t, Options{}, 1)
+			named := map[rune]*backend{}
+			r.mu.Lock()
+			for _, b := range r.backends {
+				b.stopChecks()
+				b.since = time.Time{}
+				named[rune(b.Instance[len(b.Instance)-1])] = b
+				for idle := range b.relays {
+					idle.lastRead.Store(0)
+				}
+			}
+			r.mu.Unlock()
+
+			for _, letter := range order {
+				state := Down
+				if unicode.IsUpper(letter) {
+					state = Up
+				}
+				r.checked(named[unicode.ToLower(letter)], state, nil)
+			}
+			if !says(conns[0], "hello") {
+				t.Error("the connection is reset, want it kept")
+			}
+		})
 	}
 }
