@@ -32,7 +32,7 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("by hand: make test-upgrade")
 	}
 	o := options
-	o.Config = "timeouts: {resync: 15s}\n"
+	o.Config = "timeouts: {resync: 1m}\n" // at 15s, the resyncs of six agents take half a core
 	life(t, o, []step{
 		{"six nodes are Ready", bootLimit, launch(3, 3)},
 		{"a Deployment of six serves", time.Minute, deploy},
