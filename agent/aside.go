@@ -53,3 +53,15 @@ func (a *Agent) restartLock(n *node.Node) apply.RestartLock {
 func (a *Agent) inService(run func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) { a.WhileInService(ctx, run) }
 }
+
+// suspendAPI ends this master's API server until its etcd answers again. Beside a stopped etcd it would keep its clients waiting, among
+// them the kubelet that has to start etcd again (pkg/kubelet/kubelet.go, tryReconcileMirrorPods).
+func (a *Agent) suspendAPI(ctx context.Context) {
+	n := a.latest()
+	usesOwnEtcd := n != nil && n.API().Own != "" && len(n.Config.Etcd.Endpoints) == 0
+	if a.Once || !usesOwnEtcd {
+		return
+	}
+	back := a.master.Step(ctx, aside.Work{Why: "etcd is stopped", EtcdGone: true, By: time.Now()})
+	back()
+}

@@ -82,6 +82,7 @@ func newAgent(o Options) *Agent {
 	a.members.StepAside = func(ctx context.Context, why string) func() {
 		return a.master.Step(ctx, aside.Work{Why: why, StopsEtcd: true})
 	}
+	a.members.SuspendAPI = a.suspendAPI
 	a.members.OthersServe = func(ctx context.Context) bool {
 		n := a.current() // a master whose boot is stuck does not step aside for routine work
 		return n != nil && a.rollouts.MayRestart(ctx, n) && !a.master.IsAlone(ctx)

@@ -36,6 +36,7 @@ type Work struct {
 	Why       string
 	StopsEtcd bool
 	Final     bool      // the instance ends, so no write may follow
+	EtcdGone  bool      // etcd ends already, so there are no requests to finish
 	By        time.Time // when pods that still run are killed; zero leaves them their grace periods
 }
 
@@ -72,8 +73,9 @@ func (m *Master) Step(ctx context.Context, work Work) (back func()) {
 	m.Logger.Info("stepping aside", "why", work.Why)
 	defer progress.Waiting(ctx, "stepping aside", "clients to move to other masters: "+work.Why)()
 	// An API server that is down has no clients to spare, and the work may be what mends it.
-	serves := m.APIServes(ctx)
-	if serves || work.Final || m.isParked() {
+	serves := !work.EtcdGone && m.APIServes(ctx)
+	mustEnd := work.Final || work.EtcdGone
+	if serves || mustEnd || m.isParked() {
 		m.Aside.Set(true, nil)
 		m.warn(ctx, "the API server may still have clients", m.stopPods(ctx, serves, work.By))
 	}

@@ -173,3 +173,15 @@ func TestOnlyFinalWorkRetiresAMaster(t *testing.T) {
 		})
 	}
 }
+
+func TestAPIServerEndsWithAStoppedEtcd(t *testing.T) {
+	play(t, func(s *scene) {
+		s.apiDown.Store(true)
+		s.etcdDown.Store(true)
+		s.Step(s.t.Context(), Work{EtcdGone: true, By: time.Now()})()
+		s.wantRuns(time.Minute, "")
+
+		s.etcdDown.Store(false)
+		s.wantRuns(time.Second, "old")
+	})
+}

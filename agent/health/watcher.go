@@ -125,8 +125,12 @@ func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Chec
 		w.report(all)
 		w.requestReplacement(ctx, w.replaceRequest(all))
 		w.condition(ctx, all)
-		if sleep.For(ctx, checkInterval) != nil {
+		select {
+		case <-ctx.Done():
 			return
+		case <-time.After(sleep.Jitter(checkInterval)):
+		case <-w.NodeLost:
+			w.registerAgain(ctx)
 		}
 	}
 }
@@ -230,21 +234,4 @@ func (w *Watcher) nextAction(c *checkState) string {
 		return "the agent does not ask for another machine, because this has not worked since the agent started"
 	}
 	return "this node asks for another machine at " + clock(c.since.Add(w.Health.ReplaceAfter))
-}
-
-// errNoNode means that the kubelet responds but the API server has no Node for it.
-var errNoNode = errors.New("the API server has no Node for it")
-
-// registered extends the kubelet check to require a Node. A Node that was deleted, or lost in an etcd restore, is recreated only when
-// the kubelet starts (https://github.com/kubernetes/kubernetes/issues/71398). Until then the machine gets no pods.
-func (w *Watcher) registered(check func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if err := check(ctx); err != nil {
-			return err
-		}
-		if own, _, err := w.OwnNode.Get(); err == nil && own == nil { // after an error the Node's existence is unknown
-			return errNoNode
-		}
-		return nil
-	}
 }

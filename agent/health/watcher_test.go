@@ -31,6 +31,14 @@ type units struct {
 	apply.Units
 	mu     sync.Mutex
 	active string
+	jobs   []string
+}
+
+func (u *units) Do(_ context.Context, verb, unit string) error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.jobs = append(u.jobs, verb+" "+unit)
+	return nil
 }
 
 func (u *units) State(context.Context, string) (apply.UnitState, error) {
@@ -254,6 +262,19 @@ func TestNoRepair(t *testing.T) {
 					t.Errorf("%q", p.warned(reasons.HealthCheckFailed))
 				}
 			})
+		})
+	}
+}
+
+func TestNodeLostInARestore(t *testing.T) {
+	for mode, want := range map[string]string{config.HealthRepair: "restart kubelet.service", config.HealthReport: ""} {
+		watch(t, config.Health{Mode: mode}, silent, func(p *patient) {
+			p.OwnNode.Set(nil, nil)
+			p.NodeLost <- struct{}{}
+			pass(time.Second)
+			if got := strings.Join(p.units.jobs, ", "); got != want {
+				t.Errorf("mode %s: got the jobs %q, want %q", mode, got, want)
+			}
 		})
 	}
 }

@@ -31,9 +31,17 @@ const (
 //
 // Follow selects the object by name, which is all that a kubelet's certificate allows for its own Node.
 func Follow[T any](ctx context.Context, c *Client, resource schema.GroupVersionResource, namespace, name string, logger *slog.Logger, do func(*T, error)) {
+	FollowLoss(ctx, c, resource, namespace, name, logger, do, nil)
+}
+
+// FollowLoss is Follow. After do, it calls lost if the object has gone without an event, as happens when etcd is restored.
+func FollowLoss[T any](ctx context.Context, c *Client, resource schema.GroupVersionResource, namespace, name string, logger *slog.Logger,
+	do func(*T, error), lost func(),
+) {
 	f := follower[T]{client: c.in(resource, namespace), logger: logger.With("resource", resource.Resource),
 		selector: fields.OneTermEqualSelector("metadata.name", name).String(),
-		report:   func(all map[string]*T, err error) { do(all[name], err) }}
+		report:   func(all map[string]*T, err error) { do(all[name], err) },
+		lost:     lost}
 	f.run(ctx)
 }
 
@@ -49,6 +57,8 @@ type follower[T any] struct {
 	logger   *slog.Logger
 	selector string                     // field selector; "" selects all objects
 	report   func(map[string]*T, error) // gets all selected objects after each change, or an error
+	lost     func()                     // optional: a list has fewer objects than were known
+	known    int
 }
 
 // run lists and watches until ctx ends.
@@ -88,6 +98,11 @@ func (f *follower[T]) listAndWatch(ctx context.Context) (listed bool, err error)
 		}
 	}
 	f.report(all, nil)
+	if len(all) < f.known && f.lost != nil {
+		f.lost()
+	}
+	defer func() { f.known = len(all) }()
+
 	options.ResourceVersion = list.GetResourceVersion()
 	options.TimeoutSeconds = new(300 + rand.Int64N(300)) // like client-go's reflectors, to spread load over the API servers
 	events, err := f.client.Watch(ctx, options)

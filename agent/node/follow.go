@@ -24,7 +24,7 @@ func (b *Base) FollowOwnNode(ctx context.Context, api API, name string) {
 		if err == nil {
 			following, stop := context.WithCancel(ctx)
 			watching.Go(func() { b.whenChanged(following, kube.NodeConfig, config, stop) })
-			kube.Follow(following, client, kube.Nodes, "", name, b.Logger, b.OwnNode.Set)
+			kube.FollowLoss(following, client, kube.Nodes, "", name, b.Logger, b.OwnNode.Set, b.reportNodeLost)
 			stop()
 		} else {
 			b.OwnNode.Set(nil, err)
@@ -48,5 +48,12 @@ func (b *Base) whenChanged(ctx context.Context, path string, was []byte, do func
 			return
 		case <-applied:
 		}
+	}
+}
+
+func (b *Base) reportNodeLost() {
+	select {
+	case b.NodeLost <- struct{}{}:
+	default: // it is reported already
 	}
 }

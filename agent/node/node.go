@@ -68,6 +68,7 @@ type Base struct {
 	Ending  atomic.Bool         // the instance is about to shut down, so other nodes should send it no new work
 	Retired atomic.Bool         // this master has stepped aside for its instance's end
 
+	NodeLost     chan struct{} // OwnNode has gone without a deletion, as in a restore of etcd
 	Wake         chan struct{} // triggers a resync from inside the agent
 	RestartAgent atomic.Bool   // the agent must restart
 	Background   sync.WaitGroup
@@ -77,7 +78,7 @@ type Base struct {
 // New returns the shared state for the machine at root.
 func New(root, version string, units apply.Units, logger *slog.Logger, once bool) *Base {
 	return &Base{Version: version, Units: units, Logger: logger, Once: once, Host: host.New(root), Wake: make(chan struct{}, 1),
-		OwnNode: latest.New[*corev1.Node](), Network: latest.New[*plan.Network](), Pods: latest.New[podnet.Pods](),
+		NodeLost: make(chan struct{}, 1), OwnNode: latest.New[*corev1.Node](), Network: latest.New[*plan.Network](), Pods: latest.New[podnet.Pods](),
 		Claim: latest.New[overlay.Node](), Others: latest.New[[]discovery.PeerStatus](), Applied: latest.New[*plan.Plan](),
 		Revision: latest.New[uint32](), Titles: latest.New[map[string]grant.Title](), Granted: latest.New[[]overlay.Node](),
 		Aside: latest.New[bool]()}

@@ -24,6 +24,9 @@ func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 	defer cancel()
 	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to exit")()
 
+	disk := &etcd.Directory{Path: m.Host.Path}
+	ran, _ := disk.Busy(ctx, member) // an error is reported below, after the stop
+
 	manifest := "/etc/kubernetes/manifests/etcd-" + member.Name + ".yaml"
 	m.halted.Store(cmp.Or(member.Unit, manifest), nil)
 	if member.Unit != "" {
@@ -38,7 +41,9 @@ func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 		return err
 	}
 
-	disk := &etcd.Directory{Path: m.Host.Path}
+	if ran && member.Name == "main" && m.SuspendAPI != nil {
+		m.SuspendAPI(ctx)
+	}
 	for {
 		busy, err := disk.Busy(ctx, member)
 		if err != nil || !busy {

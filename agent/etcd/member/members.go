@@ -29,6 +29,8 @@ type Members struct {
 	*node.Base
 	// StepAside takes this master out of service before its members stop answering. Only Run needs it.
 	StepAside func(ctx context.Context, why string) (back func())
+	// SuspendAPI is called when the main member is stopped without stepping aside. It is optional.
+	SuspendAPI func(context.Context)
 	// OthersServe reports whether the API can spare this master. Only Run needs it.
 	OthersServe func(context.Context) bool
 
