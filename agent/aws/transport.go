@@ -31,7 +31,7 @@ func newHTTPClient(idle time.Duration) *awshttp.BuildableClient {
 		}
 		t.ForceAttemptHTTP2 = false // S3 has no HTTP/2, and a second protocol stack costs memory
 		t.TLSHandshakeTimeout = dialTimeout
-		t.MaxIdleConnsPerHost = 32 // assets are fetched in parallel
+		t.MaxIdleConnsPerHost = 64 // assets and deltas are fetched in parallel
 		t.IdleConnTimeout = idle
 	})
 }

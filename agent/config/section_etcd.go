@@ -46,7 +46,7 @@ type EtcdReplica struct {
 type EtcdBackup struct {
 	// Disabled turns backups off. Existing backups can still be restored.
 	Disabled bool `yaml:"disabled,omitempty"`
-	// Interval is the time between two full backups (1m to 24h).
+	// Interval is the time between two full backups (1m to 24h). 0: it depends on the writes.
 	Interval time.Duration `yaml:"interval,omitempty" within:"1m 24h"`
 	// Deltas is how often new writes are uploaded as a delta (1s to 10m).
 	Deltas time.Duration `yaml:"deltas,omitempty" within:"1s 10m"`

@@ -22,7 +22,7 @@ func etcdSnapshotCommand(flags *etcdFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "snapshot",
 		Short: "take a backup of this node's etcd member now, into the store or a file",
-		Long: `Takes a full backup now, as the leader's node does every etcd.backup.interval. The backup is valid once it has been read back in full.
+		Long: `Takes a full backup now, outside the schedule. The backup is valid once it has been read back in full.
 With --to it writes the same format as etcdctl snapshot save, including etcd's trailing checksum. It changes nothing in etcd.`,
 		Example: `  rekindle etcd snapshot
   rekindle etcd snapshot --to /mnt/before-upgrade.db`,

@@ -65,7 +65,7 @@ func (b *backups) round(ctx context.Context) time.Duration {
 			e.Backup.Failed, e.Backup.FailedAt = "", time.Time{}
 		}
 	})
-	wait := min(b.tuning.due, b.Config.Interval/4)
+	wait := min(b.tuning.due, b.cadence().Shortest/4)
 	if !b.settled {
 		wait = min(wait, 2*b.Config.Deltas)
 	}
@@ -93,14 +93,14 @@ func (b *backups) due(ctx context.Context) (err error) {
 		b.prune(ctx, entries)
 	}
 
-	due, observed := backup.Due(entries, b.record.Generation, time.Now(), b.interval(ctx), b.observation)
+	due, observed := backup.Due(entries, b.record.Generation, time.Now(), b.interval(ctx, entries), b.observation)
 	b.observation = observed
 	early := b.deltas.broken() && b.history.earlyBackups.remaining(time.Now()) == 0
 	if !due && !early {
 		return manifestErr
 	}
 	if early {
-		b.history.earlyBackups.record(time.Now(), min(earlyBackupDelay, b.Config.Interval), b.Config.Interval)
+		b.history.earlyBackups.record(time.Now(), min(earlyBackupDelay, b.cadence().Shortest), b.cadence().Shortest)
 	}
 	if err := b.take(ctx); err != nil {
 		return err
@@ -131,12 +131,17 @@ func (b *backups) list(ctx context.Context) (entries []backup.Entry, news bool, 
 }
 
 // interval returns how old the newest backup may get before the leader takes one. It gives a deputy the time to be first.
-func (b *backups) interval(ctx context.Context) time.Duration {
+func (b *backups) interval(ctx context.Context, entries []backup.Entry) time.Duration {
+	interval := b.cadence().Shortest
+	if b.deltas.current.Load() != nil && !b.deltas.broken() {
+		interval = b.intervalAfter(ctx, b.deltas.client, backup.Latest(entries, b.record.Generation))
+	}
+
 	record, _, err := b.Reconciler.RecentLineage(ctx, b.Member.Name, fenceFor)
 	if err != nil || record == nil || len(record.Members) < 2 {
-		return b.Config.Interval
+		return interval
 	}
-	return b.Config.Interval + b.Config.Interval/3
+	return interval + b.cadence().Shortest/3
 }
 
 // follow streams deltas on top of the latest backup, whichever node took it, and records that backup in the status.
@@ -227,7 +232,7 @@ func (b *backups) recordBackup(latest backup.Entry) {
 			was = *e.Backup
 		}
 		e.Backup = &status.EtcdBackup{
-			Interval: b.Config.Interval.Seconds(), ID: latest.ID, Taken: m.Taken, Revision: m.Revision, Size: m.Size, Stored: m.Stored,
+			Interval: b.cadence().Longest.Seconds(), ID: latest.ID, Taken: m.Taken, Revision: m.Revision, Size: m.Size, Stored: m.Stored,
 			Count: b.count, Failed: was.Failed, FailedAt: was.FailedAt, Locked: was.Locked,
 		}
 	})

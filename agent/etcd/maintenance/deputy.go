@@ -17,7 +17,7 @@ import (
 // deputise takes the backups that are due while this node's member is the deputy, until ctx ends.
 func (c *Maintainer) deputise(ctx context.Context) {
 	var seen backup.Observation
-	for !c.Config.Disabled && sleep.For(ctx, sleep.Jitter(min(c.tuning.due, c.Config.Interval/4))) == nil {
+	for !c.Config.Disabled && sleep.For(ctx, sleep.Jitter(min(c.tuning.due, c.cadence().Shortest/4))) == nil {
 		if err := c.backUpAsDeputy(ctx, &seen); err != nil && ctx.Err() == nil {
 			c.Logger.Info("the backup is left to the leader's node", "etcd", c.Member.Name, "error", err)
 		}
@@ -45,10 +45,11 @@ func (c *Maintainer) backUpAsDeputy(ctx context.Context, seen *backup.Observatio
 	}
 
 	entries, err := backup.Outline(ctx, c.Store, c.Member.Name)
-	if err != nil || backup.Latest(entries, record.Generation) == nil {
+	latest := backup.Latest(entries, record.Generation)
+	if err != nil || latest == nil {
 		return err
 	}
-	due, observed := backup.Due(entries, record.Generation, time.Now(), c.Config.Interval, *seen)
+	due, observed := backup.Due(entries, record.Generation, time.Now(), c.intervalAfter(ctx, local, latest), *seen)
 	*seen = observed
 	if !due {
 		return nil

@@ -16,7 +16,7 @@ const joinEvery = 15 * time.Minute
 
 // segments joins deltas into the history, and removes the history that has expired.
 func (t *leaderTerm) segments(ctx context.Context) {
-	for sleep.For(ctx, min(joinEvery, t.Config.Interval)) == nil {
+	for sleep.For(ctx, min(joinEvery, t.cadence().Shortest)) == nil {
 		if err := t.joinAndExpire(ctx); err != nil && ctx.Err() == nil {
 			t.Logger.Warn("the history may get a gap", "etcd", t.Member.Name, "error", err)
 		}

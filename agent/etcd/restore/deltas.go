@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	deltasAhead = 256 << 20 // approximate memory limit for prefetched deltas, in bytes
-	deltaLimit  = 512 << 20 // maximum size of one delta, in bytes
-	deltaGrowth = 8         // assumed maximum ratio of a delta's size in the database or in memory to its stored size
+	deltasAhead  = 256 << 20 // approximate memory limit for prefetched deltas, in bytes
+	deltaReaders = 64        // an hour has 1,800 deltas, and S3 takes tens of milliseconds for each
+	deltaLimit   = 512 << 20 // maximum size of one delta, in bytes
+	deltaGrowth  = 8         // assumed maximum ratio of a delta's size in the database or in memory to its stored size
 )
 
 // deltaSpace estimates how many bytes the deltas add to the database.
@@ -108,9 +109,9 @@ func (b *build) replayAll(ctx context.Context, all []backup.DeltaEntry, arrivals
 	return nil
 }
 
-// weight returns a delta's share of the prefetch budget. Small deltas are rounded up so that at most Parallel are in memory.
+// weight returns a delta's share of the prefetch budget. Small deltas are rounded up so that at most deltaReaders are in memory.
 func (b *build) weight(d backup.DeltaEntry) int64 {
-	return min(max(deltaGrowth*d.Stored, deltasAhead/int64(b.Parallel)), deltasAhead)
+	return min(max(deltaGrowth*d.Stored, deltasAhead/deltaReaders), deltasAhead)
 }
 
 // readDelta reads one delta. It reads a damaged delta a second time, in case it was corrupted in transit.
