@@ -18,7 +18,9 @@ const (
 	// mailPause is how often the leading master reads the reports in the store, and a worker looks for its answer. It adds to each turn of
 	// a node without a Node.
 	mailPause = 10 * time.Second
-	maxMail   = 10000 // reports that the master lists
+	// quietMailPause applies while no report is expected. Listing every mailPause costs $1.31 a month.
+	quietMailPause = 2 * time.Minute
+	maxMail        = 10000 // reports that the master lists
 	// mailTime is how long one decision may spend on reading them, with mailReaders requests at once. The next one reads the rest.
 	mailTime    = 2 * time.Second
 	mailReaders = 32
@@ -70,7 +72,9 @@ func (m *mailbox) add(ctx context.Context, records store.Records, was Record, se
 	if candidate := was.Candidate().Short(); m.of != candidate || m.reports == nil {
 		*m = mailbox{of: candidate, reports: map[string]Report{}}
 	}
-	m.refresh(ctx, records, seen.Workers)
+	if time.Since(m.read) >= quietMailPause || m.expectsMail(was, seen.Workers) {
+		m.refresh(ctx, records, seen.Workers)
+	}
 	if !m.known {
 		seen.Workers = nil
 		return
@@ -96,6 +100,18 @@ func (m *mailbox) add(ctx context.Context, records store.Records, was Record, se
 			seen.Nodes++
 		}
 	}
+}
+
+// expectsMail reports whether a roll-out is under way, or a worker may be without a Node that speaks for it.
+func (m *mailbox) expectsMail(r Record, workers map[string]Report) bool {
+	expects := len(workers) == 0 || len(m.reports)+len(m.unread) > 0
+	for _, role := range r.Roles {
+		expects = expects || role.State != Stable
+	}
+	for _, worker := range workers {
+		expects = expects || worker.Silent
+	}
+	return expects
 }
 
 // refresh reads the reports that can count, as far as mailTime allows.
