@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -56,13 +55,8 @@ On a node they use the node's configuration. Elsewhere, pass --store; credential
 	return command
 }
 
-// etcdContext holds a subcommand's clients and the state that it read from the store.
-type etcdContext struct {
-	*access.Access
-	admin.StoreState
-	operator *admin.Operator
-	out, err io.Writer
-}
+// etcdContext is the cluster that a subcommand works on.
+type etcdContext struct{ access.Etcd }
 
 // open connects to the store and reads the cluster's state. On a node it also sets up access to the local member.
 func (f *etcdFlags) open(c *cobra.Command) (*etcdContext, error) {
@@ -83,43 +77,7 @@ func (f *etcdFlags) open(c *cobra.Command) (*etcdContext, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &etcdContext{Access: opened, out: c.OutOrStdout(), err: c.ErrOrStderr()}
-	d.operator = &admin.Operator{Store: opened.Store, Cluster: f.name, Logger: options.Logger}
-	return d, d.refresh(ctx)
-}
-
-func (d *etcdContext) refresh(ctx context.Context) (err error) {
-	d.StoreState, err = d.operator.Inspect(ctx)
-	return err
-}
-
-// printf prints formatted text and a newline.
-func (d *etcdContext) printf(format string, args ...any) {
-	fmt.Fprintf(d.out, format+"\n", args...)
-}
-
-// queryMembers queries the etcd members. If they cannot be queried, it returns nil and the reason.
-func (d *etcdContext) queryMembers(ctx context.Context) (*admin.LiveStatus, string) {
-	if d.Dial == nil {
-		return nil, "etcd was not queried: only nodes that run a member have the certificates"
-	}
-	if d.Record == nil || len(d.Record.Endpoints()) == 0 {
-		return nil, "etcd was not queried: there is no record of its members"
-	}
-	client, err := d.Dial(ctx, d.Record.Endpoints())
-	if err != nil {
-		return nil, "etcd was not queried: " + err.Error()
-	}
-	defer client.Close()
-	live := admin.QueryMembers(ctx, client)
-	return &live, ""
-}
-
-// title returns the first line of a subcommand's output.
-func (d *etcdContext) title() string {
-	text := admin.Title(d.Record)
-	if d.Unknown != nil {
-		text = "the lineage cannot be read: " + d.Unknown.Error()
-	}
-	return fmt.Sprintf("etcd %s in %s: %s", d.operator.Cluster, d.Place, text)
+	d := &etcdContext{access.Etcd{Access: opened, Out: c.OutOrStdout(), Err: c.ErrOrStderr()}}
+	d.Operator = &admin.Operator{Store: opened.Store, Cluster: f.name, Logger: options.Logger}
+	return d, d.Refresh(ctx)
 }

@@ -66,28 +66,28 @@ func (d *etcdContext) adopt(ctx context.Context, others map[string]admin.Locatio
 	}
 	adoption, err := admin.Adopt(known, etcd.NewUID())
 	if err != nil {
-		return fmt.Errorf("etcd %s: %w", d.operator.Cluster, err)
+		return fmt.Errorf("etcd %s: %w", d.Operator.Cluster, err)
 	}
 	if adoption.Foreign { // data that has only lost its marker and its record is not another tool's
-		if adoption.Foreign, err = etcd.IsAwaited(ctx, d.Store, d.operator.Cluster); err != nil {
+		if adoption.Foreign, err = etcd.IsAwaited(ctx, d.Store, d.Operator.Cluster); err != nil {
 			return err
 		}
 	}
-	d.printf("%s", d.title())
+	d.Printf("%s", d.Title())
 	for _, line := range adoption.Explanation {
-		d.printf("%s", line)
+		d.Printf("%s", line)
 	}
 	if adoption.Record != nil {
 		for _, m := range adoption.Record.Members {
-			d.printf("  member %s on %s, %s, peer URL %s", m.Name, m.Instance, m.Address, m.PeerURL)
+			d.Printf("  member %s on %s, %s, peer URL %s", m.Name, m.Instance, m.Address, m.PeerURL)
 		}
 	}
 	if adoption.Restores {
-		reach := d.operator.Reach(ctx, *d.Newest)
-		d.printf("Lost: everything after revision %d, which that backup reaches; the last of it was stored at %s, %s.", reach.Revision,
+		reach := d.Operator.Reach(ctx, *d.Newest)
+		d.Printf("Lost: everything after revision %d, which that backup reaches; the last of it was stored at %s, %s.", reach.Revision,
 			reach.Until.UTC().Format(time.RFC3339), admin.Age(time.Now(), reach.Until))
 	}
-	if err := confirm(yes, "yes", d.out); err != nil {
+	if err := confirm(yes, "yes", d.Out); err != nil {
 		return err
 	}
 	return d.writeAdoption(ctx, adoption)
@@ -95,7 +95,7 @@ func (d *etcdContext) adopt(ctx context.Context, others map[string]admin.Locatio
 
 // adoptable gathers the input for admin.Adopt.
 func (d *etcdContext) adoptable(ctx context.Context, others map[string]admin.Location) (admin.Adoptable, error) {
-	a := admin.Adoptable{StoreState: d.StoreState, Cluster: d.operator.Cluster, Instance: d.Instance, Member: d.Member, Others: others}
+	a := admin.Adoptable{StoreState: d.StoreState, Cluster: d.Operator.Cluster, Instance: d.Instance, Member: d.Member, Others: others}
 	if d.Newest != nil {
 		manifest, err := backup.ReadManifest(ctx, d.Store, *d.Newest)
 		if err != nil {
@@ -123,13 +123,13 @@ func (d *etcdContext) adoptable(ctx context.Context, others map[string]admin.Loc
 func (d *etcdContext) view(ctx context.Context, member string) *peers.View {
 	client, err := d.Dial(ctx, []peers.Endpoint{{Name: member, URL: d.Member.ClientURLOf(member), Address: d.Member.Address}})
 	if err != nil {
-		d.operator.Logger.Warn("cannot connect to etcd", "error", err)
+		d.Operator.Logger.Warn("cannot connect to etcd", "error", err)
 		return nil
 	}
 	defer client.Close()
 	view, err := client.View(ctx)
 	if err != nil {
-		d.operator.Logger.Warn("cannot list etcd's members", "error", err)
+		d.Operator.Logger.Warn("cannot list etcd's members", "error", err)
 		return nil
 	}
 	return &view
@@ -137,20 +137,20 @@ func (d *etcdContext) view(ctx context.Context, member string) *peers.View {
 
 // writeAdoption creates the record, then the marker. If it is interrupted in between, the next adopt writes only the marker.
 func (d *etcdContext) writeAdoption(ctx context.Context, adoption admin.Adoption) error {
-	if adoption.Foreign && d.operator.Cluster == "main" {
+	if adoption.Foreign && d.Operator.Cluster == "main" {
 		if err := admin.RecordArrival(ctx, d.Store); err != nil {
 			return err
 		}
 	}
 	if adoption.Record != nil {
-		write := d.operator.Create
+		write := d.Operator.Create
 		if adoption.Replaces {
-			write = func(ctx context.Context, record *etcd.Lineage) error { return d.operator.Swap(ctx, record, d.Version) }
+			write = func(ctx context.Context, record *etcd.Lineage) error { return d.Operator.Swap(ctx, record, d.Version) }
 		}
-		if err := d.handleConflict(ctx, write(ctx, adoption.Record)); err != nil {
+		if err := d.HandleConflict(ctx, write(ctx, adoption.Record)); err != nil {
 			return err
 		}
-		d.printf("\nwritten: %s", admin.Title(adoption.Record))
+		d.Printf("\nwritten: %s", admin.Title(adoption.Record))
 	}
 	if adoption.Marker != nil {
 		dir, err := d.Path(d.Member.DataDir)
@@ -160,8 +160,8 @@ func (d *etcdContext) writeAdoption(ctx context.Context, adoption admin.Adoption
 		if err := datadir.WriteMarker(dir, *adoption.Marker); err != nil {
 			return err
 		}
-		d.printf("written: %s", datadir.MarkerPath(dir))
+		d.Printf("written: %s", datadir.MarkerPath(dir))
 	}
-	d.printf("The masters see it within a minute or two; follow them with `rekindle etcd members` and `rekindle status`.")
+	d.Printf("The masters see it within a minute or two; follow them with `rekindle etcd members` and `rekindle status`.")
 	return nil
 }

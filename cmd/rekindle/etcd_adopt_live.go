@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
 	"rekindle/operator/move"
 )
@@ -53,7 +52,8 @@ func (f *liveFlags) adopt(flags *etcdFlags, yes bool) error {
 		fmt.Fprintf(out, "old member %s at %s, peer URL %s\n", member.Name, member.Address, member.PeerURL)
 	}
 	if begins := !m.Record.HasForeign() || m.Record.Move != ""; begins {
-		if err := object(c, m.againstAdopting(ctx, flags, members), f.force); err != nil {
+		m.Cluster, m.Unreachable = move.Observe(ctx, m.etcd, members, m.Ours)
+		if err := object(c, move.AgainstAdopting(m.Facts, out), f.force); err != nil {
 			return err
 		}
 	}
@@ -69,24 +69,5 @@ func (f *liveFlags) adopt(flags *etcdFlags, yes bool) error {
 		return fmt.Errorf("the lineage: %w: run this again", err)
 	}
 	fmt.Fprintf(out, "written: %s\nLaunch the masters, and follow them with `rekindle move status`.\n", admin.Title(record))
-	return nil
-}
-
-// againstAdopting compares the two control planes, and prints the result.
-func (m *moveContext) againstAdopting(ctx context.Context, flags *etcdFlags, members []etcd.Member) []admin.Objection {
-	m.Cluster, m.Unreachable = move.Observe(ctx, m.etcd, members, m.Ours)
-	if m.Unreachable != nil {
-		return []admin.Objection{{Why: "the old control plane cannot be compared with the new one: " + m.Unreachable.Error(),
-			Remedy: "run this where the old API servers can be reached"}}
-	}
-
-	report := move.Assess(m.Facts)
-	if report.Comparison == nil {
-		return []admin.Objection{{Why: "the store lacks the cluster's keys or a publication", Remedy: "follow `rekindle move status`"}}
-	}
-	report.Comparison.Print(flags.command.OutOrStdout())
-	if report.Comparison.Blocked() {
-		return []admin.Objection{{Why: "the new masters would differ from the old ones", Remedy: "correct what is marked BLOCKS, and publish again"}}
-	}
 	return nil
 }

@@ -22,12 +22,12 @@ var errAtAndBackup = exit{exitUsage, errors.New("give either a backup or --at, a
 
 // withPast opens the history for use. Afterwards it removes the temporary files, and names the objects that were damaged.
 func (d *etcdContext) withPast(ctx context.Context, scratch string, use func(*past.Past) error) error {
-	scratch, err := d.scratch(scratch)
+	scratch, err := d.Scratch(scratch)
 	if err != nil {
 		return err
 	}
 	p, err := past.Open(ctx, past.Options{
-		Store: d.Store, Cluster: d.operator.Cluster, Backups: d.Backups.Entries, Scratch: scratch, Progress: d.snapshotProgress(),
+		Store: d.Store, Cluster: d.Operator.Cluster, Backups: d.Backups.Entries, Scratch: scratch, Progress: d.snapshotProgress(),
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", d.Place, err)
@@ -35,7 +35,7 @@ func (d *etcdContext) withPast(ctx context.Context, scratch string, use func(*pa
 
 	err = use(p)
 	for _, damage := range p.History.Damaged {
-		fmt.Fprintln(d.err, "warning: passed over", damage)
+		fmt.Fprintln(d.Err, "warning: passed over", damage)
 	}
 	return errors.Join(err, p.Close())
 }
@@ -49,7 +49,7 @@ func (d *etcdContext) snapshotProgress() func(done, total int64) {
 		defer mu.Unlock()
 		if time.Since(last) > 3*time.Second && done < total {
 			last = time.Now()
-			fmt.Fprintf(d.err, "reading a snapshot: %s of %s\n", human.Bytes(done), human.Bytes(total))
+			fmt.Fprintf(d.Err, "reading a snapshot: %s of %s\n", human.Bytes(done), human.Bytes(total))
 		}
 	}
 }
@@ -66,9 +66,9 @@ func (d *etcdContext) explainPoint(ctx context.Context, p *past.Past, at past.Mo
 	}
 
 	if at.Time.IsZero() {
-		d.printf("The state is that of %s.", point)
+		d.Printf("The state is that of %s.", point)
 	} else {
-		d.printf("%s was %s. The last write until then is %s.", at, admin.Age(time.Now(), at.Time), point)
+		d.Printf("%s was %s. The last write until then is %s.", at, admin.Age(time.Now(), at.Time), point)
 	}
 	rows := [][]string{{"  TYPE", "CREATED", "CHANGED", "DELETED"}}
 	for _, u := range undone {
@@ -76,15 +76,15 @@ func (d *etcdContext) explainPoint(ctx context.Context, p *past.Past, at past.Mo
 	}
 	switch {
 	case point.Revision == p.History.End():
-		d.printf("warning: the store ends there, %s. If the cluster has written since, that is lost too.", admin.Age(time.Now(), point.Stored))
+		d.Printf("warning: the store ends there, %s. If the cluster has written since, that is lost too.", admin.Age(time.Now(), point.Stored))
 	case len(undone) == 0:
-		d.printf("The history has no later change to an object, apart from Leases and Events.")
+		d.Printf("The history has no later change to an object, apart from Leases and Events.")
 	default:
-		d.printf("Going back to it undoes what has happened to these objects since:")
-		printTable(d.out, rows)
+		d.Printf("Going back to it undoes what has happened to these objects since:")
+		printTable(d.Out, rows)
 	}
 	for _, gap := range gaps {
-		d.printf("It may undo more: %s.", gap)
+		d.Printf("It may undo more: %s.", gap)
 	}
 	return point, nil
 }

@@ -1,21 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
@@ -23,6 +19,7 @@ import (
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
 	"rekindle/operator/access"
+	"rekindle/operator/clone"
 	"rekindle/operator/past"
 )
 
@@ -84,7 +81,9 @@ func (c *cloning) run(ctx context.Context) (err error) {
 		return err
 	}
 	if c.at.given() {
-		d := &etcdContext{Access: &access.Access{Place: c.from.Store, Store: c.original}, StoreState: state, operator: source, out: c.out, err: c.err}
+		d := &etcdContext{access.Etcd{
+			Access: &access.Access{Place: c.from.Store, Store: c.original}, StoreState: state, Operator: source, Out: c.out, Err: c.err,
+		}}
 		return d.withPast(ctx, c.scratch, func(p *past.Past) error { return c.clonePoint(ctx, d, p) })
 	}
 	entry, err := state.Choose(c.backup)
@@ -152,7 +151,8 @@ func (c *cloning) write(ctx context.Context, entry backup.Entry, storeBackup fun
 	if err := target.CheckUnused(ctx, entry); err != nil {
 		return nil, err
 	}
-	if err := c.checkApart(ctx, cfg); err != nil {
+	pair := clone.Pair{Original: c.original, Target: c.target, From: c.from.Store, Cluster: c.cluster}
+	if err := pair.CheckApart(ctx, cfg); err != nil {
 		return nil, err
 	}
 
@@ -176,7 +176,7 @@ func (c *cloning) openTarget(ctx context.Context) (*config.Config, *pki.CAStore,
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg, err := publishedConfig(ctx, target)
+	cfg, err := access.PublishedConfig(ctx, target)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -205,65 +205,4 @@ func (c *cloning) openTarget(ctx context.Context) (*config.Config, *pki.CAStore,
 		caStore.Seal = &pki.Sealer{KeyID: cfg.PKI.KMSKey, Encrypt: clients.KMS().Encrypt, Decrypt: clients.KMS().Decrypt}
 	}
 	return cfg, caStore, err
-}
-
-// checkApart refuses a name or settings by which the clone's nodes would reach the original.
-func (c *cloning) checkApart(ctx context.Context, clone *config.Config) error {
-	original, err := publishedConfig(ctx, c.original)
-	if err != nil {
-		return fmt.Errorf("the original: %w", err)
-	}
-	if record, err := (&pki.CAStore{Records: c.original}).Record(ctx, pki.Etcd); err == nil {
-		original.Cluster = record.Cluster
-	}
-	if original.Cluster == c.cluster {
-		return fmt.Errorf("the original is also named %s, so the two would share volumes and DNS names: give the clone another name", c.cluster)
-	}
-
-	keys, _, err := c.target.Get(ctx, gossip.KeyringKey)
-	if originals, _, _ := c.original.Get(ctx, gossip.KeyringKey); err == nil && bytes.Equal(keys, originals) {
-		return errors.New("it has the original's gossip keys: publish to an unused prefix, and do not copy the store")
-	}
-
-	shared := admin.SharedSettings(original, clone, store.Name(c.from.Store))
-	for _, theirs := range sectionConfigs(ctx, c.original) {
-		for _, ours := range sectionConfigs(ctx, c.target) {
-			shared = append(shared, admin.SharedSettings(theirs, ours, store.Name(c.from.Store))...)
-		}
-	}
-	if shared = slices.Compact(slices.Sorted(slices.Values(shared))); len(shared) > 0 {
-		return fmt.Errorf("its cluster.yaml leads to the original by %s: change or remove that, and publish again", strings.Join(shared, ", "))
-	}
-	return nil
-}
-
-// sectionConfigs returns a store's configuration for each role and pool that has a section, and for all other nodes.
-func sectionConfigs(ctx context.Context, records store.Records) (all []*config.Config) {
-	data, _, _ := records.Get(ctx, node.ClusterFile) // publishedConfig has reported an error
-	shared := config.Layer{Name: node.ClusterFile, Data: data}
-	plain := config.Resolve(shared)
-	for _, role := range plain.Sections.Roles {
-		all = append(all, config.ResolveFor(role, shared).Readable)
-	}
-	for _, pool := range plain.Sections.Pools {
-		all = append(all, config.Resolve(shared, config.Layer{Name: "pool", Data: fmt.Appendf(nil, "pool: %q", pool)}).Readable)
-	}
-	return append(all, plain.Readable)
-}
-
-// publishedConfig returns the defaults with a store's cluster.yaml, if it has one.
-func publishedConfig(ctx context.Context, records store.Records) (*config.Config, error) {
-	data, _, err := records.Get(ctx, node.ClusterFile)
-	if errors.Is(err, store.ErrAbsent) || errors.Is(err, store.ErrNoStore) {
-		return config.Default(), nil
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	cfg, problems := config.Load(config.Layer{Name: node.ClusterFile, Data: data})
-	if cfg == nil {
-		return nil, problems
-	}
-	return cfg, nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/encryption"
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/human"
 	"rekindle/agent/store"
@@ -52,7 +51,7 @@ func (f *etcdImportFlags) importSnapshot(ctx context.Context, d *etcdContext, pl
 	if err := d.CheckImport(); err != nil {
 		return err
 	}
-	clients := f.at.AWS(f.shared.options(d.err))
+	clients := f.at.AWS(f.shared.options(d.Err))
 	if f.kmsKey != "" {
 		at := f.at
 		at.Store = d.Place
@@ -60,7 +59,7 @@ func (f *etcdImportFlags) importSnapshot(ctx context.Context, d *etcdContext, pl
 		if err != nil {
 			return err
 		}
-		d.operator.Store = encrypted
+		d.Operator.Store = encrypted
 	}
 
 	source, err := snapshot.Find(ctx, place, f.name, func(bucket string) (store.Blobs, error) {
@@ -73,28 +72,28 @@ func (f *etcdImportFlags) importSnapshot(ctx context.Context, d *etcdContext, pl
 		name, _, _ := strings.Cut(place, "?")
 		return exit{exitUsage, fmt.Errorf("%s: %w", name, err)}
 	}
-	found, err := d.operator.ReadSnapshot(ctx, f.scratch, source.Open)
+	found, err := d.Operator.ReadSnapshot(ctx, f.scratch, source.Open)
 	if err != nil {
 		return exit{exitUsage, fmt.Errorf("%s: %w. The store is unchanged", source.Name, err)}
 	}
 	defer found.Close()
 
 	d.describeImport(source.Name, found)
-	objections, err := d.operator.AgainstImporting(ctx, found)
+	objections, err := d.Operator.AgainstImporting(ctx, found)
 	if err == nil {
 		err = object(f.command, append(objections, f.againstPublication(d, found)...), f.force)
 	}
 	if err != nil {
 		return err
 	}
-	if err := confirm(f.yes, "yes", d.out); err != nil {
+	if err := confirm(f.yes, "yes", d.Out); err != nil {
 		return err
 	}
-	entry, err := d.operator.Import(ctx, d.StoreState, found)
-	if err = d.handleConflict(ctx, err); err != nil {
+	entry, err := d.Operator.Import(ctx, d.StoreState, found)
+	if err = d.HandleConflict(ctx, err); err != nil {
 		return fmt.Errorf("%w; masters wait until an import has ended, so run it again", err)
 	}
-	d.printf("\nwritten: backup %s, %s. Launch the masters: the first one restores it.", entry.ID, human.Bytes(entry.Stored))
+	d.Printf("\nwritten: backup %s, %s. Launch the masters: the first one restores it.", entry.ID, human.Bytes(entry.Stored))
 	return nil
 }
 
@@ -107,29 +106,19 @@ func (f *etcdImportFlags) againstPublication(d *etcdContext, found *admin.Snapsh
 	var ours move.Ours
 	published := moveFlags{at: f.at}
 	published.at.Store = d.Place
-	_, clients, err := published.at.Open(f.command.Context(), f.at.AWS(f.shared.options(d.err)))
+	_, clients, err := published.at.Open(f.command.Context(), f.at.AWS(f.shared.options(d.Err)))
 	if err == nil {
 		err = published.readPublication(f.command, &ours, func() *s3.Client { return clients.S3("") })
 	}
 
-	why := "no publication gives the masters the keys of the Secrets"
-	switch {
-	case err != nil:
-		why = "the publication cannot be checked for the keys of the Secrets: " + err.Error()
-	case ours.Config != nil && ours.Config.Kubernetes.EncryptionConfig != "":
-		return nil
-	}
-	return []admin.Objection{{
-		Why:    why,
-		Remedy: "publish `kubernetes.encryptionConfig: s3:" + encryption.StoreKey + "`. If the masters' user-data sets it, go on",
-	}}
+	return move.AgainstImportingSecrets(ours, err)
 }
 
 func (d *etcdContext) describeImport(name string, found *admin.Snapshot) {
-	d.printf("%s", d.title())
-	d.printf("%s is sound: etcd %s, revision %d, %s.", name, found.Version, found.Revision, human.Bytes(found.Size))
-	d.printf("Lost: all that the old cluster wrote after it. The old masters must never start again, or there are two clusters.")
+	d.Printf("%s", d.Title())
+	d.Printf("%s is sound: etcd %s, revision %d, %s.", name, found.Version, found.Revision, human.Bytes(found.Size))
+	d.Printf("Lost: all that the old cluster wrote after it. The old masters must never start again, or there are two clusters.")
 	if d.Record.IsUnclaimed() {
-		d.printf("warning: if `rekindle pki import --new-cluster` has created any authority, the old cluster's is not trusted: use another store.")
+		d.Printf("warning: if `rekindle pki import --new-cluster` has created any authority, the old cluster's is not trusted: use another store.")
 	}
 }

@@ -29,7 +29,7 @@ complete.`,
 	}
 	flags.run = func(ctx context.Context, d *etcdContext, _ []string) error {
 		list := d.list(ctx, time.Now())
-		return format.print(d.out, list, func() { d.printList(list) }, exitCodeUnless(d.Newest != nil, exitNotYet))
+		return format.print(d.Out, list, func() { d.printList(list) }, exitCodeUnless(d.Newest != nil, exitNotYet))
 	}
 	format.add(command)
 	return command
@@ -68,14 +68,14 @@ const manifestsAtOnce = 16
 
 func (d *etcdContext) list(ctx context.Context, now time.Time) backupList {
 	l := backupList{
-		Cluster: d.operator.Cluster, Store: d.Place, Lineage: d.Record, Backups: make([]listedBackup, len(d.Backups.Entries)),
+		Cluster: d.Operator.Cluster, Store: d.Place, Lineage: d.Record, Backups: make([]listedBackup, len(d.Backups.Entries)),
 		Foreign: append([]string{}, d.Backups.Foreign...),
 	}
 	if d.Unknown != nil {
 		l.Unknown = d.Unknown.Error()
 	}
 	if d.Newest != nil {
-		reach := d.operator.Reach(ctx, *d.Newest)
+		reach := d.Operator.Reach(ctx, *d.Newest)
 		l.Newest, l.Reach = d.Newest.ID, &reach
 	}
 	var group errgroup.Group // manifest errors are reported per backup
@@ -110,13 +110,13 @@ func (d *etcdContext) describe(ctx context.Context, e backup.Entry, l *listedBac
 }
 
 func (d *etcdContext) printList(l backupList) {
-	d.printf("%s", d.title())
+	d.Printf("%s", d.Title())
 	for rest := l.Backups; len(rest) > 0; {
 		next := slices.IndexFunc(rest, func(b listedBackup) bool { return b.Generation != rest[0].Generation })
 		if next < 0 {
 			next = len(rest)
 		}
-		d.printf("\ngeneration %d", rest[0].Generation)
+		d.Printf("\ngeneration %d", rest[0].Generation)
 		rows := [][]string{{"  BACKUP", "AGE", "REVISION", "REACHES", "DELTAS", "SIZE", "STORED", "STATE", "REASON"}}
 		for _, b := range rest[:next] {
 			mark := "  "
@@ -128,18 +128,18 @@ func (d *etcdContext) printList(l backupList) {
 				human.Join(": ", b.State, b.Why), b.Reason,
 			})
 		}
-		printTable(d.out, rows)
+		printTable(d.Out, rows)
 		rest = rest[next:]
 	}
-	d.printf("")
+	d.Printf("")
 	if l.Reach == nil {
-		d.printf("no backup is complete: a loss of all masters would lose everything; see `rekindle status` on the leader's node")
+		d.Printf("no backup is complete: a loss of all masters would lose everything; see `rekindle status` on the leader's node")
 	} else {
-		d.printf("* is where a restore starts: everything up to revision %d, the last of it stored at %s, %s", l.Reach.Revision,
+		d.Printf("* is where a restore starts: everything up to revision %d, the last of it stored at %s, %s", l.Reach.Revision,
 			l.Reach.Until.UTC().Format(time.RFC3339), admin.Age(time.Now(), l.Reach.Until))
 	}
 	if n := len(l.Foreign); n > 0 {
-		d.printf("not part of any backup, and ignored: %s: %s", admin.Count(n, "object"), firstFew(l.Foreign))
+		d.Printf("not part of any backup, and ignored: %s: %s", admin.Count(n, "object"), firstFew(l.Foreign))
 	}
 }
 

@@ -27,9 +27,9 @@ Exits with 3 if the cluster is waiting for something or a member is unhealthy.`,
 	flags.run = func(ctx context.Context, d *etcdContext, _ []string) error {
 		report, _, _ := d.queryMembership(ctx)
 		if d.Instance != "" {
-			report.Decided = lastDecision(flags.shared.path(statusPath), d.operator.Cluster)
+			report.Decided = lastDecision(flags.shared.path(statusPath), d.Operator.Cluster)
 		}
-		return format.print(d.out, report, func() { d.printMembers(report) }, exitCodeUnless(report.healthy(), exitNotYet))
+		return format.print(d.Out, report, func() { d.printMembers(report) }, exitCodeUnless(report.healthy(), exitNotYet))
 	}
 	format.add(command)
 	return command
@@ -57,14 +57,14 @@ type agentDecision struct {
 
 // queryMembership queries etcd and EC2 about the members in the record. It also returns both raw results.
 func (d *etcdContext) queryMembership(ctx context.Context) (report membership, live *admin.LiveStatus, states map[string]string) {
-	report = membership{Cluster: d.operator.Cluster, Lineage: d.Record, Members: []admin.MemberState{}, Waits: []string{}}
+	report = membership{Cluster: d.Operator.Cluster, Lineage: d.Record, Members: []admin.MemberState{}, Waits: []string{}}
 	if d.Unknown != nil {
 		report.Unknown = d.Unknown.Error()
 	}
 	if d.Record == nil {
 		return report, nil, nil
 	}
-	live, report.Why = d.queryMembers(ctx)
+	live, report.Why = d.QueryMembers(ctx)
 	states, err := d.Instances(ctx, d.Record.Instances())
 	if err != nil {
 		report.Why = human.Join("; ", report.Why, "EC2 was not queried: "+err.Error())
@@ -105,26 +105,26 @@ func (m membership) healthy() bool {
 }
 
 func (d *etcdContext) printMembers(report membership) {
-	d.printf("%s", d.title())
+	d.Printf("%s", d.Title())
 	if d.Record == nil && d.Unknown == nil {
-		d.printf("no record of members; if the cluster existed before, see `rekindle etcd adopt --help`")
+		d.Printf("no record of members; if the cluster existed before, see `rekindle etcd adopt --help`")
 	}
 	if len(report.Members) > 0 {
-		d.printf("")
-		printTable(d.out, memberTable(report))
-		d.printf("")
+		d.Printf("")
+		printTable(d.Out, memberTable(report))
+		d.Printf("")
 	}
 	if report.Why != "" {
-		d.printf("%s", report.Why)
+		d.Printf("%s", report.Why)
 	}
 	for _, wait := range report.Waits {
-		d.printf("waits for %s", wait)
+		d.Printf("waits for %s", wait)
 	}
 	if len(report.Waits) == 0 && report.Quorum != nil {
-		d.printf("a quorum answers, and nothing is being waited for")
+		d.Printf("a quorum answers, and nothing is being waited for")
 	}
 	if t := report.Decided; t != nil {
-		d.printf("this node's agent, %s: %s (%s: %s)", admin.Age(time.Now(), t.At), t.Verdict, t.Row, t.Why)
+		d.Printf("this node's agent, %s: %s (%s: %s)", admin.Age(time.Now(), t.At), t.Verdict, t.Row, t.Why)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/store"
 )
 
 type etcdRecoverFlags struct {
@@ -52,7 +50,7 @@ func (d *etcdContext) recover(ctx context.Context, opts etcdRecoverFlags) error 
 		return fmt.Errorf("the lineage cannot be read, so nothing is known: %w; allow s3:GetObject and s3:ListBucket on the store", d.Unknown)
 	}
 	if d.Record == nil {
-		return fmt.Errorf("%s: there is nothing to recover; if the cluster existed before, see `rekindle etcd adopt --help`", d.title())
+		return fmt.Errorf("%s: there is nothing to recover; if the cluster existed before, see `rekindle etcd adopt --help`", d.Title())
 	}
 	report, live, states := d.queryMembership(ctx)
 	d.printMembersAndBackups(ctx, report)
@@ -66,13 +64,13 @@ func (d *etcdContext) recover(ctx context.Context, opts etcdRecoverFlags) error 
 	if err := d.previewRecovery(ctx, next, marked, live, states, opts.force); err != nil {
 		return err
 	}
-	if err := confirm(opts.yes, d.confirmationText(), d.out); err != nil {
+	if err := confirm(opts.yes, d.ConfirmationText(), d.Out); err != nil {
 		return err
 	}
-	if err := d.handleConflict(ctx, d.operator.Swap(ctx, next, d.Version)); err != nil {
+	if err := d.HandleConflict(ctx, d.Operator.Swap(ctx, next, d.Version)); err != nil {
 		return err
 	}
-	d.printf("\nwritten: %s lost. The masters see it within a minute or two; follow them with `rekindle etcd members` and `rekindle status`.", strings.Join(marked, ", "))
+	d.Printf("\nwritten: %s lost. The masters see it within a minute or two; follow them with `rekindle etcd members` and `rekindle status`.", strings.Join(marked, ", "))
 	return nil
 }
 
@@ -80,13 +78,13 @@ func (d *etcdContext) recover(ctx context.Context, opts etcdRecoverFlags) error 
 func (d *etcdContext) printMembersAndBackups(ctx context.Context, report membership) {
 	d.printMembers(report)
 	candidates := backup.Candidates(d.Backups.Entries, etcd.AnyGeneration)
-	d.printf("\nbackups, in the order that a restore tries them:")
+	d.Printf("\nbackups, in the order that a restore tries them:")
 	for _, entry := range candidates[:min(3, len(candidates))] {
-		reach := d.operator.Reach(ctx, entry)
-		d.printf("  %s, taken %s, reaches revision %d, %s", entry.ID, admin.Age(time.Now(), entry.Taken), reach.Revision, admin.Age(time.Now(), reach.Until))
+		reach := d.Operator.Reach(ctx, entry)
+		d.Printf("  %s, taken %s, reaches revision %d, %s", entry.ID, admin.Age(time.Now(), entry.Taken), reach.Revision, admin.Age(time.Now(), reach.Until))
 	}
 	if len(candidates) == 0 {
-		d.printf("  none")
+		d.Printf("  none")
 	}
 }
 
@@ -96,58 +94,29 @@ func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, m
 	outlook := etcd.Predict(next, etcd.GoneIn(states), hasQuorum, backup.Candidates(d.Backups.Entries, etcd.AnyGeneration))
 	var reach *admin.Reach
 	if d.Newest != nil {
-		r := d.operator.Reach(ctx, *d.Newest)
+		r := d.Operator.Reach(ctx, *d.Newest)
 		reach = &r
 	}
-	d.printf("\nWith %s marked as lost:", strings.Join(marked, ", "))
+	d.Printf("\nWith %s marked as lost:", strings.Join(marked, ", "))
 	for _, s := range outlook.Steps {
-		d.printf("  %s: %s, since %s", s.Who, s.Action.Verdict, s.Action.Why)
+		d.Printf("  %s: %s, since %s", s.Who, s.Action.Verdict, s.Action.Why)
 	}
-	d.printf("")
+	d.Printf("")
 	for _, line := range admin.Cost(outlook, time.Now(), reach) {
-		d.printf("%s", line)
+		d.Printf("%s", line)
 	}
 	objections := admin.Objections(next, marked, states, hasQuorum, outlook)
 	objections = append(objections, admin.AgainstLosingForeign(next, marked, live)...)
 	for _, o := range objections {
-		d.printf("\nOBJECTION: %s.\n  Instead: %s.", o.Why, o.Remedy)
+		d.Printf("\nOBJECTION: %s.\n  Instead: %s.", o.Why, o.Remedy)
 	}
 	if len(objections) > 0 && !force {
 		return exit{exitFailed, errors.New("nothing was done because of the objections above; --force overrides them")}
 	}
 	for _, m := range next.Everyone() {
 		if _, known := states[m.Instance]; !known && m.Lost == etcd.ByOperator {
-			d.printf("\nEC2 reported nothing about %s, the instance of %s. Make sure that no etcd runs there: it could continue as a second cluster.", m.Instance, m.Name)
+			d.Printf("\nEC2 reported nothing about %s, the instance of %s. Make sure that no etcd runs there: it could continue as a second cluster.", m.Instance, m.Name)
 		}
 	}
 	return nil
-}
-
-// handleConflict prints the current lineage if a write lost a race. It returns other errors unchanged.
-func (d *etcdContext) handleConflict(ctx context.Context, err error) error {
-	if !errors.Is(err, store.ErrConflict) {
-		return err
-	}
-	if err := d.refresh(ctx); err != nil {
-		return err
-	}
-	d.printf("\nThe lineage changed meanwhile. It is now:\n%s", d.title())
-	return exit{exitFailed, errors.New("nothing was done: review the current lineage before you try again")}
-}
-
-// confirmationText returns the text that the user must type to confirm: the cluster's name if known, otherwise the etcd cluster's.
-func (d *etcdContext) confirmationText() string {
-	if d.Cluster != "" {
-		return d.Cluster
-	}
-	for _, m := range d.Record.Everyone() {
-		u, err := url.Parse(m.PeerURL)
-		if err != nil {
-			continue
-		}
-		if _, name, ok := strings.Cut(u.Hostname(), ".etcd.internal."); ok {
-			return name
-		}
-	}
-	return d.operator.Cluster
 }

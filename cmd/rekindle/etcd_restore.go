@@ -107,13 +107,13 @@ func (d *etcdContext) restorePoint(ctx context.Context, p *past.Past, opts etcdR
 		return err
 	}
 
-	d.printf("That state becomes %s. The cluster, its lineage and its members are not touched.", dir)
+	d.Printf("That state becomes %s. The cluster, its lineage and its members are not touched.", dir)
 	return d.buildDataDir(dir, opts, func(o restore.Options) (restore.Result, error) { return p.History.Restore(ctx, point.Revision, o) })
 }
 
 // buildDataDir asks for confirmation, calls build, and says how to start the result.
 func (d *etcdContext) buildDataDir(dir string, opts etcdRestoreFlags, build func(restore.Options) (restore.Result, error)) error {
-	if err := confirm(opts.yes, "yes", d.out); err != nil {
+	if err := confirm(opts.yes, "yes", d.Out); err != nil {
 		return err
 	}
 	if err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist) { // fails unless it is empty
@@ -124,12 +124,12 @@ func (d *etcdContext) buildDataDir(dir string, opts etcdRestoreFlags, build func
 	}
 	options := restore.Options{
 		Dir: dir, Part: filepath.Join(filepath.Dir(dir), "."+filepath.Base(dir)+".rekindle-part"), Name: opts.name,
-		PeerURL: opts.peerURL, Token: opts.token, Bump: opts.bump, Log: d.operator.Logger,
+		PeerURL: opts.peerURL, Token: opts.token, Bump: opts.bump, Log: d.Operator.Logger,
 	}
 	if d.Member != nil {
 		options.MaxEtcd = d.Member.Version
 	}
-	bar := newProgressBar(d.err)
+	bar := newProgressBar(d.Err)
 	options.Progress = bar.reporter("restore")
 	start := time.Now()
 	result, err := build(options)
@@ -138,30 +138,30 @@ func (d *etcdContext) buildDataDir(dir string, opts etcdRestoreFlags, build func
 		return err
 	}
 	for _, warning := range result.Warnings {
-		d.printf("warning: %s", warning)
+		d.Printf("warning: %s", warning)
 	}
-	d.printf("\n%s: %s, %d revisions of keys, everything up to revision %d, now at revision %d, in %s. To start it:", dir,
+	d.Printf("\n%s: %s, %d revisions of keys, everything up to revision %d, now at revision %d, in %s. To start it:", dir,
 		human.Bytes(result.Bytes), result.Keys, result.Reached, result.Revision, human.Duration(time.Since(start)))
-	d.printf("  %s", startCommand(dir, opts))
+	d.Printf("  %s", startCommand(dir, opts))
 	return nil
 }
 
 func (d *etcdContext) explainRestore(ctx context.Context, entry backup.Entry, m backup.Manifest, dir string, opts etcdRestoreFlags) {
-	reach := d.operator.Reach(ctx, entry)
-	d.printf("%s", d.title())
-	d.printf("backup %s, taken %s from member %s by etcd %s: %s, revision %d", entry.ID, admin.Age(time.Now(), m.Taken), m.Member, m.EtcdVersion,
+	reach := d.Operator.Reach(ctx, entry)
+	d.Printf("%s", d.Title())
+	d.Printf("backup %s, taken %s from member %s by etcd %s: %s, revision %d", entry.ID, admin.Age(time.Now(), m.Taken), m.Member, m.EtcdVersion,
 		human.Bytes(m.Size), m.Revision)
-	d.printf("with %s it reaches revision %d, stored %s", admin.Count(reach.Deltas, "delta"), reach.Revision, admin.Age(time.Now(), reach.Until))
-	d.printf("It becomes %s, of one member %s in a cluster of its own. It will not contain:", dir, opts.name)
-	d.printf("  - what was written after revision %d, the last of which was stored at %s", reach.Revision, reach.Until.UTC().Format(time.RFC3339))
-	d.printf("  - the other members of the original cluster")
+	d.Printf("with %s it reaches revision %d, stored %s", admin.Count(reach.Deltas, "delta"), reach.Revision, admin.Age(time.Now(), reach.Until))
+	d.Printf("It becomes %s, of one member %s in a cluster of its own. It will not contain:", dir, opts.name)
+	d.Printf("  - what was written after revision %d, the last of which was stored at %s", reach.Revision, reach.Until.UTC().Format(time.RFC3339))
+	d.Printf("  - the other members of the original cluster")
 	if opts.bump > 0 {
-		d.printf("  - history: only the present value of each key can be read, at revision %d and above", reach.Revision+int64(opts.bump))
+		d.Printf("  - history: only the present value of each key can be read, at revision %d and above", reach.Revision+int64(opts.bump))
 	}
 	if d.Record != nil && entry.Generation < d.Record.Generation {
-		d.printf("The backup is from generation %d and the cluster is at generation %d: later generations are not in it.", entry.Generation, d.Record.Generation)
+		d.Printf("The backup is from generation %d and the cluster is at generation %d: later generations are not in it.", entry.Generation, d.Record.Generation)
 	}
-	d.printf("The cluster, its lineage and its members are not touched.")
+	d.Printf("The cluster, its lineage and its members are not touched.")
 }
 
 // startCommand returns the command line that starts etcd on the restored data. The client port is the peer port minus one.

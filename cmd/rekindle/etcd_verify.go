@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,47 +43,36 @@ func (d *etcdContext) verify(ctx context.Context, id string, opts etcdVerifyFlag
 		return err
 	}
 	start := time.Now()
-	bar := newProgressBar(d.err)
-	checked, err := d.operator.Verify(ctx, entry, bar.reporter("read"))
+	bar := newProgressBar(d.Err)
+	checked, err := d.Operator.Verify(ctx, entry, bar.reporter("read"))
 	if err == nil && opts.restore && len(checked.Damaged) == 0 {
 		var dir string
-		if dir, err = d.scratch(opts.scratch); err == nil {
-			err = d.operator.Rehearse(ctx, entry, dir, datadir.Options{}, &checked, bar.reporter("restore"))
+		if dir, err = d.Scratch(opts.scratch); err == nil {
+			err = d.Operator.Rehearse(ctx, entry, dir, datadir.Options{}, &checked, bar.reporter("restore"))
 		}
 	}
 	bar.end()
 	if err != nil {
 		return fmt.Errorf("backup %s could not be verified, but may still be intact: %w", entry.ID, err)
 	}
-	return opts.format.print(d.out, checked, func() { d.printChecked(checked, time.Since(start)) }, exitCodeUnless(len(checked.Damaged) == 0, exitFailed))
-}
-
-// scratch returns the parent directory for a test restore.
-func (d *etcdContext) scratch(given string) (string, error) {
-	switch {
-	case given != "":
-		return given, nil
-	case d.Spool != "":
-		return d.Spool, os.MkdirAll(d.Spool, 0o700)
-	}
-	return os.TempDir(), nil
+	return opts.format.print(d.Out, checked, func() { d.printChecked(checked, time.Since(start)) }, exitCodeUnless(len(checked.Damaged) == 0, exitFailed))
 }
 
 func (d *etcdContext) printChecked(c admin.Checked, took time.Duration) {
 	for _, warning := range c.Warnings {
-		d.printf("warning: %s", warning)
+		d.Printf("warning: %s", warning)
 	}
 	if len(c.Damaged) > 0 {
-		d.printf("backup %s of etcd %s is DAMAGED:", c.Backup, d.operator.Cluster)
+		d.Printf("backup %s of etcd %s is DAMAGED:", c.Backup, d.Operator.Cluster)
 		for _, line := range c.Damaged {
-			d.printf("  %s", line)
+			d.Printf("  %s", line)
 		}
-		d.printf("a restore skips a damaged snapshot and stops before a damaged delta; take a new one: rekindle etcd snapshot")
+		d.Printf("a restore skips a damaged snapshot and stops before a damaged delta; take a new one: rekindle etcd snapshot")
 		return
 	}
-	d.printf("backup %s of etcd %s is sound: %s of database in %s, %s; revision %d, with its deltas %d; in %s", c.Backup, d.operator.Cluster,
+	d.Printf("backup %s of etcd %s is sound: %s of database in %s, %s; revision %d, with its deltas %d; in %s", c.Backup, d.Operator.Cluster,
 		human.Bytes(c.Bytes), admin.Count(c.Chunks, "chunk"), admin.Count(c.Deltas, "delta"), c.Revision, c.Reaches, human.Duration(took))
 	if c.Restored > 0 {
-		d.printf("restored, inspected and removed again: sound, at revision %d", c.Restored)
+		d.Printf("restored, inspected and removed again: sound, at revision %d", c.Restored)
 	}
 }

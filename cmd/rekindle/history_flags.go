@@ -93,7 +93,7 @@ func withHistory(shared *globalFlags, command *cobra.Command, run func(context.C
 		defer stop()
 
 		return d.withPast(ctx, f.scratch, func(p *past.Past) error {
-			h := &historyContext{Past: p, out: d.out, err: d.err}
+			h := &historyContext{Past: p, out: d.Out, err: d.Err}
 			p.Keys = f.keys(ctx, d)
 			h.selector, _ = objects.ParseArgs(args, f.namespace) // the command's Args has checked them
 			if h.selector.Type, err = p.Type(ctx, h.selector.Type); err != nil {
@@ -113,7 +113,7 @@ func (f *historyFlags) keys(ctx context.Context, d *etcdContext) *objects.Keys {
 	}
 
 	keys.KMS = func(ctx context.Context, key string, dataKey []byte) ([]byte, error) {
-		options := f.at.AWS(f.shared.options(d.err))
+		options := f.at.AWS(f.shared.options(d.Err))
 		if parsed, err := arn.Parse(key); err == nil && (options.Region == "" || !aws.KeyWorksIn(key, options.Region)) {
 			options.Region = parsed.Region
 		}

@@ -21,9 +21,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/etcd/backup"
 	"rekindle/agent/log"
 	"rekindle/agent/pki"
 	"rekindle/operator/access"
+	"rekindle/operator/failover"
 )
 
 // version is set by the Makefile. Other builds take it from Go's build information.
@@ -86,7 +88,7 @@ func code(stderr io.Writer, err error) int {
 	switch {
 	case errors.Is(err, access.ErrNoStore):
 		return exitUsage
-	case errors.Is(err, pki.ErrTooEarly):
+	case errors.Is(err, pki.ErrTooEarly), errors.Is(err, backup.ErrNotNow), errors.Is(err, failover.ErrUnfenced):
 		return exitNotYet
 	}
 	return exitFailed

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"rekindle/agent/store"
 	"rekindle/operator/access"
 	"rekindle/operator/kops"
+	"rekindle/operator/move"
 	"rekindle/operator/oidc"
 )
 
@@ -81,7 +81,7 @@ func (f *pkiImportFlags) run(c *cobra.Command, dir, place string) error {
 		return exit{exitUsage, fmt.Errorf("%s: %w", dir, err)}
 	}
 
-	conflicts := []error{checkEncryptionConfig(ctx, caStore.Records, in.encryption)}
+	conflicts := []error{move.CheckEncryptionConfig(ctx, caStore.Records, in.encryption)}
 	for _, one := range in.found {
 		_, err := caStore.CheckImport(ctx, one.Authority)
 		conflicts = append(conflicts, err)
@@ -93,7 +93,7 @@ func (f *pkiImportFlags) run(c *cobra.Command, dir, place string) error {
 	for _, note := range in.notes {
 		fmt.Fprintln(out, note)
 	}
-	waits, err := f.awaitCluster(ctx, caStore, in)
+	waits, err := move.AwaitCluster(ctx, f.opened, caStore.Logger, in.found, f.newCluster)
 	if err != nil {
 		return err
 	}
@@ -156,62 +156,6 @@ func (f *pkiImportFlags) read(files fs.FS) (in imports, err error) {
 		_, err = encryption.Parse(in.encryption)
 	}
 	return in, err
-}
-
-// checkEncryptionConfig allows a correction of the stored file only while the old masters alone have the cluster. An imported
-// snapshot was checked against that file, so it may then only gain keys. Later, masters encrypt with it.
-func checkEncryptionConfig(ctx context.Context, records store.Records, file []byte) error {
-	if file == nil {
-		return nil
-	}
-	stored, _, err := records.Get(ctx, encryption.StoreKey)
-	if errors.Is(err, store.ErrAbsent) || err == nil && bytes.Equal(stored, file) {
-		return nil
-	}
-
-	record, _, errRecord := etcd.ReadLineage(ctx, records, "main")
-	isBack := errRecord == nil && record.Move == etcd.Returned && !slices.ContainsFunc(record.Members, etcd.Member.IsOurs)
-	switch {
-	case err != nil:
-		return err
-	case errors.Is(errRecord, store.ErrAbsent), record.IsUnclaimed(), isBack:
-		return nil
-	case errRecord != nil:
-		return errRecord
-	case record.Move == etcd.Importing, record.Move == etcd.Imported:
-		return checkKeysStay(stored, file)
-	}
-	return fmt.Errorf("the store has another %s, whose keys Secrets may need: edit that object instead, and keep its keys", encryption.StoreKey)
-}
-
-func checkKeysStay(stored, file []byte) error {
-	was, errWas := encryption.Parse(stored)
-	now, errNow := encryption.Parse(file)
-	if err := errors.Join(errWas, errNow); err != nil {
-		return fmt.Errorf("%s: %w", encryption.StoreKey, err)
-	}
-
-	if !now.Keeps(was) {
-		return fmt.Errorf("the imported snapshot may need the keys in the store's %s: add its providers to the new file", encryption.StoreKey)
-	}
-	return nil
-}
-
-// awaitCluster keeps masters from creating a cluster that the old kubelets would trust. It comes first, so that no master finds the
-// authority without it.
-func (f *pkiImportFlags) awaitCluster(ctx context.Context, caStore *pki.CAStore, in imports) (waits bool, err error) {
-	if !slices.ContainsFunc(in.found, func(i pki.Import) bool { return i.Name == pki.Kubernetes }) {
-		return false, nil
-	}
-	if !f.newCluster {
-		return etcd.Await(ctx, f.opened, "main")
-	}
-
-	awaited, err := etcd.IsAwaited(ctx, f.opened, "main")
-	if awaited {
-		err = etcd.BeginEmpty(ctx, f.opened, caStore.Logger, "main")
-	}
-	return false, err
 }
 
 // write stores what was found. While masters wait for a cluster it creates no authority, because the right one could not replace it.

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -68,30 +67,4 @@ func (f *pkiFlags) publishKeys(c *cobra.Command, caStore *pki.CAStore, place str
 		fmt.Fprintf(c.OutOrStdout(), "%s: updated\n", place)
 	}
 	return err
-}
-
-// whilePublished takes a step in the rotation of the tokens' keys. It publishes them before as well, so that no key signs unless STS can
-// know it. New keys are RSA, because the issuer's discovery document names only RS256.
-func (f *pkiFlags) whilePublished(c *cobra.Command, caStore *pki.CAStore, step func() error) error {
-	place, err := oidc.Place(c.Context(), caStore.Records)
-	if err != nil {
-		return err
-	}
-	if place == "" {
-		return step()
-	}
-
-	if f.algorithm == "" && !strings.HasPrefix(caStore.Algorithm, "RSA") {
-		caStore.Algorithm = "RSA-2048"
-	}
-	if err := f.publishKeys(c, caStore, place); err != nil {
-		return fmt.Errorf("nothing was done, because IRSA would break: %w (`rekindle pki publish --to none` ends the publishing)", err)
-	}
-	if err := step(); err != nil {
-		return err
-	}
-	if err := f.publishKeys(c, caStore, place); err != nil {
-		return fmt.Errorf("the step is done, but its keys are not published: %w; run `rekindle pki publish`", err)
-	}
-	return nil
 }

@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/human"
 	"rekindle/agent/pki"
 	"rekindle/agent/rollout"
 	"rekindle/agent/store"
+	"rekindle/operator/move"
+	"rekindle/operator/oidc"
 )
 
 func pkiRotateCommand(flags *pkiFlags) *cobra.Command {
@@ -56,7 +56,7 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 				return exit{exitUsage, fmt.Errorf("--settle %s: must be more than two resyncs (timeouts.resync is %s)", guard.Settle, resync)}
 			}
 			if step != pki.StepAbort {
-				if err := object(c, againstRotating(c, caStore), guard.Force); err != nil {
+				if err := object(c, move.AgainstRotating(c.Context(), caStore.Records, c.ErrOrStderr()), guard.Force); err != nil {
 					return err
 				}
 			}
@@ -65,7 +65,8 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 			}
 			rotate := func() error { return pkiRotate(c.Context(), caStore, step, name, guard, c.OutOrStdout()) }
 			if name == pki.ServiceAccount {
-				return flags.whilePublished(c, caStore, rotate)
+				publish := func(place string) error { return flags.publishKeys(c, caStore, place) }
+				return oidc.WhilePublished(c.Context(), caStore, flags.algorithm != "", publish, rotate)
 			}
 			return rotate()
 		},
@@ -76,23 +77,6 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 	set.BoolVar(&guard.Force, "force", false, "take the step now, even if it breaks connections")
 	set.BoolVar(&guard.DropImported, "drop-imported", false, "with finish: also stop trusting the other keys that pki import brought")
 	return command
-}
-
-// againstRotating objects during a move. Rotating needs no access to the lineage, so one that cannot
-// be read only causes a warning.
-func againstRotating(c *cobra.Command, caStore *pki.CAStore) []admin.Objection {
-	record, _, err := etcd.ReadLineage(c.Context(), caStore.Records, "main")
-	if err != nil && !errors.Is(err, store.ErrAbsent) {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: make sure that no move is under way, since the lineage cannot be read: %v\n", err)
-	}
-	isMoving := record != nil && (record.HasForeign() || record.Move != "")
-	if !isMoving {
-		return nil
-	}
-	return []admin.Objection{{
-		Why:    "the old nodes of a move never learn of a new generation, and would refuse all that it signs",
-		Remedy: "rotate once `rekindle move status` says done",
-	}}
 }
 
 // warnOfPendingRestarts names the nodes whose programs may not have loaded the new generation yet.

@@ -1,4 +1,4 @@
-package main
+package rollback
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
+	"rekindle/operator/access"
 )
 
 // A new member reports its version only once it is up. A member on an older release never reports it.
@@ -20,7 +21,7 @@ func TestRollbackAwaitsTheWordOfNewMembers(t *testing.T) {
 	}{{5 * time.Second, true}, {time.Hour, false}} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			err := (&etcdContext{out: io.Discard}).retryUntilReported(t.Context(), func() error {
+			err := (&Command{Etcd: &access.Etcd{Out: io.Discard}}).retryUntilReported(t.Context(), func() error {
 				_, err := etcd.RollBack(record, backup.Entry{Complete: true}, func(string) bool { return time.Since(began) >= c.says })
 				return err
 			})

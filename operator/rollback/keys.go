@@ -1,4 +1,4 @@
-package main
+package rollback
 
 import (
 	"context"
@@ -16,13 +16,13 @@ import (
 )
 
 // checkKeys fails if the API servers could not read the Secrets of a backup. What cannot be checked is only reported.
-func (d *etcdContext) checkKeys(ctx context.Context, to backup.Entry) error {
-	dataKeys, err := d.dataKeys(ctx, to)
+func (c *Command) checkKeys(ctx context.Context, to backup.Entry) error {
+	dataKeys, err := c.dataKeys(ctx, to)
 	if err != nil {
-		d.printf("warning: the KMS keys of backup %s could not be checked: %v", to.ID, err)
+		c.Printf("warning: the KMS keys of backup %s could not be checked: %v", to.ID, err)
 		return nil
 	}
-	runs, err := running.Read(ctx, d.Store)
+	runs, err := running.Read(ctx, c.Store)
 	if err != nil {
 		return err
 	}
@@ -43,9 +43,9 @@ func (d *etcdContext) checkKeys(ctx context.Context, to backup.Entry) error {
 					"with that key, as docs/encryption.md says", key, instance)
 			}
 		}
-		if d.Decrypt == nil {
-			d.printf("warning: its Secrets need %s, which this node cannot test: check that the masters may use it", key)
-		} else if _, err := d.Decrypt(ctx, key, dataKeys[key]); err != nil {
+		if c.Decrypt == nil {
+			c.Printf("warning: its Secrets need %s, which this node cannot test: check that the masters may use it", key)
+		} else if _, err := c.Decrypt(ctx, key, dataKeys[key]); err != nil {
 			return fmt.Errorf("its Secrets cannot be read: %w; enable the key, and allow the masters kms:Decrypt on it", err)
 		}
 	}
@@ -53,13 +53,13 @@ func (d *etcdContext) checkKeys(ctx context.Context, to backup.Entry) error {
 }
 
 // dataKeys restores a snapshot into the spool directory, and returns what kms.DataKeys finds in it.
-func (d *etcdContext) dataKeys(ctx context.Context, entry backup.Entry) (_ map[string][]byte, err error) {
-	scratch, err := d.scratch("")
+func (c *Command) dataKeys(ctx context.Context, entry backup.Entry) (_ map[string][]byte, err error) {
+	scratch, err := c.Scratch("")
 	if err != nil {
 		return nil, err
 	}
 	if free, err := backup.FreeSpace(scratch); err == nil {
-		if m, err := backup.ReadManifest(ctx, d.Store, entry); err == nil && free < 2*m.Size {
+		if m, err := backup.ReadManifest(ctx, c.Store, entry); err == nil && free < 2*m.Size {
 			return nil, fmt.Errorf("%s has too little room", scratch)
 		}
 	}
@@ -70,7 +70,7 @@ func (d *etcdContext) dataKeys(ctx context.Context, entry backup.Entry) (_ map[s
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
 	entry.Deltas = nil // as in a rollback
-	if _, err := restore.Trial(ctx, d.Store, dir, datadir.Options{}, restore.Options{Backup: entry, Log: d.operator.Logger}); err != nil {
+	if _, err := restore.Trial(ctx, c.Store, dir, datadir.Options{}, restore.Options{Backup: entry, Log: c.Operator.Logger}); err != nil {
 		return nil, err
 	}
 	return kms.DataKeys(datadir.Database(dir))

@@ -1,4 +1,4 @@
-package main
+package rollback
 
 import (
 	"context"
@@ -50,17 +50,15 @@ func TestRollbackWithoutAMemberRefusesFirst(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.from.Store = unreadable{}
-			d := &etcdContext{
+			d := &access.Etcd{
 				Access:     &c.from,
 				StoreState: state,
-				operator:   &admin.Operator{Store: c.from.Store, Cluster: "main"},
-				out:        io.Discard,
+				Operator:   &admin.Operator{Store: c.from.Store, Cluster: "main"},
+				Out:        io.Discard,
 			}
 
-			var stderr strings.Builder
-			got := code(&stderr, d.rollBack(t.Context(), id, etcdRollbackFlags{yes: true}, d.backUpPresent))
-			if got != exitFailed || !strings.Contains(stderr.String(), c.want) {
-				t.Errorf("got exit code %d and %q, want %d and %q", got, stderr.String(), exitFailed, c.want)
+			if err := (&Command{Etcd: d}).ToBackup(t.Context(), id); err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("got %v, want %q", err, c.want)
 			}
 		})
 	}

@@ -1,0 +1,141 @@
+// Package rollback returns a running cluster to an earlier state. It reads and checks all that it can, and backs up the present, before it
+// writes the request that stops the members.
+package rollback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/admin"
+	"rekindle/agent/etcd/backup"
+	"rekindle/agent/running"
+	"rekindle/agent/store"
+	"rekindle/operator/access"
+	"rekindle/operator/past"
+)
+
+// Command is one run of `rekindle etcd rollback`.
+type Command struct {
+	*access.Etcd
+	Force, IgnoreSilent bool
+	PeersPath           string // where this node's agent lists the nodes that it knows
+	// Confirm fails unless the operator agrees by typing a word.
+	Confirm func(word string) error
+}
+
+// ToBackup rolls back to a backup, without its deltas.
+func (c *Command) ToBackup(ctx context.Context, id string) error {
+	return c.rollBack(ctx, id, c.backUpPresent)
+}
+
+// ToRevision makes a backup of the state at a revision, and rolls back to that. So the members' agents need not know of the history.
+func (c *Command) ToRevision(ctx context.Context, p *past.Past, revision int64) error {
+	if err := c.checkLocalMember(); err != nil {
+		return fmt.Errorf("nothing was done: %w", err)
+	}
+	if err := c.checkAllAnswer(ctx); err != nil {
+		return err
+	}
+
+	// The present is backed up first. Otherwise the leader could take the earlier state for the latest backup, and add deltas to it.
+	var to backup.Entry
+	now, err := c.backUpPresent(ctx)
+	if err == nil {
+		to, err = p.SaveBackup(ctx, revision, c.Store)
+	}
+	// The checks and the restore need the room of the temporary files.
+	if err = errors.Join(err, p.Close(), c.Refresh(ctx)); err != nil {
+		return fmt.Errorf("nothing was done: %w", err)
+	}
+	return c.rollBack(ctx, to.ID, func(context.Context) (backup.Entry, error) { return now, nil })
+}
+
+// Cancel ends a rollback whose members are still stopping.
+func (c *Command) Cancel(ctx context.Context) error {
+	return c.updateLineage(ctx, etcd.CancelRollback, "the rollback is cancelled: the members continue with their data")
+}
+
+func (c *Command) backUpPresent(ctx context.Context) (backup.Entry, error) {
+	local, name, closeClient, err := c.Local(ctx)
+	if err != nil {
+		return backup.Entry{}, err
+	}
+	defer closeClient() //nolint:errcheck // the client only reads
+	return c.TakeBackup(ctx, local, name, backup.Rollback)
+}
+
+func (c *Command) rollBack(ctx context.Context, id string, present func(context.Context) (backup.Entry, error)) error {
+	to, err := c.Choose(id)
+	if err != nil {
+		return err
+	}
+	if err := c.checkLocalMember(); err != nil {
+		return fmt.Errorf("nothing was done: %w", err)
+	}
+
+	withRollback := func(record *etcd.Lineage) (*etcd.Lineage, error) {
+		runs, err := running.Read(ctx, c.Store)
+		if err != nil {
+			return nil, err
+		}
+		return etcd.RollBack(record, to, func(instance string) bool { return runs.Servers[instance].Etcd != "" })
+	}
+	if err := c.retryUntilReported(ctx, func() error { _, err := withRollback(c.Record); return err }); err != nil {
+		return fmt.Errorf("nothing was done: %w", err)
+	}
+	if err := c.checkAllAnswer(ctx); err != nil {
+		return err
+	}
+	checked, err := c.Operator.Verify(ctx, to, func(int64, int64) {})
+	if err == nil && len(checked.Damaged) > 0 {
+		err = fmt.Errorf("damaged: %v", checked.Damaged)
+	}
+	if err == nil && !c.Force {
+		err = c.checkKeys(ctx, to)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was done: backup %s cannot be used: %w", to.ID, err)
+	}
+	now, err := present(ctx)
+	if err != nil {
+		return fmt.Errorf("nothing was done, because the current state could not be backed up: %w", err)
+	}
+	origin := "taken " + admin.Age(time.Now(), to.Taken)
+	if to.Reason == backup.PointInTime {
+		origin = "made from the history"
+	}
+	c.Printf("\nBackup %s is at revision %d, %s. The cluster is at revision %d now.", to.ID, to.Revision, origin, now.Revision)
+	c.Printf("Everything that was written since then is undone, in the whole cluster. The API is unavailable for about a minute.")
+	c.Printf("To undo the rollback: rekindle etcd rollback %s", now.ID)
+	if err := c.Confirm(c.ConfirmationText()); err != nil {
+		return err
+	}
+	if err := c.checkAllAnswer(ctx); err != nil { // the backup and the question may have taken long
+		return err
+	}
+	return c.retryUntilReported(ctx, func() error {
+		return c.updateLineage(ctx, withRollback, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
+	})
+}
+
+// updateLineage rereads the lineage and applies the operator's change to it.
+func (c *Command) updateLineage(ctx context.Context, change func(*etcd.Lineage) (*etcd.Lineage, error), message string) error {
+	if err := c.Refresh(ctx); err != nil {
+		return err
+	}
+	next, err := change(c.Record)
+	if err == nil {
+		err = c.Operator.Swap(ctx, next, c.Version)
+	}
+	if errors.Is(err, store.ErrConflict) {
+		return c.HandleConflict(ctx, err)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was done: %w", err)
+	}
+	c.Printf("\nwritten: %s", message)
+	return nil
+}
