@@ -43,7 +43,7 @@ GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh d
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
-               test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-history test-encryption test-sick test-failover test-authority \
+               test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-history test-rollback test-way-back test-encryption test-sick test-failover test-authority \
                test-closing test-storms storm test-planned test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
@@ -285,14 +285,20 @@ test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, surviv
 test-history: build ## delete a namespace and a definition, bring them back, and roll back to a time (root)
 	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./kubernetes -args -history
 
+test-rollback: build ## roll one master back, and then three, to a backup without their minion (root; ETCD=3.7.3)
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestRollback ./kubernetes -args -history -etcd $(or $(ETCD),3.7.3)
+
+test-way-back: build ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
+	cd test && $(GO) test -count=1 -v -timeout 40m -tags kubernetes -run TestWayBack ./kubernetes -args -from 1.36.8 -from-etcd 3.6.17 -to-etcd 3.7.3
+
 test-failover: build ## lose a region, and fail over to a replica that lags and reorders (root)
 	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestFailover ./kubernetes -args -disasters
 
 test-authority: build ## replace expired and leaked authorities on three masters (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestAuthority ./kubernetes -args -disasters
 
-test-move: build ## move a living cluster of the real kubeadm in, and go back halfway with another (root; ONLY=In or Back)
-	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run TestMove$(ONLY) ./kubernetes -args -move
+test-move: build ## move a living cluster of the real kubeadm in, and go back halfway with another (root; ONLY=In or Back, ETCD=3.7.3)
+	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run TestMove$(ONLY) ./kubernetes -args -move -etcd '$(ETCD)'
 
 test-charts: build ## install, upgrade and remove a chart that has every kind of hook (root, helm)
 	@PATH="$$PATH:$(HELM)/bin" command -v helm >/dev/null || { echo "helm is missing: run make deps-release"; exit 1; }

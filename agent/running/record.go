@@ -44,6 +44,8 @@ type Record struct {
 	Refused map[string]string `json:"refused,omitempty"`
 	// Healthy lists the IDs of the publications that servers were healthy with, oldest first.
 	Healthy []string `json:"editions,omitempty"`
+	// WayBack is set by a rollback to the data of the previous minor version. Releases up to 2c209649 drop it.
+	WayBack *WayBack `json:"wayBack,omitempty"`
 
 	storeDown bool // the store did not answer
 }
@@ -171,6 +173,7 @@ func RecordRunning(ctx context.Context, records store.Records, instance string, 
 			r.UnusedEncryptionConfig = "" // this server encrypts with it
 		}
 		r.Servers[instance] = runs
+		r.closeUsedWayBack()
 		return true
 	})
 }
@@ -222,7 +225,7 @@ type Node struct {
 func (r Record) Restrict(c *config.Config, n Node) (refused []error, err error) {
 	check := Kubernetes.CheckKubelet
 	if n.API {
-		check = Kubernetes.CheckServer
+		check = r.checkAPIServer
 	}
 	restrict := func(s Software, wanted *string, ran string, running []string, check func(string, []string) error) error {
 		if *wanted == "" { // another layer may set it

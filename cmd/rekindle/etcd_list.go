@@ -60,7 +60,8 @@ type listedBackup struct {
 	UID        string    `json:"uid,omitempty"`
 	State      string    `json:"state"` // complete, incomplete, damaged or unknown
 	Why        string    `json:"why,omitempty"`
-	Reason     string    `json:"reason,omitempty"` // why it was taken outside the schedule
+	Reason     string    `json:"reason,omitempty"`     // why it was taken outside the schedule
+	Kubernetes string    `json:"kubernetes,omitempty"` // the version that ran then, if it has a reason
 }
 
 // manifestsAtOnce is how many manifests are read at a time.
@@ -98,6 +99,7 @@ func (d *etcdContext) list(ctx context.Context, now time.Time) backupList {
 }
 
 func (d *etcdContext) describe(ctx context.Context, e backup.Entry, l *listedBackup) {
+	l.Kubernetes, _ = backup.ReadKubernetes(ctx, d.Store, e) // the manifest shows whether the backup can be read
 	m, err := backup.ReadManifest(ctx, d.Store, e)
 	switch {
 	case errors.Is(err, backup.ErrDamaged):
@@ -125,7 +127,7 @@ func (d *etcdContext) printList(l backupList) {
 			}
 			rows = append(rows, []string{
 				mark + b.ID, age(b.Age), fmt.Sprint(b.Revision), fmt.Sprint(b.Reaches), fmt.Sprint(b.Deltas), sizeCell(b.Size), human.Bytes(b.Stored),
-				human.Join(": ", b.State, b.Why), b.Reason,
+				human.Join(": ", b.State, b.Why), human.Join(", Kubernetes ", b.Reason, b.Kubernetes),
 			})
 		}
 		printTable(d.Out, rows)

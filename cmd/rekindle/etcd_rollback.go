@@ -26,7 +26,7 @@ func etcdRollbackCommand(flags *etcdFlags) *cobra.Command {
 		Use:   "rollback BACKUP | --at TIME",
 		Short: "roll a running cluster back to a backup, a time or a revision",
 		Long: `Takes a full backup, asks for confirmation, and records the rollback in the lineage. All members stop and move their data
-aside. One starts the next generation from BACKUP, and the others join it. The API is unavailable for about a minute.
+aside. One starts the next generation from BACKUP, and the others join it. The API is unavailable for about half a minute.
 
 All writes since BACKUP are undone, cluster-wide. Changes that controllers made outside etcd are not: deleted volumes and
 load balancers stay deleted. To undo the rollback, roll back to the backup that this command took first.

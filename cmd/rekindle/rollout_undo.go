@@ -49,7 +49,7 @@ func (f *rolloutFlags) undo(c *cobra.Command, name string) error {
 		return nil
 	}
 
-	f.keepsVersions = old.Halfway
+	f.keepsVersions = old.Halfway || old.RolledBack
 	if err := f.checkRunning(ctx, f.common, "cluster.yaml of publication "+old.String(), old.Config, stderr); err != nil {
 		return err
 	}

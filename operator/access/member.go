@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/human"
+	"rekindle/agent/running"
 )
 
 // Local connects to this node's member and returns its client and name.
@@ -67,9 +68,11 @@ func (e *Etcd) TakeBackup(ctx context.Context, local *clientv3.Client, name stri
 	}
 	e.Printf("%s", e.Title())
 	e.Printf("taking a full backup of member %s; it is spooled in %s until it is uploaded", name, e.Spool)
+	runs, _ := running.Read(ctx, e.Store) // a backup is worth more than its version
 	taker, err := backup.NewTaker(backup.Options{
 		Etcd: local, Blobs: e.Store, Records: e.Store, Cluster: e.Operator.Cluster, UID: e.Record.UID, Generation: e.Record.Generation,
 		Member: name, Reason: reason, SpoolDir: e.Spool, Fence: etcd.Fence(e.Operator.Store, e.Operator.Cluster, e.Record),
+		Kubernetes: runs.KubernetesVersion(),
 	})
 	if err != nil {
 		return entry, err

@@ -67,28 +67,60 @@ func (c *Command) backUpPresent(ctx context.Context) (backup.Entry, error) {
 	return c.TakeBackup(ctx, local, name, backup.Rollback)
 }
 
+// rollBack calls present for a backup of the current state.
 func (c *Command) rollBack(ctx context.Context, id string, present func(context.Context) (backup.Entry, error)) error {
 	to, err := c.Choose(id)
 	if err != nil {
 		return err
 	}
-	if err := c.checkLocalMember(); err != nil {
-		return fmt.Errorf("nothing was done: %w", err)
+	if err := c.check(ctx, to); err != nil {
+		return err
+	}
+	now, err := present(ctx)
+	if err != nil {
+		return fmt.Errorf("nothing was done, because the current state could not be backed up: %w", err)
 	}
 
-	withRollback := func(record *etcd.Lineage) (*etcd.Lineage, error) {
-		runs, err := running.Read(ctx, c.Store)
-		if err != nil {
-			return nil, err
-		}
-		return etcd.RollBack(record, to, func(instance string) bool { return runs.Servers[instance].Etcd != "" })
+	c.explain(to, now)
+	wayBack := c.explainVersion(ctx, to)
+	if err := c.Confirm(c.ConfirmationText()); err != nil {
+		return err
 	}
-	if err := c.retryUntilReported(ctx, func() error { _, err := withRollback(c.Record); return err }); err != nil {
+	if err := c.checkAllAnswer(ctx); err != nil { // the backup and the question may have taken long
+		return err
+	}
+
+	if c.Operator.Cluster == "main" {
+		if err := running.SetWayBack(ctx, c.Store, ""); err != nil { // that of an earlier rollback does not fit this data
+			return fmt.Errorf("nothing was done: %w", err)
+		}
+	}
+	err = c.retryUntilReported(ctx, func() error {
+		request := func(record *etcd.Lineage) (*etcd.Lineage, error) { return c.withRequest(ctx, record, to) }
+		return c.updateLineage(ctx, request, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
+	})
+	if err != nil || wayBack == "" {
+		return err
+	}
+	return c.openWayBack(ctx, to, wayBack)
+}
+
+// check fails if the members could not roll back to a backup. It reads the backup last, which can have gigabytes.
+func (c *Command) check(ctx context.Context, to backup.Entry) error {
+	err := c.checkLocalMember()
+	if err == nil {
+		err = c.retryUntilReported(ctx, func() error {
+			_, err := c.withRequest(ctx, c.Record, to)
+			return err
+		})
+	}
+	if err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
 	if err := c.checkAllAnswer(ctx); err != nil {
 		return err
 	}
+
 	checked, err := c.Operator.Verify(ctx, to, func(int64, int64) {})
 	if err == nil && len(checked.Damaged) > 0 {
 		err = fmt.Errorf("damaged: %v", checked.Damaged)
@@ -99,26 +131,25 @@ func (c *Command) rollBack(ctx context.Context, id string, present func(context.
 	if err != nil {
 		return fmt.Errorf("nothing was done: backup %s cannot be used: %w", to.ID, err)
 	}
-	now, err := present(ctx)
+	return nil
+}
+
+func (c *Command) withRequest(ctx context.Context, record *etcd.Lineage, to backup.Entry) (*etcd.Lineage, error) {
+	runs, err := running.Read(ctx, c.Store)
 	if err != nil {
-		return fmt.Errorf("nothing was done, because the current state could not be backed up: %w", err)
+		return nil, err
 	}
+	return etcd.RollBack(record, to, func(instance string) bool { return runs.Servers[instance].Etcd != "" })
+}
+
+func (c *Command) explain(to, now backup.Entry) {
 	origin := "taken " + admin.Age(time.Now(), to.Taken)
 	if to.Reason == backup.PointInTime {
 		origin = "made from the history"
 	}
 	c.Printf("\nBackup %s is at revision %d, %s. The cluster is at revision %d now.", to.ID, to.Revision, origin, now.Revision)
-	c.Printf("Everything that was written since then is undone, in the whole cluster. The API is unavailable for about a minute.")
+	c.Printf("Everything that was written since then is undone, in the whole cluster. The API is unavailable for about half a minute.")
 	c.Printf("To undo the rollback: rekindle etcd rollback %s", now.ID)
-	if err := c.Confirm(c.ConfirmationText()); err != nil {
-		return err
-	}
-	if err := c.checkAllAnswer(ctx); err != nil { // the backup and the question may have taken long
-		return err
-	}
-	return c.retryUntilReported(ctx, func() error {
-		return c.updateLineage(ctx, withRollback, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
-	})
 }
 
 // updateLineage rereads the lineage and applies the operator's change to it.

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -175,7 +176,8 @@ func (w *world) initCluster(ctx context.Context, m *region.Machine) error {
 	if err != nil {
 		return err
 	}
-	configuration := fmt.Sprintf(kubeadmInit, nodeName(m), w.Front(), options.Versions.Kubernetes, config.Default().Etcd.Version, coreDNS)
+	etcdVersion := cmp.Or(options.Versions.Etcd, config.Default().Etcd.Version)
+	configuration := fmt.Sprintf(kubeadmInit, nodeName(m), w.Front(), options.Versions.Kubernetes, etcdVersion, coreDNS)
 	if err := kubeadm(ctx, m, configuration, "init", "--upload-certs"); err != nil {
 		return err
 	}

@@ -32,6 +32,7 @@ type Options struct {
 	Generation int
 	Member     string // name of the member that Etcd connects to
 	Reason     Reason // "": a scheduled backup
+	Kubernetes string // the version that runs, if known; recorded with a Reason
 
 	SpoolDir string // on the node's disk; created if missing
 	Reserve  int64  // bytes to keep free in SpoolDir; 0: 256 MiB

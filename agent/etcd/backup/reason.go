@@ -3,13 +3,17 @@ package backup
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+
+	"rekindle/agent/human"
+	"rekindle/agent/store"
 )
 
 // Reason says why a backup was taken outside the schedule. Retention keeps such a backup as long as the hourly ones.
 //
 // Released agents reject unknown fields in a manifest, so the reason is in the name of an object beside it, where a listing shows it
-// too. No reason may contain deltasLetter.
+// too. No reason may contain deltasLetter. The object has two lines: the reason, and the version of Kubernetes.
 type Reason string
 
 // The reasons.
@@ -41,10 +45,37 @@ func (t *Taker) writeReason(ctx context.Context, entry *Entry) error {
 	}
 
 	entry.Reason = t.Reason
-	text := []byte(t.Reason + "\n") // a listing ignores empty objects
+	text := fmt.Appendf(nil, "%s\n%s\n", t.Reason, t.Kubernetes) // a listing ignores empty objects
 	if err := t.writeOnce(ctx, entry.reasonKey(), text); err != nil {
 		return fmt.Errorf("%s is complete, but its reason is not recorded: %w", entry.ID, err)
 	}
 	entry.Stored += int64(len(text))
 	return nil
+}
+
+// ReadKubernetes returns the version of Kubernetes that a backup with a reason has recorded, or "".
+func ReadKubernetes(ctx context.Context, records store.Records, e Entry) (string, error) {
+	if e.Reason == "" {
+		return "", nil
+	}
+
+	text, _, err := records.Get(ctx, e.reasonKey())
+	if words := strings.Fields(string(text)); len(words) > 1 {
+		return human.OneLine(words[1]), err
+	}
+	return "", err
+}
+
+// KubernetesAt returns the version of Kubernetes that ran at a backup's revision, or "". Each change of version begins with a backup
+// that has a reason, so the next such backup of the generation knows it.
+func KubernetesAt(ctx context.Context, records store.Records, all []Entry, at Entry) (string, error) {
+	for _, e := range slices.Concat([]Entry{at}, all) {
+		if e.Generation != at.Generation || e.Revision < at.Revision {
+			continue
+		}
+		if kubernetes, err := ReadKubernetes(ctx, records, e); err != nil || kubernetes != "" {
+			return kubernetes, err
+		}
+	}
+	return "", nil
 }

@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
 	"rekindle/agent/progress"
+	"rekindle/agent/running"
 	"rekindle/agent/store"
 )
 
@@ -142,9 +143,11 @@ func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd, re
 		if err != nil {
 			return err
 		}
+		runs, _ := running.Read(ctx, n.Records) // a backup is worth more than its version
 		taker, err := backup.NewTaker(backup.Options{
 			Etcd: local, Blobs: n.Records, Records: n.Records, Cluster: member.Name, UID: record.UID, Generation: record.Generation,
 			Member: own.Name, Reason: reason, SpoolDir: spool, Fence: etcd.Fence(n.Records, member.Name, record), Log: m.Logger,
+			Kubernetes: runs.KubernetesVersion(),
 		})
 		if err != nil {
 			return err

@@ -20,6 +20,8 @@ type Undo struct {
 	Loans []assets.Loan
 	// Halfway is set if no later publication is stable, so that the undo ends an unfinished roll-out.
 	Halfway bool
+	// RolledBack is set if etcd has the data of its Kubernetes again, so that the masters go back to that too.
+	RolledBack bool
 }
 
 // PlanUndo returns the undo to the publication with this serial or ID prefix. "" stands for the last one that was stable.
@@ -47,6 +49,12 @@ func (s State) PlanUndo(ctx context.Context, name string) (u Undo, err error) {
 		if len(objects) > len(u.Objects) {
 			u.Objects, u.Loans = objects, append(u.Loans, assets.Loan{From: lender.Publication, Version: version})
 		}
+	}
+
+	own := versionsIn(u.Config)
+	u.RolledBack = s.Record.Running().MayReturnTo(own.Kubernetes)
+	if u.RolledBack {
+		u.Later = running.Server{Etcd: own.Etcd}.LaterMinors(servers)
 	}
 	return u, nil
 }

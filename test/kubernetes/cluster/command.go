@@ -19,7 +19,7 @@ import (
 type Flags struct {
 	Out string // output directory
 
-	binary, version, config, name string
+	binary, version, etcd, config, name string
 }
 
 // AddFlags registers the flags. --out defaults to out/NAME in the repository.
@@ -28,6 +28,7 @@ func AddFlags(name string) *Flags {
 	flag.StringVar(&f.binary, "binary", "", "the agent (default: what make build makes)")
 	flag.StringVar(&f.Out, "out", "", "gets what the command leaves, and the logs of machines that fail (default: out/"+name+" in the repository)")
 	flag.StringVar(&f.version, "kubernetes", release.Default.Kubernetes, "the version")
+	flag.StringVar(&f.etcd, "etcd", "", "the version of etcd (default: the agent's)")
 	flag.StringVar(&f.config, "config", "", "a file with more of cluster.yaml")
 	return f
 }
@@ -47,7 +48,7 @@ func (f *Flags) Options() (o Options, err error) {
 		}
 	}
 	o = Options{Dir: region.RunDir(), Binary: f.binary, Module: module, Versions: release.Default}
-	o.Versions.Kubernetes = f.version
+	o.Versions.Kubernetes, o.Versions.Etcd = f.version, f.etcd
 	if f.config != "" {
 		data, err := os.ReadFile(f.config)
 		if err != nil {
