@@ -181,6 +181,8 @@ func All() []Explanation {
 			"give the volume at least four times the size of the database, or delete data that was set aside"},
 		{EtcdBackupsLocked, "Object Lock or a policy keeps expired backups and deltas, which costs storage",
 			"nothing, if you want that; otherwise shorten the bucket's retention, or allow s3:DeleteObjectVersion on etcd/*/backups/*"},
+		{EtcdHistoryFailing, "the history of writes cannot be kept up, and may get a gap",
+			"mend what the message names; masters need to write and delete etcd/*/history/backups/*"},
 
 		{AgentNotRunning, "the agent has stopped, so this status is out of date",
 			"start it with `systemctl start rekindle`, and read `journalctl -u rekindle` for why it stopped"},

@@ -104,6 +104,7 @@ const (
 	EtcdReplicaUnknown   Reason = "EtcdReplicaUnknown"
 	EtcdNoRoomToRescue   Reason = "EtcdNoRoomToRescue"
 	EtcdBackupsLocked    Reason = "EtcdBackupsLocked"
+	EtcdHistoryFailing   Reason = "EtcdHistoryFailing"
 )
 
 // Reasons for a stale status file.

@@ -36,7 +36,8 @@ type Etcd struct {
 	Built  *EtcdBuilt  `json:"built,omitempty"`  // the source of the current data, if this node built it
 	Aside  []EtcdAside `json:"aside"`            // data that was set aside here, oldest first
 
-	NoRoom string `json:"noRoom,omitempty"` // why the disk is, or will soon be, too small for a rescue
+	NoRoom        string `json:"noRoom,omitempty"`        // why the disk is, or will soon be, too small for a rescue
+	HistoryFailed string `json:"historyFailed,omitempty"` // why the last round of joining deltas failed
 }
 
 // EtcdLineage is the record in the store.

@@ -39,6 +39,7 @@ func (s *Status) updateEtcdWarnings(e *Etcd) {
 		{reasons.EtcdRecordSuspect, human.When(e.Row == rowCopy || e.Row == rowOlder, human.Join(": ", e.Why, e.Hint))},
 		{reasons.EtcdOldStoreUnfenced, human.When(unfenced != "", "masters could still run on "+unfenced)},
 		{reasons.EtcdNoRoomToRescue, e.NoRoom},
+		{reasons.EtcdHistoryFailing, e.HistoryFailed},
 		{reasons.EtcdBackupsLocked, human.When(e.Backup != nil && e.Backup.Locked, "expired backups or deltas cannot be deleted yet")},
 	} {
 		s.updateWarning(w.reason, prefix, "", log.Redact(w.text))

@@ -8,6 +8,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/history"
 	"rekindle/agent/sleep"
+	"rekindle/agent/status"
 )
 
 // joinEvery is the longest time between two rounds, and the deadline of one. Less makes more segments; more leaves more deltas for
@@ -16,9 +17,10 @@ const joinEvery = 15 * time.Minute
 
 // segments joins deltas into the history, and removes the history that has expired.
 func (t *leaderTerm) segments(ctx context.Context) {
+	defer t.updateStatus(func(e *status.Etcd) { e.HistoryFailed = "" })
 	for sleep.For(ctx, min(joinEvery, t.cadence().Shortest)) == nil {
-		if err := t.joinAndExpire(ctx); err != nil && ctx.Err() == nil {
-			t.Logger.Warn("the history may get a gap", "etcd", t.Member.Name, "error", err)
+		if err := t.joinAndExpire(ctx); ctx.Err() == nil {
+			t.updateStatus(func(e *status.Etcd) { e.HistoryFailed = message(err) })
 		}
 	}
 }
