@@ -17,7 +17,7 @@ func TestLab(t *testing.T) {
 		t.Skip("builds and boots a cluster")
 	}
 	f := flags{dir: filepath.Join(t.TempDir(), "demo"), region: "us-gov-west-1", masters: 1, minions: 1, timeout: 4 * time.Minute, // allows for the race detector
-		scenes: []string{"one"}, binary: os.Getenv("REKINDLE_BINARY")}
+		scenes: []string{"deleted", "one"}, binary: os.Getenv("REKINDLE_BINARY")}
 	if err := run(t.Context(), f); err != nil {
 		t.Error(err)
 	}
@@ -54,14 +54,14 @@ func TestScenesThatFit(t *testing.T) {
 	}{
 		{asked: nil, masters: 1},
 		{asked: []string{"none"}, masters: 1},
-		{asked: []string{"all"}, masters: 1, want: []string{"one", "three"}},
-		{asked: []string{"all"}, masters: 3, want: []string{"three"}},
+		{asked: []string{"all"}, masters: 1, want: []string{"deleted", "one", "three"}},
+		{asked: []string{"all"}, masters: 3, want: []string{"deleted", "three"}},
 		{asked: []string{"all"}, masters: 5},
 		{asked: []string{"all"}, masters: 0},
 		{asked: []string{"three", "one"}, masters: 1, fails: "in this order"},
 		{asked: []string{"one"}, masters: 3, fails: "begins with 1 to 1 masters"},
 		{asked: []string{"three"}, masters: 0, fails: "begins with 1 to 3 masters"},
-		{asked: []string{"two"}, masters: 1, fails: "there are one, three, all and none"},
+		{asked: []string{"two"}, masters: 1, fails: "there are deleted, one, three, all and none"},
 		{asked: []string{"one", "none"}, masters: 1, fails: "there are"},
 	} {
 		chosen, err := choose(c.asked, c.masters)

@@ -24,6 +24,7 @@ type scene struct {
 }
 
 var scenes = []scene{
+	{"deleted", "somebody deletes a ConfigMap", 3, (*stage).deleted, ""},
 	{"one", "the only master dies and loses its disk", 1, (*stage).one, ""},
 	{"three", "two more masters join; the leader dies; then all three die at once", 3, (*stage).three, "checks with three masters"},
 }
@@ -55,7 +56,7 @@ func choose(names []string, masters int) ([]scene, error) {
 			return nil, fmt.Errorf("--scenes %s: there are %s, all and none", name, sceneNames())
 		case masters < 1 || masters > scenes[i].masters:
 			return nil, fmt.Errorf("--scenes %s begins with 1 to %d masters: give --masters", name, scenes[i].masters)
-		case len(chosen) > 0 && chosen[len(chosen)-1].masters >= scenes[i].masters:
+		case len(chosen) > 0 && !slices.ContainsFunc(scenes[:i], func(s scene) bool { return s.name == chosen[len(chosen)-1].name }):
 			return nil, fmt.Errorf("--scenes: name each scene once, in this order: %s", sceneNames())
 		default:
 			chosen = append(chosen, scenes[i])
@@ -91,7 +92,7 @@ func play(ctx context.Context, s *stage, chosen []scene) error {
 			return fmt.Errorf("scene %s: %w", scene.name, err)
 		}
 	}
-	if len(chosen) == 0 {
+	if len(s.losses) == 0 {
 		return nil
 	}
 	if err := s.peers(ctx); err != nil {
