@@ -50,6 +50,7 @@ func kinds() []kind {
 		{name: "publish-bad-kubelet", do: publishBad("roles.minion.kubelet.extraArgs.no-such-flag", "x")},
 		{name: "publish-bad-runtime", do: publishBad("containerd", missingRuntime)},
 		{name: "rollback", do: rollBack, destroys: true},
+		{name: "rollback-to-time", do: rollBackToTime, destroys: true},
 		{name: "masters-to-zero", do: resize(masters, 0)},
 		{name: "masters-to-one", do: resize(masters, 1)},
 
@@ -67,6 +68,7 @@ func kinds() []kind {
 		{name: "rotate-gossip-key", do: rotateGossipKey, planned: true},
 		{name: "rotate-secrets-key", do: rotateSecretsKey, planned: true},
 		{name: "rotate-signing-key", do: rotateSigningKey, planned: true},
+		{name: "undelete", do: undelete, planned: true},
 		{name: "prune", do: prune, planned: true},
 	}
 }
