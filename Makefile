@@ -50,7 +50,7 @@ BENCHFLAGS ?=
 
 .PHONY: help demo cluster cluster-down deps deps-machines deps-release build packages image clean golden test test-all test-gate test-release test-vm \
         $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
-        bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history
+        bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history bench-deltas
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -282,8 +282,8 @@ test-publications-real: build ## publish a mistake for each component to real Ku
 test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestEncryption ./kubernetes -args -encryption
 
-test-history: build ## delete a namespace and a definition, bring them back, and roll back to a time (root)
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./kubernetes -args -history
+test-history: build ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./kubernetes -args -history -mib $(or $(MIB),0)
 
 test-rollback: build ## roll one master back, and then three, to a backup without their minion (root; ETCD=3.7.3)
 	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestRollback ./kubernetes -args -history -etcd $(or $(ETCD),3.7.3)
@@ -338,6 +338,9 @@ bench-join: ## join 2,000 nodes to one master at once, then 50
 
 bench-restore: ## restore a backup of a 2 GiB database, and compare with a download plus etcdutl
 	cd test && $(GO) run ./bench/restore $(BENCHFLAGS)
+
+bench-deltas: ## restore a backup with the most deltas that can accrue, and without
+	cd test && $(GO) run ./bench/deltas $(BENCHFLAGS)
 
 bench-backup: ## back up a 500 MiB etcd under write load, then stream deltas
 	cd test && $(GO) run ./bench/backup $(BENCHFLAGS)

@@ -11,9 +11,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rekindle/test/lab/keyspace"
 )
 
 var undeleting = flag.Bool("history", false, "delete a namespace and a definition, bring them back, and roll back to a time")
+
+var ballast = flag.Int("mib", 0, "with -history: fill etcd with so many MiB first")
 
 const widgets = `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -75,11 +79,14 @@ func TestHistory(t *testing.T) {
 		t.Skip("by hand: make test-history")
 	}
 	o := options
-	o.Config = "etcd: {backup: {interval: 1m}}\n"
+	if *ballast == 0 {
+		o.Config = "etcd: {backup: {interval: 1m}}\n"
+	}
 	life(t, o, []step{
 		{"two nodes are Ready", 2 * bootLimit, func(ctx context.Context, w *world) error {
 			return errors.Join(w.Change(ctx, encryptWith(o, w.newKey()), ""), launch(1, 1)(ctx, w))
 		}},
+		{"etcd is filled", 10 * time.Minute, fillEtcd},
 		{"a shop runs", 3 * time.Minute, openShop},
 		{"its namespace is deleted, and returns", 5 * time.Minute, func(ctx context.Context, w *world) error {
 			return w.whileWriting(ctx, func(ctx context.Context) error { return undeleteShop(ctx, w) })
@@ -87,6 +94,19 @@ func TestHistory(t *testing.T) {
 		{"a definition returns with its objects", 2 * time.Minute, undeleteDefinition},
 		{"the cluster goes back to a time", 5 * time.Minute, rollBackToTime},
 	})
+}
+
+func fillEtcd(ctx context.Context, w *world) error {
+	client, err := etcdOf(ctx, w.of("master")[0])
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	t := &typist{world: w, ctx: ctx}
+	t.err = keyspace.Write(ctx, client, keyspace.Fill{Prefix: "/ballast/", Keys: *ballast * 128, Size: 8000})
+	t.shell("until rekindle etcd snapshot; do sleep 5; done")
+	return t.err
 }
 
 // typist types commands until one fails.
