@@ -54,14 +54,17 @@ func (a *Agent) inService(run func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) { a.WhileInService(ctx, run) }
 }
 
-// suspendAPI ends this master's API server until its etcd answers again. Beside a stopped etcd it would keep its clients waiting, among
+// suspendAPI ends this master's API server while it waits for its etcd. Beside a stopped etcd it would keep its clients waiting, among
 // them the kubelet that has to start etcd again (pkg/kubelet/kubelet.go, tryReconcileMirrorPods).
 func (a *Agent) suspendAPI(ctx context.Context) {
 	n := a.latest()
-	usesOwnEtcd := n != nil && n.API().Own != "" && len(n.Config.Etcd.Endpoints) == 0
-	if a.Once || !usesOwnEtcd {
+	if a.Once || n == nil || n.API().Own == "" {
 		return
 	}
+	if len(n.Config.Etcd.Endpoints) > 0 || n.Config.Kubernetes.APIServer.ExtraArgs["etcd-servers"] != nil { // it may use other members
+		return
+	}
+
 	back := a.master.Step(ctx, aside.Work{Why: "etcd is stopped", EtcdGone: true, By: time.Now()})
 	back()
 }

@@ -27,8 +27,9 @@ func (w *Watcher) registered(check func(context.Context) error) func(context.Con
 
 // registerAgain restarts the kubelet at once, since nobody has deleted its Node on purpose. It needs no turn, because pods keep running.
 func (w *Watcher) registerAgain(ctx context.Context) {
-	own, _, _ := w.OwnNode.Get()
-	if own != nil || !w.Health.Does(config.HealthRepair) || w.Ending.Load() {
+	own, _, err := w.OwnNode.Get()
+	isGone := own == nil && err == nil
+	if !isGone || !w.Health.Does(config.HealthRepair) || w.Ending.Load() {
 		return
 	}
 

@@ -1,8 +1,10 @@
 package plan
 
 import (
+	"cmp"
 	"net/netip"
 	"strconv"
+	"time"
 
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
@@ -117,4 +119,10 @@ func hostPort(host string, port int) string {
 		return netip.AddrPortFrom(addr, uint16(port)).String()
 	}
 	return host + ":" + strconv.Itoa(port)
+}
+
+// templateConfig fills in a default that templates of released versions could read, and that the agent now computes.
+func templateConfig(c config.Config) config.Config {
+	c.Etcd.Backup.Interval = cmp.Or(c.Etcd.Backup.Interval, 15*time.Minute)
+	return c
 }

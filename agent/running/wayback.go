@@ -11,7 +11,8 @@ import (
 // WayBack lets the masters return to the minor version of Kubernetes that wrote the data of a rollback.
 type WayBack struct {
 	Kubernetes string    `json:"kubernetes"`
-	Until      time.Time `json:"until"`
+	Backup     string    `json:"backup"`
+	Until      time.Time `json:"until,omitzero"` // zero until that backup is restored
 }
 
 // wayBackFor is how long that lasts. Meanwhile the later version writes to the data again.
@@ -28,15 +29,26 @@ func (r Record) MinorsBehind(kubernetes string) int {
 	return -Kubernetes.minorsAhead(kubernetes, r.versions(ofKubernetes))
 }
 
-// SetWayBack records the version of the data after a rollback. "" closes the way back.
-func SetWayBack(ctx context.Context, records store.Records, kubernetes string) error {
+// PrepareWayBack records the version of the backup that a rollback is about to restore.
+func PrepareWayBack(ctx context.Context, records store.Records, kubernetes, backup string) error {
 	return change(ctx, records, func(r *Record) bool {
-		was := r.WayBack
-		r.WayBack = nil
-		if kubernetes != "" {
-			r.WayBack = &WayBack{Kubernetes: kubernetes, Until: time.Now().UTC().Add(wayBackFor).Truncate(time.Second)}
+		r.WayBack = &WayBack{Kubernetes: kubernetes, Backup: backup}
+		return true
+	})
+}
+
+// SettleWayBack opens the way back if a rollback has restored its backup, and otherwise closes it.
+func SettleWayBack(ctx context.Context, records store.Records, restored string) error {
+	return change(ctx, records, func(r *Record) bool {
+		switch {
+		case r.WayBack == nil:
+			return false
+		case r.WayBack.Backup == restored:
+			r.WayBack.Until = time.Now().UTC().Add(wayBackFor).Truncate(time.Second)
+		default:
+			r.WayBack = nil
 		}
-		return r.WayBack != was
+		return true
 	})
 }
 

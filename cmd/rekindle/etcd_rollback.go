@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/etcd/history"
 	"rekindle/operator/past"
 	"rekindle/operator/rollback"
 )
@@ -59,11 +60,7 @@ Run it on a node with a member, without --store. Only --cancel also works elsewh
 			return r.Cancel(ctx)
 		case opts.at.given():
 			return d.withPast(ctx, opts.scratch, func(p *past.Past) error {
-				point, err := d.explainPoint(ctx, p, opts.at.Moment)
-				if err != nil {
-					return fmt.Errorf("nothing was done: %w", err)
-				}
-				return r.ToRevision(ctx, p, point.Revision)
+				return r.ToPoint(ctx, p, func() (history.Point, error) { return d.explainPoint(ctx, p, opts.at.Moment) })
 			})
 		}
 		return r.ToBackup(ctx, args[0])

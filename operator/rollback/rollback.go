@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/etcd/history"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
 	"rekindle/operator/access"
@@ -31,8 +32,9 @@ func (c *Command) ToBackup(ctx context.Context, id string) error {
 	return c.rollBack(ctx, id, c.backUpPresent)
 }
 
-// ToRevision makes a backup of the state at a revision, and rolls back to that. So the members' agents need not know of the history.
-func (c *Command) ToRevision(ctx context.Context, p *past.Past, revision int64) error {
+// ToPoint makes a backup of the state at the point that find returns, and rolls back to that. So the members'
+// agents need not know of the history.
+func (c *Command) ToPoint(ctx context.Context, p *past.Past, find func() (history.Point, error)) error {
 	if err := c.checkLocalMember(); err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
@@ -40,11 +42,16 @@ func (c *Command) ToRevision(ctx context.Context, p *past.Past, revision int64) 
 		return err
 	}
 
+	point, err := find()
+	if err != nil {
+		return fmt.Errorf("nothing was done: %w", err)
+	}
+
 	// The present is backed up first. Otherwise the leader could take the earlier state for the latest backup, and add deltas to it.
 	var to backup.Entry
 	now, err := c.backUpPresent(ctx)
 	if err == nil {
-		to, err = p.SaveBackup(ctx, revision, c.Store)
+		to, err = p.SaveBackup(ctx, point.Revision, c.Store)
 	}
 	// The checks and the restore need the room of the temporary files.
 	if err = errors.Join(err, p.Close(), c.Refresh(ctx)); err != nil {
@@ -90,19 +97,15 @@ func (c *Command) rollBack(ctx context.Context, id string, present func(context.
 		return err
 	}
 
-	if c.Operator.Cluster == "main" {
-		if err := running.SetWayBack(ctx, c.Store, ""); err != nil { // that of an earlier rollback does not fit this data
+	if wayBack != "" {
+		if err := running.PrepareWayBack(ctx, c.Store, wayBack, to.ID); err != nil {
 			return fmt.Errorf("nothing was done: %w", err)
 		}
 	}
-	err = c.retryUntilReported(ctx, func() error {
+	return c.retryUntilReported(ctx, func() error {
 		request := func(record *etcd.Lineage) (*etcd.Lineage, error) { return c.withRequest(ctx, record, to) }
 		return c.updateLineage(ctx, request, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
 	})
-	if err != nil || wayBack == "" {
-		return err
-	}
-	return c.openWayBack(ctx, to, wayBack)
 }
 
 // check fails if the members could not roll back to a backup. It reads the backup last, which can have gigabytes.

@@ -4,18 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
-	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/running"
-	"rekindle/agent/sleep"
-)
-
-const (
-	// restoresWithin is how long the command waits for the next generation.
-	restoresWithin = 30 * time.Minute
-	restorePoll    = 2 * time.Second
 )
 
 // explainVersion says what the backup's version of Kubernetes means. It returns the version that the masters may go back to, or "".
@@ -30,43 +21,17 @@ func (c *Command) explainVersion(ctx context.Context, to backup.Entry) (wayBack 
 	behind := runs.MinorsBehind(wrote)
 	both := fmt.Sprintf("Kubernetes %s wrote that state, and the masters run %s.", wrote, runs.KubernetesVersion())
 	switch {
-	case behind == 0 || c.Operator.Cluster != "main":
+	case runs.KubernetesVersion() == "" || c.Operator.Cluster != "main":
+	case behind == 0:
+		c.Printf("The masters keep Kubernetes %s: no backup records another minor version for that state.", runs.KubernetesVersion())
 	case behind == 1:
-		c.Printf("%s Afterwards they may go back to it: see docs/upgrades.md.", both)
+		c.Printf("%s For a day, they take that version if it is published: see docs/upgrades.md.", both)
+		c.Printf("Once they have, upgrade them again before you undo the rollback.")
 		return wrote
+	case behind < 0:
+		c.Printf("warning: %s They may not read all of it, or drop fields: publish %s first.", both, wrote)
 	default:
-		c.Printf("warning: %s They may not read all of it, and keep their version.", both)
+		c.Printf("warning: %s They may not read all of it, and cannot go back so far.", both)
 	}
 	return ""
-}
-
-// openWayBack waits until the earlier data is in place. Before that, the earlier version would start on the later data.
-func (c *Command) openWayBack(ctx context.Context, to backup.Entry, kubernetes string) error {
-	c.Printf("waiting for the next generation, to allow Kubernetes %s; do not interrupt this", kubernetes)
-	ctx, cancel := context.WithTimeout(ctx, restoresWithin)
-	defer cancel()
-
-	err := c.awaitRestore(ctx, etcd.Rollback{Backup: to.ID, Generation: c.Record.Generation})
-	if err == nil {
-		err = running.SetWayBack(ctx, c.Store, kubernetes)
-	}
-	if err != nil {
-		return fmt.Errorf("the masters keep their version of Kubernetes: %w; run `rekindle etcd rollback %s` again", err, to.ID)
-	}
-	c.Printf("written: for a day, the masters take Kubernetes %s if it is published; `rekindle rollout undo` does that", kubernetes)
-	return nil
-}
-
-func (c *Command) awaitRestore(ctx context.Context, asked etcd.Rollback) error {
-	for sleep.For(ctx, restorePoll) == nil {
-		record, _, err := etcd.ReadLineage(ctx, c.Store, c.Operator.Cluster)
-		switch {
-		case err != nil: // the next read may work
-		case record.Rollback == nil || *record.Rollback != asked:
-			return errors.New("the rollback was cancelled")
-		case record.Generation > asked.Generation && record.State == etcd.Running:
-			return nil
-		}
-	}
-	return ctx.Err()
 }

@@ -130,7 +130,7 @@ func goBackFromUpgrade(ctx context.Context, w *world) error {
 		}
 	}
 
-	t.shell(rollBackTo("new-version, Kubernetes "+*from), "the masters take Kubernetes "+*from)
+	t.shell(rollBackTo("new-version, Kubernetes "+*from), "Kubernetes "+*from+" wrote that state")
 	t.await("all run the old Kubernetes", time.Now(), func(ctx context.Context) error {
 		now, _, err := w.versions(ctx)
 		isOld := strings.Contains(now, "kube-apiserver v"+*from) && !strings.Contains(now, options.Next.Kubernetes)

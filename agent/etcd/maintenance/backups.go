@@ -133,7 +133,7 @@ func (b *backups) list(ctx context.Context) (entries []backup.Entry, news bool, 
 // interval returns how old the newest backup may get before the leader takes one. It gives a deputy the time to be first.
 func (b *backups) interval(ctx context.Context, entries []backup.Entry) time.Duration {
 	interval := b.cadence().Shortest
-	if b.deltas.current.Load() != nil && !b.deltas.broken() {
+	if b.deltas.flow() {
 		interval = b.intervalAfter(ctx, b.deltas.client, backup.Latest(entries, b.record.Generation))
 	}
 

@@ -32,6 +32,7 @@ type stream struct {
 	stop     func()
 	reaches  atomic.Int64
 	broken   atomic.Bool // a full backup has to be taken
+	failing  atomic.Bool // its last attempt has failed
 	dead     atomic.Bool // the stream has ended permanently
 	target   int64       // the revision that the newer stream has to reach; 0: not set yet
 	proved   time.Time
@@ -122,6 +123,12 @@ func (d *deltas) broken() bool {
 	return s != nil && s.broken.Load()
 }
 
+// flow reports whether the current stream stores the writes.
+func (d *deltas) flow() bool {
+	s := d.current.Load()
+	return s != nil && !s.broken.Load() && !s.failing.Load()
+}
+
 // run stores deltas until ctx ends or there is a gap.
 func (d *deltas) run(ctx context.Context, s *stream) {
 	for n := 0; ; n++ {
@@ -162,6 +169,7 @@ func (d *deltas) stream(s *stream) *delta.Stream {
 }
 
 func (d *deltas) recordDelta(s *stream, held int, err error) {
+	s.failing.Store(err != nil)
 	if d.current.Load() != s {
 		return
 	}

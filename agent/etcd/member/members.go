@@ -78,8 +78,13 @@ func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
 			return err
 		},
 		Observe: m.recordDecision,
-		OnBuilt: m.recordBuilt,
-		Memory:  &m.Memory,
+		OnBuilt: func(member plan.Etcd, request etcd.Build, built etcd.Built, took time.Duration) {
+			m.recordBuilt(member, request, built, took)
+			if member.Name == "main" && len(request.Rollback) > 0 {
+				m.settleWayBack(in.Records, built.Backup)
+			}
+		},
+		Memory: &m.Memory,
 	}, nil
 }
 
