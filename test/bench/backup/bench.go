@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"rekindle/agent/config"
+	"rekindle/agent/etcd/backup"
 	"rekindle/test/bench"
 	"rekindle/test/bench/s3server"
 )
@@ -21,6 +24,7 @@ type sample struct {
 	outcome
 	quiet, busy [2]time.Duration // p50 and p99 of the writer before and during the backup
 	read, rest  time.Duration    // p99 while etcd sent the snapshot, and after that
+	overall     time.Duration    // p99 from one backup to the next
 }
 
 func benchmark(ctx context.Context, s setup) (err error) {
@@ -104,6 +108,7 @@ func (b *bed) backups(ctx context.Context) error {
 	ms("backup_writer_p99_upload_ms", func(s sample) time.Duration { return s.rest })
 	ms("backup_writer_p99_added_ms", func(s sample) time.Duration { return s.busy[1] - s.quiet[1] })
 	bench.Print("backup_writer_p99_ratio", bench.Median(all, func(s sample) float64 { return s.busy[1].Seconds() / s.quiet[1].Seconds() }), "ratio")
+	bench.Print("backup_writer_p99_overall_ratio", bench.Median(all, func(s sample) float64 { return s.overall.Seconds() / s.quiet[1].Seconds() }), "ratio")
 	return nil
 }
 
@@ -139,6 +144,9 @@ func (b *bed) backup(ctx context.Context) (s sample, err error) {
 			return s, err
 		}
 	}
+	interval := backup.CadenceOf(config.Default().Etcd.Backup).Interval(s.Size, 60*int64(b.rate), time.Minute)
+	s.overall = overallP99(all, quiet, max(1, int((interval-s.Ended.Sub(quiet))/b.quiet)))
+
 	var errs [2]error
 	read := s.Begun.Add(s.Held)
 	s.read, errs[0] = latency(all, s.Begun, read, 0.99)
@@ -156,4 +164,20 @@ func (b *bed) take(ctx context.Context) (o outcome, err error) {
 		return o, err
 	}
 	return o, json.Unmarshal([]byte(line), &o)
+}
+
+// overallP99 counts the writes before a backup several times, as if the quiet period lasted until the next one.
+func overallP99(all []write, backupBegan time.Time, times int) time.Duration {
+	var quiet, busy []time.Duration
+	for _, w := range all {
+		if w.due.Before(backupBegan) {
+			quiet = append(quiet, w.done.Sub(w.due))
+		} else {
+			busy = append(busy, w.done.Sub(w.due))
+		}
+	}
+
+	both := slices.Concat(slices.Repeat(quiet, times), busy)
+	slices.Sort(both)
+	return bench.Quantile(both, 0.99)
 }
