@@ -77,6 +77,10 @@ func (b *bed) follows(ctx context.Context) error {
 		return err
 	}
 	t := listen(p)
+	if err := b.awaitBacklog(ctx, t); err != nil {
+		return errors.Join(err, p.Stop())
+	}
+
 	writing, stop := context.WithTimeout(ctx, b.follow)
 	defer stop()
 	begun := time.Now()
@@ -102,6 +106,19 @@ func (b *bed) follows(ctx context.Context) error {
 	bench.Print("delta_cpu_seconds", t.outcome.CPU.Seconds(), "s")
 	bench.Print("delta_peak_rss_mb", float64(t.outcome.Anon)/(1<<20), "MiB")
 	return nil
+}
+
+// awaitBacklog waits for the writes since the backup. On a master, the previous backup's deltas go on until those are stored.
+func (b *bed) awaitBacklog(ctx context.Context, t *tale) error {
+	begun := time.Now()
+	last, err := b.etcd.Put(ctx, "/registry/load/backlog", "")
+	if err != nil {
+		return err
+	}
+
+	_, err = t.await(ctx, last.Header.Revision)
+	bench.Print("delta_backlog_seconds", time.Since(begun).Seconds(), "s")
+	return err
 }
 
 // ages returns the age of each write when its delta was stored. The writes must be sorted by revision.
