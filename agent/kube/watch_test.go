@@ -94,3 +94,33 @@ func TestFollow(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+func TestOnlyAnUnseenDeletionIsALoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, client := kubetest.New(t)
+		ctx, stop := context.WithCancel(t.Context())
+		var losses heard
+		go kube.FollowLoss(ctx, client, kube.Nodes, "", "i-1", slog.New(slog.DiscardHandler), func(*corev1.Node, error) {}, func() { losses.say("lost") })
+		outage := func() {
+			time.Sleep(time.Second)
+			server.Refuse(func(*http.Request) int { return http.StatusServiceUnavailable })
+			server.Disconnect()
+			time.Sleep(100 * time.Millisecond)
+			server.Refuse(nil)
+		}
+
+		for _, before := range []func(){func() { time.Sleep(time.Second) }, outage} {
+			losses.expect(t)
+			server.Put(t, "api/v1/nodes/i-1", node("i-1", "a"))
+			before()
+			if err := client.Delete(ctx, kube.Nodes, "", "i-1", metav1.DeleteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			outage()
+			time.Sleep(time.Second)
+		}
+		losses.expect(t, "lost")
+		stop()
+		synctest.Wait()
+	})
+}

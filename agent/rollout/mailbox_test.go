@@ -104,3 +104,24 @@ func TestMuchMailStopsNoDecision(t *testing.T) {
 		}
 	})
 }
+
+func TestMailIsAwaitedUnlessAllIsWell(t *testing.T) {
+	well, stable := map[string]Report{"a": {}}, Role{}
+	stable.State = Stable
+	for name, c := range map[string]struct {
+		role          Role
+		workers, mail map[string]Report
+		want          bool
+	}{
+		"all is well":             {role: stable, workers: well},
+		"a roll-out":              {workers: well, want: true},
+		"no Nodes":                {role: stable, want: true},
+		"a silent Node":           {role: stable, workers: map[string]Report{"a": {Silent: true}}, want: true},
+		"a worker without a Node": {role: stable, workers: well, mail: map[string]Report{"b": {}}, want: true},
+	} {
+		m := mailbox{reports: c.mail}
+		if got := m.expectsMail(Record{Roles: map[string]Role{"minion": c.role}}, c.workers); got != c.want {
+			t.Errorf("%s: expects mail: %t, want %t", name, got, c.want)
+		}
+	}
+}
