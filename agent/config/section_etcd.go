@@ -63,6 +63,9 @@ type EtcdBackup struct {
 	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
 }
 
+// ShortestBackupInterval applies without an Interval. It keeps a busy etcd from being backed up all the time; more makes its restore slower.
+const ShortestBackupInterval = 15 * time.Minute
+
 // EtcdKeep sets how long to keep all backups, the last of each hour, and the last of each day.
 type EtcdKeep struct {
 	All    time.Duration `yaml:"all,omitempty" within:"10m 720h"`

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/netip"
 	"strconv"
-	"time"
 
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
@@ -123,6 +122,6 @@ func hostPort(host string, port int) string {
 
 // templateConfig fills in a default that templates of released versions could read, and that the agent now computes.
 func templateConfig(c config.Config) config.Config {
-	c.Etcd.Backup.Interval = cmp.Or(c.Etcd.Backup.Interval, 15*time.Minute)
+	c.Etcd.Backup.Interval = cmp.Or(c.Etcd.Backup.Interval, config.ShortestBackupInterval)
 	return c
 }

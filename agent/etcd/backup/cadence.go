@@ -13,12 +13,8 @@ type Cadence struct {
 	deltas            time.Duration
 }
 
-const (
-	// shortestInterval keeps a busy etcd from being backed up all the time. More makes its restore slower.
-	shortestInterval = 15 * time.Minute
-	// longestInterval bounds how long compactions, users and alarms are in no backup: deltas lack them.
-	longestInterval = time.Hour
-)
+// longestInterval bounds how long compactions, users and alarms are in no backup: deltas lack them.
+const longestInterval = time.Hour
 
 // What a restore takes on two cores, as `make bench-deltas` and `make bench-restore` measure it.
 const (
@@ -31,7 +27,7 @@ const (
 
 // CadenceOf returns the cadence of a configuration. An interval that is set holds whatever is written.
 func CadenceOf(c config.EtcdBackup) Cadence {
-	cadence := Cadence{Shortest: cmp.Or(c.Interval, shortestInterval), Longest: cmp.Or(c.Interval, longestInterval), deltas: c.Deltas}
+	cadence := Cadence{Shortest: cmp.Or(c.Interval, config.ShortestBackupInterval), Longest: cmp.Or(c.Interval, longestInterval), deltas: c.Deltas}
 	if c.NoDeltas {
 		cadence.Longest = cadence.Shortest
 	}
