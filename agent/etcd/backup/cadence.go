@@ -34,14 +34,14 @@ func CadenceOf(c config.EtcdBackup) Cadence {
 	return cadence
 }
 
-// Interval returns the age at which a backup's deltas take half as long to restore as its size in bytes does. The estimate assumes that
-// writes go on at the rate that they have had during its age.
+// Interval returns the age at which a backup's deltas take half as long to restore as its snapshot. size is in bytes. The estimate
+// assumes that writes go on at the same rate.
 func (c Cadence) Interval(size, writes int64, age time.Duration) time.Duration {
 	if c.Shortest == c.Longest || writes <= 0 || age <= 0 {
 		return c.Longest
 	}
 
-	replay := time.Duration(min(writes, int64(age/c.deltas)))*perDelta + time.Duration(writes)*perWrite
+	replay := time.Duration(min(writes, int64(age/max(c.deltas, time.Second))))*perDelta + time.Duration(writes)*perWrite
 	allowed := max(negligible, time.Duration(size>>20)*perMiB/2)
 	seconds := min(age.Seconds()*allowed.Seconds()/replay.Seconds(), c.Longest.Seconds())
 	return max(c.Shortest, time.Duration(seconds)*time.Second)

@@ -28,3 +28,9 @@ func TestIntervalFollowsTheWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestIntervalOfEmptySettings(t *testing.T) {
+	if got := CadenceOf(config.EtcdBackup{}).Interval(0, 1, time.Minute); got != time.Hour {
+		t.Errorf("got %s, want an hour", got)
+	}
+}

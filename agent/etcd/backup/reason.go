@@ -66,8 +66,8 @@ func ReadKubernetes(ctx context.Context, records store.Records, e Entry) (string
 	return "", err
 }
 
-// KubernetesAt returns the version of Kubernetes that ran at a backup's revision, or "". Each change of version begins with a backup
-// that has a reason, so the next such backup of the generation knows it.
+// KubernetesAt returns the version of Kubernetes that ran at a backup's revision, or "". It asks the generation's next backup with a
+// reason, because a roll-out takes one before it changes the version. If that one is missing, the result may be a later version.
 func KubernetesAt(ctx context.Context, records store.Records, all []Entry, at Entry) (string, error) {
 	for _, e := range slices.Concat([]Entry{at}, all) {
 		if e.Generation != at.Generation || e.Revision < at.Revision {
