@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -53,10 +54,25 @@ func (h *Host) Pod(mtu int, addresses ...netip.Prefix) (*Pod, error) {
 			return errors.Join(loopback(netip.MustParseAddr("127.0.0.2")), plugPod("eth0", addresses, false))
 		})
 	}
+	if err == nil {
+		err = h.Within(func() error { return awaitCarrier(name) })
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("vpc: pod %v: %w", addresses, err), p.Close())
 	}
 	return p, nil
+}
+
+// awaitCarrier waits until a link transmits. The end of a veth pair that came up first drops all packets until a kernel worker has
+// noticed its peer, and a lost ARP request is repeated only after a second.
+func awaitCarrier(name string) error {
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		link, err := netlink.LinkByName(name)
+		if err != nil || link.Attrs().OperState == netlink.OperUp {
+			return err
+		}
+	}
+	return fmt.Errorf("%s: no carrier", name)
 }
 
 // forwarding enables IP forwarding in this thread's namespace.
