@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/zeebo/blake3"
@@ -28,6 +29,11 @@ func Read(r io.Reader) (*Delta, error) {
 	if err != nil { // a store error; the delta may be intact
 		return nil, fmt.Errorf("delta: %w", err)
 	}
+	return Decode(raw)
+}
+
+// Decode is Read for a delta that is in memory.
+func Decode(raw []byte) (*Delta, error) {
 	d, err := read(raw)
 	if err != nil {
 		return nil, fmt.Errorf("delta: %w", err)
@@ -45,13 +51,12 @@ func read(raw []byte) (*Delta, error) {
 	if err != nil {
 		return nil, err
 	}
-	packed, err := zstd.NewReader(rest, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(2*MaxSize))
+	packed, err := decompress(rest)
 	if err != nil {
 		return nil, err
 	}
-	defer packed.Close()
-	body := bufio.NewReaderSize(packed, 64<<10)
+	defer decoders.Put(packed)
+	body := bufio.NewReader(packed)
 	d := &Delta{Header: *h}
 	if d.Changes, err = readEvents(body, h.Events, MaxSize); err != nil {
 		return nil, damaged(err)
@@ -63,6 +68,17 @@ func read(raw []byte) (*Delta, error) {
 		return nil, damaged(errors.New("trailing data after the leases"))
 	}
 	return d, d.Check()
+}
+
+// decoders keeps idle zstd decoders, whose windows are far larger than most deltas.
+var decoders sync.Pool
+
+func decompress(r io.Reader) (*zstd.Decoder, error) {
+	if idle, ok := decoders.Get().(*zstd.Decoder); ok {
+		return idle, idle.Reset(r)
+	}
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(2*MaxSize))
 }
 
 func readHeader(s io.Reader) (*Header, error) {

@@ -1,11 +1,12 @@
 package restore
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"time"
 
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
@@ -13,6 +14,8 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
+	"rekindle/agent/osfile"
+	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 	"rekindle/agent/watchdog"
 )
@@ -74,6 +77,7 @@ func (b *build) replay(ctx context.Context, blobs store.Blobs, db *bbolt.DB) err
 		}
 		return nil
 	})
+	g.Go(func() error { return writeBehind(ctx, db.Path()) })
 	err := b.replayAll(ctx, all, arrivals, db, room)
 	cancel()
 	err = errors.Join(err, g.Wait())
@@ -81,6 +85,18 @@ func (b *build) replay(ctx context.Context, blobs store.Blobs, db *bbolt.DB) err
 		b.warn("the deltas lead to revision %d, not %d: later writes are lost", b.result.Reached, want)
 	}
 	return err
+}
+
+// writeBehind has the kernel write a growing file until ctx ends, so that little is left for the final sync.
+func writeBehind(ctx context.Context, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return disk(err)
+	}
+	for sleep.For(ctx, 100*time.Millisecond) == nil {
+		osfile.StartWriteback(file, 0, 0)
+	}
+	return file.Close()
 }
 
 func (b *build) replayAll(ctx context.Context, all []backup.DeltaEntry, arrivals []chan deltaResult, db *bbolt.DB, room *semaphore.Weighted) error {
@@ -134,7 +150,7 @@ func (b *build) readDelta(ctx context.Context, blobs store.Blobs, entry backup.D
 		if err = errors.Join(err, openErr); err != nil {
 			return nil, fmt.Errorf("%s: %w", entry.Key, err)
 		}
-		if d, err = delta.Read(bytes.NewReader(data)); !errors.Is(err, delta.ErrDamaged) {
+		if d, err = delta.Decode(data); !errors.Is(err, delta.ErrDamaged) {
 			break
 		}
 	}
