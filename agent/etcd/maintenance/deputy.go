@@ -14,9 +14,16 @@ import (
 // The deputy is the follower with the lowest ID. Its node takes the scheduled full backups, because a write waits for the leader but for
 // only one of two followers. The leader's node adds the deltas, takes a generation's first backup, and steps in if the deputy is late.
 
+// sighting is what the deputy knows from its last listing.
+type sighting struct {
+	backup.Observation
+	latest *backup.Entry // nil while a newer one is incomplete
+	stale  bool          // it has left out a listing since
+}
+
 // deputise takes the backups that are due while this node's member is the deputy, until ctx ends.
 func (c *Maintainer) deputise(ctx context.Context) {
-	var seen backup.Observation
+	var seen sighting
 	for !c.Config.Disabled && sleep.For(ctx, sleep.Jitter(min(c.tuning.due, c.cadence().Shortest/4))) == nil {
 		if err := c.backUpAsDeputy(ctx, &seen); err != nil && ctx.Err() == nil {
 			c.Logger.Info("the backup is left to the leader's node", "etcd", c.Member.Name, "error", err)
@@ -24,7 +31,7 @@ func (c *Maintainer) deputise(ctx context.Context) {
 	}
 }
 
-func (c *Maintainer) backUpAsDeputy(ctx context.Context, seen *backup.Observation) error {
+func (c *Maintainer) backUpAsDeputy(ctx context.Context, seen *sighting) error {
 	record, _, err := c.Reconciler.RecentLineage(ctx, c.Member.Name, fenceFor)
 	if err != nil || record == nil || record.State != etcd.Running || len(record.Members) < 2 || c.mine(record) == nil {
 		return err
@@ -40,8 +47,12 @@ func (c *Maintainer) backUpAsDeputy(ctx context.Context, seen *backup.Observatio
 		return err
 	}
 	if !isDeputy(ctx, client, local) {
-		*seen = backup.Observation{}
+		*seen = sighting{}
 		return nil
+	}
+	if seen.latest != nil && time.Since(seen.Since) < c.intervalAfter(ctx, local, seen.latest) {
+		seen.stale = true
+		return nil // a listing costs as much as twelve reads
 	}
 
 	entries, err := backup.Outline(ctx, c.Store, c.Member.Name)
@@ -49,8 +60,14 @@ func (c *Maintainer) backUpAsDeputy(ctx context.Context, seen *backup.Observatio
 	if err != nil || latest == nil {
 		return err
 	}
-	due, observed := backup.Due(entries, record.Generation, time.Now(), c.intervalAfter(ctx, local, latest), *seen)
-	*seen = observed
+	if seen.stale && latest.ID != seen.ID {
+		seen.Observation = backup.Observation{} // its age is unknown
+	}
+	due, observed := backup.Due(entries, record.Generation, time.Now(), c.intervalAfter(ctx, local, latest), seen.Observation)
+	*seen = sighting{Observation: observed}
+	if observed.ID == latest.ID {
+		seen.latest = latest
+	}
 	if !due {
 		return nil
 	}
