@@ -1,4 +1,4 @@
-// Command cost counts the S3 requests of an idle cluster, and prices a month of them for 3 masters and 100 minions.
+// Command cost counts the S3 requests of an idle cluster, and prices a month of them and of its storage for 3 masters and 100 minions.
 //
 // The agents and etcd are real, on simulated nodes. A client writes to etcd as the leases of an idle Kubernetes do. A minion's requests do
 // not depend on the number of minions, so a few stand for all.
@@ -8,9 +8,12 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -86,8 +89,13 @@ func measure(ctx context.Context, r *region.Region, watch time.Duration) error {
 	if err := idle(ctx, r, watch); err != nil {
 		return err
 	}
-	report(r, time.Since(begun))
-	return nil
+	watched := time.Since(begun)
+	requests := reportRequests(r, watched)
+	storage, err := reportStorage(ctx, r, begun, watched)
+	if err == nil {
+		bench.Print("cost_total", requests+storage, "USD/month")
+	}
+	return err
 }
 
 // boot launches a group, and returns when its nodes are ready.
@@ -109,7 +117,7 @@ func boot(ctx context.Context, r *region.Region, role, profile string, size int)
 	return node.AllReady(ctx, members)
 }
 
-// idle writes to etcd twice a second for a while, so that every delta is due.
+// idle renews a lease for each priced minion every ten seconds, for a while.
 func idle(ctx context.Context, r *region.Region, d time.Duration) error {
 	client, err := (&keyspace.Cluster{Region: r, Store: store, Name: "main"}).Dial(r.Members("master")...)
 	if err != nil {
@@ -117,9 +125,10 @@ func idle(ctx context.Context, r *region.Region, d time.Duration) error {
 	}
 	defer client.Close()
 
-	for end := time.Now().Add(d); time.Now().Before(end); {
-		_, err := client.Put(ctx, "/registry/leases/bench", time.Now().String())
-		if err = errors.Join(err, sleep.For(ctx, 500*time.Millisecond)); err != nil {
+	for n, end := 0, time.Now().Add(d); time.Now().Before(end); n++ {
+		lease := strings.Repeat(rand.Text()+rand.Text()+time.Now().String(), 4)
+		_, err := client.Put(ctx, fmt.Sprint("/registry/leases/kube-node-lease/", n%pricedMinions), lease)
+		if err = errors.Join(err, sleep.For(ctx, 10*time.Second/pricedMinions)); err != nil {
 			return err
 		}
 	}

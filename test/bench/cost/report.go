@@ -21,8 +21,8 @@ const (
 // dollarsPerMillion has the prices of S3 Standard in us-east-1 (https://aws.amazon.com/s3/pricing/). Deletions are free.
 var dollarsPerMillion = map[string]float64{"put": 5, "list": 5, "get": 0.4}
 
-// report prints a month's requests and dollars by role, price class and subject, and their sum.
-func report(r *region.Region, watched time.Duration) {
+// reportRequests prints a month's requests and dollars by role, price class and subject. It returns their sum.
+func reportRequests(r *region.Region, watched time.Duration) float64 {
 	requests, dollars, total := map[string]float64{}, map[string]float64{}, 0.0
 	for _, request := range r.S3.Requests() {
 		session, ok := r.Cloud.Session(request.AccessKeyID)
@@ -45,7 +45,7 @@ func report(r *region.Region, watched time.Duration) {
 		bench.Print("cost_"+kind+"_requests", requests[kind]/1000, "thousand/month")
 		bench.Print("cost_"+kind, dollars[kind], "USD/month")
 	}
-	bench.Print("cost_total", total, "USD/month")
+	return total
 }
 
 // classify returns a request's price class, and a word for what it concerns.
@@ -63,7 +63,7 @@ func classify(r s3.Request) (class, subject string) {
 		class = "get"
 	}
 
-	for _, word := range []string{"deltas", "backups", "lineage", "manifest", "keyring", "rollout", "running", "seeds", "pki"} {
+	for _, word := range []string{"history", "deltas", "backups", "lineage", "manifest", "keyring", "rollout", "running", "seeds", "pki"} {
 		if strings.Contains(key, word) {
 			return class, word
 		}
