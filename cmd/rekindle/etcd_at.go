@@ -80,11 +80,11 @@ func (d *etcdContext) explainPoint(ctx context.Context, p *past.Past, at past.Mo
 	case len(undone) == 0:
 		d.Printf("The history has no later change to an object, apart from Leases and Events.")
 	default:
-		d.Printf("Going back to it undoes what has happened to these objects since:")
+		d.Printf("That state lacks what has happened to these objects since:")
 		printTable(d.Out, rows)
 	}
 	for _, gap := range gaps {
-		d.Printf("It may undo more: %s.", gap)
+		d.Printf("The counts may be wrong: %s.", gap)
 	}
 	return point, nil
 }

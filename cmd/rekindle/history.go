@@ -75,6 +75,9 @@ func (l *historyList) run(ctx context.Context, h *historyContext) error {
 	from, errFrom := h.History.Point(ctx, q.After)
 	to, errTo := h.History.Point(ctx, q.Until)
 	fmt.Fprintf(h.err, "%s between %s and %s\n", human.Count(count, "write", "writes"), from, to)
+	if count == 0 && h.selector.Name+h.selector.Namespace != "" {
+		fmt.Fprintln(h.err, "a misspelt name or namespace has none either: leave it out to see the others")
+	}
 	return errors.Join(err, errFrom, errTo)
 }
 

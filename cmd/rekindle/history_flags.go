@@ -131,7 +131,7 @@ func (f *historyFlags) formerKeys(ctx context.Context, d *etcdContext) (_ *encry
 	if f.encryptionConfig != "" {
 		data, err = readInput(os.Stdin, f.encryptionConfig)
 	} else {
-		data, _, err = d.Store.Get(ctx, encryption.StoreKey)
+		data, err = past.StoredEncryptionConfig(ctx, d.Store)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: give --encryption-config the API server's file", err)

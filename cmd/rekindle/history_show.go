@@ -30,8 +30,8 @@ func historyShowCommand(shared *globalFlags) *cobra.Command {
 			return err
 		}
 		if stored.Value == nil {
-			return fmt.Errorf("%s did not exist at %s: check its namespace and the time with `rekindle history %s/%s`",
-				h.selector, point, h.selector.Type, h.selector.Name)
+			return fmt.Errorf("%s did not exist at %s: check its namespace (%s) and the time with `rekindle history %s/%s`",
+				h.selector, point, h.object().Namespace, h.selector.Type, h.selector.Name)
 		}
 
 		text, err := h.YAML(ctx, stored, secrets)

@@ -60,6 +60,9 @@ func (u *undeletion) run(ctx context.Context, h *historyContext) error {
 	if err != nil {
 		return err
 	}
+	if err := facts.CheckSkip(skip); err != nil {
+		return exit{exitUsage, fmt.Errorf("--skip: %w", err)}
+	}
 	if err := cluster.Observe(ctx, facts); err != nil {
 		return fmt.Errorf("nothing was done: %s: %w", server, err)
 	}
@@ -75,8 +78,8 @@ func (u *undeletion) run(ctx context.Context, h *historyContext) error {
 	}
 	printTable(h.out, rows)
 	if len(facts.Unread) > 0 {
-		fmt.Fprintf(h.out, "warning: %s cannot be read, and may have belonged to it: encrypted Secrets need kms:Decrypt\n",
-			human.Count(len(facts.Unread), "other object", "other objects"))
+		fmt.Fprintf(h.out, "warning: %s cannot be read, and may have belonged to it, such as %s: that needs kms:Decrypt or --encryption-config\n",
+			human.Count(len(facts.Unread), "other object", "other objects"), human.OneLine(facts.Unread[0].String()))
 	}
 	fmt.Fprintf(h.out, "\n%s to write to %s; %d cannot return.\n", human.Count(writes, "object", "objects"), server, lost)
 
@@ -84,7 +87,7 @@ func (u *undeletion) run(ctx context.Context, h *historyContext) error {
 		err = u.apply(ctx, h, cluster, plan)
 	}
 	if err == nil && lost > 0 {
-		return exit{code: exitNotYet}
+		return exit{exitNotYet, fmt.Errorf("%s cannot return: see `cannot` in the plan", human.Count(lost, "object", "objects"))}
 	}
 	return err
 }
@@ -135,12 +138,20 @@ func (u *undeletion) gather(ctx context.Context, h *historyContext) (*undelete.F
 		return undelete.Gather(ctx, h.Past, h.object(), point.Revision)
 	}
 
-	began, err := undelete.Began(ctx, h.Past, h.object(), func(doubt string) { fmt.Fprintln(h.err, "warning:", doubt) })
+	deletion, err := undelete.LastDeletion(ctx, h.Past, h.object())
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(h.out, "The deletion of %s began at %s. This plan brings back the state before it.\n\n", h.selector, began)
-	return undelete.Gather(ctx, h.Past, h.object(), began.Revision-1)
+	for _, gap := range deletion.Gaps {
+		fmt.Fprintln(h.err, "warning: after this deletion,", gap)
+	}
+	fmt.Fprintf(h.out, "The deletion of %s began at %s. This plan brings back the state before it.\n\n", h.selector, deletion.Began)
+
+	facts, err := undelete.Gather(ctx, h.Past, h.object(), deletion.Began.Revision-1)
+	if err == nil {
+		facts.Again = deletion.Again
+	}
+	return facts, err
 }
 
 func (u *undeletion) apply(ctx context.Context, h *historyContext, cluster *undelete.Cluster, plan undelete.Plan) error {

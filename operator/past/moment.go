@@ -6,22 +6,29 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"rekindle/agent/human"
 )
 
 // Moment is a time or a revision. The zero value is the newest state in the store.
 type Moment struct {
 	Time     time.Time
 	Revision int64
+	EndOf    int // a generation, whose last stored revision is meant
+
+	ahead bool // a time of day that has not come today
 }
 
 func (m Moment) String() string {
 	switch {
 	case m.Revision > 0:
 		return fmt.Sprint("revision ", m.Revision)
+	case m.EndOf > 0:
+		return fmt.Sprint("the end of generation ", m.EndOf)
 	case m.Time.IsZero():
 		return "now"
 	}
-	return m.Time.Format("2006-01-02 15:04:05 MST (-07:00)")
+	return m.Time.Format("2006-01-02 15:04:05 MST (-07:00)") + human.When(m.ahead, " (yesterday)")
 }
 
 // ParseMoment reads a revision, or a time as people type it. A time without a zone is in that of now. A time without a date is the
@@ -31,6 +38,9 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 	if revision, err := strconv.ParseInt(clean, 10, 64); err == nil && revision > 0 {
 		return Moment{Revision: revision}, nil
 	}
+	if generation, err := strconv.Atoi(strings.TrimSuffix(clean, "/END")); err == nil && generation > 0 {
+		return Moment{EndOf: generation}, nil
+	}
 	if clean == "NOW" {
 		return Moment{Time: now}, nil
 	}
@@ -38,6 +48,7 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 		return Moment{Time: now.Add(-age)}, nil
 	}
 
+	clean = strings.Replace(clean, "TODAY", now.Format(time.DateOnly), 1)
 	t, ok := parseTime(clean, now)
 	switch {
 	case !ok, t.IsZero():
@@ -45,7 +56,8 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 	case t.After(now.Add(time.Minute)): // the masters' clocks may be ahead of this one
 		return Moment{}, fmt.Errorf("%s is in the future, for it is %s now: check the zone", Moment{Time: t}, Moment{Time: now})
 	}
-	return Moment{Time: t}, nil
+	clockAlone := strings.Index(clean, ":") <= len("14")
+	return Moment{Time: t, ahead: clockAlone && t.Day() != now.In(t.Location()).Day()}, nil
 }
 
 func parseAge(text string) (age time.Duration, ok bool) {

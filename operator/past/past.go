@@ -53,6 +53,9 @@ func Open(ctx context.Context, o Options) (*Past, error) {
 
 // Revision returns the last revision that the store had at a moment, or 0. The moment may be in a gap.
 func (p *Past) Revision(ctx context.Context, m Moment) (int64, error) {
+	if m.EndOf > 0 {
+		return p.History.EndOf(m.EndOf)
+	}
 	if m.Time.IsZero() {
 		return cmp.Or(m.Revision, p.History.End()), nil
 	}

@@ -52,7 +52,7 @@ func (c *Command) checkAllAnswer(ctx context.Context) error {
 func (c *Command) checkLocalMember() error {
 	if c.Member == nil {
 		return fmt.Errorf("this node has no member of etcd %s, and a rollback first backs one up: "+
-			"run it without --store on a node that has one, see `rekindle etcd members`", c.Operator.Cluster)
+			"run it without --store or REKINDLE_STORE on a node that has one, see `rekindle etcd members`", c.Operator.Cluster)
 	}
 	_, err := c.Self()
 	return err

@@ -152,7 +152,8 @@ func (c *Command) explain(to, now backup.Entry) {
 	}
 	c.Printf("\nBackup %s is at revision %d, %s. The cluster is at revision %d now.", to.ID, to.Revision, origin, now.Revision)
 	c.Printf("Everything that was written since then is undone, in the whole cluster. The API is unavailable for about half a minute.")
-	c.Printf("To undo the rollback: rekindle etcd rollback %s", now.ID)
+	c.Printf("To undo the rollback: rekindle etcd rollback %d/end", now.Generation)
+	c.Printf("That is backup %s with the later writes, apart from the last seconds before the members stop.", now.ID)
 }
 
 // updateLineage rereads the lineage and applies the operator's change to it.

@@ -1,6 +1,6 @@
 // Package undelete brings deleted objects back through the API, as they were just before their deletion began.
 //
-//	Began -> Gather -> Observe -> Make -> Apply
+//	LastDeletion -> Gather -> Observe -> Make -> Apply
 //
 // Make is a pure function of what the store and the API have said. These rules hold:
 //

@@ -30,56 +30,10 @@ type Facts struct {
 	Cluster     types.UID          // of kube-system
 	Authorities []*x509.Certificate
 	Unread      []objects.Ref // other data that cannot be read, so that its owners are unknown
+	Again       history.Point // the root's last write, if that came after the deletion
 }
 
 var kubeSystem = objects.Ref{Type: objects.Namespaces, Name: "kube-system"}
-
-// Began returns the write with which an object's last deletion began. Finalizers can keep the object for long after that. It calls warn if
-// there may be a later deletion that the store lacks.
-func Began(ctx context.Context, p *past.Past, object objects.Ref, warn func(string)) (history.Point, error) {
-	began, again := int64(0), history.Point{}
-	err := p.Changes(ctx, history.Query{Until: p.History.End(), Backward: true}, object.Selects, func(_ objects.Ref, c history.Change) bool {
-		if c.Kind == history.Deleted {
-			began = c.Revision
-		} else {
-			again = c.Point
-		}
-		return began == 0
-	})
-	if err != nil {
-		return history.Point{}, err
-	}
-	if began == 0 {
-		return history.Point{}, fmt.Errorf("the history has no deletion of %s/%s: check its name and namespace with `rekindle history --deleted`; "+
-			"wait if it is still Terminating; or give --at a time at which it existed", object.Type, object.Name)
-	}
-
-	gaps, err := p.History.Gaps(ctx, began, p.History.End())
-	if err != nil {
-		return history.Point{}, err
-	}
-	for _, gap := range gaps {
-		warn("after this deletion, " + gap.String())
-	}
-	if again.Revision > 0 {
-		warn(fmt.Sprintf("it existed again at %s; if it was deleted once more just now, wait a few seconds for the store", again))
-	}
-
-	for {
-		stored, err := p.Get(ctx, began-1, object)
-		if err != nil {
-			return history.Point{}, fmt.Errorf("before the deletion, for which --at can stand in: %w", err)
-		}
-		was, err := p.Keys.Open(ctx, stored)
-		if err != nil {
-			return history.Point{}, fmt.Errorf("%s: %w", stored.Ref, err)
-		}
-		if was.GetDeletionTimestamp() == nil {
-			return p.History.Point(ctx, began)
-		}
-		began = stored.Revision
-	}
-}
 
 // Gather reads an object at a revision, with its contents if it is a namespace or a definition, and with all that these own.
 func Gather(ctx context.Context, p *past.Past, object objects.Ref, revision int64) (*Facts, error) {
@@ -91,8 +45,8 @@ func Gather(ctx context.Context, p *past.Past, object objects.Ref, revision int6
 		return nil, err
 	}
 	if root.Value == nil {
-		return nil, fmt.Errorf("%s/%s did not exist at revision %d: check its namespace and the time with `rekindle history %[1]s/%[2]s`",
-			object.Type, object.Name, revision)
+		return nil, fmt.Errorf("%s/%s did not exist at revision %d: check its namespace (%s) and the time with `rekindle history %[1]s/%[2]s`",
+			object.Type, object.Name, revision, object.Namespace)
 	}
 
 	f := &Facts{Root: root.Ref, Volumes: map[string]*Object{}}

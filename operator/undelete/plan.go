@@ -3,11 +3,13 @@ package undelete
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"rekindle/agent/human"
 	"rekindle/operator/objects"
 )
 
@@ -70,6 +72,10 @@ func Make(f *Facts, skip []objects.Ref) (plan Plan, err error) {
 	if root.Is != nil && !lives(root.Is) {
 		return nil, fmt.Errorf("%s is still being deleted: wait until it is gone", f.Root)
 	}
+	if f.Again.Revision > 0 && f.decide(root).Action == Create {
+		return nil, fmt.Errorf("nothing was done, because that state is outdated: %s existed again at %s, and the store lacks its end. "+
+			"If it was deleted just now, run this again in a few seconds; otherwise choose a state with --at", f.Root, f.Again)
+	}
 
 	skipped := func(r objects.Ref) bool {
 		return slices.ContainsFunc(skip, func(selector objects.Ref) bool { return selector.Selects(r) })
@@ -91,6 +97,20 @@ func Make(f *Facts, skip []objects.Ref) (plan Plan, err error) {
 	slices.SortFunc(plan, func(a, b Step) int { return cmp.Or(cmp.Compare(stageOf(a.Ref), stageOf(b.Ref)), a.Compare(b.Ref)) })
 	plan.holdWorkloads(slices.DeleteFunc(slices.Clone(f.Unread), skipped))
 	return plan, nil
+}
+
+// CheckSkip fails if a selector names an object that is not among the facts, since the one that was meant would be created.
+func (f *Facts) CheckSkip(skip []objects.Ref) error {
+	all := slices.Clone(f.Unread)
+	for _, o := range slices.AppendSeq(slices.Clone(f.Objects), maps.Values(f.Volumes)) {
+		all = append(all, o.Ref)
+	}
+	for _, selector := range skip {
+		if selector.Name != "" && !slices.ContainsFunc(all, selector.Selects) {
+			return fmt.Errorf("%s is not in the plan: --dry-run without it lists the names", selector)
+		}
+	}
+	return nil
 }
 
 // holdWorkloads keeps a namespace's workloads away while some of its data cannot return. Their controllers would replace that for good.
@@ -138,7 +158,7 @@ func (f *Facts) decide(o *Object) Step {
 		s.Action, s.Note = Cannot, "a new claim has its name, without the volume "+o.volumeName()+
 			": stop its pods, delete it, and run this again with --at before the first deletion"
 	default:
-		s.Action, s.Note = Keep, "it exists"
+		s.Action, s.Note = Keep, "it exists"+human.When(o.Ref == f.Root, ", and is not changed: `rekindle history show` prints an earlier state")
 	}
 	return s
 }

@@ -118,3 +118,24 @@ func TestWorkloadsWaitForTheirData(t *testing.T) {
 		}
 	}
 }
+
+// The store lacks a deletion for up to two seconds, and the one before it has older data.
+func TestAnOutdatedStateIsNotCreated(t *testing.T) {
+	for is, refused := range map[string]bool{"": true, "{}": false} {
+		o := &Object{Ref: objects.Ref{Type: "configmaps", Namespace: "shop", Name: "a"}, Was: parse(t, "{}"), Is: parse(t, is)}
+		f := &Facts{Root: o.Ref, Objects: []*Object{o}}
+		f.Again.Revision = 7
+		if _, err := Make(f, nil); (err != nil) != refused {
+			t.Errorf("the cluster has %q: got %v, want a refusal: %t", is, err, refused)
+		}
+	}
+}
+
+func TestAMisspeltSkipIsRefused(t *testing.T) {
+	f := &Facts{Objects: []*Object{{Ref: objects.Ref{Type: claims, Namespace: "shop", Name: "db"}}}}
+	for name, refused := range map[string]bool{"db": false, "": false, "bd": true} {
+		if err := f.CheckSkip([]objects.Ref{{Type: claims, Name: name}}); (err != nil) != refused {
+			t.Errorf("%q: got %v, want a refusal: %t", name, err, refused)
+		}
+	}
+}

@@ -92,7 +92,7 @@ func TestHistory(t *testing.T) {
 			return w.whileWriting(ctx, func(ctx context.Context) error { return undeleteShop(ctx, w) })
 		}},
 		{"a definition returns with its objects", 2 * time.Minute, undeleteDefinition},
-		{"the cluster goes back to a time", 5 * time.Minute, rollBackToTime},
+		{"the cluster goes back to a time, and returns", 10 * time.Minute, rollBackToTime},
 	})
 }
 
@@ -211,6 +211,7 @@ func undeleteShop(ctx context.Context, w *world) error {
 	t.stored("deleted  namespaces/shop")
 
 	t.shell("rekindle history -n shop --deleted", "deleted +deployments/web -n shop")
+	t.shell("! rekindle undelete deploy/web", "give -n shop")
 	t.shell("! rekindle undelete ns/shop --yes", "skip +jobs/migrate", "reserve +persistentvolumes/disk", "run the command again")
 	t.kubectl("delete validatingadmissionpolicybinding refuse")
 	t.stored("deleted  validatingadmissionpolicybindings")
@@ -256,5 +257,9 @@ func rollBackToTime(ctx context.Context, w *world) error {
 	start := time.Now()
 	t.kubectl("get configmap good --request-timeout=3s")
 	w.Logf("measured: the API has the earlier state after %s", time.Since(start).Round(time.Second))
+
+	t.shell("until rekindle etcd list | grep '^\\* 2/'; do sleep 1; done")
+	t.shell("rekindle etcd rollback --yes 1/end", "configmaps +1 ")
+	t.kubectl("wait --for=delete configmap/good --timeout=3s --request-timeout=3s")
 	return t.err
 }

@@ -55,6 +55,16 @@ func Open(ctx context.Context, blobs store.Blobs, cluster string, backups []back
 // End returns the last revision in the store, or 0 if there is no backup.
 func (h *History) End() int64 { return h.end }
 
+// EndOf returns the last revision that the store has of a generation.
+func (h *History) EndOf(generation int) (int64, error) {
+	for _, s := range slices.Backward(h.spans()) {
+		if s.generation == generation {
+			return s.last, nil
+		}
+	}
+	return 0, errors.New("the store has nothing of that generation: see `rekindle etcd list`")
+}
+
 // step is a piece from which the revisions after from are read.
 type step struct {
 	piece

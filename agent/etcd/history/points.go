@@ -71,6 +71,9 @@ func (h *History) Whole(ctx context.Context, after, until int64) error {
 	if err != nil || len(gaps) == 0 {
 		return err
 	}
+	if gaps[0].From.Revision == 0 {
+		return fmt.Errorf("%w: %s: give a later time, or an older backup's revision from `rekindle etcd list`", ErrGap, gaps[0])
+	}
 	return fmt.Errorf("%w: %s: give a time or revision outside it", ErrGap, gaps[0])
 }
 
