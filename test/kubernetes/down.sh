@@ -10,4 +10,4 @@ if running; then
 else
   echo "no cluster runs"
 fi
-rm -f "$out/run.pid" "$out/kubectl" "$out/curl" "$out/on" "$out/terminate"
+for name in run.pid kubectl curl on terminate publish rollout status rekindle assets; do rm -f "$out/$name"; done

@@ -149,6 +149,17 @@ func (t *typist) shell(line string, want ...string) {
 	}
 }
 
+// onLaptop runs a command outside the nodes.
+func (t *typist) onLaptop(words, want string) {
+	if t.err != nil {
+		return
+	}
+	out, err := t.Command(t.ctx, append(strings.Fields(words), t.Store())...)
+	if err != nil || !strings.Contains(out, want) {
+		t.Errorf("%s: %v: want %q in\n%s", words, err, want, out)
+	}
+}
+
 // stored waits until the history has a line.
 func (t *typist) stored(line string) {
 	t.shell("until rekindle history 2>/dev/null | grep '" + line + "'; do sleep 1; done")
@@ -206,6 +217,7 @@ func undeleteShop(ctx context.Context, w *world) error {
 	t.stored("jobs/later")
 	t.shell("rekindle history show secret/login -n shop", "is encrypted")
 	t.shell("rekindle history show secret/login -n shop --show-secrets", "user: YWxpY2U=")
+	t.onLaptop("history show secret/login -n shop --show-secrets", "user: YWxpY2U=")
 	t.apply(refuseStatefulSets)
 	t.kubectl("delete namespace shop --ignore-not-found")
 	t.stored("deleted  namespaces/shop")

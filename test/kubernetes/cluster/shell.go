@@ -94,6 +94,11 @@ verb=${1:-status}
 exec nsenter --net=/proc/$(cat %s)/ns/net env AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_EC2_METADATA_DISABLED=true \
   %s rollout "$verb" %s --region %s --endpoint %s --path-style "$@"
 `
+	laptop = `#!/bin/sh
+# rekindle COMMAND...: a command for this cluster's store, such as history or undelete, as on an operator's laptop.
+exec nsenter --net=/proc/$(cat %s)/ns/net env AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_EC2_METADATA_DISABLED=true \
+  AWS_ENDPOINT_URL=%s KUBECONFIG=%s REKINDLE_STORE=%s %s "$@" --region %s --endpoint %s --path-style
+`
 	on = `#!/bin/sh
 # on INSTANCE COMMAND...: runs a command on a machine, such as rekindle status.
 set -eu
@@ -129,6 +134,7 @@ func (c *Cluster) Tools(dir string) error {
 		{"publish", fmt.Sprintf(publish, c.Assets, pid, admin.AccessKeyID, admin.SecretAccessKey, c.Binary, region.Store, c.Cloud.Region(), c.S3.URL())},
 		{"rollout", fmt.Sprintf(rollout, pid, admin.AccessKeyID, admin.SecretAccessKey, c.Binary, region.Store, c.Cloud.Region(), c.S3.URL())},
 		{"status", fmt.Sprintf(clusterStatus, pid, admin.AccessKeyID, admin.SecretAccessKey, c.API(), c.Binary, region.Store, c.Cloud.Region(), c.S3.URL())},
+		{"rekindle", fmt.Sprintf(laptop, pid, admin.AccessKeyID, admin.SecretAccessKey, c.API(), config, region.Store, c.Binary, c.Cloud.Region(), c.S3.URL())},
 		{"curl", fmt.Sprintf(curl, pid)},
 		{"on", on},
 		{"kubectl", fmt.Sprintf(kubectl, pid, filepath.Join(c.programs, "kubectl"), config)},

@@ -209,7 +209,7 @@ func (r *Region) Command(ctx context.Context, args ...string) (string, error) {
 	admin := r.Cloud.AdminCredentials()
 	cmd := exec.CommandContext(ctx, r.Binary, append(args, "--region", r.Cloud.Region(), "--endpoint", r.S3.URL(), "--path-style")...)
 	cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + admin.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + admin.SecretAccessKey, "AWS_EC2_METADATA_DISABLED=true"}
-	cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL_EC2="+r.API())
+	cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL_EC2="+r.API(), "AWS_ENDPOINT_URL_KMS="+r.API())
 	cmd.Env = append(cmd.Env, "PATH="+os.Getenv("PATH")) // for helm and kubectl
 	out, err := cmd.CombinedOutput()
 	if err != nil {
