@@ -145,11 +145,14 @@ func (u *undeletion) gather(ctx context.Context, h *historyContext) (*undelete.F
 	for _, gap := range deletion.Gaps {
 		fmt.Fprintln(h.err, "warning: after this deletion,", gap)
 	}
+	if deletion.Again.Revision > 0 {
+		fmt.Fprintf(h.out, "It existed again at %s, and the store has no deletion after that.\n", deletion.Again)
+	}
 	fmt.Fprintf(h.out, "The deletion of %s began at %s. This plan brings back the state before it.\n\n", h.selector, deletion.Began)
 
 	facts, err := undelete.Gather(ctx, h.Past, h.object(), deletion.Began.Revision-1)
 	if err == nil {
-		facts.Again = deletion.Again
+		facts.Deletion = deletion
 	}
 	return facts, err
 }

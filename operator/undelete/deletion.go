@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"rekindle/agent/etcd/history"
 	"rekindle/operator/objects"
 	"rekindle/operator/past"
@@ -14,6 +16,7 @@ import (
 type Deletion struct {
 	Began history.Point // finalizers can keep the object for long after that
 	Again history.Point // its last write, if it has existed since
+	UID   types.UID     // in that write, if it can be read
 	Gaps  []history.Gap // they may hide a later one
 }
 
@@ -40,10 +43,22 @@ func LastDeletion(ctx context.Context, p *past.Past, object objects.Ref) (d Dele
 		return d, neverDeleted(object, d.Again, elsewhere)
 	}
 
+	if d.Again.Revision > 0 {
+		stored, _ := p.Get(ctx, d.Again.Revision, object) // a gap leaves the UID unknown
+		if was := read(ctx, p, stored).Was; was != nil {
+			d.UID = was.GetUID()
+		}
+	}
 	if d.Gaps, err = p.History.Gaps(ctx, ended, p.History.End()); err == nil {
 		d.Began, err = beginning(ctx, p, object, ended)
 	}
 	return d, err
+}
+
+// outdated reports whether the root had a later life, whose end the store lacks.
+func (f *Facts) outdated(root *Object) bool {
+	replaced := root.Is != nil && f.Deletion.UID != "" && root.Is.GetUID() != f.Deletion.UID
+	return replaced || f.Deletion.Again.Revision > 0 && f.decide(root).Action == Create
 }
 
 func neverDeleted(object objects.Ref, written history.Point, elsewhere string) error {

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
-	"rekindle/agent/etcd/history"
 	"rekindle/operator/objects"
 	"rekindle/operator/past"
 )
@@ -30,7 +29,7 @@ type Facts struct {
 	Cluster     types.UID          // of kube-system
 	Authorities []*x509.Certificate
 	Unread      []objects.Ref // other data that cannot be read, so that its owners are unknown
-	Again       history.Point // the root's last write, if that came after the deletion
+	Deletion    Deletion      // zero with --at
 }
 
 var kubeSystem = objects.Ref{Type: objects.Namespaces, Name: "kube-system"}

@@ -72,9 +72,9 @@ func Make(f *Facts, skip []objects.Ref) (plan Plan, err error) {
 	if root.Is != nil && !lives(root.Is) {
 		return nil, fmt.Errorf("%s is still being deleted: wait until it is gone", f.Root)
 	}
-	if f.Again.Revision > 0 && f.decide(root).Action == Create {
+	if f.outdated(root) {
 		return nil, fmt.Errorf("nothing was done, because that state is outdated: %s existed again at %s, and the store lacks its end. "+
-			"If it was deleted just now, run this again in a few seconds; otherwise choose a state with --at", f.Root, f.Again)
+			"If it was deleted just now, run this again in a few seconds; otherwise choose a state with --at", f.Root, f.Deletion.Again)
 	}
 
 	skipped := func(r objects.Ref) bool {

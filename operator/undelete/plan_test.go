@@ -121,10 +121,10 @@ func TestWorkloadsWaitForTheirData(t *testing.T) {
 
 // The store lacks a deletion for up to two seconds, and the one before it has older data.
 func TestAnOutdatedStateIsNotCreated(t *testing.T) {
-	for is, refused := range map[string]bool{"": true, "{}": false} {
+	for is, refused := range map[string]bool{"": true, "metadata: {uid: second}": false, "metadata: {uid: third}": true} {
 		o := &Object{Ref: objects.Ref{Type: "configmaps", Namespace: "shop", Name: "a"}, Was: parse(t, "{}"), Is: parse(t, is)}
 		f := &Facts{Root: o.Ref, Objects: []*Object{o}}
-		f.Again.Revision = 7
+		f.Deletion.Again.Revision, f.Deletion.UID = 7, "second"
 		if _, err := Make(f, nil); (err != nil) != refused {
 			t.Errorf("the cluster has %q: got %v, want a refusal: %t", is, err, refused)
 		}

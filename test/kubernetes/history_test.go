@@ -82,7 +82,7 @@ func TestHistory(t *testing.T) {
 	if *ballast == 0 {
 		o.Config = "etcd: {backup: {interval: 1m}}\n"
 	}
-	life(t, o, []step{
+	steps := []step{
 		{"two nodes are Ready", 2 * bootLimit, func(ctx context.Context, w *world) error {
 			return errors.Join(w.Change(ctx, encryptWith(o, w.newKey()), ""), launch(1, 1)(ctx, w))
 		}},
@@ -92,8 +92,11 @@ func TestHistory(t *testing.T) {
 			return w.whileWriting(ctx, func(ctx context.Context) error { return undeleteShop(ctx, w) })
 		}},
 		{"a definition returns with its objects", 2 * time.Minute, undeleteDefinition},
-		{"the cluster goes back to a time, and returns", 10 * time.Minute, rollBackToTime},
-	})
+	}
+	if *ballast == 0 { // its four backups would take two minutes each
+		steps = append(steps, step{"the cluster goes back to a time, and returns", 5 * time.Minute, rollBackToTime})
+	}
+	life(t, o, steps)
 }
 
 func fillEtcd(ctx context.Context, w *world) error {
