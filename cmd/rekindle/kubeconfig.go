@@ -153,9 +153,10 @@ func (f *kubeconfigFlags) findServer(ctx context.Context, caStore *pki.CAStore, 
 	if err != nil {
 		return "", err
 	}
+	port := kubeconfig.Port(ctx, caStore.Records, f.effective)
 	for _, master := range masters {
 		for _, address := range master.Addresses {
-			servers = append(servers, "https://"+net.JoinHostPort(address.String(), "6443"))
+			servers = append(servers, "https://"+net.JoinHostPort(address.String(), port))
 		}
 	}
 	if len(servers) == 0 {
@@ -165,8 +166,8 @@ func (f *kubeconfigFlags) findServer(ctx context.Context, caStore *pki.CAStore, 
 	if err != nil {
 		return "", fmt.Errorf(`%w
 no master answers from here. Run it where the VPC can be reached, or open a tunnel and give --server 127.0.0.1:6443:
-  aws ssm start-session --target %s --document-name AWS-StartPortForwardingSession --parameters portNumber=6443,localPortNumber=6443`,
-			err, latestInstance(masters))
+  aws ssm start-session --target %s --document-name AWS-StartPortForwardingSession --parameters portNumber=%s,localPortNumber=6443`,
+			err, latestInstance(masters), port)
 	}
 	return server, nil
 }
