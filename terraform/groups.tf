@@ -22,7 +22,7 @@ locals {
       { for key, value in pool.labels : "node-template/label/${key}" => value },
       { for taint in pool.taints : "node-template/taint/${taint.key}" => "${taint.value}:${taint.effect}" },
     ) : "k8s.io/cluster-autoscaler/${key}" => value
-    if pool.role == "minion" && coalesce(pool.max_size, pool.min_size) > pool.min_size
+    if pool.autoscaled && pool.role == "minion" && coalesce(pool.max_size, pool.min_size) > pool.min_size
   } }
 }
 
@@ -30,7 +30,7 @@ resource "aws_autoscaling_group" "master" {
   count = local.launches ? 1 : 0
 
   name                = "${var.name}-master"
-  vpc_zone_identifier = var.subnet_ids
+  vpc_zone_identifier = coalesce(var.masters.subnet_ids, var.subnet_ids)
   min_size            = var.masters.count
   desired_capacity    = var.masters.count
   max_size            = var.masters.count + 1
@@ -123,8 +123,10 @@ resource "aws_autoscaling_group" "pool" {
 
     content {
       instances_distribution {
-        on_demand_percentage_above_base_capacity = each.value.spot ? 0 : 100
-        spot_allocation_strategy                 = "price-capacity-optimized"
+        on_demand_percentage_above_base_capacity = each.value.spot ? each.value.on_demand_percent : 100
+        on_demand_base_capacity                  = each.value.on_demand_base
+        spot_allocation_strategy                 = each.value.spot_strategy
+        spot_max_price                           = each.value.spot_max_price
       }
 
       launch_template {

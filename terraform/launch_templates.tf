@@ -4,22 +4,30 @@ locals {
   groups = merge(
     {
       master = {
-        role            = "master"
-        instance_types  = tolist([var.masters.instance_type])
-        volume_size     = var.masters.volume_size
-        labels          = tomap({})
-        elastic_ips     = false
-        security_groups = concat([aws_security_group.this["nodes"].id, aws_security_group.this["masters"].id], var.masters.security_group_ids)
+        role                = "master"
+        instance_types      = tolist([var.masters.instance_type])
+        volume_size         = var.masters.volume_size
+        labels              = tomap({})
+        volume_iops         = var.masters.volume_iops
+        volume_throughput   = var.masters.volume_throughput
+        volume_kms_key_arn  = var.masters.volume_kms_key_arn
+        detailed_monitoring = var.masters.detailed_monitoring
+        public_ip           = var.masters.public_ip
+        security_groups     = concat([aws_security_group.this["nodes"].id, aws_security_group.this["masters"].id], var.masters.security_group_ids)
       }
     },
     {
       for name, pool in var.pools : name => {
-        role            = pool.role
-        instance_types  = pool.instance_types
-        volume_size     = pool.volume_size
-        labels          = pool.labels
-        elastic_ips     = pool.elastic_ips
-        security_groups = concat([aws_security_group.this["nodes"].id, aws_security_group.pool[name].id], pool.security_group_ids)
+        role                = pool.role
+        instance_types      = pool.instance_types
+        volume_size         = pool.volume_size
+        labels              = pool.labels
+        volume_iops         = pool.volume_iops
+        volume_throughput   = pool.volume_throughput
+        volume_kms_key_arn  = pool.volume_kms_key_arn
+        detailed_monitoring = pool.detailed_monitoring
+        public_ip           = pool.elastic_ips ? true : pool.public_ip # to reach EC2 before it has its elastic IP address
+        security_groups     = concat([aws_security_group.this["nodes"].id, aws_security_group.pool[name].id], pool.security_group_ids)
       }
     },
   )
@@ -66,6 +74,14 @@ resource "aws_launch_template" "this" {
     name = aws_iam_instance_profile.node[each.value.role].name
   }
 
+  dynamic "monitoring" {
+    for_each = each.value.detailed_monitoring ? [true] : []
+
+    content {
+      enabled = true
+    }
+  }
+
   metadata_options {
     http_endpoint               = "enabled"
     http_tokens                 = "required"
@@ -78,7 +94,7 @@ resource "aws_launch_template" "this" {
     delete_on_termination       = true
     security_groups             = each.value.security_groups
     ipv4_prefix_count           = var.pod_prefixes > 0 ? var.pod_prefixes : null
-    associate_public_ip_address = each.value.elastic_ips ? true : null # to reach EC2 before it has its elastic IP address
+    associate_public_ip_address = each.value.public_ip
   }
 
   block_device_mappings {
@@ -87,7 +103,10 @@ resource "aws_launch_template" "this" {
     ebs {
       volume_type           = "gp3"
       volume_size           = each.value.volume_size
+      iops                  = each.value.volume_iops
+      throughput            = each.value.volume_throughput
       encrypted             = true
+      kms_key_id            = each.value.volume_kms_key_arn
       delete_on_termination = true
     }
   }

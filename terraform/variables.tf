@@ -148,14 +148,20 @@ variable "create_private_zone" {
 ################################################################################
 
 variable "masters" {
-  description = "The masters, which also run etcd. `volume_size` is in GiB. `config` is more user-data, in YAML. The security groups and target groups are added to the module's"
+  description = "The masters, which also run etcd. Their fields mean the same as those of [a pool](#pools)"
   type = object({
-    count              = optional(number, 1)
-    instance_type      = optional(string, "m5.large")
-    volume_size        = optional(number, 60)
-    security_group_ids = optional(list(string), [])
-    target_group_arns  = optional(list(string), [])
-    config             = optional(string, "")
+    count               = optional(number, 1)
+    instance_type       = optional(string, "m5.large")
+    volume_size         = optional(number, 60)
+    volume_iops         = optional(number)
+    volume_throughput   = optional(number)
+    volume_kms_key_arn  = optional(string)
+    detailed_monitoring = optional(bool, false)
+    public_ip           = optional(bool)
+    subnet_ids          = optional(list(string))
+    security_group_ids  = optional(list(string), [])
+    target_group_arns   = optional(list(string), [])
+    config              = optional(string, "")
   })
   default  = {}
   nullable = false
@@ -174,21 +180,31 @@ variable "masters" {
 variable "pools" {
   description = "Groups of other nodes, by name: see [Pools](#pools)"
   type = map(object({
-    role               = optional(string, "minion")
-    instance_types     = optional(list(string), ["m5.large"])
-    spot               = optional(bool, false)
-    min_size           = optional(number, 1)
-    max_size           = optional(number)
-    warm_pool_size     = optional(number, 0)
-    volume_size        = optional(number, 40)
-    subnet_ids         = optional(list(string))
-    labels             = optional(map(string), {})
-    taints             = optional(list(object({ key = string, value = optional(string, ""), effect = string })), [])
-    elastic_ips        = optional(bool, false)
-    ingress            = optional(list(object({ port = number, protocol = optional(string, "tcp"), cidr_block = optional(string, "0.0.0.0/0") })), [])
-    security_group_ids = optional(list(string), [])
-    target_group_arns  = optional(list(string), [])
-    config             = optional(string, "")
+    role                = optional(string, "minion")
+    instance_types      = optional(list(string), ["m5.large"])
+    spot                = optional(bool, false)
+    spot_max_price      = optional(string)
+    spot_strategy       = optional(string, "price-capacity-optimized")
+    on_demand_base      = optional(number)
+    on_demand_percent   = optional(number, 0)
+    autoscaled          = optional(bool, true)
+    min_size            = optional(number, 1)
+    max_size            = optional(number)
+    warm_pool_size      = optional(number, 0)
+    volume_size         = optional(number, 40)
+    volume_iops         = optional(number)
+    volume_throughput   = optional(number)
+    volume_kms_key_arn  = optional(string)
+    detailed_monitoring = optional(bool, false)
+    public_ip           = optional(bool)
+    subnet_ids          = optional(list(string))
+    labels              = optional(map(string), {})
+    taints              = optional(list(object({ key = string, value = optional(string, ""), effect = string })), [])
+    elastic_ips         = optional(bool, false)
+    ingress             = optional(list(object({ port = number, protocol = optional(string, "tcp"), cidr_block = optional(string, "0.0.0.0/0") })), [])
+    security_group_ids  = optional(list(string), [])
+    target_group_arns   = optional(list(string), [])
+    config              = optional(string, "")
   }))
   default  = {}
   nullable = false

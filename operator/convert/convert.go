@@ -1,7 +1,8 @@
 // Package convert translates the configuration of kOps, kubeadm or kube-aws into a cluster.yaml and variables for the Terraform module.
 //
 // A rule claims a field of the input, with all below it, for one of three lists. A field that no rule claims needs a person, and so does
-// one whose setting `rekindle check` would refuse. The package does no I/O. To convert another field, add a rule to its tool's file.
+// one whose setting `rekindle check` would refuse. A field is not needed only if its value changes nothing: see usual, and
+// TestEveryValueMatters for the exceptions. The package does no I/O. To convert another field, add a rule to its tool's file.
 package convert
 
 import (
@@ -54,6 +55,8 @@ type converter struct {
 	options   Options
 	settings  []setting
 	terraform terraform
+	// groupHooks are the cluster's hooks that some group overrides. Each other group gets its own copy.
+	groupHooks []*field
 }
 
 // Convert translates a tool's files. It fails only if they are not that tool's.
@@ -70,6 +73,18 @@ func Convert(tool string, files []File, o Options) (*Result, error) {
 }
 
 func convertDocuments(tool string, documents []*field, o Options) (*Result, error) {
+	c, err := applyRules(tool, documents, o)
+	if err == nil {
+		err = c.finish()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &c.Result, nil
+}
+
+// applyRules claims every field.
+func applyRules(tool string, documents []*field, o Options) (*converter, error) {
 	c := &converter{options: o, terraform: newTerraform(), Result: Result{Carried: []Entry{}, NotNeeded: []Entry{}, Person: []Entry{}}}
 	rules := map[string]func([]*field) error{Kops: c.kops, Kubeadm: c.kubeadm, KubeAWS: c.kubeAWS}[tool]
 	if err := rules(documents); err != nil {
@@ -80,11 +95,7 @@ func convertDocuments(tool string, documents []*field, o Options) (*Result, erro
 			c.person(f, "this converter does not know it: look for it in docs/config.md, or leave it out")
 		})
 	}
-
-	if err := c.finish(); err != nil {
-		return nil, err
-	}
-	return &c.Result, nil
+	return c, nil
 }
 
 // carry claims a field that has gone to a place other than cluster.yaml. All three kinds of claims ignore an absent field.

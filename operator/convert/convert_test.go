@@ -76,10 +76,7 @@ func unlisted(t *testing.T, tool string, data []byte) (missing []string, r *Resu
 
 	listed := slices.Concat(r.Carried, r.NotNeeded, r.Person)
 	for _, leaf := range leaves(&field{children: documents}) {
-		if !slices.ContainsFunc(listed, func(e Entry) bool {
-			rest, below := strings.CutPrefix(leaf.path, e.Field)
-			return below && (rest == "" || rest[0] == '.' || rest[0] == '[')
-		}) {
+		if !slices.ContainsFunc(listed, func(e Entry) bool { return isWithin(leaf.path, e) }) {
 			missing = append(missing, leaf.path)
 		}
 	}

@@ -62,7 +62,7 @@ func (f *field) String() string {
 }
 
 func (f *field) isTrue() bool {
-	return f != nil && f.kind == boolean && strings.EqualFold(f.text, "true")
+	return f != nil && f.kind == boolean && slices.Contains([]string{"true", "yes", "y", "on"}, strings.ToLower(f.text))
 }
 func (f *field) isFalse() bool { return f != nil && f.kind == boolean && !f.isTrue() }
 
@@ -86,6 +86,28 @@ func (f *field) texts() (all []string) {
 		all = append(all, c.texts()...)
 	}
 	return all
+}
+
+// flagValue returns a field as a flag would have it.
+func (f *field) flagValue() string {
+	if f != nil && f.kind == boolean {
+		return strconv.FormatBool(f.isTrue())
+	}
+	return strings.Join(f.texts(), ",")
+}
+
+// orDefault returns a mapping's field. If that is absent, it adds one with the old tool's default, so that a list shows it.
+func (f *field) orDefault(name string, k kind, value string) *field {
+	own := f.child(name)
+	if f == nil || f.kind != mapping || own != nil && !own.isEmpty() {
+		return own
+	}
+	if own == nil {
+		own = new(field)
+		f.children = append(f.children, own)
+	}
+	*own = field{path: strings.TrimPrefix(f.path+"."+name, ".") + " (by default)", key: name, kind: k, text: value}
+	return own
 }
 
 // commaList returns the items of a list, or of a text with commas.
@@ -133,6 +155,14 @@ func (f *field) claim() (wasFree bool) {
 		wasFree = c.claim() || wasFree
 	}
 	return wasFree
+}
+
+func (f *field) unclaimedCopy() *field {
+	own := &field{path: f.path, key: f.key, kind: f.kind, text: f.text}
+	for _, c := range f.children {
+		own.children = append(own.children, c.unclaimedCopy())
+	}
+	return own
 }
 
 func (f *field) isTouched() bool {

@@ -1,7 +1,6 @@
 package convert
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -11,53 +10,22 @@ import (
 	"rekindle/operator/lint"
 )
 
-// component is one of Kubernetes' programs.
-type component struct {
-	name    string
-	section place
-	// managed are patterns of the flags that the agent sets, so that their old values would do harm or nothing.
-	managed []string
-}
-
-var (
-	apiServer = component{name: "kube-apiserver", section: at("kubernetes.apiServer"), managed: []string{
-		"address", "advertise-address", "allow-privileged", "apiserver-count", "bind-address", "client-ca-file", "cloud-config", "cloud-provider",
-		"enable-aggregator-routing", "enable-bootstrap-token-auth", "encryption-provider-config-automatic-reload", "etcd-*file", "etcd-quorum-read",
-		"etcd-servers", "insecure-*", "kubelet-certificate-authority", "kubelet-client-*", "kubelet-preferred-address-types", "proxy-client-*",
-		"requestheader-*", "service-account-*key-file", "storage-backend", "tls-cert-file", "tls-private-key-file",
-	}}
-	controllerManager = component{name: "kube-controller-manager", section: at("kubernetes.controllerManager"), managed: []string{
-		"*kubeconfig", "client-ca-file", "cloud-config", "cloud-provider", "cluster-signing-*-file", "configure-cloud-routes", "leader-elect",
-		"master", "requestheader-*", "root-ca-file", "service-account-private-key-file", "tls-*-file", "use-service-account-credentials",
-	}}
-	scheduler = component{name: "kube-scheduler", section: at("kubernetes.scheduler"), managed: []string{
-		"*kubeconfig", "leader-elect", "master", "tls-*-file",
-	}}
-	proxy = component{name: "kube-proxy", section: at("kubernetes.proxy"), managed: []string{
-		"bind-address", "cluster-cidr", "hostname-override", "kubeconfig", "master",
-	}}
-)
-
-// kubelet returns the kubelet of the nodes in a section.
-func kubelet(section place) component {
-	return component{name: "kubelet", section: section.at("kubelet"), managed: []string{
-		"*kubeconfig", "*-cgroups", "anonymous-auth", "authentication-token-webhook", "authorization-mode", "cgroup-driver", "cgroup-root",
-		"client-ca-file", "cloud-config", "cloud-provider", "config", "container-runtime*", "hostname-override", "image-credential-provider-*",
-		"node-ip", "pod-infra-container-image", "pod-manifest-path", "provider-id", "register-schedulable", "resolv-conf", "rotate-*",
-		"tls-*-file", "volume-plugin-dir",
-	}}
-}
-
 var securePort = apiServer.section.at("extraArgs.secure-port")
 
-const byAgent = "the agent sets it"
+const (
+	byAgent  = "the agent sets it"
+	auditLog = "/var/log/kubernetes/audit.log"
+)
 
 // flag converts one flag. f is the field that it comes from.
 func (c *converter) flag(of component, f *field, name string, values ...string) {
 	value := strings.Join(values, ",")
+	managed, same := of.managed.judge(name, value)
 	switch {
-	case slices.ContainsFunc(of.managed, func(pattern string) bool { matches, _ := path.Match(pattern, name); return matches }):
+	case same:
 		c.skip(f, byAgent)
+	case managed:
+		c.person(f, "new nodes have another value: if you need this one, set "+of.section.String()+".extraArgs."+name+", and bring its files")
 	case placeholder.MatchString(value):
 		c.person(f, fillIn)
 	case of.name != "kubelet" && c.clusterFlag(of, f, name, values):
@@ -89,7 +57,7 @@ func (c *converter) clusterFlag(of component, f *field, name string, values []st
 	case "kube-apiserver etcd-servers-overrides":
 		c.otherEtcds(f, items)
 	case "kube-apiserver anonymous-auth":
-		if items[0] == "true" {
+		if items[0] != "false" {
 			c.person(f, "only the health endpoints allow anonymous requests: set the flag in extraArgs if a client needs more")
 		}
 		c.skip(f, "only the health endpoints allow anonymous requests")
@@ -114,7 +82,7 @@ func (c *converter) authorization(f *field, modes []string) bool {
 
 // otherEtcds converts the list of resources that are kept outside the main etcd.
 func (c *converter) otherEtcds(f *field, overrides []string) {
-	if slices.ContainsFunc(overrides, func(o string) bool { return !strings.HasPrefix(o, "/events#") }) {
+	if slices.ContainsFunc(overrides, func(o string) bool { return o != "/events#https://127.0.0.1:4002" }) {
 		c.person(f, "masters neither join nor back up that etcd: move its resources into the main one first, or keep it running and set "+
 			"the flag in kubernetes.apiServer.extraArgs")
 	}
@@ -148,8 +116,10 @@ func (c *converter) fileFlag(of component, f *field, name, file string) {
 		return ok && s.place[len(s.place)-1] == "files" && entry["path"] == file
 	})
 	switch {
+	case name == "audit-log-path" && file == auditLog:
+		c.skip(f, sameHere)
 	case name == "audit-log-path":
-		c.skip(f, "the audit log is in /var/log/kubernetes")
+		c.person(f, "the audit log is "+auditLog+": tell the program that ships it")
 	case !known:
 		c.person(f, "it names a file on the old nodes: bring that with `files`, and set the flag in "+of.section.String()+".extraArgs"+
 			human.When(of.name != "kubelet", " and the file in its mounts"))

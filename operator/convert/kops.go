@@ -16,6 +16,8 @@ func (c *converter) kops(documents []*field) error {
 	c.name(cluster.get("metadata.name"))
 	c.kubernetesVersion(spec.get("kubernetesVersion"), "kOps")
 
+	groups := documentsOf(documents, "InstanceGroup")
+	c.findGroupHooks(spec, groups)
 	c.kopsDefaults(spec)
 	c.kopsNodeSettings(spec, allNodes) // first, since flags name its files
 	c.kopsNetworks(spec)
@@ -24,7 +26,8 @@ func (c *converter) kops(documents []*field) error {
 	c.kopsAccess(spec)
 	c.kopsAddons(spec)
 	subnets := c.kopsInfrastructure(spec)
-	c.kopsGroups(documentsOf(documents, "InstanceGroup"), subnets)
+	c.kopsGroups(groups, subnets)
+	c.ipFamily()
 
 	for _, d := range documents {
 		c.skipAll(d, "it names the format", "apiVersion", "kind")
@@ -37,7 +40,10 @@ func (c *converter) kops(documents []*field) error {
 	return nil
 }
 
-const noSSH = "the module gives shells through Session Manager"
+const (
+	noSSH      = "the module gives shells through Session Manager"
+	otherStore = "the new store is another: never use kOps' own"
+)
 
 // maxRoleName is IAM's limit, in characters.
 const maxRoleName = 64
@@ -66,6 +72,9 @@ func (c *converter) kopsDefaults(spec *field) {
 }
 
 func (c *converter) kopsNetworks(spec *field) {
+	if spec.get("nonMasqueradeCIDR").String() == "::/0" {
+		spec.orDefault("serviceClusterIPRange", text, "fd00:5e4f:ce::/108")
+	}
 	c.setList(spec.get("serviceClusterIPRange"), at("kubernetes.serviceCIDRs"))
 	c.setList(spec.get("podCIDR"), at("kubernetes.podCIDRs"))
 	c.setText(spec.get("clusterDNSDomain"), at("kubernetes.clusterDomain"))
@@ -81,8 +90,15 @@ func (c *converter) kopsNetworks(spec *field) {
 		case "kubenet", "classic", "external", "kopeio":
 			c.person(plugin, "it needs routes that nobody would write for the new nodes: switch the old cluster to a CNI plugin first")
 		case "amazonvpc":
-			c.set(plugin, at("node.eniPods"), true)
+			c.set(plugin, eniPods, true)
+			for _, name := range zeroIsOff { // as kOps does, against leaked interfaces
+				c.skip(spec.get("kubelet").child(name), overridden)
+				c.imply(minions.at("kubelet.config").key(name), "0s")
+			}
 		default:
+			if ipam := plugin.get("ipam"); ipam.String() == "eni" {
+				c.set(ipam, eniPods, true)
+			}
 			c.set(plugin, at("network.mode"), "none")
 		}
 	}
@@ -95,27 +111,8 @@ func (c *converter) kopsNetworks(spec *field) {
 	c.person(spec.get("api.dns"), "dns-controller writes the API's public name, and ends with the old masters: point that name at a load balancer")
 	c.usable(spec.get("api"))
 	c.skipAll(spec, "nodes find each other by the agent's gossip; set discovery.zoneID once dns-controller is gone",
-		"dnsZone", "topology", "gossipConfig", "dnsControllerGossipConfig", "externalDns")
-}
-
-func (c *converter) kopsEtcd(clusters *field) {
-	for _, cluster := range clusters.items() {
-		name := cluster.get("name")
-		cluster.rename(clusters.path + "." + name.String())
-		switch name.String() {
-		case "main":
-			c.etcdVersion(cluster.get("version"))
-			if cluster.get("version") == nil {
-				c.todo("etcd", "set etcd.version to the one that etcd runs, or convert the state store, which has it")
-			}
-			c.person(cluster.get("manager.env"), "if these set options of etcd, put them into etcd.extraArgs")
-		case "events":
-			c.set(name, at("etcd.clusters"), []string{"main", "events"})
-		default:
-			c.person(cluster, "masters run only main and events: move its user off it first, such as Cilium to CRDs")
-		}
-		c.skipRest(cluster, "the agent runs etcd and backs it up")
-	}
+		"dnsZone", "topology", "gossipConfig", "dnsControllerGossipConfig")
+	c.person(spec.get("externalDns"), "kOps' DNS controller ends with the old masters: if Services or Ingresses use it, install external-dns")
 }
 
 func (c *converter) kopsAccess(spec *field) {
@@ -123,12 +120,15 @@ func (c *converter) kopsAccess(spec *field) {
 	c.person(spec.get("authorization.alwaysAllow"), "masters use RBAC: switch the old cluster to it first")
 	if encrypts := spec.get("encryptionConfig"); encrypts.isTrue() {
 		c.encryption(encrypts)
-	} else {
+	} else if encrypts.isFalse() {
 		c.skip(encrypts, "it is off")
 	}
 
 	aws := spec.get("authentication.aws")
 	for _, m := range aws.get("identityMappings").items() {
+		if strings.Contains(m.get("username").String(), "{{") {
+			c.person(m, "access.iam has no templates: add it there without `user`, and the name is the session's ARN, which ends in its name")
+		}
 		if c.usable(m) {
 			c.add(m, at("access.iam"), map[string]any{"arn": m.get("arn").String(), "user": m.get("username").String(), "groups": m.get("groups").texts()})
 		}
@@ -144,7 +144,8 @@ func (c *converter) kopsAccess(spec *field) {
 
 	iam := spec.get("iam")
 	c.textVariable(iam.get("permissionsBoundary"), "permissions_boundary_arn", &c.terraform.Boundary)
-	c.skipAll(iam, "the module makes the nodes' roles, which may pull from ECR", "legacy", "allowContainerRegistry")
+	c.skipUsual(iam, usual{"legacy": "false", "allowContainerRegistry": "true"},
+		"the module's roles may pull from ECR, and little else: see docs/iam.md")
 	c.skipAll(iam, "the roles of service accounts stay", "useServiceAccountExternalPermissions", "serviceAccountExternalPermissions")
 	c.usable(iam)
 	c.person(spec.get("additionalPolicies"), "make managed policies of them, and name those in additional_policy_arns")
@@ -167,7 +168,7 @@ func (c *converter) kopsAddons(spec *field) {
 	c.person(spec.get("cloudConfig.disableSecurityGroupIngress"), "add it to /etc/kubernetes/cloud.config in roles.master.files")
 	c.person(spec.get("karpenter"), "its nodes need this product's AMI and user-data: see docs/scaling.md")
 	c.person(spec.get("clusterAutoscaler"), "it keeps running, and must learn the new groups: see docs/scaling.md")
-	c.skip(spec.get("nodeTerminationHandler"), "the agent drains its node before the instance ends; delete the handler after the move")
+	c.kopsTerminationHandler(spec.get("nodeTerminationHandler"))
 	c.skip(spec.get("kubeDNS.serverIP"), "the Service of DNS stays")
 	for _, name := range []string{
 		"addons", "awsLoadBalancerController", "certManager", "cloudConfig", "cloudControllerManager", "kubeDNS", "metricsServer",
@@ -181,9 +182,23 @@ func (c *converter) kopsAddons(spec *field) {
 	}
 }
 
-// kopsInfrastructure returns the IDs of the subnets, by name.
-func (c *converter) kopsInfrastructure(spec *field) map[string]string {
-	t, ids := &c.terraform, map[string]string{}
+func (c *converter) kopsTerminationHandler(f *field) {
+	if drains := f.get("enableRebalanceDraining"); drains.isTrue() && !f.get("enabled").isFalse() {
+		c.set(drains, at("lifecycle.drainOnRebalance"), true)
+	}
+	c.skipAll(f, "the agent replaces the handler; delete that after the move", "version", "cpuRequest", "memoryRequest", "memoryLimit",
+		"managedASGTag", "enableSQSTerminationDraining", "deleteSQSMsgIfNodeNotFound")
+	c.skipUsual(f, usual{
+		"enabled": "true", "enableRebalanceDraining": "false", "enableRebalanceMonitoring": "false", "enableScheduledEventDraining": "true",
+		"enableSpotInterruptionDraining": "true", "enableOutOfServiceTaint": "false", "excludeFromLoadBalancers": "true",
+		"podTerminationGracePeriod": "-1", "prometheusEnable": "false", "taintNode": "false",
+	}, "the agent drains its node before a termination, a spot interruption and a scheduled event: keep the handler if you need more")
+	c.usable(f)
+}
+
+// kopsInfrastructure returns the subnets, by name.
+func (c *converter) kopsInfrastructure(spec *field) map[string]*field {
+	t, subnets := &c.terraform, map[string]*field{}
 	if cloud := spec.get("cloudProvider"); cloud.String() != "aws" {
 		c.person(cloud, "the agent runs only on EC2")
 	} else {
@@ -192,8 +207,8 @@ func (c *converter) kopsInfrastructure(spec *field) map[string]string {
 
 	c.textVariable(spec.get("networkID"), "vpc_id", &t.VPC)
 	for _, subnet := range spec.get("subnets").items() {
+		subnets[subnet.get("name").String()] = subnet
 		if id := subnet.get("id"); subnet.get("type").String() != "Utility" && c.usable(id) {
-			ids[subnet.get("name").String()] = id.String()
 			c.listVariable(id, "subnet_ids", &t.Subnets)
 		}
 	}
@@ -205,8 +220,10 @@ func (c *converter) kopsInfrastructure(spec *field) map[string]string {
 	c.person(spec.get("nodePortAccess"), "open the ports that you use with `ingress` of a pool")
 	c.person(spec.get("warmPool"), "set warm_pool_size of each pool that needs one")
 	c.skipAll(spec, noSSH, "sshAccess", "sshKeyName")
-	c.skipAll(spec, "the new store is another: never use kOps' own", "configBase", "configStore", "keyStore", "secretStore")
-	c.skipAll(spec, "it concerns only kOps", "channel", "target", "rollingUpdate", "updatePolicy", "nodeAuthorization", "isolateMasters", "project")
-	c.skipAll(spec, "the AMI has it", "ntp", "useHostCertificates")
-	return ids
+	c.skipAll(spec, otherStore, "configBase", "configStore", "keyStore", "secretStore")
+	c.skipAll(spec, "it concerns only kOps", "channel", "target", "project")
+	c.kopsUpdates(spec)
+	c.skipUsual(spec, usual{"isolateMasters": "false"}, "masters are ordinary Nodes with a taint, and run DaemonSets")
+	c.skipUsual(spec, usual{"ntp.managed": "true", "useHostCertificates": "false"}, "see to it in the AMI, or with the components' mounts")
+	return subnets
 }

@@ -3,9 +3,7 @@ package convert
 import (
 	"cmp"
 	"encoding/base64"
-	"fmt"
 	"net"
-	"path"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -16,9 +14,7 @@ func (c *converter) kopsNodeSettings(spec *field, section place) {
 	for _, asset := range spec.get("fileAssets").items() {
 		c.kopsFile(asset, section)
 	}
-	for i, hook := range spec.get("hooks").items() {
-		c.kopsHook(hook, i, section)
-	}
+	c.kopsHooks(spec.get("hooks").items(), section)
 	for _, line := range spec.get("sysctlParameters").items() {
 		if name, value, ok := strings.Cut(line.String(), "="); ok && !strings.HasPrefix(name, "#") {
 			c.set(line, section.at("sysctls").key(strings.TrimSpace(name)), strings.TrimSpace(value))
@@ -29,12 +25,13 @@ func (c *converter) kopsNodeSettings(spec *field, section place) {
 	c.person(spec.get("packages"), "install them in the AMI")
 
 	c.kopsContainerd(spec.get("containerd"), section)
-	c.skipAll(spec, "nodes run containerd", "containerRuntime", "docker")
+	c.skipUsual(spec, usual{"containerRuntime": "containerd", "docker.skipInstall": "true"}, "nodes run containerd: put what you need into its section")
 	c.kopsProxy(spec.get("egressProxy"))
 
 	assets := spec.get("assets")
 	c.setText(cmp.Or(assets.get("containerRegistry"), assets.get("containerProxy")), at("kubernetes.imageRepository"))
-	c.skipRest(assets, "`rekindle mirror` puts programs and images into the store")
+	c.person(assets.get("fileRepository"), "give it to `rekindle mirror` if that cannot reach the projects' own downloads: see docs/verbs.md")
+	c.usable(assets)
 }
 
 // kopsSection returns the section for an entry's roles, or false if no node has any of them.
@@ -42,8 +39,12 @@ func kopsSection(entry *field, section place) (place, bool) {
 	roles := entry.get("roles").texts()
 	master, node := slices.Contains(roles, "Master") || slices.Contains(roles, "ControlPlane"), slices.Contains(roles, "Node")
 	switch {
-	case len(roles) == 0, master && node, section != nil:
+	case len(roles) == 0, master && node:
 		return section, true
+	case slices.Equal(section, masters):
+		return section, master
+	case section != nil:
+		return section, node
 	case master:
 		return masters, true
 	}
@@ -68,38 +69,6 @@ func (c *converter) kopsFile(asset *field, section place) {
 	}
 }
 
-// kopsHook makes the unit that nodeup would (nodeup/pkg/model/hooks.go).
-func (c *converter) kopsHook(hook *field, i int, section place) {
-	section, needed := kopsSection(hook, section)
-	name := cmp.Or(hook.get("name").String(), fmt.Sprintf("kops-hook-%d", i))
-	if !slices.Contains([]string{".service", ".timer", ".mount", ".socket", ".path", ".target"}, path.Ext(name)) {
-		name += ".service"
-	}
-
-	content := hook.get("manifest").String()
-	if !hook.get("useRawManifest").isTrue() {
-		head := "[Unit]\nDescription=Kops Hook " + name + "\n"
-		for _, unit := range hook.get("requires").texts() {
-			head += "Requires=" + unit + "\n"
-		}
-		for _, unit := range hook.get("before").texts() {
-			head += "Before=" + unit + "\n"
-		}
-		content = head + "\n[Service]\n" + strings.TrimSpace(content) + "\n"
-	}
-
-	switch {
-	case !needed, hook.get("disabled").isTrue():
-		c.skip(hook, "it is disabled, or no node has its role")
-	case hook.get("execContainer") != nil:
-		c.person(hook, "it runs a container: make a DaemonSet or one of `staticPods` of it")
-	case slices.Equal(section, masters):
-		c.person(hook, "only masters have it, and all nodes can read cluster.yaml: write it as one of roles.master.units, without its secrets")
-	default:
-		c.add(hook, section.at("units"), map[string]any{"name": name, "content": content})
-	}
-}
-
 func (c *converter) kopsContainerd(f *field, section place) {
 	for _, registry := range f.get("registryMirrors").entries() {
 		var mirrors []any
@@ -111,8 +80,10 @@ func (c *converter) kopsContainerd(f *field, section place) {
 	c.setText(f.get("sandboxImage"), section.at("containerd.sandboxImage"))
 	c.personAll(f, "write what you need of it as TOML in containerd.config, with the keys of containerd 2", "configOverride", "configAdditions", "nri")
 	c.personAll(f, "install the runtime in the AMI, and name it in containerd.runtimes", "nvidiaGPU", "gvisor")
-	c.skipAll(f, "`rekindle mirror` chooses the programs", "version", "runc", "packages", "skipInstall", "installCriCtl", "installNerdCtl")
-	c.skipAll(f, byAgent, "logLevel", "address", "state")
+	c.skipAll(f, "`rekindle mirror` chooses the programs", "version", "runc.version")
+	c.skipUsual(f, usual{"packages": "", "runc.packages": "", "skipInstall": "false", "installCriCtl": "true", "installNerdCtl": "false"},
+		"nodes install what `rekindle mirror` has gathered: replace or add programs in the directory")
+	c.skipUsual(f, usual{"logLevel": "info", "address": runtimes, "state": "/run/containerd"}, "set it in containerd.config, if you need it")
 	c.usable(f)
 }
 

@@ -25,6 +25,7 @@ func (c *converter) kubeadm(documents []*field) error {
 		case "JoinConfiguration":
 			c.kubeadmNode(d, minions)
 		case "KubeletConfiguration":
+			c.managedKubelet(allNodes, d)
 			for _, f := range d.entries() {
 				c.kubeletField(allNodes, f, f.key, f.value())
 			}
@@ -36,7 +37,7 @@ func (c *converter) kubeadm(documents []*field) error {
 	pool, _ := c.terraform.pool("workers")
 	pool.Min = new(1)
 	c.masterCount(3)
-	c.todo("Terraform", "kubeadm does not know the instances: set the number and the type of masters and of the pool workers")
+	c.todo("Terraform", "kubeadm does not know the instances: set the number, the volume_size and the public_ip of masters and of the pool workers")
 	c.todo("after the move", "remove kubernetes.apiServer.extraArgs.kubelet-certificate-authority, which lets masters reach the old kubelets")
 	c.infrastructure(true)
 	return nil
@@ -71,7 +72,9 @@ func (c *converter) kubeadmCluster(d *field) {
 	c.kubeadmEtcd(d.get("etcd"), minor)
 	c.skipAll(d, "the agent issues and renews certificates", "certificatesDir", "certificateValidityPeriod", "caCertificateValidityPeriod")
 	c.skipAll(d, "what kubeadm has installed stays as it is", "dns", "proxy")
-	c.skipAll(d, "it concerns only kubeadm", "featureGates", "useHyperKubeImage")
+	c.usable(d.get("featureGates"))
+	c.person(d.get("featureGates"), "kubeadm's own gates have no effect here: see whether one matters to you")
+	c.skip(d.get("useHyperKubeImage"), "it concerns only kubeadm")
 }
 
 func (c *converter) kubeadmNetworks(d *field) {
@@ -83,9 +86,7 @@ func (c *converter) kubeadmNetworks(d *field) {
 		c.imply(controllerManager.section.at("extraArgs.allocate-node-cidrs"), "false")
 	}
 	c.setList(networking.get("podSubnet"), at("kubernetes.podCIDRs"))
-	if services, _ := c.valueAt(at("kubernetes.serviceCIDRs")).([]string); len(services) > 1 {
-		c.dualStack()
-	}
+	c.ipFamily()
 	c.usable(networking)
 
 	endpoint := d.get("controlPlaneEndpoint")
@@ -102,19 +103,6 @@ func (c *converter) kubeadmNetworks(d *field) {
 	}
 }
 
-// dualStack makes the networks that have been set valid. They fit only together with node.ipFamily, so all count as implied.
-func (c *converter) dualStack() {
-	services, _ := c.valueAt(at("kubernetes.serviceCIDRs")).([]string)
-	pods, _ := c.valueAt(at("kubernetes.podCIDRs")).([]string)
-	if len(pods) != len(services) {
-		return
-	}
-	c.settings = slices.DeleteFunc(c.settings, func(s setting) bool { return s.from == "" && s.place.String() == "kubernetes.serviceCIDRs" })
-	c.imply(at("node.ipFamily"), "dual")
-	c.imply(at("kubernetes.serviceCIDRs"), services)
-	c.imply(at("kubernetes.podCIDRs"), pods)
-}
-
 // etcdsOwn are the prefixes of etcd's flags that name a member, its addresses or its files.
 var etcdsOwn = []string{"name", "data-dir", "initial-", "advertise-", "listen-", "peer-", "cert-file", "key-file", "client-cert", "trusted-ca"}
 
@@ -128,13 +116,18 @@ func (c *converter) kubeadmEtcd(etcd *field, minor uint) {
 
 	c.etcdVersion(local.get("imageTag"))
 	c.extraArgs(local.get("extraArgs"), func(f *field, name string, values ...string) {
+		if name == "listen-metrics-urls" {
+			c.person(f, etcdMetrics)
+		}
 		if slices.ContainsFunc(etcdsOwn, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
-			c.skip(f, byAgent)
+			c.person(f, "the agent names members, and chooses their addresses and files: see docs/etcd.md if another client needs them")
 		} else if c.usable(f) {
 			c.set(f, at("etcd.extraArgs").key(name), strings.Join(values, ","))
 		}
 	})
-	c.skipAll(local, byAgent, "dataDir", "serverCertSANs", "peerCertSANs", "imageRepository")
+	c.skipUsual(local, usual{"dataDir": "/var/lib/etcd"}, "etcd is on the masters' root volume: see docs/volumes.md for one of its own")
+	c.personAll(local, "etcd's certificates have only the members' own names: tell clients that use these", "serverCertSANs", "peerCertSANs")
+	c.skipUsual(local, usual{"imageRepository": "registry.k8s.io"}, "etcd's image comes from kubernetes.imageRepository")
 	c.usable(local)
 	c.usable(etcd)
 }
@@ -155,6 +148,10 @@ func (c *converter) kubeadmNode(d *field, section place) {
 	if len(node.get("taints").items()) > 0 {
 		c.person(node.get("taints"), "masters have the control plane's taint: put others into the taints of a pool")
 	}
+	if taints := node.get("taints"); taints != nil && taints.kind == list && slices.Equal(section, masters) {
+		c.person(taints, "new masters have the control plane's taint: give their pods a toleration, or room in a pool")
+	}
+	c.skipUsual(node, usual{"criSocket": runtimes}, "new nodes run containerd")
 	c.person(d.get("patches"), "they are files on the old nodes: write them as `patches`")
 	c.person(d.get("skipPhases"), "the new nodes leave out nothing: see whether cluster.yaml has to")
 	c.skipRest(d, "it concerns only how kubeadm adds a node")

@@ -57,7 +57,10 @@ func (c *converter) kubeAWSMasters(d *field) {
 	}
 	c.textVariable(cmp.Or(controller.get("instanceType"), d.get("controllerInstanceType")), "masters.instance_type", &g.Type)
 	c.volume(cmp.Or(controller.get("rootVolume.size"), d.get("controllerRootVolumeSize")), g, "masters")
-	c.skipAll(controller, "the module's group of masters has its own", "autoScalingGroup", "count", "subnets", "createTimeout")
+	c.skip(controller.get("count"), overridden)
+	c.skip(controller.get("createTimeout"), "it concerns only kube-aws")
+	c.person(controller.get("autoScalingGroup"), "the number of masters is fixed, and they are replaced one at a time")
+	c.person(controller.get("subnets"), "set masters.subnet_ids, unless they may use all subnets")
 	c.kubeAWSInstances(controller, g, "masters", masters)
 
 	c.extraArgs(d.get("kubernetes.apiServer.flags"), c.flagsOf(apiServer))
@@ -80,7 +83,10 @@ func (c *converter) kubeAWSPools(d *field) {
 		c.taints(p.get("taints"), g, name)
 		c.listVariable(p.get("targetGroup.arns"), name+".target_group_arns", &g.TargetGroups)
 		c.person(p.get("subnets"), "set "+name+".subnet_ids, unless the pool may use all subnets")
-		c.skipAll(p, "the module's groups have their own", "autoScalingGroup", "count", "createTimeout", "waitSignal", "targetGroup")
+		c.skip(p.get("count"), overridden)
+		c.skipAll(p, "it concerns only kube-aws", "createTimeout", "waitSignal")
+		c.skipUsual(p, usual{"targetGroup.enabled": "true"}, "remove "+name+".target_group_arns")
+		c.personAll(p, "see the fields of a pool in the module's README", "autoScalingGroup", "targetGroup")
 		c.kubeAWSInstances(p, g, name, at("pools").key(pool))
 	}
 	if len(pools) > 0 {
@@ -97,14 +103,15 @@ func (c *converter) kubeAWSPools(d *field) {
 func (c *converter) spot(f *field, g *group, name string) {
 	if c.usable(f) {
 		g.Spot = true
-		c.variable(f, name+".spot, with the pool's instance types and up to the on-demand price")
+		c.textVariable(f, name+".spot_max_price", &g.SpotPrice)
+		c.person(f, name+" has spot instances: set its types and sizes")
 	}
 }
 
 // kubeAWSInstances converts what controllers and node pools have in common.
 func (c *converter) kubeAWSInstances(f *field, g *group, name string, section place) {
 	c.listVariable(f.get("securityGroupIds"), name+".security_group_ids", &g.SecurityGroups)
-	c.skip(f.get("rootVolume"), "the module's root volume is gp3, and encrypted")
+	c.personRest(f.get("rootVolume"), "the root volume is gp3, and encrypted: see volume_* in "+name)
 	c.person(f.get("iam"), "the module makes the roles: name your policies in additional_policy_arns")
 	c.person(f.get("customSystemdUnits"), "they were written for Container Linux: put those that still apply into `units`")
 
@@ -126,9 +133,11 @@ func (c *converter) kubeAWSRest(d *field) {
 	c.tags(d.get("stackTags"))
 
 	c.skipAll(d, "the module uses a VPC that exists", "vpc", "vpcCIDR", "instanceCIDR", "availabilityZone", "subnets", "routeTableId",
-		"internetGateway", "internetGatewayId", "controllerIP", "mapPublicIPs")
+		"internetGateway", "internetGatewayId", "controllerIP")
+	c.person(d.orDefault("mapPublicIPs", boolean, "true"), "set public_ip of masters and of each pool that is in public subnets")
 	c.skipAll(d, noSSH, "keyName", "sshAuthorizedKeys", "sshAccessAllowedSourceCIDRs")
-	c.skipAll(d, "masters run etcd, and back it up", "etcd", "etcdCount", "etcdInstanceType", "etcdRootVolumeSize", "etcdDataVolumeSize")
+	c.personAll(d, "masters run etcd on their root volumes: size them for it",
+		"etcd", "etcdCount", "etcdInstanceType", "etcdRootVolumeSize", "etcdDataVolumeSize")
 	c.skipAll(d, "all nodes have the AMI with the agent", "releaseChannel", "amiId", "containerRuntime", "disableContainerLinuxAutomaticUpdates",
 		"hyperkubeImageRepo", "hyperkubeImage")
 	c.skipAll(d, "the module makes the store and its key", "s3URI", "artifactURL", "kmsKeyArn")

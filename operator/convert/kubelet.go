@@ -10,19 +10,35 @@ import (
 )
 
 // managedKubeletFields are those of KubeletConfiguration that the agent sets, or that depend on the operating system.
-var managedKubeletFields = []string{
-	"apiVersion", "kind", "authentication", "authorization", "cgroupDriver", "cgroupRoot", "containerRuntimeEndpoint", "healthzBindAddress",
-	"healthzPort", "kubeletCgroups", "logging", "protectKernelDefaults", "providerID", "resolvConf", "rotateCertificates", "serverTLSBootstrap",
-	"staticPodPath", "systemCgroups", "tlsCertFile", "tlsPrivateKeyFile", "volumePluginDir",
+var managedKubeletFields = usual{
+	"authentication.anonymous.enabled": "false", "authentication.webhook.enabled": "true", "authentication.webhook.cacheTTL": "0s 2m0s",
+	"authentication.x509.clientCAFile": authority, "authorization.mode": "Webhook", "authorization.webhook.cacheAuthorizedTTL": "0s 5m0s",
+	"authorization.webhook.cacheUnauthorizedTTL": "0s 30s", "cgroupDriver": "systemd", "cgroupRoot": "/", "containerRuntimeEndpoint": runtimes,
+	"healthzBindAddress": "127.0.0.1", "healthzPort": "10248", "kubeletCgroups": "", "logging.flushFrequency": "0 5s", "logging.format": "text",
+	"logging.verbosity": "0 2", "logging.options.json.infoBufferSize": "0", "logging.options.text.infoBufferSize": "0",
+	"protectKernelDefaults": "true", "providerID": ownToNode, "resolvConf": resolvers, "rotateCertificates": "true", "serverTLSBootstrap": "true",
+	"staticPodPath": "/etc/kubernetes/manifests", "systemCgroups": "", "tlsCertFile": "", "tlsPrivateKeyFile": "", "volumePluginDir": flexVolumes,
+}
+
+// zeroIsOff are the durations whose default here is not zero. In the others the kubelet replaces zero with its default.
+var zeroIsOff = []string{"shutdownGracePeriod", "shutdownGracePeriodCriticalPods"}
+
+// managedKubelet claims the managedKubeletFields.
+func (c *converter) managedKubelet(section place, spec *field) {
+	c.usable(spec.get("containerRuntimeEndpoint")) // kubeadm writes an empty one
+	c.skipUsual(spec, managedKubeletFields, "new nodes have another value: if you need this one, set it in "+
+		section.at("kubelet.config").String()+", and bring its files")
 }
 
 // kubeletField converts a field of KubeletConfiguration, and reports whether that has such a field with this type.
 func (c *converter) kubeletField(section place, f *field, name string, value any) bool {
 	switch {
-	case slices.Contains(managedKubeletFields, name):
-		c.skip(f, byAgent)
-	case !c.usable(f):
-	case value == "0s":
+	case f.isTouched(), !c.usable(f):
+	case slices.Contains(zeroIsOff, name) && slices.Equal(section, masters):
+		c.person(f, "the agent stops a master's pods itself, after it has saved etcd: leave it out")
+	case slices.Contains(zeroIsOff, name) && section == nil:
+		c.set(f, minions.at("kubelet.config").key(name), value)
+	case value == "0s" && !slices.Contains(zeroIsOff, name):
 		c.skip(f, "it stands for the default")
 	case name == "clusterDNS":
 		c.setList(f, at("kubernetes.clusterDNS"))
@@ -47,6 +63,7 @@ func fitsKubelet(name string, value any) bool {
 
 // kopsKubelet converts a KubeletConfigSpec. Most of its fields have the names of KubeletConfiguration's, and the others are flags.
 func (c *converter) kopsKubelet(section place, spec *field) {
+	c.managedKubelet(section, spec)
 	for _, f := range spec.entries() {
 		if !c.kubeletField(section, f, f.key, kopsKubeletValue(f)) {
 			c.kopsFlag(kubelet(section), f)
@@ -66,7 +83,7 @@ func kopsKubeletValue(f *field) any {
 		}
 	case "featureGates":
 		for _, gate := range f.entries() {
-			pairs[gate.key] = strings.EqualFold(gate.String(), "true")
+			pairs[gate.key] = strings.EqualFold(gate.flagValue(), "true")
 		}
 	case "kubeReserved", "systemReserved":
 		for _, resource := range f.entries() {

@@ -114,9 +114,16 @@ func (p *parser) unwrap(root *field) (all []*field, err error) {
 
 var kinds = map[string]kind{"!!null": null, "!!bool": boolean, "!!int": number, "!!float": number}
 
+// oldBoolean matches the further booleans of YAML 1.1, which all three tools read.
+var oldBoolean = regexp.MustCompile(`^([yYnN]|[yY]es|YES|[nN]o|NO|[oO]n|ON|[oO]ff|OFF)$`)
+
 func (p *parser) field(node *yaml.Node, depth int) (*field, error) {
 	if p.values++; p.values > maxValues || depth > maxDepth {
 		return nil, fmt.Errorf("line %d: more than %d values, or %d levels: is it the right file?", node.Line, maxValues, maxDepth)
+	}
+
+	if node.Kind == yaml.ScalarNode && node.Style == 0 && oldBoolean.MatchString(node.Value) {
+		return &field{kind: boolean, text: node.Value}, nil
 	}
 
 	switch node.Kind {

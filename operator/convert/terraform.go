@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"rekindle/agent/human"
 )
 
 // terraform holds the variables of terraform/variables.tf.
@@ -44,6 +47,17 @@ type group struct {
 	TargetGroups   []string          `json:"target_group_arns,omitempty"`
 	Labels         map[string]string `json:"labels,omitempty"`
 	Taints         []taint           `json:"taints,omitempty"`
+
+	PublicIP        *bool  `json:"public_ip,omitempty"`
+	Monitoring      *bool  `json:"detailed_monitoring,omitempty"`
+	Autoscaled      *bool  `json:"autoscaled,omitempty"`
+	IOPS            *int   `json:"volume_iops,omitempty"`
+	Throughput      *int   `json:"volume_throughput,omitempty"`
+	VolumeKey       string `json:"volume_kms_key_arn,omitempty"`
+	OnDemandBase    *int   `json:"on_demand_base,omitempty"`
+	OnDemandPercent *int   `json:"on_demand_percent,omitempty"`
+	SpotPrice       string `json:"spot_max_price,omitempty"`
+	SpotStrategy    string `json:"spot_strategy,omitempty"`
 }
 
 type taint struct {
@@ -57,11 +71,6 @@ func newTerraform() terraform {
 }
 
 func (t *terraform) render() ([]byte, error) {
-	for _, pool := range t.Pools {
-		if pool.Max != nil && (pool.Min == nil && *pool.Max < 1 || pool.Min != nil && *pool.Max < *pool.Min) {
-			pool.Min = pool.Max
-		}
-	}
 	data, err := json.MarshalIndent(t, "", "  ")
 	return append(data, '\n'), err
 }
@@ -113,6 +122,14 @@ func (c *converter) countVariable(f *field, name string) *int {
 	return &n
 }
 
+func (c *converter) switchVariable(f *field, name string) *bool {
+	if !f.isTrue() && !f.isFalse() {
+		return nil
+	}
+	c.variable(f, name)
+	return new(f.isTrue())
+}
+
 func (c *converter) listVariable(f *field, name string, into *[]string) {
 	if c.usable(f) {
 		*into = append(*into, slices.DeleteFunc(f.texts(), func(item string) bool { return slices.Contains(*into, item) })...)
@@ -124,13 +141,22 @@ func (c *converter) listVariable(f *field, name string, into *[]string) {
 const smallestVolume = 40
 
 func (c *converter) volume(f *field, g *group, name string) {
+	if size, ok := f.count(); ok && size < smallestVolume {
+		c.person(f, fmt.Sprintf("%s.volume_size is %d, the module's default for a pool and its least for masters", name, smallestVolume))
+	}
 	if size := c.countVariable(f, name+".volume_size"); size != nil {
 		g.Volume = max(g.Volume, *size, smallestVolume)
 	}
 }
 
 // masterCount sets the smallest number of masters that the module accepts and that is at least n, up to five.
-func (c *converter) masterCount(n int) { c.terraform.Masters.Count = new(min(max(n, 1)|1, 5)) }
+func (c *converter) masterCount(n int) {
+	count := min(max(n, 1)|1, 5)
+	c.terraform.Masters.Count = &count
+	if count != n {
+		c.todo("Terraform", fmt.Sprintf("masters.count is %d instead of %d, because the module runs 1, 3 or 5", count, n))
+	}
+}
 
 var tagKey = regexp.MustCompile(`^[0-9A-Za-z_+=,.@:-]+$`)
 
@@ -189,12 +215,41 @@ func (c *converter) taints(f *field, g *group, name string) {
 	}
 }
 
+var eniPods = at("node.eniPods")
+
+// fitSizes lowers each minimum that is above its maximum. The module's default minimum is 1.
+func (c *converter) fitSizes() {
+	for _, name := range slices.Sorted(maps.Keys(c.terraform.Pools)) {
+		if pool := c.terraform.Pools[name]; pool.Max != nil && *pool.Max < *cmp.Or(pool.Min, new(1)) {
+			pool.Min = pool.Max
+			c.todo("Terraform", "pools."+name+".min_size is lowered to its max_size: check both")
+		}
+	}
+}
+
+// nameUntyped lists the groups that would get the module's instance type.
+func (c *converter) nameUntyped() {
+	names := []string{human.When(c.terraform.Masters.Type == "", "masters")}
+	for _, name := range slices.Sorted(maps.Keys(c.terraform.Pools)) {
+		names = append(names, human.When(len(c.terraform.Pools[name].Types) == 0, "pools."+name))
+	}
+	if list := human.Join(", ", names...); list != "" {
+		c.todo("Terraform", "set the instance types of "+list+": the input has none")
+	}
+}
+
 // infrastructure names the variables that the input has not given. beside is set if the new nodes will run beside the old ones.
 func (c *converter) infrastructure(beside bool) {
 	t := &c.terraform
 	if t.VPC == "" || len(t.Subnets) == 0 {
 		c.todo("Terraform", "set vpc_id and subnet_ids: the input does not have their IDs")
 	}
+	c.fitSizes()
+	c.nameUntyped()
+	c.nameOwnDefaults()
+	c.todo("AMI", fmt.Sprintf("new nodes have nothing of the old image, and no SSH key. After `rekindle publish`, build theirs: "+
+		"packer/build.sh %s -var instance_profile=%s-minion -var subnet_id=SUBNET%s",
+		cmp.Or(c.options.Store, "$STORE"), t.Name, human.When(c.valueAt(eniPods) == true, " -var eni_pods=true")))
 	if !beside {
 		return
 	}

@@ -27,6 +27,9 @@ func (c *converter) kubernetesVersion(f *field, tool string) (minor uint) {
 	case v.Minor() > config.NewestMinor:
 		c.person(f, fmt.Sprintf("this release knows Kubernetes up to 1.%d: use a newer one", config.NewestMinor))
 	default:
+		if strings.TrimPrefix(f.String(), "v") != v.String() {
+			c.person(f, "it names a pre-release or a build of its own, and kubernetes.version has that release: check it")
+		}
 		c.set(f, p, fmt.Sprintf("1.%d.%d", v.Minor(), v.Patch()))
 		c.imply(p, fmt.Sprintf("1.%d.%d", v.Minor(), v.Patch()))
 		return v.Minor()

@@ -13,8 +13,13 @@ import (
 // fileFlag matches the names of flags whose value is a file.
 var fileFlag = regexp.MustCompile(`(file|config)$|^(audit-log-path|kubelet-client-(key|certificate)|kubelet-certificate-authority)$`)
 
-// NamesFile reports whether a flag's value is a file.
-func NamesFile(flag string) bool { return fileFlag.MatchString(flag) }
+// otherPathFlag matches those whose value is a directory, a socket, or several files.
+var otherPathFlag = regexp.MustCompile(`^(tls-sni-cert-key|cert-dir|flex-volume-plugin-dir|service-account-signing-endpoint)$|filepath`)
+
+// NamesFile reports whether a flag's value is a path on the node.
+func NamesFile(flag string) bool {
+	return fileFlag.MatchString(flag) || otherPathFlag.MatchString(flag)
+}
 
 // pod checks a component's static pod as it is rendered, whichever template and patches have made it.
 func (l *linter) pod(c component) {

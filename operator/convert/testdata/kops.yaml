@@ -16,7 +16,7 @@ spec:
     registryMirrors: {docker.io: ["https://mirror.example.com"]}
   encryptionConfig: true
   etcdClusters:
-  - {name: main, version: 3.6.12, etcdMembers: [{name: a, instanceGroup: control-plane-a}]}
+  - {name: main, version: 3.6.12, cpuRequest: 200m, manager: {backupRetentionDays: 365}, etcdMembers: [{name: a, instanceGroup: control-plane-a}]}
   - {name: events, etcdMembers: [{name: a, instanceGroup: control-plane-a}]}
   - {name: cilium, etcdMembers: [{name: a, instanceGroup: control-plane-a}]}
   fileAssets:
@@ -26,14 +26,19 @@ spec:
   kubeAPIServer:
     auditPolicyFile: /srv/kubernetes/audit.yaml
     enableAdmissionPlugins: [NodeRestriction, AlwaysPullImages]
+    allowPrivileged: true
+    bindAddress: 0.0.0.0
+    image: registry.k8s.io/kube-apiserver:v1.35.2
     maxRequestsInflight: many
     oidcIssuerURL: https://login.example.com
     oidcClientID: shop
-  kubelet: {maxPods: 60, evictionHard: "memory.available<200Mi,nodefs.available<10%", anonymousAuth: false}
+  kubelet: {maxPods: 60, evictionHard: "memory.available<200Mi,nodefs.available<10%", anonymousAuth: false, shutdownGracePeriod: 0s,
+    shutdownGracePeriodCriticalPods: 0s, resolvConf: /etc/resolv.conf, cgroupDriver: systemd}
+  nodeTerminationHandler: {enabled: true, enableRebalanceDraining: true, taintNode: false}
   kubernetesApiAccess: [10.0.0.0/8]
   kubernetesVersion: v1.35.2
   networkID: vpc-0a
-  networking: {cilium: {enableNodePort: true}}
+  networking: {cilium: {enableNodePort: true, ipam: eni}}
   nonMasqueradeCIDR: 100.64.0.0/10
   subnets:
   - {name: a, id: subnet-0a, type: Private, zone: eu-central-1a}
@@ -54,7 +59,25 @@ spec:
   maxSize: 20
   subnets: [a]
   rootVolumeSize: 128
-  mixedInstancesPolicy: {instances: [m5.xlarge, r5.xlarge], onDemandAboveBase: 0}
+  mixedInstancesPolicy: {instances: [m5.xlarge, r5.xlarge], onDemandBase: 1, onDemandAboveBase: 20}
+  maxPrice: "0.2"
   nodeLabels: {example.com/pool: batch}
   taints: ["example.com/batch=true:NoSchedule"]
   kubelet: {maxPods: 30}
+---
+apiVersion: kops.k8s.io/v1alpha2
+kind: InstanceGroup
+metadata: {name: edge}
+spec:
+  role: Node
+  manager: CloudGroup
+  machineType: m5.large
+  maxSize: 5
+  autoscale: no
+  subnets: [utility-a]
+  rootVolumeType: gp3
+  rootVolumeIops: 4000
+  rootVolumeThroughput: 250
+  detailedInstanceMonitoring: true
+  instanceMetadata: {httpTokens: required}
+  hooks: [{name: tune, disabled: true}, {manifest: ExecStart=/bin/true}]

@@ -20,6 +20,8 @@ items:
         - {name: service-account-issuer, value: "https://old.example.com"}
         - {name: encryption-provider-config, value: /etc/kubernetes/enc.yaml}
         - {name: cloud-provider, value: external}
+        - {name: client-ca-file, value: /etc/kubernetes/pki/ca.crt}
+        - {name: tls-sni-cert-key, value: "/etc/sni/a.crt,/etc/sni/a.key"}
         - {name: token-auth-file, value: /etc/kubernetes/tokens.csv}
 - apiVersion: v1
   kind: ConfigMap
@@ -28,6 +30,8 @@ items:
     kubelet: |
       apiVersion: kubelet.config.k8s.io/v1beta1
       kind: KubeletConfiguration
+      authentication: {anonymous: {enabled: false}, webhook: {cacheTTL: 0s, enabled: true}}
+      containerRuntimeEndpoint: ""
       cgroupDriver: systemd
       clusterDNS: [10.96.0.10]
       maxPods: 200
