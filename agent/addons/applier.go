@@ -111,6 +111,9 @@ func (a *Applier) applyAddons(ctx context.Context, client *kube.Client) {
 		if ctx.Err() != nil {
 			return
 		}
+		for i := range report {
+			report[i].Publication = stable.Objects.Publication().ID
+		}
 		var again <-chan time.Time
 		if a.recordRound(report, err) {
 			failures = 0

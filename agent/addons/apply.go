@@ -3,6 +3,7 @@ package addons
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -125,8 +126,14 @@ func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err
 		return nil, err
 	}
 	for _, o := range ready {
-		err := r.applyOne(ctx, o)
+		apply := r.applyOne
+		if o.isJob() {
+			apply = r.applyJob
+		}
+		err := apply(ctx, o)
 		switch {
+		case errors.Is(err, errOvertaken):
+			return nil, err
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case apierrors.IsNotFound(err): // the namespace is missing, or the kind was removed

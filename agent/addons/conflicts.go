@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -12,19 +13,25 @@ import (
 )
 
 // yield removes from o the conflicting fields that other managers may keep, and returns their names. These are the replica count, if an
-// autoscaler or `kubectl scale` set it, and any field of a built-in add-on, because operators edit CoreDNS in the cluster.
+// autoscaler or `kubectl scale` set it; a blank that a controller has filled in; and any field of a built-in add-on, because operators edit
+// CoreDNS in the cluster.
 func yield(o *unstructured.Unstructured, conflict error, builtin bool) (fields []string, err error) {
 	var status apierrors.APIStatus
 	if !errors.As(conflict, &status) || status.Status().Details == nil {
 		return nil, conflict
 	}
 	for _, cause := range status.Status().Details.Causes {
-		if cause.Type != metav1.CauseTypeFieldManagerConflict || !builtin && !belongsToOthers(cause) {
+		parent, name := locate(o.Object, cause.Field)
+		filledIn := parent != nil && isBlank(parent[name]) && !byTool.MatchString(cause.Message)
+		yields := builtin || filledIn || belongsToOthers(cause)
+		if cause.Type != metav1.CauseTypeFieldManagerConflict || !yields {
 			continue
 		}
-		if !drop(o.Object, cause.Field) && builtin {
+		if parent == nil && builtin {
 			return nil, conflict
 		}
+
+		delete(parent, name)
 		who := strings.TrimPrefix(cause.Message, "conflict with ")
 		fields = append(fields, fmt.Sprintf("%s (%s)", cause.Field, who))
 	}
@@ -34,6 +41,20 @@ func yield(o *unstructured.Unstructured, conflict error, builtin bool) (fields [
 	return fields, nil
 }
 
+// byTool matches a conflict with a person's tool, or with one that has installed the add-on before.
+var byTool = regexp.MustCompile(`^conflict with "(kubectl|helm|kops|kubeadm|k9s|before-first-apply)`)
+
+// isBlank reports whether a value only holds a place. Kubebuilder's caBundle is a line break in base64.
+func isBlank(value any) bool {
+	switch value := value.(type) {
+	case string:
+		return value == "" || value == "Cg=="
+	case []any:
+		return len(value) == 0
+	}
+	return value == nil
+}
+
 // belongsToOthers reports whether a field of any add-on is another manager's to set. Istio ships its webhook with failurePolicy Ignore,
 // and istiod changes that once it answers.
 func belongsToOthers(cause metav1.StatusCause) bool {
@@ -41,29 +62,28 @@ func belongsToOthers(cause metav1.StatusCause) bool {
 	return byIstio || strings.Contains(cause.Message, `with subresource "scale"`)
 }
 
-// drop removes the field at a path as the API server writes it: `.spec.template.spec.containers[name="coredns"].image`. It
-// reports whether the field was there. Names may have dots in them, so the path is compared rather than split.
-func drop(value any, path string) bool {
+// locate finds the field at a path as the API server writes it: `.spec.template.spec.containers[name="coredns"].image`. parent is nil
+// if there is none. Names may have dots in them, so the path is compared rather than split.
+func locate(value any, path string) (parent map[string]any, name string) {
 	switch value := value.(type) {
 	case map[string]any:
-		for name, below := range value {
-			rest, ok := strings.CutPrefix(path, "."+name)
+		for key, below := range value {
+			rest, ok := strings.CutPrefix(path, "."+key)
 			if ok && rest == "" {
-				delete(value, name)
-				return true
+				return value, key
 			}
-			if ok && (rest[0] == '.' || rest[0] == '[') && drop(below, rest) {
-				return true
+			if ok && parent == nil && strings.ContainsAny(rest[:1], ".[") {
+				parent, name = locate(below, rest)
 			}
 		}
 	case []any:
 		for _, item := range value {
-			if rest, ok := strings.CutPrefix(path, keyOf(item, path)); ok && rest != path && drop(item, rest) {
-				return true
+			if rest, ok := strings.CutPrefix(path, keyOf(item, path)); ok && rest != path && parent == nil {
+				parent, name = locate(item, rest)
 			}
 		}
 	}
-	return false
+	return parent, name
 }
 
 // keyOf returns the prefix that path would have if it selected this list item, using the same key fields as path.

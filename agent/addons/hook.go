@@ -113,24 +113,24 @@ func (r *round) liveObject(ctx context.Context, o *object) (*unstructured.Unstru
 // outcome returns nil once a hook has succeeded.
 func outcome(o *object, live *unstructured.Unstructured) error {
 	phase, _, _ := unstructured.NestedString(live.Object, "status", "phase")
-	conditions, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions")
 	created := live.GetCreationTimestamp()
-	has := func(name string) bool {
-		return slices.ContainsFunc(conditions, func(item any) bool {
-			condition, _ := item.(map[string]any)
-			return condition["type"] == name && condition["status"] == "True"
-		})
-	}
-
 	switch {
-	case !o.runs(), phase == "Succeeded", has("Complete"):
+	case !o.runs(), phase == "Succeeded", hasCondition(live, "Complete"):
 		return nil
-	case phase == "Failed", has("Failed"):
+	case phase == "Failed", hasCondition(live, "Failed"):
 		return errors.New("it has failed: read its log, then delete it to run it again, or publish a corrected file")
 	case !created.IsZero() && time.Since(created.Time) > hookPatience:
 		return fmt.Errorf("it has not ended after %s, and the file waits for it: see `kubectl describe`", hookPatience)
 	}
 	return fmt.Errorf("it %w", errRunning)
+}
+
+func hasCondition(live *unstructured.Unstructured, name string) bool {
+	conditions, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions")
+	return slices.ContainsFunc(conditions, func(item any) bool {
+		condition, _ := item.(map[string]any)
+		return condition["type"] == name && condition["status"] == "True"
+	})
 }
 
 // cleanUp deletes the hooks that ask for it with hook-succeeded or with a time to live. Objects that hold data stay.

@@ -29,6 +29,7 @@ const (
 	objectsKey    = "objects"
 	heldKey       = "held"
 	releasesKey   = "releases"
+	jobsKey       = "jobs"
 	builtinPrefix = "builtin."
 )
 
@@ -74,6 +75,7 @@ type inventory struct {
 	client          *kube.Client
 	entries         map[identity]entry
 	releases        map[string]progress // by file
+	jobs            map[identity]string // the digest with which each Job was last applied
 	builtin         map[string]string   // by add-on
 	held            *string             // see hold; nil: not decided
 	resourceVersion string              // empty until the ConfigMap exists
@@ -82,7 +84,8 @@ type inventory struct {
 
 // loadInventory reads the inventory. A missing one is empty: applied objects are tracked again as long as a file still defines them.
 func loadInventory(ctx context.Context, client *kube.Client) (*inventory, error) {
-	i := &inventory{client: client, entries: map[identity]entry{}, releases: map[string]progress{}, builtin: map[string]string{}}
+	i := &inventory{client: client, entries: map[identity]entry{}, releases: map[string]progress{}, builtin: map[string]string{},
+		jobs: map[identity]string{}}
 	configMap, err := kube.Get[corev1.ConfigMap](ctx, client, kube.ConfigMaps, Namespace, Inventory)
 	if apierrors.IsNotFound(err) {
 		return i, nil
@@ -99,6 +102,12 @@ func loadInventory(ctx context.Context, client *kube.Client) (*inventory, error)
 	for line := range strings.Lines(configMap.Data[releasesKey]) {
 		if file, p, ok := parseProgress(strings.TrimSpace(line)); ok {
 			i.releases[file] = p
+		}
+	}
+	for line := range strings.Lines(configMap.Data[jobsKey]) {
+		digest, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if e, ok := parseEntry(rest); ok {
+			i.jobs[e.identity()] = digest
 		}
 	}
 	if held, ok := configMap.Data[heldKey]; ok {
@@ -124,14 +133,21 @@ func (i *inventory) find(o *object) (entry, bool) {
 }
 
 func (i *inventory) data() map[string]string {
-	var lines []string
-	for _, e := range i.entries {
+	var lines, jobs []string
+	for id, e := range i.entries {
+		if i.jobs[id] != "" {
+			jobs = append(jobs, i.jobs[id]+" "+e.line()+"\n")
+		}
 		lines = append(lines, e.line()+"\n")
 	}
 	slices.Sort(lines)
 	data := map[string]string{objectsKey: strings.Join(lines, "")}
 	for _, file := range slices.Sorted(maps.Keys(i.releases)) {
 		data[releasesKey] += i.releases[file].line(file) + "\n"
+	}
+	if len(jobs) > 0 {
+		slices.Sort(jobs)
+		data[jobsKey] = strings.Join(jobs, "")
 	}
 	if i.held != nil {
 		data[heldKey] = *i.held

@@ -145,6 +145,9 @@ func (b Bulletin) subject() string {
 	for _, w := range s.Warnings {
 		parts = append(parts, w.Reason)
 	}
+	for _, a := range s.Addons {
+		parts = append(parts, a.Publication, a.State)
+	}
 	for _, e := range s.Etcd {
 		parts = append(parts, e.Leads)
 	}

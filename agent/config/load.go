@@ -14,9 +14,10 @@ type Layer struct {
 	Name string
 	Data []byte
 
-	file string     // the file that positions refer to, if not Name
-	skip int        // lines of file before Data
-	root *yaml.Node // parsed already: KEY=VALUE lines
+	file  string     // the file that positions refer to, if not Name
+	skip  int        // lines of file before Data
+	root  *yaml.Node // parsed already: KEY=VALUE lines, or by ByPool
+	lines *source    // of Data, if ByPool has split it
 }
 
 // origin is where a value was set.

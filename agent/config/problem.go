@@ -138,6 +138,9 @@ type source struct {
 }
 
 func newSource(l Layer) *source {
+	if l.lines != nil {
+		return l.lines
+	}
 	s := &source{file: cmp.Or(l.file, l.Name), skip: l.skip}
 	text := strings.ReplaceAll(string(l.Data), "\r\n", "\n")
 	s.hasSecret = secretKind(text) != ""

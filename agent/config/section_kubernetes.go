@@ -8,11 +8,11 @@ import (
 
 // The Kubernetes versions that the built-in roles are written and tested for. This is the only list of them.
 //
-// To add a minor: change these, regenerate agent/plan/flags.txt (see flaggen) and operator/lint/flags.txt (see flags.sh),
-// and review agent/plan/check_version.go and coreDNSVersion.
+// To add a minor: change these, regenerate agent/plan/flags.txt (see flaggen), operator/lint/flags.txt (see flags.sh)
+// and operator/served/kinds.txt (see kinds.sh), and review agent/plan/check_version.go and coreDNSVersion.
 const (
 	OldestMinor, NewestMinor = 34, 37
-	// ExampleVersion is a release of NewestMinor, for messages and for offline checks of files that set no version.
+	// ExampleVersion is a release of NewestMinor, for messages, new directories, and drafts that no node could boot from.
 	ExampleVersion = "1.37.2"
 )
 

@@ -19,7 +19,7 @@ const maxLayer = 1 << 20
 func (s *source) parse(data []byte) (*yaml.Node, Problems) {
 	if len(data) > maxLayer {
 		return nil, Problems{s.at(0, 0, Problem{Message: "larger than 1 MiB",
-			Remedy: "publish large files in the store and name them with `from:`"})}
+			Remedy: "move large files to roles/ROLE/rootfs/ in the cluster's directory"})}
 	}
 	data, bad := s.text(data)
 	if bad != nil {

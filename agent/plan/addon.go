@@ -10,6 +10,12 @@ import (
 // unit, and %%host%% in Datadog's annotations.
 var placeholder = regexp.MustCompile(`%%[A-Z][A-Z0-9_]{2,}%%`)
 
+// KeepLine, anywhere in an add-on, keeps all its placeholders as text.
+const KeepLine = "# rekindle/placeholders: keep"
+
+// KeepsPlaceholders reports whether an add-on has the KeepLine.
+func KeepsPlaceholders(text string) bool { return strings.Contains(text, KeepLine) }
+
 // Addons renders the store's add-ons for one master.
 type Addons struct{ m *maker }
 
@@ -32,7 +38,7 @@ func (a Addons) Render(name, text string) (string, error) {
 			return "", err
 		}
 	}
-	if !strings.Contains(text, "%%") {
+	if !strings.Contains(text, "%%") || KeepsPlaceholders(text) {
 		return text, nil
 	}
 

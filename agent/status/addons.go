@@ -10,6 +10,8 @@ type Addon struct {
 	State   string `json:"state"`            // see below
 	Error   string `json:"error,omitempty"`  // with file, line and the API server's message
 	Note    string `json:"note,omitempty"`   // deliberate differences from the file
+
+	Publication string `json:"publication,omitempty"` // the ID of the one that the round applied
 }
 
 // The states of an add-on's file.

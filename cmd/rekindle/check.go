@@ -20,6 +20,7 @@ type checkFlags struct {
 	role, roles, node string
 	configs, arches   []string
 	facts             facts.Facts
+	noPrograms        bool
 }
 
 func checkCommand() *cobra.Command {
@@ -46,6 +47,7 @@ the add-ons, and the programs and images. Exits with 2 when something is bad. "-
 	set.StringVar(&flags.node, "facts", "", "`file` with the output of \"rekindle facts\" on the node to render for (default: an example node)")
 	set.StringArrayVar(&flags.configs, "config", nil, "for a DIR: file that overrides cluster.yaml, such as user-data; repeatable")
 	set.StringSliceVar(&flags.arches, "arch", nil, "for a DIR: architectures of the nodes (default: those that it has a kubelet for)")
+	set.BoolVar(&flags.noPrograms, "no-programs", false, "for a DIR: do not look for programs and images, as in a pull request")
 	return command
 }
 

@@ -32,7 +32,7 @@ func (f *checkFlags) checkDirectory(ctx context.Context, stdin io.Reader, stdout
 		d.Facts = &f.facts
 	}
 
-	report := check.Directory(d, check.Options{Role: f.role, Arches: f.arches})
+	report := check.Directory(d, check.Options{Role: f.role, Arches: f.arches, NoPrograms: f.noPrograms})
 	report.Print(stdout)
 	if n := report.Errors(); n > 0 {
 		fmt.Fprintf(stdout, "%s: %s\n", dir, human.Count(n, "error", "errors"))

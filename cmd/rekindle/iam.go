@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/config"
+	"rekindle/operator/directory"
 	"rekindle/operator/iam"
 	"rekindle/operator/offline"
 )
@@ -27,7 +29,7 @@ var roleARN = regexp.MustCompile(`^arn:aws[a-z-]*:iam::[0-9]{12}:role/[A-Za-z0-9
 func iamCommand() *cobra.Command {
 	var flags iamFlags
 	command := &cobra.Command{
-		Use:   "iam FILE...",
+		Use:   "iam DIR|FILE...",
 		Short: "print the least-privilege IAM policy for a role and a configuration",
 		Long: `Reads cluster.yaml and, after it, the group's user-data, and prints what its instances may do in AWS: what this configuration needs, and
 nothing else. It works offline. "-" reads standard input.`,
@@ -62,6 +64,13 @@ func (f *iamFlags) policy(c *cobra.Command, files []string) (policy iam.Policy, 
 	if f.partition != "" && !regexp.MustCompile(`^aws(-[a-z]+)*$`).MatchString(f.partition) {
 		return policy, fmt.Errorf("--partition %q: write aws, aws-cn or aws-us-gov", f.partition)
 	}
+	if dir := files[0]; isDirectory(dir) {
+		files[0] = filepath.Join(dir, directory.ClusterFile)
+		if roles := filepath.Join(dir, directory.RolesDir); isDirectory(roles) {
+			f.roles = cmp.Or(f.roles, roles)
+		}
+	}
+
 	in := offline.Files{Facts: offline.Example(), Role: cmp.Or(f.role, "master")}
 	if in.Overlay, err = directoryOf("--roles", f.roles); err != nil {
 		return policy, err

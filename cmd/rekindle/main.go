@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/human"
 	"rekindle/agent/log"
 	"rekindle/agent/pki"
 	"rekindle/operator/access"
@@ -138,14 +139,24 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	flags.StringVar(&shared.root, "root", "/", "root of the node's file system; with a directory, the node is simulated below it")
 	flags.Var(&shared.format, "log-format", "text or json (default: the journal, or text on a terminal)")
 	flags.BoolVarP(&shared.verbose, "verbose", "v", false, "also log debug messages")
-	command.AddCommand(
-		planCommand(shared), checkCommand(), statusCommand(shared), timelineCommand(shared), mirrorCommand(), publishCommand(shared),
-		pruneCommand(shared), pkiCommand(shared), kubeconfigCommand(shared), iamCommand(), etcdCommand(shared), gossipCommand(shared),
-		moveCommand(shared), rolloutCommand(shared), supportCommand(shared), doctorCommand(shared), initCommand(), convertCommand(shared),
-		historyCommand(shared), undeleteCommand(shared), schemaCommand(), versionCommand(),
-	)
-	command.AddCommand(nodeCommands(shared)...)
+	addGroup(command, "Describe a cluster (start with init, then mirror, check and publish):",
+		initCommand(), convertCommand(shared), mirrorCommand(), checkCommand(), planCommand(shared), renderCommand(), iamCommand(),
+		publishCommand(shared), schemaCommand())
+	addGroup(command, "Operate it:",
+		statusCommand(shared), rolloutCommand(shared), kubeconfigCommand(shared), doctorCommand(shared), supportCommand(shared),
+		historyCommand(shared), undeleteCommand(shared), etcdCommand(shared), pkiCommand(shared), gossipCommand(shared),
+		moveCommand(shared), pruneCommand(shared))
+	addGroup(command, "On a node:", append(nodeCommands(shared), timelineCommand(shared))...)
+	command.AddCommand(versionCommand())
 	return strict(withAnyStore(command))
+}
+
+func addGroup(to *cobra.Command, title string, commands ...*cobra.Command) {
+	to.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, c := range commands {
+		c.GroupID = title
+	}
+	to.AddCommand(commands...)
 }
 
 // usageError reports a bad command line.
@@ -161,7 +172,7 @@ func strict(command *cobra.Command) *cobra.Command {
 	}
 	command.Args = func(c *cobra.Command, args []string) error {
 		if err := check(c, args); err != nil {
-			return usageError(c, withSuggestion(c, args, err))
+			return usageError(c, withSuggestion(c, args, withUsage(c, err)))
 		}
 		return nil
 	}
@@ -172,6 +183,15 @@ func strict(command *cobra.Command) *cobra.Command {
 		strict(below)
 	}
 	return command
+}
+
+// withUsage replaces Cobra's count of the arguments with their names.
+func withUsage(c *cobra.Command, err error) error {
+	if !strings.Contains(err.Error(), " arg(s)") {
+		return err
+	}
+	store := human.When(strings.Contains(c.Use, " STORE") && c.Flag("store") != nil, ", with STORE as s3://BUCKET/PREFIX or in $"+storeVariable)
+	return fmt.Errorf("write `%s %s`%s", c.Parent().CommandPath(), c.Use, store)
 }
 
 // withSuggestion adds the subcommands that a misspelt one is close to.

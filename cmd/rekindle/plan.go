@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,7 +23,7 @@ import (
 type planFlags struct {
 	configs                              []string
 	node, role, roles, manifest, factsTo string
-	dir, diff                            string
+	dir, diff, pool                      string
 	units                                string
 }
 
@@ -50,6 +52,7 @@ func planCommand(shared *globalFlags) *cobra.Command {
 	set.StringArrayVar(&flags.configs, "config", nil, "user-data or cluster.yaml; if repeated, later files override earlier ones")
 	set.StringVar(&flags.node, "facts", "", "`file` with the output of \"rekindle facts\" (default: this node, or an example if files are given)")
 	set.StringVar(&flags.role, "role", "", "role to use instead of the one in the instance's tags")
+	set.StringVar(&flags.pool, "pool", "", "for a DIR: the node's pool")
 	set.StringVar(&flags.roles, "roles", "", "overlay directory, laid out like roles/ in the store")
 	set.StringVar(&flags.manifest, "manifest", "", "the store's manifest.json, for digests")
 	set.StringVar(&flags.factsTo, "facts-out", "", "write the facts that the plan was made from to this file")
@@ -70,6 +73,9 @@ func (f *planFlags) takeArguments(args []string) error {
 		default:
 			return fmt.Errorf("%s is not a directory", arg)
 		}
+	}
+	if f.pool != "" && f.dir == "" {
+		return errors.New("--pool needs the cluster's directory")
 	}
 	return nil
 }
@@ -140,7 +146,10 @@ func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, observed f
 		d.Facts = &observed
 	}
 
-	in, err := d.Input(directory.Kind{Role: f.role, Arch: observed.Machine.Arch})
+	if pools := d.Config("", "").Sections.Pools; f.pool != "" && !slices.Contains(pools, f.pool) {
+		return nil, planError(fmt.Errorf("--pool %s: the pools in %s are: %s", f.pool, f.dir, cmp.Or(strings.Join(pools, ", "), "none")))
+	}
+	in, err := d.Input(directory.Kind{Role: f.role, Pool: f.pool, Arch: observed.Machine.Arch})
 	if err != nil {
 		return nil, planError(err)
 	}

@@ -69,6 +69,9 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	known.Newest.Overrides = next.Overrides
 
 	objections, changes := known.Objections(next), preview.Compare(known.Newest, next)
+	if newest.Serial == 0 {
+		changes.Addons = append(changes.Addons, preview.NewlyFilled(known.Newest, next)...)
+	}
 	if newest.ID != "" || f.dryRun {
 		changes.Print(out, f.dryRun)
 	}

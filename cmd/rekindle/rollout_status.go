@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/rollout"
 	"rekindle/agent/rollout/admin"
 	"rekindle/agent/store"
+	"rekindle/operator/overview"
 )
 
 // rolloutPoll is the pause between two looks at the store. Each look costs three requests.
@@ -24,7 +25,7 @@ const rolloutPoll = 2 * time.Second
 var rolloutExitCodes = map[string]int{admin.Done: 0, admin.Failed: exitFailed, admin.Pending: exitNotYet}
 
 func rolloutStatusCommand(flags *rolloutFlags) *cobra.Command {
-	var wait bool
+	var wait, addons bool
 	var timeout time.Duration
 	var format output
 	command := &cobra.Command{
@@ -36,12 +37,20 @@ func rolloutStatusCommand(flags *rolloutFlags) *cobra.Command {
 	}
 	flags.run = func(c *cobra.Command, _ []string) (err error) {
 		var state admin.State
+		var watch overview.AddonWatch
+		if wait {
+			watch.Patience = overview.AddonPatience
+		}
 		look := func(ctx context.Context) (admin.Summary, error) {
 			read, err := flags.read(ctx)
 			if err == nil {
 				state = read
 			}
-			return read.Summarise(time.Now()), err
+			s := read.Summarise(time.Now())
+			if err == nil && addons {
+				err = watch.Judge(ctx, read, &s)
+			}
+			return s, err
 		}
 
 		var s admin.Summary
@@ -59,6 +68,7 @@ func rolloutStatusCommand(flags *rolloutFlags) *cobra.Command {
 		return format.print(out, s, func() { printRollout(out, s, flags.at.Store, time.Now()) }, rolloutExitCodes[s.Result])
 	}
 	command.Flags().BoolVar(&wait, "wait", false, "wait until the roll-out is done or has failed")
+	command.Flags().BoolVar(&addons, "addons", false, "the roll-out is done only when its add-ons are applied too")
 	command.Flags().DurationVar(&timeout, "timeout", 30*time.Minute, "how long to wait")
 	format.add(command)
 	return command

@@ -3,9 +3,7 @@ package check
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,30 +11,27 @@ import (
 	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
 	"rekindle/agent/human"
-	"rekindle/agent/plan"
 	"rekindle/operator/imageref"
 	"rekindle/operator/offline"
 )
 
-// manifestLike matches the names of files that are probably meant to be applied.
-var manifestLike = regexp.MustCompile(`(?i)^[^.].*\.(ya?ml|json|tgz)($|\.)`)
-
 // addons reads the add-ons as a master does, one file at a time.
 func (c *checker) addons() {
 	for _, name := range c.Below(addons.StoreDir) {
-		if !objects.IsManifest(name) && manifestLike.MatchString(path.Base(name)) {
+		if !objects.IsManifest(name) && !notes.MatchString(path.Base(name)) {
 			c.add(Finding{Problem: config.Problem{File: c.Place(name), Message: "is not applied", Warning: true,
 				Remedy: "end its name in .yaml, .yml or .json; put a values.yaml beside a chart"}})
 		}
 	}
 
 	read, defined := c.AddonReader(c.arches[0]), map[string]string{}
-	mode := c.Config("", "").Readable.Network.Mode
+	mode, api := c.Config("", "").Readable.Network.Mode, c.API()
 	for _, name := range c.Addons() {
 		text, err := read(name)
 		var all []objects.Object
-		if err == nil && c.filled(name, text) {
+		if err == nil {
 			all, err = objects.Read(c.Place(name), []byte(text))
+			c.misread(name, text, all)
 		}
 		if err != nil {
 			for _, one := range offline.Unjoin(err) {
@@ -45,6 +40,7 @@ func (c *checker) addons() {
 		}
 
 		for _, o := range all {
+			c.refused(o, api)
 			c.object(o, defined, mode)
 		}
 		refs := imageref.In(all)
@@ -52,20 +48,6 @@ func (c *checker) addons() {
 			c.images[arch] = append(c.images[arch], refs...)
 		}
 	}
-}
-
-// filled reports the placeholders that are left in a rendered add-on, and whether there is none.
-func (c *checker) filled(name, text string) bool {
-	left := plan.Placeholders(text)
-	if len(left) > 0 { // a variable whose value is its own placeholder keeps that as text
-		env := c.Config("master", "").Readable.Env
-		maps.DeleteFunc(left, func(name string, _ int) bool { return env[name] != "" })
-	}
-	for _, variable := range slices.Sorted(maps.Keys(left)) {
-		c.add(Finding{Problem: config.Problem{File: c.Place(name), Line: left[variable], Column: 1, Message: "%%" + variable + "%% has no value",
-			Remedy: "set env." + variable + " in cluster.yaml, or give the masters' user-data with --config"}})
-	}
-	return len(left) == 0
 }
 
 // object checks one object. defined has the place of each earlier one.

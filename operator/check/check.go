@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"rekindle/agent/addons"
 	"rekindle/agent/config"
 	"rekindle/agent/human"
 	"rekindle/operator/directory"
@@ -34,12 +36,14 @@ type Report struct {
 type Options struct {
 	Role   string
 	Arches []string
+	// NoPrograms leaves out what `rekindle mirror` downloads.
+	NoPrograms bool
 }
 
 // Directory checks everything that can be known without a node.
 func Directory(d *directory.Directory, o Options) Report {
 	c := &checker{Directory: d, seen: map[config.Problem]int{}, images: map[string][]imageref.Ref{}}
-	c.arches = o.Arches
+	c.arches, c.noPrograms, c.used = o.Arches, o.NoPrograms, map[string]bool{}
 	if len(c.arches) == 0 {
 		c.arches = d.Arches()
 	}
@@ -48,10 +52,14 @@ func Directory(d *directory.Directory, o Options) Report {
 	}
 
 	if c.configuration() {
+		c.version()
 		c.nodes(o.Role)
+		c.unusedFiles()
 	}
 	c.addons()
-	c.missingImages()
+	if !o.NoPrograms {
+		c.missingImages()
+	}
 
 	slices.SortStableFunc(c.Findings, func(a, b Finding) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line)) })
 	return c.Report
@@ -60,9 +68,11 @@ func Directory(d *directory.Directory, o Options) Report {
 type checker struct {
 	*directory.Directory
 	Report
-	arches []string
-	seen   map[config.Problem]int    // the place in Findings
-	images map[string][]imageref.Ref // by architecture
+	arches     []string
+	noPrograms bool
+	used       map[string]bool           // the files that some plan names
+	seen       map[config.Problem]int    // the place in Findings
+	images     map[string][]imageref.Ref // by architecture
 }
 
 // add records a finding once, with all kinds of nodes that have it.
@@ -85,12 +95,28 @@ func (c *checker) add(f Finding) {
 func (c *checker) configuration() bool {
 	if !c.Has(directory.ClusterFile) {
 		c.add(Finding{Problem: c.noClusterFile(), Doubtful: len(c.Digests) > 0 && c.misplacedClusterFile() == ""})
+	} else if !c.HasSettings() {
+		c.add(Finding{Problem: config.Problem{File: c.Place(directory.ClusterFile), Message: "has no settings",
+			Remedy: "restore it, or write at least `cluster: NAME`"}, Doubtful: true})
 	}
 	r := c.Config("", "")
 	for _, p := range r.Problems {
 		c.add(Finding{Problem: p})
 	}
 	return r.Config != nil
+}
+
+// version says which Kubernetes the checks assume, if the settings name none. Without a kubelet, missingPrograms has an error.
+func (c *checker) version() {
+	assumed := c.Version()
+	if c.Config("", "").Readable.Kubernetes.Version != "" || assumed == "" && !c.noPrograms {
+		return
+	}
+
+	p := config.Problem{File: c.Place(directory.ClusterFile), Message: "kubernetes.version is not set", Warning: assumed != "",
+		Remedy: "set it, or give the user-data that does with --config"}
+	p.Message += human.When(assumed != "", ", so the checks assume "+assumed+", the directory's oldest kubelet")
+	c.add(Finding{Problem: p})
 }
 
 func (c *checker) noClusterFile() config.Problem {
@@ -137,6 +163,9 @@ func (r Report) Print(w io.Writer) {
 	for _, f := range r.Findings {
 		nodes := r.Nodes(f)
 		fmt.Fprint(w, human.OneLine(f.String()), human.When(nodes != "", " ["+nodes+"]"), "\n", f.Caret())
+	}
+	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Line > 0 && filepath.Base(f.File) == addons.Rendered }) {
+		fmt.Fprintln(w, "`rekindle render DIR FILE` prints a", addons.Rendered)
 	}
 }
 

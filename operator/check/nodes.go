@@ -71,7 +71,7 @@ func (n nodeCheck) run() {
 	p, err := plan.Make(in)
 	if reason, _ := reasons.Of(err); reason == reasons.AssetMissing {
 		in.Manifest = nil // to find the other mistakes too
-		if p, err = plan.Make(in); err == nil {
+		if p, err = plan.Make(in); err == nil && !n.noPrograms {
 			n.missingPrograms(p)
 		}
 	}
@@ -80,6 +80,7 @@ func (n nodeCheck) run() {
 		return
 	}
 	n.inspect(&in.Config, p)
+	n.noteUses(p)
 }
 
 func (n nodeCheck) fail(err error) {
@@ -96,8 +97,9 @@ func isUndefined(message string) bool { return strings.Contains(message, " is no
 func (n nodeCheck) missingPrograms(p *plan.Plan) {
 	versioned := n.settings.Config.Kubernetes.Version != ""
 	programs := n.Below("kubernetes")
-	if len(programs) == 0 {
-		n.report(config.Problem{File: n.Name, Message: "has no kubelet, so no node can boot from it", Remedy: "run `rekindle mirror " + n.Name + "`"}, true)
+	if len(programs) == 0 || !versioned && n.Version() == "" {
+		n.report(config.Problem{File: n.Name, Message: "has no kubelet, so no node can boot from it",
+			Remedy: "run `rekindle mirror " + n.Name + "`; `rekindle check --no-programs` needs none"}, true)
 		return
 	}
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"rekindle/agent/addons"
 	"rekindle/agent/addons/objects"
@@ -38,11 +39,23 @@ type Content struct {
 	Overrides []config.Layer
 	// Facts describes the node to plan for. The default is an example node in the configuration's region.
 	Facts *facts.Facts
+
+	clusterFile func() (map[string]config.Layer, error) // by pool
+}
+
+func newContent(name string, readFile func(path string) ([]byte, error)) Content {
+	c := Content{Name: name, Digests: map[string]string{}, ReadFile: readFile}
+	c.clusterFile = sync.OnceValues(func() (map[string]config.Layer, error) {
+		data, err := readFile(ClusterFile)
+		return config.ByPool(config.Layer{Name: c.Place(ClusterFile), Data: data}), err
+	})
+	return c
 }
 
 // Published returns the content of an open store. It fetches files when they are read, until ctx ends.
 func Published(ctx context.Context, store *assets.Store) (Content, error) {
-	c := Content{Roles: store.FS(RolesDir), ReadFile: func(path string) ([]byte, error) { return store.Read(ctx, path) }}
+	c := newContent("", func(path string) ([]byte, error) { return store.Read(ctx, path) })
+	c.Roles = store.FS(RolesDir)
 	return c.With(store.Manifest()), store.Prefetch(ctx, RolesDir)
 }
 
@@ -74,11 +87,15 @@ func (c Content) Place(path string) string { return filepath.Join(c.Name, filepa
 // layers returns cluster.yaml as nodes read it, the overrides, and the choice of a pool.
 func (c Content) layers(pool string) (all []config.Layer, problems config.Problems) {
 	if c.Has(ClusterFile) {
-		data, err := c.ReadFile(ClusterFile)
+		byPool, err := c.clusterFile()
 		if err != nil {
 			problems = append(problems, config.Problem{File: c.Place(ClusterFile), Message: err.Error()})
 		}
-		all = append(all, config.Layer{Name: c.Place(ClusterFile), Data: data})
+		layer, known := byPool[pool]
+		if !known {
+			layer = byPool[""]
+		}
+		all = append(all, layer)
 	}
 	all = append(all, c.Overrides...)
 	if pool != "" {
@@ -95,6 +112,13 @@ func (c Content) Config(role, pool string) config.Result {
 		r.Config, r.Problems = nil, problems
 	}
 	return r
+}
+
+// HasSettings reports whether there is a cluster.yaml with more than comments.
+func (c Content) HasSettings() bool {
+	c.Overrides = nil
+	r := c.Config("", "")
+	return len(r.Sources)+len(r.Problems)+len(r.Sections.Roles)+len(r.Sections.Pools) > 0
 }
 
 // Kind is a kind of node. All nodes of one kind have the same plan, apart from their facts.
@@ -130,13 +154,16 @@ func (c Content) Arches() []string {
 func (c Content) Input(k Kind) (plan.Input, error) {
 	layers, problems := c.layers(k.Pool)
 	node := offline.Example()
-	if region := c.Config("", "").Readable.AWS.Region; region != "" {
+	if region := c.Config("", k.Pool).Readable.AWS.Region; region != "" {
 		node = offline.InRegion(node, region)
 	}
 	node = *cmp.Or(c.Facts, &node)
 	node.Machine.Arch = k.Arch
 
-	_, in, err := offline.Files{Layers: layers, Problems: problems, Facts: node, Role: k.Role, Overlay: c.Roles}.Input()
+	own, in, err := offline.Files{Layers: layers, Problems: problems, Facts: node, Role: k.Role, Overlay: c.Roles}.Input()
+	if err == nil && own.Kubernetes.Version == "" {
+		in.Config.Kubernetes.Version = cmp.Or(c.kubeletVersion(), in.Config.Kubernetes.Version)
+	}
 	in.Manifest = c.Digests
 	return in, err
 }

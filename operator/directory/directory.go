@@ -51,9 +51,13 @@ func Read(ctx context.Context, dir string, o Options) (*Directory, error) {
 	}
 
 	d := &Directory{files: os.DirFS(dir), omitted: map[string]bool{}, generated: map[string]string{}}
-	d.Content = Content{Name: dir, Digests: map[string]string{}, ReadFile: d.readFile, Overrides: o.Layers}
-	if _, err := fs.Stat(d.files, ClusterFile); err == nil {
-		d.Digests[ClusterFile] = "" // charts need its version before the walk reaches it
+	d.Content = newContent(dir, d.readFile)
+	d.Overrides = o.Layers
+	for _, pattern := range []string{ClusterFile, kubelets} { // charts need the version before the walk reaches these
+		names, _ := fs.Glob(d.files, pattern)
+		for _, name := range names {
+			d.Digests[name] = ""
+		}
 	}
 
 	var keys []fs.FileInfo
@@ -93,7 +97,7 @@ func (d *Directory) omits(name string) bool { return d.omitted[name] || isLitter
 // at the top, because a role may have them.
 func isLitter(name string) bool {
 	base := path.Base(name)
-	litter := []string{".git", ".hg", ".svn", ".gitkeep", ".keep", ".DS_Store"}
+	litter := []string{".git", ".hg", ".svn", ".gitkeep", ".keep", ".DS_Store", ".terraform"}
 	if base == ".env" && !isBelow(name, RolesDir) {
 		return true
 	}
@@ -106,8 +110,11 @@ func (d *Directory) visit(ctx context.Context, name string, entry fs.DirEntry, k
 			return err
 		}
 	}
-	if !entry.IsDir() && !d.omits(name) {
+	if !entry.IsDir() && !d.omits(name) && !d.omitTerraform(name) {
 		d.screen(name, keys)
+	}
+	if !entry.IsDir() && !d.omits(name) && !entry.Type().IsRegular() {
+		d.checkLink(name)
 	}
 
 	switch omitted := d.omits(name); {
@@ -117,6 +124,20 @@ func (d *Directory) visit(ctx context.Context, name string, entry fs.DirEntry, k
 		d.Digests[name] = ""
 	}
 	return ctx.Err()
+}
+
+// checkLink reports anything but a link to a regular file in the directory, since publishing fails on it.
+func (d *Directory) checkLink(name string) {
+	root, err := os.OpenRoot(d.Name)
+	if err != nil {
+		return // the walk reports it
+	}
+	defer root.Close()
+
+	if info, err := root.Stat(filepath.FromSlash(name)); err != nil || !info.Mode().IsRegular() {
+		d.report(name, config.Problem{Message: "is neither a file nor a relative link to a file in this directory",
+			Remedy: "copy what it points to"})
+	}
 }
 
 func (d *Directory) report(name string, p config.Problem) {

@@ -6,6 +6,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"rekindle/agent/addons"
 	"rekindle/agent/addons/objects"
@@ -42,12 +43,26 @@ func (d *Directory) screen(name string, signingKeys []fs.FileInfo) {
 }
 
 func (d *Directory) hasKey(name string, info fs.FileInfo) bool {
-	if slices.Contains([]string{".p12", ".pfx"}, path.Ext(name)) {
-		return true
+	if slices.Contains([]string{".p12", ".pfx"}, strings.ToLower(path.Ext(name))) {
+		data, err := d.readFile(name)
+		return err != nil || !isTrustStore(string(data))
 	}
 	if info.Size() > maxKeyFile {
 		return false
 	}
 	data, err := d.readFile(name)
 	return err == nil && privateKey.Match(data)
+}
+
+// Object identifiers in DER, without their last number (RFC 7292).
+const (
+	pkcs7Content = "\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07"
+	pkcs12Bag    = "\x06\x0b\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01"
+)
+
+// isTrustStore reports whether a file is PKCS #12 without a bag for a plain key, a shrouded key or a secret. OpenSSL and keytool encrypt
+// a key within its bag, so the bag's type shows without the password.
+func isTrustStore(data string) bool {
+	has := func(bag string) bool { return strings.Contains(data, pkcs12Bag+bag) }
+	return strings.Contains(data, pkcs7Content) && !slices.ContainsFunc([]string{"\x01", "\x02", "\x05"}, has)
 }

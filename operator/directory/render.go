@@ -23,6 +23,7 @@ import (
 	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
 	"rekindle/agent/human"
+	"rekindle/agent/plan"
 )
 
 const (
@@ -84,6 +85,11 @@ func (d *Directory) render(ctx context.Context, dir string) error {
 		d.report(dir, config.Problem{Message: "the chart makes random values, such as passwords or certificates, so every publication replaces them",
 			Remedy: "set them in its values, or name a Secret that exists", Warning: true})
 	}
+	for _, name := range []string{releaseFile, "kustomization.yaml", "kustomization.yml"} { // rendering drops their comments
+		if data, _ := d.readFile(path.Join(dir, name)); plan.KeepsPlaceholders(string(data)) {
+			from.header += plan.KeepLine + "\n"
+		}
+	}
 	return d.keep(target, append([]byte(from.header), first...))
 }
 
@@ -110,10 +116,12 @@ func (d *Directory) findSource(dir string) (source, error) {
 
 	switch {
 	case has("kustomization.yaml"), has("kustomization.yml"), has("Kustomization"):
+		d.warnUnlisted(dir)
 		return source{command: []string{"kubectl", "kustomize", "."}, inputs: names}, nil
 	case has("Chart.yaml"):
+		d.warnBesideChart(dir, names)
 		return d.helm(source{inputs: names}, dir, ".", values)
-	case len(settings) == 0:
+	case len(settings) == 0 && (len(charts) == 0 || !d.hasValues(dir, values)):
 		return source{}, err
 	}
 
@@ -125,6 +133,15 @@ func (d *Directory) findSource(dir string) (source, error) {
 		return from, fmt.Errorf("has several charts, %s: keep one", strings.Join(charts, " and "))
 	}
 	return d.helm(from, dir, "./"+charts[0], values)
+}
+
+// hasValues reports whether one of the files is no manifest.
+func (d *Directory) hasValues(dir string, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		data, _ := d.readFile(path.Join(dir, name)) // whatever uses the file reports the error
+		_, err := objects.Read(name, data)
+		return err != nil
+	})
 }
 
 func stem(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
@@ -150,12 +167,10 @@ func (d *Directory) helm(from source, dir, chart string, values []string) (sourc
 	}
 
 	command := []string{"helm", "template", "--include-crds", "--skip-tests", "--namespace=" + r.Namespace}
-	if version := d.Config("", "").Readable.Kubernetes.Version; version != "" {
+	if version := d.Version(); version != "" {
 		command = append(command, "--kube-version="+version)
 	}
-	for _, api := range r.APIVersions {
-		command = append(command, "--api-versions="+api)
-	}
+	command = append(command, "--api-versions="+strings.Join(append(d.API().Capabilities(), r.APIVersions...), ","))
 	for _, file := range values {
 		command = append(command, "--values="+file)
 	}
@@ -176,7 +191,7 @@ func (d *Directory) run(ctx context.Context, dir string, command []string) ([]by
 	case errors.Is(err, exec.ErrNotFound):
 		return nil, fmt.Errorf("needs %s, which is not in PATH: install it, or put rendered manifests in this directory's place", command[0])
 	case err != nil && ctx.Err() != nil:
-		return nil, fmt.Errorf("%s did not finish within %s: run `%s` there", command[0], renderTimeout, strings.Join(command, " "))
+		return nil, fmt.Errorf("%s did not finish within %s: run `%s` there", command[0], renderTimeout, strings.Join(command[:2], " "))
 	case exited:
 		return nil, fmt.Errorf("%s %s: %s", command[0], command[1], human.OneLine(strings.TrimSpace(string(failed.Stderr))))
 	}

@@ -4,6 +4,7 @@ package offline
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
@@ -59,7 +60,19 @@ func render(layers []config.Layer, name string, overlay fs.FS, nodeFacts facts.F
 	}
 	cfg := *resolved.Config
 	fillExampleValues(&cfg)
+	warnings, errs = renderWith(cfg, name, overlay, nodeFacts)
 
+	// Another layer chooses the version, so only what is wrong for every minor is an error.
+	for minor := config.NewestMinor - 1; len(errs) > 0 && resolved.Config.Kubernetes.Version == "" && minor >= config.OldestMinor; minor-- {
+		cfg.Kubernetes.Version = fmt.Sprintf("1.%d.0", minor)
+		if others, failed := renderWith(cfg, name, overlay, nodeFacts); len(failed) == 0 {
+			return append(others, fmt.Sprintf("works only up to Kubernetes 1.%d: %v", minor, errs[0])), nil
+		}
+	}
+	return warnings, errs
+}
+
+func renderWith(cfg config.Config, name string, overlay fs.FS, nodeFacts facts.Facts) (warnings []string, errs []error) {
 	role, err := roles.Load(roles.Builtin(), overlay, name)
 	if err != nil {
 		return nil, []error{err}

@@ -14,6 +14,10 @@ import (
 
 // nodes says what each role restarts. A pool has a line of its own if it differs from its role.
 func nodes(was, next directory.Content) (lines []string) {
+	if len(was.Digests) == 0 {
+		return nil // no node runs yet
+	}
+
 	kinds, _ := next.Kinds(next.Arches()) // a check has reported the error
 	effects := map[directory.Kind]string{}
 	for _, k := range kinds {

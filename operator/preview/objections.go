@@ -41,7 +41,10 @@ func (s Store) Objections(next directory.Content) (all []string) {
 	if s.Newest.Has(directory.ClusterFile) && !next.Has(directory.ClusterFile) {
 		return append(all, "it has no cluster.yaml, but the newest publication has one")
 	}
-	return slices.Concat(all, s.lostCharts(next), s.lostNodes(next))
+	if s.Newest.HasSettings() && !next.HasSettings() {
+		return append(all, "its cluster.yaml is empty, but that of the newest publication is not")
+	}
+	return slices.Concat(all, s.lostCharts(next), s.lostValues(next), s.lostNodes(next))
 }
 
 // lostCharts names the directories that were rendered and still exist, but render nothing, as a submodule does before it is checked out.

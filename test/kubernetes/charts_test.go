@@ -44,6 +44,8 @@ func TestCharts(t *testing.T) {
 		{"the chart is upgraded", 3 * time.Minute, withChart("green", installed+upgraded)},
 		{"a Job is replaced in the next upgrade", 3 * time.Minute, withChart("blue", installed+upgraded)},
 		{"the chart is removed", 3 * time.Minute, withChart("", installed+upgraded+" pre-delete post-delete")},
+		{"charts are told the kinds that the cluster serves", time.Minute, servesOurKinds},
+		{"Jobs run once for each text, and a filled-in caBundle stays", 5 * time.Minute, resyncsKeepStill},
 	})
 }
 

@@ -77,8 +77,8 @@ func (d document) values() (all []document) {
 	}
 }
 
-// toUTF8 removes a byte order mark, and converts UTF-16, which Windows PowerShell writes for `>`.
-func toUTF8(text []byte) []byte {
+// ToUTF8 removes a byte order mark, and converts UTF-16, which Windows PowerShell writes for `>`.
+func ToUTF8(text []byte) []byte {
 	var order binary.ByteOrder
 	switch {
 	case len(text)%2 == 0 && bytes.HasPrefix(text, []byte("\xff\xfe")):

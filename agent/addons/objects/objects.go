@@ -50,7 +50,7 @@ func Read(file string, text []byte) (all []Object, err error) {
 	if len(text) > MaxFile {
 		return nil, fmt.Errorf("%s: %d bytes, more than %d: split it", file, len(text), MaxFile)
 	}
-	text = toUTF8(text)
+	text = ToUTF8(text)
 	if !utf8.Valid(text) {
 		return nil, fmt.Errorf("%s: not UTF-8: save it in that encoding", file)
 	}

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+func renderCommand() *cobra.Command {
+	var configs []string
+	command := &cobra.Command{
+		Use:   "render DIR [ADDON]",
+		Short: "print the add-ons as the masters apply them",
+		Long:  "Renders charts, kustomizations, templates and placeholders for an example master. The output includes Secrets.",
+		Example: `  rekindle render prod
+  rekindle render prod addons/10-cilium`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			d, err := readDirectory(c.Context(), c.InOrStdin(), args[0], configs)
+			if err != nil {
+				return exit{exitUsage, err}
+			}
+			defer func() { err = errors.Join(err, d.Close()) }()
+			if d.Unrendered {
+				return exit{exitUsage, fmt.Errorf("an add-on cannot be rendered: %w", d.Problems.Err())}
+			}
+
+			if err := d.PrintAddons(c.OutOrStdout(), append(args, "")[1]); err != nil {
+				return exit{exitUsage, err}
+			}
+			return nil
+		},
+	}
+	command.Flags().StringArrayVar(&configs, "config", nil, "file that overrides cluster.yaml, such as user-data; repeatable")
+	return command
+}

@@ -1,0 +1,47 @@
+package directory
+
+import (
+	"cmp"
+	"path"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"rekindle/agent/config"
+	"rekindle/operator/served"
+)
+
+const kubelets = "kubernetes/v*/linux/*/kubelet"
+
+// Version returns the Kubernetes version of the settings. If user-data chooses it, that of the kubelet stands in. It is "" without both.
+func (c Content) Version() string {
+	return cmp.Or(c.Config("", "").Readable.Kubernetes.Version, c.kubeletVersion())
+}
+
+// kubeletVersion returns the oldest supported version that has a kubelet, because nodes may still run it.
+func (c Content) kubeletVersion() string {
+	var oldest *version.Version
+	for name := range c.Digests {
+		if is, _ := path.Match(kubelets, name); !is {
+			continue
+		}
+		v, err := version.ParseSemantic(strings.Split(name, "/")[1])
+		if err != nil || v.Minor() < config.OldestMinor || v.Minor() > config.NewestMinor {
+			continue
+		}
+		if oldest == nil || v.LessThan(oldest) {
+			oldest = v
+		}
+	}
+
+	if oldest == nil {
+		return ""
+	}
+	return oldest.String()
+}
+
+// API returns the built-in kinds that the cluster serves.
+func (c Content) API() served.API {
+	switches := c.Config("", "").Readable.Kubernetes.APIServer.ExtraArgs["runtime-config"]
+	return served.By(c.Version(), *cmp.Or(switches, new("")))
+}
