@@ -37,11 +37,11 @@ func TestRollbackWithoutAMemberRefusesFirst(t *testing.T) {
 		want string
 	}{
 		"with --store": {
-			want: "run it without --store on a node that has one",
+			want: "run it without --store or REKINDLE_STORE on a node that has one",
 		},
 		"on a minion": {
 			from: access.Access{Instance: "i-minion"},
-			want: "run it without --store on a node that has one",
+			want: "run it without --store or REKINDLE_STORE on a node that has one",
 		},
 		"on a master that has not joined": {
 			from: access.Access{Instance: "i-b", Member: &plan.Etcd{Name: "main"}},
