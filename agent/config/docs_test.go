@@ -130,8 +130,8 @@ func TestManualNamesTheOlderForm(t *testing.T) {
 
 // The example version and the manual follow the supported minors.
 func TestSupportedMinors(t *testing.T) {
-	if !strings.HasPrefix(ExampleVersion, fmt.Sprintf("1.%d.", NewestMinor)) {
-		t.Errorf("ExampleVersion %s is not a release of 1.%d", ExampleVersion, NewestMinor)
+	if !strings.HasPrefix(ExampleVersion, fmt.Sprintf("1.%d.", ExampleMinor)) || ExampleMinor < NewestMinor-1 {
+		t.Errorf("ExampleVersion %s is not a release of 1.%d, or is two minors behind", ExampleVersion, ExampleMinor)
 	}
 	if want := fmt.Sprintf("1.%d to 1.%d", OldestMinor, NewestMinor); !strings.Contains(string(read(t, manual)), want) {
 		t.Errorf("docs/config.md does not say %q", want)

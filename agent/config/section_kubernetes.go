@@ -11,15 +11,17 @@ import (
 // To add a minor: change these, regenerate agent/plan/flags.txt (see flaggen), operator/lint/flags.txt (see flags.sh)
 // and operator/served/kinds.txt (see kinds.sh), and review agent/plan/check_version.go and coreDNSVersion.
 const (
-	OldestMinor, NewestMinor = 34, 37
-	// ExampleVersion is a release of NewestMinor, for messages, new directories, and drafts that no node could boot from.
-	ExampleVersion = "1.37.2"
+	OldestMinor, NewestMinor = 34, 38
+	// ExampleVersion is a release of the newest minor that has one, for messages, new directories, and drafts that no node could boot from.
+	ExampleVersion, ExampleMinor = "1.37.2", 37
 )
 
 // Kubernetes holds the settings that all nodes of the cluster share.
 type Kubernetes struct {
-	// Version is the Kubernetes version, "1.37.2". Its minor must be from OldestMinor to NewestMinor.
+	// Version is the Kubernetes version, "1.37.2". Its minor must be one that Accepts allows.
 	Version string `yaml:"version,omitempty"`
+	// TryMinor names the minor after NewestMinor, such as "1.39", to allow it. Any other minor here has no effect.
+	TryMinor string `yaml:"tryMinor,omitempty"`
 	// APIEndpoint is the API server's URL as nodes use it. Default: https://api.internal.<cluster>:6443.
 	APIEndpoint string `yaml:"apiEndpoint,omitempty"`
 	// ServiceCIDRs and PodCIDRs each hold one network, or one per IP family. Load sets defaults according to node.ipFamily.
@@ -46,6 +48,17 @@ type Kubernetes struct {
 	Proxy             Component `yaml:"proxy,omitempty"`
 
 	DNS DNS `yaml:"dns,omitempty"`
+}
+
+// nextMinor is the only value of TryMinor that has an effect on this agent.
+var nextMinor = fmt.Sprintf("1.%d", NewestMinor+1)
+
+// Accepts reports whether this agent runs a minor of Kubernetes 1 with these settings.
+func (k Kubernetes) Accepts(minor int) bool {
+	if minor == NewestMinor+1 {
+		return k.TryMinor == nextMinor
+	}
+	return minor >= OldestMinor && minor <= NewestMinor
 }
 
 // DNS is the cluster's CoreDNS, a built-in add-on.
@@ -99,6 +112,7 @@ func (v *validator) component(path string, c Component) {
 
 var (
 	semverPattern = lazyRegexp(`^[0-9]+\.[0-9]+\.(0|[1-9][0-9]*)(-(alpha|beta|rc)\.[0-9]+)?$`)
+	minorPattern  = lazyRegexp(`^1\.[1-9][0-9]$`)
 	flagName      = lazyRegexp(`^[a-z0-9][A-Za-z0-9.-]*$`)
 )
 
@@ -118,15 +132,28 @@ func (v *validator) semver(path, text, example string) (major, minor int, ok boo
 // singleAPIServerFlags decide where the cluster's data is, and how it is encrypted. The agent looks for them only in extraArgs.
 var singleAPIServerFlags = []string{"etcd-servers", "etcd-servers-overrides", "etcd-prefix", "encryption-provider-config", "secure-port"}
 
+func (v *validator) kubernetesVersion(k *Kubernetes) {
+	if k.TryMinor != "" && !minorPattern.MatchString(k.TryMinor) {
+		v.fail("kubernetes.tryMinor", "not a minor version: "+quote(k.TryMinor), "write two numbers, for instance "+quote(nextMinor))
+	}
+	if k.Version == "" {
+		return
+	}
+
+	major, minor, ok := v.semver("kubernetes.version", k.Version, ExampleVersion)
+	if !ok || major == 1 && k.Accepts(minor) {
+		return
+	}
+	remedy := fmt.Sprintf("write a version from 1.%d to 1.%d, or use another release of rekindle", OldestMinor, NewestMinor)
+	if major == 1 && minor == NewestMinor+1 {
+		remedy = "use a newer release of rekindle, or try it with kubernetes.tryMinor: " + quote(nextMinor)
+	}
+	v.fail("kubernetes.version", fmt.Sprintf("Kubernetes %d.%d is not known to this agent", major, minor), remedy)
+}
+
 func (v *validator) kubernetes() {
 	k := &v.config.Kubernetes
-	if k.Version != "" {
-		major, minor, ok := v.semver("kubernetes.version", k.Version, ExampleVersion)
-		if ok && (major != 1 || minor < OldestMinor || minor > NewestMinor) {
-			v.fail("kubernetes.version", fmt.Sprintf("Kubernetes %d.%d is not known to this agent", major, minor),
-				fmt.Sprintf("write a version from 1.%d to 1.%d, or use another release of rekindle", OldestMinor, NewestMinor))
-		}
-	}
+	v.kubernetesVersion(k)
 	if k.APIEndpoint != "" {
 		v.endpoint("kubernetes.apiEndpoint", k.APIEndpoint, []string{"https"}, false)
 	}

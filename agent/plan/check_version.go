@@ -49,7 +49,7 @@ type removedFlag struct {
 	remedy          string
 }
 
-// removedFlags are flags that are still found in old configurations. Between 1.34 and 1.37 only pod-infra-container-image
+// removedFlags are flags that are still found in old configurations. Between 1.34 and 1.38 only pod-infra-container-image
 // was removed, according to internal/flaggen's lists for the two versions.
 var removedFlags = []removedFlag{
 	{"kubelet", "pod-infra-container-image", 35, "remove it, containerd.sandboxImage pins the image"}, // kubernetes#133779

@@ -161,8 +161,8 @@ func TestUnknownFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"kube-apiserver extraArgs.oidc-issuer-ulr: no component of Kubernetes 1.34 to 1.37 has this flag, did you mean oidc-issuer-url?",
-		"kube-proxy extraArgs.frobnicate-the-thing: no component of Kubernetes 1.34 to 1.37 has this flag",
+		"kube-apiserver extraArgs.oidc-issuer-ulr: no component of Kubernetes 1.34 to 1.38 has this flag, did you mean oidc-issuer-url?",
+		"kube-proxy extraArgs.frobnicate-the-thing: no component of Kubernetes 1.34 to 1.38 has this flag",
 	}
 	if !slices.Equal(p.Warnings, want) {
 		t.Errorf("%q", p.Warnings)

@@ -96,7 +96,7 @@ func TestMakeRefuses(t *testing.T) {
 		},
 		"version that is not known": {
 			edit: func(in *Input) { in.Config.Kubernetes.Version = "1.33.1" },
-			want: []string{"kubernetes.version", "between 1.34 and 1.37"},
+			want: []string{"kubernetes.version", "between 1.34 and 1.38"},
 		},
 		"version that is none": {
 			edit: func(in *Input) { in.Config.Kubernetes.Version = "latest" },

@@ -35,7 +35,7 @@ func (c *converter) kubernetesVersion(f *field, tool string) (minor uint) {
 		return v.Minor()
 	}
 	c.imply(p, config.ExampleVersion)
-	return config.NewestMinor
+	return config.ExampleMinor
 }
 
 // upgrades lists the minor versions after one, up to the oldest that masters run. Kubernetes allows none to be skipped.

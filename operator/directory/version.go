@@ -7,7 +7,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"rekindle/agent/config"
 	"rekindle/operator/served"
 )
 
@@ -20,13 +19,14 @@ func (c Content) Version() string {
 
 // kubeletVersion returns the oldest supported version that has a kubelet, because nodes may still run it.
 func (c Content) kubeletVersion() string {
+	settings := c.Config("", "").Readable.Kubernetes
 	var oldest *version.Version
 	for name := range c.Digests {
 		if is, _ := path.Match(kubelets, name); !is {
 			continue
 		}
 		v, err := version.ParseSemantic(strings.Split(name, "/")[1])
-		if err != nil || v.Minor() < config.OldestMinor || v.Minor() > config.NewestMinor {
+		if err != nil || !settings.Accepts(int(v.Minor())) {
 			continue
 		}
 		if oldest == nil || v.LessThan(oldest) {

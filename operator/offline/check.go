@@ -63,10 +63,14 @@ func render(layers []config.Layer, name string, overlay fs.FS, nodeFacts facts.F
 	warnings, errs = renderWith(cfg, name, overlay, nodeFacts)
 
 	// Another layer chooses the version, so only what is wrong for every minor is an error.
-	for minor := config.NewestMinor - 1; len(errs) > 0 && resolved.Config.Kubernetes.Version == "" && minor >= config.OldestMinor; minor-- {
+	for minor := config.NewestMinor; len(errs) > 0 && resolved.Config.Kubernetes.Version == "" && minor >= config.OldestMinor; minor-- {
 		cfg.Kubernetes.Version = fmt.Sprintf("1.%d.0", minor)
 		if others, failed := renderWith(cfg, name, overlay, nodeFacts); len(failed) == 0 {
-			return append(others, fmt.Sprintf("works only up to Kubernetes 1.%d: %v", minor, errs[0])), nil
+			bound := "up to"
+			if minor > config.ExampleMinor {
+				bound = "with"
+			}
+			return append(others, fmt.Sprintf("works only %s Kubernetes 1.%d: %v", bound, minor, errs[0])), nil
 		}
 	}
 	return warnings, errs

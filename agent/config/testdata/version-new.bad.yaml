@@ -1,1 +1,1 @@
-kubernetes: {version: 1.38.0}
+kubernetes: {version: 1.39.0}
