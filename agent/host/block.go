@@ -135,3 +135,9 @@ func withBlock(text []byte, marker string, content []byte) []byte {
 }
 
 func parent(p string) string { return path.Dir(path.Clean(p)) }
+
+// OutsideBlock returns a file's text without the block.
+func (h *Host) OutsideBlock(p, marker string) ([]byte, error) {
+	text, err := h.Read(p)
+	return withBlock(text, marker, nil), err
+}

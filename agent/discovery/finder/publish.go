@@ -61,6 +61,8 @@ func (f *finder) publish(ctx context.Context, v view) {
 		f.proxy.SetBackends(withSilentMasters(backends(usable), f.proxy.Status(), v.evidence.Servers(f.apiPort())))
 		names[discovery.APIName(cluster)] = []netip.Addr{f.listen.Addr()}
 	}
+	others, _ := f.Host.OutsideBlock("/etc/hosts", "names") // Block reports a file that cannot be read
+	dropTakenZoneNames(names, others)
 	if _, err := f.Host.Block(ctx, "/etc/hosts", "names", hostLines(names)); err != nil && ctx.Err() == nil {
 		f.Logger.Warn("cannot write the cluster's names", "path", "/etc/hosts", "error", err)
 	}
@@ -70,6 +72,19 @@ func (f *finder) publish(ctx context.Context, v view) {
 		}
 	}
 	f.recordPeers(v, names)
+}
+
+// dropTakenZoneNames removes the zones' names that other lines of /etc/hosts define. A member of kOps can have such a name, and etcd
+// must not find a second address for it during a move.
+func dropTakenZoneNames(names map[string][]netip.Addr, hosts []byte) {
+	for line := range strings.Lines(string(hosts)) {
+		entry, _, _ := strings.Cut(line, "#")
+		for name := range strings.FieldsSeq(entry) {
+			if strings.HasPrefix(name, "etcd-") {
+				delete(names, name)
+			}
+		}
+	}
 }
 
 // hostLines formats names as sorted hosts(5) lines.
