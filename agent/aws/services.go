@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
 	"github.com/aws/aws-sdk-go-v2/service/ssm"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 )
@@ -104,4 +105,9 @@ func (c *Clients) Route53() *route53.Client {
 func (c *Clients) AutoScaling() *autoscaling.Client {
 	c.once.scaling.Do(func() { c.scaling = autoscaling.NewFromConfig(c.config("autoscaling")) })
 	return c.scaling
+}
+
+// Quotas returns a new Service Quotas client. Nodes do not use it.
+func (c *Clients) Quotas() *servicequotas.Client {
+	return servicequotas.NewFromConfig(c.config("servicequotas"))
 }

@@ -17,15 +17,21 @@ import (
 func doctorCommand(shared *globalFlags) *cobra.Command {
 	var cluster clusterFlags
 	var format output
+	var room bool
 	command := &cobra.Command{
 		Use:   "doctor [STORE]",
 		Short: "try what the configuration needs from AWS and the network, and say what to change",
 		Long: `With a store, it checks the bucket, the instances and their groups with your credentials. On a node, it tries the node's own
 permissions and connections. Exits with 1 if a check fails, and with 3 if one warns or cannot be made.`,
 		Example: `  rekindle doctor s3://my-bucket/prod   # anywhere
-  rekindle doctor                       # on a node, as root`,
+  rekindle doctor                       # on a node, as root
+  rekindle doctor --account             # before the first cluster`,
 		RunE: func(c *cobra.Command, args []string) error {
-			found, err := examine(c, args, shared, &cluster)
+			look := examine
+			if room {
+				look = examineRoom
+			}
+			found, err := look(c, args, shared, &cluster)
 			if err != nil {
 				return err
 			}
@@ -41,6 +47,7 @@ permissions and connections. Exits with 1 if a check fails, and with 3 if one wa
 	}
 	cluster.add(command)
 	format.add(command)
+	command.Flags().BoolVar(&room, "account", false, "check only the region's quotas and its default key for EBS, without a store")
 	return command
 }
 
@@ -56,6 +63,17 @@ func examine(c *cobra.Command, args []string, shared *globalFlags, cluster *clus
 		return nil, usageError(c, errors.New("this machine is not a node: give a store, or set "+storeVariable))
 	}
 	return examineNode(c.Context(), options)
+}
+
+func examineRoom(c *cobra.Command, args []string, shared *globalFlags, cluster *clusterFlags) ([]doctor.Finding, error) {
+	if len(args) > 0 || cluster.at.Store != "" {
+		return nil, usageError(c, errors.New("--account takes no store: leave out one of them"))
+	}
+	clients, err := access.Connect(c.Context(), cluster.at.AWS(shared.options(c.ErrOrStderr())))
+	if err != nil {
+		return nil, err
+	}
+	return doctor.Room(c.Context(), clients), nil
 }
 
 func examineAccount(ctx context.Context, options access.Options, at access.Remote) ([]doctor.Finding, error) {

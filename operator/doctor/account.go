@@ -8,6 +8,7 @@ import (
 	"rekindle/agent/audit"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
+	"rekindle/agent/etcd"
 	"rekindle/agent/node"
 	"rekindle/agent/store"
 )
@@ -30,12 +31,16 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 		return found
 	}
 
+	b, _ := bucketOf(clients, "", place)
 	pools, fleet := checkFleet(ctx, clients, shared)
+	if original := originalOf(ctx, place, records); original != "" && len(pools) == 0 {
+		b.standby = true
+		fleet[0] = Finding{Check: "instances", State: OK, Message: "none is needed: the store is a replica of " + original}
+	}
 	pools = append(pools, pool{config: config.Resolve(shared).Readable})
 	keys := publicKeys(pools)
 	found = append(found, checkContents(ctx, records, audit.Auditor{Settings: audit.Settings{PublicKeys: keys}})...)
 
-	b, _ := bucketOf(clients, "", place)
 	return slices.Concat(found, runAll(ctx,
 		check{"clock", b.checkClock},
 		check{"conditional writes", func(ctx context.Context) []Finding { return checkConditionalWrites(ctx, records) }},
@@ -43,4 +48,30 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 		check{"lifecycle rules", b.checkLifecycle},
 		check{"private keys", func(ctx context.Context) []Finding { return b.checkPrivateKeys(ctx, privateKeysKey(pools)) }},
 	), fleet)
+}
+
+// originalOf returns the store that this one is a copy of, or "".
+func originalOf(ctx context.Context, place string, records store.Records) string {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+
+	record, _, err := etcd.ReadLineage(ctx, records, "main")
+	if err != nil || record == nil || record.Store == store.Name(place) {
+		return ""
+	}
+	return record.Store
+}
+
+// Room checks that the clients' region can take a first cluster. It needs no store.
+func Room(ctx context.Context, clients *aws.Clients) []Finding {
+	addresses := check{"quotas", func(ctx context.Context) []Finding { return checkAddresses(ctx, clients) }}
+	return slices.Compact(runAll(ctx, append(roomChecks(clients), addresses)...))
+}
+
+// roomChecks returns the checks for what keeps groups from launching their first instances.
+func roomChecks(clients *aws.Clients) []check {
+	return []check{
+		{"disk key", func(ctx context.Context) []Finding { return checkDiskKey(ctx, clients) }},
+		{"quotas", func(ctx context.Context) []Finding { return checkVCPUs(ctx, clients, nil) }},
+	}
 }

@@ -25,7 +25,8 @@ func (a account) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodPost {
 		body, _ := io.ReadAll(r.Body)
 		form, _ := url.ParseQuery(string(body))
-		name = form.Get("Action")
+		_, target, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
+		name = form.Get("Action") + target
 	}
 
 	if name == getObject && path.Base(r.URL.Path) != "cluster.yaml" {
@@ -75,6 +76,7 @@ var healthy = account{
 <Rule><ID>old</ID><Status>Enabled</Status><Filter><Prefix>prod/nodes/</Prefix></Filter><Expiration><Days>30</Days></Expiration></Rule>
 </LifecycleConfiguration>`,
 	"DescribeInstances": `<R><reservationSet><item><instancesSet><item><instanceId>i-1</instanceId><privateIpAddress>10.0.0.1</privateIpAddress>
+<instanceType>m5.large</instanceType><cpuOptions><coreCount>1</coreCount><threadsPerCore>2</threadsPerCore></cpuOptions>
 <tagSet><item><key>rekindle:role</key><value>master</value></item><item><key>aws:autoscaling:groupName</key><value>masters</value></item></tagSet>
 <metadataOptions><httpTokens>required</httpTokens><httpPutResponseHopLimit>1</httpPutResponseHopLimit><instanceMetadataTags>enabled</instanceMetadataTags></metadataOptions>
 <groupSet><item><groupId>sg-1</groupId></item></groupSet><rootDeviceName>/dev/xvda</rootDeviceName>
@@ -85,13 +87,18 @@ var healthy = account{
 <member><LifecycleHookName>up</LifecycleHookName><LifecycleTransition>autoscaling:EC2_INSTANCE_LAUNCHING</LifecycleTransition><HeartbeatTimeout>600</HeartbeatTimeout></member>
 <member><LifecycleHookName>down</LifecycleHookName><LifecycleTransition>autoscaling:EC2_INSTANCE_TERMINATING</LifecycleTransition><HeartbeatTimeout>300</HeartbeatTimeout></member>
 </LifecycleHooks></DescribeLifecycleHooksResult></R>`,
-	"DescribeAutoScalingGroups": `<R><DescribeAutoScalingGroupsResult><AutoScalingGroups><member><Tags>
+	"DescribeAutoScalingGroups": `<R><DescribeAutoScalingGroupsResult><AutoScalingGroups><member>
+<AutoScalingGroupName>masters</AutoScalingGroupName><DesiredCapacity>1</DesiredCapacity><Instances><member/></Instances><Tags>
 <member><Key>k8s.io/cluster-autoscaler/enabled</Key><PropagateAtLaunch>false</PropagateAtLaunch></member>
 </Tags></member></AutoScalingGroups></DescribeAutoScalingGroupsResult></R>`,
 	"DescribeSecurityGroups": `<R><securityGroupInfo><item><groupId>sg-1</groupId><ipPermissions>` + allOpen + `</ipPermissions>
 <ipPermissionsEgress><item><ipProtocol>-1</ipProtocol><ipRanges><item><cidrIp>0.0.0.0/0</cidrIp></item></ipRanges></item></ipPermissionsEgress>
 </item></securityGroupInfo></R>`,
-	"DescribeVolumes": `<R><volumeSet><item><size>40</size></item></volumeSet></R>`,
+	"DescribeScalingActivities": activities(),
+	"DescribeAddresses":         `<R><addressesSet><item/></addressesSet></R>`,
+	"GetEbsDefaultKmsKeyId":     `<R><kmsKeyId>alias/aws/ebs</kmsKeyId></R>`,
+	"GetServiceQuota":           `{"Quota": {"Value": 32.0}}`,
+	"DescribeVolumes":           `<R><volumeSet><item><size>40</size></item></volumeSet></R>`,
 }
 
 // problems returns the findings that are not OK, one a line.
@@ -134,8 +141,11 @@ func TestEachCheckOfTheAccountBreaks(t *testing.T) {
 		"a slash in a tag":       {"DescribeAutoScalingGroups", "false", "true", "tags failed: masters cannot launch"},
 		"only TCP": {"DescribeSecurityGroups", "<ipProtocol>-1</ipProtocol>", "<ipProtocol>tcp</ipProtocol><fromPort>0</fromPort><toPort>65535</toPort>",
 			"ports failed: masters cannot reach UDP 3987 on masters"},
-		"no way out":   {"DescribeSecurityGroups", "0.0.0.0/0", "192.0.2.0/24", "ports failed"},
-		"a small disk": {"DescribeVolumes", "40", "20", "disk warning: the root volume of masters has 20 GiB"},
+		"no way out":             {"DescribeSecurityGroups", "0.0.0.0/0", "192.0.2.0/24", "ports failed"},
+		"no room for a refresh":  {"GetServiceQuota", "32", "3", "quotas warning: 1 of 3 on-demand vCPUs are free, and an instance refresh"},
+		"no right to the quotas": {"GetServiceQuota", "", "!AccessDeniedException", ""},
+		"a short group":          {"DescribeAutoScalingGroups", "Capacity>1", "Capacity>3", "launches warning: masters has 1 of 3"},
+		"a small disk":           {"DescribeVolumes", "40", "20", "disk warning: the root volume of masters has 20 GiB"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := maps.Clone(healthy)

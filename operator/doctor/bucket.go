@@ -22,6 +22,7 @@ import (
 type bucket struct {
 	clients              *aws.Clients
 	region, name, prefix string // an empty region is the clients'
+	standby              bool   // it is a replica, where no agent prunes the backups
 }
 
 func bucketOf(clients *aws.Clients, region, place string) (b bucket, inS3 bool) {
@@ -92,7 +93,12 @@ func (b bucket) checkLifecycle(ctx context.Context) []Finding {
 	case err != nil:
 		return cannotAsk("s3:GetLifecycleConfiguration", err)
 	}
-	return judgeRules(found.Rules, b.prefix)
+
+	rules := slices.DeleteFunc(found.Rules, func(rule types.LifecycleRule) bool {
+		covered, _ := scopeOf(rule)
+		return b.standby && strings.HasSuffix(covered, "/backups/") && len(rule.Transitions) == 0
+	})
+	return judgeRules(rules, b.prefix)
 }
 
 // lasting are the parts of a store that a cluster needs at any age.

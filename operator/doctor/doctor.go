@@ -101,3 +101,8 @@ func cannotAsk(action string, err error) []Finding {
 	}
 	return fromError(Unknown, err)
 }
+
+// notChecked is cannotAsk for a check that passes all the same, so that credentials and endpoints that sufficed for a release still do.
+func notChecked(action string, err error) []Finding {
+	return passed("not checked: %s", cannotAsk(action, err)[0].Message)
+}

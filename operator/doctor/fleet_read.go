@@ -26,6 +26,7 @@ type pool struct {
 	name     string // the group's, or else the instance's
 	group    string
 	role     string
+	size     int // running instances
 	instance types.Instance
 	config   *config.Config // from cluster.yaml and the user-data
 }
@@ -37,11 +38,19 @@ func checkFleet(ctx context.Context, clients *aws.Clients, shared config.Layer) 
 	reading, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
 	pools, found := readPools(reading, clients, shared)
-	if len(pools) == 0 {
+	if Has(found, Unknown) {
 		return nil, named("instances", found)
 	}
 
+	cluster := config.Resolve(shared).Readable.Cluster
+	launches := check{"launches", func(ctx context.Context) []Finding { return checkLaunches(ctx, clients, cluster) }}
+	if len(pools) == 0 {
+		return nil, slices.Concat(named("instances", found), runAll(ctx, append(roomChecks(clients), launches)...))
+	}
+
 	return pools, slices.Concat(named("instances", found), runAll(ctx,
+		launches,
+		check{"quotas", func(ctx context.Context) []Finding { return checkVCPUs(ctx, clients, pools) }},
 		check{"hop limit", func(context.Context) []Finding { return judgeMetadata(pools) }},
 		check{"hooks", func(ctx context.Context) []Finding { return checkHooks(ctx, clients, pools) }},
 		check{"tags", func(ctx context.Context) []Finding { return checkGroupTags(ctx, clients, pools) }},
@@ -60,7 +69,7 @@ func readPools(ctx context.Context, clients *aws.Clients, shared config.Layer) (
 		return nil, cannotAsk("ec2:DescribeInstances", err)
 	}
 	if len(instances) == 0 {
-		return nil, problem(Failed, "check the region, and the groups' activities: aws autoscaling describe-scaling-activities",
+		return nil, problem(Failed, "check the region, and the groups' sizes",
 			"no instance in %s runs with the tag rekindle:cluster=%s", clients.Region(), cluster)
 	}
 
@@ -70,9 +79,11 @@ func readPools(ctx context.Context, clients *aws.Clients, shared config.Layer) (
 		for _, tag := range i.Tags {
 			tags[sdk.ToString(tag.Key)] = sdk.ToString(tag.Value)
 		}
-		p := pool{group: tags["aws:autoscaling:groupName"], instance: i}
+		p := pool{group: tags["aws:autoscaling:groupName"], size: 1, instance: i}
 		_, p.role, _ = facts.ParseTags(tags) // a node with conflicting tags reports that itself
-		if slices.ContainsFunc(pools, func(other pool) bool { return other.group == p.group && other.role == p.role }) {
+		same := slices.IndexFunc(pools, func(other pool) bool { return other.group == p.group && other.role == p.role })
+		if same >= 0 {
+			pools[same].size++
 			continue
 		}
 
@@ -90,23 +101,37 @@ func readPools(ctx context.Context, clients *aws.Clients, shared config.Layer) (
 	return pools, passed("%d run; the newest of each group stands for it", len(instances))
 }
 
-func readInstances(ctx context.Context, clients *aws.Clients, cluster string) (all []types.Instance, err error) {
-	for _, tagged := range []types.Filter{
+// clusterFilters returns a filter for each tag that can name a cluster.
+func clusterFilters(cluster string) []types.Filter {
+	return []types.Filter{
 		{Name: new("tag:rekindle:cluster"), Values: []string{cluster}},
 		{Name: new("tag:KubernetesCluster"), Values: []string{cluster}},
 		{Name: new("tag-key"), Values: []string{"kubernetes.io/cluster/" + cluster}},
-	} {
-		request := &ec2.DescribeInstancesInput{Filters: []types.Filter{tagged, {Name: new("instance-state-name"), Values: []string{"running"}}}}
-		for more := true; more; more = sdk.ToString(request.NextToken) != "" {
-			page, err := clients.DescribeInstances(ctx, request)
-			if err != nil {
-				return nil, err
-			}
-			for _, r := range page.Reservations {
-				all = append(all, r.Instances...)
-			}
-			request.NextToken = page.NextToken
+	}
+}
+
+func describeInstances(ctx context.Context, clients *aws.Clients, filters ...types.Filter) (all []types.Instance, err error) {
+	request := &ec2.DescribeInstancesInput{Filters: filters}
+	for more := true; more; more = sdk.ToString(request.NextToken) != "" {
+		page, err := clients.DescribeInstances(ctx, request)
+		if err != nil {
+			return nil, err
 		}
+		for _, r := range page.Reservations {
+			all = append(all, r.Instances...)
+		}
+		request.NextToken = page.NextToken
+	}
+	return all, nil
+}
+
+func readInstances(ctx context.Context, clients *aws.Clients, cluster string) (all []types.Instance, err error) {
+	for _, tagged := range clusterFilters(cluster) {
+		found, err := describeInstances(ctx, clients, tagged, types.Filter{Name: new("instance-state-name"), Values: []string{"running"}})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
 	}
 
 	slices.SortFunc(all, func(a, b types.Instance) int { return cmp.Compare(*a.InstanceId, *b.InstanceId) })
