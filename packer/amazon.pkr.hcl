@@ -22,8 +22,6 @@ source "amazon-ebs" "aws" {
   subnet_id            = var.subnet_id
   ssh_username         = var.ssh_username
   ssh_interface        = var.ssh_interface
-  encrypt_boot         = true
-  kms_key_id           = var.kms_key_id
   ena_support          = true
   tags                 = local.tags
   snapshot_tags        = local.tags
@@ -61,6 +59,7 @@ source "amazon-ebs" "aws" {
     throughput            = 125  # MB/s
     volume_size           = var.volume_size
     encrypted             = true
+    kms_key_id            = var.kms_key_id
     delete_on_termination = true
   }
 }
@@ -75,8 +74,6 @@ source "amazon-ebs" "aws-cn" {
   subnet_id            = var.subnet_id
   ssh_username         = var.ssh_username
   ssh_interface        = var.ssh_interface
-  encrypt_boot         = true
-  kms_key_id           = var.kms_key_id
   ena_support          = true
   tags                 = local.tags
   snapshot_tags        = local.tags
@@ -114,6 +111,7 @@ source "amazon-ebs" "aws-cn" {
     throughput            = 125  # MB/s
     volume_size           = var.volume_size
     encrypted             = true
+    kms_key_id            = var.kms_key_id
     delete_on_termination = true
   }
 }
@@ -128,8 +126,6 @@ source "amazon-ebs" "aws-us-gov" {
   subnet_id            = var.subnet_id
   ssh_username         = var.ssh_username
   ssh_interface        = var.ssh_interface
-  encrypt_boot         = true
-  kms_key_id           = var.kms_key_id
   ena_support          = true
   tags                 = local.tags
   snapshot_tags        = local.tags
@@ -167,6 +163,7 @@ source "amazon-ebs" "aws-us-gov" {
     throughput            = 125  # MB/s
     volume_size           = var.volume_size
     encrypted             = true
+    kms_key_id            = var.kms_key_id
     delete_on_termination = true
   }
 }

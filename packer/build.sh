@@ -1,6 +1,6 @@
 #!/bin/sh
 # build.sh STORE [PACKER-ARGUMENT...]: builds the AMI for the cluster in s3://BUCKET/CLUSTER, and prints its ID as the last line. It takes the
-# partition and the region from your AWS credentials, the Kubernetes version from the store, and the root device from the base AMI.
+# partition and the region from your AWS credentials, the Kubernetes version and node.eniPods from the store, and the rest from EC2.
 #
 #   ARCHITECTURE  x86_64 or arm64; bin/rekindle must be built for it    BASE_NAME  a pattern for the base AMI (Amazon Linux 2023)
 #   BASE_OWNER    its owner (amazon)
@@ -28,11 +28,20 @@ region=$(aws ec2 describe-availability-zones --query 'AvailabilityZones[0].Regio
 
 # The kubelet's path has the version. During an upgrade the store has two, and the newer one counts.
 manifest=$(aws s3 cp "$store/manifest.json" -) || fail "$store has no publication: run rekindle publish"
-kubernetes=$(echo "$manifest" | grep -o 'kubernetes/v[0-9.]*/linux/' | cut -d/ -f2 | cut -c2- | sort -uV | tail -n 1)
+kubernetes=$(echo "$manifest" | grep -o 'kubernetes/v[-0-9a-z.]*/linux/' | cut -d/ -f2 | cut -c2- | tr - '~' | sort -uV | tail -n 1 | tr '~' -)
 [ -n "$kubernetes" ] || fail "$store has no kubelet: run rekindle mirror, and publish again"
 
+eni_pods=false
+if aws s3 cp "$store/cluster.yaml" - | grep -qiE "^[^#]*eniPods[\"']? *: *true"; then eni_pods=true; fi
+
+# The module's `name` begins the names of its profiles and security groups, and may differ from the cluster's.
+cluster=${store##*/}
+group=$(aws ec2 describe-security-groups --output text --query 'SecurityGroups[0].GroupName' \
+  --filters "Name=tag:rekindle:cluster,Values=$cluster" 'Name=group-name,Values=*-masters') || group=None
+[ "$group" != None ] || group=$cluster-masters
+
 base=$(aws ec2 describe-images --owners "$owner" --output text --query 'sort_by(Images, &CreationDate)[-1].[RootDeviceName, Name]' \
-  --filters "Name=name,Values=${BASE_NAME:-al2023-ami-2023.*-kernel-*}" "Name=architecture,Values=$architecture")
+  --filters "Name=name,Values=${BASE_NAME:-al2023-ami-2023.*-kernel-6.12-*}" "Name=architecture,Values=$architecture")
 device=$(echo "$base" | cut -f1) name=$(echo "$base" | cut -f2)
 [ "$device" != None ] || fail "$owner has no such AMI for $architecture in $region: check BASE_NAME and BASE_OWNER"
 
@@ -41,5 +50,5 @@ packer init packer >&2 # it downloads only what is missing
 packer build -only="rekindle.amazon-ebs.$partition" -var "version=$(git describe --tags --always --dirty --abbrev=12)" \
   -var "kubernetes_version=$kubernetes" -var "store={\"$partition\"=\"$store\"}" -var "region={\"$partition\"=\"$region\"}" \
   -var "base_name=$name" -var "base_owners=[\"$owner\"]" -var "root_device_name=$device" -var "architecture=$architecture" \
-  -var "instance_type=$type" -var "instance_profile=${store##*/}-minion" "$@" packer >&2
+  -var "instance_type=$type" -var "instance_profile=${group%-masters}-minion" -var "eni_pods=$eni_pods" "$@" packer >&2
 grep -o "$region:ami-[0-9a-f]*" out/image/manifest.json | tail -n 1 | cut -d: -f2

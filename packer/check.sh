@@ -44,7 +44,7 @@ mkdir clone
 # Check the settings that Packer 1.6.6 cannot parse: every AMI requires IMDSv2, at build time and afterwards.
 cd - >/dev/null
 amis=$(grep -c '^source "amazon-ebs"' amazon.pkr.hcl)
-for setting in 'imds_support = "v2.0"' 'http_tokens                 = "required"' 'encrypt_boot         = true' \
+for setting in 'imds_support = "v2.0"' 'http_tokens                 = "required"' 'encrypted             = true' \
   'temporary_security_group_source_public_ip = length(var.ssh_from) == 0'; do
   [ "$(grep -cF "$setting" amazon.pkr.hcl)" = "$amis" ] || { echo "amazon.pkr.hcl: not every source has $setting" >&2; exit 1; }
 done

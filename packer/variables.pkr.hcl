@@ -11,7 +11,7 @@ variable "kubernetes_version" {
   type        = string
   description = "Kubernetes version in the store's cluster.yaml. Used in names and tags."
   validation {
-    condition     = regex_replace(var.kubernetes_version, "^1[.][0-9]+[.][0-9]+$", "") == ""
+    condition     = regex_replace(var.kubernetes_version, "^1[.][0-9]+[.][0-9]+(-[a-z]+[.][0-9]+)?$", "") == ""
     error_message = "Write the version like 1.37.2."
   }
 }
@@ -81,7 +81,7 @@ variable "architecture" {
 variable "base_name" {
   type        = string
   description = "Name of the base AMI. A pattern selects the newest match."
-  default     = "al2023-ami-2023.*-kernel-*"
+  default     = "al2023-ami-2023.*-kernel-6.12-*"
 }
 
 variable "base_owners" {
