@@ -173,7 +173,7 @@ resource "aws_autoscaling_group" "pool" {
     preferences {
       min_healthy_percentage = 100
       max_healthy_percentage = 110
-      instance_warmup        = 30
+      instance_warmup        = length(each.value.target_group_arns) > 0 ? 180 : 30 # a load balancer takes minutes to use a new target
       skip_matching          = true
     }
   }

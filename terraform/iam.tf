@@ -2,7 +2,7 @@
 
 locals {
   # As in `rekindle iam`, a multi-Region key is allowed in every region.
-  key_resources = { for name, key in aws_kms_key.this : name => replace(key.arn, "/:kms:[a-z0-9-]+:([0-9]+:key.mrk-)/", ":kms:*:$1") }
+  key_resources = { for name, arn in local.key_arns : name => replace(arn, "/:kms:[a-z0-9-]+:([0-9]+:key.mrk-)/", ":kms:*:$1") }
 
   policy_inputs = {
     partition   = local.partition
@@ -11,6 +11,7 @@ locals {
     store_key   = local.key_resources["store"]
     secrets_key = local.key_resources["secrets"]
     zone        = try(aws_route53_zone.private[0].zone_id, "")
+    replica     = try(var.replica.bucket_name, "")
     address     = ""
   }
 
@@ -29,6 +30,7 @@ locals {
     "base",
     "secrets",
     var.create_private_zone ? "zone" : "",
+    var.replica != null ? "replica" : "",
     var.replace_unhealthy_nodes ? "replace" : "",
   ])
 

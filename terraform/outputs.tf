@@ -44,7 +44,17 @@ output "security_group_ids" {
 
 output "kms_key_arns" {
   description = "The KMS keys `store`, for authorities and backups, and `secrets`"
-  value       = { for name, key in aws_kms_key.this : name => key.arn }
+  value       = local.key_arns
+}
+
+output "as_replica" {
+  description = "The value of `replica` for the cluster whose standby this is"
+  value       = { bucket_name = aws_s3_bucket_versioning.store.bucket, region = local.region }
+}
+
+output "replication_role_arn" {
+  description = "The role that copies the store to `replica`, for Batch Replication"
+  value       = one(aws_iam_role.replication[*].arn)
 }
 
 output "elastic_ips" {

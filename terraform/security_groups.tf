@@ -7,6 +7,13 @@ locals {
   ]
   api_port = one([for port in local.ports : port.number if port.name == "api"])
 
+  # EC2 refuses a second rule for the same traffic.
+  recipe_ports = jsondecode(file("${path.module}/recipe_ports.json"))
+  opened_ports = setsubtract(
+    flatten([for entry in var.open_ports_between_nodes : try(local.recipe_ports[entry], entry)]),
+    [for port in local.ports : "${port.protocol}/${port.number}" if port.to == "nodes"],
+  )
+
   # The cloud controller needs exactly one group with the cluster's tag on each instance. A cluster that moves in brings its own.
   untagged  = { for key, value in local.tags : key => value if key != "KubernetesCluster" }
   own_group = length(flatten([var.masters.security_group_ids, [for pool in var.pools : pool.security_group_ids]])) == 0
@@ -34,6 +41,18 @@ resource "aws_vpc_security_group_ingress_rule" "between_nodes" {
   ip_protocol                  = each.value.protocol
   from_port                    = each.value.number
   to_port                      = each.value.number
+  tags                         = local.tags
+}
+
+resource "aws_vpc_security_group_ingress_rule" "opened" {
+  for_each = { for entry in local.opened_ports : entry => regex("^(?P<protocol>[a-z]+)/(?P<first>[0-9]+)(?:-(?P<last>[0-9]+))?$", entry) }
+
+  description                  = "open_ports_between_nodes"
+  referenced_security_group_id = aws_security_group.this["nodes"].id
+  security_group_id            = aws_security_group.this["nodes"].id
+  ip_protocol                  = each.value.protocol
+  from_port                    = each.value.first # for ICMP, the type and the code
+  to_port                      = each.value.protocol == "icmp" ? 0 : coalesce(each.value.last, each.value.first)
   tags                         = local.tags
 }
 

@@ -1,54 +1,25 @@
-# The store: the bucket with the cluster's files, authorities and backups, and the keys that encrypt them.
+# The store: the bucket with the cluster's files, authorities and backups.
 
 locals {
   bucket = coalesce(var.bucket_name, "rekindle-${var.name}-${local.account}-${local.region}")
   store  = "s3://${local.bucket}/${local.cluster}"
 
-  keys = {
-    store   = "authorities and etcd backups"
-    secrets = "Secrets in etcd"
-  }
+  # Other keys would leave the data unreadable, and the module would delete its own.
+  store_and_keys = join(" under ", concat([local.store], var.kms_key_arns == null ? [] : [join(" and ", values(var.kms_key_arns))]))
 }
 
 # A new store has no data, so the masters would create an empty cluster in it.
 resource "terraform_data" "store" {
-  input = local.store
+  input = local.store_and_keys
 
   lifecycle {
     ignore_changes = [input]
 
     postcondition {
-      condition     = self.input == local.store
-      error_message = "The cluster's data is in ${self.input}: set name and bucket_name back, and cluster_name if you use it."
+      condition     = self.input == local.store_and_keys
+      error_message = "The cluster's data is in ${self.input}: set name and bucket_name back, and cluster_name and kms_key_arns if you have changed them."
     }
   }
-}
-
-# The key for Secrets exists even while it is unused, so that turning encryption off cannot delete a key that backups need.
-resource "aws_kms_key" "this" {
-  for_each = local.keys
-
-  description         = "Cluster ${var.name}: ${each.value}"
-  enable_key_rotation = true
-  multi_region        = var.multi_region_keys
-  policy              = jsonencode(local.key_policy)
-  tags                = local.tags
-
-  lifecycle {
-    ignore_changes = [multi_region] # a change would replace the key, and no backup could be read
-
-    postcondition {
-      condition     = self.multi_region == var.multi_region_keys
-      error_message = "A key cannot become multi-Region, or stop being so: set multi_region_keys back."
-    }
-  }
-}
-
-resource "aws_kms_alias" "this" {
-  for_each = local.keys
-
-  name          = "alias/rekindle/${var.name}/${each.key}"
-  target_key_id = aws_kms_key.this[each.key].key_id
 }
 
 resource "aws_s3_bucket" "store" {
@@ -56,7 +27,7 @@ resource "aws_s3_bucket" "store" {
   force_destroy = var.force_destroy
   tags          = local.tags
 
-  depends_on = [aws_kms_key.this] # the keys stay for as long as the bucket does
+  depends_on = [aws_kms_key.this, aws_kms_replica_key.this] # the keys stay for as long as the bucket does
 }
 
 resource "aws_s3_bucket_versioning" "store" {
@@ -77,12 +48,12 @@ resource "aws_s3_bucket_public_access_block" "store" {
 
 resource "aws_s3_bucket_policy" "store" {
   bucket = aws_s3_bucket.store.id
-  policy = jsonencode(local.policies.bucket)
+  policy = jsonencode(merge(local.policies.bucket, { Statement = concat(local.policies.bucket.Statement, local.end_of_replication) }))
 
   depends_on = [aws_s3_bucket_public_access_block.store] # S3 refuses concurrent changes to a bucket
 }
 
-# No rule may expire anything below etcd/ or pki/: the agent prunes the backups.
+# No rule may expire anything below etcd/ or pki/ where a cluster runs: the agent prunes the backups.
 resource "aws_s3_bucket_lifecycle_configuration" "store" {
   bucket = aws_s3_bucket.store.id
 
@@ -123,6 +94,28 @@ resource "aws_s3_bucket_lifecycle_configuration" "store" {
 
       noncurrent_version_expiration {
         noncurrent_days = 7
+      }
+    }
+  }
+
+  # S3 does not replicate the agent's deletions.
+  dynamic "rule" {
+    for_each = var.standby ? ["main", "events"] : []
+
+    content {
+      id     = "replicated-backups-of-${rule.value}"
+      status = "Enabled"
+
+      filter {
+        prefix = "${local.cluster}/etcd/${rule.value}/backups/"
+      }
+
+      expiration {
+        days = var.standby_backup_days
+      }
+
+      noncurrent_version_expiration {
+        noncurrent_days = 1
       }
     }
   }

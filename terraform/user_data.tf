@@ -8,17 +8,21 @@ locals {
     var.replace_unhealthy_nodes ? { health = { mode = "replace" } } : {},
   )
 
+  replica_config = var.replica == null ? {} : {
+    replica = { store = "s3://${var.replica.bucket_name}/${local.cluster}", region = var.replica.region }
+  }
+
   master_config = merge(
     local.common_config,
     {
       role      = "master"
       lifecycle = local.hooks
       join      = { iamRoles = [aws_iam_role.node["minion"].name, aws_iam_role.node["loadbalancer"].name] }
-      etcd      = { backup = { kmsKey = aws_kms_key.this["store"].arn } }
-      pki       = merge({ kmsKey = aws_kms_key.this["store"].arn }, local.api_balanced ? { names = [lower(aws_lb.api[0].dns_name)] } : {})
+      etcd      = merge({ backup = { kmsKey = local.key_arns["store"] } }, local.replica_config)
+      pki       = merge({ kmsKey = local.key_arns["store"] }, local.api_balanced ? { names = [lower(aws_lb.api[0].dns_name)] } : {})
     },
     { discovery = var.create_private_zone ? tomap({ zoneID = aws_route53_zone.private[0].zone_id }) : tomap({ mode = "gossip" }) },
-    var.encrypt_secrets ? { kubernetes = { encryptionKeys = [aws_kms_key.this["secrets"].arn] } } : {},
+    var.encrypt_secrets ? { kubernetes = { encryptionKeys = [local.secrets_key_arn] } } : {},
   )
 
   pool_config = { for name, pool in var.pools : name => merge(

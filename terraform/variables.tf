@@ -97,8 +97,22 @@ variable "pod_prefixes" {
   }
 }
 
+variable "open_ports_between_nodes" {
+  description = "More ports between nodes: those of [a recipe](../docs/addons.md#recipes) by its name, or `tcp/9443`, or `udp/7000-7010`"
+  type        = set(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition = alltrue([
+      for entry in var.open_ports_between_nodes : contains(keys(local.recipe_ports), entry) || can(regex("^(tcp|udp)/[0-9]{1,5}(-[0-9]{1,5})?$", entry))
+    ])
+    error_message = "Write tcp/9443, udp/7000-7010, or one of ${join(", ", keys(local.recipe_ports))}."
+  }
+}
+
 variable "open_all_ports_between_nodes" {
-  description = "Allow all traffic between nodes, as `pod_prefixes` does. A CNI plugin of your own needs it. Set it before `pod_prefixes` goes to 0, until the old nodes are gone"
+  description = "Allow all traffic between nodes, as `pod_prefixes` does. A CNI plugin that gives pods VPC addresses needs it. Set it before `pod_prefixes` goes to 0, until the old nodes are gone"
   type        = bool
   default     = false
   nullable    = false
@@ -283,6 +297,52 @@ variable "multi_region_keys" {
   description = "Create the KMS keys as multi-Region keys, which a failover to another region needs. Decide before the first boot"
   type        = bool
   default     = false
+  nullable    = false
+}
+
+variable "kms_key_arns" {
+  description = "Keys to use instead of new ones, such as the output of that name in the first region. Keys of another region are replicated into this one. Never change it"
+  type        = object({ store = string, secrets = string })
+  default     = null
+
+  validation {
+    condition     = var.kms_key_arns == null ? true : alltrue([for arn in values(var.kms_key_arns) : can(regex("^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[a-z0-9-]+$", arn))])
+    error_message = "Write the ARNs of keys, not their IDs or aliases."
+  }
+}
+
+variable "replica" {
+  description = "The standby's output `as_replica`. S3 then [copies the store there](../docs/disaster-recovery.md#with-the-terraform-module). Changing it replaces the masters"
+  type        = object({ bucket_name = string, region = string })
+  default     = null
+
+  validation {
+    condition     = var.replica == null || var.multi_region_keys || var.kms_key_arns != null
+    error_message = "A second region could not read this cluster's data: it was created without multi_region_keys."
+  }
+}
+
+variable "standby" {
+  description = "The bucket receives another region's store, and its backups expire. Turning this off stops both, which is the first step of a failover"
+  type        = bool
+  default     = false
+  nullable    = false
+
+  validation {
+    condition     = !var.standby || var.kms_key_arns != null
+    error_message = "A standby needs the first region's keys: set kms_key_arns."
+  }
+
+  validation {
+    condition     = !var.standby || var.masters.count == 0
+    error_message = "A standby runs no cluster: set masters.count to 0, or standby to false."
+  }
+}
+
+variable "standby_backup_days" {
+  description = "Days for which a standby keeps each backup, even the last. Take more than the cluster ever rests, or its region may be down"
+  type        = number
+  default     = 30
   nullable    = false
 }
 

@@ -26,13 +26,15 @@ const (
 )
 
 var toTemplate = strings.NewReplacer(storeKey, "${store_key}", secretsKey, "${secrets_key}", "aws-xx", "${partition}", "111111111111", "${account}",
-	"the-bucket", "${bucket}", "the-cluster", "${cluster}", "ZTHEZONE", "${zone}", "the-address", "${address}", "the-master", "${master}")
+	"the-bucket", "${bucket}", "the-cluster", "${cluster}", "ZTHEZONE", "${zone}", "the-address", "${address}", "the-master", "${master}",
+	"the-replica", "${replica}")
 
 // features has the settings that the module's variables add to user-data, by role.
 var features = map[string]map[string]string{
 	"master": {
 		"secrets": `kubernetes: {encryptionKeys: ["` + secretsKey + `"]}`,
 		"zone":    `discovery: {zoneID: ZTHEZONE}`,
+		"replica": `etcd: {replica: {store: "s3://the-replica/the-cluster"}}`,
 		"replace": `health: {mode: replace}`,
 		"pods":    `access: {pods: [{serviceAccount: a/b, role: "arn:aws:iam::123456789012:role/replaced-by-the-module"}]}`,
 	},

@@ -28,6 +28,7 @@ module "cluster" {
   pod_prefixes                   = 7
   encrypt_secrets                = true
   multi_region_keys              = true
+  replica                        = var.replica
   replace_unhealthy_nodes        = true
   create_cluster_autoscaler_role = true
 

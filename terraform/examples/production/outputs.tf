@@ -12,3 +12,8 @@ output "cluster" {
   description = "All outputs of the module"
   value       = module.cluster
 }
+
+output "kms_key_arns" {
+  description = "The variable of that name in the example standby"
+  value       = module.cluster.kms_key_arns
+}

@@ -20,3 +20,9 @@ variable "arm64_ami_id" {
   type        = string
   default     = ""
 }
+
+variable "replica" {
+  description = "The output as_replica of the example standby"
+  type        = object({ bucket_name = string, region = string })
+  default     = null
+}

@@ -17,6 +17,8 @@ module "cluster" {
   vpc_id        = module.vpc.vpc_id
   subnet_ids    = module.vpc.private_subnet_ids
 
+  open_ports_between_nodes = ["prometheus"]
+
   pools = {
     general = { min_size = 2 }
   }

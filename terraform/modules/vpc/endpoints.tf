@@ -1,6 +1,6 @@
 # In China some services' names begin with cn., and others do not.
 data "aws_vpc_endpoint_service" "this" {
-  for_each = toset(concat(["s3"], var.endpoints))
+  for_each = setsubtract(concat(["s3"], var.endpoints), ["route53"])
 
   service_type = each.key == "s3" ? "Gateway" : "Interface"
 
@@ -37,14 +37,25 @@ resource "aws_vpc_security_group_ingress_rule" "endpoints" {
   to_port           = 443
 }
 
+data "aws_partition" "current" {}
+
+# Route 53 has one service for all regions, in us-east-1.
 resource "aws_vpc_endpoint" "interface" {
   for_each = setsubtract(var.endpoints, ["s3"])
 
   vpc_id              = aws_vpc.this.id
-  service_name        = data.aws_vpc_endpoint_service.this[each.key].service_name
+  service_name        = each.key == "route53" ? "com.amazonaws.route53" : data.aws_vpc_endpoint_service.this[each.key].service_name
+  service_region      = each.key == "route53" && data.aws_region.current.region != "us-east-1" ? "us-east-1" : null
   vpc_endpoint_type   = "Interface"
   subnet_ids          = aws_subnet.private[*].id
   security_group_ids  = aws_security_group.endpoints[*].id
   private_dns_enabled = true
   tags                = { Name = "${var.name}-${each.key}" }
+
+  lifecycle {
+    precondition {
+      condition     = each.key != "route53" || data.aws_partition.current.partition == "aws"
+      error_message = "Route 53 has no endpoint in this partition. Nodes do not need it: turn create_private_zone off."
+    }
+  }
 }

@@ -9,7 +9,7 @@ resource "aws_subnet" "public" {
   count = local.public_zones
 
   vpc_id                  = aws_vpc.this.id
-  availability_zone       = local.zones[count.index]
+  availability_zone       = aws_subnet.private[count.index].availability_zone
   cidr_block              = cidrsubnet(cidrsubnet(var.cidr_block, 2, 3), 4, count.index)
   map_public_ip_on_launch = true # for the AMI's builder
   tags                    = { Name = "${var.name}-public", "kubernetes.io/role/elb" = "1" }

@@ -3,8 +3,6 @@
 data "aws_region" "current" {}
 
 data "aws_availability_zones" "this" {
-  state = "available"
-
   filter {
     name   = "opt-in-status"
     values = ["opt-in-not-required"] # no Local Zones
@@ -30,6 +28,10 @@ resource "aws_subnet" "private" {
   availability_zone = local.zones[count.index]
   cidr_block        = cidrsubnet(var.cidr_block, 2, count.index)
   tags              = { Name = "${var.name}-private", "kubernetes.io/role/internal-elb" = "1" }
+
+  lifecycle {
+    ignore_changes = [availability_zone] # a change in the region's zones must not replace a subnet
+  }
 }
 
 resource "aws_route_table" "private" {

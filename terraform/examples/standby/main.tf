@@ -1,0 +1,32 @@
+# The second region of the example production. Keep its state apart, and outside the first region: you apply it while that one is down.
+
+module "vpc" {
+  source = "../../modules/vpc"
+
+  name         = "${var.name}-standby"
+  zones        = 3
+  nat_gateways = 1
+}
+
+module "cluster" {
+  source = "../.."
+
+  name          = "${var.name}-standby" # IAM roles have one name in all regions
+  cluster_name  = var.name
+  ami_id        = var.ami_id
+  force_destroy = var.force_destroy
+  vpc_id        = module.vpc.vpc_id
+  subnet_ids    = module.vpc.private_subnet_ids
+
+  kms_key_arns = var.kms_key_arns
+  standby      = var.stage == "standby"
+
+  # As in the first region.
+  pod_prefixes    = 7
+  encrypt_secrets = true
+
+  masters = { count = var.stage == "active" ? 3 : 0, instance_type = "m5.xlarge" }
+  pools = {
+    general = { min_size = var.stage == "active" ? 3 : 0 }
+  }
+}

@@ -1,0 +1,31 @@
+variable "name" {
+  description = "Name of the cluster, as in the first region"
+  type        = string
+  default     = "demo"
+}
+
+variable "ami_id" {
+  description = "The AMI from packer/build.sh, or \"\" before it is built"
+  type        = string
+}
+
+variable "force_destroy" {
+  description = "Allow destroy, which deletes the cluster with all its backups"
+  type        = bool
+  default     = false
+}
+
+variable "kms_key_arns" {
+  description = "The output of that name in the first region"
+  type        = object({ store = string, secrets = string })
+}
+
+variable "stage" {
+  description = "standby receives the store, detached refuses it, and active also runs nodes. Never go back to standby after a failover"
+  type        = string
+
+  validation {
+    condition     = contains(["standby", "detached", "active"], var.stage)
+    error_message = "The stages are standby, detached and active."
+  }
+}
