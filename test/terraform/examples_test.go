@@ -39,8 +39,9 @@ type walk struct {
 	assets   string
 }
 
-func TestExamples(t *testing.T) {
-	t.Parallel()
+// gather builds the simulated nodes' programs, and a directory to publish.
+func gather(t *testing.T) (binaries.Set, string) {
+	t.Helper()
 	programs, err := binaries.Build(t.Context(), t.TempDir(), "../../bin/rekindle", binaries.Default)
 	if err != nil {
 		t.Fatal(err)
@@ -50,6 +51,12 @@ func TestExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	return programs, assets
+}
+
+func TestExamples(t *testing.T) {
+	t.Parallel()
+	programs, assets := gather(t)
 	for _, example := range []string{"small", "production", "closed"} {
 		for _, p := range partitions {
 			t.Run(example+"/"+p.name, func(t *testing.T) {
@@ -212,7 +219,8 @@ func (w *walk) etcd() *clientv3.Client {
 	return client
 }
 
-func (w *walk) loseMasters() {
+// storeMotto writes a key, and waits until the store has it.
+func (w *walk) storeMotto() {
 	written, err := w.etcd().Put(w.Context(), "/test/motto", "it comes back")
 	if err != nil {
 		w.Fatal(err)
@@ -225,7 +233,10 @@ func (w *walk) loseMasters() {
 		}
 		return errors.New("no master has stored it")
 	})
+}
 
+func (w *walk) loseMasters() {
+	w.storeMotto()
 	old, ended := w.machines.masters(), new(ec2.TerminateInstancesInput)
 	for _, m := range old {
 		ended.InstanceIds = append(ended.InstanceIds, m.ID)

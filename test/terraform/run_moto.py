@@ -1,5 +1,6 @@
 """Runs moto_server with corrections where Moto 5.1 differs from AWS's documentation. docs/dev/tests.md lists them."""
 
+import json
 import sys
 from urllib.parse import parse_qs
 
@@ -17,12 +18,14 @@ from moto.ec2.models.launch_templates import LaunchTemplateBackend
 from moto.ec2.models.security_groups import SecurityGroupRule
 from moto.ec2.models.vpcs import VPCBackend
 from moto.ec2.responses.amis import AmisResponse
+from moto.ec2.responses.settings import Settings
 from moto.iam.access_control import IAMPolicyStatement, IAMRequestBase, PermissionResult
 from moto.kms.responses import KmsResponse
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication
 from moto.s3.models import s3_backends
 from moto.s3.responses import S3Response
 from moto.s3control.models import S3ControlBackend
+from moto.servicequotas.responses import ServiceQuotasResponse
 
 
 def wrap(owner, name):
@@ -163,6 +166,28 @@ def start_instance_refresh(self):
         self.autoscaling_backend.ec2_backend.create_tags([state.instance.id], {"moto:refresh": limits})
     return ActionResult({"InstanceRefreshId": "1"})
 
+
+# A key's replica lacks the request's settings, calls itself the primary, and is not found by the primary's ARN.
+@wrap(KmsResponse, "replicate_key")
+def replicate_key(_, self):
+    key = self.kms_backend.replicate_key(self._get_param("KeyId").split("/")[-1], self._get_param("ReplicaRegion"))
+    key.description, key.policy = self._get_param("Description"), self._get_param("Policy")
+    key.multi_region_configuration = dict(key.multi_region_configuration, MultiRegionKeyType="REPLICA")
+    key.aliases = {}
+    moto.kms.models.kms_backends[self.current_account][key.region].tag_resource(key.id, self._get_param("Tags"))
+    return json.dumps({"ReplicaKeyMetadata": key.to_dict()["KeyMetadata"]})
+
+
+# A bucket's replication is returned without its filter and its keys.
+@wrap(S3Response, "get_bucket_replication")
+def get_replication(original, self):
+    stored = self.backend.get_bucket_replication(self.bucket_name)
+    return xmltodict.unparse({"ReplicationConfiguration": stored}) if stored else original(self)
+
+
+# Moto knows neither EC2's quotas nor the default key for EBS.
+ServiceQuotasResponse.get_service_quota = lambda _: json.dumps({"Quota": {"Value": 64.0}})
+Settings.get_ebs_default_kms_key_id = lambda _: ActionResult({"KmsKeyId": "alias/aws/ebs"})
 
 AutoScalingResponse.complete_lifecycle_action = complete_lifecycle_action
 AutoScalingResponse.record_lifecycle_action_heartbeat = lambda _: EmptyResult()

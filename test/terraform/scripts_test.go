@@ -14,7 +14,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"rekindle/test/lab/binaries"
-	"rekindle/test/lab/demo"
 )
 
 // fakePacker stands in for Packer, whose Amazon plugin would need a real instance. It prints its arguments, and "builds" $BASE.
@@ -33,14 +32,7 @@ func TestTrialScript(t *testing.T) {
 	t.Parallel()
 	m, home := startMoto(t, "cn-north-1"), t.TempDir()
 	linkProvider(t, home)
-	programs, err := binaries.Build(t.Context(), t.TempDir(), "../../bin/rekindle", binaries.Default)
-	if err != nil {
-		t.Fatal(err)
-	}
-	assets := filepath.Join(home, "assets")
-	if err := demo.Assets(t.Context(), assets, t.TempDir(), programs, demo.Roles, ""); err != nil {
-		t.Fatal(err)
-	}
+	_, assets := gather(t)
 	base := m.register(t, "ubuntu-1")
 	for name, script := range map[string]string{"packer": fakePacker, "aws": awsAtMoto} {
 		if err := os.WriteFile(filepath.Join(home, name), []byte(script), 0o755); err != nil {
@@ -69,13 +61,22 @@ func TestTrialScript(t *testing.T) {
 	}
 	out := run("yes")
 	t.Log(out)
-	if !regexp.MustCompile(`build the AMI +ok .*\n.*groups +ok .*\n.*Ready +FAILED .*\ndelete everything +ok .*\nabout \$0`).MatchString(out) {
+	if !regexp.MustCompile(`build the AMI +ok .*\n.*groups +ok .*\n.*Ready +FAILED .*\nsave .* ok .*\ndelete everything +ok .*\nabout \$0`).MatchString(out) {
 		t.Error("the report is not as expected")
+	}
+
+	for pattern, want := range map[string]int{"i-*.console": 3, "i-*.rekindle.journal": 3, "*.activities.json": 2, "doctor.txt": 1} {
+		if got, err := filepath.Glob(filepath.Join(home, "rekindle-trial.*/evidence", pattern)); len(got) != want {
+			t.Errorf("%s: got %q, %v, want %d files", pattern, got, err, want)
+		}
 	}
 
 	logs, _ := filepath.Glob(filepath.Join(home, "rekindle-trial.*/build.log")) // the pattern is valid
 	built, err := os.ReadFile(strings.Join(logs, ""))
-	for _, want := range []string{"-only=rekindle.amazon-ebs.aws-cn", "root_device_name=/dev/sda1", "kubernetes_version=" + binaries.Default.Kubernetes} {
+	for _, want := range []string{
+		"-only=rekindle.amazon-ebs.aws-cn", "root_device_name=/dev/sda1", "kubernetes_version=" + binaries.Default.Kubernetes,
+		"instance_profile=trial-minion", "eni_pods=false",
+	} {
 		if !strings.Contains(string(built), want) {
 			t.Errorf("Packer does not get %s: %v\n%s", want, err, built)
 		}
