@@ -9,8 +9,8 @@ TOOL    := $(GO) tool -modfile=$(CURDIR)/test/tools/go.mod
 LINT    := $(LESS_GC) $(TOOL) golangci-lint run --allow-parallel-runners -c $(CURDIR)/.golangci.yml
 APT     := awscli e2fsprogs fdisk mount openssl spin xfsprogs
 # Extra dependencies for building packages and images, and for running machines.
-MACHINES_APT := debootstrap dnsmasq-base dosfstools iproute2 lintian mtools openssh-client packer qemu-system-x86 qemu-utils rpm \
-                syslinux syslinux-common systemd-container
+MACHINES_APT := debootstrap dnsmasq-base dosfstools iproute2 libseccomp-dev lintian mtools openssh-client packer pkg-config qemu-system-x86 \
+                qemu-utils rpm syslinux syslinux-common systemd-container
 # Tests that need root and machines. Each has its own target and build tag.
 TAGGED  := machine image vm fleet kubernetes containerd terraform
 # All targets compile with the same settings as `make build`, so they share the build cache.
@@ -43,7 +43,7 @@ GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh d
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
-               test-packages ami-check test-fleet test-power-cut conformance test-upgrade test-refresh test-history test-rollback test-way-back test-encryption test-sick test-failover test-authority \
+               test-packages ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-rollback test-way-back test-encryption test-sick test-failover test-authority \
                test-closing test-storms storm test-planned test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
@@ -61,8 +61,8 @@ demo: build ## boot a cluster on an embedded AWS, then kill one master and all m
 	@echo "building the demo; the first time takes minutes"
 	@cd test && $(GO) run ./lab --binary ../bin/rekindle --dir ../out/demo
 
-cluster: build ## boot a real Kubernetes cluster and leave it running, with out/cluster/kubectl (root; CLUSTERFLAGS='--masters 3')
-	test/kubernetes/up.sh $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(CLUSTERFLAGS)
+cluster: build ## boot a real Kubernetes cluster and leave it running, with out/cluster/kubectl (root; PREBUILT=DIR CLUSTERFLAGS='--masters 3')
+	test/kubernetes/up.sh $(if $(PREBUILT),--prebuilt "$$(realpath -m '$(PREBUILT)')") $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(CLUSTERFLAGS)
 
 cluster-down: ## shut that cluster down
 	test/kubernetes/down.sh
@@ -266,15 +266,21 @@ test-vm: build ## cut the power to VMs with real Kubernetes while they boot and 
 test-power-cut: build ## cut the power once, to a VM that runs only etcd: slow hosts cannot emulate an API server (root)
 	$(MAKE) -o build test-vm CUTS=1 ETCD_ONLY=1
 
+test-guest: build ## run the machines of make cluster inside a VM that has only cgroup v2 (root)
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestGuest ./emulated/guest
+
+test-minion: build ## join a VM from Packer's image, with nothing overridden, to a native master (root; IMAGE=FILE keeps the image)
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./emulated/minion -args -image '$(abspath $(IMAGE))'
+
 test-kubernetes: build ## test real Kubernetes on systemd machines: pods, Services, master and minion failures (root; KUBERNETES=1.36.8)
 	cd test && $(BOTO3) $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./kubernetes $(if $(KUBERNETES),-args -kubernetes $(KUBERNETES))
 
 test-rights: ## as a part of test-release, check that agents used every permission `rekindle iam` prints
 	cd test && $(GO) run ./rights/unused
 
-test-upgrade: build ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.36.8 FROM_ETCD=3.5.36 TO_ETCD=3.6.17)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestUpgrade ./kubernetes -args -from $(or $(FROM),1.36.8) -from-etcd $(or $(FROM_ETCD),3.5.36) \
-	  -to-etcd $(or $(TO_ETCD),3.6.17)
+test-upgrade: build ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.37.3 TO=1.38.0-rc.0 FROM_ETCD=3.5.36 TO_ETCD=3.6.17)
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestUpgrade ./kubernetes -args -from $(or $(FROM),1.37.3) -from-etcd $(or $(FROM_ETCD),3.5.36) \
+	  -kubernetes $(or $(TO),1.38.0-rc.0) -to-etcd $(or $(TO_ETCD),3.6.17)
 
 test-publications-real: build ## publish a mistake for each component to real Kubernetes, and lose nodes meanwhile (root)
 	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run 'TestPublications|TestFirstPublication|TestMastersThatCannotStartPods|TestProbeOnAFullNode' ./kubernetes -args -publications

@@ -45,6 +45,7 @@ var services = map[string]*service{
 	"sts":         {"sts", awsQuery{"https://sts.amazonaws.com/doc/2011-06-15/"}, &queryCodes, stsOperations},
 	"ssm":         {"ssm", awsJSON{}, &ssmCodes, ssmOperations},
 	"kms":         {"kms", awsJSON{}, &kmsCodes, kmsOperations},
+	"ecr":         {"ecr", awsJSON{}, &ssmCodes, ecrOperations},
 	"route53":     {"route53", restXML{"https://route53.amazonaws.com/doc/2013-04-01/"}, &queryCodes, route53Operations},
 }
 
@@ -80,6 +81,8 @@ func (c *Cloud) parse(r *http.Request, body []byte) (*call, error) {
 		a.service, a.action = services["ssm"], strings.TrimPrefix(target, "AmazonSSM.")
 	case strings.HasPrefix(target, "TrentService."):
 		a.service, a.action = services["kms"], strings.TrimPrefix(target, "TrentService.")
+	case strings.HasPrefix(target, "AmazonEC2ContainerRegistry_V20150921."):
+		a.service, a.action = services["ecr"], strings.TrimPrefix(target, "AmazonEC2ContainerRegistry_V20150921.")
 	case strings.HasPrefix(r.URL.Path, "/2013-04-01/"):
 		a.service = services["route53"]
 		a.action, a.resource = route53Route(r.Method, r.URL.Path)

@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/status"
 	"rekindle/test/lab/node"
+	"rekindle/test/machine/nspawn"
 )
 
 // proxied is the address apiName resolves to on nodes with a local proxy.
@@ -324,7 +325,7 @@ func (f *fleet) host(all []*machine) error {
 }
 
 // controlGroups returns the machines' cgroups on the host.
-func controlGroups() ([]string, error) { return filepath.Glob("/sys/fs/cgroup/unified/machine-i-*") }
+func controlGroups() ([]string, error) { return filepath.Glob(nspawn.UnifiedRoot() + "/machine-i-*") }
 
 // ids returns the machines' IDs, sorted.
 func ids(machines []*machine) []string {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"rekindle/test/machine/nspawn"
 )
 
 // harm tests the checks themselves. It injects small faults into a healthy cluster, expects look to detect each, and undoes them.
@@ -19,7 +21,7 @@ func (f *fleet) harm() {
 			return err
 		}
 	}
-	const group = "/sys/fs/cgroup/unified/machine-i-gone"
+	group := nspawn.UnifiedRoot() + "/machine-i-gone"
 	for _, h := range []struct {
 		found    string // expected in look's error
 		do, undo func(ctx context.Context) error

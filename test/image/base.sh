@@ -2,13 +2,14 @@
 # base.sh DISK [PUBLIC-KEY]: builds a bootable Debian disk image without rekindle. It needs root, loop devices, debootstrap, mtools and
 # syslinux. PUBLIC-KEY is authorized for root over SSH. Packer logs in with it, and bake removes it.
 #
-#   SUITE (bookworm)  MIRROR (debootstrap's default)  SIZE (7G)  CLOUD_INIT (no)  PACKAGES (extra packages)  CACHE (out/image)
+#   SUITE (bookworm)  MIRROR (debootstrap's default)  SIZE (7G)  CLOUD_INIT (no)  FS (ext4)  PACKAGES (extra packages)  CACHE (out/image)
 set -eu
 disk=$1 key=${2:-}
 suite=${SUITE:-bookworm} mirror=${MIRROR:-} size=${SIZE:-7G} cache=${CACHE:-out/image}
 packages=systemd-sysv,systemd-resolved,dbus,udev,kmod,linux-image-cloud-amd64,initramfs-tools,zstd
 packages=$packages,iproute2,iptables,conntrack,ethtool,socat,ca-certificates,openssh-server,e2fsprogs,procps,netbase
-more=${PACKAGES:-}
+more=${PACKAGES:-} fs=${FS:-ext4}
+[ "$fs" != xfs ] || more="$more xfsprogs"
 [ "${CLOUD_INIT:-no}" = no ] || more="$more cloud-init cloud-guest-utils"
 
 # Cache one plain Debian tree per package list; the later steps take seconds. Trees with extra packages build on the minimal one.
@@ -56,12 +57,12 @@ finish() {
   rm -f "$disk.boot" "$disk.cfg"
 }
 trap finish EXIT
-mkfs.ext4 -q -L root -O ^64bit,^metadata_csum "$device"
+if [ "$fs" = xfs ]; then mkfs.xfs -q -L root "$device"; else mkfs.ext4 -q -L root -O ^64bit,^metadata_csum "$device"; fi
 mount "$device" "$root"
 tar -C "$root" --numeric-owner -xpf "$tree"
 
 rm -rf "$root"/run/* # debootstrap's leftovers, which the mount on /run would hide at boot
-echo 'LABEL=root / ext4 defaults,noatime 0 1' >"$root/etc/fstab"
+echo "LABEL=root / $fs defaults,noatime 0 1" >"$root/etc/fstab"
 echo localhost >"$root/etc/hostname"
 : >"$root/etc/machine-id"
 cat >"$root/etc/systemd/network/80-dhcp.network" <<'EOF'

@@ -63,6 +63,9 @@ systemctl daemon-reload
 systemctl start containerd
 `
 
+// movedCluster has dots, and its API is on port 443, as with kOps.
+const movedCluster = "prod.k8s.local"
+
 // The secrets with which machines join.
 const (
 	joinToken      = "abcdef.0123456789abcdef"
@@ -73,20 +76,21 @@ const (
 // the settings that these machines need.
 const kubeadmInit = `apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
+localAPIEndpoint: {bindPort: 443}
 bootstrapTokens: [{token: ` + joinToken + `}]
 certificateKey: ` + certificateKey + `
 nodeRegistration: {name: %s, imagePullPolicy: Never, ignorePreflightErrors: [all]}
 ---
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-clusterName: ` + region.Cluster + `
+clusterName: ` + movedCluster + `
 controlPlaneEndpoint: %s
 kubernetesVersion: v%s
 etcd: {local: {imageTag: %s-0}}
 dns: {imageTag: v%s}
 apiServer:
   certSANs: [api.example.internal]
-  extraArgs: [{name: encryption-provider-config, value: /etc/kubernetes/encryption.yaml}]
+  extraArgs: [{name: encryption-provider-config, value: /etc/kubernetes/encryption.yaml}, {name: secure-port, value: "443"}]
   extraVolumes: [{name: encryption, hostPath: /etc/kubernetes/encryption.yaml, mountPath: /etc/kubernetes/encryption.yaml, pathType: File}]
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
@@ -157,7 +161,7 @@ func (w *world) oldMachine(ctx context.Context) (*region.Machine, error) {
 	if err = errors.Join(err, os.WriteFile(m.Path("/usr/local/bin/kubeadm"), program, 0o755)); err != nil {
 		return nil, err
 	}
-	sandbox := config.Resolve(config.Layer{Data: []byte("cluster: " + region.Cluster)}).Config.Containerd.SandboxImage
+	sandbox := config.Resolve(config.Layer{Data: []byte("cluster: " + movedCluster)}).Config.Containerd.SandboxImage
 	_, err = m.Run(ctx, "sh", "-c", installRuntime, "sh", sandbox, m.PrivateIP.String(), nodeName(m))
 	return m, err
 }
@@ -193,7 +197,7 @@ func (w *world) initCluster(ctx context.Context, m *region.Machine) error {
 func (w *world) joinCluster(ctx context.Context, m *region.Machine, master bool) error {
 	configuration := fmt.Sprintf(kubeadmJoin, nodeName(m), w.Front())
 	if master {
-		configuration += "controlPlane: {certificateKey: " + certificateKey + "}\n"
+		configuration += "controlPlane: {localAPIEndpoint: {bindPort: 443}, certificateKey: " + certificateKey + "}\n"
 	}
 	return kubeadm(ctx, m, configuration, "join")
 }

@@ -33,7 +33,9 @@ var options cluster.Options
 func TestMain(m *testing.M) {
 	os.Exit(given.Main(m.Run, &options, func(o *cluster.Options) {
 		o.CloudController = *from == "" && !*sick && !*encrypted && !*publications && !*disasters && !*moving && !*plannedWork
-		o.Kubeadm = *moving
+		if *moving {
+			o.Kubeadm, o.Name, o.APIPort = true, movedCluster, 443
+		}
 		o.Registry = o.CloudController
 		if storming.Out != "" || *undeleting {
 			o.CloudController, o.Registry = false, false
@@ -123,6 +125,9 @@ func life(t *testing.T, o cluster.Options, steps []step) {
 	}
 	w := &world{Cluster: c, T: t}
 	t.Cleanup(func() {
+		if refused := c.Net.Refused(); len(refused) > 0 {
+			t.Log("the network has refused:", strings.Join(refused, "; "))
+		}
 		var errs []error
 		for _, m := range c.Machines() {
 			if t.Failed() {

@@ -20,12 +20,13 @@ import (
 )
 
 var (
-	given   = cluster.AddFlags("cluster")
-	masters = flag.Int("masters", 1, "how many")
-	minions = flag.Int("minions", 2, "how many")
-	control = flag.Bool("cloud-controller", false, "with the AWS cloud controller manager, which makes load balancers of Services")
-	prefix  = flag.Int("prefixes", 0, "of 16 addresses of the VPC for the pods of each node; without any they have those of an overlay network")
-	runs    = flag.Int("bench", 0, "measure so many clusters instead, and print medians")
+	given    = cluster.AddFlags("cluster")
+	masters  = flag.Int("masters", 1, "how many")
+	minions  = flag.Int("minions", 2, "how many")
+	control  = flag.Bool("cloud-controller", false, "with the AWS cloud controller manager, which makes load balancers of Services")
+	prefix   = flag.Int("prefixes", 0, "of 16 addresses of the VPC for the pods of each node; without any they have those of an overlay network")
+	prebuilt = flag.String("prebuilt", "", "absolute path of a directory with programs, or of one that rekindle mirror has filled")
+	runs     = flag.Int("bench", 0, "measure so many clusters instead, and print medians")
 )
 
 // bootLimit is how long a cluster may take from the launch until all its nodes are Ready.
@@ -49,6 +50,11 @@ func run(ctx context.Context) (code int, err error) {
 		return 1, err
 	}
 	o.CloudController, o.Prefixes = *control, *prefix
+	if *prebuilt != "" {
+		if err := o.UsePrebuilt(*prebuilt); err != nil {
+			return 1, err
+		}
+	}
 	if o.Dir == "" {
 		return cluster.Begin(ctx, o)
 	}
@@ -68,6 +74,7 @@ func live(ctx context.Context, o cluster.Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
+	fmt.Println("booting the machines")
 	start := time.Now()
 	if err := c.Launch(*masters, *minions); err != nil {
 		return err

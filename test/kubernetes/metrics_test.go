@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"rekindle/test/kubernetes/cluster"
+	"rekindle/test/machine/region"
 )
 
 // withOpenMetrics adds the settings of the recipe for Prometheus in docs/addons.md.
@@ -38,10 +39,17 @@ func withOpenMetrics(t *testing.T, o cluster.Options) cluster.Options {
 		o.Kubernetes += fmt.Sprintf(", %s: %s", name, value)
 	}
 	o.Config += fmt.Sprintf("etcd: %s\n", settings.Etcd)
+
+	var ports map[string][]string
+	text, err := os.ReadFile(filepath.Join(o.Module, "../terraform/recipe_ports.json"))
+	if err = errors.Join(err, json.Unmarshal(text, &ports)); err != nil {
+		t.Fatal(err)
+	}
+	o.OpenPorts = ports["prometheus"]
 	return o
 }
 
-// scrape reads the four components' metrics from outside the master, with a token of the kind that the chart gives to Prometheus.
+// scrape reads the four components' metrics from a minion, with a token of the kind that the chart gives to Prometheus.
 func scrape(ctx context.Context, w *world) error {
 	var token string
 	for _, line := range []string{
@@ -56,18 +64,18 @@ func scrape(ctx context.Context, w *world) error {
 		}
 	}
 
-	master := w.of("master")[0].PrivateIP.String()
+	master, minion := w.of("master")[0].PrivateIP.String(), w.of("minion")[0]
 	return w.Await(ctx, "the metrics", func(ctx context.Context) error {
 		return errors.Join(
-			hasMetric(ctx, "https://"+master+":10257", token, "node_collector_"),
-			hasMetric(ctx, "https://"+master+":10259", token, "scheduler_pending_pods"),
-			hasMetric(ctx, "http://"+master+":10249", "", "kubeproxy_sync_proxy_rules"),
-			hasMetric(ctx, "http://"+master+":2391", "", "etcd_server_has_leader 1"),
+			hasMetric(ctx, minion, "https://"+master+":10257", token, "node_collector_"),
+			hasMetric(ctx, minion, "https://"+master+":10259", token, "scheduler_pending_pods"),
+			hasMetric(ctx, minion, "http://"+master+":10249", "", "kubeproxy_sync_proxy_rules"),
+			hasMetric(ctx, minion, "http://"+master+":2391", "", "etcd_server_has_leader 1"),
 		)
 	})
 }
 
-func hasMetric(ctx context.Context, server, token, metric string) error {
+func hasMetric(ctx context.Context, from *region.Machine, server, token, metric string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, server+"/metrics", nil)
 	if err != nil {
 		return err
@@ -75,7 +83,7 @@ func hasMetric(ctx context.Context, server, token, metric string) error {
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 
 	unverified := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the chart does not verify these certificates either
-	response, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: unverified}).RoundTrip(request)
+	response, err := (&http.Transport{DisableKeepAlives: true, DialContext: from.Net.Dial, TLSClientConfig: unverified}).RoundTrip(request)
 	if err != nil {
 		return err
 	}

@@ -152,7 +152,7 @@ func (r *removal) importKeys(ctx context.Context, w *world) error {
 	if err := w.next(ctx, "keys"); err != nil {
 		return err
 	}
-	_, err := w.typed(ctx, "pki", "import", r.masters[0].Path("/etc/kubernetes/pki"), region.Store, "--cluster", region.Cluster,
+	_, err := w.typed(ctx, "pki", "import", r.masters[0].Path("/etc/kubernetes/pki"), region.Store, "--cluster", movedCluster,
 		"--encryption-config", r.masters[0].Path("/etc/kubernetes/encryption.yaml"))
 	return err
 }
@@ -220,7 +220,7 @@ func (r *removal) joinMasters(ctx context.Context, w *world) error {
 	}
 
 	for _, m := range w.of("master") {
-		if err := r.witnesses.holder.read(ctx, m.PrivateIP.String()+":6443"); err != nil {
+		if err := r.witnesses.holder.read(ctx, m.PrivateIP.String()+":443"); err != nil {
 			return err
 		}
 	}

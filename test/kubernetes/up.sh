@@ -11,14 +11,25 @@ if running; then
   exit 1
 fi
 rm -f "$out/kubectl"
+[ -e "$out/run" ] || echo "building the simulated region; the first time takes minutes"
 go build -o "$out/run" ./kubernetes
-setsid "$out/run" "$@" >"$out/log" 2>&1 </dev/null &
+: >"$out/log"
+setsid "$out/run" "$@" >>"$out/log" 2>&1 </dev/null &
 echo $! >"$out/run.pid"
+trap 'echo "it goes on in the background: make cluster-down ends it"; exit 130' INT
+
+shown=0
+show() {
+  lines=$(wc -l <"$out/log")
+  head -n "$lines" "$out/log" | tail -n +$((shown + 1))
+  shown=$lines
+}
 while [ ! -x "$out/kubectl" ]; do
-  kill -0 "$(cat "$out/run.pid")" 2>/dev/null || { cat "$out/log"; exit 1; }
+  kill -0 "$(cat "$out/run.pid")" 2>/dev/null || { show; exit 1; }
+  show
   sleep 1
 done
-cat "$out/log"
+show
 cat <<TXT
 Use it:      $out/kubectl get nodes
 Reach it:    $out/curl http://NAME of a load balancer, or http://NODE:NODEPORT

@@ -25,6 +25,7 @@ import (
 	"github.com/versity/versitygw/backend/posix"
 	"github.com/versity/versitygw/embedgw"
 	"github.com/versity/versitygw/s3api"
+	"github.com/versity/versitygw/s3api/middlewares"
 )
 
 // startLimit is how long the server may take to listen.
@@ -35,6 +36,7 @@ type Options struct {
 	Dir     string // holds objects and their metadata; created if missing
 	Address string // host:port; default a free port of 127.0.0.1
 	Region  string
+	Domain  string // optional: BUCKET.DOMAIN names a bucket too
 	Root    Key    // defaults to a fixed test key
 	Seed    uint64 // seeds probabilistic faults
 	// Versions enables support for versioning and Object Lock. Each bucket must still turn them on.
@@ -104,13 +106,21 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 			MultipartMaxParts: 10000,
 			KeepAlive:         true,
 			Quiet:             true,
-			S3Options:         []s3api.Option{s3api.WithMiddleware("/", s.recorder.handle)},
+			S3Options:         append(o.hostStyle(), s3api.WithMiddleware("/", s.recorder.handle)),
 		})
 	}()
 	if err := s.await(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("s3: %s: %w", o.Address, err), s.Close())
 	}
 	return s, nil
+}
+
+// hostStyle moves a request's bucket from its host into its path, before the recorder sees it.
+func (o *Options) hostStyle() []s3api.Option {
+	if o.Domain == "" {
+		return nil
+	}
+	return []s3api.Option{s3api.WithMiddleware("/", middlewares.HostStyleParser(o.Domain))}
 }
 
 // orphan removes the metadata of an object that does not exist. It leaves bucket metadata alone.

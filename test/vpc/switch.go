@@ -75,6 +75,10 @@ func (v *VPC) handOn(p *port, frame []byte) {
 		p.deliver(answer(frame, owner.mac))
 		return
 	}
+	if !v.admits(p, frame) {
+		v.mu.RUnlock()
+		return
+	}
 	from, to = v.instance(from), v.instance(to)
 	known := v.byMAC[source] == p
 	if receiver := v.byMAC[mac(frame[:6])]; receiver != nil {

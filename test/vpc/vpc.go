@@ -35,6 +35,7 @@ type VPC struct {
 	links map[pair]Link
 
 	prefixes map[netip.Prefix]*port
+	guard    guard
 
 	late    *delayLine
 	reading sync.WaitGroup

@@ -20,7 +20,33 @@ import (
 	lab "rekindle/test/lab/assets"
 )
 
-// fill creates the directory to publish, with local builds of the files an operator would download. trees are the Debian layers.
+// fillBuilt builds the programs, and makes the directory to publish, with the test images and add-ons.
+func fillBuilt(ctx context.Context, o Options, trees []string) error {
+	p, err := release.Build(ctx, release.Cache, o.Module, o.Versions)
+	if err == nil && o.Suite {
+		err = p.BuildSuite(ctx, o.Module)
+	}
+	if err == nil && o.Kubeadm {
+		err = p.BuildKubeadm(ctx, o.Module)
+	}
+	if err == nil && o.ECR {
+		to := filepath.Join(o.assets(), release.ECRProvider, "linux", runtime.GOARCH, release.ECRProvider)
+		err = errors.Join(p.BuildECRProvider(ctx, o.Module), copyFile(p.Path(release.ECRProvider), to))
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := errors.Join(cloudController(ctx, o, p), fill(ctx, o, p, trees)); err != nil {
+		return err
+	}
+	if o.Lean {
+		return errors.Join(busyboxImage(ctx, o, trees), networkPolicies(ctx, o, p))
+	}
+	return errors.Join(testImages(ctx, o, p, trees), addons(ctx, o, p), networkPolicies(ctx, o, p))
+}
+
+// fill puts into the directory to publish the files that an operator would download. trees are the Debian layers.
 func fill(ctx context.Context, o Options, p release.Programs, trees []string) error {
 	arch := "linux/" + runtime.GOARCH
 	v := "kubernetes/v" + p.Kubernetes + "/" + arch
@@ -32,12 +58,8 @@ func fill(ctx context.Context, o Options, p release.Programs, trees []string) er
 	if err := o.writeConfig(); err != nil {
 		return err
 	}
-	runc, err := in(trees, "usr/sbin/runc")
-	if err != nil {
-		return err
-	}
 	for to, from := range map[string]string{
-		v + "/kubelet": p.Path("kubernetes"), v + "/kubectl": p.Path("kubernetes"), "runc/" + arch + "/runc": runc,
+		v + "/kubelet": p.Path("kubelet"), v + "/kubectl": p.Path("kubectl"), "runc/" + arch + "/runc": p.Path("runc"),
 	} {
 		if err := copyFile(from, filepath.Join(o.assets(), to)); err != nil {
 			return err
@@ -62,7 +84,8 @@ func fill(ctx context.Context, o Options, p release.Programs, trees []string) er
 
 // copyFile hard-links a file, or copies it if that fails.
 func copyFile(from, to string) error {
-	if err := os.RemoveAll(to); err != nil {
+	from, err := filepath.EvalSymlinks(from)
+	if err = errors.Join(err, os.RemoveAll(to), os.MkdirAll(filepath.Dir(to), 0o755)); err != nil {
 		return err
 	}
 	if err := os.Link(from, to); err == nil {
@@ -75,16 +98,19 @@ func copyFile(from, to string) error {
 	return os.WriteFile(to, data, 0o755)
 }
 
-func in(trees []string, name string) (string, error) {
-	for _, tree := range trees {
-		if _, err := os.Stat(filepath.Join(tree, name)); err == nil {
-			return filepath.Join(tree, name), nil
-		}
+// programLayer returns a layer with programs of one directory, and the libraries that they need.
+func programLayer(p release.Programs, trees []string, names ...string) (*images.Layer, error) {
+	layer, err := images.Programs(filepath.Dir(p.Path(names[0])), names...)
+	if err != nil {
+		return nil, err
 	}
-	return "", fmt.Errorf("%s is in none of %q", name, trees)
+	for _, name := range names {
+		err = errors.Join(err, layer.TakeLibraries(trees, p.Path(name)))
+	}
+	return layer, err
 }
 
-// containerImages builds the images that the roles' plans refer to, and the test and add-on images.
+// containerImages builds the images that the roles' plans refer to.
 func containerImages(ctx context.Context, o Options, p release.Programs, trees []string) error {
 	wanted, err := planned(ctx, o)
 	if err != nil {
@@ -102,7 +128,7 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 		case !ok:
 			return fmt.Errorf("nobody here builds the image %s", image)
 		}
-		layer, err := images.Programs(p.Dir, name)
+		layer, err := programLayer(p, trees, name)
 		if err != nil {
 			return err
 		}
@@ -115,7 +141,7 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 		}
 	}
 	// One image under several names: it is copied and unpacked once. kube-proxy calls iptables.
-	layer, err := images.Programs(p.Dir, "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")
+	layer, err := programLayer(p, trees, "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")
 	if err != nil {
 		return err
 	}
@@ -123,7 +149,7 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 		"usr/sbin/ip6tables-save", "usr/sbin/ip6tables-restore", "usr/lib/x86_64-linux-gnu/xtables", "etc/alternatives", "usr/sbin/ethtool"); err != nil {
 		return err
 	}
-	return errors.Join(images.Write(o.image("kubernetes.tar"), images.Image{Tags: kubernetes, Layer: layer}), testImages(ctx, o, p, trees), addons(ctx, o, p))
+	return images.Write(o.image("kubernetes.tar"), images.Image{Tags: kubernetes, Layer: layer})
 }
 
 var imageLine = regexp.MustCompile(`(?m)^\s*(?:- )?(?:image:|sandbox =)\s*["']?([^\s"']+)`)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,6 @@ import (
 	"time"
 
 	"rekindle/agent/kube"
-	"rekindle/test/kubernetes/release"
 	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/nspawn"
 	"rekindle/test/machine/region"
@@ -47,14 +47,15 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	if err := errors.Join(o.chooseController(), o.writeConfig()); err != nil {
 		return nil, err
 	}
-	trees, err := nspawn.Layer(ctx, filepath.Join(baseDir, "bookworm"), installed)
+	trees, err := Trees(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r, err := region.Open(ctx, region.Options{
-		Dir: o.Dir, Image: strings.Join([]string{o.layer(), trees, filepath.Join(baseDir, "bookworm")}, ":"), Assets: o.assets(), Binary: o.Binary,
+		Dir: o.Dir, Image: o.layer() + ":" + strings.Join(trees, ":"), Assets: o.assets(), Binary: o.Binary,
 		Prefixes: o.Prefixes, Dual: o.Dual, Hooks: o.Hooks, Route53: o.Route53, Replica: o.Replica, Force: o.Force,
 		Unpublished: o.Kubeadm || o.Unpublished,
+		Name:        o.Name, APIPort: cmp.Or(o.APIPort, 6443), OpenPorts: o.OpenPorts, AllPortsOpen: o.Suite, // its tests use NodePorts and host ports
 		Prepare: func(m *nspawn.Options) error {
 			m.Containers = filepath.Join(m.Dir, "containerd")
 			if o.Machine != nil {
@@ -74,10 +75,10 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Region: r, programs: filepath.Join(release.Cache, o.Versions.Kubernetes)}
+	c := &Cluster{Region: r, programs: o.programs()}
 	tag, err := os.ReadFile(o.agnhost())
 	c.agnhost = string(tag)
-	if err != nil {
+	if err != nil && !o.Lean {
 		return nil, errors.Join(err, r.Close())
 	}
 	c.Balance(func(m *region.Machine) bool { return m.Group == "master" })
@@ -188,7 +189,7 @@ func (c *Cluster) Kubeconfig() (string, error) {
 		lines := strings.Split(string(data), "\n")
 		for i, line := range lines {
 			if before, _, ok := strings.Cut(line, "server: "); ok {
-				lines[i] = before + "server: https://" + c.front.Address() + "\n" + before + "tls-server-name: api.internal." + region.Cluster
+				lines[i] = before + "server: https://" + c.front.Address() + "\n" + before + "tls-server-name: api.internal." + c.Region.Name
 			}
 		}
 		return path, os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600)

@@ -81,7 +81,7 @@ func (f *Flags) Main(tests func() int, o *Options, change func(*Options)) int {
 
 // Begin prepares a run and re-executes this command as the process that hosts the machines.
 func Begin(ctx context.Context, o Options) (code int, err error) {
-	if err := nspawn.CheckContainers(); err != nil { // before the slow builds
+	if err := nspawn.AllowContainers(); err != nil { // before the slow builds
 		return 1, err
 	}
 	if o.Dir, err = os.MkdirTemp("/var/tmp", "rekindle-cluster-"); err != nil {
@@ -90,6 +90,11 @@ func Begin(ctx context.Context, o Options) (code int, err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
 	if err := Prepare(ctx, o); err != nil {
 		return 1, err
+	}
+	if o.Prepared != nil {
+		if err := o.Prepared(ctx, o); err != nil {
+			return 1, err
+		}
 	}
 	return region.Apart(ctx, o.Dir)
 }

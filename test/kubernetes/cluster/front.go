@@ -18,13 +18,17 @@ func (c *Cluster) Front() string { return c.front.Address() }
 
 // openFront simulates a load balancer for the API servers: one address that forwards to any master whose API server is ready.
 func (c *Cluster) openFront() (*forwarder, error) {
-	return forward(netip.AddrPortFrom(c.Net.Gateway(), 6443), func() (net.Conn, error) {
+	address, port := c.Net.Gateway(), uint16(c.APIPort)
+	if port == 443 { // the gateway serves AWS's APIs there
+		address = region.SpareAddress
+	}
+	return forward(netip.AddrPortFrom(address, port), func() (net.Conn, error) {
 		err := errors.New("no master")
 		for _, m := range c.Machines() {
 			if !(*c.targets.Load())(m) {
 				continue
 			}
-			at := netip.AddrPortFrom(m.PrivateIP, 6443).String()
+			at := netip.AddrPortFrom(m.PrivateIP, port).String()
 			if err = ready("https://" + at + node.Readyz); err != nil {
 				continue
 			}

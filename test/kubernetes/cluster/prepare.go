@@ -51,10 +51,21 @@ type Options struct {
 	Unpublished     bool         // the store starts empty
 	// Machine, if set, adjusts each machine before it boots.
 	Machine func(*nspawn.Options) error
+	// Prepared, if set, runs after Prepare, while the process still has the host's network.
+	Prepared func(context.Context, Options) error
+
+	Lean      bool     // without agnhost and the metrics server
+	ECR       bool     // nodes have the credential provider for ECR
+	Name      string   // the cluster's, if it is not region.Cluster
+	APIPort   int      // of the API servers, their proxies and their load balancer, if it is not 6443
+	OpenPorts []string // between nodes, beside the agent's: tcp/9100
+
+	prebuilt string // see UsePrebuilt
+	isMirror bool
 }
 
 // clusterYAML is the base of the store's cluster.yaml. Options.Config is appended.
-const clusterYAML = `cluster: ` + region.Cluster + `
+const clusterYAML = `cluster: %s
 kubernetes: {version: %s%s}
 join: {iamRoles: [rekindle-node]}
 `
@@ -64,6 +75,9 @@ const (
 	dualNetworks = `, serviceCIDRs: [100.64.0.0/13, "fd00:64::/108"], podCIDRs: [100.96.0.0/11, "fd00:96::/48"]`
 	dualNodes    = "node: {ipFamily: dual}\n"
 )
+
+// otherPort has what `rekindle convert kops` writes, for a cluster's name and a port.
+const otherPort = `, apiEndpoint: "https://api.internal.%s:%d", apiServer: {extraArgs: {secure-port: "%[2]d"}}`
 
 // writeConfig writes cluster.yaml for publishing.
 func (o Options) writeConfig() error {
@@ -77,14 +91,18 @@ func (o Options) writeConfig() error {
 	if o.Versions.Etcd != "" {
 		more += "etcd: {version: " + o.Versions.Etcd + "}\n"
 	}
-	config := fmt.Sprintf(clusterYAML, o.Versions.Kubernetes, networks+o.Kubernetes) + more
+	name := cmp.Or(o.Name, region.Cluster)
+	if o.APIPort != 0 {
+		networks += fmt.Sprintf(otherPort, name, o.APIPort)
+	}
+	config := fmt.Sprintf(clusterYAML, name, o.Versions.Kubernetes, networks+o.Kubernetes) + more
 	return os.WriteFile(filepath.Join(o.assets(), "cluster.yaml"), []byte(config), 0o644)
 }
 
-// imageYAML holds settings that these machines need and an AMI does not. Their hosts use cgroup v1, and forbid lowering OOM scores and
+// MachineYAML holds settings that these machines need and an AMI does not. Their hosts may use cgroup v1, and forbid lowering OOM scores and
 // changing the conntrack limit. kube-proxy before 1.36 insists on changing that limit. They share the host's disk, of which any part may be
 // full: with limits in percent, kubelets would evict pods and delete images while gigabytes are free.
-const imageYAML = region.ImageYAML + `kubelet:
+const MachineYAML = `kubelet:
   config:
     failCgroupV1: false
     evictionHard: {nodefs.available: 1Gi, imagefs.available: 1Gi}
@@ -124,44 +142,38 @@ func (o Options) containers() string { return filepath.Join(o.Dir, "containerd")
 // Publish builds the programs and publishes them to a store in the run directory. It returns the store's path and the Debian layers,
 // uppermost first.
 func Publish(ctx context.Context, o Options) (store string, trees []string, err error) {
-	base, err := nspawn.Base(ctx, baseDir)
-	if err != nil {
+	store = o.Store()
+	if trees, err = Trees(ctx); err != nil {
 		return "", nil, err
 	}
-	tools, err := nspawn.Layer(ctx, base, installed)
-	if err != nil {
+
+	gather := fillBuilt
+	if o.prebuilt != "" {
+		gather = fillPrebuilt
+	}
+	if err := gather(ctx, o, trees); err != nil {
 		return "", nil, err
 	}
-	programs, err := release.Build(ctx, release.Cache, o.Module, o.Versions)
-	if err != nil {
-		return "", nil, err
-	}
-	if o.Suite {
-		if err := programs.BuildSuite(ctx, o.Module); err != nil {
-			return "", nil, err
-		}
-	}
-	if o.Kubeadm {
-		if err := programs.BuildKubeadm(ctx, o.Module); err != nil {
-			return "", nil, err
-		}
-	}
-	if err := cloudController(ctx, o, programs); err != nil {
-		return "", nil, err
-	}
-	store, trees = filepath.Join(o.Dir, "store"), []string{tools, base}
-	if err := fill(ctx, o, programs, trees); err != nil {
-		return "", nil, err
-	}
-	if err := networkPolicies(ctx, o, programs); err != nil {
-		return "", nil, err
-	}
+
 	target, err := assets.ParseTarget("dir://"+store, nil)
 	if err != nil {
 		return "", nil, err
 	}
 	_, err = assets.Publish(ctx, assets.PublishOptions{Dir: o.assets(), Target: target, Parallel: 2})
 	return store, trees, err
+}
+
+// Store returns the directory that Publish publishes to.
+func (o Options) Store() string { return filepath.Join(o.Dir, "store") }
+
+// Trees returns the Debian layers below the machines' image, uppermost first. The first call needs the network.
+func Trees(ctx context.Context) ([]string, error) {
+	base, err := nspawn.Base(ctx, baseDir)
+	if err != nil {
+		return nil, err
+	}
+	tools, err := nspawn.Layer(ctx, base, installed)
+	return []string{tools, base}, err
 }
 
 // Prepare publishes a store and bakes the machine image from it.
@@ -192,7 +204,8 @@ func Prepare(ctx context.Context, o Options) error {
 	if err := os.WriteFile(filepath.Join(o.Dir, "containers.service"), []byte(nspawn.ContainersUnit), 0o644); err != nil {
 		return err
 	}
-	return region.Bake(ctx, region.BakeOptions{Dir: o.Dir, Base: strings.Join(trees, ":"), To: o.layer(), Config: imageYAML, Script: provision})
+	fmt.Fprintln(os.Stderr, "baking the machines' image")
+	return region.Bake(ctx, region.BakeOptions{Dir: o.Dir, Base: strings.Join(trees, ":"), To: o.layer(), Config: region.ImageYAML + MachineYAML, Script: provision})
 }
 
 // newer packages an agent that differs only in its version.

@@ -46,7 +46,7 @@ func serveRegistry(ctx context.Context, dir string, archives ...string) (io.Clos
 		Handler: registry.New(registry.WithBlobHandler(registry.NewDiskBlobHandler(dir)), registry.Logger(quiet))}
 	go server.Serve(l) //nolint:errcheck // it ends with Close
 	for _, archive := range archives {
-		if err := push(ctx, archive); err != nil {
+		if err := Push(ctx, archive, registryAt); err != nil {
 			_ = server.Close()
 			return nil, fmt.Errorf("registry: %s: %w", archive, err)
 		}
@@ -54,10 +54,10 @@ func serveRegistry(ctx context.Context, dir string, archives ...string) (io.Clos
 	return server, nil
 }
 
-// push sends all images of an archive.
-func push(ctx context.Context, archive string) error {
+// Push sends all images of an archive to a registry without TLS.
+func Push(ctx context.Context, archive, host string) error {
 	return eachImage(archive, func(tag name.Tag, image v1.Image) error {
-		to, err := name.NewTag(registryAt+"/"+tag.RepositoryStr()+":"+tag.TagStr(), name.Insecure)
+		to, err := name.NewTag(host+"/"+tag.RepositoryStr()+":"+tag.TagStr(), name.Insecure)
 		if err != nil {
 			return err
 		}

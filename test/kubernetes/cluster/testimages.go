@@ -47,9 +47,9 @@ func testImages(ctx context.Context, o Options, p release.Programs, trees []stri
 	if err := os.WriteFile(o.agnhost(), []byte(tags("agnhost")[0]), 0o644); err != nil {
 		return err
 	}
-	agnhost, busybox := images.NewLayer(), images.NewLayer()
+	agnhost := images.NewLayer()
 	err = errors.Join(
-		agnhost.Take(trees, tools...), shell(ctx, agnhost, trees), shell(ctx, busybox, trees),
+		agnhost.Take(trees, tools...), shell(ctx, agnhost, trees),
 		agnhost.Add("agnhost", p.Path("agnhost")), agnhost.Add("coredns", p.Path("coredns")),
 		agnhost.Add("localhost.crt", filepath.Join(p.Source, "test/images/agnhost/porter/localhost.crt")),
 		agnhost.Add("localhost.key", filepath.Join(p.Source, "test/images/agnhost/porter/localhost.key")),
@@ -72,13 +72,27 @@ func testImages(ctx context.Context, o Options, p release.Programs, trees []stri
 		}
 	}
 	archive := "minion/agnhost.tar"
-	if o.Kubeadm { // its pod network runs on masters too
+	if o.Kubeadm || o.NetworkPolicies { // these tests run it on masters too
 		archive = "agnhost.tar"
 	}
 	return errors.Join(
 		images.Write(o.image(archive), all...),
-		images.Write(o.image("minion/busybox.tar"), images.Image{Tags: tags("busybox"), Layer: busybox, Command: []string{"sh"}}),
+		busyboxImage(ctx, o, trees, tags("busybox")...),
 	)
+}
+
+// Busybox is an image that the minions of every cluster have.
+const Busybox = "example.com/busybox:1"
+
+// BusyboxArchive returns the path of its archive.
+func (o Options) BusyboxArchive() string { return o.image("minion/busybox.tar") }
+
+func busyboxImage(ctx context.Context, o Options, trees []string, otherTags ...string) error {
+	layer := images.NewLayer()
+	if err := errors.Join(shell(ctx, layer, trees), os.MkdirAll(o.image("minion"), 0o755)); err != nil {
+		return err
+	}
+	return images.Write(o.BusyboxArchive(), images.Image{Tags: append(otherTags, Busybox), Layer: layer, Command: []string{"sh"}})
 }
 
 // shell adds busybox and links its applets without replacing existing files. sh is bash, because the busybox shell drops environment

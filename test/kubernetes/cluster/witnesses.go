@@ -15,7 +15,6 @@ import (
 const (
 	apiService = "100.64.0.1:443"
 	dnsService = "100.64.0.10:53"
-	apiProxy   = "127.0.0.1:6443"
 )
 
 // sandboxImage is the one image that every node has.
@@ -79,6 +78,7 @@ func (c *Cluster) Clients() witness.Options {
 		_, err := c.Command(ctx, "status", c.Store())
 		return err == nil
 	}
+	apiProxy := fmt.Sprint("127.0.0.1:", c.APIPort)
 	return witness.Options{Routes: []*witness.Route{seats.Route("Service", apiService), seats.Route("proxy", apiProxy)}, Healthy: healthy}
 }
 

@@ -106,6 +106,11 @@ func (l *Layer) take(trees []string, path string) error {
 		return nil
 	}
 	l.files[path] = from
+	return l.TakeLibraries(trees, from)
+}
+
+// TakeLibraries adds the shared libraries that the host's file from needs, out of a Debian tree.
+func (l *Layer) TakeLibraries(trees []string, from string) error {
 	program, err := elf.Open(from)
 	if err != nil {
 		return nil // a script, or data

@@ -7,21 +7,43 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 )
+
+// ofKubernetes lists the programs from Kubernetes' module, which share compiled packages.
+var ofKubernetes = []string{"kubernetes", "agnhost", "ginkgo", "nnp", "e2e.test", "kubeadm"}
 
 // compilerFlags returns the flags that shorten a program's first build. The programs are stripped, so they need no debugging information.
 // The end-to-end tests and the add-ons mostly wait, so they need no inlining. The last pattern that matches a package applies.
 func compilerFlags(program string) []string {
-	switch program {
-	case "kubernetes", "agnhost", "ginkgo", "nnp", "e2e.test", "kubeadm": // they share compiled packages
+	switch {
+	case program == "runc":
+		return []string{"-trimpath", "-tags=seccomp,urfave_cli_no_docs,netgo,osusergo"}
+	case slices.Contains(ofKubernetes, program):
 		return []string{"-trimpath", "-gcflags=all=-dwarf=false", "-gcflags=k8s.io/kubernetes/test/e2e/...=-dwarf=false -N -l"}
 	}
 	return []string{"-trimpath", "-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false"}
 }
 
-// compilerEnv lets the compiler and the linker use more memory to collect garbage less often.
-var compilerEnv = []string{"GOGC=400", "GOMEMLIMIT=4GiB"}
+// compilerEnv returns a program's environment. The compiler and the linker use more memory to collect garbage less often.
+func (p Programs) compilerEnv(program string) []string {
+	env := []string{"GOBIN=" + p.Dir, "GOGC=400", "GOMEMLIMIT=4GiB"}
+	switch {
+	case program == "runc":
+		return append(env, "CGO_ENABLED=1")
+	case slices.Contains(ofKubernetes, program):
+		return append(env, toolchain(p.Kubernetes)...)
+	}
+	return env
+}
+
+func (p Programs) announce(program string) {
+	fmt.Fprintf(os.Stderr, "building %s, once: it stays in %s\n", program, p.Dir)
+	if program == "kubernetes" {
+		fmt.Fprintln(os.Stderr, "  all programs take half an hour on two cores; `make cluster` also takes prebuilt ones: see docs/try.md")
+	}
+}
 
 // lock waits until no other process builds in the directory. Closing the file releases the lock.
 func (p Programs) lock() (*os.File, error) {
@@ -51,11 +73,11 @@ func (p Programs) build(ctx context.Context, program, source, verb string, args 
 			return nil
 		}
 	}
-	fmt.Fprintf(os.Stderr, "building %s, once: it stays in %s\n", program, p.Dir)
+	p.announce(program)
 	if verb != "install" {
 		args = append([]string{"-o", p.Path(program)}, args...)
 	}
-	if err := command(ctx, source, append([]string{"GOBIN=" + p.Dir}, compilerEnv...), "go", append([]string{verb}, args...)...); err != nil {
+	if err := command(ctx, source, p.compilerEnv(program), "go", append([]string{verb}, args...)...); err != nil {
 		return err
 	}
 	return os.WriteFile(stamp, []byte(key), 0o644)

@@ -24,3 +24,12 @@ func (p Programs) BuildCloudController(ctx context.Context, module string) (vers
 	err = p.build(ctx, name, source, "build", "-ldflags", "-s -w", project+"/cmd/"+name)
 	return version, filepath.Join(dir, "examples", "existing-cluster", "base"), err
 }
+
+// ECRProvider is the kubelet's credential provider for ECR.
+const ECRProvider = "ecr-credential-provider"
+
+// BuildECRProvider builds it from the cloud controller's module.
+func (p Programs) BuildECRProvider(ctx context.Context, module string) error {
+	source := filepath.Join(module, "kubernetes", "cloudcontroller")
+	return p.build(ctx, ECRProvider, source, "build", "-ldflags", "-s -w", "k8s.io/cloud-provider-aws/cmd/"+ECRProvider)
+}

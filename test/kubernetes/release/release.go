@@ -3,11 +3,11 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"strings"
 
@@ -18,20 +18,25 @@ import (
 const Cache = "/var/tmp/rekindle-machine/programs"
 
 // Versions holds the programs' versions, without "v". An empty Etcd selects the lab's version.
-type Versions struct{ Kubernetes, Etcd, Containerd, Plugins, CoreDNS, MetricsServer string }
+type Versions struct{ Kubernetes, Etcd, Containerd, Runc, Plugins, CoreDNS, MetricsServer string }
 
 // Default is what `make test-kubernetes` runs.
-var Default = Versions{Kubernetes: "1.37.3", Containerd: mirror.Versions["containerd"], Plugins: mirror.Versions["cni-plugins"], CoreDNS: "1.15.0", MetricsServer: "0.8.1"}
+var Default = Versions{
+	Kubernetes: "1.37.3", CoreDNS: "1.15.0", MetricsServer: "0.8.1",
+	Containerd: mirror.Versions["containerd"], Runc: mirror.Versions["runc"], Plugins: mirror.Versions["cni-plugins"],
+}
 
 // Programs is a directory with the programs, by their usual names. Kubernetes' own are links to one binary.
 type Programs struct {
 	Dir    string
 	Source string // the directory of Kubernetes' module
 	Versions
+
+	given map[string]string // the paths of prebuilt programs
 }
 
 // Path returns the path of a program.
-func (p Programs) Path(name string) string { return filepath.Join(p.Dir, name) }
+func (p Programs) Path(name string) string { return cmp.Or(p.given[name], filepath.Join(p.Dir, name)) }
 
 const metricsServer = "sigs.k8s.io/metrics-server"
 
@@ -74,7 +79,7 @@ func Build(ctx context.Context, dir, module string, v Versions) (Programs, error
 	if err := p.build(ctx, "agnhost", source, "build", "-ldflags", "-s -w", "k8s.io/kubernetes/test/images/agnhost"); err != nil {
 		return p, err
 	}
-	if p.Source, err = kubernetesDir(ctx, source); err != nil {
+	if p.Source, err = v.kubernetesDir(ctx, source); err != nil {
 		return p, err
 	}
 	for _, name := range kubernetes {
@@ -82,36 +87,18 @@ func Build(ctx context.Context, dir, module string, v Versions) (Programs, error
 			return p, err
 		}
 	}
-	containerd := "github.com/containerd/containerd/v2/"
-	installed := []struct{ module, version, flags string }{
-		{containerd + "cmd/containerd", v.Containerd, "-X " + containerd + "version.Version=v" + v.Containerd},
-		{containerd + "cmd/ctr", v.Containerd, ""},
-		{containerd + "cmd/containerd-shim-runc-v2", v.Containerd, ""},
-		{"github.com/coredns/coredns", v.CoreDNS, ""},
-		{metricsServer + "/cmd/metrics-server", v.MetricsServer, ""},
-	}
-	for _, name := range Plugins {
-		kind := map[string]string{"host-local": "ipam", "portmap": "meta"}[name]
-		if kind == "" {
-			kind = "main"
-		}
-		installed = append(installed, struct{ module, version, flags string }{
-			"github.com/containernetworking/plugins/plugins/" + kind + "/" + name, v.Plugins, ""})
-	}
-	for _, i := range installed {
-		err := p.build(ctx, path.Base(i.module), dir, "install", "-ldflags", "-s -w "+i.flags, i.module+"@v"+i.version)
-		if err != nil {
-			return p, err
-		}
-	}
-	if err := p.buildEtcd(ctx, module); err != nil {
+	if err := p.install(ctx, metricsServer+"/cmd/metrics-server", v.MetricsServer, ""); err != nil {
 		return p, err
 	}
-	pause := filepath.Join(p.Source, "build", "pause", "linux", "pause.c") // the program of the sandbox containers
-	if err := command(ctx, source, nil, "gcc", "-Os", "-static", "-DVERSION=test", "-o", p.Path(".pause"), pause); err != nil {
-		return p, err
+	return p, p.buildRuntime(ctx, module)
+}
+
+// toolchain returns the environment that builds a version of Kubernetes. From 1.38 on it needs a newer Go than rekindle, which Go fetches.
+func toolchain(kubernetes string) []string {
+	if kubernetes < "1.38" {
+		return nil
 	}
-	return p, os.Rename(p.Path(".pause"), p.Path("pause")) // another test may be reading it
+	return []string{"GOTOOLCHAIN=go1.27.3"}
 }
 
 // stamp returns the linker flags that set the Kubernetes version. Without them the kubelet reports v0.0.0.
@@ -122,9 +109,9 @@ func (v Versions) stamp() string {
 }
 
 // kubernetesDir returns the Kubernetes source directory in the module cache.
-func kubernetesDir(ctx context.Context, source string) (string, error) {
+func (v Versions) kubernetesDir(ctx context.Context, source string) (string, error) {
 	list := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "k8s.io/kubernetes")
-	list.Dir = source
+	list.Dir, list.Env = source, append(os.Environ(), toolchain(v.Kubernetes)...)
 	dir, err := list.Output()
 	if err != nil {
 		return "", fmt.Errorf("go list k8s.io/kubernetes: %w", err)
@@ -171,7 +158,7 @@ dir=$(go mod download -json k8s.io/kubernetes@v` + version + ` | sed -n 's/.*"Di
 } >go.mod
 go mod tidy
 `
-	return copied, command(ctx, copied, nil, "sh", "-c", script)
+	return copied, command(ctx, copied, toolchain(version), "sh", "-c", script)
 }
 
 func link(to, path string) error {

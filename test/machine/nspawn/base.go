@@ -31,6 +31,7 @@ func Base(ctx context.Context, dir string) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(making)
+	fmt.Fprintf(os.Stderr, "installing Debian for the machines, once: it stays in %s\n", base)
 	first := installed[:7]
 	steps := [][]string{
 		{"debootstrap", "--variant=minbase", "--include=" + strings.Join(first, ","), "bookworm", making},

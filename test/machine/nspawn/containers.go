@@ -13,12 +13,12 @@ import (
 
 // A kubelet and its containers need more from a machine than a plain service does:
 //
-//   - cgroup controllers. A cgroup v1 host binds them to its v1 hierarchies, so the machine gets a cgroup in each;
+//   - cgroup controllers. A cgroup v1 host binds them to its v1 hierarchies, so the machine gets a cgroup in each. On v2 its one cgroup has them all;
 //   - sysctls under /proc/sys, which systemd-nspawn otherwise makes read-only;
 //   - all capabilities and the system calls that runc makes.
 const systemCalls = "@keyring @memlock bpf perf_event_open"
 
-// ContainersUnit is a unit that the image must enable to run containers. It remounts the cgroup controllers, which systemd-nspawn mounts
+// ContainersUnit is a unit that the image must enable to run containers. It remounts the v1 controllers, which systemd-nspawn mounts
 // read-only, and provides /dev/kmsg for the kubelet.
 const ContainersUnit = `[Unit]
 Description=Control groups for containers
@@ -28,7 +28,7 @@ Before=sysinit.target
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-ExecStart=/bin/sh -c 'for group in /sys/fs/cgroup/*/; do mount -o remount,rw,bind "$group"; done; ln -sf console /dev/kmsg; mount --make-rshared /'
+ExecStart=/bin/sh -c 'for group in /sys/fs/cgroup/*/; do ! mountpoint -q "$group" || mount -o remount,rw,bind "$group"; done; ln -sf console /dev/kmsg; mount --make-rshared /'
 
 [Install]
 WantedBy=sysinit.target
@@ -63,18 +63,19 @@ func (m *Machine) withContainers(args []string) (*exec.Cmd, error) {
 	args = append(args, "--capability=all", "--system-call-filter="+systemCalls, "--bind="+m.Containers+":/var/lib/containerd")
 	enter := "for group in " + strings.Join(m.hierarchies(), " ") + `; do echo 0 >"$group/cgroup.procs" || exit; done; ` + launcher()
 	cmd := exec.Command("sh", append([]string{"-c", enter, "sh"}, args...)...)
-	cmd.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=0", "SYSTEMD_NSPAWN_API_VFS_WRITABLE=1")
+	cmd.Env = append(os.Environ(), fmt.Sprint("SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=", OnlyVersion2()), "SYSTEMD_NSPAWN_API_VFS_WRITABLE=1")
 	return cmd, nil
 }
 
-// favouredShares is four times the default weight of a cgroup.
-const favouredShares = "4096"
+// favouredWeights has four times the default weight of a cgroup, by its file in v1 and in v2.
+var favouredWeights = map[string]string{"cpu.shares": "4096", "cpu.weight": "400"}
 
 // favour raises the weight of a favoured machine's cgroup, if that has the processor's controller.
 func (m *Machine) favour(dir string) error {
-	shares := filepath.Join(dir, "cpu.shares")
-	if _, err := os.Stat(shares); err == nil && m.Favoured {
-		return os.WriteFile(shares, []byte(favouredShares), 0o644)
+	for name, weight := range favouredWeights {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil && m.Favoured {
+			return os.WriteFile(filepath.Join(dir, name), []byte(weight), 0o644)
+		}
 	}
 	return nil
 }
@@ -91,8 +92,11 @@ func launcher() string {
 	return `echo 2000000 >/proc/self/timerslack_ns && exec chrt --batch 0 systemd-nspawn "$@"`
 }
 
-// hierarchies returns the machine's cgroup in each v1 hierarchy.
+// hierarchies returns the machine's cgroup in each hierarchy that has controllers.
 func (m *Machine) hierarchies() (dirs []string) {
+	if OnlyVersion2() {
+		return []string{m.cgroupDir()}
+	}
 	all, _ := filepath.Glob("/sys/fs/cgroup/*/cgroup.procs") // the pattern is valid
 	for _, procs := range all {
 		if top := filepath.Dir(procs); filepath.Base(top) != "unified" {

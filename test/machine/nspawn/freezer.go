@@ -14,6 +14,7 @@ func (m *Machine) Freezer() string { return "/sys/fs/cgroup/freezer/machine-" + 
 //
 // Cgroups vanish while a machine ends, so errors are ignored: the caller repeats this until the machine is gone.
 func (m *Machine) thaw() {
+	_ = m.Freeze(false)
 	_ = filepath.WalkDir(m.Freezer(), func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Name() == "freezer.state" {
 			_ = os.WriteFile(path, []byte("THAWED"), 0o644)
@@ -24,9 +25,9 @@ func (m *Machine) thaw() {
 
 // Freeze halts all processes of a machine with containers, or lets them go on.
 func (m *Machine) Freeze(frozen bool) error {
-	state := "THAWED"
-	if frozen {
-		state = "FROZEN"
+	file, states := filepath.Join(m.Freezer(), "freezer.state"), map[bool]string{false: "THAWED", true: "FROZEN"}
+	if OnlyVersion2() {
+		file, states = filepath.Join(m.cgroupDir(), "cgroup.freeze"), map[bool]string{false: "0", true: "1"}
 	}
-	return os.WriteFile(filepath.Join(m.Freezer(), "freezer.state"), []byte(state), 0o644)
+	return os.WriteFile(file, []byte(states[frozen]), 0o644)
 }

@@ -6,34 +6,70 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
 // cgroupRoot is where the host mounts its cgroups.
 const cgroupRoot = "/sys/fs/cgroup"
 
-// CheckContainers returns an error if machines on this host cannot run containers.
-func CheckContainers() error { return checkVersion1(cgroupRoot) }
+// controllers are those that a kubelet insists on.
+var controllers = []string{"cpu", "cpuset", "memory", "pids"}
 
-// checkHost returns an error if booting the machine would change cgroups that are not its own.
-func (m *Machine) checkHost() error {
-	if m.Containers != "" {
-		if err := CheckContainers(); err != nil {
-			return err
-		}
-	}
-	return checkUnused(m.cgroupDir())
+// OnlyVersion2 reports whether the host has only cgroup v2. The directories below cgroupRoot are then its cgroups, and no hierarchies.
+func OnlyVersion2() bool {
+	_, err := os.Stat(filepath.Join(cgroupRoot, "cgroup.controllers"))
+	return err == nil
 }
 
-// checkVersion1 refuses a host that has only cgroup v2. The directories below top are then the host's own cgroups, not hierarchies.
-func checkVersion1(top string) error {
-	if _, err := os.Stat(filepath.Join(top, "cgroup.controllers")); err == nil {
-		return errors.New("test machines with containers need cgroup v1, and this host has only v2: docs/try.md says how to enable v1")
+// UnifiedRoot returns the root of the host's v2 hierarchy.
+func UnifiedRoot() string {
+	if OnlyVersion2() {
+		return cgroupRoot
+	}
+	return filepath.Join(cgroupRoot, "unified")
+}
+
+// AllowContainers makes the controllers that containers need available to machines. On cgroup v1 they always are.
+func AllowContainers() error {
+	if !OnlyVersion2() {
+		return nil
+	}
+	return enableControllers(cgroupRoot)
+}
+
+// enableControllers enables those that a v2 cgroup's children lack. That sets no limit on any of them.
+func enableControllers(dir string) error {
+	file := filepath.Join(dir, "cgroup.subtree_control")
+	enabled, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+
+	missing := slices.DeleteFunc(slices.Clone(controllers), func(name string) bool { return slices.Contains(strings.Fields(string(enabled)), name) })
+	if len(missing) == 0 {
+		return nil
+	}
+	if err := os.WriteFile(file, []byte("+"+strings.Join(missing, " +")), 0o644); err != nil {
+		return fmt.Errorf("machines need the cgroup controllers %s: %w: run this as root, and not in a container", strings.Join(missing, ", "), err)
 	}
 	return nil
 }
 
-// checkUnused refuses a v2 cgroup that has processes, in itself or below. An empty one that an interrupted run left is used again.
+// prepareHost makes room for the machine's cgroups. Those of an interrupted run would take no process, because they have children.
+func (m *Machine) prepareHost() error {
+	if m.Containers != "" {
+		if err := AllowContainers(); err != nil {
+			return err
+		}
+	}
+	if err := checkUnused(m.cgroupDir()); err != nil {
+		return err
+	}
+	return m.ungroup(cgroupRoot)
+}
+
+// checkUnused refuses a v2 cgroup that has processes, in itself or below.
 func checkUnused(dir string) error {
 	events, err := os.ReadFile(filepath.Join(dir, "cgroup.events"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -94,7 +94,7 @@ func (m *Machine) Place(path string, data []byte, mode fs.FileMode) error {
 
 // Boot starts the machine and waits until its systemd responds. Units may still be starting.
 func (m *Machine) Boot(ctx context.Context) error {
-	if err := m.checkHost(); err != nil {
+	if err := m.prepareHost(); err != nil {
 		return fmt.Errorf("machine %s: %w", m.Name, err)
 	}
 	console, err := os.OpenFile(m.Console, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
@@ -163,13 +163,7 @@ func (m *Machine) Boot(ctx context.Context) error {
 	}
 }
 
-func (m *Machine) cgroupDir() string {
-	top := "/sys/fs/cgroup"
-	if _, err := os.Stat(filepath.Join(top, "unified")); err == nil { // hybrid of cgroup v1 and v2
-		top = filepath.Join(top, "unified")
-	}
-	return filepath.Join(top, "machine-"+m.Name)
-}
+func (m *Machine) cgroupDir() string { return filepath.Join(UnifiedRoot(), "machine-"+m.Name) }
 
 // ungroup removes the cgroups that the machine left behind below root, children first.
 func (m *Machine) ungroup(root string) error {

@@ -36,7 +36,7 @@ func Apart(ctx context.Context, dir string) (code int, err error) {
 	if os.Geteuid() != 0 {
 		return 1, errors.New("needs root, for machines and namespaces")
 	}
-	before := groups()
+	before, restoreKernel := groups(), noteKernel()
 	again := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...)
 	again.Cancel = func() error { return again.Process.Signal(syscall.SIGTERM) }
 	again.WaitDelay = stopLimit
@@ -53,7 +53,7 @@ func Apart(ctx context.Context, dir string) (code int, err error) {
 	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
 		code, err = max(ended.ExitCode(), 1), nil
 	}
-	return code, errors.Join(err, left(dir, before))
+	return code, errors.Join(err, left(dir, before), restoreKernel())
 }
 
 // Enter prepares the process that Apart started.

@@ -31,6 +31,10 @@ var (
 	cidr6 = netip.MustParsePrefix("2001:db8:0:6100::/56")
 	// S3Address is the store's address. Cut the link to it to cut an instance off from S3.
 	S3Address = netip.MustParseAddr("10.61.0.2")
+	// RegistryBackend gets the requests for Registry, without TLS.
+	RegistryBackend = netip.MustParseAddrPort("10.61.0.3:5000")
+	// SpareAddress is an address of this process whose port 443 is free. AWS reserves it, so no instance has it.
+	SpareAddress = netip.MustParseAddr("10.61.16.1")
 )
 
 const (
@@ -83,6 +87,12 @@ type Options struct {
 	Unpublished bool
 	// Force publishes despite the mistakes that the command finds, to see what nodes do with them.
 	Force bool
+	// Name is the cluster's, if it is not Cluster.
+	Name string
+	// APIPort, OpenPorts and AllPortsOpen change the security groups, as the module's variables do. OpenPorts are like tcp/9100.
+	APIPort      int
+	OpenPorts    []string
+	AllPortsOpen bool
 }
 
 // Region is a running region. It is safe for concurrent use.
@@ -99,6 +109,7 @@ type Region struct {
 	trust string // CA certificate of the endpoints
 	stop  context.CancelFunc
 	ticks sync.WaitGroup
+	roles sync.Map // of the instances, by address
 
 	mu       sync.Mutex
 	machines map[string]*Machine // not yet terminated
@@ -110,7 +121,7 @@ var opened atomic.Uint64
 
 // Open makes a region without instances, and a store with the assets.
 func Open(ctx context.Context, o Options) (*Region, error) {
-	net, err := vpc.New(cidr, S3Address)
+	net, err := vpc.New(cidr, S3Address, RegistryBackend.Addr(), SpareAddress)
 	if err == nil && o.Dual {
 		err = net.Dual(cidr6)
 	}
@@ -118,7 +129,9 @@ func Open(ctx context.Context, o Options) (*Region, error) {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(ctx)
+	o.Name = cmp.Or(o.Name, Cluster)
 	r := &Region{Options: o, Net: net, stop: stop, machines: map[string]*Machine{}}
+	net.Guard(r.securityGroups())
 	// A distinct seed gives each region in a process its own instance IDs, so leftovers of one do not collide with the next.
 	r.Cloud = cloud.New(cloud.Options{Region: o.name(), VPCCIDR: cidr, Subnets: o.subnets(), Route53: o.Route53, Seed: opened.Add(1) - 1})
 	r.Cloud.Subscribe(cloud.Subscriber{
@@ -129,12 +142,14 @@ func Open(ctx context.Context, o Options) (*Region, error) {
 	}
 	r.S3, err = s3.Start(ctx, s3.Options{
 		Dir: filepath.Join(o.Dir, "s3"), Address: S3Address.String() + ":" + s3Port, Region: r.Cloud.Region(), Identify: r.identify,
+		Domain: "s3." + r.Domain(),
 	})
 	if err != nil {
 		return nil, err
 	}
-	r.trust, err = secure(ctx, map[string]string{
-		net.Gateway().String(): r.api.Addr.String(), S3Address.String(): strings.TrimPrefix(r.S3.URL(), "http://"),
+	r.trust, err = secure(ctx, r.hosts(), map[string]string{
+		RegistryBackend.Addr().String(): RegistryBackend.String(),
+		net.Gateway().String():          r.api.Addr.String(), S3Address.String(): strings.TrimPrefix(r.S3.URL(), "http://"),
 	})
 	if err != nil {
 		return nil, err
@@ -260,7 +275,7 @@ func (r *Region) Group(role, profile string, desired int) error {
 	}
 	return r.Cloud.CreateGroup(cloud.GroupSpec{
 		Name: role, Desired: desired, Hooks: r.Hooks,
-		Tags: map[string]string{"rekindle:role": role, "rekindle:cluster": Cluster, "KubernetesCluster": Cluster},
+		Tags: map[string]string{"rekindle:role": role, "rekindle:cluster": r.Name, "KubernetesCluster": r.Name},
 		Template: cloud.InstanceSpec{
 			Type: "m5.large", Role: profile, UserData: []byte("store: s3://" + r.bucket() + "\n"), Metadata: cloud.MetadataOptions{Tags: true},
 			IPv4Prefixes: r.Prefixes, IPv6Prefixes: six,
@@ -273,7 +288,7 @@ const withoutAgent = "without-agent"
 
 // LaunchWithoutAgent launches an instance for another tool, outside any group. It has the image's programs and container images.
 func (r *Region) LaunchWithoutAgent() (*Machine, error) {
-	i, err := r.Cloud.Launch(cloud.InstanceSpec{Tags: map[string]string{withoutAgent: "true", "KubernetesCluster": Cluster}, IPv4Prefixes: r.Prefixes})
+	i, err := r.Cloud.Launch(cloud.InstanceSpec{Tags: map[string]string{withoutAgent: "true", "KubernetesCluster": r.Name}, IPv4Prefixes: r.Prefixes})
 	if err != nil {
 		return nil, err
 	}
@@ -284,8 +299,16 @@ func (r *Region) LaunchWithoutAgent() (*Machine, error) {
 	return r.machines[i.ID], errors.Join(r.errs...)
 }
 
+// WithoutMachine is the tag of an instance for which the test boots a machine of its own.
+const WithoutMachine = "without-machine"
+
 // launched creates an instance's machine. Like the other callbacks, it runs on the cloud's goroutine.
 func (r *Region) launched(i *cloud.Instance) {
+	r.roles.Store(i.PrivateIP, i.Tags()["rekindle:role"])
+	if i.Tags()[WithoutMachine] != "" {
+		return
+	}
+
 	m, err := r.newMachine(i)
 	r.mu.Lock()
 	defer r.mu.Unlock()

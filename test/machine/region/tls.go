@@ -16,8 +16,8 @@ import (
 const trusted = "/etc/ssl/certs/rekindle-region.pem"
 
 // secure serves TLS on port 443 of each address, as AWS does, and forwards to the plain port behind it. It returns the CA certificate that
-// instances must trust.
-func secure(ctx context.Context, behind map[string]string) (authority string, err error) {
+// instances must trust. The certificate is also for names.
+func secure(ctx context.Context, names []string, behind map[string]string) (authority string, err error) {
 	const life = 365 * 24 * time.Hour // somebody may leave a cluster running
 	ca, err := pki.New(pki.Kubernetes, "ECDSA-P256", life, time.Now())
 	if err != nil {
@@ -27,7 +27,7 @@ func secure(ctx context.Context, behind map[string]string) (authority string, er
 	if err != nil {
 		return "", err
 	}
-	spec := pki.Spec{Usages: []string{pki.Server}, Life: life}
+	spec := pki.Spec{Usages: []string{pki.Server}, Life: life, Names: names}
 	for host := range behind {
 		spec.Names = append(spec.Names, host)
 	}

@@ -16,13 +16,13 @@ import (
 	"time"
 )
 
-// Options describes a machine. Dir, Disk, Tap and MAC are required.
+// Options describes a machine. Dir and Disk are required.
 type Options struct {
 	Name   string // used in messages
 	Dir    string // existing absolute directory for the console log and QEMU's sockets
 	Disk   string // qcow2; written to
 	Volume string // optional raw disk, attached as /dev/sda
-	Tap    string // persistent TAP device in this network namespace
+	Tap    string // persistent TAP device in this network namespace; without it, the machine has no network
 	MAC    string
 	Memory int // MiB; 1024 when 0
 	CPUs   int // 1 when 0
@@ -59,11 +59,12 @@ func (o *Options) args() []string {
 		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-global", "ICH9-LPC.disable_s3=0",
 		// Flushed writes are in the host's page cache and outlive QEMU. Unflushed writes are in the guest's memory.
 		"-drive", "file=" + o.Disk + ",if=none,id=disk,format=qcow2,cache=writeback", "-device", "virtio-blk-pci,drive=disk,bootindex=1",
-		"-netdev", "tap,id=net,ifname=" + o.Tap + ",script=no,downscript=no",
-		"-device", "virtio-net-pci,netdev=net,mac=" + o.MAC + ",romfile=",
 		"-object", "rng-random,id=random,filename=/dev/urandom", "-device", "virtio-rng-pci,rng=random",
 		"-chardev", "stdio,id=console,signal=off", "-serial", "chardev:console",
 		"-qmp", "unix:" + o.control() + ",server=on,wait=off",
+	}
+	if o.Tap != "" {
+		args = append(args, "-netdev", "tap,id=net,ifname="+o.Tap+",script=no,downscript=no", "-device", "virtio-net-pci,netdev=net,mac="+o.MAC+",romfile=")
 	}
 	if o.Volume != "" {
 		args = append(args, "-drive", "file="+o.Volume+",if=none,id=volume,format=raw,cache=writeback",

@@ -1,0 +1,106 @@
+//go:build kubernetes
+
+package guest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"rekindle/agent/status"
+	"rekindle/test/kubernetes/cluster"
+	"rekindle/test/machine/nspawn"
+	"rekindle/test/machine/region"
+	"rekindle/test/witness/wait"
+)
+
+// An emulated API server misses its own deadlines at its start, so the master's only pod is etcd's.
+const (
+	etcdOnly = ", apiServer: {disabled: true}, controllerManager: {disabled: true}, scheduler: {disabled: true}, " +
+		"proxy: {disabled: true}, dns: {disabled: true}"
+	unregistered = `kubelet: {extraArgs: {register-node: "false"}}` + "\n"
+)
+
+func TestMachines(t *testing.T) {
+	if !nspawn.OnlyVersion2() {
+		t.Fatal("this host has cgroup v1")
+	}
+	o := options
+	o.Kubernetes, o.Config = etcdOnly, unregistered
+	c, err := cluster.Open(context.WithoutCancel(t.Context()), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { closeCluster(t, c) })
+	t.Log("published in", c.Published)
+
+	if err := c.Launch(1, 0); err != nil {
+		t.Fatal(err)
+	}
+	first := awaitMaster(t, c)
+	group := filepath.Join(nspawn.UnifiedRoot(), "machine-"+first.ID)
+	awaitLine(t, group+"/cpu.weight", "400")
+	awaitLine(t, group+"/payload/kubepods.slice/*/*/cri-containerd-*/cgroup.events", "populated 1")
+	awaitLine(t, group+"/payload/kubepods.slice/*/*/cri-containerd-*/memory.oom.group", "1")
+
+	if err := first.Freeze(true); err != nil {
+		t.Fatal(err)
+	}
+	awaitLine(t, group+"/cgroup.events", "frozen 1")
+
+	c.Cloud.Terminate(first.ID)
+	c.Cloud.Settle()
+	if _, err := os.Stat(group); err == nil {
+		t.Errorf("%s is left of a terminated machine", group)
+	}
+	awaitMaster(t, c)
+}
+
+func awaitMaster(t *testing.T, c *cluster.Cluster) (master *region.Machine) {
+	t.Helper()
+	took := wait.Within(t, 8*time.Minute, "the master", func() error {
+		all := c.Machines()
+		if len(all) == 0 {
+			return errors.Join(errors.New("none is launched"), c.Err())
+		}
+		master = all[0]
+		s, err := master.Status()
+		if err == nil && s.State != status.StateReady {
+			err = fmt.Errorf("%s: %s %v", s.State, s.Message, s.Waits)
+		}
+		return err
+	})
+	t.Logf("%s is ready after %s", master.ID, took)
+	return master
+}
+
+// awaitLine waits until a file that matches a pattern has a line.
+func awaitLine(t *testing.T, pattern, line string) {
+	t.Helper()
+	wait.Within(t, time.Minute, pattern, func() error {
+		files, err := filepath.Glob(pattern)
+		for _, file := range files {
+			if text, _ := os.ReadFile(file); strings.Contains("\n"+string(text), "\n"+line+"\n") {
+				t.Logf("%s: %s", pattern, line)
+				return nil
+			}
+		}
+		return errors.Join(err, fmt.Errorf("none of %d files has %q", len(files), line))
+	})
+}
+
+func closeCluster(t *testing.T, c *cluster.Cluster) {
+	for _, m := range c.Machines() {
+		if t.Failed() && m.Up() == nil {
+			t.Log(m.Run(context.Background(), "journalctl", "--no-pager", "--lines=100"))
+		}
+	}
+	if err := c.Close(); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,29 @@
+package region
+
+import (
+	"errors"
+	"os"
+)
+
+// sharedSettings are the kernel settings of the built-in roles that no namespace has for itself. A machine sets them for the whole host.
+var sharedSettings = []string{
+	"kernel/panic", "kernel/panic_on_oops", "kernel/keys/root_maxkeys", "kernel/keys/root_maxbytes",
+	"vm/overcommit_memory", "vm/panic_on_oom", "fs/inotify/max_user_instances", "fs/inotify/max_user_watches",
+}
+
+// noteKernel returns a function that puts those settings back.
+func noteKernel() (restore func() error) {
+	before := map[string][]byte{}
+	for _, name := range sharedSettings {
+		if value, err := os.ReadFile("/proc/sys/" + name); err == nil {
+			before["/proc/sys/"+name] = value
+		}
+	}
+
+	return func() (err error) {
+		for file, value := range before {
+			err = errors.Join(err, os.WriteFile(file, value, 0o644))
+		}
+		return err
+	}
+}
