@@ -31,8 +31,9 @@ manifest=$(aws s3 cp "$store/manifest.json" -) || fail "$store has no publicatio
 kubernetes=$(echo "$manifest" | grep -o 'kubernetes/v[-0-9a-z.]*/linux/' | cut -d/ -f2 | cut -c2- | tr - '~' | sort -uV | tail -n 1 | tr '~' -)
 [ -n "$kubernetes" ] || fail "$store has no kubelet: run rekindle mirror, and publish again"
 
+settings=$(aws s3 cp "$store/cluster.yaml" -) || echo "build.sh: without cluster.yaml, give -var eni_pods=true if you need it" >&2
 eni_pods=false
-if aws s3 cp "$store/cluster.yaml" - | grep -qiE "^[^#]*eniPods[\"']? *: *true"; then eni_pods=true; fi
+if echo "$settings" | grep -qiE "^[^#]*eniPods[\"']? *: *true"; then eni_pods=true; fi
 
 # The module's `name` begins the names of its profiles and security groups, and may differ from the cluster's.
 cluster=${store##*/}
@@ -45,7 +46,7 @@ base=$(aws ec2 describe-images --owners "$owner" --output text --query 'sort_by(
 device=$(echo "$base" | cut -f1) name=$(echo "$base" | cut -f2)
 [ "$device" != None ] || fail "$owner has no such AMI for $architecture in $region: check BASE_NAME and BASE_OWNER"
 
-echo "building on $name, whose root device is $device" >&2
+echo "building on $name, whose root device is $device; in cluster.yaml, node.eniPods is $eni_pods" >&2
 packer init packer >&2 # it downloads only what is missing
 packer build -only="rekindle.amazon-ebs.$partition" -var "version=$(git describe --tags --always --dirty --abbrev=12)" \
   -var "kubernetes_version=$kubernetes" -var "store={\"$partition\"=\"$store\"}" -var "region={\"$partition\"=\"$region\"}" \

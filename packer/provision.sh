@@ -62,7 +62,7 @@ fi
 
 # Stop services that would, at shutdown, recreate files that bake removes.
 if [ -d /run/systemd/system ]; then
-  systemctl stop systemd-random-seed.service rsyslog.service amazon-ssm-agent.service 2>/dev/null || true # some may not be installed
+  systemctl stop systemd-random-seed.service rsyslog.service '*amazon-ssm-agent.service' 2>/dev/null || true # some may not be installed
   journalctl --relinquish-var
 fi
 

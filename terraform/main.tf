@@ -39,6 +39,7 @@ resource "terraform_data" "protection" {
     aws_s3_bucket_policy.store,
     aws_s3_bucket_replication_configuration.store,
     aws_s3_bucket_versioning.store,
+    aws_s3_object.no_standby,
     aws_vpc_security_group_egress_rule.api,
     aws_vpc_security_group_egress_rule.nodes,
     aws_vpc_security_group_ingress_rule.api,

@@ -43,8 +43,8 @@ output "security_group_ids" {
 }
 
 output "kms_key_arns" {
-  description = "The KMS keys `store`, for authorities and backups, and `secrets`"
-  value       = local.key_arns
+  description = "The KMS keys `store`, for authorities and backups, and `secrets`, by their ARNs in their first region"
+  value       = merge(local.key_arns, local.given_keys)
 }
 
 output "as_replica" {

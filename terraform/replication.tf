@@ -4,6 +4,7 @@ locals {
   replicated         = var.replica == null ? 0 : 1
   replica_bucket_arn = try("arn:${local.partition}:s3:::${var.replica.bucket_name}", "")
   replica_key_arn    = try(replace(local.key_arns["store"], ":${local.region}:", ":${var.replica.region}:"), "")
+  no_standby         = { bucket = aws_s3_bucket.store.id, key = "NO-STANDBY" }
 
   # The rule is on the old bucket, and goes on when its region returns. So the former standby refuses it.
   end_of_replication = [for _ in range(var.kms_key_arns != null && !var.standby ? 1 : 0) : {
@@ -12,6 +13,29 @@ locals {
     Action    = "s3:Replicate*"
     Resource  = "arn:${local.partition}:s3:::${local.bucket}/${local.cluster}/*"
   }]
+}
+
+# Becoming a standby again would end the masters, let S3 overwrite their store, and expire their backups. A marker prevents it.
+resource "aws_s3_object" "no_standby" {
+  count = length(local.end_of_replication)
+
+  bucket  = aws_s3_bucket.store.id
+  key     = local.no_standby.key
+  content = "A cluster may run on this bucket.\n"
+}
+
+data "aws_s3_objects" "no_standby" {
+  count = var.standby ? 1 : 0
+
+  bucket = local.no_standby.bucket # through a local, it is read while planning even if the bucket changes
+  prefix = local.no_standby.key
+
+  lifecycle {
+    postcondition {
+      condition     = length(self.keys) == 0
+      error_message = "This is no standby any more, and a cluster may run here. Only if none ever has: aws s3 rm s3://${local.bucket}/${local.no_standby.key}"
+    }
+  }
 }
 
 resource "aws_iam_role" "replication" {
@@ -98,4 +122,11 @@ resource "aws_s3_bucket_replication_configuration" "store" {
   }
 
   depends_on = [aws_iam_role_policy.replication, aws_s3_bucket_versioning.store]
+
+  lifecycle {
+    precondition {
+      condition     = var.replica.region != local.region
+      error_message = "The standby is in this cluster's own region: apply it with another AWS_REGION."
+    }
+  }
 }

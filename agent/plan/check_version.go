@@ -69,6 +69,13 @@ var removedFlags = []removedFlag{
 	{"kube-scheduler", "policy-config-file", 23, "use a KubeSchedulerConfiguration with config"},
 }
 
+// newFlags maps a minor to the flags that it introduced, from 1.38 on.
+var newFlags = map[int][]string{38: {
+	"concurrent-eviction-request-syncs", "concurrent-imperative-eviction-responder-syncs", "disable-pod-subresources",
+	"enable-endpoint-load-metrics", "leader-elect-recovery-deadline", "service-serving-signer-cert", "service-serving-signer-key",
+	"service-serving-trust-bundle", "storage-compression-config", "watch-cache-max-events",
+}}
+
 // newFields maps KubeletConfiguration fields to the minor that introduced them. An older kubelet ignores them and only logs a warning.
 // (Source: a comparison of k8s.io/kubelet v0.34 to v0.37.)
 var newFields = map[string]int{"memoryReservationPolicy": 36, "tlsCurvePreferences": 36, "defaultPodSysctls": 37}
@@ -88,6 +95,11 @@ func (m *maker) warnUnknownFlags() {
 	known := knownFlags()
 	for component, settings := range components(m.config) {
 		for _, name := range keys(settings.ExtraArgs) {
+			for since, names := range newFlags {
+				if settings.ExtraArgs[name] != nil && m.data.Kubernetes.Minor < since && slices.Contains(names, name) {
+					m.warn("%s extraArgs.%s: this flag came with Kubernetes 1.%d", component, name, since)
+				}
+			}
 			if settings.ExtraArgs[name] == nil || slices.ContainsFunc(known, func(k string) bool { ok, _ := path.Match(k, name); return ok }) {
 				continue
 			}

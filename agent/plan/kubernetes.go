@@ -22,14 +22,15 @@ func (m *maker) kubernetes() Kubernetes {
 	switch {
 	case err != nil:
 		m.fail(problem("kubernetes.version", "%q is not a version: write it like %s", c.Kubernetes.Version, config.ExampleVersion))
-	case v.Major() != 1 || !c.Kubernetes.Accepts(int(v.Minor())):
+	// config.Load asks for tryMinor. A node that must stay on the tried minor also plans publications from before that setting.
+	case v.Major() != 1 || v.Minor() < config.OldestMinor || v.Minor() > config.NewestMinor+1:
 		m.fail(problem("kubernetes.version", "%s is not between 1.%d and 1.%d: use a known minor, or another agent",
 			k.Version, config.OldestMinor, config.NewestMinor))
 	default:
 		k.Minor = int(v.Minor())
 	}
 	if k.Minor > config.NewestMinor {
-		m.warn("kubernetes.tryMinor: this agent does not know Kubernetes 1.%d, and configures it like 1.%d", k.Minor, config.NewestMinor)
+		m.warn("kubernetes.version: this agent does not know Kubernetes 1.%d, and configures it like 1.%d", k.Minor, config.NewestMinor)
 	}
 
 	k.APIEndpoint = c.APIURL()

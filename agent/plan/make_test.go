@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -152,7 +153,7 @@ func TestUnknownFlags(t *testing.T) {
 	val := "x"
 	in := readCase(t, "master-aws")
 	in.Config.Kubernetes.APIServer.ExtraArgs = map[string]*string{
-		"oidc-issuer-ulr": &val, "oidc-client-id": &val, "audit-webhook-batch-max-size": &val, "ours": nil,
+		"oidc-issuer-ulr": &val, "oidc-client-id": &val, "audit-webhook-batch-max-size": &val, "ours": nil, "watch-cache-max-events": &val,
 	}
 	in.Config.Kubernetes.Proxy.ExtraArgs = map[string]*string{"frobnicate-the-thing": &val}
 	in.Config.Join.IAMRoles = []string{"minion"}
@@ -162,10 +163,24 @@ func TestUnknownFlags(t *testing.T) {
 	}
 	want := []string{
 		"kube-apiserver extraArgs.oidc-issuer-ulr: no component of Kubernetes 1.34 to 1.38 has this flag, did you mean oidc-issuer-url?",
+		"kube-apiserver extraArgs.watch-cache-max-events: this flag came with Kubernetes 1.38",
 		"kube-proxy extraArgs.frobnicate-the-thing: no component of Kubernetes 1.34 to 1.38 has this flag",
 	}
 	if !slices.Equal(p.Warnings, want) {
 		t.Errorf("%q", p.Warnings)
+	}
+}
+
+// After an undo, a master keeps the tried minor under a configuration that lacks kubernetes.tryMinor.
+func TestATriedMinorOutlivesItsSetting(t *testing.T) {
+	in := readCase(t, "master-aws")
+	in.Config.Kubernetes.Version = fmt.Sprintf("1.%d.0", config.NewestMinor+1)
+	p, err := Make(in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(strings.Join(p.Warnings, "\n"), "this agent does not know Kubernetes") {
+		t.Errorf("got the warnings %q, want one about the version", p.Warnings)
 	}
 }
 

@@ -8,13 +8,12 @@ import (
 	"rekindle/agent/audit"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
-	"rekindle/agent/etcd"
 	"rekindle/agent/node"
 	"rekindle/agent/store"
 )
 
 // Account checks the bucket of a store in S3, and the cluster's instances and groups in the clients' region.
-func Account(ctx context.Context, clients *aws.Clients, place string, records store.Records) []Finding {
+func Account(ctx context.Context, clients *aws.Clients, place string, records store.Store) []Finding {
 	var shared config.Layer
 	found := runAll(ctx, check{"store", func(ctx context.Context) []Finding {
 		data, _, err := records.Get(ctx, node.ClusterFile)
@@ -35,7 +34,9 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 	pools, fleet := checkFleet(ctx, clients, shared)
 	if original := originalOf(ctx, place, records); original != "" && len(pools) == 0 {
 		b.standby = true
-		fleet[0] = Finding{Check: "instances", State: OK, Message: "none is needed: the store is a replica of " + original}
+		standby := func(ctx context.Context) []Finding { return checkStandby(ctx, clients, records, shared, original) }
+		fleet = slices.DeleteFunc(fleet, func(f Finding) bool { return f.Check == "instances" })
+		fleet = append(fleet, runAll(ctx, check{"standby", standby})...)
 	}
 	pools = append(pools, pool{config: config.Resolve(shared).Readable})
 	keys := publicKeys(pools)
@@ -48,18 +49,6 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 		check{"lifecycle rules", b.checkLifecycle},
 		check{"private keys", func(ctx context.Context) []Finding { return b.checkPrivateKeys(ctx, privateKeysKey(pools)) }},
 	), fleet)
-}
-
-// originalOf returns the store that this one is a copy of, or "".
-func originalOf(ctx context.Context, place string, records store.Records) string {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-
-	record, _, err := etcd.ReadLineage(ctx, records, "main")
-	if err != nil || record == nil || record.Store == store.Name(place) {
-		return ""
-	}
-	return record.Store
 }
 
 // Room checks that the clients' region can take a first cluster. It needs no store.

@@ -68,7 +68,10 @@ func nameOf(group scaling.AutoScalingGroup) string { return sdk.ToString(group.A
 // judgeLaunches takes a group's activities with the newest first.
 func judgeLaunches(group scaling.AutoScalingGroup, activities []scaling.Activity, now time.Time) []Finding {
 	has, wants := capacityOf(group), int(sdk.ToInt32(group.DesiredCapacity))
-	short := has < wants
+	short, severity := has < wants, Warning
+	if has == 0 {
+		severity = Failed
+	}
 
 	for _, a := range activities {
 		if !strings.HasPrefix(sdk.ToString(a.Description), "Launching") {
@@ -80,7 +83,7 @@ func judgeLaunches(group scaling.AutoScalingGroup, activities []scaling.Activity
 
 		switch {
 		case failed && short:
-			return problem(Failed, launchRemedy(why), "%s has %d of %d instances, and a launch failed: %s", nameOf(group), has, wants, why)
+			return problem(severity, launchRemedy(why), "%s has %d of %d instances, and a launch failed: %s", nameOf(group), has, wants, why)
 		case failed && recent:
 			return problem(Warning, launchRemedy(why), "the last launch of %s failed: %s", nameOf(group), why)
 		}

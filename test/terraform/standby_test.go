@@ -66,6 +66,10 @@ func TestSecondRegion(t *testing.T) {
 	}
 	second.examine()
 
+	if out, err := second.run(t, "plan", "-refresh=false", "-var", "stage=standby"); err == nil || !strings.Contains(out, "no standby any more") {
+		t.Errorf("a live cluster may become a standby again: %v\n%s", err, lastWords(out))
+	}
+
 	write(t, filepath.Join(first.dir, "keys_override.tf"), "module \"cluster\" {\nkms_key_arns = "+first.must(t, "output", "kms_key_arns")+"}\n")
 	if out, err := first.run(t, "plan", "-refresh=false"); err == nil || !strings.Contains(out, "The cluster's data is in") {
 		t.Errorf("a plan that deletes the cluster's keys is accepted: %v\n%s", err, lastWords(out))

@@ -62,8 +62,7 @@ func (f *finder) publish(ctx context.Context, v view) {
 		names[discovery.APIName(cluster)] = []netip.Addr{f.listen.Addr()}
 	}
 	others, _ := f.Host.OutsideBlock("/etc/hosts", "names") // Block reports a file that cannot be read
-	dropTakenZoneNames(names, others)
-	if _, err := f.Host.Block(ctx, "/etc/hosts", "names", hostLines(names)); err != nil && ctx.Err() == nil {
+	if _, err := f.Host.Block(ctx, "/etc/hosts", "names", hostLines(untaken(names, others))); err != nil && ctx.Err() == nil {
 		f.Logger.Warn("cannot write the cluster's names", "path", "/etc/hosts", "error", err)
 	}
 	if f.zone != nil && v.mode == "gossip" {
@@ -74,9 +73,10 @@ func (f *finder) publish(ctx context.Context, v view) {
 	f.recordPeers(v, names)
 }
 
-// dropTakenZoneNames removes the zones' names that other lines of /etc/hosts define. A member of kOps can have such a name, and etcd
+// untaken leaves out the zones' names that other lines of /etc/hosts define. A member of kOps can have such a name, and etcd
 // must not find a second address for it during a move.
-func dropTakenZoneNames(names map[string][]netip.Addr, hosts []byte) {
+func untaken(names map[string][]netip.Addr, hosts []byte) map[string][]netip.Addr {
+	names = maps.Clone(names)
 	for line := range strings.Lines(string(hosts)) {
 		entry, _, _ := strings.Cut(line, "#")
 		for name := range strings.FieldsSeq(entry) {
@@ -85,6 +85,7 @@ func dropTakenZoneNames(names map[string][]netip.Addr, hosts []byte) {
 			}
 		}
 	}
+	return names
 }
 
 // hostLines formats names as sorted hosts(5) lines.

@@ -3,7 +3,7 @@
 module "vpc" {
   source = "../../modules/vpc"
 
-  name         = "${var.name}-standby"
+  name         = "${var.name}-${var.suffix}"
   zones        = 3
   nat_gateways = 1
 }
@@ -11,7 +11,7 @@ module "vpc" {
 module "cluster" {
   source = "../.."
 
-  name          = "${var.name}-standby" # IAM roles have one name in all regions
+  name          = "${var.name}-${var.suffix}" # IAM roles have one name in all regions
   cluster_name  = var.name
   ami_id        = var.ami_id
   force_destroy = var.force_destroy
@@ -19,6 +19,7 @@ module "cluster" {
   subnet_ids    = module.vpc.private_subnet_ids
 
   kms_key_arns = var.kms_key_arns
+  replica      = var.replica
   standby      = var.stage == "standby"
 
   # As in the first region.

@@ -21,11 +21,23 @@ variable "kms_key_arns" {
 }
 
 variable "stage" {
-  description = "standby receives the store, detached refuses it, and active also runs nodes. Never go back to standby after a failover"
+  description = "standby receives the store, detached refuses it, and active also runs nodes"
   type        = string
 
   validation {
     condition     = contains(["standby", "detached", "active"], var.stage)
     error_message = "The stages are standby, detached and active."
   }
+}
+
+variable "suffix" {
+  description = "Ends the names of its resources. Each standby of a cluster needs another"
+  type        = string
+  default     = "standby"
+}
+
+variable "replica" {
+  description = "After a failover, the output as_replica of the next standby"
+  type        = object({ bucket_name = string, region = string })
+  default     = null
 }
