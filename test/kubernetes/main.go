@@ -20,13 +20,12 @@ import (
 )
 
 var (
-	given    = cluster.AddFlags("cluster")
-	masters  = flag.Int("masters", 1, "how many")
-	minions  = flag.Int("minions", 2, "how many")
-	control  = flag.Bool("cloud-controller", false, "with the AWS cloud controller manager, which makes load balancers of Services")
-	prefix   = flag.Int("prefixes", 0, "of 16 addresses of the VPC for the pods of each node; without any they have those of an overlay network")
-	prebuilt = flag.String("prebuilt", "", "absolute path of a directory with programs, or of one that rekindle mirror has filled")
-	runs     = flag.Int("bench", 0, "measure so many clusters instead, and print medians")
+	given   = cluster.AddFlags("cluster")
+	masters = flag.Int("masters", 1, "how many")
+	minions = flag.Int("minions", 2, "how many")
+	control = flag.Bool("cloud-controller", false, "with the AWS cloud controller manager, which makes load balancers of Services")
+	prefix  = flag.Int("prefixes", 0, "of 16 addresses of the VPC for the pods of each node; without any they have those of an overlay network")
+	runs    = flag.Int("bench", 0, "measure so many clusters instead, and print medians")
 )
 
 // bootLimit is how long a cluster may take from the launch until all its nodes are Ready.
@@ -50,11 +49,6 @@ func run(ctx context.Context) (code int, err error) {
 		return 1, err
 	}
 	o.CloudController, o.Prefixes = *control, *prefix
-	if *prebuilt != "" {
-		if err := o.UsePrebuilt(*prebuilt); err != nil {
-			return 1, err
-		}
-	}
 	if o.Dir == "" {
 		return cluster.Begin(ctx, o)
 	}
@@ -84,7 +78,7 @@ func live(ctx context.Context, o cluster.Options) (err error) {
 	err = c.Await(booting, "nodes", func(ctx context.Context) error { return c.NodesReady(ctx, *masters+*minions) })
 	if err != nil {
 		for _, m := range c.Machines() {
-			err = errors.Join(err, m.Save(ctx, given.Out))
+			err = errors.Join(err, m.Save(context.WithoutCancel(ctx), given.Out))
 		}
 		return err
 	}

@@ -25,26 +25,27 @@ import (
 
 var (
 	given   = cluster.AddFlags("guest")
-	inGuest = flag.Bool("in-guest", false, "the program runs inside the virtual machine")
+	inGuest = flag.String("in-guest", "", "the program runs inside the virtual machine, with this version of Kubernetes")
 	options cluster.Options
 )
 
 // runDir is the prepared run in the guest.
 const runDir = "/srv/run"
 
-// furnish takes the run, the agent, the test's program, and Debian's trees.
+// furnish takes the run, the agent, the test's program, the version of Kubernetes, and Debian's trees.
 const furnish = `mkdir -p .` + runDir + `
 cp -a "$1/assets" "$1/image" "$1/containerd" .` + runDir + `
 cp "$2" srv/rekindle
 cp "$3" srv/guest.test
-shift 3
+echo "$4" >srv/kubernetes
+shift 4
 cp -a --parents "$@" .
 cat >etc/systemd/system/test.service <<'EOF'
 [Unit]
 SuccessAction=poweroff-immediate
 FailureAction=poweroff-immediate
 [Service]
-ExecStart=/bin/sh -c '{ /srv/guest.test -in-guest -test.v -test.run TestMachines; echo "exit code $$?"; } 2>&1 | sed -u "s/^/guest: /"'
+ExecStart=/bin/sh -c '{ /srv/guest.test -in-guest $$(cat /srv/kubernetes) -test.v -test.run TestMachines; echo "exit code $$?"; } 2>&1 | sed -u "s/^/guest: /"'
 StandardOutput=tty
 TTYPath=/dev/ttyS0
 EOF
@@ -53,7 +54,7 @@ systemctl -q --root=. mask serial-getty@ttyS0.service ssh.service`
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if !*inGuest {
+	if *inGuest == "" {
 		os.Exit(given.Main(m.Run, &options, func(o *cluster.Options) { o.Lean, o.Prepared = true, makeDisk }))
 	}
 
@@ -67,7 +68,7 @@ func TestMain(m *testing.M) {
 	if err := region.Enter(); err != nil {
 		log.Fatal(err)
 	}
-	options = cluster.Options{Dir: runDir, Binary: "/srv/rekindle", Versions: release.Default, Lean: true}
+	options = cluster.Options{Dir: runDir, Binary: "/srv/rekindle", Versions: release.Versions{Kubernetes: *inGuest}, Lean: true}
 	os.Exit(m.Run())
 }
 
@@ -80,7 +81,8 @@ func makeDisk(ctx context.Context, o cluster.Options) error {
 	if err != nil {
 		return err
 	}
-	return emulated.Edit(ctx, disk, furnish, append([]string{o.Dir, o.Binary, fmt.Sprintf("/proc/%d/exe", os.Getpid())}, trees...)...)
+	self := fmt.Sprintf("/proc/%d/exe", os.Getpid())
+	return emulated.Edit(ctx, disk, furnish, append([]string{o.Dir, o.Binary, self, o.Versions.Kubernetes}, trees...)...)
 }
 
 func TestGuest(t *testing.T) {

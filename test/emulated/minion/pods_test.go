@@ -101,7 +101,7 @@ func (w *world) isolate() {
 	w.run("server", "trap exit TERM; httpd -p 80 -h /etc; sleep 9999 & wait")
 	w.run("client", "trap exit TERM; sleep 9999 & wait")
 	w.awaitOutput("exposed", "expose", "pod/server", "--port=80")
-	ask := []string{"exec", "client", "--", "sh", "-c", "timeout 15 sh -c ': </dev/tcp/server/80' && echo connected || echo silent $?"}
+	ask := []string{"exec", "client", "--", "sh", "-c", "timeout 15 bash -c ': </dev/tcp/server/80' && echo connected || echo silent $?"}
 	w.awaitOutput("connected", ask...)
 
 	w.apply(friends)

@@ -22,7 +22,7 @@ import (
 
 // fillBuilt builds the programs, and makes the directory to publish, with the test images and add-ons.
 func fillBuilt(ctx context.Context, o Options, trees []string) error {
-	p, err := release.Build(ctx, release.Cache, o.Module, o.Versions)
+	p, err := o.build(ctx)
 	if err == nil && o.Suite {
 		err = p.BuildSuite(ctx, o.Module)
 	}

@@ -19,7 +19,7 @@ import (
 type Flags struct {
 	Out string // output directory
 
-	binary, version, etcd, config, name string
+	binary, version, etcd, config, prebuilt, name string
 }
 
 // AddFlags registers the flags. --out defaults to out/NAME in the repository.
@@ -30,6 +30,7 @@ func AddFlags(name string) *Flags {
 	flag.StringVar(&f.version, "kubernetes", release.Default.Kubernetes, "the version")
 	flag.StringVar(&f.etcd, "etcd", "", "the version of etcd (default: the agent's)")
 	flag.StringVar(&f.config, "config", "", "a file with more of cluster.yaml")
+	flag.StringVar(&f.prebuilt, "prebuilt", "", "absolute path of a directory with programs, or of one that rekindle mirror has filled")
 	return f
 }
 
@@ -56,7 +57,10 @@ func (f *Flags) Options() (o Options, err error) {
 		}
 		o.Config = string(data)
 	}
-	return o, nil
+	if f.prebuilt != "" {
+		err = o.usePrebuilt(f.prebuilt)
+	}
+	return o, err
 }
 
 // Main runs a package's tests in the process that hosts the machines, and returns the exit code. It stores the options in o for the tests.

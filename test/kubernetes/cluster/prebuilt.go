@@ -17,8 +17,8 @@ import (
 // gathered are the directories that `rekindle mirror` fills. The operator's other files are for a cluster on AWS.
 var gathered = []string{"kubernetes", "containerd", "runc", "cni-plugins", "cri-tools", release.ECRProvider, "etcd-release", "images"}
 
-// UsePrebuilt takes the programs and their versions from a directory: one that `rekindle mirror` has filled, or one with programs.
-func (o *Options) UsePrebuilt(dir string) error {
+// usePrebuilt takes the programs and their versions from a directory: one that `rekindle mirror` has filled, or one with programs.
+func (o *Options) usePrebuilt(dir string) error {
 	o.prebuilt, o.Lean = dir, true
 	text, err := os.ReadFile(filepath.Join(dir, "cluster.yaml"))
 	if err != nil {
@@ -37,38 +37,35 @@ func (o *Options) UsePrebuilt(dir string) error {
 	return nil
 }
 
-// fillPrebuilt makes the directory to publish. Its only image for pods of one's own is Busybox.
-func fillPrebuilt(ctx context.Context, o Options, trees []string) error {
-	if o.CloudController {
-		return errors.New("the cloud controller is built from source: leave out the prebuilt programs")
+// build builds the programs that are not prebuilt.
+func (o Options) build(ctx context.Context) (release.Programs, error) {
+	if o.prebuilt == "" {
+		return release.Build(ctx, release.Cache, o.Module, o.Versions)
 	}
-	if err := busyboxImage(ctx, o, trees); err != nil {
-		return err
-	}
-	if o.isMirror {
-		return errors.Join(copyGathered(o), o.writeConfig())
-	}
-
 	p, err := release.Find(o.prebuilt)
 	if err != nil {
-		return err
+		return p, err
 	}
 	p.Etcd = o.Versions.Etcd
-	if p, err = p.Complete(ctx, o.Module); err != nil {
-		return err
-	}
-	return fill(ctx, o, p, trees)
+	return p.Complete(ctx, o.Module)
 }
 
-// copyGathered makes copies, so that a change in the cluster's directory cannot reach the operator's.
-func copyGathered(o Options) error {
+// fillGathered makes the directory to publish. It has copies, so that a change there cannot reach the operator's files.
+func fillGathered(ctx context.Context, o Options, trees []string) error {
+	if o.CloudController {
+		return errors.New("the cloud controller is built from source: leave out the directory of `rekindle mirror`")
+	}
+	if err := errors.Join(busyboxImage(ctx, o, trees), o.writeConfig()); err != nil {
+		return err
+	}
+
 	fmt.Fprintln(os.Stderr, "using the programs and images in", o.prebuilt)
 	for _, name := range gathered {
 		from := filepath.Join(o.prebuilt, name)
 		if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) {
 			continue // publish names what nodes would miss
 		}
-		if out, err := exec.Command("cp", "-rL", "--reflink=auto", from, o.assets()).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(ctx, "cp", "-rL", "--reflink=auto", from, o.assets()).CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 	}

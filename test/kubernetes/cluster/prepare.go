@@ -60,7 +60,7 @@ type Options struct {
 	APIPort   int      // of the API servers, their proxies and their load balancer, if it is not 6443
 	OpenPorts []string // between nodes, beside the agent's: tcp/9100
 
-	prebuilt string // see UsePrebuilt
+	prebuilt string // see usePrebuilt
 	isMirror bool
 }
 
@@ -148,8 +148,8 @@ func Publish(ctx context.Context, o Options) (store string, trees []string, err 
 	}
 
 	gather := fillBuilt
-	if o.prebuilt != "" {
-		gather = fillPrebuilt
+	if o.isMirror {
+		gather = fillGathered
 	}
 	if err := gather(ctx, o, trees); err != nil {
 		return "", nil, err

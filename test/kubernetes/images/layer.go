@@ -116,9 +116,12 @@ func (l *Layer) TakeLibraries(trees []string, from string) error {
 		return nil // a script, or data
 	}
 	defer program.Close()
+	if len(program.Sections) > 0 {
+		program.Sections[0].Type = elf.SHT_NULL // as ELF demands; patchelf leaves garbage there in conda's programs
+	}
 	needed, err := program.ImportedLibraries()
 	if err != nil {
-		return err
+		return fmt.Errorf("libraries of %s: %w", from, err)
 	}
 	if loader := program.Section(".interp"); loader != nil {
 		text, err := loader.Data()

@@ -22,9 +22,6 @@ func main() { etcdmain.Main(os.Args) }
 
 // buildEtcd builds etcd at version p.Etcd, or by default at the lab's version. Each version needs its own module.
 func (p Programs) buildEtcd(ctx context.Context, module string) error {
-	if p.given["etcd"] != "" {
-		return nil
-	}
 	if p.Etcd == "" {
 		if _, err := os.Stat(p.Path("etcd")); err != nil {
 			p.announce("etcd")

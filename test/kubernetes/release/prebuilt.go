@@ -12,9 +12,10 @@ import (
 )
 
 // Find returns the programs in a directory, or in its bin and lib/cni, as conda has them. Kubernetes' own must be among them.
+// It takes no runc, CoreDNS or etcd: conda's runc needs a newer libseccomp than the machines have, and the other two are too old.
 func Find(dir string) (Programs, error) {
 	p := Programs{Dir: filepath.Join(Cache, Default.Kubernetes), Versions: Default, given: map[string]string{}}
-	for _, name := range slices.Concat(kubernetes, Plugins, []string{"containerd", "ctr", "containerd-shim-runc-v2", "runc", "coredns", "etcd"}) {
+	for _, name := range slices.Concat(kubernetes, Plugins, []string{"containerd", "ctr", "containerd-shim-runc-v2"}) {
 		for _, below := range []string{"lib/cni", "bin", "."} {
 			if path, err := exec.LookPath(filepath.Join(dir, below, name)); err == nil {
 				p.given[name] = path
