@@ -32,9 +32,11 @@ var (
 // runDir is the prepared run in the guest.
 const runDir = "/srv/run"
 
-// furnish takes the run, the agent, the test's program, the version of Kubernetes, and Debian's trees.
+// furnish takes the run, the agent, the test's program, the version of Kubernetes, and Debian's trees. The store keeps only
+// its small objects: the image has the others, and an emulated S3 would take half an hour for them.
 const furnish = `mkdir -p .` + runDir + `
-cp -a "$1/assets" "$1/image" "$1/containerd" .` + runDir + `
+cp -a "$1/assets" "$1/store" "$1/image" "$1/containerd" .` + runDir + `
+find .` + runDir + `/assets .` + runDir + `/store -type f -size +1M -delete
 cp "$2" srv/rekindle
 cp "$3" srv/guest.test
 echo "$4" >srv/kubernetes
@@ -55,7 +57,10 @@ systemctl -q --root=. mask serial-getty@ttyS0.service ssh.service`
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if *inGuest == "" {
-		os.Exit(given.Main(m.Run, &options, func(o *cluster.Options) { o.Lean, o.Prepared = true, makeDisk }))
+		os.Exit(given.Main(m.Run, &options, func(o *cluster.Options) {
+			onlyEtcd(o)
+			o.Prepared = makeDisk
+		}))
 	}
 
 	if region.RunDir() == "" {
@@ -68,7 +73,8 @@ func TestMain(m *testing.M) {
 	if err := region.Enter(); err != nil {
 		log.Fatal(err)
 	}
-	options = cluster.Options{Dir: runDir, Binary: "/srv/rekindle", Versions: release.Versions{Kubernetes: *inGuest}, Lean: true}
+	options = cluster.Options{Dir: runDir, Binary: "/srv/rekindle", Versions: release.Versions{Kubernetes: *inGuest}, Unpublished: true}
+	onlyEtcd(&options)
 	os.Exit(m.Run())
 }
 

@@ -19,27 +19,25 @@ import (
 	"rekindle/test/witness/wait"
 )
 
-// An emulated API server misses its own deadlines at its start, so the master's only pod is etcd's.
-const (
-	etcdOnly = ", apiServer: {disabled: true}, controllerManager: {disabled: true}, scheduler: {disabled: true}, " +
-		"proxy: {disabled: true}, dns: {disabled: true}"
-	unregistered = `kubelet: {extraArgs: {register-node: "false"}}` + "\n"
-)
+// onlyEtcd leaves the master no other pod, because an emulated API server misses its own deadlines at its start.
+func onlyEtcd(o *cluster.Options) {
+	for _, name := range []string{"apiServer", "controllerManager", "scheduler", "proxy", "dns"} {
+		o.Kubernetes += ", " + name + ": {disabled: true}"
+	}
+	o.Lean, o.Config = true, `kubelet: {extraArgs: {register-node: "false"}}`+"\n"
+}
 
 func TestMachines(t *testing.T) {
 	if !nspawn.OnlyVersion2() {
 		t.Fatal("this host has cgroup v1")
 	}
-	o := options
-	o.Kubernetes, o.Config = etcdOnly, unregistered
-	c, err := cluster.Open(context.WithoutCancel(t.Context()), o)
+	c, err := cluster.Open(context.WithoutCancel(t.Context()), options)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { closeCluster(t, c) })
-	t.Log("published in", c.Published)
 
-	if err := c.Launch(1, 0); err != nil {
+	if err := errors.Join(c.Fill(t.Context(), options.Store()), c.Launch(1, 0)); err != nil {
 		t.Fatal(err)
 	}
 	first := awaitMaster(t, c)

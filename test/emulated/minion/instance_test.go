@@ -84,7 +84,7 @@ func (w *world) boot() {
 	w.check(err)
 
 	w.await("the agent", func() error {
-		_, err := w.ssh(w.Context(), "systemctl is-active rekindle-ready.target")
+		_, err := w.ssh(w.Context(), "systemctl is-active rekindle-ready.target && rekindle status")
 		return err
 	})
 	w.await("two Nodes", func() error { return w.cluster.NodesReady(w.Context(), 2) })

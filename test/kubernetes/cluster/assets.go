@@ -140,6 +140,9 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 			return err
 		}
 	}
+	if len(kubernetes) == 0 {
+		return nil
+	}
 	// One image under several names: it is copied and unpacked once. kube-proxy calls iptables.
 	layer, err := programLayer(p, trees, "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")
 	if err != nil {
