@@ -175,6 +175,7 @@ func TestUnknownFlags(t *testing.T) {
 func TestATriedMinorOutlivesItsSetting(t *testing.T) {
 	in := readCase(t, "master-aws")
 	in.Config.Kubernetes.Version = fmt.Sprintf("1.%d.0", config.NewestMinor+1)
+	in.Manifest = nil
 	p, err := Make(in)
 	if err != nil {
 		t.Fatal(err)
