@@ -127,7 +127,7 @@ func (w *world) check(err error) {
 // await asks slowly, because the emulation needs the processors.
 func (w *world) await(what string, ask func() error) {
 	w.Helper()
-	took := wait.Within(w.T, 8*time.Minute, what, func() error {
+	took := wait.Within(w.T, 15*time.Minute, what, func() error {
 		err := ask()
 		if err != nil {
 			time.Sleep(3 * time.Second)
