@@ -29,7 +29,8 @@ func (p Programs) buildEtcd(ctx context.Context, module string) error {
 		if err := os.RemoveAll(p.stampPath("etcd")); err != nil { // it would describe the version that this build replaces
 			return err
 		}
-		return command(ctx, filepath.Join(module, binaries.EtcdModule), nil, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", p.Path("etcd"), ".")
+		return command(ctx, filepath.Join(module, binaries.EtcdModule), nil, "go", "build", "-buildvcs=false", "-trimpath", "-ldflags", "-s -w",
+			"-o", p.Path("etcd"), ".")
 	}
 	source := filepath.Join(p.Dir, "etcd-"+p.Etcd)
 	if _, err := os.Stat(filepath.Join(source, "go.sum")); err != nil {
