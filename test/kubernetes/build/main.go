@@ -14,6 +14,8 @@ import (
 
 func main() {
 	controller := flag.Bool("cloud-controller", false, "also build the AWS cloud controller manager")
+	versions := release.Default
+	flag.StringVar(&versions.Kubernetes, "kubernetes", versions.Kubernetes, "the version of Kubernetes")
 	flag.Parse()
 	log.SetFlags(0)
 
@@ -22,7 +24,7 @@ func main() {
 		log.Fatal(err)
 	}
 
-	programs, err := release.Build(context.Background(), release.Cache, module, release.Default)
+	programs, err := release.Build(context.Background(), release.Cache, module, versions)
 	if err == nil && *controller {
 		_, _, err = programs.BuildCloudController(context.Background(), module)
 	}

@@ -35,7 +35,13 @@ func AllowContainers() error {
 	if !OnlyVersion2() {
 		return nil
 	}
-	return enableControllers(cgroupRoot)
+	if err := enableControllers(cgroupRoot); err != nil || os.Getpid() != 1 {
+		return err
+	}
+
+	// systemd-nspawn passes on only the controllers of PID 1's cgroup, which it takes for the root. In a run's PID namespace that is this
+	// process, and a login's or a service's cgroup lacks some.
+	return os.WriteFile(filepath.Join(cgroupRoot, "cgroup.procs"), []byte("0"), 0o644)
 }
 
 // enableControllers enables those that a v2 cgroup's children lack. That sets no limit on any of them.
