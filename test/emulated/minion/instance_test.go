@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"rekindle/test/cloud"
 	lab "rekindle/test/lab/region"
@@ -83,11 +84,11 @@ func (w *world) boot() {
 	})
 	w.check(err)
 
-	w.await("the agent", func() error {
+	w.await("the agent", 15*time.Minute, func() error {
 		_, err := w.ssh(w.Context(), "systemctl is-active rekindle-ready.target && rekindle status")
 		return err
 	})
-	w.await("two Nodes", func() error { return w.cluster.NodesReady(w.Context(), 2) })
+	w.await("two Nodes", 5*time.Minute, func() error { return w.cluster.NodesReady(w.Context(), 2) })
 }
 
 // ssh runs a command on the minion. Commands share a connection, because a login is slow under emulation.

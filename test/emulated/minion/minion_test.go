@@ -62,11 +62,13 @@ func TestMinion(t *testing.T) {
 	w.launch(t.Context())
 	w.check(w.cluster.Launch(1, 0))
 
+	labtest.Step(&w.T, "it joins", func(*testing.T) { w.boot() })
+
+	// These do not depend on each other, and a second run takes long: so a failure does not end the test.
 	for _, step := range []struct {
 		name string
 		do   func()
 	}{
-		{"it joins", w.boot},
 		{"nothing is overridden", w.inspect},
 		{"the security groups keep it from etcd", w.knock},
 		{"a memory limit ends a container", w.exceedMemory},
@@ -75,7 +77,10 @@ func TestMinion(t *testing.T) {
 		{"pods end in order at a shutdown", w.shutDown},
 		{"a full disk evicts a pod", w.fillDisk},
 	} {
-		labtest.Step(&w.T, step.name, func(*testing.T) { step.do() })
+		t.Run(step.name, func(t *testing.T) {
+			w.T = t
+			step.do()
+		})
 	}
 }
 
@@ -125,9 +130,9 @@ func (w *world) check(err error) {
 }
 
 // await asks slowly, because the emulation needs the processors.
-func (w *world) await(what string, ask func() error) {
+func (w *world) await(what string, limit time.Duration, ask func() error) {
 	w.Helper()
-	took := wait.Within(w.T, 15*time.Minute, what, func() error {
+	took := wait.Within(w.T, limit, what, func() error {
 		err := ask()
 		if err != nil {
 			time.Sleep(3 * time.Second)

@@ -55,7 +55,7 @@ func (w *world) run(name, script string) { w.apply(fmt.Sprintf(pod, name, cluste
 // awaitOutput waits until kubectl prints a text.
 func (w *world) awaitOutput(want string, args ...string) {
 	w.Helper()
-	w.await(fmt.Sprintf("%s %s: %s", args[0], args[1], want), func() error {
+	w.await(fmt.Sprintf("%s %s: %s", args[0], args[1], want), 6*time.Minute, func() error {
 		got, err := w.cluster.Kubectl(w.Context(), args...)
 		if err == nil && !strings.Contains(got, want) {
 			err = fmt.Errorf("got %s", got)
