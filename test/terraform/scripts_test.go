@@ -3,6 +3,7 @@
 package terraform
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,8 +41,9 @@ func TestTrialScript(t *testing.T) {
 		}
 	}
 
+	script := usedCheckout(t)
 	run := func(answer string) string {
-		c := exec.CommandContext(t.Context(), "../aws/run")
+		c := exec.CommandContext(t.Context(), script)
 		c.Stdin = strings.NewReader(answer + "\n")
 		c.Env = append(m.environment(home), "PATH="+home+":"+filepath.Join(*tools, "bin")+":/usr/bin:/bin", "TMPDIR="+home,
 			"ASSETS="+assets, "WAIT=1", "BASE="+base, "BASE_NAME=ubuntu-*", "BASE_OWNER="+account)
@@ -81,6 +83,25 @@ func TestTrialScript(t *testing.T) {
 			t.Errorf("Packer does not get %s: %v\n%s", want, err, built)
 		}
 	}
+}
+
+// usedCheckout returns the trial's script in a checkout whose example has a backend. The test fails if that gets a state.
+func usedCheckout(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	const script = `cd ../.. && cp -r --parents terraform packer systemd test/aws "$0" && ln -s "$PWD/bin" "$PWD/.git" "$0"`
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	state := filepath.Join(dir, "production.tfstate")
+	write(t, filepath.Join(dir, "terraform/examples/small/backend.tf"), fmt.Sprintf("terraform {\nbackend \"local\" { path = %q }\n}\n", state))
+	t.Cleanup(func() {
+		if _, err := os.Stat(state); err == nil {
+			t.Error("the trial has used the operator's own state")
+		}
+	})
+	return filepath.Join(dir, "test/aws/run")
 }
 
 // register makes an AMI with Ubuntu's root device, which is not that of the default AMI.

@@ -35,9 +35,9 @@ func TestSecondRegion(t *testing.T) {
 	write(t, filepath.Join(second.dir, "size_override.tf"), fmt.Sprintf(oneMaster, `var.stage == "active" ? 1 : 0`))
 
 	first.publish()
-	write(t, filepath.Join(second.dir, "keys.auto.tfvars"), "kms_key_arns = "+first.must(t, "output", "kms_key_arns"))
+	write(t, filepath.Join(second.dir, "terraform.tfvars"), "kms_key_arns = "+first.must(t, "output", "kms_key_arns"))
 	second.apply(t, map[string]any{"stage": "standby", "ami_id": there.register(t, "copy")})
-	write(t, filepath.Join(first.dir, "replica.auto.tfvars"), "replica = "+second.must(t, "output", "as_replica"))
+	write(t, filepath.Join(first.dir, "terraform.tfvars"), "replica = "+second.must(t, "output", "as_replica"))
 	first.apply(t, map[string]any{"ami_id": here.register(t, "first")})
 	first.comparePolicies()
 
@@ -66,8 +66,10 @@ func TestSecondRegion(t *testing.T) {
 	}
 	second.examine()
 
-	if out, err := second.run(t, "plan", "-refresh=false", "-var", "stage=standby"); err == nil || !strings.Contains(out, "no standby any more") {
-		t.Errorf("a live cluster may become a standby again: %v\n%s", err, lastWords(out))
+	for stage, want := range map[string]string{"standby": "no standby any more", "detached": "Masters run here"} {
+		if out, err := second.run(t, "plan", "-refresh=false", "-var", "stage="+stage); err == nil || !strings.Contains(out, want) {
+			t.Errorf("a live cluster may go back to the stage %s: %v\n%s", stage, err, lastWords(out))
+		}
 	}
 
 	write(t, filepath.Join(first.dir, "keys_override.tf"), "module \"cluster\" {\nkms_key_arns = "+first.must(t, "output", "kms_key_arns")+"}\n")

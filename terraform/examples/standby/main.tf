@@ -31,3 +31,18 @@ module "cluster" {
     general = { min_size = var.stage == "active" ? 3 : 0 }
   }
 }
+
+# A second operator may repeat the failover's first step after the last one is done.
+data "aws_instances" "masters" {
+  count = var.stage == "detached" ? 1 : 0
+
+  instance_tags        = { "aws:autoscaling:groupName" = "${var.name}-${var.suffix}-master" }
+  instance_state_names = ["pending", "running"]
+
+  lifecycle {
+    postcondition {
+      condition     = length(self.ids) == 0
+      error_message = "Masters run here, and this stage would end them: set stage to active. To shut the cluster down, scale their group to zero first."
+    }
+  }
+}
