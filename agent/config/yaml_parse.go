@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"rekindle/agent/config/pasted"
 )
 
 // maxLayer is the size limit of one decoded layer.
@@ -72,6 +74,9 @@ func (s *source) syntax(err error) Problem {
 	e, ok := errors.AsType[*yaml.LoadError](err)
 	if !ok {
 		return s.at(0, 0, Problem{Message: "not YAML: " + err.Error(), Remedy: "correct the syntax"})
+	}
+	if line := pasted.NoBreakSpace(s.lines, e.Mark.Line); line > 0 {
+		return s.at(line, 1, Problem{Message: pasted.Message, Remedy: pasted.Remedy})
 	}
 	p := Problem{Message: "not YAML: " + e.Message, Remedy: "check the indentation and the quotes of this line and the one before"}
 	if e.ContextMsg != "" {

@@ -53,3 +53,10 @@ func TestTooManyValues(t *testing.T) {
 		t.Errorf("got %v", problems)
 	}
 }
+
+func TestNoBreakSpaceAfterAKey(t *testing.T) {
+	_, problems := Check("a.yaml", []byte("cluster: c\nnode:\n  maxPods:\u00a05\n  labels: {}\n"))
+	if got, want := fmt.Sprint(problems.Err()), "a.yaml:3:1: a no-break space"; !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

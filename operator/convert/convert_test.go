@@ -105,6 +105,10 @@ func TestLeftToAPerson(t *testing.T) {
 	for _, c := range []struct{ tool, input, field string }{
 		{Kops, fmt.Sprintf(kops, "fileAssets: [{name: tokens, roles: [ControlPlane], content: 'hunter2,admin,1'}]"), "fileAssets[0]"},
 		{Kops, fmt.Sprintf(kops, "fileAssets: [{name: hook, roles: [Master], content: '{kind: Config, token: hunter2}'}]"), "fileAssets[0]"},
+		{Kops, fmt.Sprintf(kops, "channel: stable"), "authorization (by default)"},
+		{Kops, fmt.Sprintf(kops, "authorization: {}"), "authorization (by default)"},
+		{"kube-aws", "{clusterName: prod, workerInstanceType: m7gd.large}", "(AMI for arm64)"},
+		{"kube-aws", "{clusterName: prod, controllerInstanceType: a1.large}", "(AMI for arm64)"},
 		{Kops, fmt.Sprintf(kops, "hooks: [{roles: [Master], manifest: Environment=TOKEN=hunter2}]"), "hooks[0]"},
 		{"kube-aws", "{clusterName: prod, controller: {customFiles: [{path: /etc/tokens, content: hunter2}]}}", "customFiles[0]"},
 		{Kops, fmt.Sprintf(kops, "kubeAPIServer: {etcdServersOverrides: ['/events#https://a', '/pods#https://b']}"), "etcdServersOverrides"},
@@ -168,6 +172,7 @@ func TestRefusals(t *testing.T) {
 	for want, text := range map[string]string{
 		"it is empty":                     "# nothing\n",
 		"line 2: not YAML":                "spec:\n\tkind: Cluster\n",
+		"line 2: a no-break space":        "spec:\n  a:\u00a0b\n  c: d\n",
 		"appears twice":                   "kind: Cluster\nkind: InstanceGroup\n",
 		"render it first":                 "kind: Cluster\n{{ range .zones }}\n- a\n{{ end }}\n",
 		"convert one cluster at a time":   "kind: Cluster\n---\nkind: Cluster\n",

@@ -116,6 +116,9 @@ func (c *converter) kopsNetworks(spec *field) {
 }
 
 func (c *converter) kopsAccess(spec *field) {
+	if mode := spec.orDefault("authorization", mapping, ""); mode.child("rbac") == nil && mode.child("alwaysAllow") == nil {
+		c.person(mode, "kOps allows every request, but masters use RBAC: switch the old cluster to it first")
+	}
 	c.skip(spec.get("authorization.rbac"), "masters use RBAC")
 	c.person(spec.get("authorization.alwaysAllow"), "masters use RBAC: switch the old cluster to it first")
 	if encrypts := spec.get("encryptionConfig"); encrypts.isTrue() {

@@ -11,6 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"rekindle/agent/config/pasted"
+
 	"rekindle/agent/human"
 )
 
@@ -61,6 +63,9 @@ func (p *parser) documents(data []byte) (all []*field, err error) {
 			return all, nil
 		}
 		if syntax, ok := errors.AsType[*yaml.LoadError](err); ok {
+			if line := pasted.NoBreakSpace(strings.Split(string(data), "\n"), syntax.Mark.Line); line > 0 {
+				return nil, fmt.Errorf("line %d: %s: %s", line, pasted.Message, pasted.Remedy)
+			}
 			return nil, fmt.Errorf("line %d: not YAML: %s: check the quotes, and indent with spaces", syntax.Mark.Line, syntax.Message)
 		}
 		if err != nil {

@@ -238,6 +238,21 @@ func (c *converter) nameUntyped() {
 	}
 }
 
+// gravitonType matches the instance types with arm64: a1, and those with a g after the generation.
+var gravitonType = regexp.MustCompile(`^(a1\.|[a-z]+[0-9]+g)`)
+
+// nameGraviton says what nodes with arm64 need.
+func (c *converter) nameGraviton() {
+	types := []string{c.terraform.Masters.Type}
+	for _, pool := range c.terraform.Pools {
+		types = append(types, pool.Types...)
+	}
+	if slices.ContainsFunc(types, gravitonType.MatchString) {
+		c.todo("AMI for arm64", "Graviton instances need `rekindle mirror --arch amd64,arm64`, and a second AMI as arm64_ami_id: "+
+			"run `GOARCH=arm64 make build`, and the same command with ARCHITECTURE=arm64")
+	}
+}
+
 // infrastructure names the variables that the input has not given. beside is set if the new nodes will run beside the old ones.
 func (c *converter) infrastructure(beside bool) {
 	t := &c.terraform
@@ -250,6 +265,7 @@ func (c *converter) infrastructure(beside bool) {
 	c.todo("AMI", fmt.Sprintf("new nodes have nothing of the old image, and no SSH key. After `rekindle publish`, build theirs: "+
 		"packer/build.sh %s -var instance_profile=%s-minion -var subnet_id=SUBNET%s",
 		cmp.Or(c.options.Store, "$STORE"), t.Name, human.When(c.valueAt(eniPods) == true, " -var eni_pods=true")))
+	c.nameGraviton()
 	if !beside {
 		return
 	}

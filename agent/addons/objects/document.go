@@ -15,6 +15,8 @@ import (
 
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/yaml"
+
+	"rekindle/agent/config/pasted"
 )
 
 // document is one YAML or JSON document in a file.
@@ -153,6 +155,9 @@ func (d document) explain(err error) error {
 			line += n - 1
 		}
 		what = strings.ReplaceAll(what[m[1]:], "\n", ";")
+	}
+	if n := pasted.NoBreakSpace(strings.Split(string(d.text), "\n"), line-d.line+1); n > 0 {
+		return fmt.Errorf("%d: %s: %s", d.line+n-1, pasted.Message, pasted.Remedy)
 	}
 	switch lines := bytes.Split(d.text, []byte("\n")); {
 	case bytes.Contains(d.text, []byte("{{")):

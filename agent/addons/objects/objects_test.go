@@ -43,6 +43,7 @@ func TestRead(t *testing.T) {
 		"a merge key with an override": {"apiVersion: v1\nkind: Pod\nx: &x {name: a}\nmetadata: {<<: *x, name: b}\n", []string{"f.yaml:1 Pod b"}},
 		"a PodList":                    {"{apiVersion: v1, kind: PodList, items: [{metadata: {name: a}}]}", []string{"f.yaml:1 Pod a"}},
 		"tabs":                         {"---\n" + strings.Replace(one, "  name", "\tname", 1), []string{"f.yaml:5: indented by a tab"}},
+		"a no-break space":             {"---\n" + strings.Replace(one, "kind: ", "kind:\u00a0", 1), []string{"f.yaml:3: a no-break space"}},
 		"a key twice":                  {one + "kind: Pod\n", []string{"f.yaml:5: key \"kind\""}},
 		"a template":                   {one + "data: {{ .x }}\n", []string{"f.yaml:1: ", "a template's name has to end in .tmpl"}},
 		"no name":                      {one + "---\napiVersion: v1\nkind: Pod\n", []string{"f.yaml:6: Pod: no metadata.name"}},
