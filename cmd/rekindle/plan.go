@@ -90,7 +90,7 @@ func (f *planFlags) run(ctx context.Context, shared *globalFlags, stdin io.Reade
 	if f.diff == onNode {
 		return exit{exitUsage, fmt.Errorf("--diff without a file compares with this node, so it cannot be used with --facts or other files: give --diff=PLAN")}
 	}
-	want, err := f.offline(ctx, stdin)
+	want, err := f.offline(ctx, stdin, stderr)
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (f *planFlags) run(ctx context.Context, shared *globalFlags, stdin io.Reade
 }
 
 // offline makes a plan from files alone.
-func (f *planFlags) offline(ctx context.Context, stdin io.Reader) (_ *plan.Plan, err error) {
+func (f *planFlags) offline(ctx context.Context, stdin io.Reader, stderr io.Writer) (_ *plan.Plan, err error) {
 	in := offline.Files{Facts: offline.Example(), Role: f.role}
 	if f.node != "" {
 		in.Facts = facts.Facts{}
@@ -107,7 +107,7 @@ func (f *planFlags) offline(ctx context.Context, stdin io.Reader) (_ *plan.Plan,
 		}
 	}
 	if f.dir != "" {
-		return f.ofDirectory(ctx, stdin, in.Facts)
+		return f.ofDirectory(ctx, stdin, stderr, in.Facts)
 	}
 
 	if in.Layers, in.Problems, err = readLayers(stdin, f.configs); err != nil {
@@ -136,7 +136,7 @@ func (f *planFlags) offline(ctx context.Context, stdin io.Reader) (_ *plan.Plan,
 }
 
 // ofDirectory makes the plan of a node that boots from the directory. It need not have its programs yet.
-func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, observed facts.Facts) (_ *plan.Plan, err error) {
+func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, stderr io.Writer, observed facts.Facts) (_ *plan.Plan, err error) {
 	d, err := readDirectory(ctx, stdin, f.dir, f.configs, "")
 	if err != nil {
 		return nil, err
@@ -152,6 +152,9 @@ func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, observed f
 	in, err := d.Input(directory.Kind{Role: f.role, Pool: f.pool, Arch: observed.Machine.Arch})
 	if err != nil {
 		return nil, planError(err)
+	}
+	if d.Config(f.role, f.pool).Readable.Kubernetes.Version == "" {
+		fmt.Fprintln(stderr, "warning: kubernetes.version is not set, so this plan assumes", in.Config.Kubernetes.Version)
 	}
 	if len(d.Below("kubernetes")) == 0 {
 		in.Manifest = nil

@@ -26,6 +26,9 @@ func renderCommand() *cobra.Command {
 				return exit{exitUsage, fmt.Errorf("an add-on cannot be rendered: %w", d.Problems.Err())}
 			}
 
+			for _, problem := range d.Problems {
+				fmt.Fprintln(c.ErrOrStderr(), problem)
+			}
 			if err := d.PrintAddons(c.OutOrStdout(), append(args, "")[1]); err != nil {
 				return exit{exitUsage, err}
 			}

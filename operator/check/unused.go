@@ -44,12 +44,7 @@ func (n nodeCheck) noteUses(p *plan.Plan) {
 
 // unusedFiles warns of the files that are published although no node of any role, version or architecture takes them.
 func (c *checker) unusedFiles() {
-	patterns, err := c.assetPatterns()
-	if err != nil {
-		return // nodes has reported it
-	}
-
-	count := map[string]int{}
+	patterns, count := c.assetPatterns(), map[string]int{}
 	for _, name := range slices.Sorted(maps.Keys(c.Digests)) {
 		if c.isUsed(name, patterns) || notes.MatchString(path.Base(name)) {
 			continue
@@ -78,13 +73,21 @@ func (c *checker) isUsed(name string, patterns []string) bool {
 	})
 }
 
-// assetPatterns returns globs for the assets of all roles. User-data may choose their versions and conditions.
-func (c *checker) assetPatterns() (all []string, err error) {
+// assetPatterns returns globs for the assets of all roles. User-data may choose their versions and conditions. nodes reports a broken
+// role; here it counts as the built-in one of its name, if there is one.
+func (c *checker) assetPatterns() (all []string) {
 	names, err := roles.List(roles.Builtin(), c.Roles)
+	if err != nil {
+		names, _ = roles.List(roles.Builtin(), nil) // these are embedded
+	}
+
 	for _, name := range names {
 		role, err := roles.Load(roles.Builtin(), c.Roles, name)
 		if err != nil {
-			return nil, err
+			role, err = roles.Load(roles.Builtin(), nil, name)
+		}
+		if err != nil {
+			continue
 		}
 		for _, arch := range directory.Architectures {
 			known := strings.NewReplacer("{{ .Role }}", name, "{{ .Machine.Arch }}", arch)
@@ -94,5 +97,5 @@ func (c *checker) assetPatterns() (all []string, err error) {
 		}
 	}
 	slices.Sort(all)
-	return slices.Compact(all), err
+	return slices.Compact(all)
 }

@@ -169,6 +169,9 @@ func (d *Directory) helm(from source, dir, chart string, values []string) (sourc
 	command := []string{"helm", "template", "--include-crds", "--skip-tests", "--namespace=" + r.Namespace}
 	if version := d.Version(); version != "" {
 		command = append(command, "--kube-version="+version)
+	} else {
+		d.report(dir, config.Problem{Message: "is rendered for the Kubernetes version that helm assumes", Warning: true,
+			Remedy: "set kubernetes.version, or give the user-data that does with --config"})
 	}
 	command = append(command, "--api-versions="+strings.Join(append(d.API().Capabilities(), r.APIVersions...), ","))
 	for _, file := range values {

@@ -1,34 +1,70 @@
 package directory
 
 import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
 	"io"
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 
+	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
 )
 
+// maxState is how many bytes of a file are searched for the marks of a state. Terraform writes them first.
+const maxState = 64 << 20
+
 var (
-	stateName = regexp.MustCompile(`(?i)(\.tfstate($|[.~])|(^|\.)tfplan$)`)
-	// stateStart matches a state under any name, as `terraform state pull` and `terraform show -json` print it.
-	stateStart    = regexp.MustCompile(`^\W*"(format_)?version":[^,]*,\s*"terraform_version":`)
-	variablesName = regexp.MustCompile(`\.tfvars(\.json)?$`)
+	stateName     = regexp.MustCompile(`(?i)(\.tfstate($|[.~])|(^|\.)tfplan$)`)
+	variablesName = regexp.MustCompile(`(?i)\.tfvars(\.json)?(~|\.(bak|backup|old|orig|save|txt))?$`)
+	// stateKeys are top-level keys in the output of `terraform state pull` and `terraform show -json`. Each has at least two.
+	stateKeys = []json.Token{"terraform_version", "format_version", "lineage", "serial"}
 )
 
 // omitTerraform leaves out Terraform's state, plans and variables, which have secrets in plain text. It reports whether it has.
 func (d *Directory) omitTerraform(name string) bool {
-	isState := stateName.MatchString(path.Base(name)) || stateStart.Match(d.start(name))
+	isState := stateName.MatchString(path.Base(name)) || d.containsState(name)
 	if isState {
 		d.report(name, config.Problem{Message: "is Terraform's state or plan, so it is not published",
 			Remedy: "keep it outside of this directory", Warning: true})
 	}
-	d.omitted[name] = isState || variablesName.MatchString(name) && !isBelow(name, RolesDir)
+	d.omitted[name] = isState || variablesName.MatchString(path.Base(name)) && !isBelow(name, RolesDir)
 	return d.omitted[name]
 }
 
+// containsState recognises a state or a plan by its content.
+func (d *Directory) containsState(name string) bool {
+	switch start := bytes.TrimSpace(objects.ToUTF8(d.start(name, 256))); {
+	case bytes.HasPrefix(start, []byte("{")):
+		return hasStateKeys(objects.ToUTF8(d.start(name, maxState)))
+	case bytes.HasPrefix(start, []byte("PK")):
+		return isPlanArchive(d.start(name, maxState))
+	}
+	return false
+}
+
+// hasStateKeys reads a JSON object as far as it is sound.
+func hasStateKeys(data []byte) bool {
+	decoder, found := json.NewDecoder(bytes.NewReader(data)), 0
+	for _, err := decoder.Token(); err == nil && decoder.More() && found < 2; err = decoder.Decode(new(json.RawMessage)) {
+		if key, _ := decoder.Token(); slices.Contains(stateKeys, key) {
+			found++
+		}
+	}
+	return found == 2
+}
+
+// isPlanArchive recognises what `terraform plan -out` writes.
+func isPlanArchive(data []byte) bool {
+	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	return err == nil && slices.ContainsFunc(archive.File, func(f *zip.File) bool { return f.Name == "tfplan" })
+}
+
 // start returns the first bytes of a regular file, or nil.
-func (d *Directory) start(name string) []byte {
+func (d *Directory) start(name string, limit int64) []byte {
 	if info, err := fs.Stat(d.files, name); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
@@ -37,6 +73,6 @@ func (d *Directory) start(name string) []byte {
 		return nil
 	}
 	defer file.Close()
-	data, _ := io.ReadAll(io.LimitReader(file, 256)) // publishing reports the error
+	data, _ := io.ReadAll(io.LimitReader(file, limit)) // publishing reports the error
 	return data
 }
