@@ -60,7 +60,7 @@ func TestMachines(t *testing.T) {
 	awaitMaster(t, c)
 }
 
-// awaitMaster waits for etcd. Without an API server the node never becomes ready.
+// awaitMaster waits for etcd, and for the backup that a successor needs. Without an API server the node never becomes ready.
 func awaitMaster(t *testing.T, c *cluster.Cluster) (master *region.Machine) {
 	t.Helper()
 	took := wait.Within(t, 8*time.Minute, "the master", func() error {
@@ -70,12 +70,12 @@ func awaitMaster(t *testing.T, c *cluster.Cluster) (master *region.Machine) {
 		}
 		master = all[0]
 		s, err := master.Status()
-		if err == nil && !slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return e.Leads }) {
+		if err == nil && !slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return e.Backup != nil && e.Backup.Count > 0 }) {
 			err = fmt.Errorf("%s: %s %v", s.State, s.Message, s.Waits)
 		}
 		return err
 	})
-	t.Logf("etcd's pod on %s leads after %s", master.ID, took)
+	t.Logf("etcd's pod on %s leads, with a backup, after %s", master.ID, took)
 	return master
 }
 
