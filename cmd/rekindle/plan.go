@@ -154,7 +154,8 @@ func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, stderr io.
 		return nil, planError(err)
 	}
 	if d.Config(f.role, f.pool).Readable.Kubernetes.Version == "" {
-		fmt.Fprintln(stderr, "warning: kubernetes.version is not set, so this plan assumes", in.Config.Kubernetes.Version)
+		fmt.Fprintf(stderr, "warning: kubernetes.version is not set, so this plan assumes %s (set it, or give the user-data with --config)\n",
+			in.Config.Kubernetes.Version)
 	}
 	if len(d.Below("kubernetes")) == 0 {
 		in.Manifest = nil
