@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -27,6 +28,10 @@ var made = sync.OnceValues(func() (dirs [2]string, err error) {
 		e, err := member1(dirs[i], "m1", fmt.Sprint("token", i))
 		if err != nil {
 			return dirs, err
+		}
+		// etcd records its cluster version some time after it is ready, and that decides how the data is read.
+		for e.Server.ClusterVersion() == nil {
+			time.Sleep(time.Millisecond)
 		}
 		err = fill(context.Background(), e, 700)
 		e.Close()
