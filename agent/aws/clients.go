@@ -25,6 +25,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"golang.org/x/time/rate"
 
+	"rekindle/agent/fips"
 	"rekindle/agent/reasons"
 )
 
@@ -50,6 +51,8 @@ type Options struct {
 	Endpoints map[string]string
 	// PathStyle puts the bucket into the path and not into the host name.
 	PathStyle bool
+	// FIPS selects the FIPS endpoints, if Region has any.
+	FIPS bool
 	// IMDS serves the role's credentials when neither the environment nor a shared configuration has any.
 	// If nil, a client with a short timeout is used, which suits a laptop.
 	IMDS *IMDS
@@ -81,7 +84,12 @@ func New(ctx context.Context, o Options) (*Clients, error) {
 	if o.Transport != nil {
 		client = &http.Client{Transport: o.Transport, CheckRedirect: noRedirect}
 	}
+	endpoints := aws.FIPSEndpointStateUnset // the environment decides
+	if o.FIPS && fips.HasEndpoints(o.Region) {
+		endpoints = aws.FIPSEndpointStateEnabled
+	}
 	cfg, err := config.LoadDefaultConfig(ctx,
+		config.WithUseFIPSEndpoint(endpoints),
 		config.WithHTTPClient(client),
 		config.WithEC2RoleCredentialOptions(func(r *ec2rolecreds.Options) { r.Client = o.IMDS }),
 	)

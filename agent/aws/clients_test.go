@@ -163,6 +163,14 @@ func TestEndpoints(t *testing.T) {
 			env:     [2]string{"AWS_USE_FIPS_ENDPOINT", "true"},
 			hosts:   map[string]string{"s3": "store.s3-fips.us-gov-west-1.amazonaws.com", "kms": "kms-fips.us-gov-west-1.amazonaws.com", "autoscaling": "autoscaling.us-gov-west-1.amazonaws.com"},
 		},
+		"fips: true": {
+			options: Options{Region: "us-east-1", FIPS: true, Endpoints: map[string]string{"kms": "https://kms.example"}},
+			hosts:   map[string]string{"s3": "store.s3-fips.us-east-1.amazonaws.com", "sts": "sts-fips.us-east-1.amazonaws.com", "kms": "kms.example"},
+		},
+		"fips: true in a region without such endpoints": {
+			options: Options{Region: "eu-central-1", FIPS: true},
+			hosts:   map[string]string{"s3": "store.s3.eu-central-1.amazonaws.com", "sts": "sts.eu-central-1.amazonaws.com"},
+		},
 		"dual stack": {
 			options: Options{Region: "cn-north-1", DNSSuffix: "amazonaws.com.cn"},
 			env:     [2]string{"AWS_USE_DUALSTACK_ENDPOINT", "true"},

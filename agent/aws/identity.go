@@ -76,6 +76,17 @@ func (c *Clients) PublicSTSEndpoint(ctx context.Context) (*url.URL, error) {
 	return c.stsEndpoint(ctx, sts.EndpointParameters{UseDualStack: aws.Bool(false), UseFIPS: aws.Bool(false)})
 }
 
+// TwinSTSEndpoint returns what STSEndpoint returns on a node with the other value of Options.FIPS.
+func (c *Clients) TwinSTSEndpoint(ctx context.Context) (*url.URL, error) {
+	options := c.opts
+	options.FIPS = !options.FIPS
+	twin, err := New(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	return twin.STSEndpoint(ctx)
+}
+
 func (c *Clients) stsEndpoint(ctx context.Context, p sts.EndpointParameters) (*url.URL, error) {
 	o := c.STS().Options()
 	p.Region, p.UseGlobalEndpoint = &o.Region, aws.Bool(false)

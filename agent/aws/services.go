@@ -13,6 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
 	"github.com/aws/aws-sdk-go-v2/service/ssm"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"rekindle/agent/fips"
 )
 
 // services caches the clients created so far.
@@ -54,6 +56,9 @@ func (c *Clients) S3(region string) *s3.Client {
 	client := s3.NewFromConfig(c.config("s3"), func(o *s3.Options) {
 		o.Region = region
 		o.UsePathStyle = c.opts.PathStyle
+		if c.opts.FIPS && !fips.HasEndpoints(region) {
+			o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateUnset
+		}
 		o.DisableLogOutputChecksumValidationSkipped = true
 		if c.opts.Endpoints["s3"] != "" {
 			o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired

@@ -50,7 +50,7 @@ func (s *Server) verifyAndSign(ctx context.Context, a *attempt, w http.ResponseW
 	if err != nil {
 		return nil, err
 	}
-	proof, err := s.proofs.parse(r.Header.Values(ProofHeader), time.Now())
+	proof, err := s.parseProof(r.Header.Values(ProofHeader))
 	if err != nil {
 		return nil, err
 	}

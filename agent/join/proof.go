@@ -25,7 +25,8 @@ const sessionToken = "X-Amz-Security-Token"
 
 // proof is a validated presigned URL. It contains a session token and must never be logged.
 type proof struct {
-	host  string // the signed Host header
+	twin  *url.URL // ServerOptions.TwinSTS, if it is signed for that
+	host  string   // the signed Host header
 	query url.Values
 }
 
@@ -97,7 +98,24 @@ func (p proofParser) read(text string) (proof, error) {
 			return proof{}, refuse(BadProof, "the proof's %s is invalid", name)
 		}
 	}
-	return proof{p.sts.Host, query}, nil
+	return proof{host: p.sts.Host, query: query}, nil
+}
+
+// parseProof reads a node's proof, for either of the master's endpoints.
+func (s *Server) parseProof(values []string) (proof, error) {
+	found, err := s.proofs.parse(values, time.Now())
+	if reason, _ := reasonOf(err); reason != WrongHost || s.o.TwinSTS == nil {
+		return found, err
+	}
+
+	parser := s.proofs
+	parser.sts = s.o.TwinSTS
+	other, errOther := parser.parse(values, time.Now())
+	if reason, _ := reasonOf(errOther); reason == WrongHost {
+		return found, err
+	}
+	other.twin = parser.sts
+	return other, errOther
 }
 
 // checkSigningTime checks the proof's age, more strictly than STS does.

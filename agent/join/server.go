@@ -27,6 +27,8 @@ type ServerOptions struct {
 	STS *url.URL
 	// PublicSTS is the region's default endpoint, which user tokens are normally signed for. If nil, only STS is accepted.
 	PublicSTS *url.URL
+	// TwinSTS, if set, is also accepted in nodes' proofs, and called for those. Nodes turn `fips` on or off later than the masters.
+	TwinSTS *url.URL
 	// HTTP is the client for STS. Redirects are never followed, regardless of its settings.
 	HTTP *http.Client
 	// Instances looks up instances and omits those that EC2 does not know. See DescribeInstances.

@@ -2,6 +2,7 @@ package join
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -27,7 +28,7 @@ const (
 func (s *Server) identify(ctx context.Context, p proof, headers map[string]string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, stsTimeout)
 	defer cancel()
-	target := *s.sts
+	target := *cmp.Or(p.twin, s.sts)
 	target.RawQuery = p.query.Encode()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
 	if err != nil {

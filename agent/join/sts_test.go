@@ -178,3 +178,13 @@ func TestOwnEndpoint(t *testing.T) {
 		x.want(t, x.send(t), WrongHost)
 	}
 }
+
+// While `fips` rolls out, nodes sign for either endpoint.
+func TestTwinEndpoint(t *testing.T) {
+	twin := &url.URL{Scheme: "https", Host: "sts-fips.example", Path: "/"}
+	for host, want := range map[string]Reason{theSTS: Granted, twin.String(): Granted, "https://third.example/": WrongHost} {
+		x := newMaster(t, func(o *ServerOptions) { o.TwinSTS = twin }).exchange(t)
+		x.host = host
+		x.want(t, x.send(t), want)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	awssdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
@@ -68,10 +69,9 @@ func (s *Sealer) seal(ctx context.Context, r *Record, keyID string) (*Record, er
 	if err != nil {
 		return nil, fmt.Errorf("seal: %w", err)
 	}
-	nonce := make([]byte, gcm.NonceSize())
-	_, _ = rand.Read(nonce)
-	out.Sealed = &Sealed{KMSKey: awssdk.ToString(wrapped.KeyId), DataKey: wrapped.CiphertextBlob, Nonce: nonce}
-	out.Sealed.Keys = gcm.Seal(nil, nonce, plain, additionalData(out))
+	out.Sealed = &Sealed{KMSKey: awssdk.ToString(wrapped.KeyId), DataKey: wrapped.CiphertextBlob}
+	sealed := gcm.Seal(nil, nil, plain, additionalData(out))
+	out.Sealed.Nonce, out.Sealed.Keys = sealed[:nonceSize], sealed[nonceSize:]
 	return out, nil
 }
 
@@ -105,10 +105,10 @@ func unseal(r *Record, dataKey []byte) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(r.Sealed.Nonce) != gcm.NonceSize() {
+	if len(r.Sealed.Nonce) != nonceSize {
 		return nil, errors.New("the nonce has the wrong size")
 	}
-	plain, err := gcm.Open(nil, r.Sealed.Nonce, r.Sealed.Keys, additionalData(r))
+	plain, err := gcm.Open(nil, nil, slices.Concat(r.Sealed.Nonce, r.Sealed.Keys), additionalData(r))
 	if err != nil {
 		return nil, errors.New("it was changed after it was sealed")
 	}
@@ -124,6 +124,9 @@ func unseal(r *Record, dataKey []byte) (*Record, error) {
 	return out, out.validate()
 }
 
+// nonceSize is that of the nonce that newGCM makes itself, as FIPS 140-3 asks, and puts before the ciphertext.
+const nonceSize = 12
+
 func newGCM(key []byte) (cipher.AEAD, error) {
 	if len(key) != dataKeySize {
 		return nil, fmt.Errorf("a data key of %d bytes", len(key))
@@ -132,7 +135,7 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 	if err != nil {
 		return nil, err
 	}
-	return cipher.NewGCM(block)
+	return cipher.NewGCMWithRandomNonce(block)
 }
 
 func sealContext(r *Record) map[string]string {

@@ -1,11 +1,15 @@
 package gossip
 
 import (
+	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
 	"encoding/binary"
+	"fmt"
+	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -24,6 +28,7 @@ const (
 	sealOverhead  = 1 + nonceSize + tagSize
 	streamHeader  = 5 // type and length
 	maxStreamBody = 2 << 20
+	maxAnswerBody = 20 << 20 // memberlist's own limit
 )
 
 // The reasons for refusing incoming traffic.
@@ -41,123 +46,106 @@ var refusedReasons = []string{
 	refusedMalformed, refusedLabel, refusedKey, refusedReplayed, refusedCluster, refusedBusy, refusedForged,
 }
 
-// authenticator authenticates messages sealed by the cluster's nodes.
+// authenticator seals and opens the messages of the cluster's nodes. memberlist would choose GCM's nonces itself, which FIPS 140-3 does
+// not approve, so it runs without keys and label.
 type authenticator struct {
 	label string
-	ring  *memberlist.Keyring // shared with memberlist
-
-	mu    sync.RWMutex
-	keys  []cipher.AEAD
+	keys  atomic.Pointer[[]cipher.AEAD] // the first one seals
 	nonce nonces
 }
 
 // newAuthenticator returns an authenticator for r, which must be valid.
 func newAuthenticator(label string, r Keyring) (*authenticator, error) {
-	ring, err := memberlist.NewKeyring(nil, r.Primary.Secret[:])
-	if err != nil {
-		return nil, err
+	if label == "" || len(label) > memberlist.LabelMaxSize {
+		return nil, fmt.Errorf("the cluster's name has %d bytes, want 1 to %d", len(label), memberlist.LabelMaxSize)
 	}
-	o := &authenticator{label: label, ring: ring}
+	o := &authenticator{label: label}
 	return o, o.set(r)
 }
 
 // set replaces the keys.
 func (o *authenticator) set(r Keyring) error {
 	var keys []cipher.AEAD
-	for _, k := range r.all() {
+	for _, k := range append([]Key{r.Primary}, r.Others...) {
 		block, err := aes.NewCipher(k.Secret[:])
 		if err != nil {
 			return err
 		}
-		key, err := cipher.NewGCM(block)
+		key, err := cipher.NewGCMWithRandomNonce(block)
 		if err != nil {
 			return err
 		}
 		keys = append(keys, key)
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if err := install(o.ring, r); err != nil {
-		return err
-	}
-	o.keys = keys
+	o.keys.Store(&keys)
 	return nil
 }
 
-// install makes ring hold the keys of r.
-//
-// memberlist's RemoveKey shifts later keys within a slice that readers hold without a lock, so only removing the last key is safe.
-// install therefore also removes the keys after an unwanted one, and adds them back.
-func install(ring *memberlist.Keyring, r Keyring) error {
-	wanted := map[Secret]bool{}
-	for _, k := range r.all() {
-		wanted[k.Secret] = true
-		if err := ring.AddKey(k.Secret[:]); err != nil {
-			return err
-		}
-	}
-	if err := ring.UseKey(r.Primary.Secret[:]); err != nil {
-		return err
-	}
-	for slices.ContainsFunc(ring.GetKeys(), func(key []byte) bool { return !wanted[Secret(key)] }) {
-		keys := ring.GetKeys()
-		if err := ring.RemoveKey(keys[len(keys)-1]); err != nil {
-			return err
-		}
-	}
-	for _, k := range r.Others {
-		if err := ring.AddKey(k.Secret[:]); err != nil {
-			return err
-		}
-	}
-	return nil
+// labelHeader begins each packet, and what the client of a connection sends.
+func (o *authenticator) labelHeader() []byte {
+	return append([]byte{labelByte, byte(len(o.label))}, o.label...)
 }
 
-// packet returns the reason for refusing a packet, or "".
-func (o *authenticator) packet(data []byte) string {
+func (o *authenticator) sealPacket(message []byte) []byte {
+	return o.seal(o.labelHeader(), message, []byte(o.label))
+}
+
+func (o *authenticator) sealStream(message []byte) []byte {
+	header := binary.BigEndian.AppendUint32([]byte{streamByte}, uint32(len(message)+sealOverhead))
+	return o.seal(header, message, slices.Concat(header, []byte(o.label)))
+}
+
+func (o *authenticator) seal(header, message, additionalData []byte) []byte {
+	return (*o.keys.Load())[0].Seal(append(header, sealVersion), nil, message, additionalData)
+}
+
+// openPacket returns a packet's message, or the reason for refusing it.
+func (o *authenticator) openPacket(data []byte) (message []byte, reason string) {
 	sealed, label, err := memberlist.RemoveLabelHeaderFromPacket(data)
 	if err != nil {
-		return refusedMalformed
+		return nil, refusedMalformed
 	}
 	if label != o.label {
-		return refusedLabel
+		return nil, refusedLabel
 	}
 	return o.open(sealed, []byte(label))
 }
 
-// stream returns the reason for refusing the data after a stream's label header, or "".
-func (o *authenticator) stream(data []byte) string {
-	return o.open(data[streamHeader:], append(data[:streamHeader:streamHeader], o.label...))
+// openStream reads a connection's next message, which may have up to limit bytes. The error is the connection's.
+func (o *authenticator) openStream(r io.Reader, limit uint32) (message []byte, reason string, err error) {
+	header := make([]byte, streamHeader)
+	if _, err := io.ReadFull(r, header); err != nil {
+		return nil, refusedMalformed, err
+	}
+	size := binary.BigEndian.Uint32(header[1:])
+	if header[0] != streamByte || size > limit {
+		return nil, refusedMalformed, nil
+	}
+
+	var sealed bytes.Buffer // it grows with the bytes received, not with the declared size
+	if _, err := io.CopyN(&sealed, r, int64(size)); err != nil {
+		return nil, refusedMalformed, err
+	}
+	message, reason = o.open(sealed.Bytes(), append(header, o.label...))
+	return message, reason, nil
 }
 
-func (o *authenticator) open(sealed, additionalData []byte) string {
+func (o *authenticator) open(sealed, additionalData []byte) (message []byte, reason string) {
 	// Require at least one byte of plaintext: memberlist would index into an empty message.
 	if len(sealed) <= sealOverhead || sealed[0] != sealVersion {
-		return refusedMalformed
+		return nil, refusedMalformed
 	}
-	nonce := [nonceSize]byte(sealed[1:])
-	o.mu.RLock()
-	keys := o.keys
-	o.mu.RUnlock()
-	for _, key := range keys {
-		if _, err := key.Open(nil, nonce[:], sealed[1+nonceSize:], additionalData); err != nil {
+	for _, key := range *o.keys.Load() {
+		message, err := key.Open(nil, nil, sealed[1:], additionalData)
+		if err != nil {
 			continue
 		}
-		if o.nonce.replayed(nonce) {
-			return refusedReplayed
+		if o.nonce.replayed([nonceSize]byte(sealed[1:])) {
+			return nil, refusedReplayed
 		}
-		return ""
+		return message, ""
 	}
-	return refusedKey
-}
-
-// streamSize returns the number of bytes that follow a stream header, or 0 if the header is invalid.
-func streamSize(header []byte) int {
-	size := binary.BigEndian.Uint32(header[1:])
-	if header[0] != streamByte || size <= sealOverhead || size > maxStreamBody {
-		return 0
-	}
-	return int(size)
+	return nil, refusedKey
 }
 
 // nonceWindow is the minimum number of nonces remembered. An idle node receives that many in about an hour.

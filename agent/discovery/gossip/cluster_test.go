@@ -3,7 +3,6 @@ package gossip
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -190,7 +189,7 @@ func TestRotation(t *testing.T) {
 			t.Error("the old key still opens the door")
 		}
 		for _, n := range all {
-			if keys := n.authenticator.ring.GetKeys(); len(keys) != 1 || Secret(keys[0]) != third.Primary.Secret {
+			if keys := *n.authenticator.keys.Load(); len(keys) != 1 || n.authenticator.packet(packet(third.Primary, l.cluster, []byte{99})) != "" {
 				t.Errorf("%s has %d keys", n.self.peer.Instance, len(keys))
 			}
 		}
@@ -238,9 +237,7 @@ func TestKeysWhileInUse(t *testing.T) {
 				return
 			default:
 			}
-			for _, key := range o.ring.GetKeys() {
-				_ = slices.Max(key)
-			}
+			o.sealPacket([]byte("x"))
 			o.packet([]byte("\xf4\x03onexxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx"))
 		}
 	})
@@ -254,12 +251,13 @@ func TestKeysWhileInUse(t *testing.T) {
 			if err := o.set(ring); err != nil {
 				t.Fatal(err)
 			}
-			keys := o.ring.GetKeys()
-			if len(keys) != len(ring.all()) || Secret(keys[0]) != ring.Primary.Secret {
+			keys := *o.keys.Load()
+			primary, _ := newAuthenticator("one", Keyring{Primary: ring.Primary})
+			if len(keys) != len(ring.all()) || primary.packet(o.sealPacket([]byte("x"))) != "" {
 				t.Fatalf("%d keys, want %d", len(keys), len(ring.all()))
 			}
 			for _, k := range ring.Others {
-				if !slices.ContainsFunc(keys, func(key []byte) bool { return Secret(key) == k.Secret }) {
+				if o.packet(packet(k, "one", []byte("x"))) != "" {
 					t.Fatalf("key %s is missing", k.ID)
 				}
 			}

@@ -20,9 +20,6 @@ const tcpTimeout = 10 * time.Second
 func config(o Options, open *authenticator, m *members) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = o.Self.Instance
-	c.Label = o.Cluster
-	c.Keyring = open.ring
-	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
 	c.BindAddr, c.BindPort = o.Bind.String(), o.Port
 	c.AdvertiseAddr, c.AdvertisePort = c.BindAddr, c.BindPort
 	c.Events, c.Alive, c.Conflict, c.Ping = m, m, m, m
@@ -52,7 +49,7 @@ func config(o Options, open *authenticator, m *members) *memberlist.Config {
 	// Metadata is already compact, and LZW allocates 64 KiB tables for each packet.
 	c.EnableCompression = false
 	// Fits an MTU of 1500 (through an internet gateway) with the headers of IPv6 and UDP.
-	c.UDPBufferSize = 1400
+	c.UDPBufferSize = 1400 - len(open.labelHeader()) - sealOverhead
 	// A join storm of 1,000 nodes produces that many messages at once.
 	c.HandoffQueueDepth = 4096
 	return c

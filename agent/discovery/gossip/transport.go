@@ -1,11 +1,11 @@
 package gossip
 
 import (
-	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +19,7 @@ const (
 	streamTimeout = 5 * time.Second // deadline for a connection's first message
 )
 
-// guard is a transport that passes only authenticated messages from this cluster to memberlist. Foreign traffic never reaches
+// guard is a transport that seals memberlist's messages, and passes on only those of this cluster. Foreign traffic never reaches
 // memberlist's parsers, and refusals are counted, whereas memberlist only logs them.
 type guard struct {
 	memberlist.NodeAwareTransport
@@ -78,6 +78,7 @@ func (g *guard) WriteTo(data []byte, to string) (time.Time, error) {
 
 // WriteToAddress implements memberlist.NodeAwareTransport.
 func (g *guard) WriteToAddress(data []byte, to memberlist.Address) (time.Time, error) {
+	data = g.authenticator.sealPacket(data)
 	g.sent.Add(uint64(len(data)))
 	return g.NodeAwareTransport.WriteToAddress(data, to)
 }
@@ -96,7 +97,7 @@ func (g *guard) DialAddressTimeout(to memberlist.Address, timeout time.Duration)
 	if err != nil {
 		return nil, err
 	}
-	return g.track(c), nil
+	return &sealedConn{Conn: g.track(c), authenticator: g.authenticator, unsent: g.authenticator.labelHeader()}, nil
 }
 
 // Shutdown implements memberlist.Transport. It closes every connection and waits for the guard's goroutines.
@@ -115,11 +116,12 @@ func (g *guard) readPackets() {
 		select {
 		case p := <-g.NodeAwareTransport.PacketCh():
 			g.received.Add(uint64(len(p.Buf)))
-			if reason := g.authenticator.packet(p.Buf); reason != "" {
+			message, reason := g.authenticator.openPacket(p.Buf)
+			if reason != "" {
 				g.refused(reason, p.From)
 				continue
 			}
-			p.Buf = slices.Clone(p.Buf) // the socket transport allocates 64 KiB, however short the packet
+			p.Buf = message
 			select {
 			case g.packets <- p:
 			case <-g.open.Done():
@@ -165,7 +167,7 @@ func (g *guard) admit(c net.Conn) {
 		return
 	}
 	select {
-	case g.streams <- &replayConn{tracked, io.MultiReader(bytes.NewReader(first), tracked)}:
+	case g.streams <- &sealedConn{Conn: tracked, authenticator: g.authenticator, unread: first}:
 	case <-g.open.Done():
 	}
 }
@@ -173,7 +175,7 @@ func (g *guard) admit(c net.Conn) {
 // hungUp means that the client sent nothing, as with a health check. It does not count as a refusal.
 const hungUp = "hung up"
 
-// read returns the bytes of the first message of a stream, or why it is refused.
+// read returns the first message of a stream, or why it is refused.
 func (g *guard) read(c net.Conn) (first []byte, reason string) {
 	if err := c.SetDeadline(time.Now().Add(streamTimeout)); err != nil {
 		return nil, refusedMalformed
@@ -195,20 +197,8 @@ func (g *guard) read(c net.Conn) (first []byte, reason string) {
 	if string(first[2:]) != g.authenticator.label {
 		return nil, refusedLabel
 	}
-	header := make([]byte, streamHeader)
-	if _, err := io.ReadFull(c, header); err != nil {
-		return nil, refusedMalformed
-	}
-	size := streamSize(header)
-	if size == 0 {
-		return nil, refusedMalformed
-	}
-	message := bytes.NewBuffer(header)
-	// The buffer grows with the bytes received, not with the declared size.
-	if _, err := io.CopyN(message, c, int64(size)); err != nil {
-		return nil, refusedMalformed
-	}
-	return append(first, message.Bytes()...), g.authenticator.stream(message.Bytes())
+	first, reason, _ = g.authenticator.openStream(c, maxStreamBody)
+	return first, reason
 }
 
 // track counts a connection's bytes, and closes it when the guard shuts down and memberlist no longer needs it.
@@ -239,10 +229,31 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// replayConn is a connection that replays the bytes that admit has already read.
-type replayConn struct {
+// sealedConn seals each write as one message, which is how memberlist writes (net.go, rawSendMsgStream).
+type sealedConn struct {
 	net.Conn
-	all io.Reader
+	authenticator *authenticator
+	unsent        []byte // goes before the first message
+	unread        []byte // the rest of an opened message
 }
 
-func (c *replayConn) Read(data []byte) (int, error) { return c.all.Read(data) }
+func (c *sealedConn) Write(message []byte) (int, error) {
+	if _, err := c.Conn.Write(append(c.unsent, c.authenticator.sealStream(message)...)); err != nil {
+		return 0, err
+	}
+	c.unsent = nil
+	return len(message), nil
+}
+
+func (c *sealedConn) Read(data []byte) (int, error) {
+	if len(c.unread) == 0 {
+		message, reason, err := c.authenticator.openStream(c.Conn, maxAnswerBody)
+		if reason != "" {
+			return 0, cmp.Or(err, errors.New("the answer is refused: "+reason))
+		}
+		c.unread = message
+	}
+	n := copy(data, c.unread)
+	c.unread = c.unread[n:]
+	return n, nil
+}

@@ -42,6 +42,12 @@ func stream(k Key, label string, message []byte) []byte {
 	return append(append(data, header...), seal(k, message, append(bytes.Clone(header), label...))...)
 }
 
+// packet returns the reason for refusing a packet, or "".
+func (o *authenticator) packet(data []byte) string {
+	_, reason := o.openPacket(data)
+	return reason
+}
+
 func TestPacketsRefused(t *testing.T) {
 	ring := NewKeyring(time.Now())
 	o, err := newAuthenticator("one", ring)

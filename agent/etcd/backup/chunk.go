@@ -10,6 +10,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/zeebo/blake3"
+
+	"rekindle/agent/fips"
 )
 
 // ErrDamaged means that a backup differs from what was written. Retrying does not help; use another backup. After any other read error
@@ -39,7 +41,7 @@ func (c Chunk) Decode(decoder *zstd.Decoder, frame, buffer []byte, length int64)
 	case int64(len(data)) != length:
 		return nil, damage{fmt.Errorf("%d bytes, want %d", len(data), length)}
 	}
-	return data, c.check(data, blake3Faster())
+	return data, c.check(data, !fips.Enabled() && blake3Faster())
 }
 
 // check verifies data against one of the digests. The manifest has both, so they are equally trusted.

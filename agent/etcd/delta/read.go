@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/zeebo/blake3"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 )
@@ -42,14 +41,17 @@ func Decode(raw []byte) (*Delta, error) {
 }
 
 func read(raw []byte) (*Delta, error) {
-	end := max(0, len(raw)-digestSize)
-	if digest := blake3.Sum256(raw[:end]); !bytes.Equal(digest[:], raw[end:]) {
+	raw, fits := CutBLAKE3(raw)
+	if !fits {
 		return nil, damaged(errors.New("digest mismatch"))
 	}
-	rest := bytes.NewReader(raw[:end])
+	rest := bytes.NewReader(raw)
 	h, err := readHeader(rest)
 	if err != nil {
 		return nil, err
+	}
+	if at := len(raw) - rest.Len(); !FitsSHA256(raw[:at], raw[at:]) {
+		return nil, damaged(errors.New("sha256 mismatch"))
 	}
 	packed, err := decompress(rest)
 	if err != nil {

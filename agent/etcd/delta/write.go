@@ -2,13 +2,13 @@ package delta
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/zeebo/blake3"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 )
@@ -23,11 +23,10 @@ import (
 //	32 bytes: BLAKE3 of everything before
 //
 // The digest is BLAKE3, as for assets and snapshots: it is several times faster than SHA-256 on the many EC2 instance types without SHA
-// instructions. It covers the bytes as stored, so it detects any flipped bit.
+// instructions. It covers the bytes as stored, so it detects any flipped bit. WithDigests may add a SHA-256.
 const (
-	magic      = "rekindle delta\n"
-	maxHeader  = 4 << 10
-	digestSize = 32
+	magic     = "rekindle delta\n"
+	maxHeader = 4 << 10
 )
 
 // Write encodes a delta deterministically. It rejects any delta that Read would reject.
@@ -40,16 +39,15 @@ func Write(w io.Writer, d *Delta) error {
 	if err := whole.Check(); err != nil {
 		return fmt.Errorf("delta %d..%d: %w", d.Base, d.Last, err)
 	}
-	hash := blake3.New()
-	both := io.MultiWriter(w, hash)
-	if err := writeHeader(both, header); err != nil {
+	var head, packed bytes.Buffer
+	if err := writeHeader(&head, header); err != nil {
 		return fmt.Errorf("delta %d..%d: header: %w", d.Base, d.Last, err)
 	}
-	if err := writeBody(both, &whole); err != nil {
+	if err := writeBody(&packed, &whole); err != nil {
 		return fmt.Errorf("delta %d..%d: %w", d.Base, d.Last, err)
 	}
-	if _, err := w.Write(hash.Sum(nil)); err != nil {
-		return fmt.Errorf("delta %d..%d: digest: %w", d.Base, d.Last, err)
+	if _, err := w.Write(WithDigests(head.Bytes(), packed.Bytes())); err != nil {
+		return fmt.Errorf("delta %d..%d: %w", d.Base, d.Last, err)
 	}
 	return nil
 }

@@ -9,22 +9,18 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/zeebo/blake3"
 
 	"rekindle/agent/etcd/delta"
 )
 
-// An index is stored as the magic, one zstd frame, and the BLAKE3 of both. The frame has the base revision and four lists, each after its
+// An index is stored as the magic and one zstd frame, by delta.WithDigests. The frame has the base revision and four lists, each after its
 // length. All numbers are uvarints.
 //
 //	blocks  the number of revisions, and of bytes
 //	marks   the number of revisions, and the time in Unix milliseconds
 //	keys    the number of bytes, and the bytes
 //	events  see event
-const (
-	magic      = "rekindle segment 1\n"
-	digestSize = 32
-)
+const magic = "rekindle segment 1\n"
 
 func (x *index) marshal() (body []byte) {
 	put := func(numbers ...int64) {
@@ -63,20 +59,18 @@ func (x *index) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw := packer.EncodeAll(x.marshal(), []byte(magic))
-	digest := blake3.Sum256(raw)
-	return append(raw, digest[:]...), packer.Close()
+	return delta.WithDigests([]byte(magic), packer.EncodeAll(x.marshal(), nil)), packer.Close()
 }
 
 var errIndex = fmt.Errorf("%w: the index does not fit its digest or its name", delta.ErrDamaged)
 
 // parseIndex reads the index of the segment with these revisions.
 func parseIndex(raw []byte, base, last int64) (*index, error) {
-	end := max(0, len(raw)-digestSize)
-	if digest := blake3.Sum256(raw[:end]); !bytes.Equal(digest[:], raw[end:]) {
+	raw, fits := delta.CutBLAKE3(raw)
+	packed, known := bytes.CutPrefix(raw, []byte(magic))
+	if !fits || !delta.FitsSHA256([]byte(magic), packed) {
 		return nil, errIndex
 	}
-	packed, known := bytes.CutPrefix(raw[:end], []byte(magic))
 	if !known {
 		return nil, errors.New("a newer release has written it: update rekindle")
 	}

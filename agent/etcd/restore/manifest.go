@@ -57,8 +57,8 @@ func (b *build) checkVersion(wrote string) error {
 
 // minor parses the major and minor numbers of a version.
 func minor(v string) (m [2]int, err error) {
-	parts := strings.Split(v, ".")
-	if len(parts) < 2 || len(parts) > 3 {
+	parts := strings.SplitN(v, ".", 3) // the patch may go on, as in 3.6.16+fips.1
+	if len(parts) < 2 {
 		return m, fmt.Errorf("etcd version %q: want major.minor or major.minor.patch", v)
 	}
 	for i := range m {

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"crypto/fips140"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,7 +31,10 @@ func (b *build) writeRaftState() error {
 	if err != nil {
 		return fmt.Errorf("peer URL %s: %w", b.PeerURL, err)
 	}
-	cluster, err := membership.NewClusterFromURLsMap(zap.NewNop(), b.Token, urls)
+	var cluster *membership.RaftCluster
+	fips140.WithoutEnforcement(func() { // etcd derives its IDs with SHA-1, which protects nothing
+		cluster, err = membership.NewClusterFromURLsMap(zap.NewNop(), b.Token, urls)
+	})
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}

@@ -82,6 +82,7 @@ func (s *signer) serve(ctx context.Context) error {
 	if err != nil { // nodes can still join
 		s.Logger.Warn("IAM authentication only accepts tokens signed for the masters' own STS endpoint", "error", err)
 	}
+	twin, _ := s.cloud.Clients.TwinSTSEndpoint(ctx) // without one, no node can use it either
 	self, files := s.cloud.Instance, s.settings.Authority
 	authority := &keyPair[*pki.Authority]{
 		read: s.Host.Read, certificate: files.Path, key: files.Key,
@@ -102,7 +103,7 @@ func (s *signer) serve(ctx context.Context) error {
 	}
 	server, err := join.NewServer(join.ServerOptions{
 		Cluster: s.settings.Cluster, Account: self.AccountID, Partition: self.Partition, Region: self.Region,
-		STS: sts, PublicSTS: public, HTTP: s.cloud.Clients.HTTPClient(),
+		STS: sts, PublicSTS: public, TwinSTS: twin, HTTP: s.cloud.Clients.HTTPClient(),
 		Instances: join.DescribeInstances(s.cloud.Clients.DescribeInstancesLimited, self.Region),
 		Tags:      facts.ParseTags,
 		Authority: func(context.Context) (*pki.Authority, error) { return authority.get() },
