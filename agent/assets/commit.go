@@ -30,6 +30,9 @@ type targetState struct {
 	pruneLock   store.LockState
 }
 
+// ErrUnsigned means that a publication lacks the signature that its store has.
+var ErrUnsigned = errors.New("the store is signed, and nodes that know its key would refuse an unsigned manifest")
+
 // readTargetState reads the store's state. It refuses a signed store if options has no key.
 func readTargetState(ctx context.Context, options PublishOptions) (state targetState, err error) {
 	state.pruneLock, err = readPruneLock(ctx, options.Target)
@@ -42,15 +45,15 @@ func readTargetState(ctx context.Context, options PublishOptions) (state targetS
 			return state, err
 		}
 	}
-	if state.signature != nil && options.Key == nil {
-		return state, fmt.Errorf("the store is signed, and nodes that know its key would refuse an unsigned manifest: "+
-			"give --sign KEY, or delete %s first", signatureKey)
+	if state.signature != nil && len(options.keys()) == 0 {
+		return state, fmt.Errorf("%w: give --sign KEY, or delete %s first", ErrUnsigned, signatureKey)
 	}
 
 	// A malformed manifest is not an error here, because publishing repairs it.
 	if m, err := ParseManifest(state.manifest); err == nil {
 		state.parsed = m
 		state.publication = identify(m, state.manifest, state.signature, options.publicKey())
+		return state, readPrevious(ctx, options.Target, m, state.publication.ID)
 	}
 	return state, nil
 }
@@ -141,7 +144,7 @@ func write(ctx context.Context, options PublishOptions, data []byte, d draft, be
 	sameSignature := bytes.Equal(before.signature, signature)
 	sameCluster := cluster == nil || (before.cluster != nil && bytes.Equal(before.cluster, cluster))
 	result.Publication = identify(m, data, signature, options.publicKey())
-	result.Manifest = result.Publication.ID
+	result.Manifest, result.Signed = result.Publication.ID, signature != nil
 	result.Unchanged = sameManifest && sameSignature && sameCluster
 
 	if err := writeByID(ctx, target, before.manifest, data); err != nil {

@@ -19,6 +19,7 @@ type Entry struct {
 	Previous string   `json:"previous,omitempty"` // ID of the publication that this one replaced
 	Repeats  string   `json:"repeats,omitempty"`  // ID of the publication that Republish repeated
 	Objects  []Object `json:"-"`
+	Bundled  bool     `json:"-"` // it has come in a bundle
 }
 
 // ReadEntry reads the publication with this ID, or the newest if id is "". It checks the digest, but
@@ -34,6 +35,7 @@ func ReadEntry(ctx context.Context, src Source, id string) (Entry, error) {
 		Previous:    m.label.previous,
 		Repeats:     m.label.repeats,
 		Objects:     m.Objects,
+		Bundled:     m.label.bundled,
 	}, nil
 }
 
@@ -59,7 +61,28 @@ func readPublication(ctx context.Context, src Source, id string) (*Manifest, []b
 	if err != nil {
 		return nil, nil, &badManifest{err: fmt.Errorf("%s: %w", src, err)}
 	}
-	return m, data, nil
+	return m, data, readPrevious(ctx, src, m, sha256Of(data))
+}
+
+// previousKey is the record with the ID of the publication that a bundle has replaced.
+func previousKey(id string) string { return objectKey(id) + ".previous" }
+
+// readPrevious completes the label of a bundle's publication. The history ends there if the record cannot ever be read.
+func readPrevious(ctx context.Context, src Source, m *Manifest, id string) error {
+	if !m.label.bundled {
+		return nil
+	}
+
+	previous, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
+		return getOnce(ctx, src, previousKey(id), maxSignature, entryTimeout)
+	})
+	if IsDigest(string(previous)) {
+		m.label.previous = string(previous)
+	}
+	if isPermanent(err) {
+		return nil
+	}
+	return err
 }
 
 // getManifest reads the manifest with this ID, or the newest if id is "", without retries.

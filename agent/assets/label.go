@@ -28,6 +28,7 @@ type label struct {
 	time     time.Time
 	previous string // ID of the publication that this one replaced, if any
 	repeats  string // ID of the publication that Republish repeated, if any
+	bundled  bool   // it was made without the store, so previous is in a record beside it
 }
 
 // newLabel returns the label of the publication that follows previous. Its serial is also greater
@@ -43,6 +44,15 @@ func newLabel(previous Publication, after int, repeats string) (label, error) {
 	if previous.ID != "" {
 		path += "/previous=" + previous.ID
 	}
+	if repeats != "" {
+		path += "/repeats=" + repeats
+	}
+	return parseLabel(path)
+}
+
+// bundleLabel returns the label of a bundle's publication. Its maker cannot read the store's serial, so it counts in Unix seconds.
+func bundleLabel(serial int, repeats string) (label, error) {
+	path := fmt.Sprintf("%s/serial=%d/time=%s/via=bundle", labelDir, serial, time.Unix(int64(serial), 0).UTC().Format(labelTime))
 	if repeats != "" {
 		path += "/repeats=" + repeats
 	}
@@ -75,7 +85,8 @@ func parseLabel(path string) (label, error) {
 			return label{}, fmt.Errorf("%s is not 64 lower-case hex digits", key)
 		}
 	}
-	return label{path: path, serial: serial, time: at, previous: values["previous"], repeats: values["repeats"]}, nil
+	return label{path: path, serial: serial, time: at, previous: values["previous"], repeats: values["repeats"],
+		bundled: values["via"] == "bundle"}, nil
 }
 
 // object returns the empty object that carries the label.

@@ -64,6 +64,16 @@ func (m *Manifest) Lookup(path string) (Object, bool) {
 	return m.Objects[i], true
 }
 
+// WithPrefix returns the objects whose paths begin with prefix. Callers must not modify them.
+func (m *Manifest) WithPrefix(prefix string) []Object {
+	from, _ := slices.BinarySearchFunc(m.Objects, Object{Path: prefix}, byPath)
+	to := from
+	for to < len(m.Objects) && strings.HasPrefix(m.Objects[to].Path, prefix) {
+		to++
+	}
+	return m.Objects[from:to:to]
+}
+
 // Under returns the objects at or below dir. "." selects all objects.
 func (m *Manifest) Under(dir string) []Object {
 	if dir == "." || dir == "" {

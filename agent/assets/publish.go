@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 
@@ -40,6 +41,8 @@ type PublishOptions struct {
 	// Approve, if set, sees the new manifest before anything is written, and stops the publication with an error. If somebody else
 	// publishes after Approve was called, Publish fails with store.ErrConflict.
 	Approve func(*Manifest) error
+
+	carried []signingKey // take the place of the keys when a bundle is published
 }
 
 // publicKey returns the public half of Key, or nil if there is no key.
@@ -67,6 +70,7 @@ type Result struct {
 	Uploaded  int // objects that were not there yet
 	Sent      int64
 	Unchanged bool // the store already had this manifest
+	Signed    bool
 	// AddonsExposed says that the add-ons could not be marked, so every node can read them.
 	AddonsExposed bool
 
@@ -123,7 +127,7 @@ func publish(ctx context.Context, options PublishOptions) (result Result, err er
 
 	result = Result{Objects: len(m.Objects), Bytes: m.Total()}
 	who := readersOf(ctx, options.Target, m.Objects, before)
-	send := func(ctx context.Context) error { return upload(ctx, from, options, m, who, &result) }
+	send := func(ctx context.Context) error { return upload(ctx, from.content, options, m, who, &result) }
 	if err := send(ctx); err != nil {
 		return result, err
 	}
@@ -148,8 +152,17 @@ func readCluster(root *os.Root, m *Manifest) ([]byte, error) {
 	return data, err
 }
 
+// openObject is an object's content.
+type openObject interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// opener opens an object in a directory or a bundle.
+type opener func(Object) (openObject, error)
+
 // upload sends every object that the target lacks, once per digest.
-func upload(ctx context.Context, from *sourceDir, options PublishOptions, m *Manifest, who readers, result *Result) error {
+func upload(ctx context.Context, from opener, options PublishOptions, m *Manifest, who readers, result *Result) error {
 	report := StartPhase(options.Progress, "upload", m.Total())
 	var mu sync.Mutex
 	seen := make(map[string]bool)
@@ -179,8 +192,8 @@ func upload(ctx context.Context, from *sourceDir, options PublishOptions, m *Man
 	return group.Wait()
 }
 
-func uploadOne(ctx context.Context, from *sourceDir, target Target, o Object, mastersOnly bool) (sent bool, err error) {
-	f, err := from.open(o.Path)
+func uploadOne(ctx context.Context, from opener, target Target, o Object, mastersOnly bool) (sent bool, err error) {
+	f, err := from(o)
 	if err != nil {
 		return false, err
 	}

@@ -115,7 +115,7 @@ func CheckStored(ctx context.Context, options PublishOptions, m *Manifest) error
 const lostObjectHint = "choose another publication, or run rekindle publish on a directory with this one's files"
 
 // storedCluster returns the verified cluster.yaml of m from the store's objects, or nil if m has none.
-func storedCluster(ctx context.Context, target Target, m *Manifest) ([]byte, error) {
+func storedCluster(ctx context.Context, target Source, m *Manifest) ([]byte, error) {
 	o, ok := m.Lookup(clusterKey)
 	if !ok {
 		return nil, nil

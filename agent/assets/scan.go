@@ -156,7 +156,7 @@ func hashChunks(ctx context.Context, f *os.File, o *Object, from, to int, report
 	return nil
 }
 
-func hashRange(ctx context.Context, f *os.File, offset, length int64, hashes ...io.Writer) error {
+func hashRange(ctx context.Context, f io.ReaderAt, offset, length int64, hashes ...io.Writer) error {
 	from := &ctxReader{ctx, io.NewSectionReader(f, offset, length)}
 	n, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(hashes...)}, from, make([]byte, bufferSize))
 	if err == nil && n != length {

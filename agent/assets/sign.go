@@ -12,17 +12,26 @@ import (
 	"rekindle/agent/store"
 )
 
+// signingKey is a signing key: a secret one, or the signatures that a bundle has brought.
+type signingKey struct {
+	minisign.PublicKey
+	sign func(manifest []byte) []byte
+}
+
 // keys returns the signing keys, Key first.
-func (o PublishOptions) keys() []*minisign.PrivateKey {
+func (o PublishOptions) keys() (all []signingKey) {
 	if o.Key == nil {
-		return nil
+		return o.carried
 	}
-	return append([]*minisign.PrivateKey{o.Key}, o.MoreKeys...)
+	for _, key := range append([]*minisign.PrivateKey{o.Key}, o.MoreKeys...) {
+		all = append(all, signingKey{key.Public().(minisign.PublicKey), func(manifest []byte) []byte { return minisign.Sign(*key, manifest) }})
+	}
+	return all
 }
 
 func (o PublishOptions) publicKeys() (all []minisign.PublicKey) {
 	for _, key := range o.keys() {
-		all = append(all, key.Public().(minisign.PublicKey))
+		all = append(all, key.PublicKey)
 	}
 	return all
 }
@@ -57,13 +66,13 @@ func writeSignatures(ctx context.Context, options PublishOptions, manifest []byt
 
 // writeSignature stores key's signature of a manifest, unless the store has it. first says that no other key
 // has signed before.
-func writeSignature(ctx context.Context, target Target, key *minisign.PrivateKey, manifest []byte) (signature []byte, first bool, err error) {
+func writeSignature(ctx context.Context, target Target, key signingKey, manifest []byte) (signature []byte, first bool, err error) {
 	sign := func(now []byte) ([]byte, error) {
 		signature = now
-		if minisign.Verify(key.Public().(minisign.PublicKey), manifest, now) {
+		if minisign.Verify(key.PublicKey, manifest, now) {
 			return nil, nil
 		}
-		signature = minisign.Sign(*key, manifest)
+		signature = key.sign(manifest)
 		return signature, nil
 	}
 
@@ -90,7 +99,7 @@ func writeSignature(ctx context.Context, target Target, key *minisign.PrivateKey
 // carrySignatures prepares the earlier publications for a new one, and returns warnings about nodes that the
 // keys leave out.
 func carrySignatures(ctx context.Context, options PublishOptions, before targetState) (warnings []string, err error) {
-	if options.Key == nil || before.parsed == nil {
+	if len(options.keys()) == 0 || before.parsed == nil {
 		return nil, nil
 	}
 	first, err := saveSignature(ctx, options.Target, before)
@@ -129,7 +138,7 @@ func saveSignature(ctx context.Context, target Target, before targetState) (firs
 func keyWarnings(options PublishOptions, first, wellKnown []byte) (warnings []string) {
 	for _, signature := range slices.CompactFunc([][]byte{first, wellKnown}, bytes.Equal) {
 		signer, signed := signerOf(signature)
-		at := slices.IndexFunc(options.keys(), func(key *minisign.PrivateKey) bool { return key.ID() == signer })
+		at := slices.IndexFunc(options.keys(), func(key signingKey) bool { return key.ID() == signer })
 		switch {
 		case signed && at < 0:
 			warnings = append(warnings, fmt.Sprintf("the store was signed with key %016X, which you did not give: "+

@@ -44,3 +44,5 @@ func (t *sourceDir) generatedObjects() (all []Object, err error) {
 	}
 	return all, err
 }
+
+func (t *sourceDir) content(o Object) (openObject, error) { return t.open(o.Path) }

@@ -50,7 +50,7 @@ func unpack(ctx context.Context, archive, dir string, limits Limits) error {
 		return err
 	}
 	defer root.Close()
-	plain, err := decompress(&ctxReader{ctx, f})
+	plain, err := Decompress(&ctxReader{ctx, f})
 	if err != nil {
 		return err
 	}
@@ -58,8 +58,8 @@ func unpack(ctx context.Context, archive, dir string, limits Limits) error {
 	return untar(plain, root, limits)
 }
 
-// decompress detects the format from the magic bytes, since file names are unreliable.
-func decompress(r io.Reader) (io.ReadCloser, error) {
+// Decompress reads gzip, zstd or plain data. It detects the format from the magic bytes, since file names are unreliable.
+func Decompress(r io.Reader) (io.ReadCloser, error) {
 	buffered := bufio.NewReaderSize(r, bufferSize)
 	magic, err := buffered.Peek(4)
 	if err != nil && !errors.Is(err, io.EOF) {

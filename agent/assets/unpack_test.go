@@ -177,7 +177,7 @@ func FuzzUntar(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer root.Close()
-		plain, err := decompress(bytes.NewReader(data))
+		plain, err := Decompress(bytes.NewReader(data))
 		if err != nil {
 			return
 		}

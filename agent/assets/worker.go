@@ -26,7 +26,7 @@ type worker struct {
 }
 
 func newWorker(s *Store, p *part) *worker {
-	digest := fastest()
+	digest := chosenDigest()
 	return &worker{store: s, part: p, digest: digest, hash: digest.new(), buf: make([]byte, min(bufferSize, p.object.Size))}
 }
 
@@ -127,8 +127,5 @@ func (w *worker) chunk(ctx context.Context, body io.Reader, i int, onData func()
 	if p.object.SHA256 == "" {
 		return nil // unverified prefix: only the size can be checked
 	}
-	if got, want := sum(w.hash), w.digest.of(p.object.Chunks[i]); got != want {
-		return &corruption{chunk: i, digest: w.digest.name, got: got, want: want}
-	}
-	return nil
+	return w.digest.verify(w.hash, p.object, i)
 }
