@@ -6,20 +6,16 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"sync"
 
-	"github.com/coreos/go-systemd/v22/activation"
+	"rekindle/agent/sockets"
 )
-
-// passed returns the sockets that systemd passed to this process. They can be read from the environment only once.
-var passed = sync.OnceValue(activation.FilesWithNames)
 
 // Listeners returns the sockets that systemd passed under name (the socket unit's FileDescriptorName=). If there are none, it listens on
 // addresses. systemd keeps its sockets open, so clients queue while the process is down. Closing a listener leaves systemd's socket open
 // for the next call.
 func Listeners(ctx context.Context, name string, addresses ...netip.AddrPort) ([]net.Listener, error) {
 	var all []net.Listener
-	for _, file := range passed()[name] {
+	for _, file := range sockets.Passed(name) {
 		l, err := net.FileListener(file)
 		if err != nil {
 			return nil, fmt.Errorf("systemd socket %s: %w", name, err)

@@ -104,6 +104,10 @@ func All() []Explanation {
 		{CertificateNotRenewed, "a certificate is due for renewal and could not be renewed; the old one is still valid",
 			"read the message; `rekindle pki check` shows when the certificate expires"},
 		{JoinNotServed, "this master does not sign certificates for new nodes", "read the message; no other process may use TCP port 3988"},
+		{ImagesNotServed, "the agent cannot serve the store's images, so containerd asks their registries",
+			"free the port, or set images.port"},
+		{AuditLogNotUploaded, "the newest audit records are only on this master's disk",
+			"read the message, and keep the instance; if access is denied, give masters the policy that `rekindle iam` prints now"},
 		{MetricsNotServed, "the agent cannot serve its metrics, so Prometheus does not see this node",
 			"free the port, or set metrics.listen to another address or to off, then run systemctl restart rekindle"},
 

@@ -65,6 +65,8 @@ const (
 	DriftRepaired           Reason = "DriftRepaired"
 	CertificateNotRenewed   Reason = "CertificateNotRenewed"
 	JoinNotServed           Reason = "JoinNotServed"
+	ImagesNotServed         Reason = "ImagesNotServed"
+	AuditLogNotUploaded     Reason = "AuditLogNotUploaded"
 	MetricsNotServed        Reason = "MetricsNotServed"
 	NodePressure            Reason = "NodePressure"
 	InstanceEnding          Reason = "InstanceEnding"

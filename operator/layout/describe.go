@@ -1,0 +1,128 @@
+package layout
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/opencontainers/go-digest"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"rekindle/agent/registry/catalog"
+)
+
+// Image is what a layout or a publication has of one image.
+type Image struct {
+	Arches []string                // those for which it is complete
+	Blobs  map[digest.Digest]int64 // the sizes of its manifests, configurations and layers
+}
+
+// Size returns the bytes of all blobs.
+func (i Image) Size() (total int64) {
+	for _, size := range i.Blobs {
+		total += size
+	}
+	return total
+}
+
+// Blobs gives access to the blobs of a layout or of a publication.
+type Blobs struct {
+	Has  func(ocispec.Descriptor) bool
+	Read func(digest.Digest) ([]byte, error) // a manifest or a configuration
+}
+
+// Describe is Blobs.Describe for the layout.
+func (l *Layout) Describe(root digest.Digest) (Image, error) {
+	return Blobs{Has: l.Has, Read: func(d digest.Digest) ([]byte, error) { return readSmall(l.File(d)) }}.Describe(root)
+}
+
+// Describe follows an image from its manifest or index. It fails unless the image is complete for some architecture of Linux.
+func (b Blobs) Describe(root digest.Digest) (Image, error) {
+	image := Image{Blobs: map[digest.Digest]int64{}}
+	err := b.visit(ocispec.Descriptor{Digest: root}, &image, 0)
+	if len(image.Arches) == 0 {
+		return image, cmp.Or(err, errors.New("it has no image for Linux"))
+	}
+	slices.Sort(image.Arches)
+	image.Arches = slices.Compact(image.Arches)
+	return image, nil
+}
+
+// maxNesting bounds indexes within indexes. Docker's archives have two levels.
+const maxNesting = 8
+
+func (b Blobs) visit(listed ocispec.Descriptor, image *Image, depth int) (err error) {
+	at := listed.Digest
+	if _, seen := image.Blobs[at]; seen {
+		return nil
+	}
+	data, err := b.verified(at)
+	if err != nil {
+		return err
+	}
+	m, err := catalog.ParseManifest(data)
+	if err != nil || len(data) > catalog.MaxManifest || depth > maxNesting {
+		return fmt.Errorf("%s: %w", at, cmp.Or(err, errors.New("the manifest is too large, or nested too deeply")))
+	}
+
+	if m.Config != nil {
+		if err := b.addParts(m, listed.Platform, image); err != nil {
+			return err
+		}
+	}
+	image.Blobs[at] = int64(len(data))
+	for _, below := range m.Manifests {
+		if b.Has(below) {
+			err = cmp.Or(err, b.visit(below, image, depth+1))
+		}
+	}
+	return err
+}
+
+// addParts adds the configuration and the layers of one architecture, or nothing. built is what an index says, or nil.
+func (b Blobs) addParts(m catalog.Manifest, built *ocispec.Platform, image *Image) error {
+	parts := append(m.Layers, *m.Config)
+	for _, part := range parts {
+		if !b.Has(part) {
+			return fmt.Errorf("the blob %s is missing or cut", part.Digest)
+		}
+	}
+	data, err := b.verified(m.Config.Digest)
+	if err != nil {
+		return err
+	}
+
+	if built == nil {
+		built = new(ocispec.Platform)
+		_ = json.Unmarshal(data, built) // an artifact's configuration can be anything
+	}
+	if cmp.Or(built.OS, "linux") == "linux" {
+		image.Arches = append(image.Arches, cmp.Or(built.Architecture, AnyArch))
+	}
+	for _, part := range parts {
+		image.Blobs[part.Digest] = part.Size
+	}
+	return nil
+}
+
+// AnyArch stands for the architecture of an image that names none, such as one with data for a volume.
+const AnyArch = "any"
+
+// RunsOn reports whether the image is complete for an architecture.
+func (i Image) RunsOn(arch string) bool {
+	return slices.Contains(i.Arches, arch) || slices.Contains(i.Arches, AnyArch)
+}
+
+func (b Blobs) verified(d digest.Digest) ([]byte, error) {
+	data, err := b.Read(d)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("the blob %s is missing", d)
+	case err == nil && digest.SHA256.FromBytes(data) != d:
+		return nil, fmt.Errorf("the blob %s is damaged", d)
+	}
+	return data, err
+}
