@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"rekindle/agent/aside"
@@ -30,6 +31,8 @@ type Server struct {
 	Save      func(context.Context) error // waits until the store has all writes so far
 	// Leave removes the members from their clusters. terminated is false if the instance goes into a warm pool.
 	Leave func(ctx context.Context, terminated bool) error
+	// SaveAuditLog, if set, waits until the store has all that the ended API server has logged.
+	SaveAuditLog func(context.Context) error
 }
 
 // retire takes a server out of service, if its end is certain and near. Otherwise it serves until the machine shuts down. held says that
@@ -66,7 +69,14 @@ func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
 	back := w.StepAside(ctx, work)
 	w.comeBack()
 	w.back = back
+
+	var saving sync.WaitGroup
+	if w.SaveAuditLog != nil {
+		limit := max(time.Until(saveBy), saveReserve)
+		saving.Go(func() { w.runStep(ctx, limit, w.SaveAuditLog, "the last audit records are not in the store") })
+	}
 	w.leaveAndSave(ctx, notice, held, saveBy)
+	saving.Wait()
 }
 
 // leaveAndSave repeats a failed removal while the store lacks writes. Only the last voter waits for those until saveBy, and if all

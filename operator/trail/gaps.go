@@ -1,0 +1,94 @@
+package trail
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"rekindle/agent/auditlog"
+	"rekindle/agent/human"
+)
+
+// Gap is a time of which records may be missing.
+type Gap struct {
+	Span            // To is zero if nothing has followed
+	Instance string // "" for all masters
+	Why      string
+}
+
+func (g Gap) String() string {
+	when := "after " + Stamp(g.From)
+	if !g.To.IsZero() {
+		when = "from " + Stamp(g.From) + " to " + Stamp(g.To)
+	}
+	return human.Join(" ", g.Instance, when) + ": " + g.Why
+}
+
+// Stamp formats a time in the machine's zone, as `rekindle history` does.
+func Stamp(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }
+
+// silence is how long a master must have sent nothing to count as gone.
+const silence = auditlog.IdleInterval + 30*time.Second
+
+// Gaps returns what the listing shows to be missing, the earliest first. now is the time of the listing.
+func (t *Trail) Gaps(now time.Time) (all []Gap) {
+	series := map[[2]string][]auditlog.Segment{}
+	for _, s := range t.segments {
+		id := [2]string{s.Instance, s.Series}
+		series[id] = append(series[id], s)
+	}
+	for _, segments := range series {
+		slices.SortStableFunc(segments, func(a, b auditlog.Segment) int { return cmp.Compare(a.Number, b.Number) })
+		all = append(all, t.gapsOf(segments, now)...)
+	}
+	all = append(all, t.uncovered(now)...)
+
+	all = slices.DeleteFunc(all, func(g Gap) bool { return !t.overlaps(g.From, cmp.Or(g.To, g.From.Add(margin))) })
+	slices.SortFunc(all, func(a, b Gap) int { return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.Instance, b.Instance)) })
+	return all
+}
+
+// gapsOf returns the gaps in one master's series.
+func (t *Trail) gapsOf(segments []auditlog.Segment, now time.Time) (all []Gap) {
+	add := func(from, to time.Time, why string) {
+		all = append(all, Gap{Span{from, to}, segments[0].Instance, why})
+	}
+	for i, s := range segments {
+		switch {
+		case i == 0 && s.Number > 1 && s.After.After(t.From):
+			add(t.From, s.After, "its earlier objects were deleted, or have expired")
+		case i > 0 && s.Number > segments[i-1].Number+1:
+			missing := int(s.Number - segments[i-1].Number - 1)
+			add(segments[i-1].Last, s.First, fmt.Sprint("the store lacks ", human.Count(missing, "object", "objects")))
+		}
+		if s.Lost {
+			add(s.After, s.First, "the machine has crashed, or its log was deleted or rotated away before the upload")
+		}
+	}
+
+	if last := segments[len(segments)-1]; !last.End && now.Sub(last.Last) > silence {
+		add(last.Last, time.Time{}, "it was killed, which loses up to 10 s, or it has stopped uploading")
+	}
+	return all
+}
+
+// uncovered returns the times for which no master has uploaded anything.
+func (t *Trail) uncovered(now time.Time) (all []Gap) {
+	reached := t.From
+	reach := func(from, to time.Time) {
+		if from.Sub(reached) > silence {
+			all = append(all, Gap{Span: Span{reached, from}, Why: "no master has uploaded a log"})
+		}
+		if to.After(reached) {
+			reached = to
+		}
+	}
+
+	for _, s := range slices.SortedFunc(slices.Values(t.segments), func(a, b auditlog.Segment) int { return a.After.Compare(b.After) }) {
+		reach(s.After, s.Last)
+	}
+	end := slices.MinFunc([]time.Time{t.To, now}, time.Time.Compare)
+	reach(end, end)
+	return all
+}
