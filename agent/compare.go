@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/human"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
+	"rekindle/agent/registry/catalog"
 )
 
 // samePlan reports whether two nodes have the same plan, and are to run the same versions once the cluster allows it.
@@ -38,6 +39,9 @@ func (a *Agent) changedSettings(was, next *node.Node) (names []string) {
 		if !reflect.DeepEqual(old[name], now[name]) {
 			names = append(names, name)
 		}
+	}
+	if was.Config.Images.OnDemand && was.Objects != next.Objects && catalog.Moved(was.Objects.Manifest(), next.Objects.Manifest()) {
+		names = append(names, "tags of images")
 	}
 	return names
 }

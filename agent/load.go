@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/facts"
+	"rekindle/agent/fips"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
@@ -95,6 +96,9 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 			return nil, err
 		}
 	}
+	if cfg.FIPS != o.config.FIPS {
+		return a.loadWithFIPS(ctx, o, objects, cfg.FIPS)
+	}
 	if in.Config, err = node.ResolveConfig(*cfg, in.Facts); err != nil {
 		return nil, err
 	}
@@ -105,6 +109,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 		a.Recorder.Warn(reasons.ConfigWarning, "give both the same value, or the node proves publications for the wrong pool",
 			fmt.Sprintf("the tag %s is %q, and `pool` is %q", facts.TagPool, tagged, in.Config.Pool))
 	}
+	a.warnOfFIPS(in)
 	a.reportIdentity(in)
 
 	if in.Role, err = a.loadRole(ctx, in.Objects, in.Config.Role); err != nil {
@@ -153,8 +158,11 @@ func (a *Agent) connect(ctx context.Context, launch launchConfig) (_ *aws.Client
 		return nil, err
 	}
 	cfg := launch.config
+	if cfg.FIPS {
+		fips.Select()
+	}
 	return aws.New(ctx, aws.Options{Region: self.Region, Partition: self.Partition, DNSSuffix: self.DNSSuffix,
-		Endpoints: cfg.AWS.Endpoints, PathStyle: cfg.AWS.PathStyle, IMDS: launch.imds, Logger: a.Logger,
+		Endpoints: cfg.AWS.Endpoints, PathStyle: cfg.AWS.PathStyle, FIPS: cfg.FIPS, IMDS: launch.imds, Logger: a.Logger,
 		UserAgent: "rekindle/" + a.Version})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/aside"
+	"rekindle/agent/auditlog"
 	"rekindle/agent/bulletin"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/lifecycle"
@@ -58,10 +59,11 @@ type Agent struct {
 	restart func()       // makes Run return ErrRestart
 
 	supervisor   *service.Supervisor
-	supervised   node.Latest // the node whose settings the supervisor was last given
-	resumed      node.Latest // the last agent's node, if resumeDataServices has needed it
-	supervising  sync.Mutex  // keeps its services from replacing the boot's
-	heedsNotices atomic.Bool // the lifecycle service has started
+	supervised   node.Latest                       // the node whose settings the supervisor was last given
+	resumed      node.Latest                       // the last agent's node, if resumeDataServices has needed it
+	supervising  sync.Mutex                        // keeps its services from replacing the boot's
+	heedsNotices atomic.Bool                       // the lifecycle service has started
+	auditLog     atomic.Pointer[auditlog.Uploader] // while its service runs
 
 	applying  sync.Mutex                         // held by whatever applies a plan; guards the next two fields
 	previous  *node.Node                         // the node before the current trial

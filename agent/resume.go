@@ -98,6 +98,7 @@ func (a *Agent) superviseResumed(n *node.Node) error {
 	}
 	return a.supervisor.Update([]service.Service{
 		named(etcdServiceName, a.etcdService(n)),
+		named(auditLogServiceName, a.auditLogService(n)),
 		named(ownNodeServiceName, a.ownNodeService(n)), // the drain reads the Node from it
 		named(lifecycleServiceName, a.lifecycleService(n)),
 	})

@@ -44,6 +44,7 @@ const (
 // The services that resumeDataServices may start before the boot does.
 const (
 	etcdServiceName      = "etcd maintenance"
+	auditLogServiceName  = "audit log"
 	ownNodeServiceName   = "node watch"
 	lifecycleServiceName = "lifecycle"
 )
@@ -57,8 +58,10 @@ func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
 	}{
 		{"launch hook", stageLoaded, a.launchService},
 		{"discovery", stagePlanned, a.discoveryService},
+		{"registry", stagePlanned, a.registryService},
 		{"metrics", stageServing, a.metricsService},
 		{etcdServiceName, stageServing, a.etcdService},
+		{auditLogServiceName, stageServing, a.auditLogService},
 		{"new pods", stageServing, a.newPodsService},
 		{"readiness", stageServing, a.readinessService},
 		{ownNodeServiceName, stageServing, a.ownNodeService},
@@ -285,6 +288,8 @@ func (a *Agent) lifecycleService(n *node.Node) service.Service {
 		StepAside: a.master.Step,
 		Save:      func(ctx context.Context) error { return a.members.Save(ctx, a.latest()) },
 		Leave:     func(ctx context.Context, terminated bool) error { return a.members.Leave(ctx, a.latest(), terminated) },
+
+		SaveAuditLog: a.finishAuditLog,
 	}
 	return service.Service{
 		Settings: withCloud(n, s),

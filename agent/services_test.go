@@ -12,14 +12,14 @@ import (
 
 // notTheAgents are the settings that reach a node through its plan alone, or that do not change a node.
 var notTheAgents = strings.Fields(`
-	Environment Hardening Role Pool Kubelet Containerd Rollout Images Env Files Patches StaticPods Units Sysctls Modules
+	Environment Hardening Role Pool Kubelet Containerd Rollout Images.Extra Images.Skip Env Files Patches StaticPods Units Sysctls Modules
 	Kubernetes.Version Kubernetes.ServiceCIDRs Kubernetes.ClusterDNS Kubernetes.ClusterDomain Kubernetes.ServiceAccountIssuers
 	Kubernetes.ImageRepository Kubernetes.FeatureGates Kubernetes.AdmissionPlugins Kubernetes.DNS Kubernetes.TryMinor
 	Kubernetes.APIServer Kubernetes.ControllerManager Kubernetes.Scheduler Kubernetes.Proxy`)
 
 // A setting that no service and no apply names would be taken without a turn, or not at all.
 func TestEverySettingNeedsATurn(t *testing.T) {
-	a, was := idleAgent(t), planned(t, "master", "")
+	a, was := idleAgent(t), planned(t, "master", "images: {onDemand: true}")
 	next := was.Copy()
 
 	var visit func(name string, v reflect.Value)

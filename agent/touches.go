@@ -18,6 +18,7 @@ var dependants = map[string][]string{
 	"pod kube-proxy":     {readiness.ComponentService},
 	"discovery":          {string(reasons.GossipOff), string(reasons.APIProxyOff)},
 	"metrics":            {string(reasons.MetricsNotServed)},
+	"registry":           {string(reasons.ImagesNotServed)},
 	"join server":        {string(reasons.JoinNotServed)},
 }
 

@@ -26,9 +26,11 @@ locals {
   pod_role_arns = concat(var.pod_role_arns, aws_iam_role.autoscaler[*].arn, aws_iam_role.karpenter[*].arn)
 
   # `rekindle iam` allows the key for Secrets only while it is configured. Here it stays allowed, for the backups from that time.
+  # Audit logs are always allowed, because cluster.yaml can turn them on too.
   master_features = compact([
     "base",
     "secrets",
+    "audit",
     var.create_private_zone ? "zone" : "",
     var.replica != null ? "replica" : "",
     var.replace_unhealthy_nodes ? "replace" : "",

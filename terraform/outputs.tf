@@ -12,11 +12,7 @@ output "api_endpoint" {
 
 output "aws_services" {
   description = "The services that nodes must reach, by the names of their VPC endpoints"
-  value = sort(compact(concat(
-    ["autoscaling", "ec2", "ecr.api", "ecr.dkr", "s3", "sts"],
-    [var.encrypt_secrets ? "kms" : "", var.create_private_zone ? "route53" : ""],
-    var.session_manager ? ["ssm", "ssmmessages"] : [],
-  )))
+  value       = sort(concat(local.services, local.fips_services))
 }
 
 output "autoscaling_group_names" {

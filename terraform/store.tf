@@ -28,6 +28,13 @@ resource "aws_s3_bucket" "store" {
   tags          = local.tags
 
   depends_on = [aws_kms_key.this, aws_kms_replica_key.this] # the keys stay for as long as the bucket does
+
+  lifecycle {
+    precondition {
+      condition     = !var.fips || local.has_fips_endpoints
+      error_message = "AWS has no FIPS endpoints in ${local.region}: use a region in the US or Canada. For the approved algorithms alone, turn the variable fips off and set fips: true in cluster.yaml."
+    }
+  }
 }
 
 resource "aws_s3_bucket_versioning" "store" {
@@ -94,6 +101,28 @@ resource "aws_s3_bucket_lifecycle_configuration" "store" {
 
       noncurrent_version_expiration {
         noncurrent_days = 7
+      }
+    }
+  }
+
+  dynamic "rule" {
+    for_each = var.audit_log_days[*]
+
+    content {
+      id     = "audit-logs"
+      status = "Enabled"
+
+      filter {
+        prefix = "${local.cluster}/audit/"
+      }
+
+      expiration {
+        days = rule.value
+      }
+
+      # A log that someone deletes or overwrites must not go early. So an expired log stays as an old version for as long again.
+      noncurrent_version_expiration {
+        noncurrent_days = rule.value
       }
     }
   }

@@ -6,6 +6,7 @@ locals {
   common_config = merge(
     { store = local.store, cluster = local.cluster },
     var.replace_unhealthy_nodes ? { health = { mode = "replace" } } : {},
+    var.fips ? { fips = true } : {}, # a node needs it before it reads cluster.yaml
   )
 
   replica_config = var.replica == null ? {} : {
@@ -23,6 +24,7 @@ locals {
     },
     { discovery = var.create_private_zone ? tomap({ zoneID = aws_route53_zone.private[0].zone_id }) : tomap({ mode = "gossip" }) },
     var.encrypt_secrets ? { kubernetes = { encryptionKeys = [local.secrets_key_arn] } } : {},
+    var.audit_logs ? { audit = { upload = true } } : {},
   )
 
   pool_config = { for name, pool in var.pools : name => merge(

@@ -269,6 +269,13 @@ variable "pools" {
   }
 }
 
+variable "fips" {
+  description = "Nodes use [approved algorithms and AWS's FIPS endpoints](../docs/fips.md). For regions in the US and Canada. Changing it replaces all nodes"
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
 variable "replace_unhealthy_nodes" {
   description = "Let the masters have a node replaced that stays unhealthy (`health.mode: replace`)"
   type        = bool
@@ -344,6 +351,24 @@ variable "standby_backup_days" {
   type        = number
   default     = 30
   nullable    = false
+}
+
+variable "audit_logs" {
+  description = "Masters upload the API server's audit log to `audit/` in the store. With `false`, `cluster.yaml` decides. Changing it replaces the masters"
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
+variable "audit_log_days" {
+  description = "Days after which audit logs expire, by default never. An expired or deleted log stays as an old version for as many days again. A standby has copies, and needs its own value"
+  type        = number
+  default     = null
+
+  validation {
+    condition     = var.audit_log_days == null || can(regex("^[1-9][0-9]*$", var.audit_log_days))
+    error_message = "Use a whole number of days, at least 1, or null to keep audit logs for ever."
+  }
 }
 
 variable "force_destroy" {

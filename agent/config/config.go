@@ -32,6 +32,8 @@ type Config struct {
 	Environment string `yaml:"environment,omitempty"`
 	// Hardening is "cis" for the settings of the CIS Kubernetes Benchmark that can break running workloads.
 	Hardening string `yaml:"hardening,omitempty" oneof:"none cis"`
+	// FIPS selects approved algorithms in the agent, AWS's FIPS endpoints, and FIPS mode for the components.
+	FIPS bool `yaml:"fips,omitempty"`
 	// Role names a built-in or store role. It usually comes from the instance's tags, which override this field.
 	Role string `yaml:"role,omitempty" is:"role"`
 	// Pool selects one of the sections under pools. It usually comes from a group's user-data.
@@ -62,6 +64,7 @@ type Config struct {
 	Volumes    Volumes    `yaml:"volumes,omitempty"`
 	Health     Health     `yaml:"health,omitempty"`
 	Images     Images     `yaml:"images,omitempty"`
+	Audit      Audit      `yaml:"audit,omitempty"`
 
 	// Env adds names to /etc/rekindle/env and to `{{ .Env.NAME }}` in templates.
 	Env map[string]string `yaml:"env,omitempty" keys:"variable"`
@@ -95,12 +98,22 @@ type Assets struct {
 	ReadTimeout time.Duration `yaml:"readTimeout,omitempty" within:"1s 10m"`
 }
 
-// Images corrects the list of container images that `rekindle mirror` finds. Nodes do not read it.
+// Images says which container images `rekindle mirror` gathers, and how nodes get them.
 type Images struct {
+	// OnDemand makes the agent serve the store's images to containerd. `rekindle mirror` then makes archives only of those that a boot needs.
+	OnDemand bool `yaml:"onDemand,omitempty"`
+	// Port is where the agent serves them, on loopback. 0 means 3991.
+	Port int `yaml:"port,omitempty" within:"0 65535"`
 	// Extra are images that no pod in the directory names, such as those that operators start.
 	Extra []string `yaml:"extra,omitempty" is:"image"`
 	// Skip are images that are not gathered, by name with or without a tag.
 	Skip []string `yaml:"skip,omitempty"`
+}
+
+// Audit configures what becomes of the API server's audit log.
+type Audit struct {
+	// Upload makes masters copy it to the store, where it outlives them.
+	Upload bool `yaml:"upload,omitempty"`
 }
 
 // AWS overrides settings that are otherwise derived from IMDS.

@@ -111,7 +111,7 @@ func (v *validator) component(path string, c Component) {
 }
 
 var (
-	semverPattern = lazyRegexp(`^[0-9]+\.[0-9]+\.(0|[1-9][0-9]*)(-(alpha|beta|rc)\.[0-9]+)?$`)
+	semverPattern = lazyRegexp(`^[0-9]+\.[0-9]+\.(0|[1-9][0-9]*)(-(alpha|beta|rc)\.[0-9]+)?(\+[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
 	minorPattern  = lazyRegexp(`^1\.[1-9][0-9]$`)
 	flagName      = lazyRegexp(`^[a-z0-9][A-Za-z0-9.-]*$`)
 )

@@ -34,9 +34,10 @@ func (in *Inputs) Cloud() Cloud {
 type CloudSettings struct {
 	Store string
 	AWS   config.AWS
+	FIPS  bool
 }
 
 // CloudSettings returns the settings of the node's Cloud.
 func (in *Inputs) CloudSettings() CloudSettings {
-	return CloudSettings{Store: in.Config.Store, AWS: in.Config.AWS}
+	return CloudSettings{Store: in.Config.Store, AWS: in.Config.AWS, FIPS: in.Config.FIPS}
 }

@@ -44,13 +44,14 @@ func withAdmissionPlugins(flags, plugins []string) []string {
 	return flags
 }
 
-// extendComponents gives the components' pods the operator's mounts and proxy. It changes the rendered pod, so an overlay's own template
-// gets them too.
+// extendComponents gives the components' pods the operator's mounts, proxy and FIPS mode. It changes the rendered pod, so an overlay's
+// own template gets them too.
 func (m *maker) extendComponents() {
 	all := components(m.config)
 	for _, name := range keys(all) {
 		c, at := all[name], m.find(path.Join(manifestsDir, name+".yaml"))
-		if at < 0 || len(c.Mounts) == 0 && !c.UseProxy {
+		extended := len(c.Mounts) > 0 || c.UseProxy || m.config.FIPS
+		if at < 0 || !extended {
 			continue
 		}
 		if err := m.extendPod(&m.plan.Files[at], c); err != nil {
@@ -91,6 +92,9 @@ func (m *maker) extendPod(f *File, c config.Component) error {
 		if value := m.data.Config.Env[name]; c.UseProxy && value != "" {
 			add(container, "env", object{"name": name, "value": strings.ReplaceAll(value, "$", "$$")}) // the kubelet expands $(NAME)
 		}
+	}
+	if m.config.FIPS {
+		add(container, "env", object{"name": "GODEBUG", "value": fipsMode})
 	}
 
 	text, err := yaml.Marshal(pod)

@@ -1,14 +1,18 @@
 package plan
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
 	"rekindle/agent/config"
+	"rekindle/agent/facts"
 )
 
 // containerd merges the operator's TOML over the role's config.toml and writes the registries.
@@ -28,11 +32,61 @@ func (m *maker) containerd() {
 		}
 		m.plan.Files[i].Content = merged
 	}
-	for _, r := range m.config.Containerd.Registries {
-		m.put("containerd.registries", File{Path: path.Join("/etc/containerd/certs.d", r.Host, "hosts.toml"), Mode: 0o644, Content: hostsTOML(r)})
+	for _, r := range m.registries() {
+		m.put("containerd.registries", File{Path: hostsPath(r.Host), Mode: 0o644, Content: hostsTOML(r)})
 	}
 	if logins := m.config.Containerd.Logins; logins != "" {
 		m.put("containerd.logins", File{Path: kubeletLogins, Mode: 0o600, From: logins})
+	}
+}
+
+// defaultRegistryPort is the default of images.port.
+const defaultRegistryPort = 3991
+
+// RegistryAddress returns where the agent serves the store's images. Simulated nodes share a host, so each uses its own address.
+func RegistryAddress(c *config.Config, self facts.Instance) netip.AddrPort {
+	address := netip.MustParseAddr("127.0.0.1")
+	if self.PrivateIPv4.IsLoopback() {
+		address = self.PrivateIPv4
+	}
+	return netip.AddrPortFrom(address, uint16(cmp.Or(c.Images.Port, defaultRegistryPort)))
+}
+
+// registries returns the operator's registries, with the agent as the first mirror of all. containerd reads _default only for a
+// registry that has no directory of its own.
+func (m *maker) registries() []config.Registry {
+	const others = "_default"
+	all := slices.Clone(m.config.Containerd.Registries)
+	if !m.config.Images.OnDemand {
+		return all
+	}
+
+	if !slices.ContainsFunc(all, func(r config.Registry) bool { return r.Host == others }) && m.find(hostsPath(others)) < 0 {
+		all = append(all, config.Registry{Host: others})
+	}
+	for i, r := range all {
+		all[i].Mirrors = append([]config.Mirror{{URL: m.registryURL()}}, r.Mirrors...)
+	}
+	return all
+}
+
+func (m *maker) registryURL() string {
+	return "http://" + RegistryAddress(m.config, m.in.Facts.Instance).String()
+}
+
+func hostsPath(host string) string { return path.Join("/etc/containerd/certs.d", host, "hosts.toml") }
+
+// warnOfBypass names the operator's own files that keep containerd from asking the agent for a registry's images.
+func (m *maker) warnOfBypass() {
+	for _, f := range m.plan.Files {
+		hosts := hostsPath(path.Base(path.Dir(f.Path)))
+		if !m.config.Images.OnDemand || path.Dir(hosts) != path.Dir(f.Path) {
+			continue
+		}
+		if at := m.find(hosts); at < 0 || !strings.Contains(m.plan.Files[at].Content, m.registryURL()) {
+			m.warn("images.onDemand: containerd does not ask the agent for the images of %s: use containerd.registries, "+
+				"or make %s the first host of your hosts.toml", path.Dir(hosts), m.registryURL())
+		}
 	}
 }
 

@@ -36,7 +36,7 @@ func (m *maker) etcdData() EtcdData {
 	e := EtcdData{RunAs: c.RunAs, Version: strings.TrimPrefix(c.Version, "v"), Image: c.Image, Plaintext: c.Plaintext}
 	e.Local = m.in.Role.Etcd != "" && m.when("role "+m.in.Role.Name+": etcd", m.in.Role.Etcd)
 	if e.Image == "" {
-		e.Image = m.config.Kubernetes.ImageRepository + "/etcd:" + e.Version + "-0"
+		e.Image = m.config.Kubernetes.ImageRepository + "/etcd:" + imageTag(e.Version) + "-0"
 	}
 	// A dedicated etcd node has no kubelet that could run a pod.
 	if !slices.ContainsFunc(m.in.Role.Units, func(u roles.Unit) bool { return u.Name == "kubelet.service" }) {

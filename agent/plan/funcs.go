@@ -177,7 +177,7 @@ func (r *renderer) image(component string) (string, error) {
 	if c.Image != "" {
 		return c.Image, nil
 	}
-	return r.data.Config.Kubernetes.ImageRepository + "/" + component + ":v" + r.data.Kubernetes.Version, nil
+	return r.data.Config.Kubernetes.ImageRepository + "/" + component + ":v" + imageTag(r.data.Kubernetes.Version), nil
 }
 
 // coreDNSVersion matches kubeadm 1.37 (cmd/kubeadm/app/constants). It also works with the older minors.

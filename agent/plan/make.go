@@ -79,6 +79,8 @@ func (m *maker) make() {
 	m.fileInputs()
 	m.units()
 	m.warnUnknownFlags()
+	m.warnOfBypass()
+	m.warnOfAuditLog()
 	m.sort()
 	if len(m.errs) == 0 {
 		for _, err := range Check(m.plan) {
@@ -149,7 +151,7 @@ func (m *maker) deriveData() {
 	d.Kubernetes.ServerNames = distinct(append(d.Kubernetes.ServerNames, interfaceAddresses(c, f.Machine)...))
 	d.Etcd = m.etcdData()
 	d.Node.RestartPause = restartPause(d)
-	d.Config.Env = envWithNoProxy(d)
+	d.Config.Env = withFIPSMode(c, envWithNoProxy(d))
 	d.Env = environment(d)
 	if f.Machine.Arch == "" {
 		m.fail(problem("facts.machine.arch", "empty: gather the facts again with `rekindle facts`"))

@@ -20,6 +20,7 @@ import (
 func (m *maker) addOperatorConfig() {
 	m.containerd()
 	m.extendComponents()
+	m.etcdInFIPSMode()
 	for _, name := range keys(m.config.StaticPods) {
 		m.staticPod(name, m.config.StaticPods[name])
 	}

@@ -52,7 +52,9 @@ func (r *Round) unitError(ctx context.Context, name string, state apply.UnitStat
 }
 
 // agentServices are the warnings that mean that one of the agent's own services is down. Only gossip depends on the store, for its keys.
-var agentServices = []reasons.Reason{reasons.JoinNotServed, reasons.MetricsNotServed, reasons.GossipOff, reasons.APIProxyOff}
+var agentServices = []reasons.Reason{
+	reasons.JoinNotServed, reasons.MetricsNotServed, reasons.ImagesNotServed, reasons.GossipOff, reasons.APIProxyOff,
+}
 
 // agent returns the agent's own services that are down.
 func (r *Round) agent(context.Context) (all []Failure) {

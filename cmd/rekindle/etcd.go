@@ -63,17 +63,8 @@ func (f *etcdFlags) open(c *cobra.Command) (*etcdContext, error) {
 	if !slices.Contains([]string{"main", "events"}, f.name) {
 		return nil, exit{exitUsage, fmt.Errorf("--etcd %q: use main or events", f.name)}
 	}
-	if err := checkStore(f.at); err != nil {
-		return nil, err
-	}
 	ctx, options := c.Context(), f.shared.options(c.ErrOrStderr())
-	var opened *access.Access
-	var err error
-	if f.at.Store != "" {
-		opened, err = access.AtStore(ctx, options, f.at)
-	} else {
-		opened, err = access.Node(ctx, options, f.name)
-	}
+	opened, err := openAccess(ctx, options, f.at, f.name)
 	if err != nil {
 		return nil, err
 	}

@@ -79,6 +79,7 @@ func prepareDiskCommand() *cobra.Command {
 // serveKMSCommand is what rekindle-kms.service runs.
 func serveKMSCommand() *cobra.Command {
 	var keyARN, region, suffix string
+	var useFIPS bool
 	var endpoints map[string]string
 	command := &cobra.Command{
 		Use:   "serve-kms --key ARN",
@@ -96,7 +97,7 @@ func serveKMSCommand() *cobra.Command {
 				return err
 			}
 			clients, err := aws.New(c.Context(), aws.Options{Region: cmp.Or(region, key.Region), Partition: key.Partition, DNSSuffix: suffix,
-				Endpoints: endpoints, UserAgent: "rekindle/" + version})
+				Endpoints: endpoints, FIPS: useFIPS, UserAgent: "rekindle/" + version})
 			if err != nil {
 				return err
 			}
@@ -106,6 +107,7 @@ func serveKMSCommand() *cobra.Command {
 	command.Flags().StringVar(&keyARN, "key", "", "the ARN of the KMS key")
 	command.Flags().StringVar(&region, "region", "", "the node's region, which has a replica of a multi-Region key (default: the key's)")
 	command.Flags().StringVar(&suffix, "dns-suffix", "", "the domain of AWS services (default: the region's)")
+	command.Flags().BoolVar(&useFIPS, "fips", false, "use the FIPS endpoint")
 	command.Flags().StringToStringVar(&endpoints, "endpoint", nil, "the URL of a service, kms=URL or imds=URL")
 	return command
 }

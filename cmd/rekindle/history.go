@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/human"
 	"rekindle/operator/objects"
 	"rekindle/operator/past"
+	"rekindle/operator/trail"
 )
 
 // historyList is one run of `rekindle history`.
@@ -21,6 +22,8 @@ type historyList struct {
 	since, until momentFlag
 	deleted, all bool
 	format       output
+
+	deleters *trail.Deleters // nil without an audit log that can be read
 }
 
 func historyCommand(shared *globalFlags) *cobra.Command {
@@ -56,13 +59,20 @@ func (l *historyList) run(ctx context.Context, h *historyContext) error {
 		wanted = h.selector.Selects
 	}
 
+	if exists, _ := trail.Exists(ctx, h.store); exists {
+		l.deleters = &trail.Deleters{Store: h.store, LookBack: 5 * time.Minute}
+		if h.selector.Name != "" {
+			l.deleters.LookBack = time.Hour
+		}
+	}
+
 	count := 0
 	err = h.Changes(ctx, q, wanted, func(r objects.Ref, c history.Change) bool {
 		if l.deleted && c.Kind != history.Deleted {
 			return true
 		}
 		count++
-		return l.print(h, count == 1, r, c) == nil // main reports that error
+		return l.print(ctx, h, count == 1, r, c) == nil // main reports that error
 	})
 	if err != nil {
 		return err
@@ -110,20 +120,35 @@ func (l *historyList) query(ctx context.Context, h *historyContext) (q history.Q
 	return q, nil
 }
 
+// deleter returns who has deleted an object, or "". The list goes on if the audit log cannot be read.
+func (l *historyList) deleter(ctx context.Context, h *historyContext, r objects.Ref, c history.Change) string {
+	if l.deleters == nil || c.Kind != history.Deleted {
+		return ""
+	}
+	who, err := l.deleters.Who(ctx, r, c.Stored)
+	if err != nil {
+		l.deleters = nil
+		fmt.Fprintf(h.err, "from here on the list does not say who has deleted an object: %v\n", err)
+	}
+	return who
+}
+
 // print writes one line. The columns have fixed widths, because a list can be too long for memory.
-func (l *historyList) print(h *historyContext, first bool, r objects.Ref, c history.Change) error {
+func (l *historyList) print(ctx context.Context, h *historyContext, first bool, r objects.Ref, c history.Change) error {
+	who := l.deleter(ctx, h, r, c)
 	if l.format == "json" {
 		return json.NewEncoder(h.out).Encode(struct {
 			history.Point
 			Change string `json:"change"`
 			objects.Ref
-		}{c.Point, c.Kind.String(), r})
+			By string `json:"by,omitempty"`
+		}{c.Point, c.Kind.String(), r, who})
 	}
 
 	const row = "%-19s  %11v  %-7s  %s\n"
 	if first {
 		fmt.Fprintf(h.out, row, c.Second().Format("TIME (MST)"), "REVISION", "CHANGE", "OBJECT")
 	}
-	_, err := fmt.Fprintf(h.out, row, c.Second().Format(time.DateTime), c.Revision, c.Kind, human.OneLine(r.String()))
+	_, err := fmt.Fprintf(h.out, row, c.Second().Format(time.DateTime), c.Revision, c.Kind, human.OneLine(human.Join(", by ", r.String(), who)))
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/encryption"
 	"rekindle/agent/kms"
+	"rekindle/agent/store"
 	"rekindle/operator/access"
 	"rekindle/operator/objects"
 	"rekindle/operator/past"
@@ -47,6 +48,7 @@ type historyFlags struct {
 // historyContext is what those commands work with.
 type historyContext struct {
 	*past.Past
+	store    store.Store
 	selector objects.Ref
 	out, err io.Writer
 }
@@ -93,7 +95,7 @@ func withHistory(shared *globalFlags, command *cobra.Command, run func(context.C
 		defer stop()
 
 		return d.withPast(ctx, f.scratch, func(p *past.Past) error {
-			h := &historyContext{Past: p, out: d.Out, err: d.Err}
+			h := &historyContext{Past: p, store: d.Store, out: d.Out, err: d.Err}
 			p.Keys = f.keys(ctx, d)
 			h.selector, _ = objects.ParseArgs(args, f.namespace) // the command's Args has checked them
 			if h.selector.Type, err = p.Type(ctx, h.selector.Type); err != nil {

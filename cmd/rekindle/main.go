@@ -140,12 +140,12 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	flags.Var(&shared.format, "log-format", "text or json (default: the journal, or text on a terminal)")
 	flags.BoolVarP(&shared.verbose, "verbose", "v", false, "also log debug messages")
 	addGroup(command, "Describe a cluster (start with init, then mirror, check and publish):",
-		initCommand(), convertCommand(shared), mirrorCommand(), checkCommand(), planCommand(shared), renderCommand(), iamCommand(),
-		publishCommand(shared), schemaCommand())
+		initCommand(), convertCommand(shared), mirrorCommand(), imagesCommand(shared), checkCommand(), planCommand(shared), renderCommand(),
+		iamCommand(), publishCommand(shared), bundleCommand(), schemaCommand())
 	addGroup(command, "Operate it:",
 		statusCommand(shared), rolloutCommand(shared), kubeconfigCommand(shared), doctorCommand(shared), supportCommand(shared),
-		historyCommand(shared), undeleteCommand(shared), etcdCommand(shared), pkiCommand(shared), gossipCommand(shared),
-		moveCommand(shared), pruneCommand(shared))
+		historyCommand(shared), auditCommand(shared), undeleteCommand(shared), etcdCommand(shared), pkiCommand(shared),
+		gossipCommand(shared), moveCommand(shared), pruneCommand(shared))
 	addGroup(command, "On a node:", append(nodeCommands(shared), timelineCommand(shared))...)
 	command.AddCommand(versionCommand())
 	return strict(withAnyStore(command))

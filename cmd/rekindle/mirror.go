@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"rekindle/agent/human"
 	"rekindle/operator/mirror"
@@ -55,11 +56,16 @@ An interrupted run can be resumed. DIR/mirror.lock pins the downloaded versions 
 	set.StringToStringVar(&flags.Use, "use", nil, "versions of programs, such as containerd=2.4.3 (default: those in mirror.lock, then those that rekindle is tested with)")
 	set.BoolVar(&flags.Update, "update", false, "look up versions and checksums again instead of taking them from mirror.lock")
 	set.BoolVar(&flags.Prune, "prune", false, "remove what earlier runs gathered and this configuration does not need")
-	set.StringToStringVar(&flags.Mirrors, "mirror", nil, "HOST=URL: download HOST's files and images from the mirror at URL")
-	set.BoolVar(&flags.TrustMirrors, "trust-mirrors", false, "take checksums from the mirrors, too, instead of the original hosts")
-	set.StringVar(&flags.CAFile, "ca-file", "", "file with additional CA certificates, such as a proxy's")
-	set.IntVar(&flags.Parallel, "parallel", 4, "number of parallel downloads")
+	downloadFlags(set, &flags.Options)
 	return command
+}
+
+// downloadFlags registers the flags that say how registries and file servers are reached.
+func downloadFlags(set *pflag.FlagSet, o *mirror.Options) {
+	set.StringToStringVar(&o.Mirrors, "mirror", nil, "HOST=URL: download HOST's files and images from the mirror at URL")
+	set.BoolVar(&o.TrustMirrors, "trust-mirrors", false, "take checksums from the mirrors, too, instead of the original hosts")
+	set.StringVar(&o.CAFile, "ca-file", "", "file with additional CA certificates, such as a proxy's")
+	set.IntVar(&o.Parallel, "parallel", 4, "number of parallel downloads")
 }
 
 func (f *mirrorFlags) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) (err error) {

@@ -31,6 +31,7 @@ type publishFlags struct {
 	at                  access.Remote
 	parallel            int
 	force, dryRun       bool
+	undoBundle          bool
 	configs             []string
 
 	target        assets.Target // set by open
@@ -40,13 +41,14 @@ type publishFlags struct {
 func publishCommand(shared *globalFlags) *cobra.Command {
 	var flags publishFlags
 	command := &cobra.Command{
-		Use:   "publish DIR STORE",
-		Short: "upload a directory to a store, with a manifest",
+		Use:   "publish DIR|FILE STORE",
+		Short: "upload a directory or a bundle to a store, with a manifest",
 		Long: `Checks DIR, prints what changes, uploads the files missing from STORE, and writes the manifest last, so that nodes never see a
-partial publication. It is safe to interrupt or repeat.`,
+partial publication. It is safe to interrupt or repeat. A FILE of "rekindle bundle" is signed already, and needs no key.`,
 		Example: `  rekindle publish ./assets s3://my-bucket/prod --dry-run
   rekindle publish ./assets s3://my-bucket/prod
-  rekindle publish ./assets dir:///srv/mirror --sign minisign.key`,
+  rekindle publish ./assets dir:///srv/mirror --sign minisign.key
+  rekindle publish prod.bundle s3://my-bucket/prod`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			flags.at.Store = args[1]
@@ -59,6 +61,7 @@ partial publication. It is safe to interrupt or repeat.`,
 	set.IntVar(&flags.parallel, "parallel", 4, "number of parallel uploads")
 	set.BoolVar(&flags.dryRun, "dry-run", false, "check the directory and print what would change, but write nothing")
 	set.StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml in the checks, such as user-data; repeatable")
+	set.BoolVar(&flags.undoBundle, "undo", false, "take the bundle FILE back: publish again what its --since has named")
 	flags.addForce(set)
 	return command
 }
@@ -117,6 +120,13 @@ func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir stri
 	if err := f.open(ctx, common); err != nil {
 		return err
 	}
+	if info, err := os.Stat(dir); err == nil && info.Mode().IsRegular() {
+		return f.publishBundle(c, common, dir)
+	}
+	if f.undoBundle {
+		return usageError(c, errors.New("--undo takes the file of a bundle; otherwise run `rekindle rollout undo`"))
+	}
+
 	d, err := readDirectory(ctx, c.InOrStdin(), dir, f.configs, f.keys...)
 	if err != nil {
 		return err
@@ -126,16 +136,22 @@ func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir stri
 		return err
 	}
 
+	record := f.readRecord(ctx, stderr)
+	if f.dryRun {
+		return f.rehearse(ctx, d, record, stdout)
+	}
+	return f.upload(ctx, d, record, stdout, stderr)
+}
+
+// readRecord returns the roll-out record, or an empty one.
+func (f *publishFlags) readRecord(ctx context.Context, stderr io.Writer) rollout.Record {
 	readCtx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 	record, errRecord := rollout.Read(readCtx, f.target) // publishing must work without it
 	if errRecord != nil && !errors.Is(errRecord, store.ErrNoStore) {
 		fmt.Fprintf(stderr, "warning: cannot check whether roll-outs are paused: %v\n", errRecord)
 	}
-	if f.dryRun {
-		return f.rehearse(ctx, d, record, stdout)
-	}
-	return f.upload(ctx, d, record, stdout, stderr)
+	return record
 }
 
 // rehearse prints what a publication would change.
@@ -147,8 +163,12 @@ func (f *publishFlags) rehearse(ctx context.Context, d *directory.Directory, rec
 	if err := f.review(ctx, d.With(manifest), record, stdout); err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, "%s: nothing was published; without --dry-run it gets %d objects, %s\n", f.at.Store, len(manifest.Objects), human.Bytes(manifest.Total()))
+	f.printRehearsed(stdout, manifest)
 	return nil
+}
+
+func (f *publishFlags) printRehearsed(w io.Writer, m *assets.Manifest) {
+	fmt.Fprintf(w, "%s: nothing was published; without --dry-run it gets %d objects, %s\n", f.at.Store, len(m.Objects), human.Bytes(m.Total()))
 }
 
 // upload publishes the directory. The changes go to standard error, so that standard output has only the result.
@@ -174,8 +194,15 @@ func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, recor
 		return cmp.Or(refused, err)
 	}
 
+	f.printResult(stdout, stderr, result, start)
+	f.printNext(stdout, record)
+	return nil
+}
+
+// printResult says what a publication that began at start has done.
+func (f *publishFlags) printResult(stdout, stderr io.Writer, result assets.Result, start time.Time) {
 	how := "unsigned"
-	if options.Key != nil {
+	if result.Signed {
 		how = "signed"
 	}
 	if result.Unchanged {
@@ -190,11 +217,9 @@ func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, recor
 		fmt.Fprintf(stdout, "repaired %s missing, archived or damaged\n", human.Count(result.Uploaded, "object that was", "objects that were"))
 	}
 	fmt.Fprintf(stdout, "the newest publication is %s\n", result.Publication)
-	f.printNext(stdout, record)
 	if result.AddonsExposed {
 		fmt.Fprintln(stderr, "warning: every node can read the add-ons, with their Secrets: allow s3:PutObjectTagging on objects/*, and publish again")
 	}
-	return nil
 }
 
 // printNext says how the roll-out of a new publication goes on.

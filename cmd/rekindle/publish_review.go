@@ -27,19 +27,11 @@ func refusal(format string, args ...any) error {
 	return exit{exitUsage, fmt.Errorf("nothing was published: "+format, args...)}
 }
 
-// check prints what `rekindle check` finds. It stops at errors that no user-data can mend, unless --force is given.
+// check stops a directory that has errors, or that the running cluster cannot follow.
 func (f *publishFlags) check(ctx context.Context, common access.Options, d *directory.Directory, stderr io.Writer) error {
-	if err := d.Config("", "").Problems.Err(); err != nil {
-		return refusal("no node could read its configuration: %w", err)
-	}
-
-	report := check.Directory(d, check.Options{}).Lenient()
-	report.Print(stderr)
-	if d.ExposesKey {
-		return refusal("a file in %s has a private key", d.Place(directory.RolesDir))
-	}
-	if d.Unrendered {
-		return refusal("without an add-on that cannot be rendered, the masters would delete its objects")
+	report, err := checkPublishable(d, stderr)
+	if err != nil {
+		return refusal("%w", err)
 	}
 
 	data, _ := d.ReadFile(directory.ClusterFile) // nil if there is none; any other error has stopped the check above
@@ -52,9 +44,30 @@ func (f *publishFlags) check(ctx context.Context, common access.Options, d *dire
 	return nil
 }
 
+// checkPublishable prints what `rekindle check` finds, and fails on what --force does not excuse. The report's errors are those that
+// no user-data can mend.
+func checkPublishable(d *directory.Directory, stderr io.Writer) (check.Report, error) {
+	if err := d.Config("", "").Problems.Err(); err != nil {
+		return check.Report{}, fmt.Errorf("no node could read its configuration: %w", err)
+	}
+
+	report := check.Directory(d, check.Options{}).Lenient()
+	report.Print(stderr)
+	switch {
+	case d.ExposesKey:
+		return report, fmt.Errorf("a file in %s has a private key", d.Place(directory.RolesDir))
+	case d.Unrendered:
+		return report, errors.New("without an add-on that cannot be rendered, the masters would delete its objects")
+	}
+	return report, nil
+}
+
 // review prints how next differs from the store's newest publication. It stops a directory that seems to be the wrong one, unless
 // --force is given.
 func (f *publishFlags) review(ctx context.Context, next directory.Content, record rollout.Record, out io.Writer) (err error) {
+	if err := next.CheckBlobs(); err != nil {
+		return refusal("%w", err)
+	}
 	cache, err := os.MkdirTemp("", "rekindle-published-")
 	if err != nil {
 		return err
@@ -90,16 +103,21 @@ func readNewest(ctx context.Context, target assets.Target, cache string) (direct
 	if errors.Is(err, store.ErrAbsent) {
 		return directory.Content{}, assets.Publication{}, nil
 	}
-	var opened *assets.Store
-	if err == nil {
-		opened, err = assets.Open(ctx, assets.Options{Sources: []assets.Source{target}, CacheDir: cache, Publication: entry.ID, SyncLater: true})
-	}
 	if err != nil {
 		return directory.Content{}, assets.Publication{}, err
 	}
 
-	content, err := directory.Published(ctx, opened)
+	content, err := openPublished(ctx, target, entry.ID, cache)
 	return content, entry.Publication, err
+}
+
+// openPublished opens the publication with this ID. The files that are read go to the directory cache.
+func openPublished(ctx context.Context, from assets.Source, id, cache string) (directory.Content, error) {
+	opened, err := assets.Open(ctx, assets.Options{Sources: []assets.Source{from}, CacheDir: cache, Publication: id, SyncLater: true})
+	if err != nil {
+		return directory.Content{}, err
+	}
+	return directory.Published(ctx, opened)
 }
 
 // authoritiesCluster returns the cluster that the store's authorities belong to, or "". A publisher need not be allowed to read them.

@@ -14,7 +14,6 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/human"
 	"rekindle/agent/rollout/admin"
-	"rekindle/operator/directory"
 )
 
 func rolloutUndoCommand(flags *rolloutFlags) *cobra.Command {
@@ -106,11 +105,7 @@ func (f *rolloutFlags) reviewUndo(ctx context.Context, state admin.State, old ad
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(cache)) }()
 
-	var next directory.Content
-	opened, err := assets.Open(ctx, assets.Options{Sources: []assets.Source{f.target}, CacheDir: cache, Publication: old.ID, SyncLater: true})
-	if err == nil {
-		next, err = directory.Published(ctx, opened)
-	}
+	next, err := openPublished(ctx, f.target, old.ID, cache)
 	if err != nil {
 		return fmt.Errorf("nothing was published: publication %s: %w; choose another, or run `rekindle publish`", old.Publication, err)
 	}
@@ -149,6 +144,9 @@ func (f *rolloutFlags) republish(c *cobra.Command, state admin.State, old assets
 	}
 
 	result, err := assets.Republish(c.Context(), options, old.ID, loans...)
+	if errors.Is(err, assets.ErrUnsigned) && state.Newest.Bundled {
+		return fmt.Errorf("%w: take the last bundle back with `rekindle publish FILE STORE --undo`, bring a new one, or give --sign", assets.ErrUnsigned)
+	}
 	if err != nil {
 		return err
 	}

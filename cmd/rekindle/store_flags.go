@@ -42,3 +42,14 @@ func s3For(ctx context.Context, options aws.Options, places ...string) (func(buc
 	clients, err := access.Connect(ctx, options)
 	return func(string) *s3.Client { return clients.S3("") }, err
 }
+
+// openAccess opens the store that the flags name, or else this node's, with its member of an etcd cluster.
+func openAccess(ctx context.Context, options access.Options, at access.Remote, etcd string) (*access.Access, error) {
+	if err := checkStore(at); err != nil {
+		return nil, err
+	}
+	if at.Store != "" {
+		return access.AtStore(ctx, options, at)
+	}
+	return access.Node(ctx, options, etcd)
+}

@@ -6,6 +6,9 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"rekindle/agent/fips"
+	"rekindle/agent/human"
 )
 
 func versionCommand() *cobra.Command {
@@ -20,7 +23,8 @@ func versionCommand() *cobra.Command {
 }
 
 func versionLine() string {
-	return fmt.Sprintf("rekindle %s (%s %s/%s)", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	module := human.When(fips.Module() != "", ", FIPS module "+fips.Module())
+	return fmt.Sprintf("rekindle %s (%s %s/%s%s)", version, runtime.Version(), runtime.GOOS, runtime.GOARCH, module)
 }
 
 // commit derives the version of a `go install` build from Go's build information, in the Makefile's format for untagged builds.

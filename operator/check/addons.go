@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"rekindle/agent/addons"
 	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
-	"rekindle/agent/human"
 	"rekindle/operator/imageref"
 	"rekindle/operator/offline"
 )
@@ -70,32 +68,5 @@ func (c *checker) object(o objects.Object, defined map[string]string, mode strin
 		at.Message, at.Warning = fmt.Sprintf("%s installs a CNI plugin, and a new cluster also gets the agent's pod network", o), true
 		at.Remedy = "set network.mode: none if it is the pod network, and otherwise vpc or overlay"
 		c.add(Finding{Problem: at})
-	}
-}
-
-// missingImages warns of images that nodes have to pull, in a directory that has the archives of others.
-func (c *checker) missingImages() {
-	settings := c.Config("", "").Readable
-	for _, arch := range c.arches {
-		archives := map[string]bool{}
-		for _, name := range c.Below("images/linux/" + arch) {
-			archives[path.Base(name)] = true
-		}
-
-		var missing []string
-		for _, ref := range c.images[arch] {
-			needed := ref.Certainty == imageref.Container && cmp.Or(ref.Arch, arch) == arch && !imageref.Matches(settings.Images.Skip, ref.Name)
-			if needed && !archives[imageref.Archive(ref.Name)] {
-				missing = append(missing, ref.Name)
-			}
-		}
-		slices.Sort(missing)
-		missing = slices.Compact(missing)
-
-		if len(archives) > 0 && len(missing) > 0 && settings.Kubernetes.Version != "" {
-			c.add(Finding{Problem: config.Problem{File: c.Place("images/linux/" + arch), Warning: true,
-				Message: "has no archive named after " + human.Shorten(strings.Join(missing, ", "), 300, "..."),
-				Remedy:  "run `rekindle mirror " + c.Name + "`, unless nodes can pull them or another archive has them"}})
-		}
 	}
 }

@@ -42,7 +42,7 @@ type Options struct {
 
 // Directory checks everything that can be known without a node.
 func Directory(d *directory.Directory, o Options) Report {
-	c := &checker{Directory: d, seen: map[config.Problem]int{}, images: map[string][]imageref.Ref{}}
+	c := &checker{Directory: d, seen: map[config.Problem]int{}, inFIPSMode: map[string]bool{}, images: map[string][]imageref.Ref{}}
 	c.arches, c.noPrograms, c.used = o.Arches, o.NoPrograms, map[string]bool{}
 	if len(c.arches) == 0 {
 		c.arches = d.Arches()
@@ -59,6 +59,7 @@ func Directory(d *directory.Directory, o Options) Report {
 	c.addons()
 	if !o.NoPrograms {
 		c.missingImages()
+		c.programsWithoutFIPS()
 	}
 
 	slices.SortStableFunc(c.Findings, func(a, b Finding) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line)) })
@@ -71,6 +72,7 @@ type checker struct {
 	arches     []string
 	noPrograms bool
 	used       map[string]bool           // the files that some plan names
+	inFIPSMode map[string]bool           // those of them that a plan with `fips: true` names
 	seen       map[config.Problem]int    // the place in Findings
 	images     map[string][]imageref.Ref // by architecture
 }

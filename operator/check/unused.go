@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/addons"
 	"rekindle/agent/config"
 	"rekindle/agent/plan"
+	"rekindle/agent/registry/catalog"
 	"rekindle/operator/directory"
 	"rekindle/roles"
 )
@@ -29,6 +30,9 @@ var (
 func (n nodeCheck) noteUses(p *plan.Plan) {
 	for _, a := range p.Assets {
 		n.used[a.Object] = true
+		if n.settings.Config.FIPS {
+			n.inFIPSMode[a.Object] = true
+		}
 	}
 	for _, f := range p.Files {
 		key, inStore := strings.CutPrefix(string(f.From), "s3:")
@@ -67,7 +71,7 @@ func (c *checker) isUsed(name string, patterns []string) bool {
 	if name == directory.ClusterFile || strings.HasPrefix(name, addons.StoreDir+"/") || roleFile.MatchString(name) {
 		return true
 	}
-	return c.used[name] || slices.ContainsFunc(patterns, func(pattern string) bool {
+	return c.used[name] || strings.HasPrefix(name, catalog.Dir+"/") || slices.ContainsFunc(patterns, func(pattern string) bool {
 		matches, _ := path.Match(pattern, name)
 		return matches
 	})

@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/addons/objects"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/operator/layout"
 )
 
 // Options says what else is known about a directory.
@@ -35,6 +36,8 @@ type Directory struct {
 	Unrendered bool
 	// ExposesKey is set if a role's file has a private key. It can be neither published nor left out.
 	ExposesKey bool
+	// Images are those that nodes can pull from the store, by name.
+	Images map[string]layout.Image
 
 	files     fs.FS
 	omitted   map[string]bool
@@ -76,6 +79,7 @@ func Read(ctx context.Context, dir string, o Options) (*Directory, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), d.Close())
 	}
+	d.nameImages()
 	if len(d.Below(RolesDir)) > 0 {
 		d.Roles = overlay{d}
 	}

@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/addons"
 	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
+	"rekindle/agent/registry/catalog"
 )
 
 // maxKeyFile is the size up to which a file is searched for keys, in bytes. Programs and images are larger, and some contain test keys.
@@ -30,6 +31,8 @@ func (d *Directory) screen(name string, signingKeys []fs.FileInfo) {
 
 	switch {
 	case slices.ContainsFunc(signingKeys, func(key fs.FileInfo) bool { return os.SameFile(info, key) }):
+	case strings.HasPrefix(name, catalog.Blobs): // an image would be broken without it
+		return
 	case name == ClusterFile, isBelow(name, addons.StoreDir) && objects.IsManifest(name), !d.hasKey(name, info):
 		return
 	case isBelow(name, RolesDir):

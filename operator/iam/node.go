@@ -51,6 +51,9 @@ func (n Node) Policy() Policy {
 			n.allowPublished(&p, bucket, serves)
 			p.allow(bucket.objects("nodes/*"), "s3:PutObject")
 		}
+		if serves && n.Config.Audit.Upload { // only new objects: see "Enforce conditional writes" in S3's user guide
+			p.allow(bucket.objects("audit/*"), "s3:PutObject").when("Null", "s3:if-none-match", "false")
+		}
 		if len(n.Plan.Etcd) > 0 {
 			p.allow(bucket.objects("etcd/*"), "s3:AbortMultipartUpload")
 			p.allow(bucket.objects("etcd/*/lineage.json"), "s3:GetObjectVersion")

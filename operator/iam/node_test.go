@@ -16,6 +16,7 @@ mirrors: [s3://mirror/prod]
 assets: {unverified: true}
 kubernetes: {version: 1.37.2}
 health: {mode: replace}
+audit: {upload: true}
 lifecycle: {launchHook: launch, terminationHook: end}
 volumes:
   ebs:
@@ -111,6 +112,10 @@ func TestRightsEndAtTheRole(t *testing.T) {
 		{"an authority's key", "s3:GetObject", store + "pki/private/kubernetes.json", nil, "master"},
 		{"a backup", "s3:GetObject", store + "etcd/main/backups/1/x/snapshot.zst", nil, "master"},
 		{"the seeds", "s3:PutObject", store + "discovery/seeds.json", nil, "master"},
+		{"new audit records", "s3:PutObject", store + "audit/2027/x", tags{"s3:if-none-match": "*"}, "master"},
+		{"writing over audit records", "s3:PutObject", store + "audit/2027/x", nil, ""},
+		{"deleting audit records", "s3:DeleteObject", store + "audit/2027/x", nil, ""},
+		{"reading audit records", "s3:GetObject", store + "audit/2027/x", nil, "master"},
 		{"the manifest", "s3:PutObject", store + "manifest.json", nil, ""},
 	} {
 		for role, policy := range policies {

@@ -35,6 +35,7 @@ var features = map[string]map[string]string{
 		"secrets": `kubernetes: {encryptionKeys: ["` + secretsKey + `"]}`,
 		"zone":    `discovery: {zoneID: ZTHEZONE}`,
 		"replica": `etcd: {replica: {store: "s3://the-replica/the-cluster"}}`,
+		"audit":   `audit: {upload: true}`,
 		"replace": `health: {mode: replace}`,
 		"pods":    `access: {pods: [{serviceAccount: a/b, role: "arn:aws:iam::123456789012:role/replaced-by-the-module"}]}`,
 	},

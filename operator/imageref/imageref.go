@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/addons/objects"
 	"rekindle/agent/images"
 	"rekindle/agent/plan"
+	"rekindle/agent/registry/catalog"
 )
 
 // Certainty says how sure it is that a name is an image that nodes run.
@@ -32,6 +33,7 @@ type Ref struct {
 	Arch      string // the only architecture that its pod selects, or ""
 	Pulled    bool   // the kubelet asks the registry at every start, even if the node has the image
 	AnyRole   bool   // it is an add-on's, so any node may run it
+	Boots     bool   // a node may need it to become ready: it is in the plan, or its pod is in the host's network
 }
 
 // In returns the images of an add-on's objects, except those of Windows pods and of hooks that never run.
@@ -50,7 +52,7 @@ func OfPlan(p *plan.Plan, sandbox string) (refs []Ref, err error) {
 		return nil, nil
 	}
 
-	refs = []Ref{{Name: images.FullName(sandbox), At: "containerd.sandboxImage", Certainty: Container}}
+	refs = []Ref{{Name: images.FullName(sandbox), At: "containerd.sandboxImage", Certainty: Container, Boots: true}}
 	for _, f := range p.Files {
 		builtin := strings.HasPrefix(f.Path, addons.Builtin+"/")
 		if !builtin && path.Dir(f.Path) != "/etc/kubernetes/manifests" {
@@ -61,7 +63,7 @@ func OfPlan(p *plan.Plan, sandbox string) (refs []Ref, err error) {
 			return nil, err
 		}
 		for _, ref := range In(all) {
-			ref.AnyRole = builtin
+			ref.AnyRole, ref.Boots = builtin, true
 			refs = append(refs, ref)
 		}
 	}
@@ -77,16 +79,8 @@ func Archive(name string) string {
 func Matches(list []string, name string) bool {
 	return slices.ContainsFunc(list, func(item string) bool {
 		full := images.FullName(item)
-		return full == name || item == repository(item) && repository(full) == repository(name)
+		return full == name || item == catalog.Repository(item) && catalog.Repository(full) == catalog.Repository(name)
 	})
-}
-
-func repository(name string) string {
-	name, _, _ = strings.Cut(name, "@")
-	if at := strings.LastIndexByte(name, ':'); at > strings.LastIndexByte(name, '/') {
-		return name[:at]
-	}
-	return name
 }
 
 const pinned = `(?::\w[\w.-]*(?:@sha256:[0-9a-f]{64})?|@sha256:[0-9a-f]{64})`
@@ -125,6 +119,7 @@ func findInMap(fields map[string]any, like Ref) (refs []Ref) {
 	if arch, ok := selector["kubernetes.io/arch"].(string); ok {
 		like.Arch = arch
 	}
+	like.Boots = like.Boots || fields["hostNetwork"] == true
 
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
 		if name, ok := fields[key].(string); ok && key == "image" && wholeName.MatchString(name) {

@@ -17,6 +17,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/osfile"
+	"rekindle/operator/layout"
 )
 
 // Gather downloads the items that LookUp found and moves them into place. After an interruption, the next run resumes.
@@ -26,10 +27,16 @@ func (m *Mirror) Gather(ctx context.Context) (err error) {
 		return err
 	}
 	defer unlock()
+	if m.layout, err = layout.Open(m.Dir); err != nil { // again, under the lock
+		return err
+	}
 	if m.Update {
 		maps.DeleteFunc(m.lock.Versions, func(name, _ string) bool { return Versions[name] == "" }) // an earlier --use ends
 	}
 	for _, i := range m.items {
+		if i.isServed() && m.lock.has(i.Path) {
+			continue // its entry says that the layout's image is not the operator's, until saveNames replaces both
+		}
 		entry := i.Item
 		if !i.Here {
 			entry.SHA256 = "" // an older file may remain until the end, and must not look modified
@@ -56,7 +63,9 @@ func (m *Mirror) Gather(ctx context.Context) (err error) {
 		if err := m.place(i); err != nil {
 			return fmt.Errorf("%s: %w", i.Path, err)
 		}
-		m.lock.put(i.Item)
+		if !i.isServed() {
+			m.lock.put(i.Item)
+		}
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)
 		}
@@ -65,6 +74,9 @@ func (m *Mirror) Gather(ctx context.Context) (err error) {
 		if err := m.prune(); err != nil {
 			return err
 		}
+	}
+	if err := m.saveNames(); err != nil {
+		return err
 	}
 	return os.RemoveAll(filepath.Join(m.Dir, assets.MirrorDir))
 }
@@ -97,7 +109,7 @@ func (m *Mirror) download(ctx context.Context) error {
 		}
 		all := []download{{sum: i.Digest[len("sha256:"):], size: i.Size, url: i.From, do: m.upstream.client.Do}}
 		if i.image != nil {
-			all = i.image.downloads()
+			all = slices.DeleteFunc(i.image.downloads(), func(d download) bool { return i.isServed() && m.hasBlob(d) })
 		}
 		for _, d := range all {
 			wanted[d.sum] = d
@@ -121,6 +133,9 @@ func (m *Mirror) download(ctx context.Context) error {
 
 // place builds an item's file from its downloads.
 func (m *Mirror) place(i *item) error {
+	if i.isServed() {
+		return m.placeServed(i)
+	}
 	path := filepath.Join(m.Dir, filepath.FromSlash(i.Path))
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -175,6 +190,7 @@ func extract(archive io.Reader, name string, to io.Writer) error {
 // prune removes files that are no longer needed.
 func (m *Mirror) prune() error {
 	for _, path := range m.Obsolete() {
+		m.dropName(*m.lock.find(path))
 		if err := os.Remove(filepath.Join(m.Dir, filepath.FromSlash(path))); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}

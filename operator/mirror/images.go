@@ -22,13 +22,9 @@ import (
 	"oras.land/oras-go/v2/registry/remote/auth"
 
 	"rekindle/agent/assets"
+	served "rekindle/agent/registry/catalog"
+	"rekindle/operator/layout"
 )
-
-// maxManifest bounds manifests, in bytes. Registries take up to 4 MiB.
-const maxManifest = 4 << 20
-
-// nameAnnotation sets the name under which containerd imports an image.
-const nameAnnotation = "io.containerd.image.name"
 
 // image is a container image in a registry, for one architecture.
 type image struct {
@@ -79,8 +75,8 @@ func (u *upstream) repository(ref registry.Reference, mirror *url.URL) *remote.R
 
 // checkPlatform reads the configuration of an image without an index, since nothing else says what it was built for.
 func (i *image) checkPlatform(ctx context.Context, config ocispec.Descriptor, arch string) error {
-	if config.Size > maxManifest {
-		return fmt.Errorf("its configuration has %d bytes, more than %d", config.Size, maxManifest)
+	if config.Size > served.MaxManifest {
+		return fmt.Errorf("its configuration has %d bytes, more than %d", config.Size, served.MaxManifest)
 	}
 	data, err := content.FetchAll(ctx, i.repo.Blobs(), config)
 	if err != nil {
@@ -96,22 +92,10 @@ func (i *image) checkPlatform(ctx context.Context, config ocispec.Descriptor, ar
 	return nil
 }
 
-// pulledName returns the name under which the kubelet looks up an image. If name has both a tag and a digest, the tag is dropped.
-func pulledName(name string) string {
-	tagged, sum, ok := strings.Cut(name, "@")
-	if !ok {
-		return name
-	}
-	if at := strings.LastIndexByte(tagged, ':'); at > strings.LastIndexByte(tagged, '/') {
-		tagged = tagged[:at]
-	}
-	return tagged + "@" + sum
-}
-
 // read fetches a manifest. For an index, it also fetches the manifest for arch.
 func (i *image) read(ctx context.Context, at ocispec.Descriptor, arch string) error {
-	if at.Size > maxManifest {
-		return fmt.Errorf("its manifest has %d bytes, more than %d", at.Size, maxManifest)
+	if at.Size > served.MaxManifest {
+		return fmt.Errorf("its manifest has %d bytes, more than %d", at.Size, served.MaxManifest)
 	}
 	data, err := content.FetchAll(ctx, i.repo.Manifests(), at)
 	if err != nil {
@@ -128,6 +112,11 @@ func (i *image) read(ctx context.Context, at ocispec.Descriptor, arch string) er
 	}
 	if found.Config != nil {
 		i.parts = append(found.Layers, *found.Config)
+		for _, part := range i.parts {
+			if err := part.Digest.Validate(); err != nil { // it becomes a file's name
+				return fmt.Errorf("its manifest names the blob %q: %w", part.Digest, err)
+			}
+		}
 		if at.Digest == i.root.Digest {
 			return i.checkPlatform(ctx, *found.Config, arch)
 		}
@@ -172,14 +161,14 @@ func (i *image) write(to io.Writer, open func(sum string) (*os.File, error)) err
 		return err
 	}
 	root := i.root
-	root.Annotations = map[string]string{nameAnnotation: pulledName(i.name)}
+	root.Annotations = map[string]string{layout.NameAnnotation: served.Pulled(i.name)}
 	index, err := json.Marshal(ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex,
 		Manifests: []ocispec.Descriptor{root}})
 	if err != nil {
 		return err
 	}
-	layout := fmt.Sprintf(`{"imageLayoutVersion":%q}`, ocispec.ImageLayoutVersion)
-	if err := file(ocispec.ImageLayoutFile, int64(len(layout)), strings.NewReader(layout)); err != nil {
+	marker := fmt.Sprintf(`{"imageLayoutVersion":%q}`, ocispec.ImageLayoutVersion)
+	if err := file(ocispec.ImageLayoutFile, int64(len(marker)), strings.NewReader(marker)); err != nil {
 		return err
 	}
 	if err := file(ocispec.ImageIndexFile, int64(len(index)), strings.NewReader(string(index))); err != nil {

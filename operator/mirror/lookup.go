@@ -71,6 +71,9 @@ func (m *Mirror) optionalNotice(i *item) string {
 }
 
 func (m *Mirror) lookUp(ctx context.Context, i *item) error {
+	if i.isServed() {
+		return m.lookUpServed(ctx, i)
+	}
 	known := m.lock.find(i.Path)
 	if known != nil && m.changed(known) {
 		i.Item, i.Here, i.changed = *known, true, true
@@ -190,7 +193,7 @@ func (m *Mirror) changed(i *Item) bool {
 
 // present reports whether the item's file is in the directory and complete.
 func (m *Mirror) present(i *Item) bool {
-	if i.SHA256 == "" {
+	if i.SHA256 == "" || i.isServed() {
 		return false
 	}
 	sum, err := fileSHA256(filepath.Join(m.Dir, filepath.FromSlash(i.Path)))

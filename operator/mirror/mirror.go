@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/operator/directory"
+	"rekindle/operator/layout"
 )
 
 // Options configure a run. Dir and Content are required.
@@ -68,6 +69,7 @@ type Mirror struct {
 	// Doubts counts the images that pods may need and that are not gathered. Each has a notice.
 	Doubts   int
 	lock     *Lock
+	layout   *layout.Layout
 	items    []*item
 	upstream *upstream
 }
@@ -94,6 +96,9 @@ func New(o Options) (*Mirror, error) {
 	if m.lock, err = o.readLock(); err != nil {
 		return nil, err
 	}
+	if m.layout, err = layout.Open(o.Dir); err != nil {
+		return nil, err
+	}
 	m.lock.Region, m.lock.Account = cmp.Or(o.Region, m.lock.Region), cmp.Or(o.Account, m.lock.Account)
 	if len(m.Arches) == 0 {
 		m.Arches = m.lock.arches()
@@ -104,6 +109,7 @@ func New(o Options) (*Mirror, error) {
 		before = &Lock{Files: m.lock.Files}
 	}
 	m.items, err = m.requiredItems(before)
+	m.items = slices.DeleteFunc(m.items, m.isOperators)
 	return m, err
 }
 

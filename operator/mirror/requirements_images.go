@@ -18,6 +18,7 @@ import (
 type usage struct {
 	imageref.Ref          // its most certain use
 	roles        []string // anyRole for all
+	boots        bool     // in any of its uses
 }
 
 // anyRole stands for all roles: add-ons may run anywhere.
@@ -43,6 +44,8 @@ func (r *requirements) addImages(role string, refs []imageref.Ref) {
 		if ref.Certainty > u.Certainty || ref.Pulled && !u.Pulled {
 			u.Ref = ref
 		}
+
+		u.boots = u.boots || ref.Boots && ref.Certainty > imageref.Text
 
 		user := role
 		if ref.AnyRole {
@@ -74,7 +77,7 @@ func (r *requirements) addAddons() error {
 	return errors.Join(errs...)
 }
 
-// imageItems returns the archives of the images: one shared by all nodes, or one for each role that runs it.
+// imageItems returns the images for the store's registry, and the archives: one shared by all nodes, or one for each role that runs it.
 func (r *requirements) imageItems() (all []*item, err error) {
 	taken := map[string]bool{}
 	for _, name := range sortedKeys(r.images) {
@@ -87,8 +90,8 @@ func (r *requirements) imageItems() (all []*item, err error) {
 			return nil, fmt.Errorf("%s: an image's name depends on the region: give --region, or set aws.region", u.At)
 		case strings.Contains(name, unknownAccount):
 			return nil, fmt.Errorf("%s: an image's name depends on the account: give --account", u.At)
-		case u.Pulled:
-			r.notice(fmt.Sprintf("%s: %s is pulled at every start, so it needs its registry: set imagePullPolicy: IfNotPresent", u.At, name))
+		case u.Pulled && !r.settings.OnDemand:
+			r.notice(fmt.Sprintf("%s: %s is pulled at every start, so it needs its registry: set imagePullPolicy: IfNotPresent, or images.onDemand", u.At, name))
 		}
 
 		file := imageref.Archive(name)
@@ -96,6 +99,12 @@ func (r *requirements) imageItems() (all []*item, err error) {
 			file = fmt.Sprintf("%.4x_%s", sha256.Sum256([]byte(name)), file)
 		}
 		taken[file] = true
+		if r.settings.OnDemand && (u.Pulled || slices.Contains(u.roles, anyRole)) { // AlwaysPullImages applies to all but static pods
+			all = append(all, &item{Item: Item{Path: servedPath(r.arch, file), From: name}, arch: r.arch, guessed: u.Certainty == imageref.Field})
+		}
+		if r.settings.OnDemand && !u.boots {
+			continue
+		}
 		if slices.Contains(u.roles, anyRole) || len(u.roles) == len(r.pods) {
 			u.roles = []string{anyRole}
 		}

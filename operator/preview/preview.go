@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rekindle/agent/human"
+	"rekindle/agent/registry/catalog"
 	"rekindle/operator/directory"
 )
 
@@ -17,14 +18,14 @@ const maxLines = 40
 
 // Changes is the difference between a publication and the next one, as lines for people.
 type Changes struct {
-	Settings, Files, Addons, Nodes []string
+	Settings, Files, Images, Addons, Nodes []string
 	// Charts are the changed add-ons that masters of earlier releases would get wrong: they have delete hooks, or a chart's namespace.
 	Charts []string
 }
 
 // Compare returns the changes from was to next. Both need their digests.
 func Compare(was, next directory.Content) Changes {
-	c := Changes{Settings: settings(was, next), Files: files(was, next), Nodes: nodes(was, next)}
+	c := Changes{Settings: settings(was, next), Files: files(was, next), Images: images(was, next), Nodes: nodes(was, next)}
 	c.Addons, c.Charts = addonChanges(was, next)
 	return c
 }
@@ -34,7 +35,7 @@ func (c Changes) Print(w io.Writer, whole bool) {
 	for _, part := range []struct {
 		title string
 		lines []string
-	}{{"settings", c.Settings}, {"files", c.Files}, {"add-ons", c.Addons}, {"nodes", c.Nodes}} {
+	}{{"settings", c.Settings}, {"files", c.Files}, {"images", c.Images}, {"add-ons", c.Addons}, {"nodes", c.Nodes}} {
 		lines := part.lines
 		if more := len(lines) - maxLines; more > 1 && !whole {
 			lines = append(lines[:maxLines:maxLines], fmt.Sprintf("and %d more, which --dry-run shows", more))
@@ -49,10 +50,10 @@ func (c Changes) Print(w io.Writer, whole bool) {
 }
 
 // differing returns the sorted keys whose values differ, or that only one map has.
-func differing(a, b map[string]string) (keys []string) {
+func differing[V comparable](a, b map[string]V) (keys []string) {
 	all := maps.Clone(a)
 	if all == nil {
-		all = map[string]string{}
+		all = map[string]V{}
 	}
 	maps.Copy(all, b)
 
@@ -67,7 +68,7 @@ func differing(a, b map[string]string) (keys []string) {
 }
 
 // mark returns "+" for a key that only next has, "-" for one that only was has, and otherwise "~".
-func mark(was, next map[string]string, key string) string {
+func mark[V any](was, next map[string]V, key string) string {
 	if _, had := was[key]; !had {
 		return "+"
 	}
@@ -83,12 +84,25 @@ func deletionsFirst(lines []string) []string {
 	return lines
 }
 
-// files lists the changed roles, programs and images.
+// files lists the changed roles, programs and archives of images.
 func files(was, next directory.Content) (lines []string) {
 	for _, path := range differing(was.Digests, next.Digests) {
-		if path != directory.ClusterFile && !strings.HasPrefix(path, "addons/") {
+		if path != directory.ClusterFile && !strings.HasPrefix(path, "addons/") && !strings.HasPrefix(path, catalog.Dir+"/") {
 			lines = append(lines, mark(was.Digests, next.Digests, path)+" "+path)
 		}
+	}
+	return deletionsFirst(lines)
+}
+
+// images lists the changed names in the store's registry.
+func images(was, next directory.Content) (lines []string) {
+	old, now := was.Tags(), next.Tags()
+	for _, name := range differing(old, now) {
+		line := mark(old, now, name) + " " + name
+		if line[0] == '~' {
+			line += fmt.Sprintf(" moves from %.19s to %.19s, in each node's turn", old[name], now[name])
+		}
+		lines = append(lines, line)
 	}
 	return deletionsFirst(lines)
 }

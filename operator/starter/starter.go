@@ -27,6 +27,10 @@ cluster: %s
   version: %s
 join:
   iamRoles: [%s] # the instances of these IAM roles may join
+images:
+  onDemand: true # nodes pull from the store what pods need
+audit:
+  upload: true # the audit log outlives the masters
 
 # Settings for the nodes of one role, and for those whose user-data says "pool: gpu":
 # roles:

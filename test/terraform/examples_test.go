@@ -70,6 +70,7 @@ func TestExamples(t *testing.T) {
 					{"the store comes before the AMI", w.publish},
 					{"a second plan is empty", w.launch},
 					{"the policies are those of rekindle iam", w.comparePolicies},
+					{"only masters upload audit logs, and only on request", func() { w.compareUserData(example == "production") }},
 					{"agents boot and complete their hooks", w.boot},
 					{"the doctor finds nothing wrong", w.examine},
 					{"the masters are terminated and the data comes back", w.loseMasters},
@@ -141,6 +142,19 @@ func (w *walk) comparePolicies() {
 	}
 	if closed := len(w.resources(w.T, "aws_nat_gateway")) == 0; closed && len(w.resources(w.T, "aws_vpc_endpoint.")) != len(made.Services) {
 		w.Errorf("the closed network lacks an endpoint for one of %q", made.Services)
+	}
+}
+
+// compareUserData checks the settings that agents of earlier releases refuse.
+func (w *walk) compareUserData(auditLogs bool) {
+	for pool, userData := range w.outputs(w.T).UserData {
+		got, want := strings.Contains(userData, `"audit":`), auditLogs && pool == "master"
+		if got != want {
+			w.Errorf("audit in the user-data of %s: got %t, want %t", pool, got, want)
+		}
+		if strings.Contains(userData, `"fips":`) {
+			w.Errorf("the user-data of %s has fips by default", pool)
+		}
 	}
 }
 

@@ -1,5 +1,9 @@
 # Three masters in a VPC without any way to the internet. The region and the credentials come from the environment.
 
+provider "aws" {
+  use_fips_endpoint = var.fips
+}
+
 module "vpc" {
   source = "../../modules/vpc"
 
@@ -15,6 +19,7 @@ module "cluster" {
   name          = var.name
   ami_id        = var.ami_id
   force_destroy = var.force_destroy
+  fips          = var.fips
   vpc_id        = module.vpc.vpc_id
   subnet_ids    = module.vpc.private_subnet_ids
 

@@ -14,3 +14,9 @@ variable "force_destroy" {
   type        = bool
   default     = false
 }
+
+variable "fips" {
+  description = "The nodes and Terraform use AWS's FIPS endpoints, which only regions in the US and Canada have"
+  type        = bool
+  default     = false
+}

@@ -1,5 +1,9 @@
 # Three masters in three zones, and a pool of each kind. The region and the credentials come from the environment.
 
+provider "aws" {
+  use_fips_endpoint = var.fips
+}
+
 module "vpc" {
   source = "../../modules/vpc"
 
@@ -21,12 +25,14 @@ module "cluster" {
   ami_id        = var.ami_id
   arm64_ami_id  = var.arm64_ami_id
   force_destroy = var.force_destroy
+  fips          = var.fips
   vpc_id        = module.vpc.vpc_id
   subnet_ids    = module.vpc.private_subnet_ids
 
   masters                        = { count = 3, instance_type = "m5.xlarge" }
   pod_prefixes                   = 7
   encrypt_secrets                = true
+  audit_logs                     = true
   multi_region_keys              = true
   replica                        = var.replica
   replace_unhealthy_nodes        = true

@@ -26,3 +26,9 @@ variable "replica" {
   type        = object({ bucket_name = string, region = string })
   default     = null
 }
+
+variable "fips" {
+  description = "The nodes and Terraform use AWS's FIPS endpoints, which only regions in the US and Canada have"
+  type        = bool
+  default     = false
+}

@@ -1,5 +1,9 @@
 # The second region of the example production. Keep its state apart, and outside the first region: you apply it while that one is down.
 
+provider "aws" {
+  use_fips_endpoint = var.fips
+}
+
 module "vpc" {
   source = "../../modules/vpc"
 
@@ -15,6 +19,7 @@ module "cluster" {
   cluster_name  = var.name
   ami_id        = var.ami_id
   force_destroy = var.force_destroy
+  fips          = var.fips
   vpc_id        = module.vpc.vpc_id
   subnet_ids    = module.vpc.private_subnet_ids
 

@@ -33,4 +33,9 @@ variable "endpoints" {
   description = "AWS services that get an endpoint. S3 always gets one"
   type        = list(string)
   default     = []
+
+  validation {
+    condition     = !contains(var.endpoints, "route53-fips")
+    error_message = "This module has no FIPS endpoint for Route 53. Nodes do not need it: turn create_private_zone off."
+  }
 }

@@ -1,0 +1,15 @@
+# The AWS services that nodes call, by the names of their VPC endpoints.
+
+locals {
+  services = compact(concat(
+    ["autoscaling", "ec2", "ecr.api", "ecr.dkr", "s3", "sts"],
+    [var.encrypt_secrets ? "kms" : "", var.create_private_zone ? "route53" : ""],
+    var.session_manager ? ["ssm", "ssmmessages"] : [],
+  ))
+
+  has_fips_endpoints = can(regex("^(us|ca)-", local.region))
+
+  # With fips, the agent calls these services under other host names. In GovCloud, the ordinary names of the rest are FIPS endpoints.
+  renamed_by_fips = concat(["kms", "s3"], local.partition == "aws-us-gov" ? [] : ["autoscaling", "ec2", "route53", "ssm", "sts"])
+  fips_services   = [for name in setintersection(local.services, local.renamed_by_fips) : "${name}-fips" if var.fips]
+}
