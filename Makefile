@@ -33,6 +33,8 @@ PROGRAMS = $$(cd $(CURDIR)/test && $(GO) run ./kubernetes/build)
 # Where deps-release installs the programs of test-terraform and test-charts.
 TERRAFORM ?= /opt/terraform
 HELM      ?= /opt/helm
+# bench-images compares with Debian's docker-registry. It is only unpacked, because the package would start a server.
+PEER      := /opt/docker-registry
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
 SIZE_LIMIT := 80000000
 
@@ -44,13 +46,13 @@ IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
                test-packages ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-rollback test-way-back test-encryption test-sick test-failover test-authority \
-               test-closing test-storms storm test-planned test-charts test-move test-terraform test-publications test-publications-real
+               test-closing test-storms storm test-planned test-air-gap test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
-.PHONY: help demo cluster cluster-down deps deps-machines deps-release build packages image clean golden test test-all test-gate test-release test-vm \
+.PHONY: help demo cluster cluster-down deps deps-machines deps-release build build-fips packages image clean golden test test-all test-gate test-release test-vm \
         $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
-        bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history bench-deltas
+        bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history bench-deltas bench-images
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -78,6 +80,7 @@ deps-machines: ## install the extra Debian packages for packaging, images and ma
 
 deps-release: deps deps-machines ## install the programs that only test-release needs, from conda-forge (root, micromamba)
 	@command -v micromamba >/dev/null || { echo "install micromamba, and put it in PATH"; exit 1; }
+	[ -x $(PEER)/usr/bin/docker-registry ] || { mkdir -p $(PEER) && cd $(PEER) && apt-get download -qq docker-registry && dpkg -x *.deb .; }
 	[ -x $(TERRAFORM)/bin/moto_server ] || micromamba create -y -q -p $(TERRAFORM) -c conda-forge opentofu terraform terraform-provider-aws moto
 	[ -x $(HELM)/bin/helm ] || micromamba create -y -q -p $(HELM) -c conda-forge kubernetes-helm
 
@@ -92,6 +95,9 @@ build: ## build bin/rekindle, static and stripped, and print its size
 	@[ -e bin/rekindle ] || echo "building bin/rekindle; the first time takes minutes"
 	@$(LESS_GC) $(GO) build -ldflags '$(LDFLAGS)' -o bin/rekindle ./cmd/rekindle
 	@stat -c '%s' bin/rekindle | awk '{printf "bin/rekindle %.1f MB\n", $$1/1e6}'
+
+build-fips: ## build bin/fips/rekindle with Go's validated cryptographic module
+	GOFIPS140=v1.0.0 $(LESS_GC) $(GO) build -ldflags '$(LDFLAGS)' -o bin/fips/rekindle ./cmd/rekindle
 
 packages: build ## package bin/rekindle as a deb and an rpm in out/packages
 	systemd/package/build.sh bin/rekindle "$(VERSION)" $$($(GO) env GOARCH) out/packages
@@ -291,6 +297,15 @@ test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, surviv
 test-history: build ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
 	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./kubernetes -args -history -mib $(or $(MIB),0)
 
+test-air-gap: build ## publish bundles to a cluster without a registry, read its audit log, and turn on FIPS mode (root, helm)
+	cd test && PATH="$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestAirGap ./kubernetes -args -air-gap
+
+test-fips: build-fips ## run the demo with the FIPS build, in the mode in which Go refuses every other algorithm
+	cd test && REKINDLE_AGENT_GODEBUG=fips140=only $(GO) run ./lab --binary ../bin/fips/rekindle --dir ../out/demo-fips
+
+test-oci: ## run the pull tests of the OCI distribution specification against the agent's registry
+	REKINDLE_OCI_SUITE=$$($(TOOL) -n conformance) $(GO) test -count=1 -v -timeout 5m -run TestConformance ./agent/registry
+
 test-rollback: build ## roll one master back, and then three, to a backup without their minion (root; ETCD=3.7.3)
 	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestRollback ./kubernetes -args -history -etcd $(or $(ETCD),3.7.3)
 
@@ -335,6 +350,9 @@ bench-boot: build ## measure time, requests and memory for the first boot of a b
 
 bench-node: build ## time real Kubernetes from launch to Ready, to the first pod, and to API recovery (root)
 	cd test && $(GO) run ./kubernetes --bench 3 $(BENCHFLAGS)
+
+bench-images: build ## time a launch with 200 images in the store, and compare a pull of 1 GiB with docker-registry (root)
+	cd test && $(GO) run ./kubernetes --bench 3 --images $(BENCHFLAGS)
 
 bench-assets: ## fetch 1 GiB, and compare with awscli
 	cd test && $(GO) run ./bench/assets $(BENCHFLAGS)

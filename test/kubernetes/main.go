@@ -26,6 +26,8 @@ var (
 	control = flag.Bool("cloud-controller", false, "with the AWS cloud controller manager, which makes load balancers of Services")
 	prefix  = flag.Int("prefixes", 0, "of 16 addresses of the VPC for the pods of each node; without any they have those of an overlay network")
 	runs    = flag.Int("bench", 0, "measure so many clusters instead, and print medians")
+	pulls   = flag.Bool("images", false, "with --bench: measure the store's registry")
+	pullMiB = flag.Int64("image-mib", 1024, "with --images: the size of the image that is pulled")
 )
 
 // bootLimit is how long a cluster may take from the launch until all its nodes are Ready.
@@ -59,6 +61,9 @@ func run(ctx context.Context) (code int, err error) {
 func live(ctx context.Context, o cluster.Options) (err error) {
 	if err := region.Enter(); err != nil {
 		return err
+	}
+	if *runs > 0 && *pulls {
+		return benchImages(ctx, o, *runs)
 	}
 	if *runs > 0 {
 		return bench(ctx, o, *runs)

@@ -57,6 +57,7 @@ func TestStorm(t *testing.T) {
 	w.Disks, w.UseReleased = disks, useReleased.Store
 	w.Room = 3*runtime.NumCPU() + 1 // six masters on two cores starve the minions' pods
 	w.AddNext = func() (string, error) { return o.Next.Kubernetes, o.AddNext() }
+	w.AddImage = func(ctx context.Context, name string) error { return o.AddImage(ctx, name, 1<<20) }
 	storming.Run(t, w)
 }
 
@@ -91,6 +92,10 @@ func stormWorld(c *cluster.Cluster) *storm.World {
 		},
 		KillAgent: func(ctx context.Context, id string) error {
 			_, err := run(ctx, id, "systemctl", "kill", "--signal=KILL", "rekindle.service")
+			return err
+		},
+		Pull: func(ctx context.Context, id, image string) error {
+			_, err := run(ctx, id, cluster.Pull(image)...)
 			return err
 		},
 		Kubectl: c.KubectlInput,

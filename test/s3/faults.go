@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/gofiber/fiber/v3"
+	"golang.org/x/sys/unix"
 )
 
 // Fault describes a failure and the requests it applies to. Empty fields match everything:
@@ -39,6 +42,7 @@ type Effect struct {
 	lost      bool // no answer at all
 	performed bool // the server still performs the request
 	delay     time.Duration
+	rate      int   // bytes a second, for the rest of the connection
 	body      int64 // close the connection after this many body bytes: of the response if performed, else of the request
 }
 
@@ -68,6 +72,30 @@ func Latency(d time.Duration) Effect {
 	return Effect{name: fmt.Sprintf("latency %v", d), delay: d, performed: true}
 }
 
+// Paced is Latency on a connection that delivers at most so many bytes a second, as one to S3 does.
+func Paced(d time.Duration, rate int) Effect {
+	e := Latency(d)
+	e.rate = rate
+	return e
+}
+
+// pace has the kernel limit a connection.
+func pace(conn net.Conn, rate int) error {
+	if secure, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		conn = secure.NetConn()
+	}
+	socket, ok := conn.(syscall.Conn)
+	if !ok {
+		return fmt.Errorf("a %T cannot be paced", conn)
+	}
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	errControl := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, rate) })
+	return errors.Join(errControl, err)
+}
+
 // CutAfter reads part of the request body and closes the connection without performing the request.
 func CutAfter(bytes int64) Effect {
 	return Effect{name: fmt.Sprintf("cut after %d bytes", bytes), lost: true, body: bytes}
@@ -80,6 +108,11 @@ func Truncate(bytes int64) Effect {
 
 // act serves a request with the effect applied. The zero Effect serves it normally.
 func (e Effect) act(c fiber.Ctx, serve func(fiber.Ctx) error) error {
+	if e.rate > 0 {
+		if err := pace(c.RequestCtx().Conn(), e.rate); err != nil {
+			return err
+		}
+	}
 	if e.delay > 0 {
 		timer := time.NewTimer(e.delay)
 		defer timer.Stop()

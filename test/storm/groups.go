@@ -93,6 +93,9 @@ func (s *storm) template(group string) cloud.InstanceSpec {
 		userData += fmt.Sprintf("mirrors: [%s/objects/keys/%016X]\n", s.store(), s.launch.key.public.ID())
 	case !s.earlier:
 		userData += hurriedFurther(group)
+		if s.Real {
+			userData += "audit: {upload: true}\nimages: {onDemand: true}\n"
+		}
 	}
 	if group == pool {
 		userData += "pool: spare\n"

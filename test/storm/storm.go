@@ -71,6 +71,9 @@ func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Du
 	if !s.earlier {
 		s.find(r.Routine.check(r.Seen.Length(), r.Passages))
 	}
+	if s.Real && !s.earlier {
+		s.find(s.checkAuditLog(ctx))
+	}
 	return nil
 }
 
@@ -133,6 +136,9 @@ func (s *storm) endure(ctx context.Context, front Front) bool {
 	}
 	s.report.Passages = append(s.report.Passages, passage)
 	s.report.Restores = append(s.report.Restores, passage.restores(s.generation(ctx)-generation)...)
+	if err == nil && s.AddImage != nil && !s.earlier {
+		s.find(s.pullNewImage(ctx))
+	}
 	return err == nil
 }
 

@@ -38,6 +38,8 @@ type World struct {
 	Net        *vpc.VPC
 	Kubectl    func(ctx context.Context, input string, args ...string) (string, error)
 	NodesReady func(ctx context.Context, count int) error
+	AddImage   func(ctx context.Context, name string) error // to Assets
+	Pull       func(ctx context.Context, id, image string) error
 	ShiftClock func(id string, by time.Duration) error
 }
 

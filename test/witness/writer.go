@@ -42,9 +42,9 @@ func (g *Group) swap(ctx context.Context, api kubernetes.Interface) error {
 	object.Data = map[string]string{"number": strconv.Itoa(write.Wrote.Number), "nonce": write.Wrote.Nonce}
 	write.From = time.Now()
 	if object.ResourceVersion == "" {
-		_, err = maps.Create(ctx, object, metav1.CreateOptions{})
+		_, err = maps.Create(ctx, object, metav1.CreateOptions{FieldManager: write.Wrote.Mark()})
 	} else {
-		_, err = maps.Update(ctx, object, metav1.UpdateOptions{})
+		_, err = maps.Update(ctx, object, metav1.UpdateOptions{FieldManager: write.Wrote.Mark()})
 	}
 	write.To, write.Acknowledged = time.Now(), err == nil
 
@@ -59,6 +59,9 @@ func (g *Group) swap(ctx context.Context, api kubernetes.Interface) error {
 	}
 	return fmt.Errorf("write: %w", err)
 }
+
+// Mark is in the URL of the value's write, and so in its audit record.
+func (v Value) Mark() string { return fmt.Sprintf("write-%d-%s", v.Number, v.Nonce) }
 
 func valueOf(object *corev1.ConfigMap) Value {
 	number, _ := strconv.Atoi(object.Data["number"]) // 0 before the first write

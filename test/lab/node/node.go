@@ -29,8 +29,11 @@ const (
 const stopLimit = 20 * time.Second
 
 // RuntimeEnv returns the Go runtime's settings for a node's processes. Tests run dozens of mostly idle nodes on a few CPUs, where waking
-// threads and collecting small heaps takes much of the time. Benchmarks and the demo keep the defaults.
+// threads and collecting small heaps takes much of the time. Benchmarks and the demo keep the defaults, except in `make test-fips`.
 func RuntimeEnv() []string {
+	if settings := os.Getenv("REKINDLE_AGENT_GODEBUG"); settings != "" {
+		return []string{"GODEBUG=" + settings} // units do not inherit it
+	}
 	if !testing.Testing() {
 		return nil
 	}
