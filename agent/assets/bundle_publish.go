@@ -124,6 +124,10 @@ func (b *Bundle) checkFit(ctx context.Context, options PublishOptions) (targetSt
 		return before, err
 	}
 
+	if err := b.checkWayBack(ctx, options, before); err != nil {
+		return before, err
+	}
+
 	_, expected := b.split()
 	err = CheckStored(ctx, options, expected)
 	switch {
@@ -167,4 +171,30 @@ func (b *Bundle) checkOrder(newest Publication, highest int) error {
 		return errors.New("there is nothing to undo: this bundle is not the store's newest publication")
 	}
 	return nil
+}
+
+// checkWayBack lets an undo return only to what its bundle has replaced. Its --since may have been undone itself, or never have arrived.
+func (b *Bundle) checkWayBack(ctx context.Context, options PublishOptions, before targetState) (err error) {
+	if b.header.Undo == nil || before.parsed == nil || before.publication.ID == b.Publication.ID {
+		return nil
+	}
+	back, err := ParseManifest(b.header.Undo.Manifest)
+	if err != nil {
+		return damagedf("%v", err)
+	}
+	if !b.isUndo() {
+		if !before.has(back.Objects) {
+			options.warn(fmt.Sprintf("--undo will not work: the bundle was made since publication %s, and the store is at %s", b.header.Since, before.publication))
+		}
+		return nil
+	}
+
+	var replaced targetState
+	if previous := before.parsed.label.previous; previous != "" {
+		replaced.parsed, _, err = readPublication(ctx, options.Target, previous)
+	}
+	if err != nil || replaced.has(back.Objects) {
+		return err
+	}
+	return fmt.Errorf("its way back leads to publication %s, which is not what it has replaced: make a new bundle of the earlier directory", b.header.Since)
 }

@@ -82,6 +82,17 @@ func TestBundlesFollowEachOther(t *testing.T) {
 	}
 }
 
+func TestUndoNeverReturnsToWhatWasUndone(t *testing.T) {
+	target, good := newTarget(t), bundled(t, version("good"), nil)
+	bad := bundled(t, version("bad"), good)
+	next := bundled(t, version("next"), bad)
+	for i, data := range [][]byte{good, bad, bad, next, next} {
+		if _, err := carryIn(t, data, target, i == 2 || i == 4); (err != nil) != (i == 4) {
+			t.Errorf("step %d: got %v, want only the last one refused", i, err)
+		}
+	}
+}
+
 // countingTarget fails every write after some.
 type countingTarget struct {
 	Target

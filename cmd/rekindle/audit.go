@@ -106,7 +106,12 @@ func (f *auditFlags) run(ctx context.Context, from *access.Access, span trail.Sp
 		return err
 	}
 
-	gaps, records := t.Gaps(now), ""
+	silent, err := t.Silent(ctx, now)
+	if err != nil {
+		fmt.Fprintln(stderr, "warning: cannot check whether every master uploads:", err)
+	}
+
+	gaps, records := append(t.Gaps(now), silent...), ""
 	if !f.gapsOnly {
 		count := 0
 		unread, err := t.Search(ctx, f.filter.Matches, func(r trail.Record) error {
@@ -115,6 +120,9 @@ func (f *auditFlags) run(ctx context.Context, from *access.Access, span trail.Sp
 		})
 		if err != nil {
 			return err
+		}
+		if kind := f.filter.Object.Type; count == 0 && kind != "" && objects.BuiltIn(kind) == "" {
+			fmt.Fprintf(stderr, "warning: %q is no built-in type: check its spelling, and give a custom resource's plural\n", kind)
 		}
 		gaps, records = append(gaps, unread...), human.Count(count, "record", "records")+" and "
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/human"
 	"rekindle/operator/directory"
 	"rekindle/operator/layout"
 	"rekindle/operator/mirror"
@@ -126,10 +127,12 @@ func editImages(o mirror.Options, out io.Writer, change func(mirror.Editor) erro
 		before := maps.Clone(e.Names)
 		err := change(e)
 		for name, now := range e.Names {
+			image, _ := e.Describe(now.Digest) // a new one is complete
+			what := fmt.Sprintf("%s (%s)", now.Digest, human.OneLine(strings.Join(image.Arches, ", ")))
 			if old, had := before[name]; !had {
-				lines = append(lines, fmt.Sprintf("added %s, %s", name, now.Digest))
+				lines = append(lines, fmt.Sprintf("added %s, %s", name, what))
 			} else if old.Digest != now.Digest {
-				lines = append(lines, fmt.Sprintf("moved %s from %.19s to %s", name, old.Digest, now.Digest))
+				lines = append(lines, fmt.Sprintf("moved %s from %.19s to %s", name, old.Digest, what))
 			}
 			delete(before, name)
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -54,8 +53,10 @@ func (l *Layout) Import(ctx context.Context, source, name string) (err error) {
 		if err := l.copyImage(ctx, from, root); err != nil {
 			return fmt.Errorf("%s: %w; save it again", name, err)
 		}
+		if err := l.Add(name, root); err != nil {
+			return err
+		}
 	}
-	maps.Copy(l.Names, named)
 	return nil
 }
 

@@ -31,11 +31,15 @@ import (
 // NameAnnotation has an image's full name in the index of containerd's and Docker's archives.
 const NameAnnotation = "io.containerd.image.name"
 
+// Gathered is the annotation of a name that `rekindle mirror` may move or remove. All others are the operator's.
+const Gathered = "rekindle.gathered"
+
 // Layout is a directory's images. Changes to Names last once Save is called.
 type Layout struct {
 	Names map[string]ocispec.Descriptor // by the result of Name
 	dir   string
-	temp  string // on the same file system, and never published
+	temp  string          // on the same file system, and never published
+	added map[string]bool // since Open
 }
 
 // Name returns the name under which nodes ask for an image.
@@ -49,7 +53,8 @@ func Name(given string) (string, error) {
 
 // Open reads the layout of a cluster's directory. It is empty if there is none.
 func Open(clusterDir string) (*Layout, error) {
-	l := &Layout{Names: map[string]ocispec.Descriptor{}, dir: filepath.Join(clusterDir, filepath.FromSlash(catalog.Dir)),
+	l := &Layout{Names: map[string]ocispec.Descriptor{}, added: map[string]bool{},
+		dir:  filepath.Join(clusterDir, filepath.FromSlash(catalog.Dir)),
 		temp: filepath.Join(clusterDir, assets.MirrorDir)}
 	listed, err := readIndex(l.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -139,13 +144,25 @@ func (l *Layout) PutFile(d digest.Digest, path string) error {
 	return l.Put(d, f)
 }
 
+// Add gives an image a name. One command must not give it to two images, as with an archive for each architecture.
+func (l *Layout) Add(name string, root ocispec.Descriptor) error {
+	if l.added[name] && l.Names[name].Digest != root.Digest {
+		return fmt.Errorf("two different images are named %s: for several architectures, add one image that has them all", name)
+	}
+	root.Annotations = nil
+	l.Names[name], l.added[name] = root, true
+	return nil
+}
+
 // Save writes the names, and then removes the blobs that no image has.
 func (l *Layout) Save() error {
 	index := ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{}}
 	for _, name := range slices.Sorted(maps.Keys(l.Names)) {
-		d := l.Names[name]
-		index.Manifests = append(index.Manifests, ocispec.Descriptor{MediaType: d.MediaType, Digest: d.Digest, Size: d.Size,
-			Annotations: map[string]string{ocispec.AnnotationRefName: name}})
+		d, notes := l.Names[name], map[string]string{ocispec.AnnotationRefName: name}
+		if mark := d.Annotations[Gathered]; mark != "" {
+			notes[Gathered] = mark
+		}
+		index.Manifests = append(index.Manifests, ocispec.Descriptor{MediaType: d.MediaType, Digest: d.Digest, Size: d.Size, Annotations: notes})
 	}
 
 	files := map[string]any{ocispec.ImageIndexFile: index, ocispec.ImageLayoutFile: ocispec.ImageLayout{Version: ocispec.ImageLayoutVersion}}

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"archive/tar"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
@@ -11,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -27,16 +29,13 @@ func (m *Mirror) Gather(ctx context.Context) (err error) {
 		return err
 	}
 	defer unlock()
-	if m.layout, err = layout.Open(m.Dir); err != nil { // again, under the lock
-		return err
+	if now, err := layout.Open(m.Dir); err != nil || !reflect.DeepEqual(now.Names, m.layout.Names) {
+		return cmp.Or(err, errors.New("another command has changed the directory's images meanwhile"))
 	}
 	if m.Update {
 		maps.DeleteFunc(m.lock.Versions, func(name, _ string) bool { return Versions[name] == "" }) // an earlier --use ends
 	}
 	for _, i := range m.items {
-		if i.isServed() && m.lock.has(i.Path) {
-			continue // its entry says that the layout's image is not the operator's, until saveNames replaces both
-		}
 		entry := i.Item
 		if !i.Here {
 			entry.SHA256 = "" // an older file may remain until the end, and must not look modified
@@ -63,9 +62,7 @@ func (m *Mirror) Gather(ctx context.Context) (err error) {
 		if err := m.place(i); err != nil {
 			return fmt.Errorf("%s: %w", i.Path, err)
 		}
-		if !i.isServed() {
-			m.lock.put(i.Item)
-		}
+		m.lock.put(i.Item)
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)
 		}

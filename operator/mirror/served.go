@@ -11,6 +11,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	served "rekindle/agent/registry/catalog"
+	"rekindle/operator/layout"
 )
 
 // servedPath identifies an image of the store's registry in the lock file. No file has this path.
@@ -23,8 +24,7 @@ func (i Item) isServed() bool { return strings.HasPrefix(i.Path, served.Dir+"/")
 // isOperators reports whether `rekindle images add` has provided an item's image. It may be in no registry.
 func (m *Mirror) isOperators(i *item) bool {
 	root, named := m.layout.Names[served.Pulled(i.From)]
-	gathered := slices.ContainsFunc(m.lock.Files, func(known Item) bool { return known.From == i.From && known.Digest == string(root.Digest) })
-	return i.isServed() && named && !gathered
+	return i.isServed() && named && root.Annotations[layout.Gathered] == ""
 }
 
 // lookUpServed takes the digest that the lock file has for the name, also from an archive or another architecture.
@@ -73,27 +73,29 @@ func (m *Mirror) placeServed(i *item) error {
 		}
 	}
 
-	m.layout.Names[served.Pulled(i.From)], i.Here = i.image.root, true
-	return nil
+	i.Here = true
+	return m.layout.Add(served.Pulled(i.From), i.image.root)
 }
 
 // dropName removes the image of an obsolete entry, unless another architecture needs it, or the operator has replaced it.
 func (m *Mirror) dropName(old Item) {
 	name := served.Pulled(old.From)
 	needed := slices.ContainsFunc(m.items, func(i *item) bool { return i.isServed() && served.Pulled(i.From) == name })
-	if old.isServed() && !needed && string(m.layout.Names[name].Digest) == old.Digest {
+	if old.isServed() && !needed && m.layout.Names[name].Annotations[layout.Gathered] != "" {
 		delete(m.layout.Names, name)
 	}
 }
 
-// saveNames saves the layout, if the directory has or needs one.
+// saveNames marks the run's images as gathered, and saves the layout if the directory has or needs one.
 func (m *Mirror) saveNames() error {
 	if len(m.layout.Names) == 0 && len(m.Content.Below(served.Dir)) == 0 {
 		return nil
 	}
 	for _, i := range m.items {
 		if i.isServed() {
-			m.lock.put(i.Item)
+			root := m.layout.Names[served.Pulled(i.From)]
+			root.Annotations = map[string]string{layout.Gathered: "true"}
+			m.layout.Names[served.Pulled(i.From)] = root
 		}
 	}
 	return m.layout.Save()

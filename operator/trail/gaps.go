@@ -2,12 +2,15 @@ package trail
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"rekindle/agent/auditlog"
 	"rekindle/agent/human"
+	"rekindle/agent/running"
 )
 
 // Gap is a time of which records may be missing.
@@ -91,4 +94,20 @@ func (t *Trail) uncovered(now time.Time) (all []Gap) {
 	end := slices.MinFunc([]time.Time{t.To, now}, time.Time.Compare)
 	reach(end, end)
 	return all
+}
+
+// Silent returns a gap for each of today's masters that has no segment. The store knows no earlier ones, so it returns none for a span
+// that is over. It needs s3:GetObject on discovery/running.json.
+func (t *Trail) Silent(ctx context.Context, now time.Time) (all []Gap, err error) {
+	if now.Sub(t.To) > silence {
+		return nil, nil
+	}
+	record, err := running.Read(ctx, t.store)
+	for _, id := range slices.Sorted(maps.Keys(record.Servers)) {
+		uploads := slices.ContainsFunc(t.segments, func(s auditlog.Segment) bool { return s.Instance == id && s.Last.Add(margin).After(t.From) })
+		if record.Servers[id].Kubernetes != "" && !uploads {
+			all = append(all, Gap{t.Span, id, "the store lists it as a master, and it has uploaded nothing: see `rekindle status STORE`"})
+		}
+	}
+	return all, err
 }

@@ -107,8 +107,9 @@ func (w *world) publishInside(ctx context.Context, file string, flags ...string)
 }
 
 func firstBundle(ctx context.Context, w *world) error {
-	archives, _ := filepath.Glob(filepath.Join(w.Assets, "images/linux/*/*.tar")) // with CoreDNS, which now pulls too
-	_, err := options.Offline(ctx, append([]string{"images", "add", w.Assets}, archives...)...)
+	archives, _ := filepath.Glob(filepath.Join(w.Assets, "images/linux/*/*.tar")) // all add-ons now pull
+	ofMinions, _ := filepath.Glob(filepath.Join(w.Assets, "images/linux/*/minion/*.tar"))
+	_, err := options.Offline(ctx, slices.Concat([]string{"images", "add", w.Assets}, archives, ofMinions)...)
 	return errors.Join(err, w.writeShop(ctx, "1"), w.Publish(ctx, "--dry-run"), w.carryIn(ctx, 1))
 }
 

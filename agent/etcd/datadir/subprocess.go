@@ -108,7 +108,7 @@ func environment() []string {
 	var env []string
 	for _, pair := range os.Environ() {
 		if !strings.HasPrefix(pair, "ETCD") && !strings.HasPrefix(pair, "GOTRACEBACK=") {
-			env = append(env, pair)
+			env = append(env, strings.ReplaceAll(pair, "fips140=only", "fips140=on")) // etcd would panic, which looks like torn data
 		}
 	}
 	return append(env, "GOTRACEBACK=none")

@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/human"
+	"rekindle/agent/registry/catalog"
 	"rekindle/agent/rollout"
 	"rekindle/agent/store"
 )
@@ -152,5 +153,8 @@ func changedPaths(a, b assets.Entry) []string {
 			digests[o.Path] = o.SHA256
 		}
 	}
+	maps.DeleteFunc(digests, func(path, _ string) bool { // an image's name stands for its blobs
+		return strings.HasPrefix(path, catalog.Dir+"/") && !strings.HasPrefix(path, catalog.Tags)
+	})
 	return append([]string{}, slices.Sorted(maps.Keys(digests))...)
 }
