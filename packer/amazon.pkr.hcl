@@ -2,7 +2,7 @@
 # passed in: Packer uses the caller's role, and the builder uses its instance profile.
 locals {
   stamp = formatdate("YYYYMMDD-hhmmss", timestamp())
-  name  = "rekindle-${replace(var.version, "+", "-")}-k8s-${var.kubernetes_version}-${var.architecture}-${local.stamp}"
+  name  = "rekindle-${replace(var.version, "+", "-")}-k8s-${replace(var.kubernetes_version, "+", "-")}-${var.architecture}-${local.stamp}"
   tags = {
     "Name"                        = local.name
     "rekindle:version"            = var.version

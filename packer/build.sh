@@ -28,7 +28,7 @@ region=$(aws ec2 describe-availability-zones --query 'AvailabilityZones[0].Regio
 
 # The kubelet's path has the version. During an upgrade the store has two, and the newer one counts.
 manifest=$(aws s3 cp "$store/manifest.json" -) || fail "$store has no publication: run rekindle publish"
-kubernetes=$(echo "$manifest" | grep -o 'kubernetes/v[-0-9a-z.]*/linux/' | cut -d/ -f2 | cut -c2- | tr - '~' | sort -uV | tail -n 1 | tr '~' -)
+kubernetes=$(echo "$manifest" | grep -o 'kubernetes/v[-+0-9A-Za-z.]*/linux/' | cut -d/ -f2 | cut -c2- | tr - '~' | sort -uV | tail -n 1 | tr '~' -)
 [ -n "$kubernetes" ] || fail "$store has no kubelet: run rekindle mirror, and publish again"
 
 settings=$(aws s3 cp "$store/cluster.yaml" -) || echo "build.sh: without cluster.yaml, give -var eni_pods=true if you need it" >&2

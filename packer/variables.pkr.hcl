@@ -11,7 +11,7 @@ variable "kubernetes_version" {
   type        = string
   description = "Kubernetes version in the store's cluster.yaml. Used in names and tags."
   validation {
-    condition     = regex_replace(var.kubernetes_version, "^1[.][0-9]+[.][0-9]+(-[a-z]+[.][0-9]+)?$", "") == ""
+    condition     = regex_replace(var.kubernetes_version, "^1[.][0-9]+[.][0-9]+(-[a-z]+[.][0-9]+)?([+][0-9A-Za-z.-]+)?$", "") == ""
     error_message = "Write the version like 1.37.2."
   }
 }
