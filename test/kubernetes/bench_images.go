@@ -52,10 +52,10 @@ func benchImages(ctx context.Context, o cluster.Options, runs int) (err error) {
 	if err := errors.Join(c.Group("master", lab.MasterProfile, 1), c.Group("minion", lab.NodeProfile, 1), b.awaitMinion(ctx)); err != nil {
 		return err
 	}
-	if err := b.compareLaunches(ctx); err != nil {
+	if err := errors.Join(b.comparePulls(ctx), os.RemoveAll(filepath.Join(c.Assets, "images/registry"))); err != nil {
 		return err
 	}
-	return b.comparePulls(ctx)
+	return b.compareLaunches(ctx)
 }
 
 // awaitMinion waits until a new minion's Node is Ready.

@@ -77,7 +77,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("s3: metadata: %w", err)
 	}
-	opts := posix.PosixOpts{ForceNoTmpFile: true}
+	opts := posix.PosixOpts{ForceNoTmpFile: true, CopyObjectThreshold: 5 << 30} // as in S3
 	if o.Versions {
 		opts.VersioningDir = filepath.Join(o.Dir, "versions")
 		if err := os.MkdirAll(opts.VersioningDir, 0o755); err != nil {
