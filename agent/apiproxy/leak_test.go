@@ -48,10 +48,10 @@ func closed(t *testing.T, r *running) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	carry(t, r, 100)
 	eventually(t, "no connection is open", func() bool { return r.Status().Open == 0 })
-	before := sockets(t)
+	before := openSockets(t)
 	carry(t, r, 900)
 	eventually(t, "connections are closed", func() bool {
-		return r.Status().Open == 0 && sockets(t) <= before+5
+		return r.Status().Open == 0 && openSockets(t) <= before+5
 	})
 }
 
@@ -113,8 +113,8 @@ func resident(t *testing.T) int {
 
 func descriptors(t *testing.T) int { return len(links(t)) }
 
-// sockets counts only sockets, to exclude files that the test binary opens.
-func sockets(t *testing.T) int {
+// openSockets counts only sockets, to exclude files that the test binary opens.
+func openSockets(t *testing.T) int {
 	return len(slices.DeleteFunc(links(t), func(link string) bool { return !strings.HasPrefix(link, "socket:") }))
 }
 

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -125,6 +126,9 @@ func (s *scene) get(path, byteRange string) (code int, body string) {
 	}
 	defer response.Body.Close()
 	data, _ := io.ReadAll(response.Body)
+	if got := response.Header.Get("Docker-Content-Digest"); bytes.HasPrefix(data, []byte(`{"schema`)) && got != digest.FromBytes(data).String() {
+		s.Errorf("%s has the header %q, want the manifest's digest", path, got)
+	}
 	return response.StatusCode, string(data)
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/auditlog"
 	"rekindle/test/witness"
 )
 
@@ -19,7 +20,7 @@ var writeMark = regexp.MustCompile(`write-\d+-\w+`)
 
 // checkAuditLog looks for each acknowledged write in the output of `rekindle audit`.
 func (s *storm) checkAuditLog(ctx context.Context) error {
-	pass(ctx, auditLoss)
+	pass(ctx, auditlog.IdleInterval+time.Minute/2) // until a killed master counts as silent
 	seen := s.report.Seen
 	said, err := s.Command(ctx, "audit", "cm/"+seen.Object, "--verb", "create,update", "--format", "json", "--store", s.store(),
 		"--since", seen.From.Format(time.RFC3339))
@@ -50,6 +51,9 @@ func (s *storm) checkAuditLog(ctx context.Context) error {
 		case n != 1:
 			errs = append(errs, fmt.Errorf("%s of %s has %d audit records, want 1", op.Wrote.Mark(), op.To.Format(time.TimeOnly), n))
 		}
+	}
+	if lost > 0 && gaps == 0 && !slices.ContainsFunc(s.report.Happenings, func(h *Happening) bool { return h.Kind == "released-ami" }) {
+		errs = append(errs, errors.New("`rekindle audit` reports no gap"))
 	}
 	s.log("audit log: %d numbered writes, %d lost with killed masters, %d wrong, %d gaps reported", writes, lost, len(errs), gaps)
 	return errors.Join(errs[:min(len(errs), 5)]...)

@@ -83,9 +83,9 @@ func (s *storm) sampleLevels(ctx context.Context) {
 	}
 }
 
-// countObjects sorts the store's keys. `prune` removes published files and former masters' reports, and a lifecycle rule all below nodes/.
+// countObjects sorts the store's keys. `prune` removes published files and former masters' reports, and lifecycle rules nodes/ and audit/.
 func countObjects(keys []string) (ofBackups, records int) {
-	operators := []string{"objects/", "locks/status/", "nodes/"}
+	operators := []string{"objects/", "locks/status/", "nodes/", "audit/"}
 	for _, key := range keys {
 		switch {
 		case strings.HasPrefix(key, backup.Prefix("main")), strings.HasPrefix(key, backup.HistoryPrefix("main")):
