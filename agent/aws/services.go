@@ -55,6 +55,7 @@ func (c *Clients) S3(region string) *s3.Client {
 	}
 	client := s3.NewFromConfig(c.config("s3"), func(o *s3.Options) {
 		o.Region = region
+		o.HTTPClient = &firstContact{next: o.HTTPClient, logger: c.opts.Logger}
 		o.UsePathStyle = c.opts.PathStyle
 		if c.opts.FIPS && !fips.HasEndpoints(region) {
 			o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateUnset

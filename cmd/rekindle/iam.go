@@ -65,7 +65,6 @@ func (f *iamFlags) policy(c *cobra.Command, files []string) (policy iam.Policy, 
 		return policy, fmt.Errorf("--partition %q: write aws, aws-cn or aws-us-gov", f.partition)
 	}
 	if dir := files[0]; isDirectory(dir) {
-		files[0] = filepath.Join(dir, directory.ClusterFile)
 		if roles := filepath.Join(dir, directory.RolesDir); isDirectory(roles) {
 			f.roles = cmp.Or(f.roles, roles)
 		}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -39,9 +40,18 @@ func readInput(stdin io.Reader, name string) ([]byte, error) {
 	return data, err
 }
 
+// configFile returns the cluster.yaml of a directory, or any other name as it is.
+func configFile(name string) string {
+	if name != "-" && isDirectory(name) {
+		return filepath.Join(name, directory.ClusterFile)
+	}
+	return name
+}
+
 // readLayers reads configurations in any form that user-data can have.
 func readLayers(stdin io.Reader, names []string) (all []config.Layer, problems config.Problems, err error) {
 	for _, name := range names {
+		name = configFile(name)
 		data, err := readInput(stdin, name)
 		if err != nil {
 			return nil, nil, err

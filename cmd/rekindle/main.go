@@ -130,6 +130,11 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 		Version:       versionLine(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
+		PersistentPreRun: func(c *cobra.Command, _ []string) {
+			if !c.Hidden && c.Name() != "run" { // units have their own environment
+				adoptAgentEnv(shared.path(agentEnvPath))
+			}
+		},
 	}
 	command.SetVersionTemplate("{{ .Version }}\n")
 	command.SetOut(stdout)

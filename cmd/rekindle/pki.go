@@ -58,6 +58,7 @@ automatically. See docs/pki.md.`,
 func (f *pkiFlags) settings() (*config.Config, error) {
 	cfg := config.Default()
 	if f.config != "" {
+		f.config = configFile(f.config)
 		data, err := os.ReadFile(f.config)
 		if err != nil {
 			return nil, exit{exitUsage, err}

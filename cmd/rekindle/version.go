@@ -27,7 +27,7 @@ func versionLine() string {
 	return fmt.Sprintf("rekindle %s (%s %s/%s%s)", version, runtime.Version(), runtime.GOOS, runtime.GOARCH, module)
 }
 
-// commit derives the version of a `go install` build from Go's build information, in the Makefile's format for untagged builds.
+// commit derives the version of a `go install` build from Go's build information: its commit.
 func commit(settings []debug.BuildSetting) string {
 	revision, dirty := "unknown", ""
 	for _, s := range settings {

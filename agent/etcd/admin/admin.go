@@ -43,8 +43,12 @@ func (o *Operator) Inspect(ctx context.Context) (StoreState, error) {
 		p.Unknown = nil
 	}
 	var err error
-	if p.Backups, err = backup.ReadCatalog(ctx, o.Store, o.Cluster); err != nil {
+	p.Backups, err = backup.ReadCatalog(ctx, o.Store, o.Cluster)
+	if errors.Is(err, store.ErrDenied) || errors.Is(err, store.ErrNoStore) {
 		return p, fmt.Errorf("%w: allow s3:ListBucket on the store, and check its name", err)
+	}
+	if err != nil {
+		return p, err
 	}
 	p.Newest = backup.Newest(p.Backups.Entries, etcd.AnyGeneration)
 	return p, nil

@@ -105,7 +105,8 @@ set -eu
 instance=$1
 shift
 for pid in $(pgrep -x systemd); do
-  grep -q "machine-$instance" /proc/$pid/cgroup && exec nsenter --target "$pid" --mount --uts --ipc --net --pid "$@"
+  grep -q "machine-$instance" /proc/$pid/cgroup && exec env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root TERM="${TERM:-dumb}" \
+    nsenter --target "$pid" --mount --uts --ipc --net --pid "$@"
 done
 echo "no machine $instance runs: kubectl get nodes shows them" >&2
 exit 1
