@@ -72,8 +72,8 @@ func check(dir string, objects int) error {
 	found := 0
 	for _, path := range entries {
 		name := filepath.Base(path)
-		if len(name) != sha256.Size*2 {
-			continue // a stamp
+		if len(name) != sha256.Size*2 || name == fmt.Sprintf("%x", sha256.Sum256(nil)) {
+			continue // a stamp, or the manifest's empty label, which only the AWS CLI copies
 		}
 		f, err := os.Open(path)
 		if err != nil {
