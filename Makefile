@@ -1,6 +1,5 @@
 # rekindle: `make help` lists the targets. VERSION is stamped into the binary.
-# Without --abbrev, the length of the commit hash depends on the number of objects in the clone.
-VERSION ?= $(shell git describe --tags --always --dirty --abbrev=12 2>/dev/null || echo unknown)
+VERSION ?= $(shell release/version.sh)
 GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
 # The compiler and the linters run faster when they collect garbage less often.
@@ -50,12 +49,19 @@ RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-benc
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
-.PHONY: help demo cluster cluster-down deps deps-machines deps-release build build-fips packages image clean golden test test-all test-gate test-release test-vm \
+.PHONY: help help-all release vuln fuzz demo cluster cluster-down deps deps-machines deps-release build build-fips packages image clean golden test test-all test-gate test-release test-vm \
         $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
         bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history bench-deltas bench-images
 
-help: ## list the targets
-	@awk -F ':.*## ' '/^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+# `make help` shows these.
+COMMON := demo|cluster|cluster-down|build|packages|release|deps|test|lint|golden|test-gate|help-all
+LIST    = awk -F ':.*\#\# ' '/^\#\#@/ {title = "\n" substr($$0, 5) "\n"} /^($(1)):.*\#\# / {printf "%s  %-16s %s\n", title, $$1, $$2; title = ""}' $(MAKEFILE_LIST)
+
+help:
+	@$(call LIST,$(COMMON))
+
+help-all: ## list all targets: the parts of the test tiers, and the benchmarks
+	@$(call LIST,[a-z0-9-]+)
 
 ##@ Try it
 
@@ -102,6 +108,10 @@ build-fips: ## build bin/fips/rekindle with Go's validated cryptographic module
 packages: build ## package bin/rekindle as a deb and an rpm in out/packages
 	systemd/package/build.sh bin/rekindle "$(VERSION)" $$($(GO) env GOARCH) out/packages
 
+release: ## build the archives and packages of all platforms in out/release, with checksums (PLATFORMS='linux/amd64 linux/amd64/fips')
+	rm -rf out/release
+	$(LESS_GC) release/build.sh out/release $(PLATFORMS)
+
 test-packages: packages ## check that builds are reproducible, and that installs from a clone, deb or rpm work anywhere
 	systemd/package/check.sh
 
@@ -134,6 +144,13 @@ lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/pla
 	$(LINT) --build-tags "$(TAGGED)" ./...
 	cd test && $(LINT) --build-tags "$(TAGGED)" ./...
 	cd test/alerts && $(LINT) ./...
+
+vuln: ## look for known vulnerabilities in the code that rekindle calls (needs Go's vulnerability database)
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/rekindle
+
+fuzz: ## run each fuzz test for a while (FOR=30s ONLY=agent/config)
+	@grep -rEo --include='*_test.go' '^func Fuzz\w+' $(or $(ONLY),agent cmd operator roles) | while read -r file name; do \
+	  echo "$$name"; $(GO) test -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(FOR),30s) ./$${file%/*} || exit 1; done
 
 golden: ## rewrite the golden files; review the diff
 	@$(GO) test -count=1 $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update

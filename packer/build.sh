@@ -48,7 +48,7 @@ device=$(echo "$base" | cut -f1) name=$(echo "$base" | cut -f2)
 
 echo "building on $name, whose root device is $device; in cluster.yaml, node.eniPods is $eni_pods" >&2
 packer init packer >&2 # it downloads only what is missing
-packer build -only="rekindle.amazon-ebs.$partition" -var "version=$(git describe --tags --always --dirty --abbrev=12)" \
+packer build -only="rekindle.amazon-ebs.$partition" -var "version=$(release/version.sh)" \
   -var "kubernetes_version=$kubernetes" -var "store={\"$partition\"=\"$store\"}" -var "region={\"$partition\"=\"$region\"}" \
   -var "base_name=$name" -var "base_owners=[\"$owner\"]" -var "root_device_name=$device" -var "architecture=$architecture" \
   -var "instance_type=$type" -var "instance_profile=${group%-masters}-minion" -var "eni_pods=$eni_pods" "$@" packer >&2

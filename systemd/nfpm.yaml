@@ -58,8 +58,6 @@ overrides:
 
 deb:
   compression: xz # Debian 12's lintian does not support zstd
-  fields:
-    Homepage: https://rekindle.invalid
 rpm:
   summary: node agent of self-managed Kubernetes clusters on EC2
   group: System Environment/Daemons

@@ -1,24 +1,24 @@
 #!/bin/sh
-# build.sh BINARY VERSION ARCH OUT: packages a binary as a deb and an rpm. VERSION is the output of `git describe`, and ARCH is a GOARCH
+# build.sh BINARY VERSION ARCH OUT: packages a binary as a deb and an rpm. VERSION is that of release/version.sh, and ARCH is a GOARCH
 # value. Run it from the repository root. The output is reproducible.
 #
+#   PACKAGE     (rekindle) begins the names of the files. The package in them is always rekindle, so either build replaces the other
 #   PACKAGERS   (deb rpm)
 #   COMPRESSION (xz) for the deb; tests use none, because they install it right away
 set -eu
 binary=$1 described=$2 arch=$3 out=$4
 nfpm=${NFPM:-"go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.1"}
 
-# 1.2.3-4-gabcdef0 sorts after 1.2.3. A bare commit hash, from a repository without tags, sorts before every version.
-version=$(echo "${described#v}" | sed -E 's/-([0-9]+)-(g[0-9a-f]+)/+\1.\2/; s/-dirty$/+dirty/; s/-/~/g')
-case $version in [0-9]*.*) ;; *) version=0~$version ;; esac
+version=$(echo "${described#v}" | sed 's/-dirty$/+dirty/; s/-/~/g')
+case $version in [0-9]*.*) ;; *) version=0~$version ;; esac # the first releases were named by their hashes
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 
 cp "$binary" "$stage/rekindle"
-mkdir "$stage/docs"
-cp docs/*.md docs/*.yaml "$stage/docs"
+cp -R docs "$stage/docs"
+release/notices.sh "$binary" >"$stage/docs/THIRD-PARTY-NOTICES"
 host=$(go env GOHOSTARCH)
 [ "$arch" = "$host" ] || binary=${COMPLETER:?a rekindle for $host, to write the completions}
 for shell in bash zsh fish; do "$binary" completion $shell >"$stage/rekindle.$shell"; done
@@ -50,5 +50,6 @@ END
 mkdir -p "$out"
 sed "s/compression: xz/compression: ${COMPRESSION:-xz}/" systemd/nfpm.yaml >"$stage/nfpm.yaml"
 for packager in ${PACKAGERS:-deb rpm}; do
-  VERSION=$version ARCH=$arch STAGE=$stage $nfpm package --config "$stage/nfpm.yaml" --packager $packager --target "$out/"
+  VERSION=$version ARCH=$arch STAGE=$stage $nfpm package --config "$stage/nfpm.yaml" --packager $packager --target "$stage/" >/dev/null
+  for file in "$stage"/*."$packager"; do mv -v "$file" "$out/${PACKAGE:-rekindle}${file#"$stage/rekindle"}"; done
 done

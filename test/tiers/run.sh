@@ -71,7 +71,7 @@ for group in "$@"; do
 done
 [ ${#targets[@]} -gt 0 ] || refuse "usage: run.sh [--resume] TARGET..."
 for target in "${targets[@]}"; do
-  grep -q "^$target:" Makefile || refuse "there is no target $target: make help lists them"
+  grep -q "^$target:" Makefile || refuse "there is no target $target: make help-all lists them"
 done
 
 # The targets get the variables of make's command line, but none of its flags, such as --ignore-errors.
