@@ -2,6 +2,7 @@ package assets
 
 import (
 	"archive/tar"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,7 +42,8 @@ func ReadBase(path string) (Base, error) {
 	if err != nil {
 		return Base{}, err
 	}
-	signature, _ := os.ReadFile(filepath.Join(filepath.Dir(path), signatureKey)) // an unsigned store has none
+	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // a transfer as text changes its ID
+	signature, _ := os.ReadFile(filepath.Join(filepath.Dir(path), signatureKey))                    // an unsigned store has none
 	if b.use(signedManifest{Manifest: data, Signatures: []string{string(signature)}}) != nil {
 		return Base{}, errors.New("neither a bundle nor a store's manifest.json")
 	}

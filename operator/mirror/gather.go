@@ -12,10 +12,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
+	"oras.land/oras-go/v2/content"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/osfile"
@@ -29,7 +29,7 @@ func (m *Mirror) Gather(ctx context.Context) (err error) {
 		return err
 	}
 	defer unlock()
-	if now, err := layout.Open(m.Dir); err != nil || !reflect.DeepEqual(now.Names, m.layout.Names) {
+	if now, err := layout.Open(m.Dir); err != nil || !maps.EqualFunc(now.Names, m.layout.Names, content.Equal) {
 		return cmp.Or(err, errors.New("another command has changed the directory's images meanwhile"))
 	}
 	if m.Update {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"oras.land/oras-go/v2/registry/remote/auth"
+
+	"rekindle/operator/layout"
 )
 
 // An interrupted upgrade of a program leaves the old file behind. The next run must not mistake it for a user-supplied file.
@@ -22,7 +24,7 @@ func TestInterruptedUpgrade(t *testing.T) {
 	}
 	sum := strings.Repeat("a", 64)
 	p := program{name: "containerd", object: path, address: "https://host/new", version: "9.9.9"}
-	m := &Mirror{Options: &o, lock: &Lock{Version: lockVersion}, upstream: &upstream{client: &auth.Client{}},
+	m := &Mirror{layout: new(layout.Layout), Options: &o, lock: &Lock{Version: lockVersion}, upstream: &upstream{client: &auth.Client{}},
 		items: []*item{{Item: Item{Path: path, From: p.address, Digest: "sha256:" + sum, SHA256: sum, Size: 3}, program: p, programs: []program{p}}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
