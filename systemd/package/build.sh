@@ -9,7 +9,7 @@ set -eu
 binary=$1 described=$2 arch=$3 out=$4
 nfpm=${NFPM:-"go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.1"}
 
-version=$(echo "${described#v}" | sed 's/-dirty$/+dirty/; s/-/~/g')
+version=$(echo "${described#v}" | sed -E 's/-([0-9]+)-(g[0-9a-f]+)/+\1.\2/; s/-dirty$/+dirty/; s/-/~/g') # also that of `git describe`
 case $version in [0-9]*.*) ;; *) version=0~$version ;; esac # the first releases were named by their hashes
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH
