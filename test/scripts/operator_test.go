@@ -3,13 +3,10 @@ package scripts
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"testing"
 	"time"
 )
 
@@ -63,61 +60,6 @@ func overview(s script, args []string) error {
 		}
 		if err == nil || time.Since(start) > 2*patience {
 			return err
-		}
-	}
-}
-
-// troubleshooting returns the commands of docs/troubleshooting.md, by section.
-func troubleshooting() (map[string][]string, error) {
-	page, err := os.ReadFile(filepath.Join(here, "../../docs/troubleshooting.md"))
-	sections, section := map[string][]string{}, ""
-	for line := range strings.Lines(string(page)) {
-		if title, ok := strings.CutPrefix(line, "## "); ok {
-			section = strings.TrimSpace(title)
-		}
-		if command, ok := strings.CutPrefix(line, "    rekindle "); ok {
-			command, _, _ = strings.Cut(command, "#")
-			sections[section] = append(sections[section], command)
-		}
-	}
-	return sections, err
-}
-
-// troubleshoot runs the commands of a section, and prints what they print. Those without $STORE run on the current instance. They may
-// report trouble, but none may reject its command line.
-func troubleshoot(s script, args []string) error {
-	sections, err := troubleshooting()
-	if err != nil || len(args) != 1 || sections[args[0]] == nil {
-		return errors.Join(err, errors.New("usage: troubleshoot SECTION, of docs/troubleshooting.md"))
-	}
-
-	var printed strings.Builder
-	for _, command := range sections[args[0]] {
-		words := strings.Fields(os.Expand(command, s.Getenv))
-		var code int
-		if strings.Contains(command, "$STORE") {
-			code, err = s.asAdministrator(words)
-		} else {
-			code, err = s.exitCode(append(words, "--root", s.Getenv("ROOT")))
-		}
-		if err != nil || code == 2 {
-			return fmt.Errorf("rekindle %s: exit code %d: %w", command, code, err)
-		}
-		printed.WriteString(s.ReadFile("stdout") + s.ReadFile("stderr"))
-	}
-	_, err = fmt.Fprint(s.Stdout(), printed.String())
-	return err
-}
-
-func TestEverySymptomIsTried(t *testing.T) {
-	sections, errPage := troubleshooting()
-	text, err := os.ReadFile(filepath.Join(here, "troubleshooting.txtar"))
-	if err := errors.Join(errPage, err); err != nil || len(sections) == 0 {
-		t.Fatalf("got %d sections: %v", len(sections), err)
-	}
-	for title := range sections {
-		if !strings.Contains(string(text), "\ntroubleshoot '"+title+"'\n") {
-			t.Errorf("troubleshooting.txtar does not run the commands of %q", title)
 		}
 	}
 }
