@@ -21,16 +21,12 @@ const (
 var errTooLarge = errors.New("too large")
 
 // retry calls try until it succeeds, fails permanently, or ctx ends.
-func retry[T any](ctx context.Context, try func(context.Context) (T, error)) (T, error) {
-	for n := 0; ; n++ {
-		result, err := try(ctx)
-		if err == nil || isPermanent(err) {
-			return result, err
-		}
-		if cause := sleep.For(ctx, sleep.Backoff(n, firstPause, maxPause)); cause != nil {
-			return result, fmt.Errorf("%w: %w", cause, err)
-		}
-	}
+func retry[T any](ctx context.Context, try func(context.Context) (T, error)) (result T, err error) {
+	err = sleep.Retry{First: firstPause, Last: maxPause, If: isTemporary}.Do(ctx, func(ctx context.Context) (err error) {
+		result, err = try(ctx)
+		return err
+	})
+	return result, err
 }
 
 // isPermanent reports whether retrying the same source would return the same error.

@@ -95,11 +95,10 @@ type checkState struct {
 	prober
 	err       error
 	lastRun   time.Time
-	since     time.Time // when it entered its current state
-	hasPassed bool      // it has passed at least once
-	restarts  int
-	next      time.Time // when its unit may be restarted again
-	down      bool      // its unit was not running when a restart was due
+	since     time.Time   // when it entered its current state
+	hasPassed bool        // it has passed at least once
+	restarts  sleep.Pacer // of its unit
+	down      bool        // its unit was not running when a restart was due
 }
 
 // Run watches until ctx ends. It can be called again after it has returned.
@@ -156,7 +155,7 @@ func (c *checkState) update(err error, now time.Time) {
 	c.lastRun, c.err = now, err
 	c.hasPassed = c.hasPassed || errors.Is(err, errNoNode) // the kubelet works, and may have lost its Node before the agent started
 	if err == nil {
-		c.hasPassed, c.restarts, c.next = true, 0, time.Time{}
+		c.hasPassed, c.restarts = true, sleep.Pacer{}
 	}
 }
 
@@ -171,16 +170,15 @@ func (c *checkState) failing(now time.Time) (elapsed time.Duration, counts bool)
 // the boot.
 func (w *Watcher) repair(ctx context.Context, all []*checkState) {
 	for _, c := range all {
-		if _, counts := c.failing(time.Now()); !counts || !w.restartable(c) || time.Now().Before(c.next) {
+		if _, counts := c.failing(time.Now()); !counts || !w.restartable(c) || !c.restarts.Due(time.Now()) {
 			continue
 		}
 		state, err := w.Units.State(ctx, c.Unit)
 		if c.down = err != nil || state.Active != "active"; !c.down && errors.Is(w.restart(ctx, c), rollout.ErrQueued) {
-			c.next = time.Now().Add(firstPause) // another master is down, perhaps for a long time, so this attempt does not count
+			c.restarts.Next = time.Now().Add(firstPause) // another master is down, perhaps for a long time, so this attempt does not count
 			continue
 		}
-		c.next = time.Now().Add(sleep.Backoff(c.restarts, firstPause, lastPause))
-		c.restarts++
+		c.restarts.Pause(time.Now(), firstPause, lastPause)
 	}
 }
 
@@ -196,7 +194,7 @@ func (w *Watcher) restart(ctx context.Context, c *checkState) error {
 }
 
 func (w *Watcher) restartable(c *checkState) bool {
-	return c.Unit != "" && c.hasPassed && c.restarts < maxRestarts && w.Health.Does(config.HealthRepair)
+	return c.Unit != "" && c.hasPassed && c.restarts.Count < maxRestarts && w.Health.Does(config.HealthRepair)
 }
 
 // report records the check results in the status.
@@ -220,12 +218,12 @@ func clock(t time.Time) string { return t.UTC().Format("15:04 UTC") }
 // nextAction describes what the agent will do about a failing check.
 func (w *Watcher) nextAction(c *checkState) string {
 	switch {
-	case w.restartable(c) && c.restarts == 0:
+	case w.restartable(c) && c.restarts.Count == 0:
 		return "the agent restarts " + c.Unit
 	case w.restartable(c) && c.down:
 		return c.Unit + " is not running, and systemd will restart it"
 	case w.restartable(c):
-		return fmt.Sprintf("the agent restarted %s %d of %d times, and tries again at %s", c.Unit, c.restarts, maxRestarts, clock(c.next))
+		return fmt.Sprintf("the agent restarted %s %d of %d times, and tries again at %s", c.Unit, c.restarts.Count, maxRestarts, clock(c.restarts.Next))
 	case !c.Replace:
 		return "a new machine would not fix it, so this needs an operator"
 	case !w.Health.Does(config.HealthReplace):

@@ -38,8 +38,7 @@ type staleness struct {
 	version   time.Time // when the manifest changed
 	since     time.Time // when the sandbox was first seen to be stale
 	idleSince time.Time // since when no container has run in it; zero while one runs
-	tries     int
-	next      time.Time // the end of the pause after the last try
+	tries     sleep.Pacer
 }
 
 // ReplaceStale makes the kubelet run the manifests on disk if it has not done so in time. One goroutine calls it with each result of
@@ -69,9 +68,7 @@ func (s *StaticPods) ReplaceStale(ctx context.Context, nodeName string, pods []P
 	}
 
 	for _, pod := range due {
-		tracked := s.overdue[pod.manifest.path]
-		tracked.next = time.Now().Add(sleep.Backoff(tracked.tries, firstPause, lastPause))
-		tracked.tries++
+		s.overdue[pod.manifest.path].tries.Pause(time.Now(), firstPause, lastPause)
 	}
 }
 
@@ -112,7 +109,7 @@ func (t *staleness) isDue(pod Pod, now time.Time) bool {
 	graceIsOver := now.Sub(t.since) >= pod.manifest.gracePeriod()+graceMargin
 	idle := !t.idleSince.IsZero() && now.Sub(t.idleSince) >= idleLimit
 	orphaned := pod.taken && now.Sub(t.since) >= orphanLimit
-	return (idle || orphaned || graceIsOver) && !now.Before(t.next)
+	return (idle || orphaned || graceIsOver) && t.tries.Due(now)
 }
 
 // The pod that the API server needs, and the API server's.
@@ -130,7 +127,7 @@ const (
 func (s *StaticPods) replace(ctx context.Context, nodeName string, due, all []Pod) error {
 	api := slices.IndexFunc(all, func(p Pod) bool { return p.Name == apiPod })
 	awaitsAPI := func(p Pod) bool { return p.Name == etcdPod && !p.taken && !p.staleRuns && api >= 0 }
-	needsRestart := func(p Pod) bool { return !p.taken && (!awaitsAPI(p) || s.overdue[p.manifest.path].tries > 0) }
+	needsRestart := func(p Pod) bool { return !p.taken && (!awaitsAPI(p) || s.overdue[p.manifest.path].tries.Count > 0) }
 	if slices.ContainsFunc(due, needsRestart) {
 		if err := s.Units.Do(ctx, "restart", kubeletUnit); err != nil {
 			return fmt.Errorf("unit %s: restart: %w", kubeletUnit, err)

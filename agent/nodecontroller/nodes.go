@@ -49,16 +49,14 @@ type Controller struct {
 
 	cloud   cloud
 	queries map[string]*instanceQuery
-	failed  int       // consecutive EC2 failures
-	next    time.Time // when EC2 may be queried again
+	backoff sleep.Pacer // after failures of EC2
 	logged  map[string]string
 }
 
 // instanceQuery holds an instance's polling schedule and EC2's last response.
 type instanceQuery struct {
 	symptoms string // the Node's state when the schedule started
-	next     time.Time
-	pause    time.Duration
+	poll     sleep.Pacer
 	instance Instance
 	// shared is the Node's name while it is Ready and not the instance's ID. heir has that name, after the instance has ended.
 	shared string
@@ -68,7 +66,7 @@ type instanceQuery struct {
 // Run manages the Nodes until ctx ends.
 func (c *Controller) Run(ctx context.Context) {
 	c.queries, c.logged = map[string]*instanceQuery{}, map[string]string{}
-	c.failed, c.next = 0, time.Time{}
+	c.backoff = sleep.Pacer{}
 	nodes, verified := latest.New[map[string]*corev1.Node](), latest.New[map[string]*corev1.Node]()
 	_, changed, _ := nodes.Get()
 	var wg sync.WaitGroup
@@ -163,44 +161,43 @@ func (c *Controller) refreshInstances(ctx context.Context, nodes map[string]*cor
 		q := c.queries[id]
 		if q == nil || q.symptoms != symptoms {
 			was := cmp.Or(q, new(instanceQuery))
-			q = &instanceQuery{symptoms: symptoms, next: now, instance: was.instance, heir: was.heir}
+			q = &instanceQuery{symptoms: symptoms, poll: sleep.Pacer{Next: now}, instance: was.instance, heir: was.heir}
 			c.queries[id] = q
 		}
 		if q.shared = ""; node.Name != id && ready(node) {
 			q.shared = node.Name
 		}
-		if !now.Before(q.next) {
+		if q.poll.Due(now) {
 			due++
 		}
 	}
 	maps.DeleteFunc(c.queries, func(id string, _ *instanceQuery) bool { return !exists[id] })
-	if due == 0 || now.Before(c.next) {
+	if due == 0 || !c.backoff.Due(now) {
 		return
 	}
-	ids := slices.SortedFunc(maps.Keys(c.queries), func(a, b string) int { return c.queries[a].next.Compare(c.queries[b].next) })
+	ids := slices.SortedFunc(maps.Keys(c.queries), func(a, b string) int { return c.queries[a].poll.Next.Compare(c.queries[b].poll.Next) })
 	ids = ids[:min(len(ids), (due+batchSize-1)/batchSize*batchSize)]
 	instances, err := c.EC2.query(ctx, ids)
 	if err != nil {
-		c.failed++
-		c.next = now.Add(sleep.Backoff(c.failed-1, time.Second, maxPollInterval)) // the whole account shares the rate limit
-		c.Logger.Log(ctx, map[bool]slog.Level{true: slog.LevelWarn, false: slog.LevelDebug}[c.failed == 3], "nodes: EC2", "error", err)
+		c.backoff.Pause(now, time.Second, maxPollInterval) // the whole account shares the rate limit
+		c.Logger.Log(ctx, map[bool]slog.Level{true: slog.LevelWarn, false: slog.LevelDebug}[c.backoff.Count == 3], "nodes: EC2", "error", err)
 		return
 	}
-	c.failed = 0
+	c.backoff = sleep.Pacer{}
 	for _, id := range ids {
 		q := c.queries[id]
 		q.instance = instances[id]
 		c.findHeir(ctx, q)
-		if !now.Before(q.next) {
-			q.pause = max(minPollInterval, min(2*q.pause, maxPollInterval))
-		}
 		switch {
 		case q.instance.State == "shutting-down":
-			q.pause = minPollInterval // StatefulSet pods are waiting for it to terminate
+			q.poll = sleep.Pacer{} // StatefulSet pods are waiting for it to terminate
 		case q.symptoms == "" && q.instance.State == running:
-			q.pause = sweepInterval
+			q.poll = sleep.Pacer{Next: now.Add(sweepInterval)}
+			continue
+		case !q.poll.Due(now):
+			q.poll.Count = max(0, q.poll.Count-1) // it only filled the batch, so its pause does not grow
 		}
-		q.next = now.Add(q.pause)
+		q.poll.Pause(now, minPollInterval, maxPollInterval)
 	}
 }
 

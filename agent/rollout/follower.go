@@ -104,26 +104,7 @@ type Follower struct {
 	answer    Answer
 	unsettled bool
 
-	looking, settling, returning retry
-}
-
-// retry spaces the attempts of something that fails.
-type retry struct {
-	next     time.Time
-	failures int
-}
-
-func (r *retry) due() bool { return !time.Now().Before(r.next) }
-
-// note records an attempt's result, and reports whether it succeeded.
-func (r *retry) note(err error, longest time.Duration) bool {
-	if err == nil {
-		*r = retry{}
-		return true
-	}
-	r.next = time.Now().Add(sleep.Backoff(r.failures, firstRetry, longest))
-	r.failures++
-	return false
+	looking, settling, returning sleep.Pacer
 }
 
 // What Notify asks for.
@@ -171,9 +152,9 @@ func (f *Follower) Step(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 
-	if f.unsettled && f.settling.due() && !f.InTurn() {
+	if f.unsettled && f.settling.Due(time.Now()) && !f.InTurn() {
 		err := errors.Join(f.Save(ctx, f.Memory), f.Cluster.Settle(ctx, f.needed()...))
-		f.unsettled = !f.settling.note(err, firstRetry)
+		f.unsettled = !f.settling.Record(err, firstRetry, firstRetry)
 	}
 
 	report := f.report()
@@ -217,7 +198,7 @@ func (f *Follower) check(ctx context.Context) {
 // look reads the store if there is news, or if the last attempt has failed.
 func (f *Follower) look(ctx context.Context) {
 	news := f.news.Swap(0)
-	if news == 0 && (f.owed == 0 || !f.looking.due()) {
+	if news == 0 && (f.owed == 0 || !f.looking.Due(time.Now())) {
 		return
 	}
 
@@ -227,14 +208,14 @@ func (f *Follower) look(ctx context.Context) {
 		unless = f.Memory.Kept.ID
 	}
 	view, err := f.Cluster.Look(ctx, unless)
-	if !f.looking.note(err, lastRetry) {
+	if !f.looking.Record(err, firstRetry, lastRetry) {
 		return
 	}
 	if unless != "" && view.Newest.ID == unless {
 		view.Record = f.view.Record
 	}
 	if f.owed&newsRecord != 0 || f.wish.request == nil { // preparing reads large files, and begin does it again anyway
-		f.wish.change, f.wish.retry = nil, retry{}
+		f.wish.change, f.wish.retry = nil, sleep.Pacer{}
 	}
 	f.view, f.owed = view, 0
 }

@@ -26,7 +26,7 @@ func (f *Follower) begin(ctx context.Context) error {
 	}
 
 	if err := f.lockFor(ctx, granted); err != nil { // the turn goes back, because the node that is down may need it
-		f.wish.retry.note(err, firstRetry)
+		f.wish.retry.Record(err, firstRetry, firstRetry)
 		f.wish.request, f.wish.why = nil, reasons.Message(err)
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/readiness"
+	"rekindle/agent/sleep"
 )
 
 const (
@@ -156,7 +157,7 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 	runningServer := f.self.Server && f.self.Running
 	lacksLock := runningServer && t.Phase == PhasePassed && !f.up.Load()
 	t.Unlocked = lacksLock || t.GivenUp
-	t.Phase, f.health, f.returned, f.returning = PhaseReturning, watch{}, false, retry{}
+	t.Phase, f.health, f.returned, f.returning = PhaseReturning, watch{}, false, sleep.Pacer{}
 	f.wish = wish{of: t.ID, request: t.Request}
 	if doubt := f.Memory.Doubt; doubt != nil && (doubt.Proved == f.Memory.Kept.Short() || f.isStable(f.Memory.Kept)) {
 		f.Memory.Doubt = nil
@@ -184,13 +185,13 @@ func (f *Follower) returnSparesEtcd(ctx context.Context) bool {
 // goBack applies the kept publication until that succeeds, and ends the turn once the node is as healthy as before. A node that does not
 // recover keeps its turn, which stops the others, and may use it for any publication that it has not refused.
 func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err error) {
-	if !f.returned && f.returning.due() {
+	if !f.returned && f.returning.Due(time.Now()) {
 		f.tell()
 		err := f.Machine.Apply(ctx, f.Memory.Kept.ID, true)
 		if errors.Is(err, ErrRestart) {
 			return true, err
 		}
-		f.returned = f.returning.note(err, time.Minute)
+		f.returned = f.returning.Record(err, firstRetry, time.Minute)
 		if err != nil {
 			f.Logger.Warn("this node cannot roll back yet", "error", err)
 		}

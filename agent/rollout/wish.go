@@ -8,6 +8,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/reasons"
+	"rekindle/agent/sleep"
 )
 
 // wish is the node's position on the newest publication.
@@ -17,7 +18,7 @@ type wish struct {
 	request *Request
 	held    Hold
 	why     string
-	retry   retry
+	retry   sleep.Pacer
 }
 
 // consider prepares the newest publication, and decides whether to ask for a turn.
@@ -46,7 +47,7 @@ func (f *Follower) consider(ctx context.Context) error {
 	case f.view.Record.refusal(newest.Short(), f.self.Role) != "":
 		w.held, w.why = "", ""
 		return nil
-	case !w.retry.due():
+	case !w.retry.Due(time.Now()):
 		return nil
 	}
 
@@ -76,7 +77,7 @@ func (f *Follower) consider(ctx context.Context) error {
 // cannotUse withdraws the request for a while.
 func (f *Follower) cannotUse(err error) {
 	w := &f.wish
-	w.retry.note(err, lastRetry)
+	w.retry.Record(err, firstRetry, lastRetry)
 	w.change, w.request, w.held, w.why = nil, nil, HoldUnusable, reasons.Message(err)
 }
 

@@ -1,4 +1,5 @@
-// Package sleep provides cancellable pauses with jitter, so that nodes do not act in lockstep.
+// Package sleep provides cancellable pauses with jitter, so that nodes do not act in lockstep. It has the one backoff: Retry
+// repeats a call, and a Pacer keeps the pauses of a loop that cannot block.
 package sleep
 
 import (

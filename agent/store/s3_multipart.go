@@ -68,7 +68,7 @@ func (u *upload) create(ctx context.Context, algorithm types.ChecksumAlgorithm) 
 		ChecksumAlgorithm: algorithm, Tagging: u.tagging,
 	}
 	in.ServerSideEncryption, in.SSEKMSKeyId, in.BucketKeyEnabled = u.encryption.headers()
-	err = withRetries(ctx, func(ctx context.Context) error {
+	err = retries.Do(ctx, func(ctx context.Context) error {
 		out, err := u.client.CreateMultipartUpload(ctx, in)
 		if err == nil {
 			id = aws.ToString(out.UploadId)
@@ -120,7 +120,7 @@ func (u *upload) part(ctx context.Context, id string, p part) (types.CompletedPa
 		options = append(options, withPayloadHash(p.digest))
 	}
 	done := types.CompletedPart{PartNumber: in.PartNumber}
-	err := withRetries(ctx, func(ctx context.Context) error {
+	err := retries.Do(ctx, func(ctx context.Context) error {
 		in.Body = u.body(p)
 		out, err := u.client.UploadPart(ctx, in, options...)
 		if err == nil {
@@ -160,7 +160,7 @@ func (u *upload) abort(ctx context.Context, id string) error {
 		if i > 0 && sleep.For(ctx, firstPause) != nil { // let in-flight parts arrive
 			return nil
 		}
-		err := withRetries(ctx, func(ctx context.Context) error {
+		err := retries.Do(ctx, func(ctx context.Context) error {
 			_, err := u.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &u.bucket, Key: u.key(u.name), UploadId: &id})
 			return err
 		})
@@ -171,15 +171,8 @@ func (u *upload) abort(ctx context.Context, id string) error {
 	return nil
 }
 
-// withRetries repeats a request after transient errors. The request must be safe to repeat.
-func withRetries(ctx context.Context, request func(context.Context) error) error {
-	for attempt := 1; ; attempt++ {
-		err := request(ctx)
-		if err == nil || attempt == maxAttempts || !isTransient(err) || sleep.For(ctx, sleep.Backoff(attempt-1, firstPause, maxPause)) != nil {
-			return err
-		}
-	}
-}
+// retries repeats a request after transient errors. The request must be safe to repeat.
+var retries = sleep.Retry{First: firstPause, Last: maxPause, Attempts: maxAttempts, If: isTransient}
 
 // standard classifies errors as the SDK's default retryer does.
 var standard = retry.NewStandard()

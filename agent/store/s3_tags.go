@@ -33,7 +33,7 @@ func (s *S3) Restrict(ctx context.Context, key string, mastersOnly bool) error {
 	if mastersOnly {
 		tags = append(tags, types.Tag{Key: aws.String(ReadersTag), Value: aws.String(OnlyMasters)})
 	}
-	err := withRetries(ctx, func(ctx context.Context) error {
+	err := retries.Do(ctx, func(ctx context.Context) error {
 		_, err := s.client.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{Bucket: &s.bucket, Key: s.key(key), Tagging: &types.Tagging{TagSet: tags}})
 		return err
 	})

@@ -173,7 +173,7 @@ func (u *upload) readBack(ctx context.Context) (Blob, error) {
 
 // head fetches an object's metadata, with retries.
 func (s *S3) head(ctx context.Context, key string, checksums types.ChecksumMode) (out *s3.HeadObjectOutput, err error) {
-	err = withRetries(ctx, func(ctx context.Context) (err error) {
+	err = retries.Do(ctx, func(ctx context.Context) (err error) {
 		out, err = s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: s.key(key), ChecksumMode: checksums})
 		return err
 	})

@@ -75,10 +75,9 @@ func (d download) saveTo(ctx context.Context, name string, report func(int64)) (
 		case p.size > before:
 			failures = 0
 		}
-		if failures++; failures > maxFailures {
-			return err
-		}
-		if err := sleep.For(ctx, sleep.Backoff(failures-1, firstPause, maxPause)); err != nil {
+		failures++
+		retry := sleep.Retry{First: firstPause, Last: maxPause, Attempts: maxFailures + 1}
+		if err := retry.After(ctx, failures, err); err != nil {
 			return err
 		}
 	}

@@ -65,7 +65,8 @@ func (c *Cluster) update(ctx context.Context, o *Object, change func(*unstructur
 		return err
 	}
 
-	for n := 1; ; n++ {
+	conflicts := sleep.Retry{First: 20 * time.Millisecond, Last: time.Second, Attempts: attempts, If: apierrors.IsConflict}
+	return conflicts.Do(ctx, func(ctx context.Context) error {
 		is, err := c.get(ctx, o.Was.GroupVersionKind(), o.Namespace, o.Name)
 		if is == nil {
 			return err
@@ -76,8 +77,6 @@ func (c *Cluster) update(ctx context.Context, o *Object, change func(*unstructur
 		}
 
 		_, err = r.Update(ctx, is, metav1.UpdateOptions{FieldManager: fieldManager})
-		if !apierrors.IsConflict(err) || n == attempts || sleep.For(ctx, sleep.Backoff(n, 10*time.Millisecond, time.Second)) != nil {
-			return err
-		}
-	}
+		return err
+	})
 }

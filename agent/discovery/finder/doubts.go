@@ -27,14 +27,8 @@ const (
 	storeBurst = 10
 )
 
-// inquiry is the schedule for one doubt.
-type inquiry struct {
-	next  time.Time
-	count int
-}
-
 // inquiries schedules the search for evidence.
-type inquiries map[grant.Doubt]inquiry
+type inquiries map[grant.Doubt]sleep.Pacer
 
 // update takes the current doubts, and returns those that are due. It schedules them again, ever more rarely.
 func (q inquiries) update(doubts []grant.Doubt, now time.Time) (due []grant.Doubt) {
@@ -44,13 +38,14 @@ func (q inquiries) update(doubts []grant.Doubt, now time.Time) (due []grant.Doub
 		was, known := q[d]
 		switch {
 		case !known:
-			q[d] = inquiry{next: now.Add(doubtPause)}
-		case !now.Before(was.next):
-			q[d] = inquiry{next: now.Add(sleep.Backoff(was.count, doubtPause, maxDoubtBackoff)), count: was.count + 1}
+			q[d] = sleep.Pacer{Next: now.Add(doubtPause)}
+		case was.Due(now):
+			was.Pause(now, doubtPause, maxDoubtBackoff)
+			q[d] = was
 			due = append(due, d)
 		}
 	}
-	maps.DeleteFunc(q, func(d grant.Doubt, _ inquiry) bool { return !current[d] })
+	maps.DeleteFunc(q, func(d grant.Doubt, _ sleep.Pacer) bool { return !current[d] })
 	return due
 }
 
@@ -69,7 +64,7 @@ func (f *finder) inquireLoop(ctx context.Context) {
 		due := schedule.update(doubts, time.Now())
 		if len(due) > 0 && hadKey {
 			f.catchUp(ctx)
-			due = slices.DeleteFunc(f.relevantDoubts(), func(d grant.Doubt) bool { return schedule[d].count == 0 })
+			due = slices.DeleteFunc(f.relevantDoubts(), func(d grant.Doubt) bool { return schedule[d].Count == 0 })
 		}
 		reread := time.Since(lastRead) > unsignedInterval && !f.evidence().Strict()
 		if (len(due) > 0 || reread) && reads.Allow() {

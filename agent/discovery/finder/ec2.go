@@ -32,29 +32,23 @@ const (
 
 var errEC2Backoff = errors.New("backing off after a failed EC2 request")
 
-// ec2Backoff tracks when EC2 may be queried again.
+// ec2Backoff shares one Pacer among the finder's goroutines.
 type ec2Backoff struct {
-	mu   sync.Mutex
-	next time.Time
-	wait time.Duration // 0 if the last request succeeded
+	mu    sync.Mutex
+	pacer sleep.Pacer
 }
 
 func (b *ec2Backoff) due() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return !time.Now().Before(b.next)
+	return b.pacer.Due(time.Now())
 }
 
 // record records the outcome of a request.
 func (b *ec2Backoff) record(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err == nil {
-		b.next, b.wait = time.Time{}, 0
-		return
-	}
-	b.wait = max(ec2MinBackoff, min(2*b.wait, ec2MaxBackoff))
-	b.next = time.Now().Add(sleep.Jitter(b.wait))
+	b.pacer.Record(err, sleep.Jitter(ec2MinBackoff), sleep.Jitter(ec2MaxBackoff))
 }
 
 // describe calls DescribeInstances without retries.

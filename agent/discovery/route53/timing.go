@@ -3,6 +3,8 @@ package route53
 import (
 	"math/rand/v2"
 	"time"
+
+	"rekindle/agent/sleep"
 )
 
 // Route 53 allows five requests per second for the whole account. One Reconciler uses far fewer.
@@ -53,7 +55,7 @@ func writeDelay(rank, reverts int) time.Duration {
 		limit = resyncInterval
 	}
 	if reverts > 0 {
-		d = rankStep * time.Duration(max(rank, 1)) << min(reverts-1, 16)
+		return sleep.Backoff(reverts-1, rankStep*time.Duration(max(rank, 1)), limit)
 	}
 	return min(d, limit)
 }

@@ -70,7 +70,7 @@ func (b *backups) round(ctx context.Context) time.Duration {
 		wait = min(wait, 2*b.Config.Deltas)
 	}
 	if b.deltas.broken() {
-		wait = min(wait, b.history.earlyBackups.remaining(time.Now()))
+		wait = min(wait, max(0, time.Until(b.history.earlyBackups.Next)))
 	}
 	return wait
 }
@@ -95,12 +95,12 @@ func (b *backups) due(ctx context.Context) (err error) {
 
 	due, observed := backup.Due(entries, b.record.Generation, time.Now(), b.interval(ctx, entries), b.observation)
 	b.observation = observed
-	early := b.deltas.broken() && b.history.earlyBackups.remaining(time.Now()) == 0
+	early := b.deltas.broken() && b.history.earlyBackups.Due(time.Now())
 	if !due && !early {
 		return manifestErr
 	}
 	if early {
-		b.history.earlyBackups.record(time.Now(), min(earlyBackupDelay, b.cadence().Shortest), b.cadence().Shortest)
+		b.history.earlyBackups.Throttle(time.Now(), min(earlyBackupDelay, b.cadence().Shortest), b.cadence().Shortest)
 	}
 	if err := b.take(ctx); err != nil {
 		return err

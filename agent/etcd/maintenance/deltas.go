@@ -197,21 +197,22 @@ func (d *deltas) ended(s *stream, err error) {
 
 // renew reloads the list of a backup's stored deltas. It returns false if ctx ended.
 func (d *deltas) renew(ctx context.Context, s *stream) bool {
-	for n := 0; ; n++ {
-		entries, err := backup.List(ctx, d.Store, d.Member.Name)
-		if err == nil {
-			for _, e := range entries {
-				if e.ID == s.base.ID {
-					s.base.Deltas = e.Deltas
-				}
-			}
-			s.reaches.Store(s.base.Reaches())
-			return true
-		}
-		if sleep.For(ctx, sleep.Backoff(n, d.tuning.retry, maxRetryDelay)) != nil {
-			return false
+	var entries []backup.Entry
+	err := sleep.Retry{First: d.tuning.retry, Last: maxRetryDelay}.Do(ctx, func(ctx context.Context) (err error) {
+		entries, err = backup.List(ctx, d.Store, d.Member.Name)
+		return err
+	})
+	if err != nil {
+		return false
+	}
+
+	for _, e := range entries {
+		if e.ID == s.base.ID {
+			s.base.Deltas = e.Deltas
 		}
 	}
+	s.reaches.Store(s.base.Reaches())
+	return true
 }
 
 func message(err error) string {

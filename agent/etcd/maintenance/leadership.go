@@ -135,10 +135,6 @@ func (t *leaderTerm) fence(ctx context.Context) error {
 func (t *leaderTerm) fenceWithRetry(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, fenceRetryTimeout)
 	defer cancel()
-	for n := 0; ; n++ {
-		err := t.fence(ctx)
-		if err == nil || errors.Is(err, delta.ErrFenced) || sleep.For(ctx, sleep.Backoff(n, t.tuning.retry, maxRetryDelay)) != nil {
-			return err
-		}
-	}
+	unknown := func(err error) bool { return !errors.Is(err, delta.ErrFenced) }
+	return sleep.Retry{First: t.tuning.retry, Last: maxRetryDelay, If: unknown}.Do(ctx, t.fence)
 }

@@ -144,31 +144,6 @@ func TestIsCurrent(t *testing.T) {
 	}
 }
 
-func TestBackoff(t *testing.T) {
-	t.Parallel()
-	var s backoff
-	now := time.Unix(1_800_000_000, 0)
-	var lefts []time.Duration
-	for range 6 {
-		if left := s.remaining(now); left > 0 {
-			t.Fatalf("%s left after all of it", left)
-		}
-		s.record(now, time.Minute, 5*time.Minute)
-		lefts = append(lefts, s.remaining(now))
-		now = now.Add(s.remaining(now))
-	}
-	want := []time.Duration{1, 2, 4, 5, 5, 5}
-	for i := range want {
-		if lefts[i] != want[i]*time.Minute {
-			t.Fatalf("pauses %v, want %v minutes", lefts, want)
-		}
-	}
-	now = now.Add(10 * time.Minute)
-	if s.record(now, time.Minute, 5*time.Minute); s.remaining(now) != time.Minute {
-		t.Errorf("after a quiet time: %s", s.remaining(now))
-	}
-}
-
 // followed returns a stub stream that records when it is stopped.
 func followed(id string, reaches int64, stopped *[]string) *stream {
 	s := &stream{base: backup.Entry{ID: id}, stop: func() { *stopped = append(*stopped, id) }}

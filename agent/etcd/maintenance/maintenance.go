@@ -72,7 +72,7 @@ func (p tuning) complete() tuning {
 
 // pastTerms is the state that a node carries from one term to the next. Terms never overlap.
 type pastTerms struct {
-	earlyBackups backoff // rate-limits unscheduled full backups
+	earlyBackups sleep.Pacer // rate-limits unscheduled full backups
 	compared     time.Time
 	equal        string // the result of the last comparison
 }

@@ -46,7 +46,7 @@ func (d *drillRecord) due(now time.Time, every time.Duration) bool {
 		return false
 	}
 	if d.Failed != "" {
-		every = min(every, drillRetry<<min(max(d.Failures-1, 0), 16))
+		every = sleep.Backoff(max(d.Failures-1, 0), drillRetry, every)
 	}
 	since := now.Sub(d.At)
 	return d.At.IsZero() || since >= every || since < -drillSkew

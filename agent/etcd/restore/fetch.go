@@ -123,13 +123,10 @@ func (f *fetcher) read(ctx context.Context, s span) error {
 		} else if sizeErr := f.checkSize(ctx); sizeErr != nil {
 			return errors.Join(sizeErr, err)
 		}
-		if isPermanent(err) {
-			return err
-		}
-		if err := f.backOff(ctx, failed, err); err != nil {
-			return err
-		}
 		failed++
+		if err := f.retries().After(ctx, failed, err); err != nil {
+			return err
+		}
 	}
 }
 

@@ -18,27 +18,19 @@ const (
 
 // retry calls try until it succeeds, fails permanently, or ctx ends. A stalled attempt is cancelled.
 func (b *build) retry(ctx context.Context, try func(ctx context.Context, w *watchdog.Timer) error) error {
-	for n := 0; ; n++ {
-		err := b.attempt(ctx, try)
-		if err == nil || isPermanent(err) {
-			return err
-		}
-		if err := b.backOff(ctx, n, err); err != nil {
-			return err
-		}
-	}
+	return b.retries().Do(ctx, func(ctx context.Context) error { return b.attempt(ctx, try) })
 }
 
-// backOff waits before the retry that follows n+1 consecutive failures.
-func (b *build) backOff(ctx context.Context, n int, err error) error {
-	if ctx.Err() != nil {
-		return errors.Join(context.Cause(ctx), err)
+// retries says how reads of the backup are repeated.
+func (b *build) retries() sleep.Retry {
+	return sleep.Retry{
+		First: firstPause,
+		Last:  lastPause,
+		If:    func(err error) bool { return !isPermanent(err) },
+		Notify: func(attempt int, err error) {
+			b.Log.Warn("reading the backup failed, retrying", "backup", b.Backup.ID, "attempt", attempt, "error", err)
+		},
 	}
-	b.Log.Warn("reading the backup failed, retrying", "backup", b.Backup.ID, "attempt", n+1, "err", err)
-	if cause := sleep.For(ctx, sleep.Backoff(n, firstPause, lastPause)); cause != nil {
-		return errors.Join(cause, err)
-	}
-	return nil
 }
 
 // attempt calls try once, under a watchdog.
