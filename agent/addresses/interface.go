@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -73,7 +72,7 @@ func (s *secondaryInterface) configure(ctx context.Context) error {
 		return errors.New("EC2 is attaching it")
 	}
 	index := int(sdk.ToInt32(s.own.Attachment.DeviceIndex))
-	if index == 0 || filepath.Clean(s.Host.Root()) != "/" { // a node rooted in a directory shares the machine's network
+	if index == 0 || s.Host.Simulated() { // a node rooted in a directory shares the machine's network
 		return nil
 	}
 	mac, text := sdk.ToString(s.own.MacAddress), sdk.ToString(s.own.PrivateIpAddress)

@@ -31,6 +31,10 @@ func New(root string) *Host {
 // Root returns the directory that the machine sees as "/".
 func (h *Host) Root() string { return h.root }
 
+// Simulated reports whether the root is a directory of another machine: a node of the lab, or an image that is being built. The
+// processes, network and disks are then not its own, and must be left alone.
+func (h *Host) Simulated() bool { return h.root != "/" }
+
 // Path resolves p to a real path. Symlinks are followed as in a chroot: a link to /run leads to <root>/run, and ".." cannot escape
 // the root. The path must be valid but need not exist.
 func (h *Host) Path(p string) (string, error) { return h.resolve(p, true) }

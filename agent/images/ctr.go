@@ -169,7 +169,7 @@ func OnNode(h *host.Host) Ctr {
 			return nil, err
 		}
 		c := exec.CommandContext(ctx, program, args...)
-		if h.Root() != "/" {
+		if h.Simulated() {
 			c.Env = append(os.Environ(), host.RootEnv+"="+h.Root())
 		}
 		return Output(c)

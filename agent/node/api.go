@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"path/filepath"
 
 	"rekindle/agent/discovery"
 	"rekindle/agent/kube"
@@ -34,7 +33,7 @@ func (b *Base) Client(api API, kubeconfig string) (*kube.Client, error) {
 // ClientOf is like Client, but overrides the kubeconfig's server URL.
 func (b *Base) ClientOf(api API, kubeconfig, server string) (*kube.Client, error) {
 	o := kube.Options{Root: b.Host.Root(), Kubeconfig: kubeconfig, Server: server, UserAgent: "rekindle/" + b.Version}
-	if api.Proxy.IsValid() && filepath.Clean(o.Root) != "/" { // the resolver does not read a simulated node's hosts file
+	if api.Proxy.IsValid() && b.Host.Simulated() { // the resolver does not read a simulated node's hosts file
 		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			if host, _, err := net.SplitHostPort(address); err == nil && host == api.Name {
 				address = api.Proxy.String()

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"path/filepath"
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
@@ -30,7 +29,7 @@ func (b *Base) Observer(meta *aws.IMDS, clients *aws.Clients, cfg *config.Config
 		Software: &facts.Software{File: cache},
 		System:   facts.System{Root: b.Host.Root()},
 	}
-	if filepath.Clean(b.Host.Root()) == "/" {
+	if !b.Host.Simulated() {
 		o.sources.Links = facts.Netlink{}
 	}
 	o.options = facts.Options{Cluster: cfg.Cluster, Role: cfg.Role, MetadataTimeout: cfg.Timeouts.Metadata,

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -71,7 +70,7 @@ type Reconciler struct {
 
 // Run maintains the overlay until ctx ends. It leaves the kernel's state in place.
 func (r *Reconciler) Run(ctx context.Context) {
-	if filepath.Clean(r.Host.Root()) == "/" {
+	if !r.Host.Simulated() {
 		r.open = func() (dataplane, error) { return Open() }
 		r.install = podnet.Guard.Install
 	}

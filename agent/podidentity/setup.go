@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"path/filepath"
 	"strconv"
 	"time"
 
@@ -52,7 +51,7 @@ func SettingsOf(n *node.Node) (s Settings, needed bool) {
 // Run serves the pods of this node until ctx ends. A simulated node, whose root is a directory, shares the machine's network and has
 // no pods.
 func Run(ctx context.Context, b *node.Base, cloud node.Cloud, s Settings) {
-	if filepath.Clean(b.Host.Root()) != "/" {
+	if b.Host.Simulated() {
 		return
 	}
 

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"path"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -55,7 +54,7 @@ type Reconciler struct {
 // Run maintains the network and repairs drift until ctx ends. It leaves the network in place.
 func (r *Reconciler) Run(ctx context.Context) {
 	r.since = time.Now()
-	if r.protect = Firewall.Protect; filepath.Clean(r.Host.Root()) != "/" {
+	if r.protect = Firewall.Protect; r.Host.Simulated() {
 		r.protect = func(Firewall) error { return nil }
 	}
 	for {

@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"net/netip"
-	"path/filepath"
 	"slices"
 
 	"rekindle/agent/kms"
@@ -115,7 +114,7 @@ func hasAPIServer(m Machine) bool {
 }
 
 // isReal reports whether the node has the machine to itself. A simulated node shares its processes and network with others.
-func isReal(m Machine) bool { return filepath.Clean(m.Host.Root()) == "/" }
+func isReal(m Machine) bool { return !m.Host.Simulated() }
 
 func reallyRuns(unit string) func(Machine) bool {
 	return func(m Machine) bool {

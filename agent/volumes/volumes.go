@@ -29,7 +29,7 @@ type Manager struct {
 // New returns the Manager for this node's volumes. A node simulated in a directory has no disks, since the host's do not belong to it.
 func New(b *node.Base) *Manager {
 	m := &Manager{Base: b, disks: func() ([]facts.Disk, error) { return nil, nil }, ephemeral: ephemeral, sizes: map[string]int64{}}
-	if b.Host.Root() == "/" {
+	if !b.Host.Simulated() {
 		m.disks = facts.System{}.Disks
 	}
 	return m

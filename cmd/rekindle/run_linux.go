@@ -63,7 +63,7 @@ func console(root string, stderr io.Writer) io.Writer {
 	if isJournal, err := journal.StderrIsJournalStream(); err == nil && isJournal {
 		stderr = nil // the journal has the line already
 	}
-	if filepath.Clean(root) == "/" {
+	if !host.New(root).Simulated() {
 		return display.Console{Also: stderr}
 	}
 	return display.Console{Path: filepath.Join(root, "dev/console"), Also: stderr}
@@ -73,7 +73,7 @@ func console(root string, stderr io.Writer) io.Writer {
 func openUnits(options *agent.Options, kind string) (close func(), err error) {
 	if kind == "" {
 		kind = "process"
-		if filepath.Clean(options.Root) == "/" && util.IsRunningSystemd() {
+		if !host.New(options.Root).Simulated() && util.IsRunningSystemd() {
 			kind = "systemd"
 		}
 	}

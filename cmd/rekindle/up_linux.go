@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 
 	"rekindle/agent"
 	"rekindle/agent/config"
+	"rekindle/agent/host"
 )
 
 func upCommand(shared *globalFlags) *cobra.Command {
@@ -115,7 +115,7 @@ func requote(value string) string {
 // startAgent restarts the service, so that an agent waiting for this configuration reads it. Without systemd, as in the lab, the restart
 // is left to whoever started the agent.
 func startAgent(ctx context.Context, root string) error {
-	if filepath.Clean(root) != "/" || !util.IsRunningSystemd() {
+	if host.New(root).Simulated() || !util.IsRunningSystemd() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)

@@ -126,7 +126,7 @@ func (b *baker) importObstacle() (string, error) {
 
 // startContainerd returns the address of a containerd that uses the image's store. It starts a temporary one unless one is already running.
 func (b *baker) startContainerd(ctx context.Context) (address string, stop func() error, err error) {
-	if b.host.Root() == "/" {
+	if !b.host.Simulated() {
 		if is, err := b.host.Stat(systemSocket); err == nil && is.Kind == apply.KindOther {
 			return systemSocket, func() error { return nil }, nil
 		}
@@ -191,7 +191,7 @@ func (b *baker) awaitContainerd(ctx context.Context, ended chan error) error {
 func (b *baker) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	c := exec.CommandContext(ctx, program, args...)
 	c.Dir, c.Env = "/", []string{"PATH=" + filepath.Dir(containerd) + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
-	if b.host.Root() != "/" {
+	if b.host.Simulated() {
 		c.SysProcAttr = &syscall.SysProcAttr{Chroot: b.host.Root()}
 	}
 	return c

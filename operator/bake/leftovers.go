@@ -30,7 +30,7 @@ func (l Leftover) String() string { return fmt.Sprintf("%s: %s (%s)", l.Path, l.
 
 // leftovers returns the paths that match the rules, ordered by rule and then by path.
 func leftovers(h *host.Host, keep []string) ([]Leftover, error) {
-	booted := h.Root() == "/"
+	booted := !h.Simulated()
 	var found []Leftover
 	var paths []string // paths found so far
 	for i := range rules {

@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"rekindle/agent/config"
+	"rekindle/agent/host"
 )
 
 const (
@@ -54,7 +55,7 @@ func (a *Archive) AddNode(ctx context.Context, root string) {
 	}
 	a.addPodLogs(filepath.Join(root, "/var/log/pods"))
 
-	if filepath.Clean(root) != "/" {
+	if host.New(root).Simulated() {
 		return
 	}
 	for name, line := range commands {

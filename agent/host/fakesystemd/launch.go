@@ -145,7 +145,7 @@ var rooted = regexp.MustCompile(`^([^/=]*=)?(unix://)?(/.*)$`)
 // rebaseArg prefixes the path in an argument with the root, if the path or its parent directory exists there.
 func rebaseArg(h *host.Host, arg string) string {
 	found := rooted.FindStringSubmatch(arg)
-	if found == nil || h.Root() == "/" {
+	if found == nil || !h.Simulated() {
 		return arg
 	}
 	real, err := h.Path(found[3])
