@@ -34,7 +34,6 @@ func (k Retention) complete() Retention {
 type RetentionState struct {
 	Generation int    // the current generation
 	LastGood   string // ID of the last backup that was restored or verified successfully; may be empty
-	Taking     string // ID of the backup that this node is taking; may be empty
 	History    HistoryNeeds
 }
 
@@ -129,7 +128,7 @@ func lastPerSlot(entries []Entry) map[slot]string {
 
 // protected returns the backups that are kept regardless of age.
 func protected(entries []Entry, keep Retention, state RetentionState) map[string]bool {
-	kept := map[string]bool{state.LastGood: true, state.Taking: true}
+	kept := map[string]bool{state.LastGood: true}
 	furthest := map[int]bool{}
 	for _, entry := range Candidates(entries, math.MaxInt) {
 		if !furthest[entry.Generation] {

@@ -102,17 +102,13 @@ func TestPlanProtects(t *testing.T) {
 	incomplete.Taken = incomplete.Taken.Add(time.Second)
 	incomplete.Complete, incomplete.ID = false, ID(3, incomplete.Taken, incomplete.Revision)
 	entries := slices.Concat(ancient, later, []Entry{incomplete})
-	standing := RetentionState{Generation: 2, LastGood: ancient[3].ID, Taking: incomplete.ID}
+	standing := RetentionState{Generation: 2, LastGood: ancient[3].ID}
 	left := ids(settle(t, entries, noon, standing))
 	want := slices.Delete(ids(ancient), 4, 5)[1:]
 	if got := left[:len(want)]; !slices.Equal(got, want) {
 		t.Errorf("kept\n%v, want\n%v", got, want)
 	}
-	if !slices.Contains(left, incomplete.ID) {
-		t.Error("the backup that is being taken goes")
-	}
-	standing.Taking = ""
-	if left := ids(settle(t, entries, noon, standing)); slices.Contains(left, incomplete.ID) {
+	if slices.Contains(left, incomplete.ID) {
 		t.Error("an incomplete backup of three days ago stays")
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"rekindle/agent/sleep"
 )
 
-// View queries all endpoints in parallel and returns the first linearizable member list. Without ExpectCluster, the Client is then
-// pinned to the cluster that responded first. View returns ErrOtherServer if all endpoints belong to other clusters.
+// View queries all endpoints in parallel and returns the first linearizable member list. The first View pins the Client
+// to the cluster that responded. View returns ErrOtherServer if all endpoints belong to other clusters.
 func (c *Client) View(ctx context.Context) (View, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()

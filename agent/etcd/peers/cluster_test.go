@@ -117,34 +117,29 @@ func testOther(t *testing.T, c *etcdtest.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect := func(o *peers.Options) { o.ExpectCluster = view.ClusterID + 1 }
-	if _, err := dialTo(t, c, expect).View(t.Context()); !errors.Is(err, peers.ErrOtherServer) {
+	expected := view.ClusterID + 1
+	if _, err := dialTo(t, c, nil).Pinned(expected).View(t.Context()); !errors.Is(err, peers.ErrOtherServer) {
 		t.Errorf("got %v, want ErrOtherServer", err)
 	}
-	if _, err := dialTo(t, c, expect).AddLearner(t.Context(), "https://10.0.0.1:2380"); !errors.Is(err, peers.ErrOtherServer) {
+	if _, err := dialTo(t, c, nil).Pinned(expected).AddLearner(t.Context(), "https://10.0.0.1:2380"); !errors.Is(err, peers.ErrOtherServer) {
 		t.Errorf("got %v, want ErrOtherServer", err)
 	}
 	// An endpoint that does not respond may still belong to the expected cluster.
 	mixed := dialTo(t, c, func(o *peers.Options) {
-		expect(o)
 		o.Timeout = time.Second
 		o.Endpoints = append(o.Endpoints, silent(t, c))
-	})
+	}).Pinned(expected)
 	if _, err := mixed.View(t.Context()); err == nil || errors.Is(err, peers.ErrOtherServer) {
 		t.Errorf("got %v, want an error that is not ErrOtherServer", err)
 	}
 	// A member of another cluster is ignored even if it responds first.
 	other := etcdtest.Start(t, 1, etcdtest.Options{Plaintext: true})
 	plain := etcdtest.Start(t, 1, etcdtest.Options{Plaintext: true})
-	both := dialTo(t, plain, func(o *peers.Options) {
-		o.Endpoints = append(other.Endpoints(), o.Endpoints...)
-		own := dialTo(t, plain, nil)
-		view, err := own.View(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		o.ExpectCluster = view.ClusterID
-	})
+	own, err := dialTo(t, plain, nil).View(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	both := dialTo(t, plain, func(o *peers.Options) { o.Endpoints = append(other.Endpoints(), o.Endpoints...) }).Pinned(own.ClusterID)
 	for range 10 {
 		got, err := both.View(t.Context())
 		if err != nil || got.Members[0].Name != plain.Members[0].Name {

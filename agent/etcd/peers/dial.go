@@ -22,12 +22,11 @@ import (
 
 // Options configures a Client.
 type Options struct {
-	Endpoints     []Endpoint
-	TLS           *tls.Config   // with the client's certificate; its ServerName is not used. nil: plaintext
-	Timeout       time.Duration // of one request; 0: 5 s
-	ExpectCluster uint64        // the cluster id; 0: that of the first View
-	LocalAddr     net.IP        // the source address; nil: chosen by the system
-	Logger        *slog.Logger  // nil: silent
+	Endpoints []Endpoint
+	TLS       *tls.Config   // with the client's certificate; its ServerName is not used. nil: plaintext
+	Timeout   time.Duration // of one request; 0: 5 s
+	LocalAddr net.IP        // the source address; nil: chosen by the system
+	Logger    *slog.Logger  // nil: silent
 }
 
 const (
@@ -64,7 +63,6 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 		return nil, ErrNotDefined
 	}
 	c := &Client{timeout: o.Timeout, logger: o.Logger}
-	c.cluster.Store(o.ExpectCluster)
 	if c.timeout <= 0 {
 		c.timeout = defaultTimeout
 	}

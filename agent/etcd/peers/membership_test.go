@@ -142,7 +142,7 @@ func testQuorumLost(t *testing.T, c *etcdtest.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := dialTo(t, c, func(o *peers.Options) { o.Timeout, o.ExpectCluster = time.Second, view.ClusterID })
+	client := dialTo(t, c, func(o *peers.Options) { o.Timeout = time.Second }).Pinned(view.ClusterID)
 	c.Members[0].Kill()
 	c.Members[1].Kill()
 	last := c.Members[2]
