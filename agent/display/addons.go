@@ -30,9 +30,9 @@ func addonSummary(s *status.Status) string {
 }
 
 // failedAddons prints the errors of failed add-ons, which include file and line.
-func (p *page) failedAddons(s *status.Status) {
+func (p *printer) failedAddons(s *status.Status) {
 	failed := slices.DeleteFunc(slices.Clone(s.Addons), func(a status.Addon) bool { return a.Error == "" })
-	p.section("ADD-ONS THAT FAILED", len(failed), func(w io.Writer) {
+	p.Section("ADD-ONS THAT FAILED", len(failed), func(w io.Writer) {
 		for _, a := range failed {
 			fmt.Fprintf(w, "  %s\n", human.OneLine(a.Error))
 		}

@@ -20,7 +20,7 @@ func authoritySummary(a status.Authority) string {
 }
 
 // certificateSummary returns the number of certificates and the first to expire: "12, the first expires in 19 days: /etc/...".
-func (p *page) certificateSummary(certificates []status.Certificate) string {
+func (p *printer) certificateSummary(certificates []status.Certificate) string {
 	if len(certificates) == 0 {
 		return ""
 	}
@@ -45,7 +45,7 @@ func (p *page) certificateSummary(certificates []status.Certificate) string {
 }
 
 // joinSummary returns a line such as "[::]:3988, 2000 granted, 3 refused, the last 12 s ago: Replayed, i-0abc12de34f567890".
-func (p *page) joinSummary(j *status.JoinServer) string {
+func (p *printer) joinSummary(j *status.JoinServer) string {
 	if j == nil {
 		return ""
 	}

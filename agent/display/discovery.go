@@ -17,9 +17,9 @@ const (
 )
 
 // discovery prints the discovery section: one value per line, then a table of the proxy's backends.
-func (p *page) discovery(d *status.Discovery) {
-	fmt.Fprintf(p, "\n%s\n", p.paint("1", "DISCOVERY"))
-	p.fields(textColumns, func(line field) {
+func (p *printer) discovery(d *status.Discovery) {
+	fmt.Fprintf(p, "\n%s\n", p.Paint("1", "DISCOVERY"))
+	p.Fields(textColumns, func(line human.Field) {
 		line("mode", d.Mode)
 		line("mode", human.When(d.Error != "", "NOT AS CONFIGURED: "+d.Error))
 		line("nodes", human.List(human.Count(d.Nodes, "node", "nodes"), masterCount(d.Masters), human.When(!d.Since.IsZero(), "for "+p.longAge(d.Since))))
@@ -43,7 +43,7 @@ func (p *page) discovery(d *status.Discovery) {
 	}
 }
 
-func (p *page) route53(r *status.Route53, line field) {
+func (p *printer) route53(r *status.Route53, line human.Field) {
 	state, wrote := r.State, "written by this node "+p.longAge(r.Wrote)+" ago"
 	wait := r.Next.Sub(p.now)
 	switch {
@@ -61,11 +61,11 @@ func (p *page) route53(r *status.Route53, line field) {
 	line("route 53", human.When(len(r.Held) > 0, "kept until a majority of the masters is seen: "+strings.Join(r.Held, ", ")))
 }
 
-func (p *page) backends(backends []status.Backend) {
+func (p *printer) backends(backends []status.Backend) {
 	if len(backends) == 0 {
 		return
 	}
-	p.table(func(w io.Writer) {
+	p.Table(func(w io.Writer) {
 		fmt.Fprintln(w, "  API SERVER\tADDRESS\tSTATE\tCONNECTIONS")
 		for _, b := range backends {
 			state := human.OneLine(b.State)

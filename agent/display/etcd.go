@@ -21,9 +21,9 @@ const (
 )
 
 // etcd prints one cluster's section: one value per line, then a table of the members.
-func (p *page) etcd(e *status.Etcd) {
-	fmt.Fprintf(p, "\n%s\n", p.paint("1", "ETCD "+human.OneLine(e.Cluster)))
-	p.fields(textColumns, func(line field) {
+func (p *printer) etcd(e *status.Etcd) {
+	fmt.Fprintf(p, "\n%s\n", p.Paint("1", "ETCD "+human.OneLine(e.Cluster)))
+	p.Fields(textColumns, func(line human.Field) {
 		p.etcdMember(e, line)
 		if e.Leads {
 			p.etcdBackups(e, line)
@@ -53,7 +53,7 @@ func (p *page) etcd(e *status.Etcd) {
 }
 
 // etcdMember prints the state of this node's member and the reason for it.
-func (p *page) etcdMember(e *status.Etcd, line field) {
+func (p *printer) etcdMember(e *status.Etcd, line human.Field) {
 	l := e.Lineage
 	switch {
 	case l == nil:
@@ -85,7 +85,7 @@ func (p *page) etcdMember(e *status.Etcd, line field) {
 }
 
 // etcdBackups prints the leader-only fields: how much of the data is backed up, and whether it is intact.
-func (p *page) etcdBackups(e *status.Etcd, line field) {
+func (p *printer) etcdBackups(e *status.Etcd, line human.Field) {
 	line("alarms", strings.Join(e.Alarms, "; "))
 	line("compared", human.When(e.Equal != "", fmt.Sprintf("%s, %s ago", e.Equal, p.longAge(e.Compared))))
 	if b := e.Backup; b == nil {
@@ -108,7 +108,7 @@ func (p *page) etcdBackups(e *status.Etcd, line field) {
 }
 
 // backupSummary returns a line such as "3/20260314T092653Z-48213, 4 min 10 s ago, revision 48213, 312 MiB (41 MiB stored), 37 kept".
-func (p *page) backupSummary(b *status.EtcdBackup) string {
+func (p *printer) backupSummary(b *status.EtcdBackup) string {
 	switch {
 	case b.ID == "" && b.Failed == "":
 		return "none of this generation is known yet"
@@ -120,7 +120,7 @@ func (p *page) backupSummary(b *status.EtcdBackup) string {
 }
 
 // risk describes the data that would be lost if all masters were lost now.
-func (p *page) risk(e *status.Etcd) string {
+func (p *printer) risk(e *status.Etcd) string {
 	const lost = ", if all masters were lost now"
 	stored := e.StoredUntil()
 	switch {
@@ -138,12 +138,12 @@ func (p *page) risk(e *status.Etcd) string {
 
 // etcdMembers prints a table of the members, followed by their problems. Size and health columns appear only on the leader's node. The
 // instance column appears only if a member's name differs from its instance.
-func (p *page) etcdMembers(e *status.Etcd) {
+func (p *printer) etcdMembers(e *status.Etcd) {
 	if len(e.Members) == 0 {
 		return
 	}
 	moved := slices.ContainsFunc(e.Members, func(m status.EtcdMember) bool { return m.Instance != m.Name })
-	p.table(func(w io.Writer) {
+	p.Table(func(w io.Writer) {
 		row := func(name, instance, role string, leaderOnly ...string) {
 			cells := []string{"  " + name}
 			if moved {
@@ -172,7 +172,7 @@ func (p *page) etcdMembers(e *status.Etcd) {
 }
 
 // note prints a separate line below a table.
-func (p *page) note(text string) {
+func (p *printer) note(text string) {
 	for _, part := range human.Wrap(human.OneLine(text), textColumns, human.Runes) {
 		fmt.Fprintf(p, "  %s\n", part)
 	}

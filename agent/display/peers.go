@@ -39,10 +39,10 @@ func WritePeers(w io.Writer, p *status.Peers, view PeersView) error {
 }
 
 func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
-	out := &page{color: view.Color, now: now}
+	out := &printer{Page: human.Page{Color: view.Color}, now: now}
 	if p.Stale(now) {
 		fmt.Fprintf(out, "%s  written %s (%s ago): the agent has stopped updating this list; see `rekindle status`\n\n",
-			out.paint("1;31", "STALE"), human.Time(p.Written), out.longAge(p.Written))
+			out.Paint("1;31", "STALE"), human.Time(p.Written), out.longAge(p.Written))
 	}
 	peers := p.Filter(view.Roles, view.States).Peers
 	slices.SortStableFunc(peers, comparePeers)
@@ -57,16 +57,16 @@ func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
 				cell = fmt.Sprintf("%-*s  ", c.width, cell)
 			}
 			if c.colored && !gone {
-				cell = out.paint(peerColors[row[c.at]], cell)
+				cell = out.Paint(peerColors[row[c.at]], cell)
 			}
 			line.WriteString(cell)
 		}
 		text := strings.TrimRight(line.String(), " ")
 		switch {
 		case i == 0:
-			text = out.paint("1", text)
+			text = out.Paint("1", text)
 		case gone:
-			text = out.paint("2", text)
+			text = out.Paint("2", text)
 		}
 		fmt.Fprintln(out, text)
 	}
@@ -79,7 +79,7 @@ func peersText(p *status.Peers, view PeersView, now time.Time) []byte {
 }
 
 // lines writes text in as many lines as it needs; a width of 0 is no limit.
-func (p *page) lines(text string, width int) {
+func (p *printer) lines(text string, width int) {
 	lines := []string{text}
 	if width > 0 {
 		lines = human.Wrap(text, float64(width), human.Runes)
@@ -166,7 +166,7 @@ var peerColumns = []column{
 var peerColors = map[string]string{peerSuspect: "33", "healthy": "32", "starting": "33", "leaving": "33", "unhealthy": "31"}
 
 // peerTable returns the headings and each peer's cells, in the order of peerColumns.
-func (p *page) peerTable(self string, peers []status.Peer) [][]string {
+func (p *printer) peerTable(self string, peers []status.Peer) [][]string {
 	rows := [][]string{nil}
 	for _, c := range peerColumns {
 		rows[0] = append(rows[0], c.heading)

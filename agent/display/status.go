@@ -23,11 +23,11 @@ func WriteStatus(w io.Writer, s *status.Status, color bool) error {
 }
 
 func statusText(s *status.Status, color bool, now time.Time) []byte {
-	p := &page{color: color, now: now}
+	p := &printer{Page: human.Page{Color: color}, now: now}
 	p.headline(s)
 	fmt.Fprintln(p)
-	p.fields(math.Inf(1), func(line field) { p.overview(s, line) })
-	p.section("WAITING FOR", len(s.Waits), func(w io.Writer) {
+	p.Fields(math.Inf(1), func(line human.Field) { p.overview(s, line) })
+	p.Section("WAITING FOR", len(s.Waits), func(w io.Writer) {
 		for _, wait := range s.Waits {
 			left := p.span(wait.Deadline.Sub(now)) + " left"
 			switch {
@@ -47,15 +47,15 @@ func statusText(s *status.Status, color bool, now time.Time) []byte {
 		p.etcd(&s.Etcd[i])
 	}
 	p.failedAddons(s)
-	p.section("UNITS", len(s.Units), func(w io.Writer) {
+	p.Section("UNITS", len(s.Units), func(w io.Writer) {
 		for _, unit := range s.Units {
 			since := human.When(!unit.Since.IsZero(), "for "+p.age(unit.Since))
 			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", p.unit(unit.State), human.OneLine(unit.Name), since, human.OneLine(unit.Message))
 		}
 	})
-	p.section("WARNINGS", len(s.Warnings), func(w io.Writer) {
+	p.Section("WARNINGS", len(s.Warnings), func(w io.Writer) {
 		for _, warning := range s.Warnings {
-			fmt.Fprintf(w, "  %s: %s\n", p.paint("33", human.OneLine(string(warning.Reason))), human.OneLine(warning.Message))
+			fmt.Fprintf(w, "  %s: %s\n", p.Paint("33", human.OneLine(string(warning.Reason))), human.OneLine(warning.Message))
 			if warning.Hint != "" {
 				fmt.Fprintf(w, "    what to do: %s\n", human.OneLine(warning.Hint))
 			}
@@ -64,11 +64,11 @@ func statusText(s *status.Status, color bool, now time.Time) []byte {
 	return p.Bytes()
 }
 
-func (p *page) headline(s *status.Status) {
+func (p *printer) headline(s *status.Status) {
 	paint := map[status.State]string{status.StateReady: "1;32", status.StateBooting: "1;36", status.StateDegraded: "1;33", status.StateFailed: "1;31"}
-	head := p.paint(paint[s.State], strings.ToUpper(human.OneLine(string(s.State)))) + "  " + s.Identity.Title()
+	head := p.Paint(paint[s.State], strings.ToUpper(human.OneLine(string(s.State)))) + "  " + s.Identity.Title()
 	if s.Stale != nil {
-		head = p.paint("1;31", "STALE") + "  was " + human.OneLine(string(s.State)) + "  " + s.Identity.Title()
+		head = p.Paint("1;31", "STALE") + "  was " + human.OneLine(string(s.State)) + "  " + s.Identity.Title()
 	}
 	fmt.Fprintf(p, "%s  since %s (%s)\n", head, human.Time(s.Since), p.age(s.Since))
 	if s.Stale != nil {
@@ -79,15 +79,15 @@ func (p *page) headline(s *status.Status) {
 	}
 }
 
-func (p *page) reason(reason reasons.Reason, message, hint string) {
+func (p *printer) reason(reason reasons.Reason, message, hint string) {
 	fmt.Fprintf(p, "  %s%s\n", human.OneLine(string(reason)), human.When(message != "", ": "+human.OneLine(message)))
 	if hint != "" {
-		fmt.Fprintf(p, "  %s %s\n", p.paint("1", "what to do:"), human.OneLine(hint))
+		fmt.Fprintf(p, "  %s %s\n", p.Paint("1", "what to do:"), human.OneLine(hint))
 	}
 }
 
 // overview prints the single-value lines.
-func (p *page) overview(s *status.Status, line field) {
+func (p *printer) overview(s *status.Status, line human.Field) {
 	line("node", human.List(s.Identity.Node, s.Identity.Region, s.Identity.Partition))
 	if n := s.Node; n != nil {
 		line("kubernetes", p.nodeSummary(n))
@@ -171,13 +171,13 @@ func publicationSummary(r *status.Rollout) string {
 		human.When(r.Waits != "", "waits: "+r.Waits))
 }
 
-func (p *page) unit(state string) string {
+func (p *printer) unit(state string) string {
 	paint := cmp.Or(map[string]string{"active": "32", "failed": "31"}[state], "33")
-	return p.paint(paint, fmt.Sprintf("%-12s", human.OneLine(state))) // all colour codes have the same length, so columns stay aligned
+	return p.Paint(paint, fmt.Sprintf("%-12s", human.OneLine(state))) // all colour codes have the same length, so columns stay aligned
 }
 
 // nodeSummary returns the Node's line in the status table.
-func (p *page) nodeSummary(n *status.Node) string {
+func (p *printer) nodeSummary(n *status.Node) string {
 	state := "Ready for " + p.age(n.Since)
 	if !n.Ready {
 		state = "NOT READY for " + p.age(n.Since) + ", " + string(n.Reason) + ": " + n.Message

@@ -42,7 +42,7 @@ func TestEtcdTextGolden(t *testing.T) {
 	now := statustest.BootStart.Add(2 * time.Hour)
 	for name, etcd := range etcds {
 		t.Run(name, func(t *testing.T) {
-			e, p := etcd(), &page{now: now}
+			e, p := etcd(), &printer{now: now}
 			p.etcd(&e)
 			statustest.Golden(t, "etcd-"+name+".txt", p.Bytes(), *update)
 			for line := range strings.Lines(p.String()) {
@@ -163,7 +163,7 @@ var discoveries = map[string]func() *status.Discovery{
 func TestDiscoveryTextGolden(t *testing.T) {
 	for name, discovery := range discoveries {
 		t.Run(name, func(t *testing.T) {
-			p := &page{now: statustest.BootStart.Add(2 * time.Hour)}
+			p := &printer{now: statustest.BootStart.Add(2 * time.Hour)}
 			p.discovery(discovery())
 			statustest.Golden(t, "discovery-"+name+".txt", p.Bytes(), *update)
 			for line := range strings.Lines(p.String()) {

@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/human"
 )
 
 // stdout wraps standard output and keeps the first write error for main to report, so that commands need not check each write.
@@ -73,14 +72,14 @@ func printUnescapedJSON(w io.Writer, value any) error {
 
 // printTable prints a table whose first row is the header.
 func printTable(w io.Writer, rows [][]string) {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		for i, cell := range row {
 			row[i] = cmp.Or(cell, "-")
 		}
-		fmt.Fprintln(t, strings.Join(row, "\t"))
 	}
-	t.Flush()
+	for _, line := range human.Align(rows) {
+		fmt.Fprintln(w, line)
+	}
 }
 
 // terminal reports whether w is a terminal, and its width in columns.

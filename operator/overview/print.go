@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"rekindle/agent/etcd/admin"
@@ -18,59 +17,32 @@ import (
 // maxCauses is how many different troubles the screen shows. The JSON has all that were read.
 const maxCauses = 5
 
-// page writes sections whose lines share a column for the section's title.
-type page struct {
-	io.Writer
-	now time.Time
-}
+// sections words the parts of an overview, with ages as of now.
+type sections struct{ now time.Time }
 
 // Print writes the overview for people.
 func (o Overview) Print(w io.Writer, now time.Time) {
-	p := page{Writer: w, now: now}
-	fmt.Fprintf(w, "%s: %s\n", strings.ToUpper(string(o.State)), human.Join(" in ", o.Cluster, o.Store))
-	p.section("problems", o.Problems)
-	p.section("masters", p.masters(o.Masters))
-	p.section("etcd", p.etcd(o.Etcd))
-	p.section("nodes", p.nodes(o.Nodes))
-	p.section("trouble", p.troubles(o.Troubles, o.MoreTroubles))
-	p.section("roll-out", p.rollout(o))
-	p.section("certificates", p.certificates(o))
-	p.section("notes", o.Notes)
+	p, page := sections{now}, new(human.Page)
+	fmt.Fprintf(page, "%s: %s\n", strings.ToUpper(string(o.State)), human.Join(" in ", o.Cluster, o.Store))
+	page.Beside("problems", o.Problems)
+	page.Beside("masters", p.masters(o.Masters))
+	page.Beside("etcd", p.etcd(o.Etcd))
+	page.Beside("nodes", p.nodes(o.Nodes))
+	page.Beside("trouble", p.troubles(o.Troubles, o.MoreTroubles))
+	page.Beside("roll-out", p.rollout(o))
+	page.Beside("certificates", p.certificates(o))
+	page.Beside("notes", o.Notes)
+	fmt.Fprint(w, page)
 }
 
-func (p page) section(title string, lines []string) {
-	for i, line := range lines {
-		if i == 0 {
-			fmt.Fprintln(p)
-		}
-		fmt.Fprintf(p, "%-13s %s\n", human.When(i == 0, title), line)
-	}
-}
-
-func (p page) ago(t time.Time) string {
+func (p sections) ago(t time.Time) string {
 	if t.IsZero() {
 		return "never"
 	}
 	return admin.Age(p.now, t)
 }
 
-// table aligns rows, and returns their lines.
-func table(rows [][]string) []string {
-	var text strings.Builder
-	t := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		fmt.Fprintln(t, strings.Join(row, "\t"))
-	}
-	t.Flush()
-
-	var lines []string
-	for line := range strings.Lines(text.String()) {
-		lines = append(lines, strings.TrimRight(line, " \n"))
-	}
-	return lines
-}
-
-func (p page) masters(all []Node) []string {
+func (p sections) masters(all []Node) []string {
 	if len(all) == 0 {
 		return nil
 	}
@@ -88,7 +60,7 @@ func (p page) masters(all []Node) []string {
 		}
 	}
 
-	lines := table(rows)
+	lines := human.Align(rows)
 	for _, w := range said {
 		lines = append(lines, explained(human.List(sayers[w]...), string(w.Reason), w.Message, w.Hint)...)
 	}
@@ -115,7 +87,7 @@ func explained(who, reason, message, hint string) []string {
 	return lines
 }
 
-func (p page) etcd(all []Etcd) (lines []string) {
+func (p sections) etcd(all []Etcd) (lines []string) {
 	for _, e := range all {
 		lineage := cmp.Or(human.When(e.Unknown != "", "the lineage cannot be read"), "no lineage")
 		if e.State != "" {
@@ -140,7 +112,7 @@ func (p page) etcd(all []Etcd) (lines []string) {
 	return lines
 }
 
-func (p page) nodes(n *Nodes) []string {
+func (p sections) nodes(n *Nodes) []string {
 	if n == nil {
 		return nil
 	}
@@ -150,11 +122,11 @@ func (p page) nodes(n *Nodes) []string {
 		rows = append(rows, []string{cmp.Or(g.Role, "-"), fmt.Sprint(g.Count), g.State, cmp.Or(g.Kubelet, "-"), cmp.Or(g.Agent, "-"), names})
 	}
 	source := fmt.Sprintf("as %s saw them %s", n.By, p.ago(n.Seen)) + human.When(!n.Kubernetes, ", without Kubernetes")
-	return append(table(rows), source)
+	return append(human.Align(rows), source)
 }
 
 // troubles prints the newest node of each role and reason, and counts the others.
-func (p page) troubles(all []Node, more int) (lines []string) {
+func (p sections) troubles(all []Node, more int) (lines []string) {
 	for causes := 0; len(all) > 0; causes++ {
 		if causes == maxCauses {
 			more += len(all)
@@ -181,7 +153,7 @@ func (p page) troubles(all []Node, more int) (lines []string) {
 	return lines
 }
 
-func (p page) rollout(o Overview) []string {
+func (p sections) rollout(o Overview) []string {
 	s := o.Rollout
 	if s == nil {
 		return nil
@@ -202,7 +174,7 @@ func (p page) rollout(o Overview) []string {
 	return lines
 }
 
-func (p page) certificates(o Overview) (lines []string) {
+func (p sections) certificates(o Overview) (lines []string) {
 	var authorities []string
 	for _, a := range o.Authorities {
 		if !a.NotAfter.IsZero() || a.Rotating {
