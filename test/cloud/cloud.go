@@ -23,6 +23,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"rekindle/test/faults"
 )
 
 // Options configures a Cloud. Region is required: there is no fallback to AWS's default region or partition.
@@ -107,7 +109,7 @@ func New(o Options) *Cloud {
 		now:       o.Clock,
 		log:       o.Logger,
 		checkTime: o.Clock == nil,
-		faults:    newFaults(o.Seed),
+		faults:    faults.New[Fault](o.Seed, 2),
 		rand:      rand.New(rand.NewPCG(o.Seed, 1)),
 		instances: map[string]*Instance{},
 		tags:      map[string]map[string]string{},
@@ -144,7 +146,6 @@ func New(o Options) *Cloud {
 		o.VPCCIDR = netip.MustParsePrefix("10.20.0.0/16")
 	}
 	c.opts = o
-	c.faults.now = c.now
 	c.layNetwork()
 	c.layFirewall()
 	c.admin = c.newKey("AKIA", &principal{arn: c.arn("iam", "", "user/admin"), userID: "AIDAADMIN", account: c.opts.AccountID}, time.Time{})

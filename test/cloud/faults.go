@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
-	"sync"
 	"time"
+
+	"rekindle/test/faults"
 )
 
 // Fault pairs an effect with the requests it applies to. Empty fields match everything:
@@ -155,90 +154,36 @@ func (e Effect) ends() bool {
 	return slices.Contains([]kind{throttle, deny, serverError, unavailable, connReset, blackHole, otherAnswer}, e.kind)
 }
 
-// Faults is a cloud's set of active faults. It can be changed at any time.
-type Faults struct {
-	now func() time.Time
+// Faults is a cloud's set of active faults.
+type Faults = faults.Set[Fault]
 
-	mu     sync.Mutex
-	rand   *rand.Rand
-	active []*ActiveFault
+// Odds implements faults.Fault.
+func (f Fault) Odds() faults.Odds {
+	return faults.Odds{Skip: f.Skip, Count: f.Count, Probability: f.Probability}
 }
 
-// ActiveFault is a fault that was added.
-type ActiveFault struct {
-	Fault
-	owner      *Faults
-	seen, hits int
-}
+// effectsOn returns the effects for a request. Once a fault ends the request, later ones that would end it are not consumed.
+func (c *Cloud) effectsOn(r Request) (effects []Effect) {
+	now := c.now()
+	ends := func(f Fault) bool { return f.Do.ends() }
+	concerns := func(f Fault, hit []Fault) bool {
+		return f.concerns(r, now) && (!ends(f) || !slices.ContainsFunc(hit, ends))
+	}
 
-func newFaults(seed uint64) *Faults { return &Faults{rand: rand.New(rand.NewPCG(seed, 2))} }
-
-// Add makes a fault active.
-func (f *Faults) Add(fault Fault) *ActiveFault {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	a := &ActiveFault{Fault: fault, owner: f}
-	f.active = append(f.active, a)
-	return a
-}
-
-// Clear removes all faults.
-func (f *Faults) Clear() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.active = nil
-}
-
-// Remove ends the fault.
-func (a *ActiveFault) Remove() {
-	a.owner.mu.Lock()
-	defer a.owner.mu.Unlock()
-	a.owner.active = slices.DeleteFunc(a.owner.active, func(o *ActiveFault) bool { return o == a })
-}
-
-// Hits returns the number of requests the fault has hit.
-func (a *ActiveFault) Hits() int {
-	a.owner.mu.Lock()
-	defer a.owner.mu.Unlock()
-	return a.hits
-}
-
-// match returns the effects for a request and counts the hits. Once a fault ends the request, later ones that would end it are not
-// consumed.
-func (f *Faults) match(r Request) []Effect {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	var effects []Effect
-	ended := false
-	for _, a := range f.active {
-		if !a.concerns(r, f.now()) || ended && a.Do.ends() {
-			continue
-		}
-		if a.seen++; a.seen <= a.Skip {
-			continue
-		}
-		if a.Probability > 0 && f.rand.Float64() >= a.Probability {
-			continue
-		}
-		a.hits++
-		ended = ended || a.Do.ends()
-		effects = append(effects, a.Do)
+	for _, f := range c.faults.Match(concerns) {
+		effects = append(effects, f.Do)
 	}
 	return effects
 }
 
-func (a *ActiveFault) concerns(r Request, now time.Time) bool {
-	prefix, isPrefix := strings.CutSuffix(a.Path, "*")
+func (f Fault) concerns(r Request, now time.Time) bool {
 	switch {
-	case a.Service != "" && a.Service != r.Service,
-		a.Action != "" && a.Action != r.Action,
-		a.Instance != "" && a.Instance != r.Instance,
-		isPrefix && !strings.HasPrefix(r.Path, prefix),
-		!isPrefix && a.Path != "" && a.Path != r.Path,
-		a.Count > 0 && a.hits >= a.Count,
-		now.Before(a.From),
-		!a.Until.IsZero() && !now.Before(a.Until):
+	case f.Service != "" && f.Service != r.Service,
+		f.Action != "" && f.Action != r.Action,
+		f.Instance != "" && f.Instance != r.Instance,
+		now.Before(f.From),
+		!f.Until.IsZero() && !now.Before(f.Until):
 		return false
 	}
-	return true
+	return faults.MatchPath(f.Path, r.Path)
 }

@@ -121,7 +121,7 @@ func (a *call) serve(w http.ResponseWriter) {
 		done(0, "")
 		reset(w)
 	}
-	a.effects = a.faults.match(record)
+	a.effects = a.effectsOn(record)
 	for _, e := range a.effects {
 		record.Faults = append(record.Faults, e.String())
 	}

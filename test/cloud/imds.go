@@ -57,7 +57,7 @@ func (m *metadata) serve(w http.ResponseWriter) {
 	if m.http.Method == http.MethodPut {
 		record.Action = "GetToken"
 	}
-	m.effects = m.faults.match(record)
+	m.effects = m.effectsOn(record)
 	for _, e := range m.effects {
 		record.Faults = append(record.Faults, e.String())
 	}

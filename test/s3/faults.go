@@ -4,17 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"github.com/gofiber/fiber/v3"
 	"golang.org/x/sys/unix"
+
+	"rekindle/test/faults"
 )
 
 // Fault describes a failure and the requests it applies to. Empty fields match everything:
@@ -162,86 +162,29 @@ func truncate(c fiber.Ctx, bytes int64) error {
 	return nil
 }
 
-// Faults are the faults of one server. They may change at any time.
-type Faults struct {
-	mu     sync.Mutex
-	rand   *rand.Rand
-	active []*ActiveFault
-}
+// Faults are the faults of one server.
+type Faults = faults.Set[Fault]
 
 // ActiveFault is a fault that was added.
-type ActiveFault struct {
-	Fault
-	owner      *Faults
-	seen, hits int
+type ActiveFault = faults.Active[Fault]
+
+// Odds implements faults.Fault.
+func (f Fault) Odds() faults.Odds {
+	return faults.Odds{Skip: f.Skip, Count: f.Count, Probability: f.Probability}
 }
 
-func newFaults(seed uint64) *Faults { return &Faults{rand: rand.New(rand.NewPCG(seed, 3))} }
-
-// Add makes a fault active.
-func (f *Faults) Add(fault Fault) *ActiveFault {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	a := &ActiveFault{Fault: fault, owner: f}
-	f.active = append(f.active, a)
-	return a
-}
-
-// Clear removes all faults.
-func (f *Faults) Clear() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.active = nil
-}
-
-// Remove ends the fault.
-func (a *ActiveFault) Remove() {
-	a.owner.mu.Lock()
-	defer a.owner.mu.Unlock()
-	a.owner.active = slices.DeleteFunc(a.owner.active, func(o *ActiveFault) bool { return o == a })
-}
-
-// Hits returns the number of requests that the fault has hit.
-func (a *ActiveFault) Hits() int {
-	a.owner.mu.Lock()
-	defer a.owner.mu.Unlock()
-	return a.hits
-}
-
-// match returns the effect for a request and counts the hit.
-func (f *Faults) match(r Request) Effect {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, a := range f.active {
-		if !a.concerns(r) {
-			continue
-		}
-		if a.seen++; a.seen <= a.Skip {
-			continue
-		}
-		if a.Probability > 0 && f.rand.Float64() >= a.Probability {
-			continue
-		}
-		a.hits++
-		return a.Do
+func (r Request) concernedBy(f Fault) bool {
+	asked := func(parameter string) bool {
+		name, _, _ := strings.Cut(parameter, "=")
+		return parameter == f.Query || name == f.Query
 	}
-	return Effect{}
-}
 
-func (a *ActiveFault) concerns(r Request) bool {
-	prefix, isPrefix := strings.CutSuffix(a.Path, "*")
 	switch {
-	case a.Method != "" && a.Method != r.Method,
-		isPrefix && !strings.HasPrefix(r.Path, prefix),
-		!isPrefix && a.Path != "" && a.Path != r.Path,
-		a.Query != "" && !slices.ContainsFunc(strings.Split(r.Query, "&"), func(parameter string) bool {
-			name, _, _ := strings.Cut(parameter, "=")
-			return parameter == a.Query || name == a.Query
-		}),
-		a.AccessKeyID != "" && a.AccessKeyID != r.AccessKeyID,
-		a.Conditional && r.IfMatch == "" && r.IfNoneMatch == "",
-		a.Count > 0 && a.hits >= a.Count:
+	case f.Method != "" && f.Method != r.Method,
+		f.Query != "" && !slices.ContainsFunc(strings.Split(r.Query, "&"), asked),
+		f.AccessKeyID != "" && f.AccessKeyID != r.AccessKeyID,
+		f.Conditional && r.IfMatch == "" && r.IfNoneMatch == "":
 		return false
 	}
-	return true
+	return faults.MatchPath(f.Path, r.Path)
 }

@@ -94,7 +94,7 @@ func (r *recorder) handle(c fiber.Ctx) error {
 		UserAgent:   header("User-Agent"),
 		AccessKeyID: accessKey(c.Get("Authorization"), c.Query("X-Amz-Credential")),
 	}
-	fault := r.faults.match(q)
+	fault := r.faults.First(q.concernedBy).Do
 	q.Fault = fault.name
 	err := fault.act(c, r.serve)
 	r.keys.answer(c, q)

@@ -26,6 +26,8 @@ import (
 	"github.com/versity/versitygw/embedgw"
 	"github.com/versity/versitygw/s3api"
 	"github.com/versity/versitygw/s3api/middlewares"
+
+	"rekindle/test/faults"
 )
 
 // startLimit is how long the server may take to listen.
@@ -92,7 +94,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &Server{options: o, iam: &accounts{identify: o.Identify}, origin: origin, stop: stop, done: make(chan error, 1)}
 	s.client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
-	s.recorder.faults = newFaults(o.Seed)
+	s.recorder.faults = faults.New[Fault](o.Seed, 3)
 	s.recorder.orphan = func(path string) (bool, error) { return orphan(attributes, objects, path) }
 	go func() {
 		s.done <- embedgw.RunVersityGW(running, backend, &embedgw.Config{
