@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"time"
 
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // afterBootTimeout bounds the work after a boot. Only the agent's shutdown waits for it.
@@ -49,7 +49,7 @@ func (a *Agent) saveTimeline(timeline *progress.Timeline) {
 
 // uploadTimeline uploads the boot timeline to the store, where it outlives the node. A missing permission does not fail the node.
 func uploadTimeline(ctx context.Context, n *node.Node, timeline *progress.Timeline) error {
-	key := path.Join("nodes", n.Facts.Instance.ID, "boot.json")
+	key := storekey.Timeline(n.Facts.Instance.ID)
 	data, err := timeline.Snapshot().MarshalJSON()
 	if err != nil {
 		return err

@@ -9,13 +9,10 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
-	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/node"
-	"rekindle/agent/podnet"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/running"
+	"rekindle/agent/storekey"
 )
 
 // loadChosen loads the publication that this node is to boot. chosen says that an error may be that publication's.
@@ -25,7 +22,7 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 		return nil, false, err
 	}
 	if o.records.Store != nil {
-		o.records.Prefetch(ctx, podnet.RecordKey, gossip.KeyringKey, discovery.SeedsKey)
+		o.records.Prefetch(ctx, storekey.Network, storekey.Keyring, storekey.Seeds)
 		if self, err := o.metadata.Instance(ctx); err == nil {
 			a.bulletins.SetStore(o.records.Store, self.ID)
 		}
@@ -35,7 +32,7 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 		return n, false, err
 	}
 
-	o.records.Prefetch(ctx, rollout.Key, running.Key)
+	o.records.Prefetch(ctx, storekey.Rollout, storekey.Running)
 	newest, errNewest := a.openStore(ctx, o.clients, o.config, "")
 	if reason, _ := reasons.Of(errNewest); reasons.IsPermanent(errNewest) || reason == reasons.StoreUnreachable {
 		return nil, false, errNewest

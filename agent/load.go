@@ -14,7 +14,6 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/certs"
 	"rekindle/agent/config"
-	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/facts"
 	"rekindle/agent/fips"
@@ -25,9 +24,9 @@ import (
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/running"
 	"rekindle/agent/secrets"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/roles"
 )
 
@@ -115,7 +114,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 	if in.Role, err = a.loadRole(ctx, in.Objects, in.Config.Role); err != nil {
 		return nil, err
 	}
-	records.Prefetch(ctx, append(recordKeys(in), running.Key)...) // the plan needs the current running versions
+	records.Prefetch(ctx, append(recordKeys(in), storekey.Running)...) // the plan needs the current running versions
 	if err := a.resolveNetworkMode(ctx, in); err != nil {
 		return nil, err
 	}
@@ -217,9 +216,9 @@ func recordKeys(in *node.Inputs) (keys []string) {
 		if authority.Key == "" {
 			continue
 		}
-		if keys = append(keys, pki.RecordKey(authority.Name)); authority.Name == pki.Etcd {
+		if keys = append(keys, storekey.Authority(authority.Name)); authority.Name == pki.Etcd {
 			for _, cluster := range in.Config.Etcd.Clusters {
-				keys = append(keys, etcd.Key(cluster))
+				keys = append(keys, storekey.Lineage(cluster))
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/human"
+	"rekindle/agent/storekey"
 )
 
 // A bundle is a plain tar archive, so that the scanner at an air gap can look inside. Each entry's name has its digest:
@@ -168,8 +169,8 @@ func (b *Bundle) findObjects(archive *tar.Reader) error {
 		if err != nil {
 			return err
 		}
-		if entry.Name != objectKey(digest) {
-			return damagedf("it has %q in the place of %s", entry.Name, objectKey(digest))
+		if entry.Name != storekey.Object(digest) {
+			return damagedf("it has %q in the place of %s", entry.Name, storekey.Object(digest))
 		}
 		b.objects[digest] = io.NewSectionReader(b.file, at, entry.Size)
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/human"
+	"rekindle/agent/storekey"
 )
 
 // split returns the publication's objects that are in the file, and those that the store must have. Each digest occurs once.
@@ -105,7 +106,7 @@ func (b *Bundle) linkTo(ctx context.Context, options PublishOptions, before targ
 		return fmt.Errorf("signature: %w", err)
 	}
 	options.warn(warnings...)
-	return replace(ctx, options.Target, previousKey(b.Publication.ID), []byte(previous), always)
+	return replace(ctx, options.Target, storekey.Previous(b.Publication.ID), []byte(previous), always)
 }
 
 // checkFit reads the store's state, and refuses a bundle that does not continue it.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Over returns a source that reads as the target will once the bundle is published, for a preview.
@@ -20,10 +21,10 @@ type bundleSource struct {
 
 // Read implements Source.
 func (s bundleSource) Read(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
-	if key == publicationKey(s.bundle.Publication.ID) {
+	if key == storekey.Publication(s.bundle.Publication.ID) {
 		return io.NopCloser(bytes.NewReader(s.bundle.signed.Manifest)), nil
 	}
-	content := s.bundle.objects[strings.TrimPrefix(key, objectPrefix)]
+	content := s.bundle.objects[strings.TrimPrefix(key, storekey.Objects)]
 	if content == nil {
 		return s.Source.Read(ctx, key, r)
 	}

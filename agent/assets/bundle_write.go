@@ -16,6 +16,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Base is a publication that the other side of an air gap has. The zero value is none.
@@ -43,7 +44,7 @@ func ReadBase(path string) (Base, error) {
 		return Base{}, err
 	}
 	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // a transfer as text changes its ID
-	signature, _ := os.ReadFile(filepath.Join(filepath.Dir(path), signatureKey))                    // an unsigned store has none
+	signature, _ := os.ReadFile(filepath.Join(filepath.Dir(path), storekey.Signature))              // an unsigned store has none
 	if b.use(signedManifest{Manifest: data, Signatures: []string{string(signature)}}) != nil {
 		return Base{}, errors.New("neither a bundle nor a store's manifest.json")
 	}
@@ -62,7 +63,7 @@ func (b Base) isSignedBy(keys []minisign.PublicKey) bool {
 func WriteBundle(ctx context.Context, options PublishOptions, since Base, to io.Writer) (Result, error) {
 	if since.manifest != nil && options.Key != nil && !since.isSignedBy(options.publicKeys()) { // the undo would make nodes trust it
 		return Result{}, fmt.Errorf("--since: none of the keys has signed publication %s: give the key that has, and beside a manifest.json "+
-			"its %s; or leave out --since", since.Publication, signatureKey)
+			"its %s; or leave out --since", since.Publication, storekey.Signature)
 	}
 	from, err := openSourceDir(options)
 	if err != nil {
@@ -97,7 +98,7 @@ func (b Base) lacks(m *Manifest) *Manifest {
 	has, lacking := map[string]bool{}, new(Manifest)
 	if b.manifest != nil {
 		for _, o := range b.manifest.Objects {
-			has[o.SHA256] = o.Path != clusterKey
+			has[o.SHA256] = o.Path != storekey.Cluster
 		}
 	}
 	for _, o := range m.Objects {
@@ -173,7 +174,7 @@ func (w bundleWriter) writeObject(ctx context.Context, o Object) error {
 		return err
 	}
 	defer f.Close()
-	if err := w.begin(objectKey(o.SHA256), o.Size); err != nil {
+	if err := w.begin(storekey.Object(o.SHA256), o.Size); err != nil {
 		return err
 	}
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // draft is the content of a publication whose objects are in the store.
@@ -39,14 +40,14 @@ func readTargetState(ctx context.Context, options PublishOptions) (state targetS
 	if err != nil {
 		return state, err
 	}
-	for key, data := range map[string]*[]byte{manifestKey: &state.manifest, clusterKey: &state.cluster, signatureKey: &state.signature} {
+	for key, data := range map[string]*[]byte{storekey.Manifest: &state.manifest, storekey.Cluster: &state.cluster, storekey.Signature: &state.signature} {
 		*data, err = getRecord(ctx, options.Target, key)
 		if err != nil {
 			return state, err
 		}
 	}
 	if state.signature != nil && len(options.keys()) == 0 {
-		return state, fmt.Errorf("%w: give --sign KEY, or delete %s first", ErrUnsigned, signatureKey)
+		return state, fmt.Errorf("%w: give --sign KEY, or delete %s first", ErrUnsigned, storekey.Signature)
 	}
 
 	// A malformed manifest is not an error here, because publishing repairs it.
@@ -154,19 +155,19 @@ func write(ctx context.Context, options PublishOptions, data []byte, d draft, be
 		if err := outlastPrune(ctx, options, d, before.pruneLock); err != nil {
 			return err
 		}
-		if err := replace(ctx, target, manifestKey, data, ifUnchanged(before.manifest)); err != nil {
+		if err := replace(ctx, target, storekey.Manifest, data, ifUnchanged(before.manifest)); err != nil {
 			return err
 		}
 	}
 	if !sameSignature {
-		if err := replace(ctx, target, signatureKey, signature, always); err != nil {
+		if err := replace(ctx, target, storekey.Signature, signature, always); err != nil {
 			return fmt.Errorf("signature: %w", err)
 		}
 	}
 	if sameCluster { // this also keeps a cluster.yaml that was written to the store directly
 		return nil
 	}
-	return replace(ctx, target, clusterKey, cluster, ifUnchanged(before.cluster))
+	return replace(ctx, target, storekey.Cluster, cluster, ifUnchanged(before.cluster))
 }
 
 // uploadLabel stores the label's empty object, because a released agent may fetch every listed object.
@@ -176,7 +177,7 @@ func uploadLabel(ctx context.Context, target Target, l label) error {
 	}
 
 	o := l.object()
-	_, err := target.Ensure(ctx, objectKey(o.SHA256), store.Content{ReaderAt: bytes.NewReader(nil), Digest: o.SHA256})
+	_, err := target.Ensure(ctx, storekey.Object(o.SHA256), store.Content{ReaderAt: bytes.NewReader(nil), Digest: o.SHA256})
 	if err != nil {
 		return fmt.Errorf("%s: %w", labelDir, err)
 	}
@@ -189,7 +190,7 @@ func writeByID(ctx context.Context, target Target, manifests ...[]byte) error {
 		if len(manifest) == 0 {
 			continue
 		}
-		if err := replace(ctx, target, publicationKey(sha256Of(manifest)), manifest, always); err != nil {
+		if err := replace(ctx, target, storekey.Publication(sha256Of(manifest)), manifest, always); err != nil {
 			return fmt.Errorf("manifest: %w", err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // faulty wraps a source. It records object requests and answers them with get. If get returns (nil, nil), the request passes through.
@@ -33,7 +34,7 @@ type faulty struct {
 func (f *faulty) String() string { return f.name }
 
 func (f *faulty) Read(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
-	if strings.HasPrefix(key, objectPrefix) {
+	if strings.HasPrefix(key, storekey.Objects) {
 		f.mu.Lock()
 		f.asked = append(f.asked, r)
 		f.mu.Unlock()
@@ -129,7 +130,7 @@ func TestCorruptChunkComesFromAnotherSource(t *testing.T) {
 	if err := os.CopyFS(pathOf(bad), os.DirFS(pathOf(origin))); err != nil {
 		t.Fatal(err)
 	}
-	flip(t, filepath.Join(pathOf(bad), objectKey(o.SHA256)), 2*ChunkSize+5)
+	flip(t, filepath.Join(pathOf(bad), storekey.Object(o.SHA256)), 2*ChunkSize+5)
 	first, second := &faulty{Source: bad, name: "first"}, &faulty{Source: origin, name: "second"}
 
 	s := opened(t, Options{Sources: []Source{first, second}})
@@ -143,7 +144,7 @@ func TestCorruptChunkComesFromAnotherSource(t *testing.T) {
 
 func TestCorruptEverywhere(t *testing.T) {
 	origin, _, o := bigStore(t)
-	flip(t, filepath.Join(pathOf(origin), objectKey(o.SHA256)), ChunkSize)
+	flip(t, filepath.Join(pathOf(origin), storekey.Object(o.SHA256)), ChunkSize)
 	first, second := &faulty{Source: origin, name: "first"}, &faulty{Source: origin, name: "second"}
 	s := opened(t, Options{Sources: []Source{first, second}})
 	err := s.Fetch(t.Context(), o)
@@ -160,7 +161,7 @@ func TestCorruptEverywhere(t *testing.T) {
 func TestResumeAfterCut(t *testing.T) {
 	origin, data, o := bigStore(t)
 	cache := t.TempDir()
-	cut := &faulty{Source: origin, name: origin.String(), get: cutAfter(origin, objectKey(o.SHA256), 2*ChunkSize+1000)}
+	cut := &faulty{Source: origin, name: origin.String(), get: cutAfter(origin, storekey.Object(o.SHA256), 2*ChunkSize+1000)}
 	s := opened(t, Options{Sources: []Source{cut}, CacheDir: cache, Parallel: 1})
 	calls := 0
 	through := cut.get
@@ -193,7 +194,7 @@ func TestResumeAfterCut(t *testing.T) {
 
 func TestCutIsResumedInPlace(t *testing.T) {
 	origin, data, o := bigStore(t)
-	cut := &faulty{Source: origin, name: "cut", get: cutAfter(origin, objectKey(o.SHA256), ChunkSize+1000)}
+	cut := &faulty{Source: origin, name: "cut", get: cutAfter(origin, storekey.Object(o.SHA256), ChunkSize+1000)}
 	s := opened(t, Options{Sources: []Source{cut}, Parallel: 1})
 	if got := fetched(t, s, "big"); !bytes.Equal(got, data) {
 		t.Error("not what was published")
@@ -281,7 +282,7 @@ func TestMissingEverywhere(t *testing.T) {
 		first, second := &faulty{Source: origin, name: "first", get: fails(store.ErrAbsent)}, &faulty{Source: origin, name: "second", get: fails(answer)}
 		s := opened(t, Options{Sources: []Source{first, second}})
 		err := s.Fetch(t.Context(), o)
-		wantReason(t, err, want, "asset big", "first: not found", "second: ", objectKey(o.SHA256))
+		wantReason(t, err, want, "asset big", "first: not found", "second: ", storekey.Object(o.SHA256))
 		if want == reasons.StoreAccessDenied {
 			wantReason(t, err, want, "s3:GetObject")
 		}

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -134,13 +135,13 @@ func publishAsReleased(t *testing.T, target Target, key *minisign.PrivateKey, fi
 	}
 
 	for _, content := range files {
-		overwrite(t, target, objectKey(sha256Of(content)), content)
+		overwrite(t, target, storekey.Object(sha256Of(content)), content)
 	}
-	overwrite(t, target, manifestKey, data)
+	overwrite(t, target, storekey.Manifest, data)
 	if key != nil {
 		signature := minisign.Sign(*key, data)
 		overwrite(t, target, signedKey(data), signature)
-		overwrite(t, target, signatureKey, signature)
+		overwrite(t, target, storekey.Signature, signature)
 	}
 	return Result{Manifest: sha256Of(data)}
 }

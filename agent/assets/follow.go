@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // statTimeout limits the request that checks the manifest for changes.
@@ -32,7 +33,7 @@ func (f *Follower) Current(ctx context.Context) (*Store, error) {
 		return nil, errors.New("assets: no source")
 	}
 	statCtx, cancel := context.WithTimeout(ctx, statTimeout)
-	info, err := source.Stat(statCtx, manifestKey)
+	info, err := source.Stat(statCtx, storekey.Manifest)
 	cancel()
 	if err == nil && info.Version != "" && info.Version == f.version {
 		return f.store, nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // entryTimeout limits one attempt to read a manifest or another small object outside a Store. More
@@ -64,9 +65,6 @@ func readPublication(ctx context.Context, src Source, id string) (*Manifest, []b
 	return m, data, readPrevious(ctx, src, m, sha256Of(data))
 }
 
-// previousKey is the record with the ID of the publication that a bundle has replaced.
-func previousKey(id string) string { return objectKey(id) + ".previous" }
-
 // readPrevious completes the label of a bundle's publication. The history ends there if the record cannot ever be read.
 func readPrevious(ctx context.Context, src Source, m *Manifest, id string) error {
 	if !m.label.bundled {
@@ -74,7 +72,7 @@ func readPrevious(ctx context.Context, src Source, m *Manifest, id string) error
 	}
 
 	previous, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
-		return getOnce(ctx, src, previousKey(id), maxSignature, entryTimeout)
+		return getOnce(ctx, src, storekey.Previous(id), maxSignature, entryTimeout)
 	})
 	if IsDigest(string(previous)) {
 		m.label.previous = string(previous)
@@ -88,19 +86,19 @@ func readPrevious(ctx context.Context, src Source, m *Manifest, id string) error
 // getManifest reads the manifest with this ID, or the newest if id is "", without retries.
 func getManifest(ctx context.Context, src Source, id string, timeout time.Duration) ([]byte, error) {
 	if id == "" {
-		return getOnce(ctx, src, manifestKey, maxManifest, timeout)
+		return getOnce(ctx, src, storekey.Manifest, maxManifest, timeout)
 	}
 
-	data, err := getOnce(ctx, src, publicationKey(id), maxManifest, timeout)
+	data, err := getOnce(ctx, src, storekey.Publication(id), maxManifest, timeout)
 	if err == nil && sha256Of(data) != id {
-		err = &badManifest{err: fmt.Errorf("%s: %s: sha256 mismatch", src, publicationKey(id))}
+		err = &badManifest{err: fmt.Errorf("%s: %s: sha256 mismatch", src, storekey.Publication(id))}
 	}
 	if err == nil || isTemporary(err) {
 		return data, err
 	}
 
 	// An early `publish` wrote only manifest.json, and a mirror may have copied nothing else.
-	newest, errNewest := getOnce(ctx, src, manifestKey, maxManifest, timeout)
+	newest, errNewest := getOnce(ctx, src, storekey.Manifest, maxManifest, timeout)
 	switch {
 	case errNewest == nil && sha256Of(newest) == id:
 		return newest, nil

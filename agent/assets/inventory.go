@@ -8,6 +8,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Inventory is what publishers have put below objects/.
@@ -19,12 +20,12 @@ type Inventory struct {
 // ReadInventory lists a store's objects and manifests. It leaves out signatures, and every name that it does not know.
 func ReadInventory(ctx context.Context, src Source) (Inventory, error) {
 	found := Inventory{Objects: map[string]store.Blob{}, Manifests: map[string]store.Blob{}}
-	for blob, err := range src.All(ctx, objectPrefix) {
+	for blob, err := range src.All(ctx, storekey.Objects) {
 		if err != nil {
 			return Inventory{}, fmt.Errorf("%s: %w", src, err)
 		}
 
-		name, isManifest := strings.CutSuffix(strings.TrimPrefix(blob.Key, objectPrefix), ".json")
+		name, isManifest := strings.CutSuffix(strings.TrimPrefix(blob.Key, storekey.Objects), ".json")
 		switch {
 		case !IsDigest(name):
 		case isManifest:
@@ -37,10 +38,10 @@ func ReadInventory(ctx context.Context, src Source) (Inventory, error) {
 }
 
 // ManifestKey is where a store has its newest manifest.
-const ManifestKey = manifestKey
+const ManifestKey = storekey.Manifest
 
 // ObjectKey returns where a store has the object with a digest.
-func ObjectKey(digest string) string { return objectKey(digest) }
+func ObjectKey(digest string) string { return storekey.Object(digest) }
 
 // IsSigned reports whether a node with this public key finds its signature of the publication id.
 func IsSigned(ctx context.Context, src Source, id, publicKey string) (bool, error) {

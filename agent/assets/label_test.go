@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
+
+	"rekindle/agent/storekey"
 )
 
 func labelOf(elements string) string { return objectOf(labelDir+"/"+elements, 0, sha256Of(nil)) }
@@ -19,7 +21,7 @@ func TestReleasedAgentsReadTheLabel(t *testing.T) {
 		Version int      `json:"version"`
 		Objects []Object `json:"objects"`
 	}
-	decoder := json.NewDecoder(bytes.NewReader(stored(t, target, manifestKey)))
+	decoder := json.NewDecoder(bytes.NewReader(stored(t, target, storekey.Manifest)))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&released); err != nil {
 		t.Fatal(err)
@@ -29,7 +31,7 @@ func TestReleasedAgentsReadTheLabel(t *testing.T) {
 		t.Errorf("got %+v, %v; want three files and the label, sorted", m.Objects, err)
 	}
 	for _, o := range m.Objects {
-		stored(t, target, objectKey(o.SHA256))
+		stored(t, target, storekey.Object(o.SHA256))
 	}
 
 	if got := opened(t, Options{Sources: []Source{target}}).State().Objects; got != 3 {

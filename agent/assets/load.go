@@ -7,6 +7,7 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // answer is the manifest or listing that the sources returned.
@@ -93,7 +94,7 @@ func (s *Store) outdated(found answer, last cachedManifest) error {
 		return nil
 	}
 	return fmt.Errorf("%s has publication %s, which is older than the cached %s: somebody put an old %s back; "+
-		"to return to an earlier publication, run rekindle rollout undo", found.Source, offered, cached, manifestKey)
+		"to return to an earlier publication, run rekindle rollout undo", found.Source, offered, cached, storekey.Manifest)
 }
 
 // isMirror reports whether there is an Authority, and source names another source.

@@ -14,6 +14,7 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // hiccup fails its next reads, and then works again.
@@ -101,12 +102,12 @@ func TestOlderSignedManifest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			origin := newTarget(t)
 			first := publishOld(t, origin, secret, version("old"))
-			old := stored(t, origin, manifestKey)
+			old := stored(t, origin, storekey.Manifest)
 			second := publishTo(t, origin, secret, version("new"))
 			options := Options{Sources: []Source{origin}, Authority: origin, CacheDir: t.TempDir(), PublicKey: public}
 			opened(t, options)
 
-			overwrite(t, origin, manifestKey, old)
+			overwrite(t, origin, storekey.Manifest, old)
 			serves(t, opened(t, options), "new", "rekindle rollout undo")
 
 			undo := PublishOptions{Target: origin, Key: secret, After: second.Publication.Serial}
@@ -192,9 +193,9 @@ func TestOpenByID(t *testing.T) {
 func TestOpenByIDChecksTheDigest(t *testing.T) {
 	origin, mirror := newTarget(t), newTarget(t)
 	first := publishTo(t, origin, nil, version("one"))
-	overwrite(t, mirror, manifestKey, stored(t, origin, manifestKey))
+	overwrite(t, mirror, storekey.Manifest, stored(t, origin, storekey.Manifest))
 	publishTo(t, origin, nil, version("two"))
-	overwrite(t, origin, publicationKey(first.Manifest), stored(t, origin, manifestKey))
+	overwrite(t, origin, storekey.Publication(first.Manifest), stored(t, origin, storekey.Manifest))
 
 	_, err := open(t, Options{Sources: []Source{origin}, Publication: first.Manifest})
 	wantReason(t, err, reasons.AssetCorrupt, "sha256 mismatch")

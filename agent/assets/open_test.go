@@ -16,6 +16,7 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 func newKey(t *testing.T) (public string, secret *minisign.PrivateKey) {
@@ -65,7 +66,7 @@ func TestSignature(t *testing.T) {
 		t.Errorf("the first source unsigned, the second signed: %v", err)
 	}
 
-	manifest := filepath.Join(pathOf(signed), manifestKey)
+	manifest := filepath.Join(pathOf(signed), storekey.Manifest)
 	data, err := os.ReadFile(manifest)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +75,7 @@ func TestSignature(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = open1(public, signed)
-	wantReason(t, err, reasons.ManifestSignatureInvalid, manifestKey)
+	wantReason(t, err, reasons.ManifestSignatureInvalid, storekey.Manifest)
 }
 
 // After each write of a publication, a reader finds the old or the new manifest, always with a matching signature.
@@ -184,7 +185,7 @@ func TestManifestOfTheFirstSourceThatHasOne(t *testing.T) {
 	one := published(t, map[string][]byte{"a": []byte("one")})
 	two := published(t, map[string][]byte{"a": []byte("two")})
 	empty := store.NewPublicDir(t.TempDir())
-	broken := store.NewPublicDir(tree(t, map[string][]byte{manifestKey: []byte("{")}))
+	broken := store.NewPublicDir(tree(t, map[string][]byte{storekey.Manifest: []byte("{")}))
 	for name, sources := range map[string][]Source{
 		"missing before":     {empty, one, two},
 		"broken before":      {broken, one, two},

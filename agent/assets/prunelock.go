@@ -6,17 +6,15 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// pruneLockKey is the lock that `rekindle prune` holds. Every publisher's policy allows objects/*.
-const pruneLockKey = objectPrefix + "prune.lock"
 
 // PruneWait limits the wait for a running prune. One that has died is noticed after store.LeaseDuration.
 const PruneWait = 15 * time.Minute
 
 // PruneLock returns the lock under which objects are removed from a store. Package prune has the protocol.
 func PruneLock(target Target, holder string) *store.Lock {
-	lock := store.NewLock(overArchives{target}, pruneLockKey, holder, nil)
+	lock := store.NewLock(overArchives{target}, storekey.PruneLock, holder, nil)
 	lock.FailIfDenied = true
 	return lock
 }

@@ -38,9 +38,6 @@ func (p Publication) Before(q Publication) bool {
 // Publication returns the publication whose objects the store serves.
 func (s *Store) Publication() Publication { return s.publication }
 
-// publicationKey returns the key at which a manifest remains available after a newer one is published.
-func publicationKey(id string) string { return objectKey(id) + ".json" }
-
 // identify returns the publication of the manifest m, which was parsed from data. A manifest without a
 // serial gets the time of its signature, if that verifies under key. key may be nil.
 func identify(m *Manifest, data, signature []byte, key *minisign.PublicKey) Publication {

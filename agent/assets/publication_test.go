@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 func TestPublicationString(t *testing.T) {
@@ -75,7 +76,7 @@ func TestTwoPublishersAtDifferentTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		public, secret := newKey(t)
 		target := newTarget(t)
-		files := map[string][]byte{clusterKey: []byte("same")}
+		files := map[string][]byte{storekey.Cluster: []byte("same")}
 		var theirs Result
 		raced := &racedTarget{target, func() {
 			time.Sleep(time.Second)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // defaultUploads is the default of PublishOptions.Parallel.
@@ -140,14 +141,14 @@ func publish(ctx context.Context, options PublishOptions) (result Result, err er
 
 // readCluster returns the directory's cluster.yaml as m lists it, or nil if m has none.
 func readCluster(root *os.Root, m *Manifest) ([]byte, error) {
-	o, ok := m.Lookup(clusterKey)
+	o, ok := m.Lookup(storekey.Cluster)
 	if !ok {
 		return nil, nil
 	}
 
-	data, err := root.ReadFile(clusterKey)
+	data, err := root.ReadFile(storekey.Cluster)
 	if err == nil && sha256Of(data) != o.SHA256 {
-		err = fmt.Errorf("%s: %w while it was published", clusterKey, store.ErrConflict)
+		err = fmt.Errorf("%s: %w while it was published", storekey.Cluster, store.ErrConflict)
 	}
 	return data, err
 }
@@ -202,5 +203,5 @@ func uploadOne(ctx context.Context, from opener, target Target, o Object, master
 	for _, c := range o.Chunks {
 		content.Parts = append(content.Parts, c.SHA256)
 	}
-	return target.Ensure(ctx, objectKey(o.SHA256), content)
+	return target.Ensure(ctx, storekey.Object(o.SHA256), content)
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // newTarget returns an empty directory store. test/store publishes to S3.
@@ -53,7 +54,7 @@ func TestPublish(t *testing.T) {
 			t.Errorf("%s is gone", key)
 		}
 	}
-	if got, _, err := target.Get(t.Context(), clusterKey); err != nil || !bytes.Equal(got, files[clusterKey]) {
+	if got, _, err := target.Get(t.Context(), storekey.Cluster); err != nil || !bytes.Equal(got, files[storekey.Cluster]) {
 		t.Errorf("cluster.yaml = %q, %v", got, err)
 	}
 	s := opened(t, Options{Sources: []Source{target}, PublicKey: public})
@@ -93,8 +94,8 @@ func (c *cutTarget) Put(ctx context.Context, key string, data []byte, was store.
 // TestPublishInterrupted stops a publication after every one of its writes: readers see the old one or the new one, and
 // the next run sends nothing twice.
 func TestPublishInterrupted(t *testing.T) {
-	old := map[string][]byte{"a": []byte("1"), clusterKey: []byte("1")}
-	files := map[string][]byte{"a": []byte("two"), "b": []byte("b"), "c": []byte("3"), clusterKey: []byte("2")}
+	old := map[string][]byte{"a": []byte("1"), storekey.Cluster: []byte("1")}
+	files := map[string][]byte{"a": []byte("two"), "b": []byte("b"), "c": []byte("3"), storekey.Cluster: []byte("2")}
 	dir := tree(t, files)
 	public, secret := newKey(t)
 	for writes := int64(0); ; writes++ {
@@ -122,7 +123,7 @@ func TestPublishInterrupted(t *testing.T) {
 		if s := opened(t, Options{Sources: []Source{target}, PublicKey: public}); s.State().Manifest != again.Manifest {
 			t.Errorf("after %d writes and a repetition the old manifest governs", writes)
 		}
-		if got, _, err := target.Get(t.Context(), clusterKey); string(got) != "2" {
+		if got, _, err := target.Get(t.Context(), storekey.Cluster); string(got) != "2" {
 			t.Errorf("after %d writes and a repetition cluster.yaml = %q, %v", writes, got, err)
 		}
 	}
@@ -135,7 +136,7 @@ type racedTarget struct {
 }
 
 func (r *racedTarget) Put(ctx context.Context, key string, data []byte, was store.Version) (store.Version, error) {
-	if key == manifestKey && r.before != nil {
+	if key == storekey.Manifest && r.before != nil {
 		before := r.before
 		r.before = nil
 		before()

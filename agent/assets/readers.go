@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // mastersOnlyPrefix is the part of a publication that only masters read. Add-ons often contain Secrets.
@@ -54,7 +55,7 @@ func (r readers) mark(ctx context.Context, options PublishOptions) (refused bool
 	group.SetLimit(cmp.Or(max(options.Parallel, 0), defaultUploads))
 	for digest := range r.addon {
 		group.Go(func() error {
-			if err := options.Target.Restrict(ctx, objectKey(digest), r.mastersOnly(digest)); !errors.Is(err, store.ErrAbsent) {
+			if err := options.Target.Restrict(ctx, storekey.Object(digest), r.mastersOnly(digest)); !errors.Is(err, store.ErrAbsent) {
 				return err
 			}
 			return nil // an earlier publication's, and deleted

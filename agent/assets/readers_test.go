@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // taggingTarget keeps the readers of its objects, as S3 keeps their tags.
@@ -56,7 +57,7 @@ func TestOnlyMastersReadAddons(t *testing.T) {
 	restricted := func(step string, want map[string]bool) {
 		t.Helper()
 		for content, want := range want {
-			if got := target.restricted[objectKey(sha256Of([]byte(content)))]; got != want {
+			if got := target.restricted[storekey.Object(sha256Of([]byte(content)))]; got != want {
 				t.Errorf("%s: %q is for masters only: %t, want %t", step, content, got, want)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Republish makes a new publication with the objects of the publication id, which may be the current
@@ -92,7 +93,7 @@ func CheckStored(ctx context.Context, options PublishOptions, m *Manifest) error
 	for _, o := range m.Objects {
 		group.Go(func() error {
 			blob, err := retry(ctx, func(ctx context.Context) (store.Blob, error) {
-				return options.Target.Stat(ctx, objectKey(o.SHA256))
+				return options.Target.Stat(ctx, storekey.Object(o.SHA256))
 			})
 			if err == nil && blob.Size != o.Size {
 				return fmt.Errorf("%s: %d bytes, the manifest says %d; %s", o.Path, blob.Size, o.Size, lostObjectHint)
@@ -116,19 +117,19 @@ const lostObjectHint = "choose another publication, or run rekindle publish on a
 
 // storedCluster returns the verified cluster.yaml of m from the store's objects, or nil if m has none.
 func storedCluster(ctx context.Context, target Source, m *Manifest) ([]byte, error) {
-	o, ok := m.Lookup(clusterKey)
+	o, ok := m.Lookup(storekey.Cluster)
 	if !ok {
 		return nil, nil
 	}
 
 	data, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
-		return getOnce(ctx, target, objectKey(o.SHA256), maxRead, entryTimeout)
+		return getOnce(ctx, target, storekey.Object(o.SHA256), maxRead, entryTimeout)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", clusterKey, err)
+		return nil, fmt.Errorf("%s: %w", storekey.Cluster, err)
 	}
 	if sha256Of(data) != o.SHA256 {
-		return nil, fmt.Errorf("%s: %s: sha256 mismatch; %s", clusterKey, objectKey(o.SHA256), lostObjectHint)
+		return nil, fmt.Errorf("%s: %s: sha256 mismatch; %s", storekey.Cluster, storekey.Object(o.SHA256), lostObjectHint)
 	}
 	return data, nil
 }

@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 func TestRepublish(t *testing.T) {
 	public, secret := newKey(t)
 	target := newTarget(t)
-	first := publishTo(t, target, secret, map[string][]byte{"a": []byte("one"), clusterKey: []byte("1")})
-	previous := publishTo(t, target, secret, map[string][]byte{"a": []byte("two"), clusterKey: []byte("2")}).Publication
+	first := publishTo(t, target, secret, map[string][]byte{"a": []byte("one"), storekey.Cluster: []byte("1")})
+	previous := publishTo(t, target, secret, map[string][]byte{"a": []byte("two"), storekey.Cluster: []byte("2")}).Publication
 
 	id := first.Manifest
 	for range 2 { // an earlier publication, then the current one
@@ -27,7 +28,7 @@ func TestRepublish(t *testing.T) {
 			t.Errorf("got %s, which repeats %s after %s, %v", entry, entry.Repeats, entry.Previous, err)
 		}
 		serves(t, opened(t, Options{Sources: []Source{target}, PublicKey: public}), "one", "")
-		if got := stored(t, target, clusterKey); string(got) != "1" {
+		if got := stored(t, target, storekey.Cluster); string(got) != "1" {
 			t.Errorf("cluster.yaml = %q, want 1", got)
 		}
 		id, previous = result.Manifest, result.Publication
@@ -41,10 +42,10 @@ func TestRepublishRefuses(t *testing.T) {
 	unsigned := publishTo(t, target, nil, version("unsigned"))
 	foreign := publishTo(t, target, other, version("foreign"))
 	lost := publishTo(t, target, secret, version("lost"))
-	spoiled := publishTo(t, target, secret, map[string][]byte{clusterKey: []byte("1")})
+	spoiled := publishTo(t, target, secret, map[string][]byte{storekey.Cluster: []byte("1")})
 	current := publishTo(t, target, secret, version("current"))
-	overwrite(t, target, objectKey(sha256Of([]byte("1"))), []byte("2"))
-	if err := os.Remove(filepath.Join(pathOf(target), objectKey(sha256Of([]byte("lost"))))); err != nil {
+	overwrite(t, target, storekey.Object(sha256Of([]byte("1"))), []byte("2"))
+	if err := os.Remove(filepath.Join(pathOf(target), storekey.Object(sha256Of([]byte("lost"))))); err != nil {
 		t.Fatal(err)
 	}
 

@@ -15,11 +15,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // reserved lists the top-level names that cannot be published, because the store or the agents use them. A directory that contains them
 // is itself a store, or would expose data that only masters may read.
-var reserved = []string{manifestKey, signatureKey, labelDir, "objects", "pki", "etcd", "discovery", "nodes"}
+var reserved = []string{storekey.Manifest, storekey.Signature, labelDir, "objects", "pki", "etcd", "discovery", "nodes"}
 
 // State that `rekindle mirror` keeps in its output directory. It is not published.
 const (

@@ -10,6 +10,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // signingKey is a signing key: a secret one, or the signatures that a bundle has brought.
@@ -93,7 +94,7 @@ func writeSignature(ctx context.Context, target Target, key signingKey, manifest
 	if err := store.Change(ctx, overArchives{target}, prefix+signedKey(manifest), sign); err != nil {
 		return nil, false, err
 	}
-	return signature, false, replace(ctx, target, prefix+publicationKey(sha256Of(manifest)), manifest, always)
+	return signature, false, replace(ctx, target, prefix+storekey.Publication(sha256Of(manifest)), manifest, always)
 }
 
 // carrySignatures prepares the earlier publications for a new one, and returns warnings about nodes that the

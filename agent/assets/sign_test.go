@@ -10,6 +10,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // publishWith publishes one version with several keys, and returns its ID and the warnings.
@@ -88,9 +89,9 @@ func TestASignatureMadeByHandOutlivesItsName(t *testing.T) {
 	_, key := newKey(t)
 	target := newTarget(t)
 	publishTo(t, target, nil, version("one"))
-	manifest := stored(t, target, manifestKey)
+	manifest := stored(t, target, storekey.Manifest)
 	signature := minisign.SignWithComments(*key, manifest, "by hand", "")
-	overwrite(t, target, signatureKey, signature)
+	overwrite(t, target, storekey.Signature, signature)
 
 	publishWith(t, target, "two", nil, key)
 	if got := stored(t, target, signedKey(manifest)); !bytes.Equal(got, signature) {

@@ -9,17 +9,17 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // maxSignature bounds a signature, in bytes.
 const maxSignature = 4096
 
 // signedKey returns the key of this manifest's first signature, whether or not the manifest is current.
-func signedKey(manifest []byte) string { return objectKey(sha256Of(manifest)) + ".minisig" }
+func signedKey(manifest []byte) string { return storekey.SignatureOf(sha256Of(manifest)) }
 
-// signerPrefix returns where a signing key's signatures are if another key has signed first. The prefix has
-// the layout of a mirror, because that is the only way to show them to a released agent.
-func signerPrefix(keyID uint64) string { return fmt.Sprintf("%skeys/%016X/", objectPrefix, keyID) }
+// signerPrefix returns storekey.Signer for a key.
+func signerPrefix(keyID uint64) string { return storekey.Signer(fmt.Sprintf("%016X", keyID)) }
 
 // signerOf returns the ID of the key that a signature names, without verifying it.
 func signerOf(signature []byte) (keyID uint64, ok bool) {
@@ -33,7 +33,7 @@ func signerOf(signature []byte) (keyID uint64, ok bool) {
 // therefore always matches, even between these writes or on a mirror that copied the files at different times.
 func findSignature(ctx context.Context, src Source, key minisign.PublicKey, manifest []byte, timeout time.Duration) ([]byte, error) {
 	problem := "missing"
-	for _, name := range []string{signatureKey, signedKey(manifest), signerPrefix(key.ID()) + signedKey(manifest)} {
+	for _, name := range []string{storekey.Signature, signedKey(manifest), signerPrefix(key.ID()) + signedKey(manifest)} {
 		signature, err := getOnce(ctx, src, name, maxSignature, timeout)
 		switch {
 		case err == nil && minisign.Verify(key, manifest, signature):
@@ -46,7 +46,7 @@ func findSignature(ctx context.Context, src Source, key minisign.PublicKey, mani
 			return nil, err
 		}
 	}
-	return nil, &badManifest{true, fmt.Errorf("%s: %s: signature is %s", src, manifestKey, problem)}
+	return nil, &badManifest{true, fmt.Errorf("%s: %s: signature is %s", src, storekey.Manifest, problem)}
 }
 
 // isSignedBy reports whether the source has a signature of manifest by one of the keys.

@@ -51,16 +51,6 @@ func isNotFound(err error) bool {
 	return errors.Is(err, store.ErrAbsent) || errors.Is(err, store.ErrNoStore)
 }
 
-// The keys of the store that this package reads and writes.
-const (
-	manifestKey  = "manifest.json"
-	signatureKey = "manifest.minisig"
-	clusterKey   = "cluster.yaml"
-	objectPrefix = "objects/"
-)
-
-func objectKey(sha256 string) string { return objectPrefix + sha256 }
-
 // ParseSource returns the source that ref names. newS3 creates the client for a bucket and may have to look up its region; client is used
 // for https sources.
 //

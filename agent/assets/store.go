@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Options configures a Store. Sources and CacheDir are required; other zero values get defaults.
@@ -187,7 +188,7 @@ func (s *Store) locate(o Object) string {
 	if o.SHA256 == "" {
 		return o.Path
 	}
-	return objectKey(o.SHA256)
+	return storekey.Object(o.SHA256)
 }
 
 // serves reports whether source i may deliver the object.

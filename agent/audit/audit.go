@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/rollout"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Auditor checks one store, and writes nothing. It is not safe for concurrent use.
@@ -61,7 +62,7 @@ func (r Report) Summary() []string {
 func (a *Auditor) Check(ctx context.Context) (r Report) {
 	record, err := rollout.Read(ctx, a.Store)
 	if errors.Is(err, store.ErrArchived) {
-		a.note(&r, rollout.Key+" or the running versions", err)
+		a.note(&r, storekey.Rollout+" or the running versions", err)
 	}
 	r.Unknown = err // the newest publication can still be checked
 

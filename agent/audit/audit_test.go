@@ -23,6 +23,7 @@ import (
 	"rekindle/agent/rollout"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -76,7 +77,7 @@ func (s *site) addKind(arch, id string) {
 func (s *site) save() {
 	data, err := json.Marshal(s.record)
 	s.must(err)
-	s.write(s.root, rollout.Key, string(data))
+	s.write(s.root, storekey.Rollout, string(data))
 }
 
 func (s *site) must(err error) {
@@ -148,7 +149,7 @@ func TestCheck(t *testing.T) {
 
 		"an outage":               {spoil: func(s *site) { s.failing.Store(keyOf(amd), errOutage) }, unknown: true},
 		"an outage of signatures": {spoil: func(s *site) { s.failing.Store("manifest.minisig", errOutage) }, unknown: true},
-		"a damaged record":        {spoil: func(s *site) { s.write(s.root, rollout.Key, "{") }, unknown: true},
+		"a damaged record":        {spoil: func(s *site) { s.write(s.root, storekey.Rollout, "{") }, unknown: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

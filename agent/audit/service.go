@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -46,7 +47,7 @@ func SettingsOf(cfg *config.Config, authorities []plan.Authority) Settings {
 		}
 		s.Records = append(s.Records, pki.BundleKey(a.Name))
 		if a.Key != "" {
-			s.Records = append(s.Records, pki.RecordKey(a.Name))
+			s.Records = append(s.Records, storekey.Authority(a.Name))
 		}
 	}
 	return s

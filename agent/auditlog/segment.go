@@ -8,12 +8,11 @@ import (
 	"time"
 
 	"rekindle/agent/human"
+	"rekindle/agent/storekey"
 )
 
 const (
-	// Prefix is where a store has the audit log.
-	Prefix = "audit/"
-	// HourLayout is the directory of a segment below Prefix, in UTC. All of a segment's records are of that hour.
+	// HourLayout is the directory of a segment below storekey.Audit, in UTC. All of a segment's records are of that hour.
 	HourLayout = "2006/01/02/15/"
 	// IdleInterval is the longest time between two segments of a master that reaches the store. Each costs a request; with more, a
 	// gap shows later.
@@ -36,7 +35,7 @@ type Segment struct {
 
 // Key returns the segment's place in the store.
 func (s Segment) Key() string {
-	return fmt.Sprintf("%s%s%s_%s_%09d_%d_%d_%d%s%s.json.gz", Prefix, s.First.UTC().Format(HourLayout), s.Instance, s.Series, s.Number,
+	return fmt.Sprintf("%s%s%s_%s_%09d_%d_%d_%d%s%s.json.gz", storekey.Audit, s.First.UTC().Format(HourLayout), s.Instance, s.Series, s.Number,
 		s.After.UnixMilli(), s.First.UnixMilli(), s.Last.UnixMilli(), human.When(s.Lost, "_lost"), human.When(s.End, "_end"))
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/discovery"
 	"rekindle/agent/status"
+	"rekindle/agent/storekey"
 )
 
 // Version is the format of a Bulletin. Fields are only ever added.
@@ -32,13 +33,10 @@ type Bulletin struct {
 	Census *Census          `json:"census,omitempty"` // on servers
 }
 
-// ServerKey returns the key of a server's bulletin. The printed policies let only servers read and write below locks/.
-func ServerKey(instance string) string { return "locks/status/" + instance + ".json" }
-
 // TroublePrefix returns where nodes post their troubles on one day, in UTC. A prefix a day keeps listings short. Every node may write
 // there, so these bulletins are claims.
 func TroublePrefix(day time.Time) string {
-	return "nodes/trouble/" + day.UTC().Format(time.DateOnly) + "/"
+	return storekey.Troubles(day.UTC().Format(time.DateOnly))
 }
 
 // recoveredSuffix ends the key of the bulletin with which a node withdraws its trouble.

@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -91,7 +92,7 @@ func (p *Poster) Run(ctx context.Context) {
 
 		if p.server.Load() && server.open() {
 			b := p.asServer(now)
-			server.offer(b.subject(), func() error { return p.post(ctx, at, ServerKey(at.instance), b) })
+			server.offer(b.subject(), func() error { return p.post(ctx, at, storekey.Bulletin(at.instance), b) })
 		}
 
 		if recovered := posted && now.State == status.StateReady; recovered || inTrouble(now) {

@@ -22,6 +22,7 @@ import (
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // New returns the node's certificate provider.
@@ -117,9 +118,9 @@ func evidence(b *node.Base, in *node.Inputs) func(ctx context.Context, name stri
 		if name == pki.Etcd {
 			return "", nil // dedicated nodes create it, before there is a master
 		}
-		found, err, _ := shared.Do(discovery.SeedsKey, func() (any, error) { return discovery.Seeds(ctx, in.Records) })
+		found, err, _ := shared.Do(storekey.Seeds, func() (any, error) { return discovery.Seeds(ctx, in.Records) })
 		if seeds := found.([]discovery.Seed); err == nil && len(seeds) > 0 {
-			return "master " + seeds[0].Instance + " of " + discovery.SeedsKey, nil
+			return "master " + seeds[0].Instance + " of " + storekey.Seeds, nil
 		}
 		return "", err
 	}

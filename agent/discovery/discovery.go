@@ -15,10 +15,9 @@ import (
 	"slices"
 	"strconv"
 	"time"
-)
 
-// SeedsKey is the store key of the seeds.
-const SeedsKey = "discovery/seeds.json"
+	"rekindle/agent/storekey"
+)
 
 const (
 	// maxSeeds limits the record. A cluster has three or five masters; the rest is room for replaced ones.
@@ -83,11 +82,11 @@ type record struct {
 func parse(data []byte) ([]Seed, error) {
 	var r record
 	if err := json.Unmarshal(data, &r); err != nil {
-		return nil, fmt.Errorf("%s: %w", SeedsKey, err)
+		return nil, fmt.Errorf("%s: %w", storekey.Seeds, err)
 	}
 	for _, s := range r.Seeds {
 		if err := s.check(); err != nil {
-			return nil, fmt.Errorf("%s: %w", SeedsKey, err)
+			return nil, fmt.Errorf("%s: %w", storekey.Seeds, err)
 		}
 	}
 	return normalize(r.Seeds), nil
@@ -109,7 +108,7 @@ func normalize(seeds []Seed) []Seed {
 func encode(seeds []Seed) ([]byte, error) {
 	data, err := json.MarshalIndent(record{Seeds: seeds}, "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", SeedsKey, err)
+		return nil, fmt.Errorf("%s: %w", storekey.Seeds, err)
 	}
 	return append(data, '\n'), nil
 }

@@ -10,12 +10,13 @@ import (
 
 	"rekindle/agent/progress"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Seeds returns the masters that announced themselves, newest first. A missing record counts as empty. An unreadable or invalid record
 // is an error, which implies nothing about the masters.
 func Seeds(ctx context.Context, records store.Records) ([]Seed, error) {
-	data, _, err := records.Get(ctx, SeedsKey)
+	data, _, err := records.Get(ctx, storekey.Seeds)
 	if errors.Is(err, store.ErrAbsent) {
 		return nil, nil
 	}
@@ -81,8 +82,8 @@ func (s Seed) sharesAddress(o Seed) bool {
 
 // update replaces the record with the result of edit. A nil result leaves it unchanged.
 func update(ctx context.Context, records store.Records, verb string, edit func([]Seed) []Seed) error {
-	defer progress.Waiting(ctx, "discovery: "+verb, "the store to take "+SeedsKey)()
-	err := store.Change(ctx, records, SeedsKey, func(data []byte) ([]byte, error) {
+	defer progress.Waiting(ctx, "discovery: "+verb, "the store to take "+storekey.Seeds)()
+	err := store.Change(ctx, records, storekey.Seeds, func(data []byte) ([]byte, error) {
 		seeds, err := parse(data)
 		if err != nil {
 			seeds = nil // treat a missing or invalid record as empty

@@ -13,9 +13,6 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// StoreKey is where `rekindle pki import` keeps the file. Only masters may read it.
-const StoreKey = "pki/private/encryption-config.yaml"
-
 // File is an EncryptionConfiguration.
 type File struct {
 	APIVersion string  `json:"apiVersion"`

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // rescuing terminates three of five voters and waits until a survivor starts a rescue.
@@ -114,7 +115,7 @@ type refusing struct {
 }
 
 func (r *refusing) Put(ctx context.Context, key string, data []byte, was store.Version) (store.Version, error) {
-	if key != Key(simCluster) {
+	if key != storekey.Lineage(simCluster) {
 		return r.Records.Put(ctx, key, data, was)
 	}
 	r.puts++

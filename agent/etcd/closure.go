@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Closure is the last voter's word that it has stopped all writes at a revision, and that the store has them. It decides nothing, so it
@@ -19,8 +20,6 @@ type Closure struct {
 	At         time.Time `json:"at"`
 }
 
-func closureKey(cluster string) string { return "locks/closed-" + cluster + ".json" }
-
 // RecordClosure writes that a cluster is closed at a revision.
 func (r *Reconciler) RecordClosure(ctx context.Context, cluster string, revision int64) error {
 	record, _, err := ReadLineage(ctx, r.Records, cluster)
@@ -29,12 +28,12 @@ func (r *Reconciler) RecordClosure(ctx context.Context, cluster string, revision
 	}
 
 	c := Closure{UID: record.UID, Generation: record.Generation, Revision: revision, At: time.Now().UTC().Truncate(time.Second)}
-	return store.Change(ctx, r.Records, closureKey(cluster), func([]byte) ([]byte, error) { return json.Marshal(c) })
+	return store.Change(ctx, r.Records, storekey.Closure(cluster), func([]byte) ([]byte, error) { return json.Marshal(c) })
 }
 
 // WithdrawClosure empties the closure of a generation that goes on with this node's member.
 func (r *Reconciler) WithdrawClosure(ctx context.Context, cluster string) error {
-	data, _, err := r.Records.Get(ctx, closureKey(cluster))
+	data, _, err := r.Records.Get(ctx, storekey.Closure(cluster))
 	if err != nil && !errors.Is(err, store.ErrAbsent) {
 		return err
 	}
@@ -47,7 +46,7 @@ func (r *Reconciler) WithdrawClosure(ctx context.Context, cluster string) error 
 	if err != nil || record.Generation != c.Generation || record.on(r.Instance) == nil {
 		return err
 	}
-	return store.Change(ctx, r.Records, closureKey(cluster), func([]byte) ([]byte, error) { return []byte("{}"), nil })
+	return store.Change(ctx, r.Records, storekey.Closure(cluster), func([]byte) ([]byte, error) { return []byte("{}"), nil })
 }
 
 // closureLimit is how long a restore waits for the closure, without which it merely says less.
@@ -62,7 +61,7 @@ func (r *Reconciler) compareWithClosure(ctx context.Context, cluster string, req
 	defer cancel()
 
 	var c Closure
-	data, _, err := r.Records.Get(ctx, closureKey(cluster))
+	data, _, err := r.Records.Get(ctx, storekey.Closure(cluster))
 	switch {
 	case err != nil, json.Unmarshal(data, &c) != nil:
 	case c.UID != request.Marker.UID, c.Generation != request.Marker.Generation-1:

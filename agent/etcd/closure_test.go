@@ -6,11 +6,12 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 func TestRestoreIsComparedWithTheClosure(t *testing.T) {
 	r := &Reconciler{Records: store.NewDir(t.TempDir())}
-	err := store.Change(t.Context(), r.Records, closureKey("main"), func([]byte) ([]byte, error) {
+	err := store.Change(t.Context(), r.Records, storekey.Closure("main"), func([]byte) ([]byte, error) {
 		return []byte(`{"uid": "a", "generation": 3, "revision": 100, "at": "2026-12-01T10:00:00Z"}`), nil
 	})
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Foreign is the instance of a member that another tool runs, such as kOps or kubeadm. That tool may bring the member back on any
@@ -33,7 +34,7 @@ func (l *Lineage) HasForeign() bool {
 
 // AwaitedKey names an object which says that the cluster exists elsewhere. It begins with the record's key, so the agents of all
 // releases take it for a trace of a record, and create no cluster. It is no record, since one would stop members that run.
-func AwaitedKey(cluster string) string { return Key(cluster) + ".awaited" }
+func AwaitedKey(cluster string) string { return storekey.Lineage(cluster) + ".awaited" }
 
 // Await keeps masters from creating a cluster in a store that has had none. It reports whether they now wait for its data.
 func Await(ctx context.Context, s store.Store, cluster string) (bool, error) {

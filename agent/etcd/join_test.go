@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
+	"rekindle/agent/storekey"
 )
 
 // joined joins a manually driven agent (see hand) to the cluster and returns its etcd configuration.
@@ -51,7 +52,7 @@ func TestJoin(t *testing.T) {
 			t.Errorf("marker %+v", marker)
 		}
 		names := strings.Join(a.names, " ") // all operations, in order
-		if ahead, asked := strings.Index(names, "put "+Key(simCluster)), strings.Index(names, "add https"); ahead < 0 || ahead > asked {
+		if ahead, asked := strings.Index(names, "put "+storekey.Lineage(simCluster)), strings.Index(names, "add https"); ahead < 0 || ahead > asked {
 			t.Errorf("etcd was asked before the record said so: %s", names)
 		}
 	})

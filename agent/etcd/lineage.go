@@ -102,9 +102,6 @@ func (c *Change) removes(name string) bool {
 	return c != nil && c.Kind == Remove && (c.Member == name || slices.Contains(c.Also, name))
 }
 
-// Key returns the store key of a cluster's lineage.
-func Key(cluster string) string { return "etcd/" + cluster + "/lineage.json" }
-
 // ParseLineage parses a record. An invalid record is an error and is never treated as absent.
 func ParseLineage(data []byte) (*Lineage, error) {
 	var record Lineage

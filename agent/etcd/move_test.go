@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"rekindle/agent/plan"
+	"rekindle/agent/storekey"
 )
 
 // adoptLiving starts another tool's cluster, and writes the record that `etcd adopt --live` would.
@@ -38,7 +39,7 @@ func (w *world) adoptLiving(members int) (old []*node) {
 
 		data, err := record.encode()
 		if err == nil {
-			_, err = w.put("oper", Key(simCluster), data, "")
+			_, err = w.put("oper", storekey.Lineage(simCluster), data, "")
 		}
 		if err != nil {
 			w.fail("adopt: %v", err)

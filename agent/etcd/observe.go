@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // How long a condition must last, by this node's clock, before the agent acts on it.
@@ -60,7 +60,7 @@ func (r *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, stor
 
 // trace checks whether the cluster ever existed: the store has, or once had, its record or a backup.
 func (r *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
-	prefixes := []string{Key(member.Name), backup.Prefix(member.Name)}
+	prefixes := []string{storekey.Lineage(member.Name), storekey.Backups(member.Name)}
 	answers := make([]Trace, len(prefixes))
 	var all sync.WaitGroup
 	for i, prefix := range prefixes {

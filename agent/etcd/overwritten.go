@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Overwritten is the last record that was written in this store, before a replication copied another store's over it. S3 replicates only
@@ -35,7 +36,7 @@ func (r *Reconciler) overwritten(ctx context.Context, cluster string) *Overwritt
 		return new(Overwritten)
 	}
 
-	for data, err := range history.Earlier(ctx, Key(cluster)) {
+	for data, err := range history.Earlier(ctx, storekey.Lineage(cluster)) {
 		if err != nil {
 			return &Overwritten{Unknown: err}
 		}

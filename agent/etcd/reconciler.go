@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Disk is the member's directory. Every method may be interrupted at any point, and is then called again.
@@ -148,7 +149,7 @@ func (r *Reconciler) Prepare(ctx context.Context, member plan.Etcd) ([]byte, err
 // flight, and may still fail.
 func spuriousConflict(member plan.Etcd) Action {
 	return Action{
-		Why:  "the store refuses to write " + Key(member.Name) + " as if it had changed, but it has not",
+		Why:  "the store refuses to write " + storekey.Lineage(member.Name) + " as if it had changed, but it has not",
 		Hint: "check whether another master keeps writing it, and whether the store honours If-Match and If-None-Match",
 	}
 }

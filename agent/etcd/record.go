@@ -13,11 +13,12 @@ import (
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // ReadLineage returns a cluster's record and its version, or nil and store.ErrAbsent if there is none.
 func ReadLineage(ctx context.Context, records store.Records, cluster string) (*Lineage, store.Version, error) {
-	raw, version, err := records.Get(ctx, Key(cluster))
+	raw, version, err := records.Get(ctx, storekey.Lineage(cluster))
 	if err != nil {
 		return nil, "", err
 	}
@@ -65,7 +66,7 @@ func (r *Reconciler) remember(cluster string, record *Lineage, began time.Time) 
 
 // LastWritten returns when a cluster's record or one of its full backups was last written, by the store's clock.
 func LastWritten(ctx context.Context, blobs store.Blobs, cluster string) (time.Time, error) {
-	record, err := blobs.Blobs(ctx, Key(cluster))
+	record, err := blobs.Blobs(ctx, storekey.Lineage(cluster))
 	if err != nil || len(record) == 0 {
 		return time.Time{}, err
 	}
@@ -96,7 +97,7 @@ func (r *Reconciler) swap(ctx context.Context, cluster string, record *Lineage, 
 	if err != nil {
 		return err
 	}
-	_, err = r.Records.Put(ctx, Key(cluster), data, was)
+	_, err = r.Records.Put(ctx, storekey.Lineage(cluster), data, was)
 	if err == nil {
 		r.Logger.Info("lineage", "etcd", cluster, "generation", record.Generation, "state", record.State, "members", len(record.Members))
 		return nil
@@ -113,7 +114,7 @@ func (r *Reconciler) swap(ctx context.Context, cluster string, record *Lineage, 
 
 // selfTest checks that the store honours conditional writes. It leaves its test record in place, to avoid waiting for a deletion.
 func (r *Reconciler) selfTest(ctx context.Context, cluster string) error {
-	switch err := store.SelfTest(ctx, r.Records, "etcd/"+cluster+"/selftest-conditional-writes"); {
+	switch err := store.SelfTest(ctx, r.Records, storekey.EtcdSelfTest(cluster, "conditional-writes")); {
 	case errors.Is(err, store.ErrUnconditional):
 		return reasons.Fail(reasons.EtcdBlocked, "use a store that honours If-None-Match, such as S3",
 			fmt.Errorf("%w, so it cannot keep two masters from creating a cluster each", err))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/storekey"
 )
 
 // rollBack simulates an operator who rolls back to a random backup and sometimes cancels the rollback.
@@ -34,7 +35,7 @@ func (w *world) operates(next *Lineage) bool {
 	next.Holder.Nonce = nonce()
 	data, err := next.encode()
 	if err == nil {
-		_, err = w.put("oper", Key(simCluster), data, etag(w.objects[Key(simCluster)]))
+		_, err = w.put("oper", storekey.Lineage(simCluster), data, etag(w.objects[storekey.Lineage(simCluster)]))
 	}
 	return err == nil
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"rekindle/agent/storekey"
 )
 
 // histories is the number of long random runs in TestHistories; -sim.seeds overrides it. Instances terminate singly or all at once, and
@@ -142,7 +144,7 @@ func (w *world) writeOff(n *node) {
 		}
 		if data, err := record.encode(); err == nil {
 			w.stats["operator's lost"]++
-			_, _ = w.put("oper", Key(simCluster), data, etag(w.objects[Key(simCluster)]))
+			_, _ = w.put("oper", storekey.Lineage(simCluster), data, etag(w.objects[storekey.Lineage(simCluster)]))
 		}
 	})
 	w.later(w.between(4*time.Minute, 20*time.Minute), n.start)

@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // way is a node's connection to the store. The store is linearizable, like S3, but the connection is unreliable.
@@ -86,7 +87,7 @@ func (w *world) put(who, key string, data []byte, was store.Version) (store.Vers
 		return "", fmt.Errorf("%s: %w", key, store.ErrConflict)
 	}
 	w.objects[key] = data
-	if key == Key(simCluster) {
+	if key == storekey.Lineage(simCluster) {
 		w.versions, w.changed = append(w.versions, data), time.Now()
 		w.swapped(who, data)
 	}
@@ -109,10 +110,10 @@ func (a *agent) trace(ctx context.Context, prefix string) (found bool, err error
 			return errFault
 		}
 		switch prefix {
-		case Key(simCluster):
+		case storekey.Lineage(simCluster):
 			found = a.w.known
 		case AwaitedKey(simCluster): // no simulation imports authorities
-		case backup.Prefix(simCluster):
+		case storekey.Backups(simCluster):
 			found = len(a.w.backups) > 0
 		default:
 			a.w.fail("a trace of %s is asked for", prefix)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // copied is a second store with the contents that the first one had.
@@ -33,7 +34,7 @@ func TestCopiedStore(t *testing.T) {
 			w.lived(1+2*int(seed%2), time.Minute)
 			var objects map[string][]byte
 			w.locked(func() { objects = maps.Clone(w.objects) })
-			before := etag(objects[Key(simCluster)])
+			before := etag(objects[storekey.Lineage(simCluster)])
 			for range seed % 3 {
 				w.locked(w.happens)
 				w.pass(w.randomly(time.Second, 15*time.Minute))
@@ -44,8 +45,8 @@ func TestCopiedStore(t *testing.T) {
 			ctx, cancel := context.WithTimeout(w.ctx, 10*time.Minute)
 			defer cancel()
 			err := a.apply(ctx)
-			if err == nil || !strings.Contains(err.Error(), "is a copy") || etag(objects[Key(simCluster)]) != before {
-				t.Errorf("seed %d: the master on the copy ends with %v, and the record %s", seed, err, objects[Key(simCluster)])
+			if err == nil || !strings.Contains(err.Error(), "is a copy") || etag(objects[storekey.Lineage(simCluster)]) != before {
+				t.Errorf("seed %d: the master on the copy ends with %v, and the record %s", seed, err, objects[storekey.Lineage(simCluster)])
 			}
 		})
 	})
@@ -54,7 +55,7 @@ func TestCopiedStore(t *testing.T) {
 // goBack puts an earlier version of the record into the store. The invariants that rest on the record do not hold from then on.
 func (w *world) goBack() {
 	data := w.versions[w.rng.IntN(len(w.versions))]
-	w.objects[Key(simCluster)], w.changed, w.lenient = data, time.Now(), true
+	w.objects[storekey.Lineage(simCluster)], w.changed, w.lenient = data, time.Now(), true
 	w.record, _ = ParseLineage(data)
 	w.tell("", "the record goes back to %s", brief(w.record))
 }

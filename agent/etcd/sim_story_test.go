@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"rekindle/agent/storekey"
 )
 
 // launchAll starts instances at once.
@@ -74,7 +76,7 @@ func (w *world) edit(change func(*Lineage)) {
 		record.Holder = LastWriter{"i-other", nonce()}
 		data, err := record.encode()
 		if err == nil {
-			_, err = w.put("other", Key(simCluster), data, etag(w.objects[Key(simCluster)]))
+			_, err = w.put("other", storekey.Lineage(simCluster), data, etag(w.objects[storekey.Lineage(simCluster)]))
 		}
 		if err != nil {
 			w.fail("edit: %v", err)

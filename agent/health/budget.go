@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// Key is where the masters record the instances that they replaced.
-const Key = "locks/replacements.json"
 
 const (
 	// version is the record's format version. An agent that finds a newer one replaces nothing.
@@ -81,13 +79,13 @@ func (p pool) checkBudget(slots []slot, instance string, now time.Time) error {
 // reserveSlot reserves a slot for an instance if the budget allows. When two masters race, the second write conflicts, so that master decides
 // again and sees the first one's slot.
 func (p pool) reserveSlot(ctx context.Context, records store.Records, instance, check string) error {
-	return store.Change(ctx, records, Key, func(data []byte) ([]byte, error) {
+	return store.Change(ctx, records, storekey.Replacements, func(data []byte) ([]byte, error) {
 		r := record{Version: version}
 		if len(data) > 0 && json.Unmarshal(data, &r) != nil {
-			return nil, refusal("the store's " + Key + " is damaged: delete it")
+			return nil, refusal("the store's " + storekey.Replacements + " is damaged: delete it")
 		}
 		if r.Version > version {
-			return nil, refusal("a newer agent keeps the store's " + Key)
+			return nil, refusal("a newer agent keeps the store's " + storekey.Replacements)
 		}
 		now := time.Now().UTC().Truncate(time.Second)
 		if err := p.checkBudget(r.Slots, instance, now); err != nil {

@@ -29,6 +29,7 @@ import (
 	"rekindle/agent/nodecontroller"
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Realistic AWS timings for a replacement: the old instance terminates, then a new one boots until its Node is Ready.
@@ -82,7 +83,7 @@ func (f *flakyRecords) Put(ctx context.Context, key string, data []byte, was sto
 
 // setRecord creates the record of replacements.
 func (g *group) setRecord(text string) {
-	if _, err := g.records.Put(g.Context(), Key, []byte(text), ""); err != nil {
+	if _, err := g.records.Put(g.Context(), storekey.Replacements, []byte(text), ""); err != nil {
 		g.Fatal(err)
 	}
 }

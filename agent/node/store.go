@@ -12,9 +12,9 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
-	"rekindle/agent/etcd/backup"
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // StoreOptions returns the options for opening the store and its mirrors.
@@ -55,12 +55,12 @@ func OpenRecords(place string, client *s3.Client, cfg *config.Config) (store.Sto
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	var options []store.S3Option
 	if key := cfg.PKI.KMSKey; key != "" {
-		options = append(options, store.EncryptUnder(store.PrivatePrefix, aws.KeyInRegion(key, client.Options().Region)))
+		options = append(options, store.EncryptUnder(storekey.Private, aws.KeyInRegion(key, client.Options().Region)))
 	}
 	if key := cfg.Etcd.Backup.KMSKey; key != "" {
 		key = aws.KeyInRegion(key, client.Options().Region)
 		for _, cluster := range cfg.Etcd.Clusters {
-			options = append(options, store.EncryptUnder(backup.Prefix(cluster), key), store.EncryptUnder(backup.HistoryPrefix(cluster), key))
+			options = append(options, store.EncryptUnder(storekey.Backups(cluster), key), store.EncryptUnder(storekey.History(cluster), key))
 		}
 	}
 	return store.NewS3(client, bucket, prefix, options...), nil

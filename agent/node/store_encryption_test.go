@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"rekindle/agent/config"
-	"rekindle/agent/etcd/backup"
+	"rekindle/agent/storekey"
 )
 
 func TestAllOfEtcdsDataHasTheBackupsKey(t *testing.T) {
@@ -30,7 +30,7 @@ func TestAllOfEtcdsDataHasTheBackupsKey(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, prefix := range []string{backup.Prefix("main"), backup.HistoryPrefix("main")} {
+	for _, prefix := range []string{storekey.Backups("main"), storekey.History("main")} {
 		_, err := opened.Upload(t.Context(), prefix+"object", strings.NewReader("data"))
 		if got, _ := asked.Load("/bucket/" + prefix + "object"); got != cfg.Etcd.Backup.KMSKey {
 			t.Errorf("%s: key %v, error %v; want %s", prefix, got, err, cfg.Etcd.Backup.KMSKey)

@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // CAStore keeps the authorities in the cluster's store. It is safe for concurrent use on any number of nodes: every write is
@@ -134,9 +135,9 @@ func (s *CAStore) get(ctx context.Context, name string) (*Record, store.Version,
 	if err := validateName(name); err != nil {
 		return nil, "", err
 	}
-	data, version, err := s.Records.Get(ctx, RecordKey(name))
+	data, version, err := s.Records.Get(ctx, storekey.Authority(name))
 	if errors.Is(err, store.ErrAbsent) {
-		return nil, "", fmt.Errorf("%s: %w", RecordKey(name), ErrAbsent)
+		return nil, "", fmt.Errorf("%s: %w", storekey.Authority(name), ErrAbsent)
 	}
 	if err != nil {
 		return nil, "", storeError(err)
@@ -166,7 +167,7 @@ func (s *CAStore) put(ctx context.Context, record *Record, version store.Version
 	if err != nil {
 		return err
 	}
-	_, err = s.Records.Put(ctx, RecordKey(name), data, version)
+	_, err = s.Records.Put(ctx, storekey.Authority(name), data, version)
 	if errors.Is(err, store.ErrConflict) {
 		return err
 	}

@@ -14,10 +14,8 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// probeKey is created twice before the first authority, to verify that the store honours conditional writes. It is never deleted.
-const probeKey = "pki/private/conditional-writes"
 
 // create generates an authority that is missing from the store, unless there is evidence that it existed.
 func (s *CAStore) create(ctx context.Context, name string) (*Record, error) {
@@ -60,7 +58,7 @@ func (s *CAStore) createRecord(ctx context.Context, name string, newAuthority fu
 			return nil, err
 		}
 	}
-	return nil, s.conflictError(RecordKey(name))
+	return nil, s.conflictError(storekey.Authority(name))
 }
 
 func (s *CAStore) logCreated(initial, record *Record) {
@@ -95,7 +93,7 @@ func (s *CAStore) probe(ctx context.Context) error {
 	if s.probed.Load() {
 		return nil
 	}
-	_, err, _ := s.shared.Do(probeKey, func() (any, error) { return nil, store.SelfTest(ctx, s.Records, probeKey) })
+	_, err, _ := s.shared.Do(storekey.PKISelfTest, func() (any, error) { return nil, store.SelfTest(ctx, s.Records, storekey.PKISelfTest) })
 	s.probed.Store(err == nil)
 	if errors.Is(err, store.ErrUnconditional) {
 		return reasons.Fail(reasons.PKIBlocked, "use a store that honours If-None-Match, such as S3",
@@ -126,7 +124,7 @@ func (s *CAStore) checkNeverExisted(ctx context.Context, name string) error {
 	return reasons.Fail(reasons.PKIBlocked, "restore it with `rekindle pki import DIR STORE`, from "+
 		"/etc/kubernetes/pki of a master or an older version of the object; only if it is lost for good, and every node is "+
 		"to be replaced: `rekindle pki init STORE --force`",
-		fmt.Errorf("%s is not in the store, but %s exists: the cluster already has this authority", RecordKey(name), why))
+		fmt.Errorf("%s is not in the store, but %s exists: the cluster already has this authority", storekey.Authority(name), why))
 }
 
 // evidence checks all sources of evidence concurrently, because each adds a round trip to the first boot.
@@ -177,7 +175,7 @@ func (s *CAStore) versionEvidence(ctx context.Context, name string) (string, err
 	if !ok {
 		return "", nil
 	}
-	found, err := versions.Trace(ctx, RecordKey(name))
+	found, err := versions.Trace(ctx, storekey.Authority(name))
 	if err != nil && !aws.Denied(err) {
 		return "", storeError(err)
 	}
@@ -193,12 +191,12 @@ const maxListedKeys = 1000
 // etcdEvidence checks whether an etcd cluster has ever served. A lineage that is still being created does not count, because the etcd
 // step of a first boot runs concurrently.
 func (s *CAStore) etcdEvidence(ctx context.Context, _ string) (string, error) {
-	key, err, _ := s.shared.Do("etcd/", func() (any, error) { return s.findEtcdData(ctx) })
+	key, err, _ := s.shared.Do(storekey.Etcd, func() (any, error) { return s.findEtcdData(ctx) })
 	return key.(string), err
 }
 
 func (s *CAStore) findEtcdData(ctx context.Context) (string, error) {
-	keys, err := s.Records.List(ctx, "etcd/", maxListedKeys)
+	keys, err := s.Records.List(ctx, storekey.Etcd, maxListedKeys)
 	if err != nil {
 		return "", storeError(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // memory is a store that keeps its records in memory.
@@ -190,8 +191,8 @@ func raceOnce(t *testing.T, seed uint64, faults map[string]int) {
 		if one.Fingerprint() != other.Fingerprint() || !keyMatches(one.Key, other.Key.Public()) {
 			t.Errorf("seed %d: the masters have different authorities %s", seed, name)
 		}
-		if written := count(shared.puts, RecordKey(name)); written != 1 {
-			t.Errorf("seed %d: %s was written %d times", seed, RecordKey(name), written)
+		if written := count(shared.puts, storekey.Authority(name)); written != 1 {
+			t.Errorf("seed %d: %s was written %d times", seed, storekey.Authority(name), written)
 		}
 		if public, err := testCAStore(shared).Public(t.Context(), name); err != nil || public.Fingerprint() != one.Fingerprint() {
 			t.Errorf("seed %d: the public part of %s is another's: %v", seed, name, err)

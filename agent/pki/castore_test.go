@@ -16,6 +16,7 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // scripted is a store that returns scripted errors for the next requests for a key.
@@ -93,7 +94,7 @@ func TestVaultOverADirectory(t *testing.T) {
 
 // No authority is created while a relevant record is unreadable.
 func TestUnknownIsNeverCreated(t *testing.T) {
-	for _, key := range []string{RecordKey(Etcd), BundleKey(Etcd), "etcd/main/lineage.json"} {
+	for _, key := range []string{storekey.Authority(Etcd), BundleKey(Etcd), "etcd/main/lineage.json"} {
 		records := &scripted{memory: newMemory(), get: map[string]error{key: errServer}}
 		records.records["etcd/main/lineage.json"] = `{"state":"creating"}`
 		_, err := testCAStore(records).Private(t.Context(), Etcd)
@@ -111,7 +112,7 @@ func TestEvidence(t *testing.T) {
 		want    string // "" means the authority is created
 	}{
 		"nothing":              {nil, "", ""},
-		"other authorities":    {map[string]string{RecordKey(Kubernetes): "{}", BundleKey(Kubernetes): "x"}, "", ""},
+		"other authorities":    {map[string]string{storekey.Authority(Kubernetes): "{}", BundleKey(Kubernetes): "x"}, "", ""},
 		"etcd being created":   {map[string]string{"etcd/main/lineage.json": `{"state":"creating"}`}, "", ""},
 		"a self-test's rest":   {map[string]string{"etcd/main/selftest-0123": "1"}, "", ""},
 		"its public part":      {map[string]string{BundleKey(Etcd): "x"}, "", "pki/public/etcd.crt exists"},
@@ -203,7 +204,7 @@ func TestLostResponses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				records := &scripted{memory: newMemory(), put: map[string][]error{RecordKey(Etcd): test.put}}
+				records := &scripted{memory: newMemory(), put: map[string][]error{storekey.Authority(Etcd): test.put}}
 				caStore := testCAStore(records)
 				_, err := caStore.Private(t.Context(), Etcd)
 				if (err == nil) != test.want {
@@ -215,7 +216,7 @@ func TestLostResponses(t *testing.T) {
 				if _, err := caStore.Private(t.Context(), Etcd); err != nil {
 					t.Errorf("second: %v", err)
 				}
-				if n := count(records.puts, RecordKey(Etcd)); n != 1 {
+				if n := count(records.puts, storekey.Authority(Etcd)); n != 1 {
 					t.Errorf("written %d times", n)
 				}
 			})
@@ -228,7 +229,7 @@ func TestStoreThatIgnoresConditions(t *testing.T) {
 	records.ignores = true
 	_, err := testCAStore(records).Private(t.Context(), Etcd)
 	wantReason(t, err, reasons.PKIBlocked, "honours If-None-Match")
-	if count(records.puts, RecordKey(Etcd)) != 0 {
+	if count(records.puts, storekey.Authority(Etcd)) != 0 {
 		t.Error("an authority was written all the same")
 	}
 }
@@ -341,7 +342,7 @@ func TestFewRequests(t *testing.T) {
 		clear(asked)
 		bootstrap(t, records, "i-1")
 		for _, name := range Names {
-			for _, key := range []string{RecordKey(name), BundleKey(name)} {
+			for _, key := range []string{storekey.Authority(name), BundleKey(name)} {
 				if asked[key] > boot.most {
 					t.Errorf("%s reads %s %d times, at most %d are needed", boot.what, key, asked[key], boot.most)
 				}
@@ -369,8 +370,8 @@ func TestADeletedAuthorityIsNotReplaced(t *testing.T) {
 		want   reasons.Reason // "" means the authority is created
 	}{
 		"never there":                {versioned{}, ""},
-		"deleted":                    {versioned{deleted: []string{RecordKey(Kubernetes)}}, reasons.PKIBlocked},
-		"another deleted":            {versioned{deleted: []string{RecordKey(Etcd)}}, ""},
+		"deleted":                    {versioned{deleted: []string{storekey.Authority(Kubernetes)}}, reasons.PKIBlocked},
+		"another deleted":            {versioned{deleted: []string{storekey.Authority(Etcd)}}, ""},
 		"versions that are a secret": {versioned{err: denied}, ""},
 		"no answer":                  {versioned{err: errServer}, reasons.StoreUnreachable},
 	} {
@@ -379,7 +380,7 @@ func TestADeletedAuthorityIsNotReplaced(t *testing.T) {
 		if test.want != "" {
 			wantReason(t, err, test.want, "")
 		}
-		if created := count(test.bucket.puts, RecordKey(Kubernetes)) == 1; created != (test.want == "") || created != (err == nil) {
+		if created := count(test.bucket.puts, storekey.Authority(Kubernetes)) == 1; created != (test.want == "") || created != (err == nil) {
 			t.Errorf("%s: created %t, %v", name, created, err)
 		}
 	}

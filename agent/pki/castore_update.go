@@ -8,6 +8,7 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // The steps that Rotate takes.
@@ -94,7 +95,7 @@ func (s *CAStore) update(ctx context.Context, name string, to func(*Record) (*Re
 			return nil, err
 		}
 	}
-	return nil, s.conflictError(RecordKey(name))
+	return nil, s.conflictError(storekey.Authority(name))
 }
 
 func (s *CAStore) publishRecord(ctx context.Context, record *Record) (*Record, error) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rekindle/agent/reasons"
+	"rekindle/agent/storekey"
 )
 
 // files builds a file system from name, content pairs.
@@ -126,7 +127,7 @@ func TestImport(t *testing.T) {
 	if !slices.Equal(records.puts, before) {
 		t.Errorf("wrote %v", records.puts[len(before):])
 	}
-	unreadable := &scripted{memory: newMemory(), get: map[string]error{RecordKey(Kubernetes): errServer}}
+	unreadable := &scripted{memory: newMemory(), get: map[string]error{storekey.Authority(Kubernetes): errServer}}
 	if _, err := testCAStore(unreadable).Import(t.Context(), mine); !errors.Is(err, errServer) || len(unreadable.puts) != 0 {
 		t.Errorf("a store that cannot be read: %v, wrote %v", err, unreadable.puts)
 	}

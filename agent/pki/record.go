@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rekindle/agent/reasons"
+	"rekindle/agent/storekey"
 )
 
 // recordVersion is the format that this agent reads and writes.
@@ -60,15 +61,12 @@ type KeyText string
 // Format implements fmt.Formatter: no verb shows the key.
 func (k KeyText) Format(w fmt.State, _ rune) { _, _ = io.WriteString(w, "[private key]") }
 
-// RecordKey returns the store key of an authority's record.
-func RecordKey(name string) string { return "pki/private/" + name + ".json" }
-
 // BundleKey returns the store key of an authority's trust bundle: certificates, or public keys for ServiceAccount.
 func BundleKey(name string) string {
 	if name == ServiceAccount {
-		return "pki/public/" + name + ".pub"
+		return storekey.Public + name + ".pub"
 	}
-	return "pki/public/" + name + ".crt"
+	return storekey.Public + name + ".crt"
 }
 
 // newRecord returns the initial record for an authority.
@@ -102,7 +100,7 @@ func parseRecord(data []byte, cluster, name string) (*Record, error) {
 			"authority after moving the object away", r.validate())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", RecordKey(name), err)
+		return nil, fmt.Errorf("%s: %w", storekey.Authority(name), err)
 	}
 	return r, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 var guard = Guard{Settle: time.Hour, Life: 30 * 24 * time.Hour}
@@ -131,19 +132,19 @@ func TestRotateOverABadNetwork(t *testing.T) {
 		if _, err := caStore.Private(t.Context(), Etcd); err != nil {
 			t.Fatal(err)
 		}
-		records.put[RecordKey(Etcd)] = []error{store.ErrConflict, store.ErrConflict}
+		records.put[storekey.Authority(Etcd)] = []error{store.ErrConflict, store.ErrConflict}
 		if _, err := caStore.Rotate(t.Context(), Etcd, StepBegin, guard); err != nil {
 			t.Fatal(err)
 		}
-		records.put[RecordKey(Etcd)] = []error{&lostConflict{}}
+		records.put[storekey.Authority(Etcd)] = []error{&lostConflict{}}
 		record, err := caStore.Rotate(t.Context(), Etcd, StepPromote, Guard{Force: true})
 		if err != nil || record.Rotation.Step != Promoted {
 			t.Fatalf("%+v, error %v", record, err)
 		}
-		records.put[RecordKey(Etcd)] = []error{errServer}
+		records.put[storekey.Authority(Etcd)] = []error{errServer}
 		_, err = caStore.Rotate(t.Context(), Etcd, StepFinish, Guard{Force: true})
 		wantReason(t, err, reasons.StoreUnreachable, "")
-		if n := count(records.puts, RecordKey(Etcd)); n != 3 {
+		if n := count(records.puts, storekey.Authority(Etcd)); n != 3 {
 			t.Errorf("written %d times, want 3: created, begun, promoted", n)
 		}
 		if _, err := caStore.Rotate(t.Context(), Etcd, "pause", guard); err == nil {

@@ -16,6 +16,7 @@ import (
 
 	"rekindle/agent/aws"
 	"rekindle/agent/reasons"
+	"rekindle/agent/storekey"
 )
 
 // Sealer encrypts a record's private keys before they leave the node, using AES-256-GCM with a fresh data key wrapped by KMS.
@@ -82,7 +83,7 @@ func (s *Sealer) open(ctx context.Context, r *Record) (*Record, error) {
 	}
 	if s == nil || s.Decrypt == nil {
 		return nil, reasons.Fail(reasons.PKIBlocked, "let this node reach KMS",
-			fmt.Errorf("%s: it is sealed under %s, but no KMS client is configured", RecordKey(r.Name), r.Sealed.KMSKey))
+			fmt.Errorf("%s: it is sealed under %s, but no KMS client is configured", storekey.Authority(r.Name), r.Sealed.KMSKey))
 	}
 	in := &kms.DecryptInput{CiphertextBlob: r.Sealed.DataKey, EncryptionContext: sealContext(r)}
 	if r.Sealed.KMSKey != "" {
@@ -90,11 +91,11 @@ func (s *Sealer) open(ctx context.Context, r *Record) (*Record, error) {
 	}
 	unwrapped, err := s.Decrypt(ctx, in)
 	if err != nil {
-		return nil, fmt.Errorf("%s: unseal: %w", RecordKey(r.Name), sealError(err, "kms:Decrypt", r.Sealed.KMSKey))
+		return nil, fmt.Errorf("%s: unseal: %w", storekey.Authority(r.Name), sealError(err, "kms:Decrypt", r.Sealed.KMSKey))
 	}
 	out, err := unseal(r, unwrapped.Plaintext)
 	if err != nil {
-		return nil, fmt.Errorf("%s: unseal: %w", RecordKey(r.Name), reasons.Fail(reasons.PKIBlocked,
+		return nil, fmt.Errorf("%s: unseal: %w", storekey.Authority(r.Name), reasons.Fail(reasons.PKIBlocked,
 			"restore an older version of the object, and find out who wrote this one", err))
 	}
 	return out, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"rekindle/agent/reasons"
+	"rekindle/agent/storekey"
 )
 
 const kmsARN = "arn:aws-cn:kms:cn-north-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab"
@@ -59,7 +60,7 @@ func TestSealedRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := records.records[RecordKey(Etcd)]
+	text := records.records[storekey.Authority(Etcd)]
 	if strings.Contains(text, "PRIVATE KEY") || !strings.Contains(text, kmsARN) {
 		t.Errorf("the record is not sealed:\n%s", text)
 	}
@@ -78,7 +79,7 @@ func TestSealedRecord(t *testing.T) {
 	if _, err := plain.Rotate(t.Context(), Etcd, StepBegin, Guard{}); err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(records.records[RecordKey(Etcd)], "PRIVATE KEY") {
+	if strings.Contains(records.records[storekey.Authority(Etcd)], "PRIVATE KEY") {
 		t.Error("a rotation without a configured seal left the keys in clear")
 	}
 	_, err = testCAStore(records).Private(t.Context(), Etcd)
@@ -98,8 +99,8 @@ func TestReseal(t *testing.T) {
 			t.Errorf("seal %d: changed %v, error %v", i, changed, err)
 		}
 	}
-	before := records.records[RecordKey(ServiceAccount)]
-	if changed, err := caStore.Reseal(t.Context(), ServiceAccount, true); err != nil || !changed || records.records[RecordKey(ServiceAccount)] == before {
+	before := records.records[storekey.Authority(ServiceAccount)]
+	if changed, err := caStore.Reseal(t.Context(), ServiceAccount, true); err != nil || !changed || records.records[storekey.Authority(ServiceAccount)] == before {
 		t.Errorf("again: changed %v, error %v", changed, err)
 	}
 	if b, err := caStore.Private(t.Context(), ServiceAccount); err != nil || !keyMatches(b.Key, a.Key.Public()) {

@@ -1,11 +1,15 @@
 package podnet
 
-import "testing"
+import (
+	"testing"
+
+	"rekindle/agent/storekey"
+)
 
 // Masters of different releases share the record. Operators name the interface in firewalls and in NetworkManager.
 func TestNames(t *testing.T) {
 	for got, want := range map[string]string{
-		RecordKey:        "discovery/network.json",
+		storekey.Network: "discovery/network.json",
 		overlayInterface: "vxlan.rekindle",
 	} {
 		if got != want {

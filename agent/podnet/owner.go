@@ -6,13 +6,9 @@ import (
 	"errors"
 	"fmt"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// RecordKey is the store key that records who provides the cluster's pod network. It is stored next to the seeds, where all nodes may read
-// and masters may write.
-const RecordKey = "discovery/network.json"
 
 // record is the content of RecordKey. Fields are only ever added.
 type record struct {
@@ -34,7 +30,7 @@ func Managed(ctx context.Context, records store.Records, mayWrite bool) (bool, e
 	if !errors.Is(err, store.ErrAbsent) {
 		return managed, err
 	}
-	_, _, err = records.Get(ctx, discovery.SeedsKey)
+	_, _, err = records.Get(ctx, storekey.Seeds)
 	if err != nil && !errors.Is(err, store.ErrAbsent) {
 		return false, err
 	}
@@ -53,19 +49,19 @@ func Managed(ctx context.Context, records store.Records, mayWrite bool) (bool, e
 }
 
 func read(ctx context.Context, records store.Records) (managed bool, err error) {
-	data, _, err := records.Get(ctx, RecordKey)
+	data, _, err := records.Get(ctx, storekey.Network)
 	if err != nil {
 		return false, err
 	}
 	var r record
 	if err := json.Unmarshal(data, &r); err != nil {
-		return false, fmt.Errorf("%s: %w", RecordKey, err)
+		return false, fmt.Errorf("%s: %w", storekey.Network, err)
 	}
 	switch r.Owner {
 	case ownerAgent, ownerCluster:
 		return r.Owner == ownerAgent, nil
 	}
-	return false, fmt.Errorf("%s: owner %q is neither %s nor %s", RecordKey, r.Owner, ownerAgent, ownerCluster)
+	return false, fmt.Errorf("%s: owner %q is neither %s nor %s", storekey.Network, r.Owner, ownerAgent, ownerCluster)
 }
 
 // write creates the record. If another master created it first, that record wins.
@@ -78,7 +74,7 @@ func write(ctx context.Context, records store.Records, managed bool) (bool, erro
 	if err != nil {
 		return false, err
 	}
-	_, err = records.Put(ctx, RecordKey, append(data, '\n'), "")
+	_, err = records.Put(ctx, storekey.Network, append(data, '\n'), "")
 	if errors.Is(err, store.ErrConflict) {
 		return read(ctx, records)
 	}
@@ -87,7 +83,7 @@ func write(ctx context.Context, records store.Records, managed bool) (bool, erro
 
 // LeaveToCluster records that a cluster which moves in has its own pod network. It overrides a master that has booted before the move.
 func LeaveToCluster(ctx context.Context, records store.Records) error {
-	return store.Change(ctx, records, RecordKey, func([]byte) ([]byte, error) { return json.Marshal(record{Owner: ownerCluster}) })
+	return store.Change(ctx, records, storekey.Network, func([]byte) ([]byte, error) { return json.Marshal(record{Owner: ownerCluster}) })
 }
 
 // CopyOwner records in a clone's store who provides the original's pod network.

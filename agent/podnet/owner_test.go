@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // watched is a store that records requests and calls a hook before each one.
@@ -46,9 +46,9 @@ func put(t *testing.T, records store.Records, key, text string) {
 }
 
 const (
-	getRecord = "get " + RecordKey
-	getSeeds  = "get " + discovery.SeedsKey
-	putRecord = "put " + RecordKey
+	getRecord = "get " + storekey.Network
+	getSeeds  = "get " + storekey.Seeds
+	putRecord = "put " + storekey.Network
 )
 
 func TestOurs(t *testing.T) {
@@ -67,10 +67,10 @@ func TestOurs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := &watched{Records: store.NewDir(t.TempDir())}
 			if c.record != "" {
-				put(t, w.Records, RecordKey, c.record)
+				put(t, w.Records, storekey.Network, c.record)
 			}
 			if c.seeds != "" {
-				put(t, w.Records, discovery.SeedsKey, c.seeds)
+				put(t, w.Records, storekey.Seeds, c.seeds)
 			}
 			ours, err := Managed(t.Context(), w, c.say)
 			if err != nil || ours != c.ours {
@@ -93,8 +93,8 @@ func TestOursWhileTheFirstMasterBoots(t *testing.T) {
 			w := &watched{Records: store.NewDir(t.TempDir())}
 			var once sync.Once
 			w.before = func(_, key string) error {
-				if key == discovery.SeedsKey {
-					once.Do(func() { put(t, w.Records, RecordKey, `{"owner":"rekindle"}`); put(t, w.Records, key, "{}") })
+				if key == storekey.Seeds {
+					once.Do(func() { put(t, w.Records, storekey.Network, `{"owner":"rekindle"}`); put(t, w.Records, key, "{}") })
 				}
 				return nil
 			}
@@ -122,8 +122,8 @@ func TestOursUnknown(t *testing.T) {
 	}
 	for _, text := range []string{"", "{}", `{"owner":"calico"}`} {
 		records := store.NewDir(t.TempDir())
-		put(t, records, RecordKey, text)
-		if ours, err := Managed(t.Context(), records, true); ours || err == nil || !strings.Contains(err.Error(), RecordKey) {
+		put(t, records, storekey.Network, text)
+		if ours, err := Managed(t.Context(), records, true); ours || err == nil || !strings.Contains(err.Error(), storekey.Network) {
 			t.Errorf("%q: %t, %v", text, ours, err)
 		}
 	}

@@ -7,16 +7,16 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/etcd/member"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 	"rekindle/agent/readiness"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // turnKey is the cluster's lease for restarts that other nodes would notice.
-const turnKey = member.RestartLockKey
+const turnKey = storekey.RestartLock
 
 const (
 	// turnWait is how long a server waits for the lock at once, and turnRetry is when it tries again. The store sends no notifications.

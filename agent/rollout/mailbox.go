@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -26,9 +27,6 @@ const (
 	mailReaders = 32
 )
 
-// mailPrefix returns where workers without a Node that they can reach put their reports about a publication. All nodes may write there.
-func mailPrefix(publication string) string { return "nodes/rollout/" + publication + "/" }
-
 // post writes a worker's report to the store, and looks for its turn in the record.
 func (w *Worker) post(ctx context.Context, l Link, own Report, v View) Answer {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
@@ -40,7 +38,7 @@ func (w *Worker) post(ctx context.Context, l Link, own Report, v View) Answer {
 	if changed || due {
 		own.Seen = time.Now().UTC()
 		write := func([]byte) ([]byte, error) { return json.Marshal(own) }
-		if err := store.Change(ctx, l.Records, mailPrefix(v.Newest.Short())+l.Name, write); err != nil {
+		if err := store.Change(ctx, l.Records, storekey.Reports(v.Newest.Short())+l.Name, write); err != nil {
 			return Answer{Waits: "cannot ask the masters for a turn: " + err.Error()}
 		}
 		w.posted, w.postedFor = own, v.Newest.ID
@@ -132,7 +130,7 @@ func (m *mailbox) refresh(ctx context.Context, records store.Records, workers ma
 
 // list begins a pass. It leaves out the nodes whose Nodes speak for them, and those that have long been done.
 func (m *mailbox) list(ctx context.Context, records store.Records, workers map[string]Report) error {
-	keys, err := records.List(ctx, mailPrefix(m.of), maxMail)
+	keys, err := records.List(ctx, storekey.Reports(m.of), maxMail)
 	if err != nil {
 		return err
 	}
@@ -157,7 +155,7 @@ func (m *mailbox) fetch(ctx context.Context, records store.Records, names []stri
 	var reading errgroup.Group
 	for i, name := range names {
 		reading.Go(func() (err error) {
-			texts[i], _, err = records.Get(ctx, mailPrefix(m.of)+name)
+			texts[i], _, err = records.Get(ctx, storekey.Reports(m.of)+name)
 			if errors.Is(err, store.ErrAbsent) || m.known { // the last report stands
 				return nil
 			}

@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/rollout/rollouttest"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 var recordOfB = Record{Publications: []Listed{{Publication: assets.Publication{ID: "b"}}}}
@@ -38,7 +39,7 @@ func TestMailbox(t *testing.T) {
 		records := store.NewDir(t.TempDir())
 		mail := encode(&Report{Role: c.role, Runs: c.runs, Why: "by mail", Seen: time.Now().Add(-c.age)})
 		for node, text := range map[string]string{c.node: mail, "damaged": "no JSON"} {
-			if err := store.Change(t.Context(), records, mailPrefix("b")+node, func([]byte) ([]byte, error) { return []byte(text), nil }); err != nil {
+			if err := store.Change(t.Context(), records, storekey.Reports("b")+node, func([]byte) ([]byte, error) { return []byte(text), nil }); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -84,7 +85,7 @@ func TestMuchMailStopsNoDecision(t *testing.T) {
 		records, p := new(rollouttest.Records), numbered(1)
 		mail := encode(&Report{Role: "minion", Request: &Request{Of: p.Short()}, Seen: time.Now()})
 		for i := range minions {
-			if _, err := records.Put(t.Context(), fmt.Sprint(mailPrefix(p.Short()), "i-", i), []byte(mail), ""); err != nil {
+			if _, err := records.Put(t.Context(), fmt.Sprint(storekey.Reports(p.Short()), "i-", i), []byte(mail), ""); err != nil {
 				t.Fatal(err)
 			}
 		}

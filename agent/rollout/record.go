@@ -11,10 +11,8 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// Key is the store key of the Record. All nodes may read it, and servers may write it.
-const Key = "discovery/rollout.json"
 
 const recordVersion = 1
 
@@ -94,7 +92,7 @@ type Turn struct {
 
 // Read returns the record, or an empty one if there is none. With running.ErrDamaged it returns an empty one too; the servers replace it.
 func Read(ctx context.Context, records store.Records) (Record, error) {
-	data, _, err := records.Get(ctx, Key)
+	data, _, err := records.Get(ctx, storekey.Rollout)
 	if err != nil && !errors.Is(err, store.ErrAbsent) {
 		return Record{}, err
 	}
@@ -113,17 +111,17 @@ func load(ctx context.Context, records store.Records, data []byte) (Record, erro
 		return r, nil
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
-		return Record{running: runs}, fmt.Errorf("%s is %w: %w", Key, running.ErrDamaged, err)
+		return Record{running: runs}, fmt.Errorf("%s is %w: %w", storekey.Rollout, running.ErrDamaged, err)
 	}
 	if r.Version > recordVersion {
-		return Record{}, fmt.Errorf("%s has version %d: use a newer rekindle", Key, r.Version)
+		return Record{}, fmt.Errorf("%s has version %d: use a newer rekindle", storekey.Rollout, r.Version)
 	}
 	return r, nil
 }
 
 // change updates the record by compare-and-swap, and returns the result. edit may be called several times.
 func change(ctx context.Context, records store.Records, edit func(Record) Record) (now Record, err error) {
-	err = store.Change(ctx, records, Key, func(data []byte) ([]byte, error) {
+	err = store.Change(ctx, records, storekey.Rollout, func(data []byte) ([]byte, error) {
 		was, err := load(ctx, records, data)
 		if err != nil && !errors.Is(err, running.ErrDamaged) {
 			return nil, err

@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/nodecontroller"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // connection is what the Coordinator holds between a Follower and Decide.
@@ -250,7 +251,7 @@ func (w *world) decide(n *simNode, leads bool) {
 
 	was := w.read()
 	w.misleadDecide(in.Led)
-	w.put(running.Key, w.running)
+	w.put(storekey.Running, w.running)
 	writes := w.store.Writes()
 	_, err := n.keeper.Decide(w.ctx, in)
 	w.must(err)
@@ -279,8 +280,8 @@ func (w *world) put(key string, record any) {
 
 // write saves the roll-out's record.
 func (w *world) write(r Record) {
-	w.put(Key, r)
-	w.put(running.Key, w.running)
+	w.put(storekey.Rollout, r)
+	w.put(storekey.Running, w.running)
 	w.reload()
 }
 

@@ -15,10 +15,8 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// Key is the store key of the Record. It is next to the seeds, which all nodes may read and masters may write.
-const Key = "discovery/running.json"
 
 // A server renews its entry every renewAge, even if nothing changed. Entries older than maxAge are ignored, because without access to
 // EC2 there is no other way to know that a server is gone.
@@ -76,7 +74,7 @@ var ErrDamaged = errors.New("damaged")
 
 // Read returns the record, or an empty one if none exists.
 func Read(ctx context.Context, records store.Records) (r Record, err error) {
-	data, _, err := records.Get(ctx, Key)
+	data, _, err := records.Get(ctx, storekey.Running)
 	if errors.Is(err, store.ErrAbsent) {
 		return r, nil
 	}
@@ -91,12 +89,12 @@ func parse(data []byte) (r Record, err error) {
 		return r, nil
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
-		return Record{}, fmt.Errorf("%s is %w: %w", Key, ErrDamaged, err)
+		return Record{}, fmt.Errorf("%s is %w: %w", storekey.Running, ErrDamaged, err)
 	}
 	for id, s := range r.Servers {
 		for _, text := range []string{s.Kubernetes, s.Etcd} {
 			if _, err := version.ParseSemantic(text); text != "" && err != nil {
-				return Record{}, fmt.Errorf("%s is %w: %s: %w", Key, ErrDamaged, id, err)
+				return Record{}, fmt.Errorf("%s is %w: %s: %w", storekey.Running, ErrDamaged, id, err)
 			}
 		}
 	}
@@ -105,7 +103,7 @@ func parse(data []byte) (r Record, err error) {
 
 // change updates the record. edit receives non-nil maps and reports whether there is anything to write.
 func change(ctx context.Context, records store.Records, edit func(r *Record) bool) error {
-	return store.Change(ctx, records, Key, func(data []byte) ([]byte, error) {
+	return store.Change(ctx, records, storekey.Running, func(data []byte) ([]byte, error) {
 		r, err := parse(data)
 		if r.Servers == nil {
 			r.Servers = map[string]Server{}

@@ -8,10 +8,9 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-)
 
-// PrivatePrefix is where the private keys are. No rewrite of them falls back on the bucket's encryption.
-const PrivatePrefix = "pki/private/"
+	"rekindle/agent/storekey"
+)
 
 // encryption says how S3 encrypts an object with KMS. The zero value leaves it to the bucket.
 type encryption struct {
@@ -74,7 +73,7 @@ func (s *S3) writeEncrypted(key string, replaced encryption, write func(encrypti
 
 	err := write(replaced)
 	refused := denied(err) || slices.Contains(unusableKey, code(err))
-	if refused && !strings.HasPrefix(key, PrivatePrefix) {
+	if refused && !strings.HasPrefix(key, storekey.Private) {
 		return write(encryption{})
 	}
 	return err

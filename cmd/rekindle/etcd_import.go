@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/human"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/move"
 	"rekindle/operator/snapshot"
 )
@@ -55,7 +56,7 @@ func (f *etcdImportFlags) importSnapshot(ctx context.Context, d *etcdContext, pl
 	if f.kmsKey != "" {
 		at := f.at
 		at.Store = d.Place
-		encrypted, _, err := at.Open(ctx, clients, store.EncryptUnder("etcd/"+f.name+"/backups/", f.kmsKey))
+		encrypted, _, err := at.Open(ctx, clients, store.EncryptUnder(storekey.Backups(f.name), f.kmsKey))
 		if err != nil {
 			return err
 		}

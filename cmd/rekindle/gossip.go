@@ -12,6 +12,7 @@ import (
 
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/access"
 )
 
@@ -55,7 +56,7 @@ func (f *gossipFlags) open(c *cobra.Command) (*gossipContext, error) {
 	switch {
 	case errors.Is(err, store.ErrAbsent) && !keys.External:
 		return nil, exit{exitNotYet, fmt.Errorf("%s has no %s: the first master creates it, unless discovery.gossip.keyring names "+
-			"another place; in that case, run this command on a node", keys.Place, gossip.KeyringKey)}
+			"another place; in that case, run this command on a node", keys.Place, storekey.Keyring)}
 	case err != nil:
 		return nil, err
 	}
@@ -176,7 +177,7 @@ func (d *gossipContext) rotate(ctx context.Context, yes bool, w io.Writer) error
 	}
 	fmt.Fprintf(w, "%s in %s gets a new key. The masters make it the primary key, and then drop key %s: each step about five\n"+
 		"minutes after the one before. A node that cannot read the store in that time is cut off from gossip until it can.\n",
-		gossip.KeyringKey, d.Place, d.Ring.Primary.ID)
+		storekey.Keyring, d.Place, d.Ring.Primary.ID)
 	if err := confirm(yes, "yes", w); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/access"
 )
 
@@ -93,7 +94,7 @@ func (f *pkiFlags) openCAStore(c *cobra.Command, place string) (*pki.CAStore, er
 	common := f.shared.options(c.ErrOrStderr())
 	var encrypted []store.S3Option
 	if cfg.PKI.KMSKey != "" {
-		encrypted = append(encrypted, store.EncryptUnder(store.PrivatePrefix, cfg.PKI.KMSKey))
+		encrypted = append(encrypted, store.EncryptUnder(storekey.Private, cfg.PKI.KMSKey))
 	}
 	records, clients, err := f.at.Open(c.Context(), f.at.AWS(common), encrypted...)
 	if err == nil && clients == nil && cfg.PKI.KMSKey != "" { // a directory, with keys that KMS sealed

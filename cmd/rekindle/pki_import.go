@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/access"
 	"rekindle/operator/kops"
 	"rekindle/operator/move"
@@ -174,10 +175,10 @@ func (in imports) write(ctx context.Context, caStore *pki.CAStore, names []strin
 	}
 
 	if in.encryption != nil {
-		if err := store.Change(ctx, caStore.Records, encryption.StoreKey, func([]byte) ([]byte, error) { return in.encryption, nil }); err != nil {
+		if err := store.Change(ctx, caStore.Records, storekey.EncryptionConfig, func([]byte) ([]byte, error) { return in.encryption, nil }); err != nil {
 			return err
 		}
-		fmt.Fprintf(w, "the keys of Secrets: stored for `kubernetes.encryptionConfig: s3:%s`\n", encryption.StoreKey)
+		fmt.Fprintf(w, "the keys of Secrets: stored for `kubernetes.encryptionConfig: s3:%s`\n", storekey.EncryptionConfig)
 	}
 	if in.publishedKeys != "" && slices.Contains(names, pki.ServiceAccount) {
 		if err := oidc.Remember(ctx, caStore.Records, in.publishedKeys); err != nil {

@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/rollout"
 	"rekindle/agent/rollout/admin"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/access"
 )
 
@@ -91,7 +92,7 @@ func (f *rolloutFlags) setPaused(c *cobra.Command, paused bool) error {
 	}
 	changed, err := rollout.SetPaused(ctx, records, paused)
 	if errors.Is(err, store.ErrDenied) {
-		return fmt.Errorf("%w; allow s3:PutObject on %s", err, rollout.Key)
+		return fmt.Errorf("%w; allow s3:PutObject on %s", err, storekey.Rollout)
 	}
 	if err != nil {
 		return err

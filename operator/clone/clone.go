@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
-	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/access"
 )
 
@@ -38,8 +38,8 @@ func (p Pair) CheckApart(ctx context.Context, clone *config.Config) error {
 		return fmt.Errorf("the original is also named %s, so the two would share volumes and DNS names: give the clone another name", p.Cluster)
 	}
 
-	keys, _, err := p.Target.Get(ctx, gossip.KeyringKey)
-	if originals, _, _ := p.Original.Get(ctx, gossip.KeyringKey); err == nil && bytes.Equal(keys, originals) {
+	keys, _, err := p.Target.Get(ctx, storekey.Keyring)
+	if originals, _, _ := p.Original.Get(ctx, storekey.Keyring); err == nil && bytes.Equal(keys, originals) {
 		return errors.New("it has the original's gossip keys: publish to an unused prefix, and do not copy the store")
 	}
 

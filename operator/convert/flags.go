@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
-	"rekindle/agent/encryption"
 	"rekindle/agent/human"
+	"rekindle/agent/storekey"
 	"rekindle/operator/lint"
 )
 
@@ -90,7 +90,7 @@ func (c *converter) otherEtcds(f *field, overrides []string) {
 }
 
 func (c *converter) encryption(f *field) {
-	c.set(f, at("kubernetes.encryptionConfig"), "s3:"+encryption.StoreKey)
+	c.set(f, at("kubernetes.encryptionConfig"), "s3:"+storekey.EncryptionConfig)
 	c.todo("Secrets", "`rekindle pki import` must store the old EncryptionConfiguration: from kOps' state store it does, and otherwise "+
 		"give it --encryption-config FILE. A KMS plugin of your own also needs staticPods, and a mount for its socket")
 }

@@ -16,6 +16,7 @@ import (
 
 	"rekindle/agent/aws"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // bucket is a store in S3.
@@ -31,11 +32,8 @@ func bucketOf(clients *aws.Clients, region, place string) (b bucket, inS3 bool) 
 	return bucket{clients: clients, region: region, name: name, prefix: prefix}, inS3
 }
 
-// selfTestKey is where every role may write.
-const selfTestKey = "nodes/doctor/conditional-writes"
-
 func checkConditionalWrites(ctx context.Context, records store.Records) []Finding {
-	err := store.SelfTest(ctx, records, selfTestKey)
+	err := store.SelfTest(ctx, records, storekey.DoctorSelfTest)
 	switch {
 	case errors.Is(err, store.ErrUnconditional):
 		return problem(Failed, "use a store that honours If-None-Match, such as S3", "%v, so two masters could create a cluster each", err)
@@ -102,7 +100,7 @@ func (b bucket) checkLifecycle(ctx context.Context) []Finding {
 }
 
 // lasting are the parts of a store that a cluster needs at any age.
-var lasting = []string{"etcd/", "pki/", "objects/", "discovery/", "manifest.json", "cluster.yaml"}
+var lasting = []string{storekey.Etcd, storekey.PKI, storekey.Objects, storekey.Discovery, storekey.Manifest, storekey.Cluster}
 
 func judgeRules(rules []types.LifecycleRule, prefix string) (problems []Finding) {
 	below := func(part string) string { return strings.TrimPrefix(prefix+"/", "/") + part }
@@ -112,13 +110,13 @@ func judgeRules(rules []types.LifecycleRule, prefix string) (problems []Finding)
 			continue
 		}
 		covered, tagged := scopeOf(rule)
-		aborts = aborts || rule.AbortIncompleteMultipartUpload != nil && strings.HasPrefix(below("etcd/"), covered)
+		aborts = aborts || rule.AbortIncompleteMultipartUpload != nil && strings.HasPrefix(below(storekey.Etcd), covered)
 
 		at := slices.IndexFunc(lasting, func(part string) bool {
 			return strings.HasPrefix(below(part), covered) || strings.HasPrefix(covered, below(part))
 		})
 		if harm := harmOf(rule); at >= 0 && harm != "" && !tagged {
-			problems = append(problems, problem(Failed, "limit the rule to other prefixes, such as "+path.Join(prefix, "nodes")+"/",
+			problems = append(problems, problem(Failed, "limit the rule to other prefixes, such as "+path.Join(prefix, storekey.Nodes)+"/",
 				"the rule %q %s %s, which the cluster needs", sdk.ToString(rule.ID), harm, below(lasting[at]))...)
 		}
 	}

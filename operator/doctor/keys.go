@@ -12,6 +12,7 @@ import (
 
 	"rekindle/agent/human"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -25,7 +26,7 @@ const aliasTimeout = 2 * time.Second
 // checkPrivateKeys finds the private keys that lack their KMS key, or have lacked it. wanted is pki.kmsKey.
 func (b bucket) checkPrivateKeys(ctx context.Context, wanted string) (problems []Finding) {
 	records := store.NewS3(b.clients.S3(b.region), b.name, b.prefix)
-	keys, err := records.List(ctx, store.PrivatePrefix, 0)
+	keys, err := records.List(ctx, storekey.Private, 0)
 	if err != nil {
 		return cannotAsk("s3:ListBucket", err)
 	}
@@ -36,7 +37,7 @@ func (b bucket) checkPrivateKeys(ctx context.Context, wanted string) (problems [
 		versions, err := records.Protections(ctx, key)
 		switch {
 		case errors.Is(err, store.ErrDenied): // operators are often kept from the keys
-			verdict = "not checked in full: that needs s3:ListBucketVersions, and s3:GetObject and s3:GetObjectVersion on " + store.PrivatePrefix + "*"
+			verdict = "not checked in full: that needs s3:ListBucketVersions, and s3:GetObject and s3:GetObjectVersion on " + storekey.Private + "*"
 		case err != nil:
 			return append(problems, fromError(Unknown, err)...)
 		}

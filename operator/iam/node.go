@@ -10,6 +10,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/offline"
 	"rekindle/roles"
 )
@@ -44,25 +45,25 @@ func (n Node) Policy() Policy {
 		if trusted {
 			p.allow([]string{bucket.ARN}, "s3:ListBucket", "s3:ListBucketVersions")
 			p.allow(bucket.objects("*"), "s3:GetObject")
-			p.allow(bucket.objects("discovery/*", "etcd/*", "locks/*", "nodes/*", "pki/*"), "s3:PutObject")
+			p.allow(bucket.objects(storekey.Discovery+"*", storekey.Etcd+"*", storekey.Locks+"*", storekey.Nodes+"*", storekey.PKI+"*"), "s3:PutObject")
 		} else {
 			p.allow([]string{bucket.ARN}, "s3:ListBucket")
-			p.allow(bucket.objects("cluster.yaml", "manifest.*", "roles/*", "pki/public/*", "discovery/*", "nodes/*"), "s3:GetObject")
+			p.allow(bucket.objects(storekey.Cluster, "manifest.*", "roles/*", storekey.Public+"*", storekey.Discovery+"*", storekey.Nodes+"*"), "s3:GetObject")
 			n.allowPublished(&p, bucket, serves)
-			p.allow(bucket.objects("nodes/*"), "s3:PutObject")
+			p.allow(bucket.objects(storekey.Nodes+"*"), "s3:PutObject")
 		}
 		if serves && n.Config.Audit.Upload { // only new objects: see "Enforce conditional writes" in S3's user guide
-			p.allow(bucket.objects("audit/*"), "s3:PutObject").when("Null", "s3:if-none-match", "false")
+			p.allow(bucket.objects(storekey.Audit+"*"), "s3:PutObject").when("Null", "s3:if-none-match", "false")
 		}
 		if len(n.Plan.Etcd) > 0 {
-			p.allow(bucket.objects("etcd/*"), "s3:AbortMultipartUpload")
-			p.allow(bucket.objects("etcd/*/lineage.json"), "s3:GetObjectVersion")
-			p.allow(bucket.objects("etcd/*/backups/*", "etcd/*/selftest-*"), "s3:DeleteObject", "s3:DeleteObjectVersion")
+			p.allow(bucket.objects(storekey.Etcd+"*"), "s3:AbortMultipartUpload")
+			p.allow(bucket.objects(storekey.Lineage("*")), "s3:GetObjectVersion")
+			p.allow(bucket.objects(storekey.Backups("*")+"*", storekey.EtcdSelfTest("*", "*")), "s3:DeleteObject", "s3:DeleteObjectVersion")
 		}
 	}
 	if bucket, ok := BucketOf(n.Partition, n.Config.Etcd.Replica.Store); ok && len(n.Plan.Etcd) > 0 {
 		p.allow([]string{bucket.ARN}, "s3:ListBucket")
-		p.allow(bucket.objects("etcd/*/lineage.json"), "s3:GetObject")
+		p.allow(bucket.objects(storekey.Lineage("*")), "s3:GetObject")
 	}
 	for _, mirror := range n.Config.Mirrors {
 		if bucket, ok := BucketOf(n.Partition, mirror); ok {
@@ -108,14 +109,14 @@ var all = []string{"*"}
 // allowPublished allows the published objects, and the add-ons among them only to masters. A prefix without a manifest has them under their
 // own names.
 func (n Node) allowPublished(p *Policy, bucket Bucket, serves bool) {
-	if read := p.allow(bucket.objects("objects/*"), "s3:GetObject"); !serves {
+	if read := p.allow(bucket.objects(storekey.Objects+"*"), "s3:GetObject"); !serves {
 		read.when("StringNotEquals", "s3:ExistingObjectTag/"+store.ReadersTag, store.OnlyMasters)
 	}
 	if !n.Config.Assets.Unverified {
 		return
 	}
 
-	paths := []string{"cluster.yaml", "roles/*"}
+	paths := []string{storekey.Cluster, "roles/*"}
 	if serves {
 		paths = append(paths, "addons/*")
 	}

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"rekindle/agent/storekey"
 )
 
 // Policy is an AWS policy document.
@@ -85,7 +87,7 @@ func (b Bucket) objects(paths ...string) (all []string) {
 // ForBucket returns the policy of the store's bucket. It requires TLS, and denies everyone the deletion of authorities and etcd lineages.
 func ForBucket(b Bucket) Policy {
 	return Policy{Version: "2012-10-17", Statement: []Statement{
-		{Effect: "Deny", Principal: "*", Action: []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}, Resource: b.objects("pki/*", "etcd/*/lineage.json")},
+		{Effect: "Deny", Principal: "*", Action: []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}, Resource: b.objects(storekey.PKI+"*", storekey.Lineage("*"))},
 		{Effect: "Deny", Principal: "*", Action: []string{"s3:*"}, Resource: []string{b.ARN, b.ARN + "/*"},
 			Condition: map[string]map[string]string{"Bool": {"aws:SecureTransport": "false"}}},
 	}}

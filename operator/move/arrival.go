@@ -3,8 +3,8 @@ package move
 import (
 	"io"
 
-	"rekindle/agent/encryption"
 	"rekindle/agent/etcd/admin"
+	"rekindle/agent/storekey"
 )
 
 // AgainstAdopting compares the two control planes, and prints the result.
@@ -36,6 +36,6 @@ func AgainstImportingSecrets(ours Ours, err error) []admin.Objection {
 	}
 	return []admin.Objection{{
 		Why:    why,
-		Remedy: "publish `kubernetes.encryptionConfig: s3:" + encryption.StoreKey + "`. If the masters' user-data sets it, go on",
+		Remedy: "publish `kubernetes.encryptionConfig: s3:" + storekey.EncryptionConfig + "`. If the masters' user-data sets it, go on",
 	}}
 }

@@ -11,9 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"rekindle/agent/config"
-	"rekindle/agent/encryption"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
+	"rekindle/agent/storekey"
 )
 
 // Difference is a setting in which the new masters would not be like the old ones.
@@ -148,7 +148,7 @@ func (c *comparer) secrets() {
 
 	ref := string(c.ours.Config.Kubernetes.EncryptionConfig)
 	d := Difference{What: "the keys of Secrets", Old: text(unreadable), New: "cannot decrypt these", Blocks: true,
-		Remedy: "give `rekindle pki import` the old file with --encryption-config, and set kubernetes.encryptionConfig: s3:" + encryption.StoreKey}
+		Remedy: "give `rekindle pki import` the old file with --encryption-config, and set kubernetes.encryptionConfig: s3:" + storekey.EncryptionConfig}
 	configured := c.old.APIServer["encryption-provider-config"] != nil
 	switch {
 	case c.ours.EncryptionError != nil:

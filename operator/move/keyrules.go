@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // CheckEncryptionConfig allows a correction of the stored file only while the old masters alone have the cluster. An imported
@@ -22,7 +23,7 @@ func CheckEncryptionConfig(ctx context.Context, records store.Records, file []by
 	if file == nil {
 		return nil
 	}
-	stored, _, err := records.Get(ctx, encryption.StoreKey)
+	stored, _, err := records.Get(ctx, storekey.EncryptionConfig)
 	if errors.Is(err, store.ErrAbsent) || err == nil && bytes.Equal(stored, file) {
 		return nil
 	}
@@ -39,18 +40,18 @@ func CheckEncryptionConfig(ctx context.Context, records store.Records, file []by
 	case record.Move == etcd.Importing, record.Move == etcd.Imported:
 		return checkKeysStay(stored, file)
 	}
-	return fmt.Errorf("the store has another %s, whose keys Secrets may need: edit that object instead, and keep its keys", encryption.StoreKey)
+	return fmt.Errorf("the store has another %s, whose keys Secrets may need: edit that object instead, and keep its keys", storekey.EncryptionConfig)
 }
 
 func checkKeysStay(stored, file []byte) error {
 	was, errWas := encryption.Parse(stored)
 	now, errNow := encryption.Parse(file)
 	if err := errors.Join(errWas, errNow); err != nil {
-		return fmt.Errorf("%s: %w", encryption.StoreKey, err)
+		return fmt.Errorf("%s: %w", storekey.EncryptionConfig, err)
 	}
 
 	if !now.Keeps(was) {
-		return fmt.Errorf("the imported snapshot may need the keys in the store's %s: add its providers to the new file", encryption.StoreKey)
+		return fmt.Errorf("the imported snapshot may need the keys in the store's %s: add its providers to the new file", storekey.EncryptionConfig)
 	}
 	return nil
 }

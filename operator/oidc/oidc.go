@@ -17,14 +17,12 @@ import (
 
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// placeKey names the object that says where the keys are published.
-const placeKey = "pki/private/published-keys.txt"
 
 // Place returns the object that has a cluster's published keys, as s3://BUCKET/KEY, or "".
 func Place(ctx context.Context, records store.Records) (string, error) {
-	data, _, err := records.Get(ctx, placeKey)
+	data, _, err := records.Get(ctx, storekey.PublishedKeys)
 	if errors.Is(err, store.ErrAbsent) {
 		return "", nil
 	}
@@ -33,7 +31,7 @@ func Place(ctx context.Context, records store.Records) (string, error) {
 
 // Remember records the place for later rotations. "" ends the publishing.
 func Remember(ctx context.Context, records store.Records, place string) error {
-	return store.Change(ctx, records, placeKey, func([]byte) ([]byte, error) { return []byte(place + "\n"), nil })
+	return store.Change(ctx, records, storekey.PublishedKeys, func([]byte) ([]byte, error) { return []byte(place + "\n"), nil })
 }
 
 // Objects is the part of S3 that Publish uses.

@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/rollout/admin"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // AddonPatience is how long a wait lets an add-on fail, as long as Helm waits. Its webhook or its CRD may still be on its way.
@@ -63,7 +64,7 @@ func (w *AddonWatch) Judge(ctx context.Context, state admin.State, s *admin.Summ
 func appliedAddons(ctx context.Context, state admin.State) (all []status.Addon, err error) {
 	var latest time.Time
 	for instance := range state.Record.Servers {
-		data, _, err := state.Store.Get(ctx, bulletin.ServerKey(instance))
+		data, _, err := state.Store.Get(ctx, storekey.Bulletin(instance))
 		if err != nil && !errors.Is(err, store.ErrAbsent) {
 			return nil, fmt.Errorf("the masters' reports: %w", err)
 		}

@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/rollout/admin"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 func TestAddonWatch(t *testing.T) {
@@ -33,7 +34,7 @@ func TestAddonWatch(t *testing.T) {
 			{"new", status.AddonApplied, admin.Done},
 		} {
 			b := bulletin.Bulletin{Status: &status.Status{Addons: []status.Addon{{Publication: step.publication, State: step.state}}}}
-			if err := store.Change(t.Context(), target, bulletin.ServerKey("i-2"), func([]byte) ([]byte, error) { return json.Marshal(b) }); err != nil {
+			if err := store.Change(t.Context(), target, storekey.Bulletin("i-2"), func([]byte) ([]byte, error) { return json.Marshal(b) }); err != nil {
 				t.Fatal(err)
 			}
 			s := admin.Summary{Result: admin.Done}

@@ -18,12 +18,11 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/audit"
 	"rekindle/agent/bulletin"
-	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
-	"rekindle/agent/etcd/maintenance"
 	rollouts "rekindle/agent/rollout/admin"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -145,7 +144,7 @@ func (r *reader) readEtcd(ctx context.Context, cluster string) {
 	operator := &admin.Operator{Store: r.Store, Cluster: cluster, Logger: slog.New(slog.DiscardHandler)}
 	state, err := operator.Inspect(ctx)
 	if state.Unknown != nil {
-		state.Unknown = fmt.Errorf("%s: %w", etcd.Key(cluster), state.Unknown)
+		state.Unknown = fmt.Errorf("%s: %w", storekey.Lineage(cluster), state.Unknown)
 	}
 	if unread := cmp.Or(state.Unknown, err); unread != nil {
 		r.keep(unread, func() { r.Partial = true })
@@ -159,7 +158,7 @@ func (r *reader) readEtcd(ctx context.Context, cluster string) {
 		e.Reach = new(operator.Reach(ctx, *state.Newest))
 	}
 	var drill status.EtcdDrill
-	err = r.decode(ctx, maintenance.DrillKey(cluster), &drill)
+	err = r.decode(ctx, storekey.Drill(cluster), &drill)
 	if err == nil && !drill.At.IsZero() {
 		e.Drill = &drill
 	}
@@ -190,7 +189,7 @@ func (e EtcdRecords) members() []string {
 
 func (r *reader) readServer(ctx context.Context, id string) {
 	posted := Posted{Instance: id}
-	found, err := r.Store.Blobs(ctx, bulletin.ServerKey(id))
+	found, err := r.Store.Blobs(ctx, storekey.Bulletin(id))
 	if err == nil && len(found) > 0 {
 		posted, err = r.readBulletin(ctx, id, found[0])
 	}

@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"strings"
 
-	"rekindle/agent/encryption"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // StoredEncryptionConfig returns the file of kubernetes.encryptionConfig, if that is in the store.
 func StoredEncryptionConfig(ctx context.Context, records store.Records) ([]byte, error) {
 	runs, _ := running.Read(ctx, records) // without it, the place of `pki import` is tried
-	key, inS3 := strings.CutPrefix(cmp.Or(string(runs.EncryptionConfig), "s3:"+encryption.StoreKey), "s3:")
+	key, inS3 := strings.CutPrefix(cmp.Or(string(runs.EncryptionConfig), "s3:"+storekey.EncryptionConfig), "s3:")
 	if !inS3 || strings.HasPrefix(key, "//") {
 		return nil, fmt.Errorf("%s is not in the store", runs.EncryptionConfig)
 	}

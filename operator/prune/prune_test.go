@@ -17,11 +17,11 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/audit"
-	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/rollout"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // site is a store whose requests a test can delay or fail.
@@ -150,8 +150,8 @@ func TestKeepsWhatNodesMayBoot(t *testing.T) {
 	s.publish("old", "shared")
 	healthy, listed := s.publish("healthy"), s.publish("listed")
 	s.publish("newest", "shared")
-	s.writeJSON(running.Key, running.Record{Healthy: []string{healthy.ID, listed.ID}})
-	s.writeJSON(rollout.Key, rollout.Record{Publications: []rollout.Listed{{Publication: s.publish("candidate")}}})
+	s.writeJSON(storekey.Running, running.Record{Healthy: []string{healthy.ID, listed.ID}})
+	s.writeJSON(storekey.Rollout, rollout.Record{Publications: []rollout.Listed{{Publication: s.publish("candidate")}}})
 	s.publish("newest", "shared")
 	for _, key := range []string{"pki/private/etcd.json", "etcd/main/other", "objects/notes", "nodes/i-1/boot.json"} {
 		s.write(key, "x")
@@ -167,7 +167,7 @@ func TestRetention(t *testing.T) {
 		s := newSite(t)
 		s.write("locks/status/i-gone.json", "{}")
 		s.write("locks/status/i-stopped.json", "{}")
-		s.writeJSON(rollout.Key, rollout.Record{Servers: map[string]rollout.Report{"i-stopped": {}}})
+		s.writeJSON(storekey.Rollout, rollout.Record{Servers: map[string]rollout.Report{"i-stopped": {}}})
 		s.publish("a")
 		s.publish("b")
 		s.age()
@@ -213,16 +213,16 @@ func TestRemovesNothingWhileSomethingIsUnknown(t *testing.T) {
 		return `{"token":"t","holder":{"instance":"i-1"},"uid":"u","generation":1,"state":"running","store":"` + place + `"}`
 	}
 	for name, c := range map[string]struct{ key, text, want string }{
-		"the roll-out record":      {rollout.Key, "{", "damaged"},
-		"a later release's record": {rollout.Key, `{"version":99}`, "newer rekindle"},
-		"the running versions":     {running.Key, "{", "damaged"},
-		"the stable manifest":      {running.Key, `{"editions":["` + lost + `"]}`, "stable publication are unknown"},
+		"the roll-out record":      {storekey.Rollout, "{", "damaged"},
+		"a later release's record": {storekey.Rollout, `{"version":99}`, "newer rekindle"},
+		"the running versions":     {storekey.Running, "{", "damaged"},
+		"the stable manifest":      {storekey.Running, `{"editions":["` + lost + `"]}`, "stable publication are unknown"},
 		"the newest manifest":      {"manifest.json", "{", "run `rekindle publish`"},
 		"an older manifest":        {"objects/" + lost + ".json", "{", "sha256 mismatch"},
-		"the lineage":              {etcd.Key("main"), "{", "lineage.json"},
-		"a replica":                {etcd.Key("main"), lineage("s3://other/prod"), "replica of s3://other/prod"},
-		"a cluster without record": {etcd.Key("main"), lineage(""), "which publications its nodes boot"},
-		"a denied record":          {rollout.Key, "denied", "access denied"},
+		"the lineage":              {storekey.Lineage("main"), "{", "lineage.json"},
+		"a replica":                {storekey.Lineage("main"), lineage("s3://other/prod"), "replica of s3://other/prod"},
+		"a cluster without record": {storekey.Lineage("main"), lineage(""), "which publications its nodes boot"},
+		"a denied record":          {storekey.Rollout, "denied", "access denied"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)

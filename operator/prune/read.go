@@ -12,12 +12,12 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/audit"
-	"rekindle/agent/bulletin"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/rollout"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/overview"
 )
 
@@ -56,7 +56,7 @@ func read(ctx context.Context, from Store) (c contents, err error) {
 				need.Why, assets.ObjectKey(need.ID))
 		}
 	}
-	c.bulletins, err = from.Blobs(ctx, path.Dir(bulletin.ServerKey("any"))+"/")
+	c.bulletins, err = from.Blobs(ctx, path.Dir(storekey.Bulletin("any"))+"/")
 	return c, err
 }
 
@@ -85,13 +85,13 @@ func (c *contents) readEtcd(ctx context.Context, from Store, cluster string) err
 	switch {
 	case errors.Is(err, store.ErrAbsent):
 	case err != nil:
-		return fmt.Errorf("%s: %w", etcd.Key(cluster), err)
+		return fmt.Errorf("%s: %w", storekey.Lineage(cluster), err)
 	case lineage.IsCopyIn(store.Name(from.String())):
 		// The original would not send an object again that a later publication uses.
 		return fmt.Errorf("this store is a copy or a replica of %s: prune that one", lineage.Store)
 	case len(c.record.Bootable()) == 0:
 		return fmt.Errorf("the store has a cluster, but %s does not say which publications its nodes boot: "+
-			"wait until a master of this release runs", rollout.Key)
+			"wait until a master of this release runs", storekey.Rollout)
 	default:
 		for _, m := range lineage.Members {
 			c.servers = append(c.servers, m.Instance, m.Name)

@@ -6,11 +6,8 @@ import (
 	"net/url"
 	"time"
 
-	"rekindle/agent/discovery"
-	"rekindle/agent/etcd"
 	"rekindle/agent/node"
-	"rekindle/agent/rollout"
-	"rekindle/agent/running"
+	"rekindle/agent/storekey"
 	"rekindle/operator/overview"
 )
 
@@ -22,9 +19,9 @@ func (a *Archive) AddStore(ctx context.Context, from overview.Source, records ov
 	a.Add("status.txt", screen.Bytes(), nil)
 	a.addJSON("status.json", o)
 
-	keys := []string{rollout.Key, running.Key, discovery.SeedsKey}
+	keys := []string{storekey.Rollout, storekey.Running, storekey.Seeds}
 	for _, e := range records.Etcd {
-		keys = append(keys, etcd.Key(e.Cluster))
+		keys = append(keys, storekey.Lineage(e.Cluster))
 		a.addJSON("etcd/"+e.Cluster+"/backups.json", backupsOf(e))
 	}
 	for _, key := range keys {

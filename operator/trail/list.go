@@ -9,6 +9,7 @@ import (
 
 	"rekindle/agent/auditlog"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Span is a time, with both ends.
@@ -36,7 +37,7 @@ func List(ctx context.Context, from store.Store, span Span) (*Trail, error) {
 
 // list descends through the years, months and days that exist, so a long span costs no more than the log has.
 func (t *Trail) list(ctx context.Context, dir string) error {
-	blobs, groups, err := t.store.Outline(ctx, auditlog.Prefix+dir, '/')
+	blobs, groups, err := t.store.Outline(ctx, storekey.Audit+dir, '/')
 	if err != nil {
 		return err
 	}
@@ -48,7 +49,7 @@ func (t *Trail) list(ctx context.Context, dir string) error {
 
 	first, last := t.From.Add(-margin).UTC().Format(auditlog.HourLayout), t.To.Add(margin).UTC().Format(auditlog.HourLayout)
 	for _, group := range groups {
-		below := strings.TrimPrefix(group, auditlog.Prefix)
+		below := strings.TrimPrefix(group, storekey.Audit)
 		if len(below) > len(first) || below < first[:len(below)] || below > last {
 			continue
 		}
@@ -71,6 +72,6 @@ func (t *Trail) within(span Span) (all []auditlog.Segment) {
 
 // Exists reports whether a store has any audit log.
 func Exists(ctx context.Context, from store.Records) (bool, error) {
-	keys, err := from.List(ctx, auditlog.Prefix, 1)
+	keys, err := from.List(ctx, storekey.Audit, 1)
 	return len(keys) > 0, err
 }

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/auditlog"
+	"rekindle/agent/storekey"
 	"rekindle/operator/objects"
 )
 
@@ -47,7 +47,7 @@ func TestEveryRecordArrivesOnce(t *testing.T) {
 
 func TestEveryLossIsReported(t *testing.T) {
 	stored := func(m *master, i int) string {
-		all, err := m.store.Blobs(m.Context(), auditlog.Prefix)
+		all, err := m.store.Blobs(m.Context(), storekey.Audit)
 		m.must(err)
 		return all[i].Key
 	}

@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/pki"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/storekey"
 	"rekindle/test/identity/clusters"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
@@ -28,7 +29,7 @@ func TestMinionCannotReadKeys(t *testing.T) {
 	own := c.Cloud.Credentials(minion.ID)
 	client := c.S3.ClientFor(s3.Key{ID: own.AccessKeyID, Secret: own.SecretAccessKey}, own.SessionToken)
 	for _, name := range pki.Names {
-		key := pki.RecordKey(name)
+		key := storekey.Authority(name)
 		if _, err := c.ReadStoreAs(t.Context(), minion.ID, c.Store, key); !denied(err) {
 			t.Errorf("the minion reads %s: %v", key, err)
 		}
@@ -56,11 +57,11 @@ func denied(err error) bool { return err != nil && strings.Contains(err.Error(),
 func TestMasterThatMayNotReadKeys(t *testing.T) {
 	t.Parallel()
 	c := cluster(t, "denied")
-	key := pki.RecordKey(pki.Kubernetes)
+	key := storekey.Authority(pki.Kubernetes)
 	role := fmt.Sprintf("arn:%s:iam::%s:role/%s", c.Cloud.Partition(), c.Cloud.AccountID(), region.MasterProfile)
 	var allowed []string
 	for _, path := range []string{"manifest.json", "roles/*", "etcd/*", "discovery/*", "nodes/*", "locks/*", "pki/public/*",
-		"pki/private/conditional-writes", pki.RecordKey(pki.Etcd), pki.RecordKey(pki.FrontProxy), pki.RecordKey(pki.ServiceAccount)} {
+		"pki/private/conditional-writes", storekey.Authority(pki.Etcd), storekey.Authority(pki.FrontProxy), storekey.Authority(pki.ServiceAccount)} {
 		allowed = append(allowed, "cluster/"+path)
 	}
 	allow := func(paths []string) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rekindle/agent/pki"
+	"rekindle/agent/storekey"
 	"rekindle/test/identity/clusters"
 	"rekindle/test/lab/node"
 	"rekindle/test/s3"
@@ -35,9 +36,9 @@ var points = []point{
 	{name: "50 percent", share: .5},
 	{name: "70 percent", share: .7},
 	{name: "90 percent", share: .9},
-	{name: "the first record under way", fault: s3.Fault{Path: pki.RecordKey(pki.Kubernetes), Do: s3.Latency(slow)}},
-	{name: "a record written, unheard", fault: s3.Fault{Path: pki.RecordKey(pki.Etcd), Do: s3.Lost}},
-	{name: "a record not written", fault: s3.Fault{Path: pki.RecordKey(pki.ServiceAccount), Do: s3.Reset}},
+	{name: "the first record under way", fault: s3.Fault{Path: storekey.Authority(pki.Kubernetes), Do: s3.Latency(slow)}},
+	{name: "a record written, unheard", fault: s3.Fault{Path: storekey.Authority(pki.Etcd), Do: s3.Lost}},
+	{name: "a record not written", fault: s3.Fault{Path: storekey.Authority(pki.ServiceAccount), Do: s3.Reset}},
 	{name: "a public part under way", fault: s3.Fault{Path: pki.BundleKey(pki.FrontProxy), Do: s3.Latency(slow)}},
 	{name: "the first key staged", path: "/etc/kubernetes/pki/ca.key"},
 	{name: "the last key staged", path: "/etc/kubernetes/scheduler.conf"},
@@ -140,11 +141,11 @@ func (p point) settled(t *testing.T, c *clusters.Cluster, n *node.Node, seen map
 		}
 		written := 0
 		for _, q := range c.S3.Requests() {
-			if q.Method == http.MethodPut && q.Path == c.Path(pki.RecordKey(name)) && q.Status == http.StatusOK {
+			if q.Method == http.MethodPut && q.Path == c.Path(storekey.Authority(name)) && q.Status == http.StatusOK {
 				written++
 			}
 		}
-		if lost := p.fault.Path == pki.RecordKey(name) && p.fault.Do == s3.Lost; lost && written != 0 || !lost && written != 1 {
+		if lost := p.fault.Path == storekey.Authority(name) && p.fault.Do == s3.Lost; lost && written != 0 || !lost && written != 1 {
 			t.Errorf("authority %s was written %d times", name, written)
 		}
 		stored := c.Authority(t.Context(), t, name)
@@ -187,7 +188,7 @@ func records(t *testing.T, c *clusters.Cluster) map[string][]byte {
 	t.Helper()
 	found := map[string][]byte{}
 	for _, name := range pki.Names {
-		data, err := c.ReadStore(t.Context(), c.Store, pki.RecordKey(name))
+		data, err := c.ReadStore(t.Context(), c.Store, storekey.Authority(name))
 		switch {
 		case err == nil:
 			found[name] = data

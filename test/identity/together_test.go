@@ -9,6 +9,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/pki"
+	"rekindle/agent/storekey"
 	"rekindle/test/identity/clusters"
 	"rekindle/test/lab/node"
 	"rekindle/test/s3"
@@ -58,7 +59,7 @@ func TestTwoMastersWithEtcdBootAtOnce(t *testing.T) {
 	}
 	sameAuthorities(t, c, masters)
 	var record etcd.Lineage
-	if err := json.Unmarshal(c.Object(t.Context(), t, etcd.Key("main")), &record); err != nil {
+	if err := json.Unmarshal(c.Object(t.Context(), t, storekey.Lineage("main")), &record); err != nil {
 		t.Fatal(err)
 	}
 	if record.Generation != 1 || record.State != etcd.Running || len(record.Members) != len(masters) {
@@ -110,7 +111,7 @@ func writtenOnce(t *testing.T, c *clusters.Cluster) {
 		}
 	}
 	for _, name := range pki.Names {
-		path := c.Path(pki.RecordKey(name))
+		path := c.Path(storekey.Authority(name))
 		if written[path] != 1 || refused[path] == 0 {
 			t.Errorf("authority %s was written %d times, and refused %d times", name, written[path], refused[path])
 		}

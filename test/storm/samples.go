@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/storekey"
 	"rekindle/test/witness"
 )
 
@@ -88,7 +89,7 @@ func countObjects(keys []string) (ofBackups, records int) {
 	operators := []string{"objects/", "locks/status/", "nodes/", "audit/"}
 	for _, key := range keys {
 		switch {
-		case strings.HasPrefix(key, backup.Prefix("main")), strings.HasPrefix(key, backup.HistoryPrefix("main")):
+		case strings.HasPrefix(key, storekey.Backups("main")), strings.HasPrefix(key, storekey.History("main")):
 			ofBackups++
 		case !slices.ContainsFunc(operators, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
 			records++

@@ -9,16 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/etcd/backup"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/storekey"
 	"rekindle/test/s3"
 )
 
 // The only master cannot store a segment, and then dies during its upload. Its successor joins those deltas.
 func TestMasterDiesWhileJoiningDeltas(t *testing.T) {
 	survive(t, Shape{Masters: 1, Long: true, Config: "etcd: {backup: {interval: 1m}}\n"}, func(ctx context.Context, c *Cluster) {
-		fault := s3.Fault{Method: http.MethodPut, Path: "/" + bucket + "/" + prefix + "/" + backup.HistoryPrefix("main") + "*", Do: s3.Deny}
+		fault := s3.Fault{Method: http.MethodPut, Path: "/" + bucket + "/" + prefix + "/" + storekey.History("main") + "*", Do: s3.Deny}
 		denied := c.S3.Faults().Add(fault)
 		first := c.Ready(ctx, 1)
 		c.Stored(ctx, 1)
@@ -44,7 +44,7 @@ func TestMasterDiesWhileJoiningDeltas(t *testing.T) {
 		}
 		c.Converge(ctx, 1)
 		c.Await(ctx, "a segment", func() error {
-			segments, err := records.Blobs(ctx, backup.HistoryPrefix("main"))
+			segments, err := records.Blobs(ctx, storekey.History("main"))
 			return errors.Join(err, atLeast(len(segments), 1))
 		})
 		said, err := c.Command(ctx, "history", "cm/prices", "-n", "shop", "--store", store)

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"testing"
 
-	"rekindle/agent/etcd"
+	"rekindle/agent/storekey"
 	"rekindle/test/s3"
 )
 
@@ -27,7 +27,7 @@ func (c *Cluster) loseVoterInJoin(ctx context.Context, t *testing.T, writes int)
 	c.Stored(ctx, c.Read(ctx, client).Revision)
 
 	held := c.S3.Faults().Add(s3.Fault{
-		Method: http.MethodPut, Path: "/" + bucket + "/" + prefix + "/" + etcd.Key("main"), Skip: writes, Do: s3.ServerError,
+		Method: http.MethodPut, Path: "/" + bucket + "/" + prefix + "/" + storekey.Lineage("main"), Skip: writes, Do: s3.ServerError,
 	})
 	if err := c.Cloud.SetDesired(c.group(), 2); err != nil {
 		t.Fatal(err)

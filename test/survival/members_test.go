@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/storekey"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 	"rekindle/test/s3"
@@ -106,7 +107,7 @@ func (c *Cluster) learnerDies(ctx context.Context, t *testing.T) {
 	})
 	// Fail its writes to the record, so it stays a learner.
 	held := c.S3.Faults().Add(s3.Fault{
-		Method: http.MethodPut, Path: "/" + bucket + "/" + prefix + "/" + etcd.Key("main"),
+		Method: http.MethodPut, Path: "/" + bucket + "/" + prefix + "/" + storekey.Lineage("main"),
 		AccessKeyID: c.Cloud.Credentials(fresh.ID).AccessKeyID, Do: s3.ServerError,
 	})
 	defer held.Remove()

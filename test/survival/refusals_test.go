@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/storekey"
 	"rekindle/test/lab/node"
 	"rekindle/test/s3"
 )
@@ -145,7 +145,7 @@ func TestLineageDeleted(t *testing.T) {
 		written := c.Write(ctx, client, "before", 10)
 		before := c.Read(ctx, client)
 		c.Stored(ctx, before.Revision)
-		if err := c.EmptyStore(ctx, store, etcd.Key("main")); err != nil {
+		if err := c.EmptyStore(ctx, store, storekey.Lineage("main")); err != nil {
 			t.Fatal(err)
 		}
 		c.Says(ctx, nodes[0], "that it runs on", row("run without record"))
@@ -160,7 +160,7 @@ func TestLineageDeleted(t *testing.T) {
 			t.Errorf("%s: %s (%s)", s.Reason, s.Message, s.Hint)
 		}
 		c.wroteNothing(t, fresh.ID)
-		if _, err := c.ReadStore(ctx, store, etcd.Key("main")); !strings.Contains(fmt.Sprint(err), "StatusCode: 404") {
+		if _, err := c.ReadStore(ctx, store, storekey.Lineage("main")); !strings.Contains(fmt.Sprint(err), "StatusCode: 404") {
 			t.Errorf("the record: got %v, want no such object", err)
 		}
 		adopt := exec.CommandContext(ctx, fresh.Binary, "etcd", "adopt", "--root", fresh.Root, "--yes")
@@ -223,7 +223,7 @@ func (c *Cluster) looksAgain(ctx context.Context, n *node.Node, times int) {
 	own := c.Cloud.Credentials(n.ID).AccessKeyID
 	count := func() (asked int) {
 		for _, q := range c.S3.Requests() {
-			if q.AccessKeyID == own && strings.HasSuffix(q.Path, "/"+etcd.Key("main")) {
+			if q.AccessKeyID == own && strings.HasSuffix(q.Path, "/"+storekey.Lineage("main")) {
 				asked++
 			}
 		}

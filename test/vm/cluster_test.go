@@ -20,12 +20,13 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/pki"
+	"rekindle/agent/storekey"
 	"rekindle/test/lab/keyspace"
 )
 
 // identity returns a TLS configuration with a client certificate issued by the named CA in the store.
 func (v *vpc) identity(ctx context.Context, bucket, name string, spec pki.Spec) (*tls.Config, error) {
-	record, err := decode[pki.Record](ctx, v, bucket, pki.RecordKey(name))
+	record, err := decode[pki.Record](ctx, v, bucket, storekey.Authority(name))
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +65,7 @@ func (v *vpc) dial(ctx context.Context, n *node, bucket string) (*clientv3.Clien
 }
 
 func (v *vpc) lineage(ctx context.Context, bucket string) (*etcd.Lineage, error) {
-	return decode[etcd.Lineage](ctx, v, bucket, etcd.Key("main"))
+	return decode[etcd.Lineage](ctx, v, bucket, storekey.Lineage("main"))
 }
 
 // data is a cluster's contents and identity.

@@ -24,6 +24,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // newFinder returns the finder of master i-1 at 10.0.0.1, with the given store and fake EC2.
@@ -176,11 +177,11 @@ func TestWithdrawAsksOnlyAboutOthers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		before, _, _ := records.Get(t.Context(), discovery.SeedsKey)
+		before, _, _ := records.Get(t.Context(), storekey.Seeds)
 		if err := f.withdrawGone(t.Context(), ask); err != nil {
 			t.Error(err)
 		}
-		if after, _, _ := records.Get(t.Context(), discovery.SeedsKey); !bytes.Equal(before, after) {
+		if after, _, _ := records.Get(t.Context(), storekey.Seeds); !bytes.Equal(before, after) {
 			t.Errorf("the record became %s", after)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/pki"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // evidencePath has the grants and the store's lists for the next start, which may find neither a master nor the store.
@@ -107,7 +108,7 @@ func (f *finder) refreshListed(ctx context.Context, doubts []grant.Doubt) error 
 func (f *finder) refreshEtcd(ctx context.Context) error {
 	members := map[string]netip.Addr{}
 	for _, cluster := range f.settings.Etcd {
-		data, _, err := f.cloud.Records.Get(ctx, etcd.Key(cluster))
+		data, _, err := f.cloud.Records.Get(ctx, storekey.Lineage(cluster))
 		if errors.Is(err, store.ErrAbsent) {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -83,7 +84,7 @@ func (f *finder) keyring(ctx context.Context) (gossip.Keyring, store.Version, er
 	}
 	ring, version, err := gossip.ReadKeyring(ctx, f.cloud.Records)
 	if errors.Is(err, store.ErrAbsent) {
-		err = fmt.Errorf("the store has no %s yet: the first master creates it: %w", gossip.KeyringKey, err)
+		err = fmt.Errorf("the store has no %s yet: the first master creates it: %w", storekey.Keyring, err)
 	}
 	return ring, version, err
 }

@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/sleep"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -78,7 +79,7 @@ func (f *finder) fallbackMasters(ctx context.Context) []discovery.PeerStatus {
 		f.Logger.Info("cannot read the seeds", "error", err)
 	}
 	for _, s := range seeds {
-		add(s.Instance, s.Addresses, "seeds", discovery.SeedsKey)
+		add(s.Instance, s.Addresses, "seeds", storekey.Seeds)
 	}
 	for _, text := range f.settings.Discovery.Masters {
 		for _, address := range f.resolve(ctx, hostOf(text)) {

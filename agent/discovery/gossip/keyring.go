@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 const (
@@ -181,19 +182,15 @@ func (r Keyring) check() error {
 	return nil
 }
 
-// KeyringKey is the store key of the cluster's keyring, unless the configuration names another location. All nodes may read it, and
-// masters may write it.
-const KeyringKey = "discovery/keyring.json"
-
 // ReadKeyring returns the ring in the store, or store.ErrAbsent if there is none.
 func ReadKeyring(ctx context.Context, records store.Records) (Keyring, store.Version, error) {
-	data, version, err := records.Get(ctx, KeyringKey)
+	data, version, err := records.Get(ctx, storekey.Keyring)
 	if err != nil {
 		return Keyring{}, "", err
 	}
 	ring, err := ParseKeyring(data)
 	if err != nil {
-		return Keyring{}, "", fmt.Errorf("%s: %w", KeyringKey, err)
+		return Keyring{}, "", fmt.Errorf("%s: %w", storekey.Keyring, err)
 	}
 	return ring, version, nil
 }
@@ -216,7 +213,7 @@ func WriteKeyring(ctx context.Context, records store.Records, ring Keyring, was 
 	if err != nil {
 		return err
 	}
-	_, err = records.Put(ctx, KeyringKey, data, was)
+	_, err = records.Put(ctx, storekey.Keyring, data, was)
 	return err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 var errLost = errors.New("503: the answer was lost")
@@ -51,7 +52,7 @@ func (s *shelf) Get(_ context.Context, key string) ([]byte, store.Version, error
 	if err := s.answer(nil); err != nil {
 		return nil, "", err
 	}
-	if key != KeyringKey || s.data == nil {
+	if key != storekey.Keyring || s.data == nil {
 		return nil, "", fmt.Errorf("%s: %w", key, store.ErrAbsent)
 	}
 	return s.data, s.version(), nil
@@ -61,7 +62,7 @@ func (s *shelf) Put(_ context.Context, key string, data []byte, was store.Versio
 	time.Sleep(rand.N(20 * time.Millisecond))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if key != KeyringKey || was != s.version() {
+	if key != storekey.Keyring || was != s.version() {
 		return "", fmt.Errorf("%s: %w", key, store.ErrConflict)
 	}
 	s.data = data
@@ -122,7 +123,7 @@ func TestEnsureKeyringKeepsWhatItCannotRead(t *testing.T) {
 		before := string(records.data)
 		if ring, _, err := EnsureKeyring(t.Context(), records); err == nil {
 			t.Errorf("%s: ring %v", name, ring)
-		} else if name == "not understood" && !strings.HasPrefix(err.Error(), KeyringKey+": keyring: ") {
+		} else if name == "not understood" && !strings.HasPrefix(err.Error(), storekey.Keyring+": keyring: ") {
 			t.Errorf("%s: %v", name, err)
 		}
 		if string(records.data) != before || records.writes != 0 {

@@ -9,12 +9,12 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
-	"rekindle/agent/encryption"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/podnet"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // SharedSettings returns the settings by which the nodes of a clone would reach the original cluster, whose store is named from.
@@ -116,9 +116,9 @@ func (o *Operator) Clone(ctx context.Context, from store.Store, name string, ent
 
 // copyEncryptionConfig copies the keys of the Secrets that a cluster has brought with it, if there are any.
 func copyEncryptionConfig(ctx context.Context, from, to store.Records) error {
-	data, _, err := from.Get(ctx, encryption.StoreKey)
+	data, _, err := from.Get(ctx, storekey.EncryptionConfig)
 	if err == nil {
-		_, err = to.Put(ctx, encryption.StoreKey, data, "")
+		_, err = to.Put(ctx, storekey.EncryptionConfig, data, "")
 	}
 	if errors.Is(err, store.ErrAbsent) || errors.Is(err, store.ErrConflict) {
 		return nil

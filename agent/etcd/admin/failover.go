@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Failover describes how one etcd cluster moves to the store that holds its copy.
@@ -132,16 +133,13 @@ func (o *Operator) Damage(ctx context.Context, p StoreState) ([]Objection, error
 	}}, nil
 }
 
-// aliasKey is where IsAlias writes.
-const aliasKey = "locks/failover-probe"
-
 // IsAlias reports whether two stores are one under two names. A replication runs from old to replica, so it cannot fake that.
 func IsAlias(ctx context.Context, replica, old store.Records) (bool, error) {
 	probe := []byte(etcd.NewUID())
-	if err := store.Change(ctx, replica, aliasKey, func([]byte) ([]byte, error) { return probe, nil }); err != nil {
+	if err := store.Change(ctx, replica, storekey.FailoverProbe, func([]byte) ([]byte, error) { return probe, nil }); err != nil {
 		return false, err
 	}
-	found, _, _ := old.Get(ctx, aliasKey) // an old store that does not answer is another one
+	found, _, _ := old.Get(ctx, storekey.FailoverProbe) // an old store that does not answer is another one
 	return bytes.Equal(found, probe), nil
 }
 

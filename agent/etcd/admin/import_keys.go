@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/encryption"
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // AgainstImporting returns the reasons why the store's masters could not serve a snapshot.
@@ -26,7 +27,7 @@ func (o *Operator) AgainstImporting(ctx context.Context, s *Snapshot) ([]Objecti
 	}
 
 	file := new(encryption.File)
-	data, _, err := o.Store.Get(ctx, encryption.StoreKey)
+	data, _, err := o.Store.Get(ctx, storekey.EncryptionConfig)
 	if err == nil {
 		file, err = encryption.Parse(data)
 	}

@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/pki"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Shortcomings returns why masters in a region could not boot from a replica, apart from etcd. With no region, keys are not checked.
@@ -51,7 +52,7 @@ func Shortcomings(ctx context.Context, replica store.Store, published *config.Co
 			needed := name == pki.Etcd && !published.Etcd.Plaintext || name != pki.Etcd && hasMasters
 			if _, _, err := replica.Get(ctx, pki.BundleKey(name)); !external && (needed || err == nil) {
 				all = append(all, Objection{
-					Why:    pki.RecordKey(name) + " is missing",
+					Why:    storekey.Authority(name) + " is missing",
 					Remedy: "replicate it; S3 leaves out objects encrypted with KMS unless the rule includes them",
 				})
 			}
@@ -64,7 +65,7 @@ func Shortcomings(ctx context.Context, replica store.Store, published *config.Co
 
 // missingObjects checks that the newest publication has arrived whole.
 func missingObjects(ctx context.Context, replica store.Store) ([]Objection, error) {
-	data, _, err := replica.Get(ctx, "manifest.json")
+	data, _, err := replica.Get(ctx, storekey.Manifest)
 	if errors.Is(err, store.ErrAbsent) {
 		if _, _, err := replica.Get(ctx, "cluster.yaml"); !errors.Is(err, store.ErrAbsent) {
 			return nil, err // a prefix without a manifest
@@ -78,7 +79,7 @@ func missingObjects(ctx context.Context, replica store.Store) ([]Objection, erro
 	if err != nil {
 		return nil, err
 	}
-	listed, err := replica.Blobs(ctx, "objects/")
+	listed, err := replica.Blobs(ctx, storekey.Objects)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,7 @@ func missingObjects(ctx context.Context, replica store.Store) ([]Objection, erro
 		there[blob.Key] = true
 	}
 	for _, o := range manifest.Objects {
-		if !there["objects/"+o.SHA256] {
+		if !there[storekey.Object(o.SHA256)] {
 			return []Objection{{
 				Why:    fmt.Sprintf("the newest publication lacks %s, and perhaps more", o.Path),
 				Remedy: "wait for the replication, or run `rekindle publish` on this store",

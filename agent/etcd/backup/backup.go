@@ -14,6 +14,8 @@ package backup
 import (
 	"fmt"
 	"time"
+
+	"rekindle/agent/storekey"
 )
 
 // ChunkSize is the number of database bytes per chunk. The last chunk may be shorter.
@@ -62,9 +64,6 @@ type Chunk struct {
 
 const timeLayout = "20060102T150405Z"
 
-// Prefix returns the key prefix of all backups of a cluster.
-func Prefix(cluster string) string { return "etcd/" + cluster + "/backups/" }
-
 // ID names a backup: "<generation>/<time>-<revision>".
 func ID(generation int, taken time.Time, revision int64) string {
 	return fmt.Sprintf("%d/%s-%d", generation, taken.UTC().Format(timeLayout), revision)
@@ -107,7 +106,7 @@ func (e Entry) SnapshotKey() string { return e.Key(snapshotName) }
 func (e Entry) ManifestKey() string { return e.Key(manifestName) }
 
 // Key returns the key of one of the backup's objects.
-func (e Entry) Key(name string) string { return Prefix(e.Cluster) + e.ID + "/" + name }
+func (e Entry) Key(name string) string { return storekey.Backups(e.Cluster) + e.ID + "/" + name }
 
 // DeltaKey returns the key of the delta for revisions (base, last].
 func (e Entry) DeltaKey(base, last int64) string {

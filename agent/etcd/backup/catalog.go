@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // Catalog is the parsed listing of a cluster's backups.
@@ -19,7 +20,7 @@ type Catalog struct {
 
 // ReadCatalog lists a cluster's backups and any unrecognised objects under their prefix.
 func ReadCatalog(ctx context.Context, blobs store.Blobs, cluster string) (Catalog, error) {
-	listed, err := blobs.Blobs(ctx, Prefix(cluster))
+	listed, err := blobs.Blobs(ctx, storekey.Backups(cluster))
 	if err != nil {
 		return Catalog{}, fmt.Errorf("backups of etcd %s: %w", cluster, err)
 	}
@@ -61,7 +62,7 @@ func chronological(a, b Entry) int {
 
 // parseKey splits a key into the backup and the object's name within it.
 func parseKey(cluster, key string) (entry Entry, name string, ok bool) {
-	rest, ok := strings.CutPrefix(key, Prefix(cluster))
+	rest, ok := strings.CutPrefix(key, storekey.Backups(cluster))
 	parts := strings.SplitN(rest, "/", 3)
 	if !ok || len(parts) != 3 {
 		return Entry{}, "", false

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 func TestParse(t *testing.T) {
@@ -88,7 +89,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("3/20261121T120000Z-50/snapshot.zst")
 	f.Add("3/20261121T120000Z-50/deltas/00000000000000000050-00000000000000000055.zst")
 	f.Fuzz(func(t *testing.T, name string) {
-		key := Prefix("main") + name
+		key := storekey.Backups("main") + name
 		got := Parse("main", []store.Blob{{Key: key, Size: 1}})
 		if len(got.Entries)+len(got.Foreign) != 1 {
 			t.Fatalf("%q is %d entries and %d foreign objects", name, len(got.Entries), len(got.Foreign))

@@ -5,10 +5,6 @@ import (
 	"time"
 )
 
-// HistoryPrefix returns the key prefix of a cluster's history. It is outside Prefix, which a restore lists. It still matches
-// etcd/*/backups/*, where the policies of all releases let masters delete.
-func HistoryPrefix(cluster string) string { return "etcd/" + cluster + "/history/backups/" }
-
 // HistoryNeeds names the backups that the history depends on, by ID.
 type HistoryNeeds struct {
 	Bases    map[string]bool // no earlier snapshot leads to the writes after these

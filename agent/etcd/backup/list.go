@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // deltasLetter begins deltasDir, and occurs nowhere else in a backup's keys after Prefix. As the delimiter of a listing it folds each
@@ -20,7 +21,7 @@ func Outline(ctx context.Context, blobs store.Blobs, cluster string) ([]Entry, e
 }
 
 func outline(ctx context.Context, blobs store.Blobs, cluster string) (listed []store.Blob, withDeltas []string, err error) {
-	listed, withDeltas, err = blobs.Outline(ctx, Prefix(cluster), deltasLetter)
+	listed, withDeltas, err = blobs.Outline(ctx, storekey.Backups(cluster), deltasLetter)
 	if err != nil {
 		return nil, nil, fmt.Errorf("backups of etcd %s: %w", cluster, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // History is what a store had of one etcd cluster's past when it was listed. It is not safe for concurrent use.
@@ -29,7 +30,7 @@ type History struct {
 
 // Open lists the segments. The caller lists the backups first, so that a delta which is removed meanwhile shows as a segment.
 func Open(ctx context.Context, blobs store.Blobs, cluster string, backups []backup.Entry) (*History, error) {
-	listed, err := blobs.Blobs(ctx, backup.HistoryPrefix(cluster))
+	listed, err := blobs.Blobs(ctx, storekey.History(cluster))
 	if err != nil {
 		return nil, fmt.Errorf("history of etcd %s: %w", cluster, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // piece is a segment or a delta in a listing. It has the revisions after base, up to and including last.
@@ -28,12 +29,12 @@ func (p piece) isSegment() bool { return p.indexSize > 0 }
 const segmentName = "%020d-%020d-%d-%d.segment"
 
 func (p piece) segmentKey(cluster string) string {
-	return backup.HistoryPrefix(cluster) + p.backup + "/" + fmt.Sprintf(segmentName, p.base, p.last, p.until.UnixMilli(), p.indexSize)
+	return storekey.History(cluster) + p.backup + "/" + fmt.Sprintf(segmentName, p.base, p.last, p.until.UnixMilli(), p.indexSize)
 }
 
 // parseSegment recognises only names in exactly the form that segmentKey writes.
 func parseSegment(cluster, key string) (p piece, ok bool) {
-	p.key, p.backup = key, path.Dir(strings.TrimPrefix(key, backup.HistoryPrefix(cluster)))
+	p.key, p.backup = key, path.Dir(strings.TrimPrefix(key, storekey.History(cluster)))
 	if _, err := fmt.Sscanf(p.backup, "%d/", &p.generation); err != nil {
 		return p, false
 	}

@@ -27,6 +27,7 @@ import (
 	"rekindle/agent/plan"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // The test binary doubles as the subprocess in which a drill inspects the restored data.
@@ -239,8 +240,8 @@ func (w *world) record(generation int) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	_, was, _ := w.store.Dir.Get(w.t.Context(), etcd.Key("main"))
-	if _, err := w.store.Dir.Put(w.t.Context(), etcd.Key("main"), data, was); err != nil {
+	_, was, _ := w.store.Dir.Get(w.t.Context(), storekey.Lineage("main"))
+	if _, err := w.store.Dir.Put(w.t.Context(), storekey.Lineage("main"), data, was); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -16,10 +16,8 @@ import (
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// DrillKey returns the store key of the last drill's result. Storing it keeps a new leader from repeating the drill.
-func DrillKey(cluster string) string { return "etcd/" + cluster + "/drill.json" }
 
 // drillRecord holds the result of the last drill, and whether a drill is in progress.
 type drillRecord struct {
@@ -141,12 +139,12 @@ func (t *leaderTerm) putDrill(ctx context.Context, record drillRecord, was store
 	if err != nil {
 		return "", err
 	}
-	return t.Store.Put(ctx, DrillKey(t.Member.Name), append(data, '\n'), was)
+	return t.Store.Put(ctx, storekey.Drill(t.Member.Name), append(data, '\n'), was)
 }
 
 // lastDrill returns the drill record, or the zero value if there is none.
 func (t *leaderTerm) lastDrill(ctx context.Context) (last drillRecord, was store.Version, err error) {
-	data, was, err := t.Store.Get(ctx, DrillKey(t.Member.Name))
+	data, was, err := t.Store.Get(ctx, storekey.Drill(t.Member.Name))
 	if errors.Is(err, store.ErrAbsent) {
 		return drillRecord{}, "", nil
 	}

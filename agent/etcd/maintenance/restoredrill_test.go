@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // A drill restores a backup once per interval. It reports a damaged backup and remembers the last good one.
@@ -74,7 +75,7 @@ func TestDrillAfterItsNodeHasDied(t *testing.T) {
 
 func (w *world) drilled() (d drillRecord) {
 	w.t.Helper()
-	data, _, err := w.store.Dir.Get(w.t.Context(), DrillKey("main"))
+	data, _, err := w.store.Dir.Get(w.t.Context(), storekey.Drill("main"))
 	if err == nil {
 		err = json.Unmarshal(data, &d)
 	}
@@ -92,11 +93,11 @@ func (w *world) aDrillIsDue(last drillRecord) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	_, was, err := w.store.Dir.Get(w.t.Context(), DrillKey("main"))
+	_, was, err := w.store.Dir.Get(w.t.Context(), storekey.Drill("main"))
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if _, err := w.store.Dir.Put(w.t.Context(), DrillKey("main"), data, was); err != nil {
+	if _, err := w.store.Dir.Put(w.t.Context(), storekey.Drill("main"), data, was); err != nil {
 		w.t.Fatal(err)
 	}
 }

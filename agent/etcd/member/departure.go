@@ -11,13 +11,8 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/progress"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
-
-// RestartLockKey is the cluster's lease for restarts that other nodes would notice.
-const RestartLockKey = "locks/turn.json"
-
-// departuresKey is the store key of the departures.
-const departuresKey = "locks/departures.json"
 
 const (
 	// successorWithin is how long restarts wait for the successor of a member that has left. More delays the roll-outs of a cluster
@@ -41,7 +36,7 @@ func parseDepartures(data []byte) departures {
 }
 
 func readDepartures(ctx context.Context, records store.Records) (departures, error) {
-	data, _, err := records.Get(ctx, departuresKey)
+	data, _, err := records.Get(ctx, storekey.Departures)
 	if errors.Is(err, store.ErrAbsent) || aws.Denied(err) { // a narrow policy must not stop restarts
 		err = nil
 	}
@@ -55,7 +50,7 @@ func announceDeparture(ctx context.Context, records store.Records, instance stri
 	defer cancel()
 	defer progress.Waiting(ctx, "etcd: leave", "other members to end their restarts")()
 
-	err := store.Change(ctx, records, departuresKey, func(data []byte) ([]byte, error) {
+	err := store.Change(ctx, records, storekey.Departures, func(data []byte) ([]byte, error) {
 		all := parseDepartures(data)
 		all[instance] = time.Now().UTC().Truncate(time.Second)
 		return json.Marshal(all)
@@ -64,7 +59,7 @@ func announceDeparture(ctx context.Context, records store.Records, instance stri
 		return err
 	}
 
-	release, _, err := store.NewLock(records, RestartLockKey, instance, logger).Acquire(ctx)
+	release, _, err := store.NewLock(records, storekey.RestartLock, instance, logger).Acquire(ctx)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // etcd refuses no departure of a member on a volume, because that one is not removed.
@@ -20,7 +21,7 @@ func TestLeavingWaitsForARestart(t *testing.T) {
 		m, _ := telling(t)
 		n := &node.Node{Inputs: &node.Inputs{Records: store.NewDir(t.TempDir())}, Want: &plan.Plan{Etcd: []plan.Etcd{{DataDir: "/data/main"}}}}
 		n.Facts.Instance.ID, n.Config.Volumes.EBS = "c", []config.EBSVolume{{Path: "/data"}}
-		release, _, err := store.NewLock(n.Records, RestartLockKey, "a", nil).Acquire(t.Context())
+		release, _, err := store.NewLock(n.Records, storekey.RestartLock, "a", nil).Acquire(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

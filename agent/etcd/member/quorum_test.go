@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 func TestSpared(t *testing.T) {
@@ -41,7 +42,7 @@ func TestHolderOfTheLockWaitsOnlyForAFailedMember(t *testing.T) {
 		record.Members = append(record.Members, etcd.Member{Name: m.Name, Instance: m.Name, Address: m.Address, PeerURL: m.PeerURL, ClientURL: m.ClientURL})
 	}
 	m := &Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}
-	err := store.Change(t.Context(), records, etcd.Key("main"), func([]byte) ([]byte, error) { return json.Marshal(record) })
+	err := store.Change(t.Context(), records, storekey.Lineage("main"), func([]byte) ([]byte, error) { return json.Marshal(record) })
 	if err = errors.Join(err, announceDeparture(t.Context(), records, other.Name, m.Logger)); err != nil {
 		t.Fatal(err)
 	}

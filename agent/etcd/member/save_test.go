@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // The only member has a write that the store lacks, and then takes a backup.
@@ -27,7 +28,7 @@ func TestSaveWaitsForTheStore(t *testing.T) {
 		}
 	}
 	own, records := etcdtest.Start(t, 1, etcdtest.Options{Plaintext: true}).Members[0], store.NewDir(t.TempDir())
-	must(store.Change(t.Context(), records, etcd.Key("main"), func([]byte) ([]byte, error) {
+	must(store.Change(t.Context(), records, storekey.Lineage("main"), func([]byte) ([]byte, error) {
 		return json.Marshal(etcd.Lineage{UID: "u", Generation: 1, State: etcd.Running, Token: "u-g1", Holder: etcd.LastWriter{Instance: "i-1", Nonce: "n"},
 			Members: []etcd.Member{{Name: own.Name, Instance: "i-1", Address: own.Address, PeerURL: own.PeerURL, ClientURL: own.ClientURL}}})
 	}))

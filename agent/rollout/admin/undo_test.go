@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/rollout"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // past is a store whose publications each have one version of Kubernetes, and the records that masters would write.
@@ -53,7 +54,7 @@ func (p *past) listed(serial int) *rollout.Listed {
 
 func (p *past) undo() Undo {
 	p.Helper()
-	for key, record := range map[string]any{rollout.Key: p.record, running.Key: p.runs} {
+	for key, record := range map[string]any{storekey.Rollout: p.record, storekey.Running: p.runs} {
 		data, err := json.Marshal(record)
 		_, errPut := p.target.Put(p.Context(), key, data, "")
 		p.must(errors.Join(err, errPut))

@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/rollout"
 	"rekindle/agent/rollout/rollouttest"
 	"rekindle/agent/running"
+	"rekindle/agent/storekey"
 )
 
 var (
@@ -101,7 +102,7 @@ func (c *cluster) populate(ctx context.Context) error {
 			c.leader, servers[name] = c.nodes[name], running.Server{Kubernetes: "1.36.0"}
 		}
 	}
-	return errors.Join(write(ctx, &c.records, running.Key, running.Record{Servers: servers}), write(ctx, &c.records, manifestKey, before))
+	return errors.Join(write(ctx, &c.records, storekey.Running, running.Record{Servers: servers}), write(ctx, &c.records, manifestKey, before))
 }
 
 // later calls a function after a delay, unless the run has ended.

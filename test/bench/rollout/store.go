@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 )
 
 // manifestKey holds the newest assets.Publication.
@@ -43,7 +43,7 @@ func (m *meter) Get(ctx context.Context, key string) ([]byte, store.Version, err
 func (m *meter) Put(ctx context.Context, key string, data []byte, was store.Version) (store.Version, error) {
 	m.request(ctx)
 	m.writes.Add(1)
-	if key == rollout.Key {
+	if key == storekey.Rollout {
 		m.recordWrites.Add(1)
 		m.recordSize.Store(int64(len(data)))
 	}

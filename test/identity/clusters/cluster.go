@@ -14,6 +14,7 @@ import (
 
 	"rekindle/agent/pki"
 	"rekindle/agent/status"
+	"rekindle/agent/storekey"
 	"rekindle/test/cloud"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
@@ -173,7 +174,7 @@ func (c *Cluster) Object(ctx context.Context, t testing.TB, key string) []byte {
 func (c *Cluster) Authority(ctx context.Context, t testing.TB, name string) *pki.Authority {
 	t.Helper()
 	var record pki.Record
-	if err := json.Unmarshal(c.Object(ctx, t, pki.RecordKey(name)), &record); err != nil {
+	if err := json.Unmarshal(c.Object(ctx, t, storekey.Authority(name)), &record); err != nil {
 		t.Fatal(err)
 	}
 	a, err := record.Authority()

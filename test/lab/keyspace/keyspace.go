@@ -21,6 +21,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/storekey"
 	"rekindle/test/cloud"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
@@ -140,13 +141,13 @@ func add(sum hash.Hash, parts ...[]byte) {
 
 // Lineage reads the lineage record from the store.
 func (c *Cluster) Lineage(ctx context.Context) (*etcd.Lineage, error) {
-	raw, err := c.Region.ReadStore(ctx, c.Store, etcd.Key(c.Name))
+	raw, err := c.Region.ReadStore(ctx, c.Store, storekey.Lineage(c.Name))
 	if err != nil {
 		return nil, err
 	}
 	var record etcd.Lineage
 	if err := json.Unmarshal(raw, &record); err != nil {
-		return nil, fmt.Errorf("%s: %w", etcd.Key(c.Name), err)
+		return nil, fmt.Errorf("%s: %w", storekey.Lineage(c.Name), err)
 	}
 	return &record, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/storekey"
 	"rekindle/test/lab/region"
 	"rekindle/test/witness/wait"
 )
@@ -31,7 +32,7 @@ func TestReplicatedFenceIsUndone(t *testing.T) {
 
 	write := func(record *etcd.Lineage) {
 		data, err := json.Marshal(record)
-		if err := errors.Join(err, r.WriteStore(ctx, store, etcd.Key("main"), data)); err != nil {
+		if err := errors.Join(err, r.WriteStore(ctx, store, storekey.Lineage("main"), data)); err != nil {
 			t.Fatal(err)
 		}
 	}
