@@ -11,9 +11,9 @@ import (
 
 // Publication identifies one published manifest.
 type Publication struct {
-	ID     string    `json:"id"`               // sha256 of the manifest; "" for a prefix without one
-	Serial int       `json:"serial,omitempty"` // 0 if a released `publish` wrote it
-	Time   time.Time `json:"time,omitzero"`    // when it was published, UTC, to the second; zero if unknown
+	ID     string    `json:"id"`               // the SHA-256 of the manifest; empty for a store without one
+	Serial int       `json:"serial,omitempty"` // its serial number; the first two releases wrote none
+	Time   time.Time `json:"time,omitzero"`    // when it was published, if known; in UTC, to the second
 }
 
 // Short returns the first 12 digits of the ID, or "" if there is no ID.

@@ -22,21 +22,21 @@ const (
 
 // Census is the cluster's nodes, as one server sees them.
 type Census struct {
-	// Kubernetes is set on the leading master, which knows the Nodes. Other servers know only the nodes that discovery finds.
+	// Kubernetes is true if the leading master counted the Nodes; other servers know only the nodes that discovery finds.
 	Kubernetes bool    `json:"kubernetes"`
-	Groups     []Group `json:"groups"` // by role, then the largest first
-	// Unreachable lists the servers' instances that have died or left.
+	Groups     []Group `json:"groups"` // nodes that are alike, by role and then the largest group first
+	// Unreachable are the instances of masters and etcd nodes that have died or left.
 	Unreachable []string `json:"unreachable,omitempty"`
 }
 
 // Group counts the nodes that are alike.
 type Group struct {
-	Role    string   `json:"role"`
-	Kubelet string   `json:"kubelet,omitempty"` // its version
-	Agent   string   `json:"agent,omitempty"`   // its version
-	State   string   `json:"state"`
-	Count   int      `json:"count"`
-	Names   []string `json:"names,omitempty"` // the first few, unless they are ready or alive
+	Role    string   `json:"role"`              // the nodes' role
+	Kubelet string   `json:"kubelet,omitempty"` // their version of the kubelet
+	Agent   string   `json:"agent,omitempty"`   // their version of rekindle
+	State   string   `json:"state"`             // `ready`, `cordoned`, `not ready`, or `alive` if only discovery knows them
+	Count   int      `json:"count"`             // how many they are
+	Names   []string `json:"names,omitempty"`   // up to five of them, unless they are `ready` or `alive`
 }
 
 // The states of a Group.

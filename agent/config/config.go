@@ -16,7 +16,9 @@
 //	problem.go    reports each mistake with its line, column and remedy
 //
 // To add a field: declare it in its section with a comment and validation tags (see validate_structtags.go), and put its default in defaults.go.
-// Checks that tags cannot express go in the section's file. Then add a row to docs/config.md (a test enforces this) and a case to testdata.
+// Checks that tags cannot express go in the section's file. Then add a case to testdata, and run `make golden`.
+// It copies the comment's first paragraph to docs/reference/fields.md and the schema, so write it for operators: use YAML names,
+// and leave out what the tags and defaults.go say.
 package config
 
 import (
@@ -26,22 +28,28 @@ import (
 
 // Config is what the operator asked for. The zero value is not valid: see Default.
 type Config struct {
-	// Cluster is the cluster's name: a DNS label, or labels joined by dots. It may come from tags.
+	// Cluster is the cluster's name, a DNS name of at most 200 characters such as `prod.example`. It is required unless the
+	// instance's tags name the cluster.
 	Cluster string `yaml:"cluster,omitempty"`
-	// Environment is free text, exported to units and templates as ENVIRONMENT.
+	// Environment is one line of free text, at most 256 bytes. Units and templates get it as `ENVIRONMENT`.
 	Environment string `yaml:"environment,omitempty"`
-	// Hardening is "cis" for the settings of the CIS Kubernetes Benchmark that can break running workloads.
+	// Hardening selects extra hardening. `cis` adds the settings of the CIS Kubernetes Benchmark that can break running
+	// workloads. See docs/reference/compliance.md.
 	Hardening string `yaml:"hardening,omitempty" oneof:"none cis"`
 	// FIPS selects approved algorithms in the agent, AWS's FIPS endpoints, and FIPS mode for the components.
+	// See docs/guides/fips.md.
 	FIPS bool `yaml:"fips,omitempty"`
-	// Role names a built-in or store role. It usually comes from the instance's tags, which override this field.
+	// Role is the node's role: `master`, `minion`, `loadbalancer`, `etcd`, or a role in the store. It usually comes from the
+	// tag `rekindle:role`, which overrides this field.
 	Role string `yaml:"role,omitempty" is:"role"`
-	// Pool selects one of the sections under pools. It usually comes from a group's user-data.
+	// Pool selects the node's section under `pools`, such as `gpu`. It usually comes from a group's user-data.
 	Pool string `yaml:"pool,omitempty" is:"pool"`
 
-	// Store is the cluster's S3 prefix ("s3://bucket/prefix") or a directory ("dir:///path").
+	// Store is the cluster's S3 prefix, `s3://BUCKET/PREFIX`, or a directory, `dir:///PATH`. Required.
 	Store string `yaml:"store,omitempty"`
-	// Mirrors hold copies of the store's objects, tried in order before the store: s3://, https://, dir://.
+	// Mirrors are places with copies of the store's objects, tried in order before the store: `s3://`, `https://`, `dir://`
+	// or `http://`. The last causes a warning unless the manifest is signed. The store says what is published: a mirror's
+	// manifest counts only while the store has none, or for a boot during an outage.
 	Mirrors []string `yaml:"mirrors,omitempty"`
 	Assets  Assets   `yaml:"assets,omitempty"`
 	AWS     AWS      `yaml:"aws,omitempty"`
@@ -66,16 +74,20 @@ type Config struct {
 	Images     Images     `yaml:"images,omitempty"`
 	Audit      Audit      `yaml:"audit,omitempty"`
 
-	// Env adds names to /etc/rekindle/env and to `{{ .Env.NAME }}` in templates.
+	// Env adds variables of one line each to `/etc/rekindle/env`, and to templates as `{{ .Env.NAME }}`. If a proxy is set,
+	// as with `HTTPS_PROXY`, the agent adds the names and networks of the cluster and of the VPC to `NO_PROXY`.
 	Env map[string]string `yaml:"env,omitempty" keys:"variable"`
-	// Files are written after the role's own and replace those of the same path.
+	// Files are your own files, written after the role's. A file with the same path replaces the role's.
 	Files []File `yaml:"files,omitempty"`
-	// Patches change objects that the role renders, by path.
+	// Patches are changes to YAML files that the role renders.
 	Patches []Patch `yaml:"patches,omitempty"`
-	// StaticPods are extra manifests for the kubelet, by file name without ".yaml"; the value is the pod.
+	// StaticPods are additional pods for the kubelet, by file name without `.yaml`. Each begins with `apiVersion: v1` and
+	// `kind: Pod`.
 	StaticPods map[string]map[string]any `yaml:"staticPods,omitempty" keys:"static pod"`
-	Units      []Unit                    `yaml:"units,omitempty"`
-	Sysctls    map[string]string         `yaml:"sysctls,omitempty" keys:"sysctl"`
+	// Units are additional systemd units.
+	Units []Unit `yaml:"units,omitempty"`
+	// Sysctls are kernel parameters, such as `vm.max_map_count: 262144`.
+	Sysctls map[string]string `yaml:"sysctls,omitempty" keys:"sysctl"`
 	// Modules are kernel modules loaded at boot, besides the role's.
 	Modules []string `yaml:"modules,omitempty" is:"kernel module"`
 
@@ -86,77 +98,89 @@ type Config struct {
 // "s3://bucket/key", "ssm:/parameter" or "file:/path".
 type Ref string
 
-// Assets configures how objects are fetched and verified.
+// Assets configures how nodes fetch and verify the store's objects.
 type Assets struct {
-	// PublicKey is the minisign public key ("RW...") that must have signed the manifest. Empty: no signature needed.
+	// PublicKey is the minisign public key that must have signed the manifest: 56 characters that begin with `RW`. Without a
+	// key, signatures are not checked. See docs/guides/signing-key.md.
 	PublicKey string `yaml:"publicKey,omitempty"`
-	// Unverified accepts a store prefix without a manifest. `status` reports this.
+	// Unverified accepts a store without a manifest, and `rekindle status` warns of it. It cannot be combined with
+	// `publicKey`.
 	Unverified bool `yaml:"unverified,omitempty"`
-	// Parallel is how many requests run at once (1 to 64).
+	// Parallel is how many requests run at once.
 	Parallel int `yaml:"parallel,omitempty" within:"1 64"`
-	// ReadTimeout is how long a connection may stall before it is abandoned.
+	// ReadTimeout is how long a connection may stay silent. A lower value detects a broken source sooner, but also aborts
+	// slow ones.
 	ReadTimeout time.Duration `yaml:"readTimeout,omitempty" within:"1s 10m"`
 }
 
 // Images says which container images `rekindle mirror` gathers, and how nodes get them.
 type Images struct {
-	// OnDemand makes the agent serve the store's images to containerd. `rekindle mirror` then makes archives only of those that a boot needs.
+	// OnDemand makes the agent serve the store's images to containerd. `rekindle mirror` then makes archives only of those
+	// that a boot needs. See docs/guides/registry.md.
 	OnDemand bool `yaml:"onDemand,omitempty"`
-	// Port is where the agent serves them, on loopback. 0 means 3991.
+	// Port is the port on loopback where the agent serves the images. When absent or 0, it is 3991.
 	Port int `yaml:"port,omitempty" within:"0 65535"`
-	// Extra are images that no pod in the directory names, such as those that operators start.
+	// Extra are further images to gather that no pod in the directory names, such as those that a Kubernetes operator
+	// starts.
 	Extra []string `yaml:"extra,omitempty" is:"image"`
-	// Skip are images that are not gathered, by name with or without a tag.
+	// Skip are images to leave out, by name with or without a tag.
 	Skip []string `yaml:"skip,omitempty"`
 }
 
-// Audit configures what becomes of the API server's audit log.
+// Audit configures what becomes of the API server's audit log. See docs/guides/audit.md.
 type Audit struct {
-	// Upload makes masters copy it to the store, where it outlives them.
+	// Upload makes masters copy the audit log to the store, where it outlives them.
 	Upload bool `yaml:"upload,omitempty"`
 }
 
-// AWS overrides settings that are otherwise derived from IMDS.
+// AWS overrides settings that otherwise come from instance metadata, in every partition.
 type AWS struct {
-	// Region is the region of the store's bucket, if it differs from the node's.
+	// Region is the region of the store's bucket, such as `cn-northwest-1`, if it differs from the node's.
 	Region string `yaml:"region,omitempty" is:"region"`
-	// Endpoints replace a service's URL, by service name: s3, ec2, autoscaling, sts, ssm, kms, route53, imds.
+	// Endpoints are URLs to use instead of AWS's own, by service: `s3`, `ec2`, `autoscaling`, `sts`, `ssm`, `kms`, `route53`
+	// or `imds`.
 	Endpoints map[string]string `yaml:"endpoints,omitempty"`
-	// PathStyle addresses S3 buckets by path (S3-compatible stores).
+	// PathStyle puts the bucket in the URL's path instead of its host name, for S3-compatible stores.
 	PathStyle bool `yaml:"pathStyle,omitempty"`
 }
 
-// Metrics configures where the agent serves metrics.
+// Metrics configures where the agent serves metrics. See docs/reference/metrics.md.
 type Metrics struct {
-	// Listen is "address:port"; "off" disables metrics.
+	// Listen is the address and port for HTTP. Write `0.0.0.0:3989` for every address, or `off` for none.
 	Listen string `yaml:"listen,omitempty"`
 }
 
-// Lifecycle configures the integration with the instance's Auto Scaling group.
+// Lifecycle configures how the agent works with the instance's Auto Scaling group. See docs/explanations/nodes.md.
 type Lifecycle struct {
-	// LaunchHook is the group's lifecycle hook that the agent completes once the node is ready. Empty: none.
+	// LaunchHook is the name of the group's launch lifecycle hook. The agent completes it when the node is ready, and
+	// abandons it if the user-data cannot be used.
 	LaunchHook string `yaml:"launchHook,omitempty" is:"hook"`
-	// TerminationHook is the lifecycle hook that the agent completes once the node is drained. Empty: none.
+	// TerminationHook is the name of the group's termination lifecycle hook. The agent completes it when the node is
+	// drained.
 	TerminationHook string `yaml:"terminationHook,omitempty" is:"hook"`
-	// Drain is how long draining may take before the instance terminates (1s to 24h).
+	// Drain is how long the pods may take to move to other nodes. A spot interruption ends the instance sooner.
 	Drain time.Duration `yaml:"drain,omitempty" within:"1s 24h"`
 	// DrainOnRebalance drains a spot instance as soon as EC2 issues a rebalance recommendation.
 	DrainOnRebalance bool `yaml:"drainOnRebalance,omitempty"`
 }
 
-// Addresses selects, by tag, pools of addresses from which a node claims an unused one.
+// Addresses gives nodes fixed addresses, which they find by tag. See docs/guides/addresses.md.
 type Addresses struct {
-	// ElasticIP is a tag of elastic IP addresses, "KEY=VALUE". The node associates one of them with itself. Empty: none.
+	// ElasticIP is a tag of elastic IP addresses as `KEY=VALUE`, such as `rekindle:address=ingress`. The node takes a free
+	// one.
 	ElasticIP string `yaml:"elasticIP,omitempty" is:"tag"`
-	// NetworkInterface is a tag of network interfaces, "KEY=VALUE". The node attaches one in its zone and serves on it. Empty: none.
+	// NetworkInterface is a tag of network interfaces as `KEY=VALUE`, such as `rekindle:interface=master`. The node attaches
+	// a free one in its zone, and serves on it.
 	NetworkInterface string `yaml:"networkInterface,omitempty" is:"tag"`
 }
 
-// Health configures what the agent does about an unhealthy node.
+// Health configures what the agent does about an unhealthy node. See docs/explanations/health.md.
 type Health struct {
-	// Mode is "off", "report", "repair" or "replace". Each mode includes the previous ones.
+	// Mode is how far the agent goes. With `off` it runs no checks. With `report`, failing checks show in `rekindle status`
+	// and in the Node. With `repair` it also restarts a kubelet or containerd that does not answer. With `replace`, the Auto
+	// Scaling group also replaces a node that stays unhealthy.
 	Mode string `yaml:"mode,omitempty" oneof:"off report repair replace"`
-	// ReplaceAfter is how long a check must fail before the node requests its replacement (10m to 24h).
+	// ReplaceAfter is how long a check must fail before the node asks to be replaced, 10m to 24h.
 	ReplaceAfter time.Duration `yaml:"replaceAfter,omitempty"`
 }
 
@@ -179,24 +203,27 @@ func (h Health) Does(mode string) bool {
 	return slices.Index(healthModes, h.Mode) >= slices.Index(healthModes, mode)
 }
 
-// Timeouts bound the waits of a boot.
+// Timeouts are the limits of the agent's waits.
 type Timeouts struct {
-	// Metadata is how long IMDS may take to answer at boot.
+	// Metadata is how long to wait for instance metadata at boot.
 	Metadata time.Duration `yaml:"metadata,omitempty" within:"1s 1h"`
-	// Role is how long the role's tag may lag the launch.
+	// Role is how long to wait for the tag that names the role.
 	Role time.Duration `yaml:"role,omitempty" within:"1s 24h"`
-	// Network is how long link, address and default route may take.
+	// Network is how long to wait for a link, an address and a default route.
 	Network time.Duration `yaml:"network,omitempty" within:"1s 1h"`
-	// Assets bounds the fetch of everything the role needs.
+	// Assets is how long it may take to fetch everything that the role needs.
 	Assets time.Duration `yaml:"assets,omitempty" within:"10s 24h"`
-	// Etcd bounds the etcd step.
+	// Etcd is how long etcd may take to start, join or be restored.
 	Etcd time.Duration `yaml:"etcd,omitempty" within:"10s 24h"`
-	// Join bounds the wait for a master to sign the node's certificates.
+	// Join is how long to wait for a master to sign the node's certificates.
 	Join time.Duration `yaml:"join,omitempty" within:"10s 24h"`
-	// Turn bounds the wait for the restart lock, which is taken before restarting something that other masters depend on.
+	// Turn is how long `rekindle run --once` on a master waits until the other masters are healthy and none of them is
+	// restarting the same component. The daemon retries instead. Other nodes wait this long for a master to answer.
 	Turn time.Duration `yaml:"turn,omitempty" within:"10s 24h"`
-	// Unit bounds the start of one unit, and how long a node may take to become healthy after a restart.
+	// Unit is how long one unit may take to start, and how long a node may stay unhealthy after a change before it rolls
+	// back.
 	Unit time.Duration `yaml:"unit,omitempty" within:"1s 1h"`
-	// Resync is how often the daemon gathers facts and reapplies the plan.
+	// Resync is how often the agent repairs drift and checks the store. A shorter interval detects drift and changes sooner,
+	// but makes more requests. After a failure the agent tries again in 15 seconds, and then at growing intervals.
 	Resync time.Duration `yaml:"resync,omitempty" within:"10s 24h"`
 }

@@ -1,10 +1,16 @@
 package config
 
 import (
+	_ "embed"
 	"reflect"
 	"strings"
 	"time"
 )
+
+// fieldComments has a line "Type.Field: text" for each field. `make golden` writes it, and only JSONSchema reads it.
+//
+//go:embed descriptions.txt
+var fieldComments string
 
 // schemaNode is one node of a JSON Schema.
 type schemaNode = map[string]any
@@ -17,11 +23,15 @@ func JSONSchema() map[string]any {
 
 	shared := schemaNode{}
 	for _, key := range sectionKeys {
-		shared[key] = schemaNode{"$ref": "#/properties/" + key}
+		target, _ := fields[key].(schemaNode)
+		shared[key] = schemaNode{"$ref": "#/properties/" + key, "description": target["description"]}
 	}
 	section := schemaNode{"type": orNull("object"), "properties": shared, "additionalProperties": false}
-	for _, key := range []string{rolesKey, poolsKey} {
-		fields[key] = schemaNode{"type": orNull("object"), "additionalProperties": section}
+	for key, text := range map[string]string{
+		rolesKey: "Settings for the nodes of one role, by its name. They override the rest of this file.",
+		poolsKey: "Settings for the nodes of one pool, by the name in their `pool`. They override those of the role.",
+	} {
+		fields[key] = schemaNode{"type": orNull("object"), "additionalProperties": section, "description": text}
 	}
 
 	root["$schema"], root["title"] = "http://json-schema.org/draft-07/schema#", "rekindle's configuration"
@@ -38,7 +48,9 @@ func schemaOf(v reflect.Value, tag reflect.StructTag) schemaNode {
 	case reflect.Struct:
 		fields := schemaNode{}
 		for _, f := range fieldsOf(t) {
-			fields[f.name] = schemaOf(v.Field(f.index), t.Field(f.index).Tag)
+			property := schemaOf(v.Field(f.index), t.Field(f.index).Tag)
+			property["description"] = fieldDescription(t, t.Field(f.index))
+			fields[f.name] = property
 		}
 		return schemaNode{"type": orNull("object"), "properties": fields, "additionalProperties": false}
 	case reflect.Slice:
@@ -54,11 +66,28 @@ func schemaOf(v reflect.Value, tag reflect.StructTag) schemaNode {
 	return scalarSchema(v, tag)
 }
 
+// fieldDescription returns a field's text in the manual, with the format and range that the schema does not otherwise show.
+func fieldDescription(owner reflect.Type, f reflect.StructField) string {
+	_, rest, _ := strings.Cut(fieldComments, "\n"+owner.Name()+"."+f.Name+": ")
+	text, _, _ := strings.Cut(rest, "\n")
+
+	if f.Type == reflect.TypeFor[time.Duration]() {
+		text += " A duration, such as 30s, 5m or 1h30m."
+	}
+	if f.Type == reflect.TypeFor[Ref]() {
+		text += " A reference: s3:path/in/store, s3://bucket/key, ssm:/parameter or file:/path."
+	}
+	if low, high, ok := strings.Cut(f.Tag.Get("within"), " "); ok {
+		text += " From " + low + " to " + high + "."
+	}
+	return text
+}
+
 func scalarSchema(v reflect.Value, tag reflect.StructTag) schemaNode {
 	s, value := schemaNode{"type": orNull("string")}, v.Interface()
 	switch d, isDuration := value.(time.Duration); {
 	case isDuration:
-		s["description"], value = "a duration, such as 30s, 5m or 1h30m", d.String()
+		value = d.String()
 	case v.CanInt():
 		s["type"] = orNull("integer")
 	case v.Kind() == reflect.Bool:

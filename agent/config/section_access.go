@@ -8,27 +8,30 @@ import (
 
 // Access maps IAM identities to Kubernetes users, and service accounts to IAM roles.
 type Access struct {
-	// IAM lists the IAM identities that may authenticate to the API server.
+	// IAM lists the IAM roles and users that may authenticate to the API server. Masters apply a change without a restart of
+	// the API server, except for the first entry. See docs/guides/access.md.
 	IAM []IAMIdentity `yaml:"iam,omitempty"`
-	// Pods lists the service accounts whose pods get their own IAM role.
+	// Pods lists the service accounts whose pods get their own IAM role. See docs/guides/pod-roles.md.
 	Pods []PodRole `yaml:"pods,omitempty"`
 }
 
 // PodRole is the IAM role of a service account's pods.
 type PodRole struct {
-	// ServiceAccount is NAMESPACE/NAME.
+	// ServiceAccount is the service account as `NAMESPACE/NAME`, such as `shop/reader`. Required and unique.
 	ServiceAccount string `yaml:"serviceAccount,omitempty"`
-	// Role is the ARN of the IAM role.
+	// Role is the ARN of the IAM role. Required.
 	Role string `yaml:"role,omitempty"`
 }
 
 // IAMIdentity maps an IAM role or user to a Kubernetes user and groups.
 type IAMIdentity struct {
-	// ARN identifies the role or user: arn:aws:iam::123456789012:role/developers.
+	// ARN identifies the role or user, such as `arn:aws:iam::123456789012:role/developers`. It may belong to another account
+	// in the same partition. Required and unique.
 	ARN string `yaml:"arn,omitempty"`
-	// User is the name for RBAC and audit logs. It defaults to the ARN returned by STS, which for a role ends in the session name.
+	// User is the name for RBAC and audit logs. When absent, it is the ARN that STS returns, which for a role ends with the
+	// session's name: `arn:aws:sts::123456789012:assumed-role/developers/alice`.
 	User string `yaml:"user,omitempty"`
-	// Groups are for RBAC. Members of system:masters may do everything.
+	// Groups are the groups for RBAC, such as `developers`. Members of `system:masters` may do everything.
 	Groups []string `yaml:"groups,omitempty"`
 }
 

@@ -8,37 +8,48 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// Containerd configures containerd.
+// Containerd configures the container runtime.
 type Containerd struct {
-	// SandboxImage is pinned in containerd and never garbage-collected. Load derives it from kubernetes.imageRepository.
+	// SandboxImage is the pause image, which is pinned and never garbage-collected. The default follows
+	// `kubernetes.imageRepository`.
 	SandboxImage string `yaml:"sandboxImage,omitempty"`
-	// Registries are written as certs.d/<host>/hosts.toml.
+	// Registries are the mirrors and CAs of image registries. Each entry becomes `certs.d/HOST/hosts.toml`.
 	Registries []Registry `yaml:"registries,omitempty"`
-	// Logins refers to a config.json as `docker login` writes it. The kubelet pulls images with its credentials.
+	// Logins is a `config.json` with `auths`, as `docker login` writes it without a credential helper. The kubelet pulls
+	// with these logins within five minutes of a change. They do not cover the sandbox image.
 	Logins Ref `yaml:"logins,omitempty"`
-	// Runtimes are further programs with runc's interface, such as NVIDIA's, by the handler that a RuntimeClass names.
+	// Runtimes are further programs with runc's interface, by the handler that a RuntimeClass names:
+	// `nvidia: /usr/bin/nvidia-container-runtime`. The machine's image must have the program.
 	Runtimes map[string]string `yaml:"runtimes,omitempty" keys:"runtime"`
-	// DefaultRuntime runs the pods that name no RuntimeClass. Empty: runc.
+	// DefaultRuntime is the runtime of pods that name no RuntimeClass. When absent, it is `runc`.
 	DefaultRuntime string `yaml:"defaultRuntime,omitempty"`
-	// Config is TOML merged over the role's config.toml.
+	// Config is TOML that is merged over the role's `config.toml`.
 	Config string `yaml:"config,omitempty"`
 }
 
 // Registry sends pulls from one registry host to mirrors.
 type Registry struct {
-	// Host is the registry's name in image references, "registry.k8s.io", or "_default" for all others.
-	Host    string   `yaml:"host"`
-	Server  string   `yaml:"server,omitempty"`
-	CA      string   `yaml:"ca,omitempty"` // path of a CA bundle on the node, for the registry itself
+	// Host is the registry's name in image references, such as `registry.k8s.io`, or `_default` for all others. Required and
+	// unique.
+	Host string `yaml:"host"`
+	// Server is the URL of the registry itself, which is tried after the mirrors.
+	Server string `yaml:"server,omitempty"`
+	// CA is the absolute path of a CA bundle on the node, for the registry itself.
+	CA string `yaml:"ca,omitempty"`
+	// Mirrors are the registry's mirrors, tried in order.
 	Mirrors []Mirror `yaml:"mirrors,omitempty"`
 }
 
 // Mirror is one registry mirror.
 type Mirror struct {
-	URL          string `yaml:"url"`
-	OverridePath bool   `yaml:"overridePath,omitempty"`
-	SkipVerify   bool   `yaml:"skipVerify,omitempty"`
-	CA           string `yaml:"ca,omitempty"` // path of a CA bundle on the node
+	// URL is the mirror's address, such as `https://mirror.internal/v2/k8s`. Required.
+	URL string `yaml:"url"`
+	// OverridePath says that `url` contains the full path of the API.
+	OverridePath bool `yaml:"overridePath,omitempty"`
+	// SkipVerify accepts any certificate from the mirror, and causes a warning.
+	SkipVerify bool `yaml:"skipVerify,omitempty"`
+	// CA is the absolute path of a CA bundle on the node, for this mirror.
+	CA string `yaml:"ca,omitempty"`
 }
 
 func (v *validator) containerd() {

@@ -13,53 +13,64 @@ const (
 	NewestEtcdMinor = 7
 )
 
-// Etcd describes the etcd clusters that a master (or a dedicated etcd node) runs.
+// Etcd describes the etcd clusters that masters or dedicated etcd nodes run. See docs/explanations/etcd.md.
 type Etcd struct {
-	// Clusters are "main" and, when events have a cluster of their own, "events".
+	// Clusters are the etcd clusters to run: always `main`, and also `events` to give events a cluster of their own.
 	Clusters []string `yaml:"clusters,omitempty" oneof:"main events"`
-	// Version is the etcd version, "3.6.16".
+	// Version is the version of etcd with all three numbers, 3.5 to 3.7. Agents of earlier releases cannot read or restore
+	// the data of 3.7. See docs/reference/compatibility.md.
 	Version string `yaml:"version,omitempty"`
-	// RunAs is "pod" (static pod) or "unit" (systemd unit).
+	// RunAs says whether etcd runs as a static pod or as a systemd unit.
 	RunAs string `yaml:"runAs,omitempty" oneof:"pod unit"`
-	// Endpoints are client URLs of etcd on dedicated nodes. Empty: etcd runs on the masters.
+	// Endpoints are the client URLs of etcd on dedicated nodes, such as `https://10.0.0.1:2379`. When absent, etcd runs on
+	// the masters.
 	Endpoints []string `yaml:"endpoints,omitempty"`
-	Image     string   `yaml:"image,omitempty" is:"image"`
-	// Plaintext serves etcd without TLS. It is only for test setups on loopback.
-	Plaintext bool               `yaml:"plaintext,omitempty"`
+	// Image replaces the image derived from `kubernetes.imageRepository` and `etcd.version`.
+	Image string `yaml:"image,omitempty" is:"image"`
+	// Plaintext serves etcd without TLS and client certificates, and causes a warning. It is only for test setups on
+	// loopback.
+	Plaintext bool `yaml:"plaintext,omitempty"`
+	// ExtraArgs are flags for etcd, without their dashes. Empty text passes `--name=`, and `null` removes a flag of the
+	// role.
 	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
-	// QuotaBytes is --quota-backend-bytes (64 MiB to 64 GiB; default 8 GiB).
+	// QuotaBytes is the size of the database at which etcd rejects writes, in bytes: 64 MiB to 64 GiB. More than the default
+	// of 8 GiB causes a warning.
 	QuotaBytes int64      `yaml:"quotaBytes,omitempty"`
 	Backup     EtcdBackup `yaml:"backup,omitempty"`
 	// Replica is where the store is replicated to. Members stop once the cluster has failed over to it.
+	// See docs/guides/failover.md.
 	Replica EtcdReplica `yaml:"replica,omitempty"`
 }
 
 // EtcdReplica locates a replica of the store.
 type EtcdReplica struct {
-	// Store is s3://BUCKET/PREFIX or dir:///PATH.
+	// Store is the replica's location, `s3://BUCKET/PREFIX` or `dir:///PATH`.
 	Store string `yaml:"store,omitempty"`
-	// Region is its bucket's region. Empty: that of the store.
+	// Region is the region of the replica's bucket. When absent, it is that of the store.
 	Region string `yaml:"region,omitempty"`
 }
 
-// EtcdBackup configures backups of etcd to the store.
+// EtcdBackup configures backups of etcd to the store. See docs/guides/backups.md.
 type EtcdBackup struct {
-	// Disabled turns backups off. Existing backups can still be restored.
+	// Disabled turns backups off, and causes a warning. Existing backups can still be restored.
 	Disabled bool `yaml:"disabled,omitempty"`
-	// Interval is the time between two full backups (1m to 24h). 0: it depends on the writes.
+	// Interval is the time between two full backups. When absent, it is 15 minutes to an hour, depending on the writes. A
+	// longer interval makes restores replay more deltas.
 	Interval time.Duration `yaml:"interval,omitempty" within:"1m 24h"`
-	// Deltas is how often new writes are uploaded as a delta (1s to 10m).
+	// Deltas is how often new writes are uploaded as a delta. This much is lost if all masters are lost. A shorter interval
+	// means more requests to S3.
 	Deltas time.Duration `yaml:"deltas,omitempty" within:"1s 10m"`
 	// NoDeltas stores full backups only.
 	NoDeltas bool `yaml:"noDeltas,omitempty"`
-	// Drill is how often a test restore runs (1m to 720h).
+	// Drill is how often a test restore of the newest backup runs.
 	Drill time.Duration `yaml:"drill,omitempty" within:"1m 720h"`
-	// Keep is the retention policy.
+	// Keep says how long backups stay in the store.
 	Keep EtcdKeep `yaml:"keep,omitempty"`
-	// SpoolDir holds a snapshot during its upload. It needs as much space as etcd's database.
+	// SpoolDir is the absolute path of the directory that holds a snapshot during its upload. It needs as much space as
+	// etcd's database.
 	SpoolDir string `yaml:"spoolDir,omitempty"`
-	// KMSKey encrypts backups and deltas in the store (SSE-KMS): a key's ARN or id, or an alias. They hold every Secret. Empty: the bucket's
-	// own default encryption.
+	// KMSKey is the KMS key that encrypts backups and deltas in the store, written like `pki.kmsKey`. Backups contain every
+	// Secret. When absent, the bucket's default encryption applies.
 	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
 }
 
@@ -68,10 +79,14 @@ const ShortestBackupInterval = 15 * time.Minute
 
 // EtcdKeep sets how long to keep all backups, the last of each hour, and the last of each day.
 type EtcdKeep struct {
-	All    time.Duration `yaml:"all,omitempty" within:"10m 720h"`
+	// All is how long every backup is kept.
+	All time.Duration `yaml:"all,omitempty" within:"10m 720h"`
+	// Hourly is how long the last backup of each hour is kept, and each backup that was taken with a reason.
 	Hourly time.Duration `yaml:"hourly,omitempty" within:"1h 8760h"`
-	Daily  time.Duration `yaml:"daily,omitempty" within:"24h 87600h"`
-	// History is how long every write is kept. 0: as long as the hourly backups, up to seven days.
+	// Daily is how long the last backup of each day is kept.
+	Daily time.Duration `yaml:"daily,omitempty" within:"24h 87600h"`
+	// History is how long every write is kept. When absent, it is seven days, or `hourly` if that is less.
+	// See docs/guides/undelete.md.
 	History time.Duration `yaml:"history,omitempty" within:"1h 720h"`
 }
 

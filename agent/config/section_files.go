@@ -10,29 +10,35 @@ import (
 
 // File is an operator-provided file. Exactly one of Content and From is set.
 type File struct {
+	// Path is the file's absolute path, without `..`. Required and unique.
 	Path string `yaml:"path"`
-	// Mode is octal text, "0644".
-	Mode    string `yaml:"mode,omitempty" is:"mode"`
+	// Mode is the file's permissions, in octal and quoted. When absent, it is `"0644"`.
+	Mode string `yaml:"mode,omitempty" is:"mode"`
+	// Content is the file's text. Exactly one of `content` and `from` is required.
 	Content string `yaml:"content,omitempty"`
-	// Template renders Content with text/template, as role files are.
+	// Template renders `content` as a Go template, like the files of a role.
 	Template bool `yaml:"template,omitempty"`
-	// From reads the content when the plan is applied, so a secret never enters the plan.
+	// From is where the agent reads the content when it applies the plan, so that a secret never enters the plan.
 	From Ref `yaml:"from,omitempty"`
 }
 
 // Patch is a JSON merge patch (RFC 7386, a mapping) or a JSON patch (RFC 6902, a list) for a rendered YAML file.
 type Patch struct {
-	Path  string `yaml:"path"`
-	Patch any    `yaml:"patch"`
+	// Path is the file to change. A role ignores the patch of a file that only other built-in roles write. Required.
+	Path string `yaml:"path"`
+	// Patch is a mapping (JSON merge patch, RFC 7386) or a list of operations (JSON patch, RFC 6902). Required.
+	Patch any `yaml:"patch"`
 }
 
 // Unit is an extra systemd unit.
 type Unit struct {
-	Name    string `yaml:"name" is:"unit"`
-	Content string `yaml:"content,omitempty"` // empty: the unit exists in the image
-	// Drop-ins, by file name, "10-limits.conf".
+	// Name is the unit's name with its suffix, such as `hello.service`. Required and unique.
+	Name string `yaml:"name" is:"unit"`
+	// Content is the unit file. When absent, the machine's image must have the unit.
+	Content string `yaml:"content,omitempty"`
+	// DropIns are the unit's drop-ins, by file name such as `10-limits.conf`.
 	DropIns map[string]string `yaml:"dropIns,omitempty" keys:"drop-in"`
-	// State is "started" (default), "enabled" or "stopped".
+	// State is the state that the unit should have. When absent, it is `started`.
 	State string `yaml:"state,omitempty" oneof:"started enabled stopped"`
 }
 

@@ -6,13 +6,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// Join configures which instances get certificates from the masters, and where.
+// Join configures which instances get certificates from the masters. An instance proves its identity with its IAM role.
+// See docs/explanations/join.md.
 type Join struct {
-	// Port is where masters listen.
+	// Port is the TCP port on which masters listen.
 	Port int `yaml:"port,omitempty" within:"1 65535"`
-	// IAMRoles are the names or ARNs of the IAM roles whose instances may join. Empty: no instance may join.
+	// IAMRoles are the IAM roles whose instances may join, by name or ARN: `kube-minions` or
+	// `arn:aws-cn:iam::123456789012:role/kube/minions`. A name refers to a role in the masters' account. When absent, no
+	// instance may join.
 	IAMRoles []string `yaml:"iamRoles,omitempty"`
-	// Roles are the roles, by tag, whose instances may join.
+	// Roles are the roles whose instances may join, as the tag `rekindle:role` names them. `master` causes a warning,
+	// because masters sign their own certificates.
 	Roles []string `yaml:"roles,omitempty"`
 }
 

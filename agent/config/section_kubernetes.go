@@ -18,34 +18,53 @@ const (
 
 // Kubernetes holds the settings that all nodes of the cluster share.
 type Kubernetes struct {
-	// Version is the Kubernetes version, "1.37.2". Its minor must be one that Accepts allows.
+	// Version is the version of Kubernetes, 1.34 to 1.38. Write all three numbers without `v`, such as `1.37.2` or
+	// `1.37.3+fips.1`. Required.
 	Version string `yaml:"version,omitempty"`
-	// TryMinor names the minor after NewestMinor, such as "1.39", to allow it. Any other minor here has no effect.
+	// TryMinor allows the next minor version, which this agent does not know: `"1.39"`. Any other minor here has no effect.
+	// See docs/guides/upgrade-kubernetes.md.
 	TryMinor string `yaml:"tryMinor,omitempty"`
-	// APIEndpoint is the API server's URL as nodes use it. Default: https://api.internal.<cluster>:6443.
+	// APIEndpoint is the API server's URL as nodes use it. When absent, it is `https://api.internal.CLUSTER:6443`.
 	APIEndpoint string `yaml:"apiEndpoint,omitempty"`
-	// ServiceCIDRs and PodCIDRs each hold one network, or one per IP family. Load sets defaults according to node.ipFamily.
+	// ServiceCIDRs are the networks of Services: one, or with `node.ipFamily: dual` one of each family, the primary one
+	// first. The size is /8 to /28 for IPv4, and /64 to /124 for IPv6. The default for IPv6 is `fd00:64::/108`.
 	ServiceCIDRs []string `yaml:"serviceCIDRs,omitempty"`
-	PodCIDRs     []string `yaml:"podCIDRs,omitempty"`
-	// ClusterDNS defaults to the tenth address of each service network.
-	ClusterDNS    []string `yaml:"clusterDNS,omitempty"`
-	ClusterDomain string   `yaml:"clusterDomain,omitempty"`
-	// ServiceAccountIssuers are accepted in service account tokens; new tokens use the first. Empty: a cluster-internal name.
+	// PodCIDRs are the networks of pods, one for each IP family. They must not overlap `serviceCIDRs`. Each node takes a /24
+	// or /64, so the size is /8 to /24 for IPv4, and /48 to /64 for IPv6. Any size works with `node.eniPods` or your own
+	// allocation flags. The default for IPv6 is `fd00:96::/48`.
+	PodCIDRs []string `yaml:"podCIDRs,omitempty"`
+	// ClusterDNS lists at most three addresses of the pods' DNS servers. The default is the tenth address of each service
+	// network.
+	ClusterDNS []string `yaml:"clusterDNS,omitempty"`
+	// ClusterDomain is the DNS domain of Services and pods.
+	ClusterDomain string `yaml:"clusterDomain,omitempty"`
+	// ServiceAccountIssuers are the issuers of service account tokens, such as `https://oidc.example.com/prod`. All are
+	// accepted, and new tokens use the first. When absent, the issuer is `https://kubernetes.default.svc.CLUSTERDOMAIN`.
+	// See docs/guides/issuer.md.
 	ServiceAccountIssuers []string `yaml:"serviceAccountIssuers,omitempty"`
-	// EncryptionKeys are the ARNs of KMS keys for Secrets in etcd: the first encrypts new ones, and all decrypt. Unencrypted may come first.
+	// EncryptionKeys are the ARNs of KMS keys for Secrets in etcd. The first encrypts new Secrets, and all decrypt. With
+	// `none` as the first entry, new Secrets are not encrypted. See docs/guides/encrypt.md.
 	EncryptionKeys []string `yaml:"encryptionKeys,omitempty"`
-	// EncryptionConfig is an EncryptionConfiguration that the cluster has brought with it. EncryptionKeys are added to it.
+	// EncryptionConfig is an EncryptionConfiguration that the cluster has brought with it. The agent adds `encryptionKeys`
+	// to it.
 	EncryptionConfig Ref `yaml:"encryptionConfig,omitempty"`
-	// ImageRepository is where the control plane's images come from.
-	ImageRepository string          `yaml:"imageRepository,omitempty"`
-	FeatureGates    map[string]bool `yaml:"featureGates,omitempty" keys:"feature gate"`
-	// AdmissionPlugins are enabled besides the role's.
+	// ImageRepository is where the control plane's images come from, without scheme or tag.
+	ImageRepository string `yaml:"imageRepository,omitempty"`
+	// FeatureGates are the feature gates of all components, by name.
+	FeatureGates map[string]bool `yaml:"featureGates,omitempty" keys:"feature gate"`
+	// AdmissionPlugins are admission plugins besides the role's, such as `AlwaysPullImages`. The flag in `extraArgs` would
+	// replace the role's instead.
 	AdmissionPlugins []string `yaml:"admissionPlugins,omitempty" is:"admission plugin"`
 
-	APIServer         Component `yaml:"apiServer,omitempty"`
+	// APIServer configures kube-apiserver. Its pod already mounts `/etc/kubernetes/pki`, `/etc/ssl/certs`, `/etc/pki` and
+	// `/var/log/kubernetes`.
+	APIServer Component `yaml:"apiServer,omitempty"`
+	// ControllerManager configures kube-controller-manager.
 	ControllerManager Component `yaml:"controllerManager,omitempty"`
-	Scheduler         Component `yaml:"scheduler,omitempty"`
-	Proxy             Component `yaml:"proxy,omitempty"`
+	// Scheduler configures kube-scheduler.
+	Scheduler Component `yaml:"scheduler,omitempty"`
+	// Proxy configures kube-proxy. Set `disabled` if a plugin such as Cilium replaces it.
+	Proxy Component `yaml:"proxy,omitempty"`
 
 	DNS DNS `yaml:"dns,omitempty"`
 }
@@ -61,36 +80,41 @@ func (k Kubernetes) Accepts(minor int) bool {
 	return minor >= OldestMinor && minor <= NewestMinor
 }
 
-// DNS is the cluster's CoreDNS, a built-in add-on.
+// DNS configures CoreDNS, a built-in add-on. See docs/reference/addons.md.
 type DNS struct {
 	// Disabled omits CoreDNS, and removes it if the agent installed it.
 	Disabled bool `yaml:"disabled,omitempty"`
-	// Image overrides the image derived from kubernetes.imageRepository.
+	// Image replaces the image derived from `kubernetes.imageRepository`, which is `registry.k8s.io/coredns/coredns:VERSION`
+	// or `REPOSITORY/coredns:VERSION`.
 	Image string `yaml:"image,omitempty" is:"image"`
-	// Replicas is the number of CoreDNS pods (1 to 100).
+	// Replicas is the number of CoreDNS pods, 1 to 100.
 	Replicas int `yaml:"replicas,omitempty"`
 }
 
 // Component is a static pod of the control plane, or kube-proxy.
 type Component struct {
-	// Disabled omits the component (for instance kube-proxy when Cilium replaces it).
+	// Disabled omits the component.
 	Disabled bool `yaml:"disabled,omitempty"`
-	// Image overrides the image derived from ImageRepository and Version.
+	// Image replaces the image derived from `kubernetes.imageRepository` and `kubernetes.version`.
 	Image string `yaml:"image,omitempty" is:"image"`
-	// ExtraArgs adds flags without their dashes; an empty string value is passed as "--name=", null removes a default.
+	// ExtraArgs are flags without their dashes, such as `audit-log-maxage: 30`. Empty text passes `--name=`, and `null`
+	// removes a flag of the role.
 	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
-	// RepeatedArgs passes a flag once for each of its values, in place of the role's.
+	// RepeatedArgs passes a flag once for each of its values, in place of the role's: `oidc-required-claim: [a=1, b=2]`.
 	RepeatedArgs map[string][]string `yaml:"repeatedArgs,omitempty" keys:"flag"`
-	// Mounts are files and directories of the node that the pod sees at the same path.
+	// Mounts are files and directories of the node that the pod sees at the same path. The pod restarts when an entry of
+	// `files` in a mount changes.
 	Mounts []Mount `yaml:"mounts,omitempty"`
-	// UseProxy gives the pod the proxy variables of env.
+	// UseProxy gives the pod the proxy variables of `env`, with the completed `NO_PROXY`.
 	UseProxy bool `yaml:"useProxy,omitempty"`
 }
 
 // Mount is a path of the node in a component's pod.
 type Mount struct {
-	Path     string `yaml:"path"`
-	Writable bool   `yaml:"writable,omitempty"`
+	// Path is the absolute path of a file or directory. Required and unique.
+	Path string `yaml:"path"`
+	// Writable lets the pod write there, for instance an audit log.
+	Writable bool `yaml:"writable,omitempty"`
 }
 
 func (v *validator) component(path string, c Component) {

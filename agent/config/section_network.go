@@ -7,42 +7,48 @@ import (
 	"strings"
 )
 
-// Network configures where pods get their addresses and what they may reach.
+// Network configures where pods get their addresses and what they may reach. See docs/explanations/network.md.
 type Network struct {
-	// Mode is "auto", "vpc" (addresses of the VPC, from the prefixes of the instance's interface), "overlay" (addresses of
-	// kubernetes.podCIDRs, carried between nodes by VXLAN) or "none" (the cluster has its own CNI plugin).
+	// Mode selects the pod network. With `vpc`, pods get VPC addresses from the prefixes of the instance's interface. With
+	// `overlay`, they get addresses from `kubernetes.podCIDRs`, carried by VXLAN. With `none`, you install your own CNI
+	// plugin. `auto` means `none` in a cluster that already has its own plugin, or with `node.eniPods` or
+	// `kubernetes.proxy.disabled`. Otherwise it means `vpc` if the interface has prefixes, and `overlay` if not.
 	Mode string `yaml:"mode,omitempty" oneof:"auto vpc overlay none"`
 	// PodMetadata lets pods reach the instance metadata service, and with it the credentials of the node's role.
 	PodMetadata bool `yaml:"podMetadata,omitempty"`
 }
 
-// Discovery configures how nodes find each other.
+// Discovery configures how nodes find each other. See docs/explanations/discovery.md.
 type Discovery struct {
-	// Mode is "auto" (gossip, plus Route 53 if the zone is reachable), "gossip" (without Route 53) or "route53"
-	// (without gossip: masters are found by seeds and DNS).
+	// Mode selects the method. With `auto`, nodes gossip, and masters also maintain DNS records in Route 53 if a zone is
+	// available. `gossip` leaves Route 53 out. `route53` leaves gossip out, so nodes find the masters through seeds and DNS.
 	Mode string `yaml:"mode,omitempty" oneof:"auto gossip route53"`
-	// ZoneID is the Route 53 private zone, exported as ZONE_ID. ZoneName selects the zone by name instead. If neither is set, the agent
-	// uses the private zone with the longest name that covers the cluster's DNS names.
-	ZoneID   string `yaml:"zoneID,omitempty"`
+	// ZoneID is the ID of the private hosted zone in Route 53. Units and templates get it as `ZONE_ID`.
+	ZoneID string `yaml:"zoneID,omitempty"`
+	// ZoneName selects the zone by its name instead of `zoneID`. If neither is set, the agent uses the private zone with the
+	// longest name that contains the cluster's DNS names.
 	ZoneName string `yaml:"zoneName,omitempty" is:"zone"`
-	// Masters are static addresses of masters, for networks with no other means of discovery.
+	// Masters are static addresses of masters, for networks with no other means of discovery: `10.0.0.1`, `10.0.0.1:3987`,
+	// `[fd00::1]:3987` or a name.
 	Masters []string `yaml:"masters,omitempty"`
 	Gossip  Gossip   `yaml:"gossip,omitempty"`
 }
 
 // Gossip configures the membership protocol between nodes.
 type Gossip struct {
-	// Port is where every node listens, for UDP and TCP.
+	// Port is the UDP and TCP port on which every node listens.
 	Port int `yaml:"port,omitempty" within:"1 65535"`
-	// Members selects the nodes that take part: "all" or "masters".
+	// Members selects the nodes that gossip. With `masters`, the other nodes find them through seeds and DNS.
 	Members string `yaml:"members,omitempty" oneof:"all masters"`
-	// Keyring holds the keys. Empty: discovery/keyring.json in the store, which the first master creates.
+	// Keyring holds the encryption keys. When absent, they are in `discovery/keyring.json` in the store, which the first
+	// master creates. See docs/guides/gossip-key.md.
 	Keyring Ref `yaml:"keyring,omitempty"`
 }
 
 // APIProxy configures the node-local proxy to the API servers.
 type APIProxy struct {
-	// Mode is "auto" (on nodes without an API server whose kubernetes.apiEndpoint is the cluster's own name) or "off".
+	// Mode says whether the proxy runs. With `auto`, a node without an API server uses it if `kubernetes.apiEndpoint` is the
+	// cluster's own name.
 	Mode string `yaml:"mode,omitempty" oneof:"auto off"`
 }
 

@@ -8,31 +8,43 @@ import (
 	kubeletapis "k8s.io/kubelet/pkg/apis"
 )
 
-// Node configures how this node registers with Kubernetes.
+// Node configures how a node registers with Kubernetes.
 type Node struct {
-	// Name is "instance-id" or "private-dns-name".
+	// Name says whether the Node is named after the instance's ID or its private DNS name.
 	Name string `yaml:"name,omitempty" oneof:"instance-id private-dns-name"`
-	// IPFamily is "ipv4", "ipv6" or "dual".
-	IPFamily string            `yaml:"ipFamily,omitempty" oneof:"ipv4 ipv6 dual"`
-	Labels   map[string]string `yaml:"labels,omitempty"`
-	Taints   []Taint           `yaml:"taints,omitempty"`
-	// MaxPods overrides the number derived from the instance type's ENI limits (1 to 1000).
+	// IPFamily is the IP family of the whole cluster. A role or pool cannot change it.
+	IPFamily string `yaml:"ipFamily,omitempty" oneof:"ipv4 ipv6 dual"`
+	// Labels are the labels that the kubelet registers. In `kubernetes.io` and `k8s.io`, only those that a kubelet may set
+	// itself are allowed. See docs/guides/labels.md.
+	Labels map[string]string `yaml:"labels,omitempty"`
+	// Taints are the taints that the kubelet registers. Each pair of key and effect must be unique.
+	Taints []Taint `yaml:"taints,omitempty"`
+	// MaxPods is how many pods the node takes, 1 to 1000. When absent, it is 110. With `eniPods` or the network mode `vpc`,
+	// the default is as many as the addresses allow.
 	MaxPods int `yaml:"maxPods,omitempty"`
-	// ENIPods derives max pods from the ENI limits (Amazon VPC CNI). Without it the default is 110.
+	// ENIPods says that pods get VPC addresses from the Amazon VPC CNI plugin. It cannot be combined with `vpc` or `overlay`
+	// in `network.mode`.
 	ENIPods bool `yaml:"eniPods,omitempty"`
 }
 
 // Taint is registered by the kubelet with the node.
 type Taint struct {
-	Key    string `yaml:"key"`
-	Value  string `yaml:"value,omitempty"`
+	// Key is the taint's key, such as `nvidia.com/gpu`. Required.
+	Key string `yaml:"key"`
+	// Value is the taint's value, at most 63 characters.
+	Value string `yaml:"value,omitempty"`
+	// Effect is what happens to pods that do not tolerate the taint. Required.
 	Effect string `yaml:"effect" oneof:"NoSchedule PreferNoSchedule NoExecute"`
 }
 
 // Kubelet configures the kubelet.
 type Kubelet struct {
+	// ExtraArgs are flags for the kubelet, without their dashes. Empty text passes `--name=`, and `null` removes a flag of
+	// the role.
 	ExtraArgs map[string]*string `yaml:"extraArgs,omitempty"`
-	// Config is a fragment of KubeletConfiguration; it becomes a drop-in that the kubelet merges last.
+	// Config holds fields of KubeletConfiguration, which the kubelet merges last: `evictionHard: {memory.available: 200Mi}`.
+	// The agent removes the kubelet's CPU and memory state files when the policy, a reservation or the instance type has
+	// changed, because the kubelet would not start with them.
 	Config map[string]any `yaml:"config,omitempty"`
 }
 

@@ -7,30 +7,37 @@ import (
 	"time"
 )
 
-// PKI configures the cluster's CAs and the certificates they sign.
+// PKI configures the cluster's certificate authorities (CAs) and the certificates that they sign. The first master
+// creates the CAs, and keeps them under `pki/` in the store. See docs/explanations/certificates.md.
 type PKI struct {
-	// KMSKey encrypts the CAs' private keys in the store (SSE-KMS): a key's ARN or id, or an alias. Empty: the
-	// bucket's own default encryption.
+	// KMSKey is the KMS key that encrypts the CAs' private keys in the store (SSE-KMS): its ARN, its ID, `alias/NAME`, or
+	// the ARN of an alias. It must be in the bucket's region, or be a multi-Region key with a replica there. When absent,
+	// the bucket's default encryption applies.
 	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
-	// Seal also encrypts the keys client-side, with a data key wrapped by KMS. It requires KMSKey.
+	// Seal also encrypts the private keys before they leave the node, under a data key that KMS wraps, so that a full copy
+	// of the store does not reveal them. It needs a key of your own in `kmsKey`.
 	Seal bool `yaml:"seal,omitempty"`
-	// KeyAlgorithm applies to new keys and uses kubeadm's names: ECDSA-P256, ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096.
+	// KeyAlgorithm is the algorithm of new keys, with kubeadm's names.
 	KeyAlgorithm string `yaml:"keyAlgorithm,omitempty" oneof:"ECDSA-P256 ECDSA-P384 RSA-2048 RSA-3072 RSA-4096"`
-	// Life is how long a component's certificate is valid (15m to 8760h); it is renewed after two thirds of it.
+	// Life is how long a component's certificate is valid, at least six times `timeouts.resync`. The agent renews a
+	// certificate after two thirds of this time.
 	Life time.Duration `yaml:"life,omitempty" within:"15m 8760h"`
-	// AuthorityLife is the lifetime of CAs that the agent creates (8760h to 262800h).
+	// AuthorityLife is how long the CAs that the agent creates are valid, at least four times `life`.
 	AuthorityLife time.Duration `yaml:"authorityLife,omitempty" within:"8760h 262800h"`
-	// Names are additional DNS names and IP addresses of the API server, such as a load balancer's.
+	// Names are additional DNS names and IP addresses of the API server, without duplicates: `api.example.com`,
+	// `*.api.example.com` or `10.0.0.9`.
 	Names []string `yaml:"names,omitempty"`
-	// Authorities are operator-provided CAs, used instead of the store's, by name: kubernetes, etcd, front-proxy, service-account.
+	// Authorities are your own CAs, used instead of the store's, by name: `kubernetes`, `etcd`, `front-proxy` or
+	// `service-account`. See docs/guides/own-ca.md.
 	Authorities map[string]AuthorityRefs `yaml:"authorities,omitempty"`
 }
 
 // AuthorityRefs points to an operator-provided CA.
 type AuthorityRefs struct {
-	// Certificate is a PEM bundle. The first certificate signs; the others are only trusted. service-account has none.
+	// Certificate is a PEM bundle, which every node reads. The first certificate signs, and the others are only trusted.
+	// Required, except for `service-account`, which has none.
 	Certificate Ref `yaml:"certificate,omitempty"`
-	// Key is the private key, PEM. It is read on masters only.
+	// Key is the private key as PEM, which only masters read. Required.
 	Key Ref `yaml:"key,omitempty"`
 }
 

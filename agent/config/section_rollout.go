@@ -7,15 +7,22 @@ import (
 	"time"
 )
 
-// Rollout configures when running nodes apply published changes, and how many do so at once.
+// Rollout configures when running nodes apply a publication, and how many do so at once.
+// See docs/explanations/rollouts.md.
 type Rollout struct {
-	// Mode is "auto" (running nodes apply changes in a rolling update) or "restart" (only when the agent starts).
+	// Mode says when nodes apply a publication: with `auto` in a rolling update, and with `restart` only when their agents
+	// start.
 	Mode string `yaml:"mode,omitempty" oneof:"auto restart"`
-	// Window is the maintenance window, in UTC: "02:00-05:00" every day, "sat:22:00-sun:04:00" every week. Empty: at any time.
+	// Window is when running nodes may apply a publication, in UTC: `02:00-05:00` every day, or `sat:22:00-sun:04:00` every
+	// week. When absent, they may at any time.
 	Window string `yaml:"window,omitempty"`
-	// WavePercent is the share of all Nodes, of a pool and of a zone that may restart their kubelets at once (1 to 100). One Node always may.
+	// WavePercent is how many nodes may restart their kubelets at once, as a percentage of all Nodes, of each pool and of
+	// each zone. One node always may, and masters restart one at a time. A higher value finishes a roll-out sooner, but lets
+	// a bad change reach more nodes before it is noticed.
 	WavePercent int `yaml:"wavePercent,omitempty" within:"1 100"`
-	// Soak is how long the first node of a kind must be healthy with a publication before the others take it.
+	// Soak is how long the canary, the first node of its kind, must be healthy with a publication before the others take it.
+	// A longer time keeps faults that show late to one node. A roll-out waits this long for the masters, and again for the
+	// other nodes.
 	Soak time.Duration `yaml:"soak,omitempty" within:"20s 24h"`
 }
 

@@ -6,21 +6,25 @@ import (
 	"strings"
 )
 
-// Volumes configures the node's disks other than the root volume.
+// Volumes configures the node's disks other than the root volume. See docs/guides/volumes.md.
 type Volumes struct {
-	// EBS are volumes that the agent finds by their tags, attaches and mounts. They outlive the instance.
+	// EBS lists volumes that the agent finds by their tags, attaches and mounts before it starts anything. They outlive the
+	// instance.
 	EBS []EBSVolume `yaml:"ebs,omitempty"`
-	// InstanceStore lists directories to put on the instance store, if there is one. Their content is lost when the instance stops.
+	// InstanceStore lists directories to put on the instance store, if there is one, such as `/var/lib/containerd` and
+	// `/var/lib/kubelet`. Their content is lost when the instance stops.
 	InstanceStore []string `yaml:"instanceStore,omitempty"`
 }
 
 // EBSVolume describes a volume that each node attaches and mounts for itself.
 type EBSVolume struct {
-	// Tag selects the volume: KEY or KEY=VALUE. The volume must also have the cluster tag and be in the node's zone.
+	// Tag selects the volume by `KEY` or `KEY=VALUE`, such as `rekindle:volume=etcd-main`. The volume must also have a tag
+	// that names the cluster, and be in the node's zone. Required.
 	Tag string `yaml:"tag"`
-	// Path is the mount point. Paths under /var/lib/etcd apply only to nodes with an etcd member.
+	// Path is the mount point under `/var` or `/opt`, such as `/var/lib/etcd/main`. Nodes without etcd members ignore
+	// volumes under `/var/lib/etcd`. Required.
 	Path string `yaml:"path"`
-	// FileSystem is used to format a blank volume: "ext4" (default) or "xfs".
+	// FileSystem is the file system for a blank volume. When absent, it is `ext4`.
 	FileSystem string `yaml:"fileSystem,omitempty" oneof:"ext4 xfs"`
 }
 

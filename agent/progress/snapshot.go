@@ -15,10 +15,10 @@ const timelineVersion = 1
 
 // BootJSON is the content of boot.json.
 type BootJSON struct {
-	Version  int       `json:"version"`
-	Identity Identity  `json:"identity"`
-	Taken    time.Time `json:"taken"` // steps without an end were running then
-	Boot     *Span     `json:"boot"`
+	Version  int       `json:"version"`  // the version of this format: 1
+	Identity Identity  `json:"identity"` // the node that booted
+	Taken    time.Time `json:"taken"`    // when the file was saved; steps without an end were running then
+	Boot     *Span     `json:"boot"`     // the first step, which holds all others
 }
 
 // Snapshot returns an independent copy of the timeline. It is safe to call while steps run.

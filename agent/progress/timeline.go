@@ -17,13 +17,13 @@ import (
 //
 // The methods are safe for concurrent use and for a nil Span, so that a package may be called without a timeline.
 type Span struct {
-	Name     string    `json:"name"`
-	Start    time.Time `json:"start"`
-	End      time.Time `json:"end,omitzero"` // zero while the step runs
-	Bytes    int64     `json:"bytes,omitempty"`
-	Attempts int       `json:"attempts,omitempty"`
-	Error    string    `json:"error,omitempty"`
-	Steps    []*Span   `json:"steps,omitempty"`
+	Name     string    `json:"name"`               // the step's name
+	Start    time.Time `json:"start"`              // when it began
+	End      time.Time `json:"end,omitzero"`       // when it ended; absent while it runs
+	Bytes    int64     `json:"bytes,omitempty"`    // bytes that it transferred over the network
+	Attempts int       `json:"attempts,omitempty"` // how many tries it took
+	Error    string    `json:"error,omitempty"`    // its error, if it failed
+	Steps    []*Span   `json:"steps,omitempty"`    // its own steps
 
 	tree *sync.Mutex // one lock for the whole tree: spans are few and their updates are short
 }
@@ -146,13 +146,13 @@ func (s *Span) Total() int64 {
 
 // Identity identifies this node. Unknown fields are empty.
 type Identity struct {
-	Cluster   string `json:"cluster,omitempty"`
-	Role      string `json:"role,omitempty"`
-	Instance  string `json:"instance,omitempty"` // i-0123456789abcdef0
-	Node      string `json:"node,omitempty"`     // the name of its Kubernetes Node
-	Zone      string `json:"zone,omitempty"`
-	Region    string `json:"region,omitempty"`
-	Partition string `json:"partition,omitempty"`
+	Cluster   string `json:"cluster,omitempty"`   // the cluster's name
+	Role      string `json:"role,omitempty"`      // `master`, `minion`, `loadbalancer`, `etcd` or your own
+	Instance  string `json:"instance,omitempty"`  // the EC2 instance ID
+	Node      string `json:"node,omitempty"`      // the name of its Kubernetes Node
+	Zone      string `json:"zone,omitempty"`      // its availability zone
+	Region    string `json:"region,omitempty"`    // its region
+	Partition string `json:"partition,omitempty"` // its partition, such as `aws`, `aws-cn` or `aws-us-gov`
 }
 
 // Title formats the identity for a headline: "master i-0123456789abcdef0 (prod, eu-west-1a)".

@@ -8,9 +8,9 @@ import (
 
 // Kind is a group of nodes that get the same plan from a publication. A proof holds for one kind.
 type Kind struct {
-	Role string `json:"role"`
-	Pool string `json:"pool,omitempty"`
-	Arch string `json:"arch,omitempty"` // amd64 or arm64; "" if a node of an earlier release has not said
+	Role string `json:"role"`           // the nodes' role; empty for a pool that only `cluster.yaml` knows
+	Pool string `json:"pool,omitempty"` // their pool
+	Arch string `json:"arch,omitempty"` // `amd64` or `arm64`, if known; a node of an earlier release may not say
 }
 
 // String returns the kind's key in the record.

@@ -4,14 +4,16 @@ import "slices"
 
 // Addon is a file with objects that this node applies to the cluster.
 type Addon struct {
-	File    string `json:"file"`
+	File    string `json:"file"`             // a file of the store, or of a built-in add-on
 	Objects int    `json:"objects"`          // number of objects in the file
 	Failed  int    `json:"failed,omitempty"` // objects that do not match the file; 1 if the file is unreadable
-	State   string `json:"state"`            // see below
-	Error   string `json:"error,omitempty"`  // with file, line and the API server's message
-	Note    string `json:"note,omitempty"`   // deliberate differences from the file
+	// State is `applied`, `failed` (partly or wholly), `waiting` (for a Helm hook), `kept` (somebody else installed it),
+	// `held` (until you release it) or `left` (the file is gone, but objects remain).
+	State string `json:"state"`
+	Error string `json:"error,omitempty"` // what failed, with file, line and the API server's message
+	Note  string `json:"note,omitempty"`  // differences from the file that somebody else made, and the agent keeps
 
-	Publication string `json:"publication,omitempty"` // the ID of the one that the round applied
+	Publication string `json:"publication,omitempty"` // the ID of the publication that it was applied from
 }
 
 // The states of an add-on's file.

@@ -9,11 +9,12 @@ import (
 
 // Authority is a cluster CA that the node trusts. Masters also sign with it.
 type Authority struct {
-	Name string `json:"name"`
-	// Fingerprint is the hex SHA-256 of the signing certificate (DER) or, for service-account, of the public key (PKIX).
+	Name string `json:"name"` // `kubernetes`, `etcd`, `front-proxy` or `service-account`
+	// Fingerprint is the hex SHA-256 of the signing certificate (DER) or, for `service-account`, of the public key (PKIX);
+	// the same on every node.
 	Fingerprint string    `json:"fingerprint"`
-	NotAfter    time.Time `json:"notAfter,omitzero"` // zero for a key pair, which does not expire
-	Rotating    bool      `json:"rotating"`          // two signers are trusted: the old one's certificates are being replaced
+	NotAfter    time.Time `json:"notAfter,omitzero"` // when it expires; absent for `service-account`
+	Rotating    bool      `json:"rotating"`          // a rotation is under way, so two certificates are trusted
 }
 
 // The values of Certificate.By.
@@ -24,27 +25,27 @@ const (
 
 // Certificate is one of the plan's certificates on disk.
 type Certificate struct {
-	Path       string    `json:"path"`
-	CommonName string    `json:"commonName"`
-	Authority  string    `json:"authority"`
-	NotAfter   time.Time `json:"notAfter"`
-	RenewAfter time.Time `json:"renewAfter"` // from then on every resync tries to replace it
-	By         string    `json:"by"`         // BySelf or ByJoin
+	Path       string    `json:"path"`       // the certificate's file, or the kubeconfig that embeds it
+	CommonName string    `json:"commonName"` // the identity that it certifies
+	Authority  string    `json:"authority"`  // the CA that signed it
+	NotAfter   time.Time `json:"notAfter"`   // when it expires
+	RenewAfter time.Time `json:"renewAfter"` // when renewal is due; the agent then tries at every resync
+	By         string    `json:"by"`         // `self` if the node signed it, `join` if it asked a master
 }
 
 // JoinServer holds the statistics of a master's join server since the agent started.
 type JoinServer struct {
-	Listen  string         `json:"listen"` // address and port; empty while it does not serve
-	Granted int            `json:"granted"`
-	Refused map[string]int `json:"refused"` // by reason
-	Last    Refusal        `json:"lastRefusal,omitzero"`
+	Listen  string         `json:"listen"`               // address and port; empty while it does not serve
+	Granted int            `json:"granted"`              // requests granted since the agent started
+	Refused map[string]int `json:"refused"`              // requests refused since then, by reason
+	Last    Refusal        `json:"lastRefusal,omitzero"` // the last request that was refused; absent before the first
 }
 
 // Refusal is a request that the join server did not grant.
 type Refusal struct {
-	Reason   string    `json:"reason"`
+	Reason   string    `json:"reason"`   // why; see docs/reference/join-refusals.md
 	Instance string    `json:"instance"` // the instance that the caller claimed to be
-	At       time.Time `json:"at"`
+	At       time.Time `json:"at"`       // when it was refused
 }
 
 // SetAuthorities replaces the list of authorities.

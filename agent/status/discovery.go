@@ -11,50 +11,59 @@ import (
 
 // Discovery describes how this node finds other nodes. They are listed separately in Peers, because there may be thousands.
 type Discovery struct {
-	Mode    string    `json:"mode"`            // how nodes are found now: "gossip", "route53", "seeds" or "static"
-	Error   string    `json:"error,omitempty"` // why Mode differs from the configured mode
-	Nodes   int       `json:"nodes"`           // live nodes, including this one
-	Masters int       `json:"masters"`         // live nodes with an API server
-	Since   time.Time `json:"since"`           // of the last change
-	Names   []Name    `json:"names"`           // sorted alphabetically
-	Proxy   *Proxy    `json:"proxy,omitempty"` // on nodes that have one
-	Route53 *Route53  `json:"route53,omitempty"`
+	// Mode is the method in use now, unlike the setting of the same name: `gossip`, `route53` (DNS), `seeds` (the store's
+	// list of masters) or `static` (the configured list).
+	Mode    string    `json:"mode"`
+	Error   string    `json:"error,omitempty"`   // why the configured mode is not in use or does not work
+	Nodes   int       `json:"nodes"`             // live nodes, including this one
+	Masters int       `json:"masters"`           // live nodes with an API server
+	Since   time.Time `json:"since"`             // when that last changed
+	Names   []Name    `json:"names"`             // the cluster's DNS names, sorted alphabetically
+	Proxy   *Proxy    `json:"proxy,omitempty"`   // the local proxy to the API servers, on nodes that have one
+	Route53 *Route53  `json:"route53,omitempty"` // the hosted zone, on masters that use Route 53
 
-	Unsigned    []string `json:"unsigned,omitempty"`    // masters of an earlier release; while there are any, claims need no grant
-	Unconfirmed []string `json:"unconfirmed,omitempty"` // nodes whose claims this node ignores; at most 20
+	// Unsigned are masters of an earlier release; while there are any, claims need no grant.
+	Unsigned []string `json:"unsigned,omitempty"`
+	// Unconfirmed are up to 20 nodes that claim to be a server or to own a pod network without a grant; this node ignores
+	// those claims.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
 }
 
 // Name is one of the cluster's DNS names, with the addresses it resolves to on this node.
 type Name struct {
-	Name      string   `json:"name"`
-	Addresses []string `json:"addresses"`
+	Name      string   `json:"name"`      // the name, such as `api.internal.prod`
+	Addresses []string `json:"addresses"` // what it resolves to on this node
 }
 
 // Proxy is the state of the node's local proxy to the API servers.
 type Proxy struct {
-	Listen   string    `json:"listen"`
-	Open     int       `json:"open"` // connections
-	Backends []Backend `json:"backends"`
+	Listen   string    `json:"listen"`   // the address that it listens on
+	Open     int       `json:"open"`     // how many connections are open
+	Backends []Backend `json:"backends"` // the API servers as the proxy sees them
 }
 
 // Backend is an API server as the proxy sees it.
 type Backend struct {
-	Instance string `json:"instance"`
-	Address  string `json:"address"`
-	State    string `json:"state"` // defined by package apiproxy
-	Open     int    `json:"open"`  // connections
+	Instance string `json:"instance"` // the master's instance ID
+	Address  string `json:"address"`  // the address and port of its API server
+	// State is `up`, `unready` (it says so, or answers too late), `down` (it accepts no connections) or `unknown` (not
+	// checked yet).
+	State string `json:"state"`
+	Open  int    `json:"open"` // how many connections go to it
 }
 
 // Route53 is the state of this master's updates to the hosted zone.
 type Route53 struct {
-	Zone    string    `json:"zone,omitempty"` // id and name
-	State   string    `json:"state"`          // defined by package discovery/route53
-	Error   string    `json:"error,omitempty"`
-	Hint    string    `json:"hint,omitempty"`
-	Foreign []string  `json:"foreign"`        // needed names that have another owner, with the reason
-	Held    []string  `json:"held"`           // addresses kept because no majority of masters is visible
-	Wrote   time.Time `json:"wrote,omitzero"` // this node's last change
-	Next    time.Time `json:"next,omitzero"`  // the next attempt
+	Zone string `json:"zone,omitempty"` // the zone's ID and name
+	// State is `ready`, `unknown` (not queried yet), or why the zone cannot be used: `missing`, `unfit`, `denied`,
+	// `throttled`, `silent` or `failing`.
+	State   string    `json:"state"`
+	Error   string    `json:"error,omitempty"` // the last failure
+	Hint    string    `json:"hint,omitempty"`  // what to do about it
+	Foreign []string  `json:"foreign"`         // names that have another owner and are left alone, each with the reason
+	Held    []string  `json:"held"`            // addresses of unseen masters, kept because this master sees no majority
+	Wrote   time.Time `json:"wrote,omitzero"`  // when this master last changed a DNS record
+	Next    time.Time `json:"next,omitzero"`   // when it tries again
 }
 
 // SetDiscovery records a copy of d and updates the related warnings.

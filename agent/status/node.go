@@ -9,23 +9,23 @@ import (
 
 // Node is the state of this node's Kubernetes Node object.
 type Node struct {
-	Ready         bool           `json:"ready"` // it accepts pods, according to the kubelet and the cluster's controllers
-	Since         time.Time      `json:"since"`
-	Reason        reasons.Reason `json:"reason,omitempty"` // why it is not ready; absent when it is
-	Message       string         `json:"message,omitempty"`
-	Hint          string         `json:"hint,omitempty"`
-	Unschedulable bool           `json:"unschedulable"` // it is cordoned
-	Taints        []string       `json:"taints"`        // key=value:effect
-	Conditions    []Condition    `json:"conditions"`
+	Ready         bool           `json:"ready"`             // Kubernetes considers it ready, and schedules pods on it
+	Since         time.Time      `json:"since"`             // when that last changed
+	Reason        reasons.Reason `json:"reason,omitempty"`  // why it is not ready; see docs/reference/reasons.md
+	Message       string         `json:"message,omitempty"` // the reason in words
+	Hint          string         `json:"hint,omitempty"`    // what to do
+	Unschedulable bool           `json:"unschedulable"`     // it is cordoned
+	Taints        []string       `json:"taints"`            // its taints, as `key=value:effect`
+	Conditions    []Condition    `json:"conditions"`        // the Node's conditions
 }
 
 // Condition is a Node condition.
 type Condition struct {
-	Type    string    `json:"type"`
-	Status  string    `json:"status"` // True, False or Unknown
-	Reason  string    `json:"reason,omitempty"`
-	Message string    `json:"message,omitempty"`
-	Since   time.Time `json:"since"`
+	Type    string    `json:"type"`              // the condition, such as `Ready` or `DiskPressure`
+	Status  string    `json:"status"`            // `True`, `False` or `Unknown`
+	Reason  string    `json:"reason,omitempty"`  // the reason that the kubelet reports
+	Message string    `json:"message,omitempty"` // the reason in words
+	Since   time.Time `json:"since"`             // when it last changed
 }
 
 // SetNode records the Node's state. Since is preserved while Ready and Reason are unchanged. Pressure conditions raise a warning, because
@@ -50,10 +50,10 @@ func (r *Recorder) SetNode(n Node) {
 
 // Check is the result of one of the node's health checks.
 type Check struct {
-	Name    string    `json:"name"`
-	State   string    `json:"state"` // see below
-	Message string    `json:"message,omitempty"`
-	Since   time.Time `json:"since"` // of the state
+	Name    string    `json:"name"`              // the check's name; see docs/explanations/health.md
+	State   string    `json:"state"`             // `ok`, `failed`, or `unknown` if the check was inconclusive
+	Message string    `json:"message,omitempty"` // what is wrong, or why there is no result
+	Since   time.Time `json:"since"`             // when it entered that state
 }
 
 // The states of a check.
@@ -76,9 +76,9 @@ func (r *Recorder) SetHealth(checks []Check) {
 
 // Network describes the node's pod network.
 type Network struct {
-	Mode   string   `json:"mode"`             // "vpc", "overlay" or "none"
+	Mode   string   `json:"mode"`             // `vpc`, `overlay` or `none`
 	Pods   []string `json:"pods"`             // the networks of this node's pods, once they are known
-	Config string   `json:"config,omitempty"` // the CNI configuration that the container runtime uses
+	Config string   `json:"config,omitempty"` // the CNI configuration that containerd uses, if there is one
 }
 
 // SetNetwork records the pod network. The caller must not modify n afterwards. A non-nil err warns that pods get no addresses or the

@@ -12,10 +12,10 @@ import (
 
 // Peers is the content of peers.json: all cluster nodes known to this node, sorted by role and instance.
 type Peers struct {
-	Version int       `json:"version"` // PeersVersion
-	Written time.Time `json:"written"`
-	Self    string    `json:"self"` // instance
-	Peers   []Peer    `json:"peers"`
+	Version int       `json:"version"` // the version of this format: 1
+	Written time.Time `json:"written"` // when the file was written
+	Self    string    `json:"self"`    // this node's instance ID
+	Peers   []Peer    `json:"peers"`   // the known nodes; those that are dead or have left stay for ten minutes
 }
 
 // PeersVersion is incremented when a key of Peers changes its meaning or is removed.
@@ -23,19 +23,23 @@ const PeersVersion = 1
 
 // Peer is one node. Package discovery defines the values for state, health and mode.
 type Peer struct {
-	Instance  string    `json:"instance"`
-	Node      string    `json:"node,omitempty"`
-	Role      string    `json:"role,omitempty"`
-	Zone      string    `json:"zone,omitempty"`
-	Addresses []string  `json:"addresses"`
-	State     string    `json:"state"`
-	Since     time.Time `json:"since"` // of the state
-	API       string    `json:"api,omitempty"`
-	Etcd      string    `json:"etcd,omitempty"`
-	Mode      string    `json:"mode"`
-	Through   string    `json:"through,omitempty"`
-	Agent     string    `json:"agent,omitempty"` // its version
-	Pods      []string  `json:"pods,omitempty"`  // its pod networks
+	Instance  string   `json:"instance"`       // the node's instance ID
+	Node      string   `json:"node,omitempty"` // the name of its Kubernetes Node
+	Role      string   `json:"role,omitempty"` // its role
+	Zone      string   `json:"zone,omitempty"` // its availability zone
+	Addresses []string `json:"addresses"`      // where other nodes reach it, the preferred address first
+	// State is `alive`, `suspect` (it missed the last probes, but still counts as alive), `dead` or `left` (it announced its
+	// departure).
+	State string    `json:"state"`
+	Since time.Time `json:"since"` // when it entered that state
+	// API is what it reports of its API server, if it has one: `healthy`, `starting`, `unhealthy` or `leaving` (about to
+	// stop).
+	API     string   `json:"api,omitempty"`
+	Etcd    string   `json:"etcd,omitempty"`    // the same for its etcd members
+	Mode    string   `json:"mode"`              // how it was found: `gossip`, `route53`, `seeds`, `static` or `self`
+	Through string   `json:"through,omitempty"` // what led to it: `disk`, `seeds`, `tags` or `static`, and the address
+	Agent   string   `json:"agent,omitempty"`   // its version of rekindle
+	Pods    []string `json:"pods,omitempty"`    // its pod networks, if it has announced any
 }
 
 // Save replaces the file, creating its directory if needed. It sets the version and writes nil lists as empty ones.

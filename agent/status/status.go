@@ -1,7 +1,8 @@
 // Package status defines status.json and peers.json, and the Recorder through which the agent's parts report their state. Package display
 // prints that state, and package metrics exports it.
 //
-// To add a reason, add it to package reasons. To add a field, add it to Status below. Tests fail until docs/status.md documents it.
+// To add a reason, add it to package reasons. To add a field, add it to Status below with a comment for operators.
+// `make golden` copies the comment's first paragraph to docs/reference/status.md.
 package status
 
 import (
@@ -28,45 +29,48 @@ const (
 // Status is the content of status.json. Lists are present even when empty, so that scripts need not test for them. Objects that are not
 // known yet are omitted.
 type Status struct {
-	Version  int            `json:"version"`
-	State    State          `json:"state"`
-	Reason   reasons.Reason `json:"reason"`
-	Message  string         `json:"message,omitempty"`
-	Hint     string         `json:"hint,omitempty"` // what to do, one sentence
-	Since    time.Time      `json:"since"`          // when State or Reason last changed
+	Version  int            `json:"version"`           // the version of this format: 1
+	State    State          `json:"state"`             // `booting`, `ready`, `degraded` or `failed`
+	Reason   reasons.Reason `json:"reason"`            // a stable code for scripts; see docs/reference/reasons.md
+	Message  string         `json:"message,omitempty"` // what happened, for people; the wording may change
+	Hint     string         `json:"hint,omitempty"`    // what to do, one sentence
+	Since    time.Time      `json:"since"`             // when `state` or `reason` last changed
 	Stale    *Stale         `json:"stale,omitempty"`
-	Identity Identity       `json:"identity"`
-	Agent    Agent          `json:"agent"`
-	Boot     Boot           `json:"boot"`
-	Waits    []Pending      `json:"waits"` // oldest first
-	Assets   Assets         `json:"assets,omitzero"`
-	Apply    Apply          `json:"apply,omitzero"`
+	Identity Identity       `json:"identity"`        // which node this is
+	Agent    Agent          `json:"agent"`           // the process that writes the file
+	Boot     Boot           `json:"boot"`            // the agent's start
+	Waits    []Pending      `json:"waits"`           // the waits in progress, oldest first
+	Assets   Assets         `json:"assets,omitzero"` // where the assets came from
+	Apply    Apply          `json:"apply,omitzero"`  // the last time that the plan was applied
 
 	Rollout *Rollout `json:"rollout,omitempty"`
 
 	StoreCheck *StoreCheck `json:"storeCheck,omitempty"`
-	Node       *Node       `json:"node,omitempty"` // on nodes with a kubelet
+	Node       *Node       `json:"node,omitempty"` // the Kubernetes Node, on nodes with a kubelet
 
-	Authorities  []Authority   `json:"authorities"`    // in the order of the plan
-	Certificates []Certificate `json:"certificates"`   // in the order of the plan
-	Join         *JoinServer   `json:"join,omitempty"` // on masters
-	Etcd         []Etcd        `json:"etcd"`           // clusters in which the node runs a member
-	Discovery    *Discovery    `json:"discovery,omitempty"`
-	Network      *Network      `json:"network,omitempty"` // of pods, on nodes with a kubelet
-	Addons       []Addon       `json:"addons,omitempty"`  // on the master that applies them
+	Authorities  []Authority   `json:"authorities"`         // the CAs that the node trusts, in the order of the plan
+	Certificates []Certificate `json:"certificates"`        // the certificates on disk, in the order of the plan
+	Join         *JoinServer   `json:"join,omitempty"`      // the join server, on masters
+	Etcd         []Etcd        `json:"etcd"`                // the etcd clusters in which the node runs a member
+	Discovery    *Discovery    `json:"discovery,omitempty"` // how the node finds the others, which `peers.json` lists
+	Network      *Network      `json:"network,omitempty"`   // the pod network, on nodes with a kubelet
+	Addons       []Addon       `json:"addons,omitempty"`    // the add-ons, on the master that applies them
 
-	Health []Check `json:"health,omitempty"` // unless health.mode is off
+	Health []Check `json:"health,omitempty"` // the health checks, unless `health.mode` is `off`
 
-	Warnings []Warning `json:"warnings"` // oldest first
-	Units    []Unit    `json:"units"`    // in the order of the plan
+	Warnings []Warning `json:"warnings"` // problems that block nothing, oldest first
+	Units    []Unit    `json:"units"`    // the systemd units, in the order of the plan
 }
 
-// Stale explains why the rest of a Status is out of date. Only Read sets it; it is never in the file.
+// Stale explains why the rest of the status is out of date. `rekindle status` adds it if the agent has stopped or no
+// longer updates the file. It is never in the file itself.
+//
+// Only Read sets it.
 type Stale struct {
-	Reason  reasons.Reason `json:"reason"`
-	Message string         `json:"message"`
-	Hint    string         `json:"hint"`
-	Since   time.Time      `json:"since"` // the last sign of life
+	Reason  reasons.Reason `json:"reason"`  // `AgentNotRunning` or `AgentSilent`
+	Message string         `json:"message"` // the reason in words
+	Hint    string         `json:"hint"`    // what to do
+	Since   time.Time      `json:"since"`   // the agent's last sign of life
 }
 
 // Identity identifies the node and its cluster.
@@ -74,36 +78,36 @@ type Identity = progress.Identity
 
 // Agent is the process that writes the file. PID and StartTicks together identify it even if the PID is reused.
 type Agent struct {
-	Version    string    `json:"version"`
-	PID        int       `json:"pid"`
-	StartTicks uint64    `json:"startTicks"` // field 22 of /proc/PID/stat
-	Started    time.Time `json:"started"`
-	Heartbeat  time.Time `json:"heartbeat"`        // written every HeartbeatInterval
-	Stopped    time.Time `json:"stopped,omitzero"` // when it exited cleanly
-	Once       bool      `json:"once,omitempty"`   // it is meant to exit after the boot, which does not make the status stale
+	Version    string    `json:"version"`          // the version of rekindle
+	PID        int       `json:"pid"`              // its process ID
+	StartTicks uint64    `json:"startTicks"`       // when it started, in clock ticks: field 22 of `/proc/PID/stat`
+	Started    time.Time `json:"started"`          // the same as a time
+	Heartbeat  time.Time `json:"heartbeat"`        // when the file was written
+	Stopped    time.Time `json:"stopped,omitzero"` // when it exited cleanly; absent while it runs, and after a crash
+	Once       bool      `json:"once,omitempty"`   // it runs with `--once`, so its exit does not make the status stale
 }
 
 // Boot describes the agent's startup.
 type Boot struct {
-	Started time.Time `json:"started"`
-	Ready   time.Time `json:"ready,omitzero"` // the first time the node was ready
-	Seconds float64   `json:"seconds,omitempty"`
-	Sources []Source  `json:"sources"` // the layers of the configuration, lowest first
+	Started time.Time `json:"started"`           // when the agent started
+	Ready   time.Time `json:"ready,omitzero"`    // the first time the node was ready
+	Seconds float64   `json:"seconds,omitempty"` // the time between the two
+	Sources []Source  `json:"sources"`           // the layers of the configuration, lowest first
 }
 
 // Source is one layer of the configuration.
 type Source struct {
-	Layer string `json:"layer"` // "defaults", "ami", "store", "user-data", "up"
-	From  string `json:"from"`  // a path, an s3:// URL, an IMDS path
+	Layer string `json:"layer"` // `defaults`, `ami`, `store`, `user-data` or `up`
+	From  string `json:"from"`  // where it came from: a path, an S3 URL or instance metadata
 }
 
 // Pending is a wait in progress.
 type Pending struct {
-	Name     string    `json:"name"`
-	For      string    `json:"for"`
-	Last     string    `json:"last,omitempty"` // result of the last attempt
-	Since    time.Time `json:"since"`
-	Deadline time.Time `json:"deadline,omitzero"`
+	Name     string    `json:"name"`              // the wait's name
+	For      string    `json:"for"`               // the condition that ends it
+	Last     string    `json:"last,omitempty"`    // the result of the last attempt, which says why the wait continues
+	Since    time.Time `json:"since"`             // when it began
+	Deadline time.Time `json:"deadline,omitzero"` // when it times out; absent if it can last as long as the agent runs
 }
 
 // Assets describes where the assets came from.
@@ -115,33 +119,33 @@ type Assets struct {
 	Signed   bool      `json:"signed"`             // its signature was checked against the key of the configuration
 	Verified bool      `json:"verified"`           // every object was checked against a digest
 	Stale    bool      `json:"stale"`              // a cached manifest was used because no source answered
-	Objects  int       `json:"objects"`
-	Bytes    int64     `json:"bytes"`   // in all objects
-	Fetched  int64     `json:"fetched"` // bytes downloaded
+	Objects  int       `json:"objects"`            // how many objects the role needs
+	Bytes    int64     `json:"bytes"`              // their total size
+	Fetched  int64     `json:"fetched"`            // how many of these bytes were downloaded during this boot
 }
 
 // Apply describes the last time the plan was applied.
 type Apply struct {
-	At      time.Time `json:"at"`
-	Seconds float64   `json:"seconds"`
-	Changes int       `json:"changes"`
-	Changed []string  `json:"changed"`        // paths and units, the first changedLimit of them
+	At      time.Time `json:"at"`             // when it was applied
+	Seconds float64   `json:"seconds"`        // how long that took
+	Changes int       `json:"changes"`        // how many things changed; 0 if the machine already matched the plan
+	Changed []string  `json:"changed"`        // their paths and units, at most 200
 	Plan    string    `json:"plan,omitempty"` // digest of the plan
 }
 
 // Warning is a non-fatal problem that an operator should know about.
 type Warning struct {
-	Reason  reasons.Reason `json:"reason"`
-	Message string         `json:"message"`
-	Hint    string         `json:"hint,omitempty"`
-	Since   time.Time      `json:"since"`
+	Reason  reasons.Reason `json:"reason"`         // a stable code for scripts; see docs/reference/reasons.md
+	Message string         `json:"message"`        // what the warning is about
+	Hint    string         `json:"hint,omitempty"` // what to do
+	Since   time.Time      `json:"since"`          // when it was first seen
 }
 
 // Unit is one of the plan's systemd units, or a process on nodes without systemd.
 type Unit struct {
-	Name    string    `json:"name"`
-	State   string    `json:"state"` // systemd's ActiveState: active, activating, failed, inactive
-	Since   time.Time `json:"since,omitzero"`
+	Name    string    `json:"name"`              // the unit's name
+	State   string    `json:"state"`             // as systemd reports it, such as `active`, `activating` or `failed`
+	Since   time.Time `json:"since,omitzero"`    // when it entered that state
 	Message string    `json:"message,omitempty"` // why it is not active
 }
 

@@ -4,9 +4,9 @@ import "time"
 
 // StoreCheck says whether the store has all that new nodes need. Only the leading master has one.
 type StoreCheck struct {
-	At      time.Time `json:"at,omitzero"` // of the last complete check
-	Objects int       `json:"objects"`
-	Faults  int       `json:"faults"`            // the warning StoreIncomplete names them
+	At      time.Time `json:"at,omitzero"`       // when the last complete check ran
+	Objects int       `json:"objects"`           // how many objects it covered
+	Faults  int       `json:"faults"`            // how many things new nodes cannot get; `StoreIncomplete` names them
 	Unknown string    `json:"unknown,omitempty"` // why the last check was incomplete
 }
 

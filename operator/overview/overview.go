@@ -12,7 +12,7 @@ import (
 	"rekindle/agent/status"
 )
 
-// Version is the format of an Overview. docs/status.md documents it, and fields are only ever added.
+// Version is the format of an Overview. Its comments become docs/reference/cluster-status.md, and fields are only ever added.
 const Version = 1
 
 // State is the verdict on a cluster.
@@ -30,40 +30,41 @@ func (s State) ExitCode() int { return map[State]int{Healthy: 0, Down: 1, Degrad
 
 // Overview is the output of `rekindle status STORE`.
 type Overview struct {
-	Version  int      `json:"version"`
-	Cluster  string   `json:"cluster,omitempty"`
-	Store    string   `json:"store"`
-	State    State    `json:"state"`
-	Problems []string `json:"problems"` // why it is not healthy
-	Notes    []string `json:"notes"`    // what could not be found out
+	Version  int      `json:"version"`           // the version of this format: 1
+	Cluster  string   `json:"cluster,omitempty"` // the cluster's name
+	Store    string   `json:"store"`             // its store
+	State    State    `json:"state"`             // `healthy`, `degraded` or `down`
+	Problems []string `json:"problems"`          // why it is not healthy
+	Notes    []string `json:"notes"`             // what could not be found out
 
-	Masters []Node `json:"masters"` // and etcd nodes
-	Etcd    []Etcd `json:"etcd"`
-	Nodes   *Nodes `json:"nodes,omitempty"`
-	// Troubles are the nodes whose boot failed or that are degraded, newest first. MoreTroubles counts those that were not read.
+	Masters []Node `json:"masters"`         // the last known state of each master and etcd node
+	Etcd    []Etcd `json:"etcd"`            // the etcd clusters
+	Nodes   *Nodes `json:"nodes,omitempty"` // all nodes, as one master counted them
+	// Troubles are the nodes whose boot failed or that are degraded, newest first.
 	Troubles     []Node `json:"troubles"`
-	MoreTroubles int    `json:"moreTroubles"`
+	MoreTroubles int    `json:"moreTroubles"` // how many troubles there are beyond the newest 30
 
-	Rollout     *rollouts.Summary  `json:"rollout,omitempty"`
-	Authorities []status.Authority `json:"authorities"`
+	Rollout     *rollouts.Summary  `json:"rollout,omitempty"` // the output of `rekindle rollout status --format json`
+	Authorities []status.Authority `json:"authorities"`       // the cluster's CAs
 	Certificate *Certificate       `json:"certificate,omitempty"`
 }
 
 // Node is the last known state of one instance.
 type Node struct {
-	Instance string `json:"instance"`
-	Role     string `json:"role,omitempty"`
-	Zone     string `json:"zone,omitempty"`
-	Agent    string `json:"agent,omitempty"` // its version
-	// State is a status.State, one of the states below, or EC2's state for an instance that does not run.
+	Instance string `json:"instance"`        // the node's instance ID
+	Role     string `json:"role,omitempty"`  // its role
+	Zone     string `json:"zone,omitempty"`  // its availability zone
+	Agent    string `json:"agent,omitempty"` // its version of rekindle
+	// State is the node's own state, `silent` (its reports have stopped), `unreachable` (from another master), `unknown` (it
+	// has never reported), or EC2's `stopping`, `stopped` or `terminated`.
 	State    string           `json:"state"`
-	API      discovery.Health `json:"api,omitempty"` // of its API server, when it last reported
-	Seen     time.Time        `json:"seen,omitzero"` // its last sign of life
-	Booted   bool             `json:"booted"`        // it has been ready
-	Reason   string           `json:"reason,omitempty"`
-	Message  string           `json:"message,omitempty"`
-	Hint     string           `json:"hint,omitempty"`
-	Warnings []status.Warning `json:"warnings"`
+	API      discovery.Health `json:"api,omitempty"`     // the health of its API server, when it last reported
+	Seen     time.Time        `json:"seen,omitzero"`     // its last sign of life
+	Booted   bool             `json:"booted"`            // it has been ready
+	Reason   string           `json:"reason,omitempty"`  // the reason for its state; see docs/reference/reasons.md
+	Message  string           `json:"message,omitempty"` // the reason in words
+	Hint     string           `json:"hint,omitempty"`    // what to do
+	Warnings []status.Warning `json:"warnings"`          // its warnings
 }
 
 // The states of a Node besides those that it reports itself.
@@ -76,27 +77,28 @@ const (
 
 // Etcd is one etcd cluster.
 type Etcd struct {
-	Cluster    string            `json:"cluster"`
-	State      string            `json:"state,omitempty"` // of its lineage; absent without one
-	Generation int               `json:"generation,omitempty"`
-	Unknown    string            `json:"unknown,omitempty"` // why the lineage cannot be read
-	Members    []string          `json:"members"`           // their instances
-	Leader     string            `json:"leader,omitempty"`
-	Backups    int               `json:"backups"`         // complete ones
-	Taken      time.Time         `json:"taken,omitzero"`  // the newest of them
-	Reach      *admin.Reach      `json:"reach,omitempty"` // of the newest, with its deltas
-	Drill      *status.EtcdDrill `json:"drill,omitempty"` // the last test restore
+	Cluster    string    `json:"cluster"`              // `main` or `events`
+	State      string    `json:"state,omitempty"`      // the state of its lineage; absent without one
+	Generation int       `json:"generation,omitempty"` // the generation of its lineage
+	Unknown    string    `json:"unknown,omitempty"`    // why the lineage cannot be read
+	Members    []string  `json:"members"`              // the members' instances
+	Leader     string    `json:"leader,omitempty"`     // the leader's instance
+	Backups    int       `json:"backups"`              // how many complete backups the store has
+	Taken      time.Time `json:"taken,omitzero"`       // when the newest was taken
+	// Reach is how far the newest `backup` reaches with its number of `deltas`: to a `revision`, and `until` a time.
+	Reach *admin.Reach      `json:"reach,omitempty"`
+	Drill *status.EtcdDrill `json:"drill,omitempty"` // the last test restore
 }
 
 // Nodes is the census of one master.
 type Nodes struct {
 	bulletin.Census
-	By   string    `json:"by"` // its instance
-	Seen time.Time `json:"seen"`
+	By   string    `json:"by"`   // the master that counted
+	Seen time.Time `json:"seen"` // when it counted
 }
 
 // Certificate is the certificate that expires first on any master.
 type Certificate struct {
 	status.Certificate
-	Instance string `json:"instance"`
+	Instance string `json:"instance"` // the master that has it
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -200,20 +199,6 @@ func TestAnEmptyStore(t *testing.T) {
 	dir := store.NewDir(t.TempDir())
 	if _, err := Read(t.Context(), Source{Store: dir, Publish: dir}, now); !errors.Is(err, ErrEmpty) {
 		t.Errorf("got %v, want %v", err, ErrEmpty)
-	}
-}
-
-func TestKeysAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/cluster-status.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, value := range []any{Overview{}, Node{}, Etcd{}, Nodes{}, bulletin.Group{}} {
-		for field := range reflect.TypeOf(value).Fields() {
-			if key, _, _ := strings.Cut(field.Tag.Get("json"), ","); key != "" && !strings.Contains(string(page), "`"+key+"`") {
-				t.Errorf("docs/cluster-status.md does not explain the key %s", key)
-			}
-		}
 	}
 }
 

@@ -22,15 +22,16 @@ const minPrefix = 6
 // ErrUnknown means that the history does not have the publication that was asked for.
 var ErrUnknown = errors.New("`rekindle rollout history` lists the publications")
 
-// Past is one row of `rekindle rollout history`. Its JSON is documented in docs/verbs.md, and fields are only ever added.
+// Past is one row of `rekindle rollout history`. Its comments become docs/reference/cluster-status.md, and fields are
+// only ever added.
 type Past struct {
 	assets.Publication
-	Repeats   assets.Publication `json:"repeats,omitzero"`
-	Changed   []string           `json:"changed"` // nil if there is nothing to compare
-	Missing   bool               `json:"missing,omitempty"`
-	Stable    []string           `json:"stable"`
-	WasStable bool               `json:"wasStable"`
-	Refusals  []Refusal          `json:"refusals"`
+	Repeats   assets.Publication `json:"repeats,omitzero"`  // the publication that `undo` or `retry` repeated
+	Changed   []string           `json:"changed"`           // the paths that differ from the one before; null without one
+	Missing   bool               `json:"missing,omitempty"` // the store no longer has its manifest
+	Stable    []string           `json:"stable"`            // the roles for which it is stable now
+	WasStable bool               `json:"wasStable"`         // it has been stable for all nodes; known only for recent ones
+	Refusals  []Refusal          `json:"refusals"`          // why nodes went back from it
 }
 
 // History returns up to limit publications, newest first.

@@ -17,11 +17,12 @@ import (
 // Kind is how far the nodes of one role, pool and architecture are with the candidate.
 type Kind struct {
 	rollout.Kind
+	// State is one of a role's states; a kind without nodes is `untried`, or `empty` if it has proved the candidate.
 	State   rollout.State      `json:"state"`
-	Stable  assets.Publication `json:"stable,omitzero"`
-	Done    int                `json:"done"`
-	Waiting int                `json:"waiting"`
-	Why     string             `json:"why,omitempty"`
+	Stable  assets.Publication `json:"stable,omitzero"` // the publication that its new nodes boot
+	Done    int                `json:"done"`            // how many nodes run the candidate
+	Waiting int                `json:"waiting"`         // how many do not
+	Why     string             `json:"why,omitempty"`   // why they wait
 }
 
 // kinds lists the record's kinds. One without nodes is untried, unless it has proved the candidate before they left.

@@ -26,51 +26,59 @@ const (
 	Pending = "pending"
 )
 
-// Summary is the output of `rekindle rollout status`. Its JSON is documented in docs/verbs.md, and fields are only ever added.
+// Summary is the output of `rekindle rollout status`. Its comments become docs/reference/cluster-status.md, and fields
+// are only ever added.
 type Summary struct {
+	// Result is `done` (every role is `stable` or `empty`, and a master is up), `failed` (a role is `refused`, or `unusable`
+	// for over a minute) or `pending`; always `pending` until `seen` is true.
 	Result    string             `json:"result"`
-	Newest    assets.Publication `json:"newest,omitzero"`
-	Candidate assets.Publication `json:"candidate,omitzero"`
-	Seen      bool               `json:"seen"`
-	Paused    time.Time          `json:"paused,omitzero"`
-	Roles     []Role             `json:"roles"`
-	Kinds     []Kind             `json:"kinds"`
-	Refusals  []Refusal          `json:"refusals"`
-	Notes     []Note             `json:"notes"`
+	Newest    assets.Publication `json:"newest,omitzero"`    // the store's newest publication
+	Candidate assets.Publication `json:"candidate,omitzero"` // the newest publication that the masters have seen
+	Seen      bool               `json:"seen"`               // the candidate is the store's newest publication
+	Paused    time.Time          `json:"paused,omitzero"`    // since when roll-outs are paused, if they are
+	Roles     []Role             `json:"roles"`              // how far each role is with the candidate
+	Kinds     []Kind             `json:"kinds"`              // how far each kind of node is: each role, pool and architecture
+	Refusals  []Refusal          `json:"refusals"`           // why nodes went back from the candidate
+	Notes     []Note             `json:"notes"`              // why the rest may be incomplete or out of date
 }
 
 // Role is how far one role is with the candidate.
 type Role struct {
-	Role     string             `json:"role"`
+	Role string `json:"role"` // the role's name
+	// State is `stable`, `waiting` (no node has had a turn), `trying` (the canary has), `rolling`, `held` (by a pause, the
+	// window or `rollout.mode`), `unusable`, `refused` or `empty` (no node reports).
 	State    rollout.State      `json:"state"`
-	Since    time.Time          `json:"since,omitzero"`
-	Stable   assets.Publication `json:"stable,omitzero"`
-	Done     int                `json:"done"`
-	Waiting  int                `json:"waiting"`
-	Released int                `json:"released"`
-	Turns    []Turn             `json:"turns"`
-	Next     []string           `json:"next"`
-	Why      string             `json:"why,omitempty"`
+	Since    time.Time          `json:"since,omitzero"`  // when it last made progress
+	Stable   assets.Publication `json:"stable,omitzero"` // the last publication that was stable for all its kinds with nodes
+	Done     int                `json:"done"`            // how many nodes run the candidate
+	Waiting  int                `json:"waiting"`         // how many do not
+	Released int                `json:"released"`        // how many have an agent of an earlier release, which does not say
+	Turns    []Turn             `json:"turns"`           // the nodes that may restart now
+	Next     []string           `json:"next"`            // up to ten nodes that wait
+	Why      string             `json:"why,omitempty"`   // why they wait
 }
 
 // Turn names a node that may restart now.
 type Turn struct {
-	Node  string    `json:"node"`
-	Since time.Time `json:"since"`
-	Of    string    `json:"of,omitempty"` // the publication's short ID; "" for a restart with another cause
+	Node  string    `json:"node"`         // the node's name
+	Since time.Time `json:"since"`        // when it got its turn
+	Of    string    `json:"of,omitempty"` // the publication's short ID; absent for a restart with another cause
 }
 
 // Refusal says that a node went back from a publication.
 type Refusal struct {
-	Role string `json:"role,omitempty"`
-	All  bool   `json:"all"`
-	Why  string `json:"why"`
+	Role string `json:"role,omitempty"` // the role of the node that went back
+	All  bool   `json:"all"`            // the refusal binds all roles
+	Why  string `json:"why"`            // the node's reason
 }
 
 // Note is a reason why the roles may not show the whole truth.
 type Note struct {
+	// Reason is `AddonsPending`, `AddonFailed`, `NoRecord`, `RecordDamaged`, `NoManifest`, `PutBack`, `NotSeen`, `NoServer`
+	// (masters still boot), `OutOfDate` (no master has reported for 10 minutes) or `Unattended` (not every master takes
+	// part).
 	Reason  string `json:"reason"`
-	Message string `json:"message"`
+	Message string `json:"message"` // the reason in words
 }
 
 // Summarise describes the roll-out. Nodes wrote the record's texts, so it removes their control characters.
