@@ -1,4 +1,5 @@
-# Prometheus alerting rules for rekindle's metrics. docs/metrics.md explains each.
+# Prometheus alerting rules for rekindle's metrics. docs/guides/monitor.md says how to use them.
+# `make golden` writes the descriptions into docs/reference/metrics.md.
 groups:
 - name: rekindle
   rules:
@@ -8,6 +9,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "the agent on {{ $labels.instance }} cannot be reached"
+      description: >-
+        Prometheus cannot reach the agent.
+        What to do: run `systemctl status rekindle` on the node; check its `metrics.listen` and its security group.
 
   - alert: RekindleNotReady
     expr: rekindle_state{state="ready"} == 0
@@ -15,7 +19,9 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.instance }} is not ready"
-      description: "rekindle status on the node says why, and what to do"
+      description: >-
+        the node has been booting, degraded or failed for 15 minutes.
+        What to do: `rekindle status` on the node shows the reason and the remedy.
 
   - alert: RekindleWarning
     expr: rekindle_warnings > 0
@@ -23,6 +29,9 @@ groups:
     labels: {severity: info}
     annotations:
       summary: "{{ $labels.instance }} has the warning {{ $labels.reason }}"
+      description: >-
+        a warning has lasted for an hour.
+        What to do: `rekindle status` on the node shows the remedy.
 
   - alert: RekindleAddonFailed
     expr: rekindle_addon_objects{state="failed"} > 0
@@ -30,6 +39,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $value }} add-on objects could not be applied by {{ $labels.instance }}"
+      description: >-
+        for 15 minutes, add-on objects could not be applied.
+        What to do: `rekindle status` on that master names the file, the line and the reason.
 
   - alert: RekindleNotApplied
     expr: time() - rekindle_last_apply_timestamp_seconds > 3600
@@ -37,6 +49,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "no plan was applied on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
+      description: >-
+        no plan was applied for an hour.
+        What to do: `rekindle status` shows what the agent waits for.
 
   - alert: RekindleCertificateOverdue
     expr: time() - rekindle_certificate_renew_timestamp_seconds > 6 * 3600
@@ -44,6 +59,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.path }} on {{ $labels.instance }} has been due for renewal for {{ $value | humanizeDuration }}"
+      description: >-
+        a certificate should have been renewed six hours ago.
+        What to do: the warning `CertificateNotRenewed` in `rekindle status` has the reason.
 
   - alert: RekindleCertificateExpiring
     expr: rekindle_certificate_expiry_timestamp_seconds - time() < 7 * 86400
@@ -51,6 +69,10 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.path }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+      description: >-
+        a certificate expires in less than seven days.
+        What to do: act now, because components cannot communicate once it expires. The warning `CertificateNotRenewed` in
+        `rekindle status` has the reason.
 
   - alert: RekindleAuthorityExpiring
     expr: rekindle_authority_expiry_timestamp_seconds - time() < 90 * 86400
@@ -58,6 +80,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "the authority {{ $labels.authority }} expires in {{ $value | humanizeDuration }}"
+      description: >-
+        an authority expires in less than 90 days.
+        What to do: rotate it: `rekindle pki rotate`.
 
   # Until EC2 shows a node's instance and tags, which takes a minute or two, the node is refused and retries.
   - alert: RekindleJoinRefused
@@ -66,6 +91,10 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} refuses nodes: {{ $labels.reason }}"
+      description: >-
+        a master has refused nodes for more than ten minutes.
+        What to do: the master's journal names the instances: `journalctl -u rekindle -g 'join refused'`. Either `join` or the
+        tags are wrong, or somebody else is trying to join.
 
   - alert: RekindleJoinOverloaded
     expr: increase(rekindle_join_requests_total{reason=~"Busy|Unavailable"}[10m]) > 0
@@ -73,6 +102,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} turns nodes away: {{ $labels.reason }}"
+      description: >-
+        a master turns nodes away because it is overloaded, or cannot reach STS or EC2.
+        What to do: the master's journal shows which of the two.
 
   - alert: RekindleStoreIncomplete
     expr: max by (job) (rekindle_store_faults) > 0
@@ -80,7 +112,9 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "the store lacks something that a new node needs"
-      description: "rekindle status STORE says what, and how to repair it"
+      description: >-
+        the store lacks something that a new node needs.
+        What to do: `rekindle status STORE` names it, and says how to repair it.
 
   - alert: RekindleStoreUnchecked
     expr: max by (job) (rekindle_store_check_unknown) == 1
@@ -88,6 +122,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "it is unknown whether the store can boot a node"
+      description: >-
+        the store could not be checked for an hour.
+        What to do: `rekindle status` on the leading master says why.
 
   # Every master exports every role, and a master's refusal binds all roles.
   - alert: RekindleRolloutRefused
@@ -95,7 +132,10 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "a node went back from the newest publication"
-      description: "rekindle rollout status STORE says why, and what to do"
+      description: >-
+        a node became unhealthy with the newest publication, and went back.
+        What to do: `rekindle rollout status STORE` names the node and the reason. Publish a correction, or run `rekindle rollout
+        undo STORE`.
 
   - alert: RekindleRolloutUnusable
     expr: max by (job, role) (rekindle_rollout_state{state="unusable"})
@@ -103,6 +143,10 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "nodes of the role {{ $labels.role }} cannot use the newest publication"
+      description: >-
+        for 15 minutes, a node has been unable to load, plan or fetch the newest publication.
+        What to do: `rekindle rollout status STORE` names the node and the reason. Publish a correction, or run `rekindle rollout
+        undo STORE`.
 
   # The join with rekindle_info selects the roles of masters and etcd nodes. Other roles wait for them, which does not count.
   - alert: RekindleRolloutStuck
@@ -120,6 +164,10 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "the roll-out to the role {{ $labels.role }} has made no progress for {{ $value | humanizeDuration }}"
+      description: >-
+        a role has made no progress for an hour. A pause, the window and `rollout.mode` do not count, and neither does waiting for
+        the masters.
+        What to do: `rekindle rollout status STORE` shows which node has its turn, and why the others wait.
 
   # A node also pauses between attempts, so the rule covers the last few minutes.
   - alert: RekindleEtcdBlocked
@@ -130,7 +178,10 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "etcd on {{ $labels.instance }} is blocked from starting"
-      description: "rekindle status on the node says what it waits for, and what to do"
+      description: >-
+        for 15 minutes, a member has not been allowed to start, because this would endanger the cluster's data, or because
+        something is missing.
+        What to do: `rekindle status` on the node shows what it waits for, and the remedy.
 
   - alert: RekindleEtcdRecordGone
     expr: rekindle_etcd_decision{row="run without record"} == 1
@@ -138,6 +189,9 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "the lineage of etcd {{ $labels.etcd }} is gone from the store"
+      description: >-
+        etcd runs, but its lineage is missing from the store.
+        What to do: restore `etcd/*/lineage.json` from the older versions in the bucket, or run `rekindle etcd adopt`.
 
   - alert: RekindleEtcdNoLeader
     expr: sum by (job, etcd) (rekindle_etcd_leads) == 0
@@ -145,6 +199,10 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "no agent maintains etcd {{ $labels.etcd }}: it has no leader, or its agent is down"
+      description: >-
+        no agent maintains the cluster, so there are no backups.
+        What to do: there is no quorum, or the agents on the masters are down: run `rekindle status` and `rekindle etcd members`
+        on a master.
 
   - alert: RekindleEtcdNewGeneration
     expr: |
@@ -153,6 +211,10 @@ groups:
     labels: {severity: info}
     annotations:
       summary: "etcd {{ $labels.etcd }} was restored or rescued: it is at generation {{ $value }}"
+      description: >-
+        within the last hour, the cluster was restored, rescued or taken over.
+        What to do: `built` in `rekindle status` on the node that did it shows the source. Nothing needs to be repaired, but find
+        out why all masters were lost.
 
   - alert: RekindleEtcdMemberMissing
     expr: |
@@ -163,6 +225,10 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "etcd {{ $labels.etcd }} lacks a voter"
+      description: >-
+        for 15 minutes, the cluster has had fewer voters than in the last six hours, or an even number of them, so it can survive
+        the loss of fewer masters.
+        What to do: check whether the Auto Scaling group could launch an instance, and run `rekindle status` there.
 
   - alert: RekindleEtcdMemberUnhealthy
     expr: |
@@ -172,12 +238,18 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "member {{ $labels.member }} of etcd {{ $labels.etcd }} is unhealthy"
+      description: >-
+        for 10 minutes, a member has not answered, or has reported a problem; or it is lost and was not replaced.
+        What to do: `rekindle status` on the leader's node shows the problem.
 
   - alert: RekindleEtcdMembersDiffer
     expr: rekindle_etcd_data_equal == 0
     labels: {severity: critical}
     annotations:
       summary: "the members of etcd {{ $labels.etcd }} hold different data"
+      description: >-
+        members have different data.
+        What to do: the warning `EtcdMembersDiffer` in `rekindle status` on that node names them.
 
   - alert: RekindleEtcdAlarmed
     expr: rekindle_etcd_alarms > 0
@@ -185,6 +257,9 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "etcd {{ $labels.etcd }} has raised {{ $labels.alarm }}"
+      description: >-
+        etcd has raised NOSPACE and accepts no writes, or CORRUPT.
+        What to do: the warning `EtcdAlarm` in `rekindle status` has the remedy.
 
   - alert: RekindleEtcdNearQuota
     expr: rekindle_etcd_db_bytes / rekindle_etcd_quota_bytes > 0.8
@@ -192,6 +267,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "the database of {{ $labels.member }} of etcd {{ $labels.etcd }} uses {{ $value | humanizePercentage }} of its quota"
+      description: >-
+        a database uses more than 80 % of its quota.
+        What to do: delete data that is not needed, or raise `etcd.quotaBytes`. The agent compacts and defragments by itself.
 
   # Only the leader reports on backups; without a leader, RekindleEtcdNoLeader fires.
   - alert: RekindleEtcdBackupMissing
@@ -202,6 +280,9 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "the newest backup of etcd {{ $labels.etcd }} is {{ $value | humanizeDuration }} old"
+      description: >-
+        the newest backup is older than three intervals.
+        What to do: the warning `EtcdBackupFailing` in `rekindle status` on the leader's node has the reason.
 
   - alert: RekindleEtcdNoBackup
     expr: |
@@ -211,6 +292,9 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "etcd {{ $labels.etcd }} has no backup of its generation"
+      description: >-
+        for 45 minutes, there has been no backup of this generation.
+        What to do: the warning `EtcdNoBackup` in `rekindle status` on the leader's node has the reason.
 
   - alert: RekindleEtcdDeltaLag
     expr: |
@@ -220,6 +304,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "the last {{ $value | humanizeDuration }} of writes to etcd {{ $labels.etcd }} are not in the store"
+      description: >-
+        writes from the last minute or more are not in the store.
+        What to do: the warning `EtcdDeltaLag` has the reason, if it is known.
 
   - alert: RekindleEtcdDrillFailed
     expr: rekindle_etcd_drill_failed == 1
@@ -227,6 +314,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "a backup of etcd {{ $labels.etcd }} could not be restored"
+      description: >-
+        the last test restore of a backup failed.
+        What to do: run `rekindle etcd verify` on that backup, and keep older ones.
 
   - alert: RekindleEtcdDrillMissing
     expr: time() - max by (job, etcd) (rekindle_etcd_drill_timestamp_seconds) > 3 * 86400
@@ -234,6 +324,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "no test restore of etcd {{ $labels.etcd }} has run for {{ $value | humanizeDuration }}"
+      description: >-
+        there has been no test restore for three days.
+        What to do: see the journal of the leader's node: `journalctl -u rekindle -g drill`.
 
   - alert: RekindleNoMaster
     expr: rekindle_discovery_masters == 0
@@ -241,6 +334,10 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.instance }} knows of no live master"
+      description: >-
+        for a minute, a node has known no live master, so nothing on it can reach the API.
+        What to do: run `rekindle status` on a master; check that the security groups let the node reach TCP and UDP port 3987
+        there.
 
   # Nodes that take no part in gossip have no such series.
   - alert: RekindleGossipApart
@@ -251,6 +348,11 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} sees {{ $value }} nodes, and others see more"
+      description: >-
+        for ten minutes, a node has seen fewer than 90 % of the nodes that another one sees: the network between some of them is
+        broken, or the node is not reachable.
+        What to do: `rekindle status --peers` on it and on a master shows which nodes are missing. Then check security groups and
+        network ACLs for TCP and UDP port 3987, in both directions.
 
   # A dead node stays listed for ten minutes unless it returns, so a nine-minute window fits within that at every scrape.
   - alert: RekindleGossipFlapping
@@ -263,6 +365,11 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $value }} nodes died and came back within nine minutes"
+      description: >-
+        more than three nodes died and returned within nine minutes: probes are lost, or nodes have too little CPU time. If more
+        than 500 nodes are lost at once, this alert can be wrong.
+        What to do: run `rekindle status --peers --state suspect,dead`; `rekindle_gossip_lateness` shows which nodes are late
+        themselves.
 
   - alert: RekindleGossipForeign
     expr: increase(rekindle_gossip_refused_total{reason=~"key|label|cluster"}[10m]) > 0
@@ -270,6 +377,10 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} receives gossip from outside this cluster: {{ $labels.reason }}"
+      description: >-
+        for ten minutes, packets have arrived that are encrypted with an unknown key, or belong to another cluster.
+        What to do: the journal has their source: `journalctl -u rekindle -g 'gossip: refused'`. It is a node with an old key or
+        with the configuration of another cluster, or not one of your nodes.
 
   # Every proxy exports the drained counter, so it identifies the nodes that run one.
   - alert: RekindleAPIProxyNoBackend
@@ -278,6 +389,9 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "no API server is up, as the proxy on {{ $labels.instance }} sees it"
+      description: >-
+        for two minutes, the API proxy of a node has had no API server that is up.
+        What to do: `rekindle status` on the node lists them with their states.
 
   - alert: RekindleAPIProxyFailing
     expr: increase(rekindle_apiproxy_failures_total{reason=~"no_backend|dial_local|accept"}[5m]) > 0
@@ -285,6 +399,10 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "the API proxy on {{ $labels.instance }} turns clients away: {{ $labels.reason }}"
+      description: >-
+        for five minutes, the API proxy of a node has turned clients away: no API server accepts connections, or the machine has
+        no descriptors, ports or memory left.
+        What to do: the label `reason` shows which; the journal of the node has details.
 
   # If the zone is missing, or Route 53 has not answered for six hours, the cluster relies on gossip alone.
   - alert: RekindleRoute53Failing
@@ -298,6 +416,11 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "Route 53 does not accept writes from {{ $labels.instance }}"
+      description: >-
+        for 15 minutes, Route 53 has refused, throttled or failed the requests of a master, or has not answered although it did
+        within the last six hours. The nodes' own names do not depend on it.
+        What to do: the warning or the section DISCOVERY in `rekindle status` on the master has the reason. If you do not want to
+        use Route 53, set `discovery.mode` to gossip.
 
   - alert: RekindleRoute53Foreign
     expr: max by (job) (rekindle_route53_foreign_records) > 0
@@ -305,3 +428,6 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $value }} names of the cluster belong to somebody else in its zone"
+      description: >-
+        names of the cluster have records in its zone that rekindle does not own.
+        What to do: `rekindle status` on a master lists them.

@@ -29,7 +29,7 @@ type metrics struct {
 var (
 	openMetric  = metric("connections_open", "Open connections, by backend instance.", "backend")
 	totalMetric = metric("connections_total", "Proxied connections, by backend instance.", "backend")
-	stateMetric = metric("backend_state", "1 for the backend's current state, 0 for the others.", "backend", "state")
+	stateMetric = metric("backend_state", "1 for the backend's current state, 0 for the others: up, unready, down or unknown.", "backend", "state")
 )
 
 func metric(name, help string, labels ...string) *prometheus.Desc {
@@ -41,9 +41,10 @@ func newMetrics(p *Proxy) *metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "rekindle_apiproxy_" + name, Help: help}, labels)
 	}
 	m := &metrics{
-		proxy:    p,
-		failures: counter("failures_total", "Failures, by reason.", "reason"),
-		bytes:    counter("bytes_total", "Bytes that were forwarded: sent to backends, received from them.", "direction"),
+		proxy: p,
+		failures: counter("failures_total", "Failures: dial_refused, dial_timeout or dial_other at an API server; dial_local or accept on this "+
+			"machine; no_backend if no API server took a client; lost or down if an open connection broke.", "reason"),
+		bytes: counter("bytes_total", "Bytes that were forwarded: sent to backends, received from them.", "direction"),
 		drained: prometheus.NewCounter(prometheus.CounterOpts{Name: "rekindle_apiproxy_drained_total",
 			Help: "Connections that were closed to move them from a backend that leaves or is not ready."}),
 		dial: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "rekindle_apiproxy_dial_seconds",

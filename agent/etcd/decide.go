@@ -40,17 +40,31 @@ type Action struct {
 // The order of the terms in When matters. Some facts cost a request to EC2, the peers or the store, and are gathered only when a term
 // reaches for them: Decide then returns Look, and is called again. So cheap terms come first, or a healthy node would wait for EC2.
 type Rule struct {
-	Name string // as in docs/etcd.md and in the status
+	Name string // as in the status
 	When func(s *assessment) bool
 	Then Verdict
 	Why  func(s *assessment) string
 	Hint string // what the operator can do
+
+	// These are for docs/reference/etcd-decisions.md, and decide nothing.
+	Means  string
+	Remedy string // advice that Hint lacks
+	Needs  attention
 }
+
+// attention says when a decision needs an operator.
+type attention int
+
+const (
+	noOperator attention = iota
+	operatorIfItLasts
+	operatorNow
+)
 
 // decisionTable has the rules in their order. The first one that matches wins, so each may assume that none before it did. The groups
 // are in rules_*.go, and their comments name the rules of docs/lineage.md.
 //
-// To add a rule, put it into its group, into docs/etcd.md and into the model in test/model. Tests fail until all three agree.
+// To add a rule, put it into its group and into the model in test/model, and run `make golden`. Tests fail until all three agree.
 var decisionTable = slices.Concat(
 	// Is there a record, and does the data belong to it?
 	afterFailover,
@@ -87,15 +101,6 @@ func Decide(f Facts) Action {
 		}
 	}
 	return Action{Verdict: Stop, Row: "none", Why: "no rule fits what was observed", Hint: "report this with the agent's log"}
-}
-
-// RuleNames returns the names of the decision table's rules, in order.
-func RuleNames() []string {
-	names := make([]string, len(decisionTable))
-	for i, row := range decisionTable {
-		names[i] = row.Name
-	}
-	return names
 }
 
 const (

@@ -123,9 +123,9 @@ func TestDecideNeverForks(t *testing.T) {
 			t.Fatalf("%v\nrow %q, verdict %q, facts %s", err, action.Row, action.Verdict, text(f))
 		}
 	}
-	for _, name := range RuleNames() {
-		if seen[name] == 0 {
-			t.Errorf("row %q was never drawn", name)
+	for _, rule := range decisionTable {
+		if seen[rule.Name] == 0 {
+			t.Errorf("row %q was never drawn", rule.Name)
 		}
 	}
 }

@@ -324,9 +324,9 @@ func TestDecide(t *testing.T) {
 			t.Errorf("%s: an operator learns nothing from %+v", d.row, action)
 		}
 	}
-	for _, name := range RuleNames() {
-		if !covered[name] {
-			t.Errorf("row %q: no case reaches it", name)
+	for _, rule := range decisionTable {
+		if !covered[rule.Name] {
+			t.Errorf("row %q: no case reaches it", rule.Name)
 		}
 	}
 }

@@ -9,12 +9,16 @@ var unfinishedStart = []Rule{
 		When: func(s *assessment) bool { return s.Record.State == Creating && s.holds() && s.fresh() },
 		Then: Begin,
 		Why:  why("this instance began to create the cluster"),
+
+		Means: "this node creates the cluster",
 	},
 	{
 		Name: "resume restore",
 		When: func(s *assessment) bool { return s.Record.State == Restoring && s.holds() && s.fresh() },
 		Then: Restore,
 		Why:  func(s *assessment) string { return "this instance began to restore " + s.Record.Backup },
+
+		Means: "this node resumes a restore that it began",
 	},
 	{
 		Name: "wait holder",
@@ -26,6 +30,9 @@ var unfinishedStart = []Rule{
 			return fmt.Sprintf("%s is %s the cluster", s.Record.Holder.Instance, s.Record.State)
 		},
 		Hint: "if that instance is lost for good, terminate it",
+
+		Means: "another master is creating, restoring or rescuing the cluster",
+		Needs: operatorIfItLasts,
 	},
 	{
 		Name: "lost former",
@@ -34,6 +41,10 @@ var unfinishedStart = []Rule{
 		},
 		Then: Report,
 		Why:  why("the rescuing master is gone, and so is this node's data"),
+
+		Means: "the node that was rescuing the cluster is gone, and so is the data that this node needs to take over; the data " +
+			"is reported as lost",
+		Remedy: "look for the disk",
 	},
 	{
 		Name: "wait former",
@@ -43,6 +54,9 @@ var unfinishedStart = []Rule{
 		Then: Wait,
 		Why:  why("the rescuing master is gone; another survivor takes its place"),
 		Hint: hintVoters,
+
+		Means: "the node that was rescuing the cluster is gone, and another survivor takes its place",
+		Needs: operatorIfItLasts,
 	},
 	{
 		Name: "create again",
@@ -51,6 +65,8 @@ var unfinishedStart = []Rule{
 		Why: func(s *assessment) string {
 			return s.Record.Holder.Instance + " began to create the cluster, but the instance or its disk is gone"
 		},
+
+		Means: "the node that was creating the cluster is gone, and the cluster never served; this node creates it",
 	},
 }
 
@@ -61,12 +77,17 @@ var membersLeft = []Rule{
 		When: func(s *assessment) bool { return s.Record.State == Running && s.adding() && s.reachable() },
 		Then: Join,
 		Why:  why("this instance began to join"),
+
+		Means: "this node resumes a join that it began",
 	},
 	{
 		Name: "lost disk",
 		When: func(s *assessment) bool { return s.Record.State == Running && s.expectedHere() },
 		Then: Report,
 		Why:  why("the cluster has a member on this instance, and its data is not here"),
+
+		Means:  "the lineage record has a member on this instance, but its data is not here: it is reported as lost",
+		Remedy: "look for the disk",
 	},
 	{
 		Name: "join",
@@ -76,6 +97,8 @@ var membersLeft = []Rule{
 		},
 		Then: Join,
 		Why:  why("the cluster has a quorum"),
+
+		Means: "the cluster has a quorum, and this node becomes a member",
 	},
 	{
 		Name: "wait quorum",
@@ -86,6 +109,9 @@ var membersLeft = []Rule{
 				s.noQuorumReason(), s.survivors())
 		},
 		Hint: hintVoters,
+
+		Means: "no quorum answers, but not all members are gone",
+		Needs: operatorIfItLasts,
 	},
 }
 
@@ -99,6 +125,9 @@ var allGone = []Rule{
 			return fmt.Sprintf("the backups cannot be listed: %v", s.Backups.Unknown)
 		},
 		Hint: hintRead,
+
+		Means: "every member is gone, and the backups cannot be listed",
+		Needs: operatorNow,
 	},
 	{
 		Name: "no backup",
@@ -106,6 +135,9 @@ var allGone = []Rule{
 		Then: Stop,
 		Why:  why("every member is gone, and there is no backup"),
 		Hint: hintBackup,
+
+		Means: "every member is gone, and there is no backup",
+		Needs: operatorNow,
 	},
 	{
 		Name: "take over",
@@ -115,6 +147,8 @@ var allGone = []Rule{
 			return fmt.Sprintf("%s was %s the cluster, but the instance or its disk is gone",
 				s.Record.Holder.Instance, s.Record.State)
 		},
+
+		Means: "the node that was restoring or rescuing the cluster is gone; this node restores a backup",
 	},
 	{
 		Name: "restore",
@@ -123,5 +157,7 @@ var allGone = []Rule{
 		Why: func(s *assessment) string {
 			return fmt.Sprintf("every member is gone; the newest backup is %s", s.Backups.Entries[0].ID)
 		},
+
+		Means: "every member is gone; this node restores the newest backup",
 	},
 }

@@ -15,6 +15,8 @@ var displacedData = []Rule{
 		Why: func(s *assessment) string {
 			return fmt.Sprintf("%s is no longer a member, or is being removed", s.Found.Marker.Member)
 		},
+
+		Means: "the data belongs to a member that was removed, or is gone and being removed; it is set aside",
 	},
 	{
 		Name: "set aside unseated",
@@ -23,6 +25,8 @@ var displacedData = []Rule{
 		},
 		Then: SetAside,
 		Why:  func(s *assessment) string { return "etcd has removed the member that this data belongs to" },
+
+		Means: "etcd no longer has a member with the data's ID; the data is set aside, and the node rejoins",
 	},
 	{
 		Name: "set aside overtaken",
@@ -32,6 +36,9 @@ var displacedData = []Rule{
 			return fmt.Sprintf("this data ends at index %d, and its member had confirmed %d: it is an older copy",
 				s.Found.Position.Index, s.memberProgress().Confirmed)
 		},
+
+		Means: "the data lacks entries that the member confirmed to the leader, so it is an older copy of a disk. It is set " +
+			"aside, and the node rejoins",
 	},
 	{
 		Name: "set aside copy",
@@ -42,6 +49,9 @@ var displacedData = []Rule{
 		Why: func(s *assessment) string {
 			return fmt.Sprintf("%s runs on %s, and this is a copy of its data", s.me().Name, s.me().Instance)
 		},
+
+		Means: "the member runs on another instance, and this is a copy of its disk. It is set aside, and the node joins as a " +
+			"separate member",
 	},
 	{
 		Name: "moved volume",
@@ -50,6 +60,8 @@ var displacedData = []Rule{
 		Why: func(s *assessment) string {
 			return fmt.Sprintf("the data of %s came here from %s", s.me().Name, s.me().Instance)
 		},
+
+		Means: "the data came from an instance that is stopped or gone; it starts here under its old name",
 	},
 	{
 		Name: "lost beside",
@@ -61,6 +73,9 @@ var displacedData = []Rule{
 			return fmt.Sprintf("the cluster has %s on this instance, but the data here belongs to %s",
 				s.Record.on(s.Self).Name, s.me().Name)
 		},
+
+		Means: "the cluster has a member on this instance, but the data here belongs to a different member; the first member's " +
+			"disk is gone",
 	},
 	{
 		Name: "wait old instance",
@@ -71,6 +86,9 @@ var displacedData = []Rule{
 				s.me().Name, s.me().Instance)
 		},
 		Hint: hintCopy,
+
+		Means: "the data came from an instance that may still run it, and no quorum answers",
+		Needs: operatorIfItLasts,
 	},
 }
 
@@ -82,6 +100,8 @@ var ownData = []Rule{
 		When: func(s *assessment) bool { return s.sound() && s.me().Lost != "" },
 		Then: Claim,
 		Why:  why("the data that was reported lost is here"),
+
+		Means: "data that was reported lost is here; the report is withdrawn",
 	},
 	{
 		Name: "taken back",
@@ -90,12 +110,17 @@ var ownData = []Rule{
 		},
 		Then: Claim,
 		Why:  why("this node reported its data or the quorum as lost, which is no longer true"),
+
+		Means: "this node withdraws its report of lost data or its log position, because the data is here or the cluster can " +
+			"form a quorum again",
 	},
 	{
 		Name: "resume",
 		When: func(s *assessment) bool { return s.sound() && s.Record.State != Running },
 		Then: Start,
 		Why:  func(s *assessment) string { return "own data of a cluster that is " + s.Record.State },
+
+		Means: "the cluster is still being set up, and the member starts from its own data",
 	},
 	{
 		Name: "start",
@@ -104,6 +129,8 @@ var ownData = []Rule{
 		Why: func(s *assessment) string {
 			return fmt.Sprintf("own data of generation %d", s.Found.Marker.Generation)
 		},
+
+		Means: "the member starts from its own data",
 	},
 	{
 		Name: "wait voters",
@@ -111,6 +138,9 @@ var ownData = []Rule{
 		Then: Wait,
 		Why:  why("a majority of the voters is gone: the remaining voters will rescue the cluster"),
 		Hint: hintVoters,
+
+		Means: "a majority is gone; this is a learner, and the remaining voters rescue the cluster",
+		Needs: operatorIfItLasts,
 	},
 	{
 		Name: "wait volumes",
@@ -123,6 +153,10 @@ var ownData = []Rule{
 				s.rescueReason(), strings.Join(s.awaited(), ", "))
 		},
 		Hint: hintVolumes,
+
+		Means: "a majority is gone, but this cluster's volumes outlive their instances, so the other members' volumes may still " +
+			"be reattached",
+		Needs: operatorIfItLasts,
 	},
 	{
 		Name: "position",
@@ -131,6 +165,9 @@ var ownData = []Rule{
 		Why: func(s *assessment) string {
 			return s.rescueReason() + ": the remaining members report their log positions"
 		},
+
+		Means: "a majority is permanently lost, or the backups are ahead of the data here; this survivor records its log " +
+			"position",
 	},
 	{
 		Name: "rescue",
@@ -139,6 +176,9 @@ var ownData = []Rule{
 		Why: func(s *assessment) string {
 			return s.rescueReason() + ", and this member has the longest log of the survivors"
 		},
+
+		Means: "a majority is permanently lost, and this survivor has the most advanced log: it creates a new generation from " +
+			"its own data, or from a backup that is ahead of it",
 	},
 	{
 		Name: "wait survivors",
@@ -146,5 +186,8 @@ var ownData = []Rule{
 		Then: Wait,
 		Why:  func(s *assessment) string { return "another survivor rescues the cluster: " + s.survivors() },
 		Hint: hintVoters,
+
+		Means: "other survivors have not recorded their log positions, or are further ahead",
+		Needs: operatorIfItLasts,
 	},
 }

@@ -12,6 +12,9 @@ var closedByMove = []Rule{
 		Then: Wait,
 		Why:  why("an operator is importing a snapshot"),
 		Hint: "if `rekindle etcd import` was interrupted, run it again",
+
+		Means: "an operator is importing a snapshot",
+		Needs: operatorIfItLasts,
 	},
 	{
 		Name: "moved back",
@@ -19,5 +22,8 @@ var closedByMove = []Rule{
 		Then: Stop,
 		Why:  why("the cluster has gone back to its old masters"),
 		Hint: "terminate this instance. To move in again, run `rekindle etcd adopt --live`",
+
+		Means: "the cluster has gone back to its old masters",
+		Needs: operatorNow,
 	},
 }

@@ -21,6 +21,10 @@ var afterFailover = []Rule{
 		When: func(s *assessment) bool { return s.failedOver() && s.busy() },
 		Then: Halt,
 		Why:  (*assessment).elsewhere,
+
+		Means:  "etcd is running, but the cluster has failed over to another store; the agent stops it",
+		Remedy: "as for `failed over`",
+		Needs:  operatorNow,
 	},
 	{
 		Name: "failed over",
@@ -28,6 +32,10 @@ var afterFailover = []Rule{
 		Then: Stop,
 		Why:  (*assessment).elsewhere,
 		Hint: hintMoved,
+
+		Means:  "the cluster has failed over to another store",
+		Remedy: "To keep this node, give it the new `store`",
+		Needs:  operatorNow,
 	},
 }
 
@@ -39,6 +47,10 @@ var otherStore = []Rule{
 		Then: PutBack,
 		Why:  why(replicatedOver),
 		Hint: hintReplicated,
+
+		Means: "after a failover, the old store's lineage record was replicated over this one's; the agent restores the last " +
+			"version",
+		Needs: operatorNow,
 	},
 	{
 		Name: "run on copy",
@@ -48,6 +60,10 @@ var otherStore = []Rule{
 		Then: Start,
 		Why:  (*assessment).elsewhere,
 		Hint: hintCopiedStore,
+
+		Means:  "the store is a copy of another; the member starts from its own data, because it last ran here",
+		Remedy: "Add --moved if the masters keep their data",
+		Needs:  operatorNow,
 	},
 	{
 		Name: "copy",
@@ -55,6 +71,9 @@ var otherStore = []Rule{
 		Then: Stop,
 		Why:  (*assessment).elsewhere,
 		Hint: hintCopiedStore,
+
+		Means: "the store is a copy of another, and there is no data that may start on it",
+		Needs: operatorNow,
 	},
 }
 
@@ -70,6 +89,9 @@ var outdatedRecord = []Rule{
 				s.Record.Generation, s.Record.State, s.Backups.Entries[0].ID)
 		},
 		Hint: hintOutdated,
+
+		Means: "a backup shows that the cluster went on after the lineage record was written",
+		Needs: operatorNow,
 	},
 	{
 		Name: "relist",
@@ -78,6 +100,8 @@ var outdatedRecord = []Rule{
 		Why: func(s *assessment) string {
 			return fmt.Sprintf("the lineage is out of date: a quorum has %s as a member, and the lineage does not", s.Found.Marker.Member)
 		},
+
+		Means: "a quorum has this member, and an outdated lineage record does not; the node writes its entry again",
 	},
 }
 

@@ -180,33 +180,35 @@ func hintFor(err error) (hint string, rank int) {
 
 // hints maps each reason to advice for the operator.
 var hints = map[Reason]string{
-	Malformed:      sameVersion,
-	UnknownRequest: sameVersion,
-	BadCSR:         sameVersion,
-	BadProof:       sameVersion,
+	Malformed:      sameVersion + "; if the versions match, somebody is scanning the port",
+	UnknownRequest: sameVersion + "; in your own roles, certs[].join must be kubelet-client, kubelet-serving or kube-proxy",
+	BadCSR:         sameVersion + "; also check pki.keyAlgorithm",
+	BadProof:       sameVersion + "; also check that the node's credentials come from IMDS; if both are right, suspect an attack",
 	WrongSubject: "node.name must be instance-id or private-dns-name, the same in all of the cluster's configuration; " +
-		"the master's journal has the names that EC2 knows",
-	ForeignCluster: "compare the node's rekindle:cluster tag and configuration with the master's, and the store that both use",
-	BadNonce:       oneMaster,
-	Replayed:       oneMaster,
-	WrongHost:      "node and masters must use the same STS endpoint: compare aws.endpoints.sts and AWS_USE_FIPS_ENDPOINT of both",
-	Redirected:     "something between the master and STS redirects: check aws.endpoints.sts and the proxy of the master",
-	Late:           "check the time synchronisation of this node and of the masters: chronyc tracking",
+		"the master's journal has the names that EC2 knows; also check `names` in the role's certificates, and addresses added after the boot",
+	ForeignCluster: "compare the node's rekindle:cluster tag and configuration with the master's, and the store that both use; " +
+		"check discovery.masters",
+	BadNonce: oneMaster + "; a single refusal is harmless, because nonces end after two minutes or with a restart",
+	Replayed: oneMaster + "; if it happens often without a load balancer, somebody is replaying requests",
+	WrongHost: "node and masters must use the same STS endpoint: compare aws.endpoints.sts and AWS_USE_FIPS_ENDPOINT of both, " +
+		"and their regions",
+	Redirected: "something between the master and STS redirects: check aws.endpoints.sts and the proxy of the master",
+	Late:       "check the time synchronisation of this node and of the masters: chronyc tracking; IMDS must also serve fresh credentials",
 	Altered: "the node's credentials may have changed mid-request, which a retry fixes; if this persists, find what " +
 		"changes requests between node, master and STS",
 	ForeignPartition: "only instances of the masters' own partition can join",
 	ForeignAccount:   "only instances of the masters' own account can join",
-	WrongRole:        "add the IAM role of this instance to join.iamRoles in the store's cluster.yaml",
+	WrongRole:        "add the IAM role of this instance to join.iamRoles in the store's cluster.yaml, or correct its instance profile",
 	NotAnInstance: "the agent must use the credentials of its instance profile: remove AWS_ACCESS_KEY_ID and AWS_PROFILE from its " +
-		"environment, and /root/.aws",
+		"environment, and /root/.aws; only EC2 should be able to assume its IAM role",
 	UnknownInstance: "EC2 shows new instances after a few seconds; if this persists, node and masters are not in the same region",
 	NotRunning:      "EC2 reports the instance as stopping or terminated: start or replace it",
 	UntaggedCluster: "tag the instance with rekindle:cluster=NAME, propagated from its Auto Scaling group",
 	UntaggedRole:    "tag the instance with rekindle:role, propagated from its Auto Scaling group, and list that role in join.roles",
 	WrongAddress:    "no NAT, proxy or load balancer may hide the node's address from the masters",
-	Busy:            "the masters are busy with other nodes, and the node retries automatically; allow it more time with timeouts.join",
+	Busy:            "the masters are busy with other nodes, and the node retries automatically; allow it more time with timeouts.join, or add masters",
 	Unavailable: "read `journalctl -u rekindle` on the master: it must reach STS and EC2 (VPC endpoints), and needs " +
-		"ec2:DescribeInstances",
+		"ec2:DescribeInstances within the account's rate limits",
 }
 
 const (

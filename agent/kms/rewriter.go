@@ -77,7 +77,10 @@ func NewRewriter(b *node.Base, cloud node.Cloud, settings Settings) *Rewriter {
 
 // NewSecretsGauge returns a new, unregistered rekindle_secrets metric.
 func NewSecretsGauge() *prometheus.GaugeVec {
-	return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "rekindle_secrets", Help: "Secrets in etcd, by the KMS key that encrypts them."}, []string{"key"})
+	return prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "rekindle_secrets",
+		Help: "With encryption, on the master that manages Nodes: Secrets in etcd, by their KMS key or none.",
+	}, []string{"key"})
 }
 
 // Run scans and rewrites Secrets until ctx ends.

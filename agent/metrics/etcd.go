@@ -23,7 +23,7 @@ func collectEtcd(out metricSink, e *status.Etcd, waits []status.Pending) {
 		}
 	}
 	if e.Row != "" {
-		out.gauge("decision", "The row of the decision table that applies to the member; always 1.", 1, "row", e.Row)
+		out.gauge("decision", "The decision that applies to the member, normally running; always 1.", 1, "row", e.Row)
 		out.gauge("waiting", "1 while the member may not start until something changes, 0 otherwise.", e.Waits() || stepBlocked(e, waits))
 	}
 	roles := map[string]int{status.RoleVoter: 0, status.RoleLearner: 0}
@@ -32,7 +32,7 @@ func collectEtcd(out metricSink, e *status.Etcd, waits []status.Pending) {
 		out.gauge("member_lost", "1 for a member whose data is lost for good, 0 otherwise.", m.Lost != "", "member", m.Name)
 	}
 	for role, n := range roles {
-		out.gauge("members", "How many members the lineage lists.", n, "role", role)
+		out.gauge("members", "How many members the lineage lists, by role: voter or learner.", n, "role", role)
 	}
 	aside := int64(0)
 	for _, a := range e.Aside {
@@ -57,13 +57,13 @@ func collectMembers(out metricSink, e *status.Etcd) {
 		if m.Health == "" {
 			continue
 		}
-		out.gauge("member_healthy", "1 for a healthy member, 0 otherwise.", m.Healthy(), "member", m.Name)
+		out.gauge("member_healthy", "Leader only: 1 for a healthy member, 0 otherwise.", m.Healthy(), "member", m.Name)
 		if m.DBSize > 0 {
-			out.gauge("db_bytes", "Size of the member's database, which the quota counts.", m.DBSize, "member", m.Name)
-			out.gauge("db_in_use_bytes", "Size that the member's database would have after defragmentation.", m.InUse, "member", m.Name)
+			out.gauge("db_bytes", "Leader only: size of the member's database, which the quota counts.", m.DBSize, "member", m.Name)
+			out.gauge("db_in_use_bytes", "Leader only: size that the member's database would have after defragmentation.", m.InUse, "member", m.Name)
 		}
 		if m.Quota > 0 {
-			out.gauge("quota_bytes", "Size of the database at which the member takes no more writes.", m.Quota, "member", m.Name)
+			out.gauge("quota_bytes", "Leader only: size of the database at which the member takes no more writes.", m.Quota, "member", m.Name)
 		}
 	}
 	alarms := map[string]int{"NOSPACE": 0, "CORRUPT": 0}
@@ -75,40 +75,40 @@ func collectMembers(out metricSink, e *status.Etcd) {
 		alarms[kind]++
 	}
 	for kind, n := range alarms {
-		out.gauge("alarms", "How many alarms of this kind are raised.", n, "alarm", kind)
+		out.gauge("alarms", "Leader only: how many alarms of this kind are raised: NOSPACE, CORRUPT or other.", n, "alarm", kind)
 	}
 	if e.Equal == dataEqual || e.Differs() {
-		out.gauge("data_equal", "1 if all members hold the same data, 0 if they differ.", e.Equal == dataEqual)
+		out.gauge("data_equal", "Leader only: 1 if all members hold the same data, 0 if they differ.", e.Equal == dataEqual)
 	}
-	out.gauge("data_compared_timestamp_seconds", "When the members' data was last compared.", e.Compared)
+	out.gauge("data_compared_timestamp_seconds", "Leader only: when the members' data was last compared.", e.Compared)
 }
 
 // collectBackups sends the metrics for backups, deltas and test restores.
 func collectBackups(out metricSink, e *status.Etcd) {
 	if b := e.Backup; b != nil {
-		out.gauge("backup_failed", "1 if the last attempt at a full backup failed, 0 otherwise.", b.Failed != "")
-		out.gauge("backups", "How many complete backups are in the store.", b.Count)
+		out.gauge("backup_failed", "Leader only: 1 if the last attempt at a full backup failed, 0 otherwise.", b.Failed != "")
+		out.gauge("backups", "Leader only: how many complete backups are in the store.", b.Count)
 		if b.Interval > 0 {
-			out.gauge("backup_interval_seconds", "The time between two full backups.", b.Interval)
+			out.gauge("backup_interval_seconds", "Leader only: the longest time between two full backups; absent if backups are off.", b.Interval)
 		}
 		if b.ID != "" {
-			out.gauge("backup_timestamp_seconds", "When the newest backup was taken.", b.Taken)
-			out.gauge("backup_revision", "The revision of the newest backup.", b.Revision)
-			out.gauge("backup_size_bytes", "Size of the database in the newest backup.", b.Size)
-			out.gauge("backup_stored_bytes", "Size of the newest backup in the store.", b.Stored)
+			out.gauge("backup_timestamp_seconds", "Leader only: when the newest backup of this generation was taken.", b.Taken)
+			out.gauge("backup_revision", "Leader only: the revision of the newest backup.", b.Revision)
+			out.gauge("backup_size_bytes", "Leader only: size of the database in the newest backup.", b.Size)
+			out.gauge("backup_stored_bytes", "Leader only: size of the newest backup in the store.", b.Stored)
 		}
 	}
 	if d := e.Delta; d != nil {
-		out.gauge("delta_failed", "1 if the last delta could not be stored, 0 otherwise.", d.Failed != "")
+		out.gauge("delta_failed", "Leader only: 1 if the last delta could not be stored, 0 otherwise.", d.Failed != "")
 		if d.Reaches > 0 {
-			out.gauge("delta_revision", "The revision up to which everything is in the store.", d.Reaches)
+			out.gauge("delta_revision", "Leader only: the revision up to which everything is in the store.", d.Reaches)
 		}
-		out.gauge("delta_held_bytes", "Size of the changes that are not in the store yet.", d.Held)
-		out.gauge("delta_proved_timestamp_seconds", "Everything written before this time is in the store.", d.Proved)
+		out.gauge("delta_held_bytes", "Leader only: size of the changes that are not in the store yet.", d.Held)
+		out.gauge("delta_proved_timestamp_seconds", "Leader only: everything written before this time is in the store.", d.Proved)
 	}
 	if d := e.Drill; d != nil {
-		out.gauge("drill_timestamp_seconds", "When a restore was last tried.", d.At)
-		out.gauge("drill_failed", "1 if the last test restore failed, 0 otherwise.", d.Failed != "")
-		out.gauge("drill_seconds", "How long the last test restore took.", d.Seconds)
+		out.gauge("drill_timestamp_seconds", "Leader only: when the last test restore ran.", d.At)
+		out.gauge("drill_failed", "Leader only: 1 if the last test restore failed, 0 otherwise.", d.Failed != "")
+		out.gauge("drill_seconds", "Leader only: how long the last test restore took.", d.Seconds)
 	}
 }

@@ -5,3 +5,6 @@ var (
 	FullMetrics = fullMetrics
 	Scrape      = scrape
 )
+
+// Update is the flag -update.
+var Update = update

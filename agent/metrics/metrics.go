@@ -1,6 +1,6 @@
 // Package metrics exports the node's status to Prometheus, and serves /metrics and /healthz.
 //
-// To add a metric, send it from Collect or one of its callees, and document it in docs/metrics.md. A test fails until both agree. A package
+// To add a metric, send it from Collect or one of its callees, and run `make golden`, which writes its help into the manual. A package
 // with state of its own, such as apiproxy, registers its collectors with Registry instead.
 package metrics
 
@@ -52,9 +52,9 @@ func New(recorder Recorder, joinReasons ...string) *Metrics {
 		joinReasons: joinReasons,
 		registry:    prometheus.NewRegistry(),
 		joinSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "rekindle_join_seconds",
-			Help: "How long requests to the join server took.", Buckets: joinBuckets}),
+			Help: "How long requests to the join server took, including their wait.", Buckets: joinBuckets}),
 		renewals: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "rekindle_certificate_renewals_total",
-			Help: "Attempts to renew a certificate, by their result."}, []string{"result"}),
+			Help: "Attempts to renew a certificate, by their result: renewed or failed."}, []string{"result"}),
 	}
 	m.renewals.WithLabelValues(renewed)
 	m.renewals.WithLabelValues(notRenewed)
@@ -115,7 +115,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	m.joinSeconds.Collect(to)
 	if count := m.joinInFlight.Load(); count != nil {
-		out.gauge("join_in_flight", "Requests that the join server is currently handling.", (*count)())
+		out.gauge("join_in_flight", "Requests that the join server is currently handling, including those that wait.", (*count)())
 	}
 	requests := map[string]int{}
 	for _, reason := range m.joinReasons {
@@ -124,24 +124,24 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	maps.Copy(requests, s.Join.Refused)
 	requests[status.JoinGranted] = s.Join.Granted
 	for reason, n := range requests {
-		out.counter("join_requests_total", "Requests to the join server, by the reason of the answer.", n, "reason", reason)
+		out.counter("join_requests_total", "Requests to the join server, by the reason of the answer. All but Granted are refusals.", n, "reason", reason)
 	}
 }
 
 // collectNode sends the metrics common to all nodes. Label cardinality is low: paths, units and CAs come from one node's plan, and
 // reasons are constants.
 func collectNode(out metricSink, s *status.Status) {
-	out.gauge("info", "The node's identity; always 1.", 1,
+	out.gauge("info", "The node's identity; always 1. Prometheus renames the label instance to exported_instance.", 1,
 		"version", s.Agent.Version, "cluster", s.Identity.Cluster, "role", s.Identity.Role, "instance", s.Identity.Instance)
 	for _, state := range []status.State{status.StateBooting, status.StateReady, status.StateDegraded, status.StateFailed} {
 		out.gauge("state", "1 for the state that the node is in, 0 for the others.", s.State == state, "state", string(state))
 	}
 	out.gauge("reason", "The reason for the node's state; always 1.", 1, "reason", string(s.Reason))
 	if !s.Boot.Ready.IsZero() {
-		out.gauge("boot_seconds", "How long the boot took, once the node was ready.", s.Boot.Seconds)
+		out.gauge("boot_seconds", "Time from the agent's start until the node was ready.", s.Boot.Seconds)
 	}
 	if !s.Apply.At.IsZero() {
-		out.gauge("last_apply_timestamp_seconds", "When a plan was last applied.", s.Apply.At)
+		out.gauge("last_apply_timestamp_seconds", "When a plan was last applied, which happens every timeouts.resync.", s.Apply.At)
 		out.gauge("apply_changes", "How many things the last apply changed.", s.Apply.Changes)
 	}
 	out.gauge("waits", "How many things the agent waits for.", len(s.Waits))
@@ -150,25 +150,25 @@ func collectNode(out metricSink, s *status.Status) {
 		warnings[warning.Reason]++
 	}
 	for reason, n := range warnings {
-		out.gauge("warnings", "How many warnings have this reason.", n, "reason", string(reason))
+		out.gauge("warnings", "How many warnings have this reason; absent if none has.", n, "reason", string(reason))
 	}
 	for _, check := range s.Health {
 		if check.State != status.CheckUnknown {
-			out.gauge("check_failed", "1 while the health check fails, 0 otherwise.", check.State == status.CheckFailed, "check", check.Name)
+			out.gauge("check_failed", "1 while the health check fails, 0 otherwise; absent while it is inconclusive.", check.State == status.CheckFailed, "check", check.Name)
 		}
 	}
 	if len(s.Addons) > 0 {
 		applied, failed := s.AddonObjects()
 		for state, n := range map[string]int{status.AddonApplied: applied, status.AddonFailed: failed} {
-			out.gauge("addon_objects", "Objects of add-ons that this master applies.", n, "state", state)
+			out.gauge("addon_objects", "On the master that applies add-ons: objects that are applied or failed. An unreadable file counts as one.", n, "state", state)
 		}
 	}
 	for _, unit := range s.Units {
-		out.gauge("unit_active", "1 while the unit is active, 0 otherwise.", unit.State == "active" || unit.State == "reloading", "unit", unit.Name)
+		out.gauge("unit_active", "1 while the unit is active, 0 otherwise, also if the plan stops it.", unit.State == "active" || unit.State == "reloading", "unit", unit.Name)
 	}
 	for _, c := range s.Certificates { // times are zero until it is issued
 		out.gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", c.NotAfter, "path", c.Path)
-		out.gauge("certificate_renew_timestamp_seconds", "When the certificate is due for renewal.", c.RenewAfter, "path", c.Path)
+		out.gauge("certificate_renew_timestamp_seconds", "When the certificate is due for renewal, after two thirds of its life.", c.RenewAfter, "path", c.Path)
 	}
 	for _, authority := range s.Authorities {
 		out.gauge("authority_expiry_timestamp_seconds", "When the authority expires.", authority.NotAfter, "authority", authority.Name)
@@ -180,7 +180,7 @@ func collectDiscovery(out metricSink, d *status.Discovery) {
 	if d == nil {
 		return
 	}
-	out.gauge("discovery_mode", "How nodes are found; always 1, and only the current mode is reported.", 1, "mode", d.Mode)
+	out.gauge("discovery_mode", "How nodes are found: gossip, route53, seeds or static; always 1.", 1, "mode", d.Mode)
 	out.gauge("discovery_nodes", "Known live nodes, including this one.", d.Nodes)
 	out.gauge("discovery_masters", "Known live nodes with an API server.", d.Masters)
 	out.gauge("discovery_last_change_timestamp_seconds", "When the known nodes last changed.", d.Since)
@@ -197,7 +197,7 @@ func collectRollout(out metricSink, r *status.Rollout) {
 	for _, role := range r.Roles {
 		out.gauge("rollout_state", "The role's state; always 1, and only the current state is reported.", 1, "role", role.Role, "state", role.State)
 		out.gauge("rollout_nodes_done", "Nodes of the role that run the newest publication.", role.Done, "role", role.Role)
-		out.gauge("rollout_nodes_waiting", "Nodes of the role that do not run it yet.", role.Waiting, "role", role.Role)
+		out.gauge("rollout_nodes_waiting", "Nodes of the role that do not run the newest publication.", role.Waiting, "role", role.Role)
 		out.gauge("rollout_progress_timestamp_seconds", "When the role last made progress.", role.Since, "role", role.Role)
 	}
 }

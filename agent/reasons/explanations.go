@@ -1,6 +1,6 @@
 package reasons
 
-// Explanation summarises a reason. docs/status.md has the details.
+// Explanation explains a reason. `make golden` writes it into docs/reference/reasons.md.
 type Explanation struct {
 	Reason  Reason
 	Meaning string // one clause

@@ -44,7 +44,9 @@ func auditCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "audit [TYPE[/NAME]]",
 		Short: "find who did what in the audit log, from the store alone",
-		Long:  "Lists the API servers' records, the oldest first, and names the times of which some may be missing. See docs/audit.md.",
+		Long: `Lists the API servers' records, the oldest first, and names the times of which some may be missing. See docs/audit.md.
+
+The gaps go to standard error. As JSON, it prints the API servers' own lines.`,
 		Example: `  rekindle audit --verb delete --since '2h ago' --store s3://my-bucket/prod
   rekindle audit secret/db -n shop
   rekindle audit --user alice --format json`,
@@ -70,8 +72,8 @@ func auditCommand(shared *globalFlags) *cobra.Command {
 	storeFlags(set, &f.at)
 	set.Var(&f.since, "since", "only records after this (default: an hour before --until)")
 	set.Var(&f.until, "until", "only records up to this")
-	set.StringVar(&f.filter.User, "user", "", "only users whose name has this in it")
-	set.StringSliceVar(&f.filter.Verbs, "verb", nil, "only these verbs, such as create,patch,delete")
+	set.StringVar(&f.filter.User, "user", "", "only users whose name has this in it, in upper or lower case; impersonated users count")
+	set.StringSliceVar(&f.filter.Verbs, "verb", nil, "only these API requests, such as create,patch; delete includes deletecollection")
 	set.StringVarP(&f.filter.Object.Namespace, "namespace", "n", "", "only objects in this namespace")
 	set.BoolVar(&f.gapsOnly, "gaps", false, "read no records: only name the gaps, and exit with 3 if there are any")
 	f.format.add(command)

@@ -55,9 +55,9 @@ changes nothing. If SOURCE_DATE_EPOCH is set, modification times in the image ar
 	set.StringVar(&flags.units, "units", "", "directory with the agent's systemd units to install; omit it if a package installed them")
 	set.StringArrayVar(&flags.keep, "keep", nil, "keep this path in the image although it looks like a leftover")
 	s3Flags(set, &flags.at, "")
-	set.BoolVar(&flags.imports, "import", true, "import container images into containerd; with false, the first boot does it")
+	set.BoolVar(&flags.imports, "import", true, "import container images into containerd; with false, or without root, the first boot does it")
 	set.BoolVar(&flags.dry, "dry-run", false, "print what would change, and exit with 3 if anything would")
-	set.BoolVar(&flags.check, "check", false, "only look for leftovers, and exit with 3 if there are any")
+	set.BoolVar(&flags.check, "check", false, "only look for leftovers and missing baked files, and exit with 3 if there are any")
 	return command
 }
 
@@ -80,7 +80,7 @@ func (f *bakeFlags) run(ctx context.Context, shared *globalFlags, stdin io.Reade
 	options := bake.Options{Root: shared.root, Version: version, Roles: f.roles, Keep: f.keep,
 		Import: f.imports, Dry: f.dry, Logger: shared.logger(stderr)}
 	if (len(f.roles) > 0) != (len(f.from) > 0) {
-		return exit{exitUsage, errors.New("--role and --from go together: give both to prefetch assets, or neither to only install and clean")}
+		return incomplete("--role and --from go together: give both to prefetch assets, or neither to only install and clean")
 	}
 	if info, err := os.Stat(shared.root); err != nil || !info.IsDir() {
 		return exit{exitUsage, fmt.Errorf("--root %s: not a directory", shared.root)}

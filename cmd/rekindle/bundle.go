@@ -30,17 +30,17 @@ func bundleCommand() *cobra.Command {
 		Short: "write a directory as one signed file, to publish behind an air gap",
 		Long: `Checks DIR, renders its charts, and writes it with its programs and images. On the other side, "rekindle publish FILE STORE"
 needs no key, no helm and no network but the store. See docs/air-gap.md.`,
-		Example: `  rekindle bundle ./assets --sign minisign.key -o first.bundle
-  rekindle bundle ./assets --sign minisign.key -o second.bundle --since first.bundle`,
+		Example: `  rekindle bundle prod --sign minisign.key -o first.bundle
+  rekindle bundle prod --sign minisign.key -o second.bundle --since first.bundle`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error { return flags.run(c, args[0]) },
 	}
 	set := command.Flags()
 	flags.addSigning(set)
-	set.StringVarP(&flags.output, "output", "o", "", "the file to write (default: CLUSTER-TIME.bundle)")
+	set.StringVarP(&flags.output, "output", "o", "", "a new file outside of DIR (default: CLUSTER-TIME.bundle)")
 	set.StringVar(&flags.since, "since", "", "leave out the files of this earlier bundle, or of this copy of the store's manifest.json")
 	set.StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml in the checks, such as user-data; repeatable")
-	set.BoolVar(&flags.force, "force", false, "write it despite errors")
+	set.BoolVar(&flags.force, "force", false, "write it although the check of DIR finds errors")
 	return command
 }
 

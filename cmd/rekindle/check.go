@@ -28,11 +28,12 @@ func checkCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "check DIR|FILE...",
 		Short: "validate a cluster's directory or user-data offline, with line numbers",
-		Long: `Reports all mistakes at once, each with file, line, column and remedy. For a directory, it checks the configuration, every role,
-the add-ons, and the programs and images. Exits with 2 when something is bad. "-" reads standard input.`,
-		Example: `  rekindle check ./assets
+		Long: `Reports all mistakes at once, each with file, line, column and remedy. For a directory, it checks the configuration,
+every role, the add-ons, and the programs and images. Exits with 2 if there is an error; warnings do not count. "-"
+reads standard input.`,
+		Example: `  rekindle check prod
   rekindle check user-data.yaml
-  rekindle check cluster.yaml --roles ./assets/roles --role minion`,
+  rekindle check cluster.yaml --roles prod/roles --role minion`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := flags.run(c, args); err != nil {

@@ -35,12 +35,17 @@ func convertCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "convert kops|kubeadm|kube-aws INPUT... --to DIR",
 		Short: "write a cluster's directory and Terraform variables from another tool's configuration",
-		Long: `INPUT is a file, or - for standard input. For kOps it is best the cluster's directory in the state store, which has all defaults.
-Each field of the input is listed as carried over, as not needed, or as needing a person. See docs/moving-in.md.`,
+		Long: `INPUT is a file of up to 8 MiB, or - for standard input. For kOps it is best the cluster's directory in the state store,
+which has all defaults. Each field of the input is listed as carried over, as not needed, or as needing a person. See
+docs/moving-in.md.
+
+Exits with 2 if it cannot read the input, or if DIR has a cluster.yaml. The JSON has "cluster", and the lists "carried",
+"notNeeded" and "needsAPerson", whose entries have "field" and "note".`,
 		Example: `  rekindle convert kops s3://kops-state/prod.k8s.local --to prod
   kubectl -n kube-system get configmap kubeadm-config kubelet-config -o yaml | rekindle convert kubeadm - --to prod`,
-		Args: cobra.MinimumNArgs(2),
-		RunE: func(c *cobra.Command, args []string) error { return f.run(c, args[0], args[1:]) },
+		Args:        cobra.MinimumNArgs(2),
+		Annotations: map[string]string{requiredFlag: "to"},
+		RunE:        func(c *cobra.Command, args []string) error { return f.run(c, args[0], args[1:]) },
 	}
 	f.format.add(command)
 	set := command.Flags()
@@ -55,8 +60,6 @@ func (f *convertFlags) run(c *cobra.Command, tool string, inputs []string) error
 	switch {
 	case !slices.Contains(convert.Tools, tool):
 		return exit{exitUsage, fmt.Errorf("%q: the tools are %s", tool, strings.Join(convert.Tools, ", "))}
-	case f.to == "":
-		return exit{exitUsage, errors.New("give the directory to write, with --to DIR")}
 	case f.options.Store != "" && strings.HasPrefix(f.options.Store+"/", strings.TrimSuffix(inputs[0], "/")+"/"):
 		return exit{exitUsage, errors.New("--store is in kOps' own directory, where addons/ and pki/ would collide: use another prefix")}
 	}

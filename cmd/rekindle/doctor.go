@@ -21,8 +21,10 @@ func doctorCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "doctor [STORE]",
 		Short: "try what the configuration needs from AWS and the network, and say what to change",
-		Long: `With a store, it checks the bucket, the instances and their groups with your credentials. On a node, it tries the node's own
-permissions and connections. Exits with 1 if a check fails, and with 3 if one warns or cannot be made.`,
+		Long: `With a store, it checks the bucket, the instances and their groups with your credentials. On a node, it tries the node's
+own permissions and connections. Exits with 1 if a check fails, and with 3 if one warns or cannot be made.
+
+The JSON is a list of findings, each with "check", "state", "message" and "remedy".`,
 		Example: `  rekindle doctor s3://my-bucket/prod   # anywhere
   rekindle doctor                       # on a node, as root
   rekindle doctor --account             # before the first cluster`,
@@ -60,7 +62,7 @@ func examine(c *cobra.Command, args []string, shared *globalFlags, cluster *clus
 	case whole:
 		return examineAccount(c.Context(), options, cluster.at)
 	case !isNode(c, shared):
-		return nil, usageError(c, errors.New("this machine is not a node: give a store, or set "+storeVariable))
+		return nil, incomplete("this machine is not a node: give a store, or set " + storeVariable)
 	}
 	return examineNode(c.Context(), options)
 }

@@ -30,12 +30,12 @@ decisions that only an operator can make. See docs/etcd.md.
 
 On a node they use the node's configuration. Elsewhere, pass --store; credentials come from the AWS SDK.`,
 	}
-	for _, verb := range []func(*etcdFlags) *cobra.Command{
+	for _, build := range []func(*etcdFlags) *cobra.Command{
 		etcdListCommand, etcdMembersCommand, etcdSnapshotCommand, etcdVerifyCommand, etcdRestoreCommand, etcdRecoverCommand,
 		etcdRollbackCommand, etcdAdoptCommand, etcdImportCommand,
 	} {
 		flags := &etcdFlags{shared: shared}
-		subcommand := verb(flags)
+		subcommand := build(flags)
 		flags.command = subcommand
 		subcommand.RunE = func(c *cobra.Command, args []string) error {
 			d, err := flags.open(c)

@@ -24,7 +24,7 @@ func etcdAdoptCommand(flags *etcdFlags) *cobra.Command {
 		Long: `Use this for an existing cluster that has no lineage record in the store.
 
 On a node with data, it writes a record for that data, and the member starts. The data may come from another etcd, moved to
-/var/lib/etcd/<main or events>/data, or from a lineage whose record was lost. If no data is left anywhere, it writes a record
+/var/lib/etcd/main/data (or events/data), or from a lineage whose record was lost. If no data is left anywhere, it writes a record
 for the newest backup, which the masters then restore automatically.
 
 With --live it writes a record for an etcd that kOps or kubeadm still runs, and the masters join it: see docs/moving-in.md.

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -45,8 +44,8 @@ lineage. Its nodes cannot join, or be taken for, those of the original. FROM is 
 
 Publish to TO first: the clone's name and its KMS keys are taken from that cluster.yaml, and settings that would lead to the
 original are refused. The clone has the original's workloads and Secrets. See docs/disaster-recovery.md.`,
-		Example: `  rekindle publish drill/ s3://my-bucket/drill
-  rekindle etcd clone s3://my-bucket/prod s3://my-bucket/drill --cluster drill`,
+		Example: `  rekindle publish rehearsal s3://my-bucket/rehearsal
+  rekindle etcd clone s3://my-bucket/prod s3://my-bucket/rehearsal --cluster rehearsal`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(command *cobra.Command, args []string) error {
 			c.from.Store = args[0]
@@ -64,7 +63,7 @@ original are refused. The clone has the original's workloads and Secrets. See do
 	s3Flags(set, &c.from, "")
 	set.StringVar(&c.to.Region, "to-region", "", "the region of TO's bucket (default: that of FROM)")
 	set.StringVar(&c.cluster, "cluster", "", "the clone's name (default: from TO's cluster.yaml)")
-	set.StringVar(&c.backup, "backup", admin.Newest, "the backup, as `rekindle etcd list` names it")
+	set.StringVar(&c.backup, "backup", admin.Newest, "the backup, as \"rekindle etcd list\" names it")
 	set.Var(&c.at, "at", atUsage)
 	set.StringVar(&c.scratch, "scratch", "", "with --at: "+scratchUsage)
 	set.BoolVar(&c.noDeltas, "no-deltas", false, "clone only the snapshot, without the deltas")
@@ -183,7 +182,7 @@ func (c *cloning) openTarget(ctx context.Context) (*config.Config, *pki.CAStore,
 
 	c.target, c.cluster = target, cmp.Or(c.cluster, cfg.Cluster)
 	if c.cluster == "" {
-		return nil, nil, exit{exitUsage, errors.New("the clone has no name: give --cluster NAME, or publish a cluster.yaml that sets `cluster`")}
+		return nil, nil, incomplete("the clone has no name: give --cluster NAME, or publish a cluster.yaml that sets `cluster`")
 	}
 	if named, problems := config.Load(config.Layer{Name: "--cluster", Data: fmt.Appendf(nil, "cluster: %q", c.cluster)}); named == nil {
 		return nil, nil, exit{exitUsage, problems}

@@ -18,8 +18,10 @@ func etcdFailoverCommand(shared *globalFlags) *cobra.Command {
 		Long: `Masters refuse to run on a copy of the store. This command makes STORE the true one: the first master launched on it
 restores the newest backup. It first shows how old that data is and what must be stopped, and asks for confirmation.
 
-It also fences the old store, which stops etcd on the old masters. If the old store does not answer, run the command again
-when it does; the new masters warn until then. See docs/disaster-recovery.md.`,
+It also fences the old store, which stops etcd on the old masters. If the old store does not answer, run the command
+again when it does; the new masters warn until then. See docs/disaster-recovery.md.
+
+When run again, it exits with 3 while the old store cannot be fenced.`,
 		Example: `  rekindle etcd failover s3://my-replica/prod --region cn-northwest-1
   rekindle etcd failover s3://my-new-bucket/prod --moved   # the masters keep their data`,
 		Args: cobra.ExactArgs(1),
@@ -39,7 +41,8 @@ when it does; the new masters warn until then. See docs/disaster-recovery.md.`,
 	set.StringVar(&f.OldStore, "old-store", "", "the store that the cluster ran on (default: from the lineage)")
 	set.StringVar(&f.OldRegion, "old-region", "", "the region of its bucket (default: from the lineage)")
 	set.BoolVar(&f.Moved, "moved", false, "only the store changes: the masters keep their data")
-	set.BoolVar(&f.Force, "force", false, "ignore the objections; after a failover, declare the old store gone for good")
+	set.BoolVar(&f.Force, "force", false,
+		"go on despite the printed objections, such as a damaged backup or missing keys; after a failover, declare the old store gone for good")
 	set.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return command
 }

@@ -28,10 +28,12 @@ func etcdImportCommand(flags *etcdFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "import FILE|URL",
 		Short: "make another cluster's snapshot the backup that the first master restores",
-		Long: `Use this for a cluster that is down. It takes a snapshot of etcdctl, plain or packed with gzip, zstd or bzip2, or a directory of
-etcd-manager's backups, of which it takes the newest. Both may be local or in S3, and a snapshot may be at an https URL.
+		Long: `Use this for a cluster that is down. It takes a snapshot of etcdctl, plain or packed with gzip, zstd or bzip2, or a
+directory of etcd-manager's backups, of which it takes the newest. Both may be local or in S3, and a snapshot may be at
+an https URL.
 
-It checks the whole snapshot before it writes to the store. Until a master has begun to restore it, you can import another.`,
+It checks the whole snapshot before it writes to the store. Until a master has begun to restore it, you can import
+another. Exits with 2 if the snapshot is damaged.`,
 		Example: `  rekindle etcd import snapshot.db --store s3://my-bucket/prod
   rekindle etcd import s3://kops-state/prod.k8s.local/backups/etcd/main --store s3://my-bucket/prod`,
 		Args:        cobra.ExactArgs(1),

@@ -32,15 +32,16 @@ data. A member that returns with its data clears the mark, unless a new generati
 
 It refuses if a quorum responds or EC2 reports that an instance is still running, because etcd could keep running there
 unnoticed as a second cluster. Terminate the instance instead; then no manual recovery is needed.`,
-		Example: `  rekindle etcd recover                                # only show the state
-  rekindle etcd recover --lost i-0a1b2c3d4e5f60718
+		Example: `  rekindle etcd recover --lost i-0a1b2c3d4e5f60718
+  rekindle etcd recover                                # only show the state, and exit with 2
   rekindle etcd recover --all --store s3://my-bucket/prod`,
 	}
 	flags.run = func(ctx context.Context, d *etcdContext, _ []string) error { return d.recover(ctx, opts) }
 	set := command.Flags()
 	set.StringArrayVar(&opts.lost, "lost", nil, "name or instance of a permanently lost member; repeat for several")
 	set.BoolVar(&opts.all, "all", false, "all members are lost")
-	set.BoolVar(&opts.force, "force", false, "ignore the objections")
+	set.BoolVar(&opts.force, "force", false,
+		"go on even if a quorum answers, an instance or an old master's member may be running, or there is no data to continue from")
 	set.BoolVar(&opts.yes, "yes", false, "do not ask for confirmation")
 	return command
 }
@@ -55,7 +56,7 @@ func (d *etcdContext) recover(ctx context.Context, opts etcdRecoverFlags) error 
 	report, live, states := d.queryMembership(ctx)
 	d.printMembersAndBackups(ctx, report)
 	if len(opts.lost) == 0 && !opts.all {
-		return exit{exitUsage, errors.New("nothing was done: name each lost member with --lost MEMBER, or use --all")}
+		return incomplete("nothing was done: name each lost member with --lost MEMBER, or use --all")
 	}
 	next, marked, err := etcd.MarkLost(d.Record, opts.lost, opts.all)
 	if err != nil {

@@ -41,11 +41,9 @@ Revisions are increased by --bump and older ones are marked as compacted, so tha
 old data for new. Use --bump 0 to keep the revisions for inspection.`,
 		Example: `  rekindle etcd restore --to /mnt/forensics --bump 0
   rekindle etcd restore --to /mnt/x 2/20261101T101112Z-48213 --store s3://my-bucket/prod --yes`,
-		Args: cobra.MaximumNArgs(1),
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: map[string]string{requiredFlag: "to"},
 		PreRunE: func(*cobra.Command, []string) error {
-			if opts.to == "" {
-				return exit{exitUsage, errors.New("no target directory: give --to DIR, a directory that does not exist yet")}
-			}
 			roots := []string{admin.DataRoot, flags.shared.path(admin.DataRoot)}
 			if err := admin.CheckTarget(opts.to, roots...); err != nil {
 				return exit{exitUsage, err}
@@ -67,7 +65,7 @@ old data for new. Use --bump 0 to keep the revisions for inspection.`,
 		return d.restore(ctx, entry, opts)
 	}
 	set := command.Flags()
-	set.StringVar(&opts.to, "to", "", "data directory to create; it must be empty or not exist")
+	set.StringVar(&opts.to, "to", "", "data directory to create; it must be empty or not exist, and lie outside /var/lib/etcd")
 	set.Var(&opts.at, "at", atUsage)
 	set.StringVar(&opts.name, "name", "restored", "the member's name")
 	set.StringVar(&opts.peerURL, "peer-url", "http://127.0.0.1:12380", "the member's peer URL")

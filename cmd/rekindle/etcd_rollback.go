@@ -42,14 +42,15 @@ Run it on a node with a member, without --store. Only --dry-run and --cancel als
   rekindle etcd rollback --cancel`,
 		Args: cobra.MaximumNArgs(1),
 		PreRunE: func(_ *cobra.Command, args []string) error {
-			if opts.at.given() && slices.ContainsFunc(args, func(arg string) bool { return !isStore(arg) }) {
+			hasBackup := slices.ContainsFunc(args, func(arg string) bool { return !isStore(arg) })
+			if opts.at.given() && hasBackup {
 				return errAtAndBackup
 			}
 			if cancel && opts.dryRun {
 				return exit{exitUsage, errors.New("--cancel has no --dry-run")}
 			}
-			if cancel == (len(args) > 0 || opts.at.given()) {
-				return exit{exitUsage, errors.New("give one BACKUP from `rekindle etcd list`, or --at, or --cancel")}
+			if cancel == (hasBackup || opts.at.given()) || cancel && len(args) > 0 {
+				return incomplete("give one BACKUP from `rekindle etcd list`, or --at, or --cancel")
 			}
 			return nil
 		},

@@ -10,6 +10,7 @@ func factsCommand(shared *globalFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "facts",
 		Short: "print what the agent knows about this node, as JSON",
+		Long:  `Prints the instance, its tags and the machine. It waits at most 15 s for tags; a boot waits longer.`,
 		Example: `  rekindle facts > facts.json
   rekindle plan --config cluster.yaml --facts facts.json # the same plan, on a laptop`,
 		RunE: func(c *cobra.Command, _ []string) error {

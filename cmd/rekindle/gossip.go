@@ -33,9 +33,9 @@ On a node these commands use the node's configuration. Elsewhere, pass --store; 
 discovery.gossip.keyring names another location, run them on a node: keys lists the keys, and rotate prints the steps to take.`,
 	}
 	flags := &gossipFlags{shared: shared}
-	for _, verb := range []*cobra.Command{gossipKeysCommand(flags), gossipRotateCommand(flags)} {
-		storeFlags(verb.Flags(), &flags.at)
-		command.AddCommand(verb)
+	for _, subcommand := range []*cobra.Command{gossipKeysCommand(flags), gossipRotateCommand(flags)} {
+		storeFlags(subcommand.Flags(), &flags.at)
+		command.AddCommand(subcommand)
 	}
 	return command
 }
@@ -94,7 +94,8 @@ func gossipKeysCommand(flags *gossipFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "keys",
 		Short: "list the IDs of the keys, and the next step of a rotation",
-		Long:  "Exits with 3 during a rotation, and if there are no keys.",
+		Long: `Shows when each key was created and which one is primary, but never a key itself. Exits with 3 during a rotation, and if
+there are no keys.`,
 		Example: `  rekindle gossip keys
   rekindle gossip keys --store s3://my-bucket/prod --format json | jq -r .next`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -146,8 +147,9 @@ func gossipRotateCommand(flags *gossipFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "rotate",
 		Short: "rotate the gossip key without disconnecting any node",
-		Long: `Adds a new key, which all nodes accept within two minutes. The masters then make it the primary key and drop the old one.
-Exits with 3 if a rotation is already in progress.`,
+		Long: `Adds a new key, which all nodes accept within two minutes. The masters then make it the primary key and drop the old one,
+which takes about five minutes each. Exits with 3 if a rotation is already in progress, or if discovery.gossip.keyring names
+a keyring that you manage.`,
 		Example: `  rekindle gossip rotate
   rekindle gossip rotate --store s3://my-bucket/prod --yes`,
 		RunE: func(c *cobra.Command, _ []string) error {

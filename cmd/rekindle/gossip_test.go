@@ -6,42 +6,15 @@ import (
 	"encoding/base64"
 	"errors"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/store"
 	"rekindle/operator/access"
 )
-
-// This covers the flags of the `rekindle gossip` subcommands, which TestVerbsAreDocumented does not check.
-func TestGossipVerbsAreDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/verbs.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "\n## gossip\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	command, _, err := root(io.Discard, io.Discard).Find([]string{"gossip"})
-	if err != nil || len(command.Commands()) != 2 {
-		t.Fatalf("%d verbs, error %v", len(command.Commands()), err)
-	}
-	for _, verb := range command.Commands() {
-		if !strings.Contains(section, "`gossip "+verb.Name()) {
-			t.Errorf("docs/verbs.md does not explain gossip %s", verb.Name())
-		}
-		verb.LocalNonPersistentFlags().VisitAll(func(flag *pflag.Flag) {
-			if !strings.Contains(section, "`--"+flag.Name) {
-				t.Errorf("docs/verbs.md does not explain gossip %s --%s", verb.Name(), flag.Name)
-			}
-		})
-	}
-}
 
 func TestGossipUsage(t *testing.T) {
 	place := "dir://" + t.TempDir()

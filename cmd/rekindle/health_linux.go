@@ -27,9 +27,9 @@ func healthCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "health [CHECK...]",
 		Short: "run the node's health checks now",
-		Long: `Runs the same checks as the agent, even if the agent is stopped, and changes nothing. Exits with 0 when all pass,
-with 1 when a check fails, and with 2 when none fails but one is inconclusive. With one CHECK it prints one line, as
-node-problem-detector's custom plugins do.`,
+		Long: `Runs the same checks as the agent, even if the agent is stopped, and changes nothing. Exits with 0 when all pass, with 1
+when a check fails, and with 2 when none fails but one is inconclusive. With one CHECK it prints one line, as
+node-problem-detector's custom plugins do. It needs root.`,
 		Example: `  rekindle health
   rekindle health disk
   rekindle health --format json | jq -r '.[] | select(.state == "failed") | .name'`,

@@ -6,11 +6,11 @@ import (
 	"rekindle/agent/etcd/datadir"
 )
 
-// withHidden adds the commands that only the agent and its units run. Neither --help nor docs/verbs.md lists them.
+// withHidden adds the commands that only the agent and its units run. Neither --help nor the manual lists them.
 func withHidden(root *cobra.Command) *cobra.Command {
-	for _, verb := range append(unitCommands(), etcdOfflineCommand()) {
-		verb.Hidden = true
-		root.AddCommand(strict(verb))
+	for _, command := range append(unitCommands(), etcdOfflineCommand()) {
+		command.Hidden = true
+		root.AddCommand(strict(command))
 	}
 	return root
 }

@@ -68,7 +68,11 @@ func selectorArgs(_ *cobra.Command, args []string) error {
 	return err
 }
 
-func objectArgs(_ *cobra.Command, args []string) error {
+func objectArgs(c *cobra.Command, args []string) error {
+	if err := cobra.MinimumNArgs(1)(c, args); err != nil {
+		return err
+	}
+
 	ref, err := objects.ParseArgs(args, "")
 	if err == nil && ref.Name == "" {
 		return fmt.Errorf("name one object as TYPE/NAME, such as ns/shop or deploy/web -n shop")

@@ -54,12 +54,8 @@ func historyDiffCommand(shared *globalFlags) *cobra.Command {
 		Short: "print how objects differ between two times",
 		Example: `  rekindle history diff deploy/web -n shop --since '1h ago'
   rekindle history diff -n shop --since 14:00 --until 14:05`,
-		Args: func(c *cobra.Command, args []string) error {
-			if !since.given() {
-				return errors.New("give --since the time to compare with")
-			}
-			return selectorArgs(c, args)
-		},
+		Args:        selectorArgs,
+		Annotations: map[string]string{requiredFlag: "since"},
 	}, func(ctx context.Context, h *historyContext) error {
 		from, errFrom := h.Point(ctx, since.Moment)
 		to, errTo := h.Point(ctx, until.Moment)

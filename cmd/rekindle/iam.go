@@ -31,8 +31,9 @@ func iamCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "iam DIR|FILE...",
 		Short: "print the least-privilege IAM policy for a role and a configuration",
-		Long: `Reads cluster.yaml and, after it, the group's user-data, and prints what its instances may do in AWS: what this configuration needs, and
-nothing else. It works offline. "-" reads standard input.`,
+		Long: `Reads cluster.yaml and, after it, the group's user-data, and prints what its instances may do in AWS: what this
+configuration needs, and nothing else. It works offline. "-" reads standard input. It warns if a policy is too large for
+IAM. See docs/reference/permissions.md.`,
 		Example: `  rekindle iam cluster.yaml --store s3://my-bucket/prod --role master > master.json
   aws iam put-role-policy --role-name prod-master --policy-name rekindle --policy-document file://master.json
   rekindle iam cluster.yaml --store s3://my-bucket/prod --bucket
@@ -48,18 +49,18 @@ nothing else. It works offline. "-" reads standard input.`,
 	}
 	set := command.Flags()
 	set.StringVar(&flags.role, "role", "", "print the policy for instances of this role")
-	set.BoolVar(&flags.bucket, "bucket", false, "print the policy for the store's bucket")
+	set.BoolVar(&flags.bucket, "bucket", false, "print the policy for the store's bucket: TLS only, and no deletion of authorities or lineage records")
 	set.StringSliceVar(&flags.key, "key", nil, "print the policy for the KMS key that the masters' IAM roles use, given by ARN")
 	set.StringVar(&flags.store, "store", "", "s3://BUCKET/PREFIX (default: the one in the files)")
 	set.StringVar(&flags.partition, "partition", "", "aws, aws-cn (China) or aws-us-gov (GovCloud) (default: that of the files' region and ARNs, or aws)")
 	set.StringVar(&flags.roles, "roles", "", "overlay directory, laid out like roles/ in the store")
-	set.BoolVar(&flags.untagged, "no-metadata-tags", false, "the instances' metadata has no tags")
+	set.BoolVar(&flags.untagged, "no-metadata-tags", false, "the instances' metadata has no tags, so the agent asks EC2 for them")
 	return command
 }
 
 func (f *iamFlags) policy(c *cobra.Command, files []string) (policy iam.Policy, err error) {
 	if wanted := map[bool]int{true: 1}; wanted[f.role != ""]+wanted[f.bucket]+wanted[len(f.key) > 0] != 1 {
-		return policy, errors.New("give one of --role, --bucket and --key")
+		return policy, incomplete("give one of --role, --bucket and --key")
 	}
 	if f.partition != "" && !regexp.MustCompile(`^aws(-[a-z]+)*$`).MatchString(f.partition) {
 		return policy, fmt.Errorf("--partition %q: write aws, aws-cn or aws-us-gov", f.partition)

@@ -37,9 +37,10 @@ func imagesAddCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "add DIR SOURCE...",
 		Short: "add images from a registry, an archive or an OCI layout",
-		Example: `  rekindle images add ./assets nginx:1.29
-  rekindle images add ./assets web.tar
-  rekindle images add ./assets ./layout --name example.com/shop/web:1.2`,
+		Long:  `If one SOURCE fails, no image is added.`,
+		Example: `  rekindle images add prod nginx:1.29
+  rekindle images add prod web.tar
+  rekindle images add prod ./layout --name example.com/shop/web:1.2`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if name != "" && (len(args) > 2 || strings.Contains(name, "@")) {
@@ -98,7 +99,8 @@ func imagesRemoveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove DIR IMAGE...",
 		Short:   "remove images, and the layers that no other image has",
-		Example: "  rekindle images remove ./assets nginx:1.29",
+		Long:    `If one IMAGE is unknown, it removes none, and exits with 2.`,
+		Example: "  rekindle images remove prod nginx:1.29",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			return editImages(mirror.Options{Dir: args[0]}, c.OutOrStdout(), func(e mirror.Editor) error {

@@ -19,7 +19,7 @@ import (
 	"rekindle/operator/layout"
 )
 
-// listedImage is a row of `rekindle images list`. docs/verbs.md documents its JSON.
+// listedImage is a row of `rekindle images list`. The command's help documents its JSON.
 type listedImage struct {
 	Name   string        `json:"name"`
 	Digest digest.Digest `json:"digest"`
@@ -34,7 +34,11 @@ func imagesListCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "list DIR|STORE",
 		Short: "list the images of a directory, or of a store's newest publication",
-		Args:  cobra.ExactArgs(1),
+		Long: `Exits with 1 if an image is incomplete. The JSON has "name", "digest", "architectures", "size" and "error" for each
+image.`,
+		Example: `  rekindle images list prod
+  rekindle images list s3://my-bucket/prod --format json`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			var all []listedImage
 			if flags.at.Store = args[0]; isStore(args[0]) {

@@ -17,7 +17,8 @@ func initCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:     "init DIR",
 		Short:   "write the directory of a new cluster",
-		Example: `  rekindle init ./prod --store s3://my-bucket/prod`,
+		Long:    `It overwrites nothing, and exits with 2 if DIR has a cluster.yaml.`,
+		Example: `  rekindle init prod --store s3://my-bucket/prod`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			dir := args[0]

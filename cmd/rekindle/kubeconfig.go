@@ -33,7 +33,9 @@ func kubeconfigCommand(shared *globalFlags) *cobra.Command {
 		Use:   "kubeconfig STORE",
 		Short: "give yourself access to the cluster with kubectl, without logging in to a master",
 		Long: `Signs a certificate with the cluster's CA, which only administrators and masters can read from the store.
-It finds a reachable master and prints a kubeconfig, or merges it into the file given with --to.
+It finds a reachable master and prints a kubeconfig, or merges it into the file given with --to. The rest of that file is kept,
+and another cluster's entry of the same name is renamed.
+
 A certificate cannot be revoked: keep its lifetime short, or replace the CA with ` + "`rekindle pki rotate`.",
 		Example: `  rekindle kubeconfig s3://my-bucket/prod --to ~/.kube/config
   rekindle kubeconfig s3://my-bucket/prod --user alice --group developers --life 30m > alice.conf

@@ -1,8 +1,8 @@
 // Command rekindle is the node agent: it turns an instance with a few bytes of user-data into a working node of a
 // Kubernetes cluster, and keeps it working.
 //
-// Each command has its own file, with only flags and wiring. To add a command, add a file here, an entry in root, a section in
-// docs/verbs.md (a test checks this), and test/scripts/<command>.txtar.
+// Each command has its own file, with only flags and wiring. To add a command, add a file here, an entry in root, and
+// test/scripts/<command>.txtar. Then run `make golden`, which writes its help into docs/reference/commands.md.
 package main
 
 import (
@@ -16,13 +16,11 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/human"
 	"rekindle/agent/log"
 	"rekindle/agent/pki"
 	"rekindle/operator/access"
@@ -32,7 +30,7 @@ import (
 // version is set by the Makefile. Other builds take it from Go's build information.
 var version = "unknown"
 
-// The exit codes, as documented in docs/verbs.md.
+// The exit codes, as documented in docs/reference/commands.md.
 const (
 	exitFailed = 1
 	exitUsage  = 2 // a bad command line or a bad file
@@ -162,53 +160,6 @@ func addGroup(to *cobra.Command, title string, commands ...*cobra.Command) {
 		c.GroupID = title
 	}
 	to.AddCommand(commands...)
-}
-
-// usageError reports a bad command line.
-func usageError(c *cobra.Command, err error) error {
-	return exit{exitUsage, fmt.Errorf("%w; see `%s --help`", err, c.CommandPath())}
-}
-
-// strict makes a command and its subcommands reject unexpected arguments with exitUsage. Cobra's own error would exit with 1.
-func strict(command *cobra.Command) *cobra.Command {
-	check := command.Args
-	if check == nil {
-		check = cobra.NoArgs
-	}
-	command.Args = func(c *cobra.Command, args []string) error {
-		if err := check(c, args); err != nil {
-			return usageError(c, withSuggestion(c, args, withUsage(c, err)))
-		}
-		return nil
-	}
-	if command.RunE == nil { // it only groups subcommands
-		command.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
-	}
-	for _, below := range command.Commands() {
-		strict(below)
-	}
-	return command
-}
-
-// withUsage replaces Cobra's count of the arguments with their names.
-func withUsage(c *cobra.Command, err error) error {
-	if !strings.Contains(err.Error(), " arg(s)") {
-		return err
-	}
-	store := human.When(strings.Contains(c.Use, " STORE") && c.Flag("store") != nil, ", with STORE as s3://BUCKET/PREFIX or in $"+storeVariable)
-	return fmt.Errorf("write `%s %s`%s", c.Parent().CommandPath(), c.Use, store)
-}
-
-// withSuggestion adds the subcommands that a misspelt one is close to.
-func withSuggestion(c *cobra.Command, args []string, err error) error {
-	if len(args) == 0 {
-		return err
-	}
-	c.SuggestionsMinimumDistance = 2
-	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-		return fmt.Errorf("%w (did you mean %s?)", err, strings.Join(near, " or "))
-	}
-	return err
 }
 
 // Files that the agent writes and commands read.

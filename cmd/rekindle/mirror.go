@@ -31,13 +31,33 @@ func mirrorCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "mirror DIR",
 		Short: "gather the programs and images that a cluster needs, for publish",
-		Long: `Reads cluster.yaml, roles/ and addons/ in DIR, downloads the programs and container images that the nodes will ask for, and lays them out in DIR
-for "rekindle publish". Run it where the internet can be reached. It uses the proxies in HTTPS_PROXY and NO_PROXY, and the credentials of "docker login".
+		Long: `Reads cluster.yaml, roles/ and addons/ in DIR, downloads the programs and container images that the nodes will ask for,
+and lays them out in DIR for "rekindle publish". Run it where the internet can be reached. It uses the proxies in
+HTTPS_PROXY and NO_PROXY, and the credentials of "docker login".
 
-An interrupted run can be resumed. DIR/mirror.lock pins the downloaded versions and checksums for later runs.`,
-		Example: `  rekindle mirror ./assets --dry-run
-  rekindle mirror ./assets --arch amd64,arm64
-  rekindle mirror ./assets --mirror dl.k8s.io=https://files.m.daocloud.io/dl.k8s.io --mirror registry.k8s.io=https://k8s.m.daocloud.io`,
+An interrupted run can be resumed. DIR/mirror.lock pins the downloaded versions and checksums for later runs. Keep that
+file in version control. Partial downloads are in DIR/.mirror.
+
+It looks everything up first. If anything is unavailable, it lists that, downloads nothing, and exits with 1, also with
+--dry-run. It names the images that it cannot find by itself.
+
+A program that you put into DIR stays, and so does a downloaded file that you replaced. When kubernetes.version changes,
+the old version's files stay too, because nodes need them until the upgrade is over.
+
+registry.k8s.io has only some versions of etcd. For another one it takes the image from gcr.io/etcd-development/etcd,
+under the name that nodes expect. Nodes that pull their images themselves then need etcd.image.
+
+--use takes versions of containerd, runc, cni-plugins, cri-tools and ecr-credential-provider. The runc binary contains
+libseccomp (LGPL-2.1), whose source is published with each release of runc.
+
+A path in the URL of --mirror is put before file paths and repository names. The mirror may ask for a token or a login.
+Without --trust-mirrors, checksums come from the original hosts, so a mirror cannot change a file.
+
+A proxy has to allow dl.k8s.io, cdn.dl.k8s.io, github.com, release-assets.githubusercontent.com, artifacts.k8s.io, and
+registry.k8s.io with the hosts that it redirects to, which may change.`,
+		Example: `  rekindle mirror prod --dry-run
+  rekindle mirror prod --arch amd64,arm64
+  rekindle mirror prod --mirror dl.k8s.io=https://files.m.daocloud.io/dl.k8s.io --mirror registry.k8s.io=https://k8s.m.daocloud.io`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			flags.Dir = args[0]
@@ -47,7 +67,7 @@ An interrupted run can be resumed. DIR/mirror.lock pins the downloaded versions 
 	set := command.Flags()
 	set.StringSliceVar(&flags.Arches, "arch", nil, "architectures of the nodes: amd64, arm64 (default: those of earlier runs, or amd64)")
 	set.StringVar(&flags.Region, "region", "", "the nodes' region, for templates that name images (default: that of earlier runs, or aws.region)")
-	set.StringVar(&flags.Account, "account", "", "the nodes' AWS account, likewise")
+	set.StringVar(&flags.Account, "account", "", "the nodes' AWS account, for templates that name images (default: that of earlier runs)")
 	set.StringSliceVar(&flags.Roles, "role", nil, "gather for these roles only (default: all)")
 	set.StringArrayVar(&flags.config, "config", nil, "file that overrides cluster.yaml, such as user-data; repeatable")
 	set.BoolVar(&flags.dryRun, "dry-run", false, "download nothing; print each file's URL, size, checksum and availability")

@@ -42,9 +42,9 @@ func moveCommand(shared *globalFlags) *cobra.Command {
 		Long: `These commands talk to etcd and the API server, with certificates that they sign with the store's authorities. Run them
 where the masters' ports can be reached, such as on an old master. See docs/moving-in.md.`,
 	}
-	for _, verb := range []func(*moveFlags) *cobra.Command{moveStatusCommand, moveRetireCommand, moveBackCommand} {
+	for _, build := range []func(*moveFlags) *cobra.Command{moveStatusCommand, moveRetireCommand, moveBackCommand} {
 		flags := &moveFlags{shared: shared}
-		subcommand := verb(flags)
+		subcommand := build(flags)
 		s3Flags(subcommand.Flags(), &flags.at, "")
 		flags.addConfig(subcommand.Flags())
 		command.AddCommand(subcommand)

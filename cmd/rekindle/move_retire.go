@@ -31,7 +31,7 @@ afterwards. Retiring the last one closes the way back.`,
 		},
 	}
 	command.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	command.Flags().BoolVar(&force, "force", false, "ignore the objections")
+	command.Flags().BoolVar(&force, "force", false, "go on despite the printed objections, such as a running API server or a missing backup")
 	return command
 }
 
@@ -92,7 +92,7 @@ new masters out of the load balancer first. Terminate them only afterwards, or e
 		},
 	}
 	command.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	command.Flags().BoolVar(&force, "force", false, "ignore the objections")
+	command.Flags().BoolVar(&force, "force", false, "go on despite the printed objections, such as an old cluster that does not answer")
 	return command
 }
 

@@ -16,6 +16,8 @@ func moveStatusCommand(flags *moveFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "status STORE",
 		Short: "compare the old control plane with the new one, and show the next step and the way back",
+		Long: `Exits with 0 when the move is done, with 1 if a difference blocks it, and otherwise with 3. The JSON has "next",
+"wayBack", "oldMembers", "newMembers", "unreachable" and "comparison".`,
 		Example: `  rekindle move status s3://my-bucket/prod --live https://10.0.1.5:2379   # before the cluster is adopted
   rekindle move status s3://my-bucket/prod`,
 		Args: cobra.ExactArgs(1),

@@ -36,20 +36,23 @@ func pkiCommand(shared *globalFlags) *cobra.Command {
 		Use:   "pki",
 		Short: "manage the cluster's certificate authorities, and check the node's certificates",
 		Long: `The cluster's CAs are kept in its store, under pki/private/ and pki/public/. The first master creates missing ones
-automatically. See docs/pki.md.`,
+automatically. See docs/pki.md.
+
+"init" and "import" need the cluster's name, from --cluster or --config. The other commands only check it against the
+store.`,
 	}
-	for _, verb := range []*cobra.Command{
+	for _, subcommand := range []*cobra.Command{
 		pkiInitCommand(flags), pkiImportCommand(flags), pkiShowCommand(flags), pkiRotateCommand(flags), pkiSealCommand(flags),
 		pkiPublishCommand(flags),
 	} {
-		set := verb.Flags()
-		set.StringVar(&flags.config, "config", "", "cluster.yaml to take cluster, pki and aws.region from")
+		set := subcommand.Flags()
+		set.StringVar(&flags.config, "config", "", "cluster.yaml to take cluster, pki, aws.region and timeouts.resync from")
 		set.StringVar(&flags.cluster, "cluster", "", "the cluster's name (default: from --config, or from the store)")
 		s3Flags(set, &flags.at, "")
 		set.StringVar(&flags.kmsKey, "kms-key", "", "KMS key that encrypts private keys in the bucket (pki.kmsKey)")
-		set.BoolVar(&flags.seal, "seal", false, "also encrypt private keys before they leave this machine (pki.seal)")
-		set.StringVar(&flags.algorithm, "key-algorithm", "", "algorithm for new keys: "+strings.Join(pki.Algorithms, ", ")+" (pki.keyAlgorithm)")
-		command.AddCommand(verb)
+		set.BoolVar(&flags.seal, "seal", false, "also encrypt private keys before they leave this machine (pki.seal); needs --kms-key")
+		set.StringVar(&flags.algorithm, "key-algorithm", "", "algorithm for new keys: "+strings.Join(pki.Algorithms, ", ")+" (default: pki.keyAlgorithm, or ECDSA-P256)")
+		command.AddCommand(subcommand)
 	}
 	command.AddCommand(pkiCheckCommand(shared)) // checks this node, so it takes no store flags
 	return command
@@ -79,7 +82,7 @@ func (f *pkiFlags) settings() (*config.Config, error) {
 	case !slices.Contains(pki.Algorithms, cfg.PKI.KeyAlgorithm):
 		return nil, exit{exitUsage, fmt.Errorf("--key-algorithm %q: use %s", cfg.PKI.KeyAlgorithm, strings.Join(pki.Algorithms, ", "))}
 	case cfg.PKI.Seal && cfg.PKI.KMSKey == "":
-		return nil, exit{exitUsage, errors.New("--seal needs --kms-key")}
+		return nil, incomplete("--seal needs --kms-key")
 	}
 	return cfg, nil
 }
@@ -121,7 +124,7 @@ func (f *pkiFlags) openCAStore(c *cobra.Command, place string) (*pki.CAStore, er
 func (f *pkiFlags) openCAStoreForCreate(c *cobra.Command, place string) (*pki.CAStore, error) {
 	caStore, err := f.openCAStore(c, place)
 	if err == nil && caStore.Cluster == "" {
-		err = exit{exitUsage, errors.New("the cluster's name is missing: give --cluster NAME, or --config with cluster.yaml")}
+		err = incomplete("the cluster's name is missing: give --cluster NAME, or --config with cluster.yaml")
 	}
 	return caStore, err
 }

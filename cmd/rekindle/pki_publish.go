@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -34,7 +33,7 @@ From then on every step of "pki rotate ... service-account" updates it too. "pki
 				}
 			}
 			if place == "" {
-				return exit{exitUsage, errors.New("the store names no object with published keys: give --to s3://BUCKET/PATH/openid/v1/jwks")}
+				return incomplete("the store names no object with published keys: give --to s3://BUCKET/PATH/openid/v1/jwks")
 			}
 
 			if err := flags.publishKeys(c, caStore, place); err != nil {

@@ -24,8 +24,11 @@ func pkiRotateCommand(flags *pkiFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "rotate STORE begin|promote|finish|abort AUTHORITY",
 		Short: "rotate an authority without refusing any connection",
-		Long: `begin adds a new generation that all nodes trust, promote makes it the signer, and finish drops the old one. abort undoes
-begin. Nodes need time to pick up each step; a step that is run too early exits with 3.`,
+		Long: `begin adds a new generation that all nodes trust, promote makes it the signer, and finish drops the old one. abort
+undoes begin. Nodes need time to pick up each step; a step that is run too early exits with 3.
+
+AUTHORITY is kubernetes, etcd, front-proxy or service-account. Unless you give them, --settle is at least three resyncs,
+and --life at least pki.life.`,
 		Example: `  rekindle pki rotate s3://my-bucket/prod begin kubernetes
   rekindle pki rotate s3://my-bucket/prod promote kubernetes   # an hour later
   rekindle pki rotate s3://my-bucket/prod finish kubernetes    # a month later`,
@@ -74,7 +77,7 @@ begin. Nodes need time to pick up each step; a step that is run too early exits 
 	set := command.Flags()
 	set.DurationVar(&guard.Settle, "settle", time.Hour, "shortest time from begin to promote; use more than two resyncs")
 	set.DurationVar(&guard.Life, "life", 30*24*time.Hour, "shortest time from promote to finish; use the lifetime of certificates (pki.life)")
-	set.BoolVar(&guard.Force, "force", false, "take the step now, even if it breaks connections")
+	set.BoolVar(&guard.Force, "force", false, "take the step now, even if it breaks connections or a move is under way")
 	set.BoolVar(&guard.DropImported, "drop-imported", false, "with finish: also stop trusting the other keys that pki import brought")
 	return command
 }

@@ -18,7 +18,8 @@ func pkiShowCommand(flags *pkiFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "show STORE",
 		Short: "show the authorities in a store, without their private keys",
-		Long:  "Exits with 3 if an authority is missing or no longer usable.",
+		Long: `Shows the subject, fingerprint, expiry, rotation and seal of each authority. Exits with 3 if an authority is missing or
+no longer usable.`,
 		Example: `  rekindle pki show s3://my-bucket/prod
   rekindle pki show s3://my-bucket/prod --format json | jq '.[].fingerprint'`,
 		Args: cobra.ExactArgs(1),

@@ -35,15 +35,20 @@ func planCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "plan [DIR]",
 		Short: "print the node's plan, or what applying it would change",
+		Long: `Prints what the node must look like, as YAML. With DIR, it plans an example node that boots from that directory. On a
+machine without /etc/rekindle, --config can take the directory's place. Otherwise it plans this node, and ignores
+--config, --role, --roles and --manifest unless --facts is given.
+
+With --diff, it exits with 3 if something differs.`,
 		Example: `  rekindle plan                                                    # on a node: its plan
   rekindle plan --diff                                             # on a node: what an apply would change
-  rekindle plan ./assets --role master                             # on a laptop, for an example node
+  rekindle plan prod --role master                                 # on a laptop, for an example node
   rekindle plan --config cluster.yaml --facts facts.json           # on a laptop, for a real one
   rekindle plan --config new.yaml --facts facts.json --diff=old-plan.yaml`,
 		Args: cobra.MaximumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := flags.takeArguments(args); err != nil {
-				return usageError(c, err)
+				return withExample(c, err)
 			}
 			return flags.run(c.Context(), shared, c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr())
 		},
@@ -55,8 +60,8 @@ func planCommand(shared *globalFlags) *cobra.Command {
 	set.StringVar(&flags.pool, "pool", "", "for a DIR: the node's pool")
 	set.StringVar(&flags.roles, "roles", "", "overlay directory, laid out like roles/ in the store")
 	set.StringVar(&flags.manifest, "manifest", "", "the store's manifest.json, for digests")
-	set.StringVar(&flags.factsTo, "facts-out", "", "write the facts that the plan was made from to this file")
-	set.StringVar(&flags.units, "units", "", "systemd or process (default: systemd if it is PID 1)")
+	set.StringVar(&flags.factsTo, "facts-out", "", "when it plans this node: also write the facts to this file; otherwise ignored")
+	set.StringVar(&flags.units, "units", "", "how units are run: systemd or process (default: systemd if it is PID 1)")
 	set.StringVar(&flags.diff, "diff", "", "compare with a printed plan, or with this node if no file is given")
 	set.Lookup("diff").NoOptDefVal = onNode
 	return command

@@ -24,8 +24,11 @@ func pruneCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "prune STORE",
 		Short: "remove the published files that no node, backup or recent publication needs",
-		Long: `It never removes etcd's data, keys, manifests or signatures. It is safe to interrupt, and to run beside publish and undo.
-See docs/store.md.`,
+		Long: `It never removes etcd's data, keys, manifests or signatures. It is safe to interrupt, and to run beside publish and
+undo. See docs/store.md.
+
+It prints the kept publications, each with a reason, and the removed objects. The JSON has the list "keep", with "id",
+"serial", "time" and "why", and the list "remove", with "key", "size" and "was".`,
 		Example: `  rekindle prune s3://my-bucket/prod --dry-run
   rekindle prune s3://my-bucket/prod --keep 50 --keep-for 2160h`,
 		Args: cobra.ExactArgs(1),

@@ -43,11 +43,18 @@ func publishCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "publish DIR|FILE STORE",
 		Short: "upload a directory or a bundle to a store, with a manifest",
-		Long: `Checks DIR, prints what changes, uploads the files missing from STORE, and writes the manifest last, so that nodes never see a
-partial publication. It is safe to interrupt or repeat. A FILE of "rekindle bundle" is signed already, and needs no key.`,
-		Example: `  rekindle publish ./assets s3://my-bucket/prod --dry-run
-  rekindle publish ./assets s3://my-bucket/prod
-  rekindle publish ./assets dir:///srv/mirror --sign minisign.key
+		Long: `Checks DIR, prints what changes, uploads the files missing from STORE, and writes the manifest last, so that nodes never
+see a partial publication. It is safe to interrupt or repeat. A FILE of "rekindle bundle" is signed already, and needs
+no key.
+
+It also uploads the files that STORE has archived. It prints the publication's serial, and says if roll-outs are paused.
+The changes go to standard error, or with --dry-run to standard output. A dry run needs no signing key.
+
+Exits with 2, and publishes nothing, if the check finds errors or the change does not fit the cluster. See
+docs/reference/directory.md.`,
+		Example: `  rekindle publish prod s3://my-bucket/prod --dry-run
+  rekindle publish prod s3://my-bucket/prod
+  rekindle publish prod dir:///srv/mirror --sign minisign.key
   rekindle publish prod.bundle s3://my-bucket/prod`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -68,7 +75,7 @@ partial publication. It is safe to interrupt or repeat. A FILE of "rekindle bund
 
 func (f *publishFlags) addSigning(set *pflag.FlagSet) {
 	set.StringArrayVar(&f.keys, "sign", nil, "minisign secret key that signs the manifest; to change keys, give the old one and then the new one")
-	set.StringArrayVar(&f.passwordFiles, "password-file", nil, "file with the keys' password, or one file for each key")
+	set.StringArrayVar(&f.passwordFiles, "password-file", nil, "file with the keys' password, or one file for each key (default: $REKINDLE_SIGN_PASSWORD, or a prompt)")
 }
 
 func (f *publishFlags) addForce(set *pflag.FlagSet) {

@@ -12,7 +12,9 @@ func renderCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "render DIR [ADDON]",
 		Short: "print the add-ons as the masters apply them",
-		Long:  "Renders charts, kustomizations, templates and placeholders for an example master. The output includes Secrets.",
+		Long: `Renders charts, kustomizations, templates and placeholders for an example master. The output includes Secrets. ADDON is
+a file or a directory below addons/. A single file keeps the line numbers that "rekindle check" and "rekindle status"
+name.`,
 		Example: `  rekindle render prod
   rekindle render prod addons/10-cilium`,
 		Args: cobra.RangeArgs(1, 2),

@@ -30,13 +30,16 @@ func rolloutCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "rollout",
 		Short: "follow, pause, undo and retry the roll-out of publications",
-		Long:  "These commands need only the store: s3://BUCKET/PREFIX or dir:///PATH. See docs/upgrades.md.",
+		Long: `These commands need only the store: s3://BUCKET/PREFIX or dir:///PATH. See docs/upgrades.md.
+
+If the store has neither a manifest nor a roll-out record, they write nothing and exit with 2. In their JSON, a
+publication has "id", "time" and, if it is known, "serial". Later releases only add fields.`,
 	}
-	for _, verb := range []func(*rolloutFlags) *cobra.Command{
+	for _, build := range []func(*rolloutFlags) *cobra.Command{
 		rolloutStatusCommand, rolloutHistoryCommand, rolloutUndoCommand, rolloutRetryCommand, rolloutPauseCommand, rolloutResumeCommand,
 	} {
 		flags := new(rolloutFlags)
-		subcommand := verb(flags)
+		subcommand := build(flags)
 		if subcommand.Args == nil {
 			subcommand.Args = cobra.ExactArgs(1)
 		}
@@ -71,12 +74,21 @@ func (f *rolloutFlags) read(ctx context.Context) (admin.State, error) {
 
 func rolloutPauseCommand(flags *rolloutFlags) *cobra.Command {
 	flags.run = func(c *cobra.Command, _ []string) error { return flags.setPaused(c, true) }
-	return &cobra.Command{Use: "pause STORE", Short: "give no more nodes a turn to take a publication"}
+	return &cobra.Command{
+		Use:     "pause STORE",
+		Short:   "give no more nodes a turn to take a publication",
+		Long:    `Nodes that have their turn finish it. The pause also holds back an undo.`,
+		Example: `  rekindle rollout pause s3://my-bucket/prod`,
+	}
 }
 
 func rolloutResumeCommand(flags *rolloutFlags) *cobra.Command {
 	flags.run = func(c *cobra.Command, _ []string) error { return flags.setPaused(c, false) }
-	return &cobra.Command{Use: "resume STORE", Short: "end a pause"}
+	return &cobra.Command{
+		Use:     "resume STORE",
+		Short:   "end a pause",
+		Example: `  rekindle rollout resume s3://my-bucket/prod`,
+	}
 }
 
 func (f *rolloutFlags) setPaused(c *cobra.Command, paused bool) error {

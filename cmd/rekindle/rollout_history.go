@@ -15,7 +15,20 @@ import (
 func rolloutHistoryCommand(flags *rolloutFlags) *cobra.Command {
 	var limit int
 	var format output
-	command := &cobra.Command{Use: "history STORE", Short: "list the publications, newest first"}
+	command := &cobra.Command{
+		Use:   "history STORE",
+		Short: "list the publications, newest first",
+		Long: `Shows which files each publication changed, and whether it was stable. The JSON is a list of publications, which also
+have:
+
+  changed     the paths that differ from the publication before; null if there is none to compare with
+  repeats     the publication that an undo or a retry repeated
+  missing     true if the store no longer has its manifest
+  wasStable   true if it has been stable for all nodes; this is known only for recent publications
+  stable      the roles for which it is stable now
+  refusals    as in "rekindle rollout status"`,
+		Example: `  rekindle rollout history s3://my-bucket/prod --limit 5`,
+	}
 	flags.run = func(c *cobra.Command, _ []string) error {
 		if limit < 1 {
 			return usageError(c, errors.New("--limit must be at least 1"))

@@ -31,9 +31,44 @@ func rolloutStatusCommand(flags *rolloutFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "status STORE",
 		Short: "show how far each role and pool is with the newest publication",
-		Long:  "Exits with 0 when all nodes run the newest publication, 1 when it is refused or unusable, and 3 otherwise.",
+		Long: `Shows the state of each role and pool, which nodes have a turn or wait, and which refused and why. The exit code follows
+the result:
+
+  0  done      the masters have seen the newest publication, every role is stable or empty, and a master is up
+  1  failed    they have seen it, and a role is refused, or has been unusable for more than a minute
+  3  pending   anything else; it also exits with 3 if it cannot read the store
+
+--wait looks every 2 s, prints each change to standard error, and outlasts an outage of the store. With --addons, the
+add-ons must be applied and their hooks must have run; their pods need not be ready. A failing add-on makes the result
+"failed", with --wait after five minutes.
+
+The JSON has:
+
+  result             done, failed or pending
+  newest             the store's newest publication
+  candidate          the newest that the masters have seen; roles and refusals are about this one
+  seen               whether both are the same
+  paused             since when roll-outs are paused; absent if they are not
+  roles[]
+    role, stable     the role, and the last publication that was stable for all its kinds with nodes
+    state            stable, waiting (no node has had a turn), trying (the canary has), rolling,
+                     held (by a pause, the window or rollout.mode), unusable, refused, or empty (no node reports)
+    since            when it last made progress
+    done, waiting    how many nodes run the candidate, and how many do not
+    released         how many have an agent of an earlier release, which does not say
+    turns[]          node, since and of: a node that has a turn, since when, and for which publication
+    next, why        up to ten nodes that wait, and why
+  kinds[]
+    role, pool, arch a kind of node; a pool that only cluster.yaml knows has neither role nor arch
+    stable           the publication that its new nodes boot
+    state            as for a role; without nodes it is untried, or empty if it has proved the candidate
+    done, waiting    as for a role, and so is why
+  refusals[]         role, all and why: the role whose node went back, whether that binds all roles, and the reason
+  notes[]            reason and message. The reasons are AddonsPending, AddonFailed, NoRecord, RecordDamaged,
+                     NoManifest, PutBack, NotSeen, NoServer (masters still boot), OutOfDate (no master has
+                     reported for 10 minutes) and Unattended (not every master takes part)`,
 		Example: `  rekindle rollout status s3://my-bucket/prod
-  rekindle publish ./assets s3://my-bucket/prod && rekindle rollout status s3://my-bucket/prod --wait`,
+  rekindle publish prod s3://my-bucket/prod && rekindle rollout status s3://my-bucket/prod --wait`,
 	}
 	flags.run = func(c *cobra.Command, _ []string) (err error) {
 		var state admin.State

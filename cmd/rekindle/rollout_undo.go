@@ -20,8 +20,14 @@ func rolloutUndoCommand(flags *rolloutFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "undo STORE [PUBLICATION]",
 		Short: "publish the files of an earlier publication again",
-		Long: `PUBLICATION is a serial or the start of an ID. The default is the last publication before the newest that was stable and is
-not refused. Like publish, it prints what changes, and stops if that does not fit the cluster.`,
+		Long: `PUBLICATION is a serial or at least the first 6 digits of an ID. The default is the last publication before the newest
+that was stable and is not refused. Like publish, it prints what changes, and stops if that does not fit the cluster.
+With --sign, one of the keys must have signed the earlier publication.
+
+It does not change your directory, so correct that before you publish it again.
+
+Exits with 2 if it stops, or finds no such publication. If the newest publication has the same files, it publishes
+nothing and exits with 0.`,
 		Example: `  rekindle rollout undo s3://my-bucket/prod
   rekindle rollout undo s3://my-bucket/prod 7 --sign minisign.key`,
 		Args: cobra.RangeArgs(1, 2),
@@ -115,7 +121,13 @@ func (f *rolloutFlags) reviewUndo(ctx context.Context, state admin.State, old ad
 }
 
 func rolloutRetryCommand(flags *rolloutFlags) *cobra.Command {
-	command := &cobra.Command{Use: "retry STORE", Short: "publish the newest publication's files again, so that nodes try them again"}
+	command := &cobra.Command{
+		Use:   "retry STORE",
+		Short: "publish the newest publication's files again, so that nodes try them again",
+		Long: `If the roll-out is done and nothing is refused, it publishes nothing and exits with 0. It needs no running master. With
+--sign, one of the keys must have signed the publication.`,
+		Example: `  rekindle rollout retry s3://my-bucket/prod`,
+	}
 	flags.run = func(c *cobra.Command, _ []string) error {
 		state, err := flags.read(c.Context())
 		if err != nil {

@@ -26,14 +26,20 @@ func runCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "run",
 		Short: "boot this node, then keep running and repair what drifts",
-		Long: `Reads user-data and tags, pulls the role's assets, writes the configuration, starts the units, and reports the result on the
-console. It then keeps running and repairs drift. It is safe to restart at any time; SIGHUP triggers a resync.`,
+		Long: `Reads user-data and tags, pulls the role's assets, writes the configuration, starts the units, and reports the result on
+the console. It then keeps running and repairs drift. It is safe to restart at any time; SIGHUP triggers a resync.
+
+It also resyncs every timeouts.resync. If the boot fails, it retries with backoff, and prints one line on the console
+for each new reason. When a publication changes the settings of one of the agent's services, that service restarts, and
+the process keeps running.`,
+		Example: `  rekindle run   # as rekindle.service does
+  rekindle run --once --verbose`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return run(c.Context(), shared, units, once, c.ErrOrStderr())
 		},
 	}
-	command.Flags().StringVar(&units, "units", "", "systemd or process (default: systemd if it is PID 1)")
-	command.Flags().BoolVar(&once, "once", false, "exit after the first boot attempt")
+	command.Flags().StringVar(&units, "units", "", "how units are run: systemd or process (default: systemd if it is PID 1)")
+	command.Flags().BoolVar(&once, "once", false, "exit after the first boot attempt, with 0 or 1; the kubelet restarts without waiting for its wave")
 	return command
 }
 

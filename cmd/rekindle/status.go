@@ -22,9 +22,11 @@ func statusCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "status [STORE]",
 		Short: "show the state of this node or, given a store, of the whole cluster",
-		Long: `Exits with 0 when the node is ready, 1 when it failed, and 3 when it is not ready yet or degraded.
-With --peers it shows the cluster's other nodes instead, and exits with 3 if that list is stale.
-With a store it exits with 0 when the cluster is healthy, 1 when it is down, and 3 when it is degraded or the store is unreadable.`,
+		Long: `Exits with 0 when the node is ready, 1 when it failed, and 3 when it is not ready yet or degraded. With --peers it shows
+the cluster's other nodes instead, and exits with 3 if that list is missing or stale. With a store it exits with 0 when
+the cluster is healthy, 1 when it is down, and 3 when it is degraded or the store is unreadable.
+
+See docs/reference/status.md for the fields.`,
 		Example: `  rekindle status
   rekindle status s3://my-bucket/prod
   rekindle status --wait --timeout 10m && echo ready

@@ -47,14 +47,11 @@ func withAnyStore(command *cobra.Command) *cobra.Command {
 
 	var rewritten []string
 	check, run := command.Args, command.RunE
-	if check == nil {
-		check = cobra.NoArgs
-	}
 	command.Args = func(c *cobra.Command, args []string) (err error) {
 		if rewritten, err = rewrite(c, args); err != nil {
 			return err
 		}
-		return check(c, rewritten)
+		return checkArguments(c, check, rewritten)
 	}
 	command.RunE = func(c *cobra.Command, _ []string) error { return run(c, rewritten) }
 	return command

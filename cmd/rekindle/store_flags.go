@@ -22,7 +22,7 @@ func s3Flags(set *pflag.FlagSet, at *access.Remote, when string) {
 
 // storeFlags registers the flags for commands that use this node's store by default, but accept another.
 func storeFlags(set *pflag.FlagSet, at *access.Remote) {
-	set.StringVar(&at.Store, "store", "", "s3://BUCKET/PREFIX or dir:///PATH (default: this node's store)")
+	set.StringVar(&at.Store, "store", "", "s3://BUCKET/PREFIX or dir:///PATH (default: $"+storeVariable+", or this node's store)")
 	s3Flags(set, at, "with --store: ")
 }
 

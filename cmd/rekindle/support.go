@@ -25,8 +25,8 @@ func supportCommand(shared *globalFlags) *cobra.Command {
 		Use:   "support [STORE]",
 		Short: "write an archive for a bug report, about this node or the whole cluster",
 		Long:  "The archive has states, logs and settings, and no keys, backups or add-ons. docs/troubleshooting.md lists its files.",
-		Example: `  rekindle support                       # on a node, as root
-  rekindle support s3://my-bucket/prod   # anywhere`,
+		Example: `  rekindle support s3://my-bucket/prod   # anywhere
+  rekindle support                       # on a node, as root`,
 		RunE: func(c *cobra.Command, args []string) error {
 			archive, err := collectSupport(c, args, shared, &cluster)
 			if err != nil {
@@ -51,7 +51,7 @@ func supportCommand(shared *globalFlags) *cobra.Command {
 		},
 	}
 	cluster.add(command)
-	command.Flags().StringVar(&to, "to", "", "the `file` to create (default: rekindle-support-TIME.tar.gz)")
+	command.Flags().StringVar(&to, "to", "", "the `file` to create; it must not exist (default: rekindle-support-TIME.tar.gz)")
 	return command
 }
 
@@ -81,7 +81,7 @@ func collectSupport(c *cobra.Command, args []string, shared *globalFlags, cluste
 			fmt.Fprintln(c.ErrOrStderr(), "warning: the configuration cannot be loaded, so a log that quotes one of its secrets is masked only by form")
 		}
 	default:
-		return nil, usageError(c, errors.New("this machine is not a node: give the cluster's store"))
+		return nil, incomplete("this machine is not a node: give the cluster's store")
 	}
 	return archive, nil
 }

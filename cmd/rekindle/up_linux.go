@@ -26,11 +26,12 @@ func upCommand(shared *globalFlags) *cobra.Command {
 		Use:   "up [KEY=VALUE...]",
 		Short: "store a configuration from a user-data script, and start the agent",
 		Long: `Validates the configuration, saves it across reboots, and starts rekindle.service without waiting for it, because units
-ordered after cloud-init cannot start until the user-data script has exited.`,
-		Example: `  rekindle up --config - <<EOF
+ordered after cloud-init cannot start until the user-data script has exited. The configuration is kept in
+/var/lib/rekindle/up.yaml, and overrides user-data.`,
+		Example: `  rekindle up STORE=s3://my-bucket/prod ENVIRONMENT=staging
+  rekindle up --config - <<EOF
   store: s3://my-bucket/prod
-  EOF
-  rekindle up STORE=s3://my-bucket/prod ENVIRONMENT=staging`,
+  EOF`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			data, name, err := configFromArgs(c.InOrStdin(), file, args)
@@ -85,7 +86,7 @@ func configFromArgs(stdin io.Reader, file string, args []string) ([]byte, string
 		}
 		return data, file, err
 	case len(args) == 0:
-		return nil, "", exit{exitUsage, errors.New("nothing to hand over: give --config or KEY=VALUE")}
+		return nil, "", incomplete("nothing to hand over: give --config or KEY=VALUE")
 	}
 	var lines strings.Builder
 	for _, arg := range args {

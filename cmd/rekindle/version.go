@@ -13,8 +13,9 @@ import (
 
 func versionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "print the agent's version",
+		Use:     "version",
+		Short:   "print the agent's version",
+		Example: `  rekindle version`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			fmt.Fprintln(c.OutOrStdout(), versionLine())
 			return nil

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"os"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +13,7 @@ import (
 	"rekindle/operator/offline"
 )
 
-var update = flag.Bool("update", false, "rewrite the Terraform module's policies")
+var update = flag.Bool("update", false, "rewrite the Terraform module's policies, and the manual's")
 
 // Valid values that stand for the variables of the module's templates.
 const (
@@ -87,25 +86,5 @@ func compareTemplate(t *testing.T, name string, value any) {
 
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("%s differs from what `rekindle iam` prints (%v): run make golden", path, err)
-	}
-}
-
-// docs/iam.md names every action that this package can print.
-func TestDocsHaveTheActions(t *testing.T) {
-	page, err := os.ReadFile("../../docs/iam.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range []string{"node.go", "groups.go", "indirect.go"} {
-		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, found := range regexp.MustCompile(`"([a-z0-9]+:[A-Z]\w+)"`).FindAllStringSubmatch(string(source), -1) {
-			isCondition := found[1] == "kms:ResourceAliases" || found[1] == "kms:ViaService"
-			if !isCondition && !strings.Contains(string(page), "`"+found[1]+"`") {
-				t.Errorf("docs/iam.md lacks %s", found[1])
-			}
-		}
 	}
 }

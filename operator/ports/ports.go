@@ -1,5 +1,5 @@
 // Package ports lists the traffic between a cluster's nodes. The Terraform module's security groups, `rekindle doctor` and the table in
-// docs/discovery.md follow it.
+// docs/reference/ports.md follow it.
 //
 // To add a port, add it to Between and run `make golden`.
 package ports

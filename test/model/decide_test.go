@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"rekindle/agent/doctest"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
@@ -93,14 +95,17 @@ var untaken = map[string]bool{
 	"set aside shrunk": true, "set aside unseated": true, "set aside overtaken": true, "set aside copy": true,
 }
 
+// The names come from the manual, which a test of agent/etcd keeps equal to the decision table.
 func TestRows(t *testing.T) {
-	for _, name := range etcd.RuleNames() {
+	rows := regexp.MustCompile("(?m)^\\| `([a-z ]+)` ").FindAllStringSubmatch(doctest.Read(t, "reference/etcd-decisions.md"), -1)
+	for _, row := range rows {
+		name := row[1]
 		if _, ok := standsFor[name]; !ok {
 			t.Errorf("row %q of etcd.Decide: say here which steps of the model it stands for", name)
 		}
 	}
-	if len(standsFor) != len(etcd.RuleNames()) {
-		t.Errorf("%d rows here, etcd.Decide has %d", len(standsFor), len(etcd.RuleNames()))
+	if len(standsFor) != len(rows) {
+		t.Errorf("%d rows here, etcd.Decide has %d", len(standsFor), len(rows))
 	}
 }
 

@@ -14,11 +14,13 @@ import (
 
 // The Prometheus metrics. Add a new metric here, in Describe and Collect, and in docs/metrics.md.
 var (
-	membersMetric  = metric("members", "Nodes by their state; dead and left ones for 10 minutes.", "state")
-	changesMetric  = metric("changes_total", "Membership events: join, update, leave, or conflict (two nodes claim one instance).", "event")
-	refusedMetric  = metric("refused_total", "Packets, connections and nodes that were ignored, by reason.", "reason")
-	joinsMetric    = metric("joins_total", "Attempts to join at an address, by how it was found and their result.", "through", "result")
-	bytesMetric    = metric("bytes_total", "Bytes of packets and connections, excluding network headers.", "direction")
+	membersMetric = metric("members", "Other nodes by state: alive, suspect, dead or left. The last two count for 10 minutes.", "state")
+	changesMetric = metric("changes_total", "Membership events: join, update, leave (also by dying), or conflict (two nodes claim one instance).", "event")
+	refusedMetric = metric("refused_total", "Ignored packets, connections and nodes: malformed, label (another cluster's, or none), key (unknown), "+
+		"replayed, cluster (another one with our key), busy, or forged (a grant that no master signed).", "reason")
+	joinsMetric = metric("joins_total", "Attempts to join at an address, by its source (disk, seeds, tags, static, gossip or other) and result "+
+		"(answered or failed).", "through", "result")
+	bytesMetric    = metric("bytes_total", "Bytes sent and received, excluding network headers.", "direction")
 	healthMetric   = metric("lateness", "How late this node is with its probes: 0 is fine, 8 the worst. Late nodes suspect others wrongly.")
 	seedSources    = []string{"disk", "seeds", "tags", "static", "gossip"}
 	reportInterval = time.Minute // minimum time between logged refusals with the same reason

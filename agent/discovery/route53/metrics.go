@@ -8,11 +8,12 @@ import (
 
 var (
 	availableMetric = metric("available", "1 while Route 53 answers and takes writes, 0 otherwise.")
-	stateMetric     = metric("state", "1 for the state that Route 53 is in, 0 for the others.", "state")
-	foreignMetric   = metric("foreign_records", "Names that are wanted and belong to somebody else.")
-	heldMetric      = metric("held_addresses", "Addresses that stay because less than a majority of the masters is seen.")
-	readMetric      = metric("last_read_timestamp_seconds", "When the records were last read.")
-	writtenMetric   = metric("last_write_timestamp_seconds", "When the records were last written.")
+	stateMetric     = metric("state", "1 for the state that Route 53 is in, 0 for the others: unknown, ready, missing, unfit, denied, throttled,"+
+		" silent or failing.", "state")
+	foreignMetric = metric("foreign_records", "Names of the cluster whose DNS records belong to somebody else.")
+	heldMetric    = metric("held_addresses", "Addresses that stay because less than a majority of the masters is seen.")
+	readMetric    = metric("last_read_timestamp_seconds", "When the DNS records were last read.")
+	writtenMetric = metric("last_write_timestamp_seconds", "When this master last wrote DNS records.")
 )
 
 func metric(name, help string, labels ...string) *prometheus.Desc {
@@ -30,9 +31,9 @@ func newMetrics() *metrics {
 		return prometheus.CounterOpts{Name: "rekindle_route53_" + name, Help: help}
 	}
 	return &metrics{
-		requests:  prometheus.NewCounterVec(named("requests_total", "Requests to Route 53."), []string{"action", "outcome"}),
+		requests:  prometheus.NewCounterVec(named("requests_total", "Requests to Route 53, by outcome: ok, conflict or a state."), []string{"action", "outcome"}),
 		writes:    prometheus.NewCounter(named("writes_total", "Batches that Route 53 applied.")),
-		conflicts: prometheus.NewCounter(named("conflicts_total", "Batches that failed because the records were not what was read.")),
+		conflicts: prometheus.NewCounter(named("conflicts_total", "Batches that are retried because another master wrote first.")),
 	}
 }
 

@@ -1,12 +1,9 @@
 package join
 
 import (
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,12 +38,7 @@ func declared(t *testing.T) (names []string, statuses map[string]int) {
 	return names, statuses
 }
 
-// TestDocs: docs/join.md explains every reason, in the order of protocol.go and with its status, and names every limit.
-func TestDocs(t *testing.T) {
-	data, err := os.ReadFile("../../docs/join.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestEveryReasonHasItsAnswer(t *testing.T) {
 	names, statuses := declared(t)
 	if len(names) < 20 || len(answers) != len(names) {
 		t.Fatalf("%d reasons, and %d have an answer", len(names), len(answers))
@@ -54,36 +46,11 @@ func TestDocs(t *testing.T) {
 	if all := Reasons(); !slices.Equal(all, names) {
 		t.Errorf("Reasons() has %v, want those that protocol.go declares: %v", all, names)
 	}
-	var rows []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `([A-Z][A-Za-z]+)` \\| ([0-9]+) \\| (.+) \\| (.+) \\|$").FindAllStringSubmatch(string(data), -1) {
-		rows = append(rows, row[1])
-		if row[2] != strconv.Itoa(statuses[row[1]]) {
-			t.Errorf("docs/join.md: %s has status %s, want %d", row[1], row[2], statuses[row[1]])
-		}
-	}
-	if !slices.Equal(rows, names) {
-		t.Errorf("docs/join.md explains %v, want %v", rows, names)
-	}
 	for _, name := range names {
 		a, ok := answers[Reason(name)]
 		if !ok || a.status != statuses[name] || a.message == "" && Reason(name) != Granted {
 			t.Errorf("%s: answered with %+v, want status %d", name, a, statuses[name])
 		}
-	}
-	l := Limits{}.withDefaults()
-	for _, text := range []string{
-		fmt.Sprintf("verifies %d requests at once and lets %d more wait", l.Verifications, l.Queue),
-		fmt.Sprintf("keeps %d connections open", l.PerAddress), fmt.Sprintf("serves %d connections at once", l.Connections),
-		fmt.Sprintf("closed after %.0f s", newConnLimiter(l).lifetime.Seconds()), fmt.Sprintf("longer than %.0f s", maxWait.Seconds()),
-		fmt.Sprintf("A request ends after %.0f s", l.Deadline.Seconds()),
-		fmt.Sprintf("up to %d instances", batchSize), "TCP 3988", "ec2:DescribeInstances",
-	} {
-		if !strings.Contains(strings.Join(strings.Fields(string(data)), " "), text) {
-			t.Errorf("docs/join.md lacks %q", text)
-		}
-	}
-	if l.Burst != 10 || l.Rate != 1 {
-		t.Errorf("docs/join.md says other limits than %+v", l)
 	}
 }
 

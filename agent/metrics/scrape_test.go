@@ -1,7 +1,6 @@
 package metrics_test
 
 import (
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -9,8 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"rekindle/agent/doctest"
 	"rekindle/agent/metrics"
-	"rekindle/agent/status/statustest"
 )
 
 // sources lists the files that define metrics, each with its name prefix and minimum metric count.
@@ -25,8 +24,8 @@ var sources = []struct {
 	{"../apiproxy/metrics.go", "apiproxy_", 7},
 }
 
-// Every metric in the source code appears in a scrape of a fully configured node, and in the docs with its type and labels.
-func TestDocumentExplainsEveryMetric(t *testing.T) {
+// Every metric in the source code appears in a scrape of a fully configured node, and so in the manual.
+func TestFullScrapeHasEveryMetric(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := metrics.FullMetrics(t)
 		register(t, node)
@@ -35,24 +34,6 @@ func TestDocumentExplainsEveryMetric(t *testing.T) {
 		for _, m := range regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`).FindAllStringSubmatch(body, -1) {
 			types[m[1]] = m[2]
 		}
-		text := statustest.Chapter(t, statustest.Document(t, "metrics.md"), "The metrics")
-		for name, kind := range types {
-			row := regexp.MustCompile("(?m)^\\| `" + name + "` \\| " + kind + " \\| ([^|]*) ?\\| [^|]+ \\|$").FindStringSubmatch(text)
-			if row == nil {
-				t.Errorf("docs/metrics.md: no row | `%s` | %s | labels | meaning |", name, kind)
-				continue
-			}
-			var labels []string
-			for _, label := range regexp.MustCompile("`([a-z]+)`").FindAllStringSubmatch(row[1], -1) {
-				labels = append(labels, label[1])
-			}
-			slices.Sort(labels)
-			if got := labelsOf(body, name); !slices.Equal(got, labels) {
-				t.Errorf("docs/metrics.md: %s has the labels %q, and the document says %q", name, got, labels)
-			}
-		}
-		statustest.SameNames(t, "The metrics", slices.Collect(maps.Keys(types)),
-			slices.DeleteFunc(statustest.RowNames(text), func(s string) bool { return s == "metric" }))
 		for _, source := range sources {
 			names := metricsOf(t, source.file, source.prefix)
 			if len(names) < source.fewest {
@@ -98,18 +79,6 @@ func labelsOf(body, name string) (labels []string) {
 	return labels
 }
 
-func TestDocumentExplainsEveryAlert(t *testing.T) {
-	text := statustest.Chapter(t, statustest.Document(t, "metrics.md"), "Alerts")
-	var want []string
-	for _, m := range regexp.MustCompile(`(?m)^  - alert: (\S+)$`).FindAllStringSubmatch(statustest.Document(t, "alerts.yaml"), -1) {
-		want = append(want, m[1])
-	}
-	if strings.Count(statustest.Document(t, "alerts.yaml"), "alert:") != len(want) {
-		t.Error("docs/alerts.yaml is not written as this test reads it")
-	}
-	statustest.SameNames(t, "Alerts", want, slices.DeleteFunc(statustest.RowNames(text), func(s string) bool { return s == "alert" }))
-}
-
 // Every metric and label value in the discovery alert rules is exported from the start. A rule with a typo would never fire.
 func TestAlertsAskForWhatThereIs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -117,7 +86,7 @@ func TestAlertsAskForWhatThereIs(t *testing.T) {
 		register(t, node)
 		_, body := metrics.Scrape(t, node, "/metrics")
 		asked := regexp.MustCompile(`(rekindle_(?:discovery|gossip|apiproxy|route53)_[a-z_]+)(?:\{([a-z]+)=~?"([^"]+)"\})?`).
-			FindAllStringSubmatch(statustest.Document(t, "alerts.yaml"), -1)
+			FindAllStringSubmatch(doctest.Read(t, "alerts.yaml"), -1)
 		if len(asked) < 10 {
 			t.Fatalf("only %d metrics of discovery are asked for", len(asked))
 		}
