@@ -29,9 +29,10 @@ TESTFLAGS ?= -race -timeout 20m
 RACE   = CGO_ENABLED=1 $(GOTEST) $(TESTFLAGS)
 # The directory with Kubernetes' and containerd's programs, which the first use builds.
 PROGRAMS = $$(cd $(CURDIR)/test && $(GO) run ./kubernetes/build)
-# Where deps-release installs the programs of test-terraform and test-charts.
+# Where deps-release installs the programs of test-terraform, test-charts and docs.
 TERRAFORM ?= /opt/terraform
 HELM      ?= /opt/helm
+MDBOOK    ?= /opt/mdbook
 # bench-images compares with Debian's docker-registry. It is only unpacked, because the package would start a server.
 PEER      := /opt/docker-registry
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
@@ -43,8 +44,8 @@ GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh d
                test-network+test-storm test-golden test-kubernetes
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
-RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
-               test-packages ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-rollback test-way-back test-encryption test-sick test-failover test-authority \
+RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench test-benchmarks idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
+               test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-logs test-rollback test-way-back test-encryption test-sick test-failover test-authority \
                test-closing test-storms storm test-planned test-air-gap test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
@@ -54,7 +55,7 @@ BENCHFLAGS ?=
         bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history bench-deltas bench-images
 
 # `make help` shows these.
-COMMON := demo|cluster|cluster-down|build|packages|release|deps|test|lint|golden|test-gate|help-all
+COMMON := demo|cluster|cluster-down|build|release|docs|deps|test|lint|golden|test-gate|help-all
 LIST    = awk -F ':.*\#\# ' '/^\#\#@/ {title = "\n" substr($$0, 5) "\n"} /^($(1)):.*\#\# / {printf "%s  %-16s %s\n", title, $$1, $$2; title = ""}' $(MAKEFILE_LIST)
 
 help:
@@ -89,6 +90,7 @@ deps-release: deps deps-machines ## install the programs that only test-release 
 	[ -x $(PEER)/usr/bin/docker-registry ] || { mkdir -p $(PEER) && cd $(PEER) && apt-get download -qq docker-registry && dpkg -x *.deb .; }
 	[ -x $(TERRAFORM)/bin/moto_server ] || micromamba create -y -q -p $(TERRAFORM) -c conda-forge opentofu terraform terraform-provider-aws moto
 	[ -x $(HELM)/bin/helm ] || micromamba create -y -q -p $(HELM) -c conda-forge kubernetes-helm
+	[ -x $(MDBOOK)/bin/mdbook ] || micromamba create -y -q -p $(MDBOOK) -c conda-forge mdbook
 
 # install installs any of the given Debian packages that are missing.
 define install
@@ -111,6 +113,9 @@ packages: build ## package bin/rekindle as a deb and an rpm in out/packages
 release: ## build the archives and packages of all platforms in out/release, with checksums (PLATFORMS='linux/amd64 linux/amd64/fips')
 	rm -rf out/release
 	$(LESS_GC) release/build.sh out/release $(PLATFORMS)
+
+docs: ## build the manual as a site in out/site, with a search that works offline (mdBook)
+	@PATH="$$PATH:$(MDBOOK)/bin" release/site.sh out/site
 
 test-packages: packages ## check that builds are reproducible, and that installs from a clone, deb or rpm work anywhere
 	systemd/package/check.sh
@@ -152,7 +157,7 @@ fuzz: ## run each fuzz test for a while (FOR=30s ONLY=agent/config)
 	@grep -rEo --include='*_test.go' '^func Fuzz\w+' $(or $(ONLY),agent cmd operator roles) | while read -r file name; do \
 	  echo "$$name"; $(GO) test -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(FOR),30s) ./$${file%/*} || exit 1; done
 
-golden: ## rewrite the golden files; review the diff
+golden: ## rewrite the golden files and the generated reference; review the diff
 	@$(GO) test -count=1 $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
 
 storm: NAME = $(if $(SIMULATED),simulated,real)-$(if $(SCHEDULE),$(basename $(notdir $(SCHEDULE))),$(or $(SEED),1))$(if $(AGENT),-$(AGENT))
@@ -221,6 +226,9 @@ test-network: ## send packets between pods in network namespaces (root)
 
 test-bench: ## test the benchmarks, which need the machine to themselves
 	cd test && $(PLAIN) -count=1 ./bench/...
+
+test-benchmarks: build ## run each bench-* target once, at a small size (root)
+	test/bench/small.sh
 
 test-survival: compiled ## kill simulated masters, and break their disks and clocks
 	cd test && $(PLAIN) -count=1 ./survival
@@ -313,6 +321,9 @@ test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, surviv
 
 test-history: build ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
 	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./kubernetes -args -history -mib $(or $(MIB),0)
+
+test-logs: build ## read the log of a crashing API server, as the manual says (root)
+	cd test && $(GO) test -count=1 -v -timeout 20m -tags kubernetes -run TestLogs ./kubernetes -args -publications
 
 test-air-gap: build ## publish bundles to a cluster without a registry, read its audit log, and turn on FIPS mode (root, helm)
 	cd test && PATH="$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestAirGap ./kubernetes -args -air-gap

@@ -33,7 +33,7 @@ func (a *Agent) warnOfFIPS(in *node.Inputs) {
 		return
 	}
 	if fips.Module() == "" {
-		a.Recorder.Warn(reasons.ConfigWarning, "bake an image with the FIPS build: see docs/fips.md",
+		a.Recorder.Warn(reasons.ConfigWarning, "bake an image with the FIPS build: see docs/guides/fips.md",
 			"fips: this agent does not run Go's validated module in FIPS mode")
 	}
 	if region := in.Facts.Instance.Region; !fips.HasEndpoints(region) {

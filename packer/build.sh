@@ -20,7 +20,7 @@ arm64) type=m6g.large machine=b7 ;;
 *) fail "ARCHITECTURE is x86_64 or arm64" ;;
 esac
 [ "$(od -An -tx1 -j18 -N1 bin/rekindle 2>/dev/null | tr -d ' ')" = $machine ] ||
-  fail "bin/rekindle is not for Linux on $architecture: run GOOS=linux GOARCH=$(echo "$architecture" | sed s/x86_64/amd64/) make build"
+  fail "bin/rekindle is not for Linux on $architecture: work in the release's archive for that platform, or run GOOS=linux GOARCH=$(echo "$architecture" | sed s/x86_64/amd64/) make build"
 
 caller=$(aws sts get-caller-identity --query Arn --output text)
 partition=$(echo "$caller" | cut -d: -f2)

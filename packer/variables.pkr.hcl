@@ -160,7 +160,7 @@ variable "import_images" {
 
 variable "binary" {
   type        = string
-  description = "The agent binary to install, built by `make build`."
+  description = "The agent binary to install, from a release's Linux archive or `make build`."
   default     = "bin/rekindle"
 }
 

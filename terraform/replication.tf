@@ -1,4 +1,4 @@
-# S3 copies the store to the standby in a second region: see docs/disaster-recovery.md.
+# S3 copies the store to the standby in a second region: see docs/guides/failover.md.
 
 locals {
   replicated         = var.replica == null ? 0 : 1

@@ -98,7 +98,7 @@ variable "pod_prefixes" {
 }
 
 variable "open_ports_between_nodes" {
-  description = "More ports between nodes: those of [a recipe](../docs/addons.md#recipes) by its name, or `tcp/9443`, or `udp/7000-7010`"
+  description = "More ports between nodes: those of [a recipe](../docs/reference/addons.md#recipes) by its name, or `tcp/9443`, or `udp/7000-7010`"
   type        = set(string)
   default     = []
   nullable    = false
@@ -270,7 +270,7 @@ variable "pools" {
 }
 
 variable "fips" {
-  description = "Nodes use [approved algorithms and AWS's FIPS endpoints](../docs/fips.md). For regions in the US and Canada. Changing it replaces all nodes"
+  description = "Nodes use [approved algorithms and AWS's FIPS endpoints](../docs/guides/fips.md). For regions in the US and Canada. Changing it replaces all nodes"
   type        = bool
   default     = false
   nullable    = false
@@ -319,7 +319,7 @@ variable "kms_key_arns" {
 }
 
 variable "replica" {
-  description = "The standby's output `as_replica`. S3 then [copies the store there](../docs/disaster-recovery.md#with-the-terraform-module). Changing it replaces the masters"
+  description = "The standby's output `as_replica`. S3 then [copies the store there](../docs/guides/failover.md#prepare). Changing it replaces the masters"
   type        = object({ bucket_name = string, region = string })
   default     = null
 

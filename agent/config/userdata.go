@@ -137,7 +137,7 @@ func (r *userDataReader) unknownForm(l Layer) {
 		n++
 		if t := strings.TrimSpace(line); t != "" && t[0] != '#' {
 			r.fail(l, n, 1, "neither YAML (`key: value`), KEY=VALUE lines, MIME multipart, gzip, base64, a script (#!) nor cloud-config: "+quote(t),
-				"write YAML, for instance `cluster: NAME`, or see docs/config.md for the other forms")
+				"write YAML, for instance `cluster: NAME`, or see docs/reference/configuration.md for the other forms")
 			return
 		}
 	}

@@ -163,7 +163,7 @@ func (r *userDataReader) translate(l Layer, all []assignment) *yaml.Node {
 		case slices.Contains(prefixVariables, a.name):
 		default:
 			r.warn(l, a, a.name+" has no field of its own, so it is only exported to scripts and templates",
-				"remove it if nothing reads it, or see the KEY=VALUE table in docs/config.md")
+				"remove it if nothing reads it, or see the KEY=VALUE table in docs/reference/configuration.md")
 		}
 	}
 	return root

@@ -14,7 +14,7 @@ import (
 // the proxy.
 //
 // A longer time lets an isolated node keep its masters through a longer gossip outage, but clients try terminated masters for longer, at
-// addresses that EC2 may have reassigned. A shorter time makes such a node depend sooner on the store and DNS. docs/discovery.md and the
+// addresses that EC2 may have reassigned. A shorter time makes such a node depend sooner on the store and DNS. docs/explanations/discovery.md and the
 // help text of rekindle_gossip_members state the value.
 const DeadPeerRetention = 10 * time.Minute
 

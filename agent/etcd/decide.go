@@ -62,7 +62,7 @@ const (
 )
 
 // decisionTable has the rules in their order. The first one that matches wins, so each may assume that none before it did. The groups
-// are in rules_*.go, and their comments name the rules of docs/lineage.md.
+// are in rules_*.go, and their comments name the rules of docs/reference/lineage.md.
 //
 // To add a rule, put it into its group and into the model in test/model, and run `make golden`. Tests fail until all three agree.
 var decisionTable = slices.Concat(
@@ -114,6 +114,6 @@ const (
 )
 
 // HintEmpty says how to begin again in place of a cluster that is gone. It advises no deletion, because the store may be all that is left.
-const HintEmpty = "To begin an empty cluster instead, publish to an unused prefix, and launch new nodes with that as their store: see docs/etcd.md"
+const HintEmpty = "To begin an empty cluster instead, publish to an unused prefix, and launch new nodes with that as their store: see docs/guides/begin-anew.md"
 
 func why(text string) func(*assessment) string { return func(*assessment) string { return text } }

@@ -11,7 +11,7 @@ import (
 )
 
 // Foreign is the instance of a member that another tool runs, such as kOps or kubeadm. That tool may bring the member back on any
-// instance, so it is never gone unless an operator says so (docs/lineage.md, rule 17).
+// instance, so it is never gone unless an operator says so (docs/reference/lineage.md, rule 17).
 const Foreign = "foreign"
 
 // The values of Lineage.Move.
@@ -42,7 +42,7 @@ func Await(ctx context.Context, s store.Store, cluster string) (bool, error) {
 		return false, err
 	}
 
-	_, err := s.Put(ctx, AwaitedKey(cluster), []byte("This cluster exists elsewhere: see docs/moving-in.md.\n"), "")
+	_, err := s.Put(ctx, AwaitedKey(cluster), []byte("This cluster exists elsewhere: see docs/guides/move-in.md.\n"), "")
 	if errors.Is(err, store.ErrConflict) {
 		err = nil
 	}

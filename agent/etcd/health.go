@@ -60,7 +60,7 @@ func (r *Reconciler) waitHealthy(ctx context.Context, member plan.Etcd) error {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			return reasons.Fail(reasons.EtcdBlocked, "read etcd's log: journalctl -u "+member.Unit+", or crictl logs",
+			return reasons.Fail(reasons.EtcdBlocked, "read etcd's log: journalctl -u "+member.Unit+", or in /var/log/pods",
 				fmt.Errorf("etcd %s does not answer: %w: %w", member.Name, last, context.Cause(ctx)))
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // ErrLastMember means that a member cannot leave, because no other voter would remain.
 var ErrLastMember = errors.New("no other voter would remain")
 
-// Leave takes this node's member out of the running cluster, before its group ends the instance (docs/lineage.md, rule 16). Members that
+// Leave takes this node's member out of the running cluster, before its group ends the instance (docs/reference/lineage.md, rule 16). Members that
 // leave together do so one at a time, so the rest always has a quorum. The node then neither joins nor restores until Memory.Stay is
 // called. If ctx ends first, the member counts until its instance is gone.
 //

@@ -1,7 +1,7 @@
 package etcd
 
 const hintAwaited = "join the living cluster with `rekindle etcd adopt --live`, or bring its snapshot with `rekindle etcd import`: see " +
-	"docs/moving-in.md. For an empty cluster, run `rekindle pki import` again with --new-cluster"
+	"docs/guides/move-in.md. For an empty cluster, run `rekindle pki import` again with --new-cluster"
 
 // closedByMove applies without data, while an operator moves the cluster (rules 18 and 19). A member with data still starts, because the
 // quorum may need it until it is removed.

@@ -4,12 +4,12 @@ import "fmt"
 
 const (
 	hintCopiedStore = "correct `store`. For a rehearsal, make a store with `rekindle etcd clone`. If this store is to replace the other, " +
-		"run `rekindle etcd failover` on it: see docs/disaster-recovery.md"
+		"run `rekindle etcd failover` on it: see docs/guides/failover.md"
 	hintMoved = "scale this group to zero once the new cluster works: only these disks have the last writes. To come back to this store, " +
-		"see docs/disaster-recovery.md"
+		"see docs/guides/failover.md"
 	hintOutdated = "restore the newest version of etcd/*/lineage.json in the store. If it is lost, run `rekindle etcd adopt` on a master " +
 		"that runs etcd, or anywhere if none does"
-	hintReplicated = "deny s3:Replicate* in this bucket's policy: see docs/disaster-recovery.md"
+	hintReplicated = "deny s3:Replicate* in this bucket's policy: see docs/guides/failover.md"
 
 	replicatedOver = "the old store's lineage was copied over this one's after the failover"
 )

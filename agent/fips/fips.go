@@ -1,4 +1,4 @@
-// Package fips says whether this process keeps to the algorithms of FIPS 140-3. docs/fips.md lists what that covers.
+// Package fips says whether this process keeps to the algorithms of FIPS 140-3. docs/reference/compliance.md lists what that covers.
 package fips
 
 import (

@@ -1,6 +1,6 @@
 // Package health checks a node, restarts unresponsive units, and requests a replacement instance when that would help.
 //
-// To add a check, add a probe of package probe to policy, and the check to docs/health.md.
+// To add a check, add a probe of package probe to policy, and the check to docs/explanations/health.md.
 package health
 
 import (

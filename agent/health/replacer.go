@@ -57,7 +57,7 @@ func (r *Replacer) Run(ctx context.Context, seen func() map[string]*corev1.Node)
 				switch {
 				case errors.As(err, &why):
 				case rekindleaws.Denied(err), errors.Is(err, store.ErrDenied):
-					why = "the masters' role lacks a permission that docs/iam.md lists for health.mode; their journal says which"
+					why = "the masters' role lacks a permission that docs/reference/permissions.md lists for health.mode; their journal says which"
 				default:
 					why = "the masters get no answer from the store, Auto Scaling or etcd; their journal says more"
 				}

@@ -40,7 +40,7 @@ func allowedRoles(roles []string, partition, account string) (map[string]bool, e
 }
 
 // admit checks that the caller is the given instance and has an allowed IAM role. EC2 uses the instance ID as the session name, so
-// these roles must trust only EC2 (docs/join.md).
+// these roles must trust only EC2 (docs/explanations/join.md).
 func (s *Server) admit(caller, instance string) error {
 	// arn:<partition>:sts::<account>:assumed-role/<role>/<session>
 	parsed, err := arn.Parse(caller)

@@ -232,7 +232,7 @@ func (s *CAStore) warnOnce(name, text string) {
 // checkValidity rejects an authority that is expired or not yet valid, since its certificates would not be accepted.
 func checkValidity(a *Authority) error {
 	return reasons.Fail(reasons.PKIBlocked, "check the node's clock; an authority that has expired is replaced with "+
-		"`rekindle pki rotate STORE begin "+a.Name+"`, then promote --force, see docs/pki.md", a.Check(time.Now()))
+		"`rekindle pki rotate STORE begin "+a.Name+"`, then promote --force, see docs/guides/replace-ca.md", a.Check(time.Now()))
 }
 
 // storeError adds a reason to an error from the store. Such an error never means that the authority is absent.

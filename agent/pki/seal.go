@@ -170,7 +170,7 @@ func sealError(err error, action, key string) error {
 		hint = "the key cannot be used in its state: if it is pending deletion, run aws kms cancel-key-deletion --key-id " + key
 	case code == "NotFoundException":
 		hint = "the key is not in this account and region: correct pki.kmsKey, or replicate the key here if it is a multi-Region key; " +
-			"see docs/disaster-recovery.md"
+			"see docs/guides/failover.md"
 	case code == "InvalidCiphertextException", code == "IncorrectKeyException":
 		hint = "the record was sealed for another cluster or authority, or changed: restore an older version of the object"
 	default:

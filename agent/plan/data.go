@@ -9,7 +9,7 @@ import (
 	"rekindle/agent/facts"
 )
 
-// Data is the input of templates. A test checks that docs/roles.md describes every field.
+// Data is the input of templates. A test checks that docs/reference/roles.md describes every field.
 type Data struct {
 	Cluster string
 	Role    string

@@ -11,12 +11,12 @@ import (
 	"rekindle/roles"
 )
 
-// docs/roles.md mentions every role, function, data field, environment variable, asset, authority and certificate.
+// docs/reference/roles.md mentions every role, function, data field, environment variable, asset, authority and certificate.
 func TestDocs(t *testing.T) {
-	text := string(read(t, "../../docs/roles.md"))
+	text := string(read(t, "../../docs/reference/roles.md"))
 	need := func(kind, name string) {
 		if !strings.Contains(text, name) {
-			t.Errorf("docs/roles.md lacks %s %s", kind, name)
+			t.Errorf("docs/reference/roles.md lacks %s %s", kind, name)
 		}
 	}
 	entries, err := os.ReadDir("../../roles")
@@ -30,7 +30,7 @@ func TestDocs(t *testing.T) {
 	}
 	for name := range (&renderer{}).functions() {
 		if !regexp.MustCompile("(?m)^\\| .*`" + name + " [A-Z]").MatchString(text) {
-			t.Errorf("docs/roles.md lacks function %s", name)
+			t.Errorf("docs/reference/roles.md lacks function %s", name)
 		}
 	}
 	for _, typ := range []reflect.Type{reflect.TypeFor[Data](), reflect.TypeFor[Node](), reflect.TypeFor[Kubernetes](),

@@ -16,7 +16,7 @@ import (
 	"rekindle/roles"
 )
 
-// ports of an etcd cluster: clients, peers, metrics and health. docs/discovery.md lists them.
+// ports of an etcd cluster: clients, peers, metrics and health. docs/reference/ports.md lists them.
 type ports struct{ client, peer, metrics int }
 
 // etcdPKI is the directory of the certificates and keys for etcd and its clients.

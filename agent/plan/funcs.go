@@ -15,7 +15,7 @@ import (
 	"rekindle/agent/config"
 )
 
-// functions returns the template functions. To add one: add it here, to docs/roles.md, and use it in a golden case.
+// functions returns the template functions. To add one: add it here, to docs/reference/roles.md, and use it in a golden case.
 func (r *renderer) functions() template.FuncMap {
 	return template.FuncMap{
 		"json":      toJSON,

@@ -66,7 +66,7 @@ func TestWordsShell(t *testing.T) {
 	}
 }
 
-// TestFunctions renders each function once, as docs/roles.md describes it.
+// TestFunctions renders each function once, as docs/reference/roles.md describes it.
 func TestFunctions(t *testing.T) {
 	in := readCase(t, "events")
 	m := maker{in: in, origins: map[string]string{}, config: &in.Config, plan: &Plan{}}

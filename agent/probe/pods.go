@@ -9,7 +9,7 @@ import (
 	"rekindle/agent/plan"
 )
 
-const podHint = "read `crictl ps -a` and /var/log/pods on this node"
+const podHint = "read its log in /var/log/pods on this node: see docs/guides/logs.md"
 
 func (r *Round) runtime(context.Context) []Failure {
 	return fromNewPod(ComponentRuntime, r.newPods().Runtime, "check `containerd` and `kubelet` in the configuration, and read `journalctl -u containerd`")

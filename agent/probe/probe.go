@@ -1,7 +1,7 @@
 // Package probe has the one list of what the agent checks on a node. A probe passes, fails or is unknown, and decides nothing.
 // Three policies choose from the list and act on the results: readiness and trials (package readiness), and health (package health).
 //
-// To add a probe, add it to the list in list.go, to the policies that heed it, and to docs/health.md.
+// To add a probe, add it to the list in list.go, to the policies that heed it, and to docs/explanations/health.md.
 package probe
 
 import (

@@ -83,7 +83,7 @@ func All() []Explanation {
 		{ManifestStale, "the agent uses a manifest that it read earlier: no source answers, a mirror lags, an old manifest was put back, or the newest is unusable",
 			"check that this subnet can reach the store and that mirrors are up to date; `rekindle rollout status STORE` shows the newest publication"},
 		{StoreIncomplete, "something that a new node needs is missing from the store, archived, damaged, denied or not signed",
-			"run `rekindle publish` again, with every signing key in use; docs/store.md has the other repairs"},
+			"run `rekindle publish` again, with every signing key in use; docs/guides/repair-store.md has the other repairs"},
 		{InstanceTypeUnknown, "the agent does not know how many addresses this instance type has, and assumes 110 pods",
 			"set node.maxPods, or use a newer agent"},
 		{UserDataNearLimit, "the user-data is close to EC2's limit of 16384 bytes", "move what all nodes share into cluster.yaml in the store"},
@@ -176,7 +176,7 @@ func All() []Explanation {
 			"once the cluster has all its data, delete the directory that the message names"},
 
 		{EtcdRecordSuspect, "etcd runs, but its lineage is a copy from another store or is out of date, so a replaced master could not join",
-			"follow the message; docs/disaster-recovery.md has the cases"},
+			"follow the message; docs/guides/failover.md has the cases"},
 		{EtcdOldStoreUnfenced, "the cluster has failed over, and masters could still run a second one on its old store",
 			"terminate the old masters; once the old store answers, run `rekindle etcd failover` on the new one again"},
 		{EtcdReplicaUnknown, "the agent cannot read the replica's lineage and would miss a failover, or both regions serve the same generation",

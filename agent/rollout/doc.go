@@ -1,6 +1,6 @@
 /*
 Package rollout brings publications to a cluster's nodes, and keeps a bad one from harming more than the first node of a kind.
-docs/upgrades.md describes the behaviour for operators. This page describes the protocol.
+docs/explanations/rollouts.md describes the behaviour for operators. This page describes the protocol.
 
 # Parts
 

@@ -49,7 +49,7 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 		self.KeyError = admit(ctx, n, record)
 	}
 	if self.KeyError != nil && len(record.Servers) == 0 { // a new cluster waits instead of storing plain Secrets
-		return nil, reasons.Fail(reasons.ChangeRefused, "correct kubernetes.encryptionKeys or the key policy: see docs/encryption.md", self.KeyError)
+		return nil, reasons.Fail(reasons.ChangeRefused, "correct kubernetes.encryptionKeys or the key policy: see docs/guides/encrypt.md", self.KeyError)
 	}
 	allowed := n.Config
 	refused, err := record.Restrict(&allowed, self)

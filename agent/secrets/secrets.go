@@ -1,7 +1,7 @@
 // Package secrets reads what a config.Ref points to, at the moment it is applied: secrets never enter Config, Facts or
 // Plan.
 //
-// To add a kind of reference: a case in Read, its form in agent/config's validation, a line in docs/config.md.
+// To add a kind of reference: a case in Read, its form in agent/config's validation, a line in docs/reference/configuration.md.
 package secrets
 
 import (

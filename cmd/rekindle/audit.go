@@ -44,7 +44,7 @@ func auditCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "audit [TYPE[/NAME]]",
 		Short: "find who did what in the audit log, from the store alone",
-		Long: `Lists the API servers' records, the oldest first, and names the times of which some may be missing. See docs/audit.md.
+		Long: `Lists the API servers' records, the oldest first, and names the times of which some may be missing. See docs/guides/audit.md.
 
 The gaps go to standard error. As JSON, it prints the API servers' own lines.`,
 		Example: `  rekindle audit --verb delete --since '2h ago' --store s3://my-bucket/prod

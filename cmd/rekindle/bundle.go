@@ -29,7 +29,7 @@ func bundleCommand() *cobra.Command {
 		Use:   "bundle DIR",
 		Short: "write a directory as one signed file, to publish behind an air gap",
 		Long: `Checks DIR, renders its charts, and writes it with its programs and images. On the other side, "rekindle publish FILE STORE"
-needs no key, no helm and no network but the store. See docs/air-gap.md.`,
+needs no key, no helm and no network but the store. See docs/guides/air-gap.md.`,
 		Example: `  rekindle bundle prod --sign minisign.key -o first.bundle
   rekindle bundle prod --sign minisign.key -o second.bundle --since first.bundle`,
 		Args: cobra.ExactArgs(1),

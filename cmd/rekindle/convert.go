@@ -37,7 +37,7 @@ func convertCommand(shared *globalFlags) *cobra.Command {
 		Short: "write a cluster's directory and Terraform variables from another tool's configuration",
 		Long: `INPUT is a file of up to 8 MiB, or - for standard input. For kOps it is best the cluster's directory in the state store,
 which has all defaults. Each field of the input is listed as carried over, as not needed, or as needing a person. See
-docs/moving-in.md.
+docs/guides/move-in.md.
 
 Exits with 2 if it cannot read the input, or if DIR has a cluster.yaml. The JSON has "cluster", and the lists "carried",
 "notNeeded" and "needsAPerson", whose entries have "field" and "note".`,

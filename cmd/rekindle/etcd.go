@@ -26,7 +26,7 @@ func etcdCommand(shared *globalFlags) *cobra.Command {
 		Use:   "etcd",
 		Short: "inspect etcd's members and backups, take and restore backups, and recover a cluster",
 		Long: `Failed masters are replaced and lost clusters are restored automatically. Use these commands to inspect etcd, and for
-decisions that only an operator can make. See docs/etcd.md.
+decisions that only an operator can make. See docs/explanations/etcd.md.
 
 On a node they use the node's configuration. Elsewhere, pass --store; credentials come from the AWS SDK.`,
 	}

@@ -27,7 +27,7 @@ On a node with data, it writes a record for that data, and the member starts. Th
 /var/lib/etcd/main/data (or events/data), or from a lineage whose record was lost. If no data is left anywhere, it writes a record
 for the newest backup, which the masters then restore automatically.
 
-With --live it writes a record for an etcd that kOps or kubeadm still runs, and the masters join it: see docs/moving-in.md.
+With --live it writes a record for an etcd that kOps or kubeadm still runs, and the masters join it: see docs/guides/move-in.md.
 
 It replaces a record only if a backup or the data here is of a later generation. It never changes any data.`,
 		Example: `  rekindle etcd adopt                                           # on the node that has the data

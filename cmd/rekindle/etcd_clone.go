@@ -43,7 +43,7 @@ func etcdCloneCommand(shared *globalFlags) *cobra.Command {
 lineage. Its nodes cannot join, or be taken for, those of the original. FROM is only read.
 
 Publish to TO first: the clone's name and its KMS keys are taken from that cluster.yaml, and settings that would lead to the
-original are refused. The clone has the original's workloads and Secrets. See docs/disaster-recovery.md.`,
+original are refused. The clone has the original's workloads and Secrets. See docs/guides/clone.md.`,
 		Example: `  rekindle publish rehearsal s3://my-bucket/rehearsal
   rekindle etcd clone s3://my-bucket/prod s3://my-bucket/rehearsal --cluster rehearsal`,
 		Args: cobra.ExactArgs(2),
@@ -134,7 +134,7 @@ func (c *cloning) report(ctx context.Context, record *etcd.Lineage, restores str
 	fmt.Fprintf(c.out, "Its first master restores %s.\n", restores)
 	fmt.Fprintf(c.out, "Launch its nodes with the tag rekindle:cluster=%s, and with roles of their own: see `rekindle iam`.\n", c.cluster)
 	if _, _, err := c.target.Get(ctx, node.ClusterFile); err != nil {
-		fmt.Fprintln(c.out, "It has no cluster.yaml, so no settings were checked. Publish none that lead to the original: see docs/disaster-recovery.md.")
+		fmt.Fprintln(c.out, "It has no cluster.yaml, so no settings were checked. Publish none that lead to the original: see docs/guides/clone.md.")
 	}
 	fmt.Fprintln(c.out, "It leaves out the original's PersistentVolumes, and the Services and Ingresses that have a load balancer in AWS.")
 	fmt.Fprintln(c.out, "The original's workloads start on its minions, with their Secrets. Keep them from what the original uses.")

@@ -19,7 +19,7 @@ func etcdFailoverCommand(shared *globalFlags) *cobra.Command {
 restores the newest backup. It first shows how old that data is and what must be stopped, and asks for confirmation.
 
 It also fences the old store, which stops etcd on the old masters. If the old store does not answer, run the command
-again when it does; the new masters warn until then. See docs/disaster-recovery.md.
+again when it does; the new masters warn until then. See docs/guides/failover.md.
 
 When run again, it exits with 3 while the old store cannot be fenced.`,
 		Example: `  rekindle etcd failover s3://my-replica/prod --region cn-northwest-1

@@ -49,7 +49,7 @@ Run it on a node with a member, without --store. Only --dry-run and --cancel als
 			if cancel && opts.dryRun {
 				return exit{exitUsage, errors.New("--cancel has no --dry-run")}
 			}
-			if cancel == (hasBackup || opts.at.given()) || cancel && len(args) > 0 {
+			if cancel == (hasBackup || opts.at.given()) {
 				return incomplete("give one BACKUP from `rekindle etcd list`, or --at, or --cancel")
 			}
 			return nil

@@ -27,7 +27,7 @@ func gossipCommand(shared *globalFlags) *cobra.Command {
 		Use:   "gossip",
 		Short: "show and rotate the keys that encrypt gossip between nodes",
 		Long: `The keys are kept in the store, in discovery/keyring.json. The first master creates them automatically.
-See docs/discovery.md.
+See docs/guides/gossip-key.md.
 
 On a node these commands use the node's configuration. Elsewhere, pass --store; credentials come from the AWS SDK. If
 discovery.gossip.keyring names another location, run them on a node: keys lists the keys, and rotate prints the steps to take.`,
@@ -137,7 +137,7 @@ func (l keyList) print(w io.Writer) {
 	case l.Next != "":
 		next = "next: " + l.Next + "; a master does that about five minutes after the step before"
 	case l.external:
-		next = fmt.Sprintf("next: nothing; %s is yours to change: docs/discovery.md, Keys, has the steps", l.Store)
+		next = fmt.Sprintf("next: nothing; %s is yours to change: docs/guides/gossip-key.md has the steps", l.Store)
 	}
 	fmt.Fprintln(w, next)
 }
@@ -167,7 +167,7 @@ a keyring that you manage.`,
 func (d *gossipContext) rotate(ctx context.Context, yes bool, w io.Writer) error {
 	if d.External {
 		return fmt.Errorf("nothing was done: discovery.gossip.keyring is %s, which the agent does not write. Update it in three steps, "+
-			"five minutes apart: add a new key, make it primary, remove the old key; docs/discovery.md, Keys, "+
+			"five minutes apart: add a new key, make it primary, remove the old key; docs/guides/gossip-key.md "+
 			"describes the format, and `rekindle gossip keys` shows the next step", d.Place)
 	}
 	next, err := d.Ring.Rotate(time.Now())

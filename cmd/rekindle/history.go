@@ -32,7 +32,7 @@ func historyCommand(shared *globalFlags) *cobra.Command {
 		Use:   "history [TYPE[/NAME]]",
 		Short: "list what was created, changed and deleted, from the store alone",
 		Long: `Lists the writes to Kubernetes' objects, the oldest first. It only reads the store, so it also works while the cluster
-is down. With a name or --deleted it searches the whole history, and otherwise the last hour. See docs/history.md.
+is down. With a name or --deleted it searches the whole history, and otherwise the last hour. See docs/guides/undelete.md.
 
 The JSON has one object a line. Its field "by" says who deleted an object.`,
 		Example: `  rekindle history --deleted --store s3://my-bucket/prod

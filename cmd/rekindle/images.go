@@ -25,7 +25,7 @@ func imagesCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "images",
 		Short: "add, list and remove the container images that nodes pull from the store",
-		Long:  `They are kept in DIR/images/registry, and reach the nodes with "rekindle publish". See docs/registry.md.`,
+		Long:  `They are kept in DIR/images/registry, and reach the nodes with "rekindle publish". See docs/guides/registry.md.`,
 	}
 	command.AddCommand(imagesAddCommand(), imagesListCommand(shared), imagesRemoveCommand())
 	return command

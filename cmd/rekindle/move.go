@@ -40,7 +40,7 @@ func moveCommand(shared *globalFlags) *cobra.Command {
 		Use:   "move",
 		Short: "follow and steer the move of a living kOps or kubeadm cluster",
 		Long: `These commands talk to etcd and the API server, with certificates that they sign with the store's authorities. Run them
-where the masters' ports can be reached, such as on an old master. See docs/moving-in.md.`,
+where the masters' ports can be reached, such as on an old master. See docs/guides/move-in.md.`,
 	}
 	for _, build := range []func(*moveFlags) *cobra.Command{moveStatusCommand, moveRetireCommand, moveBackCommand} {
 		flags := &moveFlags{shared: shared}

@@ -101,7 +101,7 @@ func (m *moveContext) goBack(c *cobra.Command, yes, force bool) error {
 	case m.Record == nil:
 		return errors.New("the store has adopted no cluster, so there is nothing to undo")
 	case !m.Record.CanGoBack():
-		return fmt.Errorf("%w: see docs/moving-in.md for a restore with the old tool", etcd.ErrNoWayBack)
+		return fmt.Errorf("%w: see docs/guides/move-in.md for a restore with the old tool", etcd.ErrNoWayBack)
 	}
 
 	surveying, cancel := context.WithTimeout(c.Context(), moveTimeout)

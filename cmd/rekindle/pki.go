@@ -36,7 +36,7 @@ func pkiCommand(shared *globalFlags) *cobra.Command {
 		Use:   "pki",
 		Short: "manage the cluster's certificate authorities, and check the node's certificates",
 		Long: `The cluster's CAs are kept in its store, under pki/private/ and pki/public/. The first master creates missing ones
-automatically. See docs/pki.md.
+automatically. See docs/explanations/certificates.md.
 
 "init" and "import" need the cluster's name, from --cluster or --config. The other commands only check it against the
 store.`,

@@ -40,7 +40,7 @@ func pkiImportCommand(flags *pkiFlags) *cobra.Command {
 store, or kube-aws's credentials/ (ca.pem, ca-key.pem, ...). Everything is checked before anything is written, and no
 authority in the store is replaced.
 
-Masters then create no cluster in the store, but wait for the existing one: see docs/moving-in.md.`,
+Masters then create no cluster in the store, but wait for the existing one: see docs/guides/move-in.md.`,
 		Example: `  rekindle pki import ./pki s3://my-bucket/prod --cluster prod
   rekindle pki import s3://kops-state/prod.k8s.local s3://my-bucket/prod --cluster prod.k8s.local
   rekindle pki import ./credentials dir:///srv/store --cluster prod --only kubernetes,service-account --new-cluster`,

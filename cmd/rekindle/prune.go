@@ -25,7 +25,7 @@ func pruneCommand(shared *globalFlags) *cobra.Command {
 		Use:   "prune STORE",
 		Short: "remove the published files that no node, backup or recent publication needs",
 		Long: `It never removes etcd's data, keys, manifests or signatures. It is safe to interrupt, and to run beside publish and
-undo. See docs/store.md.
+undo. See docs/guides/prune.md.
 
 It prints the kept publications, each with a reason, and the removed objects. The JSON has the list "keep", with "id",
 "serial", "time" and "why", and the list "remove", with "key", "size" and "was".`,
@@ -65,7 +65,7 @@ func (f *pruneFlags) prune(c *cobra.Command) error {
 
 	plan, err := run(c.Context(), from, f.keep)
 	if errors.Is(err, store.ErrDenied) {
-		err = fmt.Errorf("%w; allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject as in docs/store.md", err)
+		err = fmt.Errorf("%w; allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject as in docs/guides/prune.md", err)
 	}
 	if err != nil && len(plan.Remove) == 0 {
 		return fmt.Errorf("nothing was removed: %w", err)

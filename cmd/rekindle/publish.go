@@ -262,7 +262,7 @@ func (f *publishFlags) checkRunning(ctx context.Context, common access.Options, 
 	}
 	refused = slices.DeleteFunc(refused, func(why error) bool { return f.keepsVersions && errors.Is(why, running.ErrDowngrade) })
 	if errors.Is(errors.Join(refused...), running.ErrDowngrade) {
-		refused = append(refused, errors.New("to take Kubernetes back together with the cluster's data, see docs/upgrades.md"))
+		refused = append(refused, errors.New("to take Kubernetes back together with the cluster's data, see docs/guides/upgrade-kubernetes.md"))
 	}
 	if len(refused) > 0 {
 		return exit{exitUsage, fmt.Errorf("nothing was published: running nodes would not follow %s (--force publishes it anyway): %w",

@@ -30,7 +30,7 @@ func rolloutCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "rollout",
 		Short: "follow, pause, undo and retry the roll-out of publications",
-		Long: `These commands need only the store: s3://BUCKET/PREFIX or dir:///PATH. See docs/upgrades.md.
+		Long: `These commands need only the store: s3://BUCKET/PREFIX or dir:///PATH. See docs/guides/publish.md.
 
 If the store has neither a manifest nor a roll-out record, they write nothing and exit with 2. In their JSON, a
 publication has "id", "time" and, if it is known, "serial". Later releases only add fields.`,

@@ -24,7 +24,7 @@ func supportCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "support [STORE]",
 		Short: "write an archive for a bug report, about this node or the whole cluster",
-		Long:  "The archive has states, logs and settings, and no keys, backups or add-ons. docs/troubleshooting.md lists its files.",
+		Long:  "The archive has states, logs and settings, and no keys, backups or add-ons. docs/guides/troubleshoot.md lists its files.",
 		Example: `  rekindle support s3://my-bucket/prod   # anywhere
   rekindle support                       # on a node, as root`,
 		RunE: func(c *cobra.Command, args []string) error {

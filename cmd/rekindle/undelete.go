@@ -30,7 +30,7 @@ func undeleteCommand(shared *globalFlags) *cobra.Command {
 		Short: "bring back a deleted object or namespace, while all other writes stay",
 		Long: `Reads the object from the store as it was just before its deletion began, with all that was deleted along with it. Prints a plan,
 asks for confirmation, and creates the objects through the API. It overwrites nothing, and can be run again after an interruption.
-Exits with 3 if something cannot return. See docs/history.md.`,
+Exits with 3 if something cannot return. See docs/guides/undelete.md.`,
 		Example: `  rekindle undelete ns/shop --store s3://my-bucket/prod
   rekindle undelete deploy/web -n shop --dry-run
   rekindle undelete ns/shop --at 14:03`,

@@ -47,7 +47,7 @@ func (c *checker) programsWithoutFIPS() {
 	for i, message := range messages {
 		if message != "" {
 			c.add(Finding{Problem: config.Problem{File: c.Place(files[i]), Warning: true, Message: message,
-				Remedy: "publish a build with GOFIPS140=v1.0.0: see docs/fips.md"}})
+				Remedy: "publish a build with GOFIPS140=v1.0.0: see docs/guides/fips.md"}})
 		}
 	}
 }

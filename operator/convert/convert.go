@@ -92,7 +92,7 @@ func applyRules(tool string, documents []*field, o Options) (*converter, error) 
 	}
 	for _, d := range documents {
 		d.eachUnclaimed(func(f *field) {
-			c.person(f, "this converter does not know it: look for it in docs/config.md, or leave it out")
+			c.person(f, "this converter does not know it: look for it in docs/reference/fields.md, or leave it out")
 		})
 	}
 	return c, nil

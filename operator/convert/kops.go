@@ -68,7 +68,7 @@ func (c *converter) kopsDefaults(spec *field) {
 
 	// The cloud controller's pod mounts this file.
 	c.implyItem(masters.at("files"), map[string]any{"path": "/etc/kubernetes/cloud.config", "content": "[global]\n"})
-	c.todo("etcd", "add the certificate of etcd-peers-ca-main to the keyset etcd-clients-ca, and roll the old masters: see docs/moving-in.md")
+	c.todo("etcd", "add the certificate of etcd-peers-ca-main to the keyset etcd-clients-ca, and roll the old masters: see docs/guides/move-in.md")
 }
 
 func (c *converter) kopsNetworks(spec *field) {
@@ -148,7 +148,7 @@ func (c *converter) kopsAccess(spec *field) {
 	iam := spec.get("iam")
 	c.textVariable(iam.get("permissionsBoundary"), "permissions_boundary_arn", &c.terraform.Boundary)
 	c.skipUsual(iam, usual{"legacy": "false", "allowContainerRegistry": "true"},
-		"the module's roles may pull from ECR, and little else: see docs/iam.md")
+		"the module's roles may pull from ECR, and little else: see docs/reference/permissions.md")
 	c.skipAll(iam, "the roles of service accounts stay", "useServiceAccountExternalPermissions", "serviceAccountExternalPermissions")
 	c.usable(iam)
 	c.person(spec.get("additionalPolicies"), "make managed policies of them, and name those in additional_policy_arns")
@@ -169,8 +169,8 @@ func (c *converter) kopsAddons(spec *field) {
 	const unmanaged = "it keeps running, but nothing updates it any more: after the move, copy its manifest from addons/ in the state store to addons/"
 	c.person(spec.get("cloudConfig.elbSecurityGroup"), "add it to /etc/kubernetes/cloud.config in roles.master.files")
 	c.person(spec.get("cloudConfig.disableSecurityGroupIngress"), "add it to /etc/kubernetes/cloud.config in roles.master.files")
-	c.person(spec.get("karpenter"), "its nodes need this product's AMI and user-data: see docs/scaling.md")
-	c.person(spec.get("clusterAutoscaler"), "it keeps running, and must learn the new groups: see docs/scaling.md")
+	c.person(spec.get("karpenter"), "its nodes need this product's AMI and user-data: see docs/guides/autoscaling.md")
+	c.person(spec.get("clusterAutoscaler"), "it keeps running, and must learn the new groups: see docs/guides/autoscaling.md")
 	c.kopsTerminationHandler(spec.get("nodeTerminationHandler"))
 	c.skip(spec.get("kubeDNS.serverIP"), "the Service of DNS stays")
 	for _, name := range []string{

@@ -49,8 +49,8 @@ func (c *converter) kopsEtcdSettings(cluster *field) {
 	for _, member := range cluster.get("etcdMembers").items() {
 		c.skipAll(member, "each master runs a member", "name", "instanceGroup")
 		c.skipUsual(member, usual{"encryptedVolume": "true", "volumeType": "gp3", "volumeSize": "20", "volumeIops": "3000",
-			"volumeThroughput": "125", "kmsKeyId": ""}, "etcd is on the masters' root volume: set that in the variable masters, or see docs/volumes.md")
+			"volumeThroughput": "125", "kmsKeyId": ""}, "etcd is on the masters' root volume: set that in the variable masters, or see docs/guides/volumes.md")
 	}
 }
 
-const etcdMetrics = "etcd's metrics are on loopback: open them as in the recipe for Prometheus in docs/addons.md"
+const etcdMetrics = "etcd's metrics are on loopback: open them as in the recipe for Prometheus in docs/reference/addons.md"

@@ -24,7 +24,7 @@ func (c *converter) kopsInstances(spec *field, g *group, name string, section pl
 		"the metadata service of new nodes needs tokens, and pods do not reach it: give them roles with access.pods or IRSA")
 	c.person(spec.get("additionalUserData"), "put the scripts into `files` and `units`, or into the AMI")
 	c.person(spec.get("cloudLabels"), "the module has one set of tags for all groups: add those that you need to tags")
-	c.personAll(spec, "the module attaches no further volumes: see docs/volumes.md", "volumes", "volumeMounts")
+	c.personAll(spec, "the module attaches no further volumes: see docs/guides/volumes.md", "volumes", "volumeMounts")
 	c.skipUsual(spec, usual{
 		"manager": "CloudGroup", "capacityRebalance": "false", "cpuCredits": "", "iam": "", "instanceInterruptionBehavior": "terminate",
 		"instanceProtection": "false", "maxInstanceLifetime": "0s", "spotDurationInMinutes": "", "suspendProcesses": "", "tenancy": "default",

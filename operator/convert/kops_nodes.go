@@ -30,7 +30,7 @@ func (c *converter) kopsNodeSettings(spec *field, section place) {
 
 	assets := spec.get("assets")
 	c.setText(cmp.Or(assets.get("containerRegistry"), assets.get("containerProxy")), at("kubernetes.imageRepository"))
-	c.person(assets.get("fileRepository"), "give it to `rekindle mirror` if that cannot reach the projects' own downloads: see docs/verbs.md")
+	c.person(assets.get("fileRepository"), "give it to `rekindle mirror` if that cannot reach the projects' own downloads: see docs/reference/commands.md")
 	c.usable(assets)
 }
 

@@ -120,12 +120,12 @@ func (c *converter) kubeadmEtcd(etcd *field, minor uint) {
 			c.person(f, etcdMetrics)
 		}
 		if slices.ContainsFunc(etcdsOwn, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
-			c.person(f, "the agent names members, and chooses their addresses and files: see docs/etcd.md if another client needs them")
+			c.person(f, "the agent names members, and chooses their addresses and files: see docs/explanations/etcd.md if another client needs them")
 		} else if c.usable(f) {
 			c.set(f, at("etcd.extraArgs").key(name), strings.Join(values, ","))
 		}
 	})
-	c.skipUsual(local, usual{"dataDir": "/var/lib/etcd"}, "etcd is on the masters' root volume: see docs/volumes.md for one of its own")
+	c.skipUsual(local, usual{"dataDir": "/var/lib/etcd"}, "etcd is on the masters' root volume: see docs/guides/volumes.md for one of its own")
 	c.personAll(local, "etcd's certificates have only the members' own names: tell clients that use these", "serverCertSANs", "peerCertSANs")
 	c.skipUsual(local, usual{"imageRepository": "registry.k8s.io"}, "etcd's image comes from kubernetes.imageRepository")
 	c.usable(local)

@@ -144,7 +144,7 @@ func (c *converter) kubeAWSRest(d *field) {
 	c.skipAll(d, "the agent issues and renews certificates", "tlsCADurationDays", "tlsCertDurationDays", "manageCertificates")
 	c.skipAll(d, "it concerns only kube-aws", "cloudformation", "waitSignal", "adminAPIEndpointName")
 	c.personAll(d, "set api_load_balancer, and point the API's name at it", "createRecordSet", "hostedZone", "hostedZoneId", "recordSetTTL")
-	c.personAll(d, "install what you need of it from addons/: see docs/addons.md", "addons", "kubeAwsPlugins", "kubernetesDashboard", "useCalico",
+	c.personAll(d, "install what you need of it from addons/: see docs/reference/addons.md", "addons", "kubeAwsPlugins", "kubernetesDashboard", "useCalico",
 		"cloudWatchLogging", "kubeResourcesAutosave", "kubeDns")
 	for _, f := range d.entries() {
 		c.usable(f)

@@ -3,7 +3,7 @@
 //
 // The only thing that it writes is one small object, by which it tests conditional writes.
 //
-// To add a check, write a function that returns Findings, call it from Account or Node, and add it to docs/doctor.md.
+// To add a check, write a function that returns Findings, call it from Account or Node, and add it to docs/reference/doctor.md.
 package doctor
 
 import (

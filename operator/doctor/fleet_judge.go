@@ -91,7 +91,7 @@ func judgePorts(pools []pool, groups []types.SecurityGroup) (problems []Finding)
 				}
 			}
 			if len(blocked) > 0 {
-				problems = append(problems, problem(Failed, "allow it in the security groups: docs/discovery.md has the ports",
+				problems = append(problems, problem(Failed, "allow it in the security groups: docs/reference/ports.md has the ports",
 					"%s cannot reach %s %d on %s, for %s", strings.Join(blocked, " and "), strings.ToUpper(port.Protocol), port.Number, to.name, port.For)...)
 			}
 		}

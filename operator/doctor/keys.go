@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	hintProtect = "copy the object onto itself with `aws s3 cp --sse aws:kms --sse-kms-key-id KEY`; see docs/pki.md"
-	hintExposed = "rotate what it holds, unless you have since, and delete that version; see docs/pki.md"
+	hintProtect = "copy the object onto itself with `aws s3 cp --sse aws:kms --sse-kms-key-id KEY`; see docs/guides/encrypt.md"
+	hintExposed = "rotate what it holds, unless you have since, and delete that version; see docs/guides/encrypt.md"
 )
 
 // aliasTimeout leaves the check time for S3 where KMS has no endpoint.

@@ -75,7 +75,7 @@ func judgeMaster(instance string, address netip.Addr, wanted []ports.Port, conne
 	for _, port := range wanted {
 		err := connect(net.JoinHostPort(address.String(), strconv.Itoa(port.Number)))
 		if err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
-			problems = append(problems, problem(Failed, "allow it in the security groups and the network ACLs: docs/discovery.md has the ports",
+			problems = append(problems, problem(Failed, "allow it in the security groups and the network ACLs: docs/reference/ports.md has the ports",
 				"TCP %d of %s (%s) does not answer, for %s", port.Number, instance, address, port.For)...)
 		}
 	}

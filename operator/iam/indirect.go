@@ -8,7 +8,7 @@ import (
 
 // The agent does not call these actions itself. Others call them with the node's role.
 var (
-	// The kubelet's credential provider and containerd pull images from ECR (cloud-provider-aws, docs/prerequisites.md).
+	// The kubelet's credential provider and containerd pull images from ECR (cloud-provider-aws/docs/prerequisites.md).
 	registryActions = []string{"ecr:GetAuthorizationToken", "ecr:BatchCheckLayerAvailability", "ecr:BatchGetImage", "ecr:GetDownloadUrlForLayer"}
 	// EC2 opens an encrypted volume in the name of whoever attaches it (EBS user guide, "Requirements for Amazon EBS encryption").
 	volumeKeyActions = []string{"kms:CreateGrant", "kms:Decrypt", "kms:DescribeKey", "kms:GenerateDataKeyWithoutPlaintext"}

@@ -84,7 +84,7 @@ func (e Etcd) locate(ctx context.Context, name, text string) (string, error) {
 	return slices.MinFunc(found, netip.Addr.Compare).Unmap().String(), nil
 }
 
-const trustHint = "etcd must accept certificates of the store's authority on its client port: for kOps, see docs/moving-in.md"
+const trustHint = "etcd must accept certificates of the store's authority on its client port: for kOps, see docs/guides/move-in.md"
 
 // Discover asks one member for the others, and checks that masters could join them all.
 func (e Etcd) Discover(ctx context.Context, endpoint string) ([]etcd.Member, error) {

@@ -130,7 +130,7 @@ func lineage(move string, names ...string) *etcd.Lineage {
 var backedUp = []backup.Entry{{Generation: 1, Complete: true}}
 
 func TestSteps(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/moving-in.md")
+	manual, err := os.ReadFile("../../docs/guides/move-in.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestSteps(t *testing.T) {
 			t.Errorf("want the step %s with %q, and open %t; got\n%s", c.step, c.says, c.open, &out)
 		}
 		if c.step != StepDone && !strings.Contains(string(manual), "\n## "+c.step+"\n") {
-			t.Errorf("docs/moving-in.md has no section %q", c.step)
+			t.Errorf("docs/guides/move-in.md has no section %q", c.step)
 		}
 	}
 }

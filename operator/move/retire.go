@@ -132,7 +132,7 @@ func (s Survey) AgainstGoingBack(record *etcd.Lineage) []admin.Objection {
 // would have to leave, or if a later import would supersede the masters' backups.
 func AgainstAbandoning(f Facts, silence error) ([]admin.Objection, error) {
 	if slices.ContainsFunc(f.Record.Members, etcd.Member.IsOurs) || HasBackup(f.Record, f.Backups) {
-		return nil, fmt.Errorf("%w; without a quorum, see docs/moving-in.md", silence)
+		return nil, fmt.Errorf("%w; without a quorum, see docs/guides/move-in.md", silence)
 	}
 	return []admin.Objection{{
 		Why:    "the old cluster does not answer: " + silence.Error(),

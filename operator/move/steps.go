@@ -11,7 +11,7 @@ import (
 	"rekindle/agent/pki"
 )
 
-// Step is the next thing to do. Its Name is that of a section in docs/moving-in.md.
+// Step is the next thing to do. Its Name is that of a section in docs/guides/move-in.md.
 type Step struct {
 	Name    string   `json:"name"`
 	Do      string   `json:"do"`

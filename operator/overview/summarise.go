@@ -39,7 +39,7 @@ var dataWarnings = []reasons.Reason{
 func (r Records) Summarise(now time.Time) Overview {
 	o := Overview{Version: Version, Store: r.Place, MoreTroubles: r.More}
 	for _, err := range r.Errors {
-		o.problem("a record cannot be read: %s; check your permissions (docs/iam.md), or restore its older version", err)
+		o.problem("a record cannot be read: %s; check your permissions (docs/reference/permissions.md), or restore its older version", err)
 	}
 	if r.NoEC2 != nil {
 		o.Notes = append(o.Notes, "EC2 was not asked, so an instance that has ended may still be listed as running: "+reasons.Message(r.NoEC2))
@@ -70,7 +70,7 @@ func (o *Overview) problem(format string, args ...any) {
 // whyDown returns why no master serves, or "" if one may.
 func (o *Overview) whyDown() string {
 	if len(o.Masters) == 0 {
-		return "no master has come up: see docs/troubleshooting.md, \"A node does not join\""
+		return "no master has come up: see docs/guides/troubleshoot.md, \"A node does not join\""
 	}
 	for _, m := range o.Masters {
 		serves := m.reports() && (m.API == discovery.Healthy || m.API == discovery.Leaving)
@@ -78,7 +78,7 @@ func (o *Overview) whyDown() string {
 			return ""
 		}
 	}
-	return "no master serves: see docs/troubleshooting.md, \"The API is down\""
+	return "no master serves: see docs/guides/troubleshoot.md, \"The API is down\""
 }
 
 // reports reports whether the node's own word is current.

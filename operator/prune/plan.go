@@ -19,7 +19,7 @@ type Retention struct {
 	Age   time.Duration // publications that were the newest, and objects that were written, within this time
 }
 
-// Plan is what a prune does. docs/verbs.md documents its JSON, and fields are only ever added.
+// Plan is what a prune does. docs/reference/commands.md documents its JSON, and fields are only ever added.
 type Plan struct {
 	Keep   []Kept    `json:"keep"` // newest first
 	Remove []Removal `json:"remove"`

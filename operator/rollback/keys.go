@@ -40,7 +40,7 @@ func (c *Command) checkKeys(ctx context.Context, to backup.Entry) error {
 		for instance, server := range runs.APIServers() {
 			if server.Encryption == "" {
 				return fmt.Errorf("its Secrets need %s, and the API server of %s decrypts none: publish kubernetes.encryptionKeys "+
-					"with that key, as docs/encryption.md says", key, instance)
+					"with that key, as docs/guides/encrypt.md says", key, instance)
 			}
 		}
 		if c.Decrypt == nil {

@@ -25,7 +25,7 @@ func (c *Command) explainVersion(ctx context.Context, to backup.Entry) (wayBack 
 	case behind == 0:
 		c.Printf("The masters keep Kubernetes %s: no backup records another minor version for that state.", runs.KubernetesVersion())
 	case behind == 1:
-		c.Printf("%s For a day, they take that version if it is published: see docs/upgrades.md.", both)
+		c.Printf("%s For a day, they take that version if it is published: see docs/guides/upgrade-kubernetes.md.", both)
 		c.Printf("Once they have, upgrade them again before you undo the rollback.")
 		return wrote
 	case behind < 0:

@@ -21,7 +21,7 @@ type Options struct{ Cluster, Kubernetes, Store string }
 
 const schemaLine = "# yaml-language-server: $schema=" + SchemaFile + "\n"
 
-const clusterFile = schemaLine + `# The settings that all nodes share. docs/config.md lists them all.
+const clusterFile = schemaLine + `# The settings that all nodes share. docs/reference/fields.md lists them all.
 cluster: %s
 %skubernetes:
   version: %s

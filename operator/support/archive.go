@@ -1,7 +1,7 @@
 // Package support writes the archive for a bug report. It collects a fixed list of files, so keys, kubeconfigs, backups and add-ons are
 // never read. All that it collects passes through scrub.
 //
-// To add a file, add it in node.go or store.go, and to docs/troubleshooting.md.
+// To add a file, add it in node.go or store.go, and to docs/guides/troubleshoot.md.
 package support
 
 import (

@@ -83,7 +83,7 @@ certs:
   usages: [server]
 
 # Inputs are what a component reads only when it starts; all other certificates it reads again by itself
-# (docs/roles.md, "Who reads which certificate"). One master at a time restarts a component.
+# (docs/reference/roles.md, "Who reads which certificate"). One master at a time restarts a component.
 files:
 - path: /etc/kubernetes/admission.yaml
   mode: "0600"
@@ -129,7 +129,7 @@ files:
   inputs: [/etc/kubernetes/scheduler.conf]
   exclusive: kubelet.service
   when: '{{ not .Config.Kubernetes.Scheduler.Disabled }}'
-# What the cluster gets: docs/addons.md.
+# What the cluster gets: docs/reference/addons.md.
 - path: /etc/rekindle/addons/coredns/cluster-role.yaml
   when: '{{ not .Config.Kubernetes.DNS.Disabled }}'
 - path: /etc/rekindle/addons/coredns/cluster-role-binding.yaml

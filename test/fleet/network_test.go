@@ -15,7 +15,7 @@ import (
 	"rekindle/test/vpc"
 )
 
-// docs/discovery.md promises failover from an unreachable master within 3 s. blackHoleLimit adds 2 s for a busy host.
+// docs/explanations/discovery.md promises failover from an unreachable master within 3 s. blackHoleLimit adds 2 s for a busy host.
 const (
 	blackHoleLimit = 5 * time.Second
 	// rejectLimit is how long a client may wait for an error when no master is reachable. An established connection times out after 6 s

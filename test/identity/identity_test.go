@@ -1,4 +1,4 @@
-// Package identity tests the guarantees in docs/pki.md and docs/join.md. It runs the real agent on lab nodes, with real etcd, a real S3
+// Package identity tests the guarantees in docs/explanations/certificates.md and docs/explanations/join.md. It runs the real agent on lab nodes, with real etcd, a real S3
 // server, and fakes of STS and EC2.
 package identity
 

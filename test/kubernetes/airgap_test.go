@@ -41,7 +41,7 @@ spec:
       containers: [{name: shop, image: "example.com/shop:{{ .Values.tag }}", command: [sleep, "9999"]}]
 `
 
-// TestAirGap follows docs/air-gap.md, registry.md, audit.md and fips.md.
+// TestAirGap follows docs/guides/air-gap.md, registry.md, audit.md and fips.md.
 func TestAirGap(t *testing.T) {
 	if !*airGap {
 		t.Skip("by hand: make test-air-gap")

@@ -21,7 +21,7 @@ import (
 	"rekindle/test/witness/wait"
 )
 
-// TestAuthority follows docs/pki.md on three masters: first for imported authorities that expire, then for one that has leaked.
+// TestAuthority follows docs/guides/replace-ca.md on three masters: first for imported authorities that expire, then for one that has leaked.
 func TestAuthority(t *testing.T) {
 	if !*disasters {
 		t.Skip("by hand: make test-authority")

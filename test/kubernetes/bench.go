@@ -40,7 +40,7 @@ spec:
   containers: [{name: first, image: %q, args: [pause]}]
 `
 
-// bench boots a series of clusters with one master and one minion, and prints median timings. The machines match the setup in docs/aws.md:
+// bench boots a series of clusters with one master and one minion, and prints median timings. The machines match the setup in docs/tutorials/aws.md:
 // container images are baked in, and pods have VPC addresses.
 func bench(ctx context.Context, o cluster.Options, runs int) error {
 	o.Prefixes = 1

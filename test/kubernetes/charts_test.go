@@ -31,7 +31,7 @@ spec:
 {{- end }}
 `
 
-// TestCharts follows docs/addons.md with a chart that has every kind of hook, and with a kustomization.
+// TestCharts follows docs/reference/addons.md with a chart that has every kind of hook, and with a kustomization.
 func TestCharts(t *testing.T) {
 	if !*charts {
 		t.Skip("by hand: make test-charts")

@@ -40,7 +40,7 @@ type disaster struct {
 	stop    func() error // ends the replication
 }
 
-// TestFailover follows docs/disaster-recovery.md. The authorities and the Secrets are under a multi-Region key.
+// TestFailover follows docs/guides/failover.md. The authorities and the Secrets are under a multi-Region key.
 func TestFailover(t *testing.T) {
 	if !*disasters {
 		t.Skip("by hand: make test-failover")

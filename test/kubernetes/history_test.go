@@ -73,7 +73,7 @@ items:
 - {apiVersion: batch/v1, kind: Job, metadata: {name: later}, spec: {suspend: true, template: *job}}
 `
 
-// TestHistory follows docs/history.md, on a master.
+// TestHistory follows docs/guides/undelete.md, on a master.
 func TestHistory(t *testing.T) {
 	if !*undeleting {
 		t.Skip("by hand: make test-history")
@@ -231,7 +231,7 @@ func undeleteShop(ctx context.Context, w *world) error {
 	t.kubectl("delete validatingadmissionpolicybinding refuse")
 	t.stored("deleted  validatingadmissionpolicybindings")
 	t.shell("rekindle undelete ns/shop --yes", "finish +deployments/web", "create +statefulsets/db", "done in")
-	t.shell("rekindle undelete ns/shop", `\b0 objects to write`)
+	t.follow("guides/undelete", "undelete ns/shop", `\b0 objects to write`)
 
 	said := t.kubectl("exec db-0 -- sh -c", "curl -sSf -m 2 http://web/echo?msg=$user-$(cat /data/file)")
 	t.equal("the Service's echo of the Secret and the volume", said, "alice-orders")

@@ -21,9 +21,9 @@ import (
 	"rekindle/test/machine/region"
 )
 
-// withOpenMetrics adds the settings of the recipe for Prometheus in docs/addons.md.
+// withOpenMetrics adds the settings of the recipe for Prometheus in docs/reference/addons.md.
 func withOpenMetrics(t *testing.T, o cluster.Options) cluster.Options {
-	manual, err := os.ReadFile(filepath.Join(o.Module, "../docs/addons.md"))
+	manual, err := os.ReadFile(filepath.Join(o.Module, "../docs/reference/addons.md"))
 	_, recipe, _ := strings.Cut(string(manual), "### Prometheus")
 	_, recipe, _ = strings.Cut(recipe, "```yaml\n")
 	recipe, _, _ = strings.Cut(recipe, "```")

@@ -22,7 +22,7 @@ import (
 
 var moving = flag.Bool("move", false, "move a cluster of kubeadm in: nothing else is tested")
 
-// removal is one move, as docs/moving-in.md describes it.
+// removal is one move, as docs/guides/move-in.md describes it.
 type removal struct {
 	masters, workers []*region.Machine // the old ones that still run
 	witnesses        *witnesses
@@ -86,9 +86,9 @@ func (r *removal) hear(ctx context.Context, w *world) error {
 
 // typed runs a command of the manual, and logs it with its output.
 func (w *world) typed(ctx context.Context, args ...string) (string, error) {
-	manual, err := os.ReadFile(filepath.Join(options.Module, "../docs/moving-in.md"))
+	manual, err := os.ReadFile(filepath.Join(options.Module, "../docs/guides/move-in.md"))
 	if verb := "rekindle " + args[0]; err == nil && !strings.Contains(string(manual), verb) {
-		err = fmt.Errorf("docs/moving-in.md does not have %q", verb)
+		err = fmt.Errorf("docs/guides/move-in.md does not have %q", verb)
 	}
 	if err != nil {
 		return "", err

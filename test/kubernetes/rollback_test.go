@@ -103,7 +103,7 @@ func (w *world) mastersWarnings() map[reasons.Reason]string {
 	return all
 }
 
-// TestWayBack follows docs/upgrades.md back from a minor upgrade.
+// TestWayBack follows docs/guides/upgrade-kubernetes.md back from a minor upgrade.
 func TestWayBack(t *testing.T) {
 	if *from == "" {
 		t.Skip("by hand: make test-way-back")

@@ -1,5 +1,5 @@
 /*
- * The protocol of docs/lineage.md. README.md says what is modelled, what is not, and how to read a trail.
+ * The protocol of docs/reference/lineage.md. README.md says what is modelled, what is not, and how to read a trail.
  *
  * Sets of members are bit masks, one bit for each volume. A member is its volume: the name lies on it. A volume is carried
  * by one instance at a time: the one it was launched with, or (inc) the one it was attached to after that one's end.

@@ -1,4 +1,4 @@
-// Package model checks the protocol of docs/lineage.md with spin, and that spin finds the mistakes that one could make in
+// Package model checks the protocol of docs/reference/lineage.md with spin, and that spin finds the mistakes that one could make in
 // it. README.md says what is modelled.
 package model
 

@@ -1,4 +1,4 @@
-/* Rules 17 to 19 of docs/lineage.md: members that another tool runs, and an operator who moves the cluster in, back, or by a snapshot.
+/* Rules 17 to 19 of docs/reference/lineage.md: members that another tool runs, and an operator who moves the cluster in, back, or by a snapshot.
    lineage.pml has the masters' own changes in detail. Here a join is "list it, add it, ask for its promotion", and that request may land late. */
 
 #ifndef N

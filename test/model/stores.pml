@@ -1,4 +1,4 @@
-/* Rules 13 to 15 of docs/lineage.md: a second store with the same contents, objects of a store that are older than the others, a
+/* Rules 13 to 15 of docs/reference/lineage.md: a second store with the same contents, objects of a store that are older than the others, a
    failover, an old store that is dark, a replication that goes on, and the store's dates.
    lineage.pml has the membership in detail; here a cluster serves while any of its members lives. */
 

@@ -89,7 +89,7 @@ func (s *storm) changeLaunch(change func(*launchSettings)) {
 func (s *storm) template(group string) cloud.InstanceSpec {
 	userData := fmt.Sprintf("store: %s\nassets: {publicKey: %s}\n", s.store(), s.launch.key.public)
 	switch {
-	case s.launch.released && !s.earlier: // as docs/store.md says, for a key that was not the first to sign
+	case s.launch.released && !s.earlier: // as docs/guides/signing-key.md says, for a key that was not the first to sign
 		userData += fmt.Sprintf("mirrors: [%s/objects/keys/%016X]\n", s.store(), s.launch.key.public.ID())
 	case !s.earlier:
 		userData += hurriedFurther(group)

@@ -42,7 +42,7 @@ func (s *storm) signing() (flags []string) {
 	return flags
 }
 
-// rotateSigningKey follows docs/store.md. Other events replace the nodes, so a key goes at a later rotation, once no node has it.
+// rotateSigningKey follows docs/guides/signing-key.md. Other events replace the nodes, so a key goes at a later rotation, once no node has it.
 func rotateSigningKey(ctx context.Context, s *storm, h *Happening) error {
 	if s.earlier {
 		return errLeftOut

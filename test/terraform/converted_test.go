@@ -16,7 +16,7 @@ import (
 	"rekindle/test/lab/binaries"
 )
 
-// The module takes the variables of `rekindle convert`, as docs/moving-in.md gives them to it.
+// The module takes the variables of `rekindle convert`, as docs/guides/move-in.md gives them to it.
 func TestConverted(t *testing.T) {
 	t.Parallel()
 	m := startMoto(t, "eu-central-1")

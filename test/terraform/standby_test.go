@@ -21,7 +21,7 @@ const oneMaster = `module "cluster" {
 }
 `
 
-// TestSecondRegion follows docs/disaster-recovery.md. One Moto is both regions.
+// TestSecondRegion follows docs/guides/failover.md. One Moto is both regions.
 func TestSecondRegion(t *testing.T) {
 	t.Parallel()
 	programs, assets := gather(t)

@@ -12,7 +12,7 @@ import (
 	"rekindle/agent/discovery"
 )
 
-// The Prometheus metrics. Add a new metric here, in Describe and Collect, and in docs/metrics.md.
+// The Prometheus metrics. Add a new metric here, in Describe and Collect, and run `make golden`.
 var (
 	membersMetric = metric("members", "Other nodes by state: alive, suspect, dead or left. The last two count for 10 minutes.", "state")
 	changesMetric = metric("changes_total", "Membership events: join, update, leave (also by dying), or conflict (two nodes claim one instance).", "event")

@@ -2,7 +2,7 @@
 //
 // Every node has the gossip key, so gossip only carries claims. A master signs a Grant with the key of the Kubernetes certificate
 // authority, gossip spreads it, and each node keeps the newest ones in its Book. Evidence then tells the claims that a grant or the store
-// confirms from all others. docs/security.md describes what this protects.
+// confirms from all others. docs/explanations/security.md describes what this protects.
 package grant
 
 import (

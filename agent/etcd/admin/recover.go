@@ -72,7 +72,7 @@ func Objections(next *etcd.Lineage, marked []string, states map[string]string, a
 	left := slices.DeleteFunc(slices.Clone(next.Members), func(m etcd.Member) bool { return !m.IsForeign() || m.Lost != "" })
 	if len(left) > 0 && outlook.Prospect != etcd.GoesOn {
 		all = append(all, Objection{"the old masters' " + etcd.Names(left) + " would remain, and take no part in a recovery",
-			"terminate all old masters and name each of their members, or go on with them as docs/moving-in.md says"})
+			"terminate all old masters and name each of their members, or go on with them as docs/guides/move-in.md says"})
 	}
 	if outlook.Prospect == etcd.Stuck {
 		why, remedy := "no master could recover the cluster", "bring a member's volume back"

@@ -33,7 +33,7 @@ func Shortcomings(ctx context.Context, replica store.Store, published *config.Co
 		if region != "" && !aws.KeyWorksIn(key, region) {
 			all = append(all, Objection{
 				Why:    fmt.Sprintf("%s needs the key %s, which is not a multi-Region key and cannot be used in %s", what, key, region),
-				Remedy: "fail over within that region, or see docs/disaster-recovery.md",
+				Remedy: "fail over within that region, or see docs/guides/failover.md",
 			})
 		}
 	}

@@ -34,5 +34,5 @@ func rejectKopsData(dir string) error {
 		return err
 	}
 	data := filepath.Dir(found[0])
-	return errors.New("kOps' etcd-manager left its data in " + data + ": see \"Volumes of kOps\" in docs/volumes.md")
+	return errors.New("kOps' etcd-manager left its data in " + data + ": see \"Volumes of kOps\" in docs/guides/volumes.md")
 }

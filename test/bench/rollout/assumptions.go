@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// What the runs in virtual time assume about the world around the protocol. docs/performance.md lists the same.
+// What the runs in virtual time assume about the world around the protocol. docs/reference/performance.md lists the same.
 const (
 	// These three vary by a quarter either way.
 	prepareTime = 5 * time.Second

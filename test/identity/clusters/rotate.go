@@ -18,7 +18,7 @@ import (
 	"rekindle/test/lab/node"
 )
 
-// readers lists the files that each static pod reads only at startup. See docs/roles.md, "Who reads which certificate".
+// readers lists the files that each static pod reads only at startup. See docs/reference/roles.md, "Who reads which certificate".
 var readers = map[string][]string{
 	"kube-apiserver":          {"/etc/kubernetes/pki/etcd/ca.crt", "/etc/kubernetes/pki/sa.pub", "/etc/kubernetes/pki/sa.key"},
 	"kube-controller-manager": {"/etc/kubernetes/controller-manager.conf", "/etc/kubernetes/pki/ca.crt", "/etc/kubernetes/pki/sa.key"},

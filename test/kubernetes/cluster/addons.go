@@ -12,7 +12,7 @@ import (
 	"rekindle/test/kubernetes/release"
 )
 
-// addons adds the metrics server to the store's addons/, as docs/addons.md describes, and builds its image.
+// addons adds the metrics server to the store's addons/, as docs/reference/addons.md describes, and builds its image.
 func addons(ctx context.Context, o Options, p release.Programs) error {
 	from, err := p.MetricsServerManifests(ctx)
 	if err != nil {

@@ -42,7 +42,7 @@ patches:
       value: [{name: config, configMap: {name: cloud-config}}]
 `
 
-// cloudController builds the add-on, as docs/addons.md describes, and its image. chooseController adds them to the assets.
+// cloudController builds the add-on, as docs/reference/addons.md describes, and its image. chooseController adds them to the assets.
 func cloudController(ctx context.Context, o Options, p release.Programs) error {
 	if !o.CloudController {
 		return nil

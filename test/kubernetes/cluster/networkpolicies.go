@@ -15,7 +15,7 @@ import (
 // netpolImage matches the image in the install.yaml of kube-network-policies. The file may still name the previous release's image.
 var netpolImage = regexp.MustCompile(`(image: )(registry\.k8s\.io/networking/kube-network-policies):\S+`)
 
-// networkPolicies adds the add-on that enforces NetworkPolicies, and its image, to the assets (see docs/addons.md).
+// networkPolicies adds the add-on that enforces NetworkPolicies, and its image, to the assets (see docs/reference/addons.md).
 func networkPolicies(ctx context.Context, o Options, p release.Programs) error {
 	if !o.NetworkPolicies {
 		return nil

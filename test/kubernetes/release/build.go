@@ -41,7 +41,7 @@ func (p Programs) compilerEnv(program string) []string {
 func (p Programs) announce(program string) {
 	fmt.Fprintf(os.Stderr, "building %s, once: it stays in %s\n", program, p.Dir)
 	if program == "kubernetes" {
-		fmt.Fprintln(os.Stderr, "  all programs take half an hour on two cores; `make cluster` also takes prebuilt ones: see docs/try.md")
+		fmt.Fprintln(os.Stderr, "  all programs take half an hour on two cores; `make cluster` also takes prebuilt ones: see docs/tutorials/local-cluster.md")
 	}
 }
 

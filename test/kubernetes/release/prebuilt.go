@@ -22,7 +22,7 @@ func Find(dir string) (Programs, error) {
 			}
 		}
 		if p.given[name] == "" && slices.Contains(kubernetes, name) {
-			return p, fmt.Errorf("%s has no program %s, and `rekindle mirror` has not filled it: see docs/try.md", dir, name)
+			return p, fmt.Errorf("%s has no program %s, and `rekindle mirror` has not filled it: see docs/tutorials/local-cluster.md", dir, name)
 		}
 	}
 

@@ -87,7 +87,7 @@ func (c *Cluster) Endpoints(masters ...*node.Node) []string {
 	return all
 }
 
-// clientPorts maps each etcd cluster to its client port (docs/discovery.md).
+// clientPorts maps each etcd cluster to its client port (docs/reference/ports.md).
 var clientPorts = map[string]string{"main": "2379", "events": "2381"}
 
 // address returns the client address of the member on an instance.
