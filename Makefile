@@ -158,7 +158,7 @@ fuzz: ## run each fuzz test for a while (FOR=30s ONLY=agent/config)
 	  echo "$$name"; $(GO) test -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(FOR),30s) ./$${file%/*} || exit 1; done
 
 golden: ## rewrite the golden files and the generated reference; review the diff
-	@$(GO) test -count=1 $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
+	@$(GO) test -count=1 -short $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
 
 storm: NAME = $(if $(SIMULATED),simulated,real)-$(if $(SCHEDULE),$(basename $(notdir $(SCHEDULE))),$(or $(SEED),1))$(if $(AGENT),-$(AGENT))
 storm: build ## throw faults and planned work at a cluster, and check its promises (root; SEED=1 FOR=30m, SIMULATED=1, SCHEDULE=FILE, AGENT=COMMIT)

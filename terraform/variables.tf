@@ -86,7 +86,7 @@ variable "subnet_ids" {
 }
 
 variable "pod_prefixes" {
-  description = "Number of /28 prefixes for each node. With prefixes, pods get VPC addresses: 7 hold 110 pods. With 0, they use the overlay network"
+  description = "Number of /28 prefixes for each node. With prefixes, pods get VPC addresses: 7 hold 92 pods, and 9 hold 110. With 0, they use the overlay network"
   type        = number
   default     = 0
   nullable    = false

@@ -176,7 +176,7 @@ func All() []Explanation {
 			"once the cluster has all its data, delete the directory that the message names"},
 
 		{EtcdRecordSuspect, "etcd runs, but its lineage is a copy from another store or is out of date, so a replaced master could not join",
-			"follow the message; docs/guides/failover.md has the cases"},
+			"follow the message; docs/guides/recover.md and docs/guides/failover.md have the cases"},
 		{EtcdOldStoreUnfenced, "the cluster has failed over, and masters could still run a second one on its old store",
 			"terminate the old masters; once the old store answers, run `rekindle etcd failover` on the new one again"},
 		{EtcdReplicaUnknown, "the agent cannot read the replica's lineage and would miss a failover, or both regions serve the same generation",

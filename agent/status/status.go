@@ -26,8 +26,8 @@ const (
 	StateFailed   State = "failed"
 )
 
-// Status is the content of status.json. Lists are present even when empty, so that scripts need not test for them. Objects that are not
-// known yet are omitted.
+// Status is the content of status.json. Most lists are present even when empty, so that scripts need not test for them. Objects that are
+// not known yet are omitted.
 type Status struct {
 	Version  int            `json:"version"`           // the version of this format: 1
 	State    State          `json:"state"`             // `booting`, `ready`, `degraded` or `failed`

@@ -24,7 +24,7 @@ func Layout() []Entry {
 		{EncryptionConfig, "the keys for Secrets that a cluster has brought with it"},
 		{PublishedKeys, "where the public keys of service account tokens are published"},
 		{PKISelfTest, "a test of conditional writes, before the first CA is created"},
-		{Public, "the certificates that nodes trust, and the public keys of service account tokens"},
+		{Public, "what nodes trust: `NAME.crt` of each CA, and `service-account.pub`"},
 		{Seeds, "the masters' addresses"},
 		{Keyring, "the keys of gossip, unless the configuration names another place"},
 		{Network, "who provides the pod network"},

@@ -65,7 +65,7 @@ func (f *pruneFlags) prune(c *cobra.Command) error {
 
 	plan, err := run(c.Context(), from, f.keep)
 	if errors.Is(err, store.ErrDenied) {
-		err = fmt.Errorf("%w; allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject as in docs/guides/prune.md", err)
+		err = fmt.Errorf("%w; allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject as in docs/reference/permissions.md", err)
 	}
 	if err != nil && len(plan.Remove) == 0 {
 		return fmt.Errorf("nothing was removed: %w", err)

@@ -77,8 +77,10 @@ func publishRestless(ctx context.Context, w *world, remark, text string, runs in
 	if err := errors.Join(err, w.Publish(ctx)); err != nil {
 		return err
 	}
-	if _, err := w.Rollout(ctx, "status", "--wait", "--addons"); err != nil {
-		return err
+	t := &typist{world: w, ctx: ctx}
+	t.follow("guides/addons", "--wait --addons")
+	if t.err != nil {
+		return t.err
 	}
 	if got, err := w.Kubectl(ctx, "get", "job", "lasting", "-o", "jsonpath={.spec.template.spec.containers[0].name}"); got != text {
 		return errors.Join(err, fmt.Errorf("after the wait the Job has the text %q, want %q", got, text))
