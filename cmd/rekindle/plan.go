@@ -50,6 +50,9 @@ With --diff, it exits with 3 if something differs.`,
 			if err := flags.takeArguments(args); err != nil {
 				return withExample(c, err)
 			}
+			if flags.factsTo != "" && flags.dir+flags.node != "" {
+				fmt.Fprintln(c.ErrOrStderr(), "warning: --facts-out writes nothing here: run `rekindle facts` on a node to get its facts")
+			}
 			return flags.run(c.Context(), shared, c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr())
 		},
 	}
@@ -60,7 +63,7 @@ With --diff, it exits with 3 if something differs.`,
 	set.StringVar(&flags.pool, "pool", "", "for a DIR: the node's pool")
 	set.StringVar(&flags.roles, "roles", "", "overlay directory, laid out like roles/ in the store")
 	set.StringVar(&flags.manifest, "manifest", "", "the store's manifest.json, for digests")
-	set.StringVar(&flags.factsTo, "facts-out", "", "when it plans this node: also write the facts to this file; otherwise ignored")
+	set.StringVar(&flags.factsTo, "facts-out", "", "when it plans this node: also write the facts to this file")
 	set.StringVar(&flags.units, "units", "", "how units are run: systemd or process (default: systemd if it is PID 1)")
 	set.StringVar(&flags.diff, "diff", "", "compare with a printed plan, or with this node if no file is given")
 	set.Lookup("diff").NoOptDefVal = onNode

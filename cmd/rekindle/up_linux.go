@@ -80,6 +80,7 @@ func configFromArgs(stdin io.Reader, file string, args []string) ([]byte, string
 		data, err := readInput(stdin, file)
 		return data, "standard input", err
 	case file != "":
+		file = configFile(file)
 		data, err := os.ReadFile(file)
 		if err != nil {
 			err = exit{exitUsage, err}
