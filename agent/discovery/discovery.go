@@ -73,7 +73,7 @@ func JoinAddresses(seeds []Seed) []string {
 	return all
 }
 
-// record is the content of SeedsKey. Fields are only ever added: masters of two versions write it during an upgrade.
+// record is the content of storekey.Seeds. Fields are only ever added: masters of two versions write it during an upgrade.
 type record struct {
 	Seeds []Seed `json:"seeds"`
 }

@@ -10,7 +10,7 @@ import (
 	"rekindle/agent/storekey"
 )
 
-// record is the content of RecordKey. Fields are only ever added.
+// record is the content of storekey.Network. Fields are only ever added.
 type record struct {
 	Owner string `json:"owner"` // ownerAgent or ownerCluster
 }

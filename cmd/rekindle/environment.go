@@ -1,8 +1,10 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -14,11 +16,20 @@ var assignment = regexp.MustCompile(`^\s*([A-Za-z_]\w*)\s*=\s*(?:"(.*)"|'(.*)'|(
 // adoptAgentEnv lets a command on a node reach the store as the agent does, through its proxy. The shell's own variables win.
 func adoptAgentEnv(file string) {
 	data, _ := os.ReadFile(file) // most machines have none
-	for name, value := range parseEnv(string(data)) {
-		if _, set := os.LookupEnv(name); !set {
-			_ = os.Setenv(name, value) // it fails only for a value that systemd refuses too
-		}
+	adopted := parseEnv(string(data))
+	maps.DeleteFunc(adopted, func(name, _ string) bool { return name == storeVariable || isSet(name) })
+
+	for name, value := range adopted {
+		_ = os.Setenv(name, value) // it fails only for a value that systemd refuses too
 	}
+}
+
+// isSet reports whether the shell has a variable. Those for proxies count in upper and in lower case.
+func isSet(name string) bool {
+	return slices.ContainsFunc(os.Environ(), func(variable string) bool {
+		have, _, _ := strings.Cut(variable, "=")
+		return strings.EqualFold(have, name)
+	})
 }
 
 // parseEnv reads assignments, which may be quoted or continued (systemd.exec(5)). It keeps other backslashes.

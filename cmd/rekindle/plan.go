@@ -50,9 +50,6 @@ With --diff, it exits with 3 if something differs.`,
 			if err := flags.takeArguments(args); err != nil {
 				return withExample(c, err)
 			}
-			if flags.factsTo != "" && flags.dir+flags.node != "" {
-				fmt.Fprintln(c.ErrOrStderr(), "warning: --facts-out writes nothing here: run `rekindle facts` on a node to get its facts")
-			}
 			return flags.run(c.Context(), shared, c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr())
 		},
 	}
@@ -97,6 +94,9 @@ func (f *planFlags) run(ctx context.Context, shared *globalFlags, stdin io.Reade
 	}
 	if f.diff == onNode {
 		return exit{exitUsage, fmt.Errorf("--diff without a file compares with this node, so it cannot be used with --facts or other files: give --diff=PLAN")}
+	}
+	if f.factsTo != "" {
+		fmt.Fprintln(stderr, "warning: --facts-out writes nothing here: run `rekindle facts` on a node to get its facts")
 	}
 	want, err := f.offline(ctx, stdin, stderr)
 	if err != nil {

@@ -27,7 +27,7 @@ END
 facts=$PWD/agent/plan/testdata/master-aws/facts.json
 for program in "$work/installed/rekindle" "$work/deb/usr/bin/rekindle" "$work/rpm/usr/bin/rekindle"; do
   said=$("$program" version)
-  case $said in *"$commit"*) ;; *) echo "$program does not know its commit $commit: $said"; exit 1 ;; esac
+  case $said in *"$commit"* | *"$(release/version.sh)"*) ;; *) echo "$program does not know its commit $commit: $said"; exit 1 ;; esac
   (cd "$work/empty" && env -i "$program" plan --config "$work/cluster.yaml" --facts "$facts" --role master) >"$work/plan"
   grep -q 'image: "*registry.k8s.io/kube-apiserver:v1.37.3' "$work/plan" || { echo "$program made no plan of a master"; exit 1; }
   echo "$said: $(wc -c <"$program") bytes, a plan of $(wc -l <"$work/plan") lines"

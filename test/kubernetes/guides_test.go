@@ -4,12 +4,14 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"rekindle/agent/doctest"
 	"rekindle/test/kubernetes/cluster"
+	"rekindle/test/machine/region"
 )
 
 // follow runs a command of the manual on the master, where the shell is root's.
@@ -18,7 +20,9 @@ func (t *typist) follow(page, text string, want ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.shell("STORE="+t.Store()+"; "+strings.TrimPrefix(command, "sudo "), want...)
+	env := fmt.Sprintf("export STORE=%s AWS_REGION=%s AWS_ENDPOINT_URL=https://%s AWS_ENDPOINT_URL_S3=https://%s; ",
+		t.Store(), t.Cloud.Region(), region.S3Address.Prev(), region.S3Address)
+	t.shell(env+strings.TrimPrefix(command, "sudo "), want...)
 }
 
 // TestLogs follows docs/guides/logs.md while the only API server crashes, and after its master has gone back.

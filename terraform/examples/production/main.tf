@@ -30,7 +30,7 @@ module "cluster" {
   subnet_ids    = module.vpc.private_subnet_ids
 
   masters                        = { count = 3, instance_type = "m5.xlarge" }
-  pod_prefixes                   = 9
+  pod_prefixes                   = 7 # 92 pods on each node
   encrypt_secrets                = true
   audit_logs                     = true
   multi_region_keys              = true

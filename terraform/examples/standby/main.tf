@@ -28,7 +28,7 @@ module "cluster" {
   standby      = var.stage == "standby"
 
   # As in the first region.
-  pod_prefixes    = 9
+  pod_prefixes    = 7 # 92 pods on each node
   encrypt_secrets = true
 
   masters = { count = var.stage == "active" ? 3 : 0, instance_type = "m5.xlarge" }
