@@ -101,7 +101,7 @@ type Ref string
 // Assets configures how nodes fetch and verify the store's objects.
 type Assets struct {
 	// PublicKey is the minisign public key that must have signed the manifest: 56 characters that begin with `RW`. Without a
-	// key, signatures are not checked. See docs/guides/signing-key.md.
+	// key, signatures are not checked. See docs/guides/sign.md.
 	PublicKey string `yaml:"publicKey,omitempty"`
 	// Unverified accepts a store without a manifest, and `rekindle status` warns of it. It cannot be combined with
 	// `publicKey`.
@@ -220,7 +220,7 @@ type Timeouts struct {
 	// Turn is how long `rekindle run --once` on a master waits until the other masters are healthy and none of them is
 	// restarting the same component. The daemon retries instead. Other nodes wait this long for a master to answer.
 	Turn time.Duration `yaml:"turn,omitempty" within:"10s 24h"`
-	// Unit is how long one unit may take to start, and how long a node may stay unhealthy after a change before it rolls
+	// Unit is how long one unit may take to start, and how long a node may stay unhealthy after a change before it goes
 	// back.
 	Unit time.Duration `yaml:"unit,omitempty" within:"1s 1h"`
 	// Resync is how often the agent repairs drift and checks the store. A shorter interval detects drift and changes sooner,

@@ -39,7 +39,7 @@ func All() []Explanation {
 		{StoreAccessDenied, "the store denied access",
 			"allow s3:GetObject and s3:ListBucket on the store to the instance's role, and kms:Decrypt if the bucket is encrypted with your own key"},
 		{AssetCorrupt, "every source has an asset whose digest differs from the published one",
-			"publish it again with `rekindle publish DIR STORE`, and find out who changed the object"},
+			"delete the object and publish it again, as docs/guides/repair-store.md says, and find out who changed it"},
 		{AssetMissing, "an asset that the role needs is not published",
 			"add it to the directory that you publish, and run `rekindle publish DIR STORE`"},
 		{ManifestSignatureInvalid, "the manifest's signature does not match the configured key",

@@ -8,7 +8,7 @@ func Layout() []Entry {
 	return []Entry{
 		{Manifest, "the newest publication: the path, size and digests of each file"},
 		{Signature, "its signature, if it is signed"},
-		{Cluster, "the configuration of a store that has no manifest"},
+		{Cluster, "a copy of the newest configuration, for commands and for a store without a manifest"},
 		{Object("SHA256"), "a published file, by its content"},
 		{Publication("ID"), "the manifest of one publication"},
 		{SignatureOf("ID"), "its first signature"},

@@ -23,7 +23,7 @@ func doctorCommand(shared *globalFlags) *cobra.Command {
 		Short: "try what the configuration needs from AWS and the network, and say what to change",
 		Long: `With a store, it checks the bucket, the instances and their groups with your credentials. On a node, it tries the node's
 own permissions and connections. Exits with 1 if a check fails, and with 3 if one warns or cannot be made.
-Only the checks of quotas and keys pass without an answer, and then say "not checked".
+Only the checks of launches, quotas and keys pass without an answer, and then say "not checked".
 
 The JSON is a list of findings, each with "check", "state", "message" and "remedy".`,
 		Example: `  rekindle doctor s3://my-bucket/prod   # anywhere

@@ -147,7 +147,7 @@ func gossipRotateCommand(flags *gossipFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "rotate",
 		Short: "rotate the gossip key without disconnecting any node",
-		Long: `Adds a new key, which all nodes accept within two minutes. The masters then make it the primary key and drop the old one,
+		Long: `Adds a new key, which all nodes accept within three minutes. The masters then make it the primary key and drop the old one,
 which takes about five minutes each. Exits with 3 if a rotation is already in progress, or if discovery.gossip.keyring names
 a keyring that you manage.`,
 		Example: `  rekindle gossip rotate

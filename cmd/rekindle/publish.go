@@ -145,9 +145,19 @@ func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir stri
 
 	record := f.readRecord(ctx, stderr)
 	if f.dryRun {
+		f.warnOfUnreadableKeys(stderr)
 		return f.rehearse(ctx, d, record, stdout)
 	}
 	return f.upload(ctx, d, record, stdout, stderr)
+}
+
+// warnOfUnreadableKeys only warns, because a pipeline may rehearse without its keys.
+func (f *publishFlags) warnOfUnreadableKeys(stderr io.Writer) {
+	for _, path := range f.keys {
+		if _, err := os.ReadFile(path); err != nil && path != "" {
+			fmt.Fprintf(stderr, "warning: --sign will fail without --dry-run: %v\n", err)
+		}
+	}
 }
 
 // readRecord returns the roll-out record, or an empty one.

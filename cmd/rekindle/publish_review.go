@@ -77,6 +77,9 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	known := preview.Store{Name: f.at.Store, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(record)}
 	var newest assets.Publication
 	if known.Newest, newest, err = readNewest(ctx, f.target, cache); err != nil {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		fmt.Fprintf(out, "warning: cannot compare with the newest publication: %v\n", err) // publishing must be able to repair it
 	}
 	known.Newest.Overrides = next.Overrides

@@ -36,7 +36,7 @@ var components = []string{"etcd", "kube-apiserver", "kube-controller-manager", "
 // commands show the machine. None prints an environment or a command line of another process.
 var commands = map[string]string{
 	"journal/rekindle.txt":   "journalctl --no-pager -o short-iso -n 5000 -u rekindle*",
-	"journal/etcd.txt":       "journalctl --no-pager -o short-iso -n 2000 -u etcd-*",
+	"journal/etcd.txt":       "journalctl --no-pager -o short-iso -n 2000 -u etcd-main -u etcd-events",
 	"journal/kubelet.txt":    "journalctl --no-pager -o short-iso -n 2000 -u kubelet",
 	"journal/containerd.txt": "journalctl --no-pager -o short-iso -n 1000 -u containerd",
 	"journal/kernel.txt":     "journalctl --no-pager -o short-iso -n 500 -k -p warning",

@@ -47,8 +47,8 @@ func readCrashLog(ctx context.Context, w *world) error {
 	t := &typist{world: w, ctx: ctx, err: w.Change(ctx, o, "")}
 
 	t.shell(`until grep -qs 'invalid argument "many"' /var/log/pods/*apiserver*/*/*.log; do sleep 0.5; done`)
-	t.follow("guides/logs", "/var/log/pods", flag)
-	t.follow("guides/logs", "-u kubelet", "kube-apiserver")
+	t.follow("guides/logs", "tail -v", flag)
+	t.follow("guides/logs", "-u kubelet", `kubelet\[`)
 	t.follow("guides/logs", "rekindle support", "read it before you send it")
 	t.shell("tar -xzOf rekindle-*.tar.gz --wildcards '*kube-apiserver*' | grep 'invalid argument'", flag)
 

@@ -32,6 +32,7 @@ done
 show
 cat <<TXT
 Use it:      $out/kubectl get nodes
+See it:      $out/status
 Reach it:    $out/curl http://NAME of a load balancer, or http://NODE:NODEPORT
 Look inside: $out/on INSTANCE rekindle status
 Change it:   edit $out/assets/cluster.yaml, then $out/publish

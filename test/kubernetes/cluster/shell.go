@@ -102,6 +102,7 @@ exec nsenter --net=/proc/$(cat %s)/ns/net env AWS_ACCESS_KEY_ID=%s AWS_SECRET_AC
 	on = `#!/bin/sh
 # on INSTANCE COMMAND...: runs a command on a machine, such as rekindle status.
 set -eu
+[ $# -gt 0 ] || { echo "usage: $0 INSTANCE COMMAND..." >&2; exit 2; }
 instance=$1
 shift
 for pid in $(pgrep -x systemd); do
