@@ -18,6 +18,7 @@ var partitionWords = []string{"us-east-1", "arn:aws:", "amazonaws.com"}
 
 // partitionAllowed lists the exceptions, keyed by module-relative path and word.
 var partitionAllowed = map[string]string{
+	"agent/config/descriptions.txt arn:aws:":    "examples in the fields' comments, for the schema",
 	"agent/facts/identity.go us-east-1":         "private DNS names of the oldest region have a domain of their own",
 	"agent/plan/funcs.go amazonaws.com":         "ECR's registries of all partitions, for the kubelet's credential provider",
 	"operator/oidc/oidc.go amazonaws.com":       "S3's name for the group of all users, which is no host",
