@@ -36,7 +36,9 @@ type Group struct {
 	Agent   string   `json:"agent,omitempty"`   // their version of rekindle
 	State   string   `json:"state"`             // `ready`, `cordoned`, `not ready`, or `alive` if only discovery knows them
 	Count   int      `json:"count"`             // how many they are
-	Names   []string `json:"names,omitempty"`   // up to five of them, unless they are `ready` or `alive`
+	Names   []string `json:"names,omitempty"`   // up to five of them, unless they are `alive`, or `ready` without `pressure`
+	// Pressure is true if their kubelets are short of disk or process IDs, and refuse new pods.
+	Pressure bool `json:"pressure,omitempty"`
 }
 
 // The states of a Group.
@@ -71,7 +73,7 @@ func Count(peers []discovery.PeerStatus, nodes *Nodes) *Census {
 		for name, n := range nodes.All {
 			claimed := byName[name]
 			byName[name] = Group{Role: cmp.Or(nodes.Roles[name], claimed.Role), Agent: claimed.Agent,
-				Kubelet: n.Status.NodeInfo.KubeletVersion, State: stateOf(n)}
+				Kubelet: n.Status.NodeInfo.KubeletVersion, State: stateOf(n), Pressure: refusesPods(n)}
 		}
 	}
 	c.Groups = grouped(byName)
@@ -88,25 +90,40 @@ func stateOf(n *corev1.Node) string {
 	return Ready
 }
 
-// grouped merges the nodes that are alike. Beyond maxGroups it tells nodes apart only by their state.
+// refusesPods reports whether a kubelet admits only critical pods. With memory pressure alone, it also admits those that have
+// requests (Admit in Kubernetes' pkg/kubelet/eviction).
+func refusesPods(n *corev1.Node) bool {
+	return slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Status == corev1.ConditionTrue && (c.Type == corev1.NodeDiskPressure || c.Type == corev1.NodePIDPressure)
+	})
+}
+
+// groupKey is what the nodes of a Group have in common.
+type groupKey struct {
+	role, kubelet, agent, state string
+	pressure                    bool
+}
+
+// grouped merges the nodes that are alike. Beyond maxGroups it tells nodes apart only by their state and pressure.
 func grouped(byName map[string]Group) []Group {
 	clean := func(text string) string { return human.Truncate(human.OneLine(text), maxText) }
 	groups := []Group{}
-	index := map[[4]string]int{}
+	index := map[groupKey]int{}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		n := byName[name]
-		key := [4]string{clean(n.Role), clean(n.Kubelet), clean(n.Agent), n.State}
+		key := groupKey{clean(n.Role), clean(n.Kubelet), clean(n.Agent), n.State, n.Pressure}
 		if _, known := index[key]; !known && len(groups) >= maxGroups {
-			key = [4]string{"(other)", "", "", n.State}
+			key = groupKey{role: "(other)", state: n.State, pressure: n.Pressure}
 		}
 		if _, known := index[key]; !known {
 			index[key] = len(groups)
-			groups = append(groups, Group{Role: key[0], Kubelet: key[1], Agent: key[2], State: key[3]})
+			groups = append(groups, Group{Role: key.role, Kubelet: key.kubelet, Agent: key.agent, State: key.state, Pressure: key.pressure})
 		}
 
 		g := &groups[index[key]]
 		g.Count++
-		if n.State != Ready && n.State != Alive && len(g.Names) < maxNames {
+		well := n.State == Alive || n.State == Ready && !n.Pressure
+		if !well && len(g.Names) < maxNames {
 			g.Names = append(g.Names, clean(name))
 		}
 	}

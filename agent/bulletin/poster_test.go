@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"sync"
 	"testing"
@@ -156,5 +157,23 @@ func TestACensusStaysSmall(t *testing.T) {
 	}
 	if total != 1000 || len(c.Groups) != maxGroups+1 || !slices.Equal(c.Unreachable, []string{"i-old"}) {
 		t.Errorf("got %d nodes in %d groups, and %v unreachable; want 1000 in %d, and i-old", total, len(c.Groups), c.Unreachable, maxGroups+1)
+	}
+}
+
+func TestACensusNamesReadyNodesThatRefusePods(t *testing.T) {
+	nodes := &Nodes{All: map[string]*corev1.Node{}}
+	for name, condition := range map[string]corev1.NodeCondition{
+		"disk":   {Type: corev1.NodeDiskPressure, Status: corev1.ConditionTrue},
+		"pids":   {Type: corev1.NodePIDPressure, Status: corev1.ConditionTrue},
+		"memory": {Type: corev1.NodeMemoryPressure, Status: corev1.ConditionTrue},
+		"well":   {Type: corev1.NodeDiskPressure, Status: corev1.ConditionFalse},
+	} {
+		conditions := []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}, condition}
+		nodes.All[name] = &corev1.Node{Status: corev1.NodeStatus{Conditions: conditions}}
+	}
+
+	want := []Group{{State: Ready, Count: 2, Names: []string{"disk", "pids"}, Pressure: true}, {State: Ready, Count: 2}}
+	if got := Count(nil, nodes).Groups; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -103,6 +103,9 @@ func TestVerdicts(t *testing.T) {
 			r.setCensus("i-a", bulletin.Census{})
 			r.setCensus("i-b", bulletin.Census{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.NotReady, Count: 7, Names: []string{"x"}}}})
 		}, Degraded, "7 Nodes are not ready"},
+		"ready Nodes refuse pods": {func(r *Records) {
+			r.setCensus("i-b", bulletin.Census{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.Ready, Count: 6, Pressure: true}}})
+		}, Degraded, "6 Nodes are too short of disk"},
 		"only the etcd nodes live": {func(r *Records) {
 			both(r, func(id string) { r.Servers[id] = posted(id, "etcd", status.StateReady, 0) })
 			r.Servers["i-c"] = posted("i-c", "master", status.StateReady, time.Hour)

@@ -254,14 +254,19 @@ func (o *Overview) addNodes(r Records) {
 		return
 	}
 
-	notReady := 0
+	notReady, short := 0, 0
 	for _, g := range o.Nodes.Groups {
 		if g.State == bulletin.NotReady {
 			notReady += g.Count
+		} else if g.Pressure {
+			short += g.Count
 		}
 	}
 	if notReady > 0 {
 		o.problem("%s not ready: run `rekindle status` on one", human.Count(notReady, "Node is", "Nodes are"))
+	}
+	if short > 0 {
+		o.problem("%s too short of disk or process IDs for new pods: run `rekindle status` on one", human.Count(short, "Node is", "Nodes are"))
 	}
 }
 
