@@ -40,12 +40,18 @@ func readCrashLog(ctx context.Context, w *world) error {
 	if _, err := w.Rollout(ctx, "status", "--wait"); err != nil {
 		return err
 	}
+	loop, err := doctest.Command("guides/logs.md", "cp -ru")
+	if err != nil {
+		return err
+	}
+
 	const flag = "max-requests-inflight"
 	o := options
 	o.Kubernetes += cluster.WrongAPIFlag
 	w.Region.Force = true
 	t := &typist{world: w, ctx: ctx, err: w.Change(ctx, o, "")}
 
+	t.shell("systemd-run " + strings.TrimPrefix(loop, "sudo "))
 	t.shell(`until grep -qs 'invalid argument "many"' /var/log/pods/*apiserver*/*/*.log; do sleep 0.5; done`)
 	t.follow("guides/logs", "tail -v", flag)
 	t.follow("guides/logs", "-u kubelet", `kubelet\[`)
@@ -55,6 +61,7 @@ func readCrashLog(ctx context.Context, w *world) error {
 	t.shell("until ! grep -q many /etc/kubernetes/manifests/kube-apiserver.yaml; do sleep 1; done")
 	t.kubectl("get --raw /readyz")
 	t.follow("guides/logs", "-p err", flag)
+	t.shell("grep -r 'invalid argument' /root/kube-system_kube-apiserver-*", flag)
 	t.follow("guides/logs", "audit.log", `"auditID"`)
 	return t.err
 }
