@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -155,8 +154,3 @@ func (f Field) Sentence() string {
 func (f Field) ItemKey() string {
 	return f.Key + map[reflect.Kind]string{reflect.Slice: "[]", reflect.Map: ".*"}[f.Type.Kind()]
 }
-
-var pagePath = regexp.MustCompile(`docs/([a-z0-9/-]+)(\.md(#[a-z0-9-]+)?)`)
-
-// LinkPages turns paths such as docs/guides/fips.md into links, for a page in docs/reference.
-func LinkPages(text string) string { return pagePath.ReplaceAllString(text, "[$1](../$1$2)") }

@@ -11,12 +11,17 @@ var literal = regexp.MustCompile("`[^`]*`" + `|\bdocs/[\w/-]+\.md|\B--[a-z][a-z0
 // Markdown turns a text for the terminal into one for a page of docs/reference. Paths of pages become links.
 func Markdown(text string) string {
 	return literal.ReplaceAllStringFunc(text, func(word string) string {
-		if page, ok := strings.CutPrefix(word, "docs/"); ok {
-			return "[" + page + "](../" + page + ")"
+		if strings.HasPrefix(word, "docs/") {
+			return LinkPages(word)
 		}
 		return "`" + strings.Trim(word, "`") + "`"
 	})
 }
+
+var pagePath = regexp.MustCompile(`docs/([a-z0-9/-]+)(\.md(#[a-z0-9-]+)?)`)
+
+// LinkPages turns paths such as docs/guides/fips.md into links, for a page in docs/reference.
+func LinkPages(text string) string { return pagePath.ReplaceAllString(text, "[$1](../$1$2)") }
 
 // CodeList quotes each word as code, and separates them with commas.
 func CodeList(words []string) string {
