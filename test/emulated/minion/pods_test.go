@@ -4,6 +4,7 @@ package minion
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -131,4 +132,13 @@ func (w *world) fillDisk() {
 	w.run("hoarder", "trap exit TERM; fallocate -l $(( $(stat -f -c '(%a - %b / 20) * %S' /) )) /tmp/hoard; sleep 9999 & wait")
 	w.awaitStatus("hoarder", "low on resource: ephemeral-storage")
 	w.expect("/opt/containerd/bin/ctr -n k8s.io images ls -q | grep coredns", "coredns:v")
+
+	// The Node stays Ready, and keeps its pressure for five minutes.
+	w.await("the cluster's status says so", 4*time.Minute, func() error {
+		got, err := w.cluster.Command(w.Context(), "status", w.cluster.Store())
+		if err == nil || !strings.Contains(got, "1 Node is too short of disk") {
+			return errors.Join(err, fmt.Errorf("got %s", got))
+		}
+		return nil
+	})
 }
