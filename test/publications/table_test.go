@@ -47,6 +47,8 @@ var table = []mistake{
 	{name: "role", config: "role: [master]", state: rollout.Unusable, says: "role"},
 	{name: "pool", config: "pool: [gpu]", state: rollout.Unusable, says: "pool"},
 	{name: "hardening", config: "hardening: strict", state: rollout.Unusable, says: "hardening"},
+	{name: "fips", config: "fips: only", state: rollout.Unusable, says: "fips"},
+	{name: "audit", config: "audit: {upload: hourly}", state: rollout.Unusable, says: "audit.upload"},
 	{name: "extra-images", config: "images: {extra: {first: other}}", state: rollout.Unusable, says: "images.extra"},
 	{name: "store", config: "store: {bucket: other}", state: rollout.Unusable, says: "store"},
 	{name: "mirrors", config: "mirrors: {first: other}", state: rollout.Unusable, says: "mirrors"},
