@@ -1,14 +1,17 @@
 package datadir
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"rekindle/agent/osfile"
+	"rekindle/agent/sleep"
 )
 
 // errBusy means that etcd is running on the data.
@@ -40,6 +43,19 @@ func busy(data string) (bool, error) {
 
 // Running reports whether etcd is running on the data in a member's directory. It does not block.
 func Running(dir string) (bool, error) { return busy(Data(dir)) }
+
+// AwaitUnlocked waits until nothing locks a data directory that this process has written and closed. A child that was forked meanwhile
+// shares the locks of the WAL until it calls exec. For that long the data looks Busy, and etcd does not start on it.
+func AwaitUnlocked(ctx context.Context, data string) error {
+	for {
+		if held, err := busy(data); err != nil || !held {
+			return err
+		}
+		if err := sleep.For(ctx, 10*time.Millisecond); err != nil {
+			return fmt.Errorf("%s is still locked: %w", data, err)
+		}
+	}
+}
 
 // stopped returns an error if etcd is running on the data.
 func stopped(data string) error {

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/store"
 )
 
@@ -111,6 +112,9 @@ func (b *build) finish(ctx context.Context, replay func(*bbolt.DB) error) (Resul
 		err = b.verify(db)
 	}
 	if err = errors.Join(err, db.Close()); err != nil {
+		return Result{}, err
+	}
+	if err := datadir.AwaitUnlocked(ctx, b.Part); err != nil {
 		return Result{}, err
 	}
 	b.spent(&took.Verify)
