@@ -29,12 +29,12 @@ func busy(data string) (bool, error) {
 	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errIrregular) && !errors.Is(err, syscall.ENOTDIR):
 		return false, err
 	}
-	names, err := filepath.Glob(filepath.Join(walDir(data), "*.wal"))
+	names, err := fs.Glob(os.DirFS(walDir(data)), "*.wal")
 	if err != nil {
 		return false, err
 	}
 	for _, name := range names {
-		if locked, err := locked(name); locked || err != nil {
+		if locked, err := locked(filepath.Join(walDir(data), name)); locked || err != nil {
 			return locked, err
 		}
 	}

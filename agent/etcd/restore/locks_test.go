@@ -49,3 +49,12 @@ func TestNoLockOutlivesARestore(t *testing.T) {
 		}
 	}
 }
+
+func TestThePathIsNoPattern(t *testing.T) {
+	blobs, entry := fixture(t)
+	o := order(t, entry)
+	o.Dir, o.Part = o.Dir+"[", o.Part+"["
+	if _, err := Restore(deadline(t), blobs, o); err != nil {
+		t.Fatal(err)
+	}
+}
