@@ -47,12 +47,15 @@ func Running(dir string) (bool, error) { return busy(Data(dir)) }
 // AwaitUnlocked waits until nothing locks a data directory that this process has written and closed. A child that was forked meanwhile
 // shares the locks of the WAL until it calls exec. For that long the data looks Busy, and etcd does not start on it.
 func AwaitUnlocked(ctx context.Context, data string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+
 	for {
 		if held, err := busy(data); err != nil || !held {
 			return err
 		}
 		if err := sleep.For(ctx, 10*time.Millisecond); err != nil {
-			return fmt.Errorf("%s is still locked: %w", data, err)
+			return fmt.Errorf("%s is still locked: %w: find the process with `lsof +D`, and stop it", data, err)
 		}
 	}
 }
