@@ -20,6 +20,7 @@ func TestRollback(t *testing.T) {
 	life(t, options, []step{
 		{"two nodes are Ready", bootLimit, launch(1, 1)},
 		{"one master rolls back", 4 * time.Minute, rollBackPastMinion},
+		{"its kubelet has never reached the API", 5 * time.Minute, rollBackWithLoneKubelet},
 		{"two masters join", 2 * bootLimit, func(ctx context.Context, w *world) error {
 			return errors.Join(w.Cloud.SetDesired("master", 3), w.Await(ctx, "nodes", func(ctx context.Context) error { return w.NodesReady(ctx, 4) }))
 		}},
@@ -81,6 +82,33 @@ func rollBackPastMinion(ctx context.Context, w *world) error {
 			t.Errorf("the rollback leaves the warning %s: %s", reason, text)
 		}
 	}
+	return t.err
+}
+
+// rollBackWithLoneKubelet rolls back while the master's kubelet ignores removed manifests, as that of a booting master does.
+func rollBackWithLoneKubelet(ctx context.Context, w *world) error {
+	const dropIn = "/run/systemd/system/kubelet.service.d"
+	t := &typist{world: w, ctx: ctx}
+	t.shell("rekindle etcd snapshot")
+	t.kubectl("create namespace newer")
+
+	// Nothing listens at this proxy's port.
+	t.shell("mkdir -p " + dropIn + ` && printf '[Service]\nEnvironment=HTTPS_PROXY=http://127.0.0.1:9\n' >` + dropIn + "/lone.conf")
+	t.shell("systemctl daemon-reload && systemctl restart kubelet && " +
+		"until journalctl _PID=$(pgrep -x kubelet) | grep -q 'SyncLoop ADD'; do sleep 1; done")
+
+	t.shell(rollBackTo("manual"))
+	t.await("the API has the earlier state", time.Now(), func(ctx context.Context) error {
+		out, err := w.Kubectl(ctx, "get", "namespace/newer", "--ignore-not-found", "--request-timeout=3s")
+		if err == nil && out != "" {
+			return errors.New("the newer namespace exists")
+		}
+		return err
+	})
+	t.shell("journalctl -u kubelet | grep 'Failed to delete pod'", "etcd-main.*sources aren't ready")
+
+	t.shell("rm " + dropIn + "/lone.conf && systemctl daemon-reload && systemctl restart kubelet")
+	t.await("all agents are ready", time.Now(), w.settle)
 	return t.err
 }
 

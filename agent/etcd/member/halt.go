@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/kubelet"
+	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/progress"
 	"rekindle/agent/sleep"
@@ -19,7 +22,7 @@ const (
 )
 
 // haltEtcd stops a member's unit or static pod. The plan brings it back once the member may start.
-func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
+func (m *Members) haltEtcd(ctx context.Context, in *node.Inputs, member plan.Etcd) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, haltLimit, errors.New("etcd did not stop"))
 	defer cancel()
 	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to exit")()
@@ -37,8 +40,11 @@ func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 		if err != nil {
 			return err
 		}
-	} else if err := m.Host.Remove(manifest); err != nil {
-		return err
+	} else {
+		if err := m.Host.Remove(manifest); err != nil {
+			return err
+		}
+		defer m.endPod(ctx, in, member)()
 	}
 
 	if ran && member.Name == "main" && m.SuspendAPI != nil {
@@ -52,6 +58,20 @@ func (m *Members) haltEtcd(ctx context.Context, member plan.Etcd) error {
 		if err := sleep.For(ctx, haltPause); err != nil {
 			return err
 		}
+	}
+}
+
+// endPod ends a member's pod in the background if the kubelet does not. Once stop has returned, the member may start again.
+func (m *Members) endPod(ctx context.Context, in *node.Inputs, member plan.Etcd) (stop func()) {
+	nodeName, _ := in.Facts.Instance.NodeName(in.Config.Node.Name) // without a name there is no plan, and so no member
+	pods := &kubelet.StaticPods{Base: m.Base}
+
+	ctx, cancel := context.WithCancel(ctx)
+	var ending sync.WaitGroup
+	ending.Go(func() { pods.EndRemoved(ctx, nodeName, "etcd-"+member.Name) })
+	return func() {
+		cancel()
+		ending.Wait()
 	}
 }
 

@@ -71,7 +71,7 @@ func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
 				return m.Dial(ctx, in.Facts.Instance.PrivateIPv4, member, endpoints)
 			},
 		},
-		Halt:      m.haltEtcd,
+		Halt:      func(ctx context.Context, member plan.Etcd) error { return m.haltEtcd(ctx, in, member) },
 		HasLeader: etcd.HasLeader,
 		Hosts: func(ctx context.Context, member plan.Etcd, lines []byte) error {
 			_, err := m.Host.Block(ctx, "/etc/hosts", "etcd-"+member.Name, lines)
