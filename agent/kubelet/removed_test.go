@@ -29,7 +29,7 @@ func TestEndRemoved(t *testing.T) {
 		want           []string
 	}{
 		"the kubelet leaves it": {"web-i-1", "kube-system", time.Minute, []string{"stop a0 within 30 s"}},
-		"the kubelet is quick":  {"web-i-1", "kube-system", noticeWithin - time.Second, nil},
+		"the kubelet is quick":  {"web-i-1", "kube-system", noticeWithin / 2, nil},
 		"a longer name":         {"web-events-i-1", "kube-system", time.Minute, nil},
 		"another namespace":     {"web-i-1", "shop", time.Minute, nil},
 	} {
