@@ -20,12 +20,12 @@ func (s *StaticPods) EndRemoved(ctx context.Context, nodeName, pod string) {
 
 	for sleep.For(ctx, noticeWithin) == nil {
 		if err := s.stopContainers(ctx, nodeName, m); err != nil && ctx.Err() == nil {
-			s.Logger.Warn("cannot stop a removed static pod", "pod", pod, "error", err)
+			s.Logger.Warn("cannot stop a removed static pod: check `systemctl status containerd`, or end its process", "pod", pod, "error", err)
 		}
 	}
 }
 
-// stopContainers gives each running container the pod's grace period, so one that the kubelet is stopping still ends in order.
+// stopContainers gives each running container the default grace period, so one that the kubelet is stopping still ends in order.
 func (s *StaticPods) stopContainers(ctx context.Context, nodeName string, m manifest) error {
 	ctx, cancel := context.WithTimeout(ctx, m.gracePeriod()+checkTimeout)
 	defer cancel()

@@ -23,7 +23,7 @@ const (
 
 // haltEtcd stops a member's unit or static pod. The plan brings it back once the member may start.
 func (m *Members) haltEtcd(ctx context.Context, in *node.Inputs, member plan.Etcd) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, haltLimit, errors.New("etcd did not stop"))
+	ctx, cancel := context.WithTimeoutCause(ctx, haltLimit, errors.New("etcd did not stop: find its process with `pgrep -a etcd`, and end it"))
 	defer cancel()
 	defer progress.Waiting(ctx, "etcd "+member.Name+": stop", "etcd to exit")()
 
