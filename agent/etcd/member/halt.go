@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"rekindle/agent/etcd"
@@ -41,10 +40,12 @@ func (m *Members) haltEtcd(ctx context.Context, in *node.Inputs, member plan.Etc
 			return err
 		}
 	} else {
-		if err := m.Host.Remove(manifest); err != nil {
+		nodeName, _ := in.Facts.Instance.NodeName(in.Config.Node.Name) // without a name there is no plan, and so no member
+		stop, err := (&kubelet.StaticPods{Base: m.Base}).Remove(ctx, nodeName, manifest)
+		if err != nil {
 			return err
 		}
-		defer m.endPod(ctx, in, member)()
+		defer stop() // before the member may start again
 	}
 
 	if ran && member.Name == "main" && m.SuspendAPI != nil {
@@ -58,20 +59,6 @@ func (m *Members) haltEtcd(ctx context.Context, in *node.Inputs, member plan.Etc
 		if err := sleep.For(ctx, haltPause); err != nil {
 			return err
 		}
-	}
-}
-
-// endPod ends a member's pod in the background if the kubelet does not. Once stop has returned, the member may start again.
-func (m *Members) endPod(ctx context.Context, in *node.Inputs, member plan.Etcd) (stop func()) {
-	nodeName, _ := in.Facts.Instance.NodeName(in.Config.Node.Name) // without a name there is no plan, and so no member
-	pods := &kubelet.StaticPods{Base: m.Base}
-
-	ctx, cancel := context.WithCancel(ctx)
-	var ending sync.WaitGroup
-	ending.Go(func() { pods.EndRemoved(ctx, nodeName, "etcd-"+member.Name) })
-	return func() {
-		cancel()
-		ending.Wait()
 	}
 }
 
