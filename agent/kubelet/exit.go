@@ -3,6 +3,7 @@ package kubelet
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -61,7 +62,7 @@ func (r *Runtime) stillRuns(ctx context.Context, m manifest, nodeName string, ki
 	if err != nil {
 		return false, err
 	}
-	own, _ := sandboxesOf(m, nodeName, all)
+	own := slices.Concat(sandboxesOf(m, nodeName, all))
 	runs, err := r.anyRunning(ctx, own)
 	if !runs || !kill {
 		return runs, err

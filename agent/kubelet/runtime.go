@@ -158,9 +158,14 @@ func (r *Runtime) anyRunning(ctx context.Context, sandboxes []*cri.PodSandbox) (
 	return false, nil
 }
 
-// sandboxesOf returns a static pod's sandboxes: those of the manifest that is on disk, and those of earlier manifests.
+// sandboxesOf returns a static pod's sandboxes: those of the manifest that is on disk, and those of earlier manifests or kubelets.
+// all is sorted newest first.
+//
+// A static pod's UID is a hash of the kubelet's Go type (pkg/kubelet/config/common.go, applyDefaults), so it can differ between
+// versions. The newest ready sandbox has the UID that counts.
 func sandboxesOf(m manifest, node string, all []*cri.PodSandbox) (current, stale []*cri.PodSandbox) {
 	name, namespace := m.pod.Name+"-"+strings.ToLower(node), cmp.Or(m.pod.Namespace, "default") // pkg/kubelet/config/common.go
+	var uid string
 	for _, sandbox := range all {
 		if sandbox.GetMetadata().GetName() != name || sandbox.GetMetadata().GetNamespace() != namespace {
 			continue
@@ -170,10 +175,15 @@ func sandboxesOf(m manifest, node string, all []*cri.PodSandbox) (current, stale
 		if err != nil {
 			seen = time.Unix(0, sandbox.CreatedAt)
 		}
-		if seen.Add(fileTimeSlack).Before(m.since) {
+		superseded := uid != "" && uid != sandbox.GetMetadata().GetUid()
+		if superseded || seen.Add(fileTimeSlack).Before(m.since) {
 			stale = append(stale, sandbox)
-		} else {
-			current = append(current, sandbox)
+			continue
+		}
+
+		current = append(current, sandbox)
+		if isReady(sandbox) {
+			uid = sandbox.GetMetadata().GetUid()
 		}
 	}
 	return current, stale

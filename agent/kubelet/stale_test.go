@@ -64,11 +64,39 @@ func TestStalePodBesideItsSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := stuck(t, running)
 		m.start("b", running, 0)
-		m.expect("earlier manifest still runs", 0)
+		m.expect("earlier manifest or kubelet still runs", 0)
 		m.expectAfter(4*time.Second, "")
 		m.expectAfter(2*time.Second, "stop a0")
 		m.expect("", 0)
 	})
+}
+
+// Another version of the kubelet gives the same manifest another UID, and starts it beside the pod that runs.
+func TestPodOfAnEarlierKubelet(t *testing.T) {
+	for name, c := range map[string]struct {
+		uid   string
+		state cri.PodSandboxState
+		want  string
+	}{
+		"the successor runs":            {"b", cri.PodSandboxState_SANDBOX_READY, "stop a0"},
+		"the earlier kubelet came back": {"b", cri.PodSandboxState_SANDBOX_NOTREADY, ""},
+		"the UID has stayed":            {"a", cri.PodSandboxState_SANDBOX_READY, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newMachine(t)
+				m.write(podPath, podWith("a"))
+				m.start("a", running, 0)
+				m.watch(time.Minute)
+
+				m.start(c.uid, running, 0)
+				m.sandboxes[1].State = c.state
+				m.expectAfter(orphanLimit+time.Second, c.want)
+				m.expectAfter(2*time.Minute, c.want)
+				m.expect("", 0)
+			})
+		})
+	}
 }
 
 func TestPausesGrow(t *testing.T) {

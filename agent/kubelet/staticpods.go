@@ -36,7 +36,7 @@ type Pod struct {
 	Starts int    // how often a container that has exited was started; otherwise 0
 
 	manifest  manifest
-	stale     bool // a sandbox of an earlier manifest is in the way
+	stale     bool // a sandbox of an earlier manifest or kubelet is in the way
 	staleRuns bool // a container runs in such a sandbox
 	taken     bool // the manifest on disk has a sandbox
 	unknown   bool // the container runtime did not answer
@@ -104,7 +104,7 @@ func (c *podCheck) run(ctx context.Context, nodeName string, all []*cri.PodSandb
 	ready := slices.IndexFunc(current, isReady)
 	switch {
 	case c.stale && c.taken: // the earlier pod would answer the probes, and hold the ports
-		c.Why = "the pod of an earlier manifest still runs; read `journalctl -u kubelet`"
+		c.Why = "the pod of an earlier manifest or kubelet still runs; read `journalctl -u kubelet`"
 	case c.stale:
 		c.Why = "the kubelet has not started the changed manifest yet; read `journalctl -u kubelet`"
 	case c.taken && policy != "" && policy != corev1.RestartPolicyAlways:

@@ -261,3 +261,19 @@ func TestRolesHaveCases(t *testing.T) {
 		}
 	}
 }
+
+// Another minor version of the kubelet restarts etcd's pod. The agent prepares for that only if the manifest changes.
+func TestEtcdManifestFollowsTheKubeletsMinor(t *testing.T) {
+	manifestWith := func(version string) string {
+		_, files := masterWith(t, func(c *config.Config) { c.Kubernetes.Version, c.Etcd.Version = version, "3.6.17" })
+		return files["/etc/kubernetes/manifests/etcd-main.yaml"]
+	}
+
+	before := manifestWith("1.36.7")
+	if manifestWith("1.36.8") != before {
+		t.Error("a patch release changes etcd's manifest")
+	}
+	if manifestWith("1.37.3") == before {
+		t.Error("a minor upgrade leaves etcd's manifest as it is")
+	}
+}

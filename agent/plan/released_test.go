@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"rekindle/agent/released"
+	"rekindle/roles"
 )
 
 // The functions, fields and variables that templates could use in every release still exist.
@@ -17,4 +18,16 @@ func TestReleasedTemplateNames(t *testing.T) {
 	m := maker{in: in, config: &in.Config, plan: &Plan{}}
 	m.deriveData()
 	released.Check(t, "template variable", slices.Collect(maps.Keys(m.data.Env)))
+}
+
+// An overlay may have copied a release's call of the template for etcd's pod.
+func TestReleasedArgumentsOfEtcdPod(t *testing.T) {
+	in := readCase(t, "master-aws")
+	in.Role.Files = slices.Clone(in.Role.Files)
+	manifest := slices.IndexFunc(in.Role.Files, func(f roles.File) bool { return f.Path == "/etc/kubernetes/manifests/etcd-main.yaml" })
+	in.Role.Files[manifest].Text = `{{ template "etcd-pod" dict "member" (etcd "main") "image" .Etcd.Image "plaintext" .Etcd.Plaintext }}`
+
+	if _, err := Make(in); err != nil {
+		t.Error(err)
+	}
 }

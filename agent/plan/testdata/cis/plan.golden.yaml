@@ -455,6 +455,8 @@ files:
         tier: control-plane
       annotations:
         rekindle/config-digest: "bd710081ee184fe9"
+        # Another minor version of the kubelet restarts every static pod. This makes that a planned restart of etcd.
+        rekindle/kubelet: "1.37"
         rekindle/inputs: "@inputs@"
     spec:
       hostNetwork: true

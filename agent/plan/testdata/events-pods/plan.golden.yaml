@@ -481,6 +481,8 @@ files:
         tier: control-plane
       annotations:
         rekindle/config-digest: "c3ba8e2e6c931199"
+        # Another minor version of the kubelet restarts every static pod. This makes that a planned restart of etcd.
+        rekindle/kubelet: "1.34"
         rekindle/inputs: "@inputs@"
     spec:
       hostNetwork: true
@@ -585,6 +587,8 @@ files:
         tier: control-plane
       annotations:
         rekindle/config-digest: "74bbdc9dfcb0cadc"
+        # Another minor version of the kubelet restarts every static pod. This makes that a planned restart of etcd.
+        rekindle/kubelet: "1.34"
         rekindle/inputs: "@inputs@"
     spec:
       hostNetwork: true

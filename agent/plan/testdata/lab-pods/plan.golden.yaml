@@ -398,6 +398,8 @@ files:
         tier: control-plane
       annotations:
         rekindle/config-digest: "dbc7c46e0b50e1be"
+        # Another minor version of the kubelet restarts every static pod. This makes that a planned restart of etcd.
+        rekindle/kubelet: "1.37"
     spec:
       hostNetwork: true
       priority: 2000001000
@@ -492,6 +494,8 @@ files:
         tier: control-plane
       annotations:
         rekindle/config-digest: "ff87e4a4b90c4379"
+        # Another minor version of the kubelet restarts every static pod. This makes that a planned restart of etcd.
+        rekindle/kubelet: "1.37"
     spec:
       hostNetwork: true
       priority: 2000001000
