@@ -94,7 +94,7 @@ func (w *world) versions(ctx context.Context) (now string, all bool, err error) 
 	var texts []string
 	for text, n := range count {
 		texts = append(texts, fmt.Sprintf("%d %s", n, text))
-		old := strings.Contains(text, options.Versions.Kubernetes) || strings.Contains(text, options.Versions.Etcd)
+		old := strings.Contains(text, options.Versions.Kubernetes) || *fromEtcd != *toEtcd && strings.Contains(text, *fromEtcd)
 		all = all && !old && !strings.Contains(text, "cordoned")
 	}
 	slices.Sort(texts)
