@@ -91,14 +91,25 @@ func publishFlag(path string, least int) action {
 	}
 }
 
+// upgradeLasts is how long the operator follows a minor upgrade. On two cores, each node's turn takes about two minutes.
+const upgradeLasts = 10 * time.Minute
+
 func upgrade(ctx context.Context, s *storm, _ *Happening) error {
-	return s.change(ctx, func(now settings) (err error) {
+	err := s.change(ctx, func(now settings) (err error) {
 		if now["kubernetes.version"] != nil {
 			return errLeftOut
 		}
 		now["kubernetes.version"], err = s.AddNext()
 		return err
 	})
+	if err != nil || !s.Real {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, upgradeLasts)
+	defer cancel()
+	_, _ = s.Command(ctx, "rollout", "status", s.store(), "--wait") // awaitWhole judges the result
+	return nil
 }
 
 // rotateSecretsKey puts a new KMS key first. The earlier ones stay, because backups need them.
