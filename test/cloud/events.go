@@ -23,7 +23,12 @@ func (c *Cloud) Subscribe(s Subscriber) {
 
 // Settle waits until all events so far are delivered. Do not call it from a subscriber.
 func (c *Cloud) Settle() {
-	c.events.running.Wait()
+	c.events.mu.Lock()
+	drained := c.events.drained
+	c.events.mu.Unlock()
+	if drained != nil {
+		<-drained
+	}
 }
 
 // dispatcher delivers events in order. Its goroutine runs only while events are queued.
@@ -31,17 +36,16 @@ type dispatcher struct {
 	mu          sync.Mutex
 	subscribers []Subscriber
 	queue       []func(Subscriber)
-	active      bool
-	running     sync.WaitGroup
+	drained     chan struct{} // closed when the goroutine ends; nil while there is none
 }
 
 func (d *dispatcher) emit(event func(Subscriber)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.queue = append(d.queue, event)
-	if !d.active {
-		d.active = true
-		d.running.Go(d.deliver)
+	if d.drained == nil {
+		d.drained = make(chan struct{})
+		go d.deliver()
 	}
 }
 
@@ -49,7 +53,8 @@ func (d *dispatcher) deliver() {
 	for {
 		d.mu.Lock()
 		if len(d.queue) == 0 {
-			d.active = false
+			close(d.drained)
+			d.drained = nil
 			d.mu.Unlock()
 			return
 		}

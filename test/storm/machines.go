@@ -39,13 +39,23 @@ func hitting(group string, hit func(ctx context.Context, s *storm, h *Happening,
 func terminate(group string, count int) action {
 	return func(_ context.Context, s *storm, h *Happening) error {
 		all := s.running(group)
+		var ids []string
 		for n := range min(count, len(all)) {
 			id := all[(h.Pick+n)%len(all)].ID
 			h.note(id)
-			s.Cloud.Terminate(id)
+			ids = append(ids, id)
 		}
+		s.kill(ids...)
 		return nil
 	}
+}
+
+// kill terminates instances, and waits for their machines to end. The host ends them one by one, and the later ones serve meanwhile.
+func (w *World) kill(ids ...string) {
+	for _, id := range ids {
+		w.Cloud.Terminate(id)
+	}
+	w.Cloud.Settle()
 }
 
 // stop stops an instance, which its group does not replace meanwhile.
@@ -82,7 +92,7 @@ func interrupt(group string) action {
 	return hitting(group, func(ctx context.Context, s *storm, _ *Happening, id string) error {
 		s.Cloud.InterruptSpot(id, time.Now().Add(spotNotice))
 		pass(ctx, spotNotice)
-		s.Cloud.Terminate(id)
+		s.kill(id)
 		return nil
 	})
 }
@@ -137,7 +147,7 @@ func releasedAMI(ctx context.Context, s *storm, h *Happening) error {
 
 	for _, i := range s.Cloud.Instances() {
 		if !slices.Contains(before, i) {
-			s.Cloud.Terminate(i.ID)
+			s.kill(i.ID)
 		}
 	}
 	return nil

@@ -1,0 +1,45 @@
+package storm
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rekindle/test/cloud"
+	"rekindle/test/witness"
+)
+
+func TestTerminationLastsUntilTheMachinesEnd(t *testing.T) {
+	const toEnd = 3 * time.Second
+	for count := 1; count <= 3; count++ {
+		synctest.Test(t, func(t *testing.T) {
+			s := withThreeMasters(t)
+			defer s.Cloud.Settle()
+			s.Cloud.Subscribe(cloud.Subscriber{OnTerminate: func(*cloud.Instance) { pass(t.Context(), toEnd) }})
+
+			h := &Happening{Event: Event{Kind: "terminate-master"}}
+			s.happen(t.Context(), h, terminate(masters, count))
+
+			end := h.Span.From.Add(time.Duration(count) * toEnd)
+			for at, want := range map[time.Time]bool{end: true, end.Add(toEnd): false} {
+				if got := s.mayLoseRecord(witness.Span{From: at, To: at}); got != want {
+					t.Errorf("%d masters: mayLoseRecord %s after the last one's end = %t, want %t", count, at.Sub(end), got, want)
+				}
+			}
+		})
+	}
+}
+
+func withThreeMasters(t *testing.T) *storm {
+	t.Helper()
+	c := cloud.New(cloud.Options{Region: "cn-north-1"})
+	if err := c.CreateGroup(cloud.GroupSpec{Name: masters, Desired: 3}); err != nil {
+		t.Fatal(err)
+	}
+
+	nodes := make([]witness.Node, 0, 3)
+	for _, i := range c.Instances() {
+		nodes = append(nodes, witness.Node{ID: i.ID, Group: masters})
+	}
+	return &storm{World: &World{Cloud: c, Nodes: func() []witness.Node { return nodes }}, log: t.Logf}
+}
