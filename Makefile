@@ -44,9 +44,9 @@ GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh d
                test-network+test-storm test-golden test-kubernetes
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
-RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench test-benchmarks idle:test-model $(IN_THE_LAB) test-rights test-addons test-containerd test-machine+test-image \
+RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench test-benchmarks idle:test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
                test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-logs test-rollback test-way-back test-encryption test-sick test-failover test-authority \
-               test-closing test-storms storm test-planned test-air-gap test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real
+               test-closing test-storms storm test-planned test-air-gap test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 

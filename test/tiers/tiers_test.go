@@ -224,3 +224,14 @@ func TestReleaseHasEveryTarget(t *testing.T) {
 		}
 	}
 }
+
+// test-rights reads the calls of the targets before it, and any target may be the only one that uses a permission.
+func TestReleaseChecksTheRightsLast(t *testing.T) {
+	groups := strings.Fields(regexp.MustCompile(`test/tiers/run\.sh .*`).FindString(dryRun(t, "test-release")))
+	if len(groups) == 0 {
+		t.Fatal("make test-release does not call test/tiers/run.sh")
+	}
+	if last := groups[len(groups)-1]; last != "test-rights" {
+		t.Errorf("make test-release ends with %s, want test-rights: move it to the end of RELEASE in the Makefile", last)
+	}
+}
