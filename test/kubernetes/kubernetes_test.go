@@ -379,6 +379,7 @@ func killMaster(ctx context.Context, w *world) error {
 		}
 	}
 	start := time.Now()
+	w.Cloud.Settle() // a master answers until its machine has ended
 	if err := w.Await(ctx, "the API of the next master", func(ctx context.Context) error {
 		after, err := w.Kubectl(ctx, "get", "deployment/web", "-o", "jsonpath={.metadata.uid}", "--request-timeout=3s")
 		if err == nil && after != before {

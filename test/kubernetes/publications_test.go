@@ -211,6 +211,7 @@ func replaces(group string, count int) func(context.Context, *world) error {
 		for _, m := range all[:count] {
 			w.Cloud.Terminate(m.ID)
 		}
+		w.Cloud.Settle() // a master answers until its machine has ended
 		if err := w.Await(ctx, "the API", func(ctx context.Context) error {
 			_, err := w.Kubectl(ctx, "get", "deployment/web", "--request-timeout=3s")
 			return err
