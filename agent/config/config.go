@@ -138,9 +138,10 @@ type AWS struct {
 	// Region is the region of the store's bucket, such as `cn-northwest-1`, if it differs from the node's.
 	Region string `yaml:"region,omitempty" is:"region"`
 	// Endpoints are URLs to use instead of AWS's own, by service: `s3`, `ec2`, `autoscaling`, `sts`, `ssm`, `kms`, `route53`
-	// or `imds`.
+	// or `imds`. The agent takes them from the image and user-data, not from `cluster.yaml`.
 	Endpoints map[string]string `yaml:"endpoints,omitempty"`
-	// PathStyle puts the bucket in the URL's path instead of its host name, for S3-compatible stores.
+	// PathStyle puts the bucket in the URL's path instead of its host name, for S3-compatible stores. The agent does not take it from
+	// `cluster.yaml`.
 	PathStyle bool `yaml:"pathStyle,omitempty"`
 }
 

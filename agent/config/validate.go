@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -168,6 +169,18 @@ func (v *validator) aws() {
 		if u != nil && u.Scheme == "http" && name != "imds" && !isLoopback(u.Hostname()) {
 			v.warn(path, "http:// leaves responses unprotected in transit", "use https://")
 		}
+		v.beforeTheStore(path)
+	}
+	if v.config.AWS.PathStyle {
+		v.beforeTheStore("aws.pathStyle")
+	}
+}
+
+// beforeTheStore warns of a setting in cluster.yaml that the agent needs earlier.
+func (v *validator) beforeTheStore(path string) {
+	if v.isSet(path) && filepath.Base(v.origins[path].source.file) == "cluster.yaml" {
+		v.warn(path, "the agent ignores it in cluster.yaml, because it connects to AWS before it reads the store",
+			"set it in user-data, or in the image's /etc/rekindle")
 	}
 }
 
