@@ -17,7 +17,7 @@ package newpod
 // State says how a probe has ended.
 type State int
 
-// The states. Pending and Skipped are both unknown, but only Pending is worth waiting for.
+// The states. Pending and Skipped are both unknown. Skipped may last, so only a trial waits for it, and only if the probe ran before.
 const (
 	Pending State = iota // there is no result for the applied plan yet
 	Passed

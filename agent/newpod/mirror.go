@@ -5,14 +5,15 @@ import (
 	"errors"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"rekindle/agent/kube"
 )
 
-// createMirror creates the pod's object in the API server, and gives the pod its UID. It returns a function that deletes the object.
-// If the agent dies first, the kubelet deletes it, as it does every mirror pod without a static pod.
-func (m machine) createMirror(ctx context.Context, t Target, p *pod) (remove func(), err error) {
+// createMirror creates the pod's object in the API server, and gives the pod its UID. It returns a function that deletes the object,
+// and reports whether it was gone already. The kubelet deletes every mirror pod without a static pod, also after the agent has died.
+func (m machine) createMirror(ctx context.Context, t Target, p *pod) (remove func() (gone bool), err error) {
 	own, _, _ := m.OwnNode.Get()
 	if own == nil {
 		return nil, errors.New("the node has no Node")
@@ -27,11 +28,12 @@ func (m machine) createMirror(ctx context.Context, t Target, p *pod) (remove fun
 	}
 
 	p.uid = string(created.UID)
-	return func() {
+	return func() bool {
 		err := client.Delete(ctx, kube.Pods, namespace, p.name, metav1.DeleteOptions{GracePeriodSeconds: new(int64(0))})
 		if err != nil {
 			m.Logger.Debug("new pod: its object is left to the kubelet", "error", err)
 		}
+		return apierrors.IsNotFound(err)
 	}, nil
 }
 

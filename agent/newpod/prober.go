@@ -2,6 +2,7 @@ package newpod
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"reflect"
@@ -28,6 +29,9 @@ const (
 	lastRetry       = 15 * time.Second
 	// restFactor makes each pause that many times as long as the last pod took, so that the probe does not add to a node's overload.
 	restFactor = 3
+	// cutShortTries is how many pods in a row may end before they connect, until the next one waits for the interval. With fewer, the
+	// trial of a busy node takes longer.
+	cutShortTries = 8
 )
 
 // How often a missing prerequisite is looked for: often in the first minute after a change, so that a boot is soon ready.
@@ -211,6 +215,9 @@ func (p *Prober) try(ctx context.Context, c change, on network, h *startHistory,
 		if on == podNetwork {
 			p.service.judge(a, h.result)
 			retries = max(retries, retriesOf(p.service.result, p.service.tries))
+		}
+		if errors.Is(a.service, errImpossible) && p.service.tries < cutShortTries {
+			retries = p.service.tries
 		}
 		if h.cause != "" { // a missing program is no sign of load
 			rest = 0

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -152,8 +153,8 @@ func TestVerdicts(t *testing.T) {
 	} {
 		h := startHistory{possible: c.worked}
 		for range inARow {
-			if h.result.State == Failed {
-				t.Errorf("%s: it has failed after %d pods, want %d", name, h.failures, inARow)
+			if h.result.State != Pending {
+				t.Errorf("%s: it has a result after %d pods, want %d", name, h.failures, inARow)
 			}
 			h.judge(c.attempt, c.others, true)
 		}
@@ -164,25 +165,38 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-func TestPolicyDoesNotFailTheServiceForEver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var h serviceHistory
-		for i, step := range []struct {
-			after time.Duration
-			err   error
-			want  State
-		}{
-			{0, errSilent, Skipped}, {0, nil, Passed}, {0, errSilent, Failed}, {0, errImpossible, Failed}, {policyAfter, errSilent, Skipped},
-		} {
-			time.Sleep(step.after)
-			for range inARow {
-				h.judge(attempt{service: step.err, foreign: true}, Result{State: Passed})
+// A plugin of the operator's may enforce a policy that has always denied the probe's pod. A Service that has worked stays a failure.
+func TestAServiceThatBreaksFailsForAsLongAsThatLasts(t *testing.T) {
+	for foreign, atFirst := range map[bool]State{true: Skipped, false: Failed} {
+		synctest.Test(t, func(t *testing.T) {
+			var h serviceHistory
+			for i, step := range []struct {
+				after time.Duration
+				err   error
+				want  State
+			}{
+				{0, errSilent, atFirst}, {0, nil, Passed}, {0, errSilent, Failed}, {0, errImpossible, Failed}, {24 * time.Hour, errSilent, Failed},
+			} {
+				time.Sleep(step.after)
+				for range inARow {
+					h.judge(attempt{service: step.err, foreign: foreign}, Result{State: Passed})
+				}
+				if h.result.State != step.want {
+					t.Errorf("foreign %t, step %d: got %+v, want the state %d", foreign, i, h.result, step.want)
+				}
 			}
-			if h.result.State != step.want {
-				t.Errorf("step %d: got %+v, want the state %d", i, h.result, step.want)
-			}
-		}
-	})
+		})
+	}
+}
+
+func TestARefusalOfTheVPCPluginIsNotCalledAFullNode(t *testing.T) {
+	h := startHistory{possible: true}
+	for range inARow {
+		h.judge(attempt{err: errNotAssigned, foreign: true}, others{}, true)
+	}
+	if h.result.State != Skipped || !strings.Contains(h.result.Why, "ipamd.log") {
+		t.Errorf("got %+v, want a skip that names the daemon's log", h.result)
+	}
 }
 
 func TestConnectTriesAgain(t *testing.T) {

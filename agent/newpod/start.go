@@ -66,7 +66,11 @@ func (m machine) runPod(parent context.Context, t Target, p *pod, started func()
 		remove, err := m.createMirror(parent, t, p)
 		mirrored = err == nil
 		if mirrored {
-			defer remove()
+			defer func() {
+				if remove() {
+					a, raced = withoutObject(a, raced)
+				}
+			}()
 		} else { // not every plugin needs it
 			m.Logger.Debug("new pod: it has no object in the API server", "error", err)
 		}
@@ -93,6 +97,15 @@ func (m machine) runPod(parent context.Context, t Target, p *pod, started func()
 		return attempt{}, true
 	}
 	return a, false
+}
+
+// withoutObject corrects the attempt of a pod whose object the kubelet has deleted meanwhile. Calico drops the packets of such a pod,
+// and the VPC CNI plugin may give it no address.
+func withoutObject(a attempt, raced bool) (attempt, bool) {
+	if a.service != nil && !errors.Is(a.service, errImpossible) {
+		a.service = fmt.Errorf("%w: the kubelet has deleted the pod's object: %w", errImpossible, a.service)
+	}
+	return a, raced || a.service != nil || a.err != nil && notAssigned.MatchString(a.err.Error())
 }
 
 func (m machine) cleanUp(ctx context.Context, p *pod) {

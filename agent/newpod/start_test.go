@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"rekindle/agent/facts"
@@ -126,6 +127,36 @@ func TestForeignPluginFindsThePod(t *testing.T) {
 	}}
 	if got := startOn(t, f, foreign, ""); got.err != nil || got.service != nil || server.Has(object) {
 		t.Errorf("got %v and %v after %v, want a pass and no object", got.err, got.service, server.Requests())
+	}
+}
+
+var errNotAssigned = errors.New("add cmd: failed to assign an IP address to container")
+
+// The kubelet deletes the objects of the first pods. Without its object, a pod gets no address or no answer.
+func TestAPodWithoutItsObjectShowsNothing(t *testing.T) {
+	for _, refusal := range []error{nil, errNotAssigned} {
+		for _, deleted := range []int{1, maxRaces} {
+			_, client := kubetest.New(t)
+			foreign := target()
+			foreign.Want.Network.Mode, foreign.Client = facts.ModeNone, func() (*kube.Client, error) { return client, nil }
+			f, pods := new(fakeRuntime), 0
+			f.plugin = func(pod string) error {
+				pods, f.exit = pods+1, 0
+				if pods > deleted {
+					return nil
+				}
+				f.exit = exitSilent
+				return errors.Join(refusal, client.Delete(t.Context(), kube.Pods, namespace, pod, metav1.DeleteOptions{}))
+			}
+
+			got := startOn(t, f, foreign, "")
+			if deleted == 1 && (got.err != nil || got.service != nil) {
+				t.Errorf("got %v and %v, want the second pod's pass", got.err, got.service)
+			}
+			if got.service != nil && !errors.Is(got.service, errImpossible) {
+				t.Errorf("got %v, want no failure of the Service", got.service)
+			}
+		}
 	}
 }
 

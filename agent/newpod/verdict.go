@@ -10,13 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-const (
-	// inARow is how many pods in a row must fail before the probe does. Each one more doubles the time until a fault shows.
-	inARow = 3
-	// policyAfter is how long a pod that does not reach the Service counts as a failure. The agent cannot tell a fault from a network
-	// policy. With less, a trial may end before it goes back. With more, a policy holds roll-outs up for longer.
-	policyAfter = 15 * time.Minute
-)
+// inARow is how many pods in a row must fail before the probe fails or is skipped. Each one more doubles the time until a fault shows.
+const inARow = 3
 
 // errImpossible marks an error that is the probe's own, and says nothing about the node.
 var errImpossible = errors.New("the probe cannot run")
@@ -26,9 +21,11 @@ var (
 	brokenProgram = regexp.MustCompile(`fork/exec \S+ (no such file or directory|permission denied|exec format error)|` +
 		`executable file not found|binary not installed|invalid custom binary path|invalid runtime name|no runtime for \S+ is configured|` +
 		`failed to find plugin \S+|incompatible CNI versions`)
-	// noAddress matches what host-local, the VPC CNI plugin, Calico and Cilium say on a full node.
-	noAddress = regexp.MustCompile(`(?i)no IP addresses available|failed to assign an IP address|assigned 0 out of|` +
+	// noAddress matches what host-local, Calico and Cilium say on a full node.
+	noAddress = regexp.MustCompile(`(?i)no IP addresses available|assigned 0 out of|` +
 		`no (more )?IPs (currently )?available|range is full|ranges are exhausted`)
+	// notAssigned matches what the VPC CNI plugin says on a full node, and for every other refusal of its daemon.
+	notAssigned = regexp.MustCompile(`(?i)failed to assign an IP address`)
 	// noise matches the parts of an error that explain nothing, and that differ from one pod to the next.
 	noise = regexp.MustCompile(`rpc error: code = \w+ desc = | "[0-9a-f]{64}"|[0-9a-f]{64}|unable to retrieve OCI runtime error \(.*?\): |` +
 		`failed to (start sandbox|create containerd task|create shim task)( "\w+")?: `)
@@ -94,12 +91,15 @@ func (h *startHistory) judge(a attempt, o others, installed bool) {
 	confirmed := broken || hasRegressed || o.waiting
 
 	switch {
+	case h.failures < inARow:
+		h.result = Result{Why: "waiting for another try: " + why}
 	case errors.Is(a.err, errImpossible), status.Code(a.err) == codes.Unimplemented:
 		h.result = Result{State: Skipped, Why: why}
 	case noAddress.MatchString(why):
 		h.result = Result{State: Skipped, Why: "the node has no address for one more pod: " + why}
-	case h.failures < inARow:
-		h.result = Result{Why: "waiting for another try: " + why}
+	case notAssigned.MatchString(why):
+		h.result = Result{State: Skipped, Why: "the node is full, or the VPC CNI plugin's daemon refuses the pod " +
+			"(read /var/log/aws-routed-eni/ipamd.log): " + why}
 	case o.started:
 		h.result = Result{State: Skipped, Why: "the kubelet's pods start, but the probe's pod does not: " + why}
 	case a.foreign && !confirmed:
@@ -130,9 +130,8 @@ func explain(err error) string {
 // serviceHistory is what the pods' connections to the Service have shown.
 type serviceHistory struct {
 	result   Result
-	possible bool      // a pod has reached it since the agent started
-	tries    int       // in a row without success, since the change
-	since    time.Time // since when pods have not reached it, across changes
+	possible bool // a pod has reached it since the agent started
+	tries    int  // in a row without success, since the change
 }
 
 // judge takes one more attempt, and the result of its pod's start.
@@ -151,10 +150,7 @@ func (h *serviceHistory) judge(a attempt, pod Result) {
 
 	h.tries++
 	why, impossible := explain(a.service), errors.Is(a.service, errImpossible)
-	if h.since.IsZero() && !impossible {
-		h.since = time.Now()
-	}
-	mayBePolicy := a.foreign && !h.possible || time.Since(h.since) >= policyAfter
+	mayBePolicy := a.foreign && !h.possible
 
 	switch {
 	case h.tries < inARow:
@@ -165,6 +161,7 @@ func (h *serviceHistory) judge(a attempt, pod Result) {
 	case mayBePolicy:
 		h.result = Result{State: Skipped, Why: why + "; a network policy may deny it"}
 	default:
-		h.result = Result{State: Failed, Why: why + "; check the node's firewall, and kube-proxy's log in /var/log/pods", Shared: true}
+		h.result = Result{State: Failed, Shared: true,
+			Why: why + "; check the node's firewall, network policies in kube-system, and kube-proxy's log in /var/log/pods"}
 	}
 }
