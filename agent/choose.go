@@ -44,7 +44,9 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 	}
 
 	a.self.Pool, a.self.Arch = cmp.Or(a.self.Pool, o.config.Pool), runtime.GOARCH
+	var with string
 	err = a.rollouts.Follower.Boot(ctx, view, &a.self, func(id string) (rollout.Loaded, error) {
+		with = id
 		objects, err := newest, errNewest
 		if id != "" && id != view.Newest.ID && (newest == nil || !newest.State().Unverified) {
 			objects, err = a.openStore(ctx, o.clients, o.config, id)
@@ -62,6 +64,10 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 		return rollout.Loaded{Publication: objects.Publication(), Config: &n.Config, Instance: n.Facts.Instance.ID,
 			Server: holdsKeys(n.Role), NewestIsManual: objects != newest && a.isManual(ctx, o, newest)}, nil
 	})
+	isNew := a.rollouts.Accepted() == "" && !a.self.Running
+	if isNew && with != "" && (n == nil || n.Config.FIPS != o.config.FIPS) {
+		err = cmp.Or(a.checkBootEndpoints(ctx, o, with, n), err)
+	}
 	if err != nil {
 		return nil, true, err
 	}
@@ -78,6 +84,21 @@ func (a *Agent) isManual(ctx context.Context, o origin, objects *assets.Store) b
 	cluster, err := a.storeLayer(ctx, objects)
 	result := config.Resolve(slices.Concat(o.image, cluster, o.userData)...)
 	return err == nil && result.Problems.Err() == nil && result.Config.Rollout.Mode != config.RolloutAuto
+}
+
+// configOf returns this node's configuration in a publication, or nil if that cannot be read. It leaves the status alone.
+func (a *Agent) configOf(ctx context.Context, o origin, id string) *config.Config {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	objects, err := newAgent(a.options).openStore(ctx, o.clients, o.config, id)
+	if err != nil {
+		return nil
+	}
+	cluster, err := a.storeLayer(ctx, objects)
+	if err != nil {
+		return nil
+	}
+	return config.ResolveFor(a.self.Role, slices.Concat(o.image, cluster, o.userData)...).Config
 }
 
 // reportNewest warns about the newest manifest, for a node that boots another one.

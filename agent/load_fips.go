@@ -12,9 +12,7 @@ import (
 
 // loadWithFIPS loads a publication again, because its `fips` selects other endpoints than those by which the node has found it.
 func (a *Agent) loadWithFIPS(ctx context.Context, o origin, objects *assets.Store, on bool) (_ *node.Node, err error) {
-	launch := *o.config
-	launch.FIPS = on
-	o.config, o.records = &launch, new(store.Prefetcher)
+	o.launchConfig, o.records = o.withFIPS(on), new(store.Prefetcher)
 	if o.clients, err = a.connect(ctx, o.launchConfig); err != nil {
 		return nil, err
 	}
@@ -25,6 +23,13 @@ func (a *Agent) loadWithFIPS(ctx context.Context, o origin, objects *assets.Stor
 		}
 	}
 	return a.loadFrom(ctx, o, objects)
+}
+
+func (l launchConfig) withFIPS(on bool) launchConfig {
+	changed := *l.config
+	changed.FIPS = on
+	l.config = &changed
+	return l
 }
 
 // warnOfFIPS says what `fips: true` cannot give this node.

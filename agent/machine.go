@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
+	"rekindle/agent/probe/reach"
 	"rekindle/agent/progress"
 	"rekindle/agent/readiness"
 	"rekindle/agent/reasons"
@@ -41,7 +42,8 @@ func (m machine) Apply(ctx context.Context, id string, back bool) error {
 func (m machine) Check(ctx context.Context) []readiness.Failure { return m.check(ctx) }
 
 func (a *Agent) check(ctx context.Context) []readiness.Failure {
-	return a.readiness.Evidence(ctx, a.current())
+	n := a.current()
+	return append(a.readiness.Evidence(ctx, n), a.checkCloud(ctx, n)...)
 }
 
 // prepare finds out what a publication would change, and fetches its assets. It works like a read-only command, so the status and the
@@ -69,6 +71,9 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 			return change, fmt.Errorf("with its settings the node could not read the next publication: %w", err)
 		}
 	}
+	if err := checkEndpoints(ctx, now, next); err != nil {
+		return change, err
+	}
 	if err := storage.CheckMove(ctx, a.Host.Read, now.Want, next.Want); err != nil {
 		return change, err
 	}
@@ -80,6 +85,8 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	change.Touches, change.SparesEtcd = touches(preview, settings), sparesEtcd(preview, settings)
 	change.MovesData = next.Runs.Kubernetes != "" && running.StorageOf(&now.Config) != running.StorageOf(&next.Config)
 	change.Ahead = !isServer(next) && next.Version != next.Config.Kubernetes.Version
+	services := cloudOf(next)
+	change.Reach = func(ctx context.Context) []string { return reach.Answering(ctx, services, now.Clients) }
 	return change, err
 }
 

@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/lifecycle"
 	"rekindle/agent/newpod"
 	"rekindle/agent/node"
+	"rekindle/agent/probe/reach"
 	"rekindle/agent/readiness"
 	"rekindle/agent/rollout"
 	"rekindle/agent/service"
@@ -48,6 +49,7 @@ type Agent struct {
 
 	readiness *readiness.Tracker
 	newPods   *newpod.Prober
+	cloud     reach.Watch // only the Follower's checks use it
 	members   *member.Members
 	master    *aside.Master
 	rollouts  *rollout.Coordinator

@@ -204,3 +204,10 @@ func isNetworkError(err error) bool {
 
 // Denied reports whether a service rejected the request for lack of permission.
 func Denied(err error) bool { return slices.Contains(deniedCodes, callOf(err).code) }
+
+// Answered reports whether a service has judged a request, if only to refuse or throttle it. A proxy's page has no error code.
+func Answered(err error) bool {
+	c := callOf(err)
+	judged := c.code != "" && c.code != "UnknownError" && c.status < 500
+	return err == nil || judged || throttled(c.code)
+}

@@ -21,7 +21,7 @@ type Failure struct {
 	Why       string // the component's own error, one line
 	Shared    bool   // it can fail because of other nodes or an outage
 	Unknown   bool   // its probe has no result for the applied plan
-	Skipped   bool   // with Unknown: the probe cannot be carried out, so nothing should wait for it
+	Skipped   bool   // with Unknown: the probe cannot be carried out; a trial waits for it only if it ran before
 	Certain   bool   // the cause is on this node, and waiting does not end it
 	Outage    bool   // the cluster is down, as far as this node can tell
 	Minor     bool   // the node can be ready nevertheless; the policy of trials sets it

@@ -35,14 +35,13 @@ var (
 	trialProbes     = slices.Concat(essential, []probe.Name{probe.Units, probe.KMS, probe.Agent, probe.Forwarding, probe.Service})
 )
 
-// Failures is the policy of trials. It returns the components of n.Want that fail, or whose result is still to come. They are in
-// dependency order, so the first is the likely cause. A probe that cannot be carried out is left out, or it would hold roll-outs up for
-// ever. Failures is safe for concurrent use.
+// Failures is Evidence without the probes that cannot be carried out. It is for restarts that prove no publication.
 func (t *Tracker) Failures(ctx context.Context, n *node.Node) []Failure {
 	return slices.DeleteFunc(t.Evidence(ctx, n), func(f Failure) bool { return f.Skipped })
 }
 
-// Evidence is Failures with the probes that could not be carried out.
+// Evidence is the policy of trials. It returns the components of n.Want that fail, or whose probe has no result. They are in dependency
+// order, so the first is the likely cause. Evidence is safe for concurrent use.
 func (t *Tracker) Evidence(ctx context.Context, n *node.Node) []Failure {
 	own, _, err := t.OwnNode.Get()
 	m := t.machine(SettingsOf(n), n.Want, nodecontroller.Status(own, err))

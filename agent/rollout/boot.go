@@ -3,6 +3,7 @@ package rollout
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -44,7 +45,9 @@ func (b *boot) failures(up bool) []readiness.Failure {
 	if up || b.err == nil {
 		return nil
 	}
-	return []readiness.Failure{{Component: componentBoot, Why: reasons.Message(b.err), Shared: b.certain == 0, Starts: b.certain}}
+	cutOff := errors.Is(b.err, ErrCutOff)
+	return []readiness.Failure{{Component: componentBoot, Why: reasons.Message(b.err), Shared: b.certain == 0 && !cutOff,
+		Starts: b.certain, Certain: cutOff}}
 }
 
 // Loaded is a publication as a booting agent has read it.

@@ -39,7 +39,8 @@ back when nodes have left it and recovered. Role.Stable never moves back, becaus
 
  1. A probe passes, fails, or is unknown. Only a pass promotes, and only a failure refuses (watch.go). A node that is cut off in its turn
     cannot tell the publication from an outage. It goes back, and refuses only if that happens again after it was healthy.
- 2. A pass means that new work has succeeded: a new pod, and each component that the publication changes (proof.go).
+ 2. A pass means that new work has succeeded: a new pod, and each component that the publication changes (proof.go). A probe that could
+    not run before the turn is excused. One that ran before and cannot run now is unknown for as long as that lasts (skips.go).
  3. Proof belongs to a kind (stable.go, wave.go). EC2 overrides what a node claims about its kind (leader.go).
  4. A boot with anything but the stable publication is a trial (boot.go). No fallback takes what is held, or what cannot be undone
     (choose.go, fallback.go).

@@ -319,17 +319,3 @@ func TestServersGoOneAtATime(t *testing.T) {
 		}
 	})
 }
-
-// The first node is full, so its probe is skipped. The next node must go alone too.
-func TestASkippedProbeLeavesTheProofToOthers(t *testing.T) {
-	inHerd(t, 1, 40, func(f *herd) {
-		for _, n := range f.nodes[2:] {
-			n.fault = &readiness.Failure{Component: readiness.ComponentPod, Certain: true}
-		}
-		f.nodes[1].fault, f.newest = &readiness.Failure{Component: readiness.ComponentPod, Unknown: true, Skipped: true}, second
-		f.run(20 * time.Minute)
-		if got := f.count(harmed); got != 2 {
-			f.Errorf("%d nodes took it, want the full one and one more; %s", got, f.says("minion"))
-		}
-	})
-}

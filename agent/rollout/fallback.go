@@ -3,6 +3,7 @@ package rollout
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,9 @@ import (
 	"rekindle/agent/readiness"
 	"rekindle/agent/running"
 )
+
+// ErrCutOff is part of a boot's error if AWS answers the node with other settings than the publication's. That is no outage.
+var ErrCutOff = errors.New("the publication's settings cut this node off from AWS")
 
 // hold is what may keep a booting node from a publication that is not stable.
 type hold struct {
@@ -62,6 +66,13 @@ func (f *Follower) choosing() Self {
 		}
 	}
 	return self
+}
+
+// Fallbacks returns the IDs of the other publications that a booting node may try, and has not tried yet.
+func (f *Follower) Fallbacks() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return except(choices(f.Memory, f.view, f.choosing()), union(f.Memory.Failed, []string{f.boot.with.ID}))
 }
 
 // tryAnother returns ErrRestart if a node that does not come up is to boot another publication.

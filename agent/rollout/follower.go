@@ -48,6 +48,9 @@ type Change struct {
 	SparesEtcd bool           // it leaves etcd and the machine alone, so it needs no spare member
 	Rollout    config.Rollout // its settings for this node
 	Limit      time.Duration  // how long a component may fail
+
+	// Reach returns the AWS services that the publication needs, and that answer the node as it is now. It may be nil.
+	Reach func(context.Context) []string
 }
 
 var (
@@ -91,8 +94,8 @@ type Follower struct {
 	boot boot
 
 	health     watch
-	failures   []readiness.Failure // at the last check
-	skipped    []readiness.Failure // the probes that could not be carried out
+	found      []readiness.Failure // at the last check
+	failures   []readiness.Failure // those of them that count
 	lastAsked  time.Time           // whether the masters work
 	downSince  time.Time
 	returned   bool // the kept publication has been applied again
@@ -184,9 +187,8 @@ func (f *Follower) standAside(ctx context.Context) {
 
 // check observes the node's health.
 func (f *Follower) check(ctx context.Context) {
-	f.failures = append(f.boot.failures(f.up.Load()), f.Machine.Check(ctx)...)
-	f.skipped = slices.DeleteFunc(slices.Clone(f.failures), func(f readiness.Failure) bool { return !f.Skipped || f.Minor })
-	f.failures = slices.DeleteFunc(f.failures, func(f readiness.Failure) bool { return f.Skipped })
+	f.found = append(f.boot.failures(f.up.Load()), f.Machine.Check(ctx)...)
+	f.failures = f.counted()
 	slices.SortStableFunc(f.failures, func(a, b readiness.Failure) int { return one(a.Unknown) - one(b.Unknown) })
 	if len(f.failures) == 0 {
 		f.downSince = time.Time{}
@@ -287,6 +289,7 @@ func (f *Follower) report() Report {
 	observed := r.Request != nil || m.phase() == PhasePassed
 	fails := slices.ContainsFunc(essential(f.failures), func(f readiness.Failure) bool { return !f.Unknown })
 	r.Down = observed && fails || m.phase() == PhaseReturning
+	r.Skips = w.request != nil && len(f.skippedOf(newWork)) > 0
 
 	// A restart for another cause goes first. If it has failed, a publication may be what mends the node.
 	waiting := f.restart.Load()

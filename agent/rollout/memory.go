@@ -82,6 +82,8 @@ type Trial struct {
 	Touches   []string      `json:"touches,omitempty"`   // see Change
 	MovesData bool          `json:"movesData,omitempty"` // see Change
 	Hopeless  []string      `json:"hopeless,omitempty"`  // the components whose failure was certain before
+	Ran       []string      `json:"ran,omitempty"`       // the probes that could run before; any other may be skipped
+	Lost      []string      `json:"lost,omitempty"`      // those that could only run earlier; the proof waits for them
 	Soak      time.Duration `json:"soak,omitempty"`      // rollout.soak, if the node is the first of its kind
 	Until     time.Time     `json:"until,omitzero"`      // the way back lasts at least until then
 	// Suspicion becomes the refusal if the node is healthy again by Verdict, which shows that going back was the cure.

@@ -20,13 +20,9 @@ type Doubt struct {
 
 	Soak  time.Duration `json:"soak,omitempty"` // how long they must work
 	Until time.Time     `json:"until,omitzero"` // when that is over
-	// Abstains is until when the node leaves the proof to others of its kind, because it cannot start the probe's pod.
-	Abstains time.Time `json:"abstains,omitzero"`
-}
 
-// abstainFor is how long a first node whose probe was skipped leaves the proof to others. After that no node of the kind may be able to run
-// the probe, and its other probes have to do.
-const abstainFor = 3 * time.Minute
+	Ran []string `json:"ran,omitempty"` // the probes that have run since Proved, and so must not be skipped now
+}
 
 // newWork are the probes that every trial must pass, whatever it changes.
 var newWork = []string{readiness.ComponentRuntime, readiness.ComponentPod}
@@ -50,13 +46,8 @@ func (f *Follower) doubtTrial(t *Trial) {
 
 	m.Doubt, f.proving = nil, watch{}
 	doubt := &Doubt{Proved: was.Proved, Owes: append(owes, t.Excused...), Boot: was.Boot && len(t.Exempt) > 0,
-		Soak: max(t.Soak, settleTime), Until: time.Now().Add(t.Soak - settleTime)}
-	hasOthers := f.view.Record.Kinds[f.self.kind().String()].Waiting > 1
-	if first := t.Soak > 0; first && hasOthers && len(f.skipped) > 0 {
-		doubt.Abstains = time.Now().Add(abstainFor)
-	}
-
-	incomplete := len(doubt.Owes) > 0 || doubt.Boot || !doubt.Abstains.IsZero()
+		Soak: max(t.Soak, settleTime), Until: time.Now().Add(t.Soak - settleTime), Ran: union(t.Ran, t.Lost)}
+	incomplete := len(doubt.Owes) > 0 || doubt.Boot || len(t.Lost) > 0
 	if incomplete || t.Soak > settleTime {
 		m.Doubt = doubt
 	}
@@ -68,10 +59,6 @@ func (f *Follower) owing() []readiness.Failure {
 	doubt := f.Memory.Doubt
 	if doubt == nil {
 		return nil
-	}
-
-	if len(f.skipped) > 0 && time.Now().Before(doubt.Abstains) {
-		return slices.Clone(f.skipped)
 	}
 
 	failures := f.failures
@@ -89,7 +76,7 @@ func (f *Follower) missing() []readiness.Failure {
 	if t := f.Memory.Trial; f.Memory.phase() == PhasePassed {
 		failures = append(failures, without(f.failures, slices.Concat(t.Exempt, t.Excused, components(failures))...)...)
 	}
-	return failures
+	return append(failures, f.skippedOf(f.Memory.Doubt.Ran)...)
 }
 
 // prove ends the node's doubt once all that it owes has worked for long enough, or another node of its kind has proved the publication.
@@ -112,16 +99,26 @@ func (f *Follower) prove(ctx context.Context) {
 	}
 }
 
-// soaks reports whether the node has a doubt that time alone can end.
-func (f *Follower) soaks() bool { return !f.InTurn() && len(f.owing()) == 0 }
+// soaks reports whether the others of the node's kind have to wait for its proof. A node that still owes a component leaves the proof
+// to them, but if it is ready, not before it has had the publication for rollout.soak.
+func (f *Follower) soaks() bool {
+	t := f.Memory.Trial
+	early := f.Memory.phase() == PhasePassed && time.Since(t.Until.Add(-wayBackFor)) < t.Soak-settleTime
+	return !f.InTurn() && (len(f.owing()) == 0 || early && len(essential(f.failures)) == 0)
+}
 
 // provesFirstBoot reports whether the node is about to give its kind the first stable publication.
 func (f *Follower) provesFirstBoot() bool {
 	return f.Memory.Doubt != nil && f.Memory.Doubt.Soak == 0 && time.Since(f.downSince) < time.Minute
 }
 
-// explainDoubt says what the proof waits for. It names only components, since each change of the text is a write to the record.
+// explainDoubt says what the proof waits for. It names only components and lasting causes, since each change of the text is a write to
+// the record.
 func (f *Follower) explainDoubt() string {
+	if lost := f.skippedOf(f.Memory.Doubt.Ran); len(lost) > 0 {
+		return "the publication is not proved: " + explain(lost[:1]) +
+			"; remove the cause, or terminate the node so that another one proves it, or run `rekindle rollout undo`"
+	}
 	if missing := f.missing(); len(missing) > 0 {
 		return "the publication is not proved until these work: " + strings.Join(components(missing), ", ") +
 			"; run `rekindle status` on the node, and mend or terminate it"

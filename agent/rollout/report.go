@@ -24,6 +24,7 @@ type Report struct {
 
 	Unproved string    `json:"unproved,omitempty"` // the publication that it runs, if it cannot vouch for that yet
 	Soaks    bool      `json:"soaks,omitempty"`    // only time is missing for that
+	Skips    bool      `json:"skips,omitempty"`    // it asks for a turn, and cannot start the probe's pod
 	From     string    `json:"from,omitempty"`     // the publication that it would go back to
 	Left     []Verdict `json:"left,omitempty"`     // refusals besides Refused
 	Ending   bool      `json:"ending,omitempty"`   // its instance is about to stop

@@ -25,6 +25,7 @@ func (f *Follower) begin(ctx context.Context) error {
 		return err
 	}
 
+	f.askCloud(ctx)
 	if err := f.lockFor(ctx, granted); err != nil { // the turn goes back, because the node that is down may need it
 		f.wish.retry.Record(err, firstRetry, firstRetry)
 		f.wish.request, f.wish.why = nil, reasons.Message(err)
@@ -63,6 +64,7 @@ func (f *Follower) newTrial(p assets.Publication, granted *Request) *Trial {
 	change := f.wish.change
 	t := &Trial{Publication: p, Phase: PhaseTrying, Request: granted, Exempt: components(f.failures), Limit: change.Limit,
 		Touches: change.Touches, MovesData: change.MovesData, Hopeless: components(certain(f.failures))}
+	f.noteProbes(t)
 	if f.isFirst(p) {
 		t.Soak = change.Rollout.Soak
 	}

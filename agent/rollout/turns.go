@@ -98,6 +98,7 @@ func (d *decision) grantTurns(name string, wave *wave) {
 }
 
 // rank orders the nodes that ask. First come those that a master of an earlier release has told to restart, then those that are down.
+// A node that cannot start the probe's pod proves less than the others, so it follows them.
 func (r Report) rank() int {
 	switch {
 	case !r.Began.IsZero():
@@ -105,9 +106,9 @@ func (r Report) rank() int {
 	case r.Down && !r.Silent:
 		return 1
 	case !r.Silent:
-		return 2
+		return 2 + one(r.Skips)
 	}
-	return 3
+	return 4
 }
 
 // rank orders the roles by the first of their nodes that ask. Healthy servers cannot restart while a server of another role is down.

@@ -14,7 +14,8 @@ import (
 // wish is the node's position on the newest publication.
 type wish struct {
 	of      string
-	change  *Change // nil until it is prepared
+	change  *Change  // nil until it is prepared
+	reached []string // see Change.Reach
 	request *Request
 	held    Hold
 	why     string
