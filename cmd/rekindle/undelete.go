@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"rekindle/agent/human"
@@ -30,7 +33,7 @@ func undeleteCommand(shared *globalFlags) *cobra.Command {
 		Short: "bring back a deleted object or namespace, while all other writes stay",
 		Long: `Reads the object from the store as it was just before its deletion began, with all that was deleted along with it. Prints a plan,
 asks for confirmation, and creates the objects through the API. It overwrites nothing, and can be run again after an interruption.
-Exits with 3 if something cannot return. See docs/guides/undelete.md.`,
+Exits with 3 if an object, a field or an owner does not return. See docs/guides/undelete.md.`,
 		Example: `  rekindle undelete ns/shop --store s3://my-bucket/prod
   rekindle undelete deploy/web -n shop --dry-run
   rekindle undelete ns/shop --at 14:03`,
@@ -48,7 +51,7 @@ Exits with 3 if something cannot return. See docs/guides/undelete.md.`,
 }
 
 func (u *undeletion) run(ctx context.Context, h *historyContext) error {
-	cluster, server, err := u.connect()
+	cluster, server, err := u.connect(h.err)
 	if err != nil {
 		return exit{exitUsage, fmt.Errorf("kubeconfig: %w: give --kubeconfig, or make one with `rekindle kubeconfig`", err)}
 	}
@@ -71,7 +74,8 @@ func (u *undeletion) run(ctx context.Context, h *historyContext) error {
 		return exit{exitNotYet, err}
 	}
 
-	writes, lost := plan.Count(undelete.Action.Writes), plan.Count(func(a undelete.Action) bool { return a == undelete.Cannot })
+	writes, partial := plan.Count(isWrite), plan.Count(undelete.Step.Partial)
+	lost := plan.Count(func(s undelete.Step) bool { return s.Action == undelete.Cannot })
 	rows := [][]string{{"ACTION", "OBJECT", "NOTE"}}
 	for _, s := range plan {
 		rows = append(rows, []string{string(s.Action), human.OneLine(s.String()), human.OneLine(s.Note)})
@@ -81,18 +85,23 @@ func (u *undeletion) run(ctx context.Context, h *historyContext) error {
 		fmt.Fprintf(h.out, "warning: %s cannot be read, and may have belonged to it, such as %s: that needs kms:Decrypt or --encryption-config\n",
 			human.Count(len(facts.Unread), "other object", "other objects"), human.OneLine(facts.Unread[0].String()))
 	}
-	fmt.Fprintf(h.out, "\n%s to write to %s; %d cannot return.\n", human.Count(writes, "object", "objects"), server, lost)
+	fmt.Fprintf(h.out, "\n%s to write to %s; %d cannot return%s.\n", human.Count(writes, "object", "objects"), server, lost,
+		human.When(partial > 0, fmt.Sprintf(", and %d only in part", partial)))
 
 	if writes > 0 && !u.dryRun {
-		err = u.apply(ctx, h, cluster, plan)
+		partial, err = u.apply(ctx, h, cluster, facts, plan)
 	}
-	if err == nil && lost > 0 {
-		return exit{exitNotYet, fmt.Errorf("%s cannot return: see `cannot` in the plan", human.Count(lost, "object", "objects"))}
+	if err != nil || lost+partial == 0 {
+		return err
 	}
-	return err
+	return exit{exitNotYet, errors.New(human.Join("; ",
+		human.When(lost > 0, human.Count(lost, "object", "objects")+" cannot return: see `cannot` in the plan"),
+		human.When(partial > 0, human.Count(partial, "object lacks", "objects lack")+" a field or an owner: see the notes")))}
 }
 
-func (u *undeletion) connect() (cluster *undelete.Cluster, server string, err error) {
+func isWrite(s undelete.Step) bool { return s.Action.Writes() }
+
+func (u *undeletion) connect(warnings io.Writer) (cluster *undelete.Cluster, server string, err error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath, rules.MigrationRules = u.kubeconfig, nil
 	loaded, err := rules.Load()
@@ -108,6 +117,7 @@ func (u *undeletion) connect() (cluster *undelete.Cluster, server string, err er
 	}
 
 	config.UserAgent, config.Timeout, config.QPS = "rekindle/"+version, time.Minute, -1 // undelete limits its requests itself
+	config.WarningHandler = rest.NewWarningWriter(warnings, rest.WarningWriterOptions{Deduplicate: true})
 	client, err := kube.New(config)
 	return &undelete.Cluster{Client: client}, config.Host, err
 }
@@ -157,22 +167,36 @@ func (u *undeletion) gather(ctx context.Context, h *historyContext) (*undelete.F
 	return facts, err
 }
 
-func (u *undeletion) apply(ctx context.Context, h *historyContext, cluster *undelete.Cluster, plan undelete.Plan) error {
+// apply returns how many objects have returned only in part.
+func (u *undeletion) apply(ctx context.Context, h *historyContext, cluster *undelete.Cluster, facts *undelete.Facts, plan undelete.Plan) (int, error) {
 	if err := confirm(u.yes, "yes", h.out); err != nil {
-		return err
+		return 0, err
 	}
 
-	start, done, total := time.Now(), 0, plan.Count(undelete.Action.Writes)
+	start, done, total, partial := time.Now(), 0, plan.Count(isWrite), map[objects.Ref]bool{}
+	note := func(s undelete.Step, text string) { fmt.Fprintln(h.out, human.OneLine("note: "+s.String()+": "+text)) }
+	lacks := func(s undelete.Step, text string) {
+		partial[s.Ref] = true
+		note(s, text)
+	}
 	err := cluster.Apply(ctx, plan, undelete.Report{
 		Done: func(s undelete.Step) {
 			done++
 			fmt.Fprintf(h.out, "[%d/%d] %s\n", done, total, human.OneLine(s.String()))
 		},
-		Note: func(s undelete.Step, note string) { fmt.Fprintln(h.out, human.OneLine("note: "+s.String()+": "+note)) },
+		Note:    note,
+		Partial: lacks,
+		Dropped: func(s undelete.Step, fields []string) {
+			lacks(s, fmt.Sprintf("the API has dropped %s: %s prints the object as it was", human.List(fields...), facts.Show(s.Ref)))
+		},
+		Waits: func(what string, atMost time.Duration) {
+			fmt.Fprintf(h.out, "waiting up to %s %s\n", human.Duration(atMost), human.OneLine(what))
+		},
 	})
 	if err != nil {
-		return fmt.Errorf("%w\nstopped after %d of %d objects: run the command again to go on; --skip TYPE/NAME leaves one out", err, done, total)
+		return 0, fmt.Errorf("%w\nstopped after %d of %d objects: remove the cause, and run the command again to go on; --skip TYPE/NAME leaves one out",
+			err, done, total)
 	}
 	fmt.Fprintf(h.out, "done in %s\n", human.Duration(time.Since(start)))
-	return nil
+	return len(partial), nil
 }

@@ -2,60 +2,76 @@ package undelete
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/labels"
 
-	"rekindle/agent/human"
-	"rekindle/agent/kube"
 	"rekindle/agent/sleep"
 )
 
-// finish gives a new object its owners. It also gives the fields back to their managers, whose next apply would otherwise conflict.
-func (c *Cluster) finish(ctx context.Context, s Step) (note string, err error) {
-	var missing []string
-	err = c.update(ctx, s.Object, func(is *unstructured.Unstructured) (_ bool, err error) {
-		if !s.unfinished(is) {
+// finish gives a new object the owners that exist. It also gives the fields back to their managers, whose next apply would otherwise
+// conflict.
+func (a *applier) finish(ctx context.Context, s Step) error {
+	var missing []metav1.OwnerReference
+	err := a.update(ctx, s.Object, func(is *unstructured.Unstructured) (_ bool, err error) {
+		isNew, had := s.unfinished(is), len(is.GetOwnerReferences())
+		if !isNew && !s.ownerless(is) {
 			return false, nil
 		}
-		remove(is, "metadata.labels", Label)
-		is.SetManagedFields(s.Was.GetManagedFields())
-		missing, err = c.addOwners(ctx, s.Was, is)
-		return true, err
+		if isNew {
+			is.SetManagedFields(s.Was.GetManagedFields())
+		}
+
+		missing, err = a.addOwners(ctx, s.Was, is)
+		remove(is, "metadata.labels", Label, OwnerlessLabel)
+		if len(missing) > 0 {
+			is.SetLabels(labels.Merge(is.GetLabels(), labels.Set{OwnerlessLabel: string(s.Was.GetUID())}))
+		}
+		return isNew || len(missing) == 0 || len(is.GetOwnerReferences()) > had, err
 	})
-	return human.When(len(missing) > 0, "it no longer belongs to "+strings.Join(missing, " and ")+", which the cluster lacks"), err
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.missing[s.Object] = missing
+	return err
 }
 
-// addOwners refers to the living objects that have the names of the former owners, and returns the other names.
-func (c *Cluster) addOwners(ctx context.Context, was, is *unstructured.Unstructured) (missing []string, err error) {
-	for _, ref := range was.GetOwnerReferences() {
-		owner, err := c.get(ctx, schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind), is.GetNamespace(), ref.Name)
-		if err != nil && !errors.Is(err, kube.ErrNoKind) {
-			return nil, err
-		}
-		if !lives(owner) {
-			missing = append(missing, ref.Kind+" "+ref.Name)
-			continue
-		}
+// awaitOwners gives controllers time to make the owners that were left to them, and reports the objects that still lack one.
+func (a *applier) awaitOwners(ctx context.Context) error {
+	all, deadline := a.plan.owners(), time.Now().Add(settleWithin)
+	isSettled := func(s Step) bool {
+		_, expected := all.describe(a.missing[s.Object])
+		return !expected
+	}
 
-		ref.UID = owner.GetUID()
-		adopted := slices.ContainsFunc(is.GetOwnerReferences(), func(other metav1.OwnerReference) bool {
-			return other.UID == ref.UID || controls(other) && controls(ref)
-		})
-		if !adopted {
-			is.SetOwnerReferences(append(is.GetOwnerReferences(), ref))
+	waiting := slices.DeleteFunc(slices.Clone(a.plan), isSettled)
+	if len(waiting) > 0 {
+		a.report.Waits("for controllers to make owners, as that of "+waiting[0].String(), settleWithin)
+	}
+	for len(waiting) > 0 && time.Now().Before(deadline) {
+		if err := sleep.For(ctx, retryAfter); err != nil {
+			return err
+		}
+		if err := a.settle(ctx, waiting, a.finish); err != nil {
+			return err
+		}
+		waiting = slices.DeleteFunc(waiting, isSettled)
+	}
+
+	for _, s := range a.plan {
+		note, expected := all.describe(a.missing[s.Object])
+		if expected {
+			a.report.Partial(s, note)
+		} else if note != "" {
+			a.report.Note(s, note)
 		}
 	}
-	return missing, nil
+	return nil
 }
-
-func controls(ref metav1.OwnerReference) bool { return ref.Controller != nil && *ref.Controller }
 
 // update changes a living object, and begins again if a controller has written to it meanwhile.
 func (c *Cluster) update(ctx context.Context, o *Object, change func(*unstructured.Unstructured) (changed bool, err error)) error {

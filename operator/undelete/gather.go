@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -19,11 +20,17 @@ type Object struct {
 	Was     *unstructured.Unstructured // nil if it cannot be read
 	Is      *unstructured.Unstructured // nil if the cluster lacks it
 	Problem string                     // why it cannot be read or created
+
+	StoredAs string                  // the API version in the store, if Was has been converted
+	Drops    []string                // fields that its definition no longer has
+	Lacks    []metav1.OwnerReference // owners that an earlier run did not find, and that the cluster still lacks
+	Linkable bool                    // an owner that an earlier run did not find has come
 }
 
 // Facts are the input of Make.
 type Facts struct {
 	Root        objects.Ref
+	Revision    int64
 	Objects     []*Object          // the root, and all that its deletion took along
 	Volumes     map[string]*Object // those that the claims had, by name
 	Cluster     types.UID          // of kube-system
@@ -32,9 +39,14 @@ type Facts struct {
 	Deletion    Deletion      // zero with --at
 }
 
+// Show returns the command that prints an object as it was.
+func (f *Facts) Show(r objects.Ref) string {
+	return fmt.Sprintf("`rekindle history show %s --at %d`", r, f.Revision)
+}
+
 var kubeSystem = objects.Ref{Type: objects.Namespaces, Name: "kube-system"}
 
-// Gather reads an object at a revision, with its contents if it is a namespace or a definition, and with all that these own.
+// Gather reads an object at a revision, with all that Kubernetes deletes along with it.
 func Gather(ctx context.Context, p *past.Past, object objects.Ref, revision int64) (*Facts, error) {
 	if err := checkOwn(ctx, p, revision); err != nil {
 		return nil, err
@@ -48,7 +60,7 @@ func Gather(ctx context.Context, p *past.Past, object objects.Ref, revision int6
 			object.Type, object.Name, revision, object.Namespace)
 	}
 
-	f := &Facts{Root: root.Ref, Volumes: map[string]*Object{}}
+	f := &Facts{Root: root.Ref, Revision: revision, Objects: []*Object{read(ctx, p, root)}, Volumes: map[string]*Object{}}
 	if f.Authorities, err = authorities(ctx, p.Store); err != nil {
 		return nil, err
 	}
@@ -61,12 +73,12 @@ func Gather(ctx context.Context, p *past.Past, object objects.Ref, revision int6
 		if s.Type == volumes {
 			disks[s.Name] = s
 		}
-		if f.named(s.Ref) || f.inNamespace(s.Ref) && !s.IsNoise() {
-			f.Objects = append(f.Objects, read(ctx, p, s))
-		}
 	})
-	if err == nil {
-		err = f.addDependents(ctx, p, revision)
+	for opened := -1; err == nil && opened < f.countContainers(); { // a dependent may be a namespace or a definition
+		opened = f.countContainers()
+		if err = f.addContents(ctx, p); err == nil {
+			err = f.addDependents(ctx, p)
+		}
 	}
 
 	if was := read(ctx, p, system).Was; was != nil {
@@ -81,16 +93,33 @@ func Gather(ctx context.Context, p *past.Past, object objects.Ref, revision int6
 }
 
 // named reports whether the user has asked for this very object: it is the root, or of the type that the root defines.
-func (f *Facts) named(r objects.Ref) bool { return r == f.Root || f.defines(r) }
-
-func (f *Facts) defines(r objects.Ref) bool {
-	return f.Root == objects.Ref{Type: objects.Definitions, Name: r.Type}
-}
+func (f *Facts) named(r objects.Ref) bool { return r == f.Root || definitionOf(r) == f.Root }
 
 func (f *Facts) inNamespace(r objects.Ref) bool { return f.Root == namespaceOf(r) }
 
 func namespaceOf(r objects.Ref) objects.Ref {
 	return objects.Ref{Type: objects.Namespaces, Name: r.Namespace}
+}
+
+func definitionOf(r objects.Ref) objects.Ref {
+	return objects.Ref{Type: objects.Definitions, Name: r.Type}
+}
+
+func (f *Facts) refs() map[objects.Ref]bool {
+	all := map[objects.Ref]bool{}
+	for _, o := range f.Objects {
+		all[o.Ref] = true
+	}
+	return all
+}
+
+func (f *Facts) countContainers() (n int) {
+	for _, o := range f.Objects {
+		if stageOf(o.Ref) == containers {
+			n++
+		}
+	}
+	return n
 }
 
 func read(ctx context.Context, p *past.Past, s objects.Stored) *Object {
@@ -101,20 +130,40 @@ func read(ctx context.Context, p *past.Past, s objects.Stored) *Object {
 	return &Object{Ref: s.Ref, Was: was}
 }
 
-// addDependents adds what the garbage collector has deleted with the objects. An owner in a namespace has its dependents there.
-func (f *Facts) addDependents(ctx context.Context, p *past.Past, revision int64) error {
+// addContents adds what the namespaces and definitions among the objects held.
+func (f *Facts) addContents(ctx context.Context, p *past.Past) error {
+	has := f.refs()
+	return p.Each(ctx, f.Revision, func(s objects.Stored) {
+		if !has[s.Ref] && (has[definitionOf(s.Ref)] || has[namespaceOf(s.Ref)] && !s.IsNoise()) {
+			f.Objects = append(f.Objects, read(ctx, p, s))
+		}
+	})
+}
+
+// follows returns the object with which a controller deletes this one although it is no owner, or the zero Ref.
+func (o *Object) follows() objects.Ref {
+	if o.Type == "endpoints" {
+		return objects.Ref{Type: services, Namespace: o.Namespace, Name: o.Name}
+	}
+	return o.account()
+}
+
+// addDependents adds what the garbage collector and other controllers have deleted with the objects. An owner in a namespace has its
+// dependents there.
+func (f *Facts) addDependents(ctx context.Context, p *past.Past) error {
 	near := map[string]bool{}
 	for _, o := range f.Objects {
 		near[o.Namespace] = near[o.Namespace] || o.Type != objects.Definitions
 	}
 
-	owned := map[types.UID][]objects.Stored{}
-	err := p.Each(ctx, revision, func(s objects.Stored) {
+	f.Unread = nil
+	has, owned, followers := f.refs(), map[types.UID][]objects.Stored{}, map[objects.Ref][]objects.Stored{}
+	err := p.Each(ctx, f.Revision, func(s objects.Stored) {
 		reachable := near[""] || near[s.Namespace]
 		if f.Root.Type == objects.Namespaces { // its contents are there already
 			reachable = s.Namespace == ""
 		}
-		if !reachable || s.IsNoise() || s.Type == pods {
+		if !reachable || s.IsNoise() || has[s.Ref] {
 			return
 		}
 		o := read(ctx, p, s)
@@ -127,16 +176,19 @@ func (f *Facts) addDependents(ctx context.Context, p *past.Past, revision int64)
 		for _, owner := range o.Was.GetOwnerReferences() {
 			owned[owner.UID] = append(owned[owner.UID], s)
 		}
+		if leader := o.follows(); leader.Name != "" {
+			followers[leader] = append(followers[leader], s)
+		}
 	})
 
-	added := map[objects.Ref]bool{}
 	for i := 0; i < len(f.Objects); i++ { // the list grows
-		if f.Objects[i].Was == nil {
+		o := f.Objects[i]
+		if o.Was == nil {
 			continue
 		}
-		for _, s := range owned[f.Objects[i].Was.GetUID()] {
-			if !added[s.Ref] && !f.named(s.Ref) {
-				added[s.Ref], f.Objects = true, append(f.Objects, read(ctx, p, s))
+		for _, s := range slices.Concat(owned[o.Was.GetUID()], followers[o.Ref]) {
+			if !has[s.Ref] {
+				has[s.Ref], f.Objects = true, append(f.Objects, read(ctx, p, s))
 			}
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"rekindle/agent/kube"
+	"rekindle/operator/objects"
 )
 
 // atOnce is how many requests are under way. More is faster, and is felt by the API's other clients.
@@ -70,35 +71,96 @@ func (c *Cluster) Observe(ctx context.Context, f *Facts) error {
 		return fmt.Errorf("%w: check --kubeconfig and --context", err)
 	}
 
+	var returning definitions
+	for _, o := range f.Objects {
+		if o.Type == objects.Definitions && o.Was != nil {
+			returning = append(returning, *o.Was.DeepCopy())
+		}
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
+	w := &observer{Cluster: c, facts: f, gathered: f.refs()}
+	w.definitions = sync.OnceValues(func() (definitions, error) { return c.definitions(ctx, returning) })
+
 	for _, o := range slices.AppendSeq(slices.Clone(f.Objects), maps.Values(f.Volumes)) {
-		if o.Was != nil && (o.Type == volumes || f.leftOut(o) == "") {
-			group.Go(func() error { return c.observe(ctx, f, o) })
+		switch {
+		case o.Was == nil:
+		case o.Type == volumes || f.leftOut(o) == "":
+			group.Go(func() error { return w.observe(ctx, o) })
+		case f.operatorOf(o) != nil:
+			group.Go(func() error { _ = w.find(ctx, o); return nil }) // only its note depends on the answer
 		}
 	}
 	return group.Wait()
 }
 
-func (c *Cluster) observe(ctx context.Context, f *Facts, o *Object) (err error) {
-	o.Is, err = c.get(ctx, o.Was.GroupVersionKind(), o.Namespace, o.Name)
-	switch {
-	case errors.Is(err, kube.ErrNoKind) && f.defines(o.Ref):
-	case errors.Is(err, kube.ErrNoKind):
-		o.Problem = fmt.Sprintf("%s is not served: if its definition was deleted, run `rekindle undelete crd/%s`", o.Was.GetAPIVersion(), o.Type)
-		return nil
-	case err != nil:
-		return fmt.Errorf("%s: %w", o.Ref, err)
+// observer is one call of Observe.
+type observer struct {
+	*Cluster
+	facts       *Facts
+	gathered    map[objects.Ref]bool
+	definitions func() (definitions, error) // listed only if a kind is not served
+}
+
+// find looks for the living object, in a version that is served.
+func (w *observer) find(ctx context.Context, o *Object) (err error) {
+	o.Is, err = w.get(ctx, o.Was.GroupVersionKind(), o.Namespace, o.Name)
+	if !errors.Is(err, kube.ErrNoKind) {
+		return err
 	}
-	if o.Is != nil || o.Namespace == "" || f.inNamespace(o.Ref) {
+	if o.Problem = w.convert(o); o.Problem != "" {
 		return nil
 	}
 
-	namespace, err := c.get(ctx, namespaceKind, "", o.Namespace)
-	if !lives(namespace) {
-		o.Problem = fmt.Sprintf("its namespace is deleted: run `rekindle undelete ns/%s`, or create it", o.Namespace)
+	o.Is, err = w.get(ctx, o.Was.GroupVersionKind(), o.Namespace, o.Name)
+	if errors.Is(err, kube.ErrNoKind) { // its definition returns with it, or is new
+		return nil
 	}
 	return err
+}
+
+func (w *observer) observe(ctx context.Context, o *Object) error {
+	err := w.find(ctx, o)
+	if err == nil {
+		w.convertOwners(ctx, o)
+	}
+
+	switch {
+	case err != nil || o.Problem != "":
+	case o.Is == nil:
+		err = w.observeMissing(ctx, o)
+	case o.ownerless(o.Is):
+		linked := o.Is.DeepCopy()
+		o.Lacks, err = w.addOwners(ctx, o.Was, linked)
+		o.Linkable = len(o.Lacks) == 0 || len(linked.GetOwnerReferences()) > len(o.Is.GetOwnerReferences())
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", o.Ref, err)
+	}
+	return nil
+}
+
+// observeMissing finds out what keeps an object, or some of its fields, from returning.
+func (w *observer) observeMissing(ctx context.Context, o *Object) error {
+	if o.Namespace != "" && !w.gathered[namespaceOf(o.Ref)] {
+		namespace, err := w.get(ctx, namespaceKind, "", o.Namespace)
+		if !lives(namespace) {
+			o.Problem = fmt.Sprintf("its namespace is deleted: run `rekindle undelete ns/%s`, or create it", o.Namespace)
+			return err
+		}
+	}
+	if ref := o.account(); ref.Name != "" && !w.gathered[ref] {
+		account, err := w.get(ctx, accountKind, ref.Namespace, ref.Name)
+		if !lives(account) {
+			o.Problem = fmt.Sprintf("its ServiceAccount is deleted: run `rekindle undelete %s`, or create it", ref)
+			return err
+		}
+	}
+
+	if o.IsCustom() {
+		o.Drops = w.unknownFields(ctx, o)
+	}
+	return nil
 }
 
 func lives(o *unstructured.Unstructured) bool { return o != nil && o.GetDeletionTimestamp() == nil }

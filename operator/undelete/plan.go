@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"rekindle/agent/human"
@@ -22,13 +21,14 @@ const (
 	Finish  Action = "finish"  // an interrupted run has created it
 	Reserve Action = "reserve" // a retained volume waits for the new claim
 	Amend   Action = "amend"   // the default ServiceAccount gets its settings
+	Wait    Action = "wait"    // it has returned, and a controller has not made its owner yet
 	Keep    Action = "keep"
 	Skip    Action = "skip"
 	Cannot  Action = "cannot"
 )
 
 // Writes reports whether the action changes the cluster.
-func (a Action) Writes() bool { return a != Keep && a != Skip && a != Cannot }
+func (a Action) Writes() bool { return a == Create || a == Finish || a == Reserve || a == Amend }
 
 // Step is one object's part of a plan.
 type Step struct {
@@ -36,7 +36,12 @@ type Step struct {
 	Action Action
 	Note   string
 	New    *unstructured.Unstructured // for Create
+	// Expected is set if the object is left to a controller, which should make it under the same name.
+	Expected bool
 }
+
+// Partial reports whether the object is known to return without a field, or still lacks an owner that should have come.
+func (s Step) Partial() bool { return s.Action == Wait || s.Action == Create && len(s.Drops) > 0 }
 
 // Plan lists steps in the order of their stages.
 type Plan []Step
@@ -96,6 +101,8 @@ func Make(f *Facts, skip []objects.Ref) (plan Plan, err error) {
 
 	slices.SortFunc(plan, func(a, b Step) int { return cmp.Or(cmp.Compare(stageOf(a.Ref), stageOf(b.Ref)), a.Compare(b.Ref)) })
 	plan.holdWorkloads(slices.DeleteFunc(slices.Clone(f.Unread), skipped))
+	plan.skipTokens()
+	plan.planOwners()
 	return plan, nil
 }
 
@@ -135,25 +142,28 @@ func (p Plan) holdWorkloads(unread []objects.Ref) {
 	}
 }
 
-// holds reports whether an owner's step is left for a later run.
-func (p Plan) holds(owner metav1.OwnerReference) bool {
-	return slices.ContainsFunc(p, func(s Step) bool { return s.Action == Cannot && s.Was != nil && s.Was.GetUID() == owner.UID })
-}
-
 func (f *Facts) decide(o *Object) Step {
 	s := Step{Object: o}
 	switch {
+	case o.Was != nil && f.leftOut(o) != "":
+		s.Action, s.Note, s.Expected = Skip, f.leftOut(o), f.expects(o)
+		if operator := f.operatorOf(o); operator != nil && o.Is == nil {
+			s.Note = fmt.Sprintf("it is left to the controller of %s %s: if that does not make it again, undelete it by name",
+				operator.Kind, operator.Name)
+		}
 	case o.Problem != "":
 		s.Action, s.Note = Cannot, o.Problem
-	case f.leftOut(o) != "":
-		s.Action, s.Note = Skip, f.leftOut(o)
 	case o.Is == nil:
 		s.Action = Create
 		s.New, s.Note = fresh(o)
+		s.Note = human.Join("; ", s.Note, human.When(o.StoredAs != "", "it was "+o.StoredAs+", and returns as "+o.Was.GetAPIVersion()),
+			human.When(len(o.Drops) > 0, "the API drops "+human.List(o.Drops...)))
 	case !lives(o.Is):
 		s.Action, s.Note = Cannot, "it is still being deleted: run this again when it is gone"
 	case o.unfinished(o.Is):
 		s.Action = Finish
+	case o.Linkable:
+		s.Action, s.Note = Finish, getsOwner
 	case o.volumeName() != "" && objects.Text(o.Is, "spec", "volumeName") != o.volumeName():
 		s.Action, s.Note = Cannot, "a new claim has its name, without the volume "+o.volumeName()+
 			": stop its pods, delete it, and run this again with --at before the first deletion"
@@ -168,12 +178,17 @@ func (o *Object) unfinished(is *unstructured.Unstructured) bool {
 	return is != nil && is.GetLabels()[Label] == string(o.Was.GetUID())
 }
 
-// Count returns how many steps have an action for which is returns true.
-func (p Plan) Count(is func(Action) bool) (n int) {
+// Count returns for how many steps is returns true.
+func (p Plan) Count(is func(Step) bool) (n int) {
 	for _, s := range p {
-		if is(s.Action) {
+		if is(s) {
 			n++
 		}
 	}
 	return n
+}
+
+// in returns the steps of a stage that Apply works on.
+func (p Plan) in(now stage) Plan {
+	return slices.DeleteFunc(slices.Clone(p), func(s Step) bool { return stageOf(s.Ref) != now || !s.Action.Writes() && s.Action != Wait })
 }

@@ -39,7 +39,7 @@ func planFor(t *testing.T, o *Object, disks map[string]*Object) Plan {
 
 func TestWhatReturns(t *testing.T) {
 	const (
-		owned   = "metadata: {ownerReferences: [{kind: Database, controller: true}]}"
+		owned   = "metadata: {ownerReferences: [{apiVersion: apps/v1, kind: Deployment, controller: true}]}"
 		deleted = "metadata: {deletionTimestamp: '2027-01-01T00:00:00Z'}"
 	)
 	for _, c := range []struct {
@@ -51,7 +51,7 @@ func TestWhatReturns(t *testing.T) {
 		{object: "deployments/a", was: "{}", is: deleted, want: Cannot},
 		{object: "deployments/a", was: "{}", is: "metadata: {labels: {" + Label + ": old}}", want: Finish},
 		{object: "deployments/a", was: deleted, want: Skip},
-		{object: "statefulsets/a", was: owned, want: Skip},
+		{object: "replicasets/a", was: owned, want: Skip},
 		{object: "secrets/a", was: owned, want: Create},
 		{object: "pods/a", was: "status: {phase: Running}", want: Create},
 		{object: "pods/a", was: "status: {phase: Succeeded}", want: Skip},
@@ -69,6 +69,42 @@ func TestWhatReturns(t *testing.T) {
 		}
 		if s.New != nil && (s.New.GetUID() != "" || s.New.GetOwnerReferences() != nil) {
 			t.Errorf("%+v: it is created with old UIDs: %v", c, s.New)
+		}
+	}
+}
+
+func TestOnlyItsMakerIsTrustedWithAnObject(t *testing.T) {
+	const (
+		owner = `"f:metadata": {"f:ownerReferences": {'k:{"uid":"o"}': {}}}`
+		one   = `"f:spec": {"f:a": {}}`
+		three = `"f:spec": {"f:b": {}, "f:c": {}, "f:d": {}}`
+	)
+	by := func(manager, how string, fields ...string) string {
+		return fmt.Sprintf("{manager: %s, %s, fieldsV1: {%s}},", manager, how, strings.Join(fields, ", "))
+	}
+	const update, apply = "operation: Update", "operation: Apply"
+
+	for _, c := range []struct {
+		name, managers string
+		want           Action
+	}{
+		{"made", by("operator", update, owner, three), Skip},
+		{"made, and edited", by("operator", update, owner, three) + by("kubectl-edit", update, one), Skip},
+		{"made, and scaled", by("operator", apply, owner, one) + by("hpa", update+", subresource: scale", three), Skip},
+		{"made, with another's status", by("operator", update, owner, one) + by("other", apply, `"f:status": {"f:a": {}}`), Skip},
+		{"adopted", by("kubectl", update, three) + by("operator", update, owner), Create},
+		{"adopted, and changed", by("helm", update, three) + by("operator", update, owner, one), Create},
+		{"applied, adopted and filled in", by("kubectl", apply, one) + by("operator", update, owner, three), Create},
+		{"created, adopted and filled in", by("kubectl", update, `"f:spec": {".": {}}`) + by("operator", update, owner, three), Create},
+		{"without content", by("operator", update, owner), Create},
+		{"without a record", "", Create},
+	} {
+		was := parse(t, "metadata: {ownerReferences: [{apiVersion: example.com/v1, uid: o, controller: true}], managedFields: ["+c.managers+"]}")
+		for _, kind := range []string{"statefulsets", "planes.example.com"} {
+			o := &Object{Ref: objects.Ref{Type: kind, Namespace: "shop", Name: "a"}, Was: was}
+			if got := planFor(t, o, nil)[0].Action; got != c.want {
+				t.Errorf("%s, %s: got %s, want %s", kind, c.name, got, c.want)
+			}
 		}
 	}
 }

@@ -11,18 +11,24 @@ import (
 	"rekindle/operator/objects"
 )
 
-const madeAgain = "its controller makes it again"
+const (
+	madeAgain = "its controller makes it again"
+	getsOwner = "it gets its owner again"
+)
 
 var (
 	// ofMachines describe what runs now. An old copy would be wrong: a Node's pod network may belong to another one.
 	ofMachines = []string{"nodes", "csinodes", "volumeattachments", "resourceslices", "ipaddresses", "certificatesigningrequests"}
 	// withData return although a controller owns them, because it would make them empty or with other values.
 	withData = []string{claims, objects.Secrets, "configmaps"}
+	// holders return although a controller owns them, because data cannot be created without them.
+	holders = []string{objects.Namespaces, objects.Definitions, accounts}
 )
 
 // leftOut says why an object is not brought back, or returns "".
 func (f *Facts) leftOut(o *Object) string {
 	controller := metav1.GetControllerOf(o.Was)
+	made := controller != nil && !adopted(o, controller)
 	switch {
 	case slices.Contains(ofMachines, o.Type):
 		return "it describes a machine as it was"
@@ -32,11 +38,13 @@ func (f *Facts) leftOut(o *Object) string {
 		return "it seems to have done its work, and would do it again: undelete it by name if you want that"
 	case o.Was.GetDeletionTimestamp() != nil && o.Ref != f.Root:
 		return "it was already being deleted"
-	case o.Type == pods && controller != nil:
+	case o.Type == pods && made:
 		return madeAgain
 	case f.named(o.Ref):
 		return ""
-	case controller != nil && (controller.Kind == "Pod" || !slices.Contains(withData, o.Type)):
+	case controller != nil && controller.Kind == "Pod":
+		return madeAgain
+	case made && !slices.Contains(withData, o.Type) && !slices.Contains(holders, o.Type):
 		return madeAgain
 	case o.Type == "configmaps" && o.Name == rootAuthority:
 		return madeAgain
@@ -44,6 +52,20 @@ func (f *Facts) leftOut(o *Object) string {
 		return madeAgain
 	}
 	return ""
+}
+
+// operatorOf returns the custom resource whose controller should make an object again under the same name, or nil.
+func (f *Facts) operatorOf(o *Object) *metav1.OwnerReference {
+	controller := metav1.GetControllerOf(o.Was)
+	if controller == nil || !isCustom(controller) || !f.expects(o) || o.Type == pods {
+		return nil
+	}
+	return controller
+}
+
+// expects reports whether an object is left to a controller that should give it the same name.
+func (f *Facts) expects(o *Object) bool {
+	return f.leftOut(o) == madeAgain && o.Was.GetGenerateName() == ""
 }
 
 func hasFinished(o *Object) bool {
@@ -73,6 +95,7 @@ func fresh(o *Object) (next *unstructured.Unstructured, note string) {
 	if !o.IsCustom() { // a custom resource's status may be ordinary data
 		delete(next.Object, "status")
 	}
+	remove(next, "metadata.labels", OwnerlessLabel)
 	next.SetLabels(labels.Merge(next.GetLabels(), labels.Set{Label: string(o.Was.GetUID())}))
 
 	switch {
@@ -90,7 +113,7 @@ func fresh(o *Object) (next *unstructured.Unstructured, note string) {
 		return next, "it works only if its disk still exists"
 	case o.Type == services && objects.Text(next, "spec", "type") == "LoadBalancer":
 		return next, "it gets a new load balancer, with another address"
-	case o.Type == objects.Secrets && objects.Text(next, "type") == "kubernetes.io/service-account-token":
+	case o.account().Name != "":
 		remove(next, "data", "token")
 		remove(next, "metadata.annotations", "kubernetes.io/service-account.uid")
 		return next, "it gets a new token"

@@ -11,6 +11,7 @@ import (
 // served holds the built-in kinds, by resource.
 var served = map[string]metav1.APIResource{
 	"api/v1/configmaps":      {Kind: "ConfigMap", Namespaced: true},
+	"api/v1/endpoints":       {Kind: "Endpoints", Namespaced: true},
 	"api/v1/namespaces":      {Kind: "Namespace"},
 	"api/v1/nodes":           {Kind: "Node"},
 	"api/v1/pods":            {Kind: "Pod", Namespaced: true},

@@ -152,6 +152,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.apply(w, r, k, current, body)
 	case r.Method == http.MethodPost && found:
 		fail(w, http.StatusConflict, "AlreadyExists")
+	case r.Method == http.MethodPost && r.URL.Query().Has("dryRun"):
+		answer(w, body)
 	case r.Method != http.MethodPost && !found:
 		fail(w, http.StatusNotFound, "NotFound")
 	case r.Method == http.MethodGet:
