@@ -8,6 +8,7 @@ package images
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -126,7 +127,7 @@ func (im *Importer) complete(a Archive, present []image) bool {
 	return known && !entry.Partial && !slices.ContainsFunc(entry.Images, func(name string) bool { return find(present, name) == nil })
 }
 
-// importAll imports archives in parallel, one per CPU, largest first.
+// importAll imports archives in parallel, one per CPU, largest first. One archive's failure does not stop the others.
 func (im *Importer) importAll(ctx context.Context, archives []Archive) (imported []string, err error) {
 	size := func(a Archive) int64 {
 		is, err := im.Host.Stat(a.Path)
@@ -136,13 +137,15 @@ func (im *Importer) importAll(ctx context.Context, archives []Archive) (imported
 		return is.Stamp.Size
 	}
 	slices.SortStableFunc(archives, func(a, b Archive) int { return cmp.Compare(size(b), size(a)) })
-	group, ctx := errgroup.WithContext(ctx)
+	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	for _, a := range archives {
+	errs := make([]error, len(archives))
+	for i, a := range archives {
 		group.Go(func() error {
 			names, err := im.importOne(ctx, a)
 			if err != nil {
-				return fmt.Errorf("image archive %s: %w", a.Path, err)
+				errs[i] = fmt.Errorf("image archive %s: %w", a.Path, err)
+				return nil
 			}
 			im.mu.Lock()
 			defer im.mu.Unlock()
@@ -153,7 +156,7 @@ func (im *Importer) importAll(ctx context.Context, archives []Archive) (imported
 	}
 	err = group.Wait()
 	slices.Sort(imported)
-	return imported, err
+	return imported, errors.Join(append(errs, err)...)
 }
 
 func (im *Importer) importOne(ctx context.Context, a Archive) (names []string, err error) {

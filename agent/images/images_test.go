@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -208,6 +209,25 @@ func TestFailedImport(t *testing.T) {
 	c.broken = nil
 	keep(t, k, archives)
 	expect(t, "again", c.did(), "import "+Dir+"/apps.tar")
+}
+
+func TestBadArchiveStopsNoOther(t *testing.T) {
+	k, c, archives := node(t)
+	k.Run = func(ctx context.Context, args ...string) ([]byte, error) {
+		if args[len(args)-1] == Dir+"/apps.tar" { // the largest, so it comes first
+			return nil, errors.New("content digest: not found")
+		}
+		if ctx.Err() != nil { // as exec.CommandContext
+			return nil, ctx.Err()
+		}
+		return c.run(ctx, args...)
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
+	if _, err := k.Sync(t.Context(), archives); err == nil || !strings.Contains(err.Error(), "apps.tar: ctr images import: content digest") {
+		t.Errorf("got the error %v, want that of apps.tar", err)
+	}
+	expect(t, "the others", c.did(), "import "+Dir+"/pause.tar; import "+Dir+"/proxy.tar.gz")
 }
 
 // noteOn returns the kubelet's pull record for the image that saved builds from names.
