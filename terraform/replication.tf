@@ -75,6 +75,12 @@ resource "aws_iam_role_policy" "replication" {
         Resource = "${aws_s3_bucket.store.arn}/${local.cluster}/*"
       },
       {
+        # Without these, replication stops once the bucket has Object Lock, which cannot be turned off again.
+        Effect   = "Allow"
+        Action   = ["s3:GetObjectLegalHold", "s3:GetObjectRetention"]
+        Resource = "${aws_s3_bucket.store.arn}/${local.cluster}/*"
+      },
+      {
         Effect   = "Allow"
         Action   = ["s3:ReplicateObject", "s3:ReplicateTags"]
         Resource = "${local.replica_bucket_arn}/${local.cluster}/*"
