@@ -53,7 +53,7 @@ func imagesAddCommand() *cobra.Command {
 			bar := newProgressBar(c.ErrOrStderr())
 			bar.lines = c.ErrOrStderr()
 			options.Dir, options.Progress, options.Parallel = args[0], bar.show, max(1, options.Parallel)
-			return editImages(options, c.OutOrStdout(), func(e mirror.Editor) error {
+			return editImages(options, c.OutOrStdout(), c.ErrOrStderr(), func(e mirror.Editor) error {
 				defer bar.end()
 				for _, source := range args[1:] {
 					if err := addImages(c.Context(), e, source, name); err != nil {
@@ -88,11 +88,14 @@ func addImages(ctx context.Context, e mirror.Editor, source, as string) (err err
 	case fileName.MatchString(source):
 		return errors.Unwrap(err)
 	}
-	name, err := layout.Name(strings.TrimPrefix(source, "docker://"))
+	source = strings.TrimPrefix(source, "docker://")
+	name, err := layout.Name(source)
 	if err != nil {
 		return err
 	}
-	return e.Pull(ctx, name, as)
+	err = e.Pull(ctx, name, as)
+	e.AddTag(source)
+	return err
 }
 
 func imagesRemoveCommand() *cobra.Command {
@@ -103,12 +106,15 @@ func imagesRemoveCommand() *cobra.Command {
 		Example: "  rekindle images remove prod nginx:1.29",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			return editImages(mirror.Options{Dir: args[0]}, c.OutOrStdout(), func(e mirror.Editor) error {
+			return editImages(mirror.Options{Dir: args[0]}, c.OutOrStdout(), c.ErrOrStderr(), func(e mirror.Editor) error {
 				before := maps.Clone(e.Names)
 				for _, given := range args[1:] {
 					name, _ := layout.Name(given)
 					if _, known := before[name]; !known {
 						return exit{exitUsage, fmt.Errorf("nothing was removed: there is no image %s: see `rekindle images list %s`", cmp.Or(name, given), args[0])}
+					}
+					if tag, has := layout.Tag(given); has && before[tag].Digest == before[name].Digest {
+						delete(e.Names, tag)
 					}
 					delete(e.Names, name)
 				}
@@ -119,12 +125,12 @@ func imagesRemoveCommand() *cobra.Command {
 }
 
 // editImages changes a directory's images, and prints the names that have changed.
-func editImages(o mirror.Options, out io.Writer, change func(mirror.Editor) error) error {
+func editImages(o mirror.Options, out, stderr io.Writer, change func(mirror.Editor) error) error {
 	if _, err := os.Stat(filepath.Join(o.Dir, directory.ClusterFile)); err != nil {
 		return exit{exitUsage, fmt.Errorf("%s has no cluster.yaml: give the cluster's directory first, and publish it afterwards", o.Dir)}
 	}
 
-	var lines []string
+	var lines, warnings []string
 	err := mirror.Edit(o, func(e mirror.Editor) error {
 		before := maps.Clone(e.Names)
 		err := change(e)
@@ -135,6 +141,9 @@ func editImages(o mirror.Options, out io.Writer, change func(mirror.Editor) erro
 				lines = append(lines, fmt.Sprintf("added %s, %s", name, what))
 			} else if old.Digest != now.Digest {
 				lines = append(lines, fmt.Sprintf("moved %s from %.19s to %s", name, old.Digest, what))
+			}
+			if flaw, remedy := image.Flaw(e.Arches()); flaw != "" && before[name].Digest != now.Digest {
+				warnings = append(warnings, human.OneLine(fmt.Sprintf("warning: %s %s: %s", name, flaw, remedy)))
 			}
 			delete(before, name)
 		}
@@ -147,6 +156,9 @@ func editImages(o mirror.Options, out io.Writer, change func(mirror.Editor) erro
 		return err
 	}
 
+	for _, warning := range slices.Sorted(slices.Values(warnings)) {
+		fmt.Fprintln(stderr, warning)
+	}
 	slices.Sort(lines)
 	fmt.Fprintf(out, "%s\nnext: rekindle publish %s STORE\n", cmp.Or(strings.Join(lines, "\n"), "no name has changed"), o.Dir)
 	return nil

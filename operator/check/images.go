@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -19,6 +20,11 @@ func (c *checker) missingImages() {
 	settings := c.Config("", "").Readable
 	if len(c.Images) > 0 && !c.Config("minion", "").Readable.Images.OnDemand {
 		c.warnOfImages(catalog.Dir, "has images, but minions do not pull from it", "set `images: {onDemand: true}`")
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Images)) {
+		if flaw, remedy := c.Images[name].Flaw(c.Arches()); flaw != "" {
+			c.warnOfImages(catalog.Dir, name+" "+human.OneLine(flaw), remedy)
+		}
 	}
 	if settings.Kubernetes.Version == "" {
 		return

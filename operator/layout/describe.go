@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -16,8 +17,20 @@ import (
 
 // Image is what a layout or a publication has of one image.
 type Image struct {
-	Arches []string                // those for which it is complete
-	Blobs  map[digest.Digest]int64 // the sizes of its manifests, configurations and layers
+	Arches  []string                // those for which it has a whole manifest
+	Partial []string                // those of them for which it lacks another one that containerd fetches too
+	Blobs   map[digest.Digest]int64 // the sizes of its manifests, configurations and layers
+
+	lacks []ocispec.Descriptor // entries of its indexes
+}
+
+// Fetched reports whether containerd fetches an entry of an index on a node of an architecture. It takes every entry of its platform,
+// and those without one (containerd, core/images/handlers.go, FilterPlatforms). `soci convert` and Podman's --add-compression write
+// several.
+func Fetched(entry ocispec.Descriptor, arch string) bool {
+	p := entry.Platform
+	baseline := map[string][]string{"amd64": {"v1"}, "arm64": {"8", "v8", "v8.0"}}[arch]
+	return p == nil || p.OS == "linux" && p.Architecture == arch && (p.Variant == "" || slices.Contains(baseline, p.Variant))
 }
 
 // Size returns the bytes of all blobs.
@@ -48,6 +61,9 @@ func (b Blobs) Describe(root digest.Digest) (Image, error) {
 	}
 	slices.Sort(image.Arches)
 	image.Arches = slices.Compact(image.Arches)
+	image.Partial = slices.DeleteFunc(slices.Clone(image.Arches), func(arch string) bool {
+		return !slices.ContainsFunc(image.lacks, func(d ocispec.Descriptor) bool { return Fetched(d, arch) })
+	})
 	return image, nil
 }
 
@@ -77,6 +93,9 @@ func (b Blobs) visit(listed ocispec.Descriptor, image *Image, depth int) (err er
 	for _, below := range m.Manifests {
 		if b.Has(below) {
 			err = cmp.Or(err, b.visit(below, image, depth+1))
+		}
+		if _, whole := image.Blobs[below.Digest]; !whole {
+			image.lacks = append(image.lacks, below)
 		}
 	}
 	return err
@@ -113,7 +132,22 @@ const AnyArch = "any"
 
 // RunsOn reports whether the image is complete for an architecture.
 func (i Image) RunsOn(arch string) bool {
-	return slices.Contains(i.Arches, arch) || slices.Contains(i.Arches, AnyArch)
+	whole := func(arch string) bool { return slices.Contains(i.Arches, arch) && !slices.Contains(i.Partial, arch) }
+	return whole(arch) || whole(AnyArch)
+}
+
+// Flaw says why nodes cannot pull the image, and what to do. It returns "" for an image that is meant for only some of their architectures.
+func (i Image) Flaw(arches []string) (flaw, remedy string) {
+	partial := slices.DeleteFunc(slices.Clone(arches), func(arch string) bool { return !slices.Contains(i.Partial, arch) })
+	switch {
+	case len(partial) > 0:
+		return "lacks a part that its index lists for " + strings.Join(partial, " and ") + ", so such nodes cannot pull it",
+			"get it from its registry, with `rekindle mirror` or `rekindle images add`"
+	case len(i.Arches) > 0 && !slices.ContainsFunc(arches, i.RunsOn):
+		return fmt.Sprintf("is only for %s, so nodes with %s cannot pull it", strings.Join(i.Arches, " and "), strings.Join(arches, " or ")),
+			"build or save it with `--platform linux/" + arches[0] + "`, and add it again"
+	}
+	return "", ""
 }
 
 func (b Blobs) verified(d digest.Digest) ([]byte, error) {

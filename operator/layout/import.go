@@ -57,6 +57,9 @@ func (l *Layout) Import(ctx context.Context, source, name string) (err error) {
 			return err
 		}
 	}
+	for _, d := range listed {
+		l.AddTag(nameOf(d))
+	}
 	return nil
 }
 

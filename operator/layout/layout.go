@@ -154,6 +154,21 @@ func (l *Layout) Add(name string, root ocispec.Descriptor) error {
 	return nil
 }
 
+// Tag returns the name with the tag alone, if a name has both a tag and a digest. Name drops that tag.
+func Tag(given string) (name string, has bool) {
+	tagged, _, pinned := strings.Cut(given, "@")
+	name, err := Name(tagged)
+	return name, pinned && err == nil && catalog.Repository(tagged) != tagged
+}
+
+// AddTag also gives the tag to an image that was added as NAME:TAG@DIGEST, unless the command has given it to another one.
+func (l *Layout) AddTag(given string) {
+	pinned, _ := Name(given) // no image has a bad name
+	if tag, has := Tag(given); has && l.added[pinned] && !l.added[tag] {
+		l.Names[tag] = l.Names[pinned]
+	}
+}
+
 // Save writes the names, and then removes the blobs that no image has.
 func (l *Layout) Save() error {
 	index := ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{}}

@@ -42,6 +42,9 @@ func Edit(o Options, change func(Editor) error) (err error) {
 	return m.layout.Save()
 }
 
+// Arches returns the architectures for which images are taken.
+func (e Editor) Arches() []string { return e.m.Arches }
+
 // Pull adds an image from its registry, for each architecture. It gets the name as, unless that is "". Both are results of layout.Name.
 func (e Editor) Pull(ctx context.Context, name, as string) (err error) {
 	m := e.m

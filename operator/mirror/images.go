@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
@@ -33,6 +32,8 @@ type image struct {
 	manifests map[digest.Digest][]byte
 	parts     []ocispec.Descriptor // configuration and layers
 	repo      *remote.Repository
+	fits      bool     // some manifest is for the architecture
+	others    []string // the platforms that were left out
 }
 
 // image looks an image up. known is the digest from the lock file, or empty.
@@ -58,7 +59,10 @@ func (u *upstream) image(ctx context.Context, name, arch, known string) (*image,
 	if i.root, err = i.repo.Resolve(ctx, known); err != nil {
 		return nil, err
 	}
-	return i, i.read(ctx, i.root, arch)
+	if err := i.read(ctx, i.root, arch); err != nil || i.fits {
+		return i, err
+	}
+	return i, fmt.Errorf("has no image for linux/%s, only for %s", arch, strings.Join(i.others, ", "))
 }
 
 // repository returns an image's repository, in a mirror unless that is nil. The mirror is addressed by its own name, so that it gets its
@@ -92,7 +96,7 @@ func (i *image) checkPlatform(ctx context.Context, config ocispec.Descriptor, ar
 	return nil
 }
 
-// read fetches a manifest. For an index, it also fetches the manifest for arch.
+// read fetches a manifest. For an index, it also fetches all that containerd wants for arch.
 func (i *image) read(ctx context.Context, at ocispec.Descriptor, arch string) error {
 	if at.Size > served.MaxManifest {
 		return fmt.Errorf("its manifest has %d bytes, more than %d", at.Size, served.MaxManifest)
@@ -111,7 +115,8 @@ func (i *image) read(ctx context.Context, at ocispec.Descriptor, arch string) er
 		return err
 	}
 	if found.Config != nil {
-		i.parts = append(found.Layers, *found.Config)
+		i.parts = append(append(i.parts, found.Layers...), *found.Config)
+		i.fits = i.fits || at.Platform != nil || at.Digest == i.root.Digest
 		for _, part := range i.parts {
 			if err := part.Digest.Validate(); err != nil { // it becomes a file's name
 				return fmt.Errorf("its manifest names the blob %q: %w", part.Digest, err)
@@ -122,15 +127,16 @@ func (i *image) read(ctx context.Context, at ocispec.Descriptor, arch string) er
 		}
 		return nil
 	}
-	var others []string
 	for _, m := range found.Manifests {
-		if p := m.Platform; p != nil && p.OS == "linux" && p.Architecture == arch && slices.Contains([]string{"", "v8"}, p.Variant) {
-			return i.read(ctx, m, arch)
-		} else if p != nil {
-			others = append(others, p.OS+"/"+p.Architecture)
+		if !layout.Fetched(m, arch) {
+			i.others = append(i.others, m.Platform.OS+"/"+m.Platform.Architecture)
+			continue
+		}
+		if err := i.read(ctx, m, arch); err != nil {
+			return err
 		}
 	}
-	return fmt.Errorf("has no image for linux/%s, only for %s", arch, strings.Join(others, ", "))
+	return nil
 }
 
 // downloads returns one download for each of the image's parts.
