@@ -6,6 +6,7 @@ import (
 
 	"rekindle/agent/auditlog"
 	"rekindle/agent/node"
+	"rekindle/agent/osfile"
 	"rekindle/agent/reasons"
 	"rekindle/agent/service"
 )
@@ -42,7 +43,8 @@ func (a *Agent) uploadAuditLog(ctx context.Context, cloud node.Cloud, file strin
 		return
 	}
 
-	u := &auditlog.Uploader{Log: log, State: state, Running: running, Instance: cloud.Instance.ID, Store: cloud.Records, Logger: a.Logger}
+	u := &auditlog.Uploader{Log: log, State: state, Running: running, Instance: cloud.Instance.ID, Store: cloud.Records, Logger: a.Logger,
+		Born: osfile.Born}
 	a.auditLog.Store(u)
 	defer a.auditLog.Store(nil)
 	u.Run(ctx, a.reportAuditLog)

@@ -1,12 +1,9 @@
 package auditlog
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
-	"io"
-	"math"
-	"slices"
 	"time"
 )
 
@@ -15,55 +12,36 @@ const batchSize = 4 << 20
 
 // batch is adjacent lines of one file and one hour.
 type batch struct {
-	from        position
-	length      int64  // bytes in the file
-	lines       []byte // each is a JSON object
+	from        position // with the mark of the batch's last line
+	length      int64    // bytes in the file
+	lines       []byte   // each is a JSON object
 	first, last time.Time
 	more        bool // the log has further lines
-	lost        bool // the file before it is gone
+
+	damaged bool      // records may be missing among the lines
+	doubt   time.Time // records may be missing until one that is newer than this
+	torn    bool      // something follows the file's last line
+	unsure  bool      // there are no lines, but that does not prove that the API server is idle
 }
 
-// next reads the lines that follow a position. A batch without a length says that there are none.
-func (all logFiles) next(at position) (batch, error) {
-	i, from := all.index(at), at
-	gone := i < 0 && at.File != ""
-	if i < 0 {
-		i = slices.IndexFunc(all, func(f logFile) bool { return f.start.Begun.After(at.Begun) || at.File == "" || f.current })
+// read takes lines from up to length bytes.
+func (f logFile) read(from position, length int64) (b batch, err error) {
+	var last line
+	b.torn, err = f.each(from.Offset, length, func(l line) bool {
+		if b.more = !b.add(l.text); b.more {
+			return false
+		}
+		last, b.length, b.damaged = l, l.end()-from.Offset, b.damaged || l.hole
+		b.more = len(b.lines) >= batchSize
+		return !b.more
+	})
+	if err != nil || b.length == 0 {
+		return batch{from: from, torn: b.torn}, err
 	}
 
-	for ; i >= 0 && i < len(all); i++ {
-		if all[i].start.File != at.File {
-			from = all[i].start
-		}
-		finished := i < len(all)-1
-		b, err := all[i].read(from, math.MaxInt64, finished)
-		if err != nil || b.length > 0 {
-			b.lost, b.more = gone, b.more || finished
-			return b, err
-		}
-	}
-	return batch{from: at}, nil
-}
-
-// read takes lines from up to limit bytes. In a finished file the last one needs no newline.
-func (f logFile) read(from position, limit int64, finished bool) (batch, error) {
-	b := batch{from: from}
-	content, err := f.from(from.Offset)
-	lines := bufio.NewReaderSize(io.LimitReader(content, limit), 64<<10)
-	for err == nil && !b.more {
-		var line []byte
-		line, err = readLine(lines)
-		if err == nil || finished && len(line) > 0 {
-			b.more = !b.add(line) || b.length >= batchSize
-		}
-	}
-	if err != nil && !isEnd(err) {
-		return b, err
-	}
-
-	if b.length > 0 {
-		_ = f.Sync() // after a power cut, new lines must not take the place of these; a failing disk is one more reason to upload
-	}
+	_ = f.Sync() // after a power cut, new lines must not take the place of these; a failing disk is one more reason to upload
+	b.from = from.marked(f, last)
+	b.from.Newest = cmp.Or(b.last, from.Newest)
 	return b, nil
 }
 
@@ -94,12 +72,11 @@ func (b *batch) add(line []byte) bool {
 
 	if text := bytes.Trim(rest, "\x00\r\n"); len(text) > 0 {
 		quoted, _ := json.Marshal(map[string]string{"kind": Unreadable, "text": string(text)}) // strings always encode
-		b.lines = append(append(b.lines, quoted...), '\n')
+		b.lines, b.damaged = append(append(b.lines, quoted...), '\n'), true
 	}
 	if valid {
 		b.lines = append(append(b.lines, bytes.TrimSpace(record)...), '\n')
 	}
-	b.length += int64(len(line))
 	return true
 }
 

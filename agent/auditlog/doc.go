@@ -10,4 +10,13 @@
 //
 // A master numbers its segments, sends an empty one when it is idle, and marks the last one when it ends in order. A listing thus shows
 // every gap: package trail reads them.
+//
+// Other programs may change the files, so the uploader trusts only what it can prove:
+//
+//   - It goes on in a file that still has the last line that it read, and is the same inode.
+//   - It goes on in the next file if that begins with the record that caused the rotation, and is no copy.
+//   - It calls the master idle only at the clean end of the current file.
+//
+// Anything else is a break. The uploader resumes with the first record that is newer than the stored ones, and marks its segments as
+// lost. The API server keeps a file open that has lost its name, so only a record that is newer than the break ends that.
 package auditlog

@@ -29,7 +29,7 @@ type Segment struct {
 	First time.Time `json:"first"` // of the earliest record; in an empty segment, when it was made
 	Last  time.Time `json:"last"`
 
-	Lost bool `json:"lost,omitempty"` // the disk may have lost records between After and First
+	Lost bool `json:"lost,omitempty"` // the disk may have lost records between After and Last
 	End  bool `json:"end,omitempty"`  // the API server has ended in order, and has written nothing more
 }
 

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -20,6 +21,16 @@ func IdentityOf(info fs.FileInfo) Identity {
 	}
 	links := uint64(s.Nlink) //nolint:unconvert // arm64 has another type
 	return Identity{Device: s.Dev, Inode: s.Ino, Links: links, Changed: s.Ctim.Nano(), Mode: s.Mode & 0o7777}
+}
+
+// Born returns when a file was created, or zero if its file system does not say.
+func Born(f *os.File) time.Time {
+	var s unix.Statx_t
+	err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &s)
+	if err != nil || s.Mask&unix.STATX_BTIME == 0 {
+		return time.Time{}
+	}
+	return time.Unix(s.Btime.Sec, int64(s.Btime.Nsec))
 }
 
 // Allocate grows a file to size. Where the file system can, it reserves the blocks, so that a full disk shows now.

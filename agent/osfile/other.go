@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"time"
 )
 
 // MapPopulate is zero, because only Linux reads a mapping ahead.
@@ -13,6 +14,9 @@ const MapPopulate = 0
 
 // IdentityOf returns only the permissions. The other fields serve a node's caches and checks.
 func IdentityOf(info fs.FileInfo) Identity { return Identity{Mode: uint32(info.Mode().Perm())} }
+
+// Born returns zero, because only a node asks when a file was created.
+func Born(*os.File) time.Time { return time.Time{} }
 
 // Allocate grows a file to size.
 func Allocate(f *os.File, size int64) error { return f.Truncate(size) }

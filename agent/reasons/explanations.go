@@ -106,7 +106,7 @@ func All() []Explanation {
 		{JoinNotServed, "this master does not sign certificates for new nodes", "read the message; no other process may use TCP port 3988"},
 		{ImagesNotServed, "the agent cannot serve the store's images, so containerd asks their registries",
 			"free the port, or set images.port"},
-		{AuditLogNotUploaded, "the newest audit records are only on this master's disk",
+		{AuditLogNotUploaded, "the newest audit records are only on this master's disk, or go to a file that was removed or replaced",
 			"read the message, and keep the instance; if access is denied, give masters the policy that `rekindle iam` prints now"},
 		{MetricsNotServed, "the agent cannot serve its metrics, so Prometheus does not see this node",
 			"free the port, or set metrics.listen to another address or to off, then run systemctl restart rekindle"},

@@ -39,6 +39,7 @@ type Store interface {
 	Records
 	Blobs
 	History
+	Originals
 }
 
 var (

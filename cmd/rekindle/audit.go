@@ -99,15 +99,21 @@ func (f *auditFlags) parse(args []string) (span trail.Span, err error) {
 }
 
 func (f *auditFlags) run(ctx context.Context, from *access.Access, span trail.Span, stdout, stderr io.Writer) error {
-	if exists, err := trail.Exists(ctx, from.Store); !exists {
-		return cmp.Or(err, fmt.Errorf("%s has no audit log: check its name, or publish `audit: {upload: true}`", from.Place))
-	}
 	now := time.Now()
 	t, err := trail.List(ctx, from.Store, span)
 	if err != nil {
 		return err
 	}
+	if exists, err := trail.Exists(ctx, from.Store); !exists && t.Empty() {
+		return cmp.Or(err, fmt.Errorf("%s has no audit log: check its name, or publish `audit: {upload: true}`", from.Place))
+	}
 
+	const unchecked = "warning: cannot check whether objects were replaced or deleted:"
+	if errors.Is(t.Unchecked, store.ErrDenied) {
+		fmt.Fprintln(stderr, unchecked, "allow s3:ListBucketVersions, and s3:GetObjectVersion on audit/*")
+	} else if t.Unchecked != nil {
+		fmt.Fprintln(stderr, unchecked, t.Unchecked)
+	}
 	silent, err := t.Silent(ctx, now)
 	if err != nil {
 		fmt.Fprintln(stderr, "warning: cannot check whether every master uploads:", err)

@@ -95,7 +95,7 @@ func (d *Deleters) readTo(ctx context.Context, span Span) (err error) {
 			return err
 		}
 	}
-	part := &Trail{Span: next, store: d.Store, segments: d.trail.within(next)}
+	part := &Trail{Span: next, store: d.Store, segments: d.trail.within(next), altered: d.trail.altered}
 	d.read, d.reads = next.To, d.reads+len(part.segments)
 	if d.reads > maxReads {
 		return ErrTooMany

@@ -16,6 +16,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"rekindle/agent/auditlog"
+	"rekindle/agent/osfile"
 	"rekindle/agent/store"
 )
 
@@ -28,6 +29,8 @@ type master struct {
 	written  int
 	uploader *auditlog.Uploader
 	kill     func()
+	warning  atomic.Value // the text of the uploader's last report
+	births   sync.Map     // by inode, of the files that create has made
 }
 
 // flaky is a store that can be away, or lose its answers.
@@ -66,11 +69,30 @@ func (m *master) path(name string) string { return filepath.Join(m.dir, name) }
 
 func (m *master) start() {
 	m.uploader = &auditlog.Uploader{Log: m.path("audit.log"), State: m.path("state"), Running: m.path("running"), Instance: "i-1",
-		Store: m.store, Logger: slog.New(slog.DiscardHandler)}
+		Store: m.store, Logger: slog.New(slog.DiscardHandler), Born: m.born}
 	ctx, cancel := context.WithCancel(m.Context())
 	var running sync.WaitGroup
-	running.Go(func() { m.uploader.Run(ctx, func(error) {}) })
+	running.Go(func() { m.uploader.Run(ctx, func(err error) { m.warning.Store(fmt.Sprint(err)) }) })
 	m.kill = func() { cancel(); running.Wait() }
+}
+
+// create makes a file that is born on synctest's clock.
+func (m *master) create(name string) *os.File {
+	f, err := os.OpenFile(m.path(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	m.must(err)
+	m.births.Store(inode(f), time.Now())
+	return f
+}
+
+func (m *master) born(f *os.File) time.Time {
+	at, _ := m.births.Load(inode(f))
+	born, _ := at.(time.Time)
+	return born
+}
+
+func inode(f *os.File) uint64 {
+	info, _ := f.Stat() // it is open
+	return osfile.IdentityOf(info).Inode
 }
 
 func (m *master) append(text string) {
@@ -112,8 +134,10 @@ func (m *master) rotate(compress bool) string {
 }
 
 // read returns the numbers that the store has, and the gaps.
-func (m *master) read() (numbers []int, gaps []Gap) {
-	t, err := List(m.Context(), m.store, Span{m.begun, time.Now()})
+func (m *master) read() (numbers []int, gaps []Gap) { return m.search(Span{m.begun, time.Now()}) }
+
+func (m *master) search(span Span) (numbers []int, gaps []Gap) {
+	t, err := List(m.Context(), m.store, span)
 	m.must(err)
 	gaps, err = t.Search(m.Context(), Filter{}.Matches, func(r Record) error {
 		n, err := strconv.Atoi(r.RequestURI)

@@ -52,10 +52,12 @@ func (t *Trail) Gaps(now time.Time) (all []Gap) {
 	return all
 }
 
+const lostOnDisk = "the machine has crashed, or its log was truncated, replaced, deleted or rotated away before the upload"
+
 // gapsOf returns the gaps in one master's series.
 func (t *Trail) gapsOf(segments []auditlog.Segment, now time.Time) (all []Gap) {
 	add := func(from, to time.Time, why string) {
-		all = append(all, Gap{Span{from, to}, segments[0].Instance, why})
+		all = extend(all, Gap{Span{from, to}, segments[0].Instance, why})
 	}
 	for i, s := range segments {
 		switch {
@@ -66,14 +68,40 @@ func (t *Trail) gapsOf(segments []auditlog.Segment, now time.Time) (all []Gap) {
 			add(segments[i-1].Last, s.First, fmt.Sprint("the store lacks ", human.Count(missing, "object", "objects")))
 		}
 		if s.Lost {
-			add(s.After, s.First, "the machine has crashed, or its log was deleted or rotated away before the upload")
+			add(spanOf(s).From, s.Last, lostOnDisk)
+		}
+		if fate := t.altered[s.Key()]; fate.Replaced {
+			add(s.First, s.Last, s.Key()+" was replaced; a search reads its oldest version, and other tools read the newest")
+		} else if fate.Deleted {
+			add(spanOf(s).From, s.Last, "its objects were deleted, or have expired; a search reads the versions that are left")
 		}
 	}
 
-	if last := segments[len(segments)-1]; !last.End && now.Sub(last.Last) > silence {
+	last := segments[len(segments)-1]
+	switch {
+	case last.End:
+	case now.Sub(last.Last) > silence:
 		add(last.Last, time.Time{}, "it was killed, which loses up to 10 s, or it has stopped uploading")
+	case last.Lost: // only the next segment can say that the loss is over
+		add(last.Last, now, lostOnDisk)
 	}
 	return all
+}
+
+// spanOf returns the time that a segment stands for.
+func spanOf(s auditlog.Segment) Span {
+	return Span{slices.MinFunc([]time.Time{s.After, s.First}, time.Time.Compare), s.Last}
+}
+
+// extend adds a gap, or lengthens the one that it continues.
+func extend(all []Gap, next Gap) []Gap {
+	for i, g := range slices.Backward(all) {
+		if g.Instance == next.Instance && g.Why == next.Why && g.overlaps(next.From, next.From) {
+			all[i].To = slices.MaxFunc([]time.Time{g.To, next.To}, time.Time.Compare)
+			return all
+		}
+	}
+	return append(all, next)
 }
 
 // uncovered returns the times for which no master has uploaded anything.

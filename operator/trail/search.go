@@ -3,6 +3,7 @@ package trail
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,7 +39,9 @@ func (t *Trail) Search(ctx context.Context, wanted func(Record) bool, found func
 
 		for i, c := range contents {
 			waiting = append(waiting, c.records...)
-			if s := some[i]; c.flaw != nil {
+			if s := some[i]; errors.Is(c.flaw, errNoOriginal) {
+				gaps = extend(gaps, Gap{spanOf(s), s.Instance, c.flaw.Error()})
+			} else if c.flaw != nil {
 				gaps = append(gaps, Gap{Span{s.First, s.Last}, s.Instance, fmt.Sprintf("%s: %v", s.Key(), c.flaw)})
 			}
 		}
@@ -66,7 +69,7 @@ func (t *Trail) readAll(ctx context.Context, segments []auditlog.Segment, wanted
 	group.SetLimit(parallelReads)
 	for i, s := range segments {
 		group.Go(func() error {
-			packed, _, err := t.store.Get(ctx, s.Key())
+			packed, flaw, err := t.read(ctx, s.Key())
 			switch {
 			case errors.Is(err, store.ErrAbsent), errors.Is(err, store.ErrArchived):
 				all[i].flaw = err
@@ -75,10 +78,26 @@ func (t *Trail) readAll(ctx context.Context, segments []auditlog.Segment, wanted
 			default:
 				all[i] = parse(packed, wanted)
 			}
+			all[i].flaw = cmp.Or(flaw, all[i].flaw)
 			return nil
 		})
 	}
 	return all, group.Wait()
+}
+
+var errNoOriginal = errors.New("the originals of replaced or deleted objects were not read: allow s3:GetObjectVersion on audit/*")
+
+// read returns a segment as its master wrote it, or else with a flaw as it is now.
+func (t *Trail) read(ctx context.Context, key string) (packed []byte, flaw, err error) {
+	if fate, altered := t.altered[key]; altered {
+		packed, err = t.store.Original(ctx, fate)
+		if !errors.Is(err, store.ErrDenied) {
+			return packed, nil, err
+		}
+		flaw = errNoOriginal
+	}
+	packed, _, err = t.store.Get(ctx, key)
+	return packed, flaw, err
 }
 
 var errDamaged = errors.New("the object is damaged")

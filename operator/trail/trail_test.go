@@ -32,6 +32,7 @@ func TestEveryRecordArrivesOnce(t *testing.T) {
 					m.start()
 				}
 			}
+			m.write(1) // only a record makes the API server rotate
 			time.AfterFunc(time.Minute, func() { m.store.away.Store(false); m.store.mute.Store(false) })
 			m.must(m.uploader.Finish(t.Context()))
 			m.kill()
