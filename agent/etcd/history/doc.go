@@ -12,5 +12,5 @@
 //   - Revisions are one axis for all generations, because a restore raises them. Nothing is replayed across missing revisions.
 //   - A master on an older copy of its disk can use revisions twice. Each backup's deltas have one of the two histories, so a replay
 //     compares a write before it goes on with another backup's.
-//   - A write's time is that of its delta. It is up to etcd.backup.deltas late, and never early.
+//   - A write's time is that of its delta. It is never early, and up to etcd.backup.deltas late while deltas flow. Around tells if they did.
 package history

@@ -79,7 +79,7 @@ func (w *world) timeOf(revision int64) time.Time {
 
 // madeUp returns a delta in which each revision creates a key.
 func madeUp(base, last int64, value string) *delta.Delta {
-	d := &delta.Delta{Header: delta.Header{Cluster: "main", UID: restoretest.UID, Generation: 3, Base: base, Last: last}}
+	d := &delta.Delta{Header: delta.Header{Cluster: "main", UID: restoretest.UID, Generation: 3, Base: base, Last: last, Settled: true}}
 	for at := base + 1; at <= last; at++ {
 		kv := &mvccpb.KeyValue{Key: fmt.Append(nil, "key", at), Value: []byte(value), CreateRevision: at, ModRevision: at, Version: 1}
 		d.Changes = append(d.Changes, &mvccpb.Event{Kv: kv})

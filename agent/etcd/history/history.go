@@ -24,20 +24,37 @@ type History struct {
 	cluster string
 	backups []backup.Entry
 	pieces  []piece          // by base
+	orphans []piece          // segments that are left out
 	joined  map[string]int64 // the last revision in each backup's segments
 	end     int64
 }
 
 // Open lists the segments. The caller lists the backups first, so that a delta which is removed meanwhile shows as a segment.
+//
+// It leaves out a generation that ended without a complete backup. Nothing of it could be restored, so the next one uses the same revisions.
 func Open(ctx context.Context, blobs store.Blobs, cluster string, backups []backup.Entry) (*History, error) {
 	listed, err := blobs.Blobs(ctx, storekey.History(cluster))
 	if err != nil {
 		return nil, fmt.Errorf("history of etcd %s: %w", cluster, err)
 	}
 
+	restorable, newest := map[int]bool{}, 0
+	for _, e := range backups {
+		if e.Complete {
+			restorable[e.Generation], newest = true, max(newest, e.Generation)
+		}
+	}
+	lost := func(generation int) bool { return generation < newest && !restorable[generation] }
+	backups = slices.DeleteFunc(slices.Clone(backups), func(e backup.Entry) bool { return lost(e.Generation) })
+
 	h := &History{blobs: blobs, cluster: cluster, backups: backups, joined: map[string]int64{}}
 	for _, blob := range listed {
-		if p, ok := parseSegment(cluster, blob.Key); ok {
+		p, ok := parseSegment(cluster, blob.Key)
+		switch {
+		case !ok:
+		case lost(p.generation):
+			h.orphans = append(h.orphans, p)
+		default:
 			h.pieces = append(h.pieces, p)
 			h.joined[p.backup] = max(h.joined[p.backup], p.last)
 		}

@@ -2,7 +2,6 @@ package history
 
 import (
 	"iter"
-	"slices"
 	"sort"
 	"time"
 
@@ -40,11 +39,13 @@ type Change struct {
 type index struct {
 	base   int64
 	blocks []block
-	marks  []Point // the end of each delta
+	marks  []Point // the end of each settled delta, and of the last
 	keys   []string
 	events []event
 
-	places map[string]int // in keys, while the index is built
+	// While the index is built:
+	places map[string]int // in keys
+	behind bool           // the last delta is not settled, so its time says nothing about the later writes
 }
 
 // block locates some revisions. Its offset counts from the end of the index.
@@ -73,6 +74,11 @@ func (x *index) add(d *delta.Delta) {
 		x.events = append(x.events, event(place)<<3|event(kindOf(change))<<1|event(change.Kv.ModRevision-at))
 		at = change.Kv.ModRevision
 	}
+
+	if x.behind {
+		x.marks = x.marks[:len(x.marks)-1]
+	}
+	x.behind = !d.Settled
 	x.marks = append(x.marks, Point{Revision: d.Last, Stored: d.Taken.Add(time.Millisecond - 1).Truncate(time.Millisecond)})
 }
 
@@ -109,11 +115,7 @@ func (x *index) changes(q Query) iter.Seq2[int, Change] {
 			found = append(found, Change{Point: x.point(at), Key: x.keys[e.key()], Kind: e.kind()})
 		}
 	}
-
-	if q.Backward {
-		return slices.Backward(found)
-	}
-	return slices.All(found)
+	return inOrder(found, q.Backward)
 }
 
 // between returns a delta's revisions after one, up to and including another. Its leases cover each of its revisions.

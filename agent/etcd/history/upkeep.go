@@ -51,7 +51,7 @@ func (h *History) join(ctx context.Context, e backup.Entry, after int64) error {
 
 // Expire removes the segments that end by the revision horizon. It leaves locked ones for a later call.
 func (h *History) Expire(ctx context.Context, horizon int64) error {
-	for _, p := range h.pieces {
+	for _, p := range slices.Concat(h.orphans, h.pieces) {
 		if !p.isSegment() || p.last > horizon {
 			continue
 		}

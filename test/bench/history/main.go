@@ -120,7 +120,8 @@ func (w *writer) afterBackup(ctx context.Context, joined bool) error {
 
 func (w *writer) next() *delta.Delta {
 	w.now = w.now.Add(deltaEvery)
-	d := &delta.Delta{Header: delta.Header{Cluster: "main", UID: "u", Generation: 1, Base: w.revision, Last: w.revision + writesPerDelta, Taken: w.now}}
+	d := &delta.Delta{Header: delta.Header{Cluster: "main", UID: "u", Generation: 1, Base: w.revision, Last: w.revision + writesPerDelta, Taken: w.now,
+		Settled: true}}
 	for range writesPerDelta {
 		keys := w.pods
 		if w.random.IntN(10) < 6 {
