@@ -136,7 +136,7 @@ func (d *Directory) Build(ctx context.Context, member plan.Etcd, request Build) 
 	options := restore.Options{
 		Dir: datadir.Data(dir), Part: datadir.Part(dir),
 		Name: request.Marker.Member, PeerURL: member.PeerURLOf(request.Marker.Member), Token: request.Marker.Token,
-		Bump: restore.Bump, Drop: staleKeys, MaxEtcd: member.Version, Log: d.Logger,
+		Bump: restore.Bump, Drop: staleKeys, MaxEtcd: member.Version, Quota: member.Quota(), Log: d.Logger,
 	}
 	if !request.Own {
 		if err := d.Mark(ctx, member, request.Marker); err != nil {

@@ -142,6 +142,12 @@ type Etcd struct {
 	Unit string         `yaml:"unit,omitempty"` // the systemd unit that runs it; empty for a static pod
 }
 
+// Quota returns the bytes at which the member rejects writes, or 0 for etcd's default.
+func (e Etcd) Quota() int64 {
+	bytes, _ := strconv.ParseFloat(fmt.Sprint(e.Base["quota-backend-bytes"]), 64) // extraArgs and saved plans have other types
+	return int64(bytes)
+}
+
 // File is a file with its content, or with the place to read it from when the plan is applied.
 type File struct {
 	Path    string     `yaml:"path"`

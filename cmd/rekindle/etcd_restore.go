@@ -125,7 +125,7 @@ func (d *etcdContext) buildDataDir(dir string, opts etcdRestoreFlags, build func
 		PeerURL: opts.peerURL, Token: opts.token, Bump: opts.bump, Log: d.Operator.Logger,
 	}
 	if d.Member != nil {
-		options.MaxEtcd = d.Member.Version
+		options.MaxEtcd, options.Quota = d.Member.Version, d.Member.Quota()
 	}
 	bar := newProgressBar(d.Err)
 	options.Progress = bar.reporter("restore")

@@ -209,7 +209,7 @@ func (c *Maintainer) drill(ctx context.Context, entry backup.Entry) (revision in
 	}
 	defer func() { err = errors.Join(err, c.clearScratch()) }()
 	result, err := restore.Trial(ctx, c.Store, scratch, datadir.Options{}, restore.Options{
-		Backup: entry, MaxEtcd: c.Member.Version, Parallel: drillParallel, Log: c.Logger,
+		Backup: entry, MaxEtcd: c.Member.Version, Quota: c.Member.Quota(), Parallel: drillParallel, Log: c.Logger,
 	})
 	return result.Reached, err
 }

@@ -21,16 +21,18 @@ import (
 
 const (
 	parallel            = 8                // default for Options.Parallel
+	defaultQuota        = 2 << 30          // etcd's own
 	defaultStallTimeout = 20 * time.Second // a request is abandoned after this long without data
 )
 
 // build is the state of one restore.
 type build struct {
 	Options
-	result Result
-	needed int64              // disk space, in bytes
-	lap    time.Time          // start of the phase being timed
-	member *membership.Member // the only member of the new cluster
+	result      Result
+	needed      int64              // disk space, in bytes
+	uncompacted int64              // bytes replayed since the last compaction
+	lap         time.Time          // start of the phase being timed
+	member      *membership.Member // the only member of the new cluster
 
 	// step is called before every change to the disk. Tests use it to inject crashes and errors.
 	step         func(what string) error
@@ -41,6 +43,9 @@ type build struct {
 func newBuild(o Options) *build {
 	if o.Parallel <= 0 {
 		o.Parallel = parallel
+	}
+	if o.Quota <= 0 {
+		o.Quota = defaultQuota
 	}
 	if o.MaxEtcd == "" {
 		o.MaxEtcd = version.Version // of the library that rewrites the database
@@ -62,7 +67,7 @@ func (b *build) restore(ctx context.Context, blobs store.Blobs) (_ Result, err e
 	if b.result.Manifest, err = b.readManifest(ctx, blobs); err != nil {
 		return Result{}, err
 	}
-	if err := b.begin(spaceNeeded(b.result.Manifest.Size + b.deltaSpace())); err != nil {
+	if err := b.begin(spaceNeeded(b.replayedSize())); err != nil {
 		return Result{}, err
 	}
 	if err := b.writeRaftState(); err != nil {

@@ -22,17 +22,21 @@ import (
 
 const (
 	deltasAhead  = 256 << 20 // approximate memory limit for prefetched deltas, in bytes
-	deltaReaders = 64        // an hour has 1,800 deltas, and S3 takes tens of milliseconds for each
+	deltaReaders = 64        // 15 minutes have 450 deltas, and S3 takes tens of milliseconds for each
 	deltaLimit   = 512 << 20 // maximum size of one delta, in bytes
 	deltaGrowth  = 8         // assumed maximum ratio of a delta's size in the database or in memory to its stored size
 )
 
-// deltaSpace estimates how many bytes the deltas add to the database.
-func (b *build) deltaSpace() (sum int64) {
+// replayedSize estimates the bytes of the database after the deltas.
+func (b *build) replayedSize() int64 {
+	size := b.result.Manifest.Size
 	for _, d := range b.pendingDeltas() {
-		sum += deltaGrowth * d.Stored
+		size += deltaGrowth * d.Stored
 	}
-	return sum
+	if b.Bump > 0 { // see compactIfDue
+		return min(size, max(b.Quota, b.result.Manifest.Size))
+	}
+	return size
 }
 
 // pendingDeltas returns the deltas that may extend the snapshot, in order. They can overlap if two masters wrote them, or one took over
@@ -113,7 +117,7 @@ func (b *build) replayAll(ctx context.Context, all []backup.DeltaEntry, arrivals
 		}
 		err := a.err
 		if err == nil {
-			err = b.replayOne(a.Delta, entry, db)
+			err = b.replayOne(ctx, a.Delta, entry, db)
 		}
 		if errors.Is(err, delta.ErrDamaged) || errors.Is(err, delta.ErrGap) || errors.Is(err, store.ErrAbsent) {
 			b.warn("deltas: %v", err) // another delta may cover the same revisions
@@ -163,7 +167,7 @@ func (b *build) readDelta(ctx context.Context, blobs store.Blobs, entry backup.D
 	return d, nil
 }
 
-func (b *build) replayOne(d *delta.Delta, entry backup.DeltaEntry, db *bbolt.DB) error {
+func (b *build) replayOne(ctx context.Context, d *delta.Delta, entry backup.DeltaEntry, db *bbolt.DB) error {
 	err := d.CheckOrigin(b.result.Manifest, entry)
 	if err == nil {
 		err = b.step("replay delta")
@@ -174,8 +178,15 @@ func (b *build) replayOne(d *delta.Delta, entry backup.DeltaEntry, db *bbolt.DB)
 	if err != nil {
 		return fmt.Errorf("%s: %w", entry.Key, err)
 	}
-	return db.View(func(tx *bbolt.Tx) error {
+
+	var size int64
+	err = db.View(func(tx *bbolt.Tx) error {
+		size = tx.Size()
 		b.result.Reached, err = delta.Revision(tx)
 		return err
 	})
+	if err != nil || b.Bump == 0 || size < b.Quota/2 { // without a bump, the earlier revisions stay readable
+		return err
+	}
+	return b.compactIfDue(ctx, db, d)
 }

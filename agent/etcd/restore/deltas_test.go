@@ -198,3 +198,32 @@ func newer(key string) func(n int, k string, _ int64, b io.ReadCloser) (io.ReadC
 		return body{bytes.NewReader(append(data, sum[:]...)), b}, nil
 	}
 }
+
+// A controller rewrites a few large objects. etcd has compacted them, which the deltas do not show.
+func TestDeltasDoNotFillTheQuota(t *testing.T) {
+	const quota, keys, value = 16 << 20, 4, 128 << 10
+	blobs, db := store.NewDir(t.TempDir()), t.TempDir()+"/db"
+	if err := restoretest.Database(db, 10, 10); err != nil {
+		t.Fatal(err)
+	}
+	e, err := restoretest.Store(deadline(t), blobs, db)
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := e.Revision + 2*quota/value
+	for at := e.Revision + 1; at <= last; at++ {
+		kv := &mvccpb.KeyValue{Key: fmt.Append(nil, "large", at%keys), Value: make([]byte, value), CreateRevision: 2, ModRevision: at, Version: 2}
+		put(t, blobs, e, at-1, at, []*mvccpb.Event{{Kv: kv}}, nil)
+	}
+	entries, err := backup.List(deadline(t), blobs, "main")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	o := order(t, entries[0])
+	o.Bump, o.Quota = Bump, quota
+	result, err := Restore(deadline(t), blobs, o)
+	if err != nil || result.Reached != last || result.Bytes > quota*3/4 || result.Keys < 10+keys {
+		t.Errorf("got revision %d with %d keys in %d bytes, and %v; want %d well within %d bytes", result.Reached, result.Keys, result.Bytes, err, last, quota)
+	}
+}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// compactAfter is how many bytes are replayed between two compactions. More is faster, and makes the database that much larger.
+	// compactAfter is the most bytes that are replayed between two compactions. More is faster, and makes the database that much larger.
 	compactAfter = 256 << 20
 	// compactBatch is how many revisions one transaction deletes. bbolt keeps their pages in memory.
 	compactBatch = 10_000
@@ -22,25 +22,29 @@ const (
 
 // replayHistory applies what Options.History supplies. Hours of writes could exceed etcd's quota, so it compacts as it goes.
 func (b *build) replayHistory(ctx context.Context, db *bbolt.DB) error {
-	replayed := 0
 	err := b.History(ctx, b.result.Manifest, func(d *delta.Delta) error {
 		if err := delta.Replay(db, d); err != nil {
 			return err
 		}
 		b.result.Reached = d.Last
-
-		for _, change := range d.Changes {
-			replayed += len(change.Kv.Key) + len(change.Kv.Value)
-		}
-		if replayed < compactAfter {
-			return nil
-		}
-		replayed = 0
-		return b.compact(ctx, db)
+		return b.compactIfDue(ctx, db, d)
 	})
 	if err != nil {
 		return err
 	}
+	return b.compact(ctx, db)
+}
+
+// compactIfDue counts a replayed delta, and compacts after a part of the quota. Deltas lack etcd's own compactions, so they would
+// otherwise fill a database that never came near its quota.
+func (b *build) compactIfDue(ctx context.Context, db *bbolt.DB, d *delta.Delta) error {
+	for _, change := range d.Changes {
+		b.uncompacted += int64(len(change.Kv.Key) + len(change.Kv.Value))
+	}
+	if b.uncompacted < min(compactAfter, b.Quota/16) {
+		return nil
+	}
+	b.uncompacted = 0
 	return b.compact(ctx, db)
 }
 

@@ -47,6 +47,7 @@ type Options struct {
 	Filters []Filter
 
 	MaxEtcd  string // the etcd that will run, "3.6.16"; a backup of a newer minor is refused
+	Quota    int64  // of that etcd, in bytes; 0: etcd's default. With a Bump or a History, old values are dropped to stay within it
 	Parallel int    // ranges read at once; 0: 8
 
 	Move     bool                    // FromFile may consume the file, even on failure; for disposable copies
