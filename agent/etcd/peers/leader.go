@@ -88,7 +88,14 @@ func successor(voters []Health) uint64 {
 	return best.ID
 }
 
-// transferLeadership makes the first candidate that stays the leader, or else the first. It waits until the old leader is a follower.
+// preferred returns the first candidate whose agent has said that it stays, or else the first whose agent has not said that it leaves,
+// or else the first.
+func preferred(candidates []uint64, answers map[uint64]string) uint64 {
+	rank := map[string]int{answerStays: -1, answerLeaves: 1}
+	return slices.MinFunc(candidates, func(a, b uint64) int { return rank[answers[a]] - rank[answers[b]] })
+}
+
+// transferLeadership makes the preferred candidate the leader. It waits until the old leader is a follower.
 func (c *Client) transferLeadership(ctx context.Context, leader Health, candidates ...uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
 	defer cancel()
@@ -96,7 +103,7 @@ func (c *Client) transferLeadership(ctx context.Context, leader Health, candidat
 	answers, release := c.holdClients(ctx, conn)
 	defer release()
 
-	to := candidates[max(0, slices.IndexFunc(candidates, func(id uint64) bool { return answers[id] != answerLeaves }))]
+	to := preferred(candidates, answers)
 	c.logger.Info("handing over etcd's leadership", "from", leader.Name, "to", fmt.Sprintf("%x", to), "held", len(answers))
 	if _, err := conn.maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to}); err != nil {
 		return rpctypes.Error(err)
