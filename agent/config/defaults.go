@@ -25,6 +25,7 @@ func Default() *Config {
 			// etcd's suggested maximum. A full quota stops the cluster, and the default of 2 GiB can fill up before anyone notices.
 			QuotaBytes: 8 << 30,
 			Backup: EtcdBackup{
+				Interval: 15 * time.Minute,
 				Deltas:   2 * time.Second,
 				Drill:    24 * time.Hour,
 				Keep:     EtcdKeep{All: time.Hour, Hourly: 7 * 24 * time.Hour, Daily: 90 * 24 * time.Hour},

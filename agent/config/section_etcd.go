@@ -54,8 +54,7 @@ type EtcdReplica struct {
 type EtcdBackup struct {
 	// Disabled turns backups off, and causes a warning. Existing backups can still be restored.
 	Disabled bool `yaml:"disabled,omitempty"`
-	// Interval is the time between two full backups. When absent, it is 15 minutes to an hour, depending on the writes. A
-	// longer interval makes restores replay more deltas.
+	// Interval is the time between two full backups. A longer interval makes restores replay more deltas.
 	Interval time.Duration `yaml:"interval,omitempty" within:"1m 24h"`
 	// Deltas is how often new writes are uploaded as a delta. This much is lost if all masters are lost. A shorter interval
 	// means more requests to S3.
@@ -73,9 +72,6 @@ type EtcdBackup struct {
 	// Secret. When absent, the bucket's default encryption applies.
 	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
 }
-
-// ShortestBackupInterval applies without an Interval. It keeps a busy etcd from being backed up all the time; more makes its restore slower.
-const ShortestBackupInterval = 15 * time.Minute
 
 // EtcdKeep sets how long to keep all backups, the last of each hour, and the last of each day.
 type EtcdKeep struct {

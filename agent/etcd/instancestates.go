@@ -82,10 +82,7 @@ func instanceIDs(ids []string) []string {
 // recordMissing records that EC2 does not find an instance, and reports whether it has been missing long enough to count as gone. The
 // timer restarts after a gap between queries, or if the liveness check sees the instance.
 func (m *Memory) recordMissing(id string, gap time.Duration) (gone, terminated bool) {
-	m.mu.Lock()
-	isAlive := m.isAlive
-	m.mu.Unlock()
-	alive := isAlive != nil && isAlive(id)
+	alive, _ := m.liveness(id)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()

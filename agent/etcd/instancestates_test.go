@@ -101,7 +101,7 @@ func TestMissingInstance(t *testing.T) {
 		}
 		lasts(missingFor - time.Second)
 		heard := true
-		w.own.SetLivenessCheck(func(string) bool { return heard })
+		w.own.SetLivenessCheck(func(string) (bool, bool) { return heard, true })
 		lasts(missingFor + time.Minute)
 		heard = false
 		lasts(missingFor - time.Minute) // since the last sign of life

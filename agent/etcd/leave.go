@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"rekindle/agent/plan"
@@ -12,6 +13,9 @@ import (
 // ErrLastMember means that a member cannot leave, because no other voter would remain.
 var ErrLastMember = errors.New("no other voter would remain")
 
+// ErrUnattended means that a member does not leave yet. The only other voter would go on alone, and no agent would store its writes.
+var ErrUnattended = errors.New("the agent of the only other voter is silent: start it, or terminate its instance")
+
 // Leave takes this node's member out of the running cluster, before its group ends the instance (docs/reference/lineage.md, rule 16). Members that
 // leave together do so one at a time, so the rest always has a quorum. The node then neither joins nor restores until Memory.Stay is
 // called. If ctx ends first, the member counts until its instance is gone.
@@ -19,14 +23,18 @@ var ErrLastMember = errors.New("no other voter would remain")
 // stepDown runs just before each attempt at the removal, because a member that left earlier may have made this one the leader. The removal
 // goes through the other members, which cannot ask it to step down.
 func (r *Reconciler) Leave(ctx context.Context, member plan.Etcd, stepDown func()) error {
+	var last error
 	for {
 		left, err := r.leaveStep(ctx, member, stepDown)
+		if ctx.Err() == nil || last == nil { // otherwise the step was cut short, and the one before knows the cause
+			last = err
+		}
 		switch {
 		case left, errors.Is(err, ErrLastMember):
 			return err
 		case err == nil:
 		case r.pause(ctx, pollEvery) != nil:
-			return err
+			return last
 		}
 	}
 }
@@ -80,6 +88,10 @@ func (c *changer) leave(ctx context.Context, own Member, stepDown func()) error 
 	// A member that is gone counts towards the quorum, so the rest might have none without this one.
 	if gone := find(record.Members, func(m Member) bool { return m.Name != own.Name && c.gone(ctx, m) }); gone != nil {
 		return c.begin(ctx, Change{Kind: Remove, Member: gone.Name}, nil)
+	}
+	others := slices.DeleteFunc(slices.Clone(record.Members), func(m Member) bool { return m.Name == own.Name || m.Learner })
+	if len(others) == 1 && !others[0].IsForeign() && c.memory().isSilent(others[0].Instance) {
+		return fmt.Errorf("%s: %w", others[0].Instance, ErrUnattended)
 	}
 	c.memory().HoldBack()
 	return c.begin(ctx, Change{Kind: Remove, Member: own.Name}, nil)

@@ -17,15 +17,32 @@ type Memory struct {
 	clusters map[string]*clusterMemory // by cluster
 	// missing are the instances that EC2 does not find.
 	missing map[string]absence
-	isAlive func(instance string) bool
+	isAlive func(instance string) (alive, known bool)
 	leaving atomic.Bool // see HoldBack
 }
 
 // SetLivenessCheck sets a second source of liveness, such as gossip. An instance that it sees is not gone just because EC2 cannot find it.
-func (m *Memory) SetLivenessCheck(isAlive func(instance string) bool) {
+func (m *Memory) SetLivenessCheck(isAlive func(instance string) (alive, known bool)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.isAlive = isAlive
+}
+
+// liveness asks that source. known is false without one.
+func (m *Memory) liveness(instance string) (alive, known bool) {
+	m.mu.Lock()
+	isAlive := m.isAlive
+	m.mu.Unlock()
+	if isAlive == nil {
+		return false, false
+	}
+	return isAlive(instance)
+}
+
+// isSilent reports whether that source does not see an instance's agent.
+func (m *Memory) isSilent(instance string) bool {
+	alive, known := m.liveness(instance)
+	return known && !alive
 }
 
 // memory returns the shared Memory if there is one, or else the reconciler's own.

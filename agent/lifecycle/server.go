@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rekindle/agent/aside"
+	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/member"
 )
 
@@ -80,7 +81,7 @@ func (w *Watcher) retire(ctx context.Context, notice *Notice, held bool) {
 }
 
 // leaveAndSave repeats a failed removal while the store lacks writes. Only the last voter waits for those until saveBy, and if all
-// members end together and none can leave, there is no last one.
+// members end together and none can leave, there is no last one. It also repeats one that would leave a voter alone whose agent is silent.
 func (w *Watcher) leaveAndSave(ctx context.Context, notice *Notice, held bool, saveBy time.Time) {
 	var left, saved error
 	leave := func(ctx context.Context) error { left = w.Leave(ctx, !notice.Pool); return left }
@@ -90,7 +91,8 @@ func (w *Watcher) leaveAndSave(ctx context.Context, notice *Notice, held bool, s
 			w.runStep(ctx, leaveLimit, leave, "this master stays a member of etcd until its instance is terminated")
 		}
 		w.runStep(ctx, max(time.Until(saveBy), saveReserve), save, unsaved)
-		if left == nil || !errors.Is(saved, member.ErrBehind) || ctx.Err() != nil || time.Now().After(saveBy) {
+		needed := errors.Is(left, etcd.ErrUnattended) || left != nil && errors.Is(saved, member.ErrBehind)
+		if !needed || ctx.Err() != nil || time.Now().After(saveBy) {
 			return
 		}
 	}

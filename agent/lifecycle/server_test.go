@@ -4,16 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/aside"
 	"rekindle/agent/config"
+	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/member"
+	"rekindle/agent/node"
 	"rekindle/agent/osfile"
 	"rekindle/agent/sleep"
 )
@@ -165,5 +169,28 @@ func TestDistantEndBringsAMasterBack(t *testing.T) {
 		s.set(spotKey, "")
 		time.Sleep(time.Minute)
 		s.want("the steps", s.done(), "announce save aside save back save")
+	})
+}
+
+// The other voter would go on alone, and nobody would store its writes.
+func TestMemberKeepsItsInstanceBesideASilentAgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		returns, left := time.Now().Add(22*time.Minute), false
+		w := &Watcher{Base: &node.Base{Logger: slog.New(slog.DiscardHandler)}, Server: Server{
+			Save: func(context.Context) error { return nil },
+			Leave: func(ctx context.Context, _ bool) error {
+				for ; ctx.Err() == nil; time.Sleep(time.Second) {
+					if left = time.Now().After(returns); left {
+						return nil
+					}
+				}
+				return etcd.ErrUnattended
+			},
+		}}
+
+		w.leaveAndSave(t.Context(), &Notice{}, true, time.Now().Add(saveLimit))
+		if !left {
+			t.Errorf("it has ended %s before the other agent's return, want it to wait and leave", time.Until(returns))
+		}
 	})
 }

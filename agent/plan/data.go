@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"net/netip"
 	"strconv"
 
@@ -118,10 +117,4 @@ func hostPort(host string, port int) string {
 		return netip.AddrPortFrom(addr, uint16(port)).String()
 	}
 	return host + ":" + strconv.Itoa(port)
-}
-
-// templateConfig fills in a default that templates of released versions could read, and that the agent now computes.
-func templateConfig(c config.Config) config.Config {
-	c.Etcd.Backup.Interval = cmp.Or(c.Etcd.Backup.Interval, config.ShortestBackupInterval)
-	return c
 }

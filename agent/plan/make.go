@@ -135,7 +135,7 @@ func (m *maker) deriveData() {
 	m.plan.Cluster = c.Cluster
 	d := &Data{
 		Cluster: c.Cluster, Role: role.Name,
-		Instance: f.Instance, Machine: f.Machine, Config: templateConfig(*c),
+		Instance: f.Instance, Machine: f.Machine, Config: *c,
 		Sysctls: c.Sysctls, Modules: c.Modules,
 		controlPlane: slices.ContainsFunc(role.Files, func(f roles.File) bool { return f.Path == apiServerManifest }),
 	}

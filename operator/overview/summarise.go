@@ -22,7 +22,7 @@ const (
 	silentAfter = bulletin.ServerInterval + time.Minute
 	// troubleLasts is how long a trouble counts without being renewed.
 	troubleLasts = bulletin.TroubleInterval + 10*time.Minute
-	// oldData is the age of the stored writes that is a problem even if no master warns. By default, backups are up to an hour apart.
+	// oldData is the age of the stored writes that is a problem even if no master warns. The default interval of backups is 15 minutes.
 	oldData = 2 * time.Hour
 	// authorityNotice is how long before its end an authority is a problem. A rotation takes days where nodes restart in windows.
 	authorityNotice = 30 * 24 * time.Hour

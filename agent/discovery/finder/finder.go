@@ -130,7 +130,10 @@ func (f *finder) currentGossip() *gossip.Gossip {
 }
 
 // isAlive reports whether gossip considers an instance alive.
-func (f *finder) isAlive(instance string) bool {
+func (f *finder) isAlive(instance string) (alive, known bool) {
 	g := f.currentGossip()
-	return g != nil && slices.ContainsFunc(g.Peers(), func(p discovery.PeerStatus) bool { return p.Instance == instance && p.State == discovery.Alive })
+	if g == nil {
+		return false, false
+	}
+	return slices.ContainsFunc(g.Peers(), func(p discovery.PeerStatus) bool { return p.Instance == instance && p.State == discovery.Alive }), true
 }

@@ -86,3 +86,22 @@ func needed(cluster string, entries []Entry, groups []string) (prefixes []string
 	}
 	return prefixes
 }
+
+// Follow returns the revision to which a backup's deltas lead from another. It lists only those that begin near the range up to the
+// revision to, so it usually makes one request, however many there are. The deltas may lead further than it says.
+func Follow(ctx context.Context, blobs store.Blobs, e Entry, from, to int64) (int64, error) {
+	prefix, last := e.DeltaKey(from, to), e.DeltaKey(to, to)
+	for !strings.HasPrefix(last, prefix) {
+		prefix = prefix[:len(prefix)-1]
+	}
+	listed, err := blobs.Blobs(ctx, prefix)
+	if err != nil {
+		return 0, fmt.Errorf("backups of etcd %s: %w", e.Cluster, err)
+	}
+
+	near := Entry{Revision: from}
+	for _, found := range Parse(e.Cluster, listed).Entries {
+		near.Deltas = found.Deltas
+	}
+	return near.Reaches(), nil
+}

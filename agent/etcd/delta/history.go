@@ -39,7 +39,8 @@ func (r *run) checkHistory(ctx context.Context) error {
 // checkWrite returns an error unless etcd also contains the stored write.
 func (r *run) checkWrite(ctx context.Context, write *mvccpb.Event) error {
 	key, at := string(write.Kv.Key), write.Kv.ModRevision
-	answer, err := r.Client.Get(ctx, key, clientv3.WithRev(at))
+	// The member has sent later writes, so it has this revision, and needs no quorum to answer.
+	answer, err := r.Client.Get(ctx, key, clientv3.WithRev(at), clientv3.WithSerializable())
 	switch {
 	case errors.Is(err, rpctypes.ErrCompacted):
 		return fmt.Errorf("revision %d is compacted, so it cannot be compared with what is stored: %w", at, ErrGap)

@@ -25,6 +25,8 @@ type Options struct {
 	MaxBytes int
 	// MaxLag is how long the stored deltas may lag behind a responsive etcd before Run returns ErrBehind; 0: 2 min.
 	MaxLag time.Duration
+	// Until, if set, makes Run begin without a pause, and return nil once the store has this revision.
+	Until int64
 }
 
 // Progress is reported after each interval and after each failed upload.
@@ -66,11 +68,14 @@ func (s *Stream) Run(ctx context.Context, base backup.Entry, manifest backup.Man
 		group.Go(func() error { return r.flushLoop(ctx, watching) })
 		err = group.Wait()
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errReached) {
 		return fmt.Errorf("deltas of backup %s %s: %w", base.Cluster, base.ID, err)
 	}
 	return nil
 }
+
+// errReached ends the watch once the store has Options.Until.
+var errReached = errors.New("the revision is stored")
 
 // run is the state of one call to Run.
 type run struct {
@@ -159,6 +164,9 @@ func (r *run) flushLoop(ctx, watching context.Context) error {
 	defer end()
 	tick := time.NewTicker(r.Options.Interval)
 	defer tick.Stop()
+	if r.Options.Until > 0 {
+		send(r.buffer.early)
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -172,6 +180,9 @@ func (r *run) flushLoop(ctx, watching context.Context) error {
 		}
 		if err := r.flush(working); err != nil {
 			return err
+		}
+		if until := r.Options.Until; until > 0 && r.progress.Last >= until {
+			return errReached
 		}
 	}
 }

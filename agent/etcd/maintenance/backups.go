@@ -37,13 +37,20 @@ type backups struct {
 	count       int             // the number of complete backups
 	settled     bool            // the previous backup's delta stream is no longer waiting to be stopped
 	failed      time.Duration   // the pause after the last failure
+	listed      bool            // the store has answered in this round
 }
 
 const (
-	maxRetryDelay    = 5 * time.Minute // between two attempts
-	earlyBackupDelay = time.Minute     // the initial delay between two unscheduled full backups
+	maxRetryDelay    = 5 * time.Minute  // between two attempts
+	maxResumeDelay   = 10 * time.Second // between two attempts to reach the store; more keeps writes from it after an outage
+	earlyBackupDelay = time.Minute      // the initial delay between two unscheduled full backups
 	pruningLimit     = 5 * time.Minute
 )
+
+// throttle begins the pause after an unscheduled full backup, whether or not that succeeds.
+func (c *Maintainer) throttle(early *sleep.Pacer) {
+	early.Throttle(time.Now(), min(earlyBackupDelay, c.Config.Interval), c.Config.Interval)
+}
 
 // round does the work that is due and returns the delay until the next round.
 func (b *backups) round(ctx context.Context) time.Duration {
@@ -57,6 +64,9 @@ func (b *backups) round(ctx context.Context) time.Duration {
 			e.Backup.Failed, e.Backup.FailedAt = err.Error(), time.Now()
 		})
 		b.failed = min(max(b.tuning.retry, 2*b.failed), maxRetryDelay)
+		if !b.listed {
+			b.failed = min(b.failed, maxResumeDelay)
+		}
 		return b.failed
 	}
 	b.failed = 0
@@ -65,7 +75,7 @@ func (b *backups) round(ctx context.Context) time.Duration {
 			e.Backup.Failed, e.Backup.FailedAt = "", time.Time{}
 		}
 	})
-	wait := min(b.tuning.due, b.cadence().Shortest/4)
+	wait := min(b.tuning.due, b.Config.Interval/4)
 	if !b.settled {
 		wait = min(wait, 2*b.Config.Deltas)
 	}
@@ -82,6 +92,7 @@ func (b *backups) due(ctx context.Context) (err error) {
 		}
 	}
 	entries, news, err := b.list(ctx)
+	b.listed = err == nil
 	if err != nil {
 		return err
 	}
@@ -93,14 +104,14 @@ func (b *backups) due(ctx context.Context) (err error) {
 		b.prune(ctx, entries)
 	}
 
-	due, observed := backup.Due(entries, b.record.Generation, time.Now(), b.interval(ctx, entries), b.observation)
+	due, observed := backup.Due(entries, b.record.Generation, time.Now(), b.interval(ctx), b.observation)
 	b.observation = observed
 	early := b.deltas.broken() && b.history.earlyBackups.Due(time.Now())
 	if !due && !early {
 		return manifestErr
 	}
 	if early {
-		b.history.earlyBackups.Throttle(time.Now(), min(earlyBackupDelay, b.cadence().Shortest), b.cadence().Shortest)
+		b.throttle(&b.history.earlyBackups)
 	}
 	if err := b.take(ctx); err != nil {
 		return err
@@ -131,17 +142,12 @@ func (b *backups) list(ctx context.Context) (entries []backup.Entry, news bool, 
 }
 
 // interval returns how old the newest backup may get before the leader takes one. It gives a deputy the time to be first.
-func (b *backups) interval(ctx context.Context, entries []backup.Entry) time.Duration {
-	interval := b.cadence().Shortest
-	if b.deltas.flow() {
-		interval = b.intervalAfter(ctx, b.deltas.client, backup.Latest(entries, b.record.Generation))
-	}
-
+func (b *backups) interval(ctx context.Context) time.Duration {
 	record, _, err := b.Reconciler.RecentLineage(ctx, b.Member.Name, fenceFor)
 	if err != nil || record == nil || len(record.Members) < 2 {
-		return interval
+		return b.Config.Interval
 	}
-	return interval + b.cadence().Shortest/3
+	return b.Config.Interval + b.stagger()
 }
 
 // follow streams deltas on top of the latest backup, whichever node took it, and records that backup in the status.
@@ -232,7 +238,7 @@ func (b *backups) recordBackup(latest backup.Entry) {
 			was = *e.Backup
 		}
 		e.Backup = &status.EtcdBackup{
-			Interval: b.cadence().Longest.Seconds(), ID: latest.ID, Taken: m.Taken, Revision: m.Revision, Size: m.Size, Stored: m.Stored,
+			Interval: b.Config.Interval.Seconds(), ID: latest.ID, Taken: m.Taken, Revision: m.Revision, Size: m.Size, Stored: m.Stored,
 			Count: b.count, Failed: was.Failed, FailedAt: was.FailedAt, Locked: was.Locked,
 		}
 	})

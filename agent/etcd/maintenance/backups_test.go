@@ -311,7 +311,7 @@ func TestRoundsAfterFailures(t *testing.T) {
 	for range 20 {
 		waits = append(waits, b.round(t.Context()))
 	}
-	if !slices.IsSorted(waits) || waits[0] != often.retry || waits[1] != 2*often.retry || waits[19] != maxRetryDelay {
+	if !slices.IsSorted(waits) || waits[0] != often.retry || waits[1] != 2*often.retry || waits[19] != maxResumeDelay {
 		t.Errorf("pauses %v", waits)
 	}
 	if got := fmt.Sprint(b.Maintainer.Recorder.Snapshot().Etcd[0].Backup.Failed); !strings.Contains(got, "no endpoint") {

@@ -32,7 +32,6 @@ type stream struct {
 	stop     func()
 	reaches  atomic.Int64
 	broken   atomic.Bool // a full backup has to be taken
-	failing  atomic.Bool // its last attempt has failed
 	dead     atomic.Bool // the stream has ended permanently
 	target   int64       // the revision that the newer stream has to reach; 0: not set yet
 	proved   time.Time
@@ -123,12 +122,6 @@ func (d *deltas) broken() bool {
 	return s != nil && s.broken.Load()
 }
 
-// flow reports whether the current stream stores the writes.
-func (d *deltas) flow() bool {
-	s := d.current.Load()
-	return s != nil && !s.broken.Load() && !s.failing.Load()
-}
-
 // run stores deltas until ctx ends or there is a gap.
 func (d *deltas) run(ctx context.Context, s *stream) {
 	for n := 0; ; n++ {
@@ -144,7 +137,7 @@ func (d *deltas) run(ctx context.Context, s *stream) {
 		if time.Since(began) > maxRetryDelay {
 			n = 0
 		}
-		if sleep.For(ctx, sleep.Backoff(n, d.tuning.retry, maxRetryDelay)) != nil || !d.renew(ctx, s) {
+		if sleep.For(ctx, sleep.Backoff(n, d.tuning.retry, maxResumeDelay)) != nil || !d.renew(ctx, s) {
 			return
 		}
 	}
@@ -169,7 +162,6 @@ func (d *deltas) stream(s *stream) *delta.Stream {
 }
 
 func (d *deltas) recordDelta(s *stream, held int, err error) {
-	s.failing.Store(err != nil)
 	if d.current.Load() != s {
 		return
 	}
@@ -198,7 +190,7 @@ func (d *deltas) ended(s *stream, err error) {
 // renew reloads the list of a backup's stored deltas. It returns false if ctx ended.
 func (d *deltas) renew(ctx context.Context, s *stream) bool {
 	var entries []backup.Entry
-	err := sleep.Retry{First: d.tuning.retry, Last: maxRetryDelay}.Do(ctx, func(ctx context.Context) (err error) {
+	err := sleep.Retry{First: d.tuning.retry, Last: maxResumeDelay}.Do(ctx, func(ctx context.Context) (err error) {
 		entries, err = backup.List(ctx, d.Store, d.Member.Name)
 		return err
 	})

@@ -249,7 +249,7 @@ func (w *world) record(generation int) {
 // often has short intervals, to keep the tests fast.
 var often = tuning{
 	poll: 50 * time.Millisecond, due: 100 * time.Millisecond, retry: 50 * time.Millisecond, housekeeping: 100 * time.Millisecond,
-	lockWait: time.Second, drill: 100 * time.Millisecond, asides: 100 * time.Millisecond, compare: time.Hour,
+	lockWait: time.Second, drill: 100 * time.Millisecond, asides: 100 * time.Millisecond, compare: time.Hour, late: time.Hour,
 }
 
 // rarely returns a configuration whose backups and drills do not recur during a test.

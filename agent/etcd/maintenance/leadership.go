@@ -68,7 +68,7 @@ func (t *leaderTerm) begin() {
 		if t.Config.Disabled {
 			return
 		}
-		e.Backup = &status.EtcdBackup{Interval: t.cadence().Longest.Seconds()}
+		e.Backup = &status.EtcdBackup{Interval: t.Config.Interval.Seconds()}
 		if !t.Config.NoDeltas {
 			e.Delta = &status.EtcdDelta{Interval: t.Config.Deltas.Seconds()}
 		}

@@ -1,6 +1,8 @@
 // Package maintenance maintains an etcd cluster from the leader's node: backups, deltas, restore drills and housekeeping. There is one
 // leader at a time, so no work is done twice. When leadership moves, the work on this node stops and the next node resumes it from the
-// store. Only the scheduled full backups are left to a follower's node, if there is one, and each node defragments its own member.
+// store. The scheduled full backups are left to a follower's node, if there is one, and each node defragments its own member.
+//
+// No node relies on the leader's agent. Each compares its member's revision with the store's, and stores what is missing: see standin.go.
 //
 // A failing task never stops etcd or another task. The failure is reported and the task is retried.
 package maintenance
@@ -44,6 +46,7 @@ type Maintainer struct {
 
 	tuning  tuning
 	history pastTerms
+	ending  keeper                          // of MakeUp
 	free    func(dir string) (int64, error) // nil: query the file system
 }
 
@@ -51,6 +54,7 @@ type Maintainer struct {
 type tuning struct {
 	poll         time.Duration // between leadership checks; 2 s
 	due          time.Duration // between listings of the backups, at most; 1 min
+	late         time.Duration // how long a delta's upload may take before a follower stands in; 6 s
 	retry        time.Duration // after a first failure; 5 s. It doubles
 	housekeeping time.Duration // between two rounds of housekeeping; 1 min
 	lockWait     time.Duration // how long a round waits for the restart lock; 1 min
@@ -66,7 +70,7 @@ func (p tuning) complete() tuning {
 		poll: cmp.Or(p.poll, 2*time.Second), due: cmp.Or(p.due, time.Minute), retry: cmp.Or(p.retry, 5*time.Second),
 		housekeeping: cmp.Or(p.housekeeping, time.Minute), lockWait: cmp.Or(p.lockWait, time.Minute), drill: cmp.Or(p.drill, 5*time.Minute),
 		asides: cmp.Or(p.asides, time.Hour), compare: cmp.Or(p.compare, 6*time.Hour),
-		held: cmp.Or(p.held, 32<<20), spare: p.spare,
+		held: cmp.Or(p.held, 32<<20), late: cmp.Or(p.late, 6*time.Second), spare: p.spare,
 	}
 }
 
@@ -86,6 +90,7 @@ func (c *Maintainer) Run(ctx context.Context) {
 	group.Go(func() { c.watchRoom(ctx) })
 	group.Go(func() { c.defragmentations(ctx) })
 	group.Go(func() { c.deputise(ctx) })
+	group.Go(func() { c.standIn(ctx) })
 	group.Go(func() { c.takeOverFromForeigners(ctx) })
 	if err := c.clearScratch(); err != nil {
 		c.Logger.Warn("restore drill: cannot remove the files of an earlier drill", "etcd", c.Member.Name, "error", err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/backup"
+	"rekindle/agent/etcd/maintenance"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
@@ -27,10 +27,10 @@ const (
 )
 
 // ErrBehind means that a member and the store both answer, and the store lacks writes.
-var ErrBehind = errors.New("the backups are behind: `rekindle etcd list` shows the last revision in the store")
+var ErrBehind = maintenance.ErrBehind
 
-// Save waits until the store has all that this node's members have now. The last voter waits until ctx ends. So does any member while the
-// store is away, since all may be ending. If the API server has ended, the last voter also records the revision as the cluster's last.
+// Save stores all that this node's members have now, unless the store has it. The last voter tries until ctx ends. So does any member
+// while the store is away, since all may be ending. If the API server has ended, the last voter also records the revision as the cluster's last.
 func (m *Members) Save(ctx context.Context, n *node.Node) error {
 	if n.Config.Etcd.Backup.Disabled {
 		return nil
@@ -54,15 +54,15 @@ func hasEnded(ctx context.Context, server string) bool {
 
 // position is where a member stands.
 type position struct {
-	revision      int64
-	leads, isLast bool
+	revision int64
+	isLast   bool
 }
 
 func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd) (at position, err error) {
 	wait := progress.WaitingOn(ctx, "etcd "+member.Name+": last delta", "the last writes to reach the store")
 	defer wait.Done()
 
-	patience := savedWithin + n.Config.Etcd.Backup.Deltas
+	maintainer := m.maintainer(n.Cloud(), n.Reconciler, member, n.Config.Etcd.Backup)
 	for tries, giveUp := 0, time.Now().Add(savedWithin); ; tries++ {
 		left, away := m.hasLeft(ctx, n, member)
 		if left {
@@ -72,17 +72,13 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd) (at 
 			giveUp = time.Now().Add(returnsWithin)
 		}
 
-		now, err := m.position(ctx, member)
-		if err == nil {
-			now.revision = cmp.Or(at.revision, now.revision)
-			at = now
-			err = m.checkStored(ctx, n, member, at)
-			switch {
-			case at.isLast, err != nil && !errors.Is(err, ErrBehind):
+		at, err = m.position(ctx, member)
+		if at.revision > 0 {
+			unsaved := maintainer.MakeUp(ctx, at.revision)
+			if at.isLast || unsaved != nil && !errors.Is(unsaved, ErrBehind) {
 				giveUp = time.Now().Add(returnsWithin)
-			case tries == 0:
-				giveUp = time.Now().Add(patience)
 			}
+			err = cmp.Or(unsaved, err)
 		}
 
 		if err == nil || time.Now().After(giveUp) || sleep.For(ctx, sleep.Backoff(tries/5, time.Second/2, 10*time.Second)) != nil {
@@ -92,6 +88,7 @@ func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd) (at 
 	}
 }
 
+// position returns an error unless a quorum confirms it. It has the member's revision even then: the others may have ended first.
 func (m *Members) position(ctx context.Context, member plan.Etcd) (position, error) {
 	client, own, err := m.dialOwn(ctx, member)
 	if err != nil {
@@ -99,31 +96,10 @@ func (m *Members) position(ctx context.Context, member plan.Etcd) (position, err
 	}
 	defer client.Close()
 
-	view, err := client.View(ctx) // linearizable, so the member has applied all writes
-	if err != nil {
-		return position{}, err
-	}
+	view, unconfirmed := client.View(ctx) // linearizable, so the member has applied all writes
 	health, err := client.Health(ctx, own)
 	others := slices.ContainsFunc(view.Members, func(other peers.Member) bool { return other.ID != health.ID && !other.Learner })
-	return position{revision: health.Revision, leads: health.IsLeader, isLast: !others}, err
-}
-
-// checkStored returns ErrBehind if the store lacks a revision. Without deltas, the leader takes a backup instead.
-func (m *Members) checkStored(ctx context.Context, n *node.Node, member plan.Etcd, at position) error {
-	if n.Config.Etcd.Backup.NoDeltas {
-		if !at.leads {
-			return nil
-		}
-		return m.BackUp(ctx, n, member, "")
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	all, err := backup.List(ctx, n.Records, member.Name)
-	if best := backup.Newest(all, etcd.AnyGeneration); err == nil && (best == nil || best.Reaches() < at.revision) {
-		return ErrBehind
-	}
-	return err
+	return position{revision: health.Revision, isLast: unconfirmed == nil && !others}, cmp.Or(unconfirmed, err)
 }
 
 func (m *Members) recordClosure(ctx context.Context, n *node.Node, member plan.Etcd, revision int64) {

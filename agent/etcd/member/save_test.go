@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rekindle/agent/etcd"
+	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
@@ -19,8 +20,8 @@ import (
 	"rekindle/agent/storekey"
 )
 
-// The only member has a write that the store lacks, and then takes a backup.
-func TestSaveWaitsForTheStore(t *testing.T) {
+// The only member has a write that the store lacks, and nobody else stores it.
+func TestSaveStoresTheLastWrites(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -42,16 +43,13 @@ func TestSaveWaitsForTheStore(t *testing.T) {
 	_, err := own.Client(t).Put(t.Context(), "key", "the last write")
 	must(err)
 
-	briefly, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if err := m.Save(briefly, n); err == nil || !errors.Is(briefly.Err(), context.DeadlineExceeded) {
-		t.Errorf("got %v before the store has the write, want it to wait", err)
-	}
-
-	must(m.BackUp(t.Context(), n, member, ""))
 	at, err := m.save(t.Context(), n, member)
-	if want := (position{revision: 2, leads: true, isLast: true}); err != nil || at != want {
+	if want := (position{revision: 2, isLast: true}); err != nil || at != want {
 		t.Fatalf("got %+v and %v, want %+v", at, err, want)
+	}
+	all, err := backup.List(t.Context(), records, "main")
+	if err != nil || len(all) != 1 || all[0].Reaches() != 2 {
+		t.Errorf("got %+v and %v, want one backup whose deltas reach revision 2", all, err)
 	}
 
 	closed := func() bool {
@@ -90,14 +88,17 @@ func TestSilentMemberIsAwaitedWhileTheStoreIsAway(t *testing.T) {
 }
 
 func TestMemberThatHasAnsweredWaitsLongerForAStoreThatIsAway(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for 17 s")
+	}
+	t.Parallel()
 	cluster := etcdtest.Start(t, 2, etcdtest.Options{Plaintext: true})
 	own := cluster.Members[0]
 	m := &Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}
 	member := plan.Etcd{Name: "main", Member: own.Name, Scheme: "http", Address: own.Address, ClientPort: 2379}
 	n := &node.Node{Inputs: &node.Inputs{Records: awayStore{}, Reconciler: &etcd.Reconciler{Records: awayStore{}}}}
-	n.Config.Etcd.Backup.Deltas = -savedWithin // no patience with a store that answers
 
-	briefly, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	briefly, cancel := context.WithTimeout(t.Context(), savedWithin+2*time.Second)
 	defer cancel()
 	if _, err := m.save(briefly, n, member); err == nil || briefly.Err() == nil {
 		t.Errorf("got %v at once, want it to wait", err)

@@ -44,18 +44,12 @@ func (m *Members) Run(ctx context.Context, cloud node.Cloud, reconciler *etcd.Re
 	var loops sync.WaitGroup
 	loops.Go(func() { m.watchReplica(running, cloud, reconciler, s) })
 	for _, member := range s.Members {
-		maintainer := &maintenance.Maintainer{
-			Member: member, Instance: cloud.Instance.ID, Config: s.Backup, Store: cloud.Records, Reconciler: reconciler,
-			Dial: func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error) {
-				return m.Dial(ctx, cloud.Instance.PrivateIPv4, member, endpoints)
-			},
-			Path: m.Host.Path, Recorder: m.Recorder, Logger: m.Logger,
-			AcquireRestartLock: func(ctx context.Context) (func(context.Context, error) error, error) {
-				return lock(ctx, []string{"etcd " + member.Name})
-			},
-			OthersServe: m.OthersServe,
-			StepAside:   func(ctx context.Context) func() { return m.StepAside(ctx, "defragmentation of etcd "+member.Name) },
+		maintainer := m.maintainer(cloud, reconciler, member, s.Backup)
+		maintainer.AcquireRestartLock = func(ctx context.Context) (func(context.Context, error) error, error) {
+			return lock(ctx, []string{"etcd " + member.Name})
 		}
+		maintainer.OthersServe = m.OthersServe
+		maintainer.StepAside = func(ctx context.Context) func() { return m.StepAside(ctx, "defragmentation of etcd "+member.Name) }
 		loops.Go(func() { m.yieldToOldMasters(running, reconciler, member) })
 		loops.Go(func() { m.reopen(running, reconciler, member) })
 		loops.Go(func() { m.attend(running, member) })
@@ -72,6 +66,17 @@ func (m *Members) Run(ctx context.Context, cloud node.Cloud, reconciler *etcd.Re
 	stop()
 	loops.Wait()
 	m.hasRun.Store(true)
+}
+
+func (m *Members) maintainer(cloud node.Cloud, reconciler *etcd.Reconciler, member plan.Etcd, c config.EtcdBackup) *maintenance.Maintainer {
+	c.Interval = cmp.Or(c.Interval, config.Default().Etcd.Backup.Interval) // settings that release a1f26e04 has saved may lack it
+	return &maintenance.Maintainer{
+		Member: member, Instance: cloud.Instance.ID, Config: c, Store: cloud.Records, Reconciler: reconciler,
+		Dial: func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error) {
+			return m.Dial(ctx, cloud.Instance.PrivateIPv4, member, endpoints)
+		},
+		Path: m.Host.Path, Recorder: m.Recorder, Logger: m.Logger,
+	}
 }
 
 // ClearWarnings removes the warnings that outlast Run and depend on its settings.

@@ -144,7 +144,7 @@ func (b *bed) backup(ctx context.Context) (s sample, err error) {
 			return s, err
 		}
 	}
-	interval := backup.CadenceOf(config.Default().Etcd.Backup).Interval(s.Size, 60*int64(b.rate), time.Minute)
+	interval := config.Default().Etcd.Backup.Interval
 	s.overall = overallP99(all, quiet, max(1, int((interval-s.Ended.Sub(quiet))/b.quiet)))
 
 	var errs [2]error

@@ -42,7 +42,7 @@ func main() { bench.Main("cost", run, nil) }
 func run(ctx context.Context, args []string) (err error) {
 	flags := pflag.NewFlagSet("cost", pflag.ExitOnError)
 	binary := flags.String("binary", "", "the rekindle binary; default: built from this checkout")
-	watch := flags.Duration("watch", 15*time.Minute, "how long requests are counted; deltas are joined every 15m, and a full backup is due within 1h")
+	watch := flags.Duration("watch", 15*time.Minute, "how long requests are counted; deltas are joined, and a full backup is due, every 15m")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

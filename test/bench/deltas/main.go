@@ -46,7 +46,7 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	c := comparison{dir: dir, size: int64(*mib) << 20, latency: *latency}
+	c := comparison{dir: dir, latency: *latency}
 	if c.server, err = s3.Start(ctx, s3.Options{Dir: filepath.Join(dir, "s3"), Region: s3server.Region, Root: s3server.Key}); err != nil {
 		return err
 	}
@@ -68,7 +68,6 @@ type comparison struct {
 	server  *s3.Server
 	store   store.Store
 	dir     string
-	size    int64
 	latency time.Duration
 }
 
@@ -81,8 +80,7 @@ func (c comparison) run(ctx context.Context, entry backup.Entry, rates []int64) 
 
 	settings := config.Default().Etcd.Backup
 	for _, rate := range rates {
-		interval := backup.CadenceOf(settings).Interval(c.size, 60*rate, time.Minute)
-		entry.Deltas, err = c.write(ctx, entry, int64(interval/settings.Deltas), rate*int64(settings.Deltas.Seconds()))
+		entry.Deltas, err = c.write(ctx, entry, int64(settings.Interval/settings.Deltas), rate*int64(settings.Deltas.Seconds()))
 		if err != nil {
 			return err
 		}
@@ -92,7 +90,6 @@ func (c comparison) run(ctx context.Context, entry backup.Entry, rates []int64) 
 		}
 
 		name := fmt.Sprintf("deltas_at_%d", rate)
-		bench.Print(name+"_interval", interval.Minutes(), "min")
 		bench.Print(name+"_longer", with-without, "s")
 		bench.Print(name+"_ratio", with/without, "ratio")
 	}

@@ -52,17 +52,7 @@ func TestStuckBootLosesNothing(t *testing.T) {
 
 // endOnlyMaster calls before ahead of each end.
 func endOnlyMaster(t *testing.T, before func(*lab, *node.Node)) {
-	l := open(t)
-	err := errors.Join(l.Publish(t.Context(), l.assets, store, io.Discard), l.Cloud.CreateGroup(cloud.GroupSpec{
-		Name:  "master",
-		Hooks: []cloud.Hook{{Name: "down", Transition: cloud.Terminating}},
-		Tags:  map[string]string{"rekindle:role": "master", "rekindle:cluster": "demo"},
-		Template: cloud.InstanceSpec{Role: region.MasterProfile, Metadata: cloud.MetadataOptions{Tags: true},
-			UserData: []byte("store: " + store + "\nlifecycle: {terminationHook: down, drain: 1s}\n")},
-	}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := openWithHook(t)
 	l.resize(t, 1)
 	clients, err := witness.Start(t.Context(), witness.Options{Routes: []*witness.Route{{Name: "master", Seat: l.onMaster}}})
 	if err != nil {
@@ -85,6 +75,22 @@ func endOnlyMaster(t *testing.T, before func(*lab, *node.Node)) {
 		t.Fatal(err)
 	}
 	t.Logf("measured: the only master ended %d times, and none of %d acknowledged writes is lost", *closings, len(seen.Beyond(0)))
+}
+
+// openWithHook returns a world with an empty group of masters, which has a termination hook.
+func openWithHook(t *testing.T) *lab {
+	l := open(t)
+	err := errors.Join(l.Publish(t.Context(), l.assets, store, io.Discard), l.Cloud.CreateGroup(cloud.GroupSpec{
+		Name:  "master",
+		Hooks: []cloud.Hook{{Name: "down", Transition: cloud.Terminating}},
+		Tags:  map[string]string{"rekindle:role": "master", "rekindle:cluster": "demo"},
+		Template: cloud.InstanceSpec{Role: region.MasterProfile, Metadata: cloud.MetadataOptions{Tags: true},
+			UserData: []byte("store: " + store + "\nlifecycle: {terminationHook: down, drain: 1s}\n")},
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
 }
 
 // resize waits for so many ready masters, and returns the last one's status.
