@@ -26,9 +26,14 @@ func (d *etcdContext) withPast(ctx context.Context, scratch string, use func(*pa
 	if err != nil {
 		return err
 	}
-	p, err := past.Open(ctx, past.Options{
+	o := past.Options{
 		Store: d.Store, Cluster: d.Operator.Cluster, Backups: d.Backups.Entries, Scratch: scratch, Progress: d.snapshotProgress(),
-	})
+		Deltas: d.Deltas, Inexact: func(i past.Inexact) { fmt.Fprintln(d.Err, "warning:", i) },
+	}
+	if d.Member != nil {
+		o.Quota = d.Member.Quota()
+	}
+	p, err := past.Open(ctx, o)
 	if err != nil {
 		return fmt.Errorf("%s: %w", d.Place, err)
 	}
@@ -68,7 +73,7 @@ func (d *etcdContext) explainPoint(ctx context.Context, p *past.Past, at past.Mo
 	if at.Time.IsZero() {
 		d.Printf("The state is that of %s.", point)
 	} else {
-		d.Printf("%s was %s. The last write until then is %s.", at, admin.Age(time.Now(), at.Time), point)
+		d.Printf("%s was %s. The last write that was stored until then is %s.", at, admin.Age(time.Now(), at.Time), point)
 	}
 	rows := [][]string{{"  TYPE", "CREATED", "CHANGED", "DELETED"}}
 	for _, u := range undone {

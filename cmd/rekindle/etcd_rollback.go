@@ -73,7 +73,7 @@ Run it on a node with a member, without --store. Only --dry-run and --cancel als
 			return r.Cancel(ctx)
 		case opts.at.given():
 			return d.withPast(ctx, opts.scratch, func(p *past.Past) error {
-				return r.ToPoint(ctx, p, func() (history.Point, error) { return d.explainPoint(ctx, p, opts.at.Moment) })
+				return r.ToPoint(ctx, p, opts.at.Moment, func() (history.Point, error) { return d.explainPoint(ctx, p, opts.at.Moment) })
 			})
 		case strings.Contains(args[0], ":"):
 			return fmt.Errorf("%s is no backup: give a time with --at", args[0])

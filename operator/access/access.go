@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"time"
 
 	"rekindle/agent/aws"
 	"rekindle/agent/discovery/gossip"
@@ -34,8 +35,9 @@ type Access struct {
 	// Instances queries EC2 for the state of each instance.
 	Instances func(ctx context.Context, ids []string) (map[string]string, error)
 
-	Member *plan.Etcd // this node's member; nil if it has none
-	Spool  string     // the directory for temporary snapshots; empty when not on a node
+	Member *plan.Etcd    // this node's member; nil if it has none
+	Spool  string        // the directory for temporary snapshots; empty when not on a node
+	Deltas time.Duration // etcd.backup.deltas; 0 when not on a node
 	// Dial connects to members with this node's certificates. It is nil if Member is nil.
 	Dial func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error)
 	// Decrypt opens a data key of Secrets with this node's role. It is nil unless the node runs an API server.

@@ -38,7 +38,7 @@ func Node(ctx context.Context, options Options, cluster string) (*Access, error)
 	n := loaded.Node
 	out := &Access{
 		Place: n.Config.Store, Store: n.Records, Cluster: n.Config.Cluster, Instance: n.Facts.Instance.ID,
-		Instances: ec2States(n.Clients), Path: loaded.Host.Path,
+		Instances: ec2States(n.Clients), Path: loaded.Host.Path, Deltas: n.Config.Etcd.Backup.Deltas,
 	}
 	if out.Spool, err = loaded.Host.Path(n.Config.Etcd.Backup.SpoolDir); err != nil {
 		return nil, err

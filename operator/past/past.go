@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/history"
@@ -23,6 +24,10 @@ type Options struct {
 	Scratch  string         // a directory with room for etcd's database
 	Keys     *objects.Keys
 	Progress func(done, total int64) // of a snapshot's download; may be nil
+	Quota    int64                   // etcd's, in bytes; 0: unknown
+	Deltas   time.Duration           // etcd.backup.deltas; 0: the default
+	// Inexact is called for each time whose revision is not known exactly.
+	Inexact func(Inexact)
 }
 
 // Past reads one cluster's history. It is not safe for concurrent use, and must be closed.
@@ -51,7 +56,7 @@ func Open(ctx context.Context, o Options) (*Past, error) {
 	return &Past{Options: o, History: h, prefix: strings.TrimSuffix(cmp.Or(prefix, "/registry"), "/") + "/"}, nil
 }
 
-// Revision returns the last revision that the store had at a moment, or 0. The moment may be in a gap.
+// Revision returns the last revision that the store had at a moment, or 0. The moment may be in a gap, or inexact.
 func (p *Past) Revision(ctx context.Context, m Moment) (int64, error) {
 	if m.EndOf > 0 {
 		return p.History.EndOf(m.EndOf)
@@ -59,7 +64,16 @@ func (p *Past) Revision(ctx context.Context, m Moment) (int64, error) {
 	if m.Time.IsZero() {
 		return cmp.Or(m.Revision, p.History.End()), nil
 	}
-	return p.History.Before(ctx, m.Time)
+
+	revision, err := p.History.Before(ctx, m.Time)
+	if err != nil || revision == 0 {
+		return revision, err
+	}
+	inexact, err := p.Exactness(ctx, m)
+	if inexact != nil && p.Inexact != nil {
+		p.Inexact(*inexact)
+	}
+	return revision, err
 }
 
 // Point returns the revision that the cluster had at a moment. It fails unless the store has the whole state at that moment.

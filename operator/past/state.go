@@ -65,6 +65,7 @@ func (p *Past) restore(ctx context.Context, revision int64) (string, error) {
 
 	result, err := p.History.Restore(ctx, revision, restore.Options{
 		Dir: datadir.Data(dir), Part: datadir.Part(dir), Name: "past", PeerURL: "http://127.0.0.1:1", Token: "past", Progress: p.Progress,
+		Quota: p.Quota,
 	})
 	if err != nil {
 		return "", errors.Join(err, os.RemoveAll(dir))

@@ -32,9 +32,9 @@ func (c *Command) ToBackup(ctx context.Context, id string) error {
 	return c.rollBack(ctx, id, c.backUpPresent)
 }
 
-// ToPoint makes a backup of the state at the point that find returns, and rolls back to that. So the members'
+// ToPoint makes a backup of the state at the point that find returns for a moment, and rolls back to that. So the members'
 // agents need not know of the history.
-func (c *Command) ToPoint(ctx context.Context, p *past.Past, find func() (history.Point, error)) error {
+func (c *Command) ToPoint(ctx context.Context, p *past.Past, at past.Moment, find func() (history.Point, error)) error {
 	if err := c.checkLocalMember(); err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
@@ -46,10 +46,20 @@ func (c *Command) ToPoint(ctx context.Context, p *past.Past, find func() (histor
 	if err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
+	inexact, err := p.Exactness(ctx, at)
+	if err == nil && inexact != nil && inexact.To.Revision > 0 {
+		err = errInexact(inexact.From.Revision, inexact.To.Revision)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was done: %w", err)
+	}
 
 	// The present is backed up first. Otherwise the leader could take the earlier state for the latest backup, and add deltas to it.
 	var to backup.Entry
 	now, err := c.backUpPresent(ctx)
+	if err == nil && inexact != nil && now.Revision > point.Revision { // the history ends before the time, and the cluster does not
+		err = errInexact(inexact.From.Revision, now.Revision)
+	}
 	if err == nil {
 		to, err = p.SaveBackup(ctx, point.Revision, c.Store)
 	}
@@ -58,6 +68,11 @@ func (c *Command) ToPoint(ctx context.Context, p *past.Past, find func() (histor
 		return fmt.Errorf("nothing was done: %w", err)
 	}
 	return c.rollBack(ctx, to.ID, func(context.Context) (backup.Entry, error) { return now, nil })
+}
+
+func errInexact(from, to int64) error {
+	return fmt.Errorf("the rollback could undo writes from before that time: choose a revision from %d to %d with "+
+		"`rekindle history --since %[1]d --until %[2]d`, and give it to --at", from, to)
 }
 
 // Cancel ends a rollback whose members are still stopping.

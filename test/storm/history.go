@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// rollBackToTime returns to the time at which it began. The command may refuse that while members are away, or across a restore.
+// rollBackToTime returns to the time at which it began. The command may refuse that while members are away, across a restore, or
+// if nothing was stored around that time.
 var rollBackToTime = hitting(masters, func(ctx context.Context, s *storm, h *Happening, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, h.Length+2*time.Minute)
 	defer cancel()

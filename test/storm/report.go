@@ -82,9 +82,13 @@ func (p Passage) restores(generations int) []witness.Restore {
 		return nil
 	}
 
+	// A rollback to a time keeps all earlier writes, however late they were stored, unless the clocks are wrong.
+	losesUnstored := slices.ContainsFunc(p.Front, func(e Event) bool {
+		return kindOf(e).destroys && e.Kind != "rollback-to-time" || e.Kind == "clock-jump"
+	})
 	first := p.Length()
 	for _, e := range p.Front {
-		if k := kindOf(e); k.destroys || k.delays {
+		if k := kindOf(e); k.destroys || k.delays && losesUnstored {
 			first = min(first, e.After)
 		}
 	}
