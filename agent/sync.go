@@ -10,6 +10,7 @@ import (
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
+	"rekindle/agent/reasons"
 )
 
 // cause says why a plan is applied.
@@ -62,6 +63,7 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 	}
 	if placed {
 		a.Applied.Set(n.Want, nil)
+		a.Recorder.SetWarnings(reasons.LeftoverNotRemoved, "", n.Report.Leftovers...)
 	}
 	a.reportUnits(ctx, n.Want)
 	a.reportRenewals(n.Report)

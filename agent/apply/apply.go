@@ -2,8 +2,10 @@
 // plans, such as routes and /etc/hosts, belongs to other packages: docs/dev/architecture.md lists them.
 //
 // An apply that cannot succeed should fail before it changes anything. It first checks the plan, reads secrets, fetches and verifies
-// assets, issues certificates and prepares etcd. It then stages all files and renames them together. Units come last. A record
-// (record.go) tracks what was done, so the next apply completes one that was interrupted at any point.
+// assets, issues certificates and prepares etcd. It then stages all files, takes the restart lock, and renames them together. Units come
+// last. A record (record.go) tracks what was done, so the next apply completes one that was interrupted at any point.
+//
+// A failed apply never stops the next one: only what the plan has can fail an apply. What earlier plans have left is a warning.
 package apply
 
 import (
@@ -141,7 +143,8 @@ func (a *pass) run(ctx context.Context) (failed *Error) {
 	} {
 		if err := a.step(ctx, step.name, step.do); err != nil {
 			a.end(err)
-			return &Error{Step: step.name, Report: a.report, Err: err}
+			placed := step.name == "units"
+			return &Error{Step: step.name, Report: a.report, Err: err, Harmless: !a.touched && !placed, Locked: a.unlock != nil && !placed}
 		}
 	}
 	a.end(nil)

@@ -73,6 +73,11 @@ func (f *faulty) Write(ctx context.Context, files ...apply.File) (written []stri
 	return written, nil
 }
 
+func (f *faulty) Stage(ctx context.Context, files ...apply.File) (moves []apply.File, err error) {
+	err = f.op(func() error { moves, err = f.Host.Stage(ctx, files...); return err })
+	return moves, err
+}
+
 func (f *faulty) Block(ctx context.Context, p, marker string, content []byte) (changed bool, err error) {
 	err = f.op(func() error { changed, err = f.Host.Block(ctx, p, marker, content); return err })
 	return changed, err
@@ -160,6 +165,9 @@ func soundKeys(n *node, when string) {
 		info, infoErr := d.Info()
 		if err := errors.Join(err, readErr, infoErr); err != nil {
 			return err
+		}
+		if name, staged := strings.CutSuffix(d.Name(), ".rekindle"); staged {
+			p = name[1:]
 		}
 		secret := strings.HasSuffix(p, ".key") || strings.HasSuffix(p, ".conf") && strings.Contains(p, "admin")
 		if secret && (info.Mode() != 0o600 || !strings.HasSuffix(string(data), "\n")) || !secret && strings.Contains(string(data), "SECRET") {
@@ -287,10 +295,7 @@ type halfWritten struct {
 	n *node
 }
 
-func (h halfWritten) Write(ctx context.Context, files ...apply.File) ([]string, error) {
-	if len(files) < 2 {
-		return h.Host.Write(ctx, files...)
-	}
+func (h halfWritten) Stage(context.Context, ...apply.File) ([]apply.File, error) {
 	for _, left := range []string{"/etc/systemd/system/.new.service.rekindle", "/etc/kubernetes/.etcd.yaml.rekindle", "/etc/kubernetes/pki/etcd/.peer.key.rekindle"} {
 		must(h.n.t, os.WriteFile(h.n.path(left), []byte("half"), 0o600))
 	}

@@ -15,6 +15,10 @@ func (a *pass) checkHosts() (bool, error) {
 		return false, nil
 	}
 	there, err := a.Host.HasBlock(hostsPath, hostsMarker, a.hosts)
+	if err != nil && a.hosts == nil {
+		a.leave(err)
+		return false, nil
+	}
 	if err != nil || there {
 		a.rec.Hosts = a.hosts != nil
 		return false, err
@@ -27,8 +31,14 @@ func (a *pass) checkHosts() (bool, error) {
 // placeHosts writes the plan's block to the hosts file.
 func (a *pass) placeHosts(ctx context.Context) error {
 	if !a.dry {
-		if _, err := a.Host.Block(ctx, hostsPath, hostsMarker, a.hosts); err != nil {
-			return err
+		_, err := a.Host.Block(ctx, hostsPath, hostsMarker, a.hosts)
+		if err != nil && a.hosts == nil {
+			a.leave(err)
+			delete(a.changed, hostsPath)
+			return nil
+		}
+		if err != nil {
+			return withDenial(err)
 		}
 	}
 	change := Change{Kind: "file", Name: hostsPath, Action: "update", Detail: "wrote the plan's entries"}

@@ -18,26 +18,28 @@ type changeSet struct {
 	archives []*placement
 }
 
-// place puts assets, certificates and files in place: everything is staged before the first name changes, so that a
-// full disk or an archive that does not unpack leaves the machine as it was.
+// place puts assets, certificates and files in place. Everything is staged before the node takes the restart lock, so a full disk,
+// a path that cannot be written or an archive that does not unpack interrupts nothing.
 func (a *pass) place(ctx context.Context) error {
+	a.discardInterrupted()
+	before := a.rec.clone()
 	w, err := a.compareAll(ctx)
 	if err != nil {
 		return err
 	}
-	if err := a.acquireRestartLock(ctx, w); err != nil {
+
+	err = a.stageAll(ctx, w, before)
+	if err == nil {
+		err = a.acquireRestartLock(ctx, w)
+	}
+	if err == nil && (w.hosts || len(w.changes)+len(w.archives) > 0) {
+		err = a.commit(ctx, w)
+	}
+	a.discardStaged()
+	if err != nil {
 		return err
 	}
-	if a.old.InProgress && !a.dry { // temporary files of an interrupted apply
-		if err := a.Host.Sweep(slices.Sorted(maps.Keys(a.rec.paths()))...); err != nil {
-			return err
-		}
-	}
-	if w.hosts || len(w.changes)+len(w.archives) > 0 {
-		if err := a.commit(ctx, w); err != nil {
-			return err
-		}
-	}
+
 	if a.Placed != nil && !a.dry {
 		a.Placed()
 	}
@@ -106,6 +108,7 @@ func (a *pass) compareAssets(w *changeSet) {
 
 // commit applies the change set.
 func (a *pass) commit(ctx context.Context, w *changeSet) error {
+	a.touched = true
 	a.invalidateUnits()
 	if err := a.markInProgress(ctx); err != nil {
 		return err
@@ -115,9 +118,6 @@ func (a *pass) commit(ctx context.Context, w *changeSet) error {
 			return err
 		}
 	}
-	if err := a.unpackAll(ctx, w.archives); err != nil {
-		return err
-	}
 	files := w.files
 	for _, p := range w.archives {
 		moved, err := a.claimEntries(ctx, p, w.changes)
@@ -126,15 +126,7 @@ func (a *pass) commit(ctx context.Context, w *changeSet) error {
 		}
 		files = append(files, moved...)
 	}
-	if err := a.writeFiles(ctx, files, w.changes); err != nil {
-		return err
-	}
-	for _, p := range w.archives {
-		if err := a.unstage(p.Path); err != nil {
-			return err
-		}
-	}
-	return nil
+	return a.writeFiles(ctx, files, w.changes)
 }
 
 // writeFiles writes the files and reports those written, even after a partial failure.
@@ -154,7 +146,7 @@ func (a *pass) writeFiles(ctx context.Context, files []File, changes map[string]
 		}
 	}
 	if err != nil {
-		return err
+		return withDenial(err)
 	}
 	for _, p := range slices.Sorted(maps.Keys(changes)) {
 		change := changes[p]
@@ -166,7 +158,7 @@ func (a *pass) writeFiles(ctx context.Context, files []File, changes map[string]
 			}
 			if !a.dry {
 				if err := a.Host.Chmod(p, mode); err != nil {
-					return err
+					return withDenial(err)
 				}
 			}
 			a.addChange(change)

@@ -25,6 +25,8 @@ type Host interface {
 	Chmod(path string, mode plan.Mode) error
 	// Write stages all files and then renames them into place. It returns the renamed paths, even on error. The directories must exist.
 	Write(ctx context.Context, files ...File) (written []string, err error)
+	// Stage writes the files' temporary copies, and returns the moves with which Write puts them in place. Sweep discards them.
+	Stage(ctx context.Context, files ...File) (moves []File, err error)
 	// Block writes content in place between markers in a file that other programs also edit. HasBlock reports whether it is there.
 	Block(ctx context.Context, path, marker string, content []byte) (changed bool, err error)
 	HasBlock(path, marker string, content []byte) (bool, error)
@@ -34,7 +36,7 @@ type Host interface {
 	Remove(path string) error
 	// RemoveAll recursively removes a directory that only the agent has used.
 	RemoveAll(path string) error
-	// Sweep removes the leftovers of an interrupted Write to these paths.
+	// Sweep removes the temporary files that Stage or an interrupted Write has left for these paths.
 	Sweep(paths ...string) error
 }
 

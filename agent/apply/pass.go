@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"rekindle/agent/config"
@@ -37,6 +38,7 @@ type pass struct {
 	fetching []*placement
 	placing  []*placement
 
+	touched   bool                               // the pass has gone beyond staging
 	unlock    func(context.Context, error) error // releases the restart lock
 	lockErr   error                              // why the lock was not acquired
 	postponed map[string]bool                    // units not restarted because the lock was not acquired
@@ -79,6 +81,14 @@ func (a *pass) addChange(c Change) {
 func (a *pass) warn(text string) {
 	a.report.Warnings = append(a.report.Warnings, text)
 	a.log.Warn(text)
+}
+
+// leave notes that something of an earlier plan cannot be removed. That never fails an apply, or one failure would stop all later ones.
+func (a *pass) leave(err error) {
+	if text := reasons.Message(err); !slices.Contains(a.report.Leftovers, text) {
+		a.report.Leftovers = append(a.report.Leftovers, text)
+		a.log.Warn("cannot remove what an earlier plan has left", "error", text)
+	}
 }
 
 // Limits for a configuration that sets none. Every wait has a deadline.

@@ -13,9 +13,8 @@ import (
 
 // stopRemovedUnits stops units that are no longer in the plan, unless the unit file stays or is not the agent's. If a unit cannot be
 // stopped, its files are kept and the next apply tries again.
-func (a *pass) stopRemovedUnits(ctx context.Context) (keep map[string]bool, err error) {
+func (a *pass) stopRemovedUnits(ctx context.Context) (keep map[string]bool) {
 	keep = map[string]bool{}
-	var errs errorList
 	for _, name := range slices.Sorted(maps.Keys(a.rec.Units)) {
 		if slices.ContainsFunc(a.plan.Units, func(u plan.Unit) bool { return u.Name == name }) {
 			continue
@@ -23,7 +22,7 @@ func (a *pass) stopRemovedUnits(ctx context.Context) (keep map[string]bool, err 
 		file := a.rec.Units[name].Path
 		if _, stays := a.want[file]; file != "" && !stays {
 			if err := a.ensureStopped(ctx, name, "not in the plan any more"); err != nil {
-				errs = append(errs, err)
+				a.leave(err)
 				for p := range a.rec.Files {
 					if defines(p, name) {
 						keep[p] = true
@@ -34,10 +33,10 @@ func (a *pass) stopRemovedUnits(ctx context.Context) (keep map[string]bool, err 
 		}
 		delete(a.rec.Units, name)
 	}
-	return keep, errs.err()
+	return keep
 }
 
-// prune removes what earlier plans own and this one does not.
+// prune removes what earlier plans own and this one does not. What it cannot remove stays in the record.
 func (a *pass) prune(ctx context.Context, keep map[string]bool) error {
 	for name := range a.rec.Etcd {
 		if !slices.ContainsFunc(a.plan.Etcd, func(m plan.Etcd) bool { return m.Name == name }) {
@@ -51,23 +50,50 @@ func (a *pass) prune(ctx context.Context, keep map[string]bool) error {
 	if err := a.markInProgress(ctx); err != nil {
 		return err
 	}
-	for _, p := range slices.Sorted(maps.Keys(gone)) {
-		if asset := a.rec.Assets[p]; asset.Archive {
-			if err := a.unstage(p); err != nil {
-				return err
-			}
+	for p := range gone {
+		if a.rec.Assets[p].Archive {
+			a.rec.Staged[p] = KindDir // earlier releases do not list what they stage
 		}
+	}
+	a.discardStaged()
+
+	stays := map[string]bool{} // what cannot be removed, and the directories above it
+	stay := func(p string) {
+		for _, name := range append(parentDirs(p), p) {
+			stays[name] = true
+		}
+	}
+	for p, kind := range a.rec.Staged {
+		if kind == KindFile {
+			p = path.Dir(p)
+		}
+		stay(p)
 	}
 	paths := slices.SortedFunc(maps.Keys(gone), func(p, q string) int { return strings.Compare(q, p) }) // children before parents
 	for _, p := range paths {
 		if err := a.remove(ctx, p, gone[p]); err != nil {
-			return err
+			a.leave(err)
+			stay(p)
 		}
-		delete(a.rec.Files, p)
-		delete(a.rec.Assets, p)
-		delete(a.rec.Dirs, p)
+		a.disown(p, gone[p], stays[p])
 	}
 	return nil
+}
+
+// disown takes a path out of the record. One that stays is listed as a plain file or directory, so the next apply tries again.
+func (a *pass) disown(p string, was ownedEntry, stays bool) {
+	file := a.rec.Files[p]
+	delete(a.rec.Files, p)
+	delete(a.rec.Assets, p)
+	delete(a.rec.Dirs, p)
+
+	switch {
+	case !stays || was.Kind == "":
+	case was.Kind == KindDir:
+		a.rec.Dirs[p] = ownedDir{Created: true}
+	default:
+		a.rec.Files[p] = file
+	}
 }
 
 // obsolete returns the owned entries that are no longer wanted, by path.
@@ -155,17 +181,23 @@ func (a *pass) remove(ctx context.Context, p string, was ownedEntry) error {
 	if dir {
 		change.Kind = "dir"
 	}
-	if owned, ok := a.rec.Files[p]; ok && is.Kind == KindFile && !a.old.InProgress {
-		if sum, err := a.Host.Sum(ctx, p); err != nil {
-			return err
-		} else if sum != owned.SHA256 {
-			change.Detail += "; it had been edited"
-		}
+	edited := false
+	if owned := a.rec.Files[p]; owned.SHA256 != "" && is.Kind == KindFile {
+		sum, err := a.Host.Sum(ctx, p)
+		edited = err == nil && sum != owned.SHA256
 	}
+	if edited && !a.old.InProgress {
+		change.Detail += "; it had been edited"
+	}
+
 	if !a.dry {
-		if err := a.Host.Remove(p); err != nil {
-			return err
-		}
+		err = a.Host.Remove(p)
+	}
+	if isDenial(err) && edited && a.old.InProgress {
+		return nil // it is the image's own file, which the last apply could not replace either
+	}
+	if err != nil {
+		return err
 	}
 	a.changed[p] = true
 	a.addChange(change)

@@ -31,6 +31,8 @@ type record struct {
 	Hosts      bool                  `json:"hosts,omitempty"` // lines in the hosts file
 	Etcd       map[string]string     `json:"etcd,omitempty"`  // digest of the plan's member, by cluster
 	Units      map[string]ownedUnit  `json:"units,omitempty"`
+	// Staged are the paths that may have a temporary copy: KindFile, or KindDir for an archive. That does not make them the agent's.
+	Staged map[string]string `json:"staged,omitempty"`
 }
 
 type ownedDir struct {
@@ -76,7 +78,16 @@ func newRecord() *record {
 		Assets:  map[string]ownedAsset{},
 		Etcd:    map[string]string{},
 		Units:   map[string]ownedUnit{},
+		Staged:  map[string]string{},
 	}
+}
+
+// clone returns a copy that does not change when entries of r are replaced.
+func (r *record) clone() *record {
+	c := *r
+	c.Dirs, c.Files, c.Assets = maps.Clone(r.Dirs), maps.Clone(r.Files), maps.Clone(r.Assets)
+	c.Etcd, c.Units, c.Staged = maps.Clone(r.Etcd), maps.Clone(r.Units), maps.Clone(r.Staged)
+	return &c
 }
 
 func parseRecord(data []byte) (*record, error) {
@@ -118,9 +129,12 @@ func Owned(h Host, dir string) (map[string]string, error) {
 	return sums, nil
 }
 
-// paths returns every path that the record owns.
+// paths returns every path that the record names.
 func (r *record) paths() map[string]bool {
 	paths := map[string]bool{}
+	for p := range r.Staged {
+		paths[p] = true
+	}
 	for p := range r.Dirs {
 		paths[p] = true
 	}
@@ -163,8 +177,10 @@ func (a *pass) loadRecord(ctx context.Context) error {
 }
 
 // saveRecord writes the record, if it differs from the one on disk.
-func (a *pass) saveRecord(ctx context.Context) error {
-	data, err := json.MarshalIndent(a.rec, "", " ")
+func (a *pass) saveRecord(ctx context.Context) error { return a.writeRecord(ctx, a.rec) }
+
+func (a *pass) writeRecord(ctx context.Context, r *record) error {
+	data, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
 		return fmt.Errorf("record: %w", err)
 	}

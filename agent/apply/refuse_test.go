@@ -111,8 +111,8 @@ func TestPruneFails(t *testing.T) {
 	p.Units = append(p.Units, plan.Unit{Name: "containerd2.service", State: plan.Started})
 	n.units.known["image/containerd2.service"] = ""
 	e := n.engine(stubborn{n.host}, n.units)
-	if _, err := e.Apply(t.Context(), p); !strings.Contains(errText(err), "immutable") {
-		t.Errorf("%v", err)
+	if report, err := e.Apply(t.Context(), p); err != nil || !strings.Contains(strings.Join(report.Leftovers, ""), "immutable") {
+		t.Errorf("got %v and the leftovers %q, want no error and the file", err, report.Leftovers)
 	}
 	n.want("jobs", n.units.did(), "start containerd2.service")
 	n.want("then", n.apply(p), "remove file /etc/kubernetes/manifests/etcd.yaml", "remove dir /etc/kubernetes/manifests")

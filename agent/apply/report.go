@@ -11,6 +11,8 @@ import (
 type Report struct {
 	Changes  []Change `json:"changes,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
+	// Leftovers say which files and units of earlier plans could not be removed, and why. The next apply tries again.
+	Leftovers []string `json:"leftovers,omitempty"`
 }
 
 // Empty reports whether nothing was changed.
@@ -40,6 +42,10 @@ type Error struct {
 	Step   string
 	Report Report // the changes made before the failure
 	Err    error
+	// Harmless is set if the apply failed before it could disturb anything that runs.
+	Harmless bool
+	// Locked is set if it failed in placing files under the restart lock, so each repetition may interrupt a service in vain.
+	Locked bool
 }
 
 func (e *Error) Error() string {

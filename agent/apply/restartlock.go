@@ -28,6 +28,7 @@ func (a *pass) acquireRestartLock(ctx context.Context, w *changeSet) error {
 	if err != nil || len(what) == 0 {
 		return err
 	}
+	a.touched = true // a master steps aside
 	err = a.step(ctx, "turn", func(ctx context.Context) (err error) {
 		ctx, done := withWait(ctx, a.limit.Turn, "turn", "this node's turn to restart "+strings.Join(what, ", "))
 		defer done()
@@ -109,7 +110,8 @@ func (a *pass) releaseRestartLock(ctx context.Context, failed *Error) *Error {
 	case err == nil || failed != nil && errors.Is(err, failed):
 		return failed
 	case failed != nil:
-		return &Error{Step: failed.Step, Report: a.report, Err: errorList{failed.Err, err}}
+		failed.Report, failed.Err = a.report, errorList{failed.Err, err}
+		return failed
 	}
 	return &Error{Step: "turn", Report: a.report, Err: withReason(reasons.ApplyFailed, err)}
 }

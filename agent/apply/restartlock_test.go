@@ -231,7 +231,7 @@ func TestTurnEnds(t *testing.T) {
 			"exit 1", []string{"apply: units: ", "exit 1"},
 		},
 		"failed write": {
-			func(n *node, s *story, _ func()) { n.Host = &faulty{Host: s, Units: n.units, at: 2} },
+			func(n *node, s *story, _ func()) { n.Host = &faulty{Host: s, Units: n.units, at: 4} },
 			"fault", []string{"apply: files: fault"},
 		},
 		"interrupted": {

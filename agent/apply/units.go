@@ -15,12 +15,9 @@ import (
 // order. It continues after a unit fails: a broken add-on should not cost the node its kubelet, and systemd enforces dependencies.
 func (a *pass) units(ctx context.Context) error {
 	var errs errorList
-	keep, err := a.stopRemovedUnits(ctx)
-	if err != nil {
-		errs = append(errs, err)
-	}
+	keep := a.stopRemovedUnits(ctx)
 	maps.Copy(keep, a.retained)
-	if err := a.prune(ctx, keep); err != nil { // leftover files do not keep anything from running
+	if err := a.prune(ctx, keep); err != nil { // the record cannot be written, but units can still start
 		errs = append(errs, err)
 		clear(a.unpacking) // these archives are unfinished
 	}

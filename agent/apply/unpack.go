@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -38,13 +37,7 @@ func (a *pass) unpackAll(ctx context.Context, archives []*placement) error {
 	for _, p := range archives {
 		group.Go(func() error { return a.unpack(groupCtx, p) })
 	}
-	err := group.Wait()
-	if err != nil {
-		for _, p := range archives {
-			err = errors.Join(err, a.unstage(p.Path))
-		}
-	}
-	return err
+	return group.Wait()
 }
 
 func (a *pass) unpack(ctx context.Context, p *placement) (err error) {

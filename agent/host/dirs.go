@@ -60,7 +60,7 @@ func (h *Host) MkdirAll(p string) error {
 // Remove removes a file, a link or an empty directory. A directory that is not empty stays, without an error.
 func (h *Host) Remove(p string) error {
 	real, err := h.pathNoFollow(p)
-	if err != nil {
+	if err != nil || isAbsent(real) {
 		return err
 	}
 	if real == h.root {
@@ -76,7 +76,7 @@ func (h *Host) Remove(p string) error {
 // RemoveAll removes a directory and its contents. Use it only on directories that the agent owns.
 func (h *Host) RemoveAll(p string) error {
 	real, err := h.pathNoFollow(p)
-	if err != nil {
+	if err != nil || isAbsent(real) {
 		return err
 	}
 	if real == h.root {

@@ -30,7 +30,7 @@ func Explain(p string, err error) error {
 	case syscall.ENOSPC, syscall.EDQUOT:
 		reason = reasons.DiskFull
 	case syscall.EROFS:
-		hint = "the file system is mounted read-only: mount it with rw, or have the role write below a path that is writable"
+		hint = "the agent's unit writes only below /etc, /opt, /usr/local and /var; if the path is there, the file system is mounted read-only: see dmesg"
 	case syscall.EPERM:
 		hint = "if the agent runs as root, the file is immutable or a security module denies it: see lsattr " + p + "; chattr -i " + p + " removes the flag"
 	case syscall.EACCES:

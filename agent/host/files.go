@@ -34,70 +34,68 @@ var scannedDirs = []string{"/etc/kubernetes/manifests"}
 // directory, such as the container runtime creates for a missing mount source, is replaced too. Write returns the changed paths, even
 // on error.
 func (h *Host) Write(ctx context.Context, files ...File) (written []string, err error) {
-	staged := make([]*stagedFile, len(files))
-	defer func() {
-		for _, s := range staged {
-			if s != nil && s.temp != "" {
-				os.Remove(s.temp)
-			}
-		}
-	}()
-	group, stageCtx := errgroup.WithContext(ctx)
-	group.SetLimit(maxConcurrentSyncs)
-	for i, f := range files {
-		group.Go(func() (err error) {
-			staged[i], err = h.stage(stageCtx, f)
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
+	staged, err := h.Stage(ctx, files...)
+	if err != nil {
 		return nil, err
 	}
+
 	var dirs []string
 	defer func() { err = errors.Join(err, h.Sync(context.WithoutCancel(ctx), dirs...)) }()
-	for _, s := range staged {
-		if s == nil {
-			continue
+	for _, f := range staged {
+		if err := h.rename(f); err != nil {
+			h.discard(files)
+			return written, Explain(f.Path, err)
 		}
-		if err := s.rename(); err != nil {
-			return written, Explain(s.path, err)
-		}
-		written = append(written, s.path)
-		if dir := path.Dir(s.path); !slices.Contains(dirs, dir) {
+		written = append(written, f.Path)
+		if dir := path.Dir(f.Path); !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
 		}
 	}
 	return written, nil
 }
 
-type stagedFile struct {
-	path string // on the machine
-	real string // rename destination
-	from string // rename source
-	temp string // removed if the rename does not happen
+// Stage is the first half of Write. It writes the temporary files, and returns the moves with which Write puts them in place. Files that
+// are up to date get none. After an error no temporary file is left.
+func (h *Host) Stage(ctx context.Context, files ...File) ([]File, error) {
+	moves := make([]File, len(files))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentSyncs)
+	for i, f := range files {
+		group.Go(func() (err error) {
+			moves[i], err = h.stage(ctx, f)
+			return err
+		})
+	}
+
+	if err := group.Wait(); err != nil {
+		h.discard(files)
+		return nil, err
+	}
+	return slices.DeleteFunc(moves, func(f File) bool { return !f.Move }), nil
 }
 
-// stage prepares a file for renaming. It returns nil if the file is up to date.
-func (h *Host) stage(ctx context.Context, f File) (*stagedFile, error) {
+// stage returns the move that puts a file in place, or the zero value if the file is up to date.
+func (h *Host) stage(ctx context.Context, f File) (File, error) {
 	real, err := h.pathNoFollow(f.Path)
-	if err != nil {
-		return nil, err
-	}
-	if f.Move {
-		return &stagedFile{path: f.Path, real: real, from: f.From}, nil
+	if err != nil || f.Move {
+		return f, err
 	}
 	if f.From == "" && upToDate(real, f) {
-		return nil, nil
+		return File{}, nil
 	}
+
 	temp, err := h.temp(f.Path)
 	if err != nil {
-		return nil, err
+		return File{}, err
 	}
-	s := &stagedFile{path: f.Path, real: real, from: temp, temp: temp}
-	if err := fill(ctx, temp, f); err != nil {
-		return s, Explain(f.Path, err)
+	return File{Path: f.Path, Mode: f.Mode, From: temp, Move: true}, Explain(f.Path, fill(ctx, temp, f))
+}
+
+// discard removes the temporary files of a write that has failed.
+func (h *Host) discard(files []File) {
+	for _, f := range files {
+		_ = h.Sweep(f.Path) // the write's own error says more
 	}
-	return s, nil
 }
 
 func upToDate(real string, f File) bool {
@@ -111,8 +109,10 @@ func upToDate(real string, f File) bool {
 
 // fill writes the temporary file. It is private until it is complete.
 func fill(ctx context.Context, temp string, f File) (err error) {
-	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	if !isAbsent(temp) {
+		if err := os.Remove(temp); err != nil {
+			return err
+		}
 	}
 	out, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // O_EXCL follows no link
 	if err != nil {
@@ -140,17 +140,19 @@ func fill(ctx context.Context, temp string, f File) (err error) {
 	return out.Sync()
 }
 
-// rename puts the file in its place.
-func (s *stagedFile) rename() error {
-	err := os.Rename(s.from, s.real)
-	if errors.Is(err, syscall.EISDIR) || errors.Is(err, syscall.EEXIST) || errors.Is(err, syscall.ENOTEMPTY) {
-		if rmdir := syscall.Rmdir(s.real); rmdir != nil {
-			return fmt.Errorf("expected a file, found a directory (move it away: mv %s %[1]s.aside)", s.path)
-		}
-		err = os.Rename(s.from, s.real)
+// rename puts a staged file in its place.
+func (h *Host) rename(f File) error {
+	real, err := h.pathNoFollow(f.Path)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		s.temp = ""
+
+	err = os.Rename(f.From, real)
+	if errors.Is(err, syscall.EISDIR) || errors.Is(err, syscall.EEXIST) || errors.Is(err, syscall.ENOTEMPTY) {
+		if rmdir := syscall.Rmdir(real); rmdir != nil {
+			return fmt.Errorf("expected a file, found a directory (move it away: mv %s %[1]s.aside)", f.Path)
+		}
+		err = os.Rename(f.From, real)
 	}
 	return err
 }
@@ -176,16 +178,23 @@ func (h *Host) temp(p string) (string, error) {
 
 // Sweep removes the temporary files left by an interrupted Write of these paths.
 func (h *Host) Sweep(paths ...string) error {
+	var errs []error
 	for _, p := range paths {
 		temp, err := h.temp(p)
-		if err != nil {
-			continue // the directory was removed or replaced, so the temporary file is gone too
+		if err != nil || isAbsent(temp) {
+			continue // an error means that the directory was removed or replaced, so the temporary file is gone too
 		}
-		if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
-			return Explain(p, err)
+		if err := os.Remove(temp); !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, Explain(p, err))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
+}
+
+// isAbsent reports whether nothing is at a real path. A read-only file system refuses to remove even that.
+func isAbsent(real string) bool {
+	_, err := os.Lstat(real)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
 // Sync fsyncs the given paths: directories, or files written with DeferSync. It skips paths that do not exist.

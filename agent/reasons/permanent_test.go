@@ -14,7 +14,7 @@ var recoverableReasons = []Reason{
 	IMDSUnreachable, NetworkDown, StoreUnreachable, // routes, endpoints and metadata options of a running instance can be changed
 	RoleUnknown, TagsAccessDenied, CredentialsMissing, StoreAccessDenied, // so can its tags and its role
 	AssetCorrupt, AssetMissing, ManifestSignatureInvalid, PlanInvalid, // `rekindle publish`
-	UnitFailed, ApplyFailed, DiskFull, // a corrected role or version; a larger volume
+	AgentTooOld, UnitFailed, ApplyFailed, DiskFull, // a corrected role or version; a larger volume
 	VolumeMissing, VolumeUnusable, // a new volume, or another instance terminating
 	EtcdBlocked, PKIBlocked, JoinUnreachable, JoinRefused, APIServerSilent, NodeRefused, // the masters, or the store
 	NodeNotRegistered, NodeNetworkNotReady, NodeNotReady, NodeUninitialized,
@@ -23,7 +23,7 @@ var recoverableReasons = []Reason{
 	// Warnings, some of which also end a boot.
 	StoreIncomplete,
 	AssetsUnverified, ManifestStale, InstanceTypeUnknown, UserDataNearLimit, ConfigWarning, PlanWarning, ChangeRefused, ChangeUnusable, ChangeFailed,
-	TurnAwaited, DriftRepaired, CertificateNotRenewed, JoinNotServed, MetricsNotServed, NodePressure, InstanceEnding, InstanceEventAhead, AddonFailed,
+	TurnAwaited, LeftoverNotRemoved, DriftRepaired, CertificateNotRenewed, JoinNotServed, MetricsNotServed, NodePressure, InstanceEnding, InstanceEventAhead, AddonFailed,
 	GossipOff, OverlayOff, NoMasterKnown, APIProxyOff, APIUnreachable, Route53Denied, Route53ZoneUnusable, Route53NameForeign,
 	PodNetworkMissing, PodNetworkUnknown, ElasticIPMissing, NetworkInterfaceMissing, VolumeUnused, HealthCheckFailed, ReplacementAsked,
 	EtcdRecordGone, EtcdRecordUnknown, EtcdNoBackup, EtcdBackupFailing, EtcdDeltaLag, EtcdDrillFailed, EtcdMembersDiffer, EtcdAlarm,
