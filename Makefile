@@ -314,7 +314,7 @@ test-upgrade: build ## upgrade a live three-master cluster to the next minor Kub
 	  -kubernetes $(or $(TO),1.38.0-rc.0) -to-etcd $(or $(TO_ETCD),3.6.17)
 
 test-publications-real: build ## publish a mistake for each component to real Kubernetes, and lose nodes meanwhile (root)
-	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run 'TestPublications|TestFirstPublication|TestMastersThatCannotStartPods|TestProbeOnAFullNode' ./kubernetes -args -publications
+	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run 'TestPublications|TestFirstPublication|TestUnwritableFile|TestMastersThatCannotStartPods|TestProbeOnAFullNode' ./kubernetes -args -publications
 
 test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestEncryption ./kubernetes -args -encryption

@@ -128,11 +128,8 @@ func (a *Agent) checkTrueStore(ctx context.Context, n *node.Node) error {
 	return n.Reconciler.CheckStore(ctx, "main")
 }
 
-// The backoff between boot attempts.
-const (
-	firstPause = 2 * time.Second
-	lastPause  = time.Minute
-)
+// firstPause begins the backoff between boot attempts.
+const firstPause = 2 * time.Second
 
 func (a *Agent) bootUntilReady(ctx context.Context) error {
 	stage, f := "", a.rollouts.Follower
@@ -153,7 +150,7 @@ func (a *Agent) bootUntilReady(ctx context.Context) error {
 
 		reason, _ := reasons.Of(err)
 		stage = fmt.Sprintf("trying again after %s: %s", reason, reasons.Message(err))
-		wait := sleep.Spread(sleep.Backoff(failures, firstPause, lastPause))
+		wait := sleep.Spread(sleep.Backoff(failures, firstPause, rollout.LongestPause(err)))
 		a.Logger.Info("trying again", "pause", wait.Round(time.Millisecond))
 		select {
 		case <-ctx.Done():

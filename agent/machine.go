@@ -137,7 +137,8 @@ func (a *Agent) applyPublication(ctx context.Context, id string, back bool) erro
 
 	was := a.current()
 	err := a.goForward(ctx, was, id)
-	if err != nil && a.current() == was {
+	failed, applied := errors.AsType[*apply.Error](err)
+	if err != nil && a.current() == was && (!applied || failed.Harmless) {
 		a.reportPublication(was)
 		a.Resync()
 		return fmt.Errorf("%w; %w", err, rollout.ErrUnchanged)

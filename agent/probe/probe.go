@@ -28,6 +28,9 @@ type Failure struct {
 	Extra     bool   // it is a static pod other than etcd and the API server
 	Starts    int    // for a static pod whose container has exited: how often it was started (CRI attempt + 1); otherwise 0
 
+	// MachineFault is set if the machine's disk or memory is in trouble meanwhile. The policy of trials sets it.
+	MachineFault bool
+
 	Probe  Name           // the probe that found it
 	Reason reasons.Reason // for the status; empty means NodeNotReady
 	Hint   string         // what the operator can do; may be empty

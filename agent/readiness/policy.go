@@ -31,6 +31,9 @@ var (
 	essential = []probe.Name{probe.Runtime, probe.EtcdPods, probe.Etcd, probe.APIServerPod, probe.APIServer, probe.Node,
 		probe.OtherPods, probe.NewPod}
 
+	// machineProbes fail no trial. They show that another failure may have its cause in the machine.
+	machineProbes = []probe.Name{probe.Disk, probe.DiskSpace, probe.Memory}
+
 	readinessProbes = slices.Concat(essential, []probe.Name{probe.Voter})
 	trialProbes     = slices.Concat(essential, []probe.Name{probe.Units, probe.KMS, probe.Agent, probe.Forwarding, probe.Service})
 )
@@ -49,7 +52,10 @@ func (t *Tracker) Evidence(ctx context.Context, n *node.Node) []Failure {
 
 	all := m.Run(ctx, trialProbes...)
 	etcd := t.etcdState(ctx, n.Want)
+	fails := slices.ContainsFunc(all, func(f Failure) bool { return !f.Unknown })
+	sick := fails && slices.ContainsFunc(m.Run(ctx, machineProbes...), func(f Failure) bool { return !f.Unknown })
 	for i, f := range all {
+		all[i].MachineFault = sick
 		all[i].Shared = etcd.isShared(n.Want, f)
 		all[i].Minor = !slices.Contains(essential, f.Probe)
 	}

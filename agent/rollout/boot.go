@@ -186,6 +186,7 @@ func (f *Follower) accept(ctx context.Context) {
 	if !f.self.Running {
 		m.Booted = with.Short()
 	}
+	m.Blamed = slices.DeleteFunc(m.Blamed, func(r Rejection) bool { return r.Local })
 	m.Rejected = withoutRejection(withRejections(m.Rejected, m.Blamed...), with.ID)
 
 	changed := with.ID != m.accepted().ID

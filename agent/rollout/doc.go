@@ -48,6 +48,8 @@ back when nodes have left it and recovered. Role.Stable never moves back, becaus
  6. The way back lasts for wayBackFor, whatever becomes stable meanwhile (wayback.go). It never leads across a change of where the
     API server keeps its objects, or with which keys: the data comes first.
  7. No node holds the others up for ever (members.go, trouble.go), and each wait has a reason (progress.go).
+ 8. A fault of the machine or of its agent refuses nothing, unless it returns with the publication (blame.go). A failed turn is repeated
+    only after a growing [Pause].
 
 # Why they hold
 

@@ -9,6 +9,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
+	"rekindle/agent/sleep"
 )
 
 const (
@@ -27,6 +28,7 @@ type Memory struct {
 	Doubt   *Doubt             `json:"doubt,omitempty"`
 	// Rejected are the publications that the node does not take again, besides that of a refused Trial.
 	Rejected []Rejection `json:"rejected,omitempty"`
+	Pause    Pause       `json:"pause,omitzero"`
 
 	// Failed lists the publications with which the current boot has failed, the latest last. Switches counts how often it has changed.
 	Failed   []string `json:"failed,omitempty"`
@@ -39,10 +41,29 @@ type Memory struct {
 	Knew string `json:"knew,omitempty"`
 }
 
+// Pause keeps a node from repeating a turn that has failed. It grows with each failure, whatever else the node hears meanwhile.
+type Pause struct {
+	sleep.Pacer
+	Of   string `json:"of"` // the publication's ID
+	Held Hold   `json:"held,omitempty"`
+	Why  string `json:"why"`
+}
+
+// pause begins the next pause after a failed turn.
+func (m *Memory) pause(id string, held Hold, why string) {
+	if m.Pause.Of != id {
+		m.Pause = Pause{Of: id}
+	}
+	m.Pause.Held, m.Pause.Why = held, why
+	m.Pause.Pause(time.Now(), firstRetry, lastRetry)
+}
+
 // Rejection is a node's finding that a publication does not work on it.
 type Rejection struct {
 	Verdict
 	Boot bool `json:"boot,omitempty"` // the node could not boot it
+	// Local is set if the cause was the machine or its agent. Such a finding lasts only until the boot ends, and is never reported.
+	Local bool `json:"local,omitempty"`
 }
 
 // maxRejected limits Memory.Rejected and Memory.Blamed.

@@ -47,14 +47,16 @@ func (f *Follower) begin(ctx context.Context) error {
 		return nil
 	case errors.Is(err, ErrRestart):
 		return err
-	case errors.Is(err, ErrUnchanged):
+	case errors.Is(err, ErrUnchanged) && !errors.Is(err, apply.ErrUnwritable):
 		f.Memory, f.unsettled = before, true
+		f.Memory.pause(p.ID, HoldUnusable, reasons.Message(err))
 		f.release()
 		f.save(ctx)
 		f.cannotUse(err)
 		return nil
 	}
 
+	f.check(ctx)
 	f.Memory.Trial.GivenUp = errors.Is(err, apply.ErrNoRestartLock) && !isCertain(err)
 	return f.fail(ctx, reasons.Message(err), isCertain(err))
 }
@@ -114,10 +116,11 @@ func (f *Follower) lockFor(ctx context.Context, granted *Request) error {
 // isCertain reports whether an error has its cause on this node or in the publication.
 func isCertain(err error) bool {
 	switch reason, _ := reasons.Of(err); reason {
-	case reasons.ConfigInvalid, reasons.PlanInvalid, reasons.AssetMissing, reasons.ManifestSignatureInvalid, reasons.UnitFailed:
+	case reasons.ConfigInvalid, reasons.PlanInvalid, reasons.AssetMissing, reasons.ManifestSignatureInvalid, reasons.UnitFailed,
+		reasons.AgentTooOld:
 		return true
 	}
-	return false
+	return errors.Is(err, apply.ErrUnwritable)
 }
 
 // judge acts on the node's health. occupied means that the node cannot turn to another publication yet.

@@ -37,6 +37,8 @@ type watch struct {
 
 	inTurn bool // the node has just changed, so a container that exits counts even if an outage could explain it
 	sure   bool // the last finding rests on more than a time-out
+
+	ofMachine bool // since the node was last healthy, a fault of the machine has been seen
 }
 
 // judge takes one more observation. limit is how long the node may fail; the time that it then needs to settle does not count.
@@ -54,7 +56,7 @@ func (w *watch) judge(failures []readiness.Failure, limit time.Duration) finding
 	}
 
 	first := failures[0]
-	w.healthy = time.Time{}
+	w.healthy, w.ofMachine = time.Time{}, w.ofMachine || ofMachine(failures)
 	if w.failing.IsZero() {
 		w.failing = now
 	}

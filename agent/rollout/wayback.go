@@ -147,10 +147,13 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 		f.Logger.Error("this node is unhealthy with the publication and is rolling back", "publication", t.String(), "error", why)
 	}
 
+	local := f.failsLocally(why)
 	why = fmt.Sprintf("%s was unhealthy with publication %s: %s", f.Instance, t.Short(), why)
-	if certain || t.Second && !t.GivenUp {
+	f.Memory.pause(t.ID, "", why+"; it tries again after a pause")
+	switch {
+	case certain && !local, t.Second && !t.GivenUp && !f.isTooOld():
 		t.Why = why
-	} else if t.Phase == PhasePassed && len(t.Excused) == 0 {
+	case t.Phase == PhasePassed && len(t.Excused) == 0 && !local:
 		t.Suspicion, t.Verdict = why, time.Now().Add(curedWithin)
 	}
 
@@ -191,7 +194,7 @@ func (f *Follower) goBack(ctx context.Context, t *Trial) (occupied bool, err err
 		if errors.Is(err, ErrRestart) {
 			return true, err
 		}
-		f.returned = f.returning.Record(err, firstRetry, time.Minute)
+		f.returned = f.returning.Record(err, firstRetry, LongestPause(err))
 		if err != nil {
 			f.Logger.Warn("this node cannot roll back yet", "error", err)
 		}

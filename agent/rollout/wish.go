@@ -48,6 +48,9 @@ func (f *Follower) consider(ctx context.Context) error {
 	case f.view.Record.refusal(newest.Short(), f.self.Role) != "":
 		w.held, w.why = "", ""
 		return nil
+	case f.Memory.Pause.Of == newest.ID && !f.Memory.Pause.Due(time.Now()):
+		w.held, w.why = f.Memory.Pause.Held, f.Memory.Pause.Why
+		return nil
 	case !w.retry.Due(time.Now()):
 		return nil
 	}
