@@ -65,7 +65,14 @@ func (a *Agent) load(ctx context.Context, id string) (*node.Node, error) {
 }
 
 // loadFrom reads a publication's configuration and role, and the facts.
-func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (*node.Node, error) {
+func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (_ *node.Node, err error) {
+	defer func() {
+		if err != nil {
+			self, _ := o.metadata.Instance(ctx) // without it the message names no AMI
+			err = a.blameOlderAgent(err, objects, self.ImageID)
+		}
+	}()
+
 	in := &node.Inputs{Clients: o.clients, Objects: objects}
 	cluster, err := a.storeLayer(ctx, objects)
 	if err != nil {
@@ -252,7 +259,7 @@ func (a *Agent) plan(ctx context.Context, n *node.Node, admit rollout.Admit) (_ 
 	defer func() { span.Done(err) }()
 	want, err := n.Plan(n.Config)
 	if err != nil {
-		return nil, err
+		return nil, a.blameOlderAgent(err, n.Objects, n.Facts.Instance.ImageID)
 	}
 	if want, err = a.rollouts.Allowed(ctx, n, want, admit); err != nil {
 		return nil, err

@@ -114,17 +114,18 @@ func (b Base) lacks(m *Manifest) *Manifest {
 func newBundleHeader(options PublishOptions, m *Manifest, since Base) (h bundleHeader, err error) {
 	h = bundleHeader{Version: bundleVersion, Keys: options.publicKeys(), Since: since.Publication}
 	serial := max(int(time.Now().Unix()), since.Publication.Serial+2) // one lies between, for the undo of since
-	if h.Publication, err = labelAndSign(options, m, serial, ""); err != nil || since.manifest == nil {
+	if h.Publication, err = labelAndSign(options, m, serial, "", options.By); err != nil || since.manifest == nil {
 		return h, err
 	}
 
-	undo, err := labelAndSign(options, &Manifest{Version: manifestVersion, Objects: since.manifest.Objects}, serial+1, since.Publication.ID)
+	earlier := &Manifest{Version: manifestVersion, Objects: since.manifest.Objects}
+	undo, err := labelAndSign(options, earlier, serial+1, since.Publication.ID, since.manifest.label.by)
 	h.Undo = &undo
 	return h, err
 }
 
-func labelAndSign(options PublishOptions, m *Manifest, serial int, repeats string) (s signedManifest, err error) {
-	if m.label, err = bundleLabel(serial, repeats); err != nil {
+func labelAndSign(options PublishOptions, m *Manifest, serial int, repeats, by string) (s signedManifest, err error) {
+	if m.label, err = bundleLabel(serial, repeats, by); err != nil {
 		return s, err
 	}
 	if s.Manifest, err = m.Encode(); err != nil {

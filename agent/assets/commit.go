@@ -16,6 +16,7 @@ type draft struct {
 	objects []Object
 	cluster []byte // cluster.yaml; nil if it is not among the objects
 	repeats string // for Republish: the ID of the repeated publication
+	by      string // see label
 
 	// upload sends the objects that the store lacks. It is nil if only the store has them.
 	upload func(context.Context) error
@@ -116,7 +117,7 @@ func manifestFor(d draft, before targetState, after int) ([]byte, error) {
 		return before.manifest, nil
 	}
 
-	next, err := newLabel(before.publication, after, d.repeats)
+	next, err := newLabel(before.publication, after, d.repeats, d.by)
 	if err != nil {
 		return nil, fmt.Errorf("manifest: %w", err)
 	}

@@ -18,7 +18,7 @@ const labelTime = "20060102T150405Z"
 // label holds a manifest's place in the store's history. Released agents reject unknown fields in a
 // manifest, so the label is the path of one empty object:
 //
-//	.publication/serial=7/time=20260102T150405Z/previous=<sha256>/repeats=<sha256>
+//	.publication/serial=7/time=20260102T150405Z/previous=<sha256>/repeats=<sha256>/by=0.2.0
 //
 // The manifest's signature covers it, and reading it costs no request. To add a key, append an
 // element: parseLabel ignores the keys that it does not know.
@@ -28,12 +28,13 @@ type label struct {
 	time     time.Time
 	previous string // ID of the publication that this one replaced, if any
 	repeats  string // ID of the publication that Republish repeated, if any
+	by       string // the version of rekindle that checked the files; 0.1.0 and earlier do not say
 	bundled  bool   // it was made without the store, so previous is in a record beside it
 }
 
 // newLabel returns the label of the publication that follows previous. Its serial is also greater
 // than after.
-func newLabel(previous Publication, after int, repeats string) (label, error) {
+func newLabel(previous Publication, after int, repeats, by string) (label, error) {
 	serial := max(previous.Serial, after) + 1
 	now := time.Now()
 	if now.Before(previous.Time) { // the publishers' clocks differ
@@ -44,17 +45,22 @@ func newLabel(previous Publication, after int, repeats string) (label, error) {
 	if previous.ID != "" {
 		path += "/previous=" + previous.ID
 	}
-	if repeats != "" {
-		path += "/repeats=" + repeats
-	}
-	return parseLabel(path)
+	return completeLabel(path, repeats, by)
 }
 
 // bundleLabel returns the label of a bundle's publication. Its maker cannot read the store's serial, so it counts in Unix seconds.
-func bundleLabel(serial int, repeats string) (label, error) {
+func bundleLabel(serial int, repeats, by string) (label, error) {
 	path := fmt.Sprintf("%s/serial=%d/time=%s/via=bundle", labelDir, serial, time.Unix(int64(serial), 0).UTC().Format(labelTime))
+	return completeLabel(path, repeats, by)
+}
+
+// completeLabel appends the keys that all labels may have.
+func completeLabel(path, repeats, by string) (label, error) {
 	if repeats != "" {
 		path += "/repeats=" + repeats
+	}
+	if by != "" && !strings.ContainsAny(by, `/\`) {
+		path += "/by=" + by
 	}
 	return parseLabel(path)
 }
@@ -86,7 +92,7 @@ func parseLabel(path string) (label, error) {
 		}
 	}
 	return label{path: path, serial: serial, time: at, previous: values["previous"], repeats: values["repeats"],
-		bundled: values["via"] == "bundle"}, nil
+		by: values["by"], bundled: values["via"] == "bundle"}, nil
 }
 
 // object returns the empty object that carries the label.

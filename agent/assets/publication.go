@@ -38,6 +38,11 @@ func (p Publication) Before(q Publication) bool {
 // Publication returns the publication whose objects the store serves.
 func (s *Store) Publication() Publication { return s.publication }
 
+// Publisher returns the version of rekindle that checked and published the files, or "" if the manifest does not say.
+func (s *Store) Publisher() string {
+	return s.Manifest().label.by
+}
+
 // identify returns the publication of the manifest m, which was parsed from data. A manifest without a
 // serial gets the time of its signature, if that verifies under key. key may be nil.
 func identify(m *Manifest, data, signature []byte, key *minisign.PublicKey) Publication {

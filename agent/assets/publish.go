@@ -27,6 +27,7 @@ type PublishOptions struct {
 	Parallel int                  // objects uploaded at a time; default 4
 	Progress func(Progress)       // if set, called often, by one goroutine at a time
 	After    int                  // the new serial is greater than this, and greater than the current manifest's
+	By       string               // the version of rekindle, by which an older agent knows that it may be too old
 
 	// MoreKeys sign after Key, while nodes change from one key to another.
 	MoreKeys []*minisign.PrivateKey
@@ -135,7 +136,7 @@ func publish(ctx context.Context, options PublishOptions) (result Result, err er
 	if result.AddonsExposed, err = who.mark(ctx, options); err != nil {
 		return result, err
 	}
-	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster, upload: send}, before, &result)
+	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster, by: options.By, upload: send}, before, &result)
 	return result, err
 }
 

@@ -62,7 +62,7 @@ func republish(ctx context.Context, options PublishOptions, id string, loans []L
 	if result.AddonsExposed, err = readersOf(ctx, options.Target, m.Objects, before).mark(ctx, options); err != nil {
 		return result, err
 	}
-	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster, repeats: sha256Of(data)}, before, &result)
+	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster, repeats: sha256Of(data), by: m.label.by}, before, &result)
 	return result, err
 }
 

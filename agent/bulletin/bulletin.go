@@ -33,6 +33,19 @@ type Bulletin struct {
 	Census *Census          `json:"census,omitempty"` // on servers
 }
 
+// Agents returns the versions of rekindle that the node runs or has counted.
+func (b Bulletin) Agents() (versions []string) {
+	if b.Status != nil {
+		versions = append(versions, b.Status.Agent.Version)
+	}
+	if b.Census != nil {
+		for _, g := range b.Census.Groups {
+			versions = append(versions, g.Agent)
+		}
+	}
+	return versions
+}
+
 // TroublePrefix returns where nodes post their troubles on one day, in UTC. A prefix a day keeps listings short. Every node may write
 // there, so these bulletins are claims.
 func TroublePrefix(day time.Time) string {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -71,6 +72,21 @@ func ResolveFor(role string, layers ...Layer) Result {
 	}
 	return r
 }
+
+// Fields returns the fields that the layers set, as Paths names them.
+func (r Result) Fields() []string {
+	var set []string
+	for path := range r.origins {
+		set = append(set, listIndex.ReplaceAllString(path, "[]"))
+	}
+
+	return slices.DeleteFunc(Paths(), func(field string) bool {
+		parent, _, _ := strings.Cut(field, ".*") // the keys of a mapping are the user's
+		return !slices.Contains(set, parent)
+	})
+}
+
+var listIndex = regexp.MustCompile(`\[\d+\]`)
 
 // At completes a problem with the position of a setting, or of the nearest one above it that a layer sets.
 func (r Result) At(path string, p Problem) Problem {

@@ -1,11 +1,13 @@
-// Package released lets tests check that the agent still has everything that a release had: verbs,
-// flags, configuration fields, metrics and so on. docs/decisions/013-promises.md makes that promise.
+// Package released knows what each release had: verbs, flags, configuration fields, metrics and so on.
+// Tests check that the agent still has all of it, as docs/decisions/013-promises.md promises, and
+// `publish` warns of settings that an older agent lacks.
 //
 // testdata has one list per release, named after its commit. Each line is a kind and an item. The
 // lists never change, and `make golden` does not write them.
 //
 // To add a kind, call Check from the released_test.go of the package that defines the items. To add
-// a release, run test/scripts/testdata/released/record.sh, which runs those tests on its source.
+// a release, run test/scripts/testdata/released/record.sh, which runs those tests on its source,
+// and add it to the table in versions.go.
 package released
 
 import (
@@ -19,7 +21,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"testing"
 )
 
 //go:embed testdata/*.txt
@@ -28,8 +29,15 @@ var lists embed.FS
 // recordEnv names a directory. If it is set, Check writes its items there and compares nothing.
 const recordEnv = "REKINDLE_RECORD_RELEASE"
 
+// Test is the part of testing.T that Check needs. The program must not link package testing.
+type Test interface {
+	Helper()
+	Error(args ...any)
+	Fatal(args ...any)
+}
+
 // Check fails the test for each item of a kind that a release had and that is missing from have.
-func Check(t *testing.T, kind string, have []string) {
+func Check(t Test, kind string, have []string) {
 	t.Helper()
 
 	if dir := os.Getenv(recordEnv); dir != "" {

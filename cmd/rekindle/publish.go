@@ -101,6 +101,7 @@ func (f *publishFlags) options(record rollout.Record, stderr io.Writer) (assets.
 		Target:   f.target,
 		Parallel: f.parallel,
 		After:    admin.HighestSerial(record),
+		By:       version,
 		Bootable: record.Bootable(),
 		Warn:     func(text string) { fmt.Fprintln(stderr, "warning: "+text) },
 	}

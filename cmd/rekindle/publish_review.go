@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,11 +12,13 @@ import (
 	"strings"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/bulletin"
 	"rekindle/agent/human"
 	"rekindle/agent/pki"
 	"rekindle/agent/rollout"
 	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/storekey"
 	"rekindle/operator/access"
 	"rekindle/operator/check"
 	"rekindle/operator/directory"
@@ -91,6 +94,9 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	if newest.ID != "" || f.dryRun {
 		changes.Print(out, f.dryRun)
 	}
+	for _, warning := range preview.OlderAgents(next, f.agentVersions(ctx, record), version) {
+		fmt.Fprintln(out, "warning: "+warning)
+	}
 	if len(changes.Charts) > 0 && f.hasEarlierMasters(ctx, record) {
 		objections = append(objections, changes.Charts[0]+" is a chart's: masters of earlier releases would ignore its namespace, and run its delete hooks at once")
 	}
@@ -143,6 +149,21 @@ func (f *publishFlags) hasEarlierMasters(ctx context.Context, record rollout.Rec
 	defer cancel()
 	runs, _ := running.Read(ctx, f.target) // checkRunning has warned if it cannot be read
 	return len(runs.Servers) > 0
+}
+
+// agentVersions returns the versions of rekindle that the servers run or know of. A publisher need not be allowed to read them.
+func (f *publishFlags) agentVersions(ctx context.Context, record rollout.Record) (versions []string) {
+	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
+	defer cancel()
+
+	for instance := range record.Servers {
+		var posted bulletin.Bulletin
+		data, _, err := f.target.Get(ctx, storekey.Bulletin(instance))
+		if err == nil && json.Unmarshal(data, &posted) == nil {
+			versions = append(versions, posted.Agents()...)
+		}
+	}
+	return versions
 }
 
 func rolesWithNodes(record rollout.Record) (names []string) {

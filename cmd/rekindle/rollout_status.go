@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/human"
+	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
 	"rekindle/agent/rollout/admin"
 	"rekindle/agent/store"
@@ -237,6 +238,8 @@ func printKinds(w io.Writer, s admin.Summary) (lines []string) {
 // rolloutAdvice says what to do next, or returns "" if the notes have said it.
 func rolloutAdvice(s admin.Summary, place string) string {
 	switch {
+	case s.Result == admin.Failed && slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return strings.Contains(r.Why, "is older than rekindle") }):
+		return "what to do: " + reasons.AgentTooOld.Hint()
 	case s.Result == admin.Failed:
 		return "what to do: correct the files and run `rekindle publish`, or\n" +
 			"  to go back on all nodes: rekindle rollout undo " + place + "\n" +

@@ -1,0 +1,32 @@
+package agent
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/config"
+	"rekindle/agent/human"
+	"rekindle/agent/reasons"
+	"rekindle/agent/released"
+)
+
+// blameOlderAgent takes an error in reading or planning a publication. If a newer rekindle has checked the publication, the likely
+// cause is this agent, and so its AMI.
+func (a *Agent) blameOlderAgent(err error, objects *assets.Store, ami string) error {
+	reason, _ := reasons.Of(err)
+	unreadable := reason == reasons.ConfigInvalid || reason == reasons.PlanInvalid
+	if !unreadable || !released.IsOlder(a.Version, objects.Publisher()) {
+		return err
+	}
+
+	cause := reasons.Message(err)
+	if problems, ok := errors.AsType[config.Problems](err); ok {
+		first := problems[0]
+		first.Remedy = "" // it is for a typing error
+		cause = first.String() + human.When(len(problems) > 1, fmt.Sprintf(", and %d more", len(problems)-1))
+	}
+	return reasons.Fail(reasons.AgentTooOld, "", fmt.Errorf("this node's agent, %s on %s, is older than rekindle %s, which has checked "+
+		"the publication: %s", a.Version, cmp.Or(ami, "its AMI"), objects.Publisher(), cause))
+}
