@@ -14,7 +14,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/config"
-	"rekindle/agent/etcd/backup"
 	"rekindle/test/bench"
 	"rekindle/test/bench/s3server"
 )
