@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/certs"
 	"rekindle/agent/config"
+	"rekindle/agent/egress"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/facts"
 	"rekindle/agent/fips"
@@ -35,6 +36,11 @@ type origin struct {
 	launchConfig
 	clients *aws.Clients
 	records *store.Prefetcher // its Store is nil if the launch configuration names none that can keep records
+}
+
+// clientsFor returns the clients that take a publication's proxy to everything but the store.
+func (o origin) clientsFor(cfg *config.Config) *aws.Clients {
+	return o.clients.Through(node.RouteOf(cfg), o.config.AWS.Region)
 }
 
 // findStore follows the sources that lead to the store: the image's configuration locates IMDS, IMDS provides the region and user-data,
@@ -73,7 +79,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 		}
 	}()
 
-	in := &node.Inputs{Clients: o.clients, Objects: objects}
+	in := &node.Inputs{StoreRoute: o.route(), Objects: objects}
 	cluster, err := a.storeLayer(ctx, objects)
 	if err != nil {
 		return nil, err
@@ -83,6 +89,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 	if err != nil {
 		return nil, err
 	}
+	in.Clients = o.clientsFor(cfg)
 
 	records := o.records
 	if cfg.Store != o.config.Store {
@@ -101,6 +108,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 		if cfg, err = a.resolveFor(role, layers...); err != nil {
 			return nil, err
 		}
+		in.Clients = o.clientsFor(cfg)
 	}
 	if cfg.FIPS != o.config.FIPS {
 		return a.loadWithFIPS(ctx, o, objects, cfg.FIPS)
@@ -134,6 +142,15 @@ type launchConfig struct {
 	image, userData []config.Layer // the lowest and highest layers; the store's cluster.yaml goes between them
 	imds            *aws.IMDS
 	metadata        *facts.Metadata
+	savedRoute      *egress.Route // set if config is that of the last apply, which includes cluster.yaml
+}
+
+// route returns the way to the store.
+func (l launchConfig) route() egress.Route {
+	if l.savedRoute != nil {
+		return *l.savedRoute
+	}
+	return node.RouteOf(l.config)
 }
 
 // readLaunchConfig reads the image's configuration and user-data. On error it still returns the readable part.
@@ -169,7 +186,7 @@ func (a *Agent) connect(ctx context.Context, launch launchConfig) (_ *aws.Client
 	}
 	return aws.New(ctx, aws.Options{Region: self.Region, Partition: self.Partition, DNSSuffix: self.DNSSuffix,
 		Endpoints: cfg.AWS.Endpoints, PathStyle: cfg.AWS.PathStyle, FIPS: cfg.FIPS, IMDS: launch.imds, Logger: a.Logger,
-		UserAgent: "rekindle/" + a.Version})
+		Route: launch.route(), UserAgent: "rekindle/" + a.Version})
 }
 
 // openStore opens the publication with this ID in the store and its mirrors, or the newest if id is "".

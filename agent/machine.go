@@ -66,6 +66,9 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 		return change, nil
 	}
 
+	if err := checkProxy(ctx, now, next); err != nil {
+		return change, err
+	}
 	if len(settings) > 0 {
 		if err := a.checkStore(ctx, next); err != nil {
 			return change, fmt.Errorf("with its settings the node could not read the next publication: %w", err)

@@ -57,6 +57,7 @@ func (a *Agent) checkBootEndpoints(ctx context.Context, o origin, id string, n *
 	if err != nil {
 		return nil // the load reports it
 	}
+	clients = clients.Through(node.RouteOf(cfg), o.config.AWS.Region)
 
 	services := []reach.Service{{Name: "the store", ForBoot: true, Ask: func(ctx context.Context, c *aws.Clients) error {
 		records, err := node.OpenRecords(o.config.Store, c.S3(cfg.AWS.Region), cfg)

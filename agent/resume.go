@@ -71,9 +71,10 @@ func (a *Agent) reconnect(ctx context.Context, in *node.Inputs) (err error) {
 	}
 	in.Facts.Instance = self
 
-	if in.Clients, err = a.connect(ctx, launchConfig{config: cfg, imds: imds, metadata: metadata}); err != nil {
+	if in.Clients, err = a.connect(ctx, launchConfig{config: cfg, imds: imds, metadata: metadata, savedRoute: &in.StoreRoute}); err != nil {
 		return err
 	}
+	in.Clients = in.Clients.Through(node.RouteOf(cfg), cfg.AWS.Region)
 	if in.Records, err = node.OpenRecords(cfg.Store, in.Clients.S3(cfg.AWS.Region), cfg); err != nil {
 		return err
 	}

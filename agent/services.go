@@ -316,13 +316,14 @@ func (a *Agent) addressesService(n *node.Node) service.Service {
 func (a *Agent) healthService(n *node.Node) service.Service {
 	api, anyServer := n.API(), n.Config.APIURL()
 	w := &health.Watcher{
-		Base:      a.Base,
-		Settings:  health.SettingsOf(n),
-		Restart:   func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, a.latest(), unit) },
-		OwnServer: func() (*kube.Client, error) { return a.Client(api, kube.NodeConfig) },
-		AnyServer: func() (*kube.Client, error) { return a.ClientOf(api, kube.NodeConfig, anyServer) },
-		BucketURL: n.Clients.BucketURL,
-		NewPods:   a.newPods,
+		Base:       a.Base,
+		Settings:   health.SettingsOf(n),
+		Restart:    func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, a.latest(), unit) },
+		OwnServer:  func() (*kube.Client, error) { return a.Client(api, kube.NodeConfig) },
+		AnyServer:  func() (*kube.Client, error) { return a.ClientOf(api, kube.NodeConfig, anyServer) },
+		BucketURL:  n.Clients.BucketURL,
+		StoreRoute: n.StoreRoute,
+		NewPods:    a.newPods,
 	}
 	return service.Service{
 		Settings: withCloud(n, w.Settings, api, anyServer),

@@ -25,6 +25,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"golang.org/x/time/rate"
 
+	"rekindle/agent/egress"
 	"rekindle/agent/fips"
 	"rekindle/agent/reasons"
 )
@@ -53,6 +54,8 @@ type Options struct {
 	PathStyle bool
 	// FIPS selects the FIPS endpoints, if Region has any.
 	FIPS bool
+	// Route is the way to all services but IMDS.
+	Route egress.Route
 	// IMDS serves the role's credentials when neither the environment nor a shared configuration has any.
 	// If nil, a client with a short timeout is used, which suits a laptop.
 	IMDS *IMDS
@@ -71,6 +74,10 @@ type Clients struct {
 	domain string // overrides the domain of the SDK's endpoints, if set
 	services
 	many *rate.Limiter // limits DescribeInstancesLimited
+
+	unrouted    aws.HTTPClient // as the SDK has loaded it, with AWS_CA_BUNDLE
+	toStore     *Clients       // for S3 in storeRegion; set by Through
+	storeRegion string
 }
 
 // New reads the environment and the shared configuration, but makes no request. Proxies (HTTPS_PROXY), FIPS and
@@ -97,9 +104,7 @@ func New(ctx context.Context, o Options) (*Clients, error) {
 		return nil, fmt.Errorf("aws: %w", reasons.Fail(reasons.CredentialsMissing,
 			"correct the AWS_* variables or the shared configuration of the agent's unit", err))
 	}
-	c := &Clients{opts: o, many: rate.NewLimiter(manyRate, manyBurst)}
-	c.plain = &http.Client{Transport: transportOf(cfg.HTTPClient), CheckRedirect: noRedirect}
-	cfg.HTTPClient = plainBodies{cfg.HTTPClient} // wrap only after loading: AWS_CA_BUNDLE requires the SDK's client type
+	c := &Clients{opts: o, many: rate.NewLimiter(manyRate, manyBurst), unrouted: cfg.HTTPClient}
 	cfg.Region = cmp.Or(o.Region, cfg.Region)
 	if cfg.Region == "" {
 		return nil, fmt.Errorf("aws: %w", reasons.Fail(reasons.ConfigInvalid,
@@ -112,6 +117,7 @@ func New(ctx context.Context, o Options) (*Clients, error) {
 		cfg.APIOptions = append(cfg.APIOptions, awsmiddleware.AddUserAgentKeyValue(name, version))
 	}
 	c.cfg = cfg
+	c.take(o.Route) // only after loading: AWS_CA_BUNDLE requires the SDK's client type
 	if c.domain, err = domainOverride(ctx, cfg.Region, o.DNSSuffix); err != nil {
 		return nil, err
 	}

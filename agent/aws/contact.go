@@ -30,7 +30,7 @@ func (f *firstContact) Do(request *http.Request) (*http.Response, error) {
 	host := request.URL.Host
 	tell := func(why string) {
 		if !f.settled.Swap(true) {
-			f.logger.Warn("the store is unreachable, retrying; check the endpoint, the route, HTTPS_PROXY and AWS_CA_BUNDLE", "host", host, "error", why)
+			f.logger.Warn("the store is unreachable, retrying; check the endpoint, the route, the proxy and its CA", "host", host, "error", why)
 		}
 	}
 	defer time.AfterFunc(silentFor, func() { tell("no answer within " + silentFor.String()) }).Stop()

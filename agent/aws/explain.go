@@ -13,6 +13,7 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"rekindle/agent/egress"
 	"rekindle/agent/reasons"
 )
 
@@ -50,6 +51,8 @@ func Explain(err error) error {
 	}
 	c := callOf(err)
 	switch {
+	case egress.Remedy(err) != "":
+		return reasons.Fail(c.unreachableReason(), egress.Remedy(err), err)
 	case slices.Contains(skewedCodes, c.code), strings.Contains(c.message, "Signature expired"),
 		strings.Contains(c.message, "Signature not yet current"):
 		return reasons.Fail(reasons.CredentialsMissing, "the node's clock is wrong: check `timedatectl` and that NTP "+

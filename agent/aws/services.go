@@ -48,6 +48,9 @@ func (c *Clients) config(service string) aws.Config {
 // With a custom endpoint, checksums are sent only on request, because several S3-compatible stores reject the SDK's default trailers.
 func (c *Clients) S3(region string) *s3.Client {
 	region = cmp.Or(region, c.cfg.Region)
+	if c.toStore != nil && region == c.storeRegion {
+		return c.toStore.S3(region)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if client, ok := c.s3[region]; ok {

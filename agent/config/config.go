@@ -53,6 +53,7 @@ type Config struct {
 	Mirrors []string `yaml:"mirrors,omitempty"`
 	Assets  Assets   `yaml:"assets,omitempty"`
 	AWS     AWS      `yaml:"aws,omitempty"`
+	Proxy   Proxy    `yaml:"proxy,omitempty"`
 
 	Kubernetes Kubernetes `yaml:"kubernetes,omitempty"`
 	Node       Node       `yaml:"node,omitempty"`
@@ -74,8 +75,8 @@ type Config struct {
 	Images     Images     `yaml:"images,omitempty"`
 	Audit      Audit      `yaml:"audit,omitempty"`
 
-	// Env adds variables of one line each to `/etc/rekindle/env`, and to templates as `{{ .Env.NAME }}`. If a proxy is set,
-	// as with `HTTPS_PROXY`, the agent adds the names and networks of the cluster and of the VPC to `NO_PROXY`.
+	// Env adds variables of one line each to `/etc/rekindle/env`, and to templates as `{{ .Env.NAME }}`. For a proxy, prefer
+	// `proxy`. With `HTTPS_PROXY` here, the agent adds the names and networks of the cluster and of the VPC to `NO_PROXY`.
 	Env map[string]string `yaml:"env,omitempty" keys:"variable"`
 	// Files are your own files, written after the role's. A file with the same path replaces the role's.
 	Files []File `yaml:"files,omitempty"`

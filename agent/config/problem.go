@@ -154,7 +154,7 @@ func (s *source) at(line, column int, p Problem) Problem {
 	p.File = s.file
 	if line > 0 {
 		p.Line, p.Column = line+s.skip, max(column, 1)
-		if line <= len(s.lines) && !s.hasSecret && !secretName.MatchString(s.lines[line-1]) {
+		if line <= len(s.lines) && !s.hasSecret && !mayBeSecret(s.lines[line-1]) {
 			p.source = truncate(s.lines[line-1], 160)
 		}
 	}
@@ -171,7 +171,7 @@ func truncate(text string, limit int) string {
 
 // quote shortens and quotes text for an error message. It redacts secrets.
 func quote(text string) string {
-	if secretKind(text) != "" {
+	if secretKind(text) != "" || login.MatchString(text) {
 		return "(a secret)"
 	}
 	return strconv.Quote(truncate(text, 60))

@@ -105,7 +105,7 @@ type Component struct {
 	// Mounts are files and directories of the node that the pod sees at the same path. The pod restarts when an entry of
 	// `files` in a mount changes.
 	Mounts []Mount `yaml:"mounts,omitempty"`
-	// UseProxy gives the pod the proxy variables of `env`, with the completed `NO_PROXY`.
+	// UseProxy gives the pod the proxy variables of `env`, with the completed `NO_PROXY`. The setting `proxy` does not need it.
 	UseProxy bool `yaml:"useProxy,omitempty"`
 }
 

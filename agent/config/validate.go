@@ -25,6 +25,7 @@ func (v *validator) all() {
 	v.general()
 	v.assets()
 	v.aws()
+	v.proxy()
 	v.kubernetes()
 	v.networks()
 	v.node()

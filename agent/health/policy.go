@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/egress"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/plan"
 	"rekindle/agent/probe"
@@ -18,6 +19,8 @@ type Subject struct {
 	Want plan.Plan `json:"want"`
 	// Time, if set, is a URL whose Date header is the reference time.
 	Time string `json:"time,omitempty"`
+	// TimeRoute is the way to it.
+	TimeRoute egress.Route `json:"timeRoute,omitzero"`
 }
 
 // subjectOf reduces a plan to what the checks need, so that other changes do not restart the watcher.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rekindle/agent/config"
+	"rekindle/agent/egress"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/probe"
@@ -40,11 +41,12 @@ type Watcher struct {
 	Settings
 
 	// Restart restarts a unit on this node once the cluster can tolerate it.
-	Restart   func(ctx context.Context, unit string) error
-	OwnServer func() (*kube.Client, error) // for the node's usual API server, which is local on a master
-	AnyServer func() (*kube.Client, error) // for any healthy API server
-	BucketURL func(ctx context.Context, region, bucket string) (string, error)
-	NewPods   probe.NewPods
+	Restart    func(ctx context.Context, unit string) error
+	OwnServer  func() (*kube.Client, error) // for the node's usual API server, which is local on a master
+	AnyServer  func() (*kube.Client, error) // for any healthy API server
+	BucketURL  func(ctx context.Context, region, bucket string) (string, error)
+	StoreRoute egress.Route
+	NewPods    probe.NewPods
 
 	apiDown  bool   // this master's API server fails
 	reported string // the checks that the Node's condition names
@@ -60,7 +62,7 @@ func (w *Watcher) saveChecks(ctx context.Context) []Check {
 		}
 		timeURL = url
 	}
-	subject := Subject{Want: w.Want, Time: timeURL}
+	subject := Subject{Want: w.Want, Time: timeURL, TimeRoute: w.StoreRoute}
 	data, err := json.Marshal(subject)
 	if err == nil {
 		err = node.WriteDurably(ctx, w.Host, SubjectPath, data, 0o600)
@@ -68,7 +70,7 @@ func (w *Watcher) saveChecks(ctx context.Context) []Check {
 	if err != nil {
 		w.Logger.Warn("cannot save this node's checks for `rekindle health`", "error", err)
 	}
-	all := checksOf(probe.Machine{Base: w.Base, Want: &w.Want, Time: timeURL, Registers: w.Registers, NewPods: w.NewPods})
+	all := checksOf(probe.Machine{Base: w.Base, Want: &w.Want, Time: timeURL, TimeRoute: w.StoreRoute, Registers: w.Registers, NewPods: w.NewPods})
 	for i := range all {
 		if all[i].Unit == probe.KubeletUnit && w.Registers {
 			all[i].Probe = w.registered(all[i].Probe)
@@ -87,7 +89,7 @@ func LoadChecks(b *node.Base) ([]Check, error) {
 	if err := json.Unmarshal(data, &subject); err != nil {
 		return nil, fmt.Errorf("%s: %w", SubjectPath, err)
 	}
-	return checksOf(probe.Machine{Base: b, Want: &subject.Want, Time: subject.Time}), nil
+	return checksOf(probe.Machine{Base: b, Want: &subject.Want, Time: subject.Time, TimeRoute: subject.TimeRoute}), nil
 }
 
 // checkState tracks a check since the agent started.

@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"rekindle/agent/config"
@@ -95,7 +96,8 @@ func scan(ctx context.Context, etcd clientv3.KV, prefix, wanted string) (found m
 
 // dial connects to etcd as the API server of this node does.
 func dial(ctx context.Context, b *node.Base, s Settings) (*clientv3.Client, error) {
-	c := clientv3.Config{Context: ctx, Endpoints: s.Endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop()}
+	c := clientv3.Config{Context: ctx, Endpoints: s.Endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithNoProxy()}}
 	var err error
 	if !s.Plaintext {
 		const pair = "/etc/kubernetes/pki/apiserver-etcd-client"

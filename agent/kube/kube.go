@@ -10,9 +10,11 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/http"
 	"path/filepath"
 	"time"
 
+	"golang.org/x/net/http/httpproxy"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
@@ -95,6 +97,11 @@ func configure(o Options) (*rest.Config, error) {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
 	}
 	config.UserAgent, config.Dial, config.QPS, config.Burst = o.UserAgent, o.Dial, 50, 100
+
+	// client-go follows HTTPS_PROXY. It shares no connections between clients that have a Proxy, so they get one only if they need it.
+	if env := httpproxy.FromEnvironment(); config.Proxy == nil && env.HTTPSProxy+env.HTTPProxy != "" {
+		config.Proxy = http.ProxyURL(nil)
+	}
 	return config, nil
 }
 

@@ -25,8 +25,8 @@ func secretKey(key string) bool {
 // A presigned URL is a credential for as long as it is valid, and errors of HTTP clients carry URLs.
 var presigned = regexp.MustCompile(`(?i)(X-Amz-(?:Signature|Security-Token|Credential)=)[^&\s"']+`)
 
-// A password in a URL: scheme://user:password@host.
-var userinfo = regexp.MustCompile(`(://[^/\s:@]*:)[^/\s@]+@`)
+// A password in a URL: scheme://user:password@host. As for net/url, the last @ ends it.
+var userinfo = regexp.MustCompile(`(://[^/\s:@]*:)[^/\s]+@`)
 
 // Redact masks credentials in the URLs in s. The logger does this automatically; call it for text that goes elsewhere.
 func Redact(s string) string {

@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"rekindle/agent/egress"
 	"rekindle/agent/facts"
 	"rekindle/agent/plan"
 )
@@ -21,6 +22,8 @@ type applied struct {
 	Plan     string      `json:"plan"`
 	Facts    facts.Facts `json:"facts"`
 	Services []string    `json:"services,omitempty"`
+
+	StoreRoute egress.Route `json:"storeRoute,omitzero"`
 }
 
 // SaveApplied keeps the data of a node with etcd for the next agent on this machine. Other nodes keep nothing.
@@ -31,7 +34,7 @@ func (b *Base) SaveApplied(ctx context.Context, n *Node) error {
 
 	cfg, errConfig := yaml.Dump(n.Config)
 	want, errPlan := yaml.Dump(n.Want)
-	data, err := json.Marshal(applied{Config: string(cfg), Plan: string(want), Facts: n.Facts, Services: n.Services})
+	data, err := json.Marshal(applied{Config: string(cfg), Plan: string(want), Facts: n.Facts, Services: n.Services, StoreRoute: n.StoreRoute})
 	if err = errors.Join(errConfig, errPlan, err); err != nil {
 		return fmt.Errorf("%s: %w", appliedPath, err)
 	}
@@ -49,7 +52,7 @@ func (b *Base) ReadApplied() (*Node, error) {
 		return nil, fmt.Errorf("%s: %w", appliedPath, err)
 	}
 
-	n := &Node{Inputs: &Inputs{Facts: saved.Facts}, Want: new(plan.Plan), Services: saved.Services}
+	n := &Node{Inputs: &Inputs{Facts: saved.Facts, StoreRoute: saved.StoreRoute}, Want: new(plan.Plan), Services: saved.Services}
 	if err := errors.Join(yaml.Load([]byte(saved.Config), &n.Config), yaml.Load([]byte(saved.Plan), n.Want)); err != nil {
 		return nil, fmt.Errorf("%s: %w", appliedPath, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
+	"rekindle/agent/egress"
 	"rekindle/agent/facts"
 	"rekindle/agent/store"
 )
@@ -35,9 +36,12 @@ type CloudSettings struct {
 	Store string
 	AWS   config.AWS
 	FIPS  bool
+	Proxy config.Proxy
+	Route egress.Route
 }
 
 // CloudSettings returns the settings of the node's Cloud.
 func (in *Inputs) CloudSettings() CloudSettings {
-	return CloudSettings{Store: in.Config.Store, AWS: in.Config.AWS, FIPS: in.Config.FIPS}
+	return CloudSettings{Store: in.Config.Store, AWS: in.Config.AWS, FIPS: in.Config.FIPS, Proxy: in.Config.Proxy,
+		Route: RouteOf(&in.Config)}
 }

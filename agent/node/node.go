@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/grant"
+	"rekindle/agent/egress"
 	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
 	"rekindle/agent/host"
@@ -102,6 +103,7 @@ type Inputs struct {
 	Facts          facts.Facts
 	Role           roles.Role
 	Clients        *aws.Clients
+	StoreRoute     egress.Route // that of the image and user-data
 	Objects        *assets.Store
 	Records        store.Store
 	Engine         *apply.Engine

@@ -25,8 +25,10 @@ func (b *Base) StoreOptions(clients *aws.Clients, cfg *config.Config, cacheDir s
 	}
 	var sources []assets.Source // mirrors first, then the store, which alone determines what is published
 	newS3 := func(string) *s3.Client { return clients.S3(cfg.AWS.Region) }
+	web := clients.Route().Transport()
+	web.MaxIdleConnsPerHost = cfg.Assets.Parallel
 	for _, place := range append(slices.Clone(cfg.Mirrors), cfg.Store) {
-		source, err := assets.ParseSource(place, newS3, &http.Client{})
+		source, err := assets.ParseSource(place, newS3, &http.Client{Transport: web})
 		if err != nil {
 			return o, reasons.Fail(reasons.ConfigInvalid, "correct `store` or `mirrors`", err)
 		}

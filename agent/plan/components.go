@@ -50,17 +50,18 @@ func (m *maker) extendComponents() {
 	all := components(m.config)
 	for _, name := range keys(all) {
 		c, at := all[name], m.find(path.Join(manifestsDir, name+".yaml"))
-		extended := len(c.Mounts) > 0 || c.UseProxy || m.config.FIPS
+		env := m.podProxyEnv(name, c.UseProxy)
+		extended := len(c.Mounts) > 0 || len(env) > 0 || c.UseProxy || m.config.FIPS
 		if at < 0 || !extended {
 			continue
 		}
-		if err := m.extendPod(&m.plan.Files[at], c); err != nil {
+		if err := m.extendPod(&m.plan.Files[at], c, env); err != nil {
 			m.fail(problem(m.plan.Files[at].Path, "cannot add mounts or the proxy: %w", err))
 		}
 	}
 }
 
-func (m *maker) extendPod(f *File, c config.Component) error {
+func (m *maker) extendPod(f *File, c config.Component, env map[string]string) error {
 	type object = map[string]any
 	var pod object
 	if err := yaml.Unmarshal([]byte(f.Content), &pod); err != nil {
@@ -88,8 +89,15 @@ func (m *maker) extendPod(f *File, c config.Component) error {
 			f.Inputs = append(f.Inputs, m.operatorFilesBelow(mount.Path)...)
 		}
 	}
-	for _, name := range slices.Concat(proxyVariables, []string{"NO_PROXY", "no_proxy"}) {
-		if value := m.data.Config.Env[name]; c.UseProxy && value != "" {
+	if env[certDirVariable] != "" {
+		add(spec, "volumes", object{"name": "proxy-ca", "hostPath": object{"path": proxyCADir}})
+		add(container, "volumeMounts", object{"name": "proxy-ca", "mountPath": proxyCADir, "readOnly": true})
+		if strings.Contains(f.Content, InputsMark) {
+			f.Inputs = append(f.Inputs, proxyCADir+"/*")
+		}
+	}
+	for _, name := range slices.Concat(proxyVariables, noProxyVariables, []string{certDirVariable}) {
+		if value := env[name]; value != "" {
 			add(container, "env", object{"name": name, "value": strings.ReplaceAll(value, "$", "$$")}) // the kubelet expands $(NAME)
 		}
 	}

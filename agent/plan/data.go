@@ -13,7 +13,9 @@ type Data struct {
 	Cluster string
 	Role    string
 	// Env is what /etc/rekindle/env holds, by name.
-	Env        map[string]string
+	Env map[string]string
+	// ProxyEnv is what /etc/rekindle/proxy.env holds. It is empty without the setting `proxy`.
+	ProxyEnv   map[string]string
 	Node       Node
 	Kubernetes Kubernetes
 	Etcd       EtcdData

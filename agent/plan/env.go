@@ -85,6 +85,8 @@ func envQuote(value string) string {
 // proxyVariables are the variables that send requests through a proxy, as Go's programs and curl read them.
 var proxyVariables = []string{"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "all_proxy"}
 
+var noProxyVariables = []string{"NO_PROXY", "no_proxy"}
+
 // envWithNoProxy returns the configured env. If that sets a proxy, it adds cluster-internal destinations to NO_PROXY: a kubelet that
 // contacts the API server through a proxy gets no response, or a login page.
 func envWithNoProxy(d *Data) map[string]string {

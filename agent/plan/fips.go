@@ -29,7 +29,7 @@ func (m *maker) etcdInFIPSMode() {
 	}
 	for _, member := range m.plan.Etcd {
 		if at := m.find(path.Join(manifestsDir, "etcd-"+member.Name+".yaml")); at >= 0 {
-			m.fail(m.extendPod(&m.plan.Files[at], config.Component{}))
+			m.fail(m.extendPod(&m.plan.Files[at], config.Component{}, nil))
 		}
 		if at := m.find(path.Join(unitsDir, member.Unit)); at >= 0 {
 			unit := &m.plan.Files[at]

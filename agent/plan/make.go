@@ -152,7 +152,7 @@ func (m *maker) deriveData() {
 	d.Etcd = m.etcdData()
 	d.Node.RestartPause = restartPause(d)
 	d.Config.Env = withFIPSMode(c, envWithNoProxy(d))
-	d.Env = environment(d)
+	d.Env, d.ProxyEnv = environment(d), proxyEnv(d)
 	if f.Machine.Arch == "" {
 		m.fail(problem("facts.machine.arch", "empty: gather the facts again with `rekindle facts`"))
 	}

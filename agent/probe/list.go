@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"rekindle/agent/egress"
 	"rekindle/agent/kms"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/newpod"
@@ -90,6 +91,7 @@ type Machine struct {
 	Address   netip.Addr     // the node's own
 	Service   netip.AddrPort // of the Service `kubernetes`
 	Time      string         // a URL whose Date header is the reference time
+	TimeRoute egress.Route   // the way to it
 
 	StaticPods *kubelet.StaticPods
 	NewPods    NewPods // only the running agent has it

@@ -32,9 +32,9 @@ func (m *Machine) clock(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
 	// With a badly skewed clock no certificate verifies. The request reveals nothing, and a forged response causes at most a warning.
-	client := http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, //nolint:gosec // see above
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // see above
+	m.TimeRoute.Apply(transport)
+	client := http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	sent := time.Now()
 	response, err := client.Do(request)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
@@ -136,7 +137,7 @@ func (l location) clusterUID(ctx context.Context, read ReadFile, server string) 
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 
-	config := clientv3.Config{Context: ctx, Endpoints: []string{server}, Logger: zap.NewNop()}
+	config := clientv3.Config{Context: ctx, Endpoints: []string{server}, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithNoProxy()}}
 	if l.certificate != "" {
 		config.TLS, err = pki.ClientTLS(read, l.certificate, l.key, l.authority)
 		if err != nil {

@@ -55,7 +55,7 @@ func (b bucket) checkClock(ctx context.Context) []Finding {
 	if err != nil {
 		return fromError(Unknown, err)
 	}
-	response, err := b.clients.HTTPClient().Do(request)
+	response, err := b.clients.ToStore().HTTPClient().Do(request)
 	if err != nil {
 		return fromError(Unknown, err)
 	}

@@ -27,6 +27,7 @@ func Node(ctx context.Context, machine *host.Host, n *node.Node) []Finding {
 	if b, inS3 := bucketOf(n.Clients, n.Config.AWS.Region, n.Config.Store); inS3 {
 		checks = append(checks, check{"clock", b.checkClock})
 	}
+	checks = append(checks, check{"proxy", func(ctx context.Context) []Finding { return checkProxy(ctx, n) }})
 	if len(n.Want.Etcd) > 0 {
 		checks = append(checks, check{"disk", func(context.Context) []Finding { return checkDisk(machine, n) }})
 	}

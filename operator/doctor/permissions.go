@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"rekindle/agent/aws"
+	"rekindle/agent/egress"
 	"rekindle/agent/node"
 	"rekindle/agent/reasons"
 	"rekindle/operator/iam"
@@ -94,7 +96,7 @@ func judgeServices(silent map[string]error) (problems []Finding) {
 	services := slices.Sorted(maps.Keys(silent))
 	for _, service := range services {
 		if err := silent[service]; err != nil {
-			problems = append(problems, problem(Failed, "add a VPC endpoint for "+service+", or a route to the internet",
+			problems = append(problems, problem(Failed, cmp.Or(egress.Remedy(err), "add a VPC endpoint for "+service+", or a route to the internet"),
 				"%s does not answer: %s", service, reasons.Message(aws.Explain(err)))...)
 		}
 	}

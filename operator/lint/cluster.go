@@ -36,7 +36,7 @@ func (l *linter) apiPort() {
 // issuerBehindProxy warns if the API server would contact an identity provider without the proxy that the node uses.
 func (l *linter) issuerBehindProxy() {
 	server := l.config.Kubernetes.APIServer
-	if server.UseProxy || cmp.Or(l.config.Env["HTTPS_PROXY"], l.config.Env["https_proxy"]) == "" {
+	if server.UseProxy || l.config.Proxy.URL != "" || cmp.Or(l.config.Env["HTTPS_PROXY"], l.config.Env["https_proxy"]) == "" {
 		return
 	}
 	for _, flag := range []string{"oidc-issuer-url", "authentication-config"} {

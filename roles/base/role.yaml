@@ -4,6 +4,11 @@ abstract: true
 files:
 - path: /etc/modules-load.d/rekindle.conf
   when: '{{ if .Modules }}true{{ end }}'
+- path: /etc/rekindle/proxy.env
+  mode: "0600" # the URL may have a password
+  when: '{{ if .ProxyEnv }}true{{ end }}'
+- path: /etc/rekindle/proxy-ca/ca.pem
+  when: '{{ if .Config.Proxy.CA }}true{{ end }}'
 
 units:
 # Both are oneshots of the system: starting them again applies what changed.

@@ -101,6 +101,11 @@ files:
   mode: "0600"
 - path: /etc/systemd/system/kubelet.service.d/10-rekindle.conf
   mode: "0600"
+- path: /etc/systemd/system/containerd.service.d/15-rekindle-proxy.conf
+  when: '{{ if .ProxyEnv }}true{{ end }}'
+- path: /etc/systemd/system/kubelet.service.d/15-rekindle-proxy.conf
+  mode: "0600"
+  when: '{{ if .ProxyEnv }}true{{ end }}'
 - path: /etc/systemd/system/rekindle-images-first.service
   when: '{{ if .Images }}true{{ end }}'
 - path: /etc/systemd/system/rekindle-images.service
@@ -112,6 +117,8 @@ units:
   exclusive: true
   inputs:
   - /etc/containerd/config.toml
+  - /etc/rekindle/proxy-ca/ca.pem
+  - /etc/rekindle/proxy.env
   - /etc/rekindle/services.env
   - /etc/systemd/system/containerd.service
   - /etc/systemd/system/containerd.service.d/*
@@ -132,6 +139,8 @@ units:
   - /etc/kubernetes/kubelet.conf.d/*
   # Up to 1.35 a client reads the authority that its kubeconfig names once (client-go, ClientsAllowCARotation).
   - '{{ if lt .Kubernetes.Minor 36 }}/etc/kubernetes/pki/ca.crt{{ end }}'
+  - /etc/rekindle/proxy-ca/ca.pem
+  - /etc/rekindle/proxy.env
   - /etc/rekindle/services.env
   - /etc/systemd/system/kubelet.service
   - /etc/systemd/system/kubelet.service.d/*

@@ -151,6 +151,6 @@ files:
 
 units:
 - name: rekindle-kms.service
-  inputs: [/etc/systemd/system/rekindle-kms.service]
+  inputs: [/etc/rekindle/proxy-ca/ca.pem, /etc/rekindle/proxy.env, /etc/systemd/system/rekindle-kms.service]
   before: kubelet.service
   when: '{{ if .Kubernetes.KMSKey }}true{{ end }}'

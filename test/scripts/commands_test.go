@@ -170,7 +170,7 @@ func (s script) launch(name string, args []string) (*site.Machine, error) {
 // script.
 func (s script) expanded(name string) string {
 	text := s.ReadFile(name)
-	for _, key := range []string{"STORE", "WORK", "MIRROR", "S3"} {
+	for _, key := range []string{"STORE", "WORK", "MIRROR", "S3", "PROXY"} {
 		text = strings.ReplaceAll(text, "$"+key, s.Getenv(key))
 	}
 	for key, value := range s.keys() {

@@ -48,6 +48,8 @@
 //		serves a directory as $MIRROR; mirror.log lists the requests.
 //	internet [unpromoted-etcd]
 //		starts the hosts that `rekindle mirror` downloads from, behind a proxy on loopback whose CA certificate is in $CA.
+//	proxy [USER:PASSWORD]
+//		starts a proxy at $PROXY that leads from 0.0.0.0:1 to S3 and from 0.0.0.0:2 to the other services; proxy.log lists the requests.
 //	spoil HOST EFFECT COUNT
 //		injects a fault (cut, lie, lack, ...) into one of those hosts; package internet lists the effects.
 //	eventually [!] PROGRAM [ARG...]
@@ -183,6 +185,7 @@ func TestScripts(t *testing.T) {
 			"answers":     command(answers),
 			"wellformed":  command(wellformed),
 			"internet":    command(openInternet),
+			"proxy":       command(openProxy),
 			"put":         command(put),
 			"keys":        command(keys),
 			"fill":        command(fill),

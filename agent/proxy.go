@@ -1,0 +1,36 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rekindle/agent/egress"
+	"rekindle/agent/human"
+	"rekindle/agent/node"
+	"rekindle/agent/probe/reach"
+)
+
+// proxyTimeout is how long a publication's proxy may take to answer. The roll-out tries again after a failure.
+const proxyTimeout = 15 * time.Second
+
+// checkProxy tries a publication's other way out, and the services behind it. No probe of a trial would notice that images cannot be pulled any more.
+func checkProxy(ctx context.Context, now, next *node.Node) error {
+	route := next.Clients.Route()
+	if route == now.Clients.Route() {
+		return nil
+	}
+	trying, cancel := context.WithTimeout(ctx, proxyTimeout)
+	defer cancel()
+
+	if route.Proxy != "" {
+		if _, err := next.Clients.TryRoute(trying); err != nil && !egress.RefusesHost(err) { // not every node needs that host
+			return errors.New(human.Join("; ", "its proxy: "+err.Error(), egress.Remedy(err)))
+		}
+	}
+	if err := reach.Lost(ctx, cloudOf(next), now.Clients, next.Clients); err != nil {
+		return fmt.Errorf("with its `proxy` the node would lose %w; let the proxy lead there, or correct proxy.noProxy", err)
+	}
+	return nil
+}
