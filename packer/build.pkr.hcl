@@ -43,6 +43,9 @@ build {
       "INSTALL=${var.install_packages ? "yes" : "no"}",
       "ENI_PODS=${var.eni_pods}",
       "IMPORT=${var.import_images}",
+      "PROXY_URL=${var.proxy_url}",
+      "PROXY_BYPASS=${join(",", var.no_proxy)}",
+      "PROXY_CA=${base64encode(var.proxy_ca)}",
     ]
   }
 

@@ -49,6 +49,18 @@ for setting in 'imds_support = "v2.0"' 'http_tokens                 = "required"
   [ "$(grep -cF "$setting" amazon.pkr.hcl)" = "$amis" ] || { echo "amazon.pkr.hcl: not every source has $setting" >&2; exit 1; }
 done
 
+# The image keeps the proxy, without its password.
+sed -n "/^# Everyone who may launch/,/^fi/ { s|/etc/rekindle|$work|; p; }" provision.sh |
+  PROXY_URL=http://alice:hunter2@proxy:3128 PROXY_BYPASS='*.corp,::1' PROXY_CA=$(printf 'one\ntwo' | base64) sh -eu
+diff - "$work/20-proxy.yaml" <<'EOF'
+proxy:
+  url: 'http://proxy:3128'
+  noProxy: ['*.corp','::1']
+  ca: |
+    one
+    two
+EOF
+
 # Users select AMIs by these tags.
 for tag in version kubernetes-version roles base; do
   grep -qF "\"rekindle:$tag\"" amazon.pkr.hcl || { echo "amazon.pkr.hcl: the tag rekindle:$tag is missing" >&2; exit 1; }

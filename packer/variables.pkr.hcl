@@ -124,6 +124,25 @@ variable "eni_pods" {
   default     = false
 }
 
+variable "proxy_url" {
+  type        = string
+  description = "The HTTP proxy of the builder and of the image's nodes, as http://HOST:PORT. The image keeps it without a user and a password."
+  default     = ""
+  sensitive   = true
+}
+
+variable "no_proxy" {
+  type        = list(string)
+  description = "Further domains and networks that the builder and the nodes reach directly."
+  default     = []
+}
+
+variable "proxy_ca" {
+  type        = string
+  description = "Certificates in PEM of CAs that the builder and the nodes trust besides the base's."
+  default     = ""
+}
+
 variable "subnet_id" {
   type        = string
   description = "The builder's subnet. If empty, a subnet of the default VPC is used."

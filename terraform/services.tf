@@ -11,5 +11,7 @@ locals {
 
   # With fips, the agent calls these services under other host names. In GovCloud, the ordinary names of the rest are FIPS endpoints.
   renamed_by_fips = concat(["kms", "s3"], local.partition == "aws-us-gov" ? [] : ["autoscaling", "ec2", "route53", "ssm", "sts"])
-  fips_services   = [for name in setintersection(local.services, local.renamed_by_fips) : "${name}-fips" if var.fips]
+  fips_services   = [for name in setintersection(local.services, local.renamed_by_fips) : "${name}-fips" if var.fips && !contains(var.services_without_fips, name)]
+
+  ordinary_endpoints = { for name in var.services_without_fips : name => "https://${name}.${local.region}.${data.aws_partition.current.dns_suffix}" if var.fips }
 }

@@ -3,10 +3,15 @@
 locals {
   hooks = { launchHook = "rekindle-launch", terminationHook = "rekindle-terminate" }
 
+  # What the variable leaves empty stays with the AMI and cluster.yaml.
+  proxy_config = { for key, value in { url = var.proxy.url, noProxy = var.proxy.no_proxy, ca = var.proxy.ca } : key => value if length(value) > 0 }
+
   common_config = merge(
     { store = local.store, cluster = local.cluster },
     var.replace_unhealthy_nodes ? { health = { mode = "replace" } } : {},
     var.fips ? { fips = true } : {}, # a node needs it before it reads cluster.yaml
+    length(local.ordinary_endpoints) > 0 ? { aws = { endpoints = local.ordinary_endpoints } } : {},
+    length(local.proxy_config) > 0 ? { proxy = local.proxy_config } : {},
   )
 
   replica_config = var.replica == null ? {} : {

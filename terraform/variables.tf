@@ -276,6 +276,38 @@ variable "fips" {
   nullable    = false
 }
 
+variable "services_without_fips" {
+  description = "With `fips`, nodes call the ordinary endpoints of these services, because [the region has no FIPS endpoint](../docs/reference/terraform.md#fips-endpoints) for them"
+  type        = set(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = length(setsubtract(var.services_without_fips, ["autoscaling", "ec2", "ssm", "sts"])) == 0
+    error_message = "Name autoscaling, ec2, ssm or sts."
+  }
+}
+
+variable "proxy" {
+  description = "The nodes' [HTTP proxy](../docs/guides/proxy.md): its URL, further destinations that bypass it, and the certificates of your own CAs in PEM. Changing it replaces all nodes"
+  type = object({
+    url      = optional(string, "")
+    no_proxy = optional(list(string), [])
+    ca       = optional(string, "")
+  })
+  default  = {}
+  nullable = false
+
+  validation {
+    condition     = can(regex("^(https?://[^/?#\\s]+/?)?$", var.proxy.url))
+    error_message = "Write proxy.url as http://HOST:PORT, and percent-encode a password's special characters."
+  }
+  validation {
+    condition     = var.proxy.ca == "" || (strcontains(var.proxy.ca, "-----BEGIN CERTIFICATE-----") && length(var.proxy.ca) <= 12000)
+    error_message = "Give proxy.ca as certificates in PEM, with file(). User-data has room for 12,000 bytes of them: bake more into the AMI."
+  }
+}
+
 variable "replace_unhealthy_nodes" {
   description = "Let the masters have a node replaced that stays unhealthy (`health.mode: replace`)"
   type        = bool

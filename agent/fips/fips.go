@@ -24,7 +24,8 @@ func Module() string {
 	return ""
 }
 
-// HasEndpoints reports whether AWS has FIPS endpoints in a region. The SDK makes up their names for any.
+// HasEndpoints reports whether AWS has FIPS endpoints in a region. The SDK makes up their names for any. A service may still
+// lack one, as in us-iso*. The operator then names its ordinary endpoint, because the agent must not leave FIPS unasked.
 func HasEndpoints(region string) bool {
 	return strings.HasPrefix(region, "us-") || strings.HasPrefix(region, "ca-")
 }

@@ -107,6 +107,7 @@ func TestLeftToAPerson(t *testing.T) {
 		{Kops, fmt.Sprintf(kops, "fileAssets: [{name: hook, roles: [Master], content: '{kind: Config, token: hunter2}'}]"), "fileAssets[0]"},
 		{Kops, fmt.Sprintf(kops, "channel: stable"), "authorization (by default)"},
 		{Kops, fmt.Sprintf(kops, "authorization: {}"), "authorization (by default)"},
+		{Kops, fmt.Sprintf(kops, "egressProxy: {httpProxy: {host: proxy, user: alice, password: hunter2}}"), "httpProxy.password"},
 		{"kube-aws", "{clusterName: prod, workerInstanceType: m7gd.large}", "(AMI for arm64)"},
 		{"kube-aws", "{clusterName: prod, controllerInstanceType: a1.large}", "(AMI for arm64)"},
 		{Kops, fmt.Sprintf(kops, "hooks: [{roles: [Master], manifest: Environment=TOKEN=hunter2}]"), "hooks[0]"},
@@ -134,6 +135,19 @@ func TestMastersKeepTheirOwnKubeletMaps(t *testing.T) {
 	}
 	if !bytes.Contains(r.Config, []byte("MemoryQoS")) {
 		t.Errorf("want the masters' MemoryQoS, got\n%s", r.Config)
+	}
+}
+
+// A node needs the proxy before it can read cluster.yaml.
+func TestTheProxyGoesToUserData(t *testing.T) {
+	r, err := converted(Kops, []byte(`{kind: Cluster, metadata: {name: prod},
+  spec: {egressProxy: {httpProxy: {host: proxy.corp, port: 3128}, excludes: "a.corp,.b.corp"}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, want := strings.Join(strings.Fields(string(r.Terraform)), ""), `"proxy":{"url":"http://proxy.corp:3128","no_proxy":["a.corp",".b.corp"]}`
+	if !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s in it", got, want)
 	}
 }
 

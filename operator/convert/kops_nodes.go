@@ -87,15 +87,25 @@ func (c *converter) kopsContainerd(f *field, section place) {
 	c.usable(f)
 }
 
+// kopsProxy carries the proxy to user-data, because a node needs it to read cluster.yaml.
 func (c *converter) kopsProxy(f *field) {
-	server := f.get("httpProxy")
-	if server.get("user") != nil || server.get("password") != nil {
-		c.person(server, "it has a login, and all nodes can read cluster.yaml: set HTTP_PROXY and HTTPS_PROXY in env if that is acceptable")
+	server, excludes := f.get("httpProxy"), f.get("excludes")
+	for _, name := range []string{"user", "password"} {
+		c.person(server.get(name), "add USER:PASSWORD@ to the Terraform variable proxy.url, where every node can read it: see docs/guides/proxy.md")
 	}
-	if c.usable(server) {
-		url := "http://" + net.JoinHostPort(server.get("host").String(), cmp.Or(server.get("port").String(), "80"))
-		c.set(server, at("env.HTTPS_PROXY"), url)
-		c.imply(at("env.HTTP_PROXY"), url)
+	host, port := server.get("host"), server.get("port")
+	if !c.usable(host) {
+		c.person(excludes, "there is no proxy's host: set the Terraform variable proxy, as docs/guides/proxy.md says")
+		return
 	}
-	c.setText(f.get("excludes"), at("env.NO_PROXY"))
+
+	// kOps takes a host with or without the scheme.
+	c.terraform.Proxy.URL = "http://" + net.JoinHostPort(strings.TrimPrefix(host.String(), "http://"), cmp.Or(port.String(), "80"))
+	c.variable(host, "proxy.url")
+	c.variable(port, "proxy.url")
+	if c.usable(excludes) {
+		c.terraform.Proxy.NoProxy = excludes.commaList()
+		c.variable(excludes, "proxy.no_proxy")
+	}
+	c.todo("AMI", "its builder needs the proxy too: add -var proxy_url=URL to packer/build.sh")
 }

@@ -27,6 +27,7 @@ type terraform struct {
 	OpenPorts   bool              `json:"open_all_ports_between_nodes,omitempty"`
 	Boundary    string            `json:"permissions_boundary_arn,omitempty"`
 	Tags        map[string]string `json:"tags,omitempty"`
+	Proxy       httpProxy         `json:"proxy,omitzero"`
 	// Policies are by role and name.
 	Policies map[string]map[string]string `json:"additional_policy_arns,omitempty"`
 	Masters  group                        `json:"masters"`
@@ -58,6 +59,11 @@ type group struct {
 	OnDemandPercent *int   `json:"on_demand_percent,omitempty"`
 	SpotPrice       string `json:"spot_max_price,omitempty"`
 	SpotStrategy    string `json:"spot_strategy,omitempty"`
+}
+
+type httpProxy struct {
+	URL     string   `json:"url"`
+	NoProxy []string `json:"no_proxy,omitempty"`
 }
 
 type taint struct {

@@ -38,6 +38,7 @@ func TestConverted(t *testing.T) {
 	}
 
 	input := strings.NewReplacer("vpc-0a", *vpc.Vpc.VpcId, "subnet-0a", *subnet.Subnet.SubnetId, "subnet-0b", *subnet.Subnet.SubnetId,
+		"\n  networkID:", "\n  egressProxy: {httpProxy: {host: proxy.corp, port: 3128}, excludes: .corp}\n  networkID:",
 		"{role: Master,", "{role: Master, additionalSecurityGroups: ["+*old.GroupId+"],").Replace(string(sample))
 	write(t, filepath.Join(w.dir, "kops.yaml"), input)
 	if out, err := w.command(t, program, "convert", "kops", "kops.yaml", "--to", "shop"); err != nil {
@@ -49,6 +50,9 @@ func TestConverted(t *testing.T) {
 	store, userData := w.must(t, "output", "-raw", "store"), w.must(t, "output", "-json", "user_data")
 	if !strings.HasSuffix(store, "/shop.k8s.local") || !strings.Contains(userData, `\"cluster\": \"shop.k8s.local\"`) {
 		t.Errorf("want the cluster's own name in the store and the user-data, got %s and %s", store, userData)
+	}
+	if !strings.Contains(userData, `\"url\": \"http://proxy.corp:3128\"`) || !strings.Contains(userData, `\"noProxy\":`) {
+		t.Errorf("want the proxy in the user-data, got %s", userData)
 	}
 	if groups := m.template(t.Context(), t, "shop-master").NetworkInterfaces[0].Groups; !slices.Contains(groups, *old.GroupId) {
 		t.Errorf("the masters have the security groups %q, want %s among them", groups, *old.GroupId)

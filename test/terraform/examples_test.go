@@ -152,8 +152,8 @@ func (w *walk) compareUserData(auditLogs bool) {
 		if got != want {
 			w.Errorf("audit in the user-data of %s: got %t, want %t", pool, got, want)
 		}
-		if strings.Contains(userData, `"fips":`) {
-			w.Errorf("the user-data of %s has fips by default", pool)
+		if strings.Contains(userData, `"fips":`) || strings.Contains(userData, `"proxy":`) {
+			w.Errorf("the user-data of %s has fips or a proxy by default", pool)
 		}
 	}
 }

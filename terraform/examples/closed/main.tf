@@ -23,6 +23,8 @@ module "cluster" {
   vpc_id        = module.vpc.vpc_id
   subnet_ids    = module.vpc.private_subnet_ids
 
+  services_without_fips = var.services_without_fips
+
   masters               = { count = 3 }
   encrypt_secrets       = true
   create_karpenter_role = true

@@ -20,3 +20,9 @@ variable "fips" {
   type        = bool
   default     = false
 }
+
+variable "services_without_fips" {
+  description = "With fips, the services for which the region has no FIPS endpoint in a VPC, such as autoscaling"
+  type        = set(string)
+  default     = []
+}
