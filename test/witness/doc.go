@@ -3,7 +3,8 @@
 // A witness knows only what a user knows. It has client-go's defaults: no time-out, no retry of its own, and one connection that it keeps.
 //
 //   - Writers read one ConfigMap and replace it by compare-and-swap. porcupine checks their history.
-//   - A watch of that ConfigMap must get every version.
+//   - Writers with HTTP/1.1 patch a ConfigMap each.
+//   - A watch of the first ConfigMap must get every version.
 //   - A controller holds a Lease.
 //   - A Check repeats any other use, such as a request to a Service or a new pod.
 //

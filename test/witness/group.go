@@ -24,6 +24,7 @@ type Options struct {
 type Check struct {
 	Name  string
 	Pause time.Duration
+	Timed bool                        // an attempt may take no longer than LongestWrite
 	Do    func(context.Context) error // returns ErrMoved if the attempt does not count
 }
 
@@ -131,7 +132,7 @@ func (g *Group) repeat(ctx context.Context, check Check) {
 			continue
 		}
 
-		o := Observation{Witness: check.Name, Span: Span{start, time.Now()}}
+		o := Observation{Witness: check.Name, Span: Span{start, time.Now()}, Timed: check.Timed, Crossed: errors.Is(err, errCrossed)}
 		if err != nil {
 			o.Error = err.Error()
 		}

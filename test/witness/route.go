@@ -51,6 +51,7 @@ func (r *Route) follow(ctx context.Context) {
 // client is one user of a route, with a connection of its own. One goroutine uses it.
 type client struct {
 	route *Route
+	http1 bool // it does not offer HTTP/2
 	seat  *seat
 	api   kubernetes.Interface
 }
@@ -65,7 +66,11 @@ func (c *client) use(do func(context.Context, kubernetes.Interface) error) error
 	}
 
 	if now != c.seat {
-		api, err := kubernetes.NewForConfig(now.config)
+		config := rest.CopyConfig(now.config)
+		if c.http1 {
+			config.NextProtos = []string{"http/1.1"}
+		}
+		api, err := kubernetes.NewForConfig(config)
 		if err != nil {
 			return err
 		}

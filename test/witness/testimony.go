@@ -11,6 +11,9 @@ import (
 const (
 	// LongestWrite is how long a request may take during planned work.
 	LongestWrite = 2 * time.Second
+	// endsApart is the least time between two ends of one client's connection. An API server serves for 15 s after it has left the Service,
+	// and kube-proxy takes some of that to notice.
+	endsApart = 5 * time.Second
 	// admitWithin is how long a witness may suffer before the status must stop saying HEALTHY.
 	admitWithin = 2 * time.Minute
 	// clock is the format of times, which matches the machines' journals.
@@ -31,6 +34,8 @@ type Observation struct {
 	Span
 	Witness string
 	Error   string // empty if it succeeded
+	Timed   bool   // see Check
+	Crossed bool   // it failed without effect, because the server was closing its HTTP/1.1 connection
 }
 
 func (o Observation) String() string {
@@ -55,21 +60,34 @@ type Testimony struct {
 }
 
 // Harm returns the attempts that began in a span and failed or, if they are requests of writers, took longer than LongestWrite.
-// unjudged has the slow requests that the host's stalls explain. A stall excuses no failure.
+// unjudged has the slow requests that the host's stalls explain. A stall excuses no failure. One crossed request for each end of a
+// connection is the documented limit of HTTP/1.1.
 func (t Testimony) Harm(during Span) (harm, unjudged []Observation) {
 	begins := func(s Span) bool { return during.Overlaps(Span{s.From, s.From}) }
+	var timed []Observation
+	crossed := map[string]time.Time{} // by witness, the latest
 	for _, o := range t.Observations {
-		if o.Error != "" && begins(o.Span) {
+		withinLimit := o.Crossed && o.From.Sub(crossed[o.Witness]) >= endsApart
+		if o.Crossed {
+			crossed[o.Witness] = o.From
+		}
+
+		if o.Error != "" && !withinLimit && begins(o.Span) {
 			o.Error += t.busyBefore(o.To)
 			harm = append(harm, o)
+		} else if o.Timed {
+			timed = append(timed, o)
 		}
 	}
-
 	for _, op := range t.History {
-		slow := Observation{Span: op.Span, Witness: "a writer", Error: "the request took too long"}
+		timed = append(timed, Observation{Span: op.Span, Witness: "a writer"})
+	}
+
+	for _, slow := range timed {
+		slow.Error = "the request took too long"
 		switch {
-		case op.Length() <= LongestWrite || !begins(op.Span):
-		case op.Length()-t.stalled(op.Span) <= LongestWrite:
+		case slow.Length() <= LongestWrite || !begins(slow.Span):
+		case slow.Length()-t.stalled(slow.Span) <= LongestWrite:
 			unjudged = append(unjudged, slow)
 		default:
 			harm = append(harm, slow)
@@ -164,7 +182,7 @@ func (t Testimony) Admitted() error {
 
 // String sums the testimony up in one line.
 func (t Testimony) String() string {
-	attempts, failed, writes, longest := 0, 0, 0, time.Duration(0)
+	attempts, failed, crossed, writes, longest := 0, 0, 0, 0, time.Duration(0)
 	for _, o := range t.Observations {
 		if o.From.Before(t.From) {
 			continue
@@ -172,6 +190,9 @@ func (t Testimony) String() string {
 		attempts++
 		if o.Error != "" {
 			failed++
+		}
+		if o.Crossed {
+			crossed++
 		}
 	}
 	for _, op := range t.History {
@@ -181,6 +202,9 @@ func (t Testimony) String() string {
 	}
 
 	text := fmt.Sprintf("%d attempts, %d failed; %d writes, the longest took %s", attempts, failed, writes, longest.Round(time.Millisecond))
+	if crossed > 0 {
+		text += fmt.Sprintf("; %d of the failed crossed the end of an HTTP/1.1 connection", crossed)
+	}
 	if _, unjudged := t.Harm(t.Span); len(unjudged) > 0 {
 		text += fmt.Sprintf("; the host was too busy to judge %d slow requests", len(unjudged))
 	}

@@ -82,13 +82,14 @@ func (c *Cluster) Clients() witness.Options {
 	return witness.Options{Routes: []*witness.Route{seats.Route("Service", apiService), seats.Route("proxy", apiProxy)}, Healthy: healthy}
 }
 
-// Users returns all witnesses: the Clients, new pods, and a visitor of Steady, which must exist.
+// Users returns all witnesses: the Clients, writers with HTTP/1.1, new pods, and a visitor of Steady, which must exist.
 func (c *Cluster) Users() witness.Options {
 	o, seats := c.Clients(), &witness.Seats{Nodes: c.Nodes}
 	o.Checks = []witness.Check{
 		witness.NewPods(o.Routes[0], sandboxImage),
 		witness.Visitor(ByName, "http://steady.default.svc.cluster.local./hostname", seats.DialByName(dnsService)),
 	}
+	o.Checks = append(o.Checks, witness.HTTP1Writers(o.Routes[0])...)
 	return o
 }
 
