@@ -10,9 +10,11 @@ import (
 	"rekindle/agent/addons/preload"
 	"rekindle/agent/addresses"
 	"rekindle/agent/audit"
+	"rekindle/agent/bulletin"
 	"rekindle/agent/config"
 	"rekindle/agent/discovery/finder"
 	"rekindle/agent/etcd/member"
+	"rekindle/agent/facts"
 	"rekindle/agent/health"
 	"rekindle/agent/join/signer"
 	"rekindle/agent/kms"
@@ -183,8 +185,17 @@ func (a *Agent) podNetworkService(n *node.Node) service.Service {
 	}
 
 	r := &podnet.Reconciler{Node: n.Want.Node, Host: a.Host, Recorder: a.Recorder, Logger: a.Logger,
-		Network: a.Network, Own: a.OwnNode, Applied: a.Applied, Pods: a.Pods}
+		Network: a.Network, Own: a.OwnNode, Applied: a.Applied, Pods: a.Pods, Configured: a.podCapacity}
 	return service.Service{Settings: r.Node, Run: r.Run, Clear: a.resolving(reasons.PodNetworkMissing)}
+}
+
+// podCapacity returns how many nodes the pod networks hold, by the configuration that the services run with.
+func (a *Agent) podCapacity() config.PodCapacity {
+	n, _, _ := a.supervised.Get()
+	if n == nil {
+		return config.PodCapacity{}
+	}
+	return n.Config.PodCapacity()
 }
 
 func (a *Agent) overlayService(n *node.Node) service.Service {
@@ -238,7 +249,8 @@ func (a *Agent) observeNodes(ctx context.Context, client *kube.Client, all map[s
 	for name, instance := range instances {
 		roles[name] = instance.Role
 	}
-	a.bulletins.Observe(ctx, all, roles)
+	own, _, _ := a.Pods.Get()
+	a.bulletins.Observe(ctx, bulletin.Nodes{All: all, Roles: roles, Capacity: a.podCapacity(), Overlay: own.Mode == facts.ModeOverlay})
 }
 
 // replacer returns the loop that replaces unhealthy instances.

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/config"
 	"rekindle/agent/discovery"
 	"rekindle/agent/human"
 	"rekindle/agent/nodecontroller"
@@ -27,6 +28,8 @@ type Census struct {
 	Groups     []Group `json:"groups"` // nodes that are alike, by role and then the largest group first
 	// Unreachable are the instances of masters and etcd nodes that have died or left.
 	Unreachable []string `json:"unreachable,omitempty"`
+	// PodNetworks is present if the leading master uses the overlay, or if a Node waits for a part of `kubernetes.podCIDRs`.
+	PodNetworks PodNetworks `json:"podNetworks,omitzero"`
 }
 
 // Group counts the nodes that are alike.
@@ -53,6 +56,9 @@ const (
 type Nodes struct {
 	All   map[string]*corev1.Node
 	Roles map[string]string
+
+	Capacity config.PodCapacity
+	Overlay  bool // this master uses the overlay
 }
 
 // Count makes a census. nodes is nil unless this master leads.
@@ -70,6 +76,7 @@ func Count(peers []discovery.PeerStatus, nodes *Nodes) *Census {
 	slices.Sort(c.Unreachable)
 
 	if nodes != nil {
+		c.PodNetworks = nodes.podNetworks()
 		for name, n := range nodes.All {
 			claimed := byName[name]
 			byName[name] = Group{Role: cmp.Or(nodes.Roles[name], claimed.Role), Agent: claimed.Agent,

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"rekindle/agent/discovery"
 	"rekindle/agent/node"
 	"rekindle/agent/reasons"
@@ -71,9 +69,9 @@ func (p *Poster) Serve(api bool) {
 	p.server.Store(true)
 }
 
-// Observe takes the Nodes and their roles while this master leads, which is until ctx ends.
-func (p *Poster) Observe(ctx context.Context, all map[string]*corev1.Node, roles map[string]string) {
-	p.led.Store(&led{Nodes: Nodes{All: all, Roles: roles}, ended: ctx.Err})
+// Observe takes the Nodes while this master leads, which is until ctx ends.
+func (p *Poster) Observe(ctx context.Context, nodes Nodes) {
+	p.led.Store(&led{Nodes: nodes, ended: ctx.Err})
 }
 
 // Run posts until ctx ends. A failure is logged and retried, and affects nothing else.

@@ -100,10 +100,10 @@ func (v *validator) podNetwork(path string, p netip.Prefix) {
 		return
 	}
 	if p.Addr().Is4() && (p.Bits() > 24 || p.Bits() < 8) {
-		v.fail(path, p.String()+" cannot be divided into a /24 for each node", "write a network from /8 to /24")
+		v.fail(path, p.String()+" cannot be divided into a /24 for each node", "write a network from /8 to /24; a /16 holds 256 nodes")
 	}
 	if p.Addr().Is6() && (p.Bits() > 64 || p.Bits() < 48) {
-		v.fail(path, p.String()+" cannot be divided into a /64 for each node", "write a network from /48 to /64")
+		v.fail(path, p.String()+" cannot be divided into a /64 for each node", "write a network from /48 to /64; a /56 holds 256 nodes")
 	}
 }
 

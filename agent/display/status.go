@@ -121,7 +121,8 @@ func (p *printer) overview(s *status.Status, line human.Field) {
 	line("certificates", p.certificateSummary(s.Certificates))
 	line("join server", p.joinSummary(s.Join))
 	if n := s.Network; n != nil {
-		line("pod network", human.List(n.Mode, strings.Join(n.Pods, " "), n.Config))
+		room := human.When(n.Capacity > 0, "room for "+human.Count(n.Capacity, "node", "nodes"))
+		line("pod network", human.List(n.Mode, strings.Join(n.Pods, " "), room, n.Config))
 	}
 	line("add-ons", addonSummary(s))
 }

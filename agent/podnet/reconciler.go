@@ -4,6 +4,7 @@ package podnet
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/config"
 	"rekindle/agent/facts"
 	"rekindle/agent/host"
 	"rekindle/agent/latest"
@@ -43,10 +45,13 @@ type Reconciler struct {
 	Own     *latest.Value[*corev1.Node]  // the node's Node
 	Applied *latest.Value[*plan.Plan]    // nil until the first boot finishes; preloaded images may be missing until then
 	Pods    *latest.Value[Pods]          // the resulting networks
+	// Configured returns the capacity by this node's configuration.
+	Configured func() config.PodCapacity
 
-	since     time.Time // when Run started
-	early     bool      // nothing has been applied yet
-	published Pods
+	since      time.Time // when Run started
+	early      bool      // nothing has been applied yet
+	unassigned time.Time // since when the Node has waited for its part of the overlay
+	published  Pods
 	// protect installs the firewall. It does nothing on a node rooted in a directory, which shares the machine's network.
 	protect func(Firewall) error
 }
@@ -65,7 +70,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 		if want != nil {
 			pods, err := r.reconcile(ctx, want, self)
 			if ctx.Err() == nil {
-				r.publish(want.Mode, pods, err)
+				r.publish(want, self, pods, err)
 			}
 		}
 		select {
@@ -180,7 +185,8 @@ func (r *Reconciler) remove() error {
 }
 
 // publish reports the network to the overlay and in the status.
-func (r *Reconciler) publish(mode string, pods []netip.Prefix, err error) {
+func (r *Reconciler) publish(want *plan.Network, self *corev1.Node, pods []netip.Prefix, err error) {
+	mode := want.Mode
 	if r.published.Mode != mode || !slices.Equal(r.published.Networks, pods) {
 		r.published = Pods{Mode: mode, Networks: pods}
 		r.Pods.Set(r.published, nil)
@@ -188,6 +194,10 @@ func (r *Reconciler) publish(mode string, pods []netip.Prefix, err error) {
 	shown := status.Network{Mode: mode, Config: r.activeConfig()}
 	for _, p := range pods {
 		shown.Pods = append(shown.Pods, p.String())
+	}
+	if mode == facts.ModeOverlay {
+		capacity := r.capacity(want.Pods, pods)
+		shown.Capacity, err = capacity.Nodes(), cmp.Or(err, r.watchAssignment(self, capacity))
 	}
 	if err == nil {
 		err = r.checkActiveConfig(mode, shown.Config)

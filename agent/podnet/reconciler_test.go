@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/config"
 	"rekindle/agent/host"
 	"rekindle/agent/latest"
 	"rekindle/agent/plan"
@@ -33,8 +34,9 @@ func newPodNode(t *testing.T) podNode {
 	f := new(Firewall)
 	return podNode{&Reconciler{Host: host.New(root), Node: "i-0abc", Logger: slog.New(slog.DiscardHandler),
 		Network: latest.New[*plan.Network](), Own: latest.New[*corev1.Node](), Applied: latest.New[*plan.Plan](), Pods: latest.New[Pods](),
-		since:   time.Now(),
-		protect: func(want Firewall) error { *f = want; return nil },
+		Configured: func() config.PodCapacity { return config.PodCapacity{} },
+		since:      time.Now(),
+		protect:    func(want Firewall) error { *f = want; return nil },
 	}, t, filepath.Join(root, ConfigPath), f}
 }
 

@@ -47,7 +47,7 @@ func (t *Tracker) Failures(ctx context.Context, n *node.Node) []Failure {
 // order, so the first is the likely cause. Evidence is safe for concurrent use.
 func (t *Tracker) Evidence(ctx context.Context, n *node.Node) []Failure {
 	own, _, err := t.OwnNode.Get()
-	m := t.machine(SettingsOf(n), n.Want, nodecontroller.Status(own, err))
+	m := t.machine(SettingsOf(n), n.Want, t.withCause(nodecontroller.Status(own, err)))
 	m.Service = probe.ServiceAddress(n.Services)
 
 	all := m.Run(ctx, trialProbes...)

@@ -163,7 +163,7 @@ func (w *Watcher) recordNode() <-chan struct{} {
 		w.silentSince = time.Now()
 	}
 
-	current := nodecontroller.Status(object, persistent(object, err, w.silentSince))
+	current := w.withCause(nodecontroller.Status(object, persistent(object, err, w.silentSince)))
 	if !reflect.DeepEqual(current, w.recorded) {
 		w.Recorder.SetNode(current)
 		w.recorded = current

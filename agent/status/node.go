@@ -79,6 +79,8 @@ type Network struct {
 	Mode   string   `json:"mode"`             // `vpc`, `overlay` or `none`
 	Pods   []string `json:"pods"`             // the networks of this node's pods, once they are known
 	Config string   `json:"config,omitempty"` // the CNI configuration that containerd uses, if there is one
+	// Capacity is how many nodes `kubernetes.podCIDRs` holds, in the mode `overlay`.
+	Capacity int `json:"capacity,omitempty"`
 }
 
 // SetNetwork records the pod network. The caller must not modify n afterwards. A non-nil err warns that pods get no addresses or the

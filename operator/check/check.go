@@ -29,7 +29,8 @@ type Finding struct {
 type Report struct {
 	Findings []Finding // by file and line
 	Kinds    []directory.Kind
-	Objects  int // in the add-ons
+	Objects  int                // in the add-ons
+	Capacity config.PodCapacity // of the overlay, if the masters may use it
 }
 
 // Options narrow a check. The zero value checks all roles, for the architectures that have a kubelet.
@@ -188,9 +189,10 @@ func (r Report) Nodes(f Finding) string {
 
 // Scope says what was checked.
 func (r Report) Scope() string {
-	return fmt.Sprintf("roles %s on %s; %s in add-ons",
+	room := human.When(r.Capacity.Nodes() > 0, "; the overlay has room for "+human.Count(r.Capacity.Nodes(), "node", "nodes"))
+	return fmt.Sprintf("roles %s on %s; %s in add-ons%s",
 		strings.Join(distinct(r.Kinds, func(k directory.Kind) string { return k.Role }), ", "),
-		strings.Join(distinct(r.Kinds, func(k directory.Kind) string { return k.Arch }), " and "), human.Count(r.Objects, "object", "objects"))
+		strings.Join(distinct(r.Kinds, func(k directory.Kind) string { return k.Arch }), " and "), human.Count(r.Objects, "object", "objects"), room)
 }
 
 func distinct(kinds []directory.Kind, field func(directory.Kind) string) (values []string) {

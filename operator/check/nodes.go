@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
+	"rekindle/agent/facts"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
@@ -81,6 +82,9 @@ func (n nodeCheck) run() {
 	}
 	n.inspect(&in.Config, p)
 	n.noteUses(p)
+	if n.kind.Role == "master" && p.Network != nil && p.Network.Mode == facts.ModeOverlay {
+		n.Capacity = n.Capacity.Lesser(in.Config.PodCapacity())
+	}
 }
 
 func (n nodeCheck) fail(err error) {

@@ -31,7 +31,7 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 	}
 
 	b, _ := bucketOf(clients, "", place)
-	pools, fleet := checkFleet(ctx, clients, shared)
+	pools, fleet := checkFleet(ctx, clients, records, shared)
 	if original := originalOf(ctx, place, records); original != "" && len(pools) == 0 {
 		b.standby = true
 		standby := func(ctx context.Context) []Finding { return checkStandby(ctx, clients, records, shared, original) }

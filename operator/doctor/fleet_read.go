@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
+	"rekindle/agent/store"
 )
 
 // fleetTimeout bounds reading the instances and their groups.
@@ -34,7 +35,7 @@ type pool struct {
 func (p pool) isMaster() bool { return p.role == "master" || p.role == "etcd" }
 
 // checkFleet checks the cluster's instances and their groups, and returns the pools that it has found.
-func checkFleet(ctx context.Context, clients *aws.Clients, shared config.Layer) ([]pool, []Finding) {
+func checkFleet(ctx context.Context, clients *aws.Clients, records store.Records, shared config.Layer) ([]pool, []Finding) {
 	reading, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
 	pools, found := readPools(reading, clients, shared)
@@ -51,6 +52,7 @@ func checkFleet(ctx context.Context, clients *aws.Clients, shared config.Layer) 
 	return pools, slices.Concat(named("instances", found), runAll(ctx,
 		launches,
 		check{"quotas", func(ctx context.Context) []Finding { return checkVCPUs(ctx, clients, pools) }},
+		check{"pod networks", func(ctx context.Context) []Finding { return checkCapacity(ctx, clients, records, shared, pools) }},
 		check{"hop limit", func(context.Context) []Finding { return judgeMetadata(pools) }},
 		check{"hooks", func(ctx context.Context) []Finding { return checkHooks(ctx, clients, pools) }},
 		check{"tags", func(ctx context.Context) []Finding { return checkGroupTags(ctx, clients, pools) }},

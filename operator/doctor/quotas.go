@@ -63,7 +63,7 @@ func checkVCPUs(ctx context.Context, clients *aws.Clients, pools []pool) (found 
 		refresh := need{purpose: "an instance refresh of all groups", state: Warning}
 		for _, p := range pools {
 			if p.group != "" {
-				refresh.amount += q.vcpus(p.instance) * ((p.size + 9) / 10) // a group grows by a tenth
+				refresh.amount += q.vcpus(p.instance) * refreshSurge(p.size)
 			}
 		}
 		if refresh.amount > 0 {
@@ -72,6 +72,9 @@ func checkVCPUs(ctx context.Context, clients *aws.Clients, pools []pool) (found 
 	}
 	return orPassed(slices.Compact(found), "not checked: no group has instances of a known quota")
 }
+
+// refreshSurge returns how many instances a group has beyond its size during a refresh: a tenth, as in the Terraform module.
+func refreshSurge(size int) int { return (size + 9) / 10 }
 
 func checkAddresses(ctx context.Context, clients *aws.Clients) []Finding {
 	found, err := clients.EC2().DescribeAddresses(ctx, nil)

@@ -20,6 +20,7 @@ func Plan(c *config.Config, p *plan.Plan) config.Problems {
 	}
 	l.containerd()
 	l.apiPort()
+	l.podCapacity()
 	l.issuerBehindProxy()
 	return l.problems
 }

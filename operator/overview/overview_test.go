@@ -103,6 +103,12 @@ func TestVerdicts(t *testing.T) {
 			r.setCensus("i-a", bulletin.Census{})
 			r.setCensus("i-b", bulletin.Census{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.NotReady, Count: 7, Names: []string{"x"}}}})
 		}, Degraded, "7 Nodes are not ready"},
+		"the pod networks are just enough": {func(r *Records) {
+			r.setCensus("i-b", bulletin.Census{PodNetworks: bulletin.PodNetworks{Network: "10.42.0.0/23", Capacity: 2, Taken: 2}})
+		}, Healthy, "10.42.0.0/23 has room for 2 nodes, 2 taken, so a new node cannot run pods"},
+		"the pod networks have run out": {func(r *Records) {
+			r.setCensus("i-b", bulletin.Census{PodNetworks: bulletin.PodNetworks{Network: "10.42.0.0/23", Capacity: 2, Taken: 2, Waiting: 3}})
+		}, Degraded, "3 Nodes have no pod network, because kubernetes.podCIDRs is full"},
 		"ready Nodes refuse pods": {func(r *Records) {
 			r.setCensus("i-b", bulletin.Census{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.Ready, Count: 6, Pressure: true}}})
 		}, Degraded, "6 Nodes are too short of disk"},

@@ -123,7 +123,12 @@ func (p sections) nodes(n *Nodes) []string {
 		rows = append(rows, []string{cmp.Or(g.Role, "-"), fmt.Sprint(g.Count), state, cmp.Or(g.Kubelet, "-"), cmp.Or(g.Agent, "-"), names})
 	}
 	source := fmt.Sprintf("as %s saw them %s", n.By, p.ago(n.Seen)) + human.When(!n.Kubernetes, ", without Kubernetes")
-	return append(human.Align(rows), source)
+	lines := human.Align(rows)
+	if pods := n.PodNetworks; pods.Capacity > 0 {
+		lines = append(lines, fmt.Sprintf("kubernetes.podCIDRs: %s has room for %s, %d taken%s", pods.Network,
+			human.Count(pods.Capacity, "node", "nodes"), pods.Taken, human.When(pods.Taken >= pods.Capacity, ", so a new node cannot run pods")))
+	}
+	return append(lines, source)
 }
 
 // troubles prints the newest node of each role and reason, and counts the others.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rekindle/agent/bulletin"
+	"rekindle/agent/config"
 	"rekindle/agent/discovery"
 	"rekindle/agent/etcd"
 	"rekindle/agent/human"
@@ -264,6 +265,10 @@ func (o *Overview) addNodes(r Records) {
 	}
 	if notReady > 0 {
 		o.problem("%s not ready: run `rekindle status` on one", human.Count(notReady, "Node is", "Nodes are"))
+	}
+	if p := o.Nodes.PodNetworks; p.Waiting > 0 {
+		o.problem("%s no pod network, because kubernetes.podCIDRs is full: %s, or remove nodes",
+			human.Count(p.Waiting, "Node has", "Nodes have"), config.GrowPodCIDRs)
 	}
 	if short > 0 {
 		o.problem("%s too short of disk or process IDs for new pods: run `rekindle status` on one", human.Count(short, "Node is", "Nodes are"))
