@@ -92,6 +92,10 @@ func TestHistory(t *testing.T) {
 			return w.whileWriting(ctx, func(ctx context.Context) error { return undeleteShop(ctx, w) })
 		}},
 		{"a definition returns with its objects", 2 * time.Minute, undeleteDefinition},
+		{"an account returns with its token", 2 * time.Minute, undeleteAccount},
+		{"adopted objects return, under changed definitions", 3 * time.Minute, undeleteCustom},
+		{"a namespace returns with its own webhook", 4 * time.Minute, undeleteWebhook},
+		{"a new pod runs, and the cluster is healthy", 2 * time.Minute, shopIsWell},
 	}
 	if *ballast == 0 { // its four backups would take two minutes each
 		steps = append(steps, step{"the cluster goes back to a time, and returns", 5 * time.Minute, rollBackToTime})
@@ -227,7 +231,8 @@ func undeleteShop(ctx context.Context, w *world) error {
 
 	t.shell("rekindle history -n shop --deleted", "deleted +deployments/web -n shop")
 	t.shell("! rekindle undelete deploy/web", "give -n shop")
-	t.shell("! rekindle undelete ns/shop --yes", "skip +jobs/migrate", "reserve +persistentvolumes/disk", "run the command again")
+	t.shell("! rekindle undelete ns/shop --yes", "skip +jobs/migrate", "skip +replicasets/web-", "skip +pods/db-0",
+		"reserve +persistentvolumes/disk", "run the command again")
 	t.kubectl("delete validatingadmissionpolicybinding refuse")
 	t.stored("deleted  validatingadmissionpolicybindings")
 	t.shell("rekindle undelete ns/shop --yes", "finish +deployments/web", "create +statefulsets/db", "done in")
