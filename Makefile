@@ -9,7 +9,7 @@ LINT    := $(LESS_GC) $(TOOL) golangci-lint run --allow-parallel-runners -c $(CU
 APT     := awscli e2fsprogs fdisk mount openssl spin xfsprogs
 # Extra dependencies for building packages and images, and for running machines.
 MACHINES_APT := debootstrap dnsmasq-base dosfstools iproute2 libseccomp-dev lintian mtools openssh-client packer pkg-config qemu-system-x86 \
-                qemu-utils rpm syslinux syslinux-common systemd-container
+                qemu-utils rpm syslinux syslinux-common systemd-container tinyproxy-bin
 # Tests that need root and machines. Each has its own target and build tag.
 TAGGED  := machine image vm fleet kubernetes containerd terraform
 # All targets compile with the same settings as `make build`, so they share the build cache.
@@ -46,7 +46,7 @@ IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench test-benchmarks idle:test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
                test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-logs test-rollback test-way-back test-encryption test-sick test-failover test-authority \
-               test-closing test-storms storm test-planned test-air-gap test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
+               test-closing test-storms storm test-planned test-air-gap test-proxy test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
@@ -327,6 +327,10 @@ test-logs: build ## read the log of a crashing API server, as the manual says (r
 
 test-air-gap: build ## publish bundles to a cluster without a registry, read its audit log, and turn on FIPS mode (root, helm)
 	cd test && PATH="$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestAirGap ./kubernetes -args -air-gap
+
+test-proxy: build ## run a cluster in a network in which only tinyproxy leads to AWS, with a company's own CA (root)
+	@command -v tinyproxy >/dev/null || { echo "tinyproxy is missing: run make deps-machines"; exit 1; }
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestProxy ./kubernetes -args -proxy
 
 test-fips: build-fips ## run the demo with the FIPS build, in the mode in which Go refuses every other algorithm
 	cd test && REKINDLE_AGENT_GODEBUG=fips140=only $(GO) run ./lab --binary ../bin/fips/rekindle --dir ../out/demo-fips

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 			o.Kubeadm, o.Name, o.APIPort = true, movedCluster, 443
 		}
 		o.Registry = o.CloudController
-		if storming.Out != "" || *undeleting || *airGap {
+		if storming.Out != "" || *undeleting || *airGap || *behindProxy {
 			o.CloudController, o.Registry = false, false
 		}
 		if storming.MayHave("upgrade") {

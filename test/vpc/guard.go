@@ -19,6 +19,7 @@ type Rules func(from, to netip.Addr, protocol string, port int) bool
 // guard does what EC2 does to an instance's packets: the source check, and security groups, which let answers pass.
 type guard struct {
 	rules   Rules
+	only    int      // if set, the one port of this process that instances may open
 	flows   sync.Map // of UDP that was allowed
 	refused sync.Map // by description
 }
@@ -36,6 +37,13 @@ func (v *VPC) Guard(rules Rules) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.guard.rules = rules
+}
+
+// OnlyPort closes all other ports of this process to the instances.
+func (v *VPC) OnlyPort(port int) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.guard.only = port
 }
 
 // Refused describes the kinds of packets that Guard has dropped.
@@ -60,6 +68,10 @@ func (v *VPC) admits(sender *port, frame []byte) bool {
 	}
 
 	receiver := v.ports[v.instance(p.to.Addr())]
+	if p.opens && receiver == v.own && g.only != 0 && int(p.to.Port()) != g.only {
+		g.refused.Store(fmt.Sprintf("%s to %s %s", sender.address, p.protocol, p.to), true)
+		return false
+	}
 	if !p.opens || receiver == nil || receiver == v.own {
 		return true
 	}

@@ -87,6 +87,8 @@ type Options struct {
 	Unpublished bool
 	// Force publishes despite the mistakes that the command finds, to see what nodes do with them.
 	Force bool
+	// UserData is more YAML for the user-data of the groups that are made from now on.
+	UserData string
 	// Name is the cluster's, if it is not Cluster.
 	Name string
 	// APIPort, OpenPorts and AllPortsOpen change the security groups, as the module's variables do. OpenPorts are like tcp/9100.
@@ -277,7 +279,7 @@ func (r *Region) Group(role, profile string, desired int) error {
 		Name: role, Desired: desired, Hooks: r.Hooks,
 		Tags: map[string]string{"rekindle:role": role, "rekindle:cluster": r.Name, "KubernetesCluster": r.Name},
 		Template: cloud.InstanceSpec{
-			Type: "m5.large", Role: profile, UserData: []byte("store: s3://" + r.bucket() + "\n"), Metadata: cloud.MetadataOptions{Tags: true},
+			Type: "m5.large", Role: profile, UserData: []byte("store: s3://" + r.bucket() + "\n" + r.UserData), Metadata: cloud.MetadataOptions{Tags: true},
 			IPv4Prefixes: r.Prefixes, IPv6Prefixes: six,
 		},
 	})
@@ -361,7 +363,7 @@ func (r *Region) newMachine(i *cloud.Instance) (m *Machine, err error) {
 	if err := os.MkdirAll(m.dir, 0o755); err != nil {
 		return nil, err
 	}
-	o := nspawn.Options{Name: i.ID, Base: r.Image, Dir: m.dir, Namespace: m.Net.Namespace(), Files: map[string]string{trusted: r.trust}}
+	o := nspawn.Options{Name: i.ID, Base: r.Image, Dir: m.dir, Namespace: m.Net.Namespace(), Files: map[string]string{Trusted: r.trust}}
 	o.Favoured = i.Tags()["rekindle:role"] == "master" // real minions cannot starve their masters
 	if i.Tags()[withoutAgent] != "" {
 		o.Files["/etc/systemd/system/rekindle.service"] = "" // an empty unit is masked

@@ -12,8 +12,8 @@ import (
 	"rekindle/agent/pki"
 )
 
-// trusted is the path of the region's CA certificate on instances. Go trusts every file in that directory.
-const trusted = "/etc/ssl/certs/rekindle-region.pem"
+// Trusted is the path of the region's CA certificate on instances. Go trusts every file in that directory.
+const Trusted = "/etc/ssl/certs/rekindle-region.pem"
 
 // secure serves TLS on port 443 of each address, as AWS does, and forwards to the plain port behind it. It returns the CA certificate that
 // instances must trust. The certificate is also for names.
