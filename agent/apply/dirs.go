@@ -84,7 +84,7 @@ func (a *pass) dirs(ctx context.Context) error {
 		}
 		if !a.dry {
 			if err := do(d.Name, d.mode); err != nil {
-				return withDenial(err)
+				return withDenial(err, d.Name)
 			}
 		}
 		a.addChange(d.Change)

@@ -38,7 +38,7 @@ func (a *pass) placeHosts(ctx context.Context) error {
 			return nil
 		}
 		if err != nil {
-			return withDenial(err)
+			return err
 		}
 	}
 	change := Change{Kind: "file", Name: hostsPath, Action: "update", Detail: "wrote the plan's entries"}

@@ -274,3 +274,13 @@ func TestRecordOfAWedgedNode(t *testing.T) {
 	}
 	n.settled(old)
 }
+
+// An immutable file or a read-only disk is a fault of this machine, and must not refuse the publication for the others.
+func TestDenialInAWritableDirectoryIsNotCertain(t *testing.T) {
+	n, p := first(t)
+	p.Files[3].Content += "maxPods: 3\n"
+	r := &refusing{Host: n.host, Units: n.units, subject: p.Files[3].Path, op: "Stage"}
+	if _, err := n.engine(r, r).Apply(t.Context(), p); err == nil || errors.Is(err, apply.ErrUnwritable) {
+		t.Errorf("got %v, want an error without ErrUnwritable", err)
+	}
+}

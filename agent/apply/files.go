@@ -146,7 +146,7 @@ func (a *pass) writeFiles(ctx context.Context, files []File, changes map[string]
 		}
 	}
 	if err != nil {
-		return withDenial(err)
+		return err
 	}
 	for _, p := range slices.Sorted(maps.Keys(changes)) {
 		change := changes[p]
@@ -158,7 +158,7 @@ func (a *pass) writeFiles(ctx context.Context, files []File, changes map[string]
 			}
 			if !a.dry {
 				if err := a.Host.Chmod(p, mode); err != nil {
-					return withDenial(err)
+					return err
 				}
 			}
 			a.addChange(change)

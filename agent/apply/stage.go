@@ -7,15 +7,19 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 	"syscall"
 )
 
-// ErrUnwritable is part of an apply's error if the machine does not let the agent write a path of the plan. Waiting does not end that.
-var ErrUnwritable = errors.New("the agent may not write there")
+// ErrUnwritable is part of an apply's error if the plan has a path that no node's agent may write. Waiting does not end that.
+var ErrUnwritable = errors.New("the agent may write only below " + strings.Join(writable, ", "))
 
-// withDenial adds ErrUnwritable to the error of a write that the kernel has refused.
-func withDenial(err error) error {
-	if isDenial(err) {
+// writable are the directories that systemd/rekindle.service opens to the agent.
+var writable = []string{"/etc", "/opt", "/usr/local", "/var", "/run/rekindle"}
+
+// withDenial adds ErrUnwritable to the error of a refused write, if the agent's unit is the cause. Elsewhere it is this machine.
+func withDenial(err error, paths ...string) error {
+	if isDenial(err) && slices.ContainsFunc(paths, func(p string) bool { return !within(p, writable) }) {
 		return fmt.Errorf("%w: %w", err, ErrUnwritable)
 	}
 	return err
@@ -43,11 +47,10 @@ func (a *pass) stageAll(ctx context.Context, w *changeSet, before *record) (err 
 		return err
 	}
 
-	if err := a.unpackAll(ctx, w.archives); err != nil {
-		return withDenial(err)
+	if err = a.unpackAll(ctx, w.archives); err == nil {
+		w.files, err = a.Host.Stage(ctx, w.files...)
 	}
-	w.files, err = a.Host.Stage(ctx, w.files...)
-	return withDenial(err)
+	return withDenial(err, slices.Collect(maps.Keys(a.rec.Staged))...)
 }
 
 // discardInterrupted removes what an earlier apply has staged.
