@@ -91,6 +91,7 @@ func (c *Maintainer) MakeUp(ctx context.Context, revision int64) error {
 	l, unable := c.connect(limited, record)
 	if unable == nil {
 		defer l.client.Close()
+		c.ending.early = sleep.Pacer{} // an ending member has seconds, and its caller pauses between attempts
 		_, err := c.ending.makeUp(ctx, l, revision, func(context.Context) time.Duration { return 0 })
 		return err
 	}
