@@ -71,13 +71,11 @@ func (a *Agent) load(ctx context.Context, id string) (*node.Node, error) {
 }
 
 // loadFrom reads a publication's configuration and role, and the facts.
-func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (_ *node.Node, err error) {
-	defer func() {
-		if err != nil {
-			self, _ := o.metadata.Instance(ctx) // without it the message names no AMI
-			err = a.blameOlderAgent(err, objects, self.ImageID)
-		}
-	}()
+func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (*node.Node, error) {
+	unreadable := func(err error) error {
+		self, _ := o.metadata.Instance(ctx) // without it the message names no AMI
+		return a.blameOlderAgent(err, objects, self.ImageID)
+	}
 
 	in := &node.Inputs{StoreRoute: o.route(), Objects: objects}
 	cluster, err := a.storeLayer(ctx, objects)
@@ -87,7 +85,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 	layers := slices.Concat(o.image, cluster, o.userData)
 	cfg, err := a.resolve(layers...)
 	if err != nil {
-		return nil, err
+		return nil, unreadable(err)
 	}
 	in.Clients = o.clientsFor(cfg)
 
@@ -106,7 +104,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 	}
 	if role := in.Facts.Tags.Role; role != "" && role != cfg.Role {
 		if cfg, err = a.resolveFor(role, layers...); err != nil {
-			return nil, err
+			return nil, unreadable(err)
 		}
 		in.Clients = o.clientsFor(cfg)
 	}
@@ -127,7 +125,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 	a.reportIdentity(in)
 
 	if in.Role, err = a.loadRole(ctx, in.Objects, in.Config.Role); err != nil {
-		return nil, err
+		return nil, unreadable(err)
 	}
 	records.Prefetch(ctx, append(recordKeys(in), storekey.Running)...) // the plan needs the current running versions
 	if err := a.resolveNetworkMode(ctx, in); err != nil {

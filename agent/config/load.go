@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -77,7 +76,7 @@ func ResolveFor(role string, layers ...Layer) Result {
 func (r Result) Fields() []string {
 	var set []string
 	for path := range r.origins {
-		set = append(set, listIndex.ReplaceAllString(path, "[]"))
+		set = append(set, listIndex.compiled().ReplaceAllString(path, "[]"))
 	}
 
 	return slices.DeleteFunc(Paths(), func(field string) bool {
@@ -86,7 +85,7 @@ func (r Result) Fields() []string {
 	})
 }
 
-var listIndex = regexp.MustCompile(`\[\d+\]`)
+var listIndex = lazyRegexp(`\[\d+\]`)
 
 // At completes a problem with the position of a setting, or of the nearest one above it that a layer sets.
 func (r Result) At(path string, p Problem) Problem {
