@@ -65,7 +65,7 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 			Server: holdsKeys(n.Role), NewestIsManual: objects != newest && a.isManual(ctx, o, newest)}, nil
 	})
 	isNew := a.rollouts.Accepted() == "" && !a.self.Running
-	if isNew && with != "" && (n == nil || n.Config.FIPS != o.config.FIPS) {
+	if isNew && with != "" && (n == nil || !sameWayOut(&n.Config, o.config)) {
 		err = cmp.Or(a.checkBootEndpoints(ctx, o, with, n), err)
 	}
 	if err != nil {

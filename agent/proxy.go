@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"rekindle/agent/config"
 	"rekindle/agent/egress"
 	"rekindle/agent/human"
 	"rekindle/agent/node"
@@ -32,5 +34,24 @@ func checkProxy(ctx context.Context, now, next *node.Node) error {
 	if err := reach.Lost(ctx, cloudOf(next), now.Clients, next.Clients); err != nil {
 		return fmt.Errorf("with its `proxy` the node would lose %w; let the proxy lead there, or correct proxy.noProxy", err)
 	}
+	if err := egress.Lost(ctx, registriesOf(&next.Config), now.Clients.Route(), route); err != nil {
+		return fmt.Errorf("with its `proxy` the node would lose the registry %w; let the proxy lead there, or correct proxy.noProxy", err)
+	}
 	return nil
+}
+
+// registriesOf returns the URLs of the registries that a configuration names.
+func registriesOf(c *config.Config) (urls []string) {
+	if host, _, _ := strings.Cut(c.Kubernetes.ImageRepository, "/"); host != "" {
+		urls = append(urls, "https://"+host+"/v2/")
+	}
+	for _, r := range c.Containerd.Registries {
+		if r.Server != "" {
+			urls = append(urls, r.Server)
+		}
+		for _, mirror := range r.Mirrors {
+			urls = append(urls, mirror.URL)
+		}
+	}
+	return urls
 }

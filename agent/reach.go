@@ -45,12 +45,12 @@ func checkEndpoints(ctx context.Context, now, next *node.Node) error {
 	return nil
 }
 
-// checkBootEndpoints returns rollout.ErrCutOff if a new node cannot come up with a publication's endpoints, and can fall back on a
-// publication with those of its launch. The boot itself would wait for timeouts.etcd, and then assume an outage. n is nil if the
+// checkBootEndpoints returns rollout.ErrCutOff if a new node cannot come up with a publication's endpoints or proxy, and can fall back on
+// a publication with others. The boot itself would wait for timeouts.etcd, and then assume an outage. n is nil if the
 // publication could not be loaded.
 func (a *Agent) checkBootEndpoints(ctx context.Context, o origin, id string, n *node.Node) error {
 	cfg := a.configOf(ctx, o, id)
-	if cfg == nil || cfg.FIPS == o.config.FIPS {
+	if cfg == nil || sameWayOut(cfg, o.config) {
 		return nil
 	}
 	clients, err := a.connect(ctx, o.withFIPS(cfg.FIPS))
@@ -74,10 +74,17 @@ func (a *Agent) checkBootEndpoints(ctx context.Context, o origin, id string, n *
 
 	wouldHelp := func(id string) bool {
 		other := a.configOf(ctx, o, id)
-		return other != nil && other.FIPS == o.config.FIPS
+		return other != nil && !sameWayOut(other, cfg) && other.FIPS == o.config.FIPS
 	}
 	if lost == nil || !slices.ContainsFunc(a.rollouts.Follower.Fallbacks(), wouldHelp) {
 		return nil
 	}
-	return reasons.Fail(reasons.ConfigInvalid, endpointHint, fmt.Errorf("%w: with `fips: %t` it loses %w", rollout.ErrCutOff, cfg.FIPS, lost))
+	setting := "its `proxy`"
+	if cfg.FIPS != o.config.FIPS {
+		setting = fmt.Sprintf("`fips: %t`", cfg.FIPS)
+	}
+	return reasons.Fail(reasons.ConfigInvalid, endpointHint, fmt.Errorf("%w: with %s it loses %w", rollout.ErrCutOff, setting, lost))
 }
+
+// sameWayOut reports whether two configurations lead the agent to the same endpoints, through the same proxy.
+func sameWayOut(a, b *config.Config) bool { return a.FIPS == b.FIPS && a.Proxy.URL == b.Proxy.URL }
