@@ -30,7 +30,7 @@ func cloudOf(n *node.Node) []reach.Service {
 // checkCloud asks the services that answered before a change which the node has yet to prove. At other times it sends no request.
 func (a *Agent) checkCloud(ctx context.Context, n *node.Node) []readiness.Failure {
 	expected := a.rollouts.Follower.Expected()
-	services := slices.DeleteFunc(cloudOf(n), func(s reach.Service) bool { return !slices.Contains(expected, s.Name) })
+	services := reach.Only(cloudOf(n), func(s reach.Service) bool { return slices.Contains(expected, s.Name) })
 	return a.cloud.Check(ctx, services, n.Clients)
 }
 
@@ -70,7 +70,7 @@ func (a *Agent) checkBootEndpoints(ctx context.Context, o origin, id string, n *
 		services = append(services, reach.Services(reach.Node{Config: cfg, Instance: n.Facts.Instance.ID,
 			Group: n.Facts.Tags.All[groupTag], Server: holdsKeys(n.Role)})...)
 	}
-	lost := reach.Lost(ctx, slices.DeleteFunc(services, func(s reach.Service) bool { return !s.ForBoot }), o.clients, clients)
+	lost := reach.Lost(ctx, reach.Only(services, func(s reach.Service) bool { return s.ForBoot }), o.clients, clients)
 
 	wouldHelp := func(id string) bool {
 		other := a.configOf(ctx, o, id)

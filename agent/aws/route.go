@@ -37,7 +37,12 @@ func (c *Clients) Through(route egress.Route, storeRegion string) *Clients {
 func (c *Clients) Route() egress.Route { return c.opts.Route }
 
 // ToStore returns the clients from which Through has made these, or else these.
-func (c *Clients) ToStore() *Clients { return cmp.Or(c.toStore, c) }
+func (c *Clients) ToStore() *Clients {
+	if c.toStore == nil { // not cmp.Or: see docs/decisions/005
+		return c
+	}
+	return c.toStore
+}
 
 // TryRoute is egress.Route.Try for STS, which every region has.
 func (c *Clients) TryRoute(ctx context.Context) (proxy string, err error) {

@@ -48,7 +48,17 @@ func Services(n Node) []Service {
 		{Name: "KMS", Ask: n.kms(), ForBoot: true},
 		{Name: "Route 53", Ask: n.route53()},
 	}
-	return slices.DeleteFunc(all, func(s Service) bool { return s.Ask == nil })
+	return Only(all, func(s Service) bool { return s.Ask != nil })
+}
+
+// Only returns the wanted services. A generic function over Service would link all of the SDK's operations (docs/decisions/005).
+func Only(all []Service, wanted func(Service) bool) (some []Service) {
+	for _, s := range all {
+		if wanted(s) {
+			some = append(some, s)
+		}
+	}
+	return some
 }
 
 // request is Service.Ask. It is nil for a service that the node does not need.
