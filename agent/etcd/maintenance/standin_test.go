@@ -238,3 +238,21 @@ func TestTheLastAgentKeepsTheSchedule(t *testing.T) {
 	}
 	w.end()
 }
+
+// Without deltas an ending member needs a full backup. It has only seconds, so a failure begins no pause.
+func TestMakeUpRepeatsAFailedBackupAtOnce(t *testing.T) {
+	w := newWorld(t, 1, etcdtest.Options{})
+	c := rarely()
+	c.NoDeltas = true
+	ending, revision := w.carer(w.cluster.Members[0], c), w.put("last")
+
+	w.store.before(func(context.Context, string) error { return errAway })
+	if err := ending.MakeUp(t.Context(), revision); err == nil {
+		t.Fatal("got no error while the store refuses writes")
+	}
+	w.store.before(func(context.Context, string) error { return nil })
+	if err := ending.MakeUp(t.Context(), revision); err != nil {
+		t.Fatal(err)
+	}
+	w.restores(revision)
+}
