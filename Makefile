@@ -219,7 +219,7 @@ test-rules: ## take each rule of evidence out of the roll-outs, and see their si
 	$(GO) test -count=1 -v -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
 
 test-scripts: ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
-	cd test && $(PLAIN) -count=1 -parallel 6 ./scripts
+	cd test && $(PLAIN) -timeout 30m -count=1 -parallel 6 ./scripts
 
 test-network: ## send packets between pods in network namespaces (root)
 	cd test && $(PLAIN) -count=1 -p 1 ./overlay ./podnet ./vpc

@@ -41,7 +41,7 @@ func TestProxy(t *testing.T) {
 		t.Skip("by hand: make test-proxy")
 	}
 	o := options
-	o.Hooks, o.Config = hooks, "lifecycle: {launchHook: up, terminationHook: down}\n"
+	o.Hooks, o.Config = hooks, "lifecycle: {launchHook: up, terminationHook: down}\ndiscovery: {mode: gossip}\n" // Route 53 has no name here
 	o.Machine = func(m *nspawn.Options) error {
 		delete(m.Files, region.Trusted)
 		return nil
