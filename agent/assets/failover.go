@@ -1,12 +1,14 @@
 package assets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"rekindle/agent/egress"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
@@ -151,6 +153,11 @@ const (
 	unreachableHint = "check the route, endpoint and security groups from this subnet to the store"
 )
 
+// unreachableError returns the error for sources that do not answer. If a proxy is the cause, its remedy names the proxy.
+func unreachableError(err error) error {
+	return reasons.Fail(reasons.StoreUnreachable, cmp.Or(egress.Remedy(err), unreachableHint), err)
+}
+
 func (f *failover) abortedError(cause error) error {
 	err := fmt.Errorf("chunk %d of %s: %w", f.chunk, f.store.locate(f.object), cause)
 	if all := f.failures(); len(all) > 0 {
@@ -159,7 +166,7 @@ func (f *failover) abortedError(cause error) error {
 	if errors.Is(cause, context.Canceled) {
 		return err
 	}
-	return reasons.Fail(reasons.StoreUnreachable, unreachableHint, err)
+	return unreachableError(err)
 }
 
 // failures holds the last error of each source.

@@ -111,7 +111,7 @@ func noManifest(errs []error) error {
 		return reasons.Fail(reasons.AssetCorrupt, "run rekindle publish again", err)
 	}
 	if slices.ContainsFunc(errs, isTemporary) {
-		return reasons.Fail(reasons.StoreUnreachable, unreachableHint, err)
+		return unreachableError(err)
 	}
 	if errors.Is(err, store.ErrDenied) {
 		return reasons.Fail(reasons.StoreAccessDenied, deniedHint, err)
