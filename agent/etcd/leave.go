@@ -90,11 +90,20 @@ func (c *changer) leave(ctx context.Context, own Member, stepDown func()) error 
 		return c.begin(ctx, Change{Kind: Remove, Member: gone.Name}, nil)
 	}
 	others := slices.DeleteFunc(slices.Clone(record.Members), func(m Member) bool { return m.Name == own.Name || m.Learner })
-	if len(others) == 1 && !others[0].IsForeign() && c.memory().isSilent(others[0].Instance) {
+	if len(others) == 1 && !others[0].IsForeign() && !c.isAttended(ctx, others[0]) {
 		return fmt.Errorf("%s: %w", others[0].Instance, ErrUnattended)
 	}
 	c.memory().HoldBack()
 	return c.begin(ctx, Change{Kind: Remove, Member: own.Name}, nil)
+}
+
+// isAttended reports whether a member's agent shows itself: in gossip, or in a roll call, which agents before 0.1.0 do not answer.
+func (c *changer) isAttended(ctx context.Context, m Member) bool {
+	if alive, _ := c.memory().liveness(m.Instance); alive {
+		return true
+	}
+	listed := c.inView(m)
+	return listed != nil && c.cluster.Attended(ctx, listed.ID)
 }
 
 // HoldBack keeps a node whose instance is about to end from joining or restoring a cluster.

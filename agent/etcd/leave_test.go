@@ -139,24 +139,31 @@ func TestLeaveInAStorm(t *testing.T) {
 
 // A voter that is left alone acknowledges writes, which only its own agent could store.
 func TestNoVoterIsLeftAloneWithoutItsAgent(t *testing.T) {
-	simulate(t, 1, quiet, func(w *world) {
-		w.served(3)
-		leaving, silent := w.masters()[1:], w.masters()[0].agent.reconciler.Instance
-		hear := func(heard bool) {
-			for _, n := range leaving {
-				n.agent.reconciler.memory().SetLivenessCheck(func(id string) (bool, bool) { return heard || id != silent, true })
-			}
+	gossip := func(leaving []*node, alive bool) {
+		for _, n := range leaving {
+			n.agent.reconciler.memory().SetLivenessCheck(func(string) (bool, bool) { return alive, true })
 		}
+	}
+	for name, hear := range map[string]func(last *node, leaving []*node, heard bool){
+		"in gossip":      func(last *node, leaving []*node, heard bool) { last.mute = true; gossip(leaving, heard) },
+		"without gossip": func(last *node, _ []*node, heard bool) { last.mute = !heard },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, quiet, func(w *world) {
+				w.served(3)
+				last, leaving := w.masters()[0], w.masters()[1:]
 
-		hear(false)
-		results := w.scaleIn(leaving, 2*time.Minute)
-		if (results[0] == nil) == (results[1] == nil) || !errors.Is(errors.Join(results...), ErrUnattended) {
-			t.Errorf("got %v, want one to leave and one to stay:\n%s", results, w.state())
-		}
+				w.locked(func() { hear(last, leaving, false) })
+				results := w.scaleIn(leaving, 2*time.Minute)
+				if (results[0] == nil) == (results[1] == nil) || !errors.Is(errors.Join(results...), ErrUnattended) {
+					t.Errorf("got %v, want one to leave and one to stay:\n%s", results, w.state())
+				}
 
-		hear(true)
-		if err := errors.Join(w.scaleIn(leaving, 2*time.Minute)...); err != nil {
-			t.Errorf("once the agent is back: %v\n%s", err, w.state())
-		}
-	})
+				w.locked(func() { hear(last, leaving, true) })
+				if err := errors.Join(w.scaleIn(leaving, 2*time.Minute)...); err != nil {
+					t.Errorf("once the agent is back: %v\n%s", err, w.state())
+				}
+			})
+		})
+	}
 }

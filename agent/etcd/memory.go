@@ -39,12 +39,6 @@ func (m *Memory) liveness(instance string) (alive, known bool) {
 	return isAlive(instance)
 }
 
-// isSilent reports whether that source does not see an instance's agent.
-func (m *Memory) isSilent(instance string) bool {
-	alive, known := m.liveness(instance)
-	return known && !alive
-}
-
 // memory returns the shared Memory if there is one, or else the reconciler's own.
 func (r *Reconciler) memory() *Memory {
 	return cmp.Or(r.Memory, &r.own)

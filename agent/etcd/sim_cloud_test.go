@@ -39,6 +39,7 @@ type node struct {
 	cutOff     time.Time // the store is unreachable until then
 	alone      time.Time // the other masters are unreachable until then
 	agent      *agent
+	mute       bool // the agent answers no roll call
 	boots      int
 	crashes    []*crash      // one per agent start
 	fate       func(n *node) // what follows a crash

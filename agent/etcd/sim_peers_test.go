@@ -78,6 +78,17 @@ func (c *contact) Progress(ctx context.Context) (all []peers.Progress, err error
 	return all, err
 }
 
+func (c *contact) Attended(ctx context.Context, id uint64) (answers bool) {
+	err := c.op(ctx, "roll call", func() error {
+		cell, err := c.cluster()
+		if err == nil {
+			answers = slices.ContainsFunc(c.w.running(cell, true), func(n *node) bool { return n.volume.data.id == id && n.agent != nil && !n.mute })
+		}
+		return err
+	})
+	return answers && err == nil
+}
+
 func clientURLs(member plan.Etcd, name string) []string {
 	if name == "" {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
 
@@ -25,6 +26,9 @@ import (
 // Nothing depends on it. If an agent does not answer, the leadership moves all the same.
 const handoverKey = "/rekindle/handover/"
 
+// rollCall after the addresses asks for the answers alone. An agent that does not know the word holds its clients as in a handover.
+const rollCall = "roll-call"
+
 // The answers.
 const (
 	answerStays  = "stays"
@@ -40,8 +44,22 @@ const (
 	proposesWithin = 30 * time.Millisecond
 )
 
-// holdClients asks the members' agents to hold their clients back. It returns their answers, by member ID.
-func (c *Client) holdClients(ctx context.Context, leader *memberConn) (answers map[uint64]string, release func()) {
+// Attended implements Cluster.
+func (c *Client) Attended(ctx context.Context, id uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	conn, err := c.target(ctx)
+	if err != nil {
+		return false
+	}
+
+	answers, release, err := c.askAgents(ctx, conn, rollCall)
+	release()
+	return answers[id] != "" || errors.Is(err, rpctypes.ErrNoSpace)
+}
+
+// askAgents asks the members' agents to hold their clients back, or for a rollCall. It returns their answers, by member ID.
+func (c *Client) askAgents(ctx context.Context, leader *memberConn, words ...string) (answers map[uint64]string, release func(), err error) {
 	var addresses []string
 	for _, conn := range c.conns {
 		addresses = append(addresses, conn.Address)
@@ -54,9 +72,9 @@ func (c *Client) holdClients(ctx context.Context, leader *memberConn) (answers m
 
 	asking, cancel := context.WithTimeout(ctx, answersWithin)
 	defer cancel()
-	asked, err := leader.client.Put(asking, handoverKey, strings.Join(addresses, " "))
-	if err != nil { // a full database takes no writes that could suffer
-		return nil, release
+	asked, err := leader.client.Put(asking, handoverKey, strings.Join(append(addresses, words...), " "))
+	if err != nil {
+		return nil, release, err
 	}
 
 	answers = map[uint64]string{}
@@ -70,7 +88,7 @@ func (c *Client) holdClients(ctx context.Context, leader *memberConn) (answers m
 			break
 		}
 	}
-	return answers, release
+	return answers, release, nil
 }
 
 // Attendant is an agent's part in handovers.
@@ -124,7 +142,9 @@ func (a Attendant) answer(ctx context.Context, client *clientv3.Client, request 
 			except = append(except, address)
 		}
 	}
-	a.Hold(except)
+	if !strings.HasSuffix(string(request.Kv.Value), rollCall) {
+		a.Hold(except)
+	}
 
 	ctx, cancel := context.WithTimeout(ctx, answersWithin)
 	defer cancel()

@@ -100,7 +100,7 @@ func (c *Client) transferLeadership(ctx context.Context, leader Health, candidat
 	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
 	defer cancel()
 	conn := c.member(leader)
-	answers, release := c.holdClients(ctx, conn)
+	answers, release, _ := c.askAgents(ctx, conn) // a full database takes no writes that could suffer
 	defer release()
 
 	to := preferred(candidates, answers)

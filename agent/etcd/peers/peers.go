@@ -41,5 +41,7 @@ type Cluster interface {
 	Remove(ctx context.Context, id uint64) error
 	// Update changes a member's peer URL.
 	Update(ctx context.Context, id uint64, peerURL string) error
+	// Attended reports whether a member's agent answers a roll call. It is also true of a full database, which takes no more writes.
+	Attended(ctx context.Context, id uint64) bool
 	Close() error
 }

@@ -52,7 +52,7 @@ func TestStuckBootLosesNothing(t *testing.T) {
 
 // endOnlyMaster calls before ahead of each end.
 func endOnlyMaster(t *testing.T, before func(*lab, *node.Node)) {
-	l := openWithHook(t)
+	l := openWithHook(t, "gossip")
 	l.resize(t, 1)
 	clients, err := witness.Start(t.Context(), witness.Options{Routes: []*witness.Route{{Name: "master", Seat: l.onMaster}}})
 	if err != nil {
@@ -78,14 +78,19 @@ func endOnlyMaster(t *testing.T, before func(*lab, *node.Node)) {
 }
 
 // openWithHook returns a world with an empty group of masters, which has a termination hook.
-func openWithHook(t *testing.T) *lab {
-	l := open(t)
+func openWithHook(t *testing.T, discovery string) *lab {
+	l := open(t, discovery == "route53")
+	userData := "store: " + store + "\nlifecycle: {terminationHook: down, drain: 1s}\n"
+	if discovery == "route53" {
+		userData += "discovery: {mode: route53, zoneID: " + l.Cloud.CreateZone("internal.demo", true) + "}\n"
+	}
+
 	err := errors.Join(l.Publish(t.Context(), l.assets, store, io.Discard), l.Cloud.CreateGroup(cloud.GroupSpec{
 		Name:  "master",
 		Hooks: []cloud.Hook{{Name: "down", Transition: cloud.Terminating}},
 		Tags:  map[string]string{"rekindle:role": "master", "rekindle:cluster": "demo"},
 		Template: cloud.InstanceSpec{Role: region.MasterProfile, Metadata: cloud.MetadataOptions{Tags: true},
-			UserData: []byte("store: " + store + "\nlifecycle: {terminationHook: down, drain: 1s}\n")},
+			UserData: []byte(userData)},
 	}))
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func TestStorm(t *testing.T) {
 	if flags.Out == "" {
 		t.Skip("by hand: make storm SIMULATED=1")
 	}
-	l := open(t)
+	l := open(t, false)
 	w := &storm.World{
 		Cloud: l.Cloud, S3: l.S3, Bucket: bucket, Assets: l.assets, Disks: &l.disks,
 
@@ -66,7 +66,7 @@ func TestStorm(t *testing.T) {
 	flags.Run(t, w)
 }
 
-func open(t *testing.T) *lab {
+func open(t *testing.T, route53 bool) *lab {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -93,7 +93,9 @@ func open(t *testing.T) *lab {
 	bake := func(root string) error {
 		return errors.Join(api.Bake(root), l.disks.Mount(filepath.Base(filepath.Dir(root)), filepath.Join(root, "var/lib/etcd")))
 	}
-	l.Region, err = region.Start(ctx, region.Options{Dir: dir, Name: "cn-northwest-1", Binary: programs.Rekindle, Standin: programs.Standin, Bake: bake})
+	l.Region, err = region.Start(ctx, region.Options{
+		Dir: dir, Name: "cn-northwest-1", Route53: route53, Binary: programs.Rekindle, Standin: programs.Standin, Bake: bake,
+	})
 	must(err)
 	l.Cloud.Subscribe(cloud.Subscriber{OnTerminate: func(i *cloud.Instance) { freeDisk(filepath.Join(dir, "nodes", i.ID, "root")) }})
 	t.Cleanup(func() { must(errors.Join(l.Close(), l.disks.Close(), saveLogs(dir))) })

@@ -17,7 +17,12 @@ func TestScaleToZeroWithAnAgentDownLosesNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes minutes")
 	}
-	l := openWithHook(t)
+	for _, discovery := range []string{"gossip", "route53"} {
+		t.Run(discovery, func(t *testing.T) { scaleToZero(t, openWithHook(t, discovery)) })
+	}
+}
+
+func scaleToZero(t *testing.T, l *lab) {
 	cluster := &keyspace.Cluster{Region: l.Region, Store: store, Name: "main"}
 	l.resize(t, 3)
 
