@@ -8,7 +8,7 @@ var (
 	// minisign's secret keys begin with the algorithms Ed, Sc (scrypt) or none, and B2.
 	minisignKey = lazyRegexp(`\bRW(RTY0Iy|QAAEIy)[A-Za-z0-9+/]{100,}|minisign (encrypted )?secret key|minisign encrypted private key`)
 	secretName  = lazyRegexp(`(?i)(password|passwd|secret|token|private_?key|credential|access_?key)`)
-	login       = lazyRegexp(`://[^/\s:@]*:\S+@`) // in a URL
+	login       = lazyRegexp(`(?i)://[^/\s:]*:.+@|(url|proxy)["']?: *\S+:.+@`) // in a URL, also without its scheme
 )
 
 // mayBeSecret reports whether a line of a configuration must not be shown.

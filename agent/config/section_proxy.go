@@ -38,7 +38,7 @@ func (v *validator) proxy() {
 	}
 	for i, entry := range p.NoProxy {
 		_, err := netip.ParsePrefix(entry)
-		if err != nil && !isHost(strings.TrimPrefix(strings.TrimPrefix(entry, "*"), ".")) {
+		if err != nil && !isHost(strings.TrimPrefix(strings.TrimPrefix(entry, "*."), ".")) {
 			v.fail(itemPath("proxy.noProxy", i), "not a domain, an address or a network: "+quote(entry),
 				"write one in each item, such as .corp.example or 198.51.100.0/24")
 		}

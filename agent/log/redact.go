@@ -26,7 +26,7 @@ func secretKey(key string) bool {
 var presigned = regexp.MustCompile(`(?i)(X-Amz-(?:Signature|Security-Token|Credential)=)[^&\s"']+`)
 
 // A password in a URL: scheme://user:password@host. As for net/url, the last @ ends it.
-var userinfo = regexp.MustCompile(`(://[^/\s:@]*:)[^/\s]+@`)
+var userinfo = regexp.MustCompile(`(://[^/\s:]*:)[^/\s]+@`)
 
 // Redact masks credentials in the URLs in s. The logger does this automatically; call it for text that goes elsewhere.
 func Redact(s string) string {

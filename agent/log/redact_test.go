@@ -22,6 +22,7 @@ func TestSecretsAreNeverLogged(t *testing.T) {
 		"presigned": func(l *slog.Logger) { l.Info("x", "url", "https://sts/?a=b&X-Amz-Signature="+hidden+"&c=d") },
 		"lower":     func(l *slog.Logger) { l.Info("x", "url", "https://sts/?x-amz-security-token="+hidden) },
 		"in error":  func(l *slog.Logger) { l.Info("x", "err", errors.New(`Get "https://u:`+hidden+`@host/": refused`)) },
+		"mail user": func(l *slog.Logger) { l.Info("get https://u@corp.example:" + hidden + "@host/") },
 		"message":   func(l *slog.Logger) { l.Info("get https://u:" + hidden + "@host/") },
 	}
 	loggers := map[string]func(*testing.T, *bytes.Buffer) *slog.Logger{
