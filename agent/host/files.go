@@ -12,7 +12,9 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -147,6 +149,12 @@ func (h *Host) rename(f File) error {
 		return err
 	}
 
+	if strings.HasSuffix(f.From, tempSuffix) { // it may have been staged long ago, and a manifest's time says which pods are older
+		if err := os.Chtimes(f.From, time.Time{}, time.Now()); err != nil {
+			return err
+		}
+	}
+
 	err = os.Rename(f.From, real)
 	if errors.Is(err, syscall.EISDIR) || errors.Is(err, syscall.EEXIST) || errors.Is(err, syscall.ENOTEMPTY) {
 		if rmdir := syscall.Rmdir(real); rmdir != nil {
@@ -156,6 +164,8 @@ func (h *Host) rename(f File) error {
 	}
 	return err
 }
+
+const tempSuffix = ".rekindle"
 
 // temp returns the temporary path for p. Using p's directory gives it the same file system and security label. The name is
 // deterministic, so that the file can be found after a crash.
@@ -168,10 +178,10 @@ func (h *Host) temp(p string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	name := "." + path.Base(p) + ".rekindle"
+	name := "." + path.Base(p) + tempSuffix
 	if len(name) > 255 {
 		sum := sha256.Sum256([]byte(name))
-		name = "." + hex.EncodeToString(sum[:]) + ".rekindle"
+		name = "." + hex.EncodeToString(sum[:]) + tempSuffix
 	}
 	return filepath.Join(real, name), nil
 }

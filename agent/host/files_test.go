@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/reasons"
@@ -302,5 +303,25 @@ func TestStagedPrivately(t *testing.T) {
 	check(t, <-done)
 	if info, err := os.Stat(h.Root() + "/key"); err != nil || info.Mode() != 0o640 || info.Size() != 6 {
 		t.Errorf("%v, %v", info, err)
+	}
+}
+
+func TestStagedFileDatesFromItsRename(t *testing.T) {
+	h, staged := root(t), time.Now().Add(-time.Hour)
+	moves, err := h.Stage(t.Context(), File{Path: "/pod.yaml", Mode: 0o600, Content: []byte("new")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = os.Chtimes(moves[0].From, staged, staged)
+	if _, written := h.Write(t.Context(), moves...); err != nil || written != nil {
+		t.Fatal(err, written)
+	}
+
+	info, err := os.Stat(filepath.Join(h.Root(), "pod.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if age := time.Since(info.ModTime()); age > time.Hour/2 {
+		t.Errorf("the file is %s old, want it to be new", age)
 	}
 }
