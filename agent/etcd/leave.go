@@ -90,7 +90,8 @@ func (c *changer) leave(ctx context.Context, own Member, stepDown func()) error 
 		return c.begin(ctx, Change{Kind: Remove, Member: gone.Name}, nil)
 	}
 	others := slices.DeleteFunc(slices.Clone(record.Members), func(m Member) bool { return m.Name == own.Name || m.Learner })
-	if len(others) == 1 && !others[0].IsForeign() && !c.isAttended(ctx, others[0]) {
+	leavesOneAlone := len(others) == 1 && !others[0].IsForeign()
+	if leavesOneAlone && !c.NoBackups && !c.isAttended(ctx, others[0]) {
 		return fmt.Errorf("%s: %w", others[0].Instance, ErrUnattended)
 	}
 	c.memory().HoldBack()

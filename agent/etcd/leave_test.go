@@ -145,7 +145,13 @@ func TestNoVoterIsLeftAloneWithoutItsAgent(t *testing.T) {
 		}
 	}
 	for name, hear := range map[string]func(last *node, leaving []*node, heard bool){
-		"in gossip":      func(last *node, leaving []*node, heard bool) { last.mute = true; gossip(leaving, heard) },
+		"in gossip": func(last *node, leaving []*node, heard bool) { last.mute = true; gossip(leaving, heard) },
+		"backups are turned off": func(last *node, leaving []*node, off bool) {
+			last.mute = true
+			for _, n := range leaving {
+				n.agent.reconciler.NoBackups = off
+			}
+		},
 		"without gossip": func(last *node, _ []*node, heard bool) { last.mute = !heard },
 	} {
 		t.Run(name, func(t *testing.T) {

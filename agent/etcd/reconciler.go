@@ -84,6 +84,8 @@ type Reconciler struct {
 	Successors SuccessorFiles
 	// Store and Region name the store behind Records. Without a name, no record counts as a copy.
 	Store, Region string
+	// NoBackups says that no agent stores writes, so a member that leaves waits for none.
+	NoBackups bool
 	// Path maps a path in the plan to the host path.
 	Path func(path string) (string, error)
 	// Halt stops etcd, whether it runs as a unit or as a static pod, and waits until it has exited.

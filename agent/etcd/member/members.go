@@ -73,6 +73,7 @@ func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
 		},
 		Halt:      func(ctx context.Context, member plan.Etcd) error { return m.haltEtcd(ctx, in, member) },
 		HasLeader: etcd.HasLeader,
+		NoBackups: in.Config.Etcd.Backup.Disabled,
 		Hosts: func(ctx context.Context, member plan.Etcd, lines []byte) error {
 			_, err := m.Host.Block(ctx, "/etc/hosts", "etcd-"+member.Name, lines)
 			return err
