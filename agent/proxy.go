@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 	"rekindle/agent/egress"
 	"rekindle/agent/human"
 	"rekindle/agent/node"
+	"rekindle/agent/plan"
 	"rekindle/agent/probe/reach"
 )
 
@@ -34,24 +38,36 @@ func checkProxy(ctx context.Context, now, next *node.Node) error {
 	if err := reach.Lost(ctx, cloudOf(next), now.Clients, next.Clients); err != nil {
 		return fmt.Errorf("with its `proxy` the node would lose %w; let the proxy lead there, or correct proxy.noProxy", err)
 	}
-	if err := egress.Lost(ctx, registriesOf(&next.Config), now.Clients.Route(), route); err != nil {
+	if reflect.DeepEqual(now.Config.Proxy, next.Config.Proxy) {
+		return nil // `env` has changed the route, and containerd may have another
+	}
+	if err := egress.Lost(ctx, registriesOf(&next.Config, next.Want), now.Clients.Route(), route); err != nil {
 		return fmt.Errorf("with its `proxy` the node would lose the registry %w; let the proxy lead there, or correct proxy.noProxy", err)
 	}
 	return nil
 }
 
-// registriesOf returns the URLs of the registries that a configuration names.
-func registriesOf(c *config.Config) (urls []string) {
-	if host, _, _ := strings.Cut(c.Kubernetes.ImageRepository, "/"); host != "" {
-		urls = append(urls, "https://"+host+"/v2/")
-	}
+// registriesOf returns the URLs of the registries that a configuration names. That of Kubernetes' images counts only if neither the
+// store nor another entry stands in for it.
+func registriesOf(c *config.Config, want *plan.Plan) (urls []string) {
+	own, _, _ := strings.Cut(c.Kubernetes.ImageRepository, "/")
+	served := c.Images.OnDemand || slices.ContainsFunc(want.Assets, func(a plan.Asset) bool { return path.Dir(a.Path) == plan.ImagesDir })
+
 	for _, r := range c.Containerd.Registries {
-		if r.Server != "" {
-			urls = append(urls, r.Server)
-		}
 		for _, mirror := range r.Mirrors {
 			urls = append(urls, mirror.URL)
 		}
+		switch {
+		case r.Server != "":
+			urls = append(urls, r.Server)
+		case len(r.Mirrors) == 0 && r.Host != "_default":
+			urls = append(urls, "https://"+r.Host+"/v2/")
+		}
+		served = served || r.Host == own || r.Host == "_default" && len(r.Mirrors) > 0
+	}
+
+	if own != "" && !served {
+		urls = append(urls, "https://"+own+"/v2/")
 	}
 	return urls
 }

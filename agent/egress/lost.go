@@ -2,6 +2,8 @@ package egress
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -13,11 +15,21 @@ const askTimeout = 10 * time.Second
 // Lost returns an error if one of the URLs answers by one route, and not by the next.
 func Lost(ctx context.Context, urls []string, was, next Route) error {
 	for _, target := range urls {
-		if err := next.ask(ctx, target); err != nil && was.ask(ctx, target) == nil {
+		err := next.ask(ctx, target)
+		if err == nil {
+			continue
+		}
+		if before := was.ask(ctx, target); before == nil || isUntrusted(before) && !isUntrusted(err) {
 			return fmt.Errorf("%s: %w", target, err)
 		}
 	}
 	return nil
+}
+
+// isUntrusted reports whether a server has answered with a certificate that the route does not trust. Its real client may have its CA.
+func isUntrusted(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return untrusted
 }
 
 // ask sends a request without credentials. A proxy refuses plain HTTP with a status of its own.

@@ -28,3 +28,13 @@ func TestLost(t *testing.T) {
 		}
 	}
 }
+
+func TestLostRegistryWithItsOwnCA(t *testing.T) {
+	was, _ := tunnel(t, http.StatusOK)
+	for status, lost := range map[int]bool{http.StatusOK: false, http.StatusForbidden: true} {
+		next, _ := tunnel(t, status)
+		if err := Lost(t.Context(), []string{outside}, Route{Proxy: was}, Route{Proxy: next}); (err != nil) != lost {
+			t.Errorf("the next proxy answers %d: got %v, want an error: %t", status, err, lost)
+		}
+	}
+}

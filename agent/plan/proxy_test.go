@@ -29,7 +29,7 @@ func TestTheProxyReachesEachProgramThatLeavesTheCluster(t *testing.T) {
 		if name, ok := strings.CutPrefix(f.Path, manifestsDir+"/"); ok && strings.Contains(f.Content, "HTTPS_PROXY") && slices.Contains(f.Inputs, ca) {
 			pods = append(pods, name)
 		}
-		if name, ok := strings.CutPrefix(f.Path, unitsDir+"/"); ok && strings.Contains(f.Content, "EnvironmentFile="+env) {
+		if name, ok := strings.CutPrefix(f.Path, unitsDir+"/"); ok && strings.Contains(f.Content, "EnvironmentFile=-"+env) {
 			readers = append(readers, name[:strings.Index(name, ".")])
 		}
 	}

@@ -46,3 +46,12 @@ func (l *linter) issuerBehindProxy() {
 		}
 	}
 }
+
+// replacedNoProxy warns of exceptions in env, which do not count beside proxy.url.
+func (l *linter) replacedNoProxy() {
+	for _, name := range []string{"NO_PROXY", "no_proxy"} {
+		if l.config.Proxy.URL != "" && l.config.Env[name] != "" {
+			l.warn("env."+name, "the setting `proxy` replaces it", "move its entries to proxy.noProxy")
+		}
+	}
+}

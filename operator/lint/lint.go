@@ -22,6 +22,7 @@ func Plan(c *config.Config, p *plan.Plan) config.Problems {
 	l.apiPort()
 	l.podCapacity()
 	l.issuerBehindProxy()
+	l.replacedNoProxy()
 	return l.problems
 }
 
