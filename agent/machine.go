@@ -235,7 +235,7 @@ func (a *Agent) switchTo(ctx context.Context, was, next *node.Node) (err error) 
 		first := next.Copy()
 		first.Want = withExclusivePods(next.Want)
 		first.Engine.RestartLock = rollout.LockFunc(func(context.Context, []string) (func(context.Context, error) error, error) {
-			return nil, rollout.ErrQueued
+			return nil, apply.ErrQueued
 		})
 		if err := a.syncLocked(ctx, first, causeTurn); err != nil && !errors.Is(err, apply.ErrNoRestartLock) {
 			return err

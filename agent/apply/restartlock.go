@@ -17,6 +17,9 @@ import (
 // was applied.
 var ErrNoRestartLock = errors.New("no turn to restart")
 
+// ErrQueued is a RestartLock's answer to a node that is still waiting for its turn. The node keeps running unchanged; this is not a failure.
+var ErrQueued = errors.New("not yet")
+
 // acquireRestartLock takes the lock once for all disruptive changes, if there are any. Without the lock they are postponed to the next
 // apply, while certificates and everything else go ahead.
 func (a *pass) acquireRestartLock(ctx context.Context, w *changeSet) error {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/config"
 	"rekindle/agent/egress"
 	"rekindle/agent/kube"
@@ -16,7 +17,6 @@ import (
 	"rekindle/agent/probe"
 	"rekindle/agent/progress"
 	"rekindle/agent/reasons"
-	"rekindle/agent/rollout"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 )
@@ -176,7 +176,7 @@ func (w *Watcher) repair(ctx context.Context, all []*checkState) {
 			continue
 		}
 		state, err := w.Units.State(ctx, c.Unit)
-		if c.down = err != nil || state.Active != "active"; !c.down && errors.Is(w.restart(ctx, c), rollout.ErrQueued) {
+		if c.down = err != nil || state.Active != "active"; !c.down && errors.Is(w.restart(ctx, c), apply.ErrQueued) {
 			c.restarts.Next = time.Now().Add(firstPause) // another master is down, perhaps for a long time, so this attempt does not count
 			continue
 		}

@@ -22,7 +22,6 @@ import (
 	"rekindle/agent/plan"
 	"rekindle/agent/probe"
 	"rekindle/agent/reasons"
-	"rekindle/agent/rollout"
 	"rekindle/agent/status"
 )
 
@@ -83,7 +82,7 @@ func watch(t *testing.T, health config.Health, check Check, story func(*patient)
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			if p.queued {
-				return fmt.Errorf("turn: %w", rollout.ErrQueued)
+				return fmt.Errorf("turn: %w", apply.ErrQueued)
 			}
 			p.restarted = append(p.restarted, time.Since(began).Round(time.Minute))
 			return nil

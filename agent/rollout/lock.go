@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/node"
 	"rekindle/agent/progress"
 	"rekindle/agent/readiness"
@@ -25,9 +26,6 @@ const (
 	othersPause = 5 * time.Second // between checks of the other nodes while one is down
 )
 
-// ErrQueued means that this node is still waiting for its turn. It keeps running unchanged; this is not a failure.
-var ErrQueued = errors.New("not yet")
-
 // errRetired ends a turn, or the wait for one. A master that has retired is never healthy again, and would hold up those that stay.
 var errRetired = errors.New("this master has stepped aside, because its instance is about to end")
 
@@ -44,7 +42,7 @@ type restartLock struct {
 	mark     func(ctx context.Context, restarting string) error    // records what this node restarts; "" means healthy again
 	retired  func() bool                                           // see errRetired; may be nil
 	limit    time.Duration                                         // how long the node may take to become healthy
-	maxWait  time.Duration                                         // how long Take waits before it returns ErrQueued; 0 means no limit
+	maxWait  time.Duration                                         // how long Take waits before it returns apply.ErrQueued; 0 means no limit
 }
 
 func (r *Coordinator) newLock(n *node.Node) *restartLock {
@@ -79,7 +77,7 @@ func (t *restartLock) acquire(ctx context.Context, what string) (func(context.Co
 	defer func() { stopWaiting() }()
 	waiting, cancel := context.WithCancel(ctx)
 	if t.maxWait > 0 {
-		waiting, cancel = context.WithTimeoutCause(ctx, t.maxWait, ErrQueued)
+		waiting, cancel = context.WithTimeoutCause(ctx, t.maxWait, apply.ErrQueued)
 	}
 	defer cancel()
 	for shown := ""; ; {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/config"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/node"
@@ -179,7 +180,7 @@ func TestTurnsComeLater(t *testing.T) {
 			}
 			return nil
 		}
-		if _, err := mine.Take(t.Context(), nil); !errors.Is(err, ErrQueued) || !strings.Contains(err.Error(), "held by i-1") || time.Since(began) > turnWait+time.Second {
+		if _, err := mine.Take(t.Context(), nil); !errors.Is(err, apply.ErrQueued) || !strings.Contains(err.Error(), "held by i-1") || time.Since(began) > turnWait+time.Second {
 			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 		if err := done(t.Context(), nil); err != nil {

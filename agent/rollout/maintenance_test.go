@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/running"
 )
 
@@ -17,7 +18,7 @@ func TestUpkeepWaitsForNoRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := r.newLock(n).Take(t.Context(), []string{"etcd-main.service"}); !errors.Is(err, ErrQueued) {
+		if _, err := r.newLock(n).Take(t.Context(), []string{"etcd-main.service"}); !errors.Is(err, apply.ErrQueued) {
 			t.Errorf("a restart does not wait (%v): this test shows nothing", err)
 		}
 		done, err := r.MaintenanceLock(n).Take(t.Context(), []string{"etcd main"})

@@ -60,7 +60,7 @@ func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 		lock := r.newLock(n)
 		lock.before = func(ctx context.Context) error { return r.backUpBeforeUpgrade(ctx, n) }
 		done, err := lock.Take(ctx, what)
-		if errors.Is(err, ErrQueued) {
+		if errors.Is(err, apply.ErrQueued) {
 			r.Spawn(func(ctx context.Context) {
 				if sleep.For(ctx, turnRetry) == nil {
 					r.Resync()
@@ -87,7 +87,7 @@ func (r *Coordinator) askToRestart(ctx context.Context, n *node.Node, what []str
 	}
 	if answer := waiting.answer.Load(); !answer.Granted {
 		waiting.begun.Store(false)
-		return nil, fmt.Errorf("%w: %s", ErrQueued, answer.Waits)
+		return nil, fmt.Errorf("%w: %s", apply.ErrQueued, answer.Waits)
 	}
 
 	recovered := r.baseline(ctx, n)

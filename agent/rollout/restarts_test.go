@@ -50,8 +50,8 @@ func TestServerThatRetiresGivesUpItsTurn(t *testing.T) {
 			t.Errorf("the turn ends with %v after %s, want %v at once", err, time.Since(start), errRetired)
 		}
 		for _, lock := range []apply.RestartLock{r.newLock(n), r.MaintenanceLock(n)} {
-			if _, err := lock.Take(t.Context(), what); !errors.Is(err, ErrQueued) {
-				t.Errorf("another turn: got %v, want %v", err, ErrQueued)
+			if _, err := lock.Take(t.Context(), what); !errors.Is(err, apply.ErrQueued) {
+				t.Errorf("another turn: got %v, want %v", err, apply.ErrQueued)
 			}
 		}
 	})

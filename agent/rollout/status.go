@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/node"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
@@ -93,7 +94,7 @@ func (r *Coordinator) show(now shown) {
 func (r *Coordinator) Queued(n *node.Node, err error) error {
 	defer r.nudge()
 	r.queued.Store(nil)
-	if !errors.Is(err, ErrQueued) {
+	if !errors.Is(err, apply.ErrQueued) {
 		return err
 	}
 	if isServer(n) { // a worker's Follower knows more
