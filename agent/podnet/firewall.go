@@ -11,6 +11,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"rekindle/agent/host/nft"
 )
 
 // The interfaces that carry pod traffic: one ptp interface per pod, and the overlay device.
@@ -48,15 +50,15 @@ func (f Firewall) Protect() error {
 // Ensure replaces the table atomically, unless it is already up to date. A firewall without rules has no table.
 func (f Firewall) Ensure(c *nftables.Conn) (changed bool, err error) {
 	want := f.chains()
-	if upToDate(c, table, want) {
+	if nft.UpToDate(c, table, want) {
 		return false, nil
 	}
 	if len(want) == 0 {
 		return true, Remove(c)
 	}
 
-	clearTable(c, table)
-	addChains(c, want)
+	nft.ClearTable(c, table)
+	nft.AddChains(c, want)
 	if err := c.Flush(); err != nil {
 		return false, fmt.Errorf("nftables: table %s: %w", table.Name, err)
 	}
@@ -79,7 +81,7 @@ func Remove(c *nftables.Conn) error {
 	return nil
 }
 
-func (f Firewall) chains() (all []chain) {
+func (f Firewall) chains() (all []nft.Chain) {
 	if len(f.Pods) > 0 {
 		all = append(all, f.masquerade())
 	}
@@ -90,16 +92,16 @@ func (f Firewall) chains() (all []chain) {
 	return append(all, blockMetadata("metadata", nftables.ChainHookForward), blockMetadata("metadata-here", nftables.ChainHookInput))
 }
 
-func (f Firewall) masquerade() chain {
-	c := chain{Chain: nftables.Chain{Name: "masquerade", Table: table, Type: nftables.ChainTypeNAT,
+func (f Firewall) masquerade() nft.Chain {
+	c := nft.Chain{Chain: nftables.Chain{Name: "masquerade", Table: table, Type: nftables.ChainTypeNAT,
 		Hooknum: nftables.ChainHookPostrouting, Priority: nftables.ChainPriorityNATSource}}
-	c.add("to pods of other nodes: as it is", device(expr.MetaKeyOIFNAME, overlayInterface+"\x00"), verdict(expr.VerdictAccept))
-	c.add("to pods of this node: as it is", device(expr.MetaKeyOIFNAME, podInterfaces), verdict(expr.VerdictAccept))
+	c.Add("to pods of other nodes: as it is", nft.Device(expr.MetaKeyOIFNAME, overlayInterface+"\x00"), nft.Verdict(expr.VerdictAccept))
+	c.Add("to pods of this node: as it is", nft.Device(expr.MetaKeyOIFNAME, podInterfaces), nft.Verdict(expr.VerdictAccept))
 	for _, p := range f.Direct {
-		c.add("to "+p.String()+": as it is", address(p, destination), verdict(expr.VerdictAccept))
+		c.Add("to "+p.String()+": as it is", nft.Address(p, nft.Destination), nft.Verdict(expr.VerdictAccept))
 	}
 	for _, p := range f.Pods {
-		c.add("from pods in "+p.String()+": with the node's address", address(p, source),
+		c.Add("from pods in "+p.String()+": with the node's address", nft.Address(p, nft.Source),
 			[]expr.Any{&expr.Masq{FullyRandom: true}}) // like kube-proxy, to avoid source port collisions
 	}
 	return c
@@ -107,10 +109,10 @@ func (f Firewall) masquerade() chain {
 
 // blockMetadata returns a chain that lets only the node itself reach the metadata service. It names no pod interface, so it holds for
 // every CNI plugin, and for frames from the overlay.
-func blockMetadata(name string, hook *nftables.ChainHook) chain {
-	c := filter(table, name, hook)
+func blockMetadata(name string, hook *nftables.ChainHook) nft.Chain {
+	c := nft.Filter(table, name, hook)
 	for _, p := range metadata {
-		c.add("from others than this node to "+p.Addr().String()+": refused", otherDevice(loopback), address(p, destination), refuse())
+		c.Add("from others than this node to "+p.Addr().String()+": refused", nft.OtherDevice(loopback), nft.Address(p, nft.Destination), nft.Refuse())
 	}
 	return c
 }

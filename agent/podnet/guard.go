@@ -13,6 +13,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"rekindle/agent/host/nft"
 )
 
 // Guard describes the rules that keep pods away from the agents' ports, and strangers out of the overlay. Security groups cannot do that,
@@ -47,10 +49,10 @@ func (g Guard) Install() error {
 	if g.KeepNodes {
 		wanted = append(wanted, held...)
 	}
-	if want := g.chains(uplink, sets); !upToDate(c, guardTable, want) {
-		clearTable(c, guardTable)
+	if want := g.chains(uplink, sets); !nft.UpToDate(c, guardTable, want) {
+		nft.ClearTable(c, guardTable)
 		err, held = errors.Join(c.AddSet(sets.four, nil), c.AddSet(sets.six, nil)), nil
-		addChains(c, g.chains(uplink, sets)) // again, because the sets have IDs now
+		nft.AddChains(c, g.chains(uplink, sets)) // again, because the sets have IDs now
 	}
 
 	if err = errors.Join(err, sets.change(c, held, wanted)); err == nil {
@@ -94,10 +96,10 @@ func (p port) match() []expr.Any {
 	}
 }
 
-func (g Guard) chains(uplink int, sets addressSets) []chain {
+func (g Guard) chains(uplink int, sets addressSets) []nft.Chain {
 	agents := []port{{unix.IPPROTO_UDP, g.GossipPort}, {unix.IPPROTO_TCP, g.GossipPort}, {unix.IPPROTO_TCP, g.JoinPort}}
 	tunnel := port{unix.IPPROTO_UDP, g.TunnelPort}
-	return []chain{
+	return []nft.Chain{
 		g.toOthers(append(slices.Clone(agents), tunnel), sets),
 		g.toThisNode(agents, uplink, sets),
 		g.intoTunnel(tunnel, uplink, sets),
@@ -105,12 +107,12 @@ func (g Guard) chains(uplink int, sets addressSets) []chain {
 }
 
 // toOthers refuses what a node forwards to other nodes' ports. The same ports of other hosts, and of pods, stay open.
-func (g Guard) toOthers(ports []port, sets addressSets) chain {
-	c := filter(guardTable, "to-other-nodes", nftables.ChainHookForward)
-	c.add("replies, as masquerading can choose any port: accepted", reply(), verdict(expr.VerdictAccept))
+func (g Guard) toOthers(ports []port, sets addressSets) nft.Chain {
+	c := nft.Filter(guardTable, "to-other-nodes", nftables.ChainHookForward)
+	c.Add("replies, as masquerading can choose any port: accepted", reply(), nft.Verdict(expr.VerdictAccept))
 	for _, p := range ports {
 		for _, set := range sets.both() {
-			c.add(fmt.Sprintf("to %s of %s: refused", p, set.Name), p.match(), inSet(set, destination), refuse())
+			c.Add(fmt.Sprintf("to %s of %s: refused", p, set.Name), p.match(), inSet(set, nft.Destination), nft.Refuse())
 		}
 	}
 	return c
@@ -118,34 +120,34 @@ func (g Guard) toOthers(ports []port, sets addressSets) chain {
 
 // toThisNode refuses what reaches this node's ports from a pod. Each CNI plugin has its own names for the pods' interfaces, so the chain
 // names those of other traffic. A plugin can also carry the nodes' traffic in a tunnel.
-func (g Guard) toThisNode(ports []port, uplink int, sets addressSets) chain {
-	c := filter(guardTable, "to-this-node", nftables.ChainHookInput)
-	c.add("from this node: accepted", device(expr.MetaKeyIIFNAME, loopback), verdict(expr.VerdictAccept))
-	c.add(fmt.Sprint("from interface ", uplink, ": accepted"), arrivesAt(uplink), verdict(expr.VerdictAccept))
+func (g Guard) toThisNode(ports []port, uplink int, sets addressSets) nft.Chain {
+	c := nft.Filter(guardTable, "to-this-node", nftables.ChainHookInput)
+	c.Add("from this node: accepted", nft.Device(expr.MetaKeyIIFNAME, loopback), nft.Verdict(expr.VerdictAccept))
+	c.Add(fmt.Sprint("from interface ", uplink, ": accepted"), arrivesAt(uplink), nft.Verdict(expr.VerdictAccept))
 	for _, set := range sets.both() {
-		c.add("from "+set.Name+": accepted", otherDevice(podInterfaces), inSet(set, source), verdict(expr.VerdictAccept))
+		c.Add("from "+set.Name+": accepted", nft.OtherDevice(podInterfaces), inSet(set, nft.Source), nft.Verdict(expr.VerdictAccept))
 	}
 
 	for _, p := range ports {
 		for _, own := range g.Own {
-			c.add(fmt.Sprintf("to %s of %s: refused", p, own), p.match(), address(netip.PrefixFrom(own, own.BitLen()), destination), refuse())
+			c.Add(fmt.Sprintf("to %s of %s: refused", p, own), p.match(), nft.Address(netip.PrefixFrom(own, own.BitLen()), nft.Destination), nft.Refuse())
 		}
 	}
 	return c
 }
 
 // intoTunnel accepts VXLAN only from nodes, and only at the address that other nodes keep their pods away from.
-func (g Guard) intoTunnel(tunnel port, uplink int, sets addressSets) chain {
-	c := filter(guardTable, "into-tunnel", nftables.ChainHookInput)
+func (g Guard) intoTunnel(tunnel port, uplink int, sets addressSets) nft.Chain {
+	c := nft.Filter(guardTable, "into-tunnel", nftables.ChainHookInput)
 	if !g.Tunnels {
 		return c
 	}
 
 	own := g.Own[0]
 	set := sets.of(own)
-	c.add(fmt.Sprintf("from %s to %s of %s at interface %d: accepted", set.Name, tunnel, own, uplink), tunnel.match(), arrivesAt(uplink),
-		address(netip.PrefixFrom(own, own.BitLen()), destination), inSet(set, source), verdict(expr.VerdictAccept))
-	c.add(fmt.Sprintf("to %s: dropped", tunnel), tunnel.match(), verdict(expr.VerdictDrop))
+	c.Add(fmt.Sprintf("from %s to %s of %s at interface %d: accepted", set.Name, tunnel, own, uplink), tunnel.match(), arrivesAt(uplink),
+		nft.Address(netip.PrefixFrom(own, own.BitLen()), nft.Destination), inSet(set, nft.Source), nft.Verdict(expr.VerdictAccept))
+	c.Add(fmt.Sprintf("to %s: dropped", tunnel), tunnel.match(), nft.Verdict(expr.VerdictDrop))
 	return c
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+
+	"rekindle/agent/host/nft"
 )
 
 // setChunk is the most addresses in one netlink message, whose attributes are limited to 64 KiB.
@@ -74,6 +76,6 @@ func (s addressSets) elements(set *nftables.Set, addresses, except []netip.Addr)
 }
 
 // inSet matches packets with an address in a set.
-func inSet(set *nftables.Set, of side) []expr.Any {
-	return append(loadAddress(set.KeyType == nftables.TypeIP6Addr, of), &expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID})
+func inSet(set *nftables.Set, of nft.Side) []expr.Any {
+	return append(nft.LoadAddress(set.KeyType == nftables.TypeIP6Addr, of), &expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID})
 }

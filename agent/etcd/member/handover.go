@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/peers"
+	"rekindle/agent/host/nft"
 	"rekindle/agent/plan"
-	"rekindle/agent/podnet"
 	"rekindle/agent/sleep"
 )
 
@@ -44,7 +44,7 @@ func (m *Members) attendant(member plan.Etcd) peers.Attendant {
 		return a
 	}
 
-	hold := podnet.Hold{Port: uint16(member.ClientPort)} //nolint:gosec // it is a port
+	hold := nft.Hold{Port: uint16(member.ClientPort)} //nolint:gosec // it is a port
 	a.Hold = func(except []netip.Addr) {
 		if err := hold.Begin(except, peers.HoldLimit); err != nil {
 			m.Logger.Warn("writes may fail while etcd changes its leader", "etcd", member.Name, "error", err)

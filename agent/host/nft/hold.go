@@ -1,6 +1,6 @@
 //go:build linux
 
-package podnet
+package nft
 
 import (
 	"encoding/binary"
@@ -23,23 +23,23 @@ func (h Hold) table() *nftables.Table {
 // Begin holds back all but some addresses. The kernel ends the hold after limit, even if the agent has died.
 func (h Hold) Begin(except []netip.Addr, limit time.Duration) error {
 	c, table := &nftables.Conn{}, h.table()
-	clearTable(c, table)
+	ClearTable(c, table)
 	held := &nftables.Set{Table: table, Name: "held", KeyType: nftables.TypeInetService, HasTimeout: true}
 	if err := c.AddSet(held, []nftables.SetElement{{Key: binary.BigEndian.AppendUint16(nil, h.Port), Timeout: limit}}); err != nil {
 		return err
 	}
 
-	input := filter(table, "input", nftables.ChainHookInput)
+	input := Filter(table, "input", nftables.ChainHookInput)
 	for _, a := range except {
-		input.add("from "+a.String()+": accepted", address(netip.PrefixFrom(a, a.BitLen()), source), verdict(expr.VerdictAccept))
+		input.Add("from "+a.String()+": accepted", Address(netip.PrefixFrom(a, a.BitLen()), Source), Verdict(expr.VerdictAccept))
 	}
-	input.add("to a held port: dropped", []expr.Any{
+	input.Add("to a held port: dropped", []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_TCP}},
 		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
 		&expr.Lookup{SourceRegister: 1, SetName: held.Name, SetID: held.ID},
-	}, verdict(expr.VerdictDrop))
-	addChains(c, []chain{input})
+	}, Verdict(expr.VerdictDrop))
+	AddChains(c, []Chain{input})
 	return c.Flush()
 }
 

@@ -1,6 +1,6 @@
 //go:build linux
 
-package podnet
+package nft
 
 import (
 	"net"
@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// chain is a chain in a table, with its rules in order.
-type chain struct {
+// Chain is a chain in a table, with its rules in order.
+type Chain struct {
 	nftables.Chain
 	rules []rule
 }
@@ -25,25 +25,25 @@ type rule struct {
 	exprs   []expr.Any
 }
 
-// filter returns an empty chain that accepts what no rule decides.
-func filter(table *nftables.Table, name string, hook *nftables.ChainHook) chain {
-	return chain{Chain: nftables.Chain{Name: name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityFilter}}
+// Filter returns an empty chain that accepts what no rule decides.
+func Filter(table *nftables.Table, name string, hook *nftables.ChainHook) Chain {
+	return Chain{Chain: nftables.Chain{Name: name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityFilter}}
 }
 
-// add appends a rule, which consists of matches and an action.
-func (c *chain) add(comment string, parts ...[]expr.Any) {
+// Add appends a rule, which consists of matches and an action.
+func (c *Chain) Add(comment string, parts ...[]expr.Any) {
 	c.rules = append(c.rules, rule{comment, slices.Concat(parts...)})
 }
 
-// clearTable queues the replacement of a table by an empty one.
-func clearTable(c *nftables.Conn, table *nftables.Table) {
+// ClearTable queues the replacement of a table by an empty one.
+func ClearTable(c *nftables.Conn, table *nftables.Table) {
 	c.AddTable(table) // so that there is one to remove
 	c.DelTable(table)
 	c.AddTable(table)
 }
 
-// addChains queues chains with their rules.
-func addChains(c *nftables.Conn, want []chain) {
+// AddChains queues chains with their rules.
+func AddChains(c *nftables.Conn, want []Chain) {
 	for i := range want {
 		made := c.AddChain(&want[i].Chain)
 		for _, r := range want[i].rules {
@@ -52,8 +52,8 @@ func addChains(c *nftables.Conn, want []chain) {
 	}
 }
 
-// upToDate reports whether the kernel has these chains and rules. It returns false on a read error, so that they are rewritten.
-func upToDate(c *nftables.Conn, table *nftables.Table, want []chain) bool {
+// UpToDate reports whether the kernel has these chains and rules. It returns false on a read error, so that they are rewritten.
+func UpToDate(c *nftables.Conn, table *nftables.Table, want []Chain) bool {
 	chains, err := c.ListChainsOfTableFamily(table.Family)
 	if err != nil {
 		return false
@@ -74,33 +74,35 @@ func upToDate(c *nftables.Conn, table *nftables.Table, want []chain) bool {
 	return true
 }
 
-func verdict(kind expr.VerdictKind) []expr.Any { return []expr.Any{&expr.Verdict{Kind: kind}} }
+// Verdict ends a rule with a decision, such as accept or drop.
+func Verdict(kind expr.VerdictKind) []expr.Any { return []expr.Any{&expr.Verdict{Kind: kind}} }
 
-// refuse answers with an ICMP error, so that the sender need not wait for a timeout.
-func refuse() []expr.Any {
+// Refuse answers with an ICMP error, so that the sender need not wait for a timeout.
+func Refuse() []expr.Any {
 	return []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_ADMIN_PROHIBITED}}
 }
 
-// device matches interfaces whose names start with prefix. A trailing zero byte makes it an exact match.
-func device(key expr.MetaKey, prefix string) []expr.Any {
+// Device matches interfaces whose names start with prefix. A trailing zero byte makes it an exact match.
+func Device(key expr.MetaKey, prefix string) []expr.Any {
 	return []expr.Any{&expr.Meta{Key: key, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte(prefix)}}
 }
 
-// otherDevice matches packets that arrive at an interface whose name does not start with prefix.
-func otherDevice(prefix string) []expr.Any {
+// OtherDevice matches packets that arrive at an interface whose name does not start with prefix.
+func OtherDevice(prefix string) []expr.Any {
 	return []expr.Any{&expr.Meta{Key: expr.MetaKeyIIFNAME, Register: 1}, &expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: []byte(prefix)}}
 }
 
-// side selects an address field of the IP header.
-type side int
+// Side selects an address field of the IP header.
+type Side int
 
+// The sides.
 const (
-	source side = iota
-	destination
+	Source Side = iota
+	Destination
 )
 
-// loadAddress matches the packets of an IP family, and loads one of their addresses into register 1.
-func loadAddress(six bool, of side) []expr.Any {
+// LoadAddress matches the packets of an IP family, and loads one of their addresses into register 1.
+func LoadAddress(six bool, of Side) []expr.Any {
 	protocol, offset, size := byte(unix.NFPROTO_IPV4), uint32(12), uint32(4) // RFC 791
 	if six {
 		protocol, offset, size = unix.NFPROTO_IPV6, 8, 16 // RFC 8200
@@ -112,10 +114,10 @@ func loadAddress(six bool, of side) []expr.Any {
 	}
 }
 
-// address matches packets with an address in p.
-func address(p netip.Prefix, of side) []expr.Any {
+// Address matches packets with an address in p.
+func Address(p netip.Prefix, of Side) []expr.Any {
 	mask := net.CIDRMask(p.Bits(), p.Addr().BitLen())
-	return append(loadAddress(p.Addr().Is6(), of),
+	return append(LoadAddress(p.Addr().Is6(), of),
 		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: uint32(len(mask)), Mask: mask, Xor: make([]byte, len(mask))},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: p.Masked().Addr().AsSlice()})
 }
