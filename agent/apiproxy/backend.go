@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // State is a backend's state according to this node's health checks.
@@ -58,7 +58,7 @@ func (b *backend) requestCheck() {
 
 // shouldDrain reports whether the backend's connections should move to other backends.
 func (b *backend) shouldDrain() bool {
-	return b.gone || b.Health == discovery.Leaving || b.state == Unready
+	return b.gone || b.Health == peer.Leaving || b.state == Unready
 }
 
 // rank orders backends for new connections. Lower ranks are tried first.
@@ -70,7 +70,7 @@ func (b *backend) rank() int {
 		return 3
 	case b.suspect:
 		return 2
-	case b.state == Unknown && b.Health != discovery.Healthy:
+	case b.state == Unknown && b.Health != peer.Healthy:
 		return 1
 	default:
 		return 0

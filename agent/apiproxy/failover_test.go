@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // bothUp starts a proxy with two masters and opens n connections to the first.
@@ -105,7 +105,7 @@ func TestDrain(t *testing.T) {
 	}{
 		{"leaving", func(r *running, a, b *master) {
 			leaves := a.backend()
-			leaves.Health = discovery.Leaving
+			leaves.Health = peer.Leaving
 			r.SetBackends([]Backend{leaves, b.backend()})
 		}},
 		{"no longer listed", func(r *running, a, b *master) { r.SetBackends([]Backend{b.backend()}) }},

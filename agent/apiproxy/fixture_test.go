@@ -23,7 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 func TestMain(m *testing.M) {
@@ -186,7 +186,7 @@ func (m *master) kill() {
 }
 
 func (m *master) backend() Backend {
-	return Backend{Instance: m.name, Address: m.listener.Addr().(*net.TCPAddr).AddrPort(), Health: discovery.Healthy}
+	return Backend{Instance: m.name, Address: m.listener.Addr().(*net.TCPAddr).AddrPort(), Health: peer.Healthy}
 }
 
 func (m *master) roots() *x509.CertPool {

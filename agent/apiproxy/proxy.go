@@ -23,13 +23,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/sleep"
 )
 
 // Options configures a Proxy. Zero values select the defaults.
 type Options struct {
-	// Name is the DNS name in the API servers' certificates: discovery.APIName(cluster).
+	// Name is the DNS name in the API servers' certificates: peer.APIName(cluster).
 	Name string
 	// Roots returns the CAs for those certificates. It is called for each connection that a check opens. If it is nil or returns nil,
 	// any master that accepts a TCP connection counts as ready.
@@ -58,7 +58,7 @@ type Options struct {
 type Backend struct {
 	Instance string
 	Address  netip.AddrPort
-	Health   discovery.Health // as reported by the master itself
+	Health   peer.Health // as reported by the master itself
 }
 
 // Proxy forwards connections. It is safe for concurrent use.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 func TestCarriesToMastersThatAnswer(t *testing.T) {
@@ -144,8 +144,8 @@ func TestAMasterThatAcceptsNothing(t *testing.T) {
 	r := start(t, Options{Timeout: limit}, a)
 	// The black hole is tried first, because the other master is leaving and the health check has not timed out yet.
 	last := a.backend()
-	last.Health = discovery.Leaving
-	r.SetBackends([]Backend{{Instance: "hole", Address: hole, Health: discovery.Healthy}, last})
+	last.Health = peer.Leaving
+	r.SetBackends([]Backend{{Instance: "hole", Address: hole, Health: peer.Healthy}, last})
 	if _, name := r.connect(); name != "ma" {
 		t.Fatal(name)
 	}
@@ -229,7 +229,7 @@ func TestNeverToItself(t *testing.T) {
 	a := newMaster(t, "ma")
 	r := start(t, Options{}, a)
 	r.state(a, Up)
-	self := Backend{Instance: "self", Address: netip.MustParseAddrPort(r.at), Health: discovery.Healthy}
+	self := Backend{Instance: "self", Address: netip.MustParseAddrPort(r.at), Health: peer.Healthy}
 	r.SetBackends([]Backend{self, a.backend()})
 	if n := len(r.Status().Backends); n != 1 {
 		t.Errorf("%d backends", n)

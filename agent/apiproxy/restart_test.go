@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // childBackend is the environment variable that makes this process run the proxy. It holds the backend address.
@@ -27,7 +27,7 @@ func child(backend string) int {
 	listeners, err := Listeners(context.Background(), "api")
 	if err == nil {
 		p := New(Options{})
-		p.SetBackends([]Backend{{Instance: "ma", Address: netip.MustParseAddrPort(backend), Health: discovery.Healthy}})
+		p.SetBackends([]Backend{{Instance: "ma", Address: netip.MustParseAddrPort(backend), Health: peer.Healthy}})
 		err = p.Run(context.Background(), listeners...)
 	}
 	fmt.Fprintln(os.Stderr, err)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/status"
 	"rekindle/agent/storekey"
 )
@@ -29,8 +29,8 @@ type Bulletin struct {
 	Version int            `json:"version"`
 	Status  *status.Status `json:"status"`
 	// API is the health of the node's API server, or "" if it has none.
-	API    discovery.Health `json:"api,omitempty"`
-	Census *Census          `json:"census,omitempty"` // on servers
+	API    peer.Health `json:"api,omitempty"`
+	Census *Census     `json:"census,omitempty"` // on servers
 }
 
 // Agents returns the versions of rekindle that the node runs or has counted.

@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
 	"rekindle/agent/human"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/nodecontroller"
 )
 
@@ -62,7 +62,7 @@ type Nodes struct {
 }
 
 // Count makes a census. nodes is nil unless this master leads.
-func Count(peers []discovery.PeerStatus, nodes *Nodes) *Census {
+func Count(peers []peer.Status, nodes *Nodes) *Census {
 	c := &Census{Kubernetes: nodes != nil}
 	byName := map[string]Group{}
 	for _, p := range peers {

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
@@ -123,8 +123,8 @@ func (p *Poster) asServer(s *status.Status) Bulletin {
 	b := Bulletin{Status: s}
 	peers, _, _ := p.Others.Get()
 	if p.api.Load() {
-		b.API = discovery.Starting
-		if own := slices.IndexFunc(peers, func(peer discovery.PeerStatus) bool { return peer.Instance == s.Identity.Instance }); own >= 0 {
+		b.API = peer.Starting
+		if own := slices.IndexFunc(peers, func(other peer.Status) bool { return other.Instance == s.Identity.Instance }); own >= 0 {
 			b.API = cmp.Or(peers[own].API, b.API)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
@@ -140,11 +140,11 @@ func TestWritesAreLimited(t *testing.T) {
 // Each minion claims an agent version of its own.
 func TestACensusStaysSmall(t *testing.T) {
 	nodes := &Nodes{All: map[string]*corev1.Node{}, Roles: map[string]string{}}
-	peers := []discovery.PeerStatus{{Peer: discovery.Peer{Instance: "i-old", API: discovery.Healthy}, State: discovery.Dead}}
+	peers := []peer.Status{{Peer: peer.Peer{Instance: "i-old", API: peer.Healthy}, State: peer.Dead}}
 	for i := range 1000 {
 		name := fmt.Sprint("node-", i)
 		nodes.All[name], nodes.Roles[name] = new(corev1.Node), "minion"
-		peers = append(peers, discovery.PeerStatus{Peer: discovery.Peer{Node: name, Role: "master", Version: name}, State: discovery.Alive})
+		peers = append(peers, peer.Status{Peer: peer.Peer{Node: name, Role: "master", Version: name}, State: peer.Alive})
 	}
 
 	c := Count(peers, nodes)

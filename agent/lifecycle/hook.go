@@ -10,9 +10,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/smithy-go"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/latest"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/progress"
 	"rekindle/agent/sleep"
 )
@@ -47,7 +47,7 @@ type hook struct {
 	client          *autoscaling.Client
 	name, group, id string // id is the instance ID
 	logger          *slog.Logger
-	others          *latest.Value[[]discovery.PeerStatus] // nil if the other nodes are unknown
+	others          *latest.Value[[]peer.Status] // nil if the other nodes are unknown
 
 	opensWithin time.Duration              // how long complete waits for the hook to open; zero: it tries once
 	due         func(context.Context) bool // reports whether the result still applies; nil: it always does

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/reasons"
 )
 
@@ -69,9 +69,9 @@ func TestTried(t *testing.T) {
 // Nodes that boot together stagger the completion of their launch hooks, while the group keeps waiting.
 func TestCrowd(t *testing.T) {
 	play(t, hooks, func(s *scene) {
-		boots := make([]discovery.PeerStatus, 4000)
+		boots := make([]peer.Status, 4000)
 		for i := range boots {
-			boots[i] = discovery.PeerStatus{State: discovery.Alive, Peer: discovery.Peer{PodsSince: time.Now()}}
+			boots[i] = peer.Status{State: peer.Alive, Peer: peer.Peer{PodsSince: time.Now()}}
 		}
 		hook := hookOf(s.Base, s.node.Cloud(), "up")
 		s.Others.Set(boots, nil)

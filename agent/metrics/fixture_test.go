@@ -9,19 +9,19 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/apiproxy"
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/gossip/gossiptest"
 	"rekindle/agent/discovery/route53"
 	"rekindle/agent/kms"
 	"rekindle/agent/metrics"
+	"rekindle/agent/node/peer"
 )
 
 // register starts every discovery component with its metrics registered in m, and runs them for a minute. Call it in a synctest bubble.
 func register(t *testing.T, m *metrics.Metrics) {
 	t.Helper()
-	self := discovery.Peer{Instance: "i-0abc12de34f567890", Node: "i-0abc12de34f567890", Role: "master", Zone: "cn-north-1a",
-		Addresses: []netip.Addr{netip.MustParseAddr("10.0.1.5")}, APIPort: 6443, API: discovery.Healthy}
+	self := peer.Peer{Instance: "i-0abc12de34f567890", Node: "i-0abc12de34f567890", Role: "master", Zone: "cn-north-1a",
+		Addresses: []netip.Addr{netip.MustParseAddr("10.0.1.5")}, APIPort: 6443, API: peer.Healthy}
 	network := new(gossiptest.Network)
 	at := netip.AddrPortFrom(self.Addresses[0], gossip.DefaultPort)
 	g, err := gossip.Start(gossip.Options{Cluster: "prod", Self: self, Bind: at.Addr(), Keys: gossip.NewKeyring(time.Now()),
@@ -36,11 +36,11 @@ func register(t *testing.T, m *metrics.Metrics) {
 	secrets := kms.NewSecretsGauge()
 	secrets.WithLabelValues("none").Set(12)
 	m.Registry().MustRegister(keeper, secrets)
-	sighting := discovery.PeerStatus{Peer: self, State: discovery.Alive}
-	if err := keeper.Update(route53.ViewOf("prod", self.Instance, []discovery.PeerStatus{sighting})); err != nil {
+	sighting := peer.Status{Peer: self, State: peer.Alive}
+	if err := keeper.Update(route53.ViewOf("prod", self.Instance, []peer.Status{sighting})); err != nil {
 		t.Fatal(err)
 	}
-	proxy := apiproxy.New(apiproxy.Options{Name: discovery.APIName("prod"), Registerer: m.Registry()})
+	proxy := apiproxy.New(apiproxy.Options{Name: peer.APIName("prod"), Registerer: m.Registry()})
 	proxy.SetBackends([]apiproxy.Backend{{Instance: self.Instance, Address: netip.AddrPortFrom(self.Addresses[0], 6443)}})
 
 	ctx, stop := context.WithCancel(t.Context())

@@ -5,8 +5,8 @@ import (
 	"net"
 	"net/netip"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/kube"
+	"rekindle/agent/node/peer"
 )
 
 // API says how a node reaches the API servers. It is among the settings of every service that has a client.
@@ -19,7 +19,7 @@ type API struct {
 
 // API returns how the node reaches the API servers.
 func (n *Node) API() API {
-	api := API{URL: n.Config.APIURL(), Name: discovery.APIName(n.Config.Cluster)}
+	api := API{URL: n.Config.APIURL(), Name: peer.APIName(n.Config.Cluster)}
 	api.Own, _ = OwnServer(n.Want)
 	api.Proxy, _ = n.Proxied()
 	return api

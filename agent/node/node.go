@@ -15,7 +15,6 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/egress"
 	"rekindle/agent/etcd"
@@ -23,6 +22,7 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/latest"
 	"rekindle/agent/metrics"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/overlay"
 	"rekindle/agent/plan"
 	"rekindle/agent/podnet"
@@ -55,9 +55,9 @@ type Base struct {
 	OwnNode *latest.Value[*corev1.Node] // as last seen on the API server; nil if there is none
 	Network *latest.Value[*plan.Network]
 	Pods    *latest.Value[podnet.Pods]
-	Claim   *latest.Value[overlay.Node]           // the pod networks that this node advertises
-	Others  *latest.Value[[]discovery.PeerStatus] // all nodes, this one among them, without unconfirmed claims
-	Applied *latest.Value[*plan.Plan]             // the last plan whose files are in place; set again at every resync
+	Claim   *latest.Value[overlay.Node]  // the pod networks that this node advertises
+	Others  *latest.Value[[]peer.Status] // all nodes, this one among them, without unconfirmed claims
+	Applied *latest.Value[*plan.Plan]    // the last plan whose files are in place; set again at every resync
 
 	Revision *latest.Value[uint32]                 // of the roll-out record, on servers
 	Titles   *latest.Value[map[string]grant.Title] // by instance, while this master leads
@@ -80,7 +80,7 @@ type Base struct {
 func New(root, version string, units apply.Units, logger *slog.Logger, once bool) *Base {
 	return &Base{Version: version, Units: units, Logger: logger, Once: once, Host: host.New(root), Wake: make(chan struct{}, 1),
 		NodeLost: make(chan struct{}, 1), OwnNode: latest.New[*corev1.Node](), Network: latest.New[*plan.Network](), Pods: latest.New[podnet.Pods](),
-		Claim: latest.New[overlay.Node](), Others: latest.New[[]discovery.PeerStatus](), Applied: latest.New[*plan.Plan](),
+		Claim: latest.New[overlay.Node](), Others: latest.New[[]peer.Status](), Applied: latest.New[*plan.Plan](),
 		Revision: latest.New[uint32](), Titles: latest.New[map[string]grant.Title](), Granted: latest.New[[]overlay.Node](),
 		Aside: latest.New[bool]()}
 }

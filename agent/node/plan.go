@@ -13,10 +13,10 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
 	"rekindle/agent/facts"
 	"rekindle/agent/host"
 	"rekindle/agent/kube"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
@@ -36,7 +36,7 @@ func HasKubelet(want *plan.Plan) bool {
 // Proxied returns the API proxy's listen address, for local clients that use the cluster's API name.
 func (n *Node) Proxied() (at netip.AddrPort, ok bool) {
 	server, err := url.Parse(n.Config.APIURL())
-	if err != nil || server.Hostname() != discovery.APIName(n.Config.Cluster) || !HasKubelet(n.Want) || n.Config.APIProxy.Mode == "off" {
+	if err != nil || server.Hostname() != peer.APIName(n.Config.Cluster) || !HasKubelet(n.Want) || n.Config.APIProxy.Mode == "off" {
 		return at, false
 	}
 	address := netip.AddrFrom4([4]byte{127, 0, 0, 1})

@@ -9,9 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/sleep"
 )
 
@@ -99,7 +99,7 @@ func silentInstances(b *node.Base) func() map[string]bool {
 		all, _, _ := b.Others.Get()
 		silent := map[string]bool{}
 		for _, p := range all {
-			if p.State == discovery.Dead || p.State == discovery.Left {
+			if p.State == peer.Dead || p.State == peer.Left {
 				silent[p.Instance] = true
 			}
 		}

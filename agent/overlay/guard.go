@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/podnet"
 )
 
 // protect keeps pods and strangers away from the nodes' ports, in every network mode.
-func (r *Reconciler) protect(mode string, peers []discovery.PeerStatus, now time.Time) error {
+func (r *Reconciler) protect(mode string, peers []peer.Status, now time.Time) error {
 	if r.install == nil {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // How long a silent node keeps its routes, and the minimum time it keeps them after the agent starts.
@@ -29,12 +29,12 @@ const (
 //   - it has been silent for silentNodeRetention while at least one other node is live.
 //
 // Want resolves networks that several nodes claim.
-func Learn(known []Node, self string, seen []discovery.PeerStatus, now time.Time) []Node {
+func Learn(known []Node, self string, seen []peer.Status, now time.Time) []Node {
 	all := map[string]Node{}
 	for _, n := range known {
 		all[n.Instance] = n
 	}
-	owners := map[netip.Addr]discovery.PeerStatus{} // live peers by address
+	owners := map[netip.Addr]peer.Status{} // live peers by address
 	for _, p := range seen {
 		if p.Mode != "gossip" && p.Instance != self {
 			continue // a seed: its identity is unverified
@@ -44,7 +44,7 @@ func Learn(known []Node, self string, seen []discovery.PeerStatus, now time.Time
 			if h, ok := owners[p.Addresses[0]]; !ok || p.Since.After(h.Since) { // a terminated instance looks alive for a while
 				owners[p.Addresses[0]] = p
 			}
-		case p.State == discovery.Left:
+		case p.State == peer.Left:
 			delete(all, p.Instance)
 			continue
 		}
@@ -111,7 +111,7 @@ func ParseRecord(data []byte, cluster string, now time.Time) (Record, error) {
 			return Record{}, fmt.Errorf("node %q has no instance or no address", n.Instance)
 		}
 		for _, p := range n.Pods {
-			if err := discovery.CheckPods(p); err != nil {
+			if err := peer.CheckPods(p); err != nil {
 				return Record{}, fmt.Errorf("node %s: %w", n.Instance, err)
 			}
 		}

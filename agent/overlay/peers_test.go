@@ -7,44 +7,44 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // seen returns n as gossip reports it.
-func seen(n Node, state discovery.State) discovery.PeerStatus {
-	return discovery.PeerStatus{State: state, Since: start, Mode: "gossip", Peer: discovery.Peer{Instance: n.Instance,
+func seen(n Node, state peer.State) peer.Status {
+	return peer.Status{State: state, Since: start, Mode: "gossip", Peer: peer.Peer{Instance: n.Instance,
 		Addresses: n.Addresses, Pods: n.Pods, PodsSince: n.Since, Routed: n.Routed}}
 }
 
 func TestLearn(t *testing.T) {
-	self := seen(node(1), discovery.Alive)
+	self := seen(node(1), peer.Alive)
 	self.Mode = "self"
-	other := seen(node(9), discovery.Alive)
+	other := seen(node(9), peer.Alive)
 	silent := func(n *Node) { n.Pods = nil }
 	replaced := with(node(4), func(n *Node) { n.Addresses = node(2).Addresses })
-	successor := seen(replaced, discovery.Alive)
+	successor := seen(replaced, peer.Alive)
 	successor.Since = start.Add(time.Minute)
-	seed := seen(with(replaced, func(n *Node) { n.Instance = "10.0.0.2" }), discovery.Alive)
+	seed := seen(with(replaced, func(n *Node) { n.Instance = "10.0.0.2" }), peer.Alive)
 	seed.Mode = "seeds"
 	for name, test := range map[string]struct {
 		known []Node
-		seen  []discovery.PeerStatus
+		seen  []peer.Status
 		after time.Duration
 		want  []Node
 	}{
-		"new":                             {nil, []discovery.PeerStatus{self, seen(node(2), discovery.Alive)}, 0, []Node{node(2)}},
-		"of an agent that says nothing":   {nil, []discovery.PeerStatus{self, seen(with(node(2), silent), discovery.Alive)}, 0, nil},
-		"whose agent starts again":        {[]Node{node(2)}, []discovery.PeerStatus{self, seen(with(node(2), silent), discovery.Alive)}, 0, []Node{node(2)}},
-		"dead":                            {[]Node{node(2)}, []discovery.PeerStatus{self, other, seen(node(2), discovery.Dead)}, 0, []Node{node(2), node(9)}},
-		"dead before it was known":        {nil, []discovery.PeerStatus{self, seen(node(2), discovery.Dead)}, 0, []Node{node(2)}},
-		"not seen for six days":           {[]Node{node(2)}, []discovery.PeerStatus{self, other}, 6 * 24 * time.Hour, []Node{node(2), at(node(9), 6*24*time.Hour)}},
-		"not seen for eight days":         {[]Node{node(2)}, []discovery.PeerStatus{self, other}, 8 * 24 * time.Hour, []Node{at(node(9), 8*24*time.Hour)}},
-		"nobody is seen for eight days":   {[]Node{node(2)}, []discovery.PeerStatus{self}, 8 * 24 * time.Hour, []Node{node(2)}},
-		"left":                            {[]Node{node(2)}, []discovery.PeerStatus{self, seen(node(2), discovery.Left)}, 0, nil},
-		"another network now":             {[]Node{node(2)}, []discovery.PeerStatus{self, seen(node(2, "10.244.7.0/24"), discovery.Alive)}, 0, []Node{node(2, "10.244.7.0/24")}},
-		"another instance at its address": {[]Node{node(2)}, []discovery.PeerStatus{self, successor, seen(node(2), discovery.Dead)}, 0, []Node{replaced}},
-		"the same, before it is dead":     {[]Node{node(2)}, []discovery.PeerStatus{self, seen(node(2), discovery.Alive), successor}, 0, []Node{replaced}},
-		"a seed at its address":           {[]Node{node(2)}, []discovery.PeerStatus{self, seed}, 0, []Node{node(2)}},
+		"new":                             {nil, []peer.Status{self, seen(node(2), peer.Alive)}, 0, []Node{node(2)}},
+		"of an agent that says nothing":   {nil, []peer.Status{self, seen(with(node(2), silent), peer.Alive)}, 0, nil},
+		"whose agent starts again":        {[]Node{node(2)}, []peer.Status{self, seen(with(node(2), silent), peer.Alive)}, 0, []Node{node(2)}},
+		"dead":                            {[]Node{node(2)}, []peer.Status{self, other, seen(node(2), peer.Dead)}, 0, []Node{node(2), node(9)}},
+		"dead before it was known":        {nil, []peer.Status{self, seen(node(2), peer.Dead)}, 0, []Node{node(2)}},
+		"not seen for six days":           {[]Node{node(2)}, []peer.Status{self, other}, 6 * 24 * time.Hour, []Node{node(2), at(node(9), 6*24*time.Hour)}},
+		"not seen for eight days":         {[]Node{node(2)}, []peer.Status{self, other}, 8 * 24 * time.Hour, []Node{at(node(9), 8*24*time.Hour)}},
+		"nobody is seen for eight days":   {[]Node{node(2)}, []peer.Status{self}, 8 * 24 * time.Hour, []Node{node(2)}},
+		"left":                            {[]Node{node(2)}, []peer.Status{self, seen(node(2), peer.Left)}, 0, nil},
+		"another network now":             {[]Node{node(2)}, []peer.Status{self, seen(node(2, "10.244.7.0/24"), peer.Alive)}, 0, []Node{node(2, "10.244.7.0/24")}},
+		"another instance at its address": {[]Node{node(2)}, []peer.Status{self, successor, seen(node(2), peer.Dead)}, 0, []Node{replaced}},
+		"the same, before it is dead":     {[]Node{node(2)}, []peer.Status{self, seen(node(2), peer.Alive), successor}, 0, []Node{replaced}},
+		"a seed at its address":           {[]Node{node(2)}, []peer.Status{self, seed}, 0, []Node{node(2)}},
 	} {
 		got := Learn(test.known, "i-1", test.seen, start.Add(test.after))
 		if diff := cmp.Diff(test.want, got, byValue); diff != "" {
@@ -73,7 +73,7 @@ func TestRecord(t *testing.T) {
 	if got, err = ParseRecord(data, "prod", later); err != nil {
 		t.Fatal(err)
 	}
-	nine := []discovery.PeerStatus{seen(node(1), discovery.Alive), seen(node(9), discovery.Alive)}
+	nine := []peer.Status{seen(node(1), peer.Alive), seen(node(9), peer.Alive)}
 	if left := Learn(got.Others, "i-1", nine, later.Add(59*time.Minute)); len(left) != 3 {
 		t.Errorf("after 59 minutes: %v", left)
 	}

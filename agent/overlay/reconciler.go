@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/host"
 	"rekindle/agent/latest"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/podnet"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
@@ -52,10 +52,10 @@ type Reconciler struct {
 	Recorder *status.Recorder
 	Logger   *slog.Logger
 
-	Pods    *latest.Value[podnet.Pods]            // the node's own
-	Others  *latest.Value[[]discovery.PeerStatus] // all nodes, including this one
-	Granted *latest.Value[[]Node]                 // as the function Granted returns them; set before Others
-	Claim   *latest.Value[Node]                   // the pod networks that this node advertises
+	Pods    *latest.Value[podnet.Pods]   // the node's own
+	Others  *latest.Value[[]peer.Status] // all nodes, including this one
+	Granted *latest.Value[[]Node]        // as the function Granted returns them; set before Others
+	Claim   *latest.Value[Node]          // the pod networks that this node advertises
 
 	open    func() (dataplane, error) // nil for a node rooted in a directory, which shares the machine's network
 	kernel  dataplane                 // nil: not open yet
@@ -115,7 +115,7 @@ func (r *Reconciler) load(now time.Time) {
 }
 
 // reconcile updates the record and the kernel from this node's pod networks and its peers.
-func (r *Reconciler) reconcile(ctx context.Context, pods podnet.Pods, all []discovery.PeerStatus, now time.Time) error {
+func (r *Reconciler) reconcile(ctx context.Context, pods podnet.Pods, all []peer.Status, now time.Time) error {
 	r.updateSelf(pods, now)
 	if granted, _, _ := r.Granted.Get(); granted != nil {
 		r.record.Others = r.follow(granted, now)

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/host"
 	"rekindle/agent/latest"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/podnet"
 )
 
@@ -45,8 +45,8 @@ func startOverlay(t *testing.T, root string, now time.Time) (*Reconciler, *kerne
 	return o, k
 }
 
-func peerStatus(state discovery.State, instance, address, pods string, since time.Time) discovery.PeerStatus {
-	p := discovery.PeerStatus{State: state, Since: since, Mode: "gossip", Peer: discovery.Peer{Instance: instance,
+func peerStatus(state peer.State, instance, address, pods string, since time.Time) peer.Status {
+	p := peer.Status{State: state, Since: since, Mode: "gossip", Peer: peer.Peer{Instance: instance,
 		Addresses: []netip.Addr{netip.MustParseAddr(address)}}}
 	if pods != "" {
 		p.Pods, p.PodsSince = []netip.Prefix{netip.MustParsePrefix(pods)}, since
@@ -68,12 +68,12 @@ func (k *kernelNotes) ways() string {
 func TestOverlayOutlivesSilenceAndRestarts(t *testing.T) {
 	root, now := t.TempDir(), time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	ours := podnet.Pods{Mode: "overlay", Networks: []netip.Prefix{netip.MustParsePrefix("10.244.1.0/24")}}
-	self := peerStatus(discovery.Alive, "i-1", "10.0.0.1", "", now)
-	two, three := peerStatus(discovery.Alive, "i-2", "10.0.0.2", "10.244.2.0/24", now), peerStatus(discovery.Alive, "i-3", "10.0.0.3", "10.244.3.0/24", now)
+	self := peerStatus(peer.Alive, "i-1", "10.0.0.1", "", now)
+	two, three := peerStatus(peer.Alive, "i-2", "10.0.0.2", "10.244.2.0/24", now), peerStatus(peer.Alive, "i-3", "10.0.0.3", "10.244.3.0/24", now)
 	const both = "10.244.2.0/24 10.0.0.2, 10.244.3.0/24 10.0.0.3"
 
 	o, k := startOverlay(t, root, now)
-	look := func(step string, pods podnet.Pods, want string, seen ...discovery.PeerStatus) {
+	look := func(step string, pods podnet.Pods, want string, seen ...peer.Status) {
 		t.Helper()
 		if err := o.reconcile(t.Context(), pods, append(seen, self), now); err != nil {
 			t.Errorf("%s: %v", step, err)
@@ -90,7 +90,7 @@ func TestOverlayOutlivesSilenceAndRestarts(t *testing.T) {
 	if !k.adopt {
 		t.Error("entries of a run that left no record were removed at once")
 	}
-	two.State = discovery.Dead
+	two.State = peer.Dead
 	look("one is dead", ours, both, two, three)
 	look("gossip is split", ours, both)
 
@@ -106,7 +106,7 @@ func TestOverlayOutlivesSilenceAndRestarts(t *testing.T) {
 	if k.adopt {
 		t.Error("with a record nothing stale is removed")
 	}
-	moved := peerStatus(discovery.Alive, "i-4", "10.0.0.4", "10.244.2.0/24", now)
+	moved := peerStatus(peer.Alive, "i-4", "10.0.0.4", "10.244.2.0/24", now)
 	look("a network is given to another node", ours, "10.244.2.0/24 10.0.0.4, 10.244.3.0/24 10.0.0.3", two, moved)
 	look("the other way round", ours, "10.244.2.0/24 10.0.0.4, 10.244.3.0/24 10.0.0.3", moved, two)
 
@@ -152,20 +152,20 @@ func TestOverlayFollowsGrants(t *testing.T) {
 	o, k := startOverlay(t, t.TempDir(), now)
 	var guard podnet.Guard
 	o.install = func(g podnet.Guard) error { guard = g; return nil }
-	look := func(step, want string, seen ...discovery.PeerStatus) {
+	look := func(step, want string, seen ...peer.Status) {
 		t.Helper()
 		if err := o.reconcile(t.Context(), ours, seen, now); err != nil || k.ways() != want {
 			t.Errorf("%s: %s, %v; want %s", step, k.ways(), err, want)
 		}
 	}
-	claim := peerStatus(discovery.Alive, "i-9", "10.0.0.9", "10.244.3.0/24", now)
+	claim := peerStatus(peer.Alive, "i-9", "10.0.0.9", "10.244.3.0/24", now)
 	look("a claim", "10.244.3.0/24 10.0.0.9", claim)
 
 	o.Granted.Set([]Node{node(1), node(2)}, nil)
 	look("the first grants", "10.244.2.0/24 10.0.0.2, 10.244.3.0/24 10.0.0.9", claim)
 	now = now.Add(grantGrace)
 	look("a minute later", "10.244.2.0/24 10.0.0.2", claim)
-	look("a false departure", "10.244.2.0/24 10.0.0.2", peerStatus(discovery.Left, "i-2", "10.0.0.2", "", now))
+	look("a false departure", "10.244.2.0/24 10.0.0.2", peerStatus(peer.Left, "i-2", "10.0.0.2", "", now))
 
 	look("gossip is split", "10.244.2.0/24 10.0.0.2")
 	if !slices.Equal(guard.Nodes, node(2).Addresses) {

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // scriptedMaster answers without a network, so tests can run in virtual time.
@@ -87,10 +87,10 @@ func TestRateLimit(t *testing.T) {
 }
 
 func TestLiveMasters(t *testing.T) {
-	peer := func(address string, port int, state discovery.State) discovery.PeerStatus {
-		return discovery.PeerStatus{State: state, Peer: discovery.Peer{APIPort: port, Addresses: []netip.Addr{netip.MustParseAddr(address)}}}
+	known := func(address string, port int, state peer.State) peer.Status {
+		return peer.Status{State: state, Peer: peer.Peer{APIPort: port, Addresses: []netip.Addr{netip.MustParseAddr(address)}}}
 	}
-	peers := []discovery.PeerStatus{peer("192.0.2.1", 6443, discovery.Dead), peer("2001:db8::2", 6443, discovery.Alive), peer("192.0.2.3", 0, discovery.Alive)}
+	peers := []peer.Status{known("192.0.2.1", 6443, peer.Dead), known("2001:db8::2", 6443, peer.Alive), known("192.0.2.3", 0, peer.Alive)}
 	if got := liveMasters(peers, 3988); !slices.Equal(got, []string{"[2001:db8::2]:3988"}) {
 		t.Error(got)
 	}

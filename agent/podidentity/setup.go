@@ -20,10 +20,10 @@ import (
 
 	"rekindle/agent/certs"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
 	"rekindle/agent/join"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
 	"rekindle/agent/sleep"
@@ -81,10 +81,10 @@ func Run(ctx context.Context, b *node.Base, cloud node.Cloud, s Settings) {
 }
 
 // liveMasters returns the join servers of the masters that discovery sees, in random order. The seeds would need S3, and still list dead masters.
-func liveMasters(peers []discovery.PeerStatus, port int) (addresses []string) {
+func liveMasters(peers []peer.Status, port int) (addresses []string) {
 	for _, i := range rand.Perm(len(peers)) {
-		if peer := peers[i]; peer.IsLive() && peer.APIPort != 0 && len(peer.Addresses) > 0 {
-			addresses = append(addresses, net.JoinHostPort(peer.Addresses[0].String(), strconv.Itoa(port)))
+		if p := peers[i]; p.IsLive() && p.APIPort != 0 && len(p.Addresses) > 0 {
+			addresses = append(addresses, net.JoinHostPort(p.Addresses[0].String(), strconv.Itoa(port)))
 		}
 	}
 	return addresses

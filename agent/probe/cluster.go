@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/etcd"
 	"rekindle/agent/kms"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 )
@@ -87,9 +87,9 @@ func (r *Round) node(context.Context) []Failure {
 }
 
 // MastersAreDown reports whether there are live masters, and none of them serves.
-func MastersAreDown(others []discovery.PeerStatus) bool {
-	serves := func(p discovery.PeerStatus) bool {
-		return p.IsLiveMaster() && (p.API == discovery.Healthy || p.API == discovery.Leaving)
+func MastersAreDown(others []peer.Status) bool {
+	serves := func(p peer.Status) bool {
+		return p.IsLiveMaster() && (p.API == peer.Healthy || p.API == peer.Leaving)
 	}
-	return slices.ContainsFunc(others, discovery.PeerStatus.IsLiveMaster) && !slices.ContainsFunc(others, serves)
+	return slices.ContainsFunc(others, peer.Status.IsLiveMaster) && !slices.ContainsFunc(others, serves)
 }

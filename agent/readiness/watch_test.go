@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
 	"rekindle/agent/progress"
 	"rekindle/agent/status"
@@ -64,14 +64,14 @@ func TestSilentAPIServerHasNoGrace(t *testing.T) {
 func TestNoHealthyMasterHasNoGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tracker := boot(t, minion())
-		master := func(state discovery.State, api discovery.Health) discovery.PeerStatus {
-			return discovery.PeerStatus{State: state, Peer: discovery.Peer{API: api}}
+		master := func(state peer.State, api peer.Health) peer.Status {
+			return peer.Status{State: state, Peer: peer.Peer{API: api}}
 		}
-		unhealthy := master(discovery.Alive, discovery.Unhealthy)
+		unhealthy := master(peer.Alive, peer.Unhealthy)
 
-		tracker.Others.Set([]discovery.PeerStatus{unhealthy, master(discovery.Dead, discovery.Healthy)}, nil)
+		tracker.Others.Set([]peer.Status{unhealthy, master(peer.Dead, peer.Healthy)}, nil)
 		expectAfter(t, tracker, 0, status.StateDegraded, "no master has a healthy API server")
-		tracker.Others.Set([]discovery.PeerStatus{unhealthy, master(discovery.Alive, discovery.Leaving)}, nil)
+		tracker.Others.Set([]peer.Status{unhealthy, master(peer.Alive, peer.Leaving)}, nil)
 		expectAfter(t, tracker, 0, status.StateReady, "")
 	})
 }

@@ -7,9 +7,9 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
-	"rekindle/agent/discovery"
 	"rekindle/agent/human"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/running"
 )
 
@@ -85,7 +85,7 @@ func (s *server) mayRest(n *node.Node, record Record, own Report) bool {
 		if !p.IsLiveMaster() || p.Instance == n.Facts.Instance.ID {
 			continue
 		}
-		if p.API != discovery.Healthy || p.Rollout != record.Revision {
+		if p.API != peer.Healthy || p.Rollout != record.Revision {
 			return false
 		}
 		watched = true
@@ -113,7 +113,7 @@ func (s *server) decide(ctx context.Context, n *node.Node, own Report) (Record, 
 	peers, _, _ := s.Others.Get()
 	in.Dead = map[string]bool{}
 	for _, p := range peers {
-		in.Dead[p.Instance] = p.State == discovery.Dead || p.State == discovery.Left
+		in.Dead[p.Instance] = p.State == peer.Dead || p.State == peer.Left
 	}
 
 	first, was := s.keeper.decided.Load() == nil, s.keeper.Answer(own.Request)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/display"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/status"
 )
 
@@ -31,7 +31,7 @@ func (f *peersFlags) add(c *cobra.Command) {
 }
 
 func (f *peersFlags) check(c *cobra.Command) error {
-	known := []string{string(discovery.Alive), string(discovery.Suspect), string(discovery.Dead), string(discovery.Left)}
+	known := []string{string(peer.Alive), string(peer.Suspect), string(peer.Dead), string(peer.Left)}
 	for _, state := range f.states {
 		if !slices.Contains(known, state) {
 			return exit{exitUsage, fmt.Errorf("--state %q: use %s", state, strings.Join(known, ", "))}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rekindle/agent/bulletin"
-	"rekindle/agent/discovery"
 	"rekindle/agent/etcd/admin"
+	"rekindle/agent/node/peer"
 	rollouts "rekindle/agent/rollout/admin"
 	"rekindle/agent/status"
 )
@@ -58,7 +58,7 @@ type Node struct {
 	// State is the node's own state, `silent` (its reports have stopped), `unreachable` (from another master), `unknown` (it
 	// has never reported), or EC2's `stopping`, `stopped` or `terminated`.
 	State    string           `json:"state"`
-	API      discovery.Health `json:"api,omitempty"`     // the health of its API server, when it last reported
+	API      peer.Health      `json:"api,omitempty"`     // the health of its API server, when it last reported
 	Seen     time.Time        `json:"seen,omitzero"`     // its last sign of life
 	Booted   bool             `json:"booted"`            // it has been ready
 	Reason   string           `json:"reason,omitempty"`  // the reason for its state; see docs/reference/reasons.md

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"rekindle/agent/bulletin"
-	"rekindle/agent/discovery"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/reasons"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
@@ -33,7 +33,7 @@ func posted(instance, role string, state status.State, age time.Duration) Posted
 	}
 	b := bulletin.Bulletin{Version: bulletin.Version, Status: s}
 	if role == "master" {
-		b.API = discovery.Healthy
+		b.API = peer.Healthy
 	}
 	return Posted{Bulletin: b, Instance: instance, At: now.Add(-age)}
 }
@@ -77,7 +77,7 @@ func TestVerdicts(t *testing.T) {
 		"no API server answers": {func(r *Records) {
 			both(r, func(id string) {
 				p := r.Servers[id]
-				p.API = discovery.Unhealthy
+				p.API = peer.Unhealthy
 				r.Servers[id] = p
 			})
 		}, Down, "no master serves"},

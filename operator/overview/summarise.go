@@ -9,9 +9,9 @@ import (
 
 	"rekindle/agent/bulletin"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
 	"rekindle/agent/etcd"
 	"rekindle/agent/human"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/reasons"
 	rollouts "rekindle/agent/rollout/admin"
 	"rekindle/agent/status"
@@ -74,7 +74,7 @@ func (o *Overview) whyDown() string {
 		return "no master has come up: see docs/guides/troubleshoot.md, \"A node does not join\""
 	}
 	for _, m := range o.Masters {
-		serves := m.reports() && (m.API == discovery.Healthy || m.API == discovery.Leaving)
+		serves := m.reports() && (m.API == peer.Healthy || m.API == peer.Leaving)
 		if serves || m.State == Unknown && m.Role != "etcd" {
 			return ""
 		}
@@ -146,7 +146,7 @@ func (o *Overview) addMasters(r Records, now time.Time) {
 		if n.State != string(status.StateReady) {
 			o.problem("%s %s is %s", cmp.Or(n.Role, "master"), n.Instance, n.State)
 		}
-		if n.State == string(status.StateReady) && n.API == discovery.Unhealthy {
+		if n.State == string(status.StateReady) && n.API == peer.Unhealthy {
 			o.problem("the API server of %s is unhealthy: run `rekindle status` there", n.Instance)
 		}
 		if n.State == Unknown && !r.Servers[n.Instance].Unread {

@@ -13,6 +13,7 @@ import (
 
 	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
+	"rekindle/agent/node/peer"
 )
 
 // routes returns the overlay's routes and the cluster's names on every machine.
@@ -47,7 +48,7 @@ func (w *world) liar() (*gossip.Gossip, error) {
 	}
 
 	own := w.Net.Gateway()
-	says := discovery.Peer{Instance: "i-liar", Role: "master", Addresses: []netip.Addr{own}, API: discovery.Healthy, APIPort: 6443, PodsSince: time.Now(),
+	says := peer.Peer{Instance: "i-liar", Role: "master", Addresses: []netip.Addr{own}, API: peer.Healthy, APIPort: 6443, PodsSince: time.Now(),
 		Pods: []netip.Prefix{netip.MustParsePrefix(now.Network.Pods[0]), discovery.Single(master.PrivateIP), netip.MustParsePrefix("169.0.0.0/8")}}
 	return gossip.Start(gossip.Options{Cluster: now.Identity.Cluster, Self: says, Bind: own, Keys: keys})
 }

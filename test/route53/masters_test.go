@@ -11,8 +11,8 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/route53"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/route53"
+	"rekindle/agent/node/peer"
 	"rekindle/test/cloud"
 )
 
@@ -143,10 +143,10 @@ func TestTwoClustersInOneZone(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		w.wantRecord(apiName(), address(0))
-		w.wantRecord(discovery.APIName("k2.example.com"), address(7))
+		w.wantRecord(peer.APIName("k2.example.com"), address(7))
 		update(t, here, 0, nil)
 		time.Sleep(time.Hour)
-		w.wantRecord(discovery.APIName("k2.example.com"), address(7))
+		w.wantRecord(peer.APIName("k2.example.com"), address(7))
 	})
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/route53/types"
 	"github.com/google/go-cmp/cmp"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/route53"
+	"rekindle/agent/node/peer"
 	"rekindle/test/cloud"
 )
 
@@ -127,7 +127,7 @@ func (c *crowd) see() {
 	}
 }
 
-func (c *crowd) seen(self int) (peers []discovery.PeerStatus) {
+func (c *crowd) seen(self int) (peers []peer.Status) {
 	for i := range c.keepers {
 		if c.alive[i] && c.side[i] == c.side[self] {
 			peers = append(peers, master(i))
@@ -144,7 +144,7 @@ func (c *crowd) tell(i int) {
 	peers := c.seen(i)
 	for n := range peers {
 		if c.rand.IntN(3) == 0 {
-			peers[n].API = discovery.Unhealthy
+			peers[n].API = peer.Unhealthy
 		}
 	}
 	update(c.t, c.keepers[i], i, peers)
@@ -216,7 +216,7 @@ func storm(t *testing.T, seed uint64) *crowd {
 	c.see()
 	time.Sleep(15 * time.Minute)
 	sameRecords(t, c.foreign, c.Records(c.zone), "at the end")
-	for name, want := range discovery.Names(clusterName, c.seen(0)) {
+	for name, want := range peer.Names(clusterName, c.seen(0)) {
 		if !slices.ContainsFunc(c.foreign, func(r cloud.RecordSet) bool { return strings.TrimSuffix(r.Name, ".") == name }) {
 			c.wantRecord(name, want...)
 		}

@@ -22,8 +22,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/route53/types"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/route53"
+	"rekindle/agent/node/peer"
 	"rekindle/test/cloud"
 )
 
@@ -245,26 +245,26 @@ func busiest(requests []cloud.Request, within time.Duration) (most int) {
 }
 
 // master is a node with an API server and etcd.
-func master(n int) discovery.PeerStatus {
-	return discovery.PeerStatus{State: discovery.Alive, Peer: discovery.Peer{
+func master(n int) peer.Status {
+	return peer.Status{State: peer.Alive, Peer: peer.Peer{
 		Instance: "i-" + string(rune('a'+n)), Role: "master", Zone: "cn-north-1" + string(rune('a'+n%3)),
-		Addresses: []netip.Addr{address(n)}, APIPort: 6443, API: discovery.Healthy, Etcd: discovery.Healthy,
+		Addresses: []netip.Addr{address(n)}, APIPort: 6443, API: peer.Healthy, Etcd: peer.Healthy,
 	}}
 }
 
 func address(n int) netip.Addr { return netip.AddrFrom4([4]byte{10, 20, 0, byte(10 + n)}) }
 
-func apiName() string { return discovery.APIName(clusterName) }
+func apiName() string { return peer.APIName(clusterName) }
 
 // update tells a keeper which masters its master sees.
-func update(t *testing.T, k *route53.Reconciler, self int, peers []discovery.PeerStatus) {
+func update(t *testing.T, k *route53.Reconciler, self int, peers []peer.Status) {
 	t.Helper()
 	if err := k.Update(route53.ViewOf(clusterName, master(self).Instance, peers)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func masters(ns ...int) (all []discovery.PeerStatus) {
+func masters(ns ...int) (all []peer.Status) {
 	for _, n := range ns {
 		all = append(all, master(n))
 	}

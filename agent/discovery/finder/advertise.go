@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/etcd"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/sleep"
 )
 
@@ -22,7 +22,7 @@ func (f *finder) watchSelf(ctx context.Context) {
 	close(f.selfChecked)
 	for {
 		wait := healthInterval
-		if now.API == discovery.Starting || now.Etcd == discovery.Starting {
+		if now.API == peer.Starting || now.Etcd == peer.Starting {
 			wait = startupHealthInterval
 		}
 		if sleep.For(ctx, wait) != nil {
@@ -33,15 +33,15 @@ func (f *finder) watchSelf(ctx context.Context) {
 }
 
 // checkSelf checks the components once and returns the Peer that this node now advertises.
-func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
+func (f *finder) checkSelf(ctx context.Context) peer.Peer {
 	f.mu.Lock()
 	was := f.self
 	f.mu.Unlock()
 	now, want := was, f.want()
 	if was.API != "" {
 		now.API = f.failures.next("api", was.API, f.APIHealthy(ctx, want))
-		if now.API == discovery.Healthy && f.IsAside() {
-			now.API = discovery.Leaving
+		if now.API == peer.Healthy && f.IsAside() {
+			now.API = peer.Leaving
 		}
 	}
 	if len(want.Etcd) > 0 {
@@ -57,12 +57,12 @@ func (f *finder) checkSelf(ctx context.Context) discovery.Peer {
 		return was
 	}
 	f.Logger.Info("this node's health changed", "api", now.API, "etcd", now.Etcd)
-	f.advertise(func(p *discovery.Peer) { p.API, p.Etcd = now.API, now.Etcd })
+	f.advertise(func(p *peer.Peer) { p.API, p.Etcd = now.API, now.Etcd })
 	return now
 }
 
 // advertise updates the Peer that this node advertises.
-func (f *finder) advertise(change func(*discovery.Peer)) {
+func (f *finder) advertise(change func(*peer.Peer)) {
 	f.mu.Lock()
 	change(&f.self)
 	var err error
@@ -81,7 +81,7 @@ func (f *finder) advertisePods(ctx context.Context) {
 	for {
 		own, changed, _ := f.Claim.Get()
 		revision, revised, _ := f.Revision.Get()
-		f.advertise(func(p *discovery.Peer) {
+		f.advertise(func(p *peer.Peer) {
 			p.Pods, p.PodsSince, p.Routed, p.Rollout = own.Pods, own.Since, own.Routed, revision
 		})
 		select {
@@ -98,14 +98,14 @@ type failureCounts map[string]int
 
 // next returns a component's health after a check. A component stays Starting until it is first healthy. A single failure is tolerated,
 // because peers remove an unhealthy master from the cluster's names.
-func (m failureCounts) next(component string, was discovery.Health, err error) discovery.Health {
+func (m failureCounts) next(component string, was peer.Health, err error) peer.Health {
 	if err == nil {
 		m[component] = 0
-		return discovery.Healthy
+		return peer.Healthy
 	}
 	m[component]++
-	if was == discovery.Starting || m[component] < 2 {
+	if was == peer.Starting || m[component] < 2 {
 		return was
 	}
-	return discovery.Unhealthy
+	return peer.Unhealthy
 }

@@ -22,6 +22,7 @@ import (
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/etcd"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
 	"rekindle/agent/storekey"
@@ -30,7 +31,7 @@ import (
 // newFinder returns the finder of master i-1 at 10.0.0.1, with the given store and fake EC2.
 func newFinder(t *testing.T, records store.Store, with *awstest.Answer) *finder {
 	t.Helper()
-	self := discovery.Peer{Instance: "i-1", Node: "n", Role: "master", API: discovery.Healthy, APIPort: 6443,
+	self := peer.Peer{Instance: "i-1", Node: "n", Role: "master", API: peer.Healthy, APIPort: 6443,
 		Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}
 	cloud := node.Cloud{Records: records, Clients: awstest.Clients(t, with)}
 	settings := SettingsOf(&node.Node{Inputs: &node.Inputs{Config: *config.Default()}, Want: new(plan.Plan)})
@@ -79,7 +80,7 @@ func TestEC2DoesNotAnswer(t *testing.T) {
 					cancel()
 					time.Sleep(time.Minute) // fake time: let memberlist's goroutines exit
 				}()
-				begin := func(self discovery.Peer, seeds func(context.Context) []gossip.Seed) *gossip.Gossip {
+				begin := func(self peer.Peer, seeds func(context.Context) []gossip.Seed) *gossip.Gossip {
 					at := netip.AddrPortFrom(self.Addresses[0], uint16(f.settings.Discovery.Gossip.Port))
 					g, err := gossip.Start(gossip.Options{Cluster: "prod", Self: self, Bind: at.Addr(), Port: int(at.Port()), Keys: keys,
 						Transport: network.Transport(at), Seeds: seeds})

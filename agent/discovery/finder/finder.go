@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"rekindle/agent/apiproxy"
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/discovery/route53"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
 	"rekindle/agent/reasons"
 )
@@ -37,7 +37,7 @@ type finder struct {
 	zone        *route53.Reconciler // nil: this node maintains no zone
 	wake        chan struct{}       // wakes up publishLoop
 	selfChecked chan struct{}       // closed after the first check of this node's components, or at once if it has none
-	own         discovery.Peer      // this node's identity and components at boot
+	own         peer.Peer           // this node's identity and components at boot
 	want        func() *plan.Plan   // the machine's plan; the set of components never changes
 	failures    failureCounts       // used only by watchSelf
 	ec2         ec2Backoff
@@ -45,13 +45,13 @@ type finder struct {
 	started     time.Time // of the agent
 
 	mu          sync.Mutex
-	self        discovery.Peer         // own, with the current health
-	gossip      *gossip.Gossip         // nil while gossip is not running
-	gossipError string                 // why gossip is not running
-	fallback    []discovery.PeerStatus // masters found without gossip
-	listed      grant.Listed           // as last read from the store
-	since       time.Time              // when the names last changed
-	summary     string                 // the mode, counts and names at that time
+	self        peer.Peer      // own, with the current health
+	gossip      *gossip.Gossip // nil while gossip is not running
+	gossipError string         // why gossip is not running
+	fallback    []peer.Status  // masters found without gossip
+	listed      grant.Listed   // as last read from the store
+	since       time.Time      // when the names last changed
+	summary     string         // the mode, counts and names at that time
 
 	sweepFrom string // the next silent holder to ask EC2 about; only cleanUpSeeds uses it
 }
@@ -135,5 +135,5 @@ func (f *finder) isAlive(instance string) (alive, known bool) {
 	if g == nil {
 		return false, false
 	}
-	return slices.ContainsFunc(g.Peers(), func(p discovery.PeerStatus) bool { return p.Instance == instance && p.State == discovery.Alive }), true
+	return slices.ContainsFunc(g.Peers(), func(p peer.Status) bool { return p.Instance == instance && p.State == peer.Alive }), true
 }

@@ -11,9 +11,9 @@ import (
 
 	"rekindle/agent/apiproxy"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
 )
 
@@ -78,16 +78,16 @@ func TestProxied(t *testing.T) {
 // A component is starting until its first successful check. After that, two consecutive failures make it unhealthy until the next success.
 func TestNextHealth(t *testing.T) {
 	no := errors.New("no answer")
-	health, m := discovery.Starting, failureCounts{}
+	health, m := peer.Starting, failureCounts{}
 	for i, step := range []struct {
 		err  error
-		want discovery.Health
+		want peer.Health
 	}{
-		{no, discovery.Starting}, {no, discovery.Starting}, {nil, discovery.Healthy}, {nil, discovery.Healthy},
-		{no, discovery.Healthy}, {no, discovery.Unhealthy}, {no, discovery.Unhealthy}, {nil, discovery.Healthy},
-		{no, discovery.Healthy}, {nil, discovery.Healthy}, {no, discovery.Healthy}, {no, discovery.Unhealthy},
+		{no, peer.Starting}, {no, peer.Starting}, {nil, peer.Healthy}, {nil, peer.Healthy},
+		{no, peer.Healthy}, {no, peer.Unhealthy}, {no, peer.Unhealthy}, {nil, peer.Healthy},
+		{no, peer.Healthy}, {nil, peer.Healthy}, {no, peer.Healthy}, {no, peer.Unhealthy},
 	} {
-		m.next("another", discovery.Healthy, nil)
+		m.next("another", peer.Healthy, nil)
 		if health = m.next("api", health, step.err); health != step.want {
 			t.Fatalf("step %d, error %v: %s, want %s", i, step.err, health, step.want)
 		}
@@ -96,47 +96,47 @@ func TestNextHealth(t *testing.T) {
 
 // An isolated node sees the masters die one by one. It then keeps all of them as a last resort.
 func TestLastResort(t *testing.T) {
-	seen := func(name string, state discovery.State, api discovery.Health) discovery.PeerStatus {
-		return discovery.PeerStatus{State: state, Peer: discovery.Peer{Instance: name, API: api, APIPort: 6443,
+	seen := func(name string, state peer.State, api peer.Health) peer.Status {
+		return peer.Status{State: state, Peer: peer.Peer{Instance: name, API: api, APIPort: 6443,
 			Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}}
 	}
-	names := func(all []discovery.PeerStatus) (names []string) {
-		for _, b := range backends(discovery.LastResort(all)) {
+	names := func(all []peer.Status) (names []string) {
+		for _, b := range backends(peer.LastResort(all)) {
 			names = append(names, b.Instance)
 		}
 		return names
 	}
-	minion := seen("minion", discovery.Dead, "")
-	one := []discovery.PeerStatus{seen("a", discovery.Dead, discovery.Healthy), seen("b", discovery.Alive, discovery.Unhealthy), minion}
+	minion := seen("minion", peer.Dead, "")
+	one := []peer.Status{seen("a", peer.Dead, peer.Healthy), seen("b", peer.Alive, peer.Unhealthy), minion}
 	if got := names(one); !slices.Equal(got, []string{"b"}) {
 		t.Errorf("%v, while b lives", got)
 	}
-	none := []discovery.PeerStatus{seen("a", discovery.Dead, discovery.Healthy), seen("b", discovery.Dead, discovery.Unhealthy),
-		seen("c", discovery.Left, discovery.Healthy), minion}
+	none := []peer.Status{seen("a", peer.Dead, peer.Healthy), seen("b", peer.Dead, peer.Unhealthy),
+		seen("c", peer.Left, peer.Healthy), minion}
 	if got := names(none); !slices.Equal(got, []string{"a", "b"}) {
 		t.Errorf("%v, while nobody lives", got)
 	}
-	if none[0].State != discovery.Dead {
+	if none[0].State != peer.Dead {
 		t.Error("what is shown says that they live")
 	}
 }
 
 func TestBackends(t *testing.T) {
-	seen := func(name string, state discovery.State, api discovery.Health, port int) discovery.PeerStatus {
-		return discovery.PeerStatus{State: state, Peer: discovery.Peer{Instance: name, API: api, APIPort: port,
+	seen := func(name string, state peer.State, api peer.Health, port int) peer.Status {
+		return peer.Status{State: state, Peer: peer.Peer{Instance: name, API: api, APIPort: port,
 			Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("fd00::1")}}}
 	}
-	got := backends([]discovery.PeerStatus{
-		seen("healthy", discovery.Alive, discovery.Healthy, 6443), seen("suspect", discovery.Suspect, discovery.Healthy, 6443),
-		seen("unhealthy", discovery.Alive, discovery.Unhealthy, 6443), seen("leaving", discovery.Alive, discovery.Leaving, 8443),
-		seen("dead", discovery.Dead, discovery.Healthy, 6443), seen("left", discovery.Left, discovery.Healthy, 6443),
-		seen("minion", discovery.Alive, "", 0), seen("portless", discovery.Alive, discovery.Healthy, 0),
+	got := backends([]peer.Status{
+		seen("healthy", peer.Alive, peer.Healthy, 6443), seen("suspect", peer.Suspect, peer.Healthy, 6443),
+		seen("unhealthy", peer.Alive, peer.Unhealthy, 6443), seen("leaving", peer.Alive, peer.Leaving, 8443),
+		seen("dead", peer.Dead, peer.Healthy, 6443), seen("left", peer.Left, peer.Healthy, 6443),
+		seen("minion", peer.Alive, "", 0), seen("portless", peer.Alive, peer.Healthy, 0),
 	})
 	at := netip.MustParseAddrPort("10.0.0.1:6443")
 	want := []apiproxy.Backend{
-		{Instance: "healthy", Address: at, Health: discovery.Healthy}, {Instance: "suspect", Address: at, Health: discovery.Healthy},
-		{Instance: "unhealthy", Address: at, Health: discovery.Unhealthy}, // kept, because the proxy runs its own checks
-		{Instance: "leaving", Address: netip.MustParseAddrPort("10.0.0.1:8443"), Health: discovery.Leaving},
+		{Instance: "healthy", Address: at, Health: peer.Healthy}, {Instance: "suspect", Address: at, Health: peer.Healthy},
+		{Instance: "unhealthy", Address: at, Health: peer.Unhealthy}, // kept, because the proxy runs its own checks
+		{Instance: "leaving", Address: netip.MustParseAddrPort("10.0.0.1:8443"), Health: peer.Leaving},
 	}
 	if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.AddrPort{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -144,12 +144,12 @@ func TestBackends(t *testing.T) {
 }
 
 func TestKnownPeersAreInOrder(t *testing.T) {
-	peer := func(instance, role string, api discovery.Health) discovery.PeerStatus {
-		return discovery.PeerStatus{Peer: discovery.Peer{Instance: instance, Role: role, API: api}}
+	known := func(instance, role string, api peer.Health) peer.Status {
+		return peer.Status{Peer: peer.Peer{Instance: instance, Role: role, API: api}}
 	}
-	all := []discovery.PeerStatus{
-		peer("i-5", "minion", ""), peer("i-2", "loadbalancer", ""), peer("i-9", "master", discovery.Unhealthy),
-		peer("i-1", "minion", ""), peer("i-3", "master", discovery.Healthy),
+	all := []peer.Status{
+		known("i-5", "minion", ""), known("i-2", "loadbalancer", ""), known("i-9", "master", peer.Unhealthy),
+		known("i-1", "minion", ""), known("i-3", "master", peer.Healthy),
 	}
 	slices.SortFunc(all, comparePeers)
 	var got []string

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/sleep"
 	"rekindle/agent/store"
 )
@@ -74,7 +74,7 @@ func (f *finder) runGossipOnce(ctx context.Context) error {
 	f.mu.Lock()
 	f.gossip, f.gossipError = g, ""
 	f.mu.Unlock()
-	f.advertise(func(*discovery.Peer) {}) // publish any changes since own was read
+	f.advertise(func(*peer.Peer) {}) // publish any changes since own was read
 	f.Recorder.GossipOff(nil)
 
 	var helpers sync.WaitGroup

@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/gossip/gossiptest"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/store"
 )
 
@@ -35,9 +35,9 @@ func TestMastersEndARotation(t *testing.T) {
 		var all []*gossip.Gossip
 		for i := range byte(5) {
 			at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, i + 1}), first.Port())
-			self := discovery.Peer{Instance: fmt.Sprint("i-", i), Node: "n", Role: "minion", Addresses: []netip.Addr{at.Addr()}}
+			self := peer.Peer{Instance: fmt.Sprint("i-", i), Node: "n", Role: "minion", Addresses: []netip.Addr{at.Addr()}}
 			if i < 3 {
-				self.Role, self.API, self.APIPort = "master", discovery.Healthy, 6443
+				self.Role, self.API, self.APIPort = "master", peer.Healthy, 6443
 			}
 			g, err := gossip.Start(gossip.Options{Cluster: "prod", Self: self, Bind: at.Addr(), Keys: before, Transport: network.Transport(at),
 				Seeds: func(context.Context) []gossip.Seed { return []gossip.Seed{{At: first, Through: "static"}} }})
@@ -93,7 +93,7 @@ func TestMastersEndARotation(t *testing.T) {
 		for key, ring := range map[string]gossip.Keyring{"old": before, "new": last} {
 			at := netip.AddrPortFrom(netip.MustParseAddr("10.0.0.9"), first.Port())
 			late, err := gossip.Start(gossip.Options{Cluster: "prod", Bind: at.Addr(), Keys: ring, Transport: network.Transport(at),
-				Self: discovery.Peer{Instance: "i-" + key, Node: "n", Role: "minion", Addresses: []netip.Addr{at.Addr()}}})
+				Self: peer.Peer{Instance: "i-" + key, Node: "n", Role: "minion", Addresses: []netip.Addr{at.Addr()}}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/store"
 )
 
@@ -36,7 +36,7 @@ func TestKeysOfTheLastRun(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			f := &finder{Base: node.New(at.Root(), "", nil, slog.New(slog.DiscardHandler), false),
-				cloud: node.Cloud{Records: records}, own: discovery.Peer{Role: "minion"}}
+				cloud: node.Cloud{Records: records}, own: peer.Peer{Role: "minion"}}
 			return f.initialKeys(ctx)
 		}
 		records := store.NewDir(t.TempDir())

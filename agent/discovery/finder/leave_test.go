@@ -6,7 +6,7 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/aws/awstest"
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
 )
@@ -42,9 +42,9 @@ func TestEndingMaster(t *testing.T) {
 	f.want, f.failures, f.wake = func() *plan.Plan { return new(plan.Plan) }, failureCounts{}, make(chan struct{}, 1)
 	for _, ending := range []bool{false, true, true, false} {
 		f.Aside.Set(ending, nil)
-		want := discovery.Healthy
+		want := peer.Healthy
 		if ending {
-			want = discovery.Leaving
+			want = peer.Leaving
 		}
 		if now := f.checkSelf(t.Context()); now.API != want || f.self.API != want {
 			t.Errorf("ending %t: it says %q", ending, now.API)

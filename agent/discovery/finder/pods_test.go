@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/gossip/gossiptest"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/overlay"
 )
 
@@ -27,10 +27,10 @@ func TestPodsTravel(t *testing.T) {
 			time.Sleep(time.Minute) // fake time: let memberlist's goroutines exit
 		}()
 		var all []*gossip.Gossip
-		var own discovery.Peer
+		var own peer.Peer
 		for i := range byte(2) {
 			at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, i + 1}), 3987)
-			own = discovery.Peer{Instance: fmt.Sprint("i-", i+1), Node: "n", Role: "minion", Addresses: []netip.Addr{at.Addr()}}
+			own = peer.Peer{Instance: fmt.Sprint("i-", i+1), Node: "n", Role: "minion", Addresses: []netip.Addr{at.Addr()}}
 			g, err := gossip.Start(gossip.Options{Cluster: "prod", Self: own, Bind: at.Addr(), Keys: keys, Transport: network.Transport(at),
 				Seeds: func(context.Context) []gossip.Seed {
 					return []gossip.Seed{{At: netip.MustParseAddrPort("10.0.0.1:3987"), Through: "static"}}
@@ -48,10 +48,10 @@ func TestPodsTravel(t *testing.T) {
 		pods := []netip.Prefix{netip.MustParsePrefix("10.244.2.0/24")}
 		f.Claim.Set(overlay.Node{Pods: pods, Since: time.Now().UTC()}, nil)
 		time.Sleep(2 * time.Second)
-		f.advertise(func(p *discovery.Peer) { p.Etcd = discovery.Healthy })
+		f.advertise(func(p *peer.Peer) { p.Etcd = peer.Healthy })
 		time.Sleep(2 * time.Second)
 		peers := all[0].Peers()
-		if len(peers) != 2 || !slices.Equal(peers[1].Pods, pods) || peers[1].Etcd != discovery.Healthy {
+		if len(peers) != 2 || !slices.Equal(peers[1].Pods, pods) || peers[1].Etcd != peer.Healthy {
 			t.Errorf("the other node sees %+v", peers)
 		}
 	})

@@ -7,9 +7,9 @@ import (
 	"net/netip"
 
 	"rekindle/agent/apiproxy"
-	"rekindle/agent/discovery"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/sleep"
 )
 
@@ -52,7 +52,7 @@ func (f *finder) apiIdentity() *tls.Certificate {
 }
 
 // backends returns the API servers of live peers.
-func backends(all []discovery.PeerStatus) []apiproxy.Backend {
+func backends(all []peer.Status) []apiproxy.Backend {
 	var list []apiproxy.Backend
 	for _, p := range all {
 		if p.IsLiveMaster() && p.APIPort != 0 {

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/discovery/route53"
 	"rekindle/agent/host"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/overlay"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
@@ -50,8 +50,8 @@ func (f *finder) publish(ctx context.Context, v view) {
 	f.Granted.Set(overlay.Granted(v.evidence), nil) // before Others, which wakes the overlay
 	f.Others.Set(all, nil)
 	cluster := f.settings.Cluster
-	usable := discovery.LastResort(all)
-	names := discovery.Names(cluster, usable)
+	usable := peer.LastResort(all)
+	names := peer.Names(cluster, usable)
 	if lines := hostLines(names); len(lines) > 0 { // otherwise keep the last known names
 		if _, err := f.Host.Write(ctx, host.File{Path: HostsPath, Mode: 0o644, Content: lines}); err != nil && ctx.Err() == nil {
 			f.Logger.Warn("cannot write the cluster's names", "path", HostsPath, "error", err)
@@ -59,7 +59,7 @@ func (f *finder) publish(ctx context.Context, v view) {
 	}
 	if f.proxy != nil {
 		f.proxy.SetBackends(withSilentMasters(backends(usable), f.proxy.Status(), v.evidence.Servers(f.apiPort())))
-		names[discovery.APIName(cluster)] = []netip.Addr{f.listen.Addr()}
+		names[peer.APIName(cluster)] = []netip.Addr{f.listen.Addr()}
 	}
 	others, _ := f.Host.OutsideBlock("/etc/hosts", "names") // Block reports a file that cannot be read
 	if _, err := f.Host.Block(ctx, "/etc/hosts", "names", hostLines(untaken(names, others))); err != nil && ctx.Err() == nil {

@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/sleep"
 	"rekindle/agent/storekey"
 )
@@ -41,8 +42,8 @@ func (f *finder) fallbackLoop(ctx context.Context) {
 }
 
 // comparePeers sorts masters first, then by role and instance.
-func comparePeers(a, b discovery.PeerStatus) int {
-	rank := func(p discovery.PeerStatus) int {
+func comparePeers(a, b peer.Status) int {
+	rank := func(p peer.Status) int {
 		if p.API != "" {
 			return 0
 		}
@@ -53,25 +54,25 @@ func comparePeers(a, b discovery.PeerStatus) int {
 
 // fallbackMasters returns the masters known without gossip: from DNS (if Route 53 is used), the store and the configuration. They may be
 // dead; the proxy's health checks detect that.
-func (f *finder) fallbackMasters(ctx context.Context) []discovery.PeerStatus {
+func (f *finder) fallbackMasters(ctx context.Context) []peer.Status {
 	ctx, cancel := context.WithTimeout(ctx, fallbackInterval/2)
 	defer cancel()
 	port := f.apiPort()
-	var all []discovery.PeerStatus
+	var all []peer.Status
 	add := func(instance string, addresses []netip.Addr, mode, through string) {
-		known := func(s discovery.PeerStatus) bool { return s.Addresses[0] == addresses[0] }
+		known := func(s peer.Status) bool { return s.Addresses[0] == addresses[0] }
 		if len(addresses) == 0 || slices.ContainsFunc(all, known) {
 			return
 		}
 		if instance == "" {
 			instance = addresses[0].String()
 		}
-		all = append(all, discovery.PeerStatus{State: discovery.Alive, Since: time.Now().UTC(), Mode: mode, Through: through,
-			Peer: discovery.Peer{Instance: instance, Role: "master", Addresses: addresses, APIPort: port, API: discovery.Healthy}})
+		all = append(all, peer.Status{State: peer.Alive, Since: time.Now().UTC(), Mode: mode, Through: through,
+			Peer: peer.Peer{Instance: instance, Role: "master", Addresses: addresses, APIPort: port, API: peer.Healthy}})
 	}
 	if f.settings.Discovery.Mode != "gossip" {
-		for _, address := range f.lookup(ctx, discovery.APIName(f.settings.Cluster)) {
-			add("", []netip.Addr{address}, "route53", discovery.APIName(f.settings.Cluster))
+		for _, address := range f.lookup(ctx, peer.APIName(f.settings.Cluster)) {
+			add("", []netip.Addr{address}, "route53", peer.APIName(f.settings.Cluster))
 		}
 	}
 	seeds, err := f.refreshSeeds(ctx)

@@ -2,8 +2,8 @@ package finder
 
 import (
 	"rekindle/agent/config"
-	"rekindle/agent/discovery"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
 )
 
@@ -11,9 +11,9 @@ import (
 type Settings struct {
 	Cluster   string
 	Discovery config.Discovery
-	Self      discovery.Peer // this node's identity and components
-	Gossips   bool           // this node takes part in gossip
-	Kubelet   bool           // this node runs pods
+	Self      peer.Peer // this node's identity and components
+	Gossips   bool      // this node takes part in gossip
+	Kubelet   bool      // this node runs pods
 	API       node.API
 	PodCIDRs  []string
 	Etcd      []string       // the names of the etcd clusters; only servers read their records
@@ -39,14 +39,14 @@ func SettingsOf(n *node.Node) Settings {
 }
 
 // self returns the Peer that this node advertises, without the agent's version.
-func self(n *node.Node) discovery.Peer {
+func self(n *node.Node) peer.Peer {
 	i := n.Facts.Instance
-	p := discovery.Peer{Instance: i.ID, Node: n.Want.Node, Role: n.Want.Role, Zone: i.Zone, Addresses: n.Addresses()}
+	p := peer.Peer{Instance: i.ID, Node: n.Want.Node, Role: n.Want.Role, Zone: i.Zone, Addresses: n.Addresses()}
 	if server, ok := node.OwnServer(n.Want); ok {
-		p.API, p.APIPort = discovery.Starting, node.Port(server)
+		p.API, p.APIPort = peer.Starting, node.Port(server)
 	}
 	if len(n.Want.Etcd) > 0 {
-		p.Etcd = discovery.Starting
+		p.Etcd = peer.Starting
 	}
 	return p
 }

@@ -21,6 +21,7 @@ import (
 	"rekindle/agent/discovery/gossip/gossiptest"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/overlay"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
@@ -69,17 +70,17 @@ func podsOf(n int) []netip.Prefix {
 }
 
 // honest returns what node n says about itself. Nodes 1 to 3 are masters.
-func honest(n int) discovery.Peer {
-	p := discovery.Peer{Instance: fmt.Sprint("i-", n), Role: "minion", Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, byte(n)})},
+func honest(n int) peer.Peer {
+	p := peer.Peer{Instance: fmt.Sprint("i-", n), Role: "minion", Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, byte(n)})},
 		Pods: podsOf(n), PodsSince: time.Now()}
 	if n <= 3 {
-		p.Role, p.API, p.APIPort = "master", discovery.Healthy, 6443
+		p.Role, p.API, p.APIPort = "master", peer.Healthy, 6443
 	}
 	return p
 }
 
 // join starts gossip for node n, and the loops beside it. The node gets a Node, and a seed if it is a master.
-func (c *cluster) join(n int, says discovery.Peer, ledger gossip.Ledger, loops func(*gossip.Gossip) []func(context.Context)) {
+func (c *cluster) join(n int, says peer.Peer, ledger gossip.Ledger, loops func(*gossip.Gossip) []func(context.Context)) {
 	c.titles[says.Instance] = grant.Title{Registered: time.Now(), Addresses: honest(n).Addresses, Pods: podsOf(n)}
 	if n <= 3 {
 		c.check(discovery.Announce(c.Context(), c.records, discovery.Seed{Instance: says.Instance, Addresses: says.Addresses, Signs: ledger != nil}))
@@ -105,7 +106,7 @@ func (c *cluster) join(n int, says discovery.Peer, ledger gossip.Ledger, loops f
 }
 
 // member starts a gossip member without a ledger: an agent of an earlier release, or a liar.
-func (c *cluster) member(n int, says discovery.Peer) {
+func (c *cluster) member(n int, says peer.Peer) {
 	c.join(n, says, nil, func(*gossip.Gossip) []func(context.Context) { return nil })
 }
 
@@ -154,7 +155,7 @@ func (c *cluster) lead(master *finder) {
 func (c *cluster) wants(f *finder, masters, routes string) {
 	c.Helper()
 	peers, _, _ := f.Others.Get()
-	if got := fmt.Sprint(discovery.Names("prod", peers)[discovery.APIName("prod")]); got != masters {
+	if got := fmt.Sprint(peer.Names("prod", peers)[peer.APIName("prod")]); got != masters {
 		c.Errorf("%s has the masters %s, want %s", f.own.Instance, got, masters)
 	}
 
@@ -172,9 +173,9 @@ func (c *cluster) wants(f *finder, masters, routes string) {
 }
 
 // liar is minion 9, which says that it is a master and owns minion 4's pods, a master's address and the metadata service.
-func liar() discovery.Peer {
+func liar() peer.Peer {
 	p := honest(9)
-	p.API, p.APIPort, p.PodsSince = discovery.Healthy, 6443, time.Now().AddDate(50, 0, 0)
+	p.API, p.APIPort, p.PodsSince = peer.Healthy, 6443, time.Now().AddDate(50, 0, 0)
 	p.Pods = slices.Concat(p.Pods, podsOf(4), networks([]string{"10.0.0.1/32", "169.0.0.0/8"}))
 	return p
 }
@@ -269,7 +270,7 @@ func TestProxyGetsSilentMasters(t *testing.T) {
 	for n := 1; n <= 2; n++ {
 		servers[honest(n).Instance] = grant.Grant{Kind: grant.Server, Instance: honest(n).Instance, Addresses: honest(n).Addresses, APIPort: 6443}
 	}
-	heard := backends([]discovery.PeerStatus{{Peer: honest(1), State: discovery.Alive}})
+	heard := backends([]peer.Status{{Peer: honest(1), State: peer.Alive}})
 
 	for state, want := range map[apiproxy.State]int{apiproxy.Unknown: 1, apiproxy.Up: 1, apiproxy.Unready: 2, apiproxy.Down: 2} {
 		checked := apiproxy.Status{Backends: []apiproxy.BackendStatus{{Backend: heard[0], State: state}}}

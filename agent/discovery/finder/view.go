@@ -4,16 +4,16 @@ import (
 	"slices"
 
 	"rekindle/agent/apiproxy"
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 )
 
 // view is what this node knows about the cluster's nodes at one moment.
 type view struct {
-	mode     string                 // how the masters were found
-	claims   []discovery.PeerStatus // as gossip reports them, this node among them
-	peers    []discovery.PeerStatus // the same without unconfirmed claims, and with the fallback's masters if gossip has none
+	mode     string        // how the masters were found
+	claims   []peer.Status // as gossip reports them, this node among them
+	peers    []peer.Status // the same without unconfirmed claims, and with the fallback's masters if gossip has none
 	doubts   []grant.Doubt
 	evidence grant.Evidence
 }
@@ -25,14 +25,14 @@ func (f *finder) look() view {
 	f.mu.Unlock()
 
 	v := view{mode: "static", evidence: f.evidence()}
-	v.claims = []discovery.PeerStatus{{Peer: self, State: discovery.Alive, Since: f.started, Mode: "self"}}
+	v.claims = []peer.Status{{Peer: self, State: peer.Alive, Since: f.started, Mode: "self"}}
 	if g != nil {
 		v.mode = "gossip"
-		v.claims = append(v.claims, slices.DeleteFunc(g.Peers(), func(p discovery.PeerStatus) bool { return p.Instance == self.Instance })...)
+		v.claims = append(v.claims, slices.DeleteFunc(g.Peers(), func(p peer.Status) bool { return p.Instance == self.Instance })...)
 	}
 	v.peers, v.doubts = v.evidence.Confirm(v.claims, f.apiPort())
 
-	if !slices.ContainsFunc(v.peers, discovery.PeerStatus.IsLiveMaster) {
+	if !slices.ContainsFunc(v.peers, peer.Status.IsLiveMaster) {
 		if len(seeds) > 0 {
 			v.mode = seeds[0].Mode
 		}
@@ -44,7 +44,7 @@ func (f *finder) look() view {
 
 // hearsMaster reports whether gossip knows a live master.
 func (v view) hearsMaster() bool {
-	return slices.ContainsFunc(v.peers, func(p discovery.PeerStatus) bool { return p.Mode == "gossip" && p.IsLiveMaster() })
+	return slices.ContainsFunc(v.peers, func(p peer.Status) bool { return p.Mode == "gossip" && p.IsLiveMaster() })
 }
 
 func (f *finder) apiPort() int { return node.Port(f.settings.API.URL) }
@@ -68,7 +68,7 @@ func withSilentMasters(heard []apiproxy.Backend, checked apiproxy.Status, server
 	all := slices.Clone(heard)
 	for _, server := range servers {
 		if at := server.API(); server.IsMaster() && !isHeard(at.String()) {
-			all = append(all, apiproxy.Backend{Instance: server.Instance, Address: at, Health: discovery.Unhealthy})
+			all = append(all, apiproxy.Backend{Instance: server.Instance, Address: at, Health: peer.Unhealthy})
 		}
 	}
 	return all

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // Update changes this node's metadata; the instance must stay the same. Peers see the change within seconds. Changes are broadcast at
 // most once a second.
-func (g *Gossip) Update(p discovery.Peer) error {
+func (g *Gossip) Update(p peer.Peer) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if p.Instance != g.self.peer.Instance {

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // TestClustersNeverMix runs two clusters on one network. They share keys, and each has the other's nodes as seeds.
@@ -196,7 +196,7 @@ func TestRotation(t *testing.T) {
 	})
 }
 
-func withVersion(p discovery.Peer, version string) discovery.Peer {
+func withVersion(p peer.Peer, version string) peer.Peer {
 	p.Version = version
 	return p
 }
@@ -212,7 +212,7 @@ func TestRotationInAHurry(t *testing.T) {
 		if err := all[0].SetKeys(NewKeyring(time.Now())); err != nil {
 			t.Fatal(err)
 		}
-		l.within(time.Minute, all[1:], "without the first", func(n *node) bool { return n.state(instance(1)) == discovery.Dead })
+		l.within(time.Minute, all[1:], "without the first", func(n *node) bool { return n.state(instance(1)) == peer.Dead })
 		if err := all[0].SetKeys(l.keys); err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // errRefused makes memberlist ignore a node.
@@ -24,7 +24,7 @@ func (m *members) NotifyAlive(n *memberlist.Node) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	mem, known := m.all[n.Name]
-	if known && mem.state == discovery.Alive && bytes.Equal(mem.raw, n.Meta) && mem.sameAddress(n) {
+	if known && mem.state == peer.Alive && bytes.Equal(mem.raw, n.Meta) && mem.sameAddress(n) {
 		return nil // the common case: each update arrives a dozen times
 	}
 	md, from, err := m.read(n)
@@ -44,8 +44,8 @@ func (m *members) NotifyAlive(n *memberlist.Node) error {
 		}
 		return errRefused
 	}
-	if known && mem.state == discovery.Suspect && mem.run == md.run {
-		m.setState(mem, discovery.Alive) // memberlist does not report refutations
+	if known && mem.state == peer.Suspect && mem.run == md.run {
+		m.setState(mem, peer.Alive) // memberlist does not report refutations
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (m *members) NotifyLeave(n *memberlist.Node) {
 		m.left(mem)
 		return
 	}
-	m.setState(mem, discovery.Dead)
+	m.setState(mem, peer.Dead)
 	mem.pingsLeft = pingsAfterDeath
 	signal(m.verifyNow)
 }
@@ -138,8 +138,8 @@ func (m *members) NotifyConflict(existing, _ *memberlist.Node) {
 func (m *members) suspect(instance string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if mem := m.all[instance]; mem != nil && mem.state == discovery.Alive {
-		m.setState(mem, discovery.Suspect)
+	if mem := m.all[instance]; mem != nil && mem.state == peer.Alive {
+		m.setState(mem, peer.Suspect)
 	}
 }
 
@@ -147,8 +147,8 @@ func (m *members) suspect(instance string) {
 func (m *members) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if mem := m.all[n.Name]; mem != nil && mem.state == discovery.Suspect {
-		m.setState(mem, discovery.Alive)
+	if mem := m.all[n.Name]; mem != nil && mem.state == peer.Suspect {
+		m.setState(mem, peer.Alive)
 	}
 }
 

@@ -2,7 +2,7 @@
 // advertise. It wraps hashicorp/memberlist and adds a transport that refuses and counts foreign traffic (transport.go), metadata (meta.go),
 // key rotation (keyring.go), partition healing (heal.go), signed statements (ledger.go) and a peer list that survives restarts (saved.go).
 //
-// To advertise another field, add a tag in meta.go and the field in discovery.Peer.
+// To advertise another field, add a tag in meta.go and the field in peer.Peer.
 package gossip
 
 import (
@@ -20,13 +20,13 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // Options configures gossip on a node.
 type Options struct {
 	Cluster string // cluster name; nodes of other clusters are refused
-	Self    discovery.Peer
+	Self    peer.Peer
 	Bind    netip.Addr // where to listen: the first address of Self
 	Port    int        // UDP and TCP port, the same on all nodes; 0: DefaultPort
 	Keys    Keyring
@@ -176,8 +176,8 @@ func (g *Gossip) Close() error {
 	return err
 }
 
-// Peers returns the live nodes, including this one, and those that died or left within discovery.DeadPeerRetention, sorted by instance.
-func (g *Gossip) Peers() []discovery.PeerStatus { return g.members.snapshot() }
+// Peers returns the live nodes, including this one, and those that died or left within peer.DeadPeerRetention, sorted by instance.
+func (g *Gossip) Peers() []peer.Status { return g.members.snapshot() }
 
 // NumLive returns the number of live nodes, including this one.
 func (g *Gossip) NumLive() int { return len(g.members.living()) + 1 }
@@ -202,5 +202,5 @@ func signal(c chan struct{}) {
 	}
 }
 
-// String formats a seed for discovery.PeerStatus.Through.
+// String formats a seed for peer.Status.Through.
 func (s Seed) String() string { return strings.TrimSpace(s.Through + " " + s.At.String()) }

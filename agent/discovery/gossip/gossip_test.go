@@ -15,8 +15,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip/gossiptest"
+	"rekindle/agent/node/peer"
 )
 
 // Simulated time is not free: every node probes and syncs through memberlist's real code, so a test costs nodes times minutes. Tests that
@@ -49,14 +49,14 @@ func address(n int) netip.AddrPort {
 
 func instance(n int) string { return fmt.Sprintf("i-%03d", n) }
 
-// peer returns node n. The first three are masters and the rest are minions.
-func peer(n int) discovery.Peer {
-	p := discovery.Peer{
+// peerOf returns node n. The first three are masters and the rest are minions.
+func peerOf(n int) peer.Peer {
+	p := peer.Peer{
 		Instance: instance(n), Node: fmt.Sprintf("ip-10-0-%d-%d", n>>8, n&255), Role: "minion", Zone: "cn-north-1a",
 		Addresses: []netip.Addr{address(n).Addr()}, Version: "1.2.3",
 	}
 	if n <= 3 {
-		p.Role, p.APIPort, p.API, p.Etcd = "master", 6443, discovery.Healthy, discovery.Healthy
+		p.Role, p.APIPort, p.API, p.Etcd = "master", 6443, peer.Healthy, peer.Healthy
 	}
 	return p
 }
@@ -64,7 +64,7 @@ func peer(n int) discovery.Peer {
 func (l *lab) options(n int) Options {
 	at := address(n)
 	return Options{
-		Cluster: l.cluster, Self: peer(n), Bind: at.Addr(), Keys: l.keys, Transport: l.network.Transport(at), Logger: logger(),
+		Cluster: l.cluster, Self: peerOf(n), Bind: at.Addr(), Keys: l.keys, Transport: l.network.Transport(at), Logger: logger(),
 	}
 }
 
@@ -131,14 +131,14 @@ func stop(all ...*node) {
 func (n *node) living() string {
 	var living []string
 	for _, s := range n.Peers() {
-		if s.State == discovery.Alive || s.State == discovery.Suspect {
+		if s.State == peer.Alive || s.State == peer.Suspect {
 			living = append(living, s.Instance)
 		}
 	}
 	return strings.Join(living, " ")
 }
 
-func (n *node) state(instance string) discovery.State {
+func (n *node) state(instance string) peer.State {
 	for _, s := range n.Peers() {
 		if s.Instance == instance {
 			return s.State
@@ -199,16 +199,16 @@ func TestJoinLeaveDie(t *testing.T) {
 				t.Errorf("%+v: want it found through %q", s, want)
 			}
 		}
-		names := discovery.Names("one.example", all[11].Peers())
+		names := peer.Names("one.example", all[11].Peers())
 		if got := names["api.internal.one.example"]; len(got) != 3 {
 			t.Errorf("API addresses %v, want those of three masters", got)
 		}
 
 		all[1].stop() // simulates a kill: no leave message is sent
 		rest := append([]*node{all[0]}, all[2:]...)
-		took = l.within(20*time.Second, rest, "2 dead", func(n *node) bool { return n.state(instance(2)) == discovery.Dead })
+		took = l.within(20*time.Second, rest, "2 dead", func(n *node) bool { return n.state(instance(2)) == peer.Dead })
 		t.Log("dead after", took)
-		names = discovery.Names("one.example", all[11].Peers())
+		names = peer.Names("one.example", all[11].Peers())
 		if got := names["api.internal.one.example"]; len(got) != 2 {
 			t.Errorf("API addresses %v, want those of two masters", got)
 		}
@@ -217,7 +217,7 @@ func TestJoinLeaveDie(t *testing.T) {
 			t.Error(err)
 		}
 		rest = append([]*node{all[0]}, all[3:]...)
-		took = l.within(5*time.Second, rest, "3 gone", func(n *node) bool { return n.state(instance(3)) == discovery.Left })
+		took = l.within(5*time.Second, rest, "3 gone", func(n *node) bool { return n.state(instance(3)) == peer.Left })
 		t.Log("left after", took)
 		all[2].stop()
 		if err := all[2].Leave(t.Context()); err == nil {

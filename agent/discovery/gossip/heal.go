@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/sleep"
 )
 
@@ -205,7 +205,7 @@ func (m *members) missing() []Seed {
 	m.forget()
 	var gone []*member
 	for _, mem := range m.all {
-		if mem.state == discovery.Dead {
+		if mem.state == peer.Dead {
 			gone = append(gone, mem)
 		}
 	}

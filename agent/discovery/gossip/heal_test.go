@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // apart returns a filter that matches packets between nodes 1 to last and the other nodes.
@@ -113,7 +113,7 @@ func TestNewsReachesAll(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			for _, n := range all {
-				if !slices.ContainsFunc(n.Peers(), func(p discovery.PeerStatus) bool { return p.Version == said.Version }) {
+				if !slices.ContainsFunc(n.Peers(), func(p peer.Status) bool { return p.Version == said.Version }) {
 					missed++
 				}
 			}
@@ -140,7 +140,7 @@ func TestObjectionUnheard(t *testing.T) {
 			time.Sleep(15 * time.Second)                                      // let the last round's broadcasts and pings end
 			l.network.Lose(func(data []byte) bool { return len(data) > 180 }) // drop alive messages, including refutations
 			l.network.Send(address(3), address(1), packet(l.keys.Primary, l.cluster, died(uint32(1000*(round+1)), instance(2), instance(3))))
-			l.within(time.Second, all[:1], "takes 2 for dead", func(n *node) bool { return n.state(instance(2)) == discovery.Dead })
+			l.within(time.Second, all[:1], "takes 2 for dead", func(n *node) bool { return n.state(instance(2)) == peer.Dead })
 			l.within(8*time.Second, all, "together again", everybody)
 			l.network.Lose(nil)
 		}
@@ -162,7 +162,7 @@ func TestAnotherAddress(t *testing.T) {
 		defer stop(moved)
 		rest := append([]*node{moved, all[0]}, all[2:]...)
 		took := l.within(30*time.Second, rest, "2 at its new address", func(n *node) bool {
-			i := slices.IndexFunc(n.Peers(), func(s discovery.PeerStatus) bool { return s.Instance == instance(2) })
+			i := slices.IndexFunc(n.Peers(), func(s peer.Status) bool { return s.Instance == instance(2) })
 			return n.living() == instances(1, 10) && n.Peers()[i].Addresses[0] == address(99).Addr()
 		})
 		t.Log("known after", took)
@@ -186,7 +186,7 @@ func TestTwins(t *testing.T) {
 		time.Sleep(3 * time.Minute) // a node claims its instance for a minute after each conflict
 		for _, n := range all {
 			for _, s := range n.Peers() {
-				if s.State != discovery.Alive || s.Instance == instance(2) && s.Addresses[0] != address(2).Addr() {
+				if s.State != peer.Alive || s.Instance == instance(2) && s.Addresses[0] != address(2).Addr() {
 					t.Errorf("%s sees %+v", n.self.peer.Instance, s)
 				}
 			}
@@ -197,7 +197,7 @@ func TestTwins(t *testing.T) {
 		all[1].stop()
 		rest := append([]*node{twin, all[0]}, all[2:]...)
 		l.within(20*time.Second, rest, "the second believed", func(n *node) bool {
-			i := slices.IndexFunc(n.Peers(), func(s discovery.PeerStatus) bool { return s.Instance == instance(2) })
+			i := slices.IndexFunc(n.Peers(), func(s peer.Status) bool { return s.Instance == instance(2) })
 			return n.living() == instances(1, 5) && n.Peers()[i].Addresses[0] == address(99).Addr()
 		})
 	})

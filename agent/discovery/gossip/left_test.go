@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // A node with the key announces that a live master leaves. It tells everybody, or everybody but the master.
@@ -19,7 +19,7 @@ func TestFalseLeftIsCorrected(t *testing.T) {
 			l.within(10*time.Second, all, "together", everybody)
 
 			master := all[1]
-			metadata, err := meta{peer: peer(2), run: master.self.run, leaving: true}.encode(l.cluster)
+			metadata, err := meta{peer: peerOf(2), run: master.self.run, leaving: true}.encode(l.cluster)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -32,7 +32,7 @@ func TestFalseLeftIsCorrected(t *testing.T) {
 				time.Sleep(5 * time.Millisecond)
 			}
 
-			if got := all[0].state(instance(2)); got != discovery.Left {
+			if got := all[0].state(instance(2)); got != peer.Left {
 				t.Fatalf("the master is %s: the forgery shows nothing", got)
 			}
 			t.Log("corrected after", l.within(5*time.Second, all, "corrected", everybody))
@@ -47,8 +47,8 @@ func TestMemberGossipsAtItsFirstAddress(t *testing.T) {
 		all := l.nodes(1, 2)
 		defer stop(all...)
 
-		p := peer(9)
-		p.Addresses = append(peer(77).Addresses, p.Addresses...)
+		p := peerOf(9)
+		p.Addresses = append(peerOf(77).Addresses, p.Addresses...)
 		metadata, err := meta{peer: p, run: 1}.encode(l.cluster)
 		if err != nil {
 			t.Fatal(err)

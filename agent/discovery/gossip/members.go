@@ -11,10 +11,10 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
-// discovery.DeadPeerRetention sets how long a peer that died or left stays in Peers.
+// peer.DeadPeerRetention sets how long a peer that died or left stays in Peers.
 const (
 	// reconnectTimeout is how long reconnectLoop searches for a dead peer, and how long messages of an ended run are refused. A longer
 	// partition heals only through the seeds. A longer time costs a few failed connections per round to nodes that are gone for good.
@@ -28,7 +28,7 @@ const (
 // member is the known state of an instance.
 type member struct {
 	claim
-	state     discovery.State
+	state     peer.State
 	since     time.Time
 	through   string
 	pending   *pendingClaim // an unverified claim that it is alive again
@@ -42,7 +42,7 @@ type claim struct {
 	at  netip.AddrPort // gossip address
 }
 
-func (m *member) living() bool { return m.state == discovery.Alive || m.state == discovery.Suspect }
+func (m *member) living() bool { return m.state == peer.Alive || m.state == peer.Suspect }
 
 func (m *member) sameAddress(n *memberlist.Node) bool {
 	addr, ok := netip.AddrFromSlice(n.Addr)
@@ -87,7 +87,7 @@ func newMembers(cluster, self string, refused func(string, net.Addr), conflicted
 }
 
 // setState sets a member's state and signals the change. The caller holds mu.
-func (m *members) setState(mem *member, state discovery.State) {
+func (m *members) setState(mem *member, state peer.State) {
 	if mem.state != state {
 		mem.state, mem.since = state, time.Now()
 	}
@@ -107,13 +107,13 @@ func (m *members) accept(mem *member, received claim) {
 	if !mem.living() && mem.peer.Instance != m.self {
 		mem.through = cmp.Or(m.through[mem.at], m.first)
 	}
-	m.setState(mem, discovery.Alive)
+	m.setState(mem, peer.Alive)
 }
 
 // left records that a member's process has left, and has it pinged to be sure. The caller holds mu.
 func (m *members) left(mem *member) {
 	m.ended[run{mem.peer.Instance, mem.run}] = ending{time.Now(), true}
-	m.setState(mem, discovery.Left)
+	m.setState(mem, peer.Left)
 	mem.pingsLeft = pingsAfterDeath // any member can forge the announcement
 	signal(m.verifyNow)
 }
@@ -154,22 +154,22 @@ func newestFirst(all []*member) {
 	slices.SortFunc(all, func(a, b *member) int { return b.since.Compare(a.since) })
 }
 
-// snapshot returns the live members and those gone for less than discovery.DeadPeerRetention, sorted by instance.
-func (m *members) snapshot() []discovery.PeerStatus {
+// snapshot returns the live members and those gone for less than peer.DeadPeerRetention, sorted by instance.
+func (m *members) snapshot() []peer.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	all := make([]discovery.PeerStatus, 0, len(m.all))
+	all := make([]peer.Status, 0, len(m.all))
 	for _, mem := range m.all {
-		if !mem.living() && time.Since(mem.since) > discovery.DeadPeerRetention {
+		if !mem.living() && time.Since(mem.since) > peer.DeadPeerRetention {
 			continue
 		}
-		peer := mem.peer
-		peer.Addresses, peer.Pods = slices.Clone(peer.Addresses), slices.Clone(peer.Pods)
-		all = append(all, discovery.PeerStatus{
-			Peer: peer, State: mem.state, Since: mem.since, Mode: "gossip", Through: mem.through,
+		p := mem.peer
+		p.Addresses, p.Pods = slices.Clone(p.Addresses), slices.Clone(p.Pods)
+		all = append(all, peer.Status{
+			Peer: p, State: mem.state, Since: mem.since, Mode: "gossip", Through: mem.through,
 		})
 	}
-	slices.SortFunc(all, func(a, b discovery.PeerStatus) int { return strings.Compare(a.Instance, b.Instance) })
+	slices.SortFunc(all, func(a, b peer.Status) int { return strings.Compare(a.Instance, b.Instance) })
 	return all
 }
 

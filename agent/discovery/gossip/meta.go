@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // A node's metadata consists of a format number, the CRC-32C of the remainder, and fields with a one-byte tag, a one-byte length and a
@@ -48,14 +48,14 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // healths maps wire bytes to health values. The list is append-only. A byte beyond its end comes from a newer agent and decodes as
 // Unhealthy.
-var healths = []discovery.Health{"", discovery.Healthy, discovery.Starting, discovery.Unhealthy, discovery.Leaving}
+var healths = []peer.Health{"", peer.Healthy, peer.Starting, peer.Unhealthy, peer.Leaving}
 
 // errCluster means that metadata comes from a node in another cluster.
 var errCluster = errors.New("node of another cluster")
 
 // meta is the metadata that a node advertises.
 type meta struct {
-	peer    discovery.Peer
+	peer    peer.Peer
 	run     uint32 // distinguishes successive processes on the same instance
 	leaving bool
 	ledger  bool
@@ -124,7 +124,7 @@ func (m meta) encode(cluster string) ([]byte, error) {
 
 // decode parses an instance's metadata. It returns errCluster if the metadata is well-formed but from another cluster.
 func decode(cluster, instance string, data []byte) (meta, error) {
-	m := meta{peer: discovery.Peer{Instance: instance}}
+	m := meta{peer: peer.Peer{Instance: instance}}
 	switch {
 	case len(data) < metaHeader || len(data) > memberlist.MetaMaxSize:
 		return m, fmt.Errorf("metadata of %d bytes: must be %d to %d", len(data), metaHeader, memberlist.MetaMaxSize)
@@ -198,15 +198,15 @@ func (m *meta) set(tag byte, value []byte) error {
 	return nil
 }
 
-func health(b byte) discovery.Health {
+func health(b byte) peer.Health {
 	if int(b) < len(healths) {
 		return healths[b]
 	}
-	return discovery.Unhealthy
+	return peer.Unhealthy
 }
 
 // check validates a peer. Its strings end up in host names, files and terminals, so their length and character set are restricted.
-func check(p discovery.Peer) error {
+func check(p peer.Peer) error {
 	switch {
 	case p.Instance == "":
 		return errors.New("instance is empty")
@@ -232,11 +232,11 @@ func check(p discovery.Peer) error {
 		}
 	}
 	for _, network := range p.Pods {
-		if err := discovery.CheckPods(network); err != nil {
+		if err := peer.CheckPods(network); err != nil {
 			return err
 		}
 	}
-	for _, h := range []discovery.Health{p.API, p.Etcd} {
+	for _, h := range []peer.Health{p.API, p.Etcd} {
 		if !slices.Contains(healths, h) {
 			return fmt.Errorf("health %q: unknown value", h)
 		}

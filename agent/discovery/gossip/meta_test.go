@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/hashicorp/memberlist"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 var comparable = cmp.Options{
@@ -20,15 +20,15 @@ var comparable = cmp.Options{
 }
 
 func TestMetaRoundTrip(t *testing.T) {
-	six := peer(1)
+	six := peerOf(1)
 	six.Addresses = append(six.Addresses, netip.MustParseAddr("fd00::4"))
 	six.Rollout = 1 << 20
-	longest := peer(2)
+	longest := peerOf(2)
 	longest.Node, longest.Zone = strings.Repeat("n", maxName), strings.Repeat("z", maxToken)
 	for name, want := range map[string]meta{
-		"master": {peer: peer(1), run: 7}, "minion": {peer: peer(9), run: 1 << 31}, "leaving": {peer: peer(1), leaving: true},
+		"master": {peer: peerOf(1), run: 7}, "minion": {peer: peerOf(9), run: 1 << 31}, "leaving": {peer: peerOf(1), leaving: true},
 		"two addresses": {peer: six}, "long": {peer: longest},
-		"bare": {peer: discovery.Peer{Instance: "i", Addresses: []netip.Addr{address(1).Addr()}}},
+		"bare": {peer: peer.Peer{Instance: "i", Addresses: []netip.Addr{address(1).Addr()}}},
 	} {
 		data, err := want.encode("one.example")
 		if err != nil {
@@ -56,7 +56,7 @@ func sum(data []byte) []byte {
 }
 
 func TestMetaOfANewerAgent(t *testing.T) {
-	want := meta{peer: peer(1), run: 3}
+	want := meta{peer: peerOf(1), run: 3}
 	data, err := want.encode("one.example")
 	if err != nil {
 		t.Fatal(err)
@@ -66,14 +66,14 @@ func TestMetaOfANewerAgent(t *testing.T) {
 	if diff := cmp.Diff(want, got, comparable); err != nil || diff != "" {
 		t.Errorf("with an unknown field: %v\n%s", err, diff)
 	}
-	if health(99) != discovery.Unhealthy {
+	if health(99) != peer.Unhealthy {
 		t.Error("an unknown health reads as something good")
 	}
 }
 
 func TestMetaRefused(t *testing.T) {
 	good := func() []byte {
-		data, err := meta{peer: peer(1)}.encode("one.example")
+		data, err := meta{peer: peerOf(1)}.encode("one.example")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func TestMetaRefused(t *testing.T) {
 			t.Errorf("%s: reads as %+v", name, m)
 		}
 	}
-	many := peer(1)
+	many := peerOf(1)
 	many.Node, many.Zone = strings.Repeat("n", 253), strings.Repeat("z", 63)
 	many.Role, many.Version = many.Zone, many.Zone
 	for range 3 {
@@ -105,7 +105,7 @@ func TestMetaRefused(t *testing.T) {
 	if data, err := (meta{peer: many}).encode("one.example"); err == nil {
 		t.Errorf("%d bytes were encoded", len(data))
 	}
-	space := peer(1)
+	space := peerOf(1)
 	space.Zone = "a b"
 	if _, err := (meta{peer: space}).encode("one.example"); err == nil {
 		t.Error("a zone with a space was encoded")
@@ -115,7 +115,7 @@ func TestMetaRefused(t *testing.T) {
 // Any input is either rejected or survives a round trip.
 func FuzzMeta(f *testing.F) {
 	for n := range 4 {
-		data, err := meta{peer: peer(n + 1), leaving: n == 3}.encode("one.example")
+		data, err := meta{peer: peerOf(n + 1), leaving: n == 3}.encode("one.example")
 		if err != nil {
 			f.Fatal(err)
 		}

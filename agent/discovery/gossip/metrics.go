@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // The Prometheus metrics. Add a new metric here, in Describe and Collect, and run `make golden`.
@@ -92,11 +92,11 @@ func (c *counts) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(d, kind, value, labels...)
 	}
 	g := c.gossip
-	states := map[discovery.State]int{}
+	states := map[peer.State]int{}
 	for _, p := range g.Peers() {
 		states[p.State]++
 	}
-	for _, state := range []discovery.State{discovery.Alive, discovery.Suspect, discovery.Dead, discovery.Left} {
+	for _, state := range []peer.State{peer.Alive, peer.Suspect, peer.Dead, peer.Left} {
 		send(membersMetric, prometheus.GaugeValue, float64(states[state]), string(state))
 	}
 	for event, n := range g.members.eventCounts() {

@@ -7,10 +7,10 @@ import (
 	"net/netip"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
-// The pod networks field is a flags byte, discovery.Peer.PodsSince as 4 bytes of Unix seconds, and the networks. Each network is one byte
+// The pod networks field is a flags byte, peer.Peer.PodsSince as 4 bytes of Unix seconds, and the networks. Each network is one byte
 // of prefix length (plus 64 for IPv6) and the address bytes that the prefix covers. A /24 takes 4 bytes and a VPC-routed /28 takes 5, so
 // 50 /28s (700 pods) fit if the node's names leave enough space.
 const (
@@ -20,7 +20,7 @@ const (
 )
 
 // encodePods returns the field's value with the first n networks, as many as fit in room bytes.
-func encodePods(p discovery.Peer, room int) (value []byte, n int) {
+func encodePods(p peer.Peer, room int) (value []byte, n int) {
 	value = []byte{0}
 	if p.Routed {
 		value[0] = podsRouted
@@ -42,7 +42,7 @@ func encodePods(p discovery.Peer, room int) (value []byte, n int) {
 }
 
 // decodePods decodes the field into p. check validates the networks later.
-func decodePods(p *discovery.Peer, value []byte) error {
+func decodePods(p *peer.Peer, value []byte) error {
 	if len(value) <= podsHeader {
 		return fmt.Errorf("metadata: pod networks of %d bytes", len(value))
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/hashicorp/memberlist"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // withPods returns a peer with n VPC prefixes.
-func withPods(n int) discovery.Peer {
-	p := peer(1)
+func withPods(n int) peer.Peer {
+	p := peerOf(1)
 	p.Routed, p.PodsSince = true, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	for i := range n {
 		p.Pods = append(p.Pods, netip.MustParsePrefix(fmt.Sprintf("10.0.%d.%d/28", i/16, i%16*16)))
@@ -28,7 +28,7 @@ func TestPodsRoundTrip(t *testing.T) {
 	dual := withPods(1)
 	dual.Routed = false
 	dual.Pods = []netip.Prefix{netip.MustParsePrefix("10.244.7.0/24"), netip.MustParsePrefix("fd01:0:0:7::/64"), netip.MustParsePrefix("fd01::8:0:0:0/80")}
-	for name, want := range map[string]discovery.Peer{"one": withPods(1), "as many as fit": withPods(50), "dual": dual} {
+	for name, want := range map[string]peer.Peer{"one": withPods(1), "as many as fit": withPods(50), "dual": dual} {
 		data, err := meta{peer: want}.encode("one.example")
 		if err != nil {
 			t.Fatal(err)
@@ -42,7 +42,7 @@ func TestPodsRoundTrip(t *testing.T) {
 
 // Pod CIDRs never push the metadata over the size limit, so a node can always join.
 func TestPodsTakeTheRoomThatIsLeft(t *testing.T) {
-	bare, err := meta{peer: peer(1)}.encode("one.example")
+	bare, err := meta{peer: peerOf(1)}.encode("one.example")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,8 +50,8 @@ func TestPodsTakeTheRoomThatIsLeft(t *testing.T) {
 	for longer := range memberlist.MetaMaxSize - len(bare) + 1 {
 		p := withPods(60)
 		p.Node += strings.Repeat("n", min(longer, maxName-len(p.Node)))
-		p.Zone += strings.Repeat("z", min(longer-(len(p.Node)-len(peer(1).Node)), maxToken-len(p.Zone)))
-		rest := longer - (len(p.Node) - len(peer(1).Node)) - (len(p.Zone) - len(peer(1).Zone))
+		p.Zone += strings.Repeat("z", min(longer-(len(p.Node)-len(peerOf(1).Node)), maxToken-len(p.Zone)))
+		rest := longer - (len(p.Node) - len(peerOf(1).Node)) - (len(p.Zone) - len(peerOf(1).Zone))
 		p.Version += strings.Repeat("v", min(rest, maxToken-len(p.Version)))
 		data, err := meta{peer: p}.encode("one.example")
 		if err != nil {
@@ -74,7 +74,7 @@ func TestPodsTakeTheRoomThatIsLeft(t *testing.T) {
 }
 
 func TestPodsRefused(t *testing.T) {
-	good, err := meta{peer: peer(1)}.encode("one.example")
+	good, err := meta{peer: peerOf(1)}.encode("one.example")
 	if err != nil {
 		t.Fatal(err)
 	}

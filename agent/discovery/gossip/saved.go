@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/osfile"
 )
 
@@ -125,7 +125,7 @@ func (m *members) toSave() []savedPeer {
 	defer m.mu.Unlock()
 	var all []*member
 	for _, mem := range m.all {
-		if mem.state != discovery.Left && mem.peer.Instance != m.self {
+		if mem.state != peer.Left && mem.peer.Instance != m.self {
 			all = append(all, mem)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip/gossiptest"
+	"rekindle/agent/node/peer"
 )
 
 func TestKnownRefused(t *testing.T) {
@@ -88,7 +88,7 @@ func TestUpdate(t *testing.T) {
 		for len(all[5].Changed()) > 0 {
 			<-all[5].Changed()
 		}
-		p := peer(1)
+		p := peerOf(1)
 		for i := range 100 {
 			p.Version = fmt.Sprint(i)
 			if err := all[0].Update(p); err != nil {
@@ -103,7 +103,7 @@ func TestUpdate(t *testing.T) {
 		if len(all[5].Changed()) != 1 {
 			t.Error("nobody was told")
 		}
-		if err := all[0].Update(peer(2)); err == nil {
+		if err := all[0].Update(peerOf(2)); err == nil {
 			t.Error("a node became another instance")
 		}
 		p.Zone = "a zone"
@@ -121,12 +121,12 @@ func TestSuspect(t *testing.T) {
 		defer stop(all...)
 		l.within(10*time.Second, all, "together", func(n *node) bool { return n.living() == instances(1, 3) })
 		l.network.Block(func(from, to netip.AddrPort) bool { return from == address(3) || to == address(3) })
-		l.within(10*time.Second, all[:1], "3 suspect", func(n *node) bool { return n.state(instance(3)) == discovery.Suspect })
+		l.within(10*time.Second, all[:1], "3 suspect", func(n *node) bool { return n.state(instance(3)) == peer.Suspect })
 		if all[0].living() != instances(1, 3) {
 			t.Error("a suspect does not count")
 		}
 		l.network.Block(nil)
-		l.within(5*time.Second, all, "3 alive", func(n *node) bool { return n.state(instance(3)) == discovery.Alive })
+		l.within(5*time.Second, all, "3 alive", func(n *node) bool { return n.state(instance(3)) == peer.Alive })
 	})
 }
 
@@ -138,7 +138,7 @@ func TestSockets(t *testing.T) {
 	l := &lab{T: t, network: &gossiptest.Network{}}
 	var running []*node
 	for n := range 3 {
-		self := peer(n + 1)
+		self := peerOf(n + 1)
 		at := netip.AddrFrom4([4]byte{127, 77, 0, byte(n + 1)})
 		self.Addresses = []netip.Addr{at}
 		o := Options{Cluster: "one", Self: self, Bind: at, Keys: keys}

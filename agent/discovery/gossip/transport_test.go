@@ -17,8 +17,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip/gossiptest"
+	"rekindle/agent/node/peer"
 )
 
 // seal encrypts a message in memberlist's wire format.
@@ -188,8 +188,8 @@ func TestReplay(t *testing.T) {
 		all := l.nodes(1, 6)
 		defer stop(all...)
 		l.within(10*time.Second, all, "together", func(n *node) bool { return n.living() == instances(1, 6) })
-		unhealthy := peer(2)
-		unhealthy.API = discovery.Unhealthy
+		unhealthy := peerOf(2)
+		unhealthy.API = peer.Unhealthy
 		if err := all[1].Update(unhealthy); err != nil {
 			t.Fatal(err)
 		}
@@ -207,7 +207,7 @@ func TestReplay(t *testing.T) {
 			t.Helper()
 			for _, n := range rest {
 				p := n.Peers()
-				if n.living() != "i-001 i-002 i-004 i-005 i-006" || p[1].API != discovery.Unhealthy {
+				if n.living() != "i-001 i-002 i-004 i-005 i-006" || p[1].API != peer.Unhealthy {
 					t.Errorf("%s: %s sees %s, API of 2 %s", when, n.self.peer.Instance, n.living(), p[1].API)
 				}
 			}
@@ -254,7 +254,7 @@ func FuzzPacket(f *testing.F) {
 	keys := NewKeyring(time.Now())
 	at := address(1)
 	g, err := Start(Options{
-		Cluster: "one", Self: peer(1), Bind: at.Addr(), Keys: keys, Transport: network.Transport(at),
+		Cluster: "one", Self: peerOf(1), Bind: at.Addr(), Keys: keys, Transport: network.Transport(at),
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

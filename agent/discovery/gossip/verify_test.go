@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // believes reports whether memberlist itself considers an instance alive.
@@ -58,7 +58,7 @@ func TestReplayOfTheForgotten(t *testing.T) {
 		recording = false
 		mu.Unlock()
 		second.stop()
-		l.within(time.Minute, rest, "its death", func(n *node) bool { return n.state(instance(2)) == discovery.Dead })
+		l.within(time.Minute, rest, "its death", func(n *node) bool { return n.state(instance(2)) == peer.Dead })
 		time.Sleep(10 * time.Minute) // memberlist forgets a dead node within two minutes
 		believed := map[string]bool{}
 		for _, n := range rest {
@@ -140,21 +140,21 @@ func alive(incarnation uint32, name string, at netip.AddrPort, metadata []byte) 
 
 // A node with the key forges messages about a live master. The names stay correct, or recover as soon as the master sees the forgery.
 func TestClaims(t *testing.T) {
-	lie := func(change func(*discovery.Peer)) discovery.Peer {
-		p := peer(2)
+	lie := func(change func(*peer.Peer)) peer.Peer {
+		p := peerOf(2)
 		change(&p)
 		return p
 	}
 	for name, c := range map[string]struct {
-		says   discovery.Peer
+		says   peer.Peer
 		at     netip.AddrPort
 		limit  time.Duration // how long the forgery may be accepted
 		counts string
 	}{
-		"it gossips where I do": {lie(func(p *discovery.Peer) { p.Addresses = []netip.Addr{address(9).Addr()} }), address(9), 0, ""},
-		"its address is mine": {lie(func(p *discovery.Peer) { p.Addresses = []netip.Addr{address(9).Addr()} }), address(2), 0,
+		"it gossips where I do": {lie(func(p *peer.Peer) { p.Addresses = []netip.Addr{address(9).Addr()} }), address(9), 0, ""},
+		"its address is mine": {lie(func(p *peer.Peer) { p.Addresses = []netip.Addr{address(9).Addr()} }), address(2), 0,
 			refusedMalformed},
-		"it is no master": {lie(func(p *discovery.Peer) { p.API, p.APIPort = "", 0 }), address(2), 2 * time.Second, ""},
+		"it is no master": {lie(func(p *peer.Peer) { p.API, p.APIPort = "", 0 }), address(2), 2 * time.Second, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -163,7 +163,7 @@ func TestClaims(t *testing.T) {
 				defer stop(all...)
 				l.within(10*time.Second, all, "together", func(n *node) bool { return n.living() == instances(1, 6) })
 				time.Sleep(10 * time.Second)
-				right := discovery.Names(l.cluster, all[0].Peers())
+				right := peer.Names(l.cluster, all[0].Peers())
 				metadata, err := meta{peer: c.says, run: 7}.encode(l.cluster)
 				if err != nil {
 					t.Fatal(err)
@@ -176,7 +176,7 @@ func TestClaims(t *testing.T) {
 				for range 300 {
 					time.Sleep(100 * time.Millisecond)
 					for _, n := range all {
-						if !maps.EqualFunc(discovery.Names(l.cluster, n.Peers()), right, slices.Equal) {
+						if !maps.EqualFunc(peer.Names(l.cluster, n.Peers()), right, slices.Equal) {
 							believed += 100 * time.Millisecond
 							break
 						}

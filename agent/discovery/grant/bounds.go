@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // maxClockError is how far in the future an unsigned claim may be dated. The later of two claims wins a network.
@@ -40,7 +41,7 @@ func (c *check) plausible(network netip.Prefix, routed bool) bool {
 }
 
 // reserve notes the addresses that are certainly no pod's: those of nodes and of AWS.
-func (c *check) reserve(peers []discovery.PeerStatus) {
+func (c *check) reserve(peers []peer.Status) {
 	c.reserved.Add("AWS", amazonServices)
 	for _, network := range c.VPC {
 		c.reserved.Add("AWS", discovery.Single(network.Addr().Next().Next())) // the resolver

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // Title is what an instance has a right to, according to EC2 and its Node. The leading master collects the titles.
@@ -24,7 +25,7 @@ type Title struct {
 //
 // An instance gets the networks that it has a title to, once it has claimed them: a node with another CNI plugin has podCIDRs too. Anybody
 // can forge a claim, so none ever takes a network away.
-func (e Evidence) Due(titles map[string]Title, claims []discovery.PeerStatus) (due []Grant) {
+func (e Evidence) Due(titles map[string]Title, claims []peer.Status) (due []Grant) {
 	claimed := map[string][]netip.Prefix{}
 	for _, g := range e.Grants {
 		if !g.Revoked {
@@ -69,7 +70,7 @@ func oldestFirst(titles map[string]Title) []string {
 
 // etcdNodes returns grants for the live members of etcd that are no masters, and so cannot sign for themselves. Only the leading master
 // renews them: during a rotation, masters with different keys would replace each other's.
-func (e Evidence) etcdNodes(claims []discovery.PeerStatus, leads bool) (due []Grant) {
+func (e Evidence) etcdNodes(claims []peer.Status, leads bool) (due []Grant) {
 	settled := map[string]bool{}
 	for _, seed := range e.Listed.Masters {
 		settled[seed.Instance] = true

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // Listed is what the store says about the cluster. Only servers can write it. It stands in for grants while a master of an earlier release
@@ -74,7 +75,7 @@ type Doubt struct {
 
 // Confirm returns the peers without the claims that the evidence does not confirm, and lists those. apiPort is the port of the cluster's
 // API servers. Only what came by gossip is a claim.
-func (e Evidence) Confirm(peers []discovery.PeerStatus, apiPort int) (confirmed []discovery.PeerStatus, doubts []Doubt) {
+func (e Evidence) Confirm(peers []peer.Status, apiPort int) (confirmed []peer.Status, doubts []Doubt) {
 	c := check{Evidence: e, strict: e.Strict(), blind: !e.knowsMasters(), servers: e.Servers(apiPort), networks: map[string]Grant{}}
 	for _, g := range e.Grants {
 		if g.Kind == Network && !g.Revoked {
@@ -110,7 +111,7 @@ type check struct {
 }
 
 // confirmServer removes what p wrongly claims to serve, and reports whether there was nothing to remove.
-func (c *check) confirmServer(p *discovery.Peer) bool {
+func (c *check) confirmServer(p *peer.Peer) bool {
 	if c.blind {
 		return true
 	}
@@ -134,7 +135,7 @@ func (c *check) confirmServer(p *discovery.Peer) bool {
 }
 
 // confirmNetworks removes the pod networks that p wrongly claims, and reports whether there was nothing to remove.
-func (c *check) confirmNetworks(p *discovery.Peer) bool {
+func (c *check) confirmNetworks(p *peer.Peer) bool {
 	claimed, granted := len(p.Pods), c.networks[p.Instance].networks()
 	p.Pods = slices.DeleteFunc(slices.Clone(p.Pods), func(network netip.Prefix) bool {
 		if c.strict {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -20,13 +21,13 @@ func evidence(signs bool, grants ...Grant) Evidence {
 		Listed: Listed{Masters: []discovery.Seed{{Instance: "i-1", Addresses: at(1), Signs: signs}}}}
 }
 
-func claim(n int, pods ...string) discovery.PeerStatus {
-	return discovery.PeerStatus{State: discovery.Alive, Mode: "gossip",
-		Peer: discovery.Peer{Instance: fmt.Sprint("i-", n), Addresses: at(n), Pods: cidrs(pods...), PodsSince: now}}
+func claim(n int, pods ...string) peer.Status {
+	return peer.Status{State: peer.Alive, Mode: "gossip",
+		Peer: peer.Peer{Instance: fmt.Sprint("i-", n), Addresses: at(n), Pods: cidrs(pods...), PodsSince: now}}
 }
 
-func serving(p discovery.PeerStatus) discovery.PeerStatus {
-	p.API, p.APIPort, p.Rollout = discovery.Healthy, 6443, 7
+func serving(p peer.Status) peer.Status {
+	p.API, p.APIPort, p.Rollout = peer.Healthy, 6443, 7
 	return p
 }
 
@@ -35,7 +36,7 @@ func TestWhoCountsAsMaster(t *testing.T) {
 	elsewhere.Addresses = at(9)
 	for name, test := range map[string]struct {
 		evidence Evidence
-		claim    discovery.PeerStatus
+		claim    peer.Status
 		counts   bool
 	}{
 		"with a grant":                       {evidence(true, master(2)), serving(claim(2)), true},
@@ -48,8 +49,8 @@ func TestWhoCountsAsMaster(t *testing.T) {
 		"a node of etcd":                     {evidence(true, Grant{Kind: Server, Instance: "i-2", Addresses: at(2), Etcd: true}), serving(claim(2)), false},
 		"terminated, but still in the store": {evidence(true, revoked(master(1))), serving(claim(1)), false},
 	} {
-		peers, doubts := test.evidence.Confirm([]discovery.PeerStatus{test.claim}, 6443)
-		named := len(discovery.Names("prod", peers)[discovery.APIName("prod")]) > 0
+		peers, doubts := test.evidence.Confirm([]peer.Status{test.claim}, 6443)
+		named := len(peer.Names("prod", peers)[peer.APIName("prod")]) > 0
 		if named != test.counts || (peers[0].Rollout != 0) != test.counts || (len(doubts) == 0) != test.counts {
 			t.Errorf("%s: got %+v with doubts %v, want it to count: %t", name, peers[0].Peer, doubts, test.counts)
 		}
@@ -58,10 +59,10 @@ func TestWhoCountsAsMaster(t *testing.T) {
 
 func TestWhoCountsAsEtcd(t *testing.T) {
 	member := claim(2)
-	member.Etcd = discovery.Healthy
+	member.Etcd = peer.Healthy
 	listed := evidence(true)
 	listed.Listed.Etcd = map[string]netip.Addr{"i-2": at(2)[0]}
-	due := listed.Due(nil, []discovery.PeerStatus{member})
+	due := listed.Due(nil, []peer.Status{member})
 
 	for name, test := range map[string]struct {
 		evidence Evidence
@@ -72,7 +73,7 @@ func TestWhoCountsAsEtcd(t *testing.T) {
 		"beside earlier releases": {evidence(false), true},
 		"by its own word":         {evidence(true), false},
 	} {
-		if peers, _ := test.evidence.Confirm([]discovery.PeerStatus{member}, 6443); (peers[0].Etcd != "") != test.counts {
+		if peers, _ := test.evidence.Confirm([]peer.Status{member}, 6443); (peers[0].Etcd != "") != test.counts {
 			t.Errorf("%s: etcd is %q", name, peers[0].Etcd)
 		}
 	}
@@ -101,7 +102,7 @@ func TestUnsignedClaimsStayInThePodNetworks(t *testing.T) {
 		for routed, want := range map[bool]bool{false: test.overlay, true: test.vpc} {
 			p := claim(600, test.network)
 			p.Routed = routed
-			if peers, _ := e.Confirm([]discovery.PeerStatus{p, claim(259)}, 6443); (len(peers[0].Pods) > 0) != want {
+			if peers, _ := e.Confirm([]peer.Status{p, claim(259)}, 6443); (len(peers[0].Pods) > 0) != want {
 				t.Errorf("%s, routed %t: got %v, want it to count: %t", test.name, routed, peers[0].Pods, want)
 			}
 		}
@@ -111,14 +112,14 @@ func TestUnsignedClaimsStayInThePodNetworks(t *testing.T) {
 func TestUnsignedClaimsFromTheFutureLose(t *testing.T) {
 	late := claim(2, "10.244.3.0/24")
 	late.PodsSince = now.AddDate(50, 0, 0)
-	peers, _ := evidence(false).Confirm([]discovery.PeerStatus{late, claim(3, "10.244.3.0/24")}, 6443)
+	peers, _ := evidence(false).Confirm([]peer.Status{late, claim(3, "10.244.3.0/24")}, 6443)
 	if !peers[0].PodsSince.Before(peers[1].PodsSince) {
 		t.Errorf("claims since %s and %s", peers[0].PodsSince, peers[1].PodsSince)
 	}
 }
 
 func TestSignedClusterTakesOnlyGrantedNetworks(t *testing.T) {
-	claims := []discovery.PeerStatus{claim(2, "10.244.2.0/24"), claim(9, "10.244.9.0/24", "10.244.2.0/24")}
+	claims := []peer.Status{claim(2, "10.244.2.0/24"), claim(9, "10.244.9.0/24", "10.244.2.0/24")}
 	peers, doubts := evidence(true, owner(2, "10.244.2.0/24"), owner(9, "10.244.9.0/24")).Confirm(claims, 6443)
 
 	if !slices.Equal(peers[0].Pods, cidrs("10.244.2.0/24")) || !slices.Equal(peers[1].Pods, cidrs("10.244.9.0/24")) {
@@ -139,36 +140,36 @@ func TestDue(t *testing.T) {
 	for name, test := range map[string]struct {
 		held   []Grant
 		titles map[string]Title
-		claims []discovery.PeerStatus
+		claims []peer.Status
 		want   []Grant
 	}{
 		"its own network": {
 			titles: map[string]Title{"i-2": title(2, "10.244.2.0/24")},
-			claims: []discovery.PeerStatus{claim(2, "10.244.2.0/24", "10.244.3.0/24")},
+			claims: []peer.Status{claim(2, "10.244.2.0/24", "10.244.3.0/24")},
 			want:   []Grant{owner(2, "10.244.2.0/24")},
 		},
 		"a node with another plugin claims nothing": {
 			titles: map[string]Title{"i-2": title(2, "10.244.2.0/24")},
-			claims: []discovery.PeerStatus{claim(2)},
+			claims: []peer.Status{claim(2)},
 		},
 		"a forged claim takes nothing away": {
 			held:   []Grant{owner(2, "10.244.2.0/24")},
 			titles: map[string]Title{"i-2": title(2, "10.244.2.0/24")},
-			claims: []discovery.PeerStatus{claim(2)},
+			claims: []peer.Status{claim(2)},
 			want:   []Grant{owner(2, "10.244.2.0/24")},
 		},
 		"a prefix": {
 			titles: map[string]Title{"i-2": withPrefix},
-			claims: []discovery.PeerStatus{claim(2, "10.0.3.16/28", "10.0.3.32/28")},
+			claims: []peer.Status{claim(2, "10.0.3.16/28", "10.0.3.32/28")},
 			want:   []Grant{{Kind: Network, Instance: "i-2", Addresses: at(2), Prefixes: cidrs("10.0.3.16/28")}},
 		},
 		"a Node that was registered with a part of another's network": {
 			titles: map[string]Title{"i-2": title(2, "10.244.2.0/24"), "i-9": title(9, "10.244.2.128/25")},
-			claims: []discovery.PeerStatus{claim(9, "10.244.2.128/25")},
+			claims: []peer.Status{claim(9, "10.244.2.128/25")},
 		},
 		"a Node that was registered with a subnet": {
 			titles: map[string]Title{"i-9": title(9, "10.0.1.0/24")},
-			claims: []discovery.PeerStatus{claim(9, "10.0.1.0/24")},
+			claims: []peer.Status{claim(9, "10.0.1.0/24")},
 		},
 		"terminated": {
 			held:   []Grant{master(2), owner(2, "10.244.2.0/24"), owner(3, "10.244.3.0/24")},
@@ -177,7 +178,7 @@ func TestDue(t *testing.T) {
 		},
 		"a master that does not lead": {
 			held:   []Grant{owner(2, "10.244.2.0/24")},
-			claims: []discovery.PeerStatus{claim(2, "10.244.2.0/24"), claim(3, "10.244.3.0/24")},
+			claims: []peer.Status{claim(2, "10.244.2.0/24"), claim(3, "10.244.3.0/24")},
 		},
 	} {
 		if diff := cmp.Diff(test.want, evidence(true, test.held...).Due(test.titles, test.claims), byValue); diff != "" {

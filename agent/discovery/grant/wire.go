@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/pki"
 )
 
@@ -155,7 +155,7 @@ func decodeNetworks(all [][]byte) (networks []netip.Prefix, err error) {
 		if err := network.UnmarshalBinary(raw); err != nil {
 			return nil, err
 		}
-		if err := discovery.CheckPods(network); err != nil {
+		if err := peer.CheckPods(network); err != nil {
 			return nil, err
 		}
 		networks = append(networks, network)

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // recordTTL is how long, in seconds, a resolver may keep returning a dead master. A shorter TTL costs more DNS queries.
@@ -126,7 +126,7 @@ func decide(cluster string, l listing, v View, gone, removed []netip.Addr) decis
 		}
 	}
 	d := decision{majority: len(listed) == 0 || 2*living > len(listed)}
-	api := fqdn(discovery.APIName(cluster))
+	api := fqdn(peer.APIName(cluster))
 	l = maps.Clone(l)
 	for name := range v.Names {
 		l.at(key{name, "A"})

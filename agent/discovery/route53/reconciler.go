@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // Options configures a Reconciler.
@@ -63,7 +63,7 @@ func New(o Options) (*Reconciler, error) {
 		return nil, errors.New("route53: a reconciler needs a cluster and an API")
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	_, domain, _ := strings.Cut(fqdn(discovery.APIName(o.Cluster)), ".")
+	_, domain, _ := strings.Cut(fqdn(peer.APIName(o.Cluster)), ".")
 	return &Reconciler{
 		o: o, domain: domain, limiter: rate.NewLimiter(rate.Every(requestInterval), requestBurst), metrics: newMetrics(),
 		wake:    make(chan struct{}, 1),

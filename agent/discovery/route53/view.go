@@ -6,12 +6,12 @@ import (
 	"net/netip"
 	"slices"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // View is what a master sees of its cluster.
 type View struct {
-	// Names are the desired records, from discovery.Names.
+	// Names are the desired records, from peer.Names.
 	Names map[string][]netip.Addr
 	// Live holds the addresses of all live nodes that run an API server or etcd, healthy or not.
 	Live []netip.Addr
@@ -20,8 +20,8 @@ type View struct {
 }
 
 // ViewOf returns the view of the master with this instance ID. peers must include that master.
-func ViewOf(cluster, instance string, peers []discovery.PeerStatus) View {
-	v := View{Names: discovery.Names(cluster, peers)}
+func ViewOf(cluster, instance string, peers []peer.Status) View {
+	v := View{Names: peer.Names(cluster, peers)}
 	for _, p := range peers {
 		if !p.IsLive() || p.API == "" && p.Etcd == "" {
 			continue

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/status"
 )
 
@@ -31,9 +31,9 @@ func silence(m MemberState, peers []status.Peer) string {
 	at := slices.IndexFunc(peers, func(p status.Peer) bool { return p.Instance == m.Instance })
 	heard := at >= 0 && byGossip(peers[at])
 	switch {
-	case at < 0 && slices.ContainsFunc(peers, byGossip), heard && peers[at].State != string(discovery.Alive):
+	case at < 0 && slices.ContainsFunc(peers, byGossip), heard && peers[at].State != string(peer.Alive):
 		return "its agent does not answer"
-	case heard && peers[at].Etcd != string(discovery.Healthy):
+	case heard && peers[at].Etcd != string(peer.Healthy):
 		return ""
 	case m.Version == "":
 		return "its etcd does not answer"

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 )
 
 // masterHeader is the response header that identifies the master.
@@ -36,7 +36,7 @@ type client struct {
 // newClient returns a client with client-go's settings: HTTP/2, a ping after 30 s without a frame, and a 15 s ping timeout.
 func newClient(at string, roots *x509.CertPool) *client {
 	return &client{url: "https://" + at + "/api/v1/nodes/n", http: &http.Transport{
-		TLSClientConfig:     &tls.Config{RootCAs: roots, ServerName: discovery.APIName(cluster), MinVersion: tls.VersionTLS12},
+		TLSClientConfig:     &tls.Config{RootCAs: roots, ServerName: peer.APIName(cluster), MinVersion: tls.VersionTLS12},
 		TLSHandshakeTimeout: 10 * time.Second,
 		ForceAttemptHTTP2:   true,
 		HTTP2:               &http.HTTP2Config{SendPingTimeout: 30 * time.Second, PingTimeout: 15 * time.Second},

@@ -12,7 +12,7 @@ import (
 	"net/netip"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/pki"
 	"rekindle/test/bench"
 )
@@ -110,7 +110,7 @@ func dialBulk(ctx context.Context, at string, roots *x509.CertPool) (net.Conn, e
 		return new(net.Dialer).DialContext(ctx, "tcp", at)
 	}
 	return (&tls.Dialer{Config: &tls.Config{
-		RootCAs: roots, ServerName: discovery.APIName(cluster), NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12,
+		RootCAs: roots, ServerName: peer.APIName(cluster), NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12,
 	}}).DialContext(ctx, "tcp", at)
 }
 

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/pki"
 )
 
@@ -46,7 +46,7 @@ func (m *master) certify(authority *pki.Authority) error {
 	if err != nil {
 		return err
 	}
-	spec := pki.Spec{Names: []string{discovery.APIName(cluster)}, Usages: []string{pki.Server}, Life: time.Hour}
+	spec := pki.Spec{Names: []string{peer.APIName(cluster)}, Usages: []string{pki.Server}, Life: time.Hour}
 	leaf, err := pki.Issue(authority, spec, key.Public(), time.Now())
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rekindle/agent/apiproxy"
-	"rekindle/agent/discovery"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/pki"
 )
 
@@ -135,11 +135,11 @@ func startProxy(ctx context.Context, roots *x509.CertPool, nodes []*master, log 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	p := &proxy{Proxy: apiproxy.New(apiproxy.Options{
-		Name: discovery.APIName(cluster), Roots: func() *x509.CertPool { return roots }, Logger: log,
+		Name: peer.APIName(cluster), Roots: func() *x509.CertPool { return roots }, Logger: log,
 	}), at: listeners[0].Addr().String()}
 	var backends []apiproxy.Backend
 	for _, m := range nodes {
-		backends = append(backends, apiproxy.Backend{Instance: m.name, Address: m.address, Health: discovery.Healthy})
+		backends = append(backends, apiproxy.Backend{Instance: m.name, Address: m.address, Health: peer.Healthy})
 	}
 	p.SetBackends(backends)
 	done := make(chan error, 1)

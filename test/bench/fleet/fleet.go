@@ -23,13 +23,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/discovery"
 	"rekindle/agent/facts"
 	"rekindle/agent/join"
 	"rekindle/agent/kube/kubetest"
 	"rekindle/agent/latest"
 	"rekindle/agent/lifecycle"
 	"rekindle/agent/node"
+	"rekindle/agent/node/peer"
 	"rekindle/agent/nodecontroller"
 	"rekindle/agent/pki"
 	"rekindle/agent/status"
@@ -62,12 +62,12 @@ type fleet struct {
 	dir     string
 	cloud   *cloud.Cloud
 	server  *kubetest.Server
-	others  *latest.Value[[]discovery.PeerStatus] // the peers that gossip reports to every node
+	others  *latest.Value[[]peer.Status] // the peers that gossip reports to every node
 	masters []*master
 	roots   []*x509.Certificate
 
 	mu    sync.Mutex
-	known []discovery.PeerStatus
+	known []peer.Status
 }
 
 // master signs certificates, and may lead.
@@ -87,7 +87,7 @@ func launch(t *testing.T, size int) (_ *cloud.Cloud, err error) {
 	if err = errors.Join(err, os.Setenv("AWS_CONFIG_FILE", os.DevNull), os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)); err != nil {
 		return nil, err
 	}
-	f := &fleet{T: t, dir: t.TempDir(), others: latest.New[[]discovery.PeerStatus](), cloud: cloud.New(cloud.Options{Region: place, Clock: time.Now,
+	f := &fleet{T: t, dir: t.TempDir(), others: latest.New[[]peer.Status](), cloud: cloud.New(cloud.Options{Region: place, Clock: time.Now,
 		Subnets: []cloud.Subnet{{CIDR: netip.MustParsePrefix("10.0.0.0/16")}}, VPCCIDR: netip.MustParsePrefix("10.0.0.0/16")})}
 	f.cloud.Faults().Add(cloud.Fault{Service: "sts", Do: cloud.Latency(stsLatency)})
 	f.cloud.Faults().Add(cloud.Fault{Service: "ec2", Do: cloud.Latency(ec2Latency)})
@@ -177,7 +177,7 @@ func (f *fleet) lead(ctx context.Context, serving *errgroup.Group, i *cloud.Inst
 }
 
 // hear announces a peer to every node, without copying the existing list.
-func (f *fleet) hear(of discovery.PeerStatus) {
+func (f *fleet) hear(of peer.Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.known = append(f.known, of)
@@ -221,7 +221,7 @@ func (f *fleet) minion(ctx context.Context, i *cloud.Instance) (err error) {
 	if _, err = client.Join(ctx, f.roots, []pki.Request{{Name: "kubelet-client", CSR: csr}}); err != nil {
 		return err
 	}
-	f.hear(discovery.PeerStatus{State: discovery.Alive, Peer: discovery.Peer{Instance: i.ID, PodsSince: time.Now()}})
+	f.hear(peer.Status{State: peer.Alive, Peer: peer.Peer{Instance: i.ID, PodsSince: time.Now()}})
 	own := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: i.ID}, Spec: corev1.NodeSpec{ProviderID: "aws:///" + i.Zone + "/" + i.ID}}
 	for _, step := range []struct {
 		after time.Duration

@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/gossip/gossiptest"
+	"rekindle/agent/node/peer"
 )
 
 const (
@@ -82,13 +82,13 @@ func seeds(context.Context) []gossip.Seed {
 func (c *nodes) start(ctx context.Context, master bool) (*node, error) {
 	c.started++
 	at := address(c.started)
-	self := discovery.Peer{
+	self := peer.Peer{
 		Instance: fmt.Sprintf("i-%017x", c.started), Node: fmt.Sprintf("ip-10-0-%d-%d.cn-northwest-1.compute.internal",
 			c.started>>8, c.started&255), Role: "minion", Zone: "cn-northwest-1a", Version: "v1.12.3",
 		Addresses: []netip.Addr{at.Addr()},
 	}
 	if master {
-		self.Role, self.APIPort, self.API, self.Etcd = "master", 6443, discovery.Healthy, discovery.Healthy
+		self.Role, self.APIPort, self.API, self.Etcd = "master", 6443, peer.Healthy, peer.Healthy
 	}
 	n := &node{name: self.Instance, transport: c.network.Transport(at), began: time.Now(), done: make(chan error, 1)}
 	g, err := gossip.Start(gossip.Options{
@@ -139,7 +139,7 @@ func (c *nodes) bytes() (total uint64) {
 }
 
 // state returns the node's view of an instance, or "" if the instance is unknown.
-func (n *node) state(instance string) discovery.State {
+func (n *node) state(instance string) peer.State {
 	for _, s := range n.Peers() {
 		if s.Instance == instance {
 			return s.State
@@ -151,7 +151,7 @@ func (n *node) state(instance string) discovery.State {
 // masters returns the number of live masters that the node knows.
 func (n *node) masters() (known int) {
 	for _, s := range n.Peers() {
-		if s.State == discovery.Alive && s.APIPort != 0 {
+		if s.State == peer.Alive && s.APIPort != 0 {
 			known++
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
+	"rekindle/agent/node/peer"
 	"rekindle/test/bench"
 )
 
@@ -79,7 +79,7 @@ func (s *sample) measure(idle time.Duration) (err error) {
 	if err != nil {
 		return err
 	}
-	s.newMaster, err = s.until(ctx, c, began, func(n *node) bool { return n.state(added.name) == discovery.Alive })
+	s.newMaster, err = s.until(ctx, c, began, func(n *node) bool { return n.state(added.name) == peer.Alive })
 	if err != nil {
 		return fmt.Errorf("new master: %w", err)
 	}
@@ -89,7 +89,7 @@ func (s *sample) measure(idle time.Duration) (err error) {
 	if err := c.kill(added); err != nil {
 		return err
 	}
-	s.dead, err = s.until(ctx, c, began, func(n *node) bool { return n.state(added.name) == discovery.Dead })
+	s.dead, err = s.until(ctx, c, began, func(n *node) bool { return n.state(added.name) == peer.Dead })
 	if err != nil {
 		return fmt.Errorf("killed master: %w", err)
 	}
@@ -104,7 +104,7 @@ func (s *sample) measure(idle time.Duration) (err error) {
 		return err
 	}
 	s.rebuilt, err = s.until(ctx, c, began, func(n *node) bool {
-		return n.state(added.name) == discovery.Alive && n.state(lost.name) == discovery.Dead
+		return n.state(added.name) == peer.Alive && n.state(lost.name) == peer.Dead
 	})
 	if err != nil {
 		return fmt.Errorf("rebuilt master: %w", err)

@@ -1,4 +1,4 @@
-package discovery
+package peer
 
 import (
 	"maps"
@@ -24,9 +24,9 @@ const DeadPeerRetention = 10 * time.Minute
 //   - etcd-<zone>.internal.<cluster>: the nodes of a zone whose etcd is healthy; when none is, all that have one
 //
 // Addresses are sorted, so the same peers always give the same result.
-func Names(cluster string, peers []PeerStatus) map[string][]netip.Addr {
+func Names(cluster string, peers []Status) map[string][]netip.Addr {
 	names, healthy := map[string][]netip.Addr{}, map[string][]netip.Addr{}
-	add := func(name string, p PeerStatus, health Health) {
+	add := func(name string, p Status, health Health) {
 		if health == "" || !p.IsLive() {
 			return
 		}
@@ -54,8 +54,8 @@ func APIName(cluster string) string { return "api.internal." + cluster }
 
 // LastResort returns the peers to use for names and connections. If no master is alive, it marks the dead masters as suspect so that they
 // are still used, because an isolated node sees every master as dead. DeadPeerRetention limits how long that lasts.
-func LastResort(all []PeerStatus) []PeerStatus {
-	if slices.ContainsFunc(all, PeerStatus.IsLiveMaster) {
+func LastResort(all []Status) []Status {
+	if slices.ContainsFunc(all, Status.IsLiveMaster) {
 		return all
 	}
 	all = slices.Clone(all)

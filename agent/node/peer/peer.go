@@ -1,4 +1,5 @@
-package discovery
+// Package peer describes the other nodes of a cluster, as discovery finds them, and derives the cluster's names from them.
+package peer
 
 import (
 	"fmt"
@@ -66,8 +67,8 @@ const (
 	Left    State = "left"
 )
 
-// PeerStatus is a peer together with its state and how this node found it.
-type PeerStatus struct {
+// Status is a peer together with its state and how this node found it.
+type Status struct {
 	Peer
 	State State     `json:"state"`
 	Since time.Time `json:"since"` // time of the last state change
@@ -78,7 +79,7 @@ type PeerStatus struct {
 }
 
 // IsLive reports whether the peer is alive or suspect.
-func (s PeerStatus) IsLive() bool { return s.State == Alive || s.State == Suspect }
+func (s Status) IsLive() bool { return s.State == Alive || s.State == Suspect }
 
 // IsLiveMaster reports whether the peer is live and has an API server.
-func (s PeerStatus) IsLiveMaster() bool { return s.API != "" && s.IsLive() }
+func (s Status) IsLiveMaster() bool { return s.API != "" && s.IsLive() }
