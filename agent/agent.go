@@ -208,7 +208,7 @@ func (a *Agent) resyncLoop(ctx context.Context) {
 		case <-a.Wake:
 		case <-time.After(pause - pause/10 + rand.N(pause/5)): // 10% jitter, so nodes do not resync in lockstep
 		}
-		if a.RestartAgent.Load() {
+		if a.signals.restartAsked.Load() {
 			a.restart()
 			return
 		}

@@ -47,6 +47,7 @@ type Agent struct {
 	options  Options
 	readOnly bool // it previews or inspects, and must not write to the store; only Run clears this
 
+	signals   *signals
 	readiness *readiness.Tracker
 	newPods   *newpod.Prober
 	cloud     reach.Watch // only the Follower's checks use it
@@ -76,13 +77,14 @@ type Agent struct {
 
 func newAgent(o Options) *Agent {
 	b := node.New(o.Root, o.Version, o.Units, o.Logger, o.Once)
-	a := &Agent{Base: b, options: o, readOnly: true,
+	a := &Agent{Base: b, options: o, readOnly: true, signals: newSignals(),
 		newPods: newpod.New(b), members: &member.Members{Base: b},
 		launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b), bulletins: &bulletin.Poster{Base: b}}
 	a.readiness = readiness.NewTracker(b, a.newPods, o.Console)
 	a.rollouts = rollout.New(b, machine{prepare: a.prepare, apply: a.applyPublication, check: a.check})
 	a.rollouts.Members, a.rollouts.Failures, a.rollouts.Evidence = a.members, a.readiness.Failures, a.readiness.Evidence
 	a.master = &aside.Master{Base: b, Parts: a.asideParts()}
+	a.rollouts.Retired = a.master.Retired.Load
 	a.members.StepAside = func(ctx context.Context, why string) func() {
 		return a.master.Step(ctx, aside.Work{Why: why, StopsEtcd: true})
 	}

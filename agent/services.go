@@ -113,10 +113,16 @@ func (a *Agent) launchService(n *node.Node) service.Service {
 
 func (a *Agent) discoveryService(n *node.Node) service.Service {
 	s := finder.SettingsOf(n)
-	want := func() *plan.Plan { return a.latest().Want }
+	signals := finder.Signals{
+		Want:     func() *plan.Plan { return a.latest().Want },
+		Claim:    a.signals.claim,
+		Revision: a.rollouts.Revision,
+		Titles:   a.signals.titles,
+		Evidence: a.signals.evidence,
+	}
 	return service.Service{
 		Settings: withCloud(n, s),
-		Run:      func(ctx context.Context) { finder.Run(ctx, a.Base, n.Cloud(), s, want) },
+		Run:      func(ctx context.Context) { finder.Run(ctx, a.Base, n.Cloud(), s, signals) },
 		Clear:    a.resolving(finder.Warnings...),
 	}
 }
@@ -175,7 +181,7 @@ func (a *Agent) ownNodeService(n *node.Node) service.Service {
 	api, name := n.API(), n.Want.Node
 	return service.Service{
 		Settings: []any{api, name},
-		Run:      func(ctx context.Context) { a.FollowOwnNode(ctx, api, name) },
+		Run:      func(ctx context.Context) { a.FollowOwnNode(ctx, api, name, a.signals.reportNodeLost) },
 	}
 }
 
@@ -185,7 +191,7 @@ func (a *Agent) podNetworkService(n *node.Node) service.Service {
 	}
 
 	r := &podnet.Reconciler{Node: n.Want.Node, Host: a.Host, Recorder: a.Recorder, Logger: a.Logger,
-		Network: a.Network, Own: a.OwnNode, Applied: a.Applied, Pods: a.Pods, Configured: a.podCapacity}
+		Network: a.signals.network, Own: a.OwnNode, Applied: a.Applied, Pods: a.signals.pods, Configured: a.podCapacity}
 	return service.Service{Settings: r.Node, Run: r.Run, Clear: a.resolving(reasons.PodNetworkMissing)}
 }
 
@@ -205,8 +211,12 @@ func (a *Agent) overlayService(n *node.Node) service.Service {
 
 	s := overlay.Settings{Cluster: n.Config.Cluster, Instance: n.Facts.Instance.ID, Addresses: n.Addresses(), Gossip: n.Gossips(),
 		GossipPort: n.Config.Discovery.Gossip.Port, JoinPort: n.Config.Join.Port}
+	granted := func() []overlay.Node {
+		evidence, _, _ := a.signals.evidence.Get()
+		return overlay.Granted(evidence)
+	}
 	r := &overlay.Reconciler{Settings: s, Host: a.Host, Recorder: a.Recorder, Logger: a.Logger,
-		Pods: a.Pods, Others: a.Others, Granted: a.Granted, Claim: a.Claim}
+		Pods: a.signals.pods, Others: a.Others, Granted: granted, Claim: a.signals.claim}
 	return service.Service{Settings: s, Run: r.Run, Clear: a.resolving(reasons.OverlayOff)}
 }
 
@@ -218,9 +228,9 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 	}
 
 	cloud := n.Cloud()
-	var replace nodecontroller.Replacing
+	signals := nodecontroller.Signals{Observe: a.observeNodes, Titles: a.signals.titles}
 	if replaces {
-		replace = a.replacer(cloud)
+		signals.Replace = a.replacer(cloud)
 	}
 	check := &audit.Service{Settings: audit.SettingsOf(&n.Config, n.Want.Authorities), Store: audit.TargetOf(cloud.Records),
 		Recorder: a.Recorder, Logger: a.Logger}
@@ -230,7 +240,7 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 			var labelling sync.WaitGroup
 			labelling.Go(func() { nodecontroller.LabelMaster(ctx, a.Base, api) })
 			rewriter := kms.NewRewriter(a.Base, cloud, secrets)
-			nodecontroller.Lead(ctx, a.Base, cloud, api, replace, a.observeNodes, func(ctx context.Context, client *kube.Client) {
+			nodecontroller.Lead(ctx, a.Base, cloud, api, signals, func(ctx context.Context, client *kube.Client) {
 				var checking sync.WaitGroup
 				checking.Go(func() { check.Run(ctx) })
 				rewriter.Run(ctx, client)
@@ -249,7 +259,7 @@ func (a *Agent) observeNodes(ctx context.Context, client *kube.Client, all map[s
 	for name, instance := range instances {
 		roles[name] = instance.Role
 	}
-	own, _, _ := a.Pods.Get()
+	own, _, _ := a.signals.pods.Get()
 	a.bulletins.Observe(ctx, bulletin.Nodes{All: all, Roles: roles, Capacity: a.podCapacity(), Overlay: own.Mode == facts.ModeOverlay})
 }
 
@@ -309,6 +319,7 @@ func (a *Agent) lifecycleService(n *node.Node) service.Service {
 		Run: func(ctx context.Context) {
 			w := lifecycle.New(a.Base, n.Cloud(), s, server)
 			w.ReleaseAddress = func(ctx context.Context) error { return addresses.Release(ctx, n.Cloud(), a.latest().Config.Addresses) }
+			w.RestartAgent = func() { a.signals.restartAsked.Store(true) }
 			w.Run(ctx)
 		},
 		Clear: a.resolving(reasons.InstanceEventAhead),
@@ -336,6 +347,7 @@ func (a *Agent) healthService(n *node.Node) service.Service {
 		BucketURL:  n.Clients.BucketURL,
 		StoreRoute: n.StoreRoute,
 		NewPods:    a.newPods,
+		NodeLost:   a.signals.nodeLost,
 	}
 	return service.Service{
 		Settings: withCloud(n, w.Settings, api, anyServer),

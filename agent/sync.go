@@ -74,7 +74,7 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 // superviseEarly starts the services that need not wait for a boot's files.
 func (a *Agent) superviseEarly(n *node.Node) {
 	if a.current() == nil {
-		a.Network.Set(n.Want.Network, nil)
+		a.signals.network.Set(n.Want.Network, nil)
 	}
 
 	reached := stagePlanned
@@ -87,7 +87,7 @@ func (a *Agent) superviseEarly(n *node.Node) {
 // makeCurrent hands a node whose files are in place to the background loops. Nothing may change it afterwards.
 func (a *Agent) makeCurrent(n *node.Node) {
 	a.rollouts.Current.Set(n, nil)
-	a.Network.Set(n.Want.Network, nil)
+	a.signals.network.Set(n.Want.Network, nil)
 }
 
 // confirmEtcd confirms the etcd members. It applies the plan again if a member's configuration was only for its first start: one with

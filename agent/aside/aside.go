@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rekindle/agent/kube"
@@ -54,6 +55,7 @@ type Parts struct {
 type Master struct {
 	*node.Base
 	Parts
+	Retired atomic.Bool // it has stepped aside for its instance's end
 
 	mu    sync.Mutex // held while the master leaves or returns
 	works int        // under way

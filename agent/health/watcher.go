@@ -47,6 +47,7 @@ type Watcher struct {
 	BucketURL  func(ctx context.Context, region, bucket string) (string, error)
 	StoreRoute egress.Route
 	NewPods    probe.NewPods
+	NodeLost   chan struct{} // the Node has gone without a deletion, as in a restore of etcd
 
 	apiDown  bool   // this master's API server fails
 	reported string // the checks that the Node's condition names

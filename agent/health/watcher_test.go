@@ -78,7 +78,7 @@ func watch(t *testing.T, health config.Health, check Check, story func(*patient)
 		b := node.New(t.TempDir(), "v1", p.units, slog.New(slog.DiscardHandler), false)
 		b.Recorder = status.NewRecorder(filepath.Join(t.TempDir(), "status.json"), "v1", b.Logger)
 		n := &node.Node{Inputs: &node.Inputs{Config: config.Config{Health: health}}, Want: new(plan.Plan)}
-		p.Watcher = &Watcher{Base: b, Settings: SettingsOf(n), Restart: func(context.Context, string) error {
+		p.Watcher = &Watcher{Base: b, Settings: SettingsOf(n), NodeLost: make(chan struct{}, 1), Restart: func(context.Context, string) error {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			if p.queued {

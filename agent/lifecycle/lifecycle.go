@@ -34,6 +34,8 @@ type Watcher struct {
 	Server
 	// ReleaseAddress frees the node's elastic IP address.
 	ReleaseAddress func(context.Context) error
+	// RestartAgent makes the next resync start the agent again.
+	RestartAgent func()
 
 	cloud    node.Cloud
 	settings Settings
@@ -84,7 +86,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		case notice != nil:
 			w.leave(ctx, notice)
 			if notice.Pool && ctx.Err() == nil && !w.ShutsDown(ctx) { // the group waits for its launch hook again, which the next boot completes
-				w.RestartAgent.Store(true)
+				w.RestartAgent()
 				w.Resync()
 			}
 		default:

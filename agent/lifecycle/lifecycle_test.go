@@ -106,6 +106,7 @@ type scene struct {
 	mu       sync.Mutex
 	budget   bool                 // protects the pod "guarded"
 	steps    []string             // what the server was told to do
+	restarts atomic.Bool          // the agent is told to restart
 	stopping atomic.Bool          // the machine shuts down
 	unsaved  atomic.Bool          // the store lacks the last voter's writes
 	behind   atomic.Bool          // the store lacks writes, and no member can leave
@@ -155,6 +156,7 @@ func playAs(t *testing.T, isServer bool, lifecycle config.Lifecycle, story func(
 		w := &Watcher{Base: s.Base, cloud: n.Cloud(), settings: SettingsOf(n), Server: s.parts(), ReleaseAddress: s.step("release"),
 			metadata: s.instance, clock: &clock{since: time.Now(), slept: func() time.Duration { return time.Duration(s.slept.Load()) }},
 			client: func() (*kube.Client, error) { return s.client, nil }}
+		w.RestartAgent = func() { s.restarts.Store(true) }
 		s.node, s.launch = n, &Launch{Base: s.Base}
 		s.Spawn(func(ctx context.Context) { s.launch.Run(ctx, n.Cloud(), lifecycle.LaunchHook) })
 		s.Spawn(w.Run)

@@ -83,13 +83,13 @@ func TestBackToWarmPool(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.want("the Node", s.state(), "true")
 		s.want("actions", s.actions(), "CompleteLifecycleAction minions down")
-		if s.RestartAgent.Load() {
+		if s.restarts.Load() {
 			t.Error("the agent begins anew in the pool")
 		}
 		s.set(groupKey, "InService")
 		time.Sleep(time.Minute)
 		s.want("the Node", s.state(), "false")
-		if !s.RestartAgent.Load() {
+		if !s.restarts.Load() {
 			t.Error("nobody completes the launch hook of an instance that serves again")
 		}
 	})

@@ -10,8 +10,8 @@ import (
 )
 
 // FollowOwnNode keeps b.OwnNode up to date until ctx ends. On a node that has booted before, it can start before the plan's files are
-// in place, so it reconnects when the kubeconfig changes.
-func (b *Base) FollowOwnNode(ctx context.Context, api API, name string) {
+// in place, so it reconnects when the kubeconfig changes. It calls lost if the Node goes without a deletion.
+func (b *Base) FollowOwnNode(ctx context.Context, api API, name string, lost func()) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 
@@ -24,7 +24,7 @@ func (b *Base) FollowOwnNode(ctx context.Context, api API, name string) {
 		if err == nil {
 			following, stop := context.WithCancel(ctx)
 			watching.Go(func() { b.whenChanged(following, kube.NodeConfig, config, stop) })
-			kube.FollowLoss(following, client, kube.Nodes, "", name, b.Logger, b.OwnNode.Set, b.reportNodeLost)
+			kube.FollowLoss(following, client, kube.Nodes, "", name, b.Logger, b.OwnNode.Set, lost)
 			stop()
 		} else {
 			b.OwnNode.Set(nil, err)
@@ -48,12 +48,5 @@ func (b *Base) whenChanged(ctx context.Context, path string, was []byte, do func
 			return
 		case <-applied:
 		}
-	}
-}
-
-func (b *Base) reportNodeLost() {
-	select {
-	case b.NodeLost <- struct{}{}:
-	default: // it is reported already
 	}
 }

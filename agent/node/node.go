@@ -15,7 +15,6 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
-	"rekindle/agent/discovery/grant"
 	"rekindle/agent/egress"
 	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
@@ -23,9 +22,7 @@ import (
 	"rekindle/agent/latest"
 	"rekindle/agent/metrics"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/overlay"
 	"rekindle/agent/plan"
-	"rekindle/agent/podnet"
 	"rekindle/agent/running"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
@@ -40,8 +37,8 @@ const (
 	ClusterFile = "cluster.yaml"            // the cluster-wide configuration: an object of the store like any other
 )
 
-// Base is shared by the agent's components: the machine, the status, and the values that they publish to each other. No field may
-// lead to a Node, or the linker keeps every method of the AWS clients (docs/decisions/005).
+// Base is what nearly every component needs: the machine, the status, and the state of the node. The agent hands out other signals.
+// No field may lead to a Node, or the linker keeps every method of the AWS clients (docs/decisions/005).
 type Base struct {
 	Version  string
 	Units    apply.Units
@@ -52,37 +49,24 @@ type Base struct {
 	Metrics  *metrics.Metrics
 	Memory   etcd.Memory
 
-	OwnNode *latest.Value[*corev1.Node] // as last seen on the API server; nil if there is none
-	Network *latest.Value[*plan.Network]
-	Pods    *latest.Value[podnet.Pods]
-	Claim   *latest.Value[overlay.Node]  // the pod networks that this node advertises
+	OwnNode *latest.Value[*corev1.Node]  // as last seen on the API server; nil if there is none
 	Others  *latest.Value[[]peer.Status] // all nodes, this one among them, without unconfirmed claims
 	Applied *latest.Value[*plan.Plan]    // the last plan whose files are in place; set again at every resync
 
-	Revision *latest.Value[uint32]                 // of the roll-out record, on servers
-	Titles   *latest.Value[map[string]grant.Title] // by instance, while this master leads
-	Granted  *latest.Value[[]overlay.Node]         // the pod networks that the masters have signed; nil while claims count
-
 	api apiProbe
 
-	Aside   *latest.Value[bool] // this master has stepped aside
-	Ending  atomic.Bool         // the instance is about to shut down, so other nodes should send it no new work
-	Retired atomic.Bool         // this master has stepped aside for its instance's end
+	Aside  *latest.Value[bool] // this master has stepped aside
+	Ending atomic.Bool         // the instance is about to shut down, so other nodes should send it no new work
 
-	NodeLost     chan struct{} // OwnNode has gone without a deletion, as in a restore of etcd
-	Wake         chan struct{} // triggers a resync from inside the agent
-	RestartAgent atomic.Bool   // the agent must restart
-	Background   sync.WaitGroup
-	Spawn        func(loop func(ctx context.Context)) // runs loop until the agent stops; a service owns its goroutines instead
+	Wake       chan struct{} // triggers a resync from inside the agent
+	Background sync.WaitGroup
+	Spawn      func(loop func(ctx context.Context)) // runs loop until the agent stops; a service owns its goroutines instead
 }
 
 // New returns the shared state for the machine at root.
 func New(root, version string, units apply.Units, logger *slog.Logger, once bool) *Base {
 	return &Base{Version: version, Units: units, Logger: logger, Once: once, Host: host.New(root), Wake: make(chan struct{}, 1),
-		NodeLost: make(chan struct{}, 1), OwnNode: latest.New[*corev1.Node](), Network: latest.New[*plan.Network](), Pods: latest.New[podnet.Pods](),
-		Claim: latest.New[overlay.Node](), Others: latest.New[[]peer.Status](), Applied: latest.New[*plan.Plan](),
-		Revision: latest.New[uint32](), Titles: latest.New[map[string]grant.Title](), Granted: latest.New[[]overlay.Node](),
-		Aside: latest.New[bool]()}
+		OwnNode: latest.New[*corev1.Node](), Others: latest.New[[]peer.Status](), Applied: latest.New[*plan.Plan](), Aside: latest.New[bool]()}
 }
 
 // Node holds one apply's inputs and results. Each apply works on a copy, so a background loop's Node never changes.

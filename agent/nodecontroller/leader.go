@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"rekindle/agent/discovery/grant"
 	"rekindle/agent/kube"
+	"rekindle/agent/latest"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/sleep"
@@ -26,17 +28,22 @@ type Replacing func(ctx context.Context, client *kube.Client, seen func() map[st
 // must not block. ctx ends when this master stops leading.
 type Observing func(ctx context.Context, client *kube.Client, nodes map[string]*corev1.Node, instances map[string]Identity)
 
-// Lead runs the Controller, and the function also, whenever this master is the leader, until ctx ends. replace may be nil.
-func Lead(ctx context.Context, b *node.Base, cloud node.Cloud, api node.API,
-	replace Replacing, observe Observing, also func(context.Context, *kube.Client),
-) {
+// Signals connect the Controller to the agent's other services.
+type Signals struct {
+	Replace Replacing // may be nil
+	Observe Observing
+	Titles  *latest.Value[map[string]grant.Title] // the Controller sets them
+}
+
+// Lead runs the Controller, and the function also, whenever this master is the leader, until ctx ends.
+func Lead(ctx context.Context, b *node.Base, cloud node.Cloud, api node.API, s Signals, also func(context.Context, *kube.Client)) {
 	if cloud.Clients == nil || cloud.Instance.ID == "" {
 		return // instance states are unavailable outside EC2
 	}
 	for {
 		client, err := b.Client(api, kube.AdminConfig)
 		if err == nil {
-			c := &Controller{Client: client, Silent: silentInstances(b), Replace: replace, Observe: observe, Titles: b.Titles, Logger: b.Logger, EC2: &EC2{
+			c := &Controller{Client: client, Silent: silentInstances(b), Replace: s.Replace, Observe: s.Observe, Titles: s.Titles, Logger: b.Logger, EC2: &EC2{
 				Self: cloud.Instance.ID, Region: cloud.Instance.Region, Memory: &b.Memory,
 				Describe: func(ctx context.Context, input *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 					ctx, cancel := context.WithTimeout(ctx, ec2RequestTimeout)

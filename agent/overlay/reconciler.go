@@ -54,8 +54,8 @@ type Reconciler struct {
 
 	Pods    *latest.Value[podnet.Pods]   // the node's own
 	Others  *latest.Value[[]peer.Status] // all nodes, including this one
-	Granted *latest.Value[[]Node]        // as the function Granted returns them; set before Others
-	Claim   *latest.Value[Node]          // the pod networks that this node advertises
+	Granted func() []Node                // as the function Granted returns them; they change before Others
+	Claim   *latest.Value[peer.Claim]    // the pod networks that this node advertises
 
 	open    func() (dataplane, error) // nil for a node rooted in a directory, which shares the machine's network
 	kernel  dataplane                 // nil: not open yet
@@ -117,7 +117,7 @@ func (r *Reconciler) load(now time.Time) {
 // reconcile updates the record and the kernel from this node's pod networks and its peers.
 func (r *Reconciler) reconcile(ctx context.Context, pods podnet.Pods, all []peer.Status, now time.Time) error {
 	r.updateSelf(pods, now)
-	if granted, _, _ := r.Granted.Get(); granted != nil {
+	if granted := r.Granted(); granted != nil {
 		r.record.Others = r.follow(granted, now)
 	} else {
 		r.record.Others, r.grantedSince = Learn(r.record.Others, r.Instance, all, now), time.Time{}
@@ -170,7 +170,7 @@ func (r *Reconciler) updateSelf(pods podnet.Pods, now time.Time) {
 	}
 	r.record.Self = self
 	if published, _, _ := r.Claim.Get(); !slices.Equal(published.Pods, self.Pods) || !published.Since.Equal(self.Since) || published.Routed != self.Routed {
-		r.Claim.Set(self, nil)
+		r.Claim.Set(peer.Claim{Pods: self.Pods, Since: self.Since, Routed: self.Routed}, nil)
 	}
 }
 

@@ -37,7 +37,8 @@ func startOverlay(t *testing.T, root string, now time.Time) (*Reconciler, *kerne
 	k := &kernelNotes{}
 	o := &Reconciler{Host: host.New(root),
 		Settings: Settings{Cluster: "prod", Instance: "i-1", Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}, Gossip: true},
-		Logger:   slog.New(slog.DiscardHandler), Claim: latest.New[Node](), Granted: latest.New[[]Node](), open: func() (dataplane, error) { return k, nil }}
+		Logger:   slog.New(slog.DiscardHandler), Claim: latest.New[peer.Claim](), Granted: func() []Node { return nil },
+		open: func() (dataplane, error) { return k, nil }}
 	if err := o.Host.MkdirAll("/var/lib/rekindle"); err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +162,7 @@ func TestOverlayFollowsGrants(t *testing.T) {
 	claim := peerStatus(peer.Alive, "i-9", "10.0.0.9", "10.244.3.0/24", now)
 	look("a claim", "10.244.3.0/24 10.0.0.9", claim)
 
-	o.Granted.Set([]Node{node(1), node(2)}, nil)
+	o.Granted = func() []Node { return []Node{node(1), node(2)} }
 	look("the first grants", "10.244.2.0/24 10.0.0.2, 10.244.3.0/24 10.0.0.9", claim)
 	now = now.Add(grantGrace)
 	look("a minute later", "10.244.2.0/24 10.0.0.2", claim)

@@ -34,12 +34,14 @@ type Coordinator struct {
 	Failures func(context.Context, *node.Node) []readiness.Failure
 	// Evidence is Failures with the probes that could not be carried out.
 	Evidence func(context.Context, *node.Node) []readiness.Failure
+	Retired  func() bool // this master has stepped aside for its instance's end
 	Follower *Follower
 
 	Current node.Latest // the node whose files were last put in place; the agent sets it
 	// Stable is Current while this server runs its role's stable publication, and otherwise nil. It is in doubt during a store outage.
-	Stable node.Latest
-	Addons *latest.Value[string] // the ID of the publication whose add-ons the masters apply; "" until it is known
+	Stable   node.Latest
+	Addons   *latest.Value[string] // the ID of the publication whose add-ons the masters apply; "" until it is known
+	Revision *latest.Value[uint32] // of the record, on servers
 
 	wake   chan struct{}                      // makes the Follower step
 	looked atomic.Pointer[assets.Publication] // the newest one at the last look
@@ -53,10 +55,10 @@ type Coordinator struct {
 	worker Worker                // on other nodes
 }
 
-// New returns the Coordinator of a node. The caller sets Members, Failures and Evidence.
+// New returns the Coordinator of a node. The caller sets Members, Failures, Evidence and Retired.
 func New(b *node.Base, machine Machine) *Coordinator {
 	r := &Coordinator{Base: b, wake: make(chan struct{}, 1), own: latest.New[Report]()}
-	r.Addons = latest.New[string]()
+	r.Addons, r.Revision = latest.New[string](), latest.New[uint32]()
 	r.looked.Store(new(assets.Publication))
 	r.Follower = &Follower{Machine: machine, Cluster: cluster{r.look, r.report, r.lock, r.settle}, Memory: readMemory(b.Host), Logger: b.Logger,
 		Save: func(ctx context.Context, m Memory) error { return writeMemory(ctx, b.Host, m) }, show: r.show, ending: b.Ending.Load}

@@ -52,7 +52,7 @@ func (r *Coordinator) newLock(n *node.Node) *restartLock {
 	}
 	lock := store.NewLock(n.Records, turnKey, n.Facts.Instance.ID, r.Logger)
 	lock.Observed = &r.turn
-	return &restartLock{maxWait: maxWait, lock: lock, retired: r.Retired.Load,
+	return &restartLock{maxWait: maxWait, lock: lock, retired: r.Retired,
 		health:   func(ctx context.Context) error { return r.Healthy(ctx, n) },
 		others:   func(ctx context.Context) error { return r.checkRestart(ctx, n) },
 		baseline: func(ctx context.Context) func(context.Context) error { return r.baseline(ctx, n) },

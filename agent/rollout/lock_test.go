@@ -294,7 +294,7 @@ func newServer(t *testing.T) (*Coordinator, *node.Node) {
 	b := node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)
 	r := New(b, nil)
 	r.Members, r.Failures = &member.Members{Base: b}, func(context.Context, *node.Node) []readiness.Failure { return nil }
-	r.Evidence = r.Failures
+	r.Evidence, r.Retired = r.Failures, func() bool { return false }
 
 	n := &node.Node{Inputs: &node.Inputs{Records: store.NewDir(t.TempDir()), Config: *config.Default()}, Want: &plan.Plan{}}
 	n.Facts.Instance.ID = "i-1"

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,13 +39,15 @@ func TestRestartOfAnEndingServerEndsWithoutANewPod(t *testing.T) {
 func TestServerThatRetiresGivesUpItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newServer(t)
+		var retired atomic.Bool
+		r.Retired = retired.Load
 		what := []string{"etcd-main.service"}
 		done, err := r.newLock(n).Take(t.Context(), what)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		r.Retired.Store(true)
+		retired.Store(true)
 		start := time.Now()
 		if err := done(t.Context(), nil); !errors.Is(err, errRetired) || time.Since(start) > time.Second {
 			t.Errorf("the turn ends with %v after %s, want %v at once", err, time.Since(start), errRetired)

@@ -37,7 +37,7 @@ func (f *finder) checkSelf(ctx context.Context) peer.Peer {
 	f.mu.Lock()
 	was := f.self
 	f.mu.Unlock()
-	now, want := was, f.want()
+	now, want := was, f.Want()
 	if was.API != "" {
 		now.API = f.failures.next("api", was.API, f.APIHealthy(ctx, want))
 		if now.API == peer.Healthy && f.IsAside() {

@@ -36,7 +36,7 @@ func newFinder(t *testing.T, records store.Store, with *awstest.Answer) *finder 
 	cloud := node.Cloud{Records: records, Clients: awstest.Clients(t, with)}
 	settings := SettingsOf(&node.Node{Inputs: &node.Inputs{Config: *config.Default()}, Want: new(plan.Plan)})
 	settings.Cluster = "prod"
-	f := &finder{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false), cloud: cloud, settings: settings, own: self, self: self}
+	f := &finder{Signals: newSignals(), Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false), cloud: cloud, settings: settings, own: self, self: self}
 	f.book = grant.NewBook("prod", f.trusted, f.changed)
 	return f
 }

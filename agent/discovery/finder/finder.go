@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/discovery/route53"
+	"rekindle/agent/latest"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
@@ -27,9 +28,19 @@ const (
 	keyringCachePath = "/var/lib/rekindle/gossip/keyring.json" // the last keys, for the next start
 )
 
+// Signals connect discovery to the agent's other services.
+type Signals struct {
+	Want     func() *plan.Plan                     // the plan by which this node's components are checked; the set of components never changes
+	Claim    *latest.Value[peer.Claim]             // the pod networks to advertise
+	Revision *latest.Value[uint32]                 // the revision of the roll-out record to advertise
+	Titles   *latest.Value[map[string]grant.Title] // what this master may sign, by instance
+	Evidence *latest.Value[grant.Evidence]         // Run sets it before Others
+}
+
 // finder finds the other nodes, and updates what depends on them.
 type finder struct {
 	*node.Base
+	Signals
 	cloud       node.Cloud
 	settings    Settings
 	proxy       *apiproxy.Proxy     // nil: this node has none
@@ -38,7 +49,6 @@ type finder struct {
 	wake        chan struct{}       // wakes up publishLoop
 	selfChecked chan struct{}       // closed after the first check of this node's components, or at once if it has none
 	own         peer.Peer           // this node's identity and components at boot
-	want        func() *plan.Plan   // the machine's plan; the set of components never changes
 	failures    failureCounts       // used only by watchSelf
 	ec2         ec2Backoff
 	book        *grant.Book
@@ -63,15 +73,15 @@ var Warnings = []reasons.Reason{
 }
 
 // Run discovers other nodes, advertises this node, and maintains the cluster's names, until ctx ends. It tells its peers that the node
-// leaves only if the machine shuts down. want returns the plan by which it checks this node's components.
-func Run(ctx context.Context, b *node.Base, cloud node.Cloud, s Settings, want func() *plan.Plan) {
+// leaves only if the machine shuts down.
+func Run(ctx context.Context, b *node.Base, cloud node.Cloud, s Settings, signals Signals) {
 	own := s.Self
 	own.Version = b.Version
 	if len(own.Addresses) == 0 {
 		return // plan.Make has refused the node's address family
 	}
 
-	f := &finder{Base: b, cloud: cloud, settings: s, want: want, own: own, self: own, failures: failureCounts{},
+	f := &finder{Base: b, Signals: signals, cloud: cloud, settings: s, own: own, self: own, failures: failureCounts{},
 		wake: make(chan struct{}, 1), selfChecked: make(chan struct{}), since: time.Now(), started: b.Recorder.Snapshot().Agent.Started}
 	f.book = grant.NewBook(s.Cluster, f.trusted, f.changed)
 	f.loadEvidence()

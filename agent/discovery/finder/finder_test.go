@@ -11,7 +11,9 @@ import (
 
 	"rekindle/agent/apiproxy"
 	"rekindle/agent/config"
+	"rekindle/agent/discovery/grant"
 	"rekindle/agent/facts"
+	"rekindle/agent/latest"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
@@ -170,4 +172,9 @@ func TestHostOf(t *testing.T) {
 			t.Errorf("%s became %q, want %q", in, got, want)
 		}
 	}
+}
+
+func newSignals() Signals {
+	return Signals{Claim: latest.New[peer.Claim](), Revision: latest.New[uint32](), Titles: latest.New[map[string]grant.Title](),
+		Evidence: latest.New[grant.Evidence]()}
 }

@@ -45,7 +45,7 @@ func TestMastersEndARotation(t *testing.T) {
 				t.Fatal(err)
 			}
 			all = append(all, g)
-			f := &finder{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false),
+			f := &finder{Signals: newSignals(), Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false),
 				cloud: node.Cloud{Records: records}, own: self, self: self}
 			go func() { _ = g.Run(ctx) }()
 			go f.syncKeys(ctx, g, version)

@@ -35,7 +35,7 @@ func TestKeysOfTheLastRun(t *testing.T) {
 		run := func(records store.Store, at *host.Host) (gossip.Keyring, store.Version, error) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			f := &finder{Base: node.New(at.Root(), "", nil, slog.New(slog.DiscardHandler), false),
+			f := &finder{Signals: newSignals(), Base: node.New(at.Root(), "", nil, slog.New(slog.DiscardHandler), false),
 				cloud: node.Cloud{Records: records}, own: peer.Peer{Role: "minion"}}
 			return f.initialKeys(ctx)
 		}

@@ -39,7 +39,7 @@ func TestDepart(t *testing.T) {
 // A master that is about to be terminated advertises Leaving while its API server is still healthy. It reverts if the instance stays.
 func TestEndingMaster(t *testing.T) {
 	f := newFinder(t, store.NewDir(t.TempDir()), awstest.Instances(nil))
-	f.want, f.failures, f.wake = func() *plan.Plan { return new(plan.Plan) }, failureCounts{}, make(chan struct{}, 1)
+	f.Want, f.failures, f.wake = func() *plan.Plan { return new(plan.Plan) }, failureCounts{}, make(chan struct{}, 1)
 	for _, ending := range []bool{false, true, true, false} {
 		f.Aside.Set(ending, nil)
 		want := peer.Healthy

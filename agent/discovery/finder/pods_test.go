@@ -14,7 +14,6 @@ import (
 	"rekindle/agent/discovery/gossip/gossiptest"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/overlay"
 )
 
 // A node's pod CIDRs reach its peer within seconds, and survive a health update.
@@ -41,12 +40,12 @@ func TestPodsTravel(t *testing.T) {
 			all = append(all, g)
 			go func() { _ = g.Run(ctx) }()
 		}
-		f := &finder{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false), own: own, self: own, gossip: all[1],
+		f := &finder{Signals: newSignals(), Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false), own: own, self: own, gossip: all[1],
 			wake: make(chan struct{}, 1)}
 		go f.advertisePods(ctx)
 		time.Sleep(5 * time.Second) // let the nodes find each other
 		pods := []netip.Prefix{netip.MustParsePrefix("10.244.2.0/24")}
-		f.Claim.Set(overlay.Node{Pods: pods, Since: time.Now().UTC()}, nil)
+		f.Claim.Set(peer.Claim{Pods: pods, Since: time.Now().UTC()}, nil)
 		time.Sleep(2 * time.Second)
 		f.advertise(func(p *peer.Peer) { p.Etcd = peer.Healthy })
 		time.Sleep(2 * time.Second)

@@ -15,7 +15,6 @@ import (
 	"rekindle/agent/discovery/route53"
 	"rekindle/agent/host"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/overlay"
 	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 )
@@ -47,7 +46,7 @@ func (f *finder) publishLoop(ctx context.Context) {
 // publish updates everything that depends on membership.
 func (f *finder) publish(ctx context.Context, v view) {
 	all := v.peers
-	f.Granted.Set(overlay.Granted(v.evidence), nil) // before Others, which wakes the overlay
+	f.Evidence.Set(v.evidence, nil) // before Others, which wakes the overlay
 	f.Others.Set(all, nil)
 	cluster := f.settings.Cluster
 	usable := peer.LastResort(all)

@@ -113,7 +113,7 @@ func (c *cluster) member(n int, says peer.Peer) {
 // agent starts the finder of node n, with its files under root.
 func (c *cluster) agent(n int, root string) *finder {
 	self := honest(n)
-	f := &finder{Base: node.New(root, "", nil, slog.New(slog.DiscardHandler), false), own: self, self: self, wake: make(chan struct{}, 1),
+	f := &finder{Signals: newSignals(), Base: node.New(root, "", nil, slog.New(slog.DiscardHandler), false), own: self, self: self, wake: make(chan struct{}, 1),
 		cloud: node.Cloud{Records: c.records}}
 	f.settings = SettingsOf(&node.Node{Inputs: &node.Inputs{Config: *config.Default()}, Want: &plan.Plan{Units: []plan.Unit{{Name: "kubelet.service"}}}})
 	f.settings.Etcd = []string{"main"}
@@ -159,7 +159,7 @@ func (c *cluster) wants(f *finder, masters, routes string) {
 		c.Errorf("%s has the masters %s, want %s", f.own.Instance, got, masters)
 	}
 
-	others, _, _ := f.Granted.Get()
+	others := granted(f)
 	if others == nil {
 		others = overlay.Learn(nil, f.own.Instance, peers, time.Now())
 	}
@@ -230,7 +230,7 @@ func TestAmongEarlierMinions(t *testing.T) {
 			c.member(n, honest(n))
 			c.lead(master)
 			time.Sleep(5 * time.Second)
-			if granted, _, _ := minion.Granted.Get(); len(granted) != len(c.titles) {
+			if granted := granted(minion); len(granted) != len(c.titles) {
 				c.Fatalf("10 s after i-%d came, the minion knows %d networks of %d", n, len(granted), len(c.titles))
 			}
 		}
@@ -257,7 +257,7 @@ func TestEarlierMasterComesAndGoes(t *testing.T) {
 		c.titles["i-2"] = grant.Title{Terminated: true}
 		c.lead(master)
 		time.Sleep(unsignedInterval + time.Minute)
-		if granted, _, _ := minion.Granted.Get(); granted == nil {
+		if granted := granted(minion); granted == nil {
 			c.Error("claims still count")
 		}
 		c.wants(minion, "[10.0.0.1]", "10.244.1.0/24>1 10.244.4.0/24>4 10.244.9.0/24>9")
@@ -278,4 +278,10 @@ func TestProxyGetsSilentMasters(t *testing.T) {
 			t.Errorf("the master that gossip hears is %s: backends %v, want %d", state, got, want)
 		}
 	}
+}
+
+// granted returns what the overlay makes of a finder's evidence.
+func granted(f *finder) []overlay.Node {
+	evidence, _, _ := f.Evidence.Get()
+	return overlay.Granted(evidence)
 }

@@ -31,6 +31,13 @@ type Peer struct {
 	Routed bool `json:"routed,omitempty"`
 }
 
+// Claim is what a node advertises about its pod networks. The fields are those of Peer.
+type Claim struct {
+	Pods   []netip.Prefix
+	Since  time.Time
+	Routed bool
+}
+
 // CheckPods returns an error if p is not a valid pod network.
 func CheckPods(p netip.Prefix) error {
 	a := p.Addr()
