@@ -47,7 +47,7 @@ func (a *Agent) endUnbooted(ctx context.Context) {
 		Metadata: imds,
 		HasPods:  a.rollouts.Running(),
 		Booted:   a.heedsNotices.Load,
-		HoldBack: a.Memory.HoldBack,
+		HoldBack: a.members.Memory.HoldBack,
 		Member:   a.groupMember,
 		Logger:   a.Logger,
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/etcd/member"
 	"rekindle/agent/host"
 	"rekindle/agent/images"
 	"rekindle/agent/join"
@@ -121,11 +120,11 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 
 // checkTrueStore keeps a new server off a store on which the cluster does not run.
 func (a *Agent) checkTrueStore(ctx context.Context, n *node.Node) error {
-	a.members.HeedReplica(ctx, n.Cloud(), n.Reconciler, member.SettingsOf(n))
+	a.members.On(n).HeedReplica(ctx)
 	if !holdsKeys(n.Role) || a.rollouts.Accepted() != "" || a.self.Running {
 		return nil
 	}
-	return n.Reconciler.CheckStore(ctx, "main")
+	return a.members.Reconciler(n.Inputs).CheckStore(ctx, "main")
 }
 
 // firstPause begins the backoff between boot attempts.

@@ -22,7 +22,7 @@ func (a *Agent) asideParts() aside.Parts {
 		Admin:       func() (*kube.Client, error) { return a.Client(a.latest().API(), kube.AdminConfig) },
 		APIServes:   func(ctx context.Context) bool { return a.APIHealthy(ctx, a.latest().Want) == nil },
 		EtcdAnswers: a.etcdAnswers,
-		StepDown:    func(ctx context.Context) error { return a.members.StepDown(ctx, a.latest()) },
+		StepDown:    func(ctx context.Context) error { return a.members.On(a.latest()).StepDown(ctx) },
 	}
 }
 
@@ -45,7 +45,7 @@ func (a *Agent) restartLock(n *node.Node) apply.RestartLock {
 		return a.rollouts.RestartLock(n)
 	}
 	return aside.Lock{RestartLock: a.rollouts.RestartLock(n), Members: n.Want.Etcd, Step: a.master.Step, Logger: a.Logger,
-		CheckQuorum: func(ctx context.Context) error { return a.members.RecheckQuorum(ctx, n) },
+		CheckQuorum: func(ctx context.Context) error { return a.members.On(n).RecheckQuorum(ctx) },
 		Insists:     func() bool { return a.rollouts.Follower.MustRestart() }}
 }
 

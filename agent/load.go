@@ -249,12 +249,12 @@ func recordKeys(in *node.Inputs) (keys []string) {
 
 // buildEngine creates the apply engine and the etcd reconciler.
 func (a *Agent) buildEngine(in *node.Inputs) (err error) {
-	if in.Reconciler, err = a.members.Reconciler(in); err != nil {
+	if in.StatePath, err = a.Host.Path(node.StateDir); err != nil {
 		return err
 	}
 	in.Engine = &apply.Engine{
 		Host: kubelet.Parking{Host: a.Host}, Units: a.Units,
-		Assets: &node.Assets{Store: in.Objects}, Etcd: member.Preparer{Reconciler: in.Reconciler},
+		Assets: &node.Assets{Store: in.Objects}, Etcd: member.Preparer{Reconciler: a.members.Reconciler(in)},
 		Secrets: &secrets.Reader{Records: in.Records, S3: func() *s3.Client { return in.Clients.S3(in.Config.AWS.Region) },
 			Parameter: func(ctx context.Context, input *ssm.GetParameterInput, options ...func(*ssm.Options)) (*ssm.GetParameterOutput, error) {
 				return in.Clients.SSM().GetParameter(ctx, input, options...)

@@ -79,8 +79,9 @@ func newAgent(o Options) *Agent {
 	b := node.New(o.Root, o.Version, o.Units, o.Logger, o.Once)
 	a := &Agent{Base: b, options: o, readOnly: true, signals: newSignals(),
 		newPods: newpod.New(b), members: &member.Members{Base: b},
-		launch: &lifecycle.Launch{Base: b}, volumes: volumes.New(b), bulletins: &bulletin.Poster{Base: b}}
-	a.readiness = readiness.NewTracker(b, a.newPods, o.Console)
+		volumes: volumes.New(b), bulletins: &bulletin.Poster{Base: b}}
+	a.launch = &lifecycle.Launch{Base: b, HoldBack: a.members.Memory.HoldBack}
+	a.readiness = readiness.NewTracker(b, a.newPods, a.members.Memory.HaltedAt, o.Console)
 	a.rollouts = rollout.New(b, machine{prepare: a.prepare, apply: a.applyPublication, check: a.check})
 	a.rollouts.Members, a.rollouts.Failures, a.rollouts.Evidence = a.members, a.readiness.Failures, a.readiness.Evidence
 	a.master = &aside.Master{Base: b, Parts: a.asideParts()}

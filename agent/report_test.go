@@ -15,11 +15,7 @@ func TestOwnHaltIsNoDrift(t *testing.T) {
 	a, n := idleAgent(t), planned(t, "master", "")
 	a.Recorder = status.NewRecorder(t.TempDir()+"/status.json", "v1", nil)
 	n.Records, n.Clients = store.NewDir(t.TempDir()), awstest.Clients(t, &awstest.Answer{Silent: true})
-	reconciler, err := a.members.Reconciler(n.Inputs)
-	if err == nil {
-		err = reconciler.Halt(t.Context(), n.Want.Etcd[0])
-	}
-	if err != nil {
+	if err := a.members.Reconciler(n.Inputs).Halt(t.Context(), n.Want.Etcd[0]); err != nil {
 		t.Fatal(err)
 	}
 

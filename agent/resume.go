@@ -79,7 +79,7 @@ func (a *Agent) reconnect(ctx context.Context, in *node.Inputs) (err error) {
 		return err
 	}
 	in.Observer = a.Observer(imds, in.Clients, cfg)
-	in.Reconciler, err = a.members.Reconciler(in)
+	in.StatePath, err = a.Host.Path(node.StateDir)
 	return err
 }
 

@@ -119,6 +119,7 @@ func (a *Agent) discoveryService(n *node.Node) service.Service {
 		Revision: a.rollouts.Revision,
 		Titles:   a.signals.titles,
 		Evidence: a.signals.evidence,
+		Memory:   &a.members.Memory,
 	}
 	return service.Service{
 		Settings: withCloud(n, s),
@@ -151,7 +152,7 @@ func (a *Agent) etcdService(n *node.Node) service.Service {
 	}
 	return service.Service{
 		Settings: withCloud(n, s),
-		Run:      func(ctx context.Context) { a.members.Run(ctx, n.Cloud(), n.Reconciler, s, lock) },
+		Run:      func(ctx context.Context) { a.members.On(n).Run(ctx, lock) },
 		Clear:    func() { a.members.ClearWarnings(s) },
 	}
 }
@@ -228,7 +229,7 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 	}
 
 	cloud := n.Cloud()
-	signals := nodecontroller.Signals{Observe: a.observeNodes, Titles: a.signals.titles}
+	signals := nodecontroller.Signals{Observe: a.observeNodes, Titles: a.signals.titles, Memory: &a.members.Memory}
 	if replaces {
 		signals.Replace = a.replacer(cloud)
 	}
@@ -268,7 +269,7 @@ func (a *Agent) replacer(cloud node.Cloud) nodecontroller.Replacing {
 	return func(ctx context.Context, client *kube.Client, seen func() map[string]*corev1.Node) {
 		(&health.Replacer{Scaling: cloud.Clients.AutoScaling(), Records: cloud.Records, Client: client, Logger: a.Logger,
 			Masters: func(ctx context.Context, instance string) ([]string, string, error) {
-				return a.members.CheckRemoval(ctx, a.latest(), instance)
+				return a.members.On(a.latest()).CheckRemoval(ctx, instance)
 			}}).Run(ctx, seen)
 	}
 }
@@ -306,10 +307,12 @@ func (a *Agent) preloadService(n *node.Node) service.Service {
 func (a *Agent) lifecycleService(n *node.Node) service.Service {
 	s := lifecycle.SettingsOf(n)
 	server := lifecycle.Server{
-		Announce:  func(ctx context.Context) error { return a.members.Announce(ctx, a.latest()) },
+		Announce:  func(ctx context.Context) error { return a.members.On(a.latest()).Announce(ctx) },
 		StepAside: a.master.Step,
-		Save:      func(ctx context.Context) error { return a.members.Save(ctx, a.latest()) },
-		Leave:     func(ctx context.Context, terminated bool) error { return a.members.Leave(ctx, a.latest(), terminated) },
+		Save:      func(ctx context.Context) error { return a.members.On(a.latest()).Save(ctx) },
+		Leave: func(ctx context.Context, terminated bool) error {
+			return a.members.On(a.latest()).Leave(ctx, terminated)
+		},
 
 		SaveAuditLog: a.finishAuditLog,
 	}
@@ -320,6 +323,7 @@ func (a *Agent) lifecycleService(n *node.Node) service.Service {
 			w := lifecycle.New(a.Base, n.Cloud(), s, server)
 			w.ReleaseAddress = func(ctx context.Context) error { return addresses.Release(ctx, n.Cloud(), a.latest().Config.Addresses) }
 			w.RestartAgent = func() { a.signals.restartAsked.Store(true) }
+			w.Stay = a.members.Memory.Stay
 			w.Run(ctx)
 		},
 		Clear: a.resolving(reasons.InstanceEventAhead),

@@ -101,7 +101,7 @@ func (a *Agent) confirmEtcd(ctx context.Context, n *node.Node) (err error) {
 	first := false
 	for _, member := range n.Want.Etcd {
 		ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Etcd)
-		confirmed, err := n.Reconciler.Confirm(ctx, member)
+		confirmed, err := a.members.Reconciler(n.Inputs).Confirm(ctx, member)
 		cancel()
 		if err != nil {
 			return err

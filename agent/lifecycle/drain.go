@@ -114,7 +114,7 @@ func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
 func (w *Watcher) returnToService(ctx context.Context) {
 	w.Recorder.Resolve(reasons.InstanceEnding)
 	w.Ending.Store(false)
-	w.Memory.Stay()
+	w.Stay()
 	w.comeBack()
 	own, _, err := w.OwnNode.Get()
 	if err != nil || own == nil {

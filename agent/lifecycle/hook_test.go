@@ -116,7 +116,7 @@ func TestUnbooted(t *testing.T) {
 			play(t, config.Lifecycle{}, func(s *scene) {
 				var booted atomic.Bool
 				s.set(groupKey, c.state)
-				s.Spawn(Unbooted{Metadata: s.instance, HasPods: c.hasPods, Booted: booted.Load, Logger: s.Logger, HoldBack: s.Memory.HoldBack,
+				s.Spawn(Unbooted{Metadata: s.instance, HasPods: c.hasPods, Booted: booted.Load, Logger: s.Logger, HoldBack: s.memory.HoldBack,
 					Member: func(context.Context) (Member, error) { return s.member(), nil }}.Run)
 
 				if c.after == 0 {

@@ -31,6 +31,9 @@ const launchedPath = "/run/rekindle/launched"
 // Launch reports this instance's boot progress to its Auto Scaling group.
 type Launch struct {
 	*node.Base
+	// HoldBack keeps the node from joining or restoring etcd. Only InWarmPool needs it.
+	HoldBack func()
+
 	failing        atomic.Pointer[time.Time] // start of the current run of failed boots; nil if the last one succeeded
 	permanentSince time.Time                 // start of the current run of permanent failures; zero if there is none
 	abandonAfter   time.Duration             // how long that run may last before the launch is abandoned

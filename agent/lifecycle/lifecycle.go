@@ -36,6 +36,8 @@ type Watcher struct {
 	ReleaseAddress func(context.Context) error
 	// RestartAgent makes the next resync start the agent again.
 	RestartAgent func()
+	// Stay lets the node join or restore etcd again.
+	Stay func()
 
 	cloud    node.Cloud
 	settings Settings

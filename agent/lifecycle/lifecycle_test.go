@@ -22,6 +22,7 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/aws/awstest"
 	"rekindle/agent/config"
+	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
 	"rekindle/agent/kube"
 	"rekindle/agent/kube/kubetest"
@@ -100,6 +101,7 @@ type scene struct {
 	*node.Base
 	node     *node.Node
 	launch   *Launch
+	memory   etcd.Memory
 	began    time.Time
 	server   *kubetest.Server
 	client   *kube.Client
@@ -156,8 +158,8 @@ func playAs(t *testing.T, isServer bool, lifecycle config.Lifecycle, story func(
 		w := &Watcher{Base: s.Base, cloud: n.Cloud(), settings: SettingsOf(n), Server: s.parts(), ReleaseAddress: s.step("release"),
 			metadata: s.instance, clock: &clock{since: time.Now(), slept: func() time.Duration { return time.Duration(s.slept.Load()) }},
 			client: func() (*kube.Client, error) { return s.client, nil }}
-		w.RestartAgent = func() { s.restarts.Store(true) }
-		s.node, s.launch = n, &Launch{Base: s.Base}
+		w.RestartAgent, w.Stay = func() { s.restarts.Store(true) }, s.memory.Stay
+		s.node, s.launch = n, &Launch{Base: s.Base, HoldBack: s.memory.HoldBack}
 		s.Spawn(func(ctx context.Context) { s.launch.Run(ctx, n.Cloud(), lifecycle.LaunchHook) })
 		s.Spawn(w.Run)
 		s.Spawn(s.taintWhenCordoned)

@@ -27,7 +27,7 @@ func (l *Launch) InWarmPool(ctx context.Context, n *node.Node, running bool) boo
 		*state = awaitState(ctx, n.Meta)
 	}
 	if terminates(*state) { // its member may have left etcd before the agent restarted
-		l.Memory.HoldBack()
+		l.HoldBack()
 	}
 	return strings.HasPrefix(*state, stateWarmed)
 }

@@ -16,7 +16,6 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/egress"
-	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
 	"rekindle/agent/host"
 	"rekindle/agent/latest"
@@ -47,7 +46,6 @@ type Base struct {
 	Host     *host.Host
 	Recorder *status.Recorder // nil in read-only commands
 	Metrics  *metrics.Metrics
-	Memory   etcd.Memory
 
 	OwnNode *latest.Value[*corev1.Node]  // as last seen on the API server; nil if there is none
 	Others  *latest.Value[[]peer.Status] // all nodes, this one among them, without unconfirmed claims
@@ -91,8 +89,8 @@ type Inputs struct {
 	Objects        *assets.Store
 	Records        store.Store
 	Engine         *apply.Engine
-	NetworkUnknown error // why the pod network's owner could not be read from the store
-	Reconciler     *etcd.Reconciler
+	NetworkUnknown error  // why the pod network's owner could not be read from the store
+	StatePath      string // StateDir, as a path of the host
 	*Observer
 }
 

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"rekindle/agent/discovery/grant"
+	"rekindle/agent/etcd"
 	"rekindle/agent/kube"
 	"rekindle/agent/latest"
 	"rekindle/agent/node"
@@ -33,6 +34,7 @@ type Signals struct {
 	Replace Replacing // may be nil
 	Observe Observing
 	Titles  *latest.Value[map[string]grant.Title] // the Controller sets them
+	Memory  *etcd.Memory                          // how long instances have been missing
 }
 
 // Lead runs the Controller, and the function also, whenever this master is the leader, until ctx ends.
@@ -44,7 +46,7 @@ func Lead(ctx context.Context, b *node.Base, cloud node.Cloud, api node.API, s S
 		client, err := b.Client(api, kube.AdminConfig)
 		if err == nil {
 			c := &Controller{Client: client, Silent: silentInstances(b), Replace: s.Replace, Observe: s.Observe, Titles: s.Titles, Logger: b.Logger, EC2: &EC2{
-				Self: cloud.Instance.ID, Region: cloud.Instance.Region, Memory: &b.Memory,
+				Self: cloud.Instance.ID, Region: cloud.Instance.Region, Memory: s.Memory,
 				Describe: func(ctx context.Context, input *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 					ctx, cancel := context.WithTimeout(ctx, ec2RequestTimeout)
 					defer cancel()

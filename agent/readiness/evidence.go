@@ -31,7 +31,7 @@ func (t *Tracker) etcdState(ctx context.Context, want *plan.Plan) etcdState {
 	}}
 
 	for _, member := range want.Etcd {
-		if at := t.Memory.HaltedAt(member.Name); at.After(state.halted) {
+		if at := t.haltedAt(member.Name); at.After(state.halted) {
 			state.halted = at
 		}
 	}

@@ -47,7 +47,7 @@ func (units) Cause(context.Context, string) string { return "unknown flag: --x" 
 // newTracker returns a tracker whose loops end with the test.
 func newTracker(t *testing.T) *Tracker {
 	b := node.New(t.TempDir(), "v1", units{}, slog.New(slog.DiscardHandler), false)
-	tracker := NewTracker(b, newPods{latest.New[newpod.Results]()}, nil)
+	tracker := NewTracker(b, newPods{latest.New[newpod.Results]()}, func(string) time.Time { return time.Time{} }, nil)
 	setNewPods(tracker, newpod.Passed)
 	tracker.Recorder = status.NewRecorder(filepath.Join(t.TempDir(), "status.json"), "v1", nil)
 	tracker.Spawn = func(loop func(context.Context)) { tracker.Background.Go(func() { loop(t.Context()) }) }

@@ -34,6 +34,7 @@ type Tracker struct {
 
 	staticPods *kubelet.StaticPods
 	newPods    probe.NewPods
+	haltedAt   func(cluster string) time.Time
 	cleared    cleared // only the running Watcher uses it
 	watched    sync.Once
 
@@ -45,9 +46,10 @@ type Tracker struct {
 	boot         *progress.Timeline
 }
 
-// NewTracker returns the tracker of a node that has not booted yet. console may be nil.
-func NewTracker(b *node.Base, newPods probe.NewPods, console io.Writer) *Tracker {
-	return &Tracker{Base: b, Console: console, staticPods: &kubelet.StaticPods{Base: b}, newPods: newPods, cleared: cleared{}}
+// NewTracker returns the tracker of a node that has not booted yet. haltedAt says when the agent last stopped its member of an etcd
+// cluster. console may be nil.
+func NewTracker(b *node.Base, newPods probe.NewPods, haltedAt func(cluster string) time.Time, console io.Writer) *Tracker {
+	return &Tracker{Base: b, Console: console, staticPods: &kubelet.StaticPods{Base: b}, newPods: newPods, haltedAt: haltedAt, cleared: cleared{}}
 }
 
 // Booting announces a boot attempt. stage explains a retry, and is empty for the first attempt.

@@ -52,7 +52,7 @@ func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 			return r.askToRestart(ctx, n, what)
 		}
 
-		if r.Members.LockedOut(ctx, n) { // the members that have restarted cannot become healthy before this one does
+		if r.Members.On(n).LockedOut(ctx) { // the members that have restarted cannot become healthy before this one does
 			r.Logger.Warn("restarting without a turn: etcd does not accept this node's certificates any more")
 			return free, nil
 		}
@@ -135,7 +135,7 @@ func (r *Coordinator) baseline(ctx context.Context, n *node.Node) func(context.C
 // node may need maintenance to free space in a full database.
 func (r *Coordinator) MaintenanceLock(n *node.Node) apply.RestartLock {
 	lock := r.newLock(n)
-	lock.others = func(ctx context.Context) error { return r.Members.CheckQuorum(ctx, n) }
+	lock.others = func(ctx context.Context) error { return r.Members.On(n).CheckQuorum(ctx) }
 	return lock
 }
 

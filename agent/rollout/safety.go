@@ -18,7 +18,7 @@ func (r *Coordinator) checkRestart(ctx context.Context, n *node.Node) error {
 	if err := r.checkRollout(ctx, n); err != nil {
 		return err
 	}
-	return r.Members.CheckQuorum(ctx, n)
+	return r.Members.On(n).CheckQuorum(ctx)
 }
 
 // markTTL is how long a failed restart blocks other nodes. The mark of a replaced node is removed sooner.

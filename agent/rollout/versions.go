@@ -177,7 +177,7 @@ func (r *Coordinator) mark(ctx context.Context, n *node.Node, restarting string)
 func (r *Coordinator) forgetReplaced(ctx context.Context, n *node.Node) error {
 	members := map[string]bool{}
 	for _, member := range n.Want.Etcd {
-		lineage, err := n.Reconciler.Lineage(ctx, member.Name)
+		lineage, err := r.Members.Reconciler(n.Inputs).Lineage(ctx, member.Name)
 		if err != nil || lineage == nil {
 			return err
 		}
@@ -218,7 +218,7 @@ func (r *Coordinator) backUp(ctx context.Context, n *node.Node, members []plan.E
 		if etcd.Healthy(ctx, member) != nil {
 			continue // an unhealthy member has no data that the others lack
 		}
-		if err := r.Members.BackUp(ctx, n, member, reason); err != nil && !errors.Is(err, backup.ErrNotNow) {
+		if err := r.Members.On(n).BackUp(ctx, member, reason); err != nil && !errors.Is(err, backup.ErrNotNow) {
 			return fmt.Errorf("backup of etcd %s before the change: %w", member.Name, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/discovery/route53"
+	"rekindle/agent/etcd"
 	"rekindle/agent/latest"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
@@ -35,6 +36,7 @@ type Signals struct {
 	Revision *latest.Value[uint32]                 // the revision of the roll-out record to advertise
 	Titles   *latest.Value[map[string]grant.Title] // what this master may sign, by instance
 	Evidence *latest.Value[grant.Evidence]         // Run sets it before Others
+	Memory   *etcd.Memory                          // Run tells it which agents are alive
 }
 
 // finder finds the other nodes, and updates what depends on them.
@@ -85,7 +87,7 @@ func Run(ctx context.Context, b *node.Base, cloud node.Cloud, s Settings, signal
 		wake: make(chan struct{}, 1), selfChecked: make(chan struct{}), since: time.Now(), started: b.Recorder.Snapshot().Agent.Started}
 	f.book = grant.NewBook(s.Cluster, f.trusted, f.changed)
 	f.loadEvidence()
-	b.Memory.SetLivenessCheck(f.isAlive)
+	f.Memory.SetLivenessCheck(f.isAlive)
 	if own.API != "" {
 		f.openZone(ctx)
 	} else if s.API.Proxy.IsValid() {

@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/apiproxy"
 	"rekindle/agent/config"
 	"rekindle/agent/discovery/grant"
+	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
 	"rekindle/agent/latest"
 	"rekindle/agent/node"
@@ -176,5 +177,5 @@ func TestHostOf(t *testing.T) {
 
 func newSignals() Signals {
 	return Signals{Claim: latest.New[peer.Claim](), Revision: latest.New[uint32](), Titles: latest.New[map[string]grant.Title](),
-		Evidence: latest.New[grant.Evidence]()}
+		Evidence: latest.New[grant.Evidence](), Memory: new(etcd.Memory)}
 }

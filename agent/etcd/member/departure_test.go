@@ -9,7 +9,6 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
 	"rekindle/agent/storekey"
@@ -18,16 +17,16 @@ import (
 // etcd refuses no departure of a member on a volume, because that one is not removed.
 func TestLeavingWaitsForARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, _ := telling(t)
-		n := &node.Node{Inputs: &node.Inputs{Records: store.NewDir(t.TempDir())}, Want: &plan.Plan{Etcd: []plan.Etcd{{DataDir: "/data/main"}}}}
-		n.Facts.Instance.ID, n.Config.Volumes.EBS = "c", []config.EBSVolume{{Path: "/data"}}
-		release, _, err := store.NewLock(n.Records, storekey.RestartLock, "a", nil).Acquire(t.Context())
+		records := store.NewDir(t.TempDir())
+		m := local(t, records, "c", plan.Etcd{DataDir: "/data/main"})
+		m.volumes = []config.EBSVolume{{Path: "/data"}}
+		release, _, err := store.NewLock(records, storekey.RestartLock, "a", nil).Acquire(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		left := make(chan error, 1)
-		go func() { left <- m.Announce(t.Context(), n) }()
+		go func() { left <- m.Announce(t.Context()) }()
 		time.Sleep(time.Minute)
 		if len(left) > 0 {
 			t.Error("it has left during another member's restart")
@@ -39,7 +38,7 @@ func TestLeavingWaitsForARestart(t *testing.T) {
 		}
 
 		for _, want := range []int{1, 0} {
-			if got, err := readDepartures(t.Context(), n.Records); err != nil || len(got) != want {
+			if got, err := readDepartures(t.Context(), records); err != nil || len(got) != want {
 				t.Errorf("got the departures %v, %v; want %d", got, err, want)
 			}
 			time.Sleep(successorWithin)

@@ -9,27 +9,26 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/etcd"
-	"rekindle/agent/node"
 	"rekindle/agent/plan"
 )
 
 // Announce records that this node's members are about to leave, and waits for the end of another member's restart.
-func (m *Members) Announce(ctx context.Context, n *node.Node) error {
-	if len(n.Want.Etcd) == 0 {
+func (m Local) Announce(ctx context.Context) error {
+	if len(m.settings.Members) == 0 {
 		return nil
 	}
-	return announceDeparture(ctx, n.Records, n.Facts.Instance.ID, m.Logger)
+	return announceDeparture(ctx, m.cloud.Records, m.cloud.Instance.ID, m.Logger)
 }
 
 // Leave takes this node's members out of their clusters. A member on an EBS volume stays if the instance is terminated, because its
 // successor continues with the volume.
-func (m *Members) Leave(ctx context.Context, n *node.Node, terminated bool) error {
+func (m Local) Leave(ctx context.Context, terminated bool) error {
 	var errs []error
-	for _, member := range n.Want.Etcd {
-		if terminated && onVolume(n.Config.Volumes.EBS, member) {
+	for _, member := range m.settings.Members {
+		if terminated && onVolume(m.volumes, member) {
 			continue
 		}
-		err := n.Reconciler.Leave(ctx, member, func() { m.stepDownToLeave(ctx, n, member) })
+		err := m.reconciler.Leave(ctx, member, func() { m.stepDownToLeave(ctx, member) })
 		if !errors.Is(err, etcd.ErrLastMember) {
 			errs = append(errs, err)
 		}
@@ -40,10 +39,10 @@ func (m *Members) Leave(ctx context.Context, n *node.Node, terminated bool) erro
 // stepsDownWithin bounds the transfer of leadership before a removal. It covers the wait for a silent member; more delays the removal.
 const stepsDownWithin = 10 * time.Second
 
-func (m *Members) stepDownToLeave(ctx context.Context, n *node.Node, member plan.Etcd) {
+func (m Local) stepDownToLeave(ctx context.Context, member plan.Etcd) {
 	ctx, cancel := context.WithTimeout(ctx, stepsDownWithin)
 	defer cancel()
-	if err := m.stepDown(ctx, n, member); err != nil {
+	if err := m.stepDown(ctx, member); err != nil {
 		m.Logger.Warn("etcd may have to elect another leader when this member has left", "etcd", member.Name, "error", err)
 	}
 }
@@ -53,33 +52,33 @@ func onVolume(volumes []config.EBSVolume, member plan.Etcd) bool {
 }
 
 // StepDown makes this node's members transfer leadership of their clusters.
-func (m *Members) StepDown(ctx context.Context, n *node.Node) error {
+func (m Local) StepDown(ctx context.Context) error {
 	var errs []error
-	for _, member := range n.Want.Etcd {
-		errs = append(errs, m.stepDown(ctx, n, member))
+	for _, member := range m.settings.Members {
+		errs = append(errs, m.stepDown(ctx, member))
 	}
 	return errors.Join(errs...)
 }
 
-func (m *Members) stepDown(ctx context.Context, n *node.Node, member plan.Etcd) error {
+func (m Local) stepDown(ctx context.Context, member plan.Etcd) error {
 	if etcd.Healthy(ctx, member) != nil {
 		return nil //nolint:nilerr // it does not lead
 	}
-	record, err := n.Reconciler.Lineage(ctx, member.Name)
+	record, err := m.reconciler.Lineage(ctx, member.Name)
 	if err != nil || record == nil {
 		return err
 	}
 	own := ""
 	all := record.Endpoints()
 	for _, each := range record.Members {
-		if each.Instance == n.Facts.Instance.ID {
+		if each.Instance == m.cloud.Instance.ID {
 			own = each.Name
 		}
 	}
 	if own == "" || len(all) < 2 {
 		return nil
 	}
-	client, err := m.Dial(ctx, n.Facts.Instance.PrivateIPv4, member, all)
+	client, err := m.Dial(ctx, m.cloud.Instance.PrivateIPv4, member, all)
 	if err != nil {
 		return err
 	}

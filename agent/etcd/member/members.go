@@ -34,6 +34,8 @@ type Members struct {
 	SuspendAPI func(context.Context)
 	// OthersServe reports whether the API can spare this master. Only Run needs it.
 	OthersServe func(context.Context) bool
+	// Memory is what the successive reconcilers keep.
+	Memory etcd.Memory
 
 	hasRun  atomic.Bool // a Run has ended
 	checked sync.Map    // the lineage that CheckQuorum has last read, by cluster
@@ -41,18 +43,14 @@ type Members struct {
 }
 
 // Reconciler returns a reconciler for this node's etcd members.
-func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
-	stateDir, err := m.Host.Path(node.StateDir)
-	if err != nil {
-		return nil, err
-	}
+func (m *Members) Reconciler(in *node.Inputs) *etcd.Reconciler {
 	states := &etcd.InstanceStates{Self: in.Facts.Instance.ID, Memory: &m.Memory,
 		Describe: in.Clients.DescribeInstances}
 	return &etcd.Reconciler{
 		Records: in.Records, Instance: in.Facts.Instance.ID, Path: m.Host.Path, Logger: m.Logger,
 		Store: store.Name(in.Config.Store), Region: cmp.Or(in.Config.AWS.Region, in.Facts.Instance.Region),
 		Disk:    &etcd.Directory{Blobs: in.Records, Path: m.Host.Path, Logger: m.Logger},
-		Reports: etcd.ReportFiles{Dir: stateDir}, Successors: etcd.SuccessorFiles{Dir: stateDir},
+		Reports: etcd.ReportFiles{Dir: in.StatePath}, Successors: etcd.SuccessorFiles{Dir: in.StatePath},
 		Query: etcd.Queries{
 			Trace: in.Records.Trace,
 			Backups: func(ctx context.Context, cluster string) ([]backup.Entry, error) {
@@ -86,7 +84,7 @@ func (m *Members) Reconciler(in *node.Inputs) (*etcd.Reconciler, error) {
 			}
 		},
 		Memory: &m.Memory,
-	}, nil
+	}
 }
 
 // Preparer adapts a Reconciler to apply.Etcd.
@@ -125,22 +123,22 @@ func (m *Members) etcdTLS(ctx context.Context, member plan.Etcd) (*tls.Config, e
 }
 
 // BackUp takes a full backup of this node's member.
-func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd, reason backup.Reason) error {
-	record, err := n.Reconciler.Lineage(ctx, member.Name)
+func (m Local) BackUp(ctx context.Context, member plan.Etcd, reason backup.Reason) error {
+	record, err := m.reconciler.Lineage(ctx, member.Name)
 	if err != nil || record == nil || record.State != etcd.Running {
 		return err
 	}
-	spool, err := m.Host.Path(n.Config.Etcd.Backup.SpoolDir)
+	spool, err := m.Host.Path(m.settings.Backup.SpoolDir)
 	if err != nil {
 		return err
 	}
 	for _, own := range record.Members {
-		if own.Instance != n.Facts.Instance.ID || own.ClientURL == "" {
+		if own.Instance != m.cloud.Instance.ID || own.ClientURL == "" {
 			continue
 		}
 		defer progress.Waiting(ctx, "etcd "+member.Name+": backup", "a full backup before another version runs")()
 		self := own.Endpoint()
-		client, err := m.Dial(ctx, n.Facts.Instance.PrivateIPv4, member, []peers.Endpoint{self})
+		client, err := m.Dial(ctx, m.cloud.Instance.PrivateIPv4, member, []peers.Endpoint{self})
 		if err != nil {
 			return err
 		}
@@ -149,10 +147,10 @@ func (m *Members) BackUp(ctx context.Context, n *node.Node, member plan.Etcd, re
 		if err != nil {
 			return err
 		}
-		runs, _ := running.Read(ctx, n.Records) // a backup is worth more than its version
+		runs, _ := running.Read(ctx, m.cloud.Records) // a backup is worth more than its version
 		taker, err := backup.NewTaker(backup.Options{
-			Etcd: local, Blobs: n.Records, Records: n.Records, Cluster: member.Name, UID: record.UID, Generation: record.Generation,
-			Member: own.Name, Reason: reason, SpoolDir: spool, Fence: etcd.Fence(n.Records, member.Name, record), Log: m.Logger,
+			Etcd: local, Blobs: m.cloud.Records, Records: m.cloud.Records, Cluster: member.Name, UID: record.UID, Generation: record.Generation,
+			Member: own.Name, Reason: reason, SpoolDir: spool, Fence: etcd.Fence(m.cloud.Records, member.Name, record), Log: m.Logger,
 			Kubernetes: runs.KubernetesVersion(),
 		})
 		if err != nil {

@@ -21,10 +21,7 @@ func TestDecisionWithoutEC2(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				in := &node.Inputs{Records: store.NewDir(t.TempDir()), Clients: awstest.Clients(t, made())}
 				in.Facts.Instance.ID = "i-1"
-				k, err := (&Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}).Reconciler(in)
-				if err != nil {
-					t.Fatal(err)
-				}
+				k := (&Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}).Reconciler(in)
 				began := time.Now()
 				if word, err := k.Query.Instances(t.Context(), []string{"i-2"}); err == nil {
 					t.Errorf("%+v, want an error", word)

@@ -11,21 +11,20 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/node"
 	"rekindle/agent/plan"
 )
 
 // CheckQuorum returns an error if stopping this node's etcd members would cost a cluster its quorum.
-func (m *Members) CheckQuorum(ctx context.Context, n *node.Node) error {
+func (m Local) CheckQuorum(ctx context.Context) error {
 	lineage := func(cluster string) (*etcd.Lineage, error) {
-		record, err := n.Reconciler.Lineage(ctx, cluster)
+		record, err := m.reconciler.Lineage(ctx, cluster)
 		if err == nil {
 			m.checked.Store(cluster, record)
 		}
 		return record, err
 	}
 
-	err := m.checkQuorum(ctx, n, lineage, func() (departures, error) { return readDepartures(ctx, n.Records) })
+	err := m.checkQuorum(ctx, lineage, func() (departures, error) { return readDepartures(ctx, m.cloud.Records) })
 	if errors.Is(err, etcd.ErrSeemsDown) {
 		return nil // the restart may be what mends it
 	}
@@ -37,27 +36,27 @@ const rereadWithin = 2 * time.Second
 
 // RecheckQuorum is CheckQuorum for the holder of the restart lock. A member that leaves counts as healthy, because it waits for that
 // lock. A node that is locked out may always restart. It returns etcd.ErrSeemsDown where only that lets CheckQuorum pass.
-func (m *Members) RecheckQuorum(ctx context.Context, n *node.Node) error {
-	if m.LockedOut(ctx, n) {
+func (m Local) RecheckQuorum(ctx context.Context) error {
+	if m.LockedOut(ctx) {
 		return nil
 	}
 	lineage := func(cluster string) (*etcd.Lineage, error) {
 		limited, cancel := context.WithTimeout(ctx, rereadWithin)
 		defer cancel()
-		record, err := n.Reconciler.Lineage(limited, cluster)
+		record, err := m.reconciler.Lineage(limited, cluster)
 		if before, found := m.checked.Load(cluster); err != nil && found {
 			return before.(*etcd.Lineage), nil
 		}
 		return record, err
 	}
-	return m.checkQuorum(ctx, n, lineage, func() (departures, error) { return nil, nil })
+	return m.checkQuorum(ctx, lineage, func() (departures, error) { return nil, nil })
 }
 
-func (m *Members) checkQuorum(
-	ctx context.Context, n *node.Node, lineage func(cluster string) (*etcd.Lineage, error), whoLeaves func() (departures, error),
+func (m Local) checkQuorum(
+	ctx context.Context, lineage func(cluster string) (*etcd.Lineage, error), whoLeaves func() (departures, error),
 ) error {
 	var doubt error
-	for _, member := range n.Want.Etcd {
+	for _, member := range m.settings.Members {
 		if etcd.Healthy(ctx, member) != nil {
 			doubt = etcd.ErrSeemsDown
 			continue
@@ -74,8 +73,8 @@ func (m *Members) checkQuorum(
 		if err != nil {
 			return err
 		}
-		countHealthy := func(others []peers.Endpoint) (int, error) { return m.healthyMembers(ctx, n, member, others) }
-		switch err := checkSpare(record, n.Facts.Instance.ID, leaving, countHealthy); {
+		countHealthy := func(others []peers.Endpoint) (int, error) { return m.healthyMembers(ctx, member, others) }
+		switch err := checkSpare(record, m.cloud.Instance.ID, leaving, countHealthy); {
 		case errors.Is(err, etcd.ErrSeemsDown):
 			doubt = err
 		case err != nil:
@@ -115,11 +114,11 @@ func checkSpare(record *etcd.Lineage, instance string, leaving departures, count
 	return nil
 }
 
-func (m *Members) healthyMembers(ctx context.Context, n *node.Node, member plan.Etcd, others []peers.Endpoint) (int, error) {
+func (m Local) healthyMembers(ctx context.Context, member plan.Etcd, others []peers.Endpoint) (int, error) {
 	if len(others) == 0 {
 		return 0, nil
 	}
-	client, err := m.Dial(ctx, n.Facts.Instance.PrivateIPv4, member, others)
+	client, err := m.Dial(ctx, m.cloud.Instance.PrivateIPv4, member, others)
 	if err != nil {
 		return 0, err
 	}

@@ -3,14 +3,12 @@ package member
 import (
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
 	"rekindle/agent/storekey"
@@ -41,31 +39,28 @@ func TestHolderOfTheLockWaitsOnlyForAFailedMember(t *testing.T) {
 	for _, m := range cluster.Members {
 		record.Members = append(record.Members, etcd.Member{Name: m.Name, Instance: m.Name, Address: m.Address, PeerURL: m.PeerURL, ClientURL: m.ClientURL})
 	}
-	m := &Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}
+	m := local(t, records, own.Name, plan.Etcd{Name: "main", Base: map[string]any{"listen-metrics-urls": "http://" + own.Address + ":2379"}})
 	err := store.Change(t.Context(), records, storekey.Lineage("main"), func([]byte) ([]byte, error) { return json.Marshal(record) })
 	if err = errors.Join(err, announceDeparture(t.Context(), records, other.Name, m.Logger)); err != nil {
 		t.Fatal(err)
 	}
 
-	n := &node.Node{Want: &plan.Plan{Etcd: []plan.Etcd{{Name: "main", Base: map[string]any{"listen-metrics-urls": "http://" + own.Address + ":2379"}}}},
-		Inputs: &node.Inputs{Records: records, Reconciler: &etcd.Reconciler{Records: records}}}
-	n.Facts.Instance.ID = own.Name
-	if before, holding := m.CheckQuorum(t.Context(), n), m.RecheckQuorum(t.Context(), n); before == nil || holding != nil {
+	if before, holding := m.CheckQuorum(t.Context()), m.RecheckQuorum(t.Context()); before == nil || holding != nil {
 		t.Errorf("while a member leaves: got %v before the lock and %v with it, want only the first to wait", before, holding)
 	}
 
 	other.Stop()
-	if err := m.RecheckQuorum(t.Context(), n); !errors.Is(err, etcd.ErrNoSpare) {
+	if err := m.RecheckQuorum(t.Context()); !errors.Is(err, etcd.ErrNoSpare) {
 		t.Errorf("without a member: got %v, want %v", err, etcd.ErrNoSpare)
 	}
 
-	n.Reconciler.Records = awayStore{}
-	if err := m.RecheckQuorum(t.Context(), n); !errors.Is(err, etcd.ErrNoSpare) {
+	m.reconciler.Records = awayStore{}
+	if err := m.RecheckQuorum(t.Context()); !errors.Is(err, etcd.ErrNoSpare) {
 		t.Errorf("without a member and the store: got %v, want %v", err, etcd.ErrNoSpare)
 	}
 
 	own.Stop()
-	if before, holding := m.CheckQuorum(t.Context(), n), m.RecheckQuorum(t.Context(), n); before != nil || !errors.Is(holding, etcd.ErrSeemsDown) {
+	if before, holding := m.CheckQuorum(t.Context()), m.RecheckQuorum(t.Context()); before != nil || !errors.Is(holding, etcd.ErrSeemsDown) {
 		t.Errorf("without its own member: got %v before the lock and %v with it, want only the second to doubt", before, holding)
 	}
 }

@@ -7,14 +7,13 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/node"
 )
 
 // CheckRemoval returns the instances that run an etcd member, or nil if instance is not one of them. why is empty if etcd can tolerate
 // losing it, and the reason otherwise.
-func (m *Members) CheckRemoval(ctx context.Context, n *node.Node, instance string) (members []string, why string, err error) {
-	for _, member := range n.Want.Etcd {
-		record, err := n.Reconciler.Lineage(ctx, member.Name)
+func (m Local) CheckRemoval(ctx context.Context, instance string) (members []string, why string, err error) {
+	for _, member := range m.settings.Members {
+		record, err := m.reconciler.Lineage(ctx, member.Name)
 		if err != nil {
 			return nil, "", err
 		}
@@ -27,7 +26,7 @@ func (m *Members) CheckRemoval(ctx context.Context, n *node.Node, instance strin
 		if record.State != etcd.Running || record.Change != nil || len(all) < 3 || len(all)%2 == 0 || len(others) < len(all)-1 {
 			return members, "etcd " + member.Name + " needs at least three members, with none missing or joining", nil
 		}
-		healthy, err := m.healthyMembers(ctx, n, member, others)
+		healthy, err := m.healthyMembers(ctx, member, others)
 		if err != nil {
 			return members, "", err
 		}

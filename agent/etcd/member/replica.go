@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"rekindle/agent/config"
-	"rekindle/agent/etcd"
 	"rekindle/agent/node"
 	"rekindle/agent/reasons"
 	"rekindle/agent/sleep"
@@ -20,29 +19,29 @@ const (
 )
 
 // watchReplica calls HeedReplica until ctx ends. The boot has made the first call, but not for settings that came later.
-func (m *Members) watchReplica(ctx context.Context, cloud node.Cloud, reconciler *etcd.Reconciler, s Settings) {
+func (m Local) watchReplica(ctx context.Context) {
 	if m.hasRun.Load() {
-		m.HeedReplica(ctx, cloud, reconciler, s)
+		m.HeedReplica(ctx)
 	}
 	for sleep.For(ctx, sleep.Jitter(replicaEvery)) == nil {
-		m.HeedReplica(ctx, cloud, reconciler, s)
+		m.HeedReplica(ctx)
 	}
 }
 
 // HeedReplica stops this node's members and fences its store, if the cluster has failed over to etcd.replica.
-func (m *Members) HeedReplica(ctx context.Context, cloud node.Cloud, reconciler *etcd.Reconciler, s Settings) {
-	name := store.Name(s.Replica.Store)
-	if name == "" || name == reconciler.Store {
+func (m Local) HeedReplica(ctx context.Context) {
+	name := store.Name(m.settings.Replica.Store)
+	if name == "" || name == m.reconciler.Store {
 		return
 	}
 
-	records, err := node.OpenRecords(name, cloud.Clients.S3(s.Replica.Region), new(config.Config)) // a lineage has no KMS key of its own
+	records, err := node.OpenRecords(name, m.cloud.Clients.S3(m.settings.Replica.Region), new(config.Config)) // a lineage has no KMS key of its own
 	var warnings []string
-	for _, member := range s.Members {
+	for _, member := range m.settings.Members {
 		fenced, failed := false, err
 		if err == nil {
 			ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
-			fenced, failed = reconciler.HeedReplica(ctx, records, name, member)
+			fenced, failed = m.reconciler.HeedReplica(ctx, records, name, member)
 			cancel()
 		}
 		if fenced {

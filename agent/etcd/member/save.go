@@ -31,16 +31,16 @@ var ErrBehind = maintenance.ErrBehind
 
 // Save stores all that this node's members have now, unless the store has it. The last voter tries until ctx ends. So does any member
 // while the store is away, since all may be ending. If the API server has ended, the last voter also records the revision as the cluster's last.
-func (m *Members) Save(ctx context.Context, n *node.Node) error {
-	if n.Config.Etcd.Backup.Disabled {
+func (m Local) Save(ctx context.Context) error {
+	if m.settings.Backup.Disabled {
 		return nil
 	}
 
 	var errs []error
-	for _, member := range n.Want.Etcd {
-		saved, err := m.save(ctx, n, member)
-		if err == nil && saved.isLast && m.IsAside() && hasEnded(ctx, n.API().Own) {
-			m.recordClosure(ctx, n, member, saved.revision)
+	for _, member := range m.settings.Members {
+		saved, err := m.save(ctx, member)
+		if err == nil && saved.isLast && m.IsAside() && hasEnded(ctx, m.apiServer) {
+			m.recordClosure(ctx, member, saved.revision)
 		}
 		errs = append(errs, err)
 	}
@@ -58,13 +58,13 @@ type position struct {
 	isLast   bool
 }
 
-func (m *Members) save(ctx context.Context, n *node.Node, member plan.Etcd) (at position, err error) {
+func (m Local) save(ctx context.Context, member plan.Etcd) (at position, err error) {
 	wait := progress.WaitingOn(ctx, "etcd "+member.Name+": last delta", "the last writes to reach the store")
 	defer wait.Done()
 
-	maintainer := m.maintainer(n.Cloud(), n.Reconciler, member, n.Config.Etcd.Backup)
+	maintainer := m.maintainer(m.cloud, m.reconciler, member, m.settings.Backup)
 	for tries, giveUp := 0, time.Now().Add(savedWithin); ; tries++ {
-		left, away := m.hasLeft(ctx, n, member)
+		left, away := m.hasLeft(ctx, member)
 		if left {
 			return position{}, nil
 		}
@@ -102,11 +102,11 @@ func (m *Members) position(ctx context.Context, member plan.Etcd) (position, err
 	return position{revision: health.Revision, isLast: unconfirmed == nil && !others}, cmp.Or(unconfirmed, err)
 }
 
-func (m *Members) recordClosure(ctx context.Context, n *node.Node, member plan.Etcd, revision int64) {
+func (m Local) recordClosure(ctx context.Context, member plan.Etcd, revision int64) {
 	m.Logger.Info("the store has the cluster's last write", "etcd", member.Name, "revision", revision)
 	ctx, cancel := context.WithTimeout(ctx, savedWithin)
 	defer cancel()
-	if err := n.Reconciler.RecordClosure(ctx, member.Name, revision); err != nil {
+	if err := m.reconciler.RecordClosure(ctx, member.Name, revision); err != nil {
 		m.Logger.Warn("the next master cannot prove that nothing is lost", "etcd", member.Name, "error", err)
 	}
 }
@@ -121,10 +121,10 @@ func (m *Members) reopen(ctx context.Context, reconciler *etcd.Reconciler, membe
 }
 
 // hasLeft reports whether the lineage is known to have no member on this instance. The error is the store's.
-func (m *Members) hasLeft(ctx context.Context, n *node.Node, member plan.Etcd) (bool, error) {
+func (m Local) hasLeft(ctx context.Context, member plan.Etcd) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, savedWithin)
 	defer cancel()
-	record, err := n.Reconciler.Lineage(ctx, member.Name)
-	all, _ := membersAndPeers(record, n.Facts.Instance.ID)
+	record, err := m.reconciler.Lineage(ctx, member.Name)
+	all, _ := membersAndPeers(record, m.cloud.Instance.ID)
 	return err == nil && all == nil, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,8 +12,6 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/etcdtest"
-	"rekindle/agent/facts"
-	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
 	"rekindle/agent/storekey"
@@ -34,16 +31,14 @@ func TestSaveStoresTheLastWrites(t *testing.T) {
 			Members: []etcd.Member{{Name: own.Name, Instance: "i-1", Address: own.Address, PeerURL: own.PeerURL, ClientURL: own.ClientURL}}})
 	}))
 
-	m := &Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}
 	member := plan.Etcd{Name: "main", Member: own.Name, Scheme: "http", Address: own.Address, ClientPort: 2379}
-	n := &node.Node{Want: &plan.Plan{Etcd: []plan.Etcd{member}}, Inputs: &node.Inputs{Records: records,
-		Facts: facts.Facts{Instance: facts.Instance{ID: "i-1"}}, Reconciler: &etcd.Reconciler{Records: records, Instance: "i-1"}}}
-	n.Config.Etcd.Backup.SpoolDir = "/spool"
-	must(m.BackUp(t.Context(), n, member, ""))
+	m := local(t, records, "i-1", member)
+	m.settings.Backup.SpoolDir = "/spool"
+	must(m.BackUp(t.Context(), member, ""))
 	_, err := own.Client(t).Put(t.Context(), "key", "the last write")
 	must(err)
 
-	at, err := m.save(t.Context(), n, member)
+	at, err := m.save(t.Context(), member)
 	if want := (position{revision: 2, isLast: true}); err != nil || at != want {
 		t.Fatalf("got %+v and %v, want %+v", at, err, want)
 	}
@@ -56,9 +51,9 @@ func TestSaveStoresTheLastWrites(t *testing.T) {
 		data, _, _ := records.Get(t.Context(), "locks/closed-main.json")
 		return strings.Contains(string(data), `"revision":2`)
 	}
-	m.recordClosure(t.Context(), n, member, at.revision)
+	m.recordClosure(t.Context(), member, at.revision)
 	before := closed()
-	must(n.Reconciler.WithdrawClosure(t.Context(), "main"))
+	must(m.reconciler.WithdrawClosure(t.Context(), "main"))
 	if !before || closed() {
 		t.Errorf("closed: got %t, and %t once the master serves again; want true and false", before, closed())
 	}
@@ -77,10 +72,9 @@ func (awayStore) Get(context.Context, string) ([]byte, store.Version, error) {
 
 func TestSilentMemberIsAwaitedWhileTheStoreIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, _ := telling(t)
-		n := &node.Node{Want: &plan.Plan{Etcd: []plan.Etcd{{Name: "main"}}}, Inputs: &node.Inputs{Reconciler: &etcd.Reconciler{Records: awayStore{}}}}
+		m := local(t, awayStore{}, "i-1", plan.Etcd{Name: "main"})
 		start := time.Now()
-		err := m.Save(t.Context(), n)
+		err := m.Save(t.Context())
 		if waited := time.Since(start).Truncate(time.Minute); err == nil || waited != returnsWithin {
 			t.Errorf("got %v after %s, want an error after %s", err, waited, returnsWithin)
 		}
@@ -94,13 +88,12 @@ func TestMemberThatHasAnsweredWaitsLongerForAStoreThatIsAway(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.Start(t, 2, etcdtest.Options{Plaintext: true})
 	own := cluster.Members[0]
-	m := &Members{Base: node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)}
 	member := plan.Etcd{Name: "main", Member: own.Name, Scheme: "http", Address: own.Address, ClientPort: 2379}
-	n := &node.Node{Inputs: &node.Inputs{Records: awayStore{}, Reconciler: &etcd.Reconciler{Records: awayStore{}}}}
+	m := local(t, awayStore{}, "i-1", member)
 
 	briefly, cancel := context.WithTimeout(t.Context(), savedWithin+2*time.Second)
 	defer cancel()
-	if _, err := m.save(briefly, n, member); err == nil || briefly.Err() == nil {
+	if _, err := m.save(briefly, member); err == nil || briefly.Err() == nil {
 		t.Errorf("got %v at once, want it to wait", err)
 	}
 }

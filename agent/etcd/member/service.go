@@ -39,10 +39,11 @@ const watchEvery = 2 * time.Second
 
 // Run monitors the local members, and maintains the clusters that they lead, until ctx ends. etcd keeps running, and the next Run
 // resumes the deltas from the store, as a new leader does.
-func (m *Members) Run(ctx context.Context, cloud node.Cloud, reconciler *etcd.Reconciler, s Settings, lock Lock) {
+func (m Local) Run(ctx context.Context, lock Lock) {
+	cloud, reconciler, s := m.cloud, m.reconciler, m.settings
 	running, stop := context.WithCancel(progress.WithWaits(context.WithoutCancel(ctx), m.Recorder))
 	var loops sync.WaitGroup
-	loops.Go(func() { m.watchReplica(running, cloud, reconciler, s) })
+	loops.Go(func() { m.watchReplica(running) })
 	for _, member := range s.Members {
 		maintainer := m.maintainer(cloud, reconciler, member, s.Backup)
 		maintainer.AcquireRestartLock = func(ctx context.Context) (func(context.Context, error) error, error) {

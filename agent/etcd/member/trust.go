@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"rekindle/agent/node"
 	"rekindle/agent/plan"
 )
 
@@ -20,8 +19,8 @@ const handshakeTimeout = 5 * time.Second
 // LockedOut reports whether a member on this node and the node's certificates no longer accept each other. etcd reads its authorities
 // only when it starts, so this follows an expiry or a forced rotation. Open connections keep the member looking healthy, but it takes
 // no new ones, and only its restart mends that.
-func (m *Members) LockedOut(ctx context.Context, n *node.Node) bool {
-	return slices.ContainsFunc(n.Want.Etcd, func(member plan.Etcd) bool { return isDistrust(m.handshake(ctx, member)) })
+func (m Local) LockedOut(ctx context.Context) bool {
+	return slices.ContainsFunc(m.settings.Members, func(member plan.Etcd) bool { return isDistrust(m.handshake(ctx, member)) })
 }
 
 // handshake sends a request to the local member. With TLS 1.3, a refused client certificate shows only in the answer.
