@@ -4,7 +4,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION)
 # The compiler and the linters run faster when they collect garbage less often.
 LESS_GC := GOGC=400 GOMEMLIMIT=6GiB
-TOOL    := $(GO) tool -modfile=$(CURDIR)/test/tools/go.mod
+TOOL    := $(GO) tool -modfile=$(CURDIR)/test/tools/pinned/go.mod
 LINT    := $(LESS_GC) $(TOOL) golangci-lint run --allow-parallel-runners -c $(CURDIR)/.golangci.yml
 APT     := awscli e2fsprogs fdisk mount openssl spin xfsprogs
 # Extra dependencies for building packages and images, and for running machines.
@@ -28,7 +28,7 @@ PLAIN  = $(GOTEST) -timeout 20m
 TESTFLAGS ?= -race -timeout 20m
 RACE   = CGO_ENABLED=1 $(GOTEST) $(TESTFLAGS)
 # The directory with Kubernetes' and containerd's programs, which the first use builds.
-PROGRAMS = $$(cd $(CURDIR)/test && $(GO) run ./kubernetes/build)
+PROGRAMS = $$(cd $(CURDIR)/test && $(GO) run ./machine/kubernetes/build)
 # Where deps-release installs the programs of test-terraform, test-charts and docs.
 TERRAFORM ?= /opt/terraform
 HELM      ?= /opt/helm
@@ -38,7 +38,7 @@ PEER      := /opt/docker-registry
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
 SIZE_LIMIT := 80000000
 
-# The tiers. test/tiers/run.sh runs their targets in order. Those joined by + mostly wait, and run side by side. Those with idle:
+# The tiers. test/tools/tiers/run.sh runs their targets in order. Those joined by + mostly wait, and run side by side. Those with idle:
 # have no deadlines, and get the processor time that the others leave.
 GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh demo-fresh test-race test-simulations+test-scripts \
                test-network+test-storm test-golden test-kubernetes
@@ -71,16 +71,16 @@ demo: build ## boot a cluster on an embedded AWS, then kill one master and all m
 	@cd test && $(GO) run ./lab --binary ../bin/rekindle --dir ../out/demo
 
 cluster: build ## boot a real Kubernetes cluster and leave it running, with out/cluster/kubectl (root; PREBUILT=DIR CLUSTERFLAGS='--masters 3')
-	test/kubernetes/up.sh $(if $(PREBUILT),--prebuilt "$$(realpath -m '$(PREBUILT)')") $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(CLUSTERFLAGS)
+	test/machine/kubernetes/up.sh $(if $(PREBUILT),--prebuilt "$$(realpath -m '$(PREBUILT)')") $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(CLUSTERFLAGS)
 
 cluster-down: ## shut that cluster down
-	test/kubernetes/down.sh
+	test/machine/kubernetes/down.sh
 
 ##@ Build
 
 deps: ## install the Debian packages for tests and benchmarks, and fetch the Go modules (root, apt)
 	$(call install,$(APT))
-	@$(GO) mod download && cd test && $(GO) mod download && for module in alerts tools lab/etcd/v3.6; do $(GO) -C $$module mod download || exit 1; done
+	@$(GO) mod download && cd test && $(GO) mod download && for module in tools/alerts tools/pinned lab/etcd/v3.6; do $(GO) -C $$module mod download || exit 1; done
 
 deps-machines: ## install the extra Debian packages for packaging, images and machines (root, apt)
 	$(call install,$(MACHINES_APT))
@@ -121,7 +121,7 @@ test-packages: packages ## check that builds are reproducible, and that installs
 	systemd/package/check.sh
 
 image: build ## build a disk image for QEMU from a debootstrap base, with the real Kubernetes (root)
-	cd test && $(GO) run ./image
+	cd test && $(GO) run ./machine/image
 
 ami-check: ## validate the templates in packer/ with Debian's Packer
 	packer/check.sh
@@ -136,45 +136,45 @@ test: build ## run the unit tests, and test every command on simulated nodes (ne
 	@echo "building and running the unit tests; the first time takes minutes"
 	@$(PLAIN) -short ./...
 	@echo "testing the store against an S3-compatible server"
-	@cd test && $(PLAIN) -short ./store ./tiers ./machine/nspawn
+	@cd test && $(PLAIN) -short ./lab/store ./tools/tiers ./machine/nspawn
 	@echo "testing the commands on simulated nodes"
 	@cd test && $(PLAIN) -short -count=1 -parallel 4 ./scripts # these run the built agent, which Go's test cache does not track
 	@echo "The skipped tests are slow, or need root or more programs. make test-all runs them."
 
 lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/plan pure)
-	@out=$$($$($(GO) env GOROOT)/bin/gofmt -l agent cmd operator roles terraform test) || exit 1; \
+	@out=$$($$($(GO) env GOROOT)/bin/gofmt -l agent cmd internal operator roles terraform test) || exit 1; \
 	 if [ -n "$$out" ]; then echo "gofmt -w needed:" $$out; exit 1; fi
-	@out=$$(grep -rn 'time\.Sleep(' --include='*.go' agent cmd operator roles | grep -v _test.go); if [ -n "$$out" ]; then \
+	@out=$$(grep -rn 'time\.Sleep(' --include='*.go' agent cmd internal operator roles | grep -v _test.go); if [ -n "$$out" ]; then \
 	  echo "$$out"; echo "wait on a context, a timer or an event, under a deadline"; exit 1; fi
 	$(LINT) --build-tags "$(TAGGED)" ./...
 	cd test && $(LINT) --build-tags "$(TAGGED)" ./...
-	cd test/alerts && $(LINT) ./...
+	cd test/tools/alerts && $(LINT) ./...
 
 vuln: ## look for known vulnerabilities in the code that rekindle calls (needs Go's vulnerability database)
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/rekindle
 
 fuzz: ## run each fuzz test for a while (FOR=30s ONLY=agent/config)
-	@grep -rEo --include='*_test.go' '^func Fuzz\w+' $(or $(ONLY),agent cmd operator roles) | while read -r file name; do \
+	@grep -rEo --include='*_test.go' '^func Fuzz\w+' $(or $(ONLY),agent cmd internal operator roles) | while read -r file name; do \
 	  echo "$$name"; $(GO) test -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(FOR),30s) ./$${file%/*} || exit 1; done
 
 golden: ## rewrite the golden files and the generated reference; review the diff
-	@$(GO) test -count=1 -short $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
+	@$(GO) test -count=1 -short $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd internal operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
 
 storm: NAME = $(if $(SIMULATED),simulated,real)-$(if $(SCHEDULE),$(basename $(notdir $(SCHEDULE))),$(or $(SEED),1))$(if $(AGENT),-$(AGENT))
 storm: build ## throw faults and planned work at a cluster, and check its promises (root; SEED=1 FOR=30m, SIMULATED=1, SCHEDULE=FILE, AGENT=COMMIT)
 	@$(if $(SIMULATED),,test/lab/binaries/released.sh 2c209649 >/dev/null) # the machines have no network to fetch modules with
 	@agent=$(if $(AGENT),$$(test/lab/binaries/released.sh $(AGENT))) && cd test && \
-	 $(if $(SIMULATED),$(SCRATCH) $(GO) test ./storm/simulated,$(GO) test -tags kubernetes ./kubernetes) -count=1 -v -timeout 0 -run TestStorm \
+	 $(if $(SIMULATED),$(SCRATCH) $(GO) test ./storm/simulated,$(GO) test -tags kubernetes ./machine/kubernetes) -count=1 -v -timeout 0 -run TestStorm \
 	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),0) -schedule '$(abspath $(SCHEDULE))' -binary "$$agent" $(if $(AGENT),-earlier)
 
 test-all: ## run lint, the race detector, the slow unit tests and scripts, and the simulated clusters (after make deps; root for a few)
-	@test/tiers/run.sh $(NO_MACHINES)
+	@test/tools/tiers/run.sh $(NO_MACHINES)
 
 test-gate: ## run what .ci/run runs (root)
-	@test/tiers/run.sh $(GATE)
+	@test/tools/tiers/run.sh $(GATE)
 
 test-release: ## run the gate and all slower tests, resuming after those that passed on this commit (root, after make deps-release; TARGETS='test-fleet test-sick')
-	@test/tiers/run.sh --resume $(or $(TARGETS),$(RELEASE))
+	@test/tools/tiers/run.sh --resume $(or $(TARGETS),$(RELEASE))
 
 ##@ Parts of the tiers
 
@@ -187,24 +187,24 @@ test-portable: ## compile the operator's commands for macOS and Windows, without
 	GOOS=windows GOARCH=amd64 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/rekindle
 
 test-fresh: ## run make test with only the programs of a fresh Debian machine
-	test/tiers/fresh.sh $(MAKE) test
+	test/tools/tiers/fresh.sh $(MAKE) test
 
 demo-fresh: ## run make demo in the same way
-	test/tiers/fresh.sh $(MAKE) demo
+	test/tools/tiers/fresh.sh $(MAKE) demo
 
 test-golden: golden ## check that rewriting the golden files changes nothing
-	@out=$$(git status --porcelain -- agent cmd operator roles docs terraform) || exit 1; \
+	@out=$$(git status --porcelain -- agent cmd internal operator roles docs terraform) || exit 1; \
 	 [ -z "$$out" ] || { echo "$$out"; echo "run make golden, and commit"; exit 1; }
 
 test-race: SUMMARY := --hide-summary skipped
 test-race: export REKINDLE_DEPS := installed
 test-race: ## run the quick unit tests under the race detector, also those that need root or more programs
 	$(RACE) -short -p 3 $$($(GO) list ./... | grep -v '/agent/plan$$') # three at a time, because many tests wait; agent/plan is pure
-	cd test && $(RACE) -short ./store
+	cd test && $(RACE) -short ./lab/store
 
 test-long: ## run the unit tests with the slow ones, the simulations, and those that need root or more programs
 	$(PLAIN) ./...
-	cd test/alerts && $(PLAIN) ./...
+	cd test/tools/alerts && $(PLAIN) ./...
 
 test-simulations: ## run all seeds of the simulations of etcd's lineage, a part of test-long
 	$(PLAIN) ./agent/etcd
@@ -213,7 +213,7 @@ test-crashes: ## at every point where an agent can crash in those simulations, t
 	$(PLAIN) -timeout 60m -run TestCrash ./agent/etcd -args -sim.all
 
 test-versions: build ## rescue and restore the data of each supported etcd, and start it with that etcd (ROUNDS=100)
-	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 30m -parallel 3 ./versions -args -rounds $(or $(ROUNDS),100)
+	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 30m -parallel 3 ./lab/versions -args -rounds $(or $(ROUNDS),100)
 
 test-rules: ## take each rule of evidence out of the roll-outs, and see their simulation fail
 	$(GO) test -count=1 -v -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
@@ -222,7 +222,7 @@ test-scripts: ## test the commands on simulated nodes, with the slow scripts: ro
 	cd test && $(PLAIN) -timeout 30m -count=1 -parallel 6 ./scripts
 
 test-network: ## send packets between pods in network namespaces (root)
-	cd test && $(PLAIN) -count=1 -p 1 ./overlay ./podnet ./vpc
+	cd test && $(PLAIN) -count=1 -p 1 ./machine/overlay ./machine/podnet ./fake/vpc
 
 test-bench: ## test the benchmarks, which need the machine to themselves
 	cd test && $(PLAIN) -count=1 ./bench/...
@@ -231,10 +231,10 @@ test-benchmarks: build ## run each bench-* target once, at a small size (root)
 	test/bench/small.sh
 
 test-survival: compiled ## kill simulated masters, and break their disks and clocks
-	cd test && $(PLAIN) -count=1 ./survival
+	cd test && $(PLAIN) -count=1 ./lab/survival
 
 test-boots: compiled ## interrupt and disturb the boots of simulated nodes
-	cd test && $(PLAIN) -count=1 ./boots
+	cd test && $(PLAIN) -count=1 ./lab/boots
 
 test-clusters: compiled ## run the other packages of test/: identities, Route 53, the lab and the fakes
 	cd test && $(PLAIN) -count=1 -p 1 $$($(GO) list ./... | grep -vE '/(model|survival|boots|publications|scripts|overlay|podnet|vpc|bench|bench/.*)$$')
@@ -260,16 +260,16 @@ test-closing: build ## end the only master in order 100 times while clients writ
 	cd test && seq 10 | $(SCRATCH) xargs -P 10 -I{} ../out/programs/closing.test -test.v -test.run TestLastMaster -closings 10
 
 test-publications: ## publish a table of mistakes to simulated nodes, and lose nodes meanwhile (ONLY=kube-proxy)
-	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 70m -parallel 5 ./publications -args -only '$(ONLY)'
+	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 70m -parallel 5 ./lab/publications -args -only '$(ONLY)'
 
 test-model: ## model-check how masters agree on which etcd data is authoritative
 	cd test && $(RACE) -timeout 80m ./model
 
 programs: ## build the programs of test-kubernetes ahead of it, unless they are cached (root)
-	cd test && $(GO) run ./kubernetes/build --cloud-controller
+	cd test && $(GO) run ./machine/kubernetes/build --cloud-controller
 
 test-addons: ## apply add-ons to a real API server (root)
-	programs=$(PROGRAMS) && cd test && REKINDLE_KUBERNETES=$$programs/kubernetes $(PLAIN) -count=1 -tags kubernetes ./addons
+	programs=$(PROGRAMS) && cd test && REKINDLE_KUBERNETES=$$programs/kubernetes $(PLAIN) -count=1 -tags kubernetes ./machine/addons
 
 test-containerd: ## import images into a real containerd (root)
 	programs=$(PROGRAMS) && REKINDLE_PROGRAMS=$$programs $(PLAIN) -count=1 -tags containerd ./agent/images
@@ -277,102 +277,102 @@ test-containerd: ## import images into a real containerd (root)
 test-terraform: build ## apply the module's examples to Moto in three partitions, and boot agents from them (root; ONLY=small/aws-cn)
 	@[ -x $(TERRAFORM)/bin/moto_server ] || { echo "$(TERRAFORM) has no Moto: run make deps-release"; exit 1; }
 	cd test && $(GO) build -o /dev/null ./lab/... && $(GO) -C lab/etcd/v3.6 mod download # the test has no network to fetch modules with
-	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 60m -parallel 4 -tags terraform $(if $(ONLY),-run 'TestExamples/$(ONLY)$$') ./terraform \
+	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 60m -parallel 4 -tags terraform $(if $(ONLY),-run 'TestExamples/$(ONLY)$$') ./lab/terraform \
 	  -args -tools $(TERRAFORM)
 
 ##@ Tests on machines, as root
 
 test-machine: build ## test the units, sandbox and packages on machines with systemd as PID 1 (root)
-	cd test && $(GO) test -count=1 -v -timeout 20m -tags machine -p 1 ./machine ./networkd
+	cd test && $(GO) test -count=1 -v -timeout 20m -tags machine -p 1 ./machine ./machine/networkd
 
 test-image: build ## test image builds, on a busy machine and with Packer (root)
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags image ./image
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags image ./machine/image
 
 test-fleet: build ## kill, isolate and replace machines in Auto Scaling groups, on lossy networks (root)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags fleet ./fleet
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags fleet ./machine/fleet
 
 test-vm: build ## cut the power to VMs with real Kubernetes while they boot and restore (root; CUTS=1, ETCD_ONLY=1)
-	cd test && $(GO) test -count=1 -v -timeout 2h -tags vm $(if $(SKIP),-skip '$(SKIP)') ./vm -args $(if $(CUTS),-cuts $(CUTS)) $(if $(ETCD_ONLY),-etcd-only)
+	cd test && $(GO) test -count=1 -v -timeout 2h -tags vm $(if $(SKIP),-skip '$(SKIP)') ./machine/vm -args $(if $(CUTS),-cuts $(CUTS)) $(if $(ETCD_ONLY),-etcd-only)
 
 test-power-cut: build ## cut the power once, to a VM that runs only etcd: slow hosts cannot emulate an API server (root)
 	$(MAKE) -o build test-vm CUTS=1 ETCD_ONLY=1
 
 test-guest: build ## run the machines of make cluster inside a VM that has only cgroup v2 (root)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestGuest ./emulated/guest
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestGuest ./machine/emulated/guest
 
 test-minion: build ## join a VM from Packer's image, with nothing overridden, to a native master (root; IMAGE=FILE keeps the image)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./emulated/minion -args -image '$(abspath $(IMAGE))'
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./machine/emulated/minion -args -image '$(abspath $(IMAGE))'
 
 test-kubernetes: build ## test real Kubernetes on systemd machines: pods, Services, master and minion failures (root; KUBERNETES=1.36.8)
-	cd test && $(BOTO3) $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./kubernetes $(if $(KUBERNETES),-args -kubernetes $(KUBERNETES))
+	cd test && $(BOTO3) $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./machine/kubernetes $(if $(KUBERNETES),-args -kubernetes $(KUBERNETES))
 
 test-rights: ## as a part of test-release, check that agents used every permission `rekindle iam` prints
-	cd test && $(GO) run ./rights/unused
+	cd test && $(GO) run ./tools/rights/unused
 
 test-upgrade: build ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.37.3 TO=1.38.0-rc.0 FROM_ETCD=3.5.36 TO_ETCD=3.6.17)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestUpgrade ./kubernetes -args -from $(or $(FROM),1.37.3) -from-etcd $(or $(FROM_ETCD),3.5.36) \
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestUpgrade ./machine/kubernetes -args -from $(or $(FROM),1.37.3) -from-etcd $(or $(FROM_ETCD),3.5.36) \
 	  -kubernetes $(or $(TO),1.38.0-rc.0) -to-etcd $(or $(TO_ETCD),3.6.17)
 
 test-publications-real: build ## publish a mistake for each component to real Kubernetes, and lose nodes meanwhile (root)
-	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run 'TestPublications|TestFirstPublication|TestUnwritableFile|TestMastersThatCannotStartPods|TestProbeOnAFullNode' ./kubernetes -args -publications
+	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run 'TestPublications|TestFirstPublication|TestUnwritableFile|TestMastersThatCannotStartPods|TestProbeOnAFullNode' ./machine/kubernetes -args -publications
 
 test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestEncryption ./kubernetes -args -encryption
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestEncryption ./machine/kubernetes -args -encryption
 
 test-history: build ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./kubernetes -args -history -mib $(or $(MIB),0)
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./machine/kubernetes -args -history -mib $(or $(MIB),0)
 
 test-logs: build ## read the log of a crashing API server, as the manual says (root)
-	cd test && $(GO) test -count=1 -v -timeout 20m -tags kubernetes -run TestLogs ./kubernetes -args -publications
+	cd test && $(GO) test -count=1 -v -timeout 20m -tags kubernetes -run TestLogs ./machine/kubernetes -args -publications
 
 test-air-gap: build ## publish bundles to a cluster without a registry, read its audit log, and turn on FIPS mode (root, helm)
-	cd test && PATH="$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestAirGap ./kubernetes -args -air-gap
+	cd test && PATH="$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestAirGap ./machine/kubernetes -args -air-gap
 
 test-proxy: build ## run a cluster in a network in which only tinyproxy leads to AWS, with a company's own CA (root)
 	@command -v tinyproxy >/dev/null || { echo "tinyproxy is missing: run make deps-machines"; exit 1; }
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestProxy ./kubernetes -args -proxy
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestProxy ./machine/kubernetes -args -proxy
 
 test-fips: build-fips ## run the demo with the FIPS build, in the mode in which Go refuses every other algorithm
 	cd test && REKINDLE_AGENT_GODEBUG=fips140=only $(GO) run ./lab --binary ../bin/fips/rekindle --dir ../out/demo-fips
 
 test-oci: ## run the pull tests of the OCI distribution specification against the agent's registry
-	REKINDLE_OCI_SUITE=$$($(TOOL) -n conformance) $(GO) test -count=1 -v -timeout 5m -run TestConformance ./agent/registry
+	REKINDLE_OCI_SUITE=$$($(TOOL) -n conformance) $(GO) test -count=1 -v -timeout 5m -run TestConformance ./agent/images/registry
 
 test-rollback: build ## roll one master back, and then three, to a backup without their minion (root; ETCD=3.7.3)
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestRollback ./kubernetes -args -history -etcd $(or $(ETCD),3.7.3)
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestRollback ./machine/kubernetes -args -history -etcd $(or $(ETCD),3.7.3)
 
 test-way-back: build ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
-	cd test && $(GO) test -count=1 -v -timeout 40m -tags kubernetes -run TestWayBack ./kubernetes -args -from 1.36.8 -from-etcd 3.6.17 -to-etcd 3.7.3
+	cd test && $(GO) test -count=1 -v -timeout 40m -tags kubernetes -run TestWayBack ./machine/kubernetes -args -from 1.36.8 -from-etcd 3.6.17 -to-etcd 3.7.3
 
 test-failover: build ## lose a region, and fail over to a replica that lags and reorders (root)
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestFailover ./kubernetes -args -disasters
+	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestFailover ./machine/kubernetes -args -disasters
 
 test-authority: build ## replace expired and leaked authorities on three masters (root)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestAuthority ./kubernetes -args -disasters
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestAuthority ./machine/kubernetes -args -disasters
 
 test-move: build ## move a living cluster of the real kubeadm in, and go back halfway with another (root; ONLY=In or Back, ETCD=3.7.3)
-	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run TestMove$(ONLY) ./kubernetes -args -move -etcd '$(ETCD)'
+	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run TestMove$(ONLY) ./machine/kubernetes -args -move -etcd '$(ETCD)'
 
 test-charts: build ## install, upgrade and remove a chart that has every kind of hook (root, helm)
 	@PATH="$$PATH:$(HELM)/bin" command -v helm >/dev/null || { echo "helm is missing: run make deps-release"; exit 1; }
-	programs=$(PROGRAMS) && cd test && PATH="$$programs:$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestCharts ./kubernetes -args -charts
+	programs=$(PROGRAMS) && cd test && PATH="$$programs:$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestCharts ./machine/kubernetes -args -charts
 
 test-planned: build ## do each kind of planned work on three masters, and check that no client notices (root; ONLY=reboots)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run 'TestPlannedWork/(Ready|$(ONLY))' ./kubernetes -args -planned
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run 'TestPlannedWork/(Ready|$(ONLY))' ./machine/kubernetes -args -planned
 
 test-refresh: build ## replace every node of a live cluster under load, and interrupt a spot instance (root; MINIONS=6)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestRefresh ./kubernetes -args -refresh $(or $(MINIONS),6)
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestRefresh ./machine/kubernetes -args -refresh $(or $(MINIONS),6)
 
 # A node waits at least ten minutes before it asks to be replaced. This test links an agent that accepts one minute. The test itself
 # must accept it too, because it reads the configuration to check the agents' permissions.
 test-sick: ONE_MINUTE := -X rekindle/agent/config.shortestReplaceAfter=1m
 test-sick: ## check that masters with failing disks are replaced one at a time (root)
 	$(GO) build -ldflags '$(LDFLAGS) $(ONE_MINUTE)' -o out/sick/rekindle ./cmd/rekindle
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -ldflags '$(ONE_MINUTE)' -run TestSick ./kubernetes \
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -ldflags '$(ONE_MINUTE)' -run TestSick ./machine/kubernetes \
 	  -args -sick -binary $(CURDIR)/out/sick/rekindle
 
 conformance: build ## run a ten-minute sample of the Kubernetes conformance suite (root; SEED=7, ALL=1, BUDGET=20m, FOCUS=regexp)
-	cd test && $(GO) run ./kubernetes/conformance $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(if $(SEED),--seed $(SEED)) $(if $(ALL),--all) \
+	cd test && $(GO) run ./machine/kubernetes/conformance $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(if $(SEED),--seed $(SEED)) $(if $(ALL),--all) \
 	  $(if $(BUDGET),--budget $(BUDGET)) $(if $(FOCUS),--focus '$(FOCUS)') $(CLUSTERFLAGS)
 
 ##@ Measure it
@@ -381,10 +381,10 @@ bench-boot: build ## measure time, requests and memory for the first boot of a b
 	cd test && $(GO) run ./bench/boot --binary ../bin/rekindle $(BENCHFLAGS)
 
 bench-node: build ## time real Kubernetes from launch to Ready, to the first pod, and to API recovery (root)
-	cd test && $(GO) run ./kubernetes --bench 3 $(BENCHFLAGS)
+	cd test && $(GO) run ./machine/kubernetes --bench 3 $(BENCHFLAGS)
 
 bench-images: build ## time a launch with 200 images in the store, and compare a pull of 1 GiB with docker-registry (root)
-	cd test && $(GO) run ./kubernetes --bench 3 --images $(BENCHFLAGS)
+	cd test && $(GO) run ./machine/kubernetes --bench 3 --images $(BENCHFLAGS)
 
 bench-assets: ## fetch 1 GiB, and compare with awscli
 	cd test && $(GO) run ./bench/assets $(BENCHFLAGS)

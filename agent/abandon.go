@@ -10,7 +10,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
 	"rekindle/agent/lifecycle"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 // abandonTimeout bounds one attempt to abandon the launch. A later failed boot tries again.

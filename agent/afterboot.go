@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // afterBootTimeout bounds the work after a boot. Only the agent's shutdown waits for it.

@@ -12,15 +12,15 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/images"
 	"rekindle/agent/join"
-	"rekindle/agent/metrics"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/node/service"
 	"rekindle/agent/rollout"
-	"rekindle/agent/service"
-	"rekindle/agent/sleep"
+	"rekindle/agent/rollout/sysctl"
 	"rekindle/agent/status"
-	"rekindle/agent/sysctl"
+	"rekindle/agent/status/metrics"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 // ErrRestart means that the caller must call Run again, for instance because a publication has changed the node's name.

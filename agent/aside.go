@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/aside"
+	"rekindle/agent/controlplane/aside"
 	"rekindle/agent/etcd"
 	"rekindle/agent/kube"
 	"rekindle/agent/kubelet"

@@ -10,9 +10,9 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/node"
-	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/storekey"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/store/storekey"
 )
 
 // loadChosen loads the publication that this node is to boot. chosen says that an error may be that publication's.

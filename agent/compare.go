@@ -10,10 +10,10 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/config"
-	"rekindle/agent/human"
+	"rekindle/agent/images/catalog"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
-	"rekindle/agent/registry/catalog"
+	"rekindle/internal/human"
 )
 
 // samePlan reports whether two nodes have the same plan, and are to run the same versions once the cluster allows it.

@@ -9,8 +9,8 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/running"
-	"rekindle/operator/offline"
+	"rekindle/agent/versions"
+	"rekindle/operator/directory/offline"
 	"rekindle/roles"
 )
 
@@ -36,7 +36,7 @@ func planned(t *testing.T, role, more string) *node.Node {
 		t.Fatal(err)
 	}
 	if len(n.Want.Etcd) > 0 {
-		n.Runs = running.Server{Etcd: n.Config.Etcd.Version}
+		n.Runs = versions.Server{Etcd: n.Config.Etcd.Version}
 	}
 	return n
 }

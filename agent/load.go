@@ -10,24 +10,24 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ssm"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/apply/refs"
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
-	"rekindle/agent/certs"
 	"rekindle/agent/config"
-	"rekindle/agent/egress"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/facts"
-	"rekindle/agent/fips"
+	"rekindle/agent/join/certs"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/secrets"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/egress"
+	"rekindle/internal/fips"
 	"rekindle/roles"
 )
 
@@ -255,7 +255,7 @@ func (a *Agent) buildEngine(in *node.Inputs) (err error) {
 	in.Engine = &apply.Engine{
 		Host: kubelet.Parking{Host: a.Host}, Units: a.Units,
 		Assets: &node.Assets{Store: in.Objects}, Etcd: member.Preparer{Reconciler: a.members.Reconciler(in)},
-		Secrets: &secrets.Reader{Records: in.Records, S3: func() *s3.Client { return in.Clients.S3(in.Config.AWS.Region) },
+		Secrets: &refs.Reader{Records: in.Records, S3: func() *s3.Client { return in.Clients.S3(in.Config.AWS.Region) },
 			Parameter: func(ctx context.Context, input *ssm.GetParameterInput, options ...func(*ssm.Options)) (*ssm.GetParameterOutput, error) {
 				return in.Clients.SSM().GetParameter(ctx, input, options...)
 			}, Path: a.Host.Path},

@@ -13,10 +13,10 @@ import (
 	"rekindle/agent/facts"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 // imageLayers reads /etc/rekindle/*.yaml in name order.

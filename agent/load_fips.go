@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/fips"
 	"rekindle/agent/node"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
+	"rekindle/internal/fips"
 )
 
 // loadWithFIPS loads a publication again, because its `fips` selects other endpoints than those by which the node has found it.

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"rekindle/agent/facts"
+	"rekindle/agent/network/podnet"
 	"rekindle/agent/node"
-	"rekindle/agent/podnet"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 	"rekindle/roles"
 )
 

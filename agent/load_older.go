@@ -7,9 +7,9 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/human"
-	"rekindle/agent/reasons"
-	"rekindle/agent/released"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/human"
+	"rekindle/internal/released"
 )
 
 // blameOlderAgent takes an error in reading or planning a publication. If a newer rekindle has checked the publication, the likely

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // lockPath is next to status.json, so it disappears on reboot.

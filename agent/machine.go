@@ -11,18 +11,18 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/etcdcheck"
+	"rekindle/agent/health/probe/reach"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/images"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/probe/reach"
-	"rekindle/agent/progress"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/running"
-	"rekindle/agent/storage"
-	"rekindle/agent/sysctl"
+	"rekindle/agent/rollout/sysctl"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/versions"
 )
 
 // machine implements rollout.Machine. Putting Agent behind an interface would defeat the linker's dead code elimination
@@ -77,7 +77,7 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	if err := checkEndpoints(ctx, now, next); err != nil {
 		return change, err
 	}
-	if err := storage.CheckMove(ctx, a.Host.Read, now.Want, next.Want); err != nil {
+	if err := etcdcheck.CheckMove(ctx, a.Host.Read, now.Want, next.Want); err != nil {
 		return change, err
 	}
 	if err := next.Prefetch(ctx, next.Want); err != nil {
@@ -86,7 +86,7 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	preview, err := next.Engine.Preview(ctx, next.Want)
 	change.What, change.Drain = summary(preview, settings), a.rollouts.NeedsDrain(next)
 	change.Touches, change.SparesEtcd = touches(preview, settings), sparesEtcd(preview, settings)
-	change.MovesData = next.Runs.Kubernetes != "" && running.StorageOf(&now.Config) != running.StorageOf(&next.Config)
+	change.MovesData = next.Runs.Kubernetes != "" && versions.StorageOf(&now.Config) != versions.StorageOf(&next.Config)
 	change.Ahead = !isServer(next) && next.Version != next.Config.Kubernetes.Version
 	services := cloudOf(next)
 	change.Reach = func(ctx context.Context) []string { return reach.Answering(ctx, services, now.Clients) }

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"rekindle/agent/config"
-	"rekindle/agent/egress"
-	"rekindle/agent/human"
+	"rekindle/agent/health/probe/reach"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/probe/reach"
+	"rekindle/internal/egress"
+	"rekindle/internal/human"
 )
 
 // proxyTimeout is how long a publication's proxy may take to answer. The roll-out tries again after a failure.

@@ -7,11 +7,11 @@ import (
 
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
+	"rekindle/agent/health/probe/reach"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/node"
-	"rekindle/agent/probe/reach"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
+	"rekindle/agent/status/reasons"
 )
 
 const (

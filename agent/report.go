@@ -11,8 +11,8 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 // reportIdentity records the node's identity in the status.

@@ -11,9 +11,9 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
+	"rekindle/agent/node/service"
 	"rekindle/agent/plan"
-	"rekindle/agent/service"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // resumeAfter is how long a restarted agent's boot may keep etcd without backups. With less, more boots start those services twice.

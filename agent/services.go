@@ -6,31 +6,31 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"rekindle/agent/addons"
-	"rekindle/agent/addons/preload"
-	"rekindle/agent/addresses"
-	"rekindle/agent/audit"
-	"rekindle/agent/bulletin"
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/controlplane/kms"
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/discovery/finder"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/facts"
-	"rekindle/agent/health"
+	"rekindle/agent/health/bulletin"
+	"rekindle/agent/health/newpod"
+	"rekindle/agent/health/probe"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/health/repair"
+	"rekindle/agent/images/preload"
+	"rekindle/agent/join/podidentity"
 	"rekindle/agent/join/signer"
-	"rekindle/agent/kms"
 	"rekindle/agent/kube"
 	"rekindle/agent/lifecycle"
-	"rekindle/agent/newpod"
+	"rekindle/agent/network/addresses"
+	"rekindle/agent/network/overlay"
+	"rekindle/agent/network/podnet"
 	"rekindle/agent/node"
-	"rekindle/agent/nodecontroller"
-	"rekindle/agent/overlay"
+	"rekindle/agent/node/service"
 	"rekindle/agent/plan"
-	"rekindle/agent/podidentity"
-	"rekindle/agent/podnet"
-	"rekindle/agent/probe"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
-	"rekindle/agent/service"
+	"rekindle/agent/rollout/storecheck"
+	"rekindle/agent/status/reasons"
 )
 
 // stage says how far a boot has come, and so which services can run.
@@ -233,7 +233,7 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 	if replaces {
 		signals.Replace = a.replacer(cloud)
 	}
-	check := &audit.Service{Settings: audit.SettingsOf(&n.Config, n.Want.Authorities), Store: audit.TargetOf(cloud.Records),
+	check := &storecheck.Service{Settings: storecheck.SettingsOf(&n.Config, n.Want.Authorities), Store: storecheck.TargetOf(cloud.Records),
 		Recorder: a.Recorder, Logger: a.Logger}
 	return service.Service{
 		Settings: withCloud(n, api, secrets, replaces, check.Settings),
@@ -267,7 +267,7 @@ func (a *Agent) observeNodes(ctx context.Context, client *kube.Client, all map[s
 // replacer returns the loop that replaces unhealthy instances.
 func (a *Agent) replacer(cloud node.Cloud) nodecontroller.Replacing {
 	return func(ctx context.Context, client *kube.Client, seen func() map[string]*corev1.Node) {
-		(&health.Replacer{Scaling: cloud.Clients.AutoScaling(), Records: cloud.Records, Client: client, Logger: a.Logger,
+		(&repair.Replacer{Scaling: cloud.Clients.AutoScaling(), Records: cloud.Records, Client: client, Logger: a.Logger,
 			Masters: func(ctx context.Context, instance string) ([]string, string, error) {
 				return a.members.On(a.latest()).CheckRemoval(ctx, instance)
 			}}).Run(ctx, seen)
@@ -342,9 +342,9 @@ func (a *Agent) addressesService(n *node.Node) service.Service {
 
 func (a *Agent) healthService(n *node.Node) service.Service {
 	api, anyServer := n.API(), n.Config.APIURL()
-	w := &health.Watcher{
+	w := &repair.Watcher{
 		Base:       a.Base,
-		Settings:   health.SettingsOf(n),
+		Settings:   repair.SettingsOf(n),
 		Restart:    func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, a.latest(), unit) },
 		OwnServer:  func() (*kube.Client, error) { return a.Client(api, kube.NodeConfig) },
 		AnyServer:  func() (*kube.Client, error) { return a.ClientOf(api, kube.NodeConfig, anyServer) },

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 
-	"rekindle/agent/auditlog"
+	"rekindle/agent/controlplane/auditlog"
 	"rekindle/agent/node"
-	"rekindle/agent/osfile"
-	"rekindle/agent/reasons"
-	"rekindle/agent/service"
+	"rekindle/agent/node/service"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/osfile"
 )
 
 // The files of the auditlog.Uploader.

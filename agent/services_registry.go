@@ -4,12 +4,12 @@ import (
 	"context"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/images/registry"
 	"rekindle/agent/node"
+	"rekindle/agent/node/service"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
-	"rekindle/agent/registry"
-	"rekindle/agent/service"
-	"rekindle/agent/sockets"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sockets"
 )
 
 // registryService serves the store's images. It needs no file of the plan, so a restarted agent soon answers again.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // notTheAgents are the settings that reach a node through its plan alone, or that do not change a node.

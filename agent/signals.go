@@ -4,10 +4,10 @@ import (
 	"sync/atomic"
 
 	"rekindle/agent/discovery/grant"
-	"rekindle/agent/latest"
+	"rekindle/agent/network/podnet"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
-	"rekindle/agent/podnet"
+	"rekindle/internal/latest"
 )
 
 // signals are the values that one part of the agent writes and a few others read. They outlive the restart of a service.

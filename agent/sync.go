@@ -9,8 +9,8 @@ import (
 	"rekindle/agent/join/signer"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // cause says why a plan is applied.

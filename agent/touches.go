@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/kubelet"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // dependants are the components that a change of another one also changes. An agent's service is judged by its warning.

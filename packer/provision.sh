@@ -1,5 +1,5 @@
 #!/bin/sh
-# provision.sh: turns the machine or chroot that it runs in into an image. Packer runs it in the AMI and qemu builds, and test/image runs it
+# provision.sh: turns the machine or chroot that it runs in into an image. Packer runs it in the AMI and qemu builds, and test/machine/image runs it
 # in a chroot. UPLOAD contains the `rekindle` binary, the `systemd` directory and, optionally, cluster.yaml.
 #
 #   ROLES   the image's roles: master,minion               FROM    the store, or a mirror: s3://BUCKET/PREFIX

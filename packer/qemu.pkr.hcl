@@ -1,4 +1,4 @@
-# The same image for QEMU, from a Debian base built by test/image/base.sh.
+# The same image for QEMU, from a Debian base built by test/machine/image/base.sh.
 source "qemu" "debian" {
   iso_url              = var.base_image
   iso_checksum         = "none" # the base was just built locally

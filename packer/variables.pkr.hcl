@@ -191,7 +191,7 @@ variable "store_directory" {
 
 variable "base_image" {
   type        = string
-  description = "Base disk for the qemu build, made by test/image/base.sh."
+  description = "Base disk for the qemu build, made by test/machine/image/base.sh."
   default     = "out/image/base.img"
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rekindle/agent/released"
+	"rekindle/internal/released"
 )
 
 // The built-in roles of every release still exist, and so do the keys of role.yaml.

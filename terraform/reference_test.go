@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"rekindle/agent/doctest"
+	"rekindle/internal/doctest"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/reference/terraform.md")

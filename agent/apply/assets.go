@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // placement is an asset of the plan with its pending change.

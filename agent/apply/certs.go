@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // certFile is one file of the plan's CAs and certificates.

@@ -16,8 +16,8 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/config"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/encryption"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/plan/encryption"
+	"rekindle/agent/status/reasons"
 )
 
 // maxConcurrentReads bounds the requests to the store and SSM.

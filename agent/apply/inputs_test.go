@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 const manifest = "/etc/kubernetes/manifests/api.yaml"

@@ -10,8 +10,8 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // pass holds the state of one apply or preview.

@@ -9,7 +9,7 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // Without the restart lock, an apply makes only non-disruptive changes. It makes the rest once it gets the lock.

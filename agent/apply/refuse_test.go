@@ -10,7 +10,7 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func TestNothingChangesWhenItCannotSucceed(t *testing.T) {

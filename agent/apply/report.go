@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // Report lists an apply's changes in order.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // ErrNoRestartLock means that disruptive changes were postponed because the node did not get the restart lock. The rest of the plan

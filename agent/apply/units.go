@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // units removes leftovers of earlier plans, reloads systemd if unit files changed, and brings each unit to its desired state in plan

@@ -12,7 +12,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/host/fakesystemd"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func TestUnitFails(t *testing.T) {

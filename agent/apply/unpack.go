@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 // stageDir is where an archive is unpacked: below its target, so that its files can be renamed into place.

@@ -13,8 +13,8 @@ import (
 
 	"aead.dev/minisign"
 
-	"rekindle/agent/human"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/human"
 )
 
 // A bundle is a plain tar archive, so that the scanner at an air gap can look inside. Each entry's name has its digest:

@@ -10,8 +10,8 @@ import (
 	"aead.dev/minisign"
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/human"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/human"
 )
 
 // split returns the publication's objects that are in the file, and those that the store must have. Each digest occurs once.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Over returns a source that reads as the target will once the bundle is published, for a preview.

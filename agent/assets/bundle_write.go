@@ -16,7 +16,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Base is a publication that the other side of an air gap has. The zero value is none.

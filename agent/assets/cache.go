@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/internal/osfile"
+	"rekindle/internal/sleep"
 )
 
 // cache is the directory that stores verified objects, named by their sha256:

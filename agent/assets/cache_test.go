@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 func sizeOfFS(t *testing.T, dir string) uint64 {

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"rekindle/agent/store"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // ReadChunk returns a verified chunk of an object, without the cache. buffer has ChunkSize bytes, and holds the result. Sources,
@@ -36,8 +36,8 @@ func (s *Store) ReadChunk(ctx context.Context, o Object, chunk int, buffer []byt
 
 // fill reads a chunk from one source, and verifies it.
 func (s *Store) fill(ctx context.Context, src Source, o Object, chunk int, data []byte) error {
-	ctx, stall := watchdog.Start(ctx, s.options.ReadTimeout, errStalled)
-	defer stall.Stop()
+	ctx, timer := stall.Start(ctx, s.options.ReadTimeout, errStalled)
+	defer timer.Stop()
 
 	offset, length := chunkSpan(o.Size, chunk)
 	body, err := src.Read(ctx, s.locate(o), store.Range{Offset: offset, Length: length})
@@ -45,7 +45,7 @@ func (s *Store) fill(ctx context.Context, src Source, o Object, chunk int, data 
 		return cause(ctx, err)
 	}
 	defer body.Close()
-	if _, err := io.ReadFull(store.Watch(body, stall), data); err != nil {
+	if _, err := io.ReadFull(store.Watch(body, timer), data); err != nil {
 		return cause(ctx, err)
 	}
 

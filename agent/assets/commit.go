@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // draft is the content of a publication whose objects are in the store.

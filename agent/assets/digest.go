@@ -9,7 +9,7 @@ import (
 
 	"github.com/zeebo/blake3"
 
-	"rekindle/agent/fips"
+	"rekindle/internal/fips"
 )
 
 // digest is one of the two hash algorithms that can verify a chunk. The manifest has both digests, so they are equally trusted.

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/egress"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
+	"rekindle/internal/egress"
+	"rekindle/internal/sleep"
 )
 
 // maxCorruptCopies is how many corrupt copies of a chunk a source may deliver before it is skipped. One may be a network error; two mean that

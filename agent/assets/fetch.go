@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/internal/osfile"
+	"rekindle/internal/sleep"
 )
 
 // callTimeout applies to calls whose context has no deadline.

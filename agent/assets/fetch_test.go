@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
 )
 

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

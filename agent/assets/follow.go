@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // statTimeout limits the request that checks the manifest for changes.

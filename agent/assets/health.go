@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // downAfter is the number of consecutive failures, across all workers, that marks a source as down.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // entryTimeout limits one attempt to read a manifest or another small object outside a Store. More

@@ -8,7 +8,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Inventory is what publishers have put below objects/.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 func labelOf(elements string) string { return objectOf(labelDir+"/"+elements, 0, sha256Of(nil)) }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // answer is the manifest or listing that the sources returned.

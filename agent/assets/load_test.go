@@ -12,9 +12,9 @@ import (
 
 	"aead.dev/minisign"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // hiccup fails its next reads, and then works again.

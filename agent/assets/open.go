@@ -13,11 +13,11 @@ import (
 
 	"aead.dev/minisign"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
+	"rekindle/internal/osfile"
+	"rekindle/internal/sleep"
 )
 
 // staleAfter is how long the sources are tried before the cached manifest is used. A longer time delays a boot during an outage; a

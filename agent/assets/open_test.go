@@ -14,9 +14,9 @@ import (
 
 	"aead.dev/minisign"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 func newKey(t *testing.T) (public string, secret *minisign.PrivateKey) {

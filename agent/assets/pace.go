@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // pacedRate is a quarter of what a gp3 volume writes by default, in bytes a second. More delays etcd's flushes, and less delays roll-outs.

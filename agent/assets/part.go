@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/osfile"
 )
 
 // part is a partly downloaded object. Several workers write to it, each to different chunks.

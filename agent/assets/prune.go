@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // Prune removes cached manifests and objects, and returns the number of bytes freed. It keeps the

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // PruneWait limits the wait for a running prune. One that has died is noticed after store.LeaseDuration.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 func TestPublicationString(t *testing.T) {

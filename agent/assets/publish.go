@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // defaultUploads is the default of PublishOptions.Parallel.

@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
-// newTarget returns an empty directory store. test/store publishes to S3.
+// newTarget returns an empty directory store. test/lab/store publishes to S3.
 func newTarget(t *testing.T) Target {
 	return store.NewPublicDir(filepath.Join(t.TempDir(), "not", "yet", "there"))
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // mastersOnlyPrefix is the part of a publication that only masters read. Add-ons often contain Secrets.

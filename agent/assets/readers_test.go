@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // taggingTarget keeps the readers of its objects, as S3 keeps their tags.

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Republish makes a new publication with the objects of the publication id, which may be the current

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 func TestRepublish(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
+	"rekindle/internal/sleep"
 )
 
 // firstPause and maxPause bound the backoff between attempts.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
-// failingS3 returns an S3 source whose server rejects every request. Tests that need S3's behaviour are in test/store.
+// failingS3 returns an S3 source whose server rejects every request. Tests that need S3's behaviour are in test/lab/store.
 func failingS3(t *testing.T, status int, code string) Source {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

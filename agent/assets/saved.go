@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // The cache's manifests. Each file holds a cachedManifest.

@@ -10,7 +10,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // signingKey is a signing key: a secret one, or the signatures that a bundle has brought.

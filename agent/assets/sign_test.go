@@ -10,7 +10,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // publishWith publishes one version with several keys, and returns its ID and the warnings.

@@ -9,7 +9,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // maxSignature bounds a signature, in bytes.

@@ -14,7 +14,7 @@ import (
 	"rekindle/agent/store/storetest"
 )
 
-// sourceKinds makes each kind of source with the same content, except S3, which test/store covers.
+// sourceKinds makes each kind of source with the same content, except S3, which test/lab/store covers.
 var sourceKinds = map[string]func(t *testing.T, files map[string][]byte) Source{
 	"dir": func(t *testing.T, files map[string][]byte) Source { return store.NewPublicDir(tree(t, files)) },
 	"https": func(t *testing.T, files map[string][]byte) Source {

@@ -12,11 +12,11 @@ import (
 
 	"aead.dev/minisign"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/osfile"
 )
 
 // Options configures a Store. Sources and CacheDir are required; other zero values get defaults.

@@ -13,7 +13,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // Limits bounds the unpacked contents of an archive.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 )
 

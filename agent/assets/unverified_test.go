@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"rekindle/agent/store"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // bufferSize is the size of a worker's read buffer, in bytes.
@@ -79,8 +79,8 @@ func (w *worker) transfer(ctx context.Context, from, to int) error {
 
 // stream reads chunks [from, to) from one source, hashing and writing them as they arrive. It returns the number of chunks verified.
 func (w *worker) stream(ctx context.Context, src Source, from, to int) (n int, err error) {
-	ctx, stall := watchdog.Start(ctx, w.store.options.ReadTimeout, errStalled)
-	defer stall.Stop()
+	ctx, timer := stall.Start(ctx, w.store.options.ReadTimeout, errStalled)
+	defer timer.Stop()
 
 	offset, _ := w.part.spanOf(from)
 	lastOffset, lastLength := w.part.spanOf(to - 1)
@@ -91,7 +91,7 @@ func (w *worker) stream(ctx context.Context, src Source, from, to int) (n int, e
 	}
 	defer body.Close()
 	for i := from; i < to; i++ {
-		if err := w.chunk(ctx, body, i, stall.Reset); err != nil {
+		if err := w.chunk(ctx, body, i, timer.Reset); err != nil {
 			return n, cause(ctx, err)
 		}
 		w.part.flush(i)

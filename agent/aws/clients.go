@@ -25,9 +25,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"golang.org/x/time/rate"
 
-	"rekindle/agent/egress"
-	"rekindle/agent/fips"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/egress"
+	"rekindle/internal/fips"
 )
 
 const (

@@ -26,7 +26,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"go.uber.org/goleak"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -13,8 +13,8 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"rekindle/agent/egress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/egress"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func containsAll(text string, words ...string) bool {

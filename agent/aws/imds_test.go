@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 func TestIMDSReadsWithOneToken(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // tracingClient is the HTTP client for the SDK's IMDS client. It applies a timeout to each request, including the body, and records

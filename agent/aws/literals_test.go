@@ -18,11 +18,11 @@ var partitionWords = []string{"us-east-1", "arn:aws:", "amazonaws.com"}
 
 // partitionAllowed lists the exceptions, keyed by module-relative path and word.
 var partitionAllowed = map[string]string{
-	"agent/config/descriptions.txt arn:aws:":    "examples in the fields' comments, for the schema",
-	"agent/facts/identity.go us-east-1":         "private DNS names of the oldest region have a domain of their own",
-	"agent/plan/funcs.go amazonaws.com":         "ECR's registries of all partitions, for the kubelet's credential provider",
-	"operator/oidc/oidc.go amazonaws.com":       "S3's name for the group of all users, which is no host",
-	"operator/offline/example.go amazonaws.com": "the made-up node, in China, that a role is checked with",
+	"agent/config/descriptions.txt arn:aws:":              "examples in the fields' comments, for the schema",
+	"agent/facts/identity.go us-east-1":                   "private DNS names of the oldest region have a domain of their own",
+	"agent/plan/funcs.go amazonaws.com":                   "ECR's registries of all partitions, for the kubelet's credential provider",
+	"operator/oidc/oidc.go amazonaws.com":                 "S3's name for the group of all users, which is no host",
+	"operator/directory/offline/example.go amazonaws.com": "the made-up node, in China, that a role is checked with",
 }
 
 // Neither the agent nor the roles hard-code a partition. In Go files only string literals are checked, so comments may name one. Role
@@ -34,7 +34,7 @@ func TestNoPartitionIsWrittenDown(t *testing.T) {
 	}
 	used := map[string]bool{}
 	files := 0
-	for _, top := range []string{"agent", "operator", "roles"} {
+	for _, top := range []string{"agent", "internal", "operator", "roles"} {
 		err := filepath.WalkDir(filepath.Join(root, top), func(path string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() && e.Name() == "testdata" {
 				return skip(e, err)

@@ -7,7 +7,7 @@ import (
 
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 
-	"rekindle/agent/egress"
+	"rekindle/internal/egress"
 )
 
 // take makes the clients send their requests by a route.

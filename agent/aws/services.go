@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ssm"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
-	"rekindle/agent/fips"
+	"rekindle/internal/fips"
 )
 
 // services caches the clients created so far.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // PodCapacity says how many nodes a cluster's pod networks hold. The controller manager gives every Node one part of each network, also

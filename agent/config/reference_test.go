@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/doctest"
+	"rekindle/internal/doctest"
 )
 
 const configurationPage = "reference/configuration.md"

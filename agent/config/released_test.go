@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"rekindle/agent/released"
+	"rekindle/internal/released"
 )
 
 // The configuration fields of every release still exist, with their types.

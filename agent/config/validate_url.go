@@ -164,7 +164,7 @@ func isAddress(text string) bool {
 
 var ssmParameter = lazyRegexp(`^/[A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*$`)
 
-// valid reports whether the reference has a form that agent/secrets supports.
+// valid reports whether the reference has a form that agent/apply/refs supports.
 func (r Ref) valid() bool {
 	scheme, rest, _ := strings.Cut(string(r), ":")
 	switch {

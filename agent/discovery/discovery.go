@@ -16,7 +16,7 @@ import (
 	"strconv"
 	"time"
 
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Seeds returns the masters that announced themselves, newest first. A missing record counts as empty. An unreadable or invalid record

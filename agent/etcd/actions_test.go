@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // rescuing terminates three of five voters and waits until a survivor starts a rescue.

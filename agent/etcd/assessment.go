@@ -8,7 +8,7 @@ import (
 
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // assessment derives conclusions from Facts. A method that needs a fact that has not been gathered sets missing, and its result must

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Closure is the last voter's word that it has stopped all writes at a revision, and that the store has them. It decides nothing, so it

@@ -6,7 +6,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 func TestRestoreIsComparedWithTheClosure(t *testing.T) {

@@ -19,11 +19,11 @@ import (
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/etcd/restore"
-	"rekindle/agent/human"
-	"rekindle/agent/osfile"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
+	"rekindle/internal/human"
+	"rekindle/internal/osfile"
 )
 
 // staleKeys lists the keys that are dropped from a new generation: the addresses of the old API servers (kubernetes#86812, #118501) and the

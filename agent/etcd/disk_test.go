@@ -23,7 +23,7 @@ func TestStale(t *testing.T) {
 		"/registry/leases/kube-system/kube-scheduler":           true,
 		"/registry/leases/kube-system/kube-controller-manager":  true,
 		"/registry/leases/kube-system/rekindle-nodes":           true,
-		"/registry/leases/kube-system/cloud-controller-manager": false, // agent/nodecontroller: without it masters initialise Nodes
+		"/registry/leases/kube-system/cloud-controller-manager": false, // agent/controlplane/nodecontroller: without it masters initialise Nodes
 		"/registry/leases/kube-system/ebs-csi-aws-com":          false, // its holder runs on a minion
 		"/registry/leases/kube-node-lease/i-0a":                 false, // the kubelet of a surviving minion
 	} {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Foreign is the instance of a member that another tool runs, such as kOps or kubeadm. That tool may bring the member back on any

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // ErrNoSpare says that too few of the other members are healthy for a restart.

@@ -11,7 +11,7 @@ import (
 
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // joined joins a manually driven agent (see hand) to the cluster and returns its etcd configuration.

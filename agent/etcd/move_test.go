@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // adoptLiving starts another tool's cluster, and writes the record that `etcd adopt --live` would.

@@ -11,7 +11,7 @@ import (
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // How long a condition must last, by this node's clock, before the agent acts on it.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Overwritten is the last record that was written in this store, before a replication copied another store's over it. S3 replicates only

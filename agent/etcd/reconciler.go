@@ -12,10 +12,10 @@ import (
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Disk is the member's directory. Every method may be interrupted at any point, and is then called again.

@@ -11,9 +11,9 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // ReadLineage returns a cluster's record and its version, or nil and store.ErrAbsent if there is none.

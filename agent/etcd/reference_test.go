@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rekindle/agent/doctest"
+	"rekindle/internal/doctest"
 )
 
 var update = flag.Bool("update", false, "rewrite the page in docs/reference")

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"rekindle/agent/osfile"
 	"rekindle/agent/plan"
+	"rekindle/internal/osfile"
 )
 
 // Reports remembers that this node has reported a member's data as lost, or has reported its log position. That is stored on the node's

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // rollBack simulates an operator who rolls back to a random backup and sometimes cancels the rollback.

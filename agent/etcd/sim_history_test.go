@@ -6,7 +6,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // histories is the number of long random runs in TestHistories; -sim.seeds overrides it. Instances terminate singly or all at once, and

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 const (

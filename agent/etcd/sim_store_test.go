@@ -11,7 +11,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // way is a node's connection to the store. The store is linearizable, like S3, but the connection is unreliable.

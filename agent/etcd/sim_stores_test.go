@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // copied is a second store with the contents that the first one had.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // launchAll starts instances at once.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 )
 

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"rekindle/agent/osfile"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/internal/osfile"
 )
 
 // Successor is a cluster that runs on etcd.replica, and has replaced this node's if it is newer. The node notes it on its own disk, because

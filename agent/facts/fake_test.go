@@ -16,9 +16,9 @@ import (
 	"go.uber.org/goleak"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 const (

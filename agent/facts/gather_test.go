@@ -21,8 +21,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // serve fakes IMDSv2 under /latest and EC2 on all other paths.

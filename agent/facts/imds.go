@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

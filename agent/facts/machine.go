@@ -14,7 +14,7 @@ import (
 	"k8s.io/utils/cpuset"
 	"k8s.io/utils/ptr"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // System holds the directories that machine facts are read from. The zero value reads the real machine. Simulated instances each have

@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"rekindle/agent/needs"
+	"rekindle/internal/needs"
 )
 
 // inNamespace moves the test into a new, empty network namespace. The thread stays locked, so both it and the namespace go away when the

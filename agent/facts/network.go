@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // wires is a network in memory. Each change wakes the watchers.

@@ -3,7 +3,7 @@ package facts
 import (
 	"testing"
 
-	"rekindle/agent/released"
+	"rekindle/internal/released"
 )
 
 // The tags that named a node's cluster and role in every release are still read.

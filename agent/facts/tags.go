@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 // The tags that the agent reads. The rekindle: tags have no slash, so IMDS can serve them. The others support existing clusters.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // blockAttempts limits attempts to write a block while another process is writing the file.

@@ -8,8 +8,8 @@ import (
 	"path"
 	"syscall"
 
-	"rekindle/agent/osfile"
 	"rekindle/agent/plan"
+	"rekindle/internal/osfile"
 )
 
 // Mkdir creates a directory if needed and sets its mode.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // Explain rewrites err to name the machine path p instead of the resolved path, and adds a hint if there is one.

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // File is a file to be written.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func root(t *testing.T) *Host {

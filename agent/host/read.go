@@ -11,8 +11,8 @@ import (
 	"syscall"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/osfile"
 	"rekindle/agent/plan"
+	"rekindle/internal/osfile"
 )
 
 // Entry describes the file, directory or link at a path.

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // Offer is an archive of another publication than the node's own.

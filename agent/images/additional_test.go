@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 const (

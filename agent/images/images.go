@@ -20,7 +20,7 @@ import (
 
 	"rekindle/agent/host"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 // Dir is the directory that holds the archives.

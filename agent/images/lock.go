@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/sleep"
+	"rekindle/internal/osfile"
+	"rekindle/internal/sleep"
 )
 
 // lockPoll is the pause between two attempts to take the lock.

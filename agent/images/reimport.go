@@ -8,7 +8,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/host"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // importUnit imports the store's container images at boot. A role without it has no images or imports them itself.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rekindle/agent/pki"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 // defaultJoinTimeout bounds Join when its context has no deadline.

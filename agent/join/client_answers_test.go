@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rekindle/agent/pki"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func TestClientWaitsForTags(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // maxRetryAfter caps Retry-After. The master's value is only an estimate, and 2,000 nodes retrying twice a minute cost it almost nothing.

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"rekindle/agent/pki"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // TestClientOverTCP joins over real connections to a net/http server, with TLS session tickets enabled.

@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"rekindle/agent/pki"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // fakeMaster is a join server that grants every well-formed request by default.

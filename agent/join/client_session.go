@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"rekindle/agent/pki"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/internal/sleep"
 )
 
 // maxCandidates limits the number of masters to try, however many discovery returns.

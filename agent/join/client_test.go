@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func TestClientJoins(t *testing.T) {

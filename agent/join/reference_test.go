@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"rekindle/agent/doctest"
+	"rekindle/internal/doctest"
 )
 
 var update = flag.Bool("update", false, "rewrite the page in docs/reference")

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/dynamic"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // The backoff range after a failed list or watch. Shorter pauses show a node Ready sooner, but a thousand nodes then put more load on an

@@ -10,7 +10,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 	"k8s.io/utils/ptr"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // Remove deletes a static pod's manifest. Until stop is called, it then stops the pod's containers unless the kubelet does so in time.

@@ -9,7 +9,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 const kubeletUnit = "kubelet.service"

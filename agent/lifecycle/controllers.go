@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 // controllersLimit is how long a drain waits for kube-controller-manager. After its leader's master ends, the lease takes 15 seconds to

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/kube"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // taintWhenCordoned fakes Kubernetes' node lifecycle controller.

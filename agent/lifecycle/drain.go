@@ -9,11 +9,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/kube"
-	"rekindle/agent/nodecontroller"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 // AnnotationEnding marks a Node that the agent cordoned because its instance is shutting down. The value is the reason.

@@ -10,11 +10,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/smithy-go"
 
-	"rekindle/agent/latest"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/internal/latest"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 const (

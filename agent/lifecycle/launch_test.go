@@ -8,7 +8,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 var (

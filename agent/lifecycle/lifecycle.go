@@ -12,9 +12,9 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -28,8 +28,8 @@ import (
 	"rekindle/agent/kube/kubetest"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 // instance fakes IMDS and Auto Scaling for one instance.

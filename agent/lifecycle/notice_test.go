@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rekindle/agent/config"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // warned returns the status warnings with the given reason.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/aside"
+	"rekindle/agent/controlplane/aside"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/member"
 )

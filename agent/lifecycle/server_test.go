@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/aside"
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/aside"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/node"
-	"rekindle/agent/osfile"
-	"rekindle/agent/sleep"
+	"rekindle/internal/osfile"
+	"rekindle/internal/sleep"
 )
 
 type systemd struct {

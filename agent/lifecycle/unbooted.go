@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/facts"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // bootGrace is how long a machine with pods may take to boot after the group has begun to terminate it. A boot that succeeds drains the

@@ -7,8 +7,8 @@ import (
 
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/internal/sleep"
 )
 
 const (

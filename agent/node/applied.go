@@ -8,9 +8,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"rekindle/agent/egress"
 	"rekindle/agent/facts"
 	"rekindle/agent/plan"
+	"rekindle/internal/egress"
 )
 
 // appliedPath has the settings with which this machine's etcd members run. A reboot removes it.

@@ -7,7 +7,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 // Assets adapts the store to apply.Assets.

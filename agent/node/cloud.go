@@ -4,9 +4,9 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
-	"rekindle/agent/egress"
 	"rekindle/agent/facts"
 	"rekindle/agent/store"
+	"rekindle/internal/egress"
 )
 
 // Cloud is a service's access to AWS and to the store. Its facts date from the service's start, and their change restarts nothing.

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"rekindle/agent/kube"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // FollowOwnNode keeps b.OwnNode up to date until ctx ends. On a node that has booted before, it can start before the plan's files are

@@ -15,16 +15,16 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
-	"rekindle/agent/egress"
 	"rekindle/agent/facts"
 	"rekindle/agent/host"
-	"rekindle/agent/latest"
-	"rekindle/agent/metrics"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
-	"rekindle/agent/running"
 	"rekindle/agent/status"
+	"rekindle/agent/status/metrics"
 	"rekindle/agent/store"
+	"rekindle/agent/versions"
+	"rekindle/internal/egress"
+	"rekindle/internal/latest"
 	"rekindle/roles"
 )
 
@@ -72,8 +72,8 @@ type Node struct {
 	*Inputs
 	Want   *plan.Plan
 	Report apply.Report
-	Runs   running.Server    // the versions to report to other nodes once the plan is applied
-	Live   *running.Networks // the cluster's networks; set if this node has an API server
+	Runs   versions.Server    // the versions to report to other nodes once the plan is applied
+	Live   *versions.Networks // the cluster's networks; set if this node has an API server
 
 	Version  string   // the Kubernetes version in the plan
 	Services []string // its networks for Services

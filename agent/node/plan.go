@@ -19,7 +19,7 @@ import (
 	"rekindle/agent/node/peer"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // Gossips reports whether all nodes of the cluster take part in gossip.

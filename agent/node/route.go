@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
-	"rekindle/agent/egress"
+	"rekindle/internal/egress"
 )
 
 // RouteOf returns the agent's way out of the cluster. A proxy in `env` is only a fallback: it may be meant for images alone, and refuse AWS.

@@ -12,9 +12,9 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // StoreOptions returns the options for opening the store and its mirrors.

@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"rekindle/agent/config"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 func TestAllOfEtcdsDataHasTheBackupsKey(t *testing.T) {

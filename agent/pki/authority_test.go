@@ -17,7 +17,7 @@ import (
 
 	"k8s.io/client-go/util/keyutil"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)

@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/sleep"
 )
 
 // CAStore keeps the authorities in the cluster's store. It is safe for concurrent use on any number of nodes: every write is

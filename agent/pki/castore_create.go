@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // create generates an authority that is missing from the store, unless there is evidence that it existed.

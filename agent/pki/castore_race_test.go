@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // memory is a store that keeps its records in memory.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/aws/smithy-go"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // scripted is a store that returns scripted errors for the next requests for a key.

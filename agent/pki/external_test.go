@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rekindle/agent/config"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func TestBrought(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // layout lists the files in which a tool stores an authority. All existing certificates are imported, but only the first existing key.

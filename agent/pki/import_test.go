@@ -9,8 +9,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"rekindle/agent/reasons"
-	"rekindle/agent/storekey"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/store/storekey"
 )
 
 // files builds a file system from name, content pairs.

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 // authorityState holds the current and desired state of one of the plan's authorities.

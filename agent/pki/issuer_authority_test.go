@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // A minion that boots before the first master waits for it and reports the wait.

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // join requests the certificates that this node cannot sign from a master, with one request per authority.

@@ -14,8 +14,8 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 func TestHoldMaster(t *testing.T) {

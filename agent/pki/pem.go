@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // The PEM blocks that are read and written.

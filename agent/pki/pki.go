@@ -18,7 +18,7 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // The authorities.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/reasons"
-	"rekindle/agent/storekey"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/store/storekey"
 )
 
 // recordVersion is the format that this agent reads and writes.

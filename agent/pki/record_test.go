@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 var updateRecords = flag.Bool("update-records", false, "write testdata/record_*.json with new keys")

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // The states of a rotation. All nodes trust both generations throughout, so no connection is refused.

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 var guard = Guard{Settle: time.Hour, Life: 30 * 24 * time.Hour}

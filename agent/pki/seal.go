@@ -15,8 +15,8 @@ import (
 	"github.com/aws/smithy-go"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/reasons"
-	"rekindle/agent/storekey"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/store/storekey"
 )
 
 // Sealer encrypts a record's private keys before they leave the node, using AES-256-GCM with a fresh data key wrapped by KMS.

@@ -14,8 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 	"github.com/aws/smithy-go"
 
-	"rekindle/agent/reasons"
-	"rekindle/agent/storekey"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/store/storekey"
 )
 
 const kmsARN = "arn:aws-cn:kms:cn-north-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab"

@@ -12,7 +12,7 @@ import (
 
 	"k8s.io/client-go/util/keyutil"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // skew is how far a node's clock may be behind that of the signer.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 const testDay = 24 * time.Hour

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"rekindle/agent/config"
-	"rekindle/agent/encryption"
+	"rekindle/agent/plan/encryption"
 )
 
 // kubernetes derives the cluster's template data.

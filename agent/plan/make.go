@@ -11,7 +11,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 	"rekindle/roles"
 )
 

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"rekindle/agent/config"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // Errors from Make carry a reason that scripts can match.

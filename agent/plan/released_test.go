@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"rekindle/agent/released"
+	"rekindle/internal/released"
 	"rekindle/roles"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/status/reasons"
 )
 
 // diskErrors are the kernel's words for a disk that is full or broken. Other programs pass them on only as text.

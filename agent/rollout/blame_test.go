@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/status/reasons"
 )
 
 // troubled is a master on which the second publication is sound, and which fails as the test says.

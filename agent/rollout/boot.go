@@ -9,8 +9,8 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/status/reasons"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/node"
-	"rekindle/agent/running"
+	"rekindle/agent/versions"
 )
 
 // borrow gives the node the assets of a version that the cluster cannot leave, if its publication is older than that version. A node can
@@ -53,7 +53,7 @@ func (r Record) Lenders(newest assets.Publication) (all []assets.Publication) {
 }
 
 // Running returns what the servers ran when the record was read.
-func (r Record) Running() running.Record { return r.running }
+func (r Record) Running() versions.Record { return r.running }
 
 // doubt is lowest for a publication that a server runs. A refused one comes next, because the cluster may have its version from there.
 func (r Record) doubt(p assets.Publication) int {

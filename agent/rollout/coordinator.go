@@ -13,15 +13,15 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
 	"rekindle/agent/etcd/member"
-	"rekindle/agent/human"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/kube"
-	"rekindle/agent/latest"
 	"rekindle/agent/node"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
-	"rekindle/agent/running"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
+	"rekindle/agent/versions"
+	"rekindle/internal/human"
+	"rekindle/internal/latest"
+	"rekindle/internal/sleep"
 )
 
 // runningPath exists once the machine runs a publication. A reboot removes it.
@@ -80,7 +80,7 @@ func (c cluster) Lock(ctx context.Context, what string) (func(), error) { return
 func (c cluster) Settle(ctx context.Context, keep ...string) error      { return c.settle(ctx, keep...) }
 
 // isServer reports whether the node runs an API server or etcd, and so may write the records.
-func isServer(n *node.Node) bool { return n.Runs != (running.Server{}) }
+func isServer(n *node.Node) bool { return n.Runs != (versions.Server{}) }
 
 // current returns the node as it was last applied.
 func (r *Coordinator) current() *node.Node {
@@ -231,7 +231,7 @@ func ReadView(ctx context.Context, objects *assets.Store, records store.Records)
 	ctx, cancel := context.WithTimeout(ctx, 2*readRecordTimeout)
 	defer cancel()
 	v.Record, err = Read(ctx, records)
-	if aws.Denied(err) || errors.Is(err, running.ErrDamaged) {
+	if aws.Denied(err) || errors.Is(err, versions.ErrDamaged) {
 		return v, nil
 	}
 	return v, err

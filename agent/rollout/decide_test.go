@@ -8,7 +8,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/running"
+	"rekindle/agent/versions"
 )
 
 var (
@@ -19,10 +19,10 @@ var (
 // withServers returns a record in which the servers have just reported, and older is stable.
 func withServers(now time.Time, servers map[string]Report) Record {
 	r := Record{Publications: []Listed{{Publication: older}, {Publication: newer}}, Roles: map[string]Role{}, Servers: servers}
-	r.running.Servers = map[string]running.Server{}
+	r.running.Servers = map[string]versions.Server{}
 	for name, report := range servers {
 		report.Seen = now
-		r.Servers[name], r.Roles[report.Role], r.running.Servers[name] = report, Role{Server: true, Stable: older.ID}, running.Server{}
+		r.Servers[name], r.Roles[report.Role], r.running.Servers[name] = report, Role{Server: true, Stable: older.ID}, versions.Server{}
 	}
 	return r
 }
@@ -98,7 +98,7 @@ func TestNothingBecomesStableDuringAPause(t *testing.T) {
 // A master that has stopped holds no roll-out up, and is not taken for one of an earlier release. Workers would then go without turns.
 func TestAStoppedMasterIsNotAReleasedOne(t *testing.T) {
 	r := Record{Servers: map[string]Report{"i-2": {Role: "master", Runs: numbered(1).Short(), Seen: time.Unix(0, 0)}},
-		running: running.Record{Servers: map[string]running.Server{"i-1": {Kubernetes: "1.37.2"}, "i-2": {Kubernetes: "1.37.2"}}}}
+		running: versions.Record{Servers: map[string]versions.Server{"i-1": {Kubernetes: "1.37.2"}, "i-2": {Kubernetes: "1.37.2"}}}}
 	for after := time.Duration(0); after < 2*forgetAfter; after += time.Minute {
 		r, _ = decideAs(r, masterWith(numbered(2)), numbered(2), nil, after)
 	}

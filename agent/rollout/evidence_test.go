@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/status/reasons"
 )
 
 var (

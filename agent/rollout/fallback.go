@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"rekindle/agent/config"
-	"rekindle/agent/readiness"
-	"rekindle/agent/running"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/versions"
 )
 
 // ErrCutOff is part of a boot's error if AWS answers the node with other settings than the publication's. That is no outage.
@@ -43,7 +43,7 @@ func (f *Follower) vet(id string, c *config.Config, self *Self) {
 	if self.Server {
 		h.oneWay = r.running.OneWay(c)
 	}
-	if stable := r.Roles[self.Role].Storage; stable != "" && stable != running.StorageOf(c) {
+	if stable := r.Roles[self.Role].Storage; stable != "" && stable != versions.StorageOf(c) {
 		h.oneWay = "other etcd servers or keys for Secrets"
 		f.boot.elsewhere = append(f.boot.elsewhere, id)
 	}

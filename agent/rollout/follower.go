@@ -12,8 +12,8 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/readiness"
-	"rekindle/agent/sleep"
+	"rekindle/agent/health/readiness"
+	"rekindle/internal/sleep"
 )
 
 // Machine is the node that a Follower changes. The Follower calls one method at a time.

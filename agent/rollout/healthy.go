@@ -3,8 +3,8 @@ package rollout
 import (
 	"context"
 
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/node"
-	"rekindle/agent/readiness"
 )
 
 // Healthy checks the local components that other nodes depend on: the etcd members and the API server.

@@ -13,8 +13,8 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/readiness"
-	"rekindle/agent/running"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/versions"
 )
 
 // herd runs the real Follower on every node, and the real Decide every five seconds. Publication 1 is stable at first.
@@ -58,7 +58,7 @@ func inHerd(t *testing.T, masters, minions int, story func(*herd)) {
 func playHerd(t *testing.T, masters, minions int, story func(*herd)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &herd{T: t, newest: numbered(1), limits: config.Default().Rollout, answers: map[string]Answer{}}
-		f.record.running.Servers = map[string]running.Server{}
+		f.record.running.Servers = map[string]versions.Server{}
 		for i := range masters {
 			f.launch(fmt.Sprint("master-", i), "master")
 		}
@@ -77,7 +77,7 @@ func (f *herd) launch(name, group string) *herdNode {
 	n.start(Memory{})
 	f.nodes = append(f.nodes, n)
 	if role == "master" {
-		f.record.running.Servers[name] = running.Server{Kubernetes: "1.36.8", Seen: time.Now()}
+		f.record.running.Servers[name] = versions.Server{Kubernetes: "1.36.8", Seen: time.Now()}
 	}
 	return n
 }

@@ -10,8 +10,8 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
-	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/versions"
 )
 
 // Keeper makes one server's decisions: it gathers the reports, calls Decide, saves the record, and passes the answers on.
@@ -119,5 +119,5 @@ func tellReleased(ctx context.Context, records store.Records, r Record, role str
 	if !r.running.SetRollout(stable, candidate, why) {
 		return nil
 	}
-	return running.RecordRollout(ctx, records, stable, candidate, why)
+	return versions.RecordRollout(ctx, records, stable, candidate, why)
 }

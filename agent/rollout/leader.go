@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/kube"
-	"rekindle/agent/nodecontroller"
 )
 
 const (

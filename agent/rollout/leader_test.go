@@ -15,9 +15,9 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/kube"
 	"rekindle/agent/kube/kubetest"
-	"rekindle/agent/nodecontroller"
 )
 
 // fleet is a leading master with workers of release a5a9b47a, which speak only through their Nodes' annotations.

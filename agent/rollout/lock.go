@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/readiness"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/sleep"
 )
 
 // turnKey is the cluster's lease for restarts that other nodes would notice.

@@ -12,11 +12,11 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/config"
 	"rekindle/agent/etcd/member"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/readiness"
-	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/versions"
 )
 
 func testTurns(records store.Records, instance string, health func(context.Context) error) *restartLock {
@@ -24,7 +24,7 @@ func testTurns(records store.Records, instance string, health func(context.Conte
 		lock: store.NewLock(records, turnKey, instance, slog.New(slog.DiscardHandler)), health: health,
 		others: func(context.Context) error { return nil },
 		mark: func(_ context.Context, what string) error {
-			return running.Mark(context.Background(), records, instance, what)
+			return versions.Mark(context.Background(), records, instance, what)
 		},
 		limit: 5 * time.Minute,
 	}
@@ -225,7 +225,7 @@ func TestTurnsAreMarked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		records := store.NewDir(t.TempDir())
 		marked := func() string {
-			record, err := running.Read(t.Context(), records)
+			record, err := versions.Read(t.Context(), records)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -10,9 +10,9 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/rollout/rollouttest"
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/sleep"
 )
 
 var recordOfB = Record{Publications: []Listed{{Publication: assets.Publication{ID: "b"}}}}

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/running"
+	"rekindle/agent/versions"
 )
 
 // The agent frees space in a full database even if another master is unhealthy after a restart. Otherwise writes would fail until an
@@ -14,7 +14,7 @@ import (
 func TestUpkeepWaitsForNoRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newServer(t)
-		if err := running.Mark(t.Context(), n.Records, "i-2", "kube-apiserver"); err != nil {
+		if err := versions.Mark(t.Context(), n.Records, "i-2", "kube-apiserver"); err != nil {
 			t.Fatal(err)
 		}
 

@@ -9,7 +9,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 const (

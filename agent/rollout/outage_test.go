@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/readiness"
+	"rekindle/agent/health/readiness"
 )
 
 // outside adds failures that no publication causes.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/human"
-	"rekindle/agent/readiness"
+	"rekindle/agent/health/readiness"
+	"rekindle/internal/human"
 )
 
 // Doubt says what a node has yet to see before it vouches for the publication that it runs.

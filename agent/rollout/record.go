@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/running"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/agent/versions"
 )
 
 const recordVersion = 1
@@ -37,7 +37,7 @@ type Record struct {
 	// Kinds are keyed by Kind.String. A server of release 2c209649 drops them when it writes, and Decide finds them again.
 	Kinds map[string]Standing `json:"kinds,omitempty"`
 
-	running running.Record // has the refusals of earlier releases, and the publications that their masters ran
+	running versions.Record // has the refusals of earlier releases, and the publications that their masters ran
 }
 
 // Listed is a publication with its refusals, of which each role has at most one.
@@ -101,8 +101,8 @@ func Read(ctx context.Context, records store.Records) (Record, error) {
 
 // load parses the record and adds what the servers run.
 func load(ctx context.Context, records store.Records, data []byte) (Record, error) {
-	runs, err := running.Read(ctx, records)
-	if err != nil && !errors.Is(err, running.ErrDamaged) {
+	runs, err := versions.Read(ctx, records)
+	if err != nil && !errors.Is(err, versions.ErrDamaged) {
 		return Record{}, err
 	}
 
@@ -111,7 +111,7 @@ func load(ctx context.Context, records store.Records, data []byte) (Record, erro
 		return r, nil
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
-		return Record{running: runs}, fmt.Errorf("%s is %w: %w", storekey.Rollout, running.ErrDamaged, err)
+		return Record{running: runs}, fmt.Errorf("%s is %w: %w", storekey.Rollout, versions.ErrDamaged, err)
 	}
 	if r.Version > recordVersion {
 		return Record{}, fmt.Errorf("%s has version %d: use a newer rekindle", storekey.Rollout, r.Version)
@@ -123,7 +123,7 @@ func load(ctx context.Context, records store.Records, data []byte) (Record, erro
 func change(ctx context.Context, records store.Records, edit func(Record) Record) (now Record, err error) {
 	err = store.Change(ctx, records, storekey.Rollout, func(data []byte) ([]byte, error) {
 		was, err := load(ctx, records, data)
-		if err != nil && !errors.Is(err, running.ErrDamaged) {
+		if err != nil && !errors.Is(err, versions.ErrDamaged) {
 			return nil, err
 		}
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/human"
-	"rekindle/agent/log"
+	"rekindle/internal/human"
+	"rekindle/internal/log"
 )
 
 // Report is what a node says about itself. Unless a server wrote it, it is a claim.

@@ -11,9 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/node"
-	"rekindle/agent/readiness"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // restart is a worker's wish to restart units for another cause than a publication, such as a renewed CA or changed user-data.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/node"
-	"rekindle/agent/readiness"
 )
 
 // A node that is ending starts no more pods. Its restart must not wait for one, because its departure waits for the lock.

@@ -9,7 +9,7 @@ import (
 
 	"rekindle/agent/aws"
 	"rekindle/agent/node"
-	"rekindle/agent/running"
+	"rekindle/agent/versions"
 )
 
 // checkRestart returns an error if the cluster cannot tolerate a restart of this node's API server and etcd members now. This stops a
@@ -30,7 +30,7 @@ func (r *Coordinator) checkRollout(ctx context.Context, n *node.Node) error {
 	if r.Healthy(ctx, n) != nil {
 		return nil
 	}
-	record, err := running.Read(ctx, n.Records)
+	record, err := versions.Read(ctx, n.Records)
 	if err != nil && !aws.Denied(err) { // without read permission, rely on the quorum check alone
 		return err
 	}

@@ -7,10 +7,10 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
-	"rekindle/agent/human"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/running"
+	"rekindle/agent/versions"
+	"rekindle/internal/human"
 )
 
 const (
@@ -108,7 +108,7 @@ func (s *server) decide(ctx context.Context, n *node.Node, own Report) (Record, 
 	in := Round{Seen: Seen{Instance: n.Facts.Instance.ID, Own: own, Limits: n.Config.Rollout}, Records: n.Records, Led: s.leading(),
 		Newest: func(ctx context.Context) assets.Publication { return s.newest(ctx, n) }}
 	if p := n.Objects.Publication(); p.Short() == own.took() {
-		in.Runs, in.Storage = p, human.When(n.Runs.Kubernetes != "", running.StorageOf(&n.Config))
+		in.Runs, in.Storage = p, human.When(n.Runs.Kubernetes != "", versions.StorageOf(&n.Config))
 	}
 	peers, _, _ := s.Others.Get()
 	in.Dead = map[string]bool{}

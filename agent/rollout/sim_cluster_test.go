@@ -13,10 +13,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/nodecontroller"
-	"rekindle/agent/running"
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/agent/versions"
 )
 
 // connection is what the Coordinator holds between a Follower and Decide.
@@ -153,7 +153,7 @@ func (n *simNode) Lock(_ context.Context, what string) (func(), error) {
 		return nil, errors.New("another server is down")
 	}
 	w.lock = n
-	n.editRunning(func(s *running.Server) { s.Restarting = what })
+	n.editRunning(func(s *versions.Server) { s.Restarting = what })
 	return n.unlock, nil
 }
 
@@ -173,7 +173,7 @@ func (n *simNode) Settle(context.Context, ...string) error {
 		n.w.occurred["Settle fails"]++
 		return errOutage
 	}
-	n.editRunning(func(s *running.Server) { s.Restarting = "" })
+	n.editRunning(func(s *versions.Server) { s.Restarting = "" })
 	return nil
 }
 
@@ -183,26 +183,26 @@ func (n *simNode) resynced() {
 		n.recordRunning()
 	}
 	if !n.f.InTurn() && n.ready() {
-		n.editRunning(func(s *running.Server) { s.Restarting = "" })
+		n.editRunning(func(s *versions.Server) { s.Restarting = "" })
 	}
 	n.f.Notify(false)
 }
 
 // recordRunning writes a server's version, and forgets the servers that have been replaced.
 func (n *simNode) recordRunning() {
-	n.editRunning(func(s *running.Server) {
+	n.editRunning(func(s *versions.Server) {
 		s.Etcd, s.Seen = "3.6.8", time.Now()
 		if n.role == "master" {
 			s.Kubernetes = semantic(n.minor)
 		}
-		maps.DeleteFunc(n.w.running.Servers, func(name string, other running.Server) bool {
+		maps.DeleteFunc(n.w.running.Servers, func(name string, other versions.Server) bool {
 			gone := !slices.ContainsFunc(n.w.nodes, func(m *simNode) bool { return m.name == name })
 			return gone && (n.role == "master" || other.Kubernetes == "")
 		})
 	})
 }
 
-func (n *simNode) editRunning(edit func(*running.Server)) {
+func (n *simNode) editRunning(edit func(*versions.Server)) {
 	if !isServerRole(n.role) || !n.w.storeWorks() {
 		return
 	}
@@ -292,6 +292,6 @@ func (w *world) reload() {
 	w.must(err)
 	w.running = w.record.running
 	if w.running.Servers == nil {
-		w.running.Servers = map[string]running.Server{}
+		w.running.Servers = map[string]versions.Server{}
 	}
 }

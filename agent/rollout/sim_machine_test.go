@@ -11,10 +11,10 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
-	"rekindle/agent/running"
-	"rekindle/agent/sleep"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/versions"
+	"rekindle/internal/sleep"
 )
 
 // simNode is a machine with its agent. It implements Machine and Cluster.
@@ -196,13 +196,13 @@ func (n *simNode) plan(p *simPublication) (minor int, err error) {
 		return 0, nil
 	}
 
-	c, self, record := config.Config{}, running.Node{Instance: n.name, API: n.role == "master"}, n.w.running
+	c, self, record := config.Config{}, versions.Node{Instance: n.name, API: n.role == "master"}, n.w.running
 	c.Kubernetes.Version = semantic(p.minor)
 	if n.minor != 0 {
 		self.Ran.Kubernetes = semantic(n.minor)
 	}
 	if n.minor != 0 && !n.w.storeWorks() {
-		record = running.Fallback(n.name, self.Ran, nil)
+		record = versions.Fallback(n.name, self.Ran, nil)
 	}
 	_, err = record.Restrict(&c, self)
 	n.w.must(err)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // mistake is a fault of an earlier release. The functions in this file put it back from outside, by changing what the real code is told.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/nodecontroller"
+	"rekindle/agent/controlplane/nodecontroller"
 )
 
 // release is the version of a node's agent.

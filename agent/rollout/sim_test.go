@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/running"
+	"rekindle/agent/versions"
 )
 
 var (
@@ -26,7 +26,7 @@ var telling = []uint64{124, 181, 234}
 func simulate(t *testing.T, seed uint64, m mistake, occurred map[string]int) (w *world) {
 	synctest.Test(t, func(t *testing.T) {
 		w = &world{ctx: t.Context(), rand: rand.New(rand.NewPCG(seed, 0)), mistake: m, occurred: occurred, began: time.Now(),
-			running: running.Record{Servers: map[string]running.Server{}}, passed: map[groupContent]bool{},
+			running: versions.Record{Servers: map[string]versions.Server{}}, passed: map[groupContent]bool{},
 			soundAt: map[string]time.Time{}, unbootable: map[*simPublication]time.Time{}}
 		w.api.Blocked = func(name string) bool {
 			return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.name == name && n.blocked })

@@ -12,7 +12,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/rollout/rollouttest"
-	"rekindle/agent/running"
+	"rekindle/agent/versions"
 )
 
 const (
@@ -110,7 +110,7 @@ type world struct {
 	store     rollouttest.Records
 	api       rollouttest.Nodes
 	record    Record
-	running   running.Record
+	running   versions.Record
 	announced uint32
 	lock      *simNode
 

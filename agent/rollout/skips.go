@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"rekindle/agent/readiness"
+	"rekindle/agent/health/readiness"
 )
 
 // podProbes are the probes that a healthy node may be unable to run, for example because it is full.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/readiness"
+	"rekindle/agent/health/readiness"
 )
 
 var (

@@ -9,8 +9,8 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/node"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 // shown is a node's part in the roll-out, as its status has it.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"rekindle/agent/node"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 // A restart that a server has postponed is a warning in the status file, except while a turn restarts the server anyway.

@@ -6,7 +6,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/running"
+	"rekindle/agent/versions"
 )
 
 // The masters have moved to another etcd. One that went back by itself would serve the old one.
@@ -34,7 +34,7 @@ func TestNoFallbackAcrossAMoveOfData(t *testing.T) {
 		var r Record
 		for _, p := range []assets.Publication{numbered(1), second} {
 			own := Report{Role: "master", Runs: p.Short(), Booted: numbered(1).Short()}
-			r, _ = Decide(r, Seen{Instance: "i-1", Own: own, Newest: p, Storage: running.StorageOf(config.Default())}, time.Now())
+			r, _ = Decide(r, Seen{Instance: "i-1", Own: own, Newest: p, Storage: versions.StorageOf(config.Default())}, time.Now())
 		}
 
 		for _, newest := range []assets.Publication{second, numbered(3)} {

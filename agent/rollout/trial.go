@@ -10,8 +10,8 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/assets"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/status/reasons"
 )
 
 // begin uses the node's turn to try the newest publication. The node may have waited for long, so it reads and plans again first.

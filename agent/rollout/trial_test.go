@@ -11,8 +11,8 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/readiness"
-	"rekindle/agent/reasons"
+	"rekindle/agent/health/readiness"
+	"rekindle/agent/status/reasons"
 )
 
 // alone is a master that gets every turn that it asks for. The second publication breaks its API server.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 const (

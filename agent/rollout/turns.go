@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // maxLost is how many nodes may vanish while they try a publication before it counts as refused. One may be a coincidence.

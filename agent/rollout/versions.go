@@ -10,13 +10,13 @@ import (
 
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/kms"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/kms"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
-	"rekindle/agent/running"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/versions"
 )
 
 // readRecordTimeout bounds reading the cluster's running versions. On timeout a node falls back to its own last versions.
@@ -26,14 +26,14 @@ const readRecordTimeout = 2 * time.Second
 const environmentPath = "/etc/rekindle/env"
 
 // Admit is called with the running record before a plan for an API server is restricted. It returns why a new KMS key cannot be used.
-type Admit func(ctx context.Context, n *node.Node, record running.Record) error
+type Admit func(ctx context.Context, n *node.Node, record versions.Record) error
 
 // Allowed returns the plan, restricted to the changes that the cluster can accept. A version change may be deferred or refused. It writes
 // nothing to the store. A caller that goes on to apply the plan passes ReserveKey; others pass nil.
 func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan, admit Admit) (*plan.Plan, error) {
 	_, api := node.OwnServer(want)
 	ran, ranKeys := r.lastApplied()
-	self := running.Node{Instance: n.Facts.Instance.ID, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
+	self := versions.Node{Instance: n.Facts.Instance.ID, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
 	record, err := r.readRecord(ctx, n, ran, ranKeys)
 	if err != nil {
 		r.Logger.Info("cannot read the cluster's running versions", "error", err)
@@ -77,9 +77,9 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 			want.Warnings = append(want.Warnings, why.Error())
 		}
 	}
-	n.Runs, n.Live, n.Version, n.Services = running.Server{}, nil, allowed.Kubernetes.Version, allowed.Kubernetes.ServiceCIDRs
+	n.Runs, n.Live, n.Version, n.Services = versions.Server{}, nil, allowed.Kubernetes.Version, allowed.Kubernetes.ServiceCIDRs
 	if api {
-		networks := running.NetworksOf(allowed.Kubernetes)
+		networks := versions.NetworksOf(allowed.Kubernetes)
 		n.Runs.Kubernetes, n.Live = allowed.Kubernetes.Version, &networks
 		n.Runs.EncryptionConfig = allowed.Kubernetes.EncryptionConfig
 		if keys := allowed.Kubernetes.EncryptionKeys; len(keys) > 0 {
@@ -93,7 +93,7 @@ func (r *Coordinator) Allowed(ctx context.Context, n *node.Node, want *plan.Plan
 }
 
 // mayHaveForeignServers reports whether old masters still take part in etcd. If that is unknown, the node goes on as it did.
-func mayHaveForeignServers(ctx context.Context, n *node.Node, ran running.Server) bool {
+func mayHaveForeignServers(ctx context.Context, n *node.Node, ran versions.Server) bool {
 	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
 	defer cancel()
 	lineage, _, err := etcd.ReadLineage(ctx, n.Records, "main")
@@ -108,23 +108,23 @@ func servesEtcd(ctx context.Context, want *plan.Plan) bool {
 }
 
 // readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions.
-func (r *Coordinator) readRecord(ctx context.Context, n *node.Node, ran running.Server, keys []string) (running.Record, error) {
+func (r *Coordinator) readRecord(ctx context.Context, n *node.Node, ran versions.Server, keys []string) (versions.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
 	defer cancel()
-	record, err := running.Read(ctx, n.Records)
+	record, err := versions.Read(ctx, n.Records)
 	// A denial may also be a missing record without list permission, so the node follows its configuration. One that encrypts Secrets has
 	// written the record before.
 	if aws.Denied(err) && ran.Encryption == "" {
-		return running.Record{}, err
+		return versions.Record{}, err
 	}
 	if err != nil && ran.Kubernetes != "" {
-		return running.Fallback(n.Facts.Instance.ID, ran, keys), err
+		return versions.Fallback(n.Facts.Instance.ID, ran, keys), err
 	}
 	return record, err
 }
 
 // lastApplied returns the versions and encryption keys of the last applied plan, or those that the image was built with.
-func (r *Coordinator) lastApplied() (s running.Server, keys []string) {
+func (r *Coordinator) lastApplied() (s versions.Server, keys []string) {
 	data, err := r.Host.Read(environmentPath)
 	if err != nil {
 		return s, nil
@@ -149,7 +149,7 @@ func (r *Coordinator) RecordRunning(ctx context.Context, n *node.Node) {
 	if !isServer(n) {
 		return
 	}
-	err := running.RecordRunning(ctx, n.Records, n.Facts.Instance.ID, n.Runs, n.Live)
+	err := versions.RecordRunning(ctx, n.Records, n.Facts.Instance.ID, n.Runs, n.Live)
 	if err == nil {
 		err = r.forgetReplaced(ctx, n)
 	}
@@ -164,7 +164,7 @@ func (r *Coordinator) mark(ctx context.Context, n *node.Node, restarting string)
 	if !isServer(n) {
 		return nil
 	}
-	err := running.Mark(ctx, n.Records, n.Facts.Instance.ID, restarting)
+	err := versions.Mark(ctx, n.Records, n.Facts.Instance.ID, restarting)
 	if aws.Denied(err) {
 		r.Logger.Warn("cannot report this restart to the other masters: allow s3:GetObject and s3:PutObject on discovery/* in the store", "error", err)
 		return nil
@@ -188,7 +188,7 @@ func (r *Coordinator) forgetReplaced(ctx context.Context, n *node.Node) error {
 	if len(members) == 0 {
 		return nil
 	}
-	return running.Forget(ctx, n.Records, func(instance string, s running.Server) bool { return s.Etcd != "" && !members[instance] })
+	return versions.Forget(ctx, n.Records, func(instance string, s versions.Server) bool { return s.Etcd != "" && !members[instance] })
 }
 
 // backUpBeforeUpgrade takes a full backup of the local members if this node is the first in the cluster to change version.
@@ -197,12 +197,12 @@ func (r *Coordinator) backUpBeforeUpgrade(ctx context.Context, n *node.Node) err
 	if n.Config.Etcd.Backup.Disabled || !isServer(n) {
 		return nil
 	}
-	record, err := running.Read(ctx, n.Records)
+	record, err := versions.Read(ctx, n.Records)
 	if err != nil {
 		return nil //nolint:nilerr // the versions are unknown without the record, and regular backups exist anyway
 	}
 	was := record.Servers[n.Facts.Instance.ID]
-	if sameVersions(was, n.Runs) || was == (running.Server{}) {
+	if sameVersions(was, n.Runs) || was == (versions.Server{}) {
 		return nil
 	}
 	for _, other := range record.Servers {
@@ -226,14 +226,14 @@ func (r *Coordinator) backUp(ctx context.Context, n *node.Node, members []plan.E
 }
 
 // sameVersions reports whether two nodes run the same versions.
-func sameVersions(a, b running.Server) bool { return a.Kubernetes == b.Kubernetes && a.Etcd == b.Etcd }
+func sameVersions(a, b versions.Server) bool { return a.Kubernetes == b.Kubernetes && a.Etcd == b.Etcd }
 
 // reserveTimeout limits the test of a new KMS key and its entry in the store.
 const reserveTimeout = 20 * time.Second
 
 // ReserveKey tests the key that the configuration newly encrypts Secrets with, if there is one, and records it in the store. All masters switch
 // keys at about the same time, so a wrong ARN or a missing permission would otherwise stop all writes of Secrets.
-func ReserveKey(ctx context.Context, n *node.Node, record running.Record) error {
+func ReserveKey(ctx context.Context, n *node.Node, record versions.Record) error {
 	key := record.NewKey(n.Config.Kubernetes)
 	if key == "" {
 		return nil
@@ -243,7 +243,7 @@ func ReserveKey(ctx context.Context, n *node.Node, record running.Record) error 
 	if err := kms.NewPlugin(n.Clients.KMS(), key).Probe(ctx); err != nil {
 		return fmt.Errorf("kubernetes.encryptionKeys: %w: use an enabled key in this region, and give masters the policy that `rekindle iam` prints", err)
 	}
-	if err := running.ReserveKey(ctx, n.Records, key); err != nil {
+	if err := versions.ReserveKey(ctx, n.Records, key); err != nil {
 		return fmt.Errorf("kubernetes.encryptionKeys: recording %s in the store: %w", key, err)
 	}
 	return nil

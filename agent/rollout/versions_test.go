@@ -6,8 +6,8 @@ import (
 
 	"github.com/aws/smithy-go"
 
-	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/versions"
 )
 
 // denying is a store that denies all reads, as for a node without access to discovery/*.
@@ -20,7 +20,7 @@ func (denying) Get(context.Context, string) ([]byte, store.Version, error) {
 // A node whose IAM policy does not cover the rollout record can still restart units.
 func TestRestartsWithoutARecord(t *testing.T) {
 	a, n := newServer(t)
-	n.Records, n.Runs = denying{store.NewDir(t.TempDir())}, running.Server{Etcd: "3.6.8"}
+	n.Records, n.Runs = denying{store.NewDir(t.TempDir())}, versions.Server{Etcd: "3.6.8"}
 	if err := a.checkRollout(t.Context(), n); err != nil {
 		t.Errorf("it waits for ever: %v", err)
 	}
@@ -33,7 +33,7 @@ func TestRestartsWithoutARecord(t *testing.T) {
 func TestADeniedRecordKeepsTheKeys(t *testing.T) {
 	r, n := newServer(t)
 	n.Records = denying{store.NewDir(t.TempDir())}
-	ran := running.Server{Kubernetes: "1.37.2", Encryption: "key"}
+	ran := versions.Server{Kubernetes: "1.37.2", Encryption: "key"}
 	record, _ := r.readRecord(t.Context(), n, ran, []string{"key"})
 
 	n.Config.Kubernetes.EncryptionKeys = []string{"key"}

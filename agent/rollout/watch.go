@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/readiness"
+	"rekindle/agent/health/readiness"
 )
 
 const (

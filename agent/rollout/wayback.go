@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/readiness"
-	"rekindle/agent/sleep"
+	"rekindle/agent/health/readiness"
+	"rekindle/internal/sleep"
 )
 
 const (

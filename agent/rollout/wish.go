@@ -7,8 +7,8 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 // wish is the node's position on the newest publication.

@@ -9,7 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"rekindle/agent/nodecontroller"
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/store"
 )
 

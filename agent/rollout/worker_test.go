@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/nodecontroller"
+	"rekindle/agent/controlplane/nodecontroller"
 )
 
 func annotatedNode(annotations map[string]string) *corev1.Node {

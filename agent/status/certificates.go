@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // Authority is a cluster CA that the node trusts. Masters also sign with it.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/human"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/human"
 )
 
 // Discovery describes how this node finds other nodes. They are listed separately in Peers, because there may be thousands.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"rekindle/agent/reasons"
 	. "rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/status/statustest"
 )
 

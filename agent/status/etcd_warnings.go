@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/human"
-	"rekindle/agent/log"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/human"
+	"rekindle/internal/log"
 )
 
 // deltaLagThreshold is how far the stored deltas may lag before a warning is raised. If intervalsMissed delta intervals are longer, they

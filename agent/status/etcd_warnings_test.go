@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/reasons"
 	. "rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/status/statustest"
 )
 

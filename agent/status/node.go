@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // Node is the state of this node's Kubernetes Node object.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 // Peers is the content of peers.json: all cluster nodes known to this node, sorted by role and instance.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"rekindle/agent/human"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/human"
+	"rekindle/internal/sleep"
 )
 
 // heartbeatTimeout is how long a running agent may miss heartbeats before it is reported as silent.

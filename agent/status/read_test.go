@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func TestReadLiveAgent(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/log"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/log"
 )
 
 const (

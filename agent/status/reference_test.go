@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/doctest"
-	"rekindle/agent/log"
-	"rekindle/agent/progress"
 	. "rekindle/agent/status"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/status/statustest"
+	"rekindle/internal/doctest"
+	"rekindle/internal/log"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

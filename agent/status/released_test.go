@@ -3,9 +3,9 @@ package status_test
 import (
 	"testing"
 
-	"rekindle/agent/reasons"
-	"rekindle/agent/released"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/released"
 )
 
 // The fields that every release wrote to status.json and peers.json still exist, with their types.

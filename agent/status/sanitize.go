@@ -3,8 +3,8 @@ package status
 import (
 	"reflect"
 
-	"rekindle/agent/human"
-	"rekindle/agent/log"
+	"rekindle/internal/human"
+	"rekindle/internal/log"
 )
 
 // Length limits for text from other machines, in bytes.

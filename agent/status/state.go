@@ -3,8 +3,8 @@ package status
 import (
 	"time"
 
-	"rekindle/agent/log"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/log"
 )
 
 // Booting records that the node is booting, possibly again. message names the current stage and may be empty.

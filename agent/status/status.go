@@ -8,8 +8,8 @@ package status
 import (
 	"time"
 
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // Version is the version of status.json. It is incremented when a key changes its meaning or is removed, but not for new keys.

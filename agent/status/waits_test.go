@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 func TestWaitingOn(t *testing.T) {

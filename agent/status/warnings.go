@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/log"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/log"
 )
 
 // Warn adds a warning. Repeating a reason and message keeps the original timestamp. An empty hint selects the reason's default.

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // changeAttempts limits the attempts of Change. With five masters writing at once, the unluckiest needs about five.

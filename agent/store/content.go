@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // PartSize is the size of a Content's parts, in bytes. It cannot change, because published manifests hold a digest per part.
@@ -97,7 +97,7 @@ func (s *S3) Ensure(ctx context.Context, key string, c Content) (sent bool, err 
 
 // sendContent uploads c once, or a second time without its tag.
 func (s *S3) sendContent(ctx context.Context, key string, options uploadOptions, c Content) error {
-	open := func(context.Context, *watchdog.Timer) source { return c.split() }
+	open := func(context.Context, *stall.Timer) source { return c.split() }
 	if c.MastersOnly {
 		tagged := options
 		tagged.tagging = restricted()

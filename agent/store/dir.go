@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // Dir is a store in a directory. It follows symlinks that stay inside the directory. A file lock makes compare-and-swap safe between

@@ -9,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/osfile"
+	"rekindle/internal/stall"
 )
 
 // Upload implements Blobs. It also removes temporary files left by killed processes.
@@ -40,7 +40,7 @@ func (d *Dir) upload(ctx context.Context, key, path string, r io.Reader, link fu
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
-	ctx, watch := watchdog.Start(ctx, stallTimeout, errStalled)
+	ctx, watch := stall.Start(ctx, stallTimeout, errStalled)
 	defer watch.Stop()
 	if err := receive(ctx, file, split(ctx, r, watch)); err != nil {
 		return Blob{}, withCause(ctx, err)

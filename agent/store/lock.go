@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // Lock timings. A waiter takes over a lease only after LeaseDuration; the holder considers it lost after half that time.

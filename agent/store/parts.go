@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // Part sizes and limits. S3 allows 10,000 parts per object (https://docs.aws.amazon.com/AmazonS3/latest/userguide/qfacts.html).
@@ -51,11 +51,11 @@ type parts struct {
 }
 
 // split starts reading r. The goroutine exits at the end of r, or once ctx has ended and any pending Read returns.
-func split(ctx context.Context, r io.Reader, watch *watchdog.Timer) *parts {
+func split(ctx context.Context, r io.Reader, watch *stall.Timer) *parts {
 	return splitInto(ctx, partSize, r, watch)
 }
 
-func splitInto(ctx context.Context, size func(n int) int, r io.Reader, watch *watchdog.Timer) *parts {
+func splitInto(ctx context.Context, size func(n int) int, r io.Reader, watch *stall.Timer) *parts {
 	p := &parts{size: size, ready: make(chan part), free: make(chan []byte, inFlight)}
 	for range inFlight {
 		p.free <- nil

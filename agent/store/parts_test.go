@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 func TestPartSizes(t *testing.T) {
@@ -45,7 +45,7 @@ func (e *endless) Read(p []byte) (int, error) {
 // Input that exactly fills S3's maximum number of parts is accepted. One more byte is too large.
 func TestCutEnds(t *testing.T) {
 	for _, size := range []int64{0, 1, 2, 3, maxParts + maxParts/2 - 1, maxParts + maxParts/2, maxParts + maxParts/2 + 1} {
-		ctx, watch := watchdog.Start(t.Context(), time.Hour, errStalled)
+		ctx, watch := stall.Start(t.Context(), time.Hour, errStalled)
 		growing := func(n int) int { return 1 + 2*n/maxParts }
 		cutting := splitInto(ctx, growing, &endless{size}, watch)
 		var total int64
@@ -76,7 +76,7 @@ func TestCutEnds(t *testing.T) {
 // At most inFlight parts are read while none is released.
 func TestCutHoldsFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, watch := watchdog.Start(t.Context(), 100*time.Millisecond, errStalled)
+		ctx, watch := stall.Start(t.Context(), 100*time.Millisecond, errStalled)
 		defer watch.Stop()
 		cutting := split(ctx, &endless{1 << 40}, watch)
 		for range inFlight {
@@ -108,7 +108,7 @@ func TestFillKeepsSmallOnesSmall(t *testing.T) {
 
 // A reader that makes no progress is not retried forever.
 func TestReaderThatGivesNothing(t *testing.T) {
-	ctx, watch := watchdog.Start(context.Background(), time.Hour, errStalled)
+	ctx, watch := stall.Start(context.Background(), time.Hour, errStalled)
 	defer watch.Stop()
 	nothing := &watchedReader{iotest.DataErrReader(strings.NewReader("")), watch}
 	if _, err := nothing.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {

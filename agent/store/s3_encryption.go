@@ -9,7 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // encryption says how S3 encrypts an object with KMS. The zero value leaves it to the bucket.

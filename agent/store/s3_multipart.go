@@ -14,8 +14,8 @@ import (
 	"github.com/aws/smithy-go"
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/sleep"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/sleep"
+	"rekindle/internal/stall"
 )
 
 // Retries and timeouts for one request, on top of the client's own.
@@ -61,7 +61,7 @@ func (u *upload) multipart(ctx context.Context, first part, rest source) (Blob, 
 
 // create starts the upload. It waits for the response a little past the end of ctx, because aborting requires the upload ID.
 func (u *upload) create(ctx context.Context, algorithm types.ChecksumAlgorithm) (id string, err error) {
-	ctx, cancel := watchdog.WithGracePeriod(ctx, cleanupTimeout)
+	ctx, cancel := stall.WithGracePeriod(ctx, cleanupTimeout)
 	defer cancel()
 	in := &s3.CreateMultipartUploadInput{
 		Bucket: &u.bucket, Key: u.key(u.name), Metadata: u.metadata(), ContentType: aws.String(blobType),

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // Read is like Open, but can require a version. It needs s3:GetObject and s3:ListBucket; without the latter, S3 returns 403 for a missing
@@ -48,7 +48,7 @@ func (s *S3) read(ctx context.Context, key string, r Range) (*responseBody, erro
 	if r.Version != "" {
 		in.IfMatch = aws.String(string(r.Version))
 	}
-	ctx, watch := watchdog.Start(ctx, s.stall, errStalled)
+	ctx, watch := stall.Start(ctx, s.stall, errStalled)
 	body, err := s.getObject(ctx, in, r)
 	watch.Pause()
 	if err != nil {

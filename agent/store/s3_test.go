@@ -19,7 +19,7 @@ import (
 )
 
 // stub is an HTTP client that returns canned responses, for those that a healthy server never sends. Tests that need S3's behaviour
-// use the real server, in test/store.
+// use the real server, in test/lab/store.
 type stub func(*http.Request) (*http.Response, error)
 
 func (s stub) Do(r *http.Request) (*http.Response, error) { return s(r) }

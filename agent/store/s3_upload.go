@@ -15,8 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/middleware"
 
-	"rekindle/agent/sleep"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/sleep"
+	"rekindle/internal/stall"
 )
 
 // nonceKey is the metadata key that lets an upload recognise its own object (x-amz-meta-rekindle-upload).
@@ -35,7 +35,7 @@ type upload struct {
 	uploadOptions
 	name  string
 	nonce string
-	watch *watchdog.Timer
+	watch *stall.Timer
 	size  int64 // bytes read so far
 }
 
@@ -45,14 +45,14 @@ type upload struct {
 // CreateMultipartUpload is lost, the bucket's lifecycle rule (AbortIncompleteMultipartUpload) has to clean up.
 func (s *S3) Upload(ctx context.Context, key string, r io.Reader) (Blob, error) {
 	options := uploadOptions{ifNoneMatch: aws.String("*"), encryption: s.configured(key)}
-	return s.send(ctx, key, options, func(ctx context.Context, watch *watchdog.Timer) source { return split(ctx, r, watch) })
+	return s.send(ctx, key, options, func(ctx context.Context, watch *stall.Timer) source { return split(ctx, r, watch) })
 }
 
-func (s *S3) send(ctx context.Context, key string, options uploadOptions, open func(context.Context, *watchdog.Timer) source) (Blob, error) {
+func (s *S3) send(ctx context.Context, key string, options uploadOptions, open func(context.Context, *stall.Timer) source) (Blob, error) {
 	if err := checkKey(key); err != nil {
 		return Blob{}, fmt.Errorf("%s: %w", s, err)
 	}
-	ctx, watch := watchdog.Start(ctx, s.stall, errStalled)
+	ctx, watch := stall.Start(ctx, s.stall, errStalled)
 	defer watch.Stop()
 	u := &upload{S3: s, name: key, nonce: rand.Text(), uploadOptions: options, watch: watch}
 	blob, err := u.run(ctx, open(ctx, watch))
@@ -104,7 +104,7 @@ func (u *upload) metadata() map[string]string { return map[string]string{nonceKe
 // watchedBody is a request body that resets the watchdog on every read.
 type watchedBody struct {
 	*io.SectionReader
-	watch *watchdog.Timer
+	watch *stall.Timer
 }
 
 func (u *upload) body(p part) *watchedBody {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // errStalled cancels a transfer that makes no progress.
@@ -22,11 +22,11 @@ func withCause(ctx context.Context, err error) error {
 }
 
 // Watch returns a reader that resets the watchdog whenever r delivers data.
-func Watch(r io.Reader, watch *watchdog.Timer) io.Reader { return &watchedReader{r, watch} }
+func Watch(r io.Reader, watch *stall.Timer) io.Reader { return &watchedReader{r, watch} }
 
 type watchedReader struct {
 	io.Reader
-	watch *watchdog.Timer
+	watch *stall.Timer
 }
 
 // Read implements io.Reader.
@@ -48,7 +48,7 @@ func (w *watchedReader) Read(p []byte) (int, error) {
 type responseBody struct {
 	io.ReadCloser
 	ctx       context.Context // of the request
-	watch     *watchdog.Timer
+	watch     *stall.Timer
 	left      int64  // bytes still to come
 	errPrefix string // optional prefix for errors
 

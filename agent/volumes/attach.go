@@ -18,10 +18,10 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/volumes/disk"
+	"rekindle/internal/sleep"
 )
 
 const (

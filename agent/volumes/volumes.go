@@ -13,8 +13,8 @@ import (
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/volumes/disk"
 )
 

@@ -23,8 +23,8 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 // volume is one of a region with the instance i-1.

@@ -12,17 +12,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
 	"rekindle/agent/store"
-	"rekindle/operator/access"
-	"rekindle/operator/objects"
-	"rekindle/operator/trail"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/history/audit"
+	"rekindle/operator/history/objects"
 )
 
 type auditFlags struct {
 	at           access.Remote
 	since, until timeFlag
-	filter       trail.Filter
+	filter       audit.Filter
 	gapsOnly     bool
 	format       output
 }
@@ -81,30 +81,30 @@ The gaps go to standard error. As JSON, it prints the API servers' own lines.`,
 }
 
 // parse completes the filter, and returns the time to search.
-func (f *auditFlags) parse(args []string) (span trail.Span, err error) {
+func (f *auditFlags) parse(args []string) (span audit.Span, err error) {
 	for i, verb := range f.filter.Verbs {
 		f.filter.Verbs[i] = strings.ToLower(strings.TrimSpace(verb))
-		if !slices.Contains(trail.Verbs, f.filter.Verbs[i]) {
-			return span, fmt.Errorf("--verb %s: the verbs are %s", verb, strings.Join(trail.Verbs, ", "))
+		if !slices.Contains(audit.Verbs, f.filter.Verbs[i]) {
+			return span, fmt.Errorf("--verb %s: the verbs are %s", verb, strings.Join(audit.Verbs, ", "))
 		}
 	}
 
 	span.To = cmp.Or(f.until.Time, time.Now())
 	span.From = cmp.Or(f.since.Time, span.To.Add(-time.Hour))
 	if span.From.After(span.To) {
-		return span, fmt.Errorf("--since is after %s, where the list ends", trail.Stamp(span.To))
+		return span, fmt.Errorf("--since is after %s, where the list ends", audit.Stamp(span.To))
 	}
 	f.filter.Object, err = objects.ParseArgs(args, f.filter.Object.Namespace)
 	return span, err
 }
 
-func (f *auditFlags) run(ctx context.Context, from *access.Access, span trail.Span, stdout, stderr io.Writer) error {
+func (f *auditFlags) run(ctx context.Context, from *access.Access, span audit.Span, stdout, stderr io.Writer) error {
 	now := time.Now()
-	t, err := trail.List(ctx, from.Store, span)
+	t, err := audit.List(ctx, from.Store, span)
 	if err != nil {
 		return err
 	}
-	if exists, err := trail.Exists(ctx, from.Store); !exists && t.Empty() {
+	if exists, err := audit.Exists(ctx, from.Store); !exists && t.Empty() {
 		return cmp.Or(err, fmt.Errorf("%s has no audit log: check its name, or publish `audit: {upload: true}`", from.Place))
 	}
 
@@ -122,7 +122,7 @@ func (f *auditFlags) run(ctx context.Context, from *access.Access, span trail.Sp
 	gaps, records := append(t.Gaps(now), silent...), ""
 	if !f.gapsOnly {
 		count := 0
-		unread, err := t.Search(ctx, f.filter.Matches, func(r trail.Record) error {
+		unread, err := t.Search(ctx, f.filter.Matches, func(r audit.Record) error {
 			count++
 			return f.print(stdout, count == 1, r)
 		})
@@ -138,7 +138,7 @@ func (f *auditFlags) run(ctx context.Context, from *access.Access, span trail.Sp
 	for _, gap := range gaps {
 		fmt.Fprintln(stderr, "gap:", gap)
 	}
-	fmt.Fprintf(stderr, "%s%s between %s and %s\n", records, human.Count(len(gaps), "gap", "gaps"), trail.Stamp(span.From), trail.Stamp(span.To))
+	fmt.Fprintf(stderr, "%s%s between %s and %s\n", records, human.Count(len(gaps), "gap", "gaps"), audit.Stamp(span.From), audit.Stamp(span.To))
 	if f.gapsOnly && len(gaps) > 0 {
 		return exit{code: exitNotYet}
 	}
@@ -146,7 +146,7 @@ func (f *auditFlags) run(ctx context.Context, from *access.Access, span trail.Sp
 }
 
 // print writes one line. The columns have fixed widths, because a list can be too long for memory.
-func (f *auditFlags) print(w io.Writer, first bool, r trail.Record) error {
+func (f *auditFlags) print(w io.Writer, first bool, r audit.Record) error {
 	if f.format == "json" {
 		_, err := w.Write(append(r.Line, '\n'))
 		return err

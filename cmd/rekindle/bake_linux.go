@@ -19,8 +19,8 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/node"
-	"rekindle/operator/access"
 	"rekindle/operator/bake"
+	"rekindle/operator/etcd/access"
 )
 
 type bakeFlags struct {

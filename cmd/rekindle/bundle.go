@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/human"
-	"rekindle/agent/osfile"
 	"rekindle/agent/rollout"
+	"rekindle/internal/human"
+	"rekindle/internal/osfile"
 	"rekindle/operator/directory"
 )
 

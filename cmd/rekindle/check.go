@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
 	"rekindle/operator/directory"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/offline"
 )
 
 type checkFlags struct {

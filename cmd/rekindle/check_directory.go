@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 
-	"rekindle/agent/human"
-	"rekindle/operator/check"
+	"rekindle/internal/human"
 	"rekindle/operator/directory"
+	"rekindle/operator/directory/check"
 )
 
 // readDirectory reads a cluster's directory, with the files that override its cluster.yaml. The caller closes it.

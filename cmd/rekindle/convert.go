@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/operator/access"
-	"rekindle/operator/convert"
-	"rekindle/operator/kops"
-	"rekindle/operator/starter"
+	"rekindle/operator/directory/starter"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/move/convert"
+	"rekindle/operator/move/kops"
 )
 
 // convertedDir holds what convert writes besides the cluster's files. It is hidden, so it is not published.

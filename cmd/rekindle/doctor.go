@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
-	"rekindle/operator/access"
+	"rekindle/internal/human"
 	"rekindle/operator/doctor"
+	"rekindle/operator/etcd/access"
 )
 
 func doctorCommand(shared *globalFlags) *cobra.Command {

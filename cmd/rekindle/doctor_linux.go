@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"rekindle/agent"
-	"rekindle/agent/reasons"
-	"rekindle/operator/access"
+	"rekindle/agent/status/reasons"
 	"rekindle/operator/doctor"
+	"rekindle/operator/etcd/access"
 )
 
 // examineLoadTimeout bounds loading the node's configuration, which waits for a store that does not answer.

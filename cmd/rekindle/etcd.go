@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/etcd/admin"
-	"rekindle/operator/access"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/etcd/admin"
 )
 
 // etcdFlags are the flags shared by all `rekindle etcd` subcommands.

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
+	"rekindle/operator/etcd/admin"
 )
 
 func etcdAdoptCommand(flags *etcdFlags) *cobra.Command {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"rekindle/agent/etcd/admin"
+	"rekindle/operator/etcd/admin"
 	"rekindle/operator/move"
 )
 

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/history"
-	"rekindle/agent/human"
-	"rekindle/operator/past"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/admin"
+	"rekindle/operator/history/past"
 )
 
 const (

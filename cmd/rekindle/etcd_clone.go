@@ -12,14 +12,14 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
-	"rekindle/operator/access"
-	"rekindle/operator/clone"
-	"rekindle/operator/past"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/etcd/admin"
+	"rekindle/operator/etcd/clone"
+	"rekindle/operator/history/past"
 )
 
 // cloning is one run of `rekindle etcd clone`.

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/store"
-	"rekindle/operator/failover"
+	"rekindle/operator/etcd/failover"
 )
 
 func etcdFailoverCommand(shared *globalFlags) *cobra.Command {

@@ -9,12 +9,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/etcd/admin"
-	"rekindle/agent/human"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/admin"
+	"rekindle/operator/etcd/snapshot"
 	"rekindle/operator/move"
-	"rekindle/operator/snapshot"
 )
 
 type etcdImportFlags struct {

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/human"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/admin"
 )
 
 func etcdListCommand(flags *etcdFlags) *cobra.Command {

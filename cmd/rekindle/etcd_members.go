@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
-	"rekindle/agent/human"
 	"rekindle/agent/status"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/admin"
 )
 
 func etcdMembersCommand(flags *etcdFlags) *cobra.Command {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
+	"rekindle/operator/etcd/admin"
 )
 
 type etcdRecoverFlags struct {

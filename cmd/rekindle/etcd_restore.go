@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/restore"
-	"rekindle/agent/human"
-	"rekindle/operator/past"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/admin"
+	"rekindle/operator/history/past"
 )
 
 type etcdRestoreFlags struct {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd/history"
-	"rekindle/operator/past"
-	"rekindle/operator/rollback"
+	"rekindle/operator/etcd/rollback"
+	"rekindle/operator/history/past"
 )
 
 // etcdRollbackFlags are the flags of a rollback.

@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/human"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/admin"
 )
 
 func etcdSnapshotCommand(flags *etcdFlags) *cobra.Command {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/datadir"
-	"rekindle/agent/human"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/admin"
 )
 
 type etcdVerifyFlags struct {

@@ -12,8 +12,8 @@ import (
 
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
-	"rekindle/operator/access"
+	"rekindle/agent/store/storekey"
+	"rekindle/operator/etcd/access"
 )
 
 // gossipFlags are the flags shared by all `rekindle gossip` subcommands.

@@ -13,7 +13,7 @@ import (
 
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/store"
-	"rekindle/operator/access"
+	"rekindle/operator/etcd/access"
 )
 
 func TestGossipUsage(t *testing.T) {

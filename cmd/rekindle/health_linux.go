@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/health"
+	"rekindle/agent/health/repair"
 	"rekindle/agent/node"
 	"rekindle/agent/status"
 )
@@ -35,7 +35,7 @@ node-problem-detector's custom plugins do. It needs root.`,
   rekindle health --format json | jq -r '.[] | select(.state == "failed") | .name'`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, names []string) error {
-			checks, err := health.LoadChecks(node.New(shared.root, version, nil, shared.logger(c.ErrOrStderr()), true))
+			checks, err := repair.LoadChecks(node.New(shared.root, version, nil, shared.logger(c.ErrOrStderr()), true))
 			if errors.Is(err, fs.ErrNotExist) {
 				err = fmt.Errorf("the agent has not applied a plan since this node booted: see rekindle status (%w)", err)
 			}
@@ -47,7 +47,7 @@ node-problem-detector's custom plugins do. It needs root.`,
 			}
 			var results []status.Check
 			for _, check := range checks {
-				results = append(results, health.Run(c.Context(), check).Sanitized())
+				results = append(results, repair.Run(c.Context(), check).Sanitized())
 			}
 			exitCode := 0
 			for _, r := range results {
@@ -65,7 +65,7 @@ node-problem-detector's custom plugins do. It needs root.`,
 	return command
 }
 
-func selectChecks(checks []health.Check, names []string) ([]health.Check, error) {
+func selectChecks(checks []repair.Check, names []string) ([]repair.Check, error) {
 	var known []string
 	for _, c := range checks {
 		known = append(known, c.Name)
@@ -75,7 +75,7 @@ func selectChecks(checks []health.Check, names []string) ([]health.Check, error)
 			return nil, fmt.Errorf("this node has no check %q: use %s", name, strings.Join(known, ", "))
 		}
 	}
-	return slices.DeleteFunc(checks, func(c health.Check) bool { return len(names) > 0 && !slices.Contains(names, c.Name) }), nil
+	return slices.DeleteFunc(checks, func(c repair.Check) bool { return len(names) > 0 && !slices.Contains(names, c.Name) }), nil
 }
 
 func printHealth(w io.Writer, results []status.Check, line bool) {

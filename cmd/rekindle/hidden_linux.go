@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/aws"
+	"rekindle/agent/controlplane/kms"
 	"rekindle/agent/host"
 	"rekindle/agent/images"
-	"rekindle/agent/kms"
 	"rekindle/agent/volumes/disk"
 )
 

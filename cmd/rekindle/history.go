@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd/history"
-	"rekindle/agent/human"
-	"rekindle/operator/objects"
-	"rekindle/operator/past"
-	"rekindle/operator/trail"
+	"rekindle/internal/human"
+	"rekindle/operator/history/audit"
+	"rekindle/operator/history/objects"
+	"rekindle/operator/history/past"
 )
 
 // historyList is one run of `rekindle history`.
@@ -23,7 +23,7 @@ type historyList struct {
 	deleted, all bool
 	format       output
 
-	deleters *trail.Deleters // nil without an audit log that can be read
+	deleters *audit.Deleters // nil without an audit log that can be read
 }
 
 func historyCommand(shared *globalFlags) *cobra.Command {
@@ -61,8 +61,8 @@ func (l *historyList) run(ctx context.Context, h *historyContext) error {
 		wanted = h.selector.Selects
 	}
 
-	if exists, _ := trail.Exists(ctx, h.store); exists {
-		l.deleters = &trail.Deleters{Store: h.store, LookBack: 5 * time.Minute}
+	if exists, _ := audit.Exists(ctx, h.store); exists {
+		l.deleters = &audit.Deleters{Store: h.store, LookBack: 5 * time.Minute}
 		if h.selector.Name != "" {
 			l.deleters.LookBack = time.Hour
 		}

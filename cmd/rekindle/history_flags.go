@@ -15,12 +15,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/encryption"
-	"rekindle/agent/kms"
+	"rekindle/agent/controlplane/kms"
+	"rekindle/agent/plan/encryption"
 	"rekindle/agent/store"
-	"rekindle/operator/access"
-	"rekindle/operator/objects"
-	"rekindle/operator/past"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/history/objects"
+	"rekindle/operator/history/past"
 )
 
 // momentFlag is the value of a flag that takes a time or a revision.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 const showSecretsUsage = "print the values of Secrets; encrypted ones need kms:Decrypt on their key"

@@ -13,8 +13,8 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/operator/directory"
+	"rekindle/operator/directory/offline"
 	"rekindle/operator/iam"
-	"rekindle/operator/offline"
 )
 
 type iamFlags struct {

@@ -15,9 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 	"rekindle/operator/directory"
-	"rekindle/operator/layout"
+	"rekindle/operator/directory/layout"
 	"rekindle/operator/mirror"
 )
 

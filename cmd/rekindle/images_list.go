@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/human"
-	"rekindle/operator/access"
-	"rekindle/operator/layout"
+	"rekindle/internal/human"
+	"rekindle/operator/directory/layout"
+	"rekindle/operator/etcd/access"
 )
 
 // listedImage is a row of `rekindle images list`. The command's help documents its JSON.

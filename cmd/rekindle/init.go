@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/config"
-	"rekindle/operator/starter"
+	"rekindle/operator/directory/starter"
 )
 
 func initCommand() *cobra.Command {

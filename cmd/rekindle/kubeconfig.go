@@ -12,10 +12,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/apply/refs"
 	"rekindle/agent/aws"
 	"rekindle/agent/discovery"
 	"rekindle/agent/pki"
-	"rekindle/agent/secrets"
 	"rekindle/operator/kubeconfig"
 )
 
@@ -132,7 +132,7 @@ func (f *kubeconfigFlags) signer(c *cobra.Command, caStore *pki.CAStore) (*pki.A
 	if err != nil {
 		return nil, "", err
 	}
-	reader := &secrets.Reader{Records: caStore.Records, S3: func() *s3.Client { return clients.S3("") }, Parameter: clients.SSM().GetParameter,
+	reader := &refs.Reader{Records: caStore.Records, S3: func() *s3.Client { return clients.S3("") }, Parameter: clients.SSM().GetParameter,
 		Path: func(path string) (string, error) { return f.shared.path(path), nil }}
 	authority, err := (&pki.ExternalSource{Refs: f.effective.PKI.Authorities, Read: reader.Read}).Private(c.Context(), pki.Kubernetes)
 	return authority, f.effective.Cluster, err

@@ -21,10 +21,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/log"
 	"rekindle/agent/pki"
-	"rekindle/operator/access"
-	"rekindle/operator/failover"
+	"rekindle/internal/log"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/etcd/failover"
 )
 
 // version is set by the Makefile. Other builds take it from Go's build information.

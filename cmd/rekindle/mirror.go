@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 	"rekindle/operator/mirror"
 )
 

@@ -12,15 +12,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"rekindle/agent/apply/refs"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/encryption"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/pki"
-	"rekindle/agent/running"
-	"rekindle/agent/secrets"
-	"rekindle/operator/access"
+	"rekindle/agent/plan/encryption"
+	"rekindle/agent/versions"
 	"rekindle/operator/directory"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/etcd/admin"
 	"rekindle/operator/move"
 )
 
@@ -82,7 +82,7 @@ func (f *moveFlags) open(c *cobra.Command, place string) (*moveContext, error) {
 	if err := m.refresh(ctx); err != nil {
 		return nil, err
 	}
-	caStore, reader := &pki.CAStore{Records: opened}, &secrets.Reader{Records: opened}
+	caStore, reader := &pki.CAStore{Records: opened}, &refs.Reader{Records: opened}
 	if clients != nil {
 		caStore.Seal = &pki.Sealer{Encrypt: clients.KMS().Encrypt, Decrypt: clients.KMS().Decrypt}
 		reader.S3, reader.Parameter = func() *s3.Client { return clients.S3("") }, clients.SSM().GetParameter
@@ -105,7 +105,7 @@ func (m *moveContext) refresh(ctx context.Context) (err error) {
 		return fmt.Errorf("the lineage cannot be read: %w", m.state.Unknown)
 	}
 
-	runs, err := running.Read(ctx, m.operator.Store)
+	runs, err := versions.Read(ctx, m.operator.Store)
 	m.Record, m.Backups, m.MovedIn = m.state.Record, m.state.Backups.Entries, runs.MovedIn
 	m.BeginsEmpty = m.Record.IsUnclaimed()
 	if m.BeginsEmpty { // a move can still replace it
@@ -147,7 +147,7 @@ func (f *moveFlags) readPublication(c *cobra.Command, ours *move.Ours, client fu
 	return nil
 }
 
-func (m *moveContext) readKeys(ctx context.Context, caStore *pki.CAStore, reader *secrets.Reader) error {
+func (m *moveContext) readKeys(ctx context.Context, caStore *pki.CAStore, reader *refs.Reader) error {
 	cfg := m.Ours.Config
 	if cfg == nil {
 		cfg = config.Default()

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/operator/access"
 	"rekindle/operator/doctor"
+	"rekindle/operator/etcd/access"
 )
 
 // nodeCommands returns the commands that work only on a node. Here they say so, and --help omits them.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // stdout wraps standard output and keeps the first write error for main to report, so that commands need not check each write.

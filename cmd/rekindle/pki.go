@@ -16,8 +16,8 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
-	"rekindle/operator/access"
+	"rekindle/agent/store/storekey"
+	"rekindle/operator/etcd/access"
 )
 
 // pkiFlags are the flags shared by the `rekindle pki` subcommands that use a store.

@@ -13,14 +13,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/encryption"
 	"rekindle/agent/etcd"
 	"rekindle/agent/pki"
+	"rekindle/agent/plan/encryption"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
-	"rekindle/operator/access"
-	"rekindle/operator/kops"
+	"rekindle/agent/store/storekey"
+	"rekindle/operator/etcd/access"
 	"rekindle/operator/move"
+	"rekindle/operator/move/kops"
 	"rekindle/operator/oidc"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/pki"
-	"rekindle/operator/access"
+	"rekindle/operator/etcd/access"
 	"rekindle/operator/oidc"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
 	"rekindle/agent/pki"
 	"rekindle/agent/rollout"
 	"rekindle/agent/store"
+	"rekindle/internal/human"
 	"rekindle/operator/move"
 	"rekindle/operator/oidc"
 )

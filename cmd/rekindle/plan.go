@@ -17,7 +17,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/operator/directory"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/offline"
 )
 
 type planFlags struct {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/newpod"
+	"rekindle/agent/health/newpod"
 )
 
 // probeConnectCommand runs in the pod that the agent starts as a probe.

@@ -10,7 +10,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // lineInterval is the interval between progress lines when there is no terminal.

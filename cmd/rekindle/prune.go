@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
 	"rekindle/agent/store"
+	"rekindle/internal/human"
 	"rekindle/operator/prune"
 )
 

@@ -17,13 +17,13 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/human"
 	"rekindle/agent/rollout"
-	"rekindle/agent/rollout/admin"
-	"rekindle/agent/running"
 	"rekindle/agent/store"
-	"rekindle/operator/access"
+	"rekindle/agent/versions"
+	"rekindle/internal/human"
 	"rekindle/operator/directory"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/rollout/admin"
 )
 
 type publishFlags struct {
@@ -265,14 +265,14 @@ func (f *publishFlags) checkRunning(ctx context.Context, common access.Options, 
 	opened, _, err := f.at.Open(ctx, f.at.AWS(common))
 	var refused []error
 	if err == nil {
-		refused, err = running.Refused(ctx, opened, cfg)
+		refused, err = versions.Refused(ctx, opened, cfg)
 	}
 	if err != nil && !errors.Is(err, store.ErrNoStore) { // the first publication creates a directory
 		fmt.Fprintf(stderr, "warning: cannot check whether running nodes can apply %s: %v\n", name, err)
 		return nil
 	}
-	refused = slices.DeleteFunc(refused, func(why error) bool { return f.keepsVersions && errors.Is(why, running.ErrDowngrade) })
-	if errors.Is(errors.Join(refused...), running.ErrDowngrade) {
+	refused = slices.DeleteFunc(refused, func(why error) bool { return f.keepsVersions && errors.Is(why, versions.ErrDowngrade) })
+	if errors.Is(errors.Join(refused...), versions.ErrDowngrade) {
 		refused = append(refused, errors.New("to take Kubernetes back together with the cluster's data, see docs/guides/upgrade-kubernetes.md"))
 	}
 	if len(refused) > 0 {

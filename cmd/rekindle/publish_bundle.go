@@ -17,8 +17,8 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/rollout"
-	"rekindle/operator/access"
 	"rekindle/operator/directory"
+	"rekindle/operator/etcd/access"
 )
 
 // bundlePublisher is one run of `rekindle publish FILE`.

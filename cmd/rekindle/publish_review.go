@@ -12,17 +12,17 @@ import (
 	"strings"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/bulletin"
-	"rekindle/agent/human"
+	"rekindle/agent/health/bulletin"
 	"rekindle/agent/pki"
 	"rekindle/agent/rollout"
-	"rekindle/agent/running"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
-	"rekindle/operator/access"
-	"rekindle/operator/check"
+	"rekindle/agent/store/storekey"
+	"rekindle/agent/versions"
+	"rekindle/internal/human"
 	"rekindle/operator/directory"
-	"rekindle/operator/preview"
+	"rekindle/operator/directory/check"
+	"rekindle/operator/directory/preview"
+	"rekindle/operator/etcd/access"
 )
 
 // refusal returns the error of a publication that was stopped before it began.
@@ -147,7 +147,7 @@ func (f *publishFlags) hasEarlierMasters(ctx context.Context, record rollout.Rec
 	}
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
-	runs, _ := running.Read(ctx, f.target) // checkRunning has warned if it cannot be read
+	runs, _ := versions.Read(ctx, f.target) // checkRunning has warned if it cannot be read
 	return len(runs.Servers) > 0
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"rekindle/agent/doctest"
+	"rekindle/internal/doctest"
 )
 
 func TestReference(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"rekindle/agent/released"
+	"rekindle/internal/released"
 )
 
 // The verbs and flags of every release still exist. That includes the hidden verbs, because units

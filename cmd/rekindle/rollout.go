@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/rollout"
-	"rekindle/agent/rollout/admin"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
-	"rekindle/operator/access"
+	"rekindle/agent/store/storekey"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/rollout/admin"
 )
 
 // rolloutReadTimeout limits a query for what the cluster currently runs. More suits a slow link; less reports an outage sooner.

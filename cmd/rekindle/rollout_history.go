@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
-	"rekindle/agent/rollout/admin"
+	"rekindle/internal/human"
+	"rekindle/operator/rollout/admin"
 )
 
 func rolloutHistoryCommand(flags *rolloutFlags) *cobra.Command {

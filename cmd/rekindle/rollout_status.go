@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
-	"rekindle/agent/reasons"
 	"rekindle/agent/rollout"
-	"rekindle/agent/rollout/admin"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
-	"rekindle/operator/overview"
+	"rekindle/internal/human"
+	"rekindle/operator/rollout/admin"
+	"rekindle/operator/status/overview"
 )
 
 // rolloutPoll is the pause between two looks at the store. Each look costs three requests.

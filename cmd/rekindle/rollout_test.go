@@ -13,9 +13,9 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/rollout"
-	"rekindle/agent/rollout/admin"
 	"rekindle/agent/status/statustest"
 	"rekindle/agent/store"
+	"rekindle/operator/rollout/admin"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

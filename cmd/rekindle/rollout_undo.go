@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/human"
-	"rekindle/agent/rollout/admin"
+	"rekindle/internal/human"
+	"rekindle/operator/rollout/admin"
 )
 
 func rolloutUndoCommand(flags *rolloutFlags) *cobra.Command {

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent"
-	"rekindle/agent/display"
 	"rekindle/agent/host"
 	"rekindle/agent/host/fakesystemd"
+	"rekindle/agent/status/display"
 )
 
 func runCommand(shared *globalFlags) *cobra.Command {

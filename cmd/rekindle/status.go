@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/display"
 	"rekindle/agent/status"
+	"rekindle/agent/status/display"
 )
 
 func statusCommand(shared *globalFlags) *cobra.Command {

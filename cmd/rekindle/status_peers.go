@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/display"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/status"
+	"rekindle/agent/status/display"
 )
 
 // peersPath is the file in which the agent lists the known nodes.

@@ -14,8 +14,8 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/node"
 	"rekindle/agent/store"
-	"rekindle/operator/access"
-	"rekindle/operator/overview"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/status/overview"
 )
 
 // overviewTimeout bounds reading a cluster's records.

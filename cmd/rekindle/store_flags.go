@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"rekindle/agent/aws"
-	"rekindle/operator/access"
+	"rekindle/operator/etcd/access"
 )
 
 // s3Flags registers the flags for accessing S3 from outside a node.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
-	"rekindle/operator/access"
-	"rekindle/operator/support"
+	"rekindle/internal/human"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/status/support"
 )
 
 // nodeConfigTimeout bounds loading a node's configuration. On a broken node the archive goes without it.

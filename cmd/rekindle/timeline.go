@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/progress"
-	"rekindle/agent/timeline"
+	"rekindle/agent/status/progress"
+	"rekindle/operator/status/timeline"
 )
 
 func timelineCommand(shared *globalFlags) *cobra.Command {

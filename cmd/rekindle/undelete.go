@@ -11,10 +11,10 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"rekindle/agent/human"
 	"rekindle/agent/kube"
-	"rekindle/operator/objects"
-	"rekindle/operator/undelete"
+	"rekindle/internal/human"
+	"rekindle/operator/history/objects"
+	"rekindle/operator/history/undelete"
 )
 
 // undeletion is one run of `rekindle undelete`.

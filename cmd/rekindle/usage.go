@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // requiredFlag is the annotation that names a flag without which a command never runs.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/fips"
-	"rekindle/agent/human"
+	"rekindle/internal/fips"
+	"rekindle/internal/human"
 )
 
 func versionCommand() *cobra.Command {

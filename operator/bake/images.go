@@ -17,7 +17,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/images"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 const (

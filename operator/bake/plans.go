@@ -14,7 +14,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/offline"
 )
 
 // Layers returns the image's own configuration, /etc/rekindle/*.yaml below root, sorted by file name.

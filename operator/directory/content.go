@@ -11,13 +11,13 @@ import (
 	"strings"
 	"sync"
 
-	"rekindle/agent/addons"
-	"rekindle/agent/addons/objects"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/controlplane/addons/objects"
 	"rekindle/agent/facts"
 	"rekindle/agent/plan"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/offline"
 	"rekindle/roles"
 )
 

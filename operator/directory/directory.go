@@ -14,11 +14,11 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/addons"
-	"rekindle/agent/addons/objects"
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/operator/layout"
+	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/operator/directory/layout"
 )
 
 // Options says what else is known about a directory.

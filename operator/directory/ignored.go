@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/addons/objects"
 )
 
 // chartFiles are read by Helm, by Artifact Hub, or for the release.

@@ -10,8 +10,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"rekindle/agent/config"
-	"rekindle/agent/registry/catalog"
-	"rekindle/operator/layout"
+	"rekindle/agent/images/catalog"
+	"rekindle/operator/directory/layout"
 )
 
 // nameImages adds the file that names each image of the layout.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/addons"
-	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
-	"rekindle/agent/registry/catalog"
+	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/agent/images/catalog"
 )
 
 // maxKeyFile is the size up to which a file is searched for keys, in bytes. Programs and images are larger, and some contain test keys.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/addons"
-	"rekindle/agent/addons/objects"
-	"rekindle/agent/human"
+	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/internal/human"
 )
 
 // PrintAddons writes the rendered add-ons at or below a path, or all of them for "". A single file has no heading, so that its line

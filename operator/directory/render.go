@@ -19,11 +19,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
-	"rekindle/agent/addons"
-	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
-	"rekindle/agent/human"
+	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/controlplane/addons/objects"
 	"rekindle/agent/plan"
+	"rekindle/internal/human"
 )
 
 const (

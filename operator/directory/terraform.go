@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"slices"
 
-	"rekindle/agent/addons/objects"
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/addons/objects"
 )
 
 // maxState is how many bytes of a file are searched for the marks of a state. Terraform writes them first.

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"rekindle/operator/served"
+	"rekindle/operator/directory/served"
 )
 
 const kubelets = "kubernetes/v*/linux/*/kubelet"

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 
-	"rekindle/agent/audit"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/node"
+	"rekindle/agent/rollout/storecheck"
 	"rekindle/agent/store"
 )
 
@@ -40,7 +40,7 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 	}
 	pools = append(pools, pool{config: config.Resolve(shared).Readable})
 	keys := publicKeys(pools)
-	found = append(found, checkContents(ctx, records, audit.Auditor{Settings: audit.Settings{PublicKeys: keys}})...)
+	found = append(found, checkContents(ctx, records, storecheck.Auditor{Settings: storecheck.Settings{PublicKeys: keys}})...)
 
 	return slices.Concat(found, runAll(ctx,
 		check{"clock", b.checkClock},

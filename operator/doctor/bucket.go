@@ -16,7 +16,7 @@ import (
 
 	"rekindle/agent/aws"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // bucket is a store in S3.

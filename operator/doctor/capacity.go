@@ -13,9 +13,9 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
-	"rekindle/agent/human"
-	"rekindle/agent/podnet"
+	"rekindle/agent/network/podnet"
 	"rekindle/agent/store"
+	"rekindle/internal/human"
 )
 
 // checkCapacity compares the room in the overlay's networks with the size that the cluster may reach.

@@ -5,18 +5,18 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/agent/audit"
-	"rekindle/agent/human"
-	"rekindle/agent/reasons"
+	"rekindle/agent/rollout/storecheck"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
+	"rekindle/internal/human"
 )
 
 // contentsTimeout bounds the check of the store's contents, which makes a request for each object.
 const contentsTimeout = time.Minute
 
 // checkContents checks that the store has all that new nodes need.
-func checkContents(ctx context.Context, records store.Records, auditor audit.Auditor) []Finding {
-	auditor.Store = audit.TargetOf(records)
+func checkContents(ctx context.Context, records store.Records, auditor storecheck.Auditor) []Finding {
+	auditor.Store = storecheck.TargetOf(records)
 	if auditor.Store == nil {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // State is the outcome of a check.

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"rekindle/agent/config"
-	"rekindle/operator/ports"
+	"rekindle/operator/doctor/ports"
 )
 
 func judgeMetadata(pools []pool) (problems []Finding) {

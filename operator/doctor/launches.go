@@ -12,7 +12,7 @@ import (
 	scaling "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // recentLaunch is how long a failed launch counts in a group that has its size. A refresh launches beyond the size.

@@ -10,12 +10,12 @@ import (
 	"syscall"
 	"time"
 
-	"rekindle/agent/audit"
 	"rekindle/agent/discovery"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
-	"rekindle/agent/osfile"
-	"rekindle/operator/ports"
+	"rekindle/agent/rollout/storecheck"
+	"rekindle/internal/osfile"
+	"rekindle/operator/doctor/ports"
 )
 
 // Node checks this node's permissions, the services and masters that it must reach, its clock and its disk.
@@ -34,7 +34,7 @@ func Node(ctx context.Context, machine *host.Host, n *node.Node) []Finding {
 
 	found := runAll(ctx, checks...)
 	_, master := node.OwnServer(n.Want)
-	auditor := audit.Auditor{Settings: audit.SettingsOf(&n.Config, n.Want.Authorities), Entitled: master, SkipAddons: !master}
+	auditor := storecheck.Auditor{Settings: storecheck.SettingsOf(&n.Config, n.Want.Authorities), Entitled: master, SkipAddons: !master}
 	return slices.Concat(found, checkContents(ctx, n.Records, auditor), checkPermissions(ctx, n, found[0].State == OK))
 }
 

@@ -17,9 +17,9 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
+	"rekindle/operator/directory/offline"
+	"rekindle/operator/doctor/ports"
 	"rekindle/operator/iam"
-	"rekindle/operator/offline"
-	"rekindle/operator/ports"
 )
 
 const everything = `{cluster: prod, store: s3://bucket/prod, kubernetes: {version: 1.37.2}, lifecycle: {launchHook: up}, health: {mode: replace},

@@ -10,9 +10,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/egress"
 	"rekindle/agent/node"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/egress"
 	"rekindle/operator/iam"
 )
 

@@ -3,8 +3,8 @@ package doctor
 import (
 	"context"
 
-	"rekindle/agent/egress"
 	"rekindle/agent/node"
+	"rekindle/internal/egress"
 )
 
 // checkProxy tries the node's proxy, its login and its CA. It says nothing on a node without one.

@@ -10,8 +10,8 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
-	"rekindle/operator/offline"
+	"rekindle/agent/store/storekey"
+	"rekindle/operator/directory/offline"
 	"rekindle/roles"
 )
 

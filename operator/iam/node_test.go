@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rekindle/agent/config"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/offline"
 )
 
 const cluster = `cluster: prod

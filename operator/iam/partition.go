@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/offline"
 )
 
 // Partitions returns the partitions that a configuration's region and ARNs are in.

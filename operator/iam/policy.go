@@ -1,6 +1,6 @@
 // Package iam generates least-privilege IAM, bucket and key policies from a cluster's configuration.
 //
-// When the agent makes a new call to AWS, add it here: test/lab boots nodes with only these permissions, and test/rights checks the calls
+// When the agent makes a new call to AWS, add it here: test/lab boots nodes with only these permissions, and test/tools/rights checks the calls
 // that nodes make in other tests against these policies.
 package iam
 
@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Policy is an AWS policy document.

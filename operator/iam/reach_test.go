@@ -12,8 +12,8 @@ import (
 
 	"rekindle/agent/aws/awstest"
 	"rekindle/agent/config"
-	"rekindle/agent/probe/reach"
-	"rekindle/operator/offline"
+	"rekindle/agent/health/probe/reach"
+	"rekindle/operator/directory/offline"
 )
 
 func TestTrialsAskOnlyWhatThePolicyAllows(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"rekindle/agent/config"
-	"rekindle/agent/doctest"
-	"rekindle/operator/offline"
+	"rekindle/internal/doctest"
+	"rekindle/operator/directory/offline"
 )
 
 // purposes says why nodes need each statement of the default policies, by its first action and first resource.

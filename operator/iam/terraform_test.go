@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rekindle/agent/config"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/offline"
 )
 
 var update = flag.Bool("update", false, "rewrite the Terraform module's policies, and the manual's")

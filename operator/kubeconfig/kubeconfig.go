@@ -14,7 +14,7 @@ import (
 	api "k8s.io/client-go/tools/clientcmd/api/v1"
 	"sigs.k8s.io/yaml"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // Entry holds a user's access to one cluster. Its names include the cluster name, so that one file can hold several clusters.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/sleep"
+	"rekindle/internal/stall"
 )
 
 // Timeouts and retries for downloads.
@@ -88,9 +88,9 @@ func (d download) resume(ctx context.Context, p *part) error {
 	if d.size >= 0 && p.size >= d.size {
 		return d.check(p)
 	}
-	ctx, stall := watchdog.Start(ctx, stallTimeout, errors.New("the download stalled"))
-	defer stall.Stop()
-	stall.Pause() // the client has its own timeouts until the response begins
+	ctx, timer := stall.Start(ctx, stallTimeout, errors.New("the download stalled"))
+	defer timer.Stop()
+	timer.Pause() // the client has its own timeouts until the response begins
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, d.url, nil)
 	if err != nil {
 		return permanent{err}
@@ -120,8 +120,8 @@ func (d download) resume(ctx context.Context, p *part) error {
 	if err != nil {
 		return permanent{err}
 	}
-	stall.Reset()
-	if _, err := io.CopyBuffer(p, store.Watch(response.Body, stall), make([]byte, 256<<10)); err != nil {
+	timer.Reset()
+	if _, err := io.CopyBuffer(p, store.Watch(response.Body, timer), make([]byte, 256<<10)); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"rekindle/agent/assets"
-	"rekindle/operator/layout"
+	"rekindle/operator/directory/layout"
 )
 
 // Editor changes a directory's images, for `rekindle images`.

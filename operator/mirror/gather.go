@@ -18,8 +18,8 @@ import (
 	"oras.land/oras-go/v2/content"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/osfile"
-	"rekindle/operator/layout"
+	"rekindle/internal/osfile"
+	"rekindle/operator/directory/layout"
 )
 
 // Gather downloads the items that LookUp found and moves them into place. After an interruption, the next run resumes.

@@ -9,7 +9,7 @@ import (
 
 	"oras.land/oras-go/v2/registry/remote/auth"
 
-	"rekindle/operator/layout"
+	"rekindle/operator/directory/layout"
 )
 
 // An interrupted upgrade of a program leaves the old file behind. The next run must not mistake it for a user-supplied file.

@@ -21,8 +21,8 @@ import (
 	"oras.land/oras-go/v2/registry/remote/auth"
 
 	"rekindle/agent/assets"
-	served "rekindle/agent/registry/catalog"
-	"rekindle/operator/layout"
+	served "rekindle/agent/images/catalog"
+	"rekindle/operator/directory/layout"
 )
 
 // image is a container image in a registry, for one architecture.

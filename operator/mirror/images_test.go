@@ -15,7 +15,7 @@ import (
 	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"rekindle/operator/layout"
+	"rekindle/operator/directory/layout"
 )
 
 // shelf is a registry's content, by digest or tag.

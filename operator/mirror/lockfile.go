@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 	"rekindle/operator/directory"
 )
 

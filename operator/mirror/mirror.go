@@ -14,7 +14,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/operator/directory"
-	"rekindle/operator/layout"
+	"rekindle/operator/directory/layout"
 )
 
 // Options configure a run. Dir and Content are required.

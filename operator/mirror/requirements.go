@@ -11,8 +11,8 @@ import (
 	"rekindle/agent/facts"
 	"rekindle/agent/plan"
 	"rekindle/operator/directory"
-	"rekindle/operator/imageref"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/imageref"
+	"rekindle/operator/directory/offline"
 )
 
 // requirements collects the files and images that a cluster's nodes of one architecture need.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/addons/objects"
+	"rekindle/agent/controlplane/addons/objects"
 	"rekindle/agent/images"
-	"rekindle/operator/imageref"
+	"rekindle/operator/directory/imageref"
 )
 
 // usage is what is known about the uses of one image.

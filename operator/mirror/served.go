@@ -10,8 +10,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	served "rekindle/agent/registry/catalog"
-	"rekindle/operator/layout"
+	served "rekindle/agent/images/catalog"
+	"rekindle/operator/directory/layout"
 )
 
 // servedPath identifies an image of the store's registry in the lock file. No file has this path.

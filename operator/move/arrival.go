@@ -3,8 +3,8 @@ package move
 import (
 	"io"
 
-	"rekindle/agent/etcd/admin"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/operator/etcd/admin"
 )
 
 // AgainstAdopting compares the two control planes, and prints the result.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 const (

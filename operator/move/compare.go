@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Difference is a setting in which the new masters would not be like the old ones.

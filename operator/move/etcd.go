@@ -16,11 +16,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"rekindle/agent/encryption"
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/pki"
+	"rekindle/agent/plan/encryption"
+	"rekindle/operator/etcd/admin"
 )
 
 // certificateLife is how long the command's own certificates are valid.

@@ -9,12 +9,12 @@ import (
 	"log/slog"
 	"slices"
 
-	"rekindle/agent/encryption"
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/pki"
+	"rekindle/agent/plan/encryption"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/operator/etcd/admin"
 )
 
 // CheckEncryptionConfig allows a correction of the stored file only while the old masters alone have the cluster. An imported

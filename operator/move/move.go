@@ -8,11 +8,11 @@ import (
 	"crypto/x509"
 
 	"rekindle/agent/config"
-	"rekindle/agent/encryption"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
+	"rekindle/agent/plan/encryption"
 )
 
 // Facts is all that is known about a move.

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"rekindle/agent/config"
-	"rekindle/agent/encryption"
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
-	"rekindle/operator/offline"
+	"rekindle/agent/plan/encryption"
+	"rekindle/operator/directory/offline"
+	"rekindle/operator/etcd/admin"
 )
 
 // alike returns our masters, and an old control plane that is the same.

@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/etcd"
-	"rekindle/agent/nodecontroller"
 	"rekindle/agent/pki"
 	"rekindle/agent/rollout"
 )

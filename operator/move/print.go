@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 )
 
 // width is where Print wraps its texts.

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/operator/etcd/admin"
 )
 
 // Reconciler returns a reconciler with which an operator changes etcd's members. It never asks EC2, so it takes no member for gone.

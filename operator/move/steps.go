@@ -7,8 +7,8 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/human"
 	"rekindle/agent/pki"
+	"rekindle/internal/human"
 )
 
 // Step is the next thing to do. Its Name is that of a section in docs/guides/move-in.md.

@@ -17,7 +17,7 @@ import (
 
 	"rekindle/agent/pki"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Place returns the object that has a cluster's published keys, as s3://BUCKET/KEY, or "".

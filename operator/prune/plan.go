@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/audit"
+	"rekindle/agent/rollout/storecheck"
 	"rekindle/agent/store"
 )
 
@@ -84,7 +84,7 @@ func (c contents) reasons(all []assets.Entry, keep Retention, now time.Time) map
 	why := map[string]string{}
 	because := func(id, reason string) { why[id] = cmp.Or(why[id], reason) }
 
-	for _, need := range audit.Needs(c.record, c.newest.Publication) {
+	for _, need := range storecheck.Needs(c.record, c.newest.Publication) {
 		because(need.ID, need.Why)
 	}
 	because(c.newest.ID, "newest")

@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/audit"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/rollout"
-	"rekindle/agent/running"
+	"rekindle/agent/rollout/storecheck"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/agent/versions"
 )
 
 // site is a store whose requests a test can delay or fail.
@@ -143,14 +143,14 @@ func (s site) age() {
 	}
 }
 
-func (s site) faults() []string { return (&audit.Auditor{Store: s}).Check(s.t.Context()).Faults }
+func (s site) faults() []string { return (&storecheck.Auditor{Store: s}).Check(s.t.Context()).Faults }
 
 func TestKeepsWhatNodesMayBoot(t *testing.T) {
 	s := newSite(t)
 	s.publish("old", "shared")
 	healthy, listed := s.publish("healthy"), s.publish("listed")
 	s.publish("newest", "shared")
-	s.writeJSON(storekey.Running, running.Record{Healthy: []string{healthy.ID, listed.ID}})
+	s.writeJSON(storekey.Running, versions.Record{Healthy: []string{healthy.ID, listed.ID}})
 	s.writeJSON(storekey.Rollout, rollout.Record{Publications: []rollout.Listed{{Publication: s.publish("candidate")}}})
 	s.publish("newest", "shared")
 	for _, key := range []string{"pki/private/etcd.json", "etcd/main/other", "objects/notes", "nodes/i-1/boot.json"} {

@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/audit"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/rollout"
-	"rekindle/agent/running"
+	"rekindle/agent/rollout/storecheck"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
-	"rekindle/operator/overview"
+	"rekindle/agent/store/storekey"
+	"rekindle/agent/versions"
+	"rekindle/operator/status/overview"
 )
 
 // contents is what a store has. Every part of it was read: an unknown one is an error.
@@ -50,7 +50,7 @@ func read(ctx context.Context, from Store) (c contents, err error) {
 		return c, err
 	}
 
-	for _, need := range audit.Needs(c.record, c.newest.Publication) {
+	for _, need := range storecheck.Needs(c.record, c.newest.Publication) {
 		if !slices.ContainsFunc(c.publications, func(e assets.Entry) bool { return e.ID == need.ID }) {
 			return c, fmt.Errorf("the files of the %s publication are unknown, because %s.json is missing: restore its older version",
 				need.Why, assets.ObjectKey(need.ID))
@@ -69,11 +69,11 @@ func readNewest(ctx context.Context, from Store) (assets.Entry, error) {
 }
 
 func (c *contents) readRecords(ctx context.Context, from Store) (err error) {
-	_, err = running.Read(ctx, from) // rollout.Read takes a damaged one for empty
+	_, err = versions.Read(ctx, from) // rollout.Read takes a damaged one for empty
 	if err == nil {
 		c.record, err = rollout.Read(ctx, from)
 	}
-	if errors.Is(err, running.ErrDamaged) {
+	if errors.Is(err, versions.ErrDamaged) {
 		return fmt.Errorf("%w; restore its older version, or wait until a master has replaced it", err)
 	}
 	c.servers = slices.Collect(maps.Keys(c.record.Servers))

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/human"
+	"rekindle/internal/human"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 )

@@ -10,7 +10,7 @@ import (
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/verify"
-	"rekindle/test/witness/ledger"
+	"rekindle/test/storm/witness/ledger"
 )
 
 // three scales up to three masters, kills the leader under write load, and then kills all three at once.

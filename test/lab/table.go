@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/human"
 	"rekindle/agent/status"
+	"rekindle/internal/human"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"rekindle/test/boots/site"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/lab/boots/site"
 	"rekindle/test/machine/nspawn"
 )
 

@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/test/boots/site"
 	"rekindle/test/lab/binaries"
+	"rekindle/test/lab/boots/site"
 	"rekindle/test/lab/node"
 	"rekindle/test/machine/nspawn"
-	"rekindle/test/witness/wait"
+	"rekindle/test/storm/witness/wait"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"rekindle/agent/doctest"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
+	"rekindle/internal/doctest"
 )
 
 // standsFor has, for each row of etcd.Decide, the steps of the model that it stands for. A row that takes no step, because it

@@ -18,9 +18,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"sigs.k8s.io/yaml"
 
-	"rekindle/test/boots/site"
-	"rekindle/test/cloud"
-	"rekindle/test/internet"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/internet"
+	"rekindle/test/lab/boots/site"
 )
 
 // patience is the timeout of `eventually` and `answers`.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/doctest"
+	"rekindle/internal/doctest"
 )
 
 // follow runs a command as a page of the manual has it.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"rekindle/test/internet"
+	"rekindle/test/fake/internet"
 )
 
 // openInternet starts the hosts that `rekindle mirror` downloads from. Small files stand in for programs and images.

@@ -23,7 +23,7 @@ import (
 
 	"rekindle/agent/host"
 	authority "rekindle/agent/pki"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // kopsCluster imitates what a move meets of kOps 1.36: keysets (pkg/apis/kops/v1alpha2/keyset.go), an etcd with one authority for peers and

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rekindle/test/boots/site"
+	"rekindle/test/lab/boots/site"
 )
 
 // mount loop-mounts a file and unmounts it when the script ends.

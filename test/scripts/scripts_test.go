@@ -104,7 +104,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"rekindle/test/boots/site"
+	"rekindle/test/lab/boots/site"
 	"rekindle/test/lab/node"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/auditlog"
-	"rekindle/test/witness"
+	"rekindle/agent/controlplane/auditlog"
+	"rekindle/test/storm/witness"
 )
 
 // auditLoss is how much of its audit log a killed master may lose.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/region"
 )
 

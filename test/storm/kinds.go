@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"rekindle/test/vpc"
+	"rekindle/test/fake/vpc"
 )
 
 // action makes an event happen. It returns when the event is over: a fault is mended, or a command has succeeded.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // victim returns the running instance of a group that an event picks, and notes it.

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/test/cloud"
-	"rekindle/test/witness"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/storm/witness"
 )
 
 func TestTerminationLastsUntilTheMachinesEnd(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rekindle/agent/pki"
-	"rekindle/test/cloud"
-	"rekindle/test/witness/wait"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/storm/witness/wait"
 )
 
 // insist repeats what faults may keep from succeeding, for as long as the cluster has to become whole.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/test/witness"
+	"rekindle/test/storm/witness"
 )
 
 //go:embed page.html

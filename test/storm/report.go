@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/test/witness"
+	"rekindle/test/storm/witness"
 )
 
 // Report is what happened in a storm.

@@ -8,7 +8,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/status"
-	"rekindle/test/witness"
+	"rekindle/test/storm/witness"
 )
 
 // routineWithin is how long a storm must last until each routine is overdue. Retention begins after keepAll.

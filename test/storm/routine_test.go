@@ -6,7 +6,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/status"
-	"rekindle/test/witness"
+	"rekindle/test/storm/witness"
 )
 
 func saying(renewIn time.Duration, drill status.EtcdDrill) *status.Status {

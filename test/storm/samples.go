@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/storekey"
-	"rekindle/test/witness"
+	"rekindle/agent/store/storekey"
+	"rekindle/test/storm/witness"
 )
 
 // State is a period in which a node's agent said the same.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/test/witness"
+	"rekindle/test/storm/witness"
 )
 
 func generated(seed uint64, count int) (r Report) {

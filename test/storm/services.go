@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"time"
 
-	"rekindle/test/cloud"
-	"rekindle/test/s3"
-	"rekindle/test/vpc"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
+	"rekindle/test/fake/vpc"
 )
 
 // slow is how late a slow service answers.

@@ -11,7 +11,7 @@ import (
 
 	"aead.dev/minisign"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // signingKey signs publications.

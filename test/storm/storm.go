@@ -14,8 +14,8 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/store"
-	"rekindle/test/cloud"
-	"rekindle/test/witness"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/storm/witness"
 )
 
 // storm is one run.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
-	"rekindle/test/cloud"
+	"rekindle/agent/status/reasons"
+	"rekindle/test/fake/cloud"
 )
 
 const (

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"rekindle/test/cloud"
-	"rekindle/test/s3"
-	"rekindle/test/vpc"
-	"rekindle/test/witness"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
+	"rekindle/test/fake/vpc"
+	"rekindle/test/storm/witness"
 )
 
 // World is a region without instances, whose machines are real or simulated. Functions take instance IDs.

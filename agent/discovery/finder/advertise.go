@@ -6,7 +6,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // How often a node checks its own components. Other nodes rely on the health that a master reports: a longer interval keeps an unhealthy

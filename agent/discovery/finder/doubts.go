@@ -9,7 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"rekindle/agent/discovery/grant"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 const (

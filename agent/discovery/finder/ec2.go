@@ -15,8 +15,8 @@ import (
 
 	"rekindle/agent/discovery"
 	"rekindle/agent/etcd"
-	"rekindle/agent/running"
-	"rekindle/agent/sleep"
+	"rekindle/agent/versions"
+	"rekindle/internal/sleep"
 )
 
 // The DescribeInstances rate limit is shared by the whole account and may be exhausted for minutes. Nothing here waits for EC2: masters
@@ -156,7 +156,7 @@ func (f *finder) withdrawGone(ctx context.Context, query func(context.Context, [
 	for _, s := range seeds {
 		others = append(others, s.Instance)
 	}
-	record, err := running.Read(ctx, f.cloud.Records)
+	record, err := versions.Read(ctx, f.cloud.Records)
 	if err != nil {
 		return err
 	}
@@ -178,5 +178,5 @@ func (f *finder) withdrawGone(ctx context.Context, query func(context.Context, [
 	gone := slices.Sorted(maps.Keys(states.Gone))
 	f.Logger.Info("removing the seeds of terminated instances", "instances", gone)
 	return errors.Join(discovery.Withdraw(ctx, f.cloud.Records, gone...), f.revoke(states.Gone),
-		running.Forget(ctx, f.cloud.Records, func(id string, _ running.Server) bool { return states.Gone[id] }))
+		versions.Forget(ctx, f.cloud.Records, func(id string, _ versions.Server) bool { return states.Gone[id] }))
 }

@@ -25,7 +25,7 @@ import (
 	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // newFinder returns the finder of master i-1 at 10.0.0.1, with the given store and fake EC2.

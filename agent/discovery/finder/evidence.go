@@ -16,9 +16,9 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
-	"rekindle/agent/running"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/agent/versions"
 )
 
 // evidencePath has the grants and the store's lists for the next start, which may find neither a master nor the store.
@@ -131,7 +131,7 @@ func (f *finder) refreshEtcd(ctx context.Context) error {
 }
 
 func (f *finder) refreshNetworks(ctx context.Context) error {
-	record, err := running.Read(ctx, f.cloud.Records)
+	record, err := versions.Read(ctx, f.cloud.Records)
 	if err == nil && record.Networks != nil {
 		f.updateListed(func(l *grant.Listed) { l.Networks = networks(record.Networks.Pods) })
 	}

@@ -9,16 +9,16 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/apiproxy"
+	"rekindle/agent/discovery/apiproxy"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/discovery/route53"
 	"rekindle/agent/etcd"
-	"rekindle/agent/latest"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/latest"
 )
 
 // The files in which a node records its peers.

@@ -9,15 +9,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"rekindle/agent/apiproxy"
 	"rekindle/agent/config"
+	"rekindle/agent/discovery/apiproxy"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/etcd"
 	"rekindle/agent/facts"
-	"rekindle/agent/latest"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
+	"rekindle/internal/latest"
 )
 
 func TestHostLines(t *testing.T) {

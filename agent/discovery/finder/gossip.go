@@ -9,8 +9,8 @@ import (
 
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -6,11 +6,11 @@ import (
 	"crypto/x509"
 	"net/netip"
 
-	"rekindle/agent/apiproxy"
+	"rekindle/agent/discovery/apiproxy"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // serveProxy runs the API proxy until ctx ends. It retries if the port is in use.

@@ -15,8 +15,8 @@ import (
 	"rekindle/agent/discovery/route53"
 	"rekindle/agent/host"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 )
 
 const (

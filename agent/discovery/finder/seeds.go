@@ -12,8 +12,8 @@ import (
 	"rekindle/agent/discovery"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/sleep"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/sleep"
 )
 
 const (

@@ -3,7 +3,7 @@ package finder
 import (
 	"slices"
 
-	"rekindle/agent/apiproxy"
+	"rekindle/agent/discovery/apiproxy"
 	"rekindle/agent/discovery/grant"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"

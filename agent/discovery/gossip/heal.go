@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rekindle/agent/node/peer"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // memberlist forgets a dead node after about a minute and never contacts it again, so a longer partition would be permanent. reconnectLoop

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 const (

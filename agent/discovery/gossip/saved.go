@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"rekindle/agent/node/peer"
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	rekindleaws "rekindle/agent/aws"
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 // State describes the availability of Route 53.

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"time"
 
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
 
 // Availability describes whether Route 53 is usable, and when it is queried next.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // Route 53 allows five requests per second for the whole account. One Reconciler uses far fewer.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rekindle/agent/reasons"
+	"rekindle/agent/status/reasons"
 )
 
 func TestZone(t *testing.T) {

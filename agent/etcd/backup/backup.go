@@ -15,7 +15,7 @@ import (
 	"fmt"
 	"time"
 
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // ChunkSize is the number of database bytes per chunk. The last chunk may be shorter.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // Catalog is the parsed listing of a cluster's backups.

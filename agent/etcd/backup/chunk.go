@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/zeebo/blake3"
 
-	"rekindle/agent/fips"
+	"rekindle/internal/fips"
 )
 
 // ErrDamaged means that a backup differs from what was written. Retrying does not help; use another backup. After any other read error

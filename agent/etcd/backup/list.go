@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // deltasLetter begins deltasDir, and occurs nowhere else in a backup's keys after Prefix. As the delimiter of a listing it folds each

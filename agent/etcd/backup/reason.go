@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/human"
 	"rekindle/agent/store"
+	"rekindle/internal/human"
 )
 
 // Reason says why a backup was taken outside the schedule. Retention keeps such a backup as long as the hourly ones.

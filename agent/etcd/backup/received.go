@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rekindle/agent/etcd/boltpages"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // Received is a snapshot from outside that has been checked, and waits in a temporary file. It must be closed.
@@ -51,7 +51,7 @@ func Receive(ctx context.Context, dir string, open func(context.Context) (io.Rea
 const importReserve = 64 << 20
 
 func (r *Received) receive(ctx context.Context, dir string, open func(context.Context) (io.ReadCloser, error)) error {
-	ctx, watch := watchdog.Start(ctx, stallLimit, errors.New("the source stopped sending"))
+	ctx, watch := stall.Start(ctx, stallLimit, errors.New("the source stopped sending"))
 	defer watch.Stop()
 	stream, err := open(ctx)
 	if err != nil {

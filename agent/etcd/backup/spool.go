@@ -16,9 +16,9 @@ import (
 
 	"github.com/zeebo/blake3"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/sleep"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/osfile"
+	"rekindle/internal/sleep"
+	"rekindle/internal/stall"
 )
 
 // Snapshots are spooled to the node's disk first so that a slow store cannot hold up etcd, which retains every page that a snapshot may
@@ -112,9 +112,9 @@ func Download(ctx context.Context, from Source, to *os.File, progress func(done 
 	return s.sha256, nil
 }
 
-// receive downloads a member's snapshot at up to rate bytes per second. It fails if no data arrives for stall.
-func (s *spool) receive(ctx context.Context, from Source, rate int64, stall time.Duration, checkRoom func() error) error {
-	ctx, watch := watchdog.Start(ctx, stall, errors.New("etcd stopped sending, so its disk may be failing"))
+// receive downloads a member's snapshot at up to rate bytes per second. It fails if no data arrives for patience.
+func (s *spool) receive(ctx context.Context, from Source, rate int64, patience time.Duration, checkRoom func() error) error {
+	ctx, watch := stall.Start(ctx, patience, errors.New("etcd stopped sending, so its disk may be failing"))
 	defer watch.Stop()
 	answer, err := from.SnapshotWithVersion(ctx)
 	if err != nil {
@@ -134,15 +134,15 @@ func (s *spool) receive(ctx context.Context, from Source, rate int64, stall time
 }
 
 // fill copies etcd's stream into the spool at up to rate bytes per second and verifies its checksum. It calls checkRoom periodically.
-func (s *spool) fill(ctx context.Context, stream io.Reader, rate int64, stall *watchdog.Timer, checkRoom func() error) error {
+func (s *spool) fill(ctx context.Context, stream io.Reader, rate int64, timer *stall.Timer, checkRoom func() error) error {
 	begun := time.Now()
 	digests := &digests{whole: sha256.New(), chunk: blake3.New()}
 	buffer := make([]byte, spoolBuffer)
 	var checked, flushed int64
 	for {
-		stall.Reset()
+		timer.Reset()
 		n, err := io.ReadAtLeast(stream, buffer, 1) // after an internal error, etcd goes silent forever
-		stall.Pause()
+		timer.Pause()
 		digests.add(buffer[:n])
 		if _, err := s.Write(buffer[:n]); err != nil {
 			return fmt.Errorf("spool: %w", err)

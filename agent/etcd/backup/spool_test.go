@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // If the disk fills up despite the space check, the error is ENOSPC.
@@ -27,9 +27,9 @@ func TestSpoolFull(t *testing.T) {
 	}
 	defer file.Close()
 	s := &spool{File: file}
-	_, stall := watchdog.Start(t.Context(), time.Minute, io.ErrNoProgress)
-	defer stall.Stop()
-	err = s.fill(t.Context(), bytes.NewReader(sample(t)), 1<<40, stall, func() error { return nil })
+	_, timer := stall.Start(t.Context(), time.Minute, io.ErrNoProgress)
+	defer timer.Stop()
+	err = s.fill(t.Context(), bytes.NewReader(sample(t)), 1<<40, timer, func() error { return nil })
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("error %v", err)
 	}
@@ -43,9 +43,9 @@ func TestSpoolChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	_, stall := watchdog.Start(t.Context(), time.Minute, io.ErrNoProgress)
-	defer stall.Stop()
-	if err := s.fill(t.Context(), bytes.NewReader(raw), 1<<40, stall, func() error { return nil }); err != nil {
+	_, timer := stall.Start(t.Context(), time.Minute, io.ErrNoProgress)
+	defer timer.Stop()
+	if err := s.fill(t.Context(), bytes.NewReader(raw), 1<<40, timer, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if chunks, err := s.compress(t.Context(), io.Discard, 2, unlimited); err != nil || len(chunks) != len(s.blake3) {

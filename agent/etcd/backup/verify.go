@@ -12,8 +12,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
+	"rekindle/internal/sleep"
 )
 
 // Retry limits for reading a chunk.

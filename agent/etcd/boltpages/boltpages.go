@@ -10,7 +10,7 @@ import (
 	"hash/fnv"
 	"os"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // The layout is that of version 2: https://github.com/etcd-io/bbolt/tree/v1.4.3/internal/common

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // copyBlock is how many bytes are copied between checks for cancellation.

@@ -24,7 +24,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rekindle/agent/etcd/boltpages"
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // database is the metadata read from etcd's backend database.

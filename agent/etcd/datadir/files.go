@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // The layout of etcd's data directory.

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"rekindle/agent/osfile"
-	"rekindle/agent/sleep"
+	"rekindle/internal/osfile"
+	"rekindle/internal/sleep"
 )
 
 // errBusy means that etcd is running on the data.

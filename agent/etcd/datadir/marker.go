@@ -10,7 +10,7 @@ import (
 
 	"sigs.k8s.io/json"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // maxMarker limits the size of a marker file. Real markers are far smaller.

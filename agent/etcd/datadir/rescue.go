@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // rescueJob builds a single-member cluster in Scratch from the data's database and the tail of its log. It runs that member until the log

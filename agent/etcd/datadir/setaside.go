@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 const (

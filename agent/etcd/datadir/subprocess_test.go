@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"rekindle/agent/needs"
+	"rekindle/internal/needs"
 )
 
 // program sets up a script for Inspect to run instead of the agent.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/zeebo/blake3"
 
-	"rekindle/agent/fips"
+	"rekindle/internal/fips"
 )
 
 // digestSize is that of BLAKE3 and of SHA-256, in bytes.

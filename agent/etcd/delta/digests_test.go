@@ -10,7 +10,7 @@ import (
 
 	"github.com/zeebo/blake3"
 
-	"rekindle/agent/fips"
+	"rekindle/internal/fips"
 )
 
 // The reader does not remove the frame, so zstd skips it here as it does in released agents.

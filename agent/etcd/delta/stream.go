@@ -13,7 +13,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/store"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // Options tunes a Stream. Production uses the zero value.
@@ -160,7 +160,7 @@ func (r *run) flushLoop(ctx, watching context.Context) error {
 	defer context.AfterFunc(watching, stop)()
 
 	r.leases.list(ctx)
-	working, end := watchdog.WithGracePeriod(ctx, shutdownGrace)
+	working, end := stall.WithGracePeriod(ctx, shutdownGrace)
 	defer end()
 	tick := time.NewTicker(r.Options.Interval)
 	defer tick.Stop()

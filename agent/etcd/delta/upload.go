@@ -9,8 +9,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
+	"rekindle/internal/sleep"
 )
 
 // upload stores a delta, retrying for up to MaxLag.

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 func TestUploadWhoseAnswerIsLost(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // errFull ends a watch when the buffer is full. Leaving the watch open and unread would be worse: either the client would buffer events

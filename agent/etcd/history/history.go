@@ -12,7 +12,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // History is what a store had of one etcd cluster's past when it was listed. It is not safe for concurrent use.

@@ -11,7 +11,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // piece is a segment or a delta in a listing. It has the revisions after base, up to and including last.

@@ -7,9 +7,9 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/agent/status/progress"
+	"rekindle/internal/sleep"
 )
 
 // backups takes a full backup whenever one is due, and streams deltas in between.

@@ -7,7 +7,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // defragmentations reclaims the space of deleted keys in this node's member, until ctx ends. peers.DefragPolicy defines when that is due.

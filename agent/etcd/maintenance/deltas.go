@@ -11,8 +11,8 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 )
 
 // deltas runs the delta streams: one for the current backup, and one for the next backup as soon as its revision is known. The older

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // The deputy is the follower with the lowest ID. Its node takes the scheduled full backups, because a write waits for the leader but for

@@ -27,7 +27,7 @@ import (
 	"rekindle/agent/plan"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // The test binary doubles as the subprocess in which a drill inspects the restored data.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rekindle/agent/etcd"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // Only the leader's node stores backups. So during a move, the masters take the leadership from a foreign member.

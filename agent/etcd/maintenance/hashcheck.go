@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 )
 
 // comparisons periodically compares the members' data hashes.

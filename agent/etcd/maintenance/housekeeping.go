@@ -9,8 +9,8 @@ import (
 
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 )
 
 const (

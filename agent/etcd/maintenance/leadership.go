@@ -12,8 +12,8 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/etcd/peers"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 )
 
 // leaderTerm is a period in which this node's member is the leader, within one generation. Other members may join and leave.

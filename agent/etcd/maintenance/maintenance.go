@@ -20,9 +20,9 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
+	"rekindle/internal/sleep"
 )
 
 // Maintainer maintains one etcd cluster. AcquireRestartLock and Recorder are optional, and so are OthersServe and StepAside together.

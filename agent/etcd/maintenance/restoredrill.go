@@ -13,10 +13,10 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/restore"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/internal/sleep"
 )
 
 // drillRecord holds the result of the last drill, and whether a drill is in progress.

@@ -14,7 +14,7 @@ import (
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // A drill restores a backup once per interval. It reports a damaged backup and remembers the last good one.

@@ -7,9 +7,9 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
-	"rekindle/agent/human"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/internal/human"
+	"rekindle/internal/sleep"
 )
 
 // logRoom is what a new data directory needs besides its database: etcd allocates two log files of 64 MB.

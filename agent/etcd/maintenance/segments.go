@@ -7,8 +7,8 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/history"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 )
 
 // joinEvery is the longest time between two rounds, and the deadline of one. Less makes more segments; more leaves more deltas for

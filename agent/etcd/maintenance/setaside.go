@@ -9,8 +9,8 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/plan"
-	"rekindle/agent/sleep"
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 )
 
 // asideFor is the minimum retention of data that was set aside.

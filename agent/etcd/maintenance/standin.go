@@ -11,7 +11,7 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // The leader's agent may be down, or cut off from the store. So each follower notes its revision, and looks for it in the store a few

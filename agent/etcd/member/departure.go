@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // etcd refuses no departure of a member on a volume, because that one is not removed.

@@ -10,8 +10,8 @@ import (
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/internal/sleep"
 )
 
 // How long etcd may take to stop, and how often that is checked.

@@ -10,7 +10,7 @@ import (
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/host/nft"
 	"rekindle/agent/plan"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // dialOwn connects to this node's member without asking the store.

@@ -17,9 +17,9 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/running"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
+	"rekindle/agent/versions"
 )
 
 // ec2Timeout bounds one EC2 query for an etcd decision. Most decisions do not need the result, and those that do are retried.
@@ -147,7 +147,7 @@ func (m Local) BackUp(ctx context.Context, member plan.Etcd, reason backup.Reaso
 		if err != nil {
 			return err
 		}
-		runs, _ := running.Read(ctx, m.cloud.Records) // a backup is worth more than its version
+		runs, _ := versions.Read(ctx, m.cloud.Records) // a backup is worth more than its version
 		taker, err := backup.NewTaker(backup.Options{
 			Etcd: local, Blobs: m.cloud.Records, Records: m.cloud.Records, Cluster: member.Name, UID: record.UID, Generation: record.Generation,
 			Member: own.Name, Reason: reason, SpoolDir: spool, Fence: etcd.Fence(m.cloud.Records, member.Name, record), Log: m.Logger,

@@ -5,7 +5,7 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/plan"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // yieldToOldMasters keeps this master aside while a move is undone. `rekindle move back` waits for that before it removes the member.

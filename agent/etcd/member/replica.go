@@ -6,9 +6,9 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/node"
-	"rekindle/agent/reasons"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
+	"rekindle/internal/sleep"
 )
 
 const (

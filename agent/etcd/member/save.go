@@ -13,8 +13,8 @@ import (
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/sleep"
+	"rekindle/agent/status/progress"
+	"rekindle/internal/sleep"
 )
 
 const (

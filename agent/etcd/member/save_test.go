@@ -14,7 +14,7 @@ import (
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // The only member has a write that the store lacks, and nobody else stores it.

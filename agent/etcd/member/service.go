@@ -12,9 +12,9 @@ import (
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/progress"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/progress"
+	"rekindle/agent/status/reasons"
 )
 
 // Settings are what the watch and the maintenance of etcd take from the configuration and the plan.

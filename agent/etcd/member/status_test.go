@@ -17,8 +17,8 @@ import (
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 var toldMember = plan.Etcd{Name: "main", Member: "i-1", DataDir: "/var/lib/etcd/main"}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"rekindle/agent/running"
 	"rekindle/agent/store"
+	"rekindle/agent/versions"
 )
 
 // wayBackLimit is how long the store may delay the start of a generation. It applies also while the agent stops.
@@ -15,7 +15,7 @@ const wayBackLimit = 10 * time.Second
 func (m *Members) settleWayBack(records store.Records, restored string) {
 	ctx, cancel := context.WithTimeout(context.Background(), wayBackLimit)
 	defer cancel()
-	if err := running.SettleWayBack(ctx, records, restored); err != nil {
+	if err := versions.SettleWayBack(ctx, records, restored); err != nil {
 		m.Logger.Warn("cannot record the rollback; repeat it if Kubernetes is to go back a minor version", "error", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // View queries all endpoints in parallel and returns the first linearizable member list. The first View pins the Client

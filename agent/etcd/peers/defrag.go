@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // Defragmented is the result of one defragmentation.

@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // A leader drops the writes that reach it while it hands over (go.etcd.io/raft, stepLeader). Their clients wait seven seconds and fail.

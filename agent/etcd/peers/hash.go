@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // HashOutcome is the outcome of a comparison.

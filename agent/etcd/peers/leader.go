@@ -10,7 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // StepDown transfers leadership from the named member to the newest one that stays, and waits for the transfer. It does

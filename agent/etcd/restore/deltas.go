@@ -14,10 +14,10 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
-	"rekindle/agent/osfile"
-	"rekindle/agent/sleep"
 	"rekindle/agent/store"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/osfile"
+	"rekindle/internal/sleep"
+	"rekindle/internal/stall"
 )
 
 const (
@@ -139,7 +139,7 @@ func (b *build) readDelta(ctx context.Context, blobs store.Blobs, entry backup.D
 	for range 2 {
 		var data []byte
 		var openErr error
-		err = b.retry(ctx, func(ctx context.Context, w *watchdog.Timer) error {
+		err = b.retry(ctx, func(ctx context.Context, w *stall.Timer) error {
 			body, err := blobs.Open(ctx, entry.Key, 0, 0)
 			if openErr = err; errors.Is(err, store.ErrAbsent) {
 				return nil

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
 	"rekindle/agent/etcd/datadir"
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // diskError is a local disk error, which retrying the download cannot fix.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rekindle/agent/needs"
+	"rekindle/internal/needs"
 )
 
 // If the disk is too small or fills up, the error states the space needed. Existing data is untouched.

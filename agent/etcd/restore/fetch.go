@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/osfile"
 	"rekindle/agent/store"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/osfile"
+	"rekindle/internal/stall"
 )
 
 const (
@@ -105,7 +105,7 @@ func (f *fetcher) read(ctx context.Context, s span) error {
 	failed, mismatched := 0, 0 // consecutive failures; corrupt copies of chunk s.from
 	for {
 		arrived := 0
-		err := f.attempt(ctx, func(ctx context.Context, w *watchdog.Timer) (err error) {
+		err := f.attempt(ctx, func(ctx context.Context, w *stall.Timer) (err error) {
 			arrived, err = f.stream(ctx, w, s, frame)
 			return err
 		})
@@ -131,7 +131,7 @@ func (f *fetcher) read(ctx context.Context, s span) error {
 }
 
 // stream reads the chunks of s in one request, and returns how many arrived before err.
-func (f *fetcher) stream(ctx context.Context, w *watchdog.Timer, s span, frame *[]byte) (arrived int, err error) {
+func (f *fetcher) stream(ctx context.Context, w *stall.Timer, s span, frame *[]byte) (arrived int, err error) {
 	chunks := f.result.Manifest.Chunks
 	first, last := chunks[s.from], chunks[s.to-1]
 	body, err := f.blobs.Open(ctx, f.key, first.Offset, last.Offset+last.Length-first.Offset)

@@ -10,12 +10,12 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/store"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/stall"
 )
 
 // readManifest reads the backup's manifest, retrying until ctx ends, and checks its etcd version against MaxEtcd.
 func (b *build) readManifest(ctx context.Context, blobs store.Blobs) (m backup.Manifest, err error) {
-	err = b.retry(ctx, func(ctx context.Context, _ *watchdog.Timer) (err error) {
+	err = b.retry(ctx, func(ctx context.Context, _ *stall.Timer) (err error) {
 		m, err = backup.ReadManifest(ctx, blobs, b.Backup)
 		switch {
 		case errors.Is(err, backup.ErrNewer):

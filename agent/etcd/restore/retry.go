@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rekindle/agent/sleep"
-	"rekindle/agent/watchdog"
+	"rekindle/internal/sleep"
+	"rekindle/internal/stall"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 )
 
 // retry calls try until it succeeds, fails permanently, or ctx ends. A stalled attempt is cancelled.
-func (b *build) retry(ctx context.Context, try func(ctx context.Context, w *watchdog.Timer) error) error {
+func (b *build) retry(ctx context.Context, try func(ctx context.Context, w *stall.Timer) error) error {
 	return b.retries().Do(ctx, func(ctx context.Context) error { return b.attempt(ctx, try) })
 }
 
@@ -34,8 +34,8 @@ func (b *build) retries() sleep.Retry {
 }
 
 // attempt calls try once, under a watchdog.
-func (b *build) attempt(ctx context.Context, try func(ctx context.Context, w *watchdog.Timer) error) error {
-	ctx, w := watchdog.Start(ctx, b.stallTimeout, errors.New("the download stalled"))
+func (b *build) attempt(ctx context.Context, try func(ctx context.Context, w *stall.Timer) error) error {
+	ctx, w := stall.Start(ctx, b.stallTimeout, errors.New("the download stalled"))
 	defer w.Stop()
 	err := try(ctx, w)
 	if err != nil && ctx.Err() != nil && !isPermanent(err) {
@@ -51,13 +51,13 @@ func isPermanent(err error) bool {
 }
 
 // counted wraps r to count the fetched bytes and reset the watchdog.
-func (b *build) counted(r io.Reader, w *watchdog.Timer) io.Reader {
+func (b *build) counted(r io.Reader, w *stall.Timer) io.Reader {
 	return &counted{r, w, &b.result.Fetched}
 }
 
 type counted struct {
 	io.Reader
-	watch *watchdog.Timer
+	watch *stall.Timer
 	bytes *int64 // added to atomically
 }
 

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/etcd/delta"
-	"rekindle/agent/osfile"
+	"rekindle/internal/osfile"
 )
 
 // verify checks the restored data as etcd will read it, and syncs the database concurrently.

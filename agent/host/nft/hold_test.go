@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"rekindle/agent/needs"
+	"rekindle/internal/needs"
 )
 
 func TestHoldDelaysClients(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"rekindle/agent/config"
+	"rekindle/agent/join/podidentity"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/podidentity"
 )
 
 // Settings are what the join server takes from the configuration and the plan.

@@ -16,10 +16,10 @@ import (
 	"rekindle/agent/discovery"
 	"rekindle/agent/facts"
 	"rekindle/agent/join"
+	"rekindle/agent/join/podidentity"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
-	"rekindle/agent/podidentity"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // signer signs certificates for joining nodes and publishes the master's address in the store.

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"rekindle/agent/nodecontroller"
+	"rekindle/agent/controlplane/nodecontroller"
 )
 
 // Nodes implements rollout.NodeAPI. The zero value has no Nodes. A Node that it has returned never changes.

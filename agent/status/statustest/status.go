@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/reasons"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 // BootStart is when the node of the fixtures booted.

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rekindle/agent/facts"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // InstanceStore is the ID of the instance store disk.

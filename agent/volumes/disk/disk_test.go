@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rekindle/agent/facts"
-	"rekindle/agent/needs"
+	"rekindle/internal/needs"
 )
 
 const gib = 1 << 30

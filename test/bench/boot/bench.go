@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/progress"
-	"rekindle/agent/timeline"
+	"rekindle/agent/status/progress"
+	"rekindle/operator/status/timeline"
 	"rekindle/test/bench"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
-	"rekindle/test/s3"
 )
 
 // laboratory is the environment that the benchmark runs in.

@@ -18,9 +18,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 	"rekindle/test/bench"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
 	"rekindle/test/lab/keyspace"

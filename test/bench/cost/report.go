@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rekindle/test/bench"
+	"rekindle/test/fake/s3"
 	"rekindle/test/lab/region"
-	"rekindle/test/s3"
 )
 
 const (

@@ -24,7 +24,7 @@ import (
 	"rekindle/agent/store"
 	"rekindle/test/bench"
 	"rekindle/test/bench/s3server"
-	"rekindle/test/s3"
+	"rekindle/test/fake/s3"
 )
 
 // valueSize is between that of a Lease and that of a pod.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"rekindle/agent/apiproxy"
+	"rekindle/agent/discovery/apiproxy"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/pki"
 )

@@ -23,18 +23,18 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"rekindle/agent/aws"
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/facts"
 	"rekindle/agent/join"
 	"rekindle/agent/kube/kubetest"
-	"rekindle/agent/latest"
 	"rekindle/agent/lifecycle"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/nodecontroller"
 	"rekindle/agent/pki"
 	"rekindle/agent/status"
+	"rekindle/internal/latest"
 	"rekindle/test/bench"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 const (

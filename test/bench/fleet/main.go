@@ -1,7 +1,7 @@
 // Command fleet measures how much of an account's API rate limits a cluster uses when all its nodes boot at once.
 //
 // One process cannot run 5,000 full agents, so there are two stages. The first boots a small cluster of real agents on a fake AWS
-// (test/cloud) and counts each node's EC2 and Auto Scaling requests. The second runs only the parts of the agent that call AWS, for 5,000
+// (test/fake/cloud) and counts each node's EC2 and Auto Scaling requests. The second runs only the parts of the agent that call AWS, for 5,000
 // nodes on a virtual clock, with the real SDK clients, backoff and retries. Those parts are a minion's join and launch hook, and the
 // masters' lookups of joining instances and Nodes. Machines, kubelets and gossip are simulated. Computation takes no virtual time, so only
 // AWS latency spaces the requests, and the peaks are higher than on real machines.
@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"rekindle/test/bench"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 func main() { bench.Main("fleet", run, nil) }

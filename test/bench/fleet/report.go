@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rekindle/test/bench"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // The targets, in requests per node.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
 	"rekindle/test/lab/node"

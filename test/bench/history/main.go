@@ -25,7 +25,7 @@ import (
 	"rekindle/agent/store"
 	"rekindle/test/bench"
 	"rekindle/test/bench/s3server"
-	"rekindle/test/s3"
+	"rekindle/test/fake/s3"
 )
 
 const (

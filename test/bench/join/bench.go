@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/pki"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 const (

@@ -2,7 +2,7 @@
 // a node waits, and how much memory the master uses.
 //
 // The master is the real server, in a subprocess ("serve"). The nodes are real clients in this process, each with its own address in
-// 127.0.0.0/8, keys and instance credentials. Fake STS and EC2 (test/cloud) also run in this process, verify every signature and add
+// 127.0.0.0/8, keys and instance credentials. Fake STS and EC2 (test/fake/cloud) also run in this process, verify every signature and add
 // realistic latency. Everything shares the same CPUs, so a master on its own is faster than reported. Each result is the median of several
 // runs, each with a new master, printed as "name value unit".
 package main

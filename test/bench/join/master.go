@@ -9,7 +9,7 @@ import (
 	"fmt"
 
 	"rekindle/test/bench"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // master is the join server's process.

@@ -12,7 +12,7 @@ import (
 
 	"rekindle/agent/join"
 	"rekindle/agent/pki"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // node is an instance that requests certificates.

@@ -12,8 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/human"
-	"rekindle/agent/timeline"
+	"rekindle/internal/human"
+	"rekindle/operator/status/timeline"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 	"rekindle/test/lab/node"
 )
 

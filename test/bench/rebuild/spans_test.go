@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"rekindle/agent/progress"
+	"rekindle/agent/status/progress"
 )
 
 // at returns the time s seconds after the kill.

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"os"
 
-	"rekindle/agent/etcd/admin"
 	"rekindle/agent/store"
-	"rekindle/operator/snapshot"
+	"rekindle/operator/etcd/admin"
+	"rekindle/operator/etcd/snapshot"
 	"rekindle/test/bench"
 	"rekindle/test/bench/s3server"
 )

@@ -15,11 +15,11 @@ import (
 
 	"rekindle/agent/rollout"
 	"rekindle/test/bench"
+	"rekindle/test/fake/s3"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
 	"rekindle/test/lab/region"
 	"rekindle/test/lab/sharedapi"
-	"rekindle/test/s3"
 )
 
 const (

@@ -13,11 +13,11 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/nodecontroller"
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/rollout"
 	"rekindle/agent/rollout/rollouttest"
-	"rekindle/agent/running"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
+	"rekindle/agent/versions"
 )
 
 var (
@@ -86,7 +86,7 @@ func (c *cluster) populate(ctx context.Context) error {
 	c.ofMasters = meter{records: &c.records, latency: c.latency}
 	c.ofMinions = meter{records: &c.records, latency: c.latency}
 
-	servers := map[string]running.Server{}
+	servers := map[string]versions.Server{}
 	for i, id := range rand.Perm(masters + c.minions) {
 		name := fmt.Sprintf("i-%017x", id)
 		self, store := rollout.Self{Role: "master", Arch: "amd64", Server: true}, &c.ofMasters
@@ -99,10 +99,10 @@ func (c *cluster) populate(ctx context.Context) error {
 		c.nodes[name] = newNode(c, name, self, store)
 		c.instances[name] = nodecontroller.Identity{Role: self.Role, Pool: self.Pool, Arch: self.Arch, Zone: zones[i%len(zones)]}
 		if self.Server {
-			c.leader, servers[name] = c.nodes[name], running.Server{Kubernetes: "1.36.0"}
+			c.leader, servers[name] = c.nodes[name], versions.Server{Kubernetes: "1.36.0"}
 		}
 	}
-	return errors.Join(write(ctx, &c.records, storekey.Running, running.Record{Servers: servers}), write(ctx, &c.records, manifestKey, before))
+	return errors.Join(write(ctx, &c.records, storekey.Running, versions.Record{Servers: servers}), write(ctx, &c.records, manifestKey, before))
 }
 
 // later calls a function after a delay, unless the run has ended.

@@ -12,9 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/util/flowcontrol"
 
-	"rekindle/agent/readiness"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/rollout"
-	"rekindle/agent/sleep"
+	"rekindle/internal/sleep"
 )
 
 // node is a healthy machine. It implements rollout.Machine and rollout.Cluster, and stands in for the rollout.Coordinator.

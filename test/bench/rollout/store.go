@@ -8,7 +8,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/store"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 )
 
 // manifestKey holds the newest assets.Publication.

@@ -15,7 +15,7 @@ import (
 
 	"rekindle/agent/store"
 	"rekindle/test/bench"
-	lab "rekindle/test/s3"
+	lab "rekindle/test/fake/s3"
 )
 
 // Where a benchmark keeps its objects.

@@ -18,16 +18,16 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"rekindle/agent/bulletin"
-	"rekindle/agent/reasons"
+	"rekindle/agent/health/bulletin"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 	"rekindle/test/bench"
+	"rekindle/test/fake/s3"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 	"rekindle/test/lab/sharedapi"
-	"rekindle/test/s3"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"rekindle/agent/plan"
-	"rekindle/operator/offline"
+	"rekindle/operator/directory/offline"
 	"rekindle/test/lab/assets"
 	"rekindle/test/lab/binaries"
 )

@@ -22,7 +22,7 @@ import (
 
 	"rekindle/agent/host"
 	"rekindle/agent/pki"
-	"rekindle/test/witness/wait"
+	"rekindle/test/storm/witness/wait"
 )
 
 // asEtcd is the environment variable that makes the test binary run as etcd.

@@ -21,8 +21,8 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/storekey"
-	"rekindle/test/cloud"
+	"rekindle/agent/store/storekey"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 )

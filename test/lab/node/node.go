@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/progress"
 	"rekindle/agent/status"
+	"rekindle/agent/status/progress"
 )
 
 // Paths of the agent's state files, relative to the root.

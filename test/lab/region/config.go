@@ -6,7 +6,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // imageConfig returns the configuration layer in this region's AMI: the API endpoints and the settings for a node on a loopback address. A

@@ -13,9 +13,9 @@ import (
 
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/storekey"
+	"rekindle/agent/store/storekey"
 	"rekindle/test/lab/region"
-	"rekindle/test/witness/wait"
+	"rekindle/test/storm/witness/wait"
 )
 
 // The old store's fence is replicated over the lineage twice: beside a running master, and when no master is left.

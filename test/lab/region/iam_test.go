@@ -19,12 +19,12 @@ import (
 
 	"rekindle/agent/pki"
 	"rekindle/operator/iam"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
-	"rekindle/test/s3"
-	"rekindle/test/witness/wait"
+	"rekindle/test/storm/witness/wait"
 )
 
 // With exactly the policies that `rekindle iam` prints, nodes become ready, clean up after failed backups and are never denied. They use

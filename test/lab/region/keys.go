@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"sync"
 
-	"rekindle/test/cloud"
-	"rekindle/test/s3"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
 )
 
 // keys maps access keys to identities, so that the S3 server accepts credentials from the metadata services. It remembers rotated keys,

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // The region's ports. Each instance has its own address, so it can use the same ports as a real node.

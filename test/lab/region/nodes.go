@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
 	"rekindle/test/lab/node"
-	"rekindle/test/s3"
 )
 
 // Nodes returns the running instances in launch order.

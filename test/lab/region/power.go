@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/image"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
-	"rekindle/test/witness/wait"
+	"rekindle/test/storm/witness/wait"
 )
 
 // marker is a file on a member's volume.

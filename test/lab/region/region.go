@@ -1,4 +1,4 @@
-// Package region simulates an AWS region on one machine, with the fake APIs of test/cloud and a real S3 server. Each launched instance
+// Package region simulates an AWS region on one machine, with the fake APIs of test/fake/cloud and a real S3 server. Each launched instance
 // becomes a node with its own directory, address and metadata service, and runs the real agent.
 //
 // Instances get addresses in 127.0.0.0/8, which Linux serves without configuration, so nothing here needs root. Launched instances boot,
@@ -17,11 +17,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
 	"rekindle/test/lab/image"
 	"rekindle/test/lab/node"
-	"rekindle/test/rights"
-	"rekindle/test/s3"
+	"rekindle/test/tools/rights"
 )
 
 // Options configures a region. Dir, Name, Binary and Standin are required.

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
-	"rekindle/test/witness/wait"
+	"rekindle/test/storm/witness/wait"
 )
 
 // lateHooks returns a group whose hooks open well after the instance metadata has announced them.

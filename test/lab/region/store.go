@@ -16,8 +16,8 @@ import (
 
 	agentstore "rekindle/agent/store"
 	example "rekindle/examples/aws"
-	"rekindle/test/cloud"
-	"rekindle/test/s3"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
 )
 
 // IAM roles of the instance profiles. NodeProfile is the default in Options. Masters can write to the store. Other nodes can read

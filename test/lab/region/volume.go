@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 )
 
 // Volume is the EBS volume of an etcd cluster's member: on a node it is /var/lib/etcd/<Cluster>. It outlives its instance.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"rekindle/agent/apiproxy"
+	"rekindle/agent/discovery/apiproxy"
 	"rekindle/agent/host"
 )
 

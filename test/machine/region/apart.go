@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rekindle/test/vpc"
+	"rekindle/test/fake/vpc"
 )
 
 // inside is the environment variable that passes the run directory to the child process that owns the machines.

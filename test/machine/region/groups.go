@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"rekindle/agent/config"
-	"rekindle/operator/ports"
-	"rekindle/test/vpc"
+	"rekindle/operator/doctor/ports"
+	"rekindle/test/fake/vpc"
 )
 
 // securityGroups returns the rules of the Terraform module, which is generated from the same ports.

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 
 	"rekindle/agent/status"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/vpc"
 	"rekindle/test/lab/node"
 	"rekindle/test/machine/nspawn"
-	"rekindle/test/vpc"
 )
 
 // Machine is an instance.

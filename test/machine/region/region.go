@@ -17,12 +17,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
+	"rekindle/test/fake/s3"
+	"rekindle/test/fake/vpc"
 	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/nspawn"
-	"rekindle/test/rights"
-	"rekindle/test/s3"
-	"rekindle/test/vpc"
+	"rekindle/test/tools/rights"
 )
 
 // The region's addresses. ImageYAML must match them.

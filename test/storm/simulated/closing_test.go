@@ -13,11 +13,11 @@ import (
 	"k8s.io/client-go/rest"
 
 	"rekindle/agent/status"
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
-	"rekindle/test/witness"
-	"rekindle/test/witness/wait"
+	"rekindle/test/storm/witness"
+	"rekindle/test/storm/witness/wait"
 )
 
 var closings = flag.Int("closings", 1, "how often the only master ends")

@@ -13,14 +13,14 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/test/cloud"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 	"rekindle/test/lab/sharedapi"
 	"rekindle/test/storm"
-	"rekindle/test/witness"
+	"rekindle/test/storm/witness"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
-	"rekindle/test/witness/wait"
+	"rekindle/test/storm/witness/wait"
 )
 
 // The group ends all three masters, with the default settings of etcd. One's agent is down, so its instance outlasts the others' work,

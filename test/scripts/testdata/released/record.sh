@@ -1,7 +1,7 @@
 #!/bin/sh
 # Records what a release promises, using that release's own source:
 #
-#   record.sh COMMIT names   writes agent/released/testdata/COMMIT.txt: its verbs, flags, fields, ...
+#   record.sh COMMIT names   writes internal/released/testdata/COMMIT.txt: its verbs, flags, fields, ...
 #   record.sh COMMIT data    writes COMMIT.tgz next to this script: a store and a master's disk
 #
 # It needs the git history; "data" also needs curl, and takes about two minutes. The
@@ -19,29 +19,17 @@ git -C "$top" archive "$commit" | tar xf - -C "$scratch/source"
 cd "$scratch/source"
 export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -buildvcs=false"
 
-# names runs today's released_test.go files in the release's packages.
+# names runs today's released_test.go files in the release's packages, so it needs a release with today's folders.
 names() {
-	tests=$(cd "$top" && find agent cmd roles -name released_test.go ! -path 'agent/released/*')
-	tar cf - -C "$top" agent/released $tests | tar xf -
-	if [ "$commit" = 1dc4a70 ]; then
-		adapt_to_first_release
-	fi
+	tests=$(cd "$top" && find agent cmd roles -name released_test.go)
+	tar cf - -C "$top" internal/released $tests | tar xf -
 
 	REKINDLE_RECORD_RELEASE=$scratch/items go test -count=1 -run '^TestReleased' \
 		$(find ./agent ./cmd ./roles -name 'released*_test.go' -exec dirname {} + | sort -u)
 	{
 		echo "# What release $commit has. Written by test/scripts/testdata/released/record.sh: do not edit."
 		cat "$scratch"/items/* | LC_ALL=C sort -u
-	} >"$top/agent/released/testdata/$commit.txt"
-}
-
-# The first release had its metrics and reasons in agent/status.
-adapt_to_first_release() {
-	sed 's|agent/metrics|agent/status|; s/metrics\([._]\)\([A-Z]\|test\)/status\1\2/' \
-		agent/metrics/released_test.go >agent/status/released_metrics_test.go
-	rm -r agent/metrics
-	sed -i '/agent\/reasons/d; s/reasons\.All/status.Reasons/' agent/status/released_test.go
-	sed -i 's/deriveData/gather/' agent/plan/released_test.go
+	} >"$top/internal/released/testdata/$commit.txt"
 }
 
 # data runs record.txtar as one of the release's own scripts.

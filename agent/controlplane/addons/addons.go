@@ -1,0 +1,208 @@
+// Package addons applies a cluster's add-ons: the built-in CoreDNS, and the files under addons/ in the store.
+//
+// One master at a time calls Round repeatedly. A round applies every object server-side, as field manager "rekindle", and prunes
+// previously applied objects that are no longer in any file. A ConfigMap holds the inventory. It is written before the objects, so an
+// interrupted round leaves no untracked objects behind.
+package addons
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/agent/kube"
+	"rekindle/agent/status"
+)
+
+// Manager is the agent's field manager for server-side apply.
+const Manager = "rekindle"
+
+// Keep is the annotation that exempts an object from pruning.
+const Keep = "rekindle/keep"
+
+// Builtin is the directory on masters where roles write the built-in add-ons, one directory each.
+const Builtin = "/etc/rekindle/addons"
+
+// StoreDir is the directory of the add-ons in a store.
+const StoreDir = "addons"
+
+// Rendered is the name under which the objects of a chart or a kustomization are published, in its directory.
+const Rendered = "rendered.yaml"
+
+// File is a manifest file. Its name starts with "addons/" if it comes from the store, or with Builtin if it is built in.
+type File struct {
+	Name string
+	Text []byte
+	Err  error // why Text is missing; the round then prunes nothing that came from the store
+}
+
+// builtin returns the name of the built-in add-on (the directory) that a file belongs to, or "" for a file from the store.
+func builtin(file string) string {
+	if !strings.HasPrefix(file, Builtin+"/") {
+		return ""
+	}
+	return path.Base(path.Dir(file))
+}
+
+// Wanted is the desired set of add-ons.
+type Wanted struct {
+	Files []File // in the order in which they are applied
+	// Partial is the reason why Files may be incomplete or outdated. If it is set, no object from the store is pruned. Unless it is
+	// ErrNone, no file from the store is applied either.
+	Partial error
+	// MovedIn reports whether the cluster came from another tool, so that all files are meant for it. It may be nil.
+	MovedIn func(context.Context) (bool, error)
+}
+
+// ErrNone is the value of Wanted.Partial when the store has no add-ons. It prevents pruning all of them at once: a directory without
+// add-ons is more often published by mistake than on purpose.
+var ErrNone = errors.New("the store has nothing below addons/ any more: to remove all, publish an empty file there, such as addons/none.yaml")
+
+// Reconciler applies and prunes add-ons. It is not safe for concurrent use.
+type Reconciler struct {
+	client *kube.Client
+	logger *slog.Logger
+	kinds  map[schema.GroupVersionKind]kind // API discovery cache
+}
+
+// New returns a Reconciler. The client needs administrator permissions.
+func New(client *kube.Client, logger *slog.Logger) *Reconciler {
+	return &Reconciler{client: client, logger: logger, kinds: map[schema.GroupVersionKind]kind{}}
+}
+
+// Round applies want once and returns the status of every file. An error means that the round could not start, or that another master
+// took over.
+func (rec *Reconciler) Round(ctx context.Context, want Wanted) ([]status.Addon, error) {
+	r := &round{Reconciler: rec, want: want, placed: map[identity]*object{}, results: map[string]*result{},
+		defined: map[string]bool{}, waiting: map[string]bool{}}
+	var err error
+	if r.inventory, err = loadInventory(ctx, rec.client); err != nil {
+		return nil, err
+	}
+	if err := r.hold(ctx); err != nil {
+		return nil, err
+	}
+	r.read()
+	if err := r.skipProvidedBuiltins(ctx); err != nil {
+		return nil, err
+	}
+	r.skipReplacedBuiltins()
+	r.cancelRemovals(ctx)
+	releases := r.findReleases()
+	if err := r.apply(ctx, r.objects); err != nil {
+		return nil, err
+	}
+	for _, rel := range releases {
+		if err := r.advance(ctx, rel); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.uninstall(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.prune(ctx); err != nil {
+		return nil, err
+	}
+	return r.report(), r.inventory.save(ctx)
+}
+
+// round holds the state of one call to Round.
+type round struct {
+	*Reconciler
+	want      Wanted
+	objects   []*object // from all files, in order
+	placed    map[identity]*object
+	inventory *inventory
+	held      []string // files that are not applied
+	order     []string // file names, in report order
+	results   map[string]*result
+	defined   map[string]bool // files that have an object or a hook
+	waiting   map[string]bool // files whose objects stay as they are until a hook has run
+}
+
+// object is a desired object.
+type object struct {
+	objects.Object
+	builtin string // name of its built-in add-on, if any
+	kind    kind
+	missing error // why it cannot be applied yet
+}
+
+func (o *object) entry() entry {
+	return entry{o.GroupVersionKind(), o.GetNamespace(), o.GetName(), o.File}
+}
+
+// read parses the files. An invalid file is skipped entirely, because applying half of it may be worse than changing nothing.
+func (r *round) read() {
+	for _, f := range r.want.Files {
+		if r.want.storeUnreadable() && builtin(f.Name) == "" {
+			continue // it may be older than what another master has applied
+		}
+
+		result := r.result(f.Name)
+		if r.isHeld(f.Name) {
+			result.State, result.notes = status.AddonHeld, []string{heldNote}
+			continue
+		}
+		err := f.Err
+		var all []objects.Object
+		if err == nil {
+			all, err = objects.Read(f.Name, f.Text)
+		}
+		if err != nil {
+			result.broken = true
+			result.fail(err)
+			continue
+		}
+		for _, o := range all {
+			r.objects = append(r.objects, &object{Object: o, builtin: builtin(f.Name)})
+		}
+		result.Objects, r.defined[f.Name] = len(all), len(all) > 0
+	}
+	if r.want.storeUnreadable() {
+		// A failure shows in the status, and the next round follows within seconds.
+		r.result(StoreDir).fail(fmt.Errorf("the store's add-ons cannot be read, so they are not applied: %w "+
+			"(check the route to the store, and allow s3:GetObject on it to the masters' role)", r.want.Partial))
+	}
+}
+
+// result is the outcome for one file.
+type result struct {
+	status.Addon
+	errs   []string
+	notes  []string
+	broken bool // the file could not be read or parsed
+}
+
+func (r *round) result(file string) *result {
+	if r.results[file] == nil {
+		r.results[file] = &result{Addon: status.Addon{File: file, State: status.AddonApplied}}
+		r.order = append(r.order, file)
+	}
+	return r.results[file]
+}
+
+// broken reports whether a file could not be read or parsed.
+func (r *round) broken(file string) bool { return r.results[file] != nil && r.results[file].broken }
+
+func (r *result) fail(err error) {
+	r.State = status.AddonFailed
+	r.Failed++
+	r.errs = append(r.errs, err.Error())
+}
+
+func (r *round) report() []status.Addon {
+	all := make([]status.Addon, 0, len(r.order))
+	for _, file := range r.order {
+		result := r.results[file]
+		result.Error, result.Note = strings.Join(result.errs, "; "), strings.Join(result.notes, "; ")
+		all = append(all, result.Addon)
+	}
+	return all
+}

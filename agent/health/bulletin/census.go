@@ -1,0 +1,140 @@
+package bulletin
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"rekindle/agent/config"
+	"rekindle/agent/controlplane/nodecontroller"
+	"rekindle/agent/node/peer"
+	"rekindle/internal/human"
+)
+
+// Limits that keep a census small, whatever nodes claim about themselves.
+const (
+	maxNames  = 5 // in a group
+	maxGroups = 100
+	maxText   = 63 // bytes
+)
+
+// Census is the cluster's nodes, as one server sees them.
+type Census struct {
+	// Kubernetes is true if the leading master counted the Nodes; other servers know only the nodes that discovery finds.
+	Kubernetes bool    `json:"kubernetes"`
+	Groups     []Group `json:"groups"` // nodes that are alike, by role and then the largest group first
+	// Unreachable are the instances of masters and etcd nodes that have died or left.
+	Unreachable []string `json:"unreachable,omitempty"`
+	// PodNetworks is present if the leading master uses the overlay, or if a Node waits for a part of `kubernetes.podCIDRs`.
+	PodNetworks PodNetworks `json:"podNetworks,omitzero"`
+}
+
+// Group counts the nodes that are alike.
+type Group struct {
+	Role    string   `json:"role"`              // the nodes' role
+	Kubelet string   `json:"kubelet,omitempty"` // their version of the kubelet
+	Agent   string   `json:"agent,omitempty"`   // their version of rekindle
+	State   string   `json:"state"`             // `ready`, `cordoned`, `not ready`, or `alive` if only discovery knows them
+	Count   int      `json:"count"`             // how many they are
+	Names   []string `json:"names,omitempty"`   // up to five of them, unless they are `alive`, or `ready` without `pressure`
+	// Pressure is true if their kubelets are short of disk or process IDs, and refuse new pods.
+	Pressure bool `json:"pressure,omitempty"`
+}
+
+// The states of a Group.
+const (
+	Ready    = "ready"
+	Cordoned = "cordoned"
+	NotReady = "not ready"
+	Alive    = "alive" // it has no Node, or the Nodes are unknown
+)
+
+// Nodes are the Nodes and the roles in their instances' tags, both by name.
+type Nodes struct {
+	All   map[string]*corev1.Node
+	Roles map[string]string
+
+	Capacity config.PodCapacity
+	Overlay  bool // this master uses the overlay
+}
+
+// Count makes a census. nodes is nil unless this master leads.
+func Count(peers []peer.Status, nodes *Nodes) *Census {
+	c := &Census{Kubernetes: nodes != nil}
+	byName := map[string]Group{}
+	for _, p := range peers {
+		switch {
+		case p.IsLive():
+			byName[cmp.Or(p.Node, p.Instance)] = Group{Role: p.Role, Agent: p.Version, State: Alive}
+		case p.API != "" || p.Etcd != "":
+			c.Unreachable = append(c.Unreachable, p.Instance)
+		}
+	}
+	slices.Sort(c.Unreachable)
+
+	if nodes != nil {
+		c.PodNetworks = nodes.podNetworks()
+		for name, n := range nodes.All {
+			claimed := byName[name]
+			byName[name] = Group{Role: cmp.Or(nodes.Roles[name], claimed.Role), Agent: claimed.Agent,
+				Kubelet: n.Status.NodeInfo.KubeletVersion, State: stateOf(n), Pressure: refusesPods(n)}
+		}
+	}
+	c.Groups = grouped(byName)
+	return c
+}
+
+func stateOf(n *corev1.Node) string {
+	switch {
+	case !nodecontroller.Status(n, nil).Ready:
+		return NotReady
+	case n.Spec.Unschedulable:
+		return Cordoned
+	}
+	return Ready
+}
+
+// refusesPods reports whether a kubelet admits only critical pods. With memory pressure alone, it also admits those that have
+// requests (Admit in Kubernetes' pkg/kubelet/eviction).
+func refusesPods(n *corev1.Node) bool {
+	return slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Status == corev1.ConditionTrue && (c.Type == corev1.NodeDiskPressure || c.Type == corev1.NodePIDPressure)
+	})
+}
+
+// groupKey is what the nodes of a Group have in common.
+type groupKey struct {
+	role, kubelet, agent, state string
+	pressure                    bool
+}
+
+// grouped merges the nodes that are alike. Beyond maxGroups it tells nodes apart only by their state and pressure.
+func grouped(byName map[string]Group) []Group {
+	clean := func(text string) string { return human.Truncate(human.OneLine(text), maxText) }
+	groups := []Group{}
+	index := map[groupKey]int{}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		n := byName[name]
+		key := groupKey{clean(n.Role), clean(n.Kubelet), clean(n.Agent), n.State, n.Pressure}
+		if _, known := index[key]; !known && len(groups) >= maxGroups {
+			key = groupKey{role: "(other)", state: n.State, pressure: n.Pressure}
+		}
+		if _, known := index[key]; !known {
+			index[key] = len(groups)
+			groups = append(groups, Group{Role: key.role, Kubelet: key.kubelet, Agent: key.agent, State: key.state, Pressure: key.pressure})
+		}
+
+		g := &groups[index[key]]
+		g.Count++
+		well := n.State == Alive || n.State == Ready && !n.Pressure
+		if !well && len(g.Names) < maxNames {
+			g.Names = append(g.Names, clean(name))
+		}
+	}
+
+	slices.SortStableFunc(groups, func(a, b Group) int { return cmp.Or(strings.Compare(a.Role, b.Role), b.Count-a.Count) })
+	return groups
+}

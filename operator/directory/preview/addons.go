@@ -1,0 +1,126 @@
+package preview
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/operator/directory"
+)
+
+// survey is what a preview keeps of the add-ons of one publication.
+type survey struct {
+	digests map[string]string // of the objects, by their identity
+	names   map[string]string // likewise
+	stays   map[string]bool   // the object is never deleted
+	hooks   map[string][]hook // by file
+	texts   map[string]string // the digests of the files' rendered text
+	// namespaced are the files whose first line gives their objects a namespace.
+	namespaced map[string]bool
+	members    map[string][]string // the identities of each file's objects, except those that hooks do not wait for
+	broken     []string
+}
+
+type hook struct {
+	objects.Hook
+	name string
+}
+
+// addonChanges lists the objects that masters would delete, create and change, and the hooks that they would run.
+func addonChanges(was, next directory.Content) (lines, charts []string) {
+	if len(next.Below(addons.StoreDir)) == 0 {
+		if len(was.Addons()) > 0 {
+			lines = []string{"! there are none any more, so all objects stay; to delete them, publish an empty file such as addons/none.yaml"}
+		}
+		return lines, nil
+	}
+
+	// A file with the same digest can only differ if the configuration fills it in.
+	sameConfig := was.Digests[directory.ClusterFile] == next.Digests[directory.ClusterFile]
+	unchanged := func(path string) bool { return sameConfig && was.Digests[path] == next.Digests[path] }
+	old, now := surveyOf(was, unchanged), surveyOf(next, unchanged)
+
+	for _, id := range differing(old.digests, now.digests) {
+		line := mark(old.digests, now.digests, id) + " " + cmp.Or(now.names[id], old.names[id])
+		if line[0] == '-' && old.stays[id] {
+			line = "! " + old.names[id] + " is in no file any more, but stays"
+		}
+		lines = append(lines, line)
+	}
+	for _, file := range old.broken {
+		lines = append(lines, "! the published "+file+" cannot be read, so its objects are not compared")
+	}
+
+	for _, file := range differing(old.texts, now.texts) {
+		action, hooks := "upgrade", now.hooks[file]
+		switch {
+		case now.texts[file] == "" && !old.shares(file, now):
+			action, hooks = "delete", old.hooks[file]
+		case !now.shares(file, old):
+			action = "install"
+		}
+		for _, h := range hooks {
+			if h.RunsAt(action) {
+				lines = append(lines, fmt.Sprintf("! %s has the %s hook %s", file, action, h.name))
+			}
+		}
+		if now.namespaced[file] || slices.ContainsFunc(now.hooks[file], func(h hook) bool { return h.RunsAt("delete") }) {
+			charts = append(charts, file)
+		}
+	}
+	return deletionsFirst(lines), charts
+}
+
+func surveyOf(c directory.Content, skip func(path string) bool) survey {
+	s := survey{digests: map[string]string{}, names: map[string]string{}, stays: map[string]bool{}, hooks: map[string][]hook{},
+		texts: map[string]string{}, namespaced: map[string]bool{}, members: map[string][]string{}}
+	read := c.AddonReader(c.Arches()[0])
+	for _, path := range slices.DeleteFunc(c.Addons(), skip) {
+		text, err := read(path)
+		var all []objects.Object
+		if err == nil {
+			all, err = objects.Read(path, []byte(text))
+		}
+		if err != nil {
+			s.broken = append(s.broken, path)
+			continue
+		}
+
+		s.namespaced[path] = strings.HasPrefix(text, objects.NamespaceLine) && !strings.HasPrefix(text, objects.NamespaceLine+"default\n")
+		if len(all) > 0 {
+			s.texts[path] = digest([]byte(text))
+		}
+		for _, o := range all {
+			s.add(o)
+		}
+	}
+	return s
+}
+
+func (s survey) add(o objects.Object) {
+	if h := o.Hook(); h.Exists() {
+		s.hooks[o.File] = append(s.hooks[o.File], hook{h, o.String()})
+		return
+	}
+
+	id := strings.Join([]string{o.GetKind(), cmp.Or(o.GetNamespace(), "default"), o.GetName(), o.GroupVersionKind().Group}, " ")
+	text, _ := json.Marshal(o.Object) // it was decoded from JSON
+	annotations := o.GetAnnotations()
+	s.digests[id], s.names[id] = digest(text), o.String()
+	if o.GetKind() != "Namespace" && o.GetKind() != "CustomResourceDefinition" {
+		s.members[o.File] = append(s.members[o.File], id)
+	}
+	s.stays[id] = addons.NeverDeleted(o.GetKind()) || addons.Kept(annotations)
+}
+
+// shares reports whether another survey has one of a file's objects, in whichever file.
+func (s survey) shares(file string, other survey) bool {
+	return slices.ContainsFunc(s.members[file], func(id string) bool { return other.digests[id] != "" })
+}
+
+func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }

@@ -1,0 +1,80 @@
+package preview
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/status/reasons"
+	"rekindle/operator/directory"
+)
+
+// Store is what is known about the store that a directory is to be published to.
+type Store struct {
+	Name    string
+	Newest  directory.Content // empty without a publication
+	Cluster string            // the name in its authorities, or ""
+	// Roles have nodes, as far as the masters have recorded that. Nil stands for master and minion.
+	Roles []string
+}
+
+// Objections returns the signs that next is another cluster's directory, or lacks what this cluster runs.
+func (s Store) Objections(next directory.Content) (all []string) {
+	was, now := s.Newest.Config("", "").Readable, next.Config("", "").Readable
+	own := was.Cluster
+	if s.Cluster != "" {
+		own = s.Cluster
+	}
+	if own != "" && now.Cluster != "" && now.Cluster != own {
+		all = append(all, fmt.Sprintf("it describes the cluster %s, but the store belongs to %s", now.Cluster, own))
+	}
+
+	// A directory may also be published to its store's mirrors.
+	named := func(store string) string { return strings.TrimRight(store, "/") }
+	if was.Store != "" && now.Store != "" && !slices.Contains([]string{named(was.Store), named(s.Name)}, named(now.Store)) {
+		all = append(all, fmt.Sprintf("it names the store %s, but the newest publication names %s", now.Store, was.Store))
+	}
+
+	if s.Newest.Has(directory.ClusterFile) && !next.Has(directory.ClusterFile) {
+		return append(all, "it has no cluster.yaml, but the newest publication has one")
+	}
+	if s.Newest.HasSettings() && !next.HasSettings() {
+		return append(all, "its cluster.yaml is empty, but that of the newest publication is not")
+	}
+	return slices.Concat(all, s.lostCharts(next), s.lostValues(next), s.lostNodes(next))
+}
+
+// lostCharts names the directories that were rendered and still exist, but render nothing, as a submodule does before it is checked out.
+func (s Store) lostCharts(next directory.Content) (all []string) {
+	for _, file := range s.Newest.Addons() {
+		dir, name := path.Split(file)
+		if _, err := os.Stat(next.Place(dir)); err == nil && name == addons.Rendered && !next.Has(file) {
+			all = append(all, fmt.Sprintf("%s has no chart or kustomization any more; to remove its objects, delete the directory", dir))
+		}
+	}
+	return all
+}
+
+// lostNodes names the kinds of nodes that can boot from the newest publication, but not from next.
+func (s Store) lostNodes(next directory.Content) (all []string) {
+	running := s.Roles
+	if running == nil {
+		running = []string{"master", "minion"}
+	}
+
+	for _, role := range running {
+		for _, arch := range s.Newest.Arches() {
+			k := directory.Kind{Role: role, Arch: arch}
+			if _, err := s.Newest.Plan(k); err != nil || len(s.Newest.Below("kubernetes")) == 0 {
+				continue
+			}
+			if _, err := next.Plan(k); err != nil {
+				all = append(all, fmt.Sprintf("role %s on %s can boot from the newest publication, but not from it: %s", role, arch, reasons.Message(err)))
+			}
+		}
+	}
+	return all
+}

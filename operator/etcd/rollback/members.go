@@ -1,0 +1,73 @@
+package rollback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"rekindle/agent/etcd"
+	"rekindle/agent/status"
+	"rekindle/internal/sleep"
+	"rekindle/operator/etcd/admin"
+)
+
+// capabilityTimeout is how long a newly joined member may take to report its agent's capabilities.
+const capabilityTimeout = 30 * time.Second
+
+// checkAllAnswer fails if the members would stop and then wait for one that is silent.
+func (c *Command) checkAllAnswer(ctx context.Context) error {
+	if c.IgnoreSilent {
+		return nil
+	}
+	path, err := c.Path(c.PeersPath)
+	if err = errors.Join(err, c.Refresh(ctx)); err != nil {
+		return err
+	}
+
+	if c.Record == nil {
+		return fmt.Errorf("nothing was done: %s", c.Title())
+	}
+
+	live, _ := c.QueryMembers(ctx)
+	states, _ := c.Instances(ctx, c.Record.Instances()) // without EC2, no silent member is excused
+	members := admin.MemberStates(c.Record, live, states)
+	var known []status.Peer
+	if peers, err := status.ReadPeers(path); err == nil {
+		if peers.Stale(time.Now()) && len(members) > 1 {
+			return errors.New("nothing was done: the other members would stop, and wait for this node's agent: run `systemctl start rekindle`")
+		}
+		known = peers.Peers
+	}
+	if silent := admin.SilentVoters(members, known); len(silent) > 0 {
+		return fmt.Errorf("nothing was done: all members would stop, and wait for %s; mend or terminate that instance, "+
+			"declare it lost with `rekindle etcd recover`, or give --ignore-silent",
+			strings.Join(silent, ", and for "))
+	}
+	return nil
+}
+
+// checkLocalMember fails unless this node runs a member. A rollback backs up the current state through that member.
+func (c *Command) checkLocalMember() error {
+	if c.Member == nil {
+		return fmt.Errorf("this node has no member of etcd %s, and a rollback first backs one up: "+
+			"run it without --store or REKINDLE_STORE on a node that has one, see `rekindle etcd members`", c.Operator.Cluster)
+	}
+	_, err := c.Self()
+	return err
+}
+
+// retryUntilReported retries while a member has not reported its agent's capabilities. A member that has just joined does so soon.
+func (c *Command) retryUntilReported(ctx context.Context, try func() error) error {
+	err := try()
+	if errors.Is(err, etcd.ErrRollbackUnsupported) {
+		c.Printf("waiting up to %s for the agent of a member that may have joined just now", capabilityTimeout)
+	}
+	for deadline := time.Now().Add(capabilityTimeout); errors.Is(err, etcd.ErrRollbackUnsupported) && time.Now().Before(deadline); err = try() {
+		if sleep.For(ctx, time.Second) != nil {
+			break
+		}
+	}
+	return err
+}

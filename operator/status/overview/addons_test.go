@@ -1,0 +1,47 @@
+package overview
+
+import (
+	"encoding/json"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/health/bulletin"
+	"rekindle/agent/rollout"
+	"rekindle/agent/status"
+	"rekindle/agent/store"
+	"rekindle/agent/store/storekey"
+	"rekindle/operator/rollout/admin"
+)
+
+func TestAddonWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		target, err := assets.ParseTarget("dir://"+t.TempDir(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		state := admin.State{Store: target, Record: rollout.Record{Servers: map[string]rollout.Report{"i-1": {}, "i-2": {}}}}
+		state.Newest.ID = "new"
+		watch := AddonWatch{Patience: AddonPatience}
+
+		for _, step := range []struct{ publication, state, want string }{
+			{"old", status.AddonApplied, admin.Pending},
+			{"new", status.AddonFailed, admin.Pending},
+			{"new", status.AddonWaiting, admin.Pending},
+			{"new", status.AddonFailed, admin.Pending},
+			{"new", status.AddonFailed, admin.Failed},
+			{"new", status.AddonApplied, admin.Done},
+		} {
+			b := bulletin.Bulletin{Status: &status.Status{Addons: []status.Addon{{Publication: step.publication, State: step.state}}}}
+			if err := store.Change(t.Context(), target, storekey.Bulletin("i-2"), func([]byte) ([]byte, error) { return json.Marshal(b) }); err != nil {
+				t.Fatal(err)
+			}
+			s := admin.Summary{Result: admin.Done}
+			if err := watch.Judge(t.Context(), state, &s); err != nil || s.Result != step.want {
+				t.Errorf("%+v: got %+v, %v", step, s, err)
+			}
+			<-time.After(AddonPatience)
+		}
+	})
+}

@@ -1,0 +1,221 @@
+package publications
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/kube/kubetest"
+	"rekindle/agent/rollout"
+	"rekindle/agent/status"
+	"rekindle/agent/store"
+	"rekindle/test/lab/binaries"
+	"rekindle/test/lab/demo"
+	"rekindle/test/lab/labtest"
+	"rekindle/test/lab/node"
+	"rekindle/test/lab/region"
+	"rekindle/test/lab/sharedapi"
+	"rekindle/test/storm/witness/wait"
+)
+
+const (
+	place   = "s3://rekindle-publications/cluster"
+	masters = 3
+	minions = 2
+	// patience bounds each wait. The longest is for a mistake that is tried twice.
+	patience = 5 * time.Minute
+)
+
+// cluster is a region with a cluster of simulated nodes, whose masters share their objects.
+type cluster struct {
+	*region.Region
+	t      *testing.T // the current step
+	api    *kubetest.Server
+	store  *store.S3
+	assets string // the directory that is published
+	good   []byte // its cluster.yaml
+}
+
+// open publishes a good directory, and boots a cluster whose nodes run agent.
+func open(t *testing.T, programs binaries.Set, agent string) *cluster {
+	dir := t.TempDir()
+	api := sharedapi.Start("cn-northwest-1a")
+	t.Cleanup(api.Close)
+	c := &cluster{t: t, api: api.Objects, assets: filepath.Join(dir, "assets")}
+
+	var err error
+	c.Region, err = region.Start(context.WithoutCancel(t.Context()), region.Options{Dir: dir, Name: "cn-northwest-1", Binary: agent, Standin: programs.Standin,
+		Bake: api.Bake})
+	c.must(err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			labtest.TellLogs(t, dir, "WARN", "ERROR", "publication")
+		}
+		if err := errors.Join(c.Close(), c.Err()); err != nil {
+			t.Error(err)
+		}
+	})
+
+	c.must(c.CreateStore(t.Context(), place))
+	c.store, err = c.Store(place)
+	c.must(err)
+	c.must(demo.Assets(t.Context(), c.assets, dir, programs, []string{"master", "minion"}, ""))
+	c.good, err = os.ReadFile(filepath.Join(c.assets, "cluster.yaml"))
+	c.must(err)
+	c.good = append(c.good, "timeouts: {unit: 30s}\n"...)
+	c.write("cluster.yaml", c.good)
+	c.write("addons/shop.yaml", []byte(shop))
+	c.must(c.Publish(t.Context(), c.assets, place, io.Discard))
+
+	userData := []byte("store: " + place + "\n")
+	c.must(errors.Join(c.Group("master", region.MasterProfile, masters, userData), c.Group("minion", region.NodeProfile, minions, userData)))
+	c.await("all nodes are ready", c.ready)
+	return c
+}
+
+func (c *cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) await(what string, ask func() error) time.Duration {
+	c.t.Helper()
+	return wait.Within(c.t, patience, what, ask)
+}
+
+// write replaces a file of the directory. It may be a link to a shared program, so it is removed first.
+func (c *cluster) write(name string, data []byte) {
+	c.t.Helper()
+	path := filepath.Join(c.assets, name)
+	c.must(errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path), os.WriteFile(path, data, 0o644)))
+}
+
+// publish publishes the directory, even if the command rejects it, and returns the short ID.
+func (c *cluster) publish() string {
+	c.t.Helper()
+	_ = c.Publish(c.t.Context(), c.assets, place, io.Discard) // if it succeeds, the next call changes nothing
+	result, err := assets.Publish(c.t.Context(), assets.PublishOptions{Dir: c.assets, Target: c.store})
+	c.must(err)
+	return result.Publication.Short()
+}
+
+// spoil makes a mistake in the directory, and returns the function that corrects it.
+func (c *cluster) spoil(m mistake) (correct func()) {
+	c.t.Helper()
+	if m.file == "" {
+		m.file, m.text = "cluster.yaml", c.merged(m.config)
+	}
+	replaced := m.file
+	if strings.HasPrefix(m.file, "addons/") {
+		replaced = "addons/shop.yaml"
+	}
+
+	was, aside := filepath.Join(c.assets, replaced), c.assets+".aside"
+	moved := os.Rename(was, aside) == nil
+	c.write(m.file, []byte(m.text))
+	return func() {
+		c.must(os.Remove(filepath.Join(c.assets, m.file)))
+		if moved {
+			c.must(os.Rename(aside, was))
+		}
+	}
+}
+
+// merged returns the good cluster.yaml with more settings.
+func (c *cluster) merged(more string) string {
+	c.t.Helper()
+	var all, added map[string]any
+	c.must(errors.Join(yaml.Unmarshal(c.good, &all), yaml.Unmarshal([]byte(more), &added)))
+	for section, value := range added {
+		have, isMap := all[section].(map[string]any)
+		if settings, ok := value.(map[string]any); ok && isMap {
+			maps.Copy(have, settings)
+		} else {
+			all[section] = value
+		}
+	}
+	data, err := yaml.Marshal(all)
+	c.must(err)
+	return string(data)
+}
+
+// ready returns an error unless all nodes are ready, and each group has at least its usual size.
+func (c *cluster) ready() error {
+	if len(c.Members("master")) < masters || len(c.Members("minion")) < minions {
+		return errors.New("a node is missing")
+	}
+	var errs []error
+	for _, n := range c.Nodes() {
+		s, err := n.Status()
+		if err == nil && s.State != status.StateReady {
+			err = fmt.Errorf("%s is %s: %s", n.ID, s.State, s.Message)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// all returns an error unless every node is ready, runs the publication, and has no turn.
+func (c *cluster) all(publication string) error {
+	errs := []error{c.ready()}
+	for _, n := range c.Nodes() {
+		if own := partOf(n); own.Publication != publication || inTurn(own) {
+			errs = append(errs, fmt.Errorf("%s has %+v, want %s", n.ID, own, publication))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// partOf returns a node's part in the roll-out, or the zero value while it has none.
+func partOf(n *node.Node) status.Rollout {
+	if s, err := n.Status(); err == nil && s.Rollout != nil {
+		return *s.Rollout
+	}
+	return status.Rollout{}
+}
+
+func inTurn(r status.Rollout) bool {
+	return r.Phase == string(rollout.PhaseTrying) || r.Phase == string(rollout.PhaseReturning)
+}
+
+// reaches returns a role once it is in a state with the publication.
+func (c *cluster) reaches(role, publication string, state rollout.State) (found rollout.Role) {
+	c.t.Helper()
+	role = cmp.Or(role, "master")
+	c.await(fmt.Sprintf("%s is %s", role, state), func() error {
+		record, err := rollout.Read(c.t.Context(), c.store)
+		if found = record.Roles[role]; err == nil && (record.Candidate().Short() != publication || found.State != state) {
+			err = fmt.Errorf("the candidate is %s, and the role has %+v", record.Candidate(), found)
+		}
+		return err
+	})
+	return found
+}
+
+// stable waits until the publication is stable for both roles.
+func (c *cluster) stable(publication string) {
+	c.t.Helper()
+	c.reaches("master", publication, rollout.Stable)
+	c.reaches("minion", publication, rollout.Stable)
+	c.await("all nodes run it", func() error { return c.all(publication) })
+}
+
+// lose terminates nodes at once. Their groups replace them.
+func (c *cluster) lose(nodes ...*node.Node) {
+	c.t.Helper()
+	_, err := c.TerminateAll(node.IDs(nodes))
+	c.must(err)
+}
