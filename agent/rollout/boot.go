@@ -217,7 +217,7 @@ func (f *Follower) putOnTrial(p assets.Publication) {
 	var ways []string
 	for _, former := range standing.Former {
 		if time.Now().Before(former.Until) {
-			ways = append(ways, former.Of)
+			ways = append(ways, former.Publication)
 		}
 	}
 

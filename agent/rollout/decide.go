@@ -156,7 +156,7 @@ func (d *decision) forgetPublications() {
 	for _, standing := range d.Kinds {
 		needed[standing.Stable], needed[standing.Booted] = true, true
 		for _, former := range standing.Former {
-			needed[former.Of] = true
+			needed[former.Publication] = true
 		}
 	}
 	for _, r := range d.Servers {

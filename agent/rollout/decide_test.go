@@ -29,7 +29,7 @@ func withServers(now time.Time, servers map[string]Report) Record {
 
 // The healthy servers cannot restart while another is down, so that one goes first, whatever its role.
 func TestServerThatIsDownGoesFirst(t *testing.T) {
-	now, request := time.Now(), &Request{Of: newer.ID}
+	now, request := time.Now(), &Request{Publication: newer.ID}
 	was := withServers(now, map[string]Report{
 		"i-1": {Role: "etcd", Runs: older.ID, Request: request},
 		"i-2": {Role: "master", Runs: older.ID, Request: request, Down: true},
@@ -62,7 +62,7 @@ func TestInventedRolesDoNotFillTheRecord(t *testing.T) {
 	r := withServers(now, map[string]Report{"i-1": {Role: "master", Runs: newer.ID}})
 	for i := range 2 * maxRoles {
 		role := fmt.Sprint("role-", i)
-		for _, lie := range []Report{{Role: role, Request: &Request{Of: newer.ID}}, {Role: role, Refused: &Verdict{Of: newer.ID, Why: "a lie"}}} {
+		for _, lie := range []Report{{Role: role, Request: &Request{Publication: newer.ID}}, {Role: role, Refused: &Verdict{Publication: newer.ID, Why: "a lie"}}} {
 			r, _ = Decide(r, Seen{Instance: "i-1", Own: r.Servers["i-1"], Workers: map[string]Report{"i-2": lie}}, now)
 		}
 	}
@@ -109,7 +109,7 @@ func TestAStoppedMasterIsNotAReleasedOne(t *testing.T) {
 
 // A node asks for its turn and is then switched off. The next roll-out does not wait for it.
 func TestAStoppedNodeKeepsNoTurn(t *testing.T) {
-	asks := func(p assets.Publication) *Request { return &Request{Of: p.Short()} }
+	asks := func(p assets.Publication) *Request { return &Request{Publication: p.Short()} }
 	workers := map[string]Report{"off": {Role: "minion", Request: asks(numbered(1)), Silent: true, Down: true, Began: time.Unix(0, 0)}}
 	r, _ := decideAs(Record{}, masterWith(numbered(1)), numbered(1), workers, 0)
 
@@ -131,9 +131,9 @@ func TestAServerMayBootWhatTheOthersRun(t *testing.T) {
 
 // A master that restarts to go back may boot for so long that it loses its turn. Its refusal must not wait for the end of that boot.
 func TestRefusalCountsWhileTheServerBoots(t *testing.T) {
-	now, request := time.Now(), &Request{Of: newer.ID}
+	now, request := time.Now(), &Request{Publication: newer.ID}
 	asking := Report{Role: "master", Runs: older.ID, Request: request}
-	booting := Report{Role: "master", Request: request, Refused: &Verdict{Of: newer.ID, Why: "its scheduler exits"}}
+	booting := Report{Role: "master", Request: request, Refused: &Verdict{Publication: newer.ID, Why: "its scheduler exits"}}
 
 	for name, servers := range map[string]map[string]Report{"listed": {"i-1": asking, "i-2": asking}, "forgotten": {"i-2": asking}} {
 		r, _ := Decide(withServers(now, servers), Seen{Instance: "i-1", Own: booting}, now)

@@ -39,7 +39,7 @@ back when nodes have left it and recovered. Role.Stable never moves back, becaus
 
  1. A probe passes, fails, or is unknown. Only a pass promotes, and only a failure refuses (watch.go). A node that is cut off in its turn
     cannot tell the publication from an outage. It goes back, and refuses only if that happens again after it was healthy.
- 2. A pass means that new work has succeeded: a new pod, and each component that the publication changes (proof.go). A probe that could
+ 2. A pass means that new work has succeeded: a new pod, and each component that the publication changes (doubt.go). A probe that could
     not run before the turn is excused. One that ran before and cannot run now is unknown for as long as that lasts (skips.go).
  3. Proof belongs to a kind (stable.go, wave.go). EC2 overrides what a node claims about its kind (leader.go).
  4. A boot with anything but the stable publication is a trial (boot.go). No fallback takes what is held, or what cannot be undone
@@ -47,7 +47,7 @@ back when nodes have left it and recovered. Role.Stable never moves back, becaus
  5. A failed boot is evidence once another publication has booted. A server's binds all servers, and a worker's only itself (refusals.go).
  6. The way back lasts for wayBackFor, whatever becomes stable meanwhile (wayback.go). It never leads across a change of where the
     API server keeps its objects, or with which keys: the data comes first.
- 7. No node holds the others up for ever (members.go, trouble.go), and each wait has a reason (progress.go).
+ 7. No node holds the others up for ever (members.go, stuck.go), and each wait has a reason (progress.go).
  8. A fault of the machine or of its agent refuses nothing, unless it returns with the publication (blame.go). A failed turn is repeated
     only after a growing [Pause].
 

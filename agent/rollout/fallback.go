@@ -92,7 +92,7 @@ func (f *Follower) tryAnother(ctx context.Context, failures []readiness.Failure,
 	all := choices(*m, f.view, f.choosing())
 	if found == broken {
 		why := fmt.Sprintf("%s could not boot publication %s: %s", cmp.Or(f.Instance, "a node"), with.Short(), explain(failures))
-		m.Blamed = withRejections(m.Blamed, Rejection{Verdict: Verdict{Of: with.Short(), Why: why}, Boot: true, Local: f.failsLocally(why)})
+		m.Blamed = withRejections(m.Blamed, Rejection{Verdict: Verdict{Publication: with.Short(), Why: why}, Boot: true, Local: f.failsLocally(why)})
 	}
 	failed := append(slices.DeleteFunc(slices.Clone(m.Failed), func(id string) bool { return id == with.ID }), with.ID)
 	m.Failed = last(failed, maxListed)

@@ -129,7 +129,7 @@ func (f *Follower) InTurn() bool { return f.inTurn.Load() }
 
 // awaits reports whether a request is for a turn that the node has not begun. It may be called only from within Step.
 func (f *Follower) awaits(request *Request) bool {
-	return request != nil && (!f.InTurn() || request.Of != f.Memory.Trial.Short())
+	return request != nil && (!f.InTurn() || request.Publication != f.Memory.Trial.Short())
 }
 
 // Step advances the node, and returns how soon the next step is due if nothing happens. Its only error is ErrRestart.
@@ -271,7 +271,7 @@ func (f *Follower) report() Report {
 
 	if t := m.Trial; t != nil {
 		if t.Why != "" {
-			r.Refused = &Verdict{Of: t.Short(), Why: t.Why}
+			r.Refused = &Verdict{Publication: t.Short(), Why: t.Why}
 		}
 		if f.InTurn() && (r.Request == nil || w.of == t.ID) {
 			r.Request = t.Request

@@ -30,15 +30,15 @@ type Standing struct {
 
 // Former is a publication that was stable for a kind.
 type Former struct {
-	Of    string    `json:"of"`
-	Until time.Time `json:"until"` // nodes that boot before this time have it as their way back
+	Publication string    `json:"of"`
+	Until       time.Time `json:"until"` // nodes that boot before this time have it as their way back
 }
 
 // fallbacks returns the publications that have been stable for the kind, and that the record still knows, the latest first.
 func (s Standing) fallbacks(r Record) []string {
 	all := []string{s.Booted}
 	for _, former := range s.Former {
-		all = append(all, former.Of)
+		all = append(all, former.Publication)
 	}
 	all = slices.DeleteFunc(all, func(id string) bool { return r.position(id) < 0 })
 	slices.SortFunc(all, func(a, b string) int { return r.position(b) - r.position(a) })

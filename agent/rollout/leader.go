@@ -167,7 +167,7 @@ func (l *Led) reply(n *corev1.Node, was *Reply, request *Request, answer Answer)
 	case request == nil || answer == Answer{}:
 		return nil
 	case answer.Refused:
-		return &Reply{For: request.Asked, Waits: answer.Waits, Refused: request.Of}
+		return &Reply{For: request.Asked, Waits: answer.Waits, Refused: request.Publication}
 	case !answer.Granted:
 		return &Reply{For: request.Asked, Waits: answer.Waits}
 	}

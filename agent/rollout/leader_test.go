@@ -125,7 +125,7 @@ func (f *fleet) wantCordon(name string, want bool) {
 // The first node restarts alone. Each healthy one makes room for one more, up to rollout.wavePercent.
 func TestWavesGrow(t *testing.T) {
 	withFleet(t, 20, 20, func(f *fleet) {
-		f.ask(Request{Of: "a"}, f.names...)
+		f.ask(Request{Publication: "a"}, f.names...)
 		var sizes []int
 		for have := f.answer(); len(have) > 0; have = f.answer() {
 			sizes = append(sizes, len(have))
@@ -136,7 +136,7 @@ func TestWavesGrow(t *testing.T) {
 		}
 
 		f.newest = "b"
-		f.ask(Request{Of: "b"}, "i-03", "i-04")
+		f.ask(Request{Publication: "b"}, "i-03", "i-04")
 		f.wantTurns("i-03")
 	})
 }
@@ -144,7 +144,7 @@ func TestWavesGrow(t *testing.T) {
 // A node that stays unhealthy stops the others until it is gone. Its text does not reach them, and a malformed reply is replaced.
 func TestWavesStop(t *testing.T) {
 	withFleet(t, 3, 100, func(f *fleet) {
-		f.ask(Request{What: strings.Repeat("ü", 1<<12), Of: "a"}, f.names...)
+		f.ask(Request{What: strings.Repeat("ü", 1<<12), Publication: "a"}, f.names...)
 		f.wantTurns("i-00")
 
 		time.Sleep(stuckAfter)
@@ -166,9 +166,9 @@ func TestWavesStop(t *testing.T) {
 // No node restarts for a publication that another went back from in its turn. A restart for another cause still takes place.
 func TestWavesStopAtARefusal(t *testing.T) {
 	withFleet(t, 3, 100, func(f *fleet) {
-		refusal := encode(&Verdict{Of: "a", Why: "it was unhealthy: " + strings.Repeat("x", 2*maxText)})
+		refusal := encode(&Verdict{Publication: "a", Why: "it was unhealthy: " + strings.Repeat("x", 2*maxText)})
 		f.annotate("i-02", object{"rekindle/refused": refusal})
-		f.ask(Request{Of: "a"}, "i-00", "i-01")
+		f.ask(Request{Publication: "a"}, "i-00", "i-01")
 		f.wantTurns("i-00")
 
 		f.annotate("i-00", object{"rekindle/refused": refusal, "rekindle/restart": nil})
@@ -178,12 +178,12 @@ func TestWavesStopAtARefusal(t *testing.T) {
 			f.Errorf("i-01 is told that %q is refused, want a", got)
 		}
 
-		f.ask(Request{Of: "a", AnyTime: true}, "i-02")
+		f.ask(Request{Publication: "a", AnyTime: true}, "i-02")
 		f.wantTurns("i-02")
 		f.finish("a", "i-02")
 
 		f.newest = "b"
-		f.ask(Request{Of: "b"}, "i-01")
+		f.ask(Request{Publication: "b"}, "i-01")
 		f.wantTurns("i-01")
 	})
 }
@@ -191,8 +191,8 @@ func TestWavesStopAtARefusal(t *testing.T) {
 func TestWavesWaitForTheWindow(t *testing.T) {
 	withFleet(t, 2, 100, func(f *fleet) {
 		f.limits.Window = "02:00-05:00"
-		f.ask(Request{Of: "a"}, "i-00")
-		f.ask(Request{Of: "a", AnyTime: true}, "i-01")
+		f.ask(Request{Publication: "a"}, "i-00")
+		f.ask(Request{Publication: "a", AnyTime: true}, "i-01")
 		f.wantTurns("i-01")
 		f.wantWaits("i-00", "02:00-05:00")
 
@@ -220,7 +220,7 @@ func TestCordon(t *testing.T) {
 				for node, patch := range c.before {
 					f.patch(node, patch)
 				}
-				f.ask(Request{Of: "a", Drain: true}, "i-00")
+				f.ask(Request{Publication: "a", Drain: true}, "i-00")
 				f.wantTurns("i-00")
 				f.wantCordon("i-00", c.during)
 
@@ -238,11 +238,11 @@ func TestCordon(t *testing.T) {
 // A node keeps its turn when its request changes, and is drained if the new request needs that.
 func TestChangedRequest(t *testing.T) {
 	withFleet(t, 2, 100, func(f *fleet) {
-		f.ask(Request{Of: "a"}, "i-00")
+		f.ask(Request{Publication: "a"}, "i-00")
 		f.wantTurns("i-00")
 
 		f.newest = "b"
-		f.ask(Request{Of: "b", Drain: true}, "i-00")
+		f.ask(Request{Publication: "b", Drain: true}, "i-00")
 		f.wantTurns("i-00")
 		f.wantCordon("i-00", true)
 		if reply := f.reply("i-00"); !reply.Granted.IsZero() {
@@ -266,7 +266,7 @@ func TestDrain(t *testing.T) {
 			return 0
 		})
 
-		f.ask(Request{Of: "a", Drain: true}, "i-00")
+		f.ask(Request{Publication: "a", Drain: true}, "i-00")
 		for range 3 {
 			f.wantTurns("i-00")
 		}
@@ -288,7 +288,7 @@ func TestDrain(t *testing.T) {
 // A node that begins to end during its drain loses its turn. It stays cordoned, unless it comes back.
 func TestAnEndingNodeStaysCordoned(t *testing.T) {
 	withFleet(t, 2, 100, func(f *fleet) {
-		f.ask(Request{Of: "a", Drain: true}, "i-00")
+		f.ask(Request{Publication: "a", Drain: true}, "i-00")
 		f.wantTurns("i-00")
 		for _, ending := range []bool{true, false} {
 			f.annotate("i-00", object{AnnotationRestart: nil, AnnotationReport: encode(&Report{Ending: ending})})

@@ -49,7 +49,7 @@ func (w *Worker) post(ctx context.Context, l Link, own Report, v View) Answer {
 
 	record, err := Read(ctx, l.Records)
 	turn, has := record.Roles[own.Role].Turns[l.Name]
-	if err != nil || !has || turn.Of != own.Request.publication() {
+	if err != nil || !has || turn.Publication != own.Request.publication() {
 		return Answer{Waits: record.Roles[own.Role].Why}
 	}
 	return Answer{Granted: true}

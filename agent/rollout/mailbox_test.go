@@ -83,7 +83,7 @@ func TestMuchMailStopsNoDecision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const minions = 3000
 		records, p := new(rollouttest.Records), numbered(1)
-		mail := encode(&Report{Role: "minion", Request: &Request{Of: p.Short()}, Seen: time.Now()})
+		mail := encode(&Report{Role: "minion", Request: &Request{Publication: p.Short()}, Seen: time.Now()})
 		for i := range minions {
 			if _, err := records.Put(t.Context(), fmt.Sprint(storekey.Reports(p.Short()), "i-", i), []byte(mail), ""); err != nil {
 				t.Fatal(err)

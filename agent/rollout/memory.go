@@ -44,15 +44,15 @@ type Memory struct {
 // Pause keeps a node from repeating a turn that has failed. It grows with each failure, whatever else the node hears meanwhile.
 type Pause struct {
 	sleep.Pacer
-	Of   string `json:"of"` // the publication's ID
-	Held Hold   `json:"held,omitempty"`
-	Why  string `json:"why"`
+	Publication string `json:"of"` // the publication's ID
+	Held        Hold   `json:"held,omitempty"`
+	Why         string `json:"why"`
 }
 
 // pause begins the next pause after a failed turn.
 func (m *Memory) pause(id string, held Hold, why string) {
-	if m.Pause.Of != id {
-		m.Pause = Pause{Of: id}
+	if m.Pause.Publication != id {
+		m.Pause = Pause{Publication: id}
 	}
 	m.Pause.Held, m.Pause.Why = held, why
 	m.Pause.Pause(time.Now(), firstRetry, lastRetry)
@@ -72,18 +72,18 @@ const maxRejected = 4
 // withRejections returns a list with more rejections, and one for each publication at most.
 func withRejections(all []Rejection, more ...Rejection) []Rejection {
 	for _, r := range more {
-		all = append(withoutRejection(all, r.Of), r)
+		all = append(withoutRejection(all, r.Publication), r)
 	}
 	return last(all, maxRejected)
 }
 
 func withoutRejection(all []Rejection, id string) []Rejection {
-	return slices.DeleteFunc(slices.Clone(all), func(r Rejection) bool { return r.Of == short(id) })
+	return slices.DeleteFunc(slices.Clone(all), func(r Rejection) bool { return r.Publication == short(id) })
 }
 
 // rejection returns why a list has a publication, or "".
 func rejection(all []Rejection, id string) string {
-	if at := slices.IndexFunc(all, func(r Rejection) bool { return r.Of == short(id) }); at >= 0 {
+	if at := slices.IndexFunc(all, func(r Rejection) bool { return r.Publication == short(id) }); at >= 0 {
 		return all[at].Why
 	}
 	return ""
@@ -158,7 +158,7 @@ func (m *Memory) refuses(id string) bool { return m.refusal(id) != "" }
 // setTrial replaces the trial, and keeps the refusal of the last one.
 func (m *Memory) setTrial(next *Trial) {
 	if t := m.Trial; t != nil && t.Why != "" {
-		m.Rejected = withRejections(m.Rejected, Rejection{Verdict: Verdict{Of: t.Short(), Why: t.Why}})
+		m.Rejected = withRejections(m.Rejected, Rejection{Verdict: Verdict{Publication: t.Short(), Why: t.Why}})
 	}
 	m.Trial = next
 }

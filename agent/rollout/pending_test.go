@@ -17,7 +17,7 @@ func TestRecordNamesPendingRestarts(t *testing.T) {
 		{true, map[string]Report{
 			"waits":   {Role: "minion", Runs: runs, Request: restart},
 			"stopped": {Role: "minion", Runs: runs, Request: restart, Silent: true},
-			"follows": {Role: "minion", Request: &Request{Of: runs}},
+			"follows": {Role: "minion", Request: &Request{Publication: runs}},
 		}, []string{"i-1", "waits"}},
 		{false, nil, []string{"waits"}}, // this server no longer leads
 		{false, map[string]Report{"waits": {Role: "minion", Runs: runs}}, nil},

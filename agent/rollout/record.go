@@ -80,8 +80,8 @@ type Role struct {
 
 // Turn is a node's permission to disturb what runs on it.
 type Turn struct {
-	Of    string    `json:"of,omitempty"` // the publication; "" for a restart with another cause
-	Since time.Time `json:"since"`
+	Publication string    `json:"of,omitempty"` // the publication; "" for a restart with another cause
+	Since       time.Time `json:"since"`
 	// Silent is set while the node may have been on its way out when it got the turn: it was down, or another server has granted it.
 	Silent bool `json:"silent,omitempty"`
 	// First is set if no node of its kind had proved the publication.

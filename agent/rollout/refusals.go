@@ -24,15 +24,15 @@ func (d *decision) hear(node string, r Report, server bool) {
 	role := d.Roles[r.Role]
 	for _, v := range r.verdicts() {
 		stable := d.stableOf(r.kind())
-		hadTurn := role.Turns[node].Of == v.Of || v.Of == d.candidate && slices.Contains(slices.Concat(role.Tried, role.Inconclusive), node)
-		onTrial := d.later(v.Of, stable) && (server || hadTurn)
-		settled := d.position(v.Of) < 0 || d.refusedBy(v.Of, r.Role) && v.Of != stable
-		if settled || !onTrial && !d.isConfirmed(r, v.Of, server) {
+		hadTurn := role.Turns[node].Publication == v.Publication || v.Publication == d.candidate && slices.Contains(slices.Concat(role.Tried, role.Inconclusive), node)
+		onTrial := d.later(v.Publication, stable) && (server || hadTurn)
+		settled := d.position(v.Publication) < 0 || d.refusedBy(v.Publication, r.Role) && v.Publication != stable
+		if settled || !onTrial && !d.isConfirmed(r, v.Publication, server) {
 			continue
 		}
 
-		d.refuse(v.Of, Refusal{Role: r.Role, Why: v.Why, All: server})
-		if v.Of == stable {
+		d.refuse(v.Publication, Refusal{Role: r.Role, Why: v.Why, All: server})
+		if v.Publication == stable {
 			d.withdraw(r)
 		}
 	}
@@ -76,7 +76,7 @@ func (d *decision) withdraw(r Report) {
 			break
 		}
 	}
-	standing.Former = slices.DeleteFunc(slices.Clone(standing.Former), func(f Former) bool { return !d.later(standing.Stable, f.Of) })
+	standing.Former = slices.DeleteFunc(slices.Clone(standing.Former), func(f Former) bool { return !d.later(standing.Stable, f.Publication) })
 	if d.later(standing.Booted, standing.Stable) {
 		standing.Booted = ""
 	}

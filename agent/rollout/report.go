@@ -64,7 +64,7 @@ func (r Report) verdicts() []Verdict {
 // refusal returns why the node has gone back from a publication, or "".
 func (r Report) refusal(id string) string {
 	for _, v := range r.verdicts() {
-		if v.Of == id {
+		if v.Publication == id {
 			return v.Why
 		}
 	}
@@ -83,8 +83,8 @@ const (
 
 // Request asks for a turn. Earlier releases read and write it in the annotation rekindle/restart.
 type Request struct {
-	What string `json:"what"`
-	Of   string `json:"of,omitempty"` // the publication
+	What        string `json:"what"`
+	Publication string `json:"of,omitempty"` // the publication
 	// Drain asks for a drain first, which Kubernetes requires before a kubelet changes its minor version.
 	Drain bool `json:"drain,omitempty"`
 	// Ahead is set if the node would take the publication without its Kubernetes version, because a master has an older one.
@@ -99,7 +99,7 @@ func (r *Request) publication() string {
 	if r.AnyTime {
 		return ""
 	}
-	return r.Of
+	return r.Publication
 }
 
 // renewed returns was if it asks for the same as r, so that the answer to it stays valid. Otherwise it returns r, asked now.
@@ -116,8 +116,8 @@ func (r Request) renewed(was *Request) *Request {
 
 // Verdict names the publication that a node went back from. Earlier releases read and write it in the annotation rekindle/refused.
 type Verdict struct {
-	Of  string `json:"of"`
-	Why string `json:"why"`
+	Publication string `json:"of"`
+	Why         string `json:"why"`
 }
 
 // Answer is the reply to a Request. The zero value means that nobody has replied.
@@ -146,16 +146,16 @@ func (r Report) bounded() Report {
 	r.Pool, r.Arch, r.Unproved, r.From = clean(r.Pool, maxName), clean(r.Arch, maxName), clean(r.Unproved, maxName), clean(r.From, maxName)
 	r.Draining, r.Left = clean(r.Draining, maxText), slices.Clone(r.Left[:min(len(r.Left), maxRejected)])
 	for i, v := range r.Left {
-		r.Left[i] = Verdict{Of: clean(v.Of, maxName), Why: clean(v.Why, maxText)}
+		r.Left[i] = Verdict{Publication: clean(v.Publication, maxName), Why: clean(v.Why, maxText)}
 	}
 
 	if r.Request != nil {
 		request := *r.Request
-		request.What, request.Of = clean(request.What, maxText), clean(request.Of, maxName)
+		request.What, request.Publication = clean(request.What, maxText), clean(request.Publication, maxName)
 		r.Request = &request
 	}
 	if r.Refused != nil {
-		r.Refused = &Verdict{Of: clean(r.Refused.Of, maxName), Why: clean(r.Refused.Why, maxText)}
+		r.Refused = &Verdict{Publication: clean(r.Refused.Publication, maxName), Why: clean(r.Refused.Why, maxText)}
 	}
 	return r
 }

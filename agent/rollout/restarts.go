@@ -77,7 +77,7 @@ func (f *Follower) MustRestart() bool { return f.goesBack.Load() || f.InTurn() &
 // askToRestart asks for a turn through the Follower. It does not wait: the answer triggers another resync.
 func (r *Coordinator) askToRestart(ctx context.Context, n *node.Node, what []string) (releaseFunc, error) {
 	f := r.Follower
-	wanted := Request{What: strings.Join(what, ", "), Of: n.Objects.Publication().Short(), Drain: r.NeedsDrain(n), AnyTime: true}
+	wanted := Request{What: strings.Join(what, ", "), Publication: n.Objects.Publication().Short(), Drain: r.NeedsDrain(n), AnyTime: true}
 	waiting := f.restart.Load()
 	if waiting == nil || wanted.renewed(waiting.request) != waiting.request {
 		waiting = &restart{request: wanted.renewed(nil)}

@@ -318,13 +318,13 @@ func (w *world) makeUpLie(n *simNode) {
 	n.lie = &Report{Role: pick(w, []string{"minion", "minion", "gpu", "master", "etcd", huge}), Runs: some(), Booted: some(),
 		Down: w.oneIn(2), Held: pick(w, []Hold{"", HoldUnusable, HoldRestart, Hold(huge)}), Why: huge}
 	if !w.oneIn(3) {
-		n.lie.Refused = &Verdict{Of: some(), Why: huge}
+		n.lie.Refused = &Verdict{Publication: some(), Why: huge}
 	}
 	if w.oneIn(3) {
-		n.lie.Request = &Request{What: huge, Of: some(), AnyTime: w.oneIn(3), Asked: time.Now()}
+		n.lie.Request = &Request{What: huge, Publication: some(), AnyTime: w.oneIn(3), Asked: time.Now()}
 	}
-	if role := w.record.Roles[n.role]; role.Turns[n.name].Of != "" || slices.Contains(role.Tried, n.name) {
-		w.find(cmp.Or(role.Turns[n.name].Of, w.record.Candidate().ID)).excused[n.role] = true
+	if role := w.record.Roles[n.role]; role.Turns[n.name].Publication != "" || slices.Contains(role.Tried, n.name) {
+		w.find(cmp.Or(role.Turns[n.name].Publication, w.record.Candidate().ID)).excused[n.role] = true
 	}
 	w.note("lie", "%s: role %.8q, runs %.12q, refuses: %v, asks: %v", n.name, n.lie.Role, n.lie.Runs, n.lie.Refused != nil, n.lie.Request != nil)
 }

@@ -115,7 +115,7 @@ func (n *simNode) observe() {
 func (w *world) observeDecision(was Record) {
 	for name, role := range w.record.Roles {
 		for _, n := range w.nodes {
-			if p := w.find(role.Turns[n.name].Of); p != nil && n.lie != nil {
+			if p := w.find(role.Turns[n.name].Publication); p != nil && n.lie != nil {
 				p.excused[name] = true
 			}
 		}

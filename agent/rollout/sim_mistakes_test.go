@@ -93,7 +93,7 @@ func (w *world) misleadDecide(l *Led) {
 	r := w.record.clone()
 	for name, report := range l.reports() {
 		if role, known := r.Roles[report.Role]; known && report.Refused != nil && len(role.Turns) == 0 {
-			role.Turns = map[string]Turn{name: {Of: report.Refused.Of}}
+			role.Turns = map[string]Turn{name: {Publication: report.Refused.Publication}}
 			r.Roles[report.Role] = role
 		}
 	}

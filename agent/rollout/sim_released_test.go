@@ -63,7 +63,7 @@ func (n *simNode) annotated() (request *Request, hasTurn bool) {
 // resyncAsReleased reads the manifest. A machine that boots takes it without a turn.
 func (n *simNode) resyncAsReleased() {
 	o, p := &n.old, n.w.manifest
-	if o.refusal != nil && o.refusal.Of == p.Short() {
+	if o.refusal != nil && o.refusal.Publication == p.Short() {
 		p = o.good
 	} else {
 		o.refusal = nil
@@ -107,8 +107,8 @@ func (n *simNode) askAsReleased() {
 			granted = err == nil
 		}
 	} else if n.reachesAPI() {
-		if o.request == nil || o.request.Of != p.Short() {
-			o.request = &Request{What: "kubelet.service", Of: p.Short(), Asked: time.Now()}
+		if o.request == nil || o.request.Publication != p.Short() {
+			o.request = &Request{What: "kubelet.service", Publication: p.Short(), Asked: time.Now()}
 		}
 		reply := n.replyTo(o.request)
 		granted = !reply.Granted.IsZero() || !n.works() || reply == Reply{} && time.Since(o.request.Asked) > answerTimeout
@@ -118,7 +118,7 @@ func (n *simNode) askAsReleased() {
 	}
 
 	if refused != "" && o.good != nil {
-		o.refusal, o.wanted, o.request = &Verdict{Of: p.Short(), Why: refused}, nil, nil
+		o.refusal, o.wanted, o.request = &Verdict{Publication: p.Short(), Why: refused}, nil, nil
 	}
 	if !granted || o.wanted == nil {
 		return
@@ -135,7 +135,7 @@ func (n *simNode) judgeAsReleased() {
 	o, p := &n.old, n.last
 	switch {
 	case n.ready() && time.Since(o.trying) > settleTime+2*tick:
-		if o.request != nil && o.request.Of == p.Short() {
+		if o.request != nil && o.request.Publication == p.Short() {
 			o.restarted = p.Short()
 		}
 		o.good, o.trying, o.request = p, time.Time{}, nil
@@ -151,7 +151,7 @@ func (n *simNode) judgeAsReleased() {
 		n.unlock()
 	default:
 		n.w.note("released agent goes back", "%s from %s", n.name, p.Short())
-		o.refusal, o.trying = &Verdict{Of: p.Short(), Why: n.name + " was unhealthy"}, time.Now()
+		o.refusal, o.trying = &Verdict{Publication: p.Short(), Why: n.name + " was unhealthy"}, time.Now()
 		p.excused[n.role] = true
 		if isServerRole(n.role) {
 			n.w.refuseAsReleased(o.refusal)
@@ -164,12 +164,12 @@ func (n *simNode) judgeAsReleased() {
 
 // refuseAsReleased records a refusal, which binds all roles.
 func (w *world) refuseAsReleased(v *Verdict) {
-	p := w.find(v.Of)
-	if p == nil || !w.storeWorks() || w.running.Refused[v.Of] != "" {
+	p := w.find(v.Publication)
+	if p == nil || !w.storeWorks() || w.running.Refused[v.Publication] != "" {
 		return
 	}
 	p.excused["master"] = true
-	refused := map[string]string{v.Of: v.Why}
+	refused := map[string]string{v.Publication: v.Why}
 	maps.Copy(refused, w.running.Refused)
 	w.running.Refused = refused
 }
@@ -181,7 +181,7 @@ func (w *world) scheduleAsReleased() {
 	refused, active := map[string]string{}, false
 	for _, n := range workers {
 		if v := nodecontroller.Annotated[Verdict](n.object(), AnnotationRefused); v != nil {
-			refused[v.Of] = v.Why
+			refused[v.Publication] = v.Why
 			w.refuseAsReleased(v)
 		}
 		request, hasTurn := n.annotated()
@@ -194,8 +194,8 @@ func (w *world) scheduleAsReleased() {
 		case request == nil:
 			n.annotate(AnnotationTurn, "")
 		case !n.replyTo(request).Since.IsZero():
-		case !hasTurn && refused[request.Of] != "":
-			n.annotate(AnnotationTurn, encode(&Reply{For: request.Asked, Waits: refused[request.Of], Refused: request.Of}))
+		case !hasTurn && refused[request.Publication] != "":
+			n.annotate(AnnotationTurn, encode(&Reply{For: request.Asked, Waits: refused[request.Publication], Refused: request.Publication}))
 		case !hasTurn && active:
 			n.annotate(AnnotationTurn, encode(&Reply{For: request.Asked, Waits: "others have their turn"}))
 		default:

@@ -210,7 +210,7 @@ func (w *world) launch(group string, release release) *simNode {
 
 // terminate ends a machine. Its Node and its entries in the records stay until its successor starts.
 func (w *world) terminate(n *simNode) {
-	if p := w.find(w.record.Roles[n.role].Turns[n.name].Of); p != nil && n.ends.IsZero() {
+	if p := w.find(w.record.Roles[n.role].Turns[n.name].Publication); p != nil && n.ends.IsZero() {
 		p.lost++
 	}
 	n.died = time.Now()

@@ -49,7 +49,7 @@ func (d *decision) advanceKind(kind Kind) {
 	if proved && d.later(next, standing.Stable) && d.mayBeStable(next, kind.Role) {
 		changed := nodes.count(func(r Report) bool { return r.From != "" && !d.later(standing.Stable, r.From) }) > 0
 		if changed && standing.Stable != "" {
-			former := append(slices.Clip(standing.Former), Former{Of: standing.Stable, Until: d.now.Add(wayBackFor)})
+			former := append(slices.Clip(standing.Former), Former{Publication: standing.Stable, Until: d.now.Add(wayBackFor)})
 			standing.Former = thinned(former, former[0].Until.Before(d.now))
 		}
 		standing.Stable = next

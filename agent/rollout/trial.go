@@ -102,7 +102,7 @@ func (f *Follower) lockFor(ctx context.Context, granted *Request) error {
 	}
 
 	view, err := f.Cluster.Look(ctx, "")
-	if why := view.Record.refusal(granted.Of, f.self.Role); err == nil && why != "" {
+	if why := view.Record.refusal(granted.Publication, f.self.Role); err == nil && why != "" {
 		err = errors.New(why)
 	}
 	if err != nil {

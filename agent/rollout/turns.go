@@ -25,24 +25,24 @@ func (d *decision) endTurns(name string) {
 		}
 
 		delete(role.Turns, node)
-		passed := r.Runs == turn.Of || r.Unproved == turn.Of && r.Soaks
+		passed := r.Runs == turn.Publication || r.Unproved == turn.Publication && r.Soaks
 		foreseen := turn.Silent || d.Workers[node].Ending || d.Servers[node].Ending
-		first := turn.First || len(role.Tried) == 0 && role.Stable != turn.Of // release 2c209649 does not set First
+		first := turn.First || len(role.Tried) == 0 && role.Stable != turn.Publication // release 2c209649 does not set First
 		switch {
 		case turn.Yields:
 			role.Deferred[node] = d.now
-		case turn.Of == "" && exists && !r.Down:
+		case turn.Publication == "" && exists && !r.Down:
 			role.Restarted++
-		case turn.Of == "" || turn.Of != d.candidate:
+		case turn.Publication == "" || turn.Publication != d.candidate:
 		case passed && !r.Down && !slices.Contains(role.Tried, node):
 			role.Tried = append(role.Tried, node)
-		case r.took() == turn.Of && !slices.Contains(role.Inconclusive, node):
+		case r.took() == turn.Publication && !slices.Contains(role.Inconclusive, node):
 			role.Inconclusive = append(slices.Clip(role.Inconclusive), node)
 		case !exists && !foreseen && first:
 			role.Lost++
 			if role.Lost >= maxLost {
-				why := fmt.Sprintf("%d nodes vanished while they tried publication %s, last %s", role.Lost, turn.Of, node)
-				d.refuse(turn.Of, Refusal{Role: name, Why: why, All: role.Server})
+				why := fmt.Sprintf("%d nodes vanished while they tried publication %s, last %s", role.Lost, turn.Publication, node)
+				d.refuse(turn.Publication, Refusal{Role: name, Why: why, All: role.Server})
 			}
 		}
 	}
@@ -53,7 +53,7 @@ func (d *decision) endTurns(name string) {
 func (d *decision) goesOn(turn Turn, r Report) bool {
 	age := d.now.Sub(turn.Since)
 	switch {
-	case r.Request == nil || r.Request.publication() != turn.Of:
+	case r.Request == nil || r.Request.publication() != turn.Publication:
 		return false
 	case turn.Yields: // until its Node shows that the drain has stopped
 		return r.Draining != "" || !r.Began.IsZero()
@@ -64,7 +64,7 @@ func (d *decision) goesOn(turn Turn, r Report) bool {
 	case turn.Silent:
 		return age < stuckAfter
 	}
-	return turn.Of == d.candidate || age < patience
+	return turn.Publication == d.candidate || age < patience
 }
 
 // grantTurns answers the requests of a role's nodes.
@@ -125,7 +125,7 @@ func (d *decision) rank(name string) int {
 // forbidden says why a node may not have a turn now, however many others have one.
 func (d *decision) forbidden(r Report) Answer {
 	request := r.Request
-	worker, why := !d.Roles[r.Role].Server, d.refusal(request.Of, r.Role)
+	worker, why := !d.Roles[r.Role].Server, d.refusal(request.Publication, r.Role)
 	switch {
 	case r.Silent:
 		return Answer{Waits: "the masters do not hear from this node"}
@@ -134,9 +134,9 @@ func (d *decision) forbidden(r Report) Answer {
 		return Answer{Waits: why, Refused: true}
 	case !d.Paused.IsZero():
 		return Answer{Waits: pausedText}
-	case request.Of != "" && request.Of != d.candidate:
+	case request.Publication != "" && request.Publication != d.candidate:
 		return Answer{Waits: "the masters roll out another publication"}
-	case request.Of != "" && worker && !d.Cleared:
+	case request.Publication != "" && worker && !d.Cleared:
 		return Answer{Waits: serversFirstText}
 	case request.Ahead && d.masterBehind() != "":
 		return Answer{Waits: d.masterBehind() + " must get the new version of Kubernetes first: run `systemctl restart rekindle` there, or terminate it"}

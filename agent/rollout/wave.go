@@ -86,7 +86,7 @@ func (w *wave) admit(node string, r Report) (waits string) {
 		return othersText
 	}
 
-	role.Turns[node] = Turn{Of: of, Since: w.now, First: first, Silent: node != w.Instance && (role.Server || r.Down)}
+	role.Turns[node] = Turn{Publication: of, Since: w.now, First: first, Silent: node != w.Instance && (role.Server || r.Down)}
 	w.add(r.Role, node, role.Turns[node])
 	if first {
 		standing.Exposed = w.now
@@ -103,7 +103,7 @@ func (w *wave) awaitsPioneer(r Report) bool {
 		return false
 	}
 	return slices.ContainsFunc(w.busy, func(b busyNode) bool {
-		tries := b.pioneer && b.Of == of && w.now.Sub(b.Since) < aloneFor
+		tries := b.pioneer && b.Publication == of && w.now.Sub(b.Since) < aloneFor
 		urgent := r.Down && (b.server != role.Server || w.needsHelp(b))
 		return tries && !urgent && b.kind != r.kind()
 	})

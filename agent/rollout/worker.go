@@ -19,7 +19,7 @@ const (
 	AnnotationReport    = "rekindle/report"    // Report, without Request and Refused
 	AnnotationRestart   = "rekindle/restart"   // Request
 	AnnotationRefused   = "rekindle/refused"   // Verdict
-	AnnotationRestarted = "rekindle/restarted" // Request.Of, once the node is healthy with it
+	AnnotationRestarted = "rekindle/restarted" // Request.Publication, once the node is healthy with it
 	AnnotationTurn      = "rekindle/turn"      // Reply
 )
 
@@ -131,7 +131,7 @@ func reportPatch(self *corev1.Node, own Report) object {
 	rest.Request, rest.Refused = nil, nil
 	wanted := map[string]string{AnnotationReport: encode(&rest), AnnotationRestart: encode(own.Request), AnnotationRefused: encode(own.Refused)}
 	was := nodecontroller.Annotated[Request](self, AnnotationRestart)
-	if own.Request == nil && !replyTo(self, was).Granted.IsZero() && was.Of == own.Runs {
+	if own.Request == nil && !replyTo(self, was).Granted.IsZero() && was.Publication == own.Runs {
 		wanted[AnnotationRestarted] = own.Runs
 	}
 

@@ -25,8 +25,8 @@ func annotatedNode(annotations map[string]string) *corev1.Node {
 func TestAnnotationsOfTheRelease(t *testing.T) {
 	at := time.Date(2026, 12, 21, 2, 0, 0, 0, time.UTC)
 	got := map[string]string{
-		AnnotationRestart:   encode(&Request{What: "kubelet.service", Of: "a", Drain: true, AnyTime: true, Asked: at}),
-		AnnotationRefused:   encode(&Verdict{Of: "a", Why: "b"}),
+		AnnotationRestart:   encode(&Request{What: "kubelet.service", Publication: "a", Drain: true, AnyTime: true, Asked: at}),
+		AnnotationRefused:   encode(&Verdict{Publication: "a", Why: "b"}),
 		AnnotationTurn:      encode(&Reply{For: at, Waits: "b", Refused: "a", Since: at, Granted: at, Cordoned: true}),
 		AnnotationRestarted: "a",
 	}
@@ -44,7 +44,7 @@ func TestAnnotationsOfTheRelease(t *testing.T) {
 
 func TestReportPatch(t *testing.T) {
 	const runsA, runsB = `{"role":"minion","runs":"a"}`, `{"role":"minion","runs":"b"}`
-	request, refusal := &Request{What: "kubelet.service", Of: "b", Asked: time.Unix(1, 0).UTC()}, &Verdict{Of: "b", Why: "it crashed"}
+	request, refusal := &Request{What: "kubelet.service", Publication: "b", Asked: time.Unix(1, 0).UTC()}, &Verdict{Publication: "b", Why: "it crashed"}
 	waiting := map[string]string{AnnotationReport: runsA, AnnotationRestart: encode(request)}
 	inTurn := maps.Clone(waiting)
 	inTurn[AnnotationTurn] = encode(&Reply{For: request.Asked, Granted: request.Asked})
@@ -108,7 +108,7 @@ func FuzzDecide(f *testing.F) {
 // A worker goes ahead without an answer only if the masters are of a release that gives none.
 func TestAWorkerWaitsForMastersThatAttend(t *testing.T) {
 	l := Link{Registers: true, Own: annotatedNode(nil), Patch: func(context.Context, string, object) error { return nil }}
-	own := Report{Request: &Request{Of: "b", Asked: time.Now().Add(-2 * answerTimeout)}}
+	own := Report{Request: &Request{Publication: "b", Asked: time.Now().Add(-2 * answerTimeout)}}
 	for _, attended := range []bool{false, true} {
 		if got := new(Worker).Report(t.Context(), l, own, View{Record: Record{Attended: attended}}); got.Granted == attended {
 			t.Errorf("attended: %t, and the answer is %+v", attended, got)

@@ -188,7 +188,7 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 	lines := printKinds(w, s)
 	for _, r := range s.Roles {
 		for _, turn := range r.Turns {
-			earlier := human.When(turn.Of != "" && turn.Of != s.Candidate.Short(), "; it is still busy with publication "+turn.Of)
+			earlier := human.When(turn.Publication != "" && turn.Publication != s.Candidate.Short(), "; it is still busy with publication "+turn.Publication)
 			lines = append(lines, fmt.Sprintf("%s: %s has had its turn for %s%s", r.Role, turn.Node, ago(turn.Since), earlier))
 		}
 		waiting := max(r.Waiting-len(r.Turns), len(r.Next))

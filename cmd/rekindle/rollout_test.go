@@ -78,7 +78,7 @@ func TestRolloutStatus(t *testing.T) {
 		{"held, and a node still goes back", func(s *admin.State) {
 			minions(s, rollout.Held, 0, "changes are applied in the window 02:00-05:00")
 			role := s.Record.Roles["minion"]
-			role.Turns = map[string]rollout.Turn{"node-a": {Of: old.Short(), Since: now.Add(-time.Minute)}}
+			role.Turns = map[string]rollout.Turn{"node-a": {Publication: old.Short(), Since: now.Add(-time.Minute)}}
 			s.Record.Roles["minion"] = role
 		}, 3},
 		{"no record", func(s *admin.State) { s.Record = rollout.Record{} }, 3},

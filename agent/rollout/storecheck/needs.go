@@ -44,7 +44,7 @@ func Needs(r rollout.Record, latest assets.Publication) (all []Need) {
 	for _, s := range kinds {
 		add(r.Find(s.Booted).ID, fallback, s.Kind)
 		for _, former := range s.Former {
-			add(r.Find(former.Of).ID, fallback, s.Kind)
+			add(r.Find(former.Publication).ID, fallback, s.Kind)
 		}
 		for _, instance := range slices.Sorted(maps.Keys(r.Servers)) {
 			if server := r.Servers[instance]; server.Role == s.Role {

@@ -130,7 +130,7 @@ func TestCheck(t *testing.T) {
 		}},
 		"a way back": {fault: "first of the fallback", spoil: func(s *site) {
 			standing := s.record.Kinds["minion//amd64"]
-			standing.Booted, standing.Former = standing.Stable, []rollout.Former{{Of: standing.Booted}}
+			standing.Booted, standing.Former = standing.Stable, []rollout.Former{{Publication: standing.Booted}}
 			s.record.Kinds["minion//amd64"] = standing
 			s.save()
 			s.lose(keyOf("first"))

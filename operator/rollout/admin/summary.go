@@ -60,9 +60,9 @@ type Role struct {
 
 // Turn names a node that may restart now.
 type Turn struct {
-	Node  string    `json:"node"`         // the node's name
-	Since time.Time `json:"since"`        // when it got its turn
-	Of    string    `json:"of,omitempty"` // the publication's short ID; absent for a restart with another cause
+	Node        string    `json:"node"`         // the node's name
+	Since       time.Time `json:"since"`        // when it got its turn
+	Publication string    `json:"of,omitempty"` // the publication's short ID; absent for a restart with another cause
 }
 
 // Refusal says that a node went back from a publication.
@@ -93,7 +93,7 @@ func (s State) Summarise(now time.Time) Summary {
 			Stable: r.Find(from.Stable).Publication, Done: from.Done, Waiting: from.Waiting, Released: from.Released,
 			Turns: []Turn{}, Next: []string{}, Why: human.OneLine(from.Why)}
 		for _, node := range slices.Sorted(maps.Keys(from.Turns)) {
-			role.Turns = append(role.Turns, Turn{Node: human.OneLine(node), Since: from.Turns[node].Since, Of: human.OneLine(from.Turns[node].Of)})
+			role.Turns = append(role.Turns, Turn{Node: human.OneLine(node), Since: from.Turns[node].Since, Publication: human.OneLine(from.Turns[node].Publication)})
 		}
 		for _, node := range from.Next {
 			if _, hasTurn := from.Turns[node]; !hasTurn {

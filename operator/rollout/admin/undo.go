@@ -108,7 +108,7 @@ func (s State) serverVersions(ctx context.Context) ([]versions.Server, error) {
 func (s State) serverTries(p assets.Publication) bool {
 	for _, role := range s.Record.Roles {
 		for _, turn := range role.Turns {
-			if role.Server && turn.Of == p.Short() {
+			if role.Server && turn.Publication == p.Short() {
 				return !s.isRefused(p)
 			}
 		}

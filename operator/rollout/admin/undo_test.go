@@ -116,7 +116,7 @@ func TestUndoKeepsTheAssetsOfALaterMinorVersion(t *testing.T) {
 		p.listed(1).WasStable = true
 		p.runs.Servers = map[string]versions.Server{"i-1": {Kubernetes: tc.runs}}
 		if tc.inTurn {
-			p.record.Roles["master"] = rollout.Role{Server: true, Turns: map[string]rollout.Turn{"i-1": {Of: p.listed(2).Short()}}}
+			p.record.Roles["master"] = rollout.Role{Server: true, Turns: map[string]rollout.Turn{"i-1": {Publication: p.listed(2).Short()}}}
 		}
 
 		u := p.undo()

@@ -52,7 +52,7 @@ func (d *decision) stuck(kind Kind, of string) string {
 	var all []string
 	for node := range role.Troubled {
 		turn, hasTurn := role.Turns[node]
-		sameCause := of != "" || hasTurn && turn.Of == ""
+		sameCause := of != "" || hasTurn && turn.Publication == ""
 		if _, ofKind := nodes[node]; ofKind && sameCause {
 			all = append(all, node)
 		}

@@ -48,7 +48,7 @@ func (f *Follower) consider(ctx context.Context) error {
 	case f.view.Record.refusal(newest.Short(), f.self.Role) != "":
 		w.held, w.why = "", ""
 		return nil
-	case f.Memory.Pause.Of == newest.ID && !f.Memory.Pause.Due(time.Now()):
+	case f.Memory.Pause.Publication == newest.ID && !f.Memory.Pause.Due(time.Now()):
 		w.held, w.why = f.Memory.Pause.Held, f.Memory.Pause.Why
 		return nil
 	case !w.retry.Due(time.Now()):
@@ -73,7 +73,7 @@ func (f *Follower) consider(ctx context.Context) error {
 	case !manual && !w.change.Rollout.Open(time.Now()):
 		w.held, w.why = HoldWindow, windowText(w.change.Rollout.Window)
 	case f.view.Record.Paused.IsZero():
-		w.request = Request{What: w.change.What, Of: newest.Short(), Drain: w.change.Drain, Ahead: w.change.Ahead}.renewed(was)
+		w.request = Request{What: w.change.What, Publication: newest.Short(), Drain: w.change.Drain, Ahead: w.change.Ahead}.renewed(was)
 	}
 	return nil
 }
