@@ -78,7 +78,7 @@ func (a *Agent) resyncLater() {
 		return
 	}
 	a.Spawn(func(ctx context.Context) {
-		if sleep.For(ctx, networkOwnerRetry) == nil {
+		if sleep.About(ctx, networkOwnerRetry) == nil {
 			a.Resync()
 		}
 	})

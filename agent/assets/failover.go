@@ -89,7 +89,7 @@ func (f *failover) next(ctx context.Context, chunk int) (int, error) {
 
 func (f *failover) newRound(ctx context.Context) error {
 	defer progress.Waiting(ctx, "assets: "+f.object.Path, "a source to answer: "+f.failures().Error())()
-	if err := sleep.For(ctx, sleep.Backoff(f.rounds, firstPause, maxPause)); err != nil {
+	if err := sleep.About(ctx, sleep.Backoff(f.rounds, firstPause, maxPause)); err != nil {
 		return f.abortedError(err)
 	}
 	f.rounds++

@@ -98,7 +98,7 @@ func (s *Store) manifestOrder() []int {
 
 func (s *Store) awaitSource(ctx context.Context, round int) error {
 	defer progress.Waiting(ctx, "assets: manifest", "one of the store's sources to answer")()
-	return sleep.For(ctx, sleep.Backoff(round, firstPause, maxPause))
+	return sleep.About(ctx, sleep.Backoff(round, firstPause, maxPause))
 }
 
 // noManifest combines the errors of all sources, under the reason that the operator should address first.

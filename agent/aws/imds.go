@@ -140,7 +140,7 @@ func (m *IMDS) Get(ctx context.Context, key string) ([]byte, error) {
 		if ok && failure.status == http.StatusUnauthorized && attempt == 1 {
 			continue // the token expired or IMDS restarted; the client has dropped the token, so retry immediately
 		}
-		if sleep.For(ctx, sleep.Backoff(attempt-1, imdsMinBackoff, imdsMaxBackoff)) == nil {
+		if sleep.About(ctx, sleep.Backoff(attempt-1, imdsMinBackoff, imdsMaxBackoff)) == nil {
 			continue
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
@@ -211,7 +211,7 @@ func (m *IMDS) waitForRole(ctx context.Context, key string) ([]byte, error) {
 	ctx, cancel := context.WithDeadline(ctx, m.roleUntil())
 	defer cancel()
 	defer progress.Waiting(ctx, "imds: role", "credentials of an instance profile")()
-	for n := 0; sleep.For(ctx, sleep.Backoff(n, imdsMinBackoff, imdsMaxBackoff)) == nil; n++ {
+	for n := 0; sleep.About(ctx, sleep.Backoff(n, imdsMinBackoff, imdsMaxBackoff)) == nil; n++ {
 		data, err := m.Get(ctx, key)
 		if err == nil || ctx.Err() == nil && !errors.Is(err, ErrNotFound) {
 			return data, err

@@ -110,7 +110,7 @@ func (m *Metadata) required(ctx context.Context, key string) (string, error) {
 	defer cancel()
 	defer progress.Waiting(ctx, "imds: "+key, "a key that every instance has")()
 	for n := 0; errors.Is(err, aws.ErrNotFound); n++ {
-		if sleep.For(ctx, sleep.Backoff(n, 100*time.Millisecond, time.Second)) != nil {
+		if sleep.About(ctx, sleep.Backoff(n, 100*time.Millisecond, time.Second)) != nil {
 			return "", reasons.Fail(reasons.IMDSUnreachable, "stop and start the instance if IMDS does not recover",
 				fmt.Errorf("imds: %s: %w", key, err))
 		}

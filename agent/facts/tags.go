@@ -142,7 +142,7 @@ func (r *tagReader) read(ctx context.Context) (Tags, error) {
 			endWait = progress.Waiting(ctx, "tags: "+r.wanted(), "a tag of "+r.instance+" that names it")
 			r.log.Info("waiting for tags", "instance", r.instance, "wanted", r.wanted(), "source", tags.Source, "err", err)
 		}
-		switch cause := sleep.For(ctx, pause); {
+		switch cause := sleep.About(ctx, pause); {
 		case errors.Is(ctx.Err(), context.Canceled):
 			return Tags{}, fmt.Errorf("tags: %w", cause)
 		case cause != nil:

@@ -73,10 +73,7 @@ func (w *Watcher) awaitBalancers(ctx context.Context, notice *Notice) {
 	}
 	wait := progress.WaitingOn(ctx, "load balancers", "load balancers to deregister this instance")
 	defer wait.Done()
-	select { // sleep.For may end a quarter sooner
-	case <-time.After(notice.budget(balancerDelay-time.Since(w.labelled), 0)):
-	case <-ctx.Done():
-	}
+	_ = sleep.For(ctx, notice.budget(balancerDelay-time.Since(w.labelled), 0)) // the drain goes on either way
 }
 
 // drain takes the Node out of service and evicts its pods. It describes what remains when ctx ends, or returns "" when done.
@@ -104,7 +101,7 @@ func (w *Watcher) drain(ctx context.Context, notice *Notice) string {
 			return left
 		}
 		wait.Update(left)
-		if sleep.For(ctx, drainEvery) != nil {
+		if sleep.About(ctx, drainEvery) != nil {
 			return left
 		}
 	}

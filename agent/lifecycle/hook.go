@@ -85,7 +85,7 @@ const (
 
 // sendHeartbeats keeps the hook from timing out until ctx ends. It skips heartbeats while wanted returns false.
 func (h *hook) sendHeartbeats(ctx context.Context, wanted func() bool) {
-	for sleep.For(ctx, heartbeat) == nil && sleep.For(ctx, h.stagger()) == nil {
+	for sleep.About(ctx, heartbeat) == nil && sleep.About(ctx, h.stagger()) == nil {
 		if !wanted() {
 			continue
 		}
@@ -118,7 +118,7 @@ func (h *hook) complete(ctx context.Context, result string) {
 		}
 		if noActiveHook(err) && time.Now().Before(opensBy) {
 			wait.Update("the hook has not opened yet: " + err.Error())
-			if sleep.For(ctx, sleep.Backoff(n, firstPause, closedPause)) != nil {
+			if sleep.About(ctx, sleep.Backoff(n, firstPause, closedPause)) != nil {
 				return
 			}
 			continue
@@ -131,7 +131,7 @@ func (h *hook) complete(ctx context.Context, result string) {
 		wait.Update(err.Error())
 		h.logger.Warn("the lifecycle hook is not completed yet; if access is denied, allow autoscaling:CompleteLifecycleAction to the instance's role",
 			"hook", h.name, "error", err)
-		if sleep.For(ctx, sleep.Backoff(n, firstPause, lastPause)) != nil {
+		if sleep.About(ctx, sleep.Backoff(n, firstPause, lastPause)) != nil {
 			return
 		}
 	}

@@ -55,11 +55,11 @@ func (l *Launch) Run(ctx context.Context, cloud node.Cloud, name string) {
 	defer stop()
 	beating.Go(func() { hook.sendHeartbeats(heartbeats, l.mayBecomeReady) })
 	for now := l.Recorder.Snapshot(); now.State != status.StateReady || now.LearnerCluster() != ""; now = l.Recorder.Snapshot() {
-		if sleep.For(ctx, readyEvery) != nil {
+		if sleep.About(ctx, readyEvery) != nil {
 			return
 		}
 	}
-	if sleep.For(ctx, rand.N(hook.stagger()+1)) != nil {
+	if sleep.About(ctx, rand.N(hook.stagger()+1)) != nil {
 		return
 	}
 	stop()

@@ -77,7 +77,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	w.allowShutdown = w.delayShutdown()
 	defer w.allowShutdown()
 
-	for sleep.For(ctx, pollInterval) == nil {
+	for sleep.About(ctx, pollInterval) == nil {
 		notice, ahead, err := w.notice(ctx)
 		if err == nil {
 			w.Recorder.SetWarnings(reasons.InstanceEventAhead, "", ahead...)
@@ -169,7 +169,7 @@ func (w *Watcher) runStep(ctx context.Context, limit time.Duration, step func(co
 // awaitNoticeChange calls finish when the notice is withdrawn or replaced, as when an interruption or termination follows a rebalance
 // recommendation.
 func (w *Watcher) awaitNoticeChange(ctx context.Context, notice *Notice, finish func()) {
-	for !notice.Shutdown && sleep.For(ctx, pollInterval) == nil {
+	for !notice.Shutdown && sleep.About(ctx, pollInterval) == nil {
 		if now, _, err := w.notice(ctx); err == nil && (now == nil || now.Why != notice.Why) {
 			finish()
 		}

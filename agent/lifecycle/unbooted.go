@@ -27,7 +27,7 @@ type Unbooted struct {
 // Run returns when a Watcher has taken over, when the hook is completed, or when ctx ends.
 func (u Unbooted) Run(ctx context.Context) {
 	began := time.Now()
-	for sleep.For(ctx, pollInterval) == nil && !u.Booted() {
+	for sleep.About(ctx, pollInterval) == nil && !u.Booted() {
 		state := targetState(ctx, u.Metadata)
 		if !terminates(state) {
 			continue
@@ -40,7 +40,7 @@ func (u Unbooted) Run(ctx context.Context) {
 		member, err := u.Member(ctx)
 		if err != nil || member.Hooks.TerminationHook == "" { // the store, which may name it, can be unreachable
 			u.Logger.Debug("lifecycle: no termination hook is known", "error", err)
-			_ = sleep.For(ctx, lastPause) // the loop ends with ctx
+			_ = sleep.About(ctx, lastPause) // the loop ends with ctx
 			continue
 		}
 

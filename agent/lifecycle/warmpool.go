@@ -43,7 +43,7 @@ func awaitState(ctx context.Context, from metadata) (state string) {
 	ctx, cancel := context.WithTimeout(ctx, stateAppearsWithin)
 	defer cancel()
 	defer progress.Waiting(ctx, "imds: "+groupKey, "the Auto Scaling group to say whether this instance goes into service")()
-	for state == "" && sleep.For(ctx, time.Second/2) == nil {
+	for state == "" && sleep.About(ctx, time.Second/2) == nil {
 		state = targetState(ctx, from)
 	}
 	return state
@@ -76,7 +76,7 @@ func (l *Launch) AwaitService(ctx context.Context, n *node.Node) error {
 	l.Logger.Info("in a warm pool: this node joins the cluster once it is in service", "state", state, "assets", len(want.Assets))
 	defer progress.Waiting(ctx, "warm pool", "the Auto Scaling group to take this instance into service: it is heading to "+state)()
 	for state == "" || strings.HasPrefix(state, stateWarmed) {
-		if sleep.For(ctx, warmPoolPollInterval) != nil {
+		if sleep.About(ctx, warmPoolPollInterval) != nil {
 			return context.Cause(ctx)
 		}
 		state = targetState(ctx, n.Meta)

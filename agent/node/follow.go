@@ -29,7 +29,7 @@ func (b *Base) FollowOwnNode(ctx context.Context, api API, name string, lost fun
 		} else {
 			b.OwnNode.Set(nil, err)
 		}
-		if sleep.For(ctx, RetryPause) != nil {
+		if sleep.About(ctx, RetryPause) != nil {
 			return
 		}
 	}

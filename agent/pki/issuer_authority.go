@@ -128,7 +128,7 @@ func (b *batch) read(ctx context.Context, a *authorityState, wait *progress.Ongo
 			return fetched, err
 		}
 		wait.Update(err.Error())
-		if sleep.For(ctx, sleep.Backoff(n, time.Second, 8*time.Second)) != nil {
+		if sleep.About(ctx, sleep.Backoff(n, time.Second, 8*time.Second)) != nil {
 			return nil, reasons.Fail(reasons.PKIBlocked, "a master creates it: run `rekindle status` on a master",
 				fmt.Errorf("%w: %w", err, context.Cause(ctx)))
 		}

@@ -153,7 +153,7 @@ func (r *Coordinator) listen(ctx context.Context) {
 		if len(news) > 0 {
 			r.Follower.Notify(true)
 			r.nudge()
-			_ = sleep.For(ctx, listenPause) // the select below ends the loop
+			_ = sleep.About(ctx, listenPause) // the select below ends the loop
 		}
 
 		select {

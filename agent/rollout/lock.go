@@ -104,7 +104,7 @@ func (t *restartLock) acquire(ctx context.Context, what string) (func(context.Co
 			stopWaiting()
 			stopWaiting, shown = progress.Waiting(ctx, "turn: others", text), text
 		}
-		if sleep.For(waiting, othersPause) != nil {
+		if sleep.About(waiting, othersPause) != nil {
 			return nil, nil, fmt.Errorf("%w: %w", context.Cause(waiting), err)
 		}
 	}

@@ -62,7 +62,7 @@ func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 		done, err := lock.Take(ctx, what)
 		if errors.Is(err, apply.ErrQueued) {
 			r.Spawn(func(ctx context.Context) {
-				if sleep.For(ctx, turnRetry) == nil {
+				if sleep.About(ctx, turnRetry) == nil {
 					r.Resync()
 				}
 			})

@@ -152,7 +152,7 @@ func (h *hold) acquire(ctx context.Context) error {
 			h.abandon(ctx)
 			return fmt.Errorf("the store could not be used for %s: %w", LeaseDuration, err)
 		}
-		if cause := sleep.For(ctx, pause); cause != nil {
+		if cause := sleep.About(ctx, pause); cause != nil {
 			h.abandon(ctx)
 			if !errors.Is(err, cause) {
 				err = fmt.Errorf("%w: %w", err, cause)
@@ -246,7 +246,7 @@ func (h *hold) release(ctx context.Context) error {
 				return nil
 			}
 		}
-		if sleep.For(ctx, lockRetry) != nil {
+		if sleep.About(ctx, lockRetry) != nil {
 			return err
 		}
 	}

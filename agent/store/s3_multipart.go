@@ -157,7 +157,7 @@ func (u *upload) abort(ctx context.Context, id string) error {
 	defer cancel()
 	const times = 3
 	for i := range times {
-		if i > 0 && sleep.For(ctx, firstPause) != nil { // let in-flight parts arrive
+		if i > 0 && sleep.About(ctx, firstPause) != nil { // let in-flight parts arrive
 			return nil
 		}
 		err := retries.Do(ctx, func(ctx context.Context) error {

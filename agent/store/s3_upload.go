@@ -133,7 +133,7 @@ func (u *upload) commit(ctx context.Context, write func(context.Context) (Blob, 
 		if attempt == maxAttempts || ctx.Err() != nil || !mayStillSucceed(err) || status(readErr) == http.StatusForbidden {
 			return Blob{}, commitError(err, readErr)
 		}
-		if sleep.For(ctx, sleep.Backoff(attempt-1, firstPause, maxPause)) != nil {
+		if sleep.About(ctx, sleep.Backoff(attempt-1, firstPause, maxPause)) != nil {
 			return Blob{}, withCause(ctx, err)
 		}
 	}

@@ -63,7 +63,7 @@ func (m *Manager) attach(ctx context.Context, n *node.Node, v config.EBSVolume) 
 			return d, last
 		}
 		wait.Update(last.Error())
-		if sleep.For(ctx, pollInterval) != nil {
+		if sleep.About(ctx, pollInterval) != nil {
 			return d, last
 		}
 	}

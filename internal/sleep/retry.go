@@ -40,7 +40,7 @@ func (r Retry) After(ctx context.Context, attempt int, err error) error {
 		if r.Notify != nil {
 			r.Notify(attempt, err)
 		}
-		if For(ctx, Backoff(attempt-1, r.First, r.Last)) == nil {
+		if About(ctx, Backoff(attempt-1, r.First, r.Last)) == nil {
 			return nil
 		}
 	}

@@ -1,4 +1,4 @@
-// Package sleep provides cancellable pauses with jitter, so that nodes do not act in lockstep. It has the one backoff: Retry
+// Package sleep provides cancellable pauses: exact ones, and ones with jitter, so that nodes do not act in lockstep. It has the one backoff: Retry
 // repeats a call, and a Pacer keeps the pauses of a loop that cannot block.
 package sleep
 
@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// For waits for Jitter(d). It returns the context's cause if ctx ends first.
+// For waits for d. It returns the context's cause if ctx ends first.
 func For(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(Jitter(max(d, 0)))
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -19,6 +19,9 @@ func For(ctx context.Context, d time.Duration) error {
 		return context.Cause(ctx)
 	}
 }
+
+// About waits for Jitter(d). It suits loops that many nodes run against one service, and routines that should not coincide.
+func About(ctx context.Context, d time.Duration) error { return For(ctx, Jitter(max(d, 0))) }
 
 // Jitter returns d plus or minus up to 25%, so nodes that failed together do not retry together.
 func Jitter(d time.Duration) time.Duration { return d - d/4 + rand.N(d/2+1) }

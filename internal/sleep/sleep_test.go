@@ -16,7 +16,7 @@ func TestFor(t *testing.T) {
 		if err := sleep.For(t.Context(), time.Minute); err != nil {
 			t.Error(err)
 		}
-		if took := time.Since(start); took < 45*time.Second || took > 75*time.Second+1 {
+		if took := time.Since(start); took != time.Minute {
 			t.Errorf("a minute took %s", took)
 		}
 		why := errors.New("told to stop")
@@ -24,6 +24,24 @@ func TestFor(t *testing.T) {
 		time.AfterFunc(time.Second, func() { cancel(why) })
 		if err := sleep.For(ctx, time.Hour); !errors.Is(err, why) {
 			t.Errorf("%v instead of the cause", err)
+		}
+	})
+}
+
+func TestAbout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		seen := map[time.Duration]bool{}
+		for range 100 {
+			start := time.Now()
+			err := sleep.About(t.Context(), time.Minute)
+			took := time.Since(start)
+			seen[took] = true
+			if err != nil || took < 45*time.Second || took > 75*time.Second {
+				t.Fatalf("a minute took %s, and ended with %v", took, err)
+			}
+		}
+		if len(seen) < 50 {
+			t.Errorf("got %d lengths of 100 pauses, want them to differ", len(seen))
 		}
 	})
 }

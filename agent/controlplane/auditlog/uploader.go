@@ -113,7 +113,7 @@ func (u *Uploader) checkFound() error {
 func (u *Uploader) Finish(ctx context.Context) error {
 	for {
 		err := u.catchUp(ctx, true)
-		if err == nil || isHopeless(err) || sleep.For(ctx, time.Second) != nil {
+		if err == nil || isHopeless(err) || sleep.About(ctx, time.Second) != nil {
 			return err
 		}
 	}

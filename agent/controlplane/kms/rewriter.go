@@ -96,7 +96,7 @@ func (r *Rewriter) Run(ctx context.Context, client *kube.Client) {
 		if err := errors.Join(r.pass(ctx, client), r.former.pass(ctx)); err != nil && ctx.Err() == nil {
 			r.logger.Warn("not all Secrets have the current encryption key yet; trying again", "pause", r.interval, "error", err)
 		}
-		if sleep.For(ctx, r.interval) != nil {
+		if sleep.About(ctx, r.interval) != nil {
 			return
 		}
 	}

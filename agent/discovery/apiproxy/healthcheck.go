@@ -71,7 +71,7 @@ func (c *healthCheck) run(ctx context.Context, report func(State, error)) {
 				report(stateOf(err), err)
 			}
 		}
-		if sleep.For(ctx, minProbeInterval) != nil || !c.wait(ctx, next) {
+		if sleep.About(ctx, minProbeInterval) != nil || !c.wait(ctx, next) {
 			return
 		}
 	}
@@ -99,7 +99,7 @@ func (c *healthCheck) wait(ctx context.Context, next time.Duration) bool {
 		c.drop()
 		c.failures = 1
 		if shortLived {
-			return sleep.For(ctx, c.o.Interval) == nil
+			return sleep.About(ctx, c.o.Interval) == nil
 		}
 	case <-requested:
 	case <-ctx.Done():

@@ -76,7 +76,7 @@ func (f *finder) inquireLoop(ctx context.Context) {
 		f.book.Settle(f.look().heard())
 		f.saveEvidence(ctx)
 
-		if sleep.For(ctx, f.pauseAfter(len(due) > 0)) != nil {
+		if sleep.About(ctx, f.pauseAfter(len(due) > 0)) != nil {
 			return
 		}
 		if len(doubts) == 0 {

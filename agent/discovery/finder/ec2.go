@@ -136,7 +136,7 @@ func (f *finder) gone(ctx context.Context, addresses []netip.Addr) ([]netip.Addr
 // cleanUpSeeds removes the seeds of terminated instances from the store until ctx ends, so that booting nodes do not try them.
 func (f *finder) cleanUpSeeds(ctx context.Context) {
 	states := &etcd.InstanceStates{Self: f.own.Instance, Memory: f.Memory, Describe: f.describe, Every: seedCleanupInterval}
-	for sleep.For(ctx, seedCleanupInterval) == nil {
+	for sleep.About(ctx, seedCleanupInterval) == nil {
 		if !f.ec2.due() {
 			continue
 		}

@@ -35,7 +35,7 @@ func (f *finder) runGossip(ctx context.Context) {
 			level = slog.LevelInfo
 		}
 		f.Logger.Log(ctx, level, "no gossip", "error", err)
-		if sleep.For(ctx, gossipRetryInterval) != nil {
+		if sleep.About(ctx, gossipRetryInterval) != nil {
 			return
 		}
 	}

@@ -92,7 +92,7 @@ func (f *finder) keyring(ctx context.Context) (gossip.Keyring, store.Version, er
 // syncKeys periodically reloads the keyring and advances a rotation in progress.
 func (f *finder) syncKeys(ctx context.Context, g *gossip.Gossip, version store.Version) {
 	since := time.Now()
-	for pause := keyringReloadInterval; sleep.For(ctx, pause) == nil; {
+	for pause := keyringReloadInterval; sleep.About(ctx, pause) == nil; {
 		ring, now, err := f.keyring(ctx)
 		pause = keyringReloadInterval
 		if err == nil && len(ring.Others) == 0 && f.own.API == "" && f.settings.Discovery.Gossip.Keyring == "" {

@@ -26,7 +26,7 @@ const (
 
 // fallbackLoop looks for masters in other ways while gossip knows of none.
 func (f *finder) fallbackLoop(ctx context.Context) {
-	for next := 10 * time.Millisecond; sleep.For(ctx, next) == nil; next = fallbackCheckInterval {
+	for next := 10 * time.Millisecond; sleep.About(ctx, next) == nil; next = fallbackCheckInterval {
 		if f.own.API != "" || f.look().hearsMaster() {
 			continue
 		}
@@ -35,7 +35,7 @@ func (f *finder) fallbackLoop(ctx context.Context) {
 		f.fallback = found
 		f.mu.Unlock()
 		f.changed()
-		if sleep.For(ctx, fallbackInterval) != nil {
+		if sleep.About(ctx, fallbackInterval) != nil {
 			return
 		}
 	}

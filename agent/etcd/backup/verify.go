@@ -144,7 +144,7 @@ func (r *reader) chunk(ctx context.Context, i int, decoder *zstd.Decoder, packed
 func (r *reader) read(ctx context.Context, c Chunk, packed []byte) error {
 	for attempt := 1; ; attempt++ {
 		err := r.attempt(ctx, c, packed)
-		if err == nil || attempt == attempts || errors.Is(err, store.ErrAbsent) || sleep.For(ctx, time.Duration(attempt)*pause) != nil {
+		if err == nil || attempt == attempts || errors.Is(err, store.ErrAbsent) || sleep.About(ctx, time.Duration(attempt)*pause) != nil {
 			return err
 		}
 	}

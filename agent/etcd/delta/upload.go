@@ -32,7 +32,7 @@ func (r *run) upload(ctx context.Context, d *Delta) error {
 		}
 		r.Log.Warn("deltas: upload failed, retrying", "key", key, "error", err)
 		r.report(err)
-		if sleep.For(retryCtx, sleep.Backoff(n, 100*time.Millisecond, 10*time.Second)) != nil && ctx.Err() == nil {
+		if sleep.About(retryCtx, sleep.Backoff(n, 100*time.Millisecond, 10*time.Second)) != nil && ctx.Err() == nil {
 			return fmt.Errorf("%w: not stored within %s: %w", ErrBehind, r.Options.MaxLag, err)
 		}
 	}

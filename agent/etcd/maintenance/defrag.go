@@ -14,7 +14,7 @@ import (
 // Each node does its own member, because its API server has to step aside meanwhile.
 func (c *Maintainer) defragmentations(ctx context.Context) {
 	last := map[string]time.Time{}
-	for failures := 0; sleep.For(ctx, sleep.Backoff(failures, c.tuning.housekeeping, 64*c.tuning.housekeeping)) == nil; {
+	for failures := 0; sleep.About(ctx, sleep.Backoff(failures, c.tuning.housekeeping, 64*c.tuning.housekeeping)) == nil; {
 		err := c.defragmentIfDue(ctx, last)
 		if err == nil || ctx.Err() != nil {
 			failures = 0

@@ -137,7 +137,7 @@ func (d *deltas) run(ctx context.Context, s *stream) {
 		if time.Since(began) > maxRetryDelay {
 			n = 0
 		}
-		if sleep.For(ctx, sleep.Backoff(n, d.tuning.retry, maxResumeDelay)) != nil || !d.renew(ctx, s) {
+		if sleep.About(ctx, sleep.Backoff(n, d.tuning.retry, maxResumeDelay)) != nil || !d.renew(ctx, s) {
 			return
 		}
 	}

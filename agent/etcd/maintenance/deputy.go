@@ -25,7 +25,7 @@ type schedule struct {
 func (c *Maintainer) deputise(ctx context.Context) {
 	var seen schedule
 	var failures sleep.Pacer
-	for !c.Config.Disabled && sleep.For(ctx, min(c.tuning.due, c.Config.Interval/4)) == nil {
+	for !c.Config.Disabled && sleep.About(ctx, min(c.tuning.due, c.Config.Interval/4)) == nil {
 		was := seen
 		seen = schedule{}
 		err := c.asFollower(ctx, func(l *local) (err error) {

@@ -13,7 +13,7 @@ import (
 
 // comparisons periodically compares the members' data hashes.
 func (t *leaderTerm) comparisons(ctx context.Context) {
-	for wait := min(t.tuning.housekeeping, t.tuning.compare); sleep.For(ctx, wait) == nil; wait = min(compareSoon, t.tuning.compare) {
+	for wait := min(t.tuning.housekeeping, t.tuning.compare); sleep.About(ctx, wait) == nil; wait = min(compareSoon, t.tuning.compare) {
 		if time.Since(t.history.compared) < t.tuning.compare {
 			continue
 		}

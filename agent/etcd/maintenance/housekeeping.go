@@ -26,7 +26,7 @@ const (
 func (t *leaderTerm) housekeeping(ctx, life context.Context) {
 	h := &housekeeping{leaderTerm: t, life: life, failing: map[string]int{}}
 	defer h.closeClient()
-	for wait := t.tuning.poll; sleep.For(ctx, wait) == nil; wait = h.next() {
+	for wait := t.tuning.poll; sleep.About(ctx, wait) == nil; wait = h.next() {
 		h.round(ctx)
 	}
 }

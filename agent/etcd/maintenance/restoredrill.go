@@ -53,7 +53,7 @@ func (d *drillRecord) due(now time.Time, every time.Duration) bool {
 // drills periodically restores a backup to prove that it is usable.
 func (t *leaderTerm) drills(ctx context.Context) {
 	every := min(t.tuning.drill, t.Config.Drill/4)
-	for wait := every / 4; sleep.For(ctx, wait) == nil; wait = every {
+	for wait := every / 4; sleep.About(ctx, wait) == nil; wait = every {
 		if err := t.drillIfDue(ctx); err != nil && ctx.Err() == nil {
 			t.Logger.Warn("restore drill", "etcd", t.Member.Name, "error", err)
 		}
@@ -128,7 +128,7 @@ func (t *leaderTerm) endDrill(ctx context.Context, next drillRecord, claim store
 	defer cancel()
 	for {
 		_, err := t.putDrill(ctx, next, claim)
-		if err == nil || errors.Is(err, store.ErrConflict) || sleep.For(ctx, t.tuning.retry) != nil {
+		if err == nil || errors.Is(err, store.ErrConflict) || sleep.About(ctx, t.tuning.retry) != nil {
 			return err
 		}
 	}

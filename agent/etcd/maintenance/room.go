@@ -17,7 +17,7 @@ const logRoom = 128 << 20
 
 // watchRoom warns while the member's disk is too small for a rescue, until ctx ends.
 func (c *Maintainer) watchRoom(ctx context.Context) {
-	for wait := c.tuning.poll; sleep.For(ctx, wait) == nil; wait = c.tuning.housekeeping {
+	for wait := c.tuning.poll; sleep.About(ctx, wait) == nil; wait = c.tuning.housekeeping {
 		dir, err := c.Path(c.Member.DataDir)
 		if err != nil {
 			continue

@@ -18,7 +18,7 @@ const joinEvery = 15 * time.Minute
 // segments joins deltas into the history, and removes the history that has expired.
 func (t *leaderTerm) segments(ctx context.Context) {
 	defer t.updateStatus(func(e *status.Etcd) { e.HistoryFailed = "" })
-	for sleep.For(ctx, min(joinEvery, t.Config.Interval)) == nil {
+	for sleep.About(ctx, min(joinEvery, t.Config.Interval)) == nil {
 		if err := t.joinAndExpire(ctx); ctx.Err() == nil {
 			t.updateStatus(func(e *status.Etcd) { e.HistoryFailed = message(err) })
 		}

@@ -21,7 +21,7 @@ const asidesLimit = 10 * time.Minute
 
 // asides reports the data that was set aside on this node, leader or not, and removes old data once a newer backup supersedes it.
 func (c *Maintainer) asides(ctx context.Context) {
-	for wait := c.tuning.poll; sleep.For(ctx, wait) == nil; wait = c.tuning.asides {
+	for wait := c.tuning.poll; sleep.About(ctx, wait) == nil; wait = c.tuning.asides {
 		if err := c.checkAsides(ctx); err != nil && ctx.Err() == nil {
 			c.Logger.Warn("cannot check data that was set aside", "etcd", c.Member.Name, "error", err)
 		}

@@ -49,14 +49,14 @@ type keeper struct {
 func (c *Maintainer) standIn(ctx context.Context) {
 	var k keeper
 	patience := 2*c.Config.Deltas + c.tuning.late
-	for rest := patience; !c.Config.Disabled && sleep.For(ctx, rest) == nil; {
+	for rest := patience; !c.Config.Disabled && sleep.About(ctx, rest) == nil; {
 		rest = patience
 		err := c.asFollower(ctx, func(l *local) error {
 			revision := l.health.Revision
 			if c.Config.NoDeltas {
 				revision = 1 // any backup of the generation: the schedule does the rest
 			}
-			if err := sleep.For(ctx, patience); err != nil {
+			if err := sleep.About(ctx, patience); err != nil {
 				return err
 			}
 

@@ -81,7 +81,7 @@ func (m Local) save(ctx context.Context, member plan.Etcd) (at position, err err
 			err = cmp.Or(unsaved, err)
 		}
 
-		if err == nil || time.Now().After(giveUp) || sleep.For(ctx, sleep.Backoff(tries/5, time.Second/2, 10*time.Second)) != nil {
+		if err == nil || time.Now().After(giveUp) || sleep.About(ctx, sleep.Backoff(tries/5, time.Second/2, 10*time.Second)) != nil {
 			return at, err
 		}
 		wait.Update(err.Error())
@@ -115,7 +115,7 @@ func (m Local) recordClosure(ctx context.Context, member plan.Etcd, revision int
 func (m *Members) reopen(ctx context.Context, reconciler *etcd.Reconciler, member plan.Etcd) {
 	m.WhileInService(ctx, func(ctx context.Context) {
 		for tries := 0; ctx.Err() == nil && reconciler.WithdrawClosure(ctx, member.Name) != nil; tries++ {
-			_ = sleep.For(ctx, sleep.Backoff(tries, node.RetryPause, 10*time.Minute)) // the loop ends with ctx
+			_ = sleep.About(ctx, sleep.Backoff(tries, node.RetryPause, 10*time.Minute)) // the loop ends with ctx
 		}
 	})
 }

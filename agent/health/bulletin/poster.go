@@ -81,7 +81,7 @@ func (p *Poster) Run(ctx context.Context) {
 	_, err := p.Host.Read(postedPath)
 	posted := err == nil
 
-	for sleep.For(ctx, lookInterval) == nil {
+	for sleep.About(ctx, lookInterval) == nil {
 		at, now := p.address.Load(), p.Recorder.Snapshot()
 		if at == nil || p.Ending.Load() {
 			continue

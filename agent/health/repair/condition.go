@@ -84,7 +84,7 @@ func (w *Watcher) withdraw(ctx context.Context) {
 				w.patchCondition(ctx, map[string]string{"$patch": "delete", "type": string(ConditionProblem)})
 			}
 		}
-		if sleep.For(ctx, checkInterval) != nil {
+		if sleep.About(ctx, checkInterval) != nil {
 			return
 		}
 	}

@@ -45,7 +45,7 @@ type Replacer struct {
 
 // Run handles requests until ctx ends. seen returns the Nodes that EC2 has confirmed, by instance ID.
 func (r *Replacer) Run(ctx context.Context, seen func() map[string]*corev1.Node) {
-	for sleep.For(ctx, decideEvery) == nil {
+	for sleep.About(ctx, decideEvery) == nil {
 		all := seen()
 		requesters := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(id string) bool { return nodecontroller.ReplaceRequestOf(all[id]) == nil })
 		rand.Shuffle(len(requesters), func(i, j int) { requesters[i], requesters[j] = requesters[j], requesters[i] })

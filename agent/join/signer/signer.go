@@ -66,7 +66,7 @@ func (s *signer) run(ctx context.Context) {
 		}
 		s.Recorder.JoinOff(err)
 		s.Logger.Error("the join server is not running", "error", err)
-		if sleep.For(ctx, node.RetryPause) != nil {
+		if sleep.About(ctx, node.RetryPause) != nil {
 			return
 		}
 	}
@@ -163,7 +163,7 @@ func (s *signer) announce(ctx context.Context) {
 			s.Logger.Warn("this master could not announce itself; new nodes find it only by discovery.masters", "error", err)
 			next = announceRetry
 		}
-		if sleep.For(ctx, next) != nil {
+		if sleep.About(ctx, next) != nil {
 			return
 		}
 	}

@@ -100,7 +100,7 @@ func (r *reconciler) run(ctx context.Context, p *pool) {
 		if err := r.reconcile(ctx, p); err != nil {
 			r.await(ctx, p, err)
 		}
-		_ = sleep.For(ctx, checkInterval) // the loop condition checks ctx
+		_ = sleep.About(ctx, checkInterval) // the loop condition checks ctx
 	}
 }
 
@@ -119,7 +119,7 @@ func (r *reconciler) await(ctx context.Context, p *pool, err error) {
 		if p.released && errors.Is(err, errNoneFree) && time.Since(began) < eagerFor {
 			n = 0
 		}
-		if sleep.For(ctx, sleep.Backoff(n, firstBackoff, checkInterval)) != nil {
+		if sleep.About(ctx, sleep.Backoff(n, firstBackoff, checkInterval)) != nil {
 			return
 		}
 		err = r.reconcile(ctx, p)

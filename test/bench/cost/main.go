@@ -128,7 +128,7 @@ func idle(ctx context.Context, r *region.Region, d time.Duration) error {
 	for n, end := 0, time.Now().Add(d); time.Now().Before(end); n++ {
 		lease := strings.Repeat(rand.Text()+rand.Text()+time.Now().String(), 4)
 		_, err := client.Put(ctx, fmt.Sprint("/registry/leases/kube-node-lease/", n%pricedMinions), lease)
-		if err = errors.Join(err, sleep.For(ctx, 10*time.Second/pricedMinions)); err != nil {
+		if err = errors.Join(err, sleep.About(ctx, 10*time.Second/pricedMinions)); err != nil {
 			return err
 		}
 	}

@@ -47,7 +47,7 @@ type scenario struct {
 	outageAt int           // the percentage of minions that are done when it begins
 }
 
-// pass waits without the jitter of sleep.For, and reports whether ctx is still live.
+// pass waits for d, and reports whether ctx is still live.
 func pass(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():

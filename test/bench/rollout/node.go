@@ -93,11 +93,11 @@ func (n *node) follow(ctx context.Context) {
 
 func (*node) Prepare(ctx context.Context, _ string) (rollout.Change, error) {
 	change := rollout.Change{What: "kubelet.service", Rollout: defaults.Rollout, Limit: defaults.Timeouts.Unit}
-	return change, sleep.For(ctx, prepareTime)
+	return change, sleep.About(ctx, prepareTime)
 }
 
 func (n *node) Apply(ctx context.Context, _ string, _ bool) error {
-	err := sleep.For(ctx, applyTime)
+	err := sleep.About(ctx, applyTime)
 	n.podRuns = time.Now().Add(sleep.Jitter(podTime))
 	return err
 }

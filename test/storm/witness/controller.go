@@ -31,7 +31,7 @@ type controller struct {
 func (g *Group) startController(ctx context.Context, route *Route) Check {
 	holder, c := &controller{lease: g.object + "-" + strings.ToLower(route.Name)}, &client{route: route}
 	g.running.Go(func() {
-		for sleep.For(ctx, 250*time.Millisecond) == nil {
+		for sleep.About(ctx, 250*time.Millisecond) == nil {
 			if err := c.use(holder.lead); !errors.Is(err, ErrMoved) {
 				holder.holds.Store(false)
 				holder.untold.Store(true)

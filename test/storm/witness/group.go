@@ -125,7 +125,7 @@ func (g *Group) record(change func(*Testimony)) {
 }
 
 func (g *Group) repeat(ctx context.Context, check Check) {
-	for ; ctx.Err() == nil; _ = sleep.For(ctx, check.Pause) {
+	for ; ctx.Err() == nil; _ = sleep.About(ctx, check.Pause) {
 		start := time.Now()
 		err := check.Do(ctx)
 		if ctx.Err() != nil || errors.Is(err, ErrMoved) {
@@ -144,7 +144,7 @@ func (g *Group) repeat(ctx context.Context, check Check) {
 }
 
 func (g *Group) askStatus(ctx context.Context, healthy func(context.Context) bool) {
-	for sleep.For(ctx, statusEvery) == nil {
+	for sleep.About(ctx, statusEvery) == nil {
 		v := Verdict{At: time.Now()}
 		v.Healthy = healthy(ctx)
 		g.record(func(t *Testimony) { t.Verdicts = append(t.Verdicts, v) })

@@ -57,7 +57,7 @@ func startPod(ctx context.Context, api kubernetes.Interface, node, image string)
 		if time.Since(start) > podLimit {
 			return fmt.Errorf("a pod on %s is still %s", node, pod.Status.Phase)
 		}
-		_ = sleep.For(ctx, time.Second) // the next request fails if ctx has ended
+		_ = sleep.About(ctx, time.Second) // the next request fails if ctx has ended
 		pod, err = lookAgain(ctx, api, pod)
 	}
 	return err

@@ -31,7 +31,7 @@ func (g *Group) startWatch(ctx context.Context, route *Route) Check {
 	w, c := &watcher{Group: g, name: route.Name + ": watch"}, &client{route: route}
 	w.heard.Store(new(time.Now()))
 	g.running.Go(func() {
-		for sleep.For(ctx, 250*time.Millisecond) == nil {
+		for sleep.About(ctx, 250*time.Millisecond) == nil {
 			err := c.use(w.follow)
 			tooNew := apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge)
 			if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || tooNew {

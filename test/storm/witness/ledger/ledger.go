@@ -45,7 +45,7 @@ func Start(ctx context.Context, o Options) *Writer {
 	w := &Writer{Options: o, began: time.Now()}
 	ctx, w.stop = context.WithCancel(ctx)
 	w.running.Go(func() {
-		for number := 0; ctx.Err() == nil; _ = sleep.For(ctx, o.Pause) {
+		for number := 0; ctx.Err() == nil; _ = sleep.About(ctx, o.Pause) {
 			if w.put(ctx, number) == nil {
 				number++
 			}
