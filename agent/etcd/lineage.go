@@ -1,8 +1,3 @@
-// Package etcd decides which etcd data is authoritative, and reconciles this node's member with it.
-//
-// The source of truth is one record in the store, lineage.json, which only changes by compare-and-swap. docs/reference/lineage.md describes the
-// protocol. Decide is a pure function from observations to the next action. A Reconciler observes, decides and takes one step, in a
-// loop, until it can return etcd's configuration file. In any ambiguous state it waits or stops; it never creates a cluster.
 package etcd
 
 import (

@@ -1,4 +1,3 @@
-// Package host provides access to the machine that a plan is applied to: its files below a root, and its systemd units.
 package host
 
 import (

@@ -1,4 +1,3 @@
-// Package node holds the state that the agent's components share: the boot's inputs, the machine and the status.
 package node
 
 import (

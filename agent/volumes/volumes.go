@@ -1,5 +1,3 @@
-// Package volumes mounts the node's disks before anything reads from them. It finds EBS volumes by tag and attaches them. It writes units
-// that prepare the disks (package disk) and mount them, even on a boot without network.
 package volumes
 
 import (

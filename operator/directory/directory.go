@@ -1,5 +1,3 @@
-// Package directory reads the directory that describes a cluster as `rekindle publish` uploads it: without private keys and version
-// control, and with its charts and kustomizations rendered.
 package directory
 
 import (

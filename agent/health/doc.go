@@ -1,0 +1,7 @@
+// Package health finds out whether a node is well, and acts on that. It has no code of its own:
+//   - probe has the one list of checks, and decides nothing
+//   - newpod starts a pod, as the proof that the node can do new work
+//   - readiness says whether the node is booting, ready, degraded or failed
+//   - repair restarts units that hang, and asks for a replacement
+//   - bulletin puts the node's state into the store
+package health

@@ -1,0 +1,6 @@
+// Package host provides access to the machine that a plan is applied to: its files below a root, and its systemd units.
+//
+// Its parts:
+//   - nft builds nftables rules
+//   - fakesystemd runs the units of a simulated node
+package host
