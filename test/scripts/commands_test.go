@@ -21,6 +21,7 @@ import (
 	"rekindle/test/fake/cloud"
 	"rekindle/test/fake/internet"
 	"rekindle/test/lab/boots/site"
+	"rekindle/test/storm/witness/wait"
 )
 
 // patience is the timeout of `eventually` and `answers`.
@@ -265,13 +266,9 @@ func answers(s script, args []string) error {
 	if len(args) != 1 {
 		return errors.New("usage: answers URL")
 	}
-	var last error
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if last = ask(args[0]); last == nil {
-			return nil
-		}
-	}
-	return fmt.Errorf("not within %s: %w", patience, last)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	return wait.For(ctx, args[0], func() error { return ask(args[0]) })
 }
 
 func ask(url string) error {

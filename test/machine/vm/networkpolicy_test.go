@@ -19,6 +19,7 @@ import (
 	"rekindle/agent/controlplane/addons/objects"
 	"rekindle/agent/kube"
 	"rekindle/test/machine/kubernetes/cluster"
+	"rekindle/test/storm/witness/wait"
 )
 
 // pod serves HTTP and dials other pods on request.
@@ -141,19 +142,11 @@ func (a *api) apply(ctx context.Context, text string) error {
 	return nil
 }
 
-// await polls ask every second until it returns nil. If ctx ends first, it returns the last error.
+// await gives each attempt a minute.
 func await(ctx context.Context, what string, ask func(context.Context) error) error {
-	for {
+	return wait.For(ctx, what, func() error {
 		asking, cancel := context.WithTimeout(ctx, time.Minute)
-		err := ask(asking)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return fmt.Errorf("%s: not in time: %w", what, err)
-		}
-	}
+		defer cancel()
+		return ask(asking)
+	})
 }

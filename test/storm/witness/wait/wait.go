@@ -52,12 +52,7 @@ func Within(t testing.TB, limit time.Duration, what string, ask func() error) ti
 	return Must(ctx, t, what, ask)
 }
 
-// Until returns at a moment, or with the cause of ctx if that ends first. Unlike sleep.For it has no jitter, so it is never early.
+// Until returns at a moment, or with the cause of ctx if that ends first.
 func Until(ctx context.Context, moment time.Time) error {
-	select {
-	case <-time.After(time.Until(moment)):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return sleep.For(ctx, time.Until(moment))
 }
