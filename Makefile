@@ -66,9 +66,9 @@ help-all: ## list all targets: the parts of the test tiers, and the benchmarks
 
 ##@ Try it
 
-demo: build ## boot a cluster on an embedded AWS, then kill one master and all masters (no root, no network)
+demo: build ## boot a cluster on an embedded AWS, then kill one master and all masters (no root, no network; VERBOSE=1)
 	@echo "building the demo; the first time takes minutes"
-	@cd test && $(GO) run ./lab --binary ../bin/rekindle --dir ../out/demo
+	@cd test && $(GO) run ./lab --binary ../bin/rekindle --dir ../out/demo $(if $(VERBOSE),--verbose)
 
 cluster: build ## boot a real Kubernetes cluster and leave it running, with out/cluster/kubectl (root; PREBUILT=DIR CLUSTERFLAGS='--masters 3')
 	test/machine/kubernetes/up.sh $(if $(PREBUILT),--prebuilt "$$(realpath -m '$(PREBUILT)')") $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(CLUSTERFLAGS)

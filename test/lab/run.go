@@ -18,6 +18,7 @@ import (
 // run is the whole demo.
 func run(ctx context.Context, f flags) (err error) {
 	out := newScreen(os.Stdout)
+	out.verbose = f.verbose
 	out.title(f)
 	set, err := build(ctx, out, f)
 	if err != nil {

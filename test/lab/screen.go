@@ -17,6 +17,7 @@ type screen struct {
 	w        io.Writer
 	terminal bool
 	width    int
+	verbose  bool
 }
 
 func newScreen(f *os.File) *screen {

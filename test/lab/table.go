@@ -15,6 +15,9 @@ import (
 // refresh is how often the table polls the instances.
 const refresh = 50 * time.Millisecond
 
+// starting is the state of an instance whose agent has no status yet.
+const starting = "starting"
+
 // table shows the instances while they boot.
 type table struct {
 	*screen
@@ -60,8 +63,7 @@ func (t *table) show() {
 	}
 	if !t.terminal {
 		for _, r := range rows {
-			// Ignore the time column, to print one line per change instead of one per poll.
-			if now := r.state + r.doing; t.told[r.id] != now {
+			if now := t.news(r); now != "" && t.told[r.id] != now {
 				t.told[r.id] = now
 				t.line("%s", t.format(r))
 			}
@@ -77,9 +79,20 @@ func (t *table) show() {
 	t.lines = len(rows)
 }
 
+// news returns the part of a row whose change is worth a line in a pipe. Only --verbose shows the steps of a boot.
+func (t *table) news(r row) string {
+	switch {
+	case t.verbose:
+		return r.state + r.doing
+	case r.state == starting || r.state == string(status.StateBooting):
+		return ""
+	}
+	return r.state
+}
+
 func (t *table) row(n *node.Node) row {
 	i := t.region.Cloud.Instance(n.ID)
-	r := row{id: n.ID, role: roleOf(t.region, n), address: i.PrivateIP.String(), state: "starting"}
+	r := row{id: n.ID, role: roleOf(t.region, n), address: i.PrivateIP.String(), state: starting}
 	s, err := n.Status()
 	if err != nil {
 		return r
