@@ -38,20 +38,20 @@ PEER      := /opt/docker-registry
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
 SIZE_LIMIT := 80000000
 
-# The tiers. test/tools/tiers/run.sh runs their targets in order. Those joined by + mostly wait, and run side by side. Those with idle:
-# have no deadlines, and get the processor time that the others leave.
-GATE        := idle:programs idle:lint idle:test-portable test-size test-fresh demo-fresh test-race test-simulations+test-scripts \
-               test-network+test-storm test-golden test-kubernetes
+# The tiers. test/tools/tiers/run.sh runs their targets in order. Those joined by + mostly wait, and run side by side.
+GATE        := test-size lint test-portable programs test-thorough test-simulations demo-fresh test-network test-storm test-kubernetes
 IN_THE_LAB  := test-survival+test-boots+test-clusters
-NO_MACHINES := idle:lint test-race test-long+test-scripts test-network test-bench $(IN_THE_LAB)
-RELEASE     := $(GATE) test-long test-crashes test-versions test-rules test-bench test-benchmarks idle:test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
+NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB)
+RELEASE     := $(GATE) test-fresh test-golden test-long test-crashes test-versions test-rules test-bench test-benchmarks test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
                test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-logs test-rollback test-way-back test-encryption test-sick test-failover test-authority \
                test-closing test-storms storm test-planned test-air-gap test-proxy test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
+# The quick packages of the test module. They read files outside it, which Go's test cache does not track.
+BESIDE_UNITS := -count=1 ./lab/store ./tools/tiers ./machine/nspawn
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
 .PHONY: help help-all release vuln fuzz demo cluster cluster-down deps deps-machines deps-release build build-fips packages image clean golden test test-all test-gate test-release test-vm \
-        $(subst idle:,,$(subst +, ,$(RELEASE))) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
+        stress test-race test-scripts $(subst +, ,$(RELEASE)) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
         bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history bench-deltas bench-images
 
 # `make help` shows these.
@@ -133,13 +133,20 @@ clean: ## remove build output
 
 test: SUMMARY := --hide-summary skipped
 test: build ## run the unit tests, and test every command on simulated nodes (needs only Go, make, git and gcc)
+ifdef THOROUGH
+	@$(MAKE) --no-print-directory -o build --keep-going test-race test-scripts
+else
 	@echo "building and running the unit tests; the first time takes minutes"
 	@$(PLAIN) -short ./...
 	@echo "testing the store against an S3-compatible server"
-	@cd test && $(PLAIN) -short ./lab/store ./tools/tiers ./machine/nspawn
+	@cd test && $(PLAIN) -short $(BESIDE_UNITS)
 	@echo "testing the commands on simulated nodes"
 	@cd test && $(PLAIN) -short -count=1 -parallel 4 ./scripts # these run the built agent, which Go's test cache does not track
 	@echo "The skipped tests are slow, or need root or more programs. make test-all runs them."
+endif
+
+stress: ## repeat tests 50 times beside busy loops, as each new test that waits should be (PKG=agent/etcd/peers ONLY=TestRollCall)
+	@$(SCRATCH) test/tools/tiers/stress.sh '$(PKG)' '$(ONLY)'
 
 lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/plan pure)
 	@out=$$($$($(GO) env GOROOT)/bin/gofmt -l agent cmd internal operator roles terraform test) || exit 1; \
@@ -173,8 +180,8 @@ test-all: ## run lint, the race detector, the slow unit tests and scripts, and t
 test-gate: ## run what .ci/run runs (root)
 	@test/tools/tiers/run.sh $(GATE)
 
-test-release: ## run the gate and all slower tests, resuming after those that passed on this commit (root, after make deps-release; TARGETS='test-fleet test-sick')
-	@test/tools/tiers/run.sh --resume $(or $(TARGETS),$(RELEASE))
+test-release: ## run the gate and all slower tests, resuming after those that passed on this commit (root, after make deps-release; TARGETS='test-fleet test-sick', SHARD=1/4)
+	@test/tools/tiers/run.sh --resume $(if $(SHARD),--shard $(SHARD)) $(or $(TARGETS),$(RELEASE))
 
 ##@ Parts of the tiers
 
@@ -185,6 +192,9 @@ test-size: build ## check the size of bin/rekindle
 test-portable: ## compile the operator's commands for macOS and Windows, without optimisation to save time
 	GOOS=darwin GOARCH=arm64 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/rekindle
 	GOOS=windows GOARCH=amd64 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/rekindle
+
+test-thorough: ## run make test with the race detector, the tests that need root or more programs, and the slow scripts
+	$(MAKE) --no-print-directory -o build test THOROUGH=1
 
 test-fresh: ## run make test with only the programs of a fresh Debian machine
 	test/tools/tiers/fresh.sh $(MAKE) test
@@ -199,8 +209,9 @@ test-golden: golden ## check that rewriting the golden files changes nothing
 test-race: SUMMARY := --hide-summary skipped
 test-race: export REKINDLE_DEPS := installed
 test-race: ## run the quick unit tests under the race detector, also those that need root or more programs
-	$(RACE) -short -p 3 $$($(GO) list ./... | grep -v '/agent/plan$$') # three at a time, because many tests wait; agent/plan is pure
-	cd test && $(RACE) -short ./lab/store
+	$(RACE) -short -p 3 $$($(GO) list ./... | grep -v '/agent/plan$$') # three at a time, because many tests wait
+	$(PLAIN) -short ./agent/plan # it is pure
+	cd test && $(RACE) -short $(BESIDE_UNITS)
 
 test-long: ## run the unit tests with the slow ones, the simulations, and those that need root or more programs
 	$(PLAIN) ./...
@@ -218,7 +229,7 @@ test-versions: build ## rescue and restore the data of each supported etcd, and 
 test-rules: ## take each rule of evidence out of the roll-outs, and see their simulation fail
 	$(GO) test -count=1 -v -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
 
-test-scripts: ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
+test-scripts: build ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
 	cd test && $(PLAIN) -timeout 30m -count=1 -parallel 6 ./scripts
 
 test-network: ## send packets between pods in network namespaces (root)

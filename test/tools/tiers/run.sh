@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# run.sh [--resume] TARGET...: runs make targets in order, prints a line for each, and goes on after a failure.
-# Targets joined by + run side by side. idle:TARGET runs beside all later ones, at the lowest priority.
+# run.sh [--resume] [--shard I/N] TARGET...: runs make targets in order, prints a line for each, and goes on after a failure.
+# Targets joined by + run side by side. --shard takes every Nth group, from the Ith, without test-rights, which needs all the others.
 #
 # Logs and results stay in out/results/COMMIT. --resume skips the targets that have passed on this
 # commit; delete that directory to repeat them. With uncommitted changes, all targets run.
@@ -20,17 +20,21 @@ commit() {
 
 line() { printf '%-18s %-6s %5d s%s\n' "$@"; }
 
-# run runs one target with a niceness, unless it has passed. "-o build" keeps bin/rekindle as it is.
+# busy prints the seconds for which the machine's processors have worked, all added up.
+busy() { awk '$1 == "cpu" {print int(($2 + $3 + $4 + $7 + $8) / 100)}' /proc/stat; }
+
+# run runs one target, unless it has passed. "-o build" keeps bin/rekindle as it is.
 run() {
-  local target=$1 niceness=$2 start=$SECONDS note=
+  local target=$1 start=$SECONDS before note=
   if [ -f "$results/$target.passed" ]; then
     touch "$passes/$target"
     line "$target" passed "$(cat "$results/$target.passed")" ', in an earlier run'
     return
   fi
 
-  if ! nice -n "$niceness" make --no-print-directory -o build "$target" >"$results/$target.log" 2>&1 </dev/null; then
-    line "$target" FAILED $((SECONDS - start)) ", see $results/$target.log"
+  before=$(busy)
+  if ! make --no-print-directory -o build "$target" >"$results/$target.log" 2>&1 </dev/null; then
+    line "$target" FAILED $((SECONDS - start)) ", $(($(busy) - before)) s of processor time, see $results/$target.log"
     return
   fi
 
@@ -40,7 +44,7 @@ run() {
   else
     note=', but files have changed since the start: the next run repeats it'
   fi
-  line "$target" passed $((SECONDS - start)) "$note"
+  line "$target" passed $((SECONDS - start)) ", $(($(busy) - before)) s of processor time$note"
 }
 
 # launch runs a target in a process group of its own, so that stop can end all that it starts.
@@ -57,25 +61,33 @@ stop() {
   exit 130
 }
 
-resume=false
+resume=false release=
 if [ "${1:-}" = --resume ]; then
-  resume=true
+  resume=true release=yes
   shift
+fi
+
+if [ "${1:-}" = --shard ]; then
+  [[ ${2:-} =~ ^([1-9][0-9]*)/([1-9][0-9]*)$ ]] && ((BASH_REMATCH[1] <= BASH_REMATCH[2])) || refuse "write a shard as in 1/4"
+  shard=${BASH_REMATCH[1]} shards=${BASH_REMATCH[2]}
+  shift 2
+  mapfile -t groups < <(printf '%s\n' "$@" | grep -vx test-rights | sed -n "$shard~${shards}p")
+  set -- "${groups[@]}"
 fi
 
 targets=()
 for group in "$@"; do
-  [[ $group =~ ^(idle:[a-z0-9-]+|[a-z0-9+-]+)$ ]] || refuse "$group: write TARGET, TARGET+TARGET or idle:TARGET"
-  IFS=+ read -ra names <<<"${group#idle:}"
+  [[ $group =~ ^[a-z0-9+-]+$ ]] || refuse "$group: write TARGET or TARGET+TARGET"
+  IFS=+ read -ra names <<<"$group"
   targets+=("${names[@]}")
 done
-[ ${#targets[@]} -gt 0 ] || refuse "usage: run.sh [--resume] TARGET..."
+[ ${#targets[@]} -gt 0 ] || refuse "usage: run.sh [--resume] [--shard I/N] TARGET..."
 for target in "${targets[@]}"; do
   grep -q "^$target:" Makefile || refuse "there is no target $target: make help-all lists them"
 done
 
 # The targets get the variables of make's command line, but none of its flags, such as --ignore-errors.
-variables=$(sed -nE 's/TARGETS=([^ \\]|\\.)*//; s/^(.* )?-- +(.*[^ ]) *$/\2/p' <<<"${MAKEFLAGS:-}")
+variables=$(sed -nE 's/(TARGETS|SHARD)=([^ \\]|\\.)*//g; s/^(.* )?-- +(.*[^ ]) *$/\2/p' <<<"${MAKEFLAGS:-}")
 export MAKEFLAGS=${variables:+-- $variables} MFLAGS=
 
 # Variables can narrow a test, and other users than root skip some. Their results are kept apart.
@@ -96,27 +108,21 @@ done
 passes=$(mktemp -d) || exit
 trap 'rm -rf "$passes"' EXIT
 
-# A result must come from this commit: not from Go's test cache, nor from older tests' AWS calls.
-export GOFLAGS="-count=1 ${GOFLAGS:-}"
+# Go's test cache serves the unit tests of the gate, because their code and files are its key. A release runs every test.
+[ -z "$release" ] || export GOFLAGS="-count=1 ${GOFLAGS:-}"
 export REKINDLE_AWS_CALLS=$PWD/$results/aws-calls.txt
 
 make --no-print-directory build || exit 1
 echo "running ${#targets[@]} targets; their logs are in $results"
 trap stop INT TERM HUP
 for group in "$@"; do
-  if [[ $group = idle:* ]]; then
-    launch "${group#idle:}" 19
-    continue
-  fi
-
   started=()
   for target in ${group//+/ }; do
-    launch "$target" 0
+    launch "$target"
     started+=($!)
   done
   wait "${started[@]}"
 done
-wait
 
 failed=()
 for target in "${targets[@]}"; do

@@ -164,8 +164,20 @@ func TestRunIsNotMisledByAnotherRun(t *testing.T) {
 
 func TestRunSideBySide(t *testing.T) {
 	newRepository(t).want(0, run+"left+right", `^2 passed, 0 failed$`)
-	newRepository(t).want(0, run+"idle:left right", `^2 passed, 0 failed$`)
-	newRepository(t).want(1, run+"idle:bad good", `^bad +FAILED`, `^1 passed, 1 failed$`)
+}
+
+func TestRunInShards(t *testing.T) {
+	r := newRepository(t)
+	r.write("out/mended", "")
+	const targets = " good bad skipping test-rights"
+	r.want(0, "MAKEFLAGS=' -- SHARD=1/2' "+run+"--resume --shard 1/2"+targets, `^good +passed .* s of processor time$`, `^2 passed`)
+	r.ran("good")
+	r.want(0, "MAKEFLAGS=' -- SHARD=2/2' "+run+"--resume --shard 2/2"+targets, `^1 passed`)
+	r.ran("bad")
+
+	r.want(0, run+"--resume good bad", `^bad +passed .*in an earlier run$`)
+	r.ran()
+	r.want(2, run+"--shard 3/2 good", `write a shard as in`)
 }
 
 func TestRunNamesSkippedTests(t *testing.T) {
@@ -176,7 +188,7 @@ func TestRunRefusesUnknownTargetsFirst(t *testing.T) {
 	r := newRepository(t)
 	r.write("out/ran", "")
 	r.want(2, run+"good goood", `there is no target goood`)
-	r.want(2, run+"good idle:good+bad", `write TARGET, `)
+	r.want(2, run+"good good,bad", `write TARGET or`)
 	r.ran()
 }
 
@@ -209,10 +221,10 @@ func TestOptionsAreUnset(t *testing.T) {
 
 // A test that no tier runs stops working unnoticed.
 func TestReleaseHasEveryTarget(t *testing.T) {
-	// The tiers themselves, and test-vm, which runs as test-power-cut.
-	exempt := []string{"test-all", "test-gate", "test-release", "test-vm"}
+	// The tiers themselves, the two parts of test-thorough, and test-vm, which runs as test-power-cut.
+	exempt := []string{"test-all", "test-gate", "test-release", "test-race", "test-scripts", "test-vm"}
 
-	release := strings.Fields(strings.NewReplacer("+", " ", "idle:", "").Replace(dryRun(t, "test-release")))
+	release := strings.Fields(strings.ReplaceAll(dryRun(t, "test-release"), "+", " "))
 
 	targets := regexp.MustCompile(`(?m)^(test-[a-z-]+):`).FindAllStringSubmatch(read(t, "../../../Makefile"), -1)
 	if len(targets) < 20 {
