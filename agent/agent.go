@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/host"
 	"rekindle/agent/images"
 	"rekindle/agent/join"
@@ -84,8 +85,8 @@ func (a *Agent) feedWatchdog(ctx context.Context) {
 // publication, which may then be the cause of an error.
 func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error) {
 	n, chosen, err = a.loadChosen(ctx)
-	if err == nil && a.launch.InWarmPool(ctx, n, a.self.Running) {
-		if err := a.launch.AwaitService(ctx, n); err != nil {
+	if err == nil && a.inWarmPool(ctx, n, a.self.Running) {
+		if err := a.awaitService(ctx, n); err != nil {
 			return nil, false, err
 		}
 		n, chosen, err = a.loadChosen(ctx) // hours may have passed
@@ -181,7 +182,8 @@ func (a *Agent) attempt(ctx context.Context, stage string) (chosen bool, err err
 		return chosen, err
 	}
 
-	a.readiness.Booted(n, timeline, a.rollouts.Queued(n, err))
+	booted := readiness.Boot{Cluster: n.Want.Cluster, Role: n.Want.Role, Instance: n.Facts.Instance.ID, Changes: len(n.Report.Changes)}
+	a.readiness.Booted(booted, timeline, a.rollouts.Queued(n, err))
 	if err == nil || a.rollouts.Accepted() == n.Objects.Publication().ID { // otherwise the node does not run it until its turn
 		a.rollouts.Follower.Up()
 	}

@@ -43,7 +43,7 @@ func (m machine) Check(ctx context.Context) []readiness.Failure { return m.check
 
 func (a *Agent) check(ctx context.Context) []readiness.Failure {
 	n := a.current()
-	return append(a.readiness.Evidence(ctx, n), a.checkCloud(ctx, n)...)
+	return append(a.evidence(ctx, n), a.checkCloud(ctx, n)...)
 }
 
 // prepare finds out what a publication would change, and fetches its assets. It works like a read-only command, so the status and the
@@ -258,4 +258,12 @@ func withExclusivePods(want *plan.Plan) *plan.Plan {
 		}
 	}
 	return &copied
+}
+
+func (a *Agent) evidence(ctx context.Context, n *node.Node) []readiness.Failure {
+	return a.readiness.Evidence(ctx, readiness.SettingsOf(n), n.Want, n.Services)
+}
+
+func (a *Agent) failures(ctx context.Context, n *node.Node) []readiness.Failure {
+	return a.readiness.Failures(ctx, readiness.SettingsOf(n), n.Want, n.Services)
 }

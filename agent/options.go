@@ -83,7 +83,7 @@ func newAgent(o Options) *Agent {
 	a.launch = &lifecycle.Launch{Base: b, HoldBack: a.members.Memory.HoldBack}
 	a.readiness = readiness.NewTracker(b, a.newPods, a.members.Memory.HaltedAt, o.Console)
 	a.rollouts = rollout.New(b, machine{prepare: a.prepare, apply: a.applyPublication, check: a.check})
-	a.rollouts.Members, a.rollouts.Failures, a.rollouts.Evidence = a.members, a.readiness.Failures, a.readiness.Evidence
+	a.rollouts.Members, a.rollouts.Failures, a.rollouts.Evidence = a.members, a.failures, a.evidence
 	a.master = &aside.Master{Base: b, Parts: a.asideParts()}
 	a.rollouts.Retired = a.master.Retired.Load
 	a.members.StepAside = func(ctx context.Context, why string) func() {

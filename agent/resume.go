@@ -54,7 +54,7 @@ func (a *Agent) resumeDataServices(ctx context.Context) {
 // hasLeftForPool reports whether the boot only waits in a warm pool, where no member takes writes.
 func (a *Agent) hasLeftForPool(ctx context.Context, n *node.Node) bool {
 	serves := func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil }
-	return a.launch.InWarmPool(ctx, n, true) && !slices.ContainsFunc(n.Want.Etcd, serves)
+	return a.inWarmPool(ctx, n, true) && !slices.ContainsFunc(n.Want.Etcd, serves)
 }
 
 // reconnect gives saved inputs their access to AWS and to the store.

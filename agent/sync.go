@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
+	"rekindle/agent/volumes"
 )
 
 // cause says why a plan is applied.
@@ -31,13 +32,13 @@ func (a *Agent) sync(ctx context.Context, n *node.Node, why cause) error {
 // syncLocked is sync with the restart lock that n's engine has.
 func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err error) {
 	start := time.Now()
-	if err = a.volumes.Mount(ctx, n); err != nil { // before anything checks for existing data
+	if err = a.volumes.Mount(ctx, volumes.SettingsOf(n)); err != nil { // before anything checks for existing data
 		return err
 	}
 
 	shared, placed := n.Copy(), false
 	n.Engine.Placed = func() {
-		if err := kubelet.RemoveStaleState(ctx, a.Base, n); err != nil {
+		if err := kubelet.RemoveStaleState(ctx, a.Base, n.Want, n.Facts.Machine); err != nil {
 			a.Logger.Warn("cannot check the kubelet's CPU and memory manager state", "error", err)
 		}
 		placed = true

@@ -11,8 +11,10 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"rekindle/agent/facts"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
+	"rekindle/agent/plan"
 )
 
 // The kubelet's CPU and memory manager state, its configuration, and the agent's copy of the settings at the last apply.
@@ -64,11 +66,11 @@ type resources struct {
 
 // RemoveStaleState removes stale state files before the kubelet restarts. It keeps valid ones, or containers would lose their exclusive
 // CPUs.
-func RemoveStaleState(ctx context.Context, b *node.Base, n *node.Node) error {
-	if !node.HasKubelet(n.Want) {
+func RemoveStaleState(ctx context.Context, b *node.Base, want *plan.Plan, machine facts.Machine) error {
+	if !node.HasKubelet(want) {
 		return nil
 	}
-	now := resources{CPUManagerPolicy: "none", MemoryManagerPolicy: "None", CPUs: n.Facts.Machine.CPUs, MemoryBytes: n.Facts.Machine.MemoryBytes}
+	now := resources{CPUManagerPolicy: "none", MemoryManagerPolicy: "None", CPUs: machine.CPUs, MemoryBytes: machine.MemoryBytes}
 	if err := ReadConfig(b.Host, &now); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"rekindle/agent/facts"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 )
@@ -23,8 +24,7 @@ func TestRemoveStaleState(t *testing.T) {
 		}
 	}
 	a := node.New(root, "", nil, slog.New(slog.DiscardHandler), false)
-	n := &node.Node{Inputs: &node.Inputs{}, Want: &plan.Plan{Units: []plan.Unit{{Name: "kubelet.service"}}}}
-	n.Facts.Machine.CPUs, n.Facts.Machine.MemoryBytes = 4, 16<<30
+	want := &plan.Plan{Units: []plan.Unit{{Name: "kubelet.service"}}}
 	put(configPath, "kubeReserved: {cpu: 100m}\n")
 	put(node.StateDir+"/up.yaml", "")
 	for _, step := range []struct {
@@ -41,8 +41,7 @@ func TestRemoveStaleState(t *testing.T) {
 	} {
 		put(dropInDir+"/50-operator.conf", step.drop)
 		put(cpuState, `{"policyName":"`+step.stateFile+`","defaultCpuSet":"0-3"}`)
-		n.Facts.Machine.CPUs = step.cpus
-		if err := RemoveStaleState(t.Context(), a, n); err != nil {
+		if err := RemoveStaleState(t.Context(), a, want, facts.Machine{CPUs: step.cpus, MemoryBytes: 16 << 30}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(filepath.Join(root, cpuState)); (err == nil) != step.stay {

@@ -79,7 +79,9 @@ func TestPoolHookEndsWithThePool(t *testing.T) {
 		n.Config.Lifecycle = hooks
 		s.set(groupKey, "Warmed:Running")
 		s.openIn(time.Minute)
-		s.Spawn(func(ctx context.Context) { s.launch.completePoolHook(ctx, n, s.instance) })
+		s.Spawn(func(ctx context.Context) {
+			s.launch.completePoolHook(ctx, n.Cloud(), n.Config.Lifecycle.LaunchHook, s.instance)
+		})
 
 		time.Sleep(time.Minute - time.Millisecond)
 		s.set(groupKey, "InService")

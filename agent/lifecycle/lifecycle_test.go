@@ -230,7 +230,7 @@ func TestWarmPool(t *testing.T) {
 	play(t, hooks, func(s *scene) {
 		s.Recorder.Booting("")
 		s.set(groupKey, "Warmed:Stopped")
-		s.launch.completePoolHook(s.Context(), s.node, s.instance)
+		s.launch.completePoolHook(s.Context(), s.node.Cloud(), s.node.Config.Lifecycle.LaunchHook, s.instance)
 		s.set(groupKey, "InService")
 		s.want("fetched", s.actions(), "CompleteLifecycleAction minions up")
 		s.Recorder.Ready()

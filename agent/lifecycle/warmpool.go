@@ -19,12 +19,12 @@ const (
 	stateAppearsWithin = 30 * time.Second
 )
 
-// InWarmPool reports whether this instance is on its way into a warm pool, or in one. running says that the machine has booted before.
-func (l *Launch) InWarmPool(ctx context.Context, n *node.Node, running bool) bool {
-	state := &n.Facts.Instance.TargetLifecycleState
-	if *state == "" && inGroup(n) && !running && !l.awaitedState {
+// InWarmPool reports whether this instance is on its way into a warm pool, or in one. It fills in the target lifecycle state if it has to
+// wait for it. hook is the launch hook, and running says that the machine has booted before.
+func (l *Launch) InWarmPool(ctx context.Context, cloud node.Cloud, hook string, state *string, running bool) bool {
+	if *state == "" && inGroup(cloud.Tags, hook) && !running && !l.awaitedState {
 		l.awaitedState = true
-		*state = awaitState(ctx, n.Meta)
+		*state = awaitState(ctx, cloud.Meta)
 	}
 	if terminates(*state) { // its member may have left etcd before the agent restarted
 		l.HoldBack()
@@ -33,9 +33,8 @@ func (l *Launch) InWarmPool(ctx context.Context, n *node.Node, running bool) boo
 }
 
 // inGroup reports whether a group has launched the instance. Without tags, only a configured hook suggests that.
-func inGroup(n *node.Node) bool {
-	tags := n.Facts.Tags.All
-	return tags[groupTag] != "" || len(tags) == 0 && n.Config.Lifecycle.LaunchHook != ""
+func inGroup(tags map[string]string, hook string) bool {
+	return tags[groupTag] != "" || len(tags) == 0 && hook != ""
 }
 
 // awaitState returns the target lifecycle state, or "" if it does not appear.
@@ -55,39 +54,32 @@ func targetState(ctx context.Context, from metadata) string {
 	return state
 }
 
-// AwaitService prefetches assets, which survive a stop, and waits until the group takes the instance from the warm pool into service.
-// Joining earlier would leave a NotReady Node in the cluster and, for a master, a stopped etcd member.
-func (l *Launch) AwaitService(ctx context.Context, n *node.Node) error {
-	state := n.Facts.Instance.TargetLifecycleState
-	want, err := n.Plan(n.Config)
-	if err != nil {
-		return err
-	}
-	if err := n.Prefetch(ctx, want); err != nil {
-		return err
-	}
+// AwaitService waits until the group takes the instance from the warm pool into service. Joining earlier would leave a NotReady Node in
+// the cluster and, for a master, a stopped etcd member. fetched is the number of assets that the node has by now.
+func (l *Launch) AwaitService(ctx context.Context, cloud node.Cloud, hook string, fetched int) error {
+	state := cloud.Instance.TargetLifecycleState
 	if err := l.Host.Remove(launchedPath); err != nil { // the launch hook opens again
 		return err
 	}
 
 	pooled, leave := context.WithCancel(ctx)
 	defer leave()
-	l.Spawn(func(context.Context) { l.completePoolHook(pooled, n, n.Meta) })
-	l.Logger.Info("in a warm pool: this node joins the cluster once it is in service", "state", state, "assets", len(want.Assets))
+	l.Spawn(func(context.Context) { l.completePoolHook(pooled, cloud, hook, cloud.Meta) })
+	l.Logger.Info("in a warm pool: this node joins the cluster once it is in service", "state", state, "assets", fetched)
 	defer progress.Waiting(ctx, "warm pool", "the Auto Scaling group to take this instance into service: it is heading to "+state)()
 	for state == "" || strings.HasPrefix(state, stateWarmed) {
 		if sleep.About(ctx, warmPoolPollInterval) != nil {
 			return context.Cause(ctx)
 		}
-		state = targetState(ctx, n.Meta)
+		state = targetState(ctx, cloud.Meta)
 	}
 	return nil
 }
 
 // completePoolHook completes the launch hook of an instance that enters a warm pool. The same hook opens again when the group puts the
 // instance into service, and must then wait for the node.
-func (l *Launch) completePoolHook(ctx context.Context, n *node.Node, from metadata) {
-	hook := hookOf(l.Base, n.Cloud(), n.Config.Lifecycle.LaunchHook)
+func (l *Launch) completePoolHook(ctx context.Context, cloud node.Cloud, name string, from metadata) {
+	hook := hookOf(l.Base, cloud, name)
 	if hook == nil {
 		return
 	}

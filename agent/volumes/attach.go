@@ -17,7 +17,6 @@ import (
 	rekindleaws "rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
-	"rekindle/agent/node"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/volumes/disk"
@@ -36,10 +35,10 @@ const (
 const deviceLetters = "fghijklmnop"
 
 // attach finds the volume for a path, attaches it to this instance, and waits for its device to appear.
-func (m *Manager) attach(ctx context.Context, n *node.Node, v config.EBSVolume) (disk.Disk, error) {
+func (m *Manager) attach(ctx context.Context, s Settings, v config.EBSVolume) (disk.Disk, error) {
 	limit := attachTimeout
 	if applied, _, _ := m.Applied.Get(); applied != nil { // a running node may hold its turn meanwhile
-		limit = min(limit, n.Config.Timeouts.Unit)
+		limit = min(limit, s.UnitTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -48,9 +47,9 @@ func (m *Manager) attach(ctx context.Context, n *node.Node, v config.EBSVolume) 
 	d := disk.Disk{Path: v.Path, FileSystem: cmp.Or(v.FileSystem, "ext4")}
 	var last error
 	for {
-		volumes, err := find(ctx, n, v.Tag)
+		volumes, err := find(ctx, s, v.Tag)
 		if err == nil {
-			err = m.tryAttach(ctx, n, v.Tag, volumes, &d)
+			err = m.tryAttach(ctx, s, v.Tag, volumes, &d)
 		}
 		if err == nil {
 			return d, nil
@@ -79,17 +78,17 @@ func explain(err error) error {
 }
 
 // find lists this cluster's volumes with a tag in this instance's zone, ordered by id.
-func find(ctx context.Context, n *node.Node, tag string) ([]types.Volume, error) {
+func find(ctx context.Context, s Settings, tag string) ([]types.Volume, error) {
 	key, value, valued := strings.Cut(tag, "=")
 	by := types.Filter{Name: aws.String("tag-key"), Values: []string{key}}
 	if valued {
 		by = types.Filter{Name: aws.String("tag:" + key), Values: []string{value}}
 	}
-	zone := types.Filter{Name: aws.String("availability-zone"), Values: []string{n.Facts.Instance.Zone}}
+	zone := types.Filter{Name: aws.String("availability-zone"), Values: []string{s.Cloud.Instance.Zone}}
 	in := &ec2.DescribeVolumesInput{Filters: []types.Filter{zone, by}}
 	var all []types.Volume
 	for {
-		out, err := n.Clients.EC2().DescribeVolumes(ctx, in)
+		out, err := s.Cloud.Clients.EC2().DescribeVolumes(ctx, in)
 		if err != nil {
 			return nil, err
 		}
@@ -104,7 +103,7 @@ func find(ctx context.Context, n *node.Node, tag string) ([]types.Volume, error)
 			tags[aws.ToString(t.Key)] = aws.ToString(t.Value)
 		}
 		cluster, _, err := facts.ParseTags(tags)
-		return err != nil || cluster != n.Config.Cluster
+		return err != nil || cluster != s.Cluster
 	})
 	slices.SortFunc(all, func(a, b types.Volume) int {
 		return strings.Compare(aws.ToString(a.VolumeId), aws.ToString(b.VolumeId))
@@ -113,8 +112,8 @@ func find(ctx context.Context, n *node.Node, tag string) ([]types.Volume, error)
 }
 
 // tryAttach fills in d and returns nil if the device exists. Otherwise it attaches a free volume and returns why d is not ready.
-func (m *Manager) tryAttach(ctx context.Context, n *node.Node, tag string, volumes []types.Volume, d *disk.Disk) error {
-	self, why := n.Facts.Instance.ID, []string{}
+func (m *Manager) tryAttach(ctx context.Context, s Settings, tag string, volumes []types.Volume, d *disk.Disk) error {
+	self, why := s.Cloud.Instance.ID, []string{}
 	volumes = slices.DeleteFunc(volumes, func(v types.Volume) bool { // two nodes would write to one file system
 		if aws.ToBool(v.MultiAttachEnabled) {
 			why = append(why, aws.ToString(v.VolumeId)+" has Multi-Attach enabled, and is not used")
@@ -148,7 +147,7 @@ func (m *Manager) tryAttach(ctx context.Context, n *node.Node, tag string, volum
 		switch {
 		case d.ID != "" && id != d.ID: // EC2 may be slow to show this instance's attachment
 		case v.State == types.VolumeStateAvailable:
-			err := attachAt(ctx, n, id)
+			err := attachAt(ctx, s, id)
 			if err == nil {
 				m.Logger.Info("volume attached", "volume", id, "path", d.Path)
 				d.ID = id
@@ -165,8 +164,8 @@ func (m *Manager) tryAttach(ctx context.Context, n *node.Node, tag string, volum
 		}
 	}
 	if len(why) == 0 {
-		return missing("create one in this zone, with this tag and rekindle:cluster="+n.Config.Cluster,
-			"%s has no volume of cluster %s with the tag %s", n.Facts.Instance.Zone, n.Config.Cluster, tag)
+		return missing("create one in this zone, with this tag and rekindle:cluster="+s.Cluster,
+			"%s has no volume of cluster %s with the tag %s", s.Cloud.Instance.Zone, s.Cluster, tag)
 	}
 	return missing("a volume becomes free when its instance is terminated; if that instance is broken, terminate it", "%s", strings.Join(why, ", "))
 }
@@ -176,9 +175,9 @@ func missing(hint, format string, args ...any) error {
 }
 
 // attachAt attaches a volume under the first free device name. Only EC2 knows which are free: an AMI can reserve unused names.
-func attachAt(ctx context.Context, n *node.Node, id string) (err error) {
+func attachAt(ctx context.Context, s Settings, id string) (err error) {
 	for _, letter := range deviceLetters {
-		_, err = n.Clients.EC2().AttachVolume(ctx, &ec2.AttachVolumeInput{InstanceId: &n.Facts.Instance.ID, VolumeId: &id, Device: aws.String("/dev/sd" + string(letter))})
+		_, err = s.Cloud.Clients.EC2().AttachVolume(ctx, &ec2.AttachVolumeInput{InstanceId: &s.Cloud.Instance.ID, VolumeId: &id, Device: aws.String("/dev/sd" + string(letter))})
 		if answer, ok := errors.AsType[smithy.APIError](err); !ok || answer.ErrorCode() != "InvalidParameterValue" || !strings.Contains(answer.ErrorMessage(), "already in use") {
 			return err
 		}

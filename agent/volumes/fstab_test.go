@@ -48,7 +48,7 @@ func TestCloudInitMount(t *testing.T) {
 			}
 			n := &node.Node{Inputs: &node.Inputs{Config: config.Config{Volumes: config.Volumes{InstanceStore: []string{"/var/lib/containerd"}}}}}
 			for range 2 {
-				if err := k.Mount(t.Context(), n); err != nil {
+				if err := k.Mount(t.Context(), SettingsOf(n)); err != nil {
 					t.Fatal(err)
 				}
 				if got, err := k.Host.Read(fstab); err != nil || string(got) != want {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/node"
 	"rekindle/agent/volumes/disk"
 )
 
@@ -15,8 +14,8 @@ import (
 const instanceStoreDir = "/var/lib/instance-store"
 
 // ephemeral returns the device name of the first instance store disk on instances without NVMe, or "" if there is none.
-func ephemeral(ctx context.Context, n *node.Node) (string, error) {
-	name, err := n.Meta.Get(ctx, "meta-data/block-device-mapping/ephemeral0")
+func ephemeral(ctx context.Context, s Settings) (string, error) {
+	name, err := s.Cloud.Meta.Get(ctx, "meta-data/block-device-mapping/ephemeral0")
 	if errors.Is(err, aws.ErrNotFound) {
 		return "", nil
 	}
@@ -24,8 +23,8 @@ func ephemeral(ctx context.Context, n *node.Node) (string, error) {
 }
 
 // instanceStore moves directories to the instance store, if there is one. If pods are already running, it defers to the next boot.
-func (m *Manager) instanceStore(ctx context.Context, n *node.Node) error {
-	d := disk.Disk{ID: disk.InstanceStore, FileSystem: "ext4", Path: instanceStoreDir, Dirs: n.Config.Volumes.InstanceStore}
+func (m *Manager) instanceStore(ctx context.Context, s Settings) error {
+	d := disk.Disk{ID: disk.InstanceStore, FileSystem: "ext4", Path: instanceStoreDir, Dirs: s.InstanceStore}
 	_, mounts := units(d)
 	if all, err := m.countActive(ctx, mounts...); all == len(mounts) || err != nil {
 		return err
@@ -35,7 +34,7 @@ func (m *Manager) instanceStore(ctx context.Context, n *node.Node) error {
 	}
 	disks, err := m.disks()
 	if err == nil {
-		d.Device, err = m.ephemeral(ctx, n)
+		d.Device, err = m.ephemeral(ctx, s)
 	}
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ import (
 type Manager struct {
 	*node.Base
 	disks     func() ([]facts.Disk, error)
-	ephemeral func(context.Context, *node.Node) (string, error)
+	ephemeral func(context.Context, Settings) (string, error)
 	sizes     map[string]int64 // disk size by mount point, as of the last file system resize
 }
 
@@ -35,13 +35,13 @@ func New(b *node.Base) *Manager {
 
 // Mount returns when all of the node's volumes are mounted. Callers must not start units or decide about etcd's data before then: an
 // empty directory would look like a lost member, and etcd would rejoin or be restored although its data is on the volume.
-func (m *Manager) Mount(ctx context.Context, n *node.Node) error {
+func (m *Manager) Mount(ctx context.Context, s Settings) error {
 	var unused []string
-	for _, v := range n.Config.Volumes.EBS {
-		if !node.NeedsVolume(n.Want, v) {
+	for _, v := range s.EBS {
+		if !node.NeedsVolume(s.Want, v) {
 			continue
 		}
-		used, err := m.mountEBS(ctx, n, v)
+		used, err := m.mountEBS(ctx, s, v)
 		if err != nil {
 			return fmt.Errorf("volume of %s: %w", v.Path, err)
 		}
@@ -50,10 +50,10 @@ func (m *Manager) Mount(ctx context.Context, n *node.Node) error {
 		}
 	}
 	m.Recorder.SetWarnings(reasons.VolumeUnused, "", unused...)
-	if len(n.Config.Volumes.InstanceStore) == 0 {
+	if len(s.InstanceStore) == 0 {
 		return nil
 	}
-	if err := m.instanceStore(ctx, n); err != nil {
+	if err := m.instanceStore(ctx, s); err != nil {
 		return fmt.Errorf("instance store: %w", err)
 	}
 	if err := m.dropCloudInitMount(ctx); err != nil { // the node works without this
@@ -62,20 +62,20 @@ func (m *Manager) Mount(ctx context.Context, n *node.Node) error {
 	return nil
 }
 
-func (m *Manager) mountEBS(ctx context.Context, n *node.Node, v config.EBSVolume) (used bool, err error) {
+func (m *Manager) mountEBS(ctx context.Context, s Settings, v config.EBSVolume) (used bool, err error) {
 	state, err := m.Units.State(ctx, mountUnit(v.Path))
 	if err != nil {
 		return false, err
 	}
 	if state.Active == "active" {
-		return false, m.grow(ctx, n, v.Path)
+		return false, m.grow(ctx, s, v.Path)
 	}
 	if used, err = m.markUnmounted(ctx, v.Path); used || err != nil {
 		return used, err
 	}
 	ctx, span := progress.Step(ctx, "volume "+v.Path)
 	defer func() { span.Done(err) }()
-	d, err := m.attach(ctx, n, v)
+	d, err := m.attach(ctx, s, v)
 	if err != nil {
 		return false, err
 	}
@@ -127,18 +127,18 @@ func (m *Manager) start(ctx context.Context, d disk.Disk) error {
 }
 
 // grow expands the file system of a mounted disk, once per disk size. It ignores disks that the agent did not mount.
-func (m *Manager) grow(ctx context.Context, n *node.Node, path string) error {
-	at := slices.IndexFunc(n.Facts.Machine.Disks, func(d facts.Disk) bool { return slices.Contains(d.Mounts, path) })
+func (m *Manager) grow(ctx context.Context, s Settings, path string) error {
+	at := slices.IndexFunc(s.Disks, func(d facts.Disk) bool { return slices.Contains(d.Mounts, path) })
 	service, err := m.Units.State(ctx, serviceUnit(path))
-	if err != nil || at < 0 || service.Load == "not-found" || m.sizes[path] == n.Facts.Machine.Disks[at].Bytes {
+	if err != nil || at < 0 || service.Load == "not-found" || m.sizes[path] == s.Disks[at].Bytes {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Unit)
+	ctx, cancel := context.WithTimeout(ctx, s.UnitTimeout)
 	defer cancel()
 	if err := m.Units.Do(ctx, "start", serviceUnit(path)); err != nil {
 		m.Logger.Warn("cannot grow the file system", "path", path, "error", err) // still usable at its old size
 		return nil
 	}
-	m.sizes[path] = n.Facts.Machine.Disks[at].Bytes
+	m.sizes[path] = s.Disks[at].Bytes
 	return nil
 }

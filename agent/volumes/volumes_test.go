@@ -188,7 +188,7 @@ func TestMount(t *testing.T) {
 						c.after(r)
 					})
 				}
-				err := k.Mount(t.Context(), n)
+				err := k.Mount(t.Context(), SettingsOf(n))
 				if reason, _ := reasons.Explain(err); c.reason != "" {
 					if reason != c.reason || !strings.Contains(err.Error(), c.want) || len(r.jobs) > 0 {
 						t.Errorf("%s: %v, and %v", reason, err, r.jobs)
@@ -223,7 +223,7 @@ func TestMount(t *testing.T) {
 					t.Errorf("%v", r.jobs)
 				}
 				before := r.requests
-				if err := k.Mount(t.Context(), n); err != nil || r.requests != before || fmt.Sprint(r.jobs) != want {
+				if err := k.Mount(t.Context(), SettingsOf(n)); err != nil || r.requests != before || fmt.Sprint(r.jobs) != want {
 					t.Errorf("again: %v, %d requests, %v", err, r.requests-before, r.jobs)
 				}
 			})
@@ -253,9 +253,9 @@ func TestInstanceStore(t *testing.T) {
 			r := &region{jobs: slices.Clone(c.before)}
 			k := New(node.New(t.TempDir(), "v1", r, slog.New(slog.DiscardHandler), false))
 			k.disks = func() ([]facts.Disk, error) { return c.disks, nil }
-			k.ephemeral = func(context.Context, *node.Node) (string, error) { return c.ephemeral, nil }
+			k.ephemeral = func(context.Context, Settings) (string, error) { return c.ephemeral, nil }
 			n := &node.Node{Inputs: &node.Inputs{Config: config.Config{Volumes: config.Volumes{InstanceStore: []string{"/var/lib/containerd"}}}}}
-			if err := k.instanceStore(t.Context(), n); err != nil {
+			if err := k.instanceStore(t.Context(), SettingsOf(n)); err != nil {
 				t.Fatal(err)
 			}
 			if did := r.jobs[len(c.before):]; !slices.Equal(did, c.want) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"rekindle/agent/config"
 	"rekindle/agent/discovery/gossip"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
@@ -122,6 +123,6 @@ func (f *finder) syncKeys(ctx context.Context, g *gossip.Gossip, version store.V
 }
 
 // ReadKeys reads a node's keys once, as the agent does. It never creates them.
-func ReadKeys(ctx context.Context, b *node.Base, n *node.Node) (gossip.Keyring, store.Version, error) {
-	return (&finder{Base: b, cloud: n.Cloud(), settings: Settings{Discovery: n.Config.Discovery}}).keyring(ctx)
+func ReadKeys(ctx context.Context, b *node.Base, cloud node.Cloud, c config.Discovery) (gossip.Keyring, store.Version, error) {
+	return (&finder{Base: b, cloud: cloud, settings: Settings{Discovery: c}}).keyring(ctx)
 }

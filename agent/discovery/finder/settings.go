@@ -1,7 +1,10 @@
 package finder
 
 import (
+	"net/netip"
+
 	"rekindle/agent/config"
+	"rekindle/agent/facts"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/plan"
@@ -25,7 +28,7 @@ func SettingsOf(n *node.Node) Settings {
 	s := Settings{
 		Cluster:   n.Config.Cluster,
 		Discovery: n.Config.Discovery,
-		Self:      self(n),
+		Self:      self(n.Facts.Instance, n.Want, n.Addresses()),
 		Gossips:   n.Gossips(),
 		Kubelet:   node.HasKubelet(n.Want),
 		API:       n.API(),
@@ -39,13 +42,12 @@ func SettingsOf(n *node.Node) Settings {
 }
 
 // self returns the Peer that this node advertises, without the agent's version.
-func self(n *node.Node) peer.Peer {
-	i := n.Facts.Instance
-	p := peer.Peer{Instance: i.ID, Node: n.Want.Node, Role: n.Want.Role, Zone: i.Zone, Addresses: n.Addresses()}
-	if server, ok := node.OwnServer(n.Want); ok {
+func self(i facts.Instance, want *plan.Plan, addresses []netip.Addr) peer.Peer {
+	p := peer.Peer{Instance: i.ID, Node: want.Node, Role: want.Role, Zone: i.Zone, Addresses: addresses}
+	if server, ok := node.OwnServer(want); ok {
 		p.API, p.APIPort = peer.Starting, node.Port(server)
 	}
-	if len(n.Want.Etcd) > 0 {
+	if len(want.Etcd) > 0 {
 		p.Etcd = peer.Starting
 	}
 	return p

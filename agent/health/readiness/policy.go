@@ -39,24 +39,24 @@ var (
 )
 
 // Failures is Evidence without the probes that cannot be carried out. It is for restarts that prove no publication.
-func (t *Tracker) Failures(ctx context.Context, n *node.Node) []Failure {
-	return slices.DeleteFunc(t.Evidence(ctx, n), func(f Failure) bool { return f.Skipped })
+func (t *Tracker) Failures(ctx context.Context, s Settings, want *plan.Plan, services []string) []Failure {
+	return slices.DeleteFunc(t.Evidence(ctx, s, want, services), func(f Failure) bool { return f.Skipped })
 }
 
-// Evidence is the policy of trials. It returns the components of n.Want that fail, or whose probe has no result. They are in dependency
-// order, so the first is the likely cause. Evidence is safe for concurrent use.
-func (t *Tracker) Evidence(ctx context.Context, n *node.Node) []Failure {
+// Evidence is the policy of trials. It returns the components of want that fail, or whose probe has no result. They are in dependency
+// order, so the first is the likely cause. services are the networks of Services. Evidence is safe for concurrent use.
+func (t *Tracker) Evidence(ctx context.Context, s Settings, want *plan.Plan, services []string) []Failure {
 	own, _, err := t.OwnNode.Get()
-	m := t.machine(SettingsOf(n), n.Want, t.withCause(nodecontroller.Status(own, err)))
-	m.Service = probe.ServiceAddress(n.Services)
+	m := t.machine(s, want, t.withCause(nodecontroller.Status(own, err)))
+	m.Service = probe.ServiceAddress(services)
 
 	all := m.Run(ctx, trialProbes...)
-	etcd := t.etcdState(ctx, n.Want)
+	etcd := t.etcdState(ctx, want)
 	fails := slices.ContainsFunc(all, func(f Failure) bool { return !f.Unknown })
 	sick := fails && slices.ContainsFunc(m.Run(ctx, machineProbes...), func(f Failure) bool { return !f.Unknown })
 	for i, f := range all {
 		all[i].MachineFault = sick
-		all[i].Shared = etcd.isShared(n.Want, f)
+		all[i].Shared = etcd.isShared(want, f)
 		all[i].Minor = !slices.Contains(essential, f.Probe)
 	}
 	return all

@@ -90,7 +90,7 @@ func unhealthyMember(t *testing.T, name, reason string) plan.Etcd {
 func TestFailuresAreInDependencyOrder(t *testing.T) {
 	tracker, n := newTracker(t), minion()
 	tracker.OwnNode.Set(readyNode, nil)
-	if got := tracker.Failures(t.Context(), n); len(got) > 0 {
+	if got := failures(t, tracker, n); len(got) > 0 {
 		t.Fatalf("a node that works has the failures %v", got)
 	}
 
@@ -115,7 +115,7 @@ func TestFailuresAreInDependencyOrder(t *testing.T) {
 	setNewPods(tracker, newpod.Failed)
 
 	var got []string
-	for _, f := range tracker.Failures(t.Context(), n) {
+	for _, f := range failures(t, tracker, n) {
 		got = append(got, fmt.Sprint(f.Component, " ", f.Shared))
 		if f.Why == "" || strings.Contains(f.Why, "\n") {
 			t.Errorf("%s: got %q, want one line", f.Component, f.Why)
@@ -127,7 +127,7 @@ func TestFailuresAreInDependencyOrder(t *testing.T) {
 		t.Errorf("components, and whether they are shared (-want +got):\n%s", diff)
 	}
 
-	if got := tracker.Failures(t.Context(), n)[0].Why; got != "unknown flag: --x" {
+	if got := failures(t, tracker, n)[0].Why; got != "unknown flag: --x" {
 		t.Errorf("got %q, want the unit's own error", got)
 	}
 
@@ -155,7 +155,7 @@ func TestTrialWaitsOnlyForPodsThatCanStart(t *testing.T) {
 	tracker.OwnNode.Set(readyNode, nil)
 	for state, want := range map[newpod.State]int{newpod.Pending: 3, newpod.Failed: 3, newpod.Skipped: 0} {
 		setNewPods(tracker, state)
-		got := tracker.Failures(t.Context(), minion())
+		got := failures(t, tracker, minion())
 		if len(got) != want {
 			t.Errorf("state %d: got %+v, want %d entries", state, got, want)
 		}
@@ -174,7 +174,7 @@ func TestReadyNeedsANewPod(t *testing.T) {
 		watcher := tracker.Watcher(SettingsOf(n), n.Want)
 		watcher.Begin()
 		tracker.OwnNode.Set(readyNode, nil)
-		tracker.Booted(n, progress.NewTimeline("boot", time.Now()), nil)
+		tracker.Booted(Boot{}, progress.NewTimeline("boot", time.Now()), nil)
 
 		for _, step := range []struct {
 			pods newpod.State
@@ -195,4 +195,8 @@ func TestReadyNeedsANewPod(t *testing.T) {
 			expectAfter(t, tracker, 0, step.want, step.says)
 		}
 	})
+}
+
+func failures(t *testing.T, tracker *Tracker, n *node.Node) []Failure {
+	return tracker.Failures(t.Context(), SettingsOf(n), n.Want, n.Services)
 }

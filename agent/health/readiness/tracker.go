@@ -41,8 +41,8 @@ type Tracker struct {
 	mu           sync.Mutex
 	now          conditions
 	lastReported string
-	lastConsole  string     // the subject of the last console line
-	node         *node.Node // as it booted
+	lastConsole  string // the subject of the last console line
+	booted       Boot
 	boot         *progress.Timeline
 }
 
@@ -69,10 +69,16 @@ func (t *Tracker) Failed(err error) {
 	t.notify("STATUS=failed: " + string(now.Reason))
 }
 
+// Boot is what the announcements say about a boot.
+type Boot struct {
+	Cluster, Role, Instance string
+	Changes                 int
+}
+
 // Booted records that the plan's units are running. A non-nil err describes the part of the plan that was postponed.
-func (t *Tracker) Booted(n *node.Node, timeline *progress.Timeline, err error) {
+func (t *Tracker) Booted(b Boot, timeline *progress.Timeline, err error) {
 	t.update(func(c *conditions) {
-		t.node, t.boot = n, timeline
+		t.booted, t.boot = b, timeline
 		c.applied, c.plan = time.Now(), err
 	})
 	if t.Once {
@@ -80,7 +86,7 @@ func (t *Tracker) Booted(n *node.Node, timeline *progress.Timeline, err error) {
 	}
 	t.Spawn(func(ctx context.Context) {
 		if sleep.For(ctx, startedLimit) == nil {
-			t.Started(n)
+			t.Started(b)
 		}
 	})
 }
@@ -89,12 +95,12 @@ func (t *Tracker) Booted(n *node.Node, timeline *progress.Timeline, err error) {
 func (t *Tracker) Resynced(err error) { t.update(func(c *conditions) { c.plan = err }) }
 
 // Started notifies systemd, once, that the agent has started.
-func (t *Tracker) Started(n *node.Node) {
+func (t *Tracker) Started(b Boot) {
 	t.started.Do(func() {
 		if err := t.Recorder.Sync(); err != nil { // units ordered after the agent may read the status immediately
 			t.Logger.Warn("status", "error", err)
 		}
-		t.notify(host.Ready + "\nSTATUS=" + n.Want.Role + " of " + n.Want.Cluster)
+		t.notify(host.Ready + "\nSTATUS=" + b.Role + " of " + b.Cluster)
 	})
 }
 
@@ -138,9 +144,9 @@ func (t *Tracker) announceReady() {
 	t.Recorder.Ready()
 	now := t.Recorder.Snapshot()
 	t.printConsole(display.ConsoleReady(now, t.boot), "ready")
-	t.Logger.Info("ready", log.MessageID(log.MessageReady), "role", t.node.Want.Role, "instance", t.node.Facts.Instance.ID,
-		"seconds", now.Boot.Seconds, "changes", len(t.node.Report.Changes))
-	t.Started(t.node)
+	t.Logger.Info("ready", log.MessageID(log.MessageReady), "role", t.booted.Role, "instance", t.booted.Instance,
+		"seconds", now.Boot.Seconds, "changes", t.booted.Changes)
+	t.Started(t.booted)
 }
 
 // printConsole writes a line unless the previous one had the same subject, so repeated failures do not flood the console. The caller

@@ -30,7 +30,7 @@ func boot(t *testing.T, n *node.Node) *Tracker {
 	watcher := tracker.Watcher(SettingsOf(n), n.Want)
 	watcher.Begin()
 	tracker.Background.Go(func() { watcher.Run(t.Context()) })
-	tracker.Booted(n, progress.NewTimeline("boot", time.Now()), nil)
+	tracker.Booted(Boot{}, progress.NewTimeline("boot", time.Now()), nil)
 	if n.Registers() {
 		expectAfter(t, tracker, 0, status.StateBooting, "has not answered yet")
 		tracker.OwnNode.Set(readyNode, nil)
@@ -82,7 +82,7 @@ func TestEtcdWithoutLeaderHasNoGrace(t *testing.T) {
 	watcher := tracker.Watcher(SettingsOf(n), n.Want)
 	watcher.Begin()
 	tracker.Background.Go(func() { watcher.Run(t.Context()) })
-	tracker.Booted(n, progress.NewTimeline("boot", time.Now()), nil)
+	tracker.Booted(Boot{}, progress.NewTimeline("boot", time.Now()), nil)
 	await := func(state status.State) {
 		t.Helper()
 		for end := time.Now().Add(lostLimit / 2); tracker.Recorder.Snapshot().State != state; time.Sleep(time.Millisecond) {

@@ -81,6 +81,6 @@ func NodeKeys(ctx context.Context, options Options) (*Keys, error) {
 	if ref := loaded.Config.Discovery.Gossip.Keyring; ref != "" {
 		k.Place, k.External = string(ref), true
 	}
-	k.Ring, k.Version, err = finder.ReadKeys(ctx, loaded.Base, loaded.Node)
+	k.Ring, k.Version, err = finder.ReadKeys(ctx, loaded.Base, loaded.Cloud(), loaded.Config.Discovery)
 	return k, err
 }
