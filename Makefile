@@ -19,7 +19,7 @@ export GOFLAGS := -trimpath -vet=off $(GOFLAGS)
 # Tests add the permissions that their agents use to this file, for test-rights.
 export REKINDLE_AWS_CALLS ?= $(CURDIR)/bin/aws-calls.txt
 # A test pod uses the AWS SDK for Python. Debian's is too old, so .ci/run installs one here.
-BOTO3 := $(if $(wildcard /opt/boto3/bin),PATH="/opt/boto3/bin:$$PATH")
+BOTO3 := $(if $(wildcard /opt/boto3/bin),/opt/boto3/bin:)
 # Simulated nodes flush every file they write. Their tests keep temporary files in memory if it has 6 GiB free and can run programs.
 SCRATCH := $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 6 * 2^30 && $$2 !~ /noexec/ {print "TMPDIR=/dev/shm"; exit}')
 # gotestsum prints a line a package, then each test that failed or was skipped, with its reason.
@@ -51,8 +51,7 @@ BESIDE_UNITS := -count=1 ./lab/store ./tools/tiers ./machine/nspawn
 BENCHFLAGS ?=
 
 .PHONY: help help-all release vuln fuzz demo cluster cluster-down deps deps-machines deps-release build build-fips packages image clean golden test test-all test-gate test-release test-vm \
-        stress test-race test-scripts $(subst +, ,$(RELEASE)) bench-boot bench-node bench-assets bench-join bench-restore bench-backup bench-rebuild bench-gossip \
-        bench-fleet bench-cost bench-failover bench-rollout bench-status bench-history bench-deltas bench-images
+        stress test-race test-scripts sick-agent $(subst +, ,$(RELEASE))
 
 # `make help` shows these.
 COMMON := demo|cluster|cluster-down|build|release|docs|deps|test|lint|golden|test-gate|help-all
@@ -314,34 +313,8 @@ test-guest: build ## run the machines of make cluster inside a VM that has only 
 test-minion: build ## join a VM from Packer's image, with nothing overridden, to a native master (root; IMAGE=FILE keeps the image)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./machine/emulated/minion -args -image '$(abspath $(IMAGE))'
 
-test-kubernetes: build ## test real Kubernetes on systemd machines: pods, Services, master and minion failures (root; KUBERNETES=1.36.8)
-	cd test && $(BOTO3) $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./machine/kubernetes $(if $(KUBERNETES),-args -kubernetes $(KUBERNETES))
-
 test-rights: ## as a part of test-release, check that agents used every permission `rekindle iam` prints
 	cd test && $(GO) run ./tools/rights/unused
-
-test-upgrade: build ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.37.3 TO=1.38.0-rc.0 FROM_ETCD=3.5.36 TO_ETCD=3.6.17)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestUpgrade ./machine/kubernetes -args -from $(or $(FROM),1.37.3) -from-etcd $(or $(FROM_ETCD),3.5.36) \
-	  -kubernetes $(or $(TO),1.38.0-rc.0) -to-etcd $(or $(TO_ETCD),3.6.17)
-
-test-publications-real: build ## publish a mistake for each component to real Kubernetes, and lose nodes meanwhile (root)
-	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run 'TestPublications|TestFirstPublication|TestUnwritableFile|TestMastersThatCannotStartPods|TestProbeOnAFullNode' ./machine/kubernetes -args -publications
-
-test-encryption: build ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestEncryption ./machine/kubernetes -args -encryption
-
-test-history: build ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestHistory ./machine/kubernetes -args -history -mib $(or $(MIB),0)
-
-test-logs: build ## read the log of a crashing API server, as the manual says (root)
-	cd test && $(GO) test -count=1 -v -timeout 20m -tags kubernetes -run TestLogs ./machine/kubernetes -args -publications
-
-test-air-gap: build ## publish bundles to a cluster without a registry, read its audit log, and turn on FIPS mode (root, helm)
-	cd test && PATH="$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestAirGap ./machine/kubernetes -args -air-gap
-
-test-proxy: build ## run a cluster in a network in which only tinyproxy leads to AWS, with a company's own CA (root)
-	@command -v tinyproxy >/dev/null || { echo "tinyproxy is missing: run make deps-machines"; exit 1; }
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestProxy ./machine/kubernetes -args -proxy
 
 test-fips: build-fips ## run the demo with the FIPS build, in the mode in which Go refuses every other algorithm
 	cd test && REKINDLE_AGENT_GODEBUG=fips140=only $(GO) run ./lab --binary ../bin/fips/rekindle --dir ../out/demo-fips
@@ -349,89 +322,87 @@ test-fips: build-fips ## run the demo with the FIPS build, in the mode in which 
 test-oci: ## run the pull tests of the OCI distribution specification against the agent's registry
 	REKINDLE_OCI_SUITE=$$($(TOOL) -n conformance) $(GO) test -count=1 -v -timeout 5m -run TestConformance ./agent/images/registry
 
-test-rollback: build ## roll one master back, and then three, to a backup without their minion (root; ETCD=3.7.3)
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestRollback ./machine/kubernetes -args -history -etcd $(or $(ETCD),3.7.3)
-
-test-way-back: build ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
-	cd test && $(GO) test -count=1 -v -timeout 40m -tags kubernetes -run TestWayBack ./machine/kubernetes -args -from 1.36.8 -from-etcd 3.6.17 -to-etcd 3.7.3
-
-test-failover: build ## lose a region, and fail over to a replica that lags and reorders (root)
-	cd test && $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestFailover ./machine/kubernetes -args -disasters
-
-test-authority: build ## replace expired and leaked authorities on three masters (root)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestAuthority ./machine/kubernetes -args -disasters
-
-test-move: build ## move a living cluster of the real kubeadm in, and go back halfway with another (root; ONLY=In or Back, ETCD=3.7.3)
-	cd test && $(GO) test -count=1 -v -timeout 90m -tags kubernetes -run TestMove$(ONLY) ./machine/kubernetes -args -move -etcd '$(ETCD)'
-
-test-charts: build ## install, upgrade and remove a chart that has every kind of hook (root, helm)
-	@PATH="$$PATH:$(HELM)/bin" command -v helm >/dev/null || { echo "helm is missing: run make deps-release"; exit 1; }
-	programs=$(PROGRAMS) && cd test && PATH="$$programs:$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 30m -tags kubernetes -run TestCharts ./machine/kubernetes -args -charts
-
-test-planned: build ## do each kind of planned work on three masters, and check that no client notices (root; ONLY=reboots)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run 'TestPlannedWork/(Ready|$(ONLY))' ./machine/kubernetes -args -planned
-
-test-refresh: build ## replace every node of a live cluster under load, and interrupt a spot instance (root; MINIONS=6)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestRefresh ./machine/kubernetes -args -refresh $(or $(MINIONS),6)
-
-# A node waits at least ten minutes before it asks to be replaced. This test links an agent that accepts one minute. The test itself
-# must accept it too, because it reads the configuration to check the agents' permissions.
-test-sick: ONE_MINUTE := -X rekindle/agent/config.shortestReplaceAfter=1m
-test-sick: ## check that masters with failing disks are replaced one at a time (root)
-	$(GO) build -ldflags '$(LDFLAGS) $(ONE_MINUTE)' -o out/sick/rekindle ./cmd/rekindle
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -ldflags '$(ONE_MINUTE)' -run TestSick ./machine/kubernetes \
-	  -args -sick -binary $(CURDIR)/out/sick/rekindle
-
 conformance: build ## run a ten-minute sample of the Kubernetes conformance suite (root; SEED=7, ALL=1, BUDGET=20m, FOCUS=regexp)
 	cd test && $(GO) run ./machine/kubernetes/conformance $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(if $(SEED),--seed $(SEED)) $(if $(ALL),--all) \
 	  $(if $(BUDGET),--budget $(BUDGET)) $(if $(FOCUS),--focus '$(FOCUS)') $(CLUSTERFLAGS)
 
+##@ Scenarios on real Kubernetes, as root
+
+test-air-gap: ## publish bundles to a cluster without a registry, read its audit log, and turn on FIPS mode (root, helm)
+test-authority: ## replace expired and leaked authorities on three masters (root)
+test-charts: ## install, upgrade and remove a chart that has every kind of hook (root, helm)
+test-encryption: ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
+test-failover: ## lose a region, and fail over to a replica that lags and reorders (root)
+test-history: ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
+test-kubernetes: ## test real Kubernetes on systemd machines: pods, Services, master and minion failures (root; KUBERNETES=1.36.8)
+test-logs: ## read the log of a crashing API server, as the manual says (root)
+test-move: ## move a living cluster of the real kubeadm in, and go back halfway with another (root; ONLY=In or Back, ETCD=3.7.3)
+test-planned: ## do each kind of planned work on three masters, and check that no client notices (root; ONLY=reboots)
+test-proxy: ## run a cluster in a network in which only tinyproxy leads to AWS, with a company's own CA (root)
+test-publications-real: ## publish a mistake for each component to real Kubernetes, and lose nodes meanwhile (root)
+test-refresh: ## replace every node of a live cluster under load, and interrupt a spot instance (root; MINIONS=6)
+test-rollback: ## roll one master back, and then three, to a backup without their minion (root; ETCD=3.7.3)
+test-sick: ## check that masters with failing disks are replaced one at a time (root)
+test-upgrade: ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.37.3 TO=1.38.0-rc.0 FROM_ETCD=3.5.36 TO_ETCD=3.6.17)
+test-way-back: ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
+
+# test/machine/kubernetes/scenarios_test.go has each one's tests and cluster. RUN narrows the tests, and WITH are their flags.
+SCENARIOS := air-gap authority charts encryption failover history kubernetes logs move planned proxy publications-real refresh rollback sick upgrade way-back
+test-kubernetes: WITH = $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
+test-history:    WITH = -mib $(or $(MIB),0)
+test-move:       WITH = -etcd '$(ETCD)'
+test-move:       RUN  = TestMove$(ONLY)
+test-planned:    RUN  = TestPlannedWork/(Ready|$(ONLY))
+test-refresh:    WITH = -refreshed $(or $(MINIONS),6)
+test-rollback:   WITH = -etcd $(or $(ETCD),3.7.3)
+test-sick:       WITH = -binary $(CURDIR)/out/sick/rekindle
+test-upgrade:    WITH = -from $(or $(FROM),1.37.3) -from-etcd $(or $(FROM_ETCD),3.5.36) -kubernetes $(or $(TO),1.38.0-rc.0) -to-etcd $(or $(TO_ETCD),3.6.17)
+test-way-back:   WITH = -from 1.36.8 -from-etcd 3.6.17 -to-etcd 3.7.3
+test-kubernetes: MORE_PATH = $(BOTO3)
+test-charts:     MORE_PATH = $(PROGRAMS):
+test-charts test-air-gap: needs-helm
+test-proxy: needs-tinyproxy
+
+$(addprefix test-,$(SCENARIOS)): test-%: build
+	cd test && PATH="$(MORE_PATH)$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 90m -tags kubernetes -ldflags '$(LINKED)' -run '$(RUN)' \
+	  ./machine/kubernetes -args -scenario $* $(WITH)
+
+needs-%:
+	@PATH="$$PATH:$(HELM)/bin" command -v $* >/dev/null || { echo "$* is missing: run make deps-release"; exit 1; }
+
+# A node waits at least ten minutes before it asks to be replaced. This test links an agent that accepts one minute. The test itself
+# must accept it too, because it reads the configuration to check the agents' permissions.
+test-sick: LINKED := -X rekindle/agent/config.shortestReplaceAfter=1m
+test-sick: sick-agent
+sick-agent:
+	$(GO) build -ldflags '$(LDFLAGS) $(LINKED)' -o out/sick/rekindle ./cmd/rekindle
+
 ##@ Measure it
 
 bench-boot: build ## measure time, requests and memory for the first boot of a baked image
-	cd test && $(GO) run ./bench/boot --binary ../bin/rekindle $(BENCHFLAGS)
-
 bench-node: build ## time real Kubernetes from launch to Ready, to the first pod, and to API recovery (root)
-	cd test && $(GO) run ./machine/kubernetes --bench 3 $(BENCHFLAGS)
-
 bench-images: build ## time a launch with 200 images in the store, and compare a pull of 1 GiB with docker-registry (root)
-	cd test && $(GO) run ./machine/kubernetes --bench 3 --images $(BENCHFLAGS)
-
 bench-assets: ## fetch 1 GiB, and compare with awscli
-	cd test && $(GO) run ./bench/assets $(BENCHFLAGS)
-
 bench-join: ## join 2,000 nodes to one master at once, then 50
-	cd test && $(GO) run ./bench/join $(BENCHFLAGS)
-
 bench-restore: ## restore a backup of a 2 GiB database, and compare with a download plus etcdutl
-	cd test && $(GO) run ./bench/restore $(BENCHFLAGS)
-
 bench-deltas: ## restore a backup with the most deltas that can accrue, and without
-	cd test && $(GO) run ./bench/deltas $(BENCHFLAGS)
-
 bench-backup: ## back up a 500 MiB etcd under write load, then stream deltas
-	cd test && $(GO) run ./bench/backup $(BENCHFLAGS)
-
 bench-rebuild: build ## time recovery of a 200 MiB etcd after the only master is terminated with its disk
-	cd test && $(GO) run ./bench/rebuild --binary ../bin/rekindle $(BENCHFLAGS)
-
 bench-gossip: ## measure gossip membership with 100 and 1,000 nodes, in virtual time
-	cd test && $(GO) run ./bench/gossip $(BENCHFLAGS)
-
 bench-fleet: build ## count EC2 and Auto Scaling requests from real nodes, and from 5,000 booting at once in virtual time
-	cd test && $(GO) run ./bench/fleet --binary ../bin/rekindle $(BENCHFLAGS)
-
 bench-cost: build ## count the S3 requests of an idle cluster for 15 minutes, and price a month of them
-	cd test && $(GO) run ./bench/cost --binary ../bin/rekindle $(BENCHFLAGS)
-
 bench-rollout: ## time a harmless change on its way to 1,000 minions, in virtual time, and count its requests
-	cd test && $(GO) run ./bench/rollout $(BENCHFLAGS)
-
 bench-status: build ## time rekindle status STORE with one master, and with 1,000 minions in trouble
-	cd test && $(GO) run ./bench/status --binary ../bin/rekindle $(BENCHFLAGS)
-
 bench-history: build ## list one object's history in a day of 100 writes a second
-	cd test && $(GO) run ./bench/history $(BENCHFLAGS)
-
 bench-failover: ## kill masters while a client uses the API proxy (root: black holes need network namespaces)
-	cd test && $(GO) run ./bench/failover $(BENCHFLAGS)
+
+BENCHMARKS := boot assets join restore deltas backup rebuild gossip fleet cost rollout status history failover
+bench-boot bench-rebuild bench-fleet bench-cost bench-status: WITH = --binary ../bin/rekindle
+$(addprefix bench-,$(BENCHMARKS)): bench-%:
+	cd test && $(GO) run ./bench/$* $(WITH) $(BENCHFLAGS)
+
+bench-images: WITH = --images
+bench-node bench-images:
+	cd test && $(GO) run ./machine/kubernetes --bench 3 $(WITH) $(BENCHFLAGS)
+
+.PHONY: $(addprefix bench-,$(BENCHMARKS) node images)

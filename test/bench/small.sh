@@ -22,7 +22,7 @@ declare -A small=(
 )
 
 failed=()
-for name in $(sed -n 's/^bench-\([a-z]*\):.*/\1/p' Makefile); do
+for name in $(sed -n 's/^bench-\([a-z]*\):.*## .*/\1/p' Makefile); do
   echo "== bench-$name, after $SECONDS s"
   figures=$(make --silent -o build "bench-$name" BENCHFLAGS="${small[$name]:-}") &&
     grep -E '^\S+ +-?[0-9.]+ ' <<<"$figures" || failed+=("bench-$name")

@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
-	"flag"
 	"fmt"
 	"net/netip"
 	"os"
@@ -27,8 +26,6 @@ import (
 	"rekindle/test/machine/region"
 )
 
-var airGap = flag.Bool("air-gap", false, "publish bundles to a cluster without any registry, read its audit log, and turn on FIPS mode")
-
 const shopTemplate = `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: shop}
@@ -43,9 +40,6 @@ spec:
 
 // TestAirGap follows docs/guides/air-gap.md, registry.md, audit.md and fips.md.
 func TestAirGap(t *testing.T) {
-	if !*airGap {
-		t.Skip("by hand: make test-air-gap")
-	}
 	public, secret, err := minisign.GenerateKey(rand.Reader)
 	text, errText := secret.MarshalText()
 	if err := errors.Join(err, errText, os.WriteFile(filepath.Join(options.Dir, "minisign.key"), text, 0o600)); err != nil {

@@ -23,9 +23,6 @@ import (
 
 // TestAuthority follows docs/guides/replace-ca.md on three masters: first for imported authorities that expire, then for one that has leaked.
 func TestAuthority(t *testing.T) {
-	if !*disasters {
-		t.Skip("by hand: make test-authority")
-	}
 	o := options
 	o.Config = "timeouts: {resync: 15s}\n"
 	var expiry time.Time

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,8 +12,6 @@ import (
 	"testing"
 	"time"
 )
-
-var charts = flag.Bool("charts", false, "install, upgrade and remove a chart with the real helm")
 
 // hookTemplate makes a Job for each of Helm's events. They stay, so that the test can see which ones have run, and in which order.
 const hookTemplate = `{{- range list "pre-install" "post-install" "pre-upgrade" "post-upgrade" "pre-delete" "post-delete" "pre-rollback" "test" }}
@@ -33,9 +30,6 @@ spec:
 
 // TestCharts follows docs/reference/addons.md with a chart that has every kind of hook, and with a kustomization.
 func TestCharts(t *testing.T) {
-	if !*charts {
-		t.Skip("by hand: make test-charts")
-	}
 	const installed, upgraded = "pre-install post-install", " pre-upgrade post-upgrade"
 	life(t, withOpenMetrics(t, options), []step{
 		{"two nodes are Ready", bootLimit, launch(1, 1)},

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -108,14 +107,9 @@ func allUnder(ctx context.Context, m *region.Machine, key string) error {
 	return errors.Join(others...)
 }
 
-var encrypted = flag.Bool("encryption", false, "encrypt the Secrets of a cluster with three masters, and decrypt them again")
-
 // TestEncryption has a cluster that lives encrypt its Secrets, change their key, do without KMS for a while, and decrypt them. Every API server is asked
 // for all Secrets meanwhile, and never has one that it cannot read.
 func TestEncryption(t *testing.T) {
-	if !*encrypted {
-		t.Skip("by hand: make test-encryption")
-	}
 	o := options
 	o.Config = "timeouts: {resync: 15s}\n"
 	var first, second *cloud.Key

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -24,8 +23,6 @@ import (
 	"rekindle/test/storm/witness/wait"
 )
 
-var disasters = flag.Bool("disasters", false, "lose a region, and replace authorities")
-
 // replicaLag is the longest that a write takes to reach the replica.
 const replicaLag = 10 * time.Second
 
@@ -42,9 +39,6 @@ type disaster struct {
 
 // TestFailover follows docs/guides/failover.md. The authorities and the Secrets are under a multi-Region key.
 func TestFailover(t *testing.T) {
-	if !*disasters {
-		t.Skip("by hand: make test-failover")
-	}
 	d := &disaster{options: options, replica: filepath.Join(options.Dir, "replica")}
 	if !t.Run("cn-north-1", func(t *testing.T) {
 		life(t, d.options, []step{

@@ -27,9 +27,6 @@ func (t *typist) follow(page, text string, want ...string) {
 
 // TestLogs follows docs/guides/logs.md while the only API server crashes, and after its master has gone back.
 func TestLogs(t *testing.T) {
-	if !*publications {
-		t.Skip("by hand: make test-logs")
-	}
 	life(t, options, []step{
 		{"two nodes are Ready", 2 * bootLimit, launch(1, 1)},
 		{"the guide finds the wrong flag", 10 * time.Minute, readCrashLog},

@@ -15,9 +15,7 @@ import (
 	"rekindle/test/lab/keyspace"
 )
 
-var undeleting = flag.Bool("history", false, "delete a namespace and a definition, bring them back, and roll back to a time")
-
-var ballast = flag.Int("mib", 0, "with -history: fill etcd with so many MiB first")
+var ballast = flag.Int("mib", 0, "in the scenario history: fill etcd with so many MiB first")
 
 const widgets = `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -75,9 +73,6 @@ items:
 
 // TestHistory follows docs/guides/undelete.md, on a master.
 func TestHistory(t *testing.T) {
-	if !*undeleting {
-		t.Skip("by hand: make test-history")
-	}
 	o := options
 	if *ballast == 0 {
 		o.Config = "etcd: {backup: {interval: 1m}}\n"

@@ -3,14 +3,13 @@
 // These tests boot a real Kubernetes cluster and exercise it as a user would. They need root, systemd-nspawn, debootstrap and
 // /dev/net/tun:
 //
-//	cd test && go test -tags kubernetes -count=1 -timeout 30m ./machine/kubernetes
+//	cd test && go test -tags kubernetes -count=1 -timeout 90m ./machine/kubernetes -args -scenario history
 package main
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -28,29 +27,6 @@ import (
 
 // options describes the run that TestMain prepared.
 var options cluster.Options
-
-// TestMain builds the programs and the image, and runs the tests in their own PID, mount and network namespaces.
-func TestMain(m *testing.M) {
-	os.Exit(given.Main(m.Run, &options, func(o *cluster.Options) {
-		o.CloudController = *from == "" && !*sick && !*encrypted && !*publications && !*disasters && !*moving && !*plannedWork
-		if *moving {
-			o.Kubeadm, o.Name, o.APIPort = true, movedCluster, 443
-		}
-		o.Registry = o.CloudController
-		if storming.Out != "" || *undeleting || *airGap || *behindProxy {
-			o.CloudController, o.Registry = false, false
-		}
-		if storming.MayHave("upgrade") {
-			o.Next, o.Versions.Kubernetes = o.Versions, "1.36.8"
-		}
-		if *from == "" {
-			return
-		}
-		o.Next = o.Versions
-		o.Next.Etcd = *toEtcd
-		o.Versions.Kubernetes, o.Versions.Etcd = *from, *fromEtcd
-	}))
-}
 
 // world pairs a cluster with the current test.
 type world struct {

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,8 +18,6 @@ import (
 	"rekindle/test/machine/region"
 	"rekindle/test/storm/witness"
 )
-
-var moving = flag.Bool("move", false, "move a cluster of kubeadm in: nothing else is tested")
 
 // removal is one move, as docs/guides/move-in.md describes it.
 type removal struct {
@@ -53,9 +50,6 @@ func TestMoveBack(t *testing.T) {
 
 // run takes the first half of a move, and then the given steps.
 func (r *removal) run(t *testing.T, rest ...step) {
-	if !*moving {
-		t.Skip("by hand: make test-move")
-	}
 	defer func() { r.witnesses.end() }()
 
 	o := options

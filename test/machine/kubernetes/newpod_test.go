@@ -40,9 +40,6 @@ const (
 
 // TestMastersThatCannotStartPods loses all masters. Their stable publication needs a program that only the old machines have.
 func TestMastersThatCannotStartPods(t *testing.T) {
-	if !*publications {
-		t.Skip("by hand: make test-publications-real")
-	}
 	life(t, options, []step{
 		{"five nodes are Ready", bootLimit, launch(3, 2)},
 		{"a Deployment of six serves", time.Minute, deploy},

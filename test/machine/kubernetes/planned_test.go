@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -19,13 +18,8 @@ import (
 	"rekindle/internal/sleep"
 )
 
-var plannedWork = flag.Bool("planned", false, "do each kind of planned work on three masters, beside the witnesses")
-
 // TestPlannedWork checks promise 10: with three masters, no client notices planned work.
 func TestPlannedWork(t *testing.T) {
-	if !*plannedWork {
-		t.Skip("by hand: make test-planned")
-	}
 	o := options
 	o.Hooks = hooks
 	o.Config = "timeouts: {resync: 15s}\nlifecycle: {launchHook: up, terminationHook: down}\n"

@@ -80,9 +80,6 @@ func probedWhenFull(ctx context.Context, w *world) error {
 const fewPods = 9
 
 func TestProbeOnAFullNode(t *testing.T) {
-	if !*publications {
-		t.Skip("by hand: make test-publications-real")
-	}
 	o := options
 	o.Config = fmt.Sprintf("kubelet: {config: {maxPods: %d}}\n", fewPods)
 	life(t, o, []step{

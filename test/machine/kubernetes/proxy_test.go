@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -30,16 +29,11 @@ import (
 	"rekindle/test/machine/region"
 )
 
-var behindProxy = flag.Bool("proxy", false, "run a cluster in a network in which only tinyproxy leads to AWS")
-
 const proxyPassword = "correct-horse"
 
 // TestProxy follows docs/guides/proxy.md. The nodes resolve no name outside the cluster, and the network drops their packets to AWS. The
 // image does not trust the CA of what lies behind the proxy, as with a firewall that inspects TLS.
 func TestProxy(t *testing.T) {
-	if !*behindProxy {
-		t.Skip("by hand: make test-proxy")
-	}
 	o := options
 	o.Hooks, o.Config = hooks, "lifecycle: {launchHook: up, terminationHook: down}\ndiscovery: {mode: gossip}\n" // Route 53 has no name here
 	o.Machine = func(m *nspawn.Options) error {

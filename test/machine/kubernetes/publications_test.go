@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,8 +22,6 @@ import (
 	"rekindle/test/machine/region"
 )
 
-var publications = flag.Bool("publications", false, "publish mistakes to a running cluster: nothing else is tested")
-
 // mistake is a publication that breaks one component. test/lab/publications has the whole table, for simulated nodes.
 type mistake struct {
 	kubernetes, config string // more of cluster.yaml: see cluster.Options
@@ -35,9 +32,6 @@ type mistake struct {
 
 // TestPublications publishes a mistake for each component to three masters and two minions. A Service and the API keep answering.
 func TestPublications(t *testing.T) {
-	if !*publications {
-		t.Skip("by hand: make test-publications-real")
-	}
 	o := options
 	o.Config, o.Force = "timeouts: {unit: 2m}\n", true
 	refused := func(name string, m mistake) step {
@@ -71,9 +65,6 @@ func TestPublications(t *testing.T) {
 // TestFirstPublication boots a master from a publication whose API server never starts. The correction must mend it, although its kubelet
 // has never reached an API server.
 func TestFirstPublication(t *testing.T) {
-	if !*publications {
-		t.Skip("by hand: make test-publications-real")
-	}
 	bad := options
 	bad.Force = true
 	bad.Kubernetes += cluster.WrongAPIFlag

@@ -23,14 +23,11 @@ import (
 	"rekindle/test/storm/witness"
 )
 
-var refreshed = flag.Int("refresh", 0, "replace every node of a cluster with three masters and so many minions")
+var refreshed = flag.Int("refreshed", 6, "in the scenario refresh: the number of minions")
 
 // TestRefresh replaces every node of a cluster under load with an instance refresh. It then interrupts a spot instance that cannot be
 // drained, stops and starts instances, and takes one from a warm pool.
 func TestRefresh(t *testing.T) {
-	if *refreshed == 0 {
-		t.Skip("by hand: make test-refresh")
-	}
 	o := options
 	o.Hooks = hooks
 	o.Config = "timeouts: {resync: 15s}\nlifecycle: {launchHook: up, terminationHook: down}\n"

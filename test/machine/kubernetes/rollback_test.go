@@ -14,9 +14,6 @@ import (
 
 // TestRollback goes back to a backup that has neither the minion nor its pod.
 func TestRollback(t *testing.T) {
-	if !*undeleting {
-		t.Skip("by hand: make test-rollback")
-	}
 	life(t, options, []step{
 		{"two nodes are Ready", bootLimit, launch(1, 1)},
 		{"one master rolls back", 4 * time.Minute, rollBackPastMinion},
@@ -133,9 +130,6 @@ func (w *world) mastersWarnings() map[reasons.Reason]string {
 
 // TestWayBack follows docs/guides/upgrade-kubernetes.md back from a minor upgrade.
 func TestWayBack(t *testing.T) {
-	if *from == "" {
-		t.Skip("by hand: make test-way-back")
-	}
 	o := options
 	o.Config = "timeouts: {resync: 30s}\n"
 	life(t, o, []step{

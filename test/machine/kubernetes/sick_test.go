@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -19,14 +18,9 @@ import (
 	"rekindle/test/machine/region"
 )
 
-var sick = flag.Bool("sick", false, "have nodes get sick: the agent must accept a health.replaceAfter of one minute")
-
 // TestSick breaks the disks of masters. Their agents detect it and request replacement, and the Auto Scaling group replaces them one at a
 // time.
 func TestSick(t *testing.T) {
-	if !*sick {
-		t.Skip("by hand: make test-sick")
-	}
 	o := options
 	o.Config = "timeouts: {resync: 15s}\nhealth: {mode: replace, replaceAfter: 1m}\n"
 	life(t, o, []step{

@@ -24,9 +24,6 @@ var storming = storm.AddFlags()
 
 // TestStorm runs a storm on real Kubernetes.
 func TestStorm(t *testing.T) {
-	if storming.Out == "" {
-		t.Skip("by hand: make storm")
-	}
 	released, err := binaries.Released(t.Context(), storm.Released)
 	if err != nil {
 		t.Fatal(err)

@@ -16,9 +16,6 @@ import (
 // TestUnwritableFile publishes a file that the agent's unit may not write, with a flag for the API server. The only master must refuse
 // that without stepping aside, and take the correction.
 func TestUnwritableFile(t *testing.T) {
-	if !*publications {
-		t.Skip("by hand: make test-publications-real")
-	}
 	o := options
 	o.Force = true
 	flagged := o

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	from     = flag.String("from", "", "an older version of Kubernetes, from which a cluster is upgraded: nothing else is tested")
+	from     = flag.String("from", "1.36.8", "an older version of Kubernetes, from which a cluster is upgraded")
 	fromEtcd = flag.String("from-etcd", "3.5.36", "that of etcd")
 	toEtcd   = flag.String("to-etcd", "3.6.17", "the version of etcd to upgrade to")
 )
@@ -28,9 +28,6 @@ var (
 // TestUpgrade changes two lines in the cluster.yaml of a running three-master cluster. Kubernetes and etcd then upgrade by one minor
 // version automatically, and no client notices.
 func TestUpgrade(t *testing.T) {
-	if *from == "" {
-		t.Skip("by hand: make test-upgrade")
-	}
 	o := options
 	o.Config = "timeouts: {resync: 1m}\n" // at 15s, the resyncs of six agents take half a core
 	life(t, o, []step{
