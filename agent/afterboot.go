@@ -21,13 +21,13 @@ func (a *Agent) afterBoot(n *node.Node, timeline *progress.Timeline, complete bo
 	ctx, cancel := context.WithTimeout(context.Background(), afterBootTimeout)
 	defer cancel()
 	if complete {
-		a.rollouts.Complete(ctx, n)
+		a.rollouts.Complete(ctx, a.rollouts.On(n))
 	}
 	if err := n.Objects.Sync(ctx); err != nil {
 		a.Logger.Warn("cannot flush the asset cache: after a power failure the next boot fetches the assets again", "error", err)
 	}
 	if a.Once {
-		if err := a.rollouts.KeepApplied(ctx, n); err != nil {
+		if err := a.rollouts.KeepApplied(ctx, a.rollouts.On(n)); err != nil {
 			a.Logger.Warn("cannot save which publication this node runs", "error", err)
 		}
 	}

@@ -183,7 +183,7 @@ func (a *Agent) attempt(ctx context.Context, stage string) (chosen bool, err err
 	}
 
 	booted := readiness.Boot{Cluster: n.Want.Cluster, Role: n.Want.Role, Instance: n.Facts.Instance.ID, Changes: len(n.Report.Changes)}
-	a.readiness.Booted(booted, timeline, a.rollouts.Queued(n, err))
+	a.readiness.Booted(booted, timeline, a.rollouts.Queued(a.rollouts.On(n), err))
 	if err == nil || a.rollouts.Accepted() == n.Objects.Publication().ID { // otherwise the node does not run it until its turn
 		a.rollouts.Follower.Up()
 	}
@@ -259,10 +259,10 @@ func (a *Agent) resync(ctx context.Context) error {
 	}
 
 	if err == nil {
-		a.rollouts.Complete(ctx, n)
+		a.rollouts.Complete(ctx, a.rollouts.On(n))
 		a.reportDrift(n.Report)
 	}
-	err = a.rollouts.Queued(n, err)
+	err = a.rollouts.Queued(a.rollouts.On(n), err)
 	a.readiness.Resynced(err)
 	if err != nil {
 		a.Logger.Error("resync", "error", err)

@@ -42,9 +42,9 @@ func (a *Agent) etcdAnswers(ctx context.Context) bool {
 // restartLock returns the lock for an apply of n. `run --once` does not step aside, since no agent would stay to return the master.
 func (a *Agent) restartLock(n *node.Node) apply.RestartLock {
 	if a.Once {
-		return a.rollouts.RestartLock(n)
+		return a.rollouts.RestartLock(a.rollouts.On(n))
 	}
-	return aside.Lock{RestartLock: a.rollouts.RestartLock(n), Members: n.Want.Etcd, Step: a.master.Step, Logger: a.Logger,
+	return aside.Lock{RestartLock: a.rollouts.RestartLock(a.rollouts.On(n)), Members: n.Want.Etcd, Step: a.master.Step, Logger: a.Logger,
 		CheckQuorum: func(ctx context.Context) error { return a.members.On(n).RecheckQuorum(ctx) },
 		Insists:     func() bool { return a.rollouts.Follower.MustRestart() }}
 }

@@ -268,7 +268,7 @@ func (a *Agent) buildEngine(in *node.Inputs) (err error) {
 	return nil
 }
 
-// plan makes the node's plan from its current facts. Only admit writes anything.
+// plan makes the node's plan from its current facts, and notes its versions in n. Only admit writes to the store.
 func (a *Agent) plan(ctx context.Context, n *node.Node, admit rollout.Admit) (_ *plan.Plan, err error) {
 	_, span := progress.Step(ctx, "plan")
 	defer func() { span.Done(err) }()
@@ -276,9 +276,14 @@ func (a *Agent) plan(ctx context.Context, n *node.Node, admit rollout.Admit) (_ 
 	if err != nil {
 		return nil, a.blameOlderAgent(err, n.Objects, n.Facts.Instance.ImageID)
 	}
-	if want, err = a.rollouts.Allowed(ctx, n, want, admit); err != nil {
+
+	proposal := rollout.Proposal{Instance: n.Facts.Instance.ID, Config: n.Config, Want: want, Replan: n.Plan,
+		Objects: n.Objects, Records: n.Records, Clients: n.Clients}
+	allowed, err := a.rollouts.Allowed(ctx, proposal, admit)
+	if err != nil {
 		return nil, err
 	}
-	a.Recorder.SetWarnings(reasons.PlanWarning, "", want.Warnings...)
-	return want, nil
+	n.Runs, n.Live, n.Version, n.Services = allowed.Runs, allowed.Live, allowed.Version, allowed.Services
+	a.Recorder.SetWarnings(reasons.PlanWarning, "", allowed.Want.Warnings...)
+	return allowed.Want, nil
 }

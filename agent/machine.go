@@ -84,7 +84,7 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 		return change, fmt.Errorf("its assets: %w", err)
 	}
 	preview, err := next.Engine.Preview(ctx, next.Want)
-	change.What, change.Drain = summary(preview, settings), a.rollouts.NeedsDrain(next)
+	change.What, change.Drain = summary(preview, settings), a.rollouts.NeedsDrain(a.rollouts.On(next))
 	change.Touches, change.SparesEtcd = touches(preview, settings), sparesEtcd(preview, settings)
 	change.MovesData = next.Runs.Kubernetes != "" && versions.StorageOf(&now.Config) != versions.StorageOf(&next.Config)
 	change.Ahead = !isServer(next) && next.Version != next.Config.Kubernetes.Version
@@ -172,7 +172,7 @@ func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error 
 		return nil
 	}
 
-	if err := a.rollouts.BackUpBefore(ctx, was, next); err != nil {
+	if err := a.rollouts.BackUpBefore(ctx, a.rollouts.On(was), a.rollouts.On(next)); err != nil {
 		return err
 	}
 	if err := sysctl.Remember(ctx, a.Host, next.Want); err != nil {

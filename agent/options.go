@@ -92,7 +92,7 @@ func newAgent(o Options) *Agent {
 	a.members.SuspendAPI = a.suspendAPI
 	a.members.OthersServe = func(ctx context.Context) bool {
 		n := a.current() // a master whose boot is stuck does not step aside for routine work
-		return n != nil && a.rollouts.MayRestart(ctx, n) && !a.master.IsAlone(ctx)
+		return n != nil && a.rollouts.MayRestart(ctx, a.rollouts.On(n)) && !a.master.IsAlone(ctx)
 	}
 	return a
 }

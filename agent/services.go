@@ -148,7 +148,7 @@ func (a *Agent) etcdService(n *node.Node) service.Service {
 	}
 
 	lock := func(ctx context.Context, what []string) (func(context.Context, error) error, error) {
-		return a.rollouts.MaintenanceLock(a.latest()).Take(ctx, what)
+		return a.rollouts.MaintenanceLock(a.rollouts.On(a.latest())).Take(ctx, what)
 	}
 	return service.Service{
 		Settings: withCloud(n, s),
@@ -343,9 +343,11 @@ func (a *Agent) addressesService(n *node.Node) service.Service {
 func (a *Agent) healthService(n *node.Node) service.Service {
 	api, anyServer := n.API(), n.Config.APIURL()
 	w := &repair.Watcher{
-		Base:       a.Base,
-		Settings:   repair.SettingsOf(n),
-		Restart:    func(ctx context.Context, unit string) error { return a.rollouts.RestartUnit(ctx, a.latest(), unit) },
+		Base:     a.Base,
+		Settings: repair.SettingsOf(n),
+		Restart: func(ctx context.Context, unit string) error {
+			return a.rollouts.RestartUnit(ctx, a.rollouts.On(a.latest()), unit)
+		},
 		OwnServer:  func() (*kube.Client, error) { return a.Client(api, kube.NodeConfig) },
 		AnyServer:  func() (*kube.Client, error) { return a.ClientOf(api, kube.NodeConfig, anyServer) },
 		BucketURL:  n.Clients.BucketURL,

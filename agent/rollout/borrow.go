@@ -5,20 +5,19 @@ import (
 	"slices"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/node"
 	"rekindle/agent/versions"
 )
 
 // borrow gives the node the assets of a version that the cluster cannot leave, if its publication is older than that version. A node can
 // then go back from an upgrade with everything but the version, and a new master can boot the stable publication.
-func (r *Coordinator) borrow(ctx context.Context, n *node.Node, version string) {
-	if assets.HasVersion(n.Objects.Manifest().Objects, version) {
+func (r *Coordinator) borrow(ctx context.Context, own Proposal, version string) {
+	if assets.HasVersion(own.Objects.Manifest().Objects, version) {
 		return
 	}
 
-	view, _ := ReadView(ctx, nil, n.Records) // during an outage the last look has to do
-	for _, p := range view.Record.after(n.Objects.Publication(), *r.looked.Load()) {
-		added, err := n.Objects.Borrow(ctx, assets.Loan{From: p, Version: version})
+	view, _ := ReadView(ctx, nil, own.Records) // during an outage the last look has to do
+	for _, p := range view.Record.after(own.Objects.Publication(), *r.looked.Load()) {
+		added, err := own.Objects.Borrow(ctx, assets.Loan{From: p, Version: version})
 		if err != nil {
 			r.Logger.Info("cannot look for assets in a later publication", "publication", p.String(), "error", err)
 		}

@@ -12,7 +12,8 @@ import (
 
 // A master has upgraded etcd, and goes back for another cause. Its publication gets the new version's assets, and nothing else.
 func TestBorrowsFromLaterPublications(t *testing.T) {
-	r, n := newServer(t)
+	r, local := newServer(t)
+	n := Proposal{Records: local.records}
 	target := store.NewDir(t.TempDir())
 	var record Record
 	for _, paths := range [][]string{

@@ -79,15 +79,6 @@ func (c cluster) Report(ctx context.Context, r Report, v View) Answer   { return
 func (c cluster) Lock(ctx context.Context, what string) (func(), error) { return c.lock(ctx, what) }
 func (c cluster) Settle(ctx context.Context, keep ...string) error      { return c.settle(ctx, keep...) }
 
-// isServer reports whether the node runs an API server or etcd, and so may write the records.
-func isServer(n *node.Node) bool { return n.Runs != (versions.Server{}) }
-
-// current returns the node as it was last applied.
-func (r *Coordinator) current() *node.Node {
-	n, _, _ := r.Current.Get()
-	return n
-}
-
 func (r *Coordinator) nudge() {
 	select {
 	case r.wake <- struct{}{}:
@@ -103,7 +94,7 @@ func (r *Coordinator) Running() bool {
 
 // Run steps the Follower until ctx ends or the agent must restart. It is called once the first plan's files are in place.
 func (r *Coordinator) Run(ctx context.Context) error {
-	if isServer(r.current()) {
+	if r.current().isServer() {
 		r.Spawn(r.keepRecord)
 	}
 	r.Spawn(r.listen)
@@ -165,21 +156,21 @@ func (r *Coordinator) listen(ctx context.Context) {
 }
 
 // Complete is called after each boot and resync in which no part of the plan failed or was postponed.
-func (r *Coordinator) Complete(ctx context.Context, n *node.Node) {
+func (r *Coordinator) Complete(ctx context.Context, n Local) {
 	r.Follower.Up()
 	if r.Follower.InTurn() {
 		return
 	}
 	r.RecordRunning(ctx, n)
-	if waiting := r.Follower.restart.Load(); waiting != nil && len(essential(r.Failures(ctx, n))) == 0 {
+	if waiting := r.Follower.restart.Load(); waiting != nil && len(essential(n.failures(ctx))) == 0 {
 		r.Follower.restart.CompareAndSwap(waiting, nil)
 	}
 }
 
 // Resynced makes the node look for a publication, and end what a failed restart has left behind.
 func (r *Coordinator) Resynced(ctx context.Context) {
-	if n := r.current(); !r.Follower.InTurn() && r.Healthy(ctx, n) == nil {
-		if err := r.mark(ctx, n, ""); err != nil {
+	if !r.Follower.InTurn() && r.Healthy(ctx, r.current()) == nil {
+		if err := r.mark(ctx, r.current(), ""); err != nil {
 			r.Logger.Info("cannot mark this node healthy: other nodes keep waiting for it", "error", err)
 		}
 	}
@@ -188,9 +179,9 @@ func (r *Coordinator) Resynced(ctx context.Context) {
 }
 
 // KeepApplied makes the publication that `run --once` has applied the node's own.
-func (r *Coordinator) KeepApplied(ctx context.Context, n *node.Node) error {
+func (r *Coordinator) KeepApplied(ctx context.Context, n Local) error {
 	m := r.Follower.Memory
-	if m.Kept = n.Objects.Publication(); m.phase() != PhaseReturned {
+	if m.Kept = n.objects.Publication(); m.phase() != PhaseReturned {
 		m.Trial = nil
 	}
 	m.Earlier, m.Doubt = nil, nil
@@ -198,9 +189,9 @@ func (r *Coordinator) KeepApplied(ctx context.Context, n *node.Node) error {
 	return writeMemory(ctx, r.Host, m)
 }
 
-func (r *Coordinator) prune(ctx context.Context, n *node.Node, keep ...string) {
-	keep = slices.DeleteFunc(keep, func(id string) bool { return !n.Objects.IsCached(id) }) // a new node has never run its way back
-	if freed, err := n.Objects.Prune(ctx, keep...); err != nil {
+func (r *Coordinator) prune(ctx context.Context, n Local, keep ...string) {
+	keep = slices.DeleteFunc(keep, func(id string) bool { return !n.objects.IsCached(id) }) // a new node has never run its way back
+	if freed, err := n.objects.Prune(ctx, keep...); err != nil {
 		r.Logger.Warn("cannot prune the asset cache", "error", err)
 	} else if freed > 0 {
 		r.Logger.Info("pruned the asset cache", "freed", human.Bytes(freed))
@@ -240,7 +231,7 @@ func ReadView(ctx context.Context, objects *assets.Store, records store.Records)
 // look implements Cluster.Look.
 func (r *Coordinator) look(ctx context.Context, unless string) (View, error) {
 	n := r.current()
-	options, err := r.StoreOptions(n.Clients, &n.Config, node.CacheDir)
+	options, err := n.storeOptions()
 	if err != nil {
 		return View{}, err
 	}
@@ -264,7 +255,7 @@ func (r *Coordinator) look(ctx context.Context, unless string) (View, error) {
 	if id := objects.Publication().ID; id == unless || id == "" {
 		return View{Newest: objects.Publication()}, nil
 	}
-	view, err := ReadView(ctx, objects, n.Records)
+	view, err := ReadView(ctx, objects, n.records)
 	r.NoteAddons(view.Record)
 	return view, err
 }
@@ -272,7 +263,7 @@ func (r *Coordinator) look(ctx context.Context, unless string) (View, error) {
 // report implements Cluster.Report.
 func (r *Coordinator) report(ctx context.Context, own Report, v View) Answer {
 	n := r.current()
-	if isServer(n) {
+	if n.isServer() {
 		own.Queued = r.queued.Load() != nil
 		if was, _, _ := r.own.Get(); !reflect.DeepEqual(was, own) {
 			r.own.Set(own, nil)
@@ -280,10 +271,10 @@ func (r *Coordinator) report(ctx context.Context, own Report, v View) Answer {
 		return r.keeper.Answer(own.Request)
 	}
 
-	l := Link{Name: n.Want.Node, Registers: n.Registers(), Patience: n.Config.Timeouts.Turn, Records: n.Records}
+	l := Link{Name: n.want.Node, Registers: n.registers(), Patience: n.timeouts.Turn, Records: n.records}
 	l.Own, _, l.OwnError = r.OwnNode.Get()
 	l.Patch = func(ctx context.Context, name string, patch object) error {
-		client, err := r.Client(n.API(), kube.NodeConfig)
+		client, err := r.Client(n.api(), kube.NodeConfig)
 		if err != nil {
 			return err
 		}
@@ -295,7 +286,7 @@ func (r *Coordinator) report(ctx context.Context, own Report, v View) Answer {
 // lock implements Cluster.Lock. The node stays marked as restarting until it settles.
 func (r *Coordinator) lock(ctx context.Context, what string) (func(), error) {
 	n := r.current()
-	if !isServer(n) {
+	if !n.isServer() {
 		return func() {}, nil
 	}
 
@@ -316,10 +307,10 @@ func (r *Coordinator) settle(ctx context.Context, keep ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	n := r.current()
-	err := node.WriteDurably(ctx, r.Host, runningPath, []byte(n.Objects.Publication().ID+"\n"), 0o644)
+	err := node.WriteDurably(ctx, r.Host, runningPath, []byte(n.objects.Publication().ID+"\n"), 0o644)
 	err = errors.Join(err, r.Host.Remove(releasedTrialPath), r.Host.Remove(releasedKeptPath))
 	r.prune(ctx, n, keep...)
-	if !isServer(n) {
+	if !n.isServer() {
 		return err
 	}
 

@@ -4,10 +4,9 @@ import (
 	"context"
 
 	"rekindle/agent/health/readiness"
-	"rekindle/agent/node"
 )
 
 // Healthy checks the local components that other nodes depend on: the etcd members and the API server.
-func (r *Coordinator) Healthy(ctx context.Context, n *node.Node) error {
-	return readiness.Serves(ctx, r.Base, n.Want)
+func (r *Coordinator) Healthy(ctx context.Context, n Local) error {
+	return readiness.Serves(ctx, r.Base, n.want)
 }

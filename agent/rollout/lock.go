@@ -9,7 +9,6 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/health/readiness"
-	"rekindle/agent/node"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
@@ -45,19 +44,19 @@ type restartLock struct {
 	maxWait  time.Duration                                         // how long Take waits before it returns apply.ErrQueued; 0 means no limit
 }
 
-func (r *Coordinator) newLock(n *node.Node) *restartLock {
+func (r *Coordinator) newLock(n Local) *restartLock {
 	maxWait := turnWait
 	if r.Once {
 		maxWait = 0
 	}
-	lock := store.NewLock(n.Records, turnKey, n.Facts.Instance.ID, r.Logger)
+	lock := store.NewLock(n.records, turnKey, n.instance, r.Logger)
 	lock.Observed = &r.turn
 	return &restartLock{maxWait: maxWait, lock: lock, retired: r.Retired,
 		health:   func(ctx context.Context) error { return r.Healthy(ctx, n) },
 		others:   func(ctx context.Context) error { return r.checkRestart(ctx, n) },
 		baseline: func(ctx context.Context) func(context.Context) error { return r.baseline(ctx, n) },
 		mark:     func(ctx context.Context, what string) error { return r.mark(ctx, n, what) },
-		limit:    n.Config.Timeouts.Unit,
+		limit:    n.timeouts.Unit,
 	}
 }
 

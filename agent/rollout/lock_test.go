@@ -199,7 +199,7 @@ func TestTurnsComeLater(t *testing.T) {
 func TestTurnOfTheDead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newServer(t)
-		if _, err := n.Records.Put(t.Context(), turnKey, []byte(`{"holder":"i-dead","nonce":"N","beat":3}`), ""); err != nil {
+		if _, err := n.records.Put(t.Context(), turnKey, []byte(`{"holder":"i-dead","nonce":"N","beat":3}`), ""); err != nil {
 			t.Fatal(err)
 		}
 		for began := time.Now(); ; time.Sleep(turnRetry) {
@@ -290,7 +290,7 @@ func TestSettlingIsNotBoundByTheLimit(t *testing.T) {
 }
 
 // newServer returns the Coordinator of a node with an empty store.
-func newServer(t *testing.T) (*Coordinator, *node.Node) {
+func newServer(t *testing.T) (*Coordinator, Local) {
 	b := node.New(t.TempDir(), "", nil, slog.New(slog.DiscardHandler), false)
 	r := New(b, nil)
 	r.Members, r.Failures = &member.Members{Base: b}, func(context.Context, *node.Node) []readiness.Failure { return nil }
@@ -298,5 +298,5 @@ func newServer(t *testing.T) (*Coordinator, *node.Node) {
 
 	n := &node.Node{Inputs: &node.Inputs{Records: store.NewDir(t.TempDir()), Config: *config.Default()}, Want: &plan.Plan{}}
 	n.Facts.Instance.ID = "i-1"
-	return r, n
+	return r, r.On(n)
 }

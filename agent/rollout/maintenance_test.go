@@ -14,7 +14,7 @@ import (
 func TestUpkeepWaitsForNoRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newServer(t)
-		if err := versions.Mark(t.Context(), n.Records, "i-2", "kube-apiserver"); err != nil {
+		if err := versions.Mark(t.Context(), n.records, "i-2", "kube-apiserver"); err != nil {
 			t.Fatal(err)
 		}
 

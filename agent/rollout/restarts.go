@@ -12,7 +12,6 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/health/readiness"
-	"rekindle/agent/node"
 	"rekindle/internal/sleep"
 )
 
@@ -35,7 +34,7 @@ func (t LockFunc) Take(ctx context.Context, what []string) (releaseFunc, error) 
 var everywhere = []string{"containerd.service", "kubelet.service"}
 
 // RestartLock returns the lock for the apply engine. Servers take the lock in the store, and workers ask for a turn.
-func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
+func (r *Coordinator) RestartLock(n Local) apply.RestartLock {
 	return LockFunc(func(ctx context.Context, what []string) (releaseFunc, error) {
 		free := func(context.Context, error) error { return nil }
 		if r.Follower.restartsFreely.Load() {
@@ -48,11 +47,11 @@ func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 				return free, err
 			}
 		}
-		if !isServer(n) && !r.Once {
+		if !n.isServer() && !r.Once {
 			return r.askToRestart(ctx, n, what)
 		}
 
-		if r.Members.On(n).LockedOut(ctx) { // the members that have restarted cannot become healthy before this one does
+		if n.members().LockedOut(ctx) { // the members that have restarted cannot become healthy before this one does
 			r.Logger.Warn("restarting without a turn: etcd does not accept this node's certificates any more")
 			return free, nil
 		}
@@ -75,9 +74,9 @@ func (r *Coordinator) RestartLock(n *node.Node) apply.RestartLock {
 func (f *Follower) MustRestart() bool { return f.goesBack.Load() || f.InTurn() && !f.up.Load() }
 
 // askToRestart asks for a turn through the Follower. It does not wait: the answer triggers another resync.
-func (r *Coordinator) askToRestart(ctx context.Context, n *node.Node, what []string) (releaseFunc, error) {
+func (r *Coordinator) askToRestart(ctx context.Context, n Local, what []string) (releaseFunc, error) {
 	f := r.Follower
-	wanted := Request{What: strings.Join(what, ", "), Publication: n.Objects.Publication().Short(), Drain: r.NeedsDrain(n), AnyTime: true}
+	wanted := Request{What: strings.Join(what, ", "), Publication: n.objects.Publication().Short(), Drain: r.NeedsDrain(n), AnyTime: true}
 	waiting := f.restart.Load()
 	if waiting == nil || wanted.renewed(waiting.request) != waiting.request {
 		waiting = &restart{request: wanted.renewed(nil)}
@@ -93,7 +92,7 @@ func (r *Coordinator) askToRestart(ctx context.Context, n *node.Node, what []str
 	recovered := r.baseline(ctx, n)
 	return func(ctx context.Context, failed error) (err error) {
 		if failed == nil {
-			err = awaitSettled(ctx, recovered, n.Config.Timeouts.Unit, nil)
+			err = awaitSettled(ctx, recovered, n.timeouts.Unit, nil)
 		}
 		if failed != nil || err != nil { // the node keeps its turn, which stops the others
 			waiting.failed.Store(true)
@@ -106,21 +105,21 @@ func (r *Coordinator) askToRestart(ctx context.Context, n *node.Node, what []str
 }
 
 // NeedsDrain reports whether a plan changes the minor version of the running kubelet.
-func (r *Coordinator) NeedsDrain(n *node.Node) bool {
+func (r *Coordinator) NeedsDrain(n Local) bool {
 	own, _, _ := r.OwnNode.Get()
 	if own == nil {
 		return false
 	}
 	runs, errRuns := version.ParseGeneric(own.Status.NodeInfo.KubeletVersion)
-	next, errNext := version.ParseGeneric(n.Version)
+	next, errNext := version.ParseGeneric(n.version)
 	return errRuns == nil && errNext == nil && runs.Minor() != next.Minor()
 }
 
 // baseline returns a check, for after a restart, that nothing fails that works now.
-func (r *Coordinator) baseline(ctx context.Context, n *node.Node) func(context.Context) error {
-	exempt := components(r.Evidence(ctx, n)) // a probe that was skipped may fail when it is repeated
+func (r *Coordinator) baseline(ctx context.Context, n Local) func(context.Context) error {
+	exempt := components(n.evidence(ctx)) // a probe that was skipped may fail when it is repeated
 	return func(ctx context.Context) error {
-		failures := without(r.Failures(ctx, n), exempt...)
+		failures := without(n.failures(ctx), exempt...)
 		if r.Ending.Load() { // the node starts no more pods, so their results would never come
 			failures = slices.DeleteFunc(failures, func(f readiness.Failure) bool { return f.Unknown })
 		}
@@ -133,16 +132,16 @@ func (r *Coordinator) baseline(ctx context.Context, n *node.Node) func(context.C
 
 // MaintenanceLock is the servers' lock for etcd maintenance. It does not wait for a node that is unhealthy after a restart, because that
 // node may need maintenance to free space in a full database.
-func (r *Coordinator) MaintenanceLock(n *node.Node) apply.RestartLock {
+func (r *Coordinator) MaintenanceLock(n Local) apply.RestartLock {
 	lock := r.newLock(n)
-	lock.others = func(ctx context.Context) error { return r.Members.On(n).CheckQuorum(ctx) }
+	lock.others = func(ctx context.Context) error { return n.members().CheckQuorum(ctx) }
 	return lock
 }
 
 // RestartUnit restarts an unresponsive unit. A server takes the lock first, so control plane pods do not all stop at once.
-func (r *Coordinator) RestartUnit(ctx context.Context, n *node.Node, unit string) error {
+func (r *Coordinator) RestartUnit(ctx context.Context, n Local, unit string) error {
 	done := func(context.Context, error) error { return nil }
-	if isServer(n) {
+	if n.isServer() {
 		var err error
 		if done, err = r.newLock(n).Take(ctx, []string{unit}); err != nil {
 			return fmt.Errorf("turn: %w", err)

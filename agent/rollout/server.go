@@ -9,7 +9,6 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
-	"rekindle/agent/versions"
 	"rekindle/internal/human"
 )
 
@@ -37,7 +36,7 @@ type server struct {
 // master knows the workers.
 func (r *Coordinator) keepRecord(ctx context.Context) {
 	n := r.current()
-	options, err := r.StoreOptions(n.Clients, &n.Config, node.CacheDir)
+	options, err := n.storeOptions()
 	if err != nil {
 		return // the boot has failed with the same error
 	}
@@ -46,12 +45,13 @@ func (r *Coordinator) keepRecord(ctx context.Context) {
 
 	for {
 		own, reported, _ := r.own.Get()
-		n, applied, _ := r.Current.Get()
+		current, applied, _ := r.Current.Get()
+		n := r.On(current)
 		record, err := s.decide(ctx, n, own)
 		if ctx.Err() != nil {
 			return
 		}
-		s.announce(n, record, err)
+		s.announce(current, record, err)
 
 		for since, rests := time.Now(), true; rests; {
 			select {
@@ -69,7 +69,7 @@ func (r *Coordinator) keepRecord(ctx context.Context) {
 }
 
 // mayRest reports whether all roles are stable, and a healthy master other than this one has read the same record.
-func (s *server) mayRest(n *node.Node, record Record, own Report) bool {
+func (s *server) mayRest(n Local, record Record, own Report) bool {
 	if s.leading() != nil || own.Request != nil || !record.Attended {
 		return false
 	}
@@ -82,7 +82,7 @@ func (s *server) mayRest(n *node.Node, record Record, own Report) bool {
 	peers, _, _ := s.Others.Get()
 	watched := false
 	for _, p := range peers {
-		if !p.IsLiveMaster() || p.Instance == n.Facts.Instance.ID {
+		if !p.IsLiveMaster() || p.Instance == n.instance {
 			continue
 		}
 		if p.API != peer.Healthy || p.Rollout != record.Revision {
@@ -104,11 +104,11 @@ func (r Record) NextDecision() time.Duration {
 }
 
 // decide gives the Keeper what this server knows.
-func (s *server) decide(ctx context.Context, n *node.Node, own Report) (Record, error) {
-	in := Round{Seen: Seen{Instance: n.Facts.Instance.ID, Own: own, Limits: n.Config.Rollout}, Records: n.Records, Led: s.leading(),
+func (s *server) decide(ctx context.Context, n Local, own Report) (Record, error) {
+	in := Round{Seen: Seen{Instance: n.instance, Own: own, Limits: n.limits}, Records: n.records, Led: s.leading(),
 		Newest: func(ctx context.Context) assets.Publication { return s.newest(ctx, n) }}
-	if p := n.Objects.Publication(); p.Short() == own.took() {
-		in.Runs, in.Storage = p, human.When(n.Runs.Kubernetes != "", versions.StorageOf(&n.Config))
+	if p := n.objects.Publication(); p.Short() == own.took() {
+		in.Runs, in.Storage = p, human.When(n.runs.Kubernetes != "", n.storage)
 	}
 	peers, _, _ := s.Others.Get()
 	in.Dead = map[string]bool{}
@@ -125,8 +125,8 @@ func (s *server) decide(ctx context.Context, n *node.Node, own Report) (Record, 
 }
 
 // newest returns the store's newest publication, or the zero value if that is unknown.
-func (s *server) newest(ctx context.Context, n *node.Node) assets.Publication {
-	if n.Objects.State().Unverified { // it would have to be listed each time; a resync notices a manifest
+func (s *server) newest(ctx context.Context, n Local) assets.Publication {
+	if n.objects.State().Unverified { // it would have to be listed each time; a resync notices a manifest
 		return *s.looked.Load()
 	}
 	objects, err := s.manifest.Current(ctx)
@@ -137,16 +137,16 @@ func (s *server) newest(ctx context.Context, n *node.Node) assets.Publication {
 }
 
 // announce tells the other nodes and this node's other loops what the server has found.
-func (s *server) announce(n *node.Node, record Record, err error) {
-	stable, doubt := n, error(nil)
+func (s *server) announce(current *node.Node, record Record, err error) {
+	n, stable, doubt := s.On(current), current, error(nil)
 	was, _, doubted := s.Stable.Get()
-	switch id := record.Roles[n.Want.Role].Stable; {
+	switch id := record.Roles[n.want.Role].Stable; {
 	case err != nil && !aws.Denied(err):
 		doubt = err
 		if s.Follower.InTurn() || was == nil && s.keeper.decided.Load() != nil {
 			stable = nil
 		}
-	case id != "" && id != n.Objects.Publication().Short() && !n.Objects.State().Unverified:
+	case id != "" && id != n.objects.Publication().Short() && !n.objects.State().Unverified:
 		stable = nil
 	}
 	if stable != was || (doubt == nil) != (doubted == nil) {

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/node"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 )
@@ -91,13 +90,13 @@ func (r *Coordinator) show(now shown) {
 }
 
 // Queued takes an apply's error. Waiting for a turn is not a failure, so it becomes a warning. Other errors are returned.
-func (r *Coordinator) Queued(n *node.Node, err error) error {
+func (r *Coordinator) Queued(n Local, err error) error {
 	defer r.nudge()
 	r.queued.Store(nil)
 	if !errors.Is(err, apply.ErrQueued) {
 		return err
 	}
-	if isServer(n) { // a worker's Follower knows more
+	if n.isServer() { // a worker's Follower knows more
 		r.queued.Store(new(reasons.Message(err)))
 	}
 	return nil

@@ -20,7 +20,7 @@ func (denying) Get(context.Context, string) ([]byte, store.Version, error) {
 // A node whose IAM policy does not cover the rollout record can still restart units.
 func TestRestartsWithoutARecord(t *testing.T) {
 	a, n := newServer(t)
-	n.Records, n.Runs = denying{store.NewDir(t.TempDir())}, versions.Server{Etcd: "3.6.8"}
+	n.records, n.runs = denying{store.NewDir(t.TempDir())}, versions.Server{Etcd: "3.6.8"}
 	if err := a.checkRollout(t.Context(), n); err != nil {
 		t.Errorf("it waits for ever: %v", err)
 	}
@@ -31,8 +31,8 @@ func TestRestartsWithoutARecord(t *testing.T) {
 
 // S3 answers 403 for a while, for example after a wrong bucket policy. A master that encrypts Secrets does not take the cluster for a new one.
 func TestADeniedRecordKeepsTheKeys(t *testing.T) {
-	r, n := newServer(t)
-	n.Records = denying{store.NewDir(t.TempDir())}
+	r, _ := newServer(t)
+	n := Proposal{Instance: "i-1", Records: denying{store.NewDir(t.TempDir())}}
 	ran := versions.Server{Kubernetes: "1.37.2", Encryption: "key"}
 	record, _ := r.readRecord(t.Context(), n, ran, []string{"key"})
 

@@ -24,5 +24,5 @@ func examineNode(ctx context.Context, options access.Options) ([]doctor.Finding,
 		remedy = cmp.Or(remedy, "see what the node waits for: rekindle status")
 		return []doctor.Finding{{Check: "configuration", State: doctor.Failed, Message: reasons.Message(err), Remedy: remedy}}, nil
 	}
-	return doctor.Node(ctx, loaded.Host, loaded.Node), nil
+	return doctor.Node(ctx, loaded.Host, doctor.SettingsOf(loaded.Node)), nil
 }

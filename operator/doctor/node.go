@@ -10,37 +10,57 @@ import (
 	"syscall"
 	"time"
 
+	"rekindle/agent/aws"
 	"rekindle/agent/discovery"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
 	"rekindle/agent/rollout/storecheck"
+	"rekindle/agent/store"
 	"rekindle/internal/osfile"
 	"rekindle/operator/doctor/ports"
+	"rekindle/operator/iam"
 )
 
-// Node checks this node's permissions, the services and masters that it must reach, its clock and its disk.
-func Node(ctx context.Context, machine *host.Host, n *node.Node) []Finding {
-	checks := []check{
-		{"conditional writes", func(ctx context.Context) []Finding { return checkConditionalWrites(ctx, n.Records) }},
-		{"ports", func(ctx context.Context) []Finding { return checkMasters(ctx, n) }},
+// Settings are what the checks need of a planned node.
+type Settings struct {
+	iam.Node
+	Instance string
+	Group    string // its Auto Scaling group, or ""
+	Clients  *aws.Clients
+	Records  store.Store
+}
+
+// SettingsOf returns the settings of a planned node.
+func SettingsOf(n *node.Node) Settings {
+	return Settings{
+		Node:     iam.Node{Partition: n.Facts.Instance.Partition, Config: n.Config, Role: n.Role, Plan: n.Want, Untagged: n.Facts.Tags.Source == "ec2"},
+		Instance: n.Facts.Instance.ID, Group: n.Facts.Tags.All["aws:autoscaling:groupName"], Clients: n.Clients, Records: n.Records,
 	}
-	if b, inS3 := bucketOf(n.Clients, n.Config.AWS.Region, n.Config.Store); inS3 {
+}
+
+// Node checks this node's permissions, the services and masters that it must reach, its clock and its disk.
+func Node(ctx context.Context, machine *host.Host, s Settings) []Finding {
+	checks := []check{
+		{"conditional writes", func(ctx context.Context) []Finding { return checkConditionalWrites(ctx, s.Records) }},
+		{"ports", func(ctx context.Context) []Finding { return checkMasters(ctx, s) }},
+	}
+	if b, inS3 := bucketOf(s.Clients, s.Config.AWS.Region, s.Config.Store); inS3 {
 		checks = append(checks, check{"clock", b.checkClock})
 	}
-	checks = append(checks, check{"proxy", func(ctx context.Context) []Finding { return checkProxy(ctx, n) }})
-	if len(n.Want.Etcd) > 0 {
-		checks = append(checks, check{"disk", func(context.Context) []Finding { return checkDisk(machine, n) }})
+	checks = append(checks, check{"proxy", func(ctx context.Context) []Finding { return checkProxy(ctx, s.Clients) }})
+	if len(s.Plan.Etcd) > 0 {
+		checks = append(checks, check{"disk", func(context.Context) []Finding { return checkDisk(machine, s) }})
 	}
 
 	found := runAll(ctx, checks...)
-	_, master := node.OwnServer(n.Want)
-	auditor := storecheck.Auditor{Settings: storecheck.SettingsOf(&n.Config, n.Want.Authorities), Entitled: master, SkipAddons: !master}
-	return slices.Concat(found, checkContents(ctx, n.Records, auditor), checkPermissions(ctx, n, found[0].State == OK))
+	_, master := node.OwnServer(s.Plan)
+	auditor := storecheck.Auditor{Settings: storecheck.SettingsOf(&s.Config, s.Plan.Authorities), Entitled: master, SkipAddons: !master}
+	return slices.Concat(found, checkContents(ctx, s.Records, auditor), checkPermissions(ctx, s, found[0].State == OK))
 }
 
 // checkMasters connects to each TCP port of the masters that have announced themselves.
-func checkMasters(ctx context.Context, n *node.Node) []Finding {
-	seeds, err := discovery.Seeds(ctx, n.Records)
+func checkMasters(ctx context.Context, s Settings) []Finding {
+	seeds, err := discovery.Seeds(ctx, s.Records)
 	if err != nil {
 		return fromError(Unknown, err)
 	}
@@ -50,8 +70,8 @@ func checkMasters(ctx context.Context, n *node.Node) []Finding {
 
 	var checks []check
 	for _, seed := range seeds {
-		wanted := slices.DeleteFunc(ports.Between(&n.Config), func(p ports.Port) bool {
-			return p.Protocol != "tcp" || !p.UsedBy(&n.Config) || p.From == ports.Masters && len(n.Want.Etcd) == 0
+		wanted := slices.DeleteFunc(ports.Between(&s.Config), func(p ports.Port) bool {
+			return p.Protocol != "tcp" || !p.UsedBy(&s.Config) || p.From == ports.Masters && len(s.Plan.Etcd) == 0
 		})
 		checks = append(checks, check{run: func(ctx context.Context) []Finding {
 			return judgeMaster(seed.Instance, seed.Addresses[0], wanted, func(address string) error { return dial(ctx, address) })
@@ -86,7 +106,7 @@ func judgeMaster(instance string, address netip.Addr, wanted []ports.Port, conne
 	return problems
 }
 
-func checkDisk(machine *host.Host, n *node.Node) []Finding {
+func checkDisk(machine *host.Host, s Settings) []Finding {
 	space := func(path string) (osfile.Space, error) {
 		dir, err := machine.Path(path)
 		if err != nil {
@@ -94,7 +114,7 @@ func checkDisk(machine *host.Host, n *node.Node) []Finding {
 		}
 		return osfile.SpaceOf(dir)
 	}
-	dir := n.Want.Etcd[0].DataDir
+	dir := s.Plan.Etcd[0].DataDir
 	data, errData := space(dir)
 	root, errRoot := space("/")
 	if err := errors.Join(errData, errRoot); err != nil {
@@ -105,5 +125,5 @@ func checkDisk(machine *host.Host, n *node.Node) []Finding {
 	if data.Total == root.Total { // the same file system, most likely
 		other = systemSize
 	}
-	return orPassed(judgeDisk("the disk of "+dir, data.Total, other, &n.Config), "the disk holds etcd's quota, a backup and a test restore")
+	return orPassed(judgeDisk("the disk of "+dir, data.Total, other, &s.Config), "the disk holds etcd's quota, a backup and a test restore")
 }

@@ -15,7 +15,6 @@ import (
 	"rekindle/agent/aws/awstest"
 	"rekindle/agent/config"
 	"rekindle/agent/host"
-	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/operator/directory/offline"
 	"rekindle/operator/doctor/ports"
@@ -146,7 +145,8 @@ func TestPortsOfAMaster(t *testing.T) {
 }
 
 func TestDiskOfAMaster(t *testing.T) {
-	n := &node.Node{Inputs: new(node.Inputs), Want: &plan.Plan{Etcd: []plan.Etcd{{DataDir: "/"}}}}
+	var n Settings
+	n.Plan = &plan.Plan{Etcd: []plan.Etcd{{DataDir: "/"}}}
 	n.Config.Etcd.Clusters, n.Config.Etcd.QuotaBytes = []string{"main"}, 1<<50
 	if got := problems(checkDisk(host.New(t.TempDir()), n)); !strings.Contains(got, "warning: the disk of / has") {
 		t.Error(got)

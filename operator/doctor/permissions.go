@@ -10,7 +10,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"rekindle/agent/aws"
-	"rekindle/agent/node"
 	"rekindle/agent/status/reasons"
 	"rekindle/internal/egress"
 	"rekindle/operator/iam"
@@ -24,15 +23,14 @@ type attempt struct {
 
 // checkPermissions tries what `rekindle iam` prints for the node. That also shows whether each service is reachable. Without conditional
 // writes, a write cannot be tried without writing.
-func checkPermissions(ctx context.Context, n *node.Node, conditional bool) []Finding {
-	policy := iam.Node{Partition: n.Facts.Instance.Partition, Config: n.Config, Role: n.Role, Plan: n.Want, Untagged: n.Facts.Tags.Source == "ec2"}.Policy()
-	p := prober{clients: n.Clients, region: n.Config.AWS.Region, instance: n.Facts.Instance.ID, group: n.Facts.Tags.All["aws:autoscaling:groupName"],
-		conditional: conditional}
+func checkPermissions(ctx context.Context, s Settings, conditional bool) []Finding {
+	policy := s.Policy()
+	p := prober{clients: s.Clients, region: s.Config.AWS.Region, instance: s.Instance, group: s.Group, conditional: conditional}
 	attempts, untried := p.attempts(policy)
 
-	if len(n.Want.Etcd) > 0 { // masters ask STS who a joining node is
+	if len(s.Plan.Etcd) > 0 { // masters ask STS who a joining node is
 		attempts = append(attempts, attempt{action: "sts:GetCallerIdentity", resource: "*", try: func(ctx context.Context) error {
-			_, err := n.Clients.STS().GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{})
+			_, err := s.Clients.STS().GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{})
 			return err
 		}})
 	}

@@ -98,7 +98,7 @@ func (a *Applier) applyAddons(ctx context.Context, client *kube.Client) {
 			return
 		}
 
-		round := a.published(ctx, stable, doubt)
+		round := a.published(ctx, a.sourceOf(stable), doubt)
 		round.Files = append(a.builtinAddons(stable.Want), round.Files...)
 		round.MovedIn = func(ctx context.Context) (bool, error) {
 			record, err := versions.Read(ctx, stable.Records)
@@ -166,28 +166,41 @@ func (a *Applier) builtinAddons(want *plan.Plan) (files []File) {
 	return files
 }
 
+// source is where the add-ons of a publication come from.
+type source struct {
+	objects *assets.Store
+	options func() (assets.Options, error) // of a store without a manifest
+	timeout time.Duration
+	input   plan.Input // for templates
+}
+
+func (a *Applier) sourceOf(n *node.Node) source {
+	return source{objects: n.Objects, timeout: n.Config.Timeouts.Assets, input: plan.Input{Config: n.Config, Facts: n.Facts, Role: n.Role},
+		options: func() (assets.Options, error) { return a.StoreOptions(n.Clients, &n.Config, addonsCache) }}
+}
+
 // published returns the add-ons of the stable publication. A store without a manifest has none, so it is listed each time.
-func (a *Applier) published(ctx context.Context, n *node.Node, doubt error) Wanted {
-	ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Assets)
+func (a *Applier) published(ctx context.Context, from source, doubt error) Wanted {
+	ctx, cancel := context.WithTimeout(ctx, from.timeout)
 	defer cancel()
 
-	store, err := n.Objects, doubt
+	store, err := from.objects, doubt
 	if err == nil && store.State().Unverified {
-		store, err = a.list(ctx, n)
+		store, err = from.list(ctx)
 	}
 	if err != nil {
 		return Wanted{Partial: fmt.Errorf("the store cannot be read: %w", err)}
 	}
 
-	want, render := readAddons(ctx, store), renderer(n)
+	want, render := readAddons(ctx, store), renderer(from.input)
 	for i := range want.Files {
 		render(&want.Files[i])
 	}
 	return want
 }
 
-func (a *Applier) list(ctx context.Context, n *node.Node) (*assets.Store, error) {
-	options, err := a.StoreOptions(n.Clients, &n.Config, addonsCache)
+func (s source) list(ctx context.Context) (*assets.Store, error) {
+	options, err := s.options()
 	if err != nil {
 		return nil, err
 	}
@@ -214,8 +227,8 @@ func readAddons(ctx context.Context, store *assets.Store) (want Wanted) {
 }
 
 // renderer returns a function that renders the store's templates with the node's facts.
-func renderer(n *node.Node) func(*File) {
-	addons := plan.NewAddons(plan.Input{Config: n.Config, Facts: n.Facts, Role: n.Role})
+func renderer(in plan.Input) func(*File) {
+	addons := plan.NewAddons(in)
 	return func(f *File) {
 		if f.Err != nil {
 			return

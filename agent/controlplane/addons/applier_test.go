@@ -6,6 +6,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/node"
+	"rekindle/agent/plan"
 	"rekindle/operator/directory/offline"
 	"rekindle/roles"
 )
@@ -27,7 +28,7 @@ func TestTemplates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	render := renderer(&node.Node{Inputs: &node.Inputs{Config: complete, Facts: seen, Role: role}})
+	render := renderer(plan.Input{Config: complete, Facts: seen, Role: role})
 	text := "data: {cluster: {{ .Cluster | quote }}, team: {{ .Env.TEAM }}, dns: {{ index .Kubernetes.DNSAddresses 0 }}}"
 	for _, c := range []struct{ name, text, want, err string }{
 		{name: "addons/10.yaml.tmpl", text: text, want: `data: {cluster: "prod", team: red, dns: 100.64.0.10}`},

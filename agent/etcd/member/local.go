@@ -1,6 +1,8 @@
 package member
 
 import (
+	"context"
+
 	"rekindle/agent/config"
 	"rekindle/agent/etcd"
 	"rekindle/agent/node"
@@ -20,4 +22,9 @@ type Local struct {
 func (m *Members) On(n *node.Node) Local {
 	return Local{Members: m, settings: SettingsOf(n), cloud: n.Cloud(), reconciler: m.Reconciler(n.Inputs),
 		volumes: n.Config.Volumes.EBS, apiServer: n.API().Own}
+}
+
+// Lineage returns the record of an etcd cluster, or nil if the store has none.
+func (l Local) Lineage(ctx context.Context, name string) (*etcd.Lineage, error) {
+	return l.reconciler.Lineage(ctx, name)
 }

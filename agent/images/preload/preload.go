@@ -29,11 +29,24 @@ const (
 	ownPause     = 10 * time.Second
 )
 
-// Loader is the service. It has no settings, because it follows the applied plan.
+// Loader is the service. It follows the applied plan, so no change restarts it.
 type Loader struct {
 	*node.Base
 	Current *node.Latest
 	Addons  *latest.Value[string] // the ID of the add-ons' publication; "" while it is unknown
+}
+
+// settings are what the Loader needs of the applied plan.
+type settings struct {
+	objects *assets.Store
+	options func() (assets.Options, error) // to open another publication
+	input   plan.Input                     // without a manifest
+	want    *plan.Plan
+}
+
+func (l *Loader) settingsOf(n *node.Node) settings {
+	return settings{objects: n.Objects, want: n.Want, input: plan.Input{Config: n.Config, Role: n.Role, Facts: n.Facts},
+		options: func() (assets.Options, error) { return l.StoreOptions(n.Clients, &n.Config, node.CacheDir) }}
 }
 
 // Run imports the images after each change of the publication and each resync, until ctx ends. It only logs failures.
@@ -46,7 +59,10 @@ func (l *Loader) Run(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
 		n, applied, _ := l.Current.Get()
 		id, changed, _ := l.Addons.Get()
-		err := l.load(ctx, additional, n, id)
+		var err error
+		if n != nil {
+			err = l.load(ctx, additional, l.settingsOf(n), id)
+		}
 
 		var again <-chan time.Time
 		switch {
@@ -70,25 +86,25 @@ func (l *Loader) Run(ctx context.Context) {
 	}
 }
 
-func (l *Loader) load(ctx context.Context, additional *images.Additional, n *node.Node, id string) (err error) {
-	if n == nil || id == "" || n.Objects.State().Unverified {
+func (l *Loader) load(ctx context.Context, additional *images.Additional, s settings, id string) (err error) {
+	if id == "" || s.objects.State().Unverified {
 		return nil
 	}
 
-	from, want := n.Objects, n.Want
+	from, want := s.objects, s.want
 	if from.Publication().ID != id {
-		if from, err = l.open(ctx, n, id); err != nil {
+		if from, err = s.open(ctx, id); err != nil {
 			return err
 		}
-		if want, err = planWithImages(n, from.Manifest()); err != nil {
+		if want, err = s.planWithImages(from.Manifest()); err != nil {
 			return err
 		}
 	}
-	if !images.Imports(want) && !images.Imports(n.Want) {
+	if !images.Imports(want) && !images.Imports(s.want) {
 		return nil
 	}
 
-	offers, err := l.offers(from, want, n.Config.Timeouts.Assets)
+	offers, err := l.offers(from, want, s.input.Config.Timeouts.Assets)
 	if err != nil {
 		return err
 	}
@@ -96,8 +112,8 @@ func (l *Loader) load(ctx context.Context, additional *images.Additional, n *nod
 }
 
 // open opens a publication, which is verified like the node's own.
-func (l *Loader) open(ctx context.Context, n *node.Node, id string) (*assets.Store, error) {
-	options, err := l.StoreOptions(n.Clients, &n.Config, node.CacheDir)
+func (s settings) open(ctx context.Context, id string) (*assets.Store, error) {
+	options, err := s.options()
 	if err != nil {
 		return nil, err
 	}
@@ -107,8 +123,8 @@ func (l *Loader) open(ctx context.Context, n *node.Node, id string) (*assets.Sto
 
 // planWithImages returns the plan that the node's own role and configuration make with another publication's images. The rest of that
 // publication may be just what this node cannot use.
-func planWithImages(n *node.Node, other *assets.Manifest) (*plan.Plan, error) {
-	own := slices.DeleteFunc(slices.Clone(n.Objects.Manifest().Objects), func(o assets.Object) bool {
+func (s settings) planWithImages(other *assets.Manifest) (*plan.Plan, error) {
+	own := slices.DeleteFunc(slices.Clone(s.objects.Manifest().Objects), func(o assets.Object) bool {
 		return strings.HasPrefix(o.Path, "images/")
 	})
 
@@ -116,7 +132,8 @@ func planWithImages(n *node.Node, other *assets.Manifest) (*plan.Plan, error) {
 	for _, o := range slices.Concat(own, other.Objects) {
 		digests[o.Path] = o.SHA256
 	}
-	return plan.Make(plan.Input{Config: n.Config, Role: n.Role, Facts: n.Facts, Manifest: digests})
+	s.input.Manifest = digests
+	return plan.Make(s.input)
 }
 
 // offers returns a plan's archives, at their places in the cache.

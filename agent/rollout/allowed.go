@@ -1,0 +1,189 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/aws"
+	"rekindle/agent/config"
+	"rekindle/agent/controlplane/kms"
+	"rekindle/agent/etcd"
+	"rekindle/agent/node"
+	"rekindle/agent/plan"
+	"rekindle/agent/status/reasons"
+	"rekindle/agent/store"
+	"rekindle/agent/versions"
+)
+
+// readRecordTimeout bounds reading the cluster's running versions. On timeout a node falls back to its own last versions.
+const readRecordTimeout = 2 * time.Second
+
+// environmentPath is where the last plan left its versions.
+const environmentPath = "/etc/rekindle/env"
+
+// Admit is called with the running record before a plan for an API server is restricted. It returns why a new KMS key cannot be used.
+type Admit func(ctx context.Context, p Proposal, record versions.Record) error
+
+// Proposal is a node's configuration and its plan, before the cluster has restricted them.
+type Proposal struct {
+	Instance string
+	Config   config.Config
+	Want     *plan.Plan
+	Replan   func(config.Config) (*plan.Plan, error)
+	Objects  *assets.Store
+	Records  store.Store
+	Clients  *aws.Clients
+}
+
+// Allowance is what the cluster accepts of a Proposal. Its fields are those of node.Node.
+type Allowance struct {
+	Want     *plan.Plan
+	Runs     versions.Server
+	Live     *versions.Networks
+	Version  string
+	Services []string
+}
+
+// Allowed returns the plan, restricted to the changes that the cluster can accept. A version change may be deferred or refused. It writes
+// nothing to the store. A caller that goes on to apply the plan passes ReserveKey; others pass nil.
+func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (Allowance, error) {
+	want := p.Want
+	_, api := node.OwnServer(want)
+	ran, ranKeys := r.lastApplied()
+	self := versions.Node{Instance: p.Instance, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
+	record, err := r.readRecord(ctx, p, ran, ranKeys)
+	if err != nil {
+		r.Logger.Info("cannot read the cluster's running versions", "error", err)
+	}
+	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && (r.Follower.served.Load() || servesEtcd(ctx, want)) {
+		own.Etcd = ran.Etcd // a trial has changed the data's format, so the version stays if the node goes back
+		record.Servers[self.Instance] = own
+	}
+	if api && record.MovedIn && len(p.Config.Kubernetes.EncryptionKeys) > 0 {
+		self.Moving = mayHaveForeignServers(ctx, p.Records, ran)
+	}
+	if api && admit != nil {
+		self.KeyError = admit(ctx, p, record)
+	}
+	if self.KeyError != nil && len(record.Servers) == 0 { // a new cluster waits instead of storing plain Secrets
+		return Allowance{}, reasons.Fail(reasons.ChangeRefused, "correct kubernetes.encryptionKeys or the key policy: see docs/guides/encrypt.md", self.KeyError)
+	}
+	allowed := p.Config
+	refused, err := record.Restrict(&allowed, self)
+	if err != nil {
+		return Allowance{}, reasons.Fail(reasons.ConfigInvalid, "", err)
+	}
+	r.Recorder.Resolve(reasons.ChangeRefused)
+	for _, why := range refused {
+		r.Recorder.Warn(reasons.ChangeRefused, "", why.Error())
+	}
+	if allowed.Kubernetes.Version != p.Config.Kubernetes.Version {
+		r.borrow(ctx, p, allowed.Kubernetes.Version)
+	}
+	if allowed.Etcd.Version != p.Config.Etcd.Version {
+		r.borrow(ctx, p, allowed.Etcd.Version)
+	}
+	if len(refused) > 0 || !slices.Equal(allowed.Kubernetes.EncryptionKeys, p.Config.Kubernetes.EncryptionKeys) {
+		if want, err = p.Replan(allowed); err != nil {
+			return Allowance{}, reasons.Fail(reasons.PlanInvalid, "publish the assets of the running versions along with the new ones",
+				fmt.Errorf("%w (this node stays with what the cluster runs: %w)", err, errors.Join(refused...)))
+		}
+	}
+	if r.Recorder == nil { // read-only commands show the plan's warnings instead
+		for _, why := range refused {
+			want.Warnings = append(want.Warnings, why.Error())
+		}
+	}
+
+	a := Allowance{Want: want, Version: allowed.Kubernetes.Version, Services: allowed.Kubernetes.ServiceCIDRs}
+	if api {
+		networks := versions.NetworksOf(allowed.Kubernetes)
+		a.Runs.Kubernetes, a.Live = allowed.Kubernetes.Version, &networks
+		a.Runs.EncryptionConfig = allowed.Kubernetes.EncryptionConfig
+		if keys := allowed.Kubernetes.EncryptionKeys; len(keys) > 0 {
+			a.Runs.Encryption = keys[0]
+		}
+	}
+	if self.Etcd {
+		a.Runs.Etcd = allowed.Etcd.Version
+	}
+	return a, nil
+}
+
+// mayHaveForeignServers reports whether old masters still take part in etcd. If that is unknown, the node goes on as it did.
+func mayHaveForeignServers(ctx context.Context, records store.Store, ran versions.Server) bool {
+	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
+	defer cancel()
+	lineage, _, err := etcd.ReadLineage(ctx, records, "main")
+	if err != nil {
+		return ran.Encryption == "" || ran.Encryption == config.Unencrypted
+	}
+	return lineage.HasForeign()
+}
+
+func servesEtcd(ctx context.Context, want *plan.Plan) bool {
+	return slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil })
+}
+
+// readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions.
+func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
+	defer cancel()
+	record, err := versions.Read(ctx, p.Records)
+	// A denial may also be a missing record without list permission, so the node follows its configuration. One that encrypts Secrets has
+	// written the record before.
+	if aws.Denied(err) && ran.Encryption == "" {
+		return versions.Record{}, err
+	}
+	if err != nil && ran.Kubernetes != "" {
+		return versions.Fallback(p.Instance, ran, keys), err
+	}
+	return record, err
+}
+
+// lastApplied returns the versions and encryption keys of the last applied plan, or those that the image was built with.
+func (r *Coordinator) lastApplied() (s versions.Server, keys []string) {
+	data, err := r.Host.Read(environmentPath)
+	if err != nil {
+		return s, nil
+	}
+	for line := range strings.Lines(string(data)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		switch value = strings.Trim(value, `'"`); name {
+		case "KUBERNETES_VERSION":
+			s.Kubernetes = value
+		case "ETCD_VERSION":
+			s.Etcd = value
+		case "SECRETS_KMS_KEYS":
+			keys = strings.Split(value, ",")
+			s.Encryption = keys[0]
+		}
+	}
+	return s, keys
+}
+
+// reserveTimeout limits the test of a new KMS key and its entry in the store.
+const reserveTimeout = 20 * time.Second
+
+// ReserveKey tests the key that the configuration newly encrypts Secrets with, if there is one, and records it in the store. All masters switch
+// keys at about the same time, so a wrong ARN or a missing permission would otherwise stop all writes of Secrets.
+func ReserveKey(ctx context.Context, p Proposal, record versions.Record) error {
+	key := record.NewKey(p.Config.Kubernetes)
+	if key == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, reserveTimeout)
+	defer cancel()
+	if err := kms.NewPlugin(p.Clients.KMS(), key).Probe(ctx); err != nil {
+		return fmt.Errorf("kubernetes.encryptionKeys: %w: use an enabled key in this region, and give masters the policy that `rekindle iam` prints", err)
+	}
+	if err := versions.ReserveKey(ctx, p.Records, key); err != nil {
+		return fmt.Errorf("kubernetes.encryptionKeys: recording %s in the store: %w", key, err)
+	}
+	return nil
+}
