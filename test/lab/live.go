@@ -10,8 +10,8 @@ import (
 	"rekindle/test/lab/node"
 )
 
-// during runs do while showing the step's name and the progress from look, then prints the result. Without a terminal it prints each
-// progress message once, ignoring differences in numbers.
+// during runs do while showing the step's name and the progress from look, then prints the result. Without a terminal, --verbose
+// prints each progress message once, ignoring differences in numbers.
 func (s *screen) during(name string, look func() string, do func() (result string, err error)) error {
 	start, quit := time.Now(), make(chan struct{})
 	var showing sync.WaitGroup
@@ -55,7 +55,7 @@ func (s *screen) moment(name, now string, since time.Duration, told map[string]b
 	}, now)
 	if !told[kind] {
 		told[kind] = true
-		s.line("  %-10s %s", "", now)
+		s.details().line("  %-10s %s", "", now)
 	}
 }
 

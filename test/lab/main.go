@@ -48,7 +48,7 @@ func parse(args []string) (flags, error) {
 	set.StringSliceVar(&f.scenes, "scenes", nil, "what happens after the checks: "+sceneNames()+", all or none; default: all, and none with --config or --assets")
 	set.BoolVar(&f.route53, "route53", false, "have Route 53 in the region")
 	set.BoolVar(&f.keep, "keep", false, "after the checks leave everything running until Ctrl-C")
-	set.BoolVarP(&f.verbose, "verbose", "v", false, "show each step of the boots, and log what the region does")
+	set.BoolVarP(&f.verbose, "verbose", "v", false, "show each wait, check, certificate and peer, and log what the region does")
 	set.DurationVar(&f.timeout, "timeout", limit, "how long it may take, after the build")
 	set.SortFlags = false
 	if err := set.Parse(args); err != nil {

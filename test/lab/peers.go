@@ -20,14 +20,14 @@ func (s *stage) peers(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("rekindle status --peers of %s: %w\n%s", n.ID, err, text)
 	}
-	s.section("the nodes that " + n.ID + " knows")
-	s.line("  %s", s.paint(faint, "rekindle status --peers"))
+	s.details().section("the nodes that " + n.ID + " knows")
+	s.details().line("  %s", s.paint(faint, "rekindle status --peers"))
 	for line := range strings.Lines(strings.TrimSpace(string(text))) {
 		shown := []rune(strings.TrimRight("    "+line, " \n"))
 		if s.terminal {
 			shown = shown[:min(len(shown), s.width)]
 		}
-		s.line("%s", string(shown))
+		s.details().line("%s", string(shown))
 	}
 	return nil
 }

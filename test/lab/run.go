@@ -64,9 +64,9 @@ func run(ctx context.Context, f flags) (err error) {
 	}
 	suite := &verify.Suite{Region: r, Binary: set.Rekindle, Store: c.store, Assets: c.assets, Sniff: sniff, Requests: counts(r)}
 	timelines, drawErr := draw(ctx, f.dir, set.Rekindle, r) // before the checks restart the agents
-	out.section("checks")
-	failed := errors.Join(suite.Run(ctx, out.check), drawErr)
-	failed = errors.Join(failed, showCertificates(out, r))
+	out.line("")
+	failed := errors.Join(out.checks(func(tell verify.Tell) error { return suite.Run(ctx, tell) }), drawErr)
+	failed = errors.Join(failed, showCertificates(out.details(), r))
 	if failed == nil {
 		var more []string
 		more, failed = c.play(ctx, out, r, suite)

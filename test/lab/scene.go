@@ -101,7 +101,7 @@ func play(ctx context.Context, s *stage, chosen []scene) error {
 	if last := chosen[len(chosen)-1]; last.checks != "" {
 		s.suite.Requests = counts(s.region)
 		s.section(last.checks)
-		if err := s.suite.Run(ctx, s.check); err != nil {
+		if err := s.checks(func(tell verify.Tell) error { return s.suite.Run(ctx, tell) }); err != nil {
 			return err
 		}
 	}

@@ -75,5 +75,7 @@ func (s *stage) newMinion(ctx context.Context) error {
 func (s *stage) goOn(ctx context.Context, running *verify.Kept) error {
 	kept, err := running.Check()
 	err = s.told("minions", fmt.Sprintf("all %d processes on the other nodes kept running", kept), err)
-	return errors.Join(err, s.suite.Some(ctx, s.check, "ready", "kubelet", "identity", "kubelets"))
+	return errors.Join(err, s.checks(func(tell verify.Tell) error {
+		return s.suite.Some(ctx, tell, "ready", "kubelet", "identity", "kubelets")
+	}))
 }

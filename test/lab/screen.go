@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"rekindle/test/lab/verify"
 )
 
 // screen prints the lab's progress: with colours and a live table on a terminal, as plain lines otherwise.
@@ -95,6 +97,30 @@ func (s *screen) check(name, saw string, took time.Duration, err error) {
 	}
 }
 
+// checks runs checks, and prints each one that fails. Those that pass share one line, unless the screen is verbose.
+func (s *screen) checks(run func(verify.Tell) error) error {
+	var passed []string
+	err := run(func(name, saw string, took time.Duration, err error) {
+		if err != nil || s.verbose {
+			s.check(name, saw, took, err)
+		} else {
+			passed = append(passed, name)
+		}
+	})
+	if len(passed) > 0 {
+		s.check("checks", strings.Join(passed, ", "), 0, nil)
+	}
+	return err
+}
+
+// details returns the screen for output that only --verbose shows.
+func (s *screen) details() *screen {
+	if s.verbose {
+		return s
+	}
+	return &screen{w: io.Discard, width: s.width}
+}
+
 // split flattens joined errors.
 func split(err error) []error {
 	if err == nil {
@@ -118,14 +144,13 @@ func (s *screen) places(dir string, timelines []string, took time.Duration) {
 	s.line("")
 	s.line("%-11s%s", "files", relative(filepath.Join(dir, "nodes", "*", "root")))
 	s.line("%-11s%s", "logs", relative(filepath.Join(dir, "nodes", "*", "agent.log")))
-	for i, path := range timelines {
-		label := ""
-		if i == 0 {
-			label = "timelines"
-		}
-		s.line("%-11s%s", label, relative(path))
+	if len(timelines) > 0 {
+		s.line("%-11s%s", "timelines", relative(filepath.Join(dir, "timeline-*.svg")))
 	}
 	s.line("%-11s%s", "took", duration(took))
+	if !s.verbose {
+		s.line("%-11s%s", "more", "make demo VERBOSE=1 shows each wait and each check")
+	}
 }
 
 // origin is the working directory at the start: the S3 server changes it.
