@@ -38,14 +38,8 @@ func TestRace(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute) // takes seconds on an idle machine
 	defer cancel()
-	lab := filepath.Join(dir, "lab")
-	r := p.Start(ctx, t, store, region.Options{Dir: lab})
-	t.Cleanup(func() {
-		if t.Failed() {
-			labtest.TellLogs(t, lab, "elastic", "addresses", "ERROR")
-		}
-	})
-	userData := fmt.Appendf(nil, "store: %s\nmirrors: [dir://%s]\n", store, p.Mirror)
+	r := p.Open(t, store, region.Options{Dir: filepath.Join(dir, "lab")}, "elastic", "addresses", "ERROR")
+	userData := r.UserData("")
 	var interfaces []string
 	for _, subnet := range r.Cloud.Subnets() {
 		n, err := r.Cloud.CreateInterface(cloud.Interface{SubnetID: subnet.ID, Tags: map[string]string{"rekindle:interface": "master"}})

@@ -37,7 +37,7 @@ func TestRotationOfEtcd(t *testing.T) {
 		t.Run(step.args[0], func(t *testing.T) {
 			seen := clusters.See(t, master)
 			for _, name := range []string{pki.Etcd, pki.ServiceAccount} {
-				c.PKI(ctx, t, append([]string{"rotate", c.Store, step.args[0], name}, step.args[1:]...)...)
+				c.PKI(ctx, t, append([]string{"rotate", c.Place, step.args[0], name}, step.args[1:]...)...)
 			}
 			clusters.Resync(ctx, t, master)
 			if err := c.Trusting(ctx, t, master, map[string]int{pki.Etcd: step.generations, pki.ServiceAccount: step.generations}); err != nil {

@@ -62,10 +62,10 @@ func cluster(t *testing.T, name string) *clusters.Cluster {
 		t.Skip("builds and boots nodes")
 	}
 	shared.once.Do(func() {
-		shared.region, shared.err = clusters.Start(context.Background(), shared.dir, os.Getenv("REKINDLE_BINARY"), os.Stderr)
+		shared.region, shared.err = clusters.Start(context.Background(), shared.dir, os.Getenv("REKINDLE_BINARY"))
 	})
 	if shared.err != nil {
 		t.Fatal(shared.err)
 	}
-	return shared.region.Cluster(t.Context(), t, name)
+	return shared.region.Cluster(t, name)
 }

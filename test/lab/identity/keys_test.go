@@ -30,11 +30,11 @@ func TestMinionCannotReadKeys(t *testing.T) {
 	client := c.S3.ClientFor(s3.Key{ID: own.AccessKeyID, Secret: own.SecretAccessKey}, own.SessionToken)
 	for _, name := range pki.Names {
 		key := storekey.Authority(name)
-		if _, err := c.ReadStoreAs(t.Context(), minion.ID, c.Store, key); !denied(err) {
+		if _, err := c.ReadStoreAs(t.Context(), minion.ID, c.Place, key); !denied(err) {
 			t.Errorf("the minion reads %s: %v", key, err)
 		}
 		c.Object(t.Context(), t, key) // the key exists
-		if _, err := c.ReadStoreAs(t.Context(), minion.ID, c.Store, pki.BundleKey(name)); err != nil {
+		if _, err := c.ReadStoreAs(t.Context(), minion.ID, c.Place, pki.BundleKey(name)); err != nil {
 			t.Error(err)
 		}
 		for _, key := range []string{key, pki.BundleKey(name)} {
@@ -84,7 +84,7 @@ func TestMasterThatMayNotReadKeys(t *testing.T) {
 			t.Errorf("it wrote %s: %d", q.Path, q.Status)
 		}
 	}
-	if data, err := c.ReadStore(t.Context(), c.Store, key); !strings.Contains(fmt.Sprint(err), "StatusCode: 404") {
+	if data, err := c.ReadStore(t.Context(), c.Place, key); !strings.Contains(fmt.Sprint(err), "StatusCode: 404") {
 		t.Errorf("%s: got %d bytes and %v, want no such object", key, len(data), err)
 	}
 

@@ -188,7 +188,7 @@ func records(t *testing.T, c *clusters.Cluster) map[string][]byte {
 	t.Helper()
 	found := map[string][]byte{}
 	for _, name := range pki.Names {
-		data, err := c.ReadStore(t.Context(), c.Store, storekey.Authority(name))
+		data, err := c.ReadStore(t.Context(), c.Place, storekey.Authority(name))
 		switch {
 		case err == nil:
 			found[name] = data

@@ -41,7 +41,7 @@ func agedCluster(t *testing.T) (c *clusters.Cluster, master, minion *node.Node) 
 		dir := t.TempDir()
 		write(t, filepath.Join(dir, "ca.crt"), a.CertificatePEM())
 		write(t, filepath.Join(dir, "ca.key"), key)
-		c.PKI(t.Context(), t, "import", dir, c.Store, "--only", pki.Kubernetes, "--new-cluster")
+		c.PKI(t.Context(), t, "import", dir, c.Place, "--only", pki.Kubernetes, "--new-cluster")
 		// Several tests share the nodes, so they must outlive this test's context.
 		ctx := context.WithoutCancel(t.Context())
 		minion := c.Launch(t, c.Spec("minion")) // it waits for the master

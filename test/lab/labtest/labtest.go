@@ -1,9 +1,9 @@
-// Package labtest provides assets, regions and step helpers for tests that boot lab clusters.
+// Package labtest has the cluster of all suites on simulated nodes, and the programs and assets that their clusters share.
 package labtest
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,7 +18,7 @@ import (
 // Prepared holds the programs and assets that a package's clusters share. It is built once.
 type Prepared struct {
 	Programs binaries.Set
-	Mirror   string // directory of the published objects
+	Mirror   string // directory of the published objects; "" if the test publishes its own
 }
 
 // Prepare builds the programs in dir and publishes the roles' assets. If agent is set, it uses that binary instead of building one.
@@ -36,33 +36,10 @@ func Publish(ctx context.Context, dir string, programs binaries.Set, roles ...st
 	return Prepared{programs, mirror}, err
 }
 
-// Start starts a region for a test, with a store whose objects are in the mirror. It has no nodes yet.
-func (p Prepared) Start(ctx context.Context, t *testing.T, store string, o region.Options) *region.Region {
-	t.Helper()
-	o.Name, o.Binary, o.Standin = "cn-northwest-1", p.Programs.Rekindle, p.Programs.Standin
-	r, err := region.Start(ctx, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := errors.Join(r.Close(), r.Err()); err != nil {
-			t.Error(err)
-		}
-	})
-	err = r.CreateStore(ctx, store)
-	for _, name := range []string{"manifest.json", "cluster.yaml"} {
-		var data []byte
-		if err == nil {
-			data, err = os.ReadFile(filepath.Join(p.Mirror, name))
-		}
-		if err == nil {
-			err = r.WriteStore(ctx, store, name, data)
-		}
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
+// StartRegion starts a region whose nodes run the prepared programs. The caller closes it.
+func (p Prepared) StartRegion(ctx context.Context, o region.Options) (*region.Region, error) {
+	o.Name, o.Binary, o.Standin = cmp.Or(o.Name, "cn-northwest-1"), cmp.Or(o.Binary, p.Programs.Rekindle), p.Programs.Standin
+	return region.Start(ctx, o)
 }
 
 // Step runs a subtest and points *current at it meanwhile. Later steps depend on it, so a failure ends the parent test.

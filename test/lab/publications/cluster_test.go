@@ -2,7 +2,6 @@ package publications
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -39,8 +38,7 @@ const (
 
 // cluster is a region with a cluster of simulated nodes, whose masters share their objects.
 type cluster struct {
-	*region.Region
-	t      *testing.T // the current step
+	*labtest.Cluster
 	api    *kubetest.Server
 	store  *store.S3
 	assets string // the directory that is published
@@ -52,69 +50,51 @@ func open(t *testing.T, programs binaries.Set, agent string) *cluster {
 	dir := t.TempDir()
 	api := sharedapi.Start("cn-northwest-1a")
 	t.Cleanup(api.Close)
-	c := &cluster{t: t, api: api.Objects, assets: filepath.Join(dir, "assets")}
+	c := &cluster{api: api.Objects, assets: filepath.Join(dir, "assets")}
+	options := region.Options{Dir: dir, Binary: agent, Bake: api.Bake}
+	c.Cluster = labtest.Prepared{Programs: programs}.Open(t, place, options, "WARN", "ERROR", "publication")
 
 	var err error
-	c.Region, err = region.Start(context.WithoutCancel(t.Context()), region.Options{Dir: dir, Name: "cn-northwest-1", Binary: agent, Standin: programs.Standin,
-		Bake: api.Bake})
-	c.must(err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			labtest.TellLogs(t, dir, "WARN", "ERROR", "publication")
-		}
-		if err := errors.Join(c.Close(), c.Err()); err != nil {
-			t.Error(err)
-		}
-	})
-
-	c.must(c.CreateStore(t.Context(), place))
 	c.store, err = c.Store(place)
-	c.must(err)
-	c.must(demo.Assets(t.Context(), c.assets, dir, programs, []string{"master", "minion"}, ""))
+	c.Must(err)
+	c.Must(demo.Assets(t.Context(), c.assets, dir, programs, []string{"master", "minion"}, ""))
 	c.good, err = os.ReadFile(filepath.Join(c.assets, "cluster.yaml"))
-	c.must(err)
+	c.Must(err)
 	c.good = append(c.good, "timeouts: {unit: 30s}\n"...)
 	c.write("cluster.yaml", c.good)
 	c.write("addons/shop.yaml", []byte(shop))
-	c.must(c.Publish(t.Context(), c.assets, place, io.Discard))
+	c.Must(c.Publish(t.Context(), c.assets, place, io.Discard))
 
-	userData := []byte("store: " + place + "\n")
-	c.must(errors.Join(c.Group("master", region.MasterProfile, masters, userData), c.Group("minion", region.NodeProfile, minions, userData)))
+	userData := c.UserData("")
+	c.Must(errors.Join(c.Group("master", region.MasterProfile, masters, userData), c.Group("minion", region.NodeProfile, minions, userData)))
 	c.await("all nodes are ready", c.ready)
 	return c
 }
 
-func (c *cluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 func (c *cluster) await(what string, ask func() error) time.Duration {
-	c.t.Helper()
-	return wait.Within(c.t, patience, what, ask)
+	c.T.Helper()
+	return wait.Within(c.T, patience, what, ask)
 }
 
 // write replaces a file of the directory. It may be a link to a shared program, so it is removed first.
 func (c *cluster) write(name string, data []byte) {
-	c.t.Helper()
+	c.T.Helper()
 	path := filepath.Join(c.assets, name)
-	c.must(errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path), os.WriteFile(path, data, 0o644)))
+	c.Must(errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path), os.WriteFile(path, data, 0o644)))
 }
 
 // publish publishes the directory, even if the command rejects it, and returns the short ID.
 func (c *cluster) publish() string {
-	c.t.Helper()
-	_ = c.Publish(c.t.Context(), c.assets, place, io.Discard) // if it succeeds, the next call changes nothing
-	result, err := assets.Publish(c.t.Context(), assets.PublishOptions{Dir: c.assets, Target: c.store})
-	c.must(err)
+	c.T.Helper()
+	_ = c.Publish(c.T.Context(), c.assets, place, io.Discard) // if it succeeds, the next call changes nothing
+	result, err := assets.Publish(c.T.Context(), assets.PublishOptions{Dir: c.assets, Target: c.store})
+	c.Must(err)
 	return result.Publication.Short()
 }
 
 // spoil makes a mistake in the directory, and returns the function that corrects it.
 func (c *cluster) spoil(m mistake) (correct func()) {
-	c.t.Helper()
+	c.T.Helper()
 	if m.file == "" {
 		m.file, m.text = "cluster.yaml", c.merged(m.config)
 	}
@@ -127,18 +107,18 @@ func (c *cluster) spoil(m mistake) (correct func()) {
 	moved := os.Rename(was, aside) == nil
 	c.write(m.file, []byte(m.text))
 	return func() {
-		c.must(os.Remove(filepath.Join(c.assets, m.file)))
+		c.Must(os.Remove(filepath.Join(c.assets, m.file)))
 		if moved {
-			c.must(os.Rename(aside, was))
+			c.Must(os.Rename(aside, was))
 		}
 	}
 }
 
 // merged returns the good cluster.yaml with more settings.
 func (c *cluster) merged(more string) string {
-	c.t.Helper()
+	c.T.Helper()
 	var all, added map[string]any
-	c.must(errors.Join(yaml.Unmarshal(c.good, &all), yaml.Unmarshal([]byte(more), &added)))
+	c.Must(errors.Join(yaml.Unmarshal(c.good, &all), yaml.Unmarshal([]byte(more), &added)))
 	for section, value := range added {
 		have, isMap := all[section].(map[string]any)
 		if settings, ok := value.(map[string]any); ok && isMap {
@@ -148,7 +128,7 @@ func (c *cluster) merged(more string) string {
 		}
 	}
 	data, err := yaml.Marshal(all)
-	c.must(err)
+	c.Must(err)
 	return string(data)
 }
 
@@ -157,15 +137,7 @@ func (c *cluster) ready() error {
 	if len(c.Members("master")) < masters || len(c.Members("minion")) < minions {
 		return errors.New("a node is missing")
 	}
-	var errs []error
-	for _, n := range c.Nodes() {
-		s, err := n.Status()
-		if err == nil && s.State != status.StateReady {
-			err = fmt.Errorf("%s is %s: %s", n.ID, s.State, s.Message)
-		}
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
+	return labtest.AreReady(c.Nodes())
 }
 
 // all returns an error unless every node is ready, runs the publication, and has no turn.
@@ -193,10 +165,10 @@ func inTurn(r status.Rollout) bool {
 
 // reaches returns a role once it is in a state with the publication.
 func (c *cluster) reaches(role, publication string, state rollout.State) (found rollout.Role) {
-	c.t.Helper()
+	c.T.Helper()
 	role = cmp.Or(role, "master")
 	c.await(fmt.Sprintf("%s is %s", role, state), func() error {
-		record, err := rollout.Read(c.t.Context(), c.store)
+		record, err := rollout.Read(c.T.Context(), c.store)
 		if found = record.Roles[role]; err == nil && (record.Candidate().Short() != publication || found.State != state) {
 			err = fmt.Errorf("the candidate is %s, and the role has %+v", record.Candidate(), found)
 		}
@@ -207,15 +179,8 @@ func (c *cluster) reaches(role, publication string, state rollout.State) (found 
 
 // stable waits until the publication is stable for both roles.
 func (c *cluster) stable(publication string) {
-	c.t.Helper()
+	c.T.Helper()
 	c.reaches("master", publication, rollout.Stable)
 	c.reaches("minion", publication, rollout.Stable)
 	c.await("all nodes run it", func() error { return c.all(publication) })
-}
-
-// lose terminates nodes at once. Their groups replace them.
-func (c *cluster) lose(nodes ...*node.Node) {
-	c.t.Helper()
-	_, err := c.TerminateAll(node.IDs(nodes))
-	c.must(err)
 }

@@ -13,7 +13,6 @@ import (
 	"rekindle/agent/rollout"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/keyspace"
-	"rekindle/test/lab/labtest"
 	"rekindle/test/tools/apart"
 )
 
@@ -52,7 +51,7 @@ func TestTable(t *testing.T) {
 			set := programs(t)
 			c := open(t, set, set.Rekindle)
 			for i := shard; i < len(chosen); i += shards {
-				labtest.Step(&c.t, chosen[i].name, func(*testing.T) { c.survives(chosen[i]) })
+				c.Step(chosen[i].name, func(*testing.T) { c.survives(chosen[i]) })
 			}
 		})
 	}
@@ -73,7 +72,7 @@ func (c *cluster) survives(m mistake) {
 	c.pause(false)
 	role := c.reaches(m.role, bad, m.state)
 	if !regexp.MustCompile(m.says).MatchString(role.Why) {
-		c.t.Errorf("the reason is %q, want %q", role.Why, m.says)
+		c.T.Errorf("the reason is %q, want %q", role.Why, m.says)
 	}
 	c.await("all nodes have recovered", func() error {
 		for _, n := range c.Nodes() {
@@ -87,28 +86,28 @@ func (c *cluster) survives(m mistake) {
 	w.end()
 
 	if w.atOnce > 1 || len(w.tried) > 1 && m.state == rollout.Refused || w.gap > maxGap || w.writes == 0 {
-		c.t.Errorf("got %d nodes at once, turns of %v, %d writes and a gap in backups of %s", w.atOnce, w.tried, w.writes, w.gap)
+		c.T.Errorf("got %d nodes at once, turns of %v, %d writes and a gap in backups of %s", w.atOnce, w.tried, w.writes, w.gap)
 	}
 	if !c.api.Has("api/v1/namespaces/default/configmaps/shop") {
-		c.t.Error("the add-on is gone")
+		c.T.Error("the add-on is gone")
 	}
-	c.t.Logf("measured: %s: %s, %d tried it, gap in backups %s, masters back after %s: %.160s", m.name, m.state, len(w.tried),
+	c.T.Logf("measured: %s: %s, %d tried it, gap in backups %s, masters back after %s: %.160s", m.name, m.state, len(w.tried),
 		w.gap.Round(time.Second), back.Round(time.Second), role.Why)
 	correct()
 }
 
 func (c *cluster) pause(paused bool) {
-	c.t.Helper()
-	_, err := rollout.SetPaused(c.t.Context(), c.store, paused)
-	c.must(err)
+	c.T.Helper()
+	_, err := rollout.SetPaused(c.T.Context(), c.store, paused)
+	c.Must(err)
 }
 
 // losesNodes replaces a minion, a master and then all masters. Each successor must become ready with the good publication, and the data
 // must survive. It returns how long the last step took.
 func (c *cluster) losesNodes(good string) time.Duration {
-	c.t.Helper()
+	c.T.Helper()
 	booted := func() error {
-		record, err := rollout.Read(c.t.Context(), c.store)
+		record, err := rollout.Read(c.T.Context(), c.store)
 		if stable := record.Roles["master"].Stable; err == nil && stable != good {
 			err = fmt.Errorf("%s is stable, want %s", stable, good)
 		}
@@ -117,33 +116,33 @@ func (c *cluster) losesNodes(good string) time.Duration {
 		}
 		return c.ready()
 	}
-	c.lose(c.Members("minion")[0])
+	c.End(c.Members("minion")[0])
 	c.await("a new minion is ready", booted)
-	c.lose(c.Members("master")[0])
+	c.End(c.Members("master")[0])
 	c.await("a new master is ready", booted)
 
-	etcd := &keyspace.Cluster{Region: c.Region, Store: place, Name: "main"}
+	etcd := c.Etcd("main")
 	client, err := etcd.Dial(c.Members("master")...)
-	c.must(err)
+	c.Must(err)
 	defer client.Close()
-	_, err = client.Put(c.t.Context(), "/registry/namespaces/kube-system", kubeSystem)
-	c.must(err)
-	written, err := client.Put(c.t.Context(), "/test/precious", good)
-	c.must(err)
-	lineage, err := etcd.Lineage(c.t.Context())
-	c.must(err)
-	_, err = etcd.AwaitStored(c.t.Context(), lineage.Generation, written.Header.Revision, func(keyspace.Stored) {})
-	c.must(err)
+	_, err = client.Put(c.T.Context(), "/registry/namespaces/kube-system", kubeSystem)
+	c.Must(err)
+	written, err := client.Put(c.T.Context(), "/test/precious", good)
+	c.Must(err)
+	lineage, err := etcd.Lineage(c.T.Context())
+	c.Must(err)
+	_, err = etcd.AwaitStored(c.T.Context(), lineage.Generation, written.Header.Revision, func(keyspace.Stored) {})
+	c.Must(err)
 
-	c.lose(c.Members("master")...)
+	c.End(c.Members("master")...)
 	took := c.await("three new masters are ready", booted)
 	restored, err := etcd.Dial(c.Members("master")...)
-	c.must(err)
+	c.Must(err)
 	defer restored.Close()
-	read, err := restored.Get(c.t.Context(), "/test/precious")
-	c.must(err)
+	read, err := restored.Get(c.T.Context(), "/test/precious")
+	c.Must(err)
 	if len(read.Kvs) != 1 || string(read.Kvs[0].Value) != good {
-		c.t.Errorf("after the restore etcd has %v, want %s", read.Kvs, good)
+		c.T.Errorf("after the restore etcd has %v, want %s", read.Kvs, good)
 	}
 	return took
 }

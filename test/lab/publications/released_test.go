@@ -46,7 +46,7 @@ func replaceReleased(t *testing.T, commit string) {
 	c.write("cluster.yaml", c.good)
 	c.publish()
 	for _, n := range old {
-		c.must(syscall.Kill(n.PID(), syscall.SIGHUP))
+		c.Must(syscall.Kill(n.PID(), syscall.SIGHUP))
 	}
 	c.await("one node has the change", func() error {
 		if has, _ := c.having("57"); has == 0 {
@@ -57,7 +57,7 @@ func replaceReleased(t *testing.T, commit string) {
 
 	c.UseAgent(set.Rekindle)
 	for _, n := range []*node.Node{old[0], old[3], old[1]} {
-		c.lose(n)
+		c.End(n)
 		c.await("its successor is ready", c.ready)
 	}
 	c.await("all nodes have the change", func() error { _, err := c.having("57"); return errors.Join(err, c.ready()) })
@@ -73,7 +73,7 @@ func replaceReleased(t *testing.T, commit string) {
 	})
 	c.await("all nodes have recovered", c.ready)
 	for _, n := range []*node.Node{old[4], old[2]} {
-		c.lose(n)
+		c.End(n)
 		c.await("its successor is ready", c.ready)
 	}
 
@@ -81,7 +81,7 @@ func replaceReleased(t *testing.T, commit string) {
 	c.write("cluster.yaml", []byte(strings.Replace(string(c.good), "57", "58", 1)))
 	c.stable(c.publish())
 	_, err = c.having("58")
-	c.must(err)
+	c.Must(err)
 }
 
 // having counts the nodes whose kubelet's settings contain text, and returns an error for the others.

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"rekindle/test/lab/keyspace"
 )
 
 // witness writes to etcd and watches the nodes and the backups while a publication is tried.
@@ -23,14 +21,14 @@ type witness struct {
 
 // watch starts a witness. Its results may be read after end.
 func (c *cluster) watch() *witness {
-	c.t.Helper()
-	etcd := &keyspace.Cluster{Region: c.Region, Store: place, Name: "main"}
+	c.T.Helper()
+	etcd := c.Etcd("main")
 	client, err := etcd.Dial(c.Members("master")...)
-	c.must(err)
-	lineage, err := etcd.Lineage(c.t.Context())
-	c.must(err)
+	c.Must(err)
+	lineage, err := etcd.Lineage(c.T.Context())
+	c.Must(err)
 
-	ctx, stop := context.WithCancel(c.t.Context())
+	ctx, stop := context.WithCancel(c.T.Context())
 	w := &witness{stop: stop, tried: map[string]bool{}}
 	w.running.Go(func() {
 		defer client.Close()

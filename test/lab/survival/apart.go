@@ -50,7 +50,7 @@ func survive(t *testing.T, shape Shape, test func(ctx context.Context, c *Cluste
 	if p, ok := apart.Given[labtest.Prepared](t); ok {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
-		test(ctx, start(ctx, t, p, shape))
+		test(ctx, start(t, p, shape))
 		return
 	}
 	t.Parallel()
@@ -70,17 +70,12 @@ func survive(t *testing.T, shape Shape, test func(ctx context.Context, c *Cluste
 }
 
 // start makes a region, a store in it, and launches the nodes of a shape.
-func start(ctx context.Context, t *testing.T, p labtest.Prepared, shape Shape) *Cluster {
+func start(t *testing.T, p labtest.Prepared, shape Shape) *Cluster {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "lab")
-	c := &Cluster{t: t, whole: t, mirror: "dir://" + p.Mirror, shape: shape}
+	c := &Cluster{whole: t, shape: shape}
 	t.Cleanup(c.unmount) // after the region is closed
-	c.Region = p.Start(ctx, t, store, region.Options{Dir: dir, Bake: c.bake})
-	t.Cleanup(func() {
-		if t.Failed() {
-			labtest.TellLogs(t, dir, "etcd", "lineage", "FAILED")
-		}
-	})
+	c.Cluster = p.Open(t, store, region.Options{Dir: dir, Bake: c.bake}, "etcd", "lineage", "FAILED")
 	if shape.Before != nil {
 		shape.Before(c)
 	}

@@ -81,48 +81,48 @@ func TestBackupsThatDoNotServe(t *testing.T) {
 
 // backups returns the restore candidates of main, best first.
 func (c *Cluster) backups(ctx context.Context) []backup.Entry {
-	c.t.Helper()
+	c.T.Helper()
 	blobs, err := c.Store(store)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	entries, err := backup.List(ctx, blobs, "main")
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return backup.Candidates(entries, 1<<30)
 }
 
 // damage changes an object of the store.
 func (c *Cluster) damage(ctx context.Context, key string, change func([]byte) []byte) {
-	c.t.Helper()
+	c.T.Helper()
 	data, err := c.ReadStore(ctx, store, key)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	c.PutObject(ctx, key, change(data))
 }
 
 // take takes an extra full backup. It waits for the next second, because backup names contain the time.
 func (c *Cluster) take(ctx context.Context, n *node.Node) backup.Entry {
-	c.t.Helper()
+	c.T.Helper()
 	blobs, err := c.Store(store)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	record := c.Lineage()
 	taker, err := backup.NewTaker(backup.Options{
 		Etcd: c.Client(n), Blobs: blobs, Records: blobs, Cluster: "main", UID: record.UID, Generation: record.Generation,
-		Member: record.Members[0].Name, SpoolDir: c.t.TempDir(), Fence: func(context.Context) error { return nil },
+		Member: record.Members[0].Name, SpoolDir: c.T.TempDir(), Fence: func(context.Context) error { return nil },
 	})
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	began := time.Now().Truncate(time.Second)
 	c.Await(ctx, "another second", func() error { return atLeast(int(time.Since(began)), int(time.Second)) })
 	entry, _, err := taker.Take(ctx)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return entry
 }
@@ -176,7 +176,7 @@ func TestDiskFullInRestore(t *testing.T) {
 
 // waits polls until the agent reports a wait whose text satisfies wanted, and returns the text.
 func (c *Cluster) waits(ctx context.Context, n *node.Node, wanted func(said string) bool) (said string) {
-	c.t.Helper()
+	c.T.Helper()
 	c.Says(ctx, n, "what it waits for", func(s *status.Status, _ *status.Etcd) bool {
 		return slices.ContainsFunc(s.Waits, func(wait status.Pending) bool {
 			said = wait.For
@@ -188,8 +188,8 @@ func (c *Cluster) waits(ctx context.Context, n *node.Node, wanted func(said stri
 
 // size resizes the small disks.
 func (c *Cluster) size(bytes int64) {
-	c.t.Helper()
+	c.T.Helper()
 	if err := c.resize(bytes); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 }

@@ -4,6 +4,7 @@ package survival
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -16,7 +17,6 @@ import (
 	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
-	"rekindle/test/storm/witness/wait"
 )
 
 // The store's bucket and prefix.
@@ -42,19 +42,11 @@ type Shape struct {
 
 // Cluster is a cluster of masters in a region of its own.
 type Cluster struct {
-	*region.Region
-	t      *testing.T // the current step
+	*labtest.Cluster
 	whole  *testing.T
-	mirror string
 	shape  Shape
 	groups []string // Auto Scaling groups that run etcd
 	mounts []string
-}
-
-// Step runs a subtest on the cluster. Later steps depend on it, so a failure ends the test.
-func (c *Cluster) Step(name string, step func(t *testing.T)) {
-	c.t.Helper()
-	labtest.Step(&c.t, name, step)
 }
 
 func (c *Cluster) bake(root string) error {
@@ -66,7 +58,7 @@ func (c *Cluster) bake(root string) error {
 
 // launch creates the Auto Scaling groups.
 func (c *Cluster) launch() {
-	c.t.Helper()
+	c.T.Helper()
 	role := c.shape.Role
 	if role == "" {
 		role = "master"
@@ -79,13 +71,8 @@ func (c *Cluster) launch() {
 		err = c.Group(role, region.MasterProfile, c.shape.Masters, c.UserData(c.shape.Config))
 	}
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-}
-
-// UserData returns user data that names the store and the mirror, with more appended.
-func (c *Cluster) UserData(more string) []byte {
-	return fmt.Appendf(nil, "store: %s\nmirrors: [%s]\n%s", store, c.mirror, more)
 }
 
 // group returns the masters' Auto Scaling group, in a cluster that has only one.
@@ -102,18 +89,18 @@ func (c *Cluster) Masters() []*node.Node {
 
 // Ready waits until n masters, not counting those in except, are ready.
 func (c *Cluster) Ready(ctx context.Context, n int, except ...string) []*node.Node {
-	c.t.Helper()
+	c.T.Helper()
 	var nodes []*node.Node
 	for _, group := range c.groups {
 		found, err := c.AwaitMembers(ctx, group, n/len(c.groups), except...)
 		if err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		nodes = append(nodes, found...)
 	}
 	for _, n := range nodes {
 		if _, err := n.Ready(ctx); err != nil {
-			c.t.Fatalf("%s: %v", n.ID, err)
+			c.T.Fatalf("%s: %v", n.ID, err)
 		}
 	}
 	return nodes
@@ -121,47 +108,24 @@ func (c *Cluster) Ready(ctx context.Context, n int, except ...string) []*node.No
 
 // Converge is like Ready but keeps waiting through failures. Use it after killing agents.
 func (c *Cluster) Converge(ctx context.Context, n int) []*node.Node {
-	c.t.Helper()
+	c.T.Helper()
 	var nodes []*node.Node
 	c.Await(ctx, fmt.Sprintf("%d masters are ready", n), func() error {
 		nodes = c.Masters()
-		for _, n := range nodes {
-			s, err := n.Status()
-			if err == nil && (s.State != status.StateReady || s.Agent.PID != n.PID()) {
-				err = fmt.Errorf("%s: %s: %s", n.ID, s.State, s.Message)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return atLeast(len(nodes), n)
+		return errors.Join(labtest.AreReady(nodes), atLeast(len(nodes), n))
 	})
 	return nodes
 }
 
 // New waits until a master that is not in before is ready, and returns it.
 func (c *Cluster) New(ctx context.Context, before []*node.Node) *node.Node {
-	c.t.Helper()
+	c.T.Helper()
 	return c.Ready(ctx, 1, node.IDs(before)...)[0]
-}
-
-// End terminates masters, all at once.
-func (c *Cluster) End(nodes ...*node.Node) {
-	c.t.Helper()
-	if _, err := c.TerminateAll(node.IDs(nodes)); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-// Await polls ask until it returns nil. On timeout it fails the test with the last error.
-func (c *Cluster) Await(ctx context.Context, what string, ask func() error) {
-	c.t.Helper()
-	wait.Must(ctx, c.t, what, ask)
 }
 
 // Says waits until the agent's status for etcd main satisfies holds.
 func (c *Cluster) Says(ctx context.Context, n *node.Node, what string, holds func(s *status.Status, e *status.Etcd) bool) *status.Status {
-	c.t.Helper()
+	c.T.Helper()
 	var said *status.Status
 	c.Await(ctx, n.ID+" says "+what, func() error {
 		s, err := n.Status()
@@ -184,36 +148,31 @@ func row(name string) func(*status.Status, *status.Etcd) bool {
 	return func(_ *status.Status, e *status.Etcd) bool { return e.Row == name }
 }
 
-// Etcd returns the named etcd cluster: main or events.
-func (c *Cluster) Etcd(name string) *keyspace.Cluster {
-	return &keyspace.Cluster{Region: c.Region, Store: store, Name: name}
-}
-
 // Client returns a client for etcd on the given masters, with the credentials of an operator on the first.
 func (c *Cluster) Client(of ...*node.Node) *clientv3.Client {
-	c.t.Helper()
+	c.T.Helper()
 	return c.closing(c.Etcd("main").Dial(of...))
 }
 
 // EventsClient is like Client, for the events cluster.
 func (c *Cluster) EventsClient(of *node.Node) *clientv3.Client {
-	c.t.Helper()
+	c.T.Helper()
 	return c.closing(c.Etcd("events").Dial(of))
 }
 
 // asAPIServer returns a client for etcd on the given nodes, with the certificate of master's API server.
 func (c *Cluster) asAPIServer(master *node.Node, of []*node.Node) *clientv3.Client {
-	c.t.Helper()
+	c.T.Helper()
 	return c.clientAs(master, keyspace.APIServer, of, nil)
 }
 
 // clientAs returns a client for etcd on the given nodes, with a certificate from another node. If set, now is the clock used to verify
 // certificates.
 func (c *Cluster) clientAs(who *node.Node, name string, of []*node.Node, now func() time.Time) *clientv3.Client {
-	c.t.Helper()
+	c.T.Helper()
 	secure, err := keyspace.Identity(who, name)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	secure.Time = now
 	return c.closing(c.Etcd("main").DialAs(secure, of...))
@@ -221,20 +180,12 @@ func (c *Cluster) clientAs(who *node.Node, name string, of []*node.Node, now fun
 
 // closing returns client and closes it when the top-level test ends.
 func (c *Cluster) closing(client *clientv3.Client, err error) *clientv3.Client {
-	c.t.Helper()
+	c.T.Helper()
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	c.whole.Cleanup(func() { _ = client.Close() })
 	return client
-}
-
-// PutObject writes an object of the store as its administrator.
-func (c *Cluster) PutObject(ctx context.Context, path string, data []byte) {
-	c.t.Helper()
-	if err := c.WriteStore(ctx, store, path, data); err != nil {
-		c.t.Fatal(err)
-	}
 }
 
 // Lineage returns the lineage record of main from the store.
@@ -242,10 +193,10 @@ func (c *Cluster) Lineage() *etcd.Lineage { return c.LineageOf("main") }
 
 // LineageOf returns the lineage record of the named etcd cluster.
 func (c *Cluster) LineageOf(name string) *etcd.Lineage {
-	c.t.Helper()
-	record, err := c.Etcd(name).Lineage(context.WithoutCancel(c.t.Context()))
+	c.T.Helper()
+	record, err := c.Etcd(name).Lineage(context.WithoutCancel(c.T.Context()))
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return record
 }

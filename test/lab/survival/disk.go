@@ -50,7 +50,7 @@ func (c *Cluster) tighten(free int64) error {
 func (c *Cluster) unmount() {
 	for _, place := range c.mounts {
 		if err := syscall.Unmount(place, syscall.MNT_DETACH); err != nil {
-			c.t.Errorf("%s: %v", place, err)
+			c.T.Errorf("%s: %v", place, err)
 		}
 	}
 }
@@ -64,7 +64,7 @@ const (
 
 // fill writes more data than the small disk can hold.
 func (c *Cluster) fill(ctx context.Context, client *clientv3.Client) {
-	c.t.Helper()
+	c.T.Helper()
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range filled >> 20 {
 		value := make([]byte, 1<<20)
@@ -72,7 +72,7 @@ func (c *Cluster) fill(ctx context.Context, client *clientv3.Client) {
 			value[j] = byte('a' + random.IntN(26))
 		}
 		if _, err := client.Put(ctx, fmt.Sprintf("/test/large/%d", i), string(value)); err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 	}
 }

@@ -18,7 +18,7 @@ const kills = 6
 // pester kills and restarts a node's agent at random moments. Every other kill comes soon after the agent reports its etcd decision. It
 // returns the decision row reported before each kill.
 func (c *Cluster) pester(ctx context.Context, random *rand.Rand, n *node.Node) (rows []string) {
-	c.t.Helper()
+	c.T.Helper()
 	for i := range kills {
 		if i%2 == 1 {
 			c.Await(ctx, n.ID+" says what it decided", func() error {
@@ -31,17 +31,17 @@ func (c *Cluster) pester(ctx context.Context, random *rand.Rand, n *node.Node) (
 		select {
 		case <-time.After(time.Duration(random.Int64N(int64(time.Second)))):
 		case <-ctx.Done():
-			c.t.Fatal(ctx.Err())
+			c.T.Fatal(ctx.Err())
 		}
 		if n.PID() == 0 {
-			c.t.Fatalf("%s: the agent ended by itself", n.ID)
+			c.T.Fatalf("%s: the agent ended by itself", n.ID)
 		}
 		rows = append(rows, decided(n))
 		if err := n.Kill(); err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		if err := n.Start(); err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 	}
 	return rows
@@ -58,10 +58,10 @@ func decided(n *node.Node) string {
 
 // launched waits until a replacement node is launched, and returns it.
 func (c *Cluster) launched(ctx context.Context, before []*node.Node) *node.Node {
-	c.t.Helper()
+	c.T.Helper()
 	fresh, err := c.AwaitMembers(ctx, c.group(), 1, node.IDs(before)...)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return fresh[0]
 }

@@ -67,7 +67,7 @@ func TestReplacedUnderLoad(t *testing.T) {
 
 // replace terminates a master, checks that writes continue, and waits for its replacement. The other two members must remain.
 func (c *Cluster) replace(ctx context.Context, w *Writer, victim *node.Node) {
-	c.t.Helper()
+	c.T.Helper()
 	before, members := c.Masters(), c.Whole(ctx, w.Client, 3)
 	c.Cloud.Suspend(c.group(), "Launch")
 	c.End(victim)
@@ -75,33 +75,33 @@ func (c *Cluster) replace(ctx context.Context, w *Writer, victim *node.Node) {
 	c.Cloud.Resume(c.group(), "Launch")
 	c.New(ctx, before)
 	if kept := common(members, c.Whole(ctx, w.Client, 3)); kept != 2 {
-		c.t.Errorf("%d members stayed", kept)
+		c.T.Errorf("%d members stayed", kept)
 	}
 }
 
 // sawAll checks that the watcher saw every write to the watched key, in order. A value appears twice if a write was retried after a lost
 // response.
 func (c *Cluster) sawAll(ctx context.Context, client *clientv3.Client, watched string, writes int, seen func() []string) {
-	c.t.Helper()
+	c.T.Helper()
 	now, err := client.Get(ctx, watched)
 	if err != nil || len(now.Kvs) != 1 {
-		c.t.Fatalf("%v, %v", now, err)
+		c.T.Fatalf("%v, %v", now, err)
 	}
 	c.Await(ctx, "the watcher has seen the last change", func() error { return atLeast(len(seen()), int(now.Kvs[0].Version)) })
 	values := seen()
 	if int64(len(values)) != now.Kvs[0].Version {
-		c.t.Errorf("the watcher saw %d changes of %d", len(values), now.Kvs[0].Version)
+		c.T.Errorf("the watcher saw %d changes of %d", len(values), now.Kvs[0].Version)
 	}
 	last := -1
 	for _, value := range values {
 		n, err := strconv.Atoi(value)
 		if err != nil || n < last || n > last+1 {
-			c.t.Fatalf("the watcher saw %q after %d: %v", value, last, err)
+			c.T.Fatalf("the watcher saw %q after %d: %v", value, last, err)
 		}
 		last = n
 	}
 	if last < writes-1 {
-		c.t.Errorf("the watcher saw %d last, of %d writes", last, writes)
+		c.T.Errorf("the watcher saw %d last, of %d writes", last, writes)
 	}
 }
 
@@ -144,16 +144,16 @@ const (
 
 // lease puts a key with a lease, which the client keeps alive as long as its server runs.
 func (c *Cluster) lease(ctx context.Context, client *clientv3.Client) {
-	c.t.Helper()
+	c.T.Helper()
 	lease, err := client.Grant(ctx, leaseTTL)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	if _, err := client.KeepAlive(ctx, lease.ID); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	if _, err := client.Put(ctx, leased, "x", clientv3.WithLease(lease.ID)); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	c.Stored(ctx, c.Read(ctx, client).Revision)
 }
@@ -161,14 +161,14 @@ func (c *Cluster) lease(ctx context.Context, client *clientv3.Client) {
 // expires waits until the leased key, no longer kept alive, is gone. It first checks for the key at the restored revision, because the
 // lease may expire before the master is ready.
 func (c *Cluster) expires(ctx context.Context, client *clientv3.Client) {
-	c.t.Helper()
+	c.T.Helper()
 	restored, err := keyspace.Compacted(ctx, client, 1)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	there, err := client.Get(ctx, leased, clientv3.WithRev(restored))
 	if err != nil || len(there.Kvs) != 1 || there.Kvs[0].Lease == 0 {
-		c.t.Fatalf("the key with a lease is not in what was restored, revision %d: %v, %v", restored, there, err)
+		c.T.Fatalf("the key with a lease is not in what was restored, revision %d: %v, %v", restored, there, err)
 	}
 	start := time.Now()
 	c.Await(ctx, "the lease expires", func() error {
@@ -178,13 +178,13 @@ func (c *Cluster) expires(ctx context.Context, client *clientv3.Client) {
 		}
 		return err
 	})
-	c.t.Logf("measured: a key with a lease of %d s was there, and went after %v", leaseTTL, time.Since(start).Round(time.Second))
+	c.T.Logf("measured: a key with a lease of %d s was there, and went after %v", leaseTTL, time.Since(start).Round(time.Second))
 }
 
 // lost terminates all masters under write load, waits until the first replacement is ready, and returns its revision. The others may still
 // be joining.
 func (c *Cluster) lost(ctx context.Context, generation int) int64 {
-	t := c.t
+	t := c.T
 	t.Helper()
 	before := c.Masters()
 	w := c.NewWriter(ctx, fmt.Sprint("before-", generation))
@@ -229,7 +229,7 @@ func (c *Cluster) lost(ctx context.Context, generation int) int64 {
 // interrupted waits until a watch opened before the masters died fails as compacted. The watch must not deliver events of the new
 // generation first.
 func (c *Cluster) interrupted(ctx context.Context, events clientv3.WatchChan, last int64) {
-	c.t.Helper()
+	c.T.Helper()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
@@ -239,22 +239,22 @@ func (c *Cluster) interrupted(ctx context.Context, events clientv3.WatchChan, la
 			case answer.CompactRevision > last:
 				return
 			case !open || answer.Err() != nil:
-				c.t.Fatalf("the watch ended, and not since it missed something: %v", answer.Err())
+				c.T.Fatalf("the watch ended, and not since it missed something: %v", answer.Err())
 			case answer.Header.Revision > last+bump/2:
-				c.t.Fatalf("the watcher got %d events of revision %d, and was not told that it missed any", len(answer.Events), answer.Header.Revision)
+				c.T.Fatalf("the watcher got %d events of revision %d, and was not told that it missed any", len(answer.Events), answer.Header.Revision)
 			}
 		case <-ctx.Done():
-			c.t.Fatal("the watcher hears nothing of the restore")
+			c.T.Fatal("the watcher hears nothing of the restore")
 		}
 	}
 }
 
 // reached returns the last stored revision of a past generation. An upload may have completed after its sender died.
 func (c *Cluster) reached(ctx context.Context, generation int) int64 {
-	c.t.Helper()
+	c.T.Helper()
 	stored, err := c.Etcd("main").Stored(ctx, generation)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return stored.Reaches
 }
@@ -264,7 +264,7 @@ const deltasLate = 10 * time.Second
 
 // anyReady waits for the first master that is ready.
 func (c *Cluster) anyReady(ctx context.Context) (ready *node.Node) {
-	c.t.Helper()
+	c.T.Helper()
 	c.Await(ctx, "a master is ready", func() error {
 		for _, n := range c.Masters() {
 			if s, err := n.Status(); err == nil && s.Agent.PID == n.PID() && s.State == "ready" {

@@ -90,7 +90,7 @@ func (c *Cluster) wroteNothing(t *testing.T, instance string) {
 
 // refused waits until the agent reports the given state and hint.
 func (c *Cluster) refused(ctx context.Context, n *node.Node, state status.State, hint string) {
-	c.t.Helper()
+	c.T.Helper()
 	c.Await(ctx, n.ID+" says "+hint, func() error {
 		s, err := n.Status()
 		if err == nil && (s.State != state || !strings.Contains(s.Hint, hint)) {
@@ -219,7 +219,7 @@ func (c *Cluster) unreachable(ctx context.Context, t *testing.T, frozen []*node.
 
 // looksAgain waits until a node has made the given number of further requests for the record.
 func (c *Cluster) looksAgain(ctx context.Context, n *node.Node, times int) {
-	c.t.Helper()
+	c.T.Helper()
 	own := c.Cloud.Credentials(n.ID).AccessKeyID
 	count := func() (asked int) {
 		for _, q := range c.S3.Requests() {

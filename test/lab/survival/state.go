@@ -25,10 +25,10 @@ type State struct {
 
 // Read reads all keys of the test.
 func (c *Cluster) Read(ctx context.Context, client *clientv3.Client) State {
-	c.t.Helper()
+	c.T.Helper()
 	answer, err := client.Get(ctx, "/test/", clientv3.WithPrefix())
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	s := State{Revision: answer.Header.Revision, Keys: map[string]string{}}
 	for _, kv := range answer.Kvs {
@@ -39,7 +39,7 @@ func (c *Cluster) Read(ctx context.Context, client *clientv3.Client) State {
 
 // Write puts n keys. It retries unacknowledged puts, for example during an election.
 func (c *Cluster) Write(ctx context.Context, client *clientv3.Client, name string, n int) map[string]string {
-	c.t.Helper()
+	c.T.Helper()
 	written := map[string]string{}
 	for i := range n {
 		key, value := fmt.Sprintf("/test/%s/%04d", name, i), strings.Repeat(name, 20)
@@ -68,21 +68,21 @@ func (s State) Holds(t *testing.T, written ...map[string]string) {
 
 // Stored waits until main is backed up to the store through revision.
 func (c *Cluster) Stored(ctx context.Context, revision int64) {
-	c.t.Helper()
+	c.T.Helper()
 	c.StoredOf(ctx, "main", revision)
 }
 
 // StoredOf is like Stored, for the named etcd cluster.
 func (c *Cluster) StoredOf(ctx context.Context, name string, revision int64) {
-	c.t.Helper()
+	c.T.Helper()
 	if _, err := c.Etcd(name).AwaitStored(ctx, c.LineageOf(name).Generation, revision, func(keyspace.Stored) {}); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 }
 
 // Whole waits until both etcd and the lineage record list exactly n members, all voters.
 func (c *Cluster) Whole(ctx context.Context, client *clientv3.Client, n int) []*etcdserverpb.Member {
-	c.t.Helper()
+	c.T.Helper()
 	var members []*etcdserverpb.Member
 	c.Await(ctx, fmt.Sprintf("%d voters", n), func() error {
 		asking, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -108,29 +108,29 @@ func (c *Cluster) Whole(ctx context.Context, client *clientv3.Client, n int) []*
 
 // Generation fails unless the record of main is running at the given generation.
 func (c *Cluster) Generation(want int) {
-	c.t.Helper()
+	c.T.Helper()
 	c.generationOf("main", want)
 }
 
 func (c *Cluster) generationOf(name string, want int) {
-	c.t.Helper()
+	c.T.Helper()
 	if record := c.LineageOf(name); record.Generation != want || record.State != etcd.Running {
-		c.t.Errorf("%s: generation %d, %s; want %d: %+v", name, record.Generation, record.State, want, record)
+		c.T.Errorf("%s: generation %d, %s; want %d: %+v", name, record.Generation, record.State, want, record)
 	}
 }
 
 // Restored checks that a restore brought back all stored keys and raised the revision above any seen before.
 func (c *Cluster) Restored(ctx context.Context, client *clientv3.Client, generation int, before State) {
-	c.t.Helper()
+	c.T.Helper()
 	c.RestoredOf(ctx, "main", client, generation, before)
 }
 
 // RestoredOf is like Restored, for the named etcd cluster.
 func (c *Cluster) RestoredOf(ctx context.Context, name string, client *clientv3.Client, generation int, before State) {
-	c.t.Helper()
+	c.T.Helper()
 	after := c.Read(ctx, client)
 	if !maps.Equal(after.Keys, before.Keys) {
-		c.t.Errorf("%s: %d keys, were %d, or their values differ", name, len(after.Keys), len(before.Keys))
+		c.T.Errorf("%s: %d keys, were %d, or their values differ", name, len(after.Keys), len(before.Keys))
 	}
 	c.Raised(ctx, client, before.Revision, after.Revision)
 	c.generationOf(name, generation)
@@ -141,18 +141,18 @@ const bump = 1_000_000_000
 
 // Raised checks that the revision was bumped and that a watch from the old revision fails as compacted.
 func (c *Cluster) Raised(ctx context.Context, client *clientv3.Client, was, is int64) {
-	c.t.Helper()
+	c.T.Helper()
 	if is < was+bump/2 {
-		c.t.Errorf("revision %d, was %d: a new generation raises it by %d", is, was, bump)
+		c.T.Errorf("revision %d, was %d: a new generation raises it by %d", is, was, bump)
 	}
 	if _, err := keyspace.Compacted(ctx, client, was+1); err != nil {
-		c.t.Error(err)
+		c.T.Error(err)
 	}
 }
 
 // Level waits until the given masters' members have applied all writes so far.
 func (c *Cluster) Level(ctx context.Context, client *clientv3.Client, masters []*node.Node) {
-	c.t.Helper()
+	c.T.Helper()
 	written := c.Read(ctx, client).Revision
 	for _, endpoint := range c.Etcd("main").Endpoints(masters...) {
 		c.Await(ctx, endpoint+" has caught up", func() error {
@@ -167,7 +167,7 @@ func (c *Cluster) Level(ctx context.Context, client *clientv3.Client, masters []
 
 // Leader returns the master whose member is the leader, and the term.
 func (c *Cluster) Leader(ctx context.Context, masters []*node.Node) (leader *node.Node, term uint64) {
-	c.t.Helper()
+	c.T.Helper()
 	client := c.Client(masters...)
 	c.Await(ctx, "a leader", func() error {
 		for _, n := range masters {

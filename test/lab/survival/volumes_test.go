@@ -12,20 +12,20 @@ import (
 
 // detach terminates masters but keeps their volumes. No replacement launches until resume is called.
 func (c *Cluster) detach(nodes ...*node.Node) (volumes []*region.Volume, resume func()) {
-	c.t.Helper()
+	c.T.Helper()
 	c.Cloud.Suspend(c.group(), "Launch")
 	volumes, err := c.TerminateAll(node.IDs(nodes), "main")
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return volumes, func() { c.Cloud.Resume(c.group(), "Launch") }
 }
 
 func (c *Cluster) attach(volumes ...*region.Volume) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, v := range volumes {
 		if err := c.AttachNext(v, c.group()); err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 	}
 }

@@ -22,14 +22,14 @@ type Writer struct {
 
 // NewWriter starts a writer with its own key prefix.
 func (c *Cluster) NewWriter(ctx context.Context, name string) *Writer {
-	c.t.Helper()
+	c.T.Helper()
 	ctx, cancel := context.WithCancel(ctx)
 	o := ledger.Options{Client: c.Client(c.Masters()...), Prefix: "/test/" + name + "/", Pause: 5 * time.Millisecond, Limit: 2 * time.Second}
 	w := &Writer{Writer: ledger.Start(ctx, o), c: c}
 
 	var following sync.WaitGroup
 	following.Go(func() { w.follow(ctx) })
-	c.t.Cleanup(func() {
+	c.T.Cleanup(func() {
 		cancel()
 		w.Stop()
 		following.Wait()
@@ -57,7 +57,7 @@ func (w *Writer) follow(ctx context.Context) {
 
 // More waits until n more writes are acknowledged.
 func (w *Writer) More(ctx context.Context, n int) {
-	w.c.t.Helper()
+	w.c.T.Helper()
 	want := len(w.Acked()) + n
 	w.c.Await(ctx, fmt.Sprintf("%d writes", want), func() error {
 		if now := len(w.Acked()); now < want {

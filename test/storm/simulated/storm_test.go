@@ -16,6 +16,7 @@ import (
 	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
+	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 	"rekindle/test/lab/sharedapi"
@@ -35,7 +36,7 @@ const (
 
 // lab is the simulated world.
 type lab struct {
-	*region.Region
+	*labtest.Cluster
 	assets, released string
 	disks            storm.Disks
 }
@@ -93,13 +94,9 @@ func open(t *testing.T, route53 bool) *lab {
 	bake := func(root string) error {
 		return errors.Join(api.Bake(root), l.disks.Mount(filepath.Base(filepath.Dir(root)), filepath.Join(root, "var/lib/etcd")))
 	}
-	l.Region, err = region.Start(ctx, region.Options{
-		Dir: dir, Name: "cn-northwest-1", Route53: route53, Binary: programs.Rekindle, Standin: programs.Standin, Bake: bake,
-	})
-	must(err)
+	t.Cleanup(func() { must(errors.Join(l.disks.Close(), saveLogs(dir))) }) // after the region is closed
+	l.Cluster = labtest.Prepared{Programs: programs}.Open(t, store, region.Options{Dir: dir, Route53: route53, Bake: bake})
 	l.Cloud.Subscribe(cloud.Subscriber{OnTerminate: func(i *cloud.Instance) { freeDisk(filepath.Join(dir, "nodes", i.ID, "root")) }})
-	t.Cleanup(func() { must(errors.Join(l.Close(), l.disks.Close(), saveLogs(dir))) })
-	must(l.CreateStore(ctx, store))
 	return l
 }
 

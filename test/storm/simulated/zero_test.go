@@ -23,7 +23,7 @@ func TestScaleToZeroWithAnAgentDownLosesNothing(t *testing.T) {
 }
 
 func scaleToZero(t *testing.T, l *lab) {
-	cluster := &keyspace.Cluster{Region: l.Region, Store: store, Name: "main"}
+	cluster := l.Etcd("main")
 	l.resize(t, 3)
 
 	for _, leads := range []bool{true, false} {

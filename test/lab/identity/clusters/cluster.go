@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"rekindle/agent/status"
 	"rekindle/agent/store/storekey"
 	"rekindle/test/fake/cloud"
+	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 )
@@ -25,10 +27,10 @@ const prefix = "cluster"
 
 // Cluster is a store, a name, and the instances that are tagged with it.
 type Cluster struct {
-	*Region
+	*labtest.Cluster
 	Name   string
 	Bucket string
-	Store  string // s3://bucket/prefix
+	launch *sync.Mutex // the region's
 }
 
 // Spec returns an instance spec with the user-data, tags and instance profile for a role.
@@ -39,7 +41,7 @@ func (c *Cluster) Spec(role string) cloud.InstanceSpec {
 	}
 	return cloud.InstanceSpec{
 		Role:     profile,
-		UserData: fmt.Appendf(nil, "store: %s\nmirrors: [%s]\ncluster: %s\n", c.Store, c.mirror, c.Name),
+		UserData: c.UserData("cluster: " + c.Name + "\n"),
 		Tags:     map[string]string{"rekindle:role": role, "rekindle:cluster": c.Name},
 		Metadata: cloud.MetadataOptions{Tags: true},
 	}
@@ -163,7 +165,7 @@ func (c *Cluster) Path(key string) string { return "/" + c.Bucket + "/" + prefix
 // Object reads a record from the cluster's store.
 func (c *Cluster) Object(ctx context.Context, t testing.TB, key string) []byte {
 	t.Helper()
-	data, err := c.ReadStore(ctx, c.Store, key)
+	data, err := c.ReadStore(ctx, c.Place, key)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,16 +4,12 @@ package clusters
 
 import (
 	"context"
-	"errors"
-	"io"
-	"os"
 	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
-	"rekindle/test/lab/binaries"
-	"rekindle/test/lab/demo"
+	"rekindle/test/lab/labtest"
 	"rekindle/test/lab/region"
 	"rekindle/test/storm/witness/wait"
 )
@@ -27,52 +23,28 @@ const Limit = 2 * time.Minute
 // Region is a lab region with a populated asset mirror.
 type Region struct {
 	*region.Region
-	Programs binaries.Set
-
-	mirror   string // dir:///path, with the objects of all clusters
-	manifest []byte
+	prepared labtest.Prepared
 	launch   sync.Mutex // serializes calls to Cloud.Settle
 }
 
 // Start builds the binaries and starts a region in dir. If agent is set, it is used as the prebuilt agent.
-func Start(ctx context.Context, dir, agent string, log io.Writer) (*Region, error) {
-	set, err := binaries.Build(ctx, filepath.Join(dir, "bin"), agent, binaries.Default)
+func Start(ctx context.Context, dir, agent string) (*Region, error) {
+	p, err := labtest.Prepare(ctx, dir, agent, "master", "minion")
 	if err != nil {
 		return nil, err
 	}
-	assets, mirror := filepath.Join(dir, "assets"), filepath.Join(dir, "mirror")
-	if err := demo.Assets(ctx, assets, dir, set, []string{"master", "minion"}, ""); err != nil {
-		return nil, err
-	}
-	r := &Region{Programs: set, mirror: "dir://" + mirror}
-	r.Region, err = region.Start(ctx, region.Options{
-		Dir: filepath.Join(dir, "lab"), Name: regionName, Binary: set.Rekindle, Standin: set.Standin,
-	})
+	r, err := p.StartRegion(ctx, region.Options{Dir: filepath.Join(dir, "lab"), Name: regionName})
 	if err != nil {
 		return nil, err
 	}
-	if err = r.Publish(ctx, assets, r.mirror, log); err == nil {
-		r.manifest, err = os.ReadFile(filepath.Join(mirror, "manifest.json"))
-	}
-	if err != nil {
-		return nil, errors.Join(err, r.Close())
-	}
-	return r, nil
+	return &Region{Region: r, prepared: p}, nil
 }
 
 // Cluster creates a cluster with no nodes.
-func (r *Region) Cluster(ctx context.Context, t testing.TB, name string) *Cluster {
+func (r *Region) Cluster(t *testing.T, name string) *Cluster {
 	t.Helper()
-	c := &Cluster{Region: r, Name: name, Bucket: "identity-" + name}
-	c.Store = "s3://" + c.Bucket + "/" + prefix
-	err := r.CreateStore(ctx, c.Store)
-	if err == nil {
-		err = r.WriteStore(ctx, c.Store, "manifest.json", r.manifest)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
+	bucket := "identity-" + name
+	return &Cluster{Cluster: r.prepared.In(t, r.Region, "s3://"+bucket+"/"+prefix), Name: name, Bucket: bucket, launch: &r.launch}
 }
 
 // Await polls ask until it succeeds, and fails the test after Limit.

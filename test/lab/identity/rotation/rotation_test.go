@@ -47,7 +47,7 @@ func TestRotation(t *testing.T) {
 // start boots a master and two minions.
 func start(t *testing.T) *rotation {
 	t.Helper()
-	region, err := clusters.Start(t.Context(), t.TempDir(), os.Getenv("REKINDLE_BINARY"), os.Stderr)
+	region, err := clusters.Start(t.Context(), t.TempDir(), os.Getenv("REKINDLE_BINARY"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,8 +59,8 @@ func start(t *testing.T) *rotation {
 			t.Error(err)
 		}
 	})
-	c := region.Cluster(t.Context(), t, "rotation")
-	r := &rotation{Cluster: c, suite: &verify.Suite{Region: region.Region, Binary: region.Programs.Rekindle, Store: c.Store}}
+	c := region.Cluster(t, "rotation")
+	r := &rotation{Cluster: c, suite: &verify.Suite{Region: region.Region, Binary: c.Programs.Rekindle, Store: c.Place}}
 	r.master = c.Launch(t, c.Spec("master"))
 	r.launch(t)
 	r.launch(t)
@@ -86,7 +86,7 @@ func (r *rotation) step(ctx context.Context, t *testing.T, authority string, ste
 	for _, n := range r.nodes() {
 		seen[n] = clusters.See(t, n)
 	}
-	said := r.PKI(ctx, t, append([]string{"rotate", r.Store, step[0], authority}, step[1:]...)...)
+	said := r.PKI(ctx, t, append([]string{"rotate", r.Place, step[0], authority}, step[1:]...)...)
 	if meanwhile != nil {
 		meanwhile(t)
 	}
