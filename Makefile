@@ -43,8 +43,17 @@ GATE        := test-size lint test-portable programs test-thorough test-simulati
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-fresh test-golden test-long test-crashes test-versions test-rules test-bench test-benchmarks test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
-               test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-logs test-rollback test-way-back test-encryption test-sick test-failover test-authority \
+               test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-mistakes test-rollback test-way-back test-encryption test-sick test-failover test-authority \
                test-closing test-storms storm test-planned test-air-gap test-proxy test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
+# The release tier repeats these targets only when their inputs change. All others run the whole agent, so any change repeats them.
+INPUTS.test-model       := test/model
+INPUTS.test-simulations := agent/etcd
+INPUTS.test-crashes     := agent/etcd
+INPUTS.test-rules       := agent/rollout
+INPUTS.test-oci         := agent/images/registry
+INPUTS.test-containerd  := agent/images test/machine/kubernetes/build
+INPUTS.test-addons      := test/machine/addons test/machine/kubernetes/build
+INPUTS.ami-check        := packer
 # The quick packages of the test module. They read files outside it, which Go's test cache does not track.
 BESIDE_UNITS := -count=1 ./lab/store ./tools/tiers ./machine/nspawn
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
@@ -181,6 +190,9 @@ test-gate: ## run what .ci/run runs (root)
 
 test-release: ## run the gate and all slower tests, resuming after those that passed on this commit (root, after make deps-release; TARGETS='test-fleet test-sick', SHARD=1/4)
 	@test/tools/tiers/run.sh --resume $(if $(SHARD),--shard $(SHARD)) $(or $(TARGETS),$(RELEASE))
+
+inputs-%:
+	@$(if $(INPUTS.$*),TAGGED='$(TAGGED)' test/tools/tiers/inputs.sh $(INPUTS.$*))
 
 ##@ Parts of the tiers
 
@@ -335,7 +347,7 @@ test-encryption: ## encrypt a live cluster's Secrets with KMS keys, survive a KM
 test-failover: ## lose a region, and fail over to a replica that lags and reorders (root)
 test-history: ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
 test-kubernetes: ## test real Kubernetes on systemd machines: pods, Services, master and minion failures (root; KUBERNETES=1.36.8)
-test-logs: ## read the log of a crashing API server, as the manual says (root)
+test-mistakes: ## give the only master a file that it may not write, and then a wrong flag, which the guide to logs finds (root)
 test-move: ## move a living cluster of the real kubeadm in, and go back halfway with another (root; ONLY=In or Back, ETCD=3.7.3)
 test-planned: ## do each kind of planned work on three masters, and check that no client notices (root; ONLY=reboots)
 test-proxy: ## run a cluster in a network in which only tinyproxy leads to AWS, with a company's own CA (root)
@@ -347,7 +359,7 @@ test-upgrade: ## upgrade a live three-master cluster to the next minor Kubernete
 test-way-back: ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
 
 # test/machine/kubernetes/scenarios_test.go has each one's tests and cluster. RUN narrows the tests, and WITH are their flags.
-SCENARIOS := air-gap authority charts encryption failover history kubernetes logs move planned proxy publications-real refresh rollback sick upgrade way-back
+SCENARIOS := air-gap authority charts encryption failover history kubernetes mistakes move planned proxy publications-real refresh rollback sick upgrade way-back
 test-kubernetes: WITH = $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
 test-history:    WITH = -mib $(or $(MIB),0)
 test-move:       WITH = -etcd '$(ETCD)'

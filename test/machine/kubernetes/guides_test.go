@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"testing"
-	"time"
 
 	"rekindle/internal/doctest"
 	"rekindle/test/machine/kubernetes/cluster"
@@ -25,14 +23,7 @@ func (t *typist) follow(page, text string, want ...string) {
 	t.shell(env+strings.TrimPrefix(command, "sudo "), want...)
 }
 
-// TestLogs follows docs/guides/logs.md while the only API server crashes, and after its master has gone back.
-func TestLogs(t *testing.T) {
-	life(t, options, []step{
-		{"two nodes are Ready", 2 * bootLimit, launch(1, 1)},
-		{"the guide finds the wrong flag", 10 * time.Minute, readCrashLog},
-	})
-}
-
+// readCrashLog follows docs/guides/logs.md while the only API server crashes, and after its master has gone back.
 func readCrashLog(ctx context.Context, w *world) error {
 	if _, err := w.Rollout(ctx, "status", "--wait"); err != nil {
 		return err

@@ -13,9 +13,9 @@ import (
 	"rekindle/test/machine/region"
 )
 
-// TestUnwritableFile publishes a file that the agent's unit may not write, with a flag for the API server. The only master must refuse
-// that without stepping aside, and take the correction.
-func TestUnwritableFile(t *testing.T) {
+// TestOnlyMasterGoesBack publishes a file that the agent's unit may not write, with a flag for the API server. The only master must
+// refuse that without stepping aside, and take the correction. Then it gets a flag with which its API server crashes.
+func TestOnlyMasterGoesBack(t *testing.T) {
 	o := options
 	o.Force = true
 	flagged := o
@@ -53,6 +53,7 @@ func TestUnwritableFile(t *testing.T) {
 				return err
 			})
 		}},
+		{"the guide to logs finds a wrong flag", 10 * time.Minute, readCrashLog},
 	})
 }
 

@@ -3,7 +3,8 @@
 # Targets joined by + run side by side. --shard takes every Nth group, from the Ith, without test-rights, which needs all the others.
 #
 # Logs and results stay in out/results/COMMIT. --resume skips the targets that have passed on this
-# commit; delete that directory to repeat them. With uncommitted changes, all targets run.
+# commit, and those that have passed with the inputs that `make inputs-TARGET` digests.
+# Delete out/results to repeat them. With uncommitted changes, all targets run.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit
 
@@ -23,14 +24,29 @@ line() { printf '%-18s %-6s %5d s%s\n' "$@"; }
 # busy prints the seconds for which the machine's processors have worked, all added up.
 busy() { awk '$1 == "cpu" {print int(($2 + $3 + $4 + $7 + $8) / 100)}' /proc/stat; }
 
+# keyed prints the file that records a target's pass with today's inputs, or nothing if it depends on all files.
+keyed() {
+  local digest
+  [ "$tested" != uncommitted ] && digest=$(make --no-print-directory "inputs-$1" 2>/dev/null) && [ -n "$digest" ] || return 0
+  echo "out/results/by-inputs/$1-$digest${results#out/results/"$tested"}"
+}
+
 # run runs one target, unless it has passed. "-o build" keeps bin/rekindle as it is.
 run() {
-  local target=$1 start=$SECONDS before note=
+  local target=$1 start=$SECONDS before note= keyed
   if [ -f "$results/$target.passed" ]; then
     touch "$passes/$target"
     line "$target" passed "$(cat "$results/$target.passed")" ', in an earlier run'
     return
   fi
+
+  keyed=$(keyed "$target")
+  if $resume && [ -f "$keyed" ]; then
+    touch "$passes/$target"
+    line "$target" passed "$(cat "$keyed")" ', earlier, with the same inputs'
+    return
+  fi
+  [ -z "$keyed" ] || rm -f "$keyed"
 
   before=$(busy)
   if ! make --no-print-directory -o build "$target" >"$results/$target.log" 2>&1 </dev/null; then
@@ -41,6 +57,7 @@ run() {
   touch "$passes/$target"
   if [ "$(commit)" = "$tested" ]; then
     echo $((SECONDS - start)) >"$results/$target.passed"
+    [ -z "$keyed" ] || install -D -m 644 "$results/$target.passed" "$keyed"
   else
     note=', but files have changed since the start: the next run repeats it'
   fi

@@ -25,6 +25,10 @@ clean:
 	@rm -r out/results
 again:
 	@bash test/tools/tiers/run.sh good
+inputs-keyed:
+	@bash test/tools/tiers/inputs.sh subject
+keyed:
+	@echo keyed >>out/ran; test ! -e out/broken
 skipping:
 	@echo '=== SKIP: pkg TestRoot (0.00s)'
 left:
@@ -44,6 +48,7 @@ func newRepository(t *testing.T) repository {
 	r.write("Makefile", makefile)
 	r.write(".gitignore", "/out/\n")
 	r.write("test/tools/tiers/run.sh", read(t, "run.sh"))
+	r.write("test/tools/tiers/inputs.sh", read(t, "inputs.sh"))
 	r.want(0, "git init -q")
 	r.commit()
 	return r
@@ -126,6 +131,46 @@ func TestRunResumesByCommit(t *testing.T) {
 	r.want(0, run+"--resume good")
 	r.want(0, run+"--resume good")
 	r.ran("good", "good")
+}
+
+func TestRunResumesByInputs(t *testing.T) {
+	r := newRepository(t)
+	r.write("go.mod", "module example\n")
+	r.write("subject/subject.go", "package subject\n")
+	r.write("subject/subject_test.go", "package subject\n\nimport _ \"example/imported\"\n")
+	r.write("imported/imported.go", "package imported\n")
+	r.commit()
+	r.want(0, run+"--resume keyed")
+	r.ran("keyed")
+
+	for _, c := range []struct {
+		changed string
+		ran     []string
+	}{{"other/other.go", nil}, {"subject/testdata/input", []string{"keyed"}}, {"imported/imported.go", []string{"keyed"}}} {
+		r.write(c.changed, "package imported // changed\n")
+		r.commit()
+		r.want(0, run+"--resume keyed", `^keyed +passed`)
+		r.ran(c.ran...)
+	}
+
+	r.want(1, "touch out/broken; "+run+"keyed")
+	r.commit()
+	r.want(1, run+"--resume keyed")
+}
+
+// A target without a digest would silently run on every commit.
+func TestEachListOfInputsHasADigest(t *testing.T) {
+	makefile := read(t, "../../../Makefile")
+	for _, match := range regexp.MustCompile(`(?m)^INPUTS\.(\S+) +:= (.*)`).FindAllStringSubmatch(makefile, -1) {
+		if !strings.Contains(makefile, "\n"+match[1]+":") {
+			t.Errorf("the Makefile has inputs of %s, but no such target", match[1])
+		}
+		for path := range strings.FieldsSeq(match[2]) {
+			if _, err := os.Stat("../../../" + path); err != nil {
+				t.Errorf("inputs of %s: %v", match[1], err)
+			}
+		}
+	}
 }
 
 func TestRunForgetsAPassAfterAFailure(t *testing.T) {
