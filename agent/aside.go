@@ -46,7 +46,7 @@ func (a *Agent) restartLock(n *node.Node) apply.RestartLock {
 	}
 	return aside.Lock{RestartLock: a.rollouts.RestartLock(a.rollouts.On(n)), Members: n.Want.Etcd, Step: a.master.Step, Logger: a.Logger,
 		CheckQuorum: func(ctx context.Context) error { return a.members.On(n).RecheckQuorum(ctx) },
-		Insists:     func() bool { return a.rollouts.Follower.MustRestart() }}
+		MustRestart: func() bool { return a.rollouts.Follower.MustRestart() }}
 }
 
 // inService returns the Run of a service that holds a Lease. It pauses while this master is aside, so another one takes over at once.

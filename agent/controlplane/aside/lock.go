@@ -25,8 +25,8 @@ type Lock struct {
 	Logger  *slog.Logger
 	// CheckQuorum returns etcd.ErrNoSpare if etcd needs this node's members now. Other errors mean that it cannot tell.
 	CheckQuorum func(context.Context) error
-	// Insists reports whether a restart goes ahead after waiting for the quorum in vain. Otherwise it is given up.
-	Insists func() bool
+	// MustRestart reports whether a restart goes ahead after waiting for the quorum in vain. Otherwise it is given up.
+	MustRestart func() bool
 }
 
 const (
@@ -59,7 +59,7 @@ func (l Lock) Take(ctx context.Context, what []string) (func(context.Context, er
 	}
 
 	if err := l.awaitQuorum(ctx); err != nil {
-		if !l.Insists() {
+		if !l.MustRestart() {
 			return nil, errors.Join(err, finish(ctx, nil))
 		}
 		l.Logger.Warn("etcd restarts although it may lose its quorum: `rekindle etcd members` shows which member is missing", "error", err)
@@ -79,8 +79,8 @@ func (l Lock) checkQuorum(ctx context.Context) error {
 	return err
 }
 
-// knownLack returns etcd.ErrNoSpare or nil. It repeats a check that cannot tell.
-func (l Lock) knownLack(ctx context.Context) error {
+// retryQuorumCheck returns etcd.ErrNoSpare or nil. It repeats a check that cannot tell.
+func (l Lock) retryQuorumCheck(ctx context.Context) error {
 	for checks := 1; ; checks++ {
 		if err := l.checkQuorum(ctx); err == nil || errors.Is(err, etcd.ErrNoSpare) {
 			return err
@@ -94,7 +94,7 @@ func (l Lock) knownLack(ctx context.Context) error {
 // awaitQuorum repeats the lock's check, because another master may have failed since the turn began. It waits only for a known lack:
 // the API server is off meanwhile, and may be the only one.
 func (l Lock) awaitQuorum(ctx context.Context) error {
-	err := l.knownLack(ctx)
+	err := l.retryQuorumCheck(ctx)
 	if err == nil {
 		return nil
 	}

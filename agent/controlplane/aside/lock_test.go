@@ -35,7 +35,7 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 		play(t, func(s *scene) {
 			start := time.Now()
 			l := Lock{RestartLock: freeLock{new(bool)}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step, Logger: s.Logger,
-				Insists: func() bool { return true }}
+				MustRestart: func() bool { return true }}
 			l.CheckQuorum = func(context.Context) error {
 				if time.Since(start) < c.lasts {
 					return c.err
@@ -68,7 +68,7 @@ func TestRestartThatWouldCostTheQuorumIsGivenUp(t *testing.T) {
 		play(t, func(s *scene) {
 			released, checks := false, 0
 			l := Lock{RestartLock: freeLock{&released}, Members: []plan.Etcd{{Name: "main", Unit: "etcd-main.service"}}, Step: s.Step, Logger: s.Logger,
-				Insists: func() bool { return false }}
+				MustRestart: func() bool { return false }}
 			l.CheckQuorum = func(ctx context.Context) error {
 				checks++
 				if isLate(ctx, checks) {

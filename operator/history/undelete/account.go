@@ -17,16 +17,16 @@ var accountKind = schema.GroupVersionKind{Version: "v1", Kind: "ServiceAccount"}
 var accountSettings = []string{"imagePullSecrets", "automountServiceAccountToken", "metadata.annotations", "metadata.labels"}
 
 func (o *Object) isDefaultAccount() bool {
-	return o.Type == accounts && o.Name == "default" && o.Was != nil
+	return o.Type == accounts && o.Name == "default" && o.Stored != nil
 }
 
 // account returns the ServiceAccount for which a Secret holds a token, or the zero Ref. The token controller deletes such a Secret
 // whenever that account is missing.
 func (o *Object) account() objects.Ref {
-	if o.Type != objects.Secrets || o.Was == nil || objects.Text(o.Was, "type") != "kubernetes.io/service-account-token" {
+	if o.Type != objects.Secrets || o.Stored == nil || objects.Text(o.Stored, "type") != "kubernetes.io/service-account-token" {
 		return objects.Ref{}
 	}
-	return objects.Ref{Type: accounts, Namespace: o.Namespace, Name: o.Was.GetAnnotations()["kubernetes.io/service-account.name"]}
+	return objects.Ref{Type: accounts, Namespace: o.Namespace, Name: o.Stored.GetAnnotations()["kubernetes.io/service-account.name"]}
 }
 
 // skipTokens leaves out the tokens of accounts that do not return.
@@ -34,7 +34,7 @@ func (p Plan) skipTokens() {
 	gone := map[objects.Ref]bool{}
 	for i, s := range p { // accounts come first
 		if s.Type == accounts {
-			gone[s.Ref] = !s.Action.Writes() && !lives(s.Is) && s.Name != "default"
+			gone[s.Ref] = !s.Action.Writes() && !lives(s.Live) && s.Name != "default"
 		}
 		if s.Action == Create && gone[s.account()] {
 			p[i] = Step{Object: s.Object, Action: Skip, Note: "its ServiceAccount does not return"}
@@ -52,7 +52,7 @@ func (c *Cluster) checkAccount(ctx context.Context, account objects.Ref) error {
 }
 
 func amendAccount(o *Object) Step {
-	if !addSettings(o.Was, &unstructured.Unstructured{Object: map[string]any{}}) {
+	if !addSettings(o.Stored, &unstructured.Unstructured{Object: map[string]any{}}) {
 		return Step{Object: o, Action: Skip, Note: madeAgain}
 	}
 	next, _ := fresh(o)
@@ -77,5 +77,5 @@ func (c *Cluster) amend(ctx context.Context, s Step) error {
 	if _, _, err := c.create(ctx, s); err != nil {
 		return err
 	}
-	return c.update(ctx, s.Object, func(is *unstructured.Unstructured) (bool, error) { return addSettings(s.Was, is), nil })
+	return c.update(ctx, s.Object, func(is *unstructured.Unstructured) (bool, error) { return addSettings(s.Stored, is), nil })
 }

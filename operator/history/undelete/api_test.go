@@ -90,13 +90,13 @@ func (a *api) plan(skip ...objects.Ref) Plan {
 	a.t.Helper()
 	f := &Facts{Root: objects.Ref{Type: objects.Namespaces, Name: "shop"}, Revision: 7, Cluster: "uid-2"}
 	for name, text := range a.deleted {
-		o := &Object{Was: parse(a.t, text)}
+		o := &Object{Stored: parse(a.t, text)}
 		o.Type, o.Name, _ = strings.Cut(name, "/")
 		if o.Type != objects.Namespaces {
 			o.Namespace = "shop"
 		}
-		o.Was.SetName(o.Name)
-		o.Was.SetUID(types.UID(o.Name))
+		o.Stored.SetName(o.Name)
+		o.Stored.SetUID(types.UID(o.Name))
 		f.Objects = append(f.Objects, o)
 	}
 

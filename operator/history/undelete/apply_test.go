@@ -35,7 +35,7 @@ func withLateOwner(t *testing.T) (a *api, makeOwner func()) {
 
 func (a *api) hasNewOwner() {
 	a.t.Helper()
-	secret := a.plan().step("key").Is
+	secret := a.plan().step("key").Live
 	if owners := secret.GetOwnerReferences(); len(owners) != 1 || owners[0].UID != "new" || len(secret.GetLabels()) > 0 {
 		a.t.Errorf("got %v, want the new owner and no label", secret)
 	}
@@ -84,7 +84,7 @@ func TestASkippedOwnerIsLinkedWhenItReturns(t *testing.T) {
 	}
 
 	a.returnsWhole()
-	if owners := a.plan().step("key").Is.GetOwnerReferences(); len(owners) != 1 {
+	if owners := a.plan().step("key").Live.GetOwnerReferences(); len(owners) != 1 {
 		t.Errorf("got the owners %v, want the Deployment", owners)
 	}
 }
@@ -111,7 +111,7 @@ func TestAnObjectReturnsInTheVersionThatIsServed(t *testing.T) {
 	if !a.Has("apis/example.com/v1/namespaces/shop/widgets/blue") {
 		t.Error("the object has not returned as v1")
 	}
-	if owners := a.plan().step("key").Is.GetOwnerReferences(); len(owners) != 1 || owners[0].APIVersion != "example.com/v1" {
+	if owners := a.plan().step("key").Live.GetOwnerReferences(); len(owners) != 1 || owners[0].APIVersion != "example.com/v1" {
 		t.Errorf("got the owners %v, want the Widget as v1", owners)
 	}
 }

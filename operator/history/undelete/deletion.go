@@ -45,7 +45,7 @@ func LastDeletion(ctx context.Context, p *past.Past, object objects.Ref) (d Dele
 
 	if d.Again.Revision > 0 {
 		stored, _ := p.Get(ctx, d.Again.Revision, object) // a gap leaves the UID unknown
-		if was := read(ctx, p, stored).Was; was != nil {
+		if was := read(ctx, p, stored).Stored; was != nil {
 			d.UID = was.GetUID()
 		}
 	}
@@ -57,7 +57,7 @@ func LastDeletion(ctx context.Context, p *past.Past, object objects.Ref) (d Dele
 
 // outdated reports whether the root had a later life, whose end the store lacks.
 func (f *Facts) outdated(root *Object) bool {
-	replaced := root.Is != nil && f.Deletion.UID != "" && root.Is.GetUID() != f.Deletion.UID
+	replaced := root.Live != nil && f.Deletion.UID != "" && root.Live.GetUID() != f.Deletion.UID
 	return replaced || f.Deletion.Again.Revision > 0 && f.decide(root).Action == Create
 }
 

@@ -23,13 +23,13 @@ func (a *applier) finish(ctx context.Context, s Step) error {
 			return false, nil
 		}
 		if isNew {
-			is.SetManagedFields(s.Was.GetManagedFields())
+			is.SetManagedFields(s.Stored.GetManagedFields())
 		}
 
-		missing, err = a.addOwners(ctx, s.Was, is)
+		missing, err = a.addOwners(ctx, s.Stored, is)
 		remove(is, "metadata.labels", Label, OwnerlessLabel)
 		if len(missing) > 0 {
-			is.SetLabels(labels.Merge(is.GetLabels(), labels.Set{OwnerlessLabel: string(s.Was.GetUID())}))
+			is.SetLabels(labels.Merge(is.GetLabels(), labels.Set{OwnerlessLabel: string(s.Stored.GetUID())}))
 		}
 		return isNew || len(missing) == 0 || len(is.GetOwnerReferences()) > had, err
 	})
@@ -76,14 +76,14 @@ func (a *applier) awaitOwners(ctx context.Context) error {
 // update changes a living object, and begins again if a controller has written to it meanwhile.
 func (c *Cluster) update(ctx context.Context, o *Object, change func(*unstructured.Unstructured) (changed bool, err error)) error {
 	const attempts = 20
-	r, err := c.resource(ctx, o.Was.GroupVersionKind(), o.Namespace)
+	r, err := c.resource(ctx, o.Stored.GroupVersionKind(), o.Namespace)
 	if err != nil {
 		return err
 	}
 
 	conflicts := sleep.Retry{First: 20 * time.Millisecond, Last: time.Second, Attempts: attempts, If: apierrors.IsConflict}
 	return conflicts.Do(ctx, func(ctx context.Context) error {
-		is, err := c.get(ctx, o.Was.GroupVersionKind(), o.Namespace, o.Name)
+		is, err := c.get(ctx, o.Stored.GroupVersionKind(), o.Namespace, o.Name)
 		if is == nil {
 			return err
 		}

@@ -17,11 +17,11 @@ import (
 // Object is what is known of one object.
 type Object struct {
 	objects.Ref
-	Was     *unstructured.Unstructured // nil if it cannot be read
-	Is      *unstructured.Unstructured // nil if the cluster lacks it
+	Stored  *unstructured.Unstructured // nil if it cannot be read
+	Live    *unstructured.Unstructured // nil if the cluster lacks it
 	Problem string                     // why it cannot be read or created
 
-	StoredAs string                  // the API version in the store, if Was has been converted
+	StoredAs string                  // the API version in the store, if Stored has been converted
 	Drops    []string                // fields that its definition no longer has
 	Lacks    []metav1.OwnerReference // owners that an earlier run did not find, and that the cluster still lacks
 	Linkable bool                    // an owner that an earlier run did not find has come
@@ -81,7 +81,7 @@ func Gather(ctx context.Context, p *past.Past, object objects.Ref, revision int6
 		}
 	}
 
-	if was := read(ctx, p, system).Was; was != nil {
+	if was := read(ctx, p, system).Stored; was != nil {
 		f.Cluster = was.GetUID()
 	}
 	for _, o := range f.Objects {
@@ -127,7 +127,7 @@ func read(ctx context.Context, p *past.Past, s objects.Stored) *Object {
 	if err != nil {
 		return &Object{Ref: s.Ref, Problem: err.Error()}
 	}
-	return &Object{Ref: s.Ref, Was: was}
+	return &Object{Ref: s.Ref, Stored: was}
 }
 
 // addContents adds what the namespaces and definitions among the objects held.
@@ -151,15 +151,15 @@ func (o *Object) follows() objects.Ref {
 // addDependents adds what the garbage collector and other controllers have deleted with the objects. An owner in a namespace has its
 // dependents there.
 func (f *Facts) addDependents(ctx context.Context, p *past.Past) error {
-	near := map[string]bool{}
+	hasOwners := map[string]bool{}
 	for _, o := range f.Objects {
-		near[o.Namespace] = near[o.Namespace] || o.Type != objects.Definitions
+		hasOwners[o.Namespace] = hasOwners[o.Namespace] || o.Type != objects.Definitions
 	}
 
 	f.Unread = nil
 	has, owned, followers := f.refs(), map[types.UID][]objects.Stored{}, map[objects.Ref][]objects.Stored{}
 	err := p.Each(ctx, f.Revision, func(s objects.Stored) {
-		reachable := near[""] || near[s.Namespace]
+		reachable := hasOwners[""] || hasOwners[s.Namespace]
 		if f.Root.Type == objects.Namespaces { // its contents are there already
 			reachable = s.Namespace == ""
 		}
@@ -167,13 +167,13 @@ func (f *Facts) addDependents(ctx context.Context, p *past.Past) error {
 			return
 		}
 		o := read(ctx, p, s)
-		if o.Was == nil && slices.Contains(withData, s.Type) {
+		if o.Stored == nil && slices.Contains(withData, s.Type) {
 			f.Unread = append(f.Unread, s.Ref)
 		}
-		if o.Was == nil {
+		if o.Stored == nil {
 			return
 		}
-		for _, owner := range o.Was.GetOwnerReferences() {
+		for _, owner := range o.Stored.GetOwnerReferences() {
 			owned[owner.UID] = append(owned[owner.UID], s)
 		}
 		if leader := o.follows(); leader.Name != "" {
@@ -183,10 +183,10 @@ func (f *Facts) addDependents(ctx context.Context, p *past.Past) error {
 
 	for i := 0; i < len(f.Objects); i++ { // the list grows
 		o := f.Objects[i]
-		if o.Was == nil {
+		if o.Stored == nil {
 			continue
 		}
-		for _, s := range slices.Concat(owned[o.Was.GetUID()], followers[o.Ref]) {
+		for _, s := range slices.Concat(owned[o.Stored.GetUID()], followers[o.Ref]) {
 			if !has[s.Ref] {
 				has[s.Ref], f.Objects = true, append(f.Objects, read(ctx, p, s))
 			}

@@ -12,7 +12,7 @@ import (
 // content. Without that record, only pods and what Kubernetes' own controllers own count as made.
 func adopted(o *Object, controller *metav1.OwnerReference) bool {
 	shares := map[string]share{}
-	for _, entry := range o.Was.GetManagedFields() {
+	for _, entry := range o.Stored.GetManagedFields() {
 		if entry.Subresource == "" && entry.FieldsV1 != nil {
 			shares[entry.Manager] = shares[entry.Manager].with(entry, controller)
 		}

@@ -73,8 +73,8 @@ func (c *Cluster) Observe(ctx context.Context, f *Facts) error {
 
 	var returning definitions
 	for _, o := range f.Objects {
-		if o.Type == objects.Definitions && o.Was != nil {
-			returning = append(returning, *o.Was.DeepCopy())
+		if o.Type == objects.Definitions && o.Stored != nil {
+			returning = append(returning, *o.Stored.DeepCopy())
 		}
 	}
 	group, ctx := errgroup.WithContext(ctx)
@@ -84,7 +84,7 @@ func (c *Cluster) Observe(ctx context.Context, f *Facts) error {
 
 	for _, o := range slices.AppendSeq(slices.Clone(f.Objects), maps.Values(f.Volumes)) {
 		switch {
-		case o.Was == nil:
+		case o.Stored == nil:
 		case o.Type == volumes || f.leftOut(o) == "":
 			group.Go(func() error { return w.observe(ctx, o) })
 		case f.operatorOf(o) != nil:
@@ -104,7 +104,7 @@ type observer struct {
 
 // find looks for the living object, in a version that is served.
 func (w *observer) find(ctx context.Context, o *Object) (err error) {
-	o.Is, err = w.get(ctx, o.Was.GroupVersionKind(), o.Namespace, o.Name)
+	o.Live, err = w.get(ctx, o.Stored.GroupVersionKind(), o.Namespace, o.Name)
 	if !errors.Is(err, kube.ErrNoKind) {
 		return err
 	}
@@ -112,7 +112,7 @@ func (w *observer) find(ctx context.Context, o *Object) (err error) {
 		return nil
 	}
 
-	o.Is, err = w.get(ctx, o.Was.GroupVersionKind(), o.Namespace, o.Name)
+	o.Live, err = w.get(ctx, o.Stored.GroupVersionKind(), o.Namespace, o.Name)
 	if errors.Is(err, kube.ErrNoKind) { // its definition returns with it, or is new
 		return nil
 	}
@@ -127,12 +127,12 @@ func (w *observer) observe(ctx context.Context, o *Object) error {
 
 	switch {
 	case err != nil || o.Problem != "":
-	case o.Is == nil:
+	case o.Live == nil:
 		err = w.observeMissing(ctx, o)
-	case o.ownerless(o.Is):
-		linked := o.Is.DeepCopy()
-		o.Lacks, err = w.addOwners(ctx, o.Was, linked)
-		o.Linkable = len(o.Lacks) == 0 || len(linked.GetOwnerReferences()) > len(o.Is.GetOwnerReferences())
+	case o.ownerless(o.Live):
+		linked := o.Live.DeepCopy()
+		o.Lacks, err = w.addOwners(ctx, o.Stored, linked)
+		o.Linkable = len(o.Lacks) == 0 || len(linked.GetOwnerReferences()) > len(o.Live.GetOwnerReferences())
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", o.Ref, err)

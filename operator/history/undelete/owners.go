@@ -17,7 +17,7 @@ import (
 
 // ownerless reports whether a living object was made from this one, and is finished except for an owner.
 func (o *Object) ownerless(is *unstructured.Unstructured) bool {
-	return is != nil && is.GetLabels()[OwnerlessLabel] == string(o.Was.GetUID())
+	return is != nil && is.GetLabels()[OwnerlessLabel] == string(o.Stored.GetUID())
 }
 
 // addOwners refers to the living objects that have the names of the former owners, and returns the other owners.
@@ -51,8 +51,8 @@ type owners map[types.UID]Step
 func (p Plan) owners() owners {
 	all := owners{}
 	for _, s := range p {
-		if s.Was != nil {
-			all[s.Was.GetUID()] = s
+		if s.Stored != nil {
+			all[s.Stored.GetUID()] = s
 		}
 	}
 	return all

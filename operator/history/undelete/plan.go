@@ -74,7 +74,7 @@ func stageOf(r objects.Ref) stage {
 // Make decides what becomes of each object. It leaves out those that a selector in skip matches.
 func Make(f *Facts, skip []objects.Ref) (plan Plan, err error) {
 	root := f.Objects[slices.IndexFunc(f.Objects, func(o *Object) bool { return o.Ref == f.Root })]
-	if root.Is != nil && !lives(root.Is) {
+	if root.Live != nil && !lives(root.Live) {
 		return nil, fmt.Errorf("%s is still being deleted: wait until it is gone", f.Root)
 	}
 	if f.outdated(root) {
@@ -145,26 +145,26 @@ func (p Plan) holdWorkloads(unread []objects.Ref) {
 func (f *Facts) decide(o *Object) Step {
 	s := Step{Object: o}
 	switch {
-	case o.Was != nil && f.leftOut(o) != "":
+	case o.Stored != nil && f.leftOut(o) != "":
 		s.Action, s.Note, s.Expected = Skip, f.leftOut(o), f.expects(o)
-		if operator := f.operatorOf(o); operator != nil && o.Is == nil {
+		if operator := f.operatorOf(o); operator != nil && o.Live == nil {
 			s.Note = fmt.Sprintf("it is left to the controller of %s %s: if that does not make it again, undelete it by name",
 				operator.Kind, operator.Name)
 		}
 	case o.Problem != "":
 		s.Action, s.Note = Cannot, o.Problem
-	case o.Is == nil:
+	case o.Live == nil:
 		s.Action = Create
 		s.New, s.Note = fresh(o)
-		s.Note = human.Join("; ", s.Note, human.When(o.StoredAs != "", "it was "+o.StoredAs+", and returns as "+o.Was.GetAPIVersion()),
+		s.Note = human.Join("; ", s.Note, human.When(o.StoredAs != "", "it was "+o.StoredAs+", and returns as "+o.Stored.GetAPIVersion()),
 			human.When(len(o.Drops) > 0, "the API drops "+human.List(o.Drops...)))
-	case !lives(o.Is):
+	case !lives(o.Live):
 		s.Action, s.Note = Cannot, "it is still being deleted: run this again when it is gone"
-	case o.unfinished(o.Is):
+	case o.unfinished(o.Live):
 		s.Action = Finish
 	case o.Linkable:
 		s.Action, s.Note = Finish, getsOwner
-	case o.volumeName() != "" && objects.Text(o.Is, "spec", "volumeName") != o.volumeName():
+	case o.volumeName() != "" && objects.Text(o.Live, "spec", "volumeName") != o.volumeName():
 		s.Action, s.Note = Cannot, "a new claim has its name, without the volume "+o.volumeName()+
 			": stop its pods, delete it, and run this again with --at before the first deletion"
 	default:
@@ -175,7 +175,7 @@ func (f *Facts) decide(o *Object) Step {
 
 // unfinished reports whether a living object was made from this one, and lacks its owners.
 func (o *Object) unfinished(is *unstructured.Unstructured) bool {
-	return is != nil && is.GetLabels()[Label] == string(o.Was.GetUID())
+	return is != nil && is.GetLabels()[Label] == string(o.Stored.GetUID())
 }
 
 // Count returns for how many steps is returns true.

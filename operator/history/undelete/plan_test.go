@@ -29,7 +29,7 @@ func parse(t *testing.T, text string) *unstructured.Unstructured {
 // planFor returns the steps after that of the namespace.
 func planFor(t *testing.T, o *Object, disks map[string]*Object) Plan {
 	t.Helper()
-	root := &Object{Ref: namespaceOf(o.Ref), Was: parse(t, "{}")}
+	root := &Object{Ref: namespaceOf(o.Ref), Stored: parse(t, "{}")}
 	plan, err := Make(&Facts{Root: root.Ref, Objects: []*Object{o, root}, Volumes: disks}, nil)
 	if err != nil || plan[0].Object != root {
 		t.Fatalf("plan %v, error %v; want the namespace first", plan, err)
@@ -63,7 +63,7 @@ func TestWhatReturns(t *testing.T) {
 		{object: "serviceaccounts/default", was: "imagePullSecrets: [{name: a}]", want: Amend},
 	} {
 		ref, _ := objects.ParseArgs([]string{c.object}, "shop")
-		s := planFor(t, &Object{Ref: ref, Was: parse(t, c.was), Is: parse(t, c.is)}, nil)[0]
+		s := planFor(t, &Object{Ref: ref, Stored: parse(t, c.was), Live: parse(t, c.is)}, nil)[0]
 		if s.Action != c.want {
 			t.Errorf("%+v: got %s", c, s.Action)
 		}
@@ -101,7 +101,7 @@ func TestOnlyItsMakerIsTrustedWithAnObject(t *testing.T) {
 	} {
 		was := parse(t, "metadata: {ownerReferences: [{apiVersion: example.com/v1, uid: o, controller: true}], managedFields: ["+c.managers+"]}")
 		for _, kind := range []string{"statefulsets", "planes.example.com"} {
-			o := &Object{Ref: objects.Ref{Type: kind, Namespace: "shop", Name: "a"}, Was: was}
+			o := &Object{Ref: objects.Ref{Type: kind, Namespace: "shop", Name: "a"}, Stored: was}
 			if got := planFor(t, o, nil)[0].Action; got != c.want {
 				t.Errorf("%s, %s: got %s, want %s", kind, c.name, got, c.want)
 			}
@@ -124,8 +124,8 @@ func TestAClaimGetsOnlyItsOwnVolume(t *testing.T) {
 		{was: doomed, is: doomed, want: "cannot create disk"},
 		{was: doomed, want: "cannot create "},
 	} {
-		claim := &Object{Ref: objects.Ref{Type: claims, Namespace: "shop", Name: "data"}, Was: parse(t, "spec: {volumeName: disk}")}
-		disk := &Object{Ref: objects.Ref{Type: volumes, Name: "disk"}, Was: parse(t, c.was), Is: parse(t, c.is)}
+		claim := &Object{Ref: objects.Ref{Type: claims, Namespace: "shop", Name: "data"}, Stored: parse(t, "spec: {volumeName: disk}")}
+		disk := &Object{Ref: objects.Ref{Type: volumes, Name: "disk"}, Stored: parse(t, c.was), Live: parse(t, c.is)}
 		plan := planFor(t, claim, map[string]*Object{"disk": disk})
 
 		var got strings.Builder
@@ -140,7 +140,7 @@ func TestAClaimGetsOnlyItsOwnVolume(t *testing.T) {
 }
 
 func TestWorkloadsWaitForTheirData(t *testing.T) {
-	database := &Object{Ref: objects.Ref{Type: "databases.example.com", Namespace: "shop", Name: "db"}, Was: parse(t, "{}")}
+	database := &Object{Ref: objects.Ref{Type: "databases.example.com", Namespace: "shop", Name: "db"}, Stored: parse(t, "{}")}
 	secret := &Object{Ref: objects.Ref{Type: objects.Secrets, Namespace: "shop", Name: "login"}, Problem: "it is encrypted"}
 
 	for _, f := range []*Facts{
@@ -158,7 +158,7 @@ func TestWorkloadsWaitForTheirData(t *testing.T) {
 // The store lacks a deletion for up to two seconds, and the one before it has older data.
 func TestAnOutdatedStateIsNotCreated(t *testing.T) {
 	for is, refused := range map[string]bool{"": true, "metadata: {uid: second}": false, "metadata: {uid: third}": true} {
-		o := &Object{Ref: objects.Ref{Type: "configmaps", Namespace: "shop", Name: "a"}, Was: parse(t, "{}"), Is: parse(t, is)}
+		o := &Object{Ref: objects.Ref{Type: "configmaps", Namespace: "shop", Name: "a"}, Stored: parse(t, "{}"), Live: parse(t, is)}
 		f := &Facts{Root: o.Ref, Objects: []*Object{o}}
 		f.Deletion.Again.Revision, f.Deletion.UID = 7, "second"
 		if _, err := Make(f, nil); (err != nil) != refused {

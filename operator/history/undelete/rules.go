@@ -27,7 +27,7 @@ var (
 
 // leftOut says why an object is not brought back, or returns "".
 func (f *Facts) leftOut(o *Object) string {
-	controller := metav1.GetControllerOf(o.Was)
+	controller := metav1.GetControllerOf(o.Stored)
 	made := controller != nil && !adopted(o, controller)
 	switch {
 	case slices.Contains(ofMachines, o.Type):
@@ -36,7 +36,7 @@ func (f *Facts) leftOut(o *Object) string {
 		return "it had finished, and would run again"
 	case o.Ref != f.Root && seemsDone(o):
 		return "it seems to have done its work, and would do it again: undelete it by name if you want that"
-	case o.Was.GetDeletionTimestamp() != nil && o.Ref != f.Root:
+	case o.Stored.GetDeletionTimestamp() != nil && o.Ref != f.Root:
 		return "it was already being deleted"
 	case o.Type == pods && made:
 		return madeAgain
@@ -48,7 +48,7 @@ func (f *Facts) leftOut(o *Object) string {
 		return madeAgain
 	case o.Type == "configmaps" && o.Name == rootAuthority:
 		return madeAgain
-	case o.Type == "endpoints" && o.Was.GetLabels()["endpoints.kubernetes.io/managed-by"] != "":
+	case o.Type == "endpoints" && o.Stored.GetLabels()["endpoints.kubernetes.io/managed-by"] != "":
 		return madeAgain
 	}
 	return ""
@@ -56,7 +56,7 @@ func (f *Facts) leftOut(o *Object) string {
 
 // operatorOf returns the custom resource whose controller should make an object again under the same name, or nil.
 func (f *Facts) operatorOf(o *Object) *metav1.OwnerReference {
-	controller := metav1.GetControllerOf(o.Was)
+	controller := metav1.GetControllerOf(o.Stored)
 	if controller == nil || !isCustom(controller) || !f.expects(o) || o.Type == pods {
 		return nil
 	}
@@ -65,11 +65,11 @@ func (f *Facts) operatorOf(o *Object) *metav1.OwnerReference {
 
 // expects reports whether an object is left to a controller that should give it the same name.
 func (f *Facts) expects(o *Object) bool {
-	return f.leftOut(o) == madeAgain && o.Was.GetGenerateName() == ""
+	return f.leftOut(o) == madeAgain && o.Stored.GetGenerateName() == ""
 }
 
 func hasFinished(o *Object) bool {
-	status, _ := o.Was.Object["status"].(map[string]any)
+	status, _ := o.Stored.Object["status"].(map[string]any)
 	if o.Type == pods {
 		return status["phase"] == "Succeeded" || status["phase"] == "Failed"
 	}
@@ -82,21 +82,21 @@ func hasFinished(o *Object) bool {
 
 // seemsDone recognises custom resources that stand for one run, such as a pipeline's, a database's restore or a volume's snapshot.
 func seemsDone(o *Object) bool {
-	has := func(field string) bool { return objects.Text(o.Was, "status", field) != "" }
+	has := func(field string) bool { return objects.Text(o.Stored, "status", field) != "" }
 	ended := slices.ContainsFunc([]string{"completionTime", "completionTimestamp", "finishedAt", "boundVolumeSnapshotContentName"}, has)
-	return o.IsCustom() && (ended || slices.Contains([]string{"succeeded", "completed"}, strings.ToLower(objects.Text(o.Was, "status", "phase"))))
+	return o.IsCustom() && (ended || slices.Contains([]string{"succeeded", "completed"}, strings.ToLower(objects.Text(o.Stored, "status", "phase"))))
 }
 
 // fresh returns the object without what the API server and controllers had given it, and a note on what will differ.
 func fresh(o *Object) (next *unstructured.Unstructured, note string) {
-	next = o.Was.DeepCopy()
+	next = o.Stored.DeepCopy()
 	remove(next, "metadata", "uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
 		"deletionGracePeriodSeconds", "ownerReferences", "finalizers", "managedFields")
 	if !o.IsCustom() { // a custom resource's status may be ordinary data
 		delete(next.Object, "status")
 	}
 	remove(next, "metadata.labels", OwnerlessLabel)
-	next.SetLabels(labels.Merge(next.GetLabels(), labels.Set{Label: string(o.Was.GetUID())}))
+	next.SetLabels(labels.Merge(next.GetLabels(), labels.Set{Label: string(o.Stored.GetUID())}))
 
 	switch {
 	case o.Type == jobs:

@@ -59,7 +59,7 @@ func servedAs(definition *unstructured.Unstructured, kind schema.GroupVersionKin
 // convert moves an object whose version is not served to one that is, or says why it cannot. Without a conversion webhook, the API
 // server also changes only apiVersion.
 func (w *observer) convert(o *Object) (problem string) {
-	kind, old := o.Was.GroupVersionKind(), o.Was.GetAPIVersion()
+	kind, old := o.Stored.GroupVersionKind(), o.Stored.GetAPIVersion()
 	all, err := w.definitions()
 	definition := all.of(kind)
 	byHand := fmt.Sprintf("have its definition serve %s again, or convert what %s prints", kind.Version, w.facts.Show(o.Ref))
@@ -82,19 +82,19 @@ func (w *observer) convert(o *Object) (problem string) {
 		return fmt.Sprintf("%s is not served, and only a webhook can convert it: %s", old, byHand)
 	}
 
-	managers := o.Was.GetManagedFields()
+	managers := o.Stored.GetManagedFields()
 	for i := range managers { // the API server forgets a manager whose version is gone
 		managers[i].APIVersion = version
 	}
-	o.Was.SetManagedFields(managers)
-	o.Was.SetAPIVersion(version)
+	o.Stored.SetManagedFields(managers)
+	o.Stored.SetAPIVersion(version)
 	o.StoredAs = old
 	return ""
 }
 
 // convertOwners makes an object refer to its owners in versions that are served. The garbage collector can follow no others.
 func (w *observer) convertOwners(ctx context.Context, o *Object) {
-	owners := o.Was.GetOwnerReferences()
+	owners := o.Stored.GetOwnerReferences()
 	for i, owner := range owners {
 		kind := schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind)
 		if _, err := w.resource(ctx, kind, ""); !errors.Is(err, kube.ErrNoKind) {
@@ -104,7 +104,7 @@ func (w *observer) convertOwners(ctx context.Context, o *Object) {
 		all, _ := w.definitions() // without them, the owner is reported as missing
 		if definition := all.of(kind); definition != nil && servedAs(definition, kind) != "" {
 			owners[i].APIVersion = servedAs(definition, kind)
-			o.Was.SetOwnerReferences(owners)
+			o.Stored.SetOwnerReferences(owners)
 		}
 	}
 }

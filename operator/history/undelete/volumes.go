@@ -10,10 +10,10 @@ import (
 
 // volumeName returns the volume that a claim had, or "".
 func (o *Object) volumeName() string {
-	if o.Type != claims || o.Was == nil {
+	if o.Type != claims || o.Stored == nil {
 		return ""
 	}
-	return objects.Text(o.Was, "spec", "volumeName")
+	return objects.Text(o.Stored, "spec", "volumeName")
 }
 
 // bind settles which volume a new claim gets, and returns the volume's step if it needs one. A claim whose volume still exists keeps
@@ -33,10 +33,10 @@ func bind(claim *Step, volume *Object) []Step {
 		return nil
 	case volume.Problem != "":
 		return cannot(volume.Problem)
-	case volume.Is == nil && objects.Text(volume.Was, "spec", policy) == "Retain":
+	case volume.Live == nil && objects.Text(volume.Stored, "spec", policy) == "Retain":
 		next, note := fresh(volume)
 		return []Step{{Object: volume, Action: Create, New: next, Note: note}}
-	case volume.Is == nil:
+	case volume.Live == nil:
 		remove(claim.New, "spec", "volumeName")
 		claim.Note = "it gets a new, EMPTY volume"
 		if source := objects.Text(claim.New, "spec", "dataSourceRef", "name"); source != "" {
@@ -45,9 +45,9 @@ func bind(claim *Step, volume *Object) []Step {
 		return []Step{{Object: volume, Action: Cannot, Note: "its reclaim policy has deleted it with its data"}}
 	}
 
-	holder := func(field string) string { return objects.Text(volume.Is, "spec", "claimRef", field) }
+	holder := func(field string) string { return objects.Text(volume.Live, "spec", "claimRef", field) }
 	switch {
-	case !lives(volume.Is):
+	case !lives(volume.Live):
 		return cannot("it is being deleted")
 	case holder("name") == "":
 		return nil
@@ -55,7 +55,7 @@ func bind(claim *Step, volume *Object) []Step {
 		return cannot(fmt.Sprintf("the claim %s/%s has it now", holder("namespace"), holder("name")))
 	case holder("uid") == "": // an interrupted run has reserved it
 		return nil
-	case objects.Text(volume.Is, "spec", policy) != "Retain":
+	case objects.Text(volume.Live, "spec", policy) != "Retain":
 		return cannot("its data is about to be deleted: set its " + policy + " to Retain at once, and plan again")
 	}
 	return []Step{{Object: volume, Action: Reserve, Note: fmt.Sprintf("for the claim %s/%s", claim.Namespace, claim.Name)}}
@@ -64,7 +64,7 @@ func bind(claim *Step, volume *Object) []Step {
 // reserve has a released volume wait for a claim of the same name. It fails if the volume has changed since the plan.
 func (c *Cluster) reserve(ctx context.Context, volume *Object) error {
 	return c.Client.Merge(ctx, kube.Namespaces.GroupVersion().WithResource(volumes), "", volume.Name, map[string]any{
-		"metadata": map[string]any{"resourceVersion": volume.Is.GetResourceVersion()},
+		"metadata": map[string]any{"resourceVersion": volume.Live.GetResourceVersion()},
 		"spec":     map[string]any{"claimRef": map[string]any{"uid": nil, "resourceVersion": nil}},
 	}, "")
 }

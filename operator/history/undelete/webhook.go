@@ -29,7 +29,7 @@ var (
 func (p Plan) webhookOf(err error) *Object {
 	match := webhookService.FindStringSubmatch(err.Error())
 	for _, s := range p {
-		if match != nil && s.Was != nil && s.Ref == (objects.Ref{Type: services, Namespace: match[2], Name: match[1]}) {
+		if match != nil && s.Stored != nil && s.Ref == (objects.Ref{Type: services, Namespace: match[2], Name: match[1]}) {
 			return s.Object
 		}
 	}
@@ -42,12 +42,12 @@ func (s Step) serves(service *Object) bool {
 		return false
 	}
 
-	selector, _, _ := unstructured.NestedStringMap(service.Was.Object, "spec", "selector")
-	has, _, _ := unstructured.NestedStringMap(s.Was.Object, "spec", "template", "metadata", "labels")
+	selector, _, _ := unstructured.NestedStringMap(service.Stored.Object, "spec", "selector")
+	has, _, _ := unstructured.NestedStringMap(s.Stored.Object, "spec", "template", "metadata", "labels")
 	if s.Type == pods {
-		has = s.Was.GetLabels()
+		has = s.Stored.GetLabels()
 	}
-	templates, _, _ := unstructured.NestedSlice(s.Was.Object, "spec", "volumeClaimTemplates")
+	templates, _, _ := unstructured.NestedSlice(s.Stored.Object, "spec", "volumeClaimTemplates")
 	return len(selector) > 0 && len(templates) == 0 && labels.SelectorFromSet(selector).Matches(labels.Set(has))
 }
 
