@@ -15,6 +15,7 @@ import (
 
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
+	"rekindle/internal/needs"
 )
 
 // newTarget returns an empty directory store. test/lab/store publishes to S3.
@@ -218,6 +219,7 @@ func TestPublishProgress(t *testing.T) {
 }
 
 func TestSecretKey(t *testing.T) {
+	needs.Time(t)
 	_, secret := newKey(t)
 	plain, err := secret.MarshalText()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"rekindle/agent/plan"
 	"rekindle/agent/store/storekey"
+	"rekindle/internal/needs"
 )
 
 // adoptLiving starts another tool's cluster, and writes the record that `etcd adopt --live` would.
@@ -221,6 +222,7 @@ func TestNoWayBackAfterTheLastRetirement(t *testing.T) {
 
 // An old member's tool may bring it back, so nothing replaces the cluster, however long all machines are away.
 func TestOldMembersAreNeverGone(t *testing.T) {
+	needs.Time(t)
 	for _, oldToo := range []bool{false, true} {
 		simulate(t, 1, quiet, func(w *world) {
 			old := w.adoptLiving(3)

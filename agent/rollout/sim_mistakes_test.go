@@ -7,6 +7,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/status/reasons"
+	"rekindle/internal/needs"
 )
 
 // mistake is a fault of an earlier release. The functions in this file put it back from outside, by changing what the real code is told.
@@ -25,6 +26,7 @@ const (
 
 // Each fault breaks the invariant that is meant to guard against it, in a story that is sound without the fault.
 func TestSimulationFindsFaults(t *testing.T) {
+	needs.Time(t)
 	cases := []struct {
 		mistake mistake
 		breaks  invariant

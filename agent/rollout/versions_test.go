@@ -8,6 +8,7 @@ import (
 
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
+	"rekindle/internal/needs"
 )
 
 // denying is a store that denies all reads, as for a node without access to discovery/*.
@@ -19,6 +20,7 @@ func (denying) Get(context.Context, string) ([]byte, store.Version, error) {
 
 // A node whose IAM policy does not cover the rollout record can still restart units.
 func TestRestartsWithoutARecord(t *testing.T) {
+	needs.Time(t)
 	a, n := newServer(t)
 	n.records, n.runs = denying{store.NewDir(t.TempDir())}, versions.Server{Etcd: "3.6.8"}
 	if err := a.checkRollout(t.Context(), n); err != nil {

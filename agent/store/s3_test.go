@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"rekindle/agent/store"
+	"rekindle/internal/needs"
 )
 
 // stub is an HTTP client that returns canned responses, for those that a healthy server never sends. Tests that need S3's behaviour
@@ -51,6 +52,7 @@ func failWith(status int, code string) stub {
 func reset(*http.Request) (*http.Response, error) { return nil, errors.New("connection reset by peer") }
 
 func TestS3Unknown(t *testing.T) {
+	needs.Time(t)
 	for _, answer := range []struct {
 		status int
 		code   string

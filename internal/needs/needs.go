@@ -13,6 +13,14 @@ import (
 // passes -short only to skip slow tests, and sets the variable.
 func deferred() bool { return testing.Short() && os.Getenv("REKINDLE_DEPS") != "installed" }
 
+// Time leaves a test of five seconds or more to the gate, so that `make test` stays quick.
+func Time(t testing.TB) {
+	t.Helper()
+	if deferred() {
+		t.Skip("it takes long: make test-all runs it")
+	}
+}
+
 // Root skips the test under -short, and for other users than root. `make test-all` lists each
 // test that it skips.
 func Root(t testing.TB) {

@@ -16,6 +16,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/etcdtest"
+	"rekindle/internal/needs"
 )
 
 // contiguous checks that the deltas continue from base without gaps, and returns the last revision.
@@ -77,6 +78,7 @@ func wait(t *testing.T, client *clientv3.Client) {
 
 // The leader dies while the stream watches a follower.
 func TestNothingIsMissingAfterAnElection(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	cluster := etcdtest.Start(t, 3, etcdtest.Options{Plaintext: true})
 	leader := cluster.Leader(t)
@@ -129,6 +131,7 @@ func TestNothingWritten(t *testing.T) {
 
 // While etcd does not answer, Proved does not advance, whatever the watch reports. The stream keeps running.
 func TestASilentMemberProvesNothing(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	cluster := etcdtest.Start(t, 3, etcdtest.Options{Plaintext: true})
 	local := cluster.Members[0]

@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/status"
+	"rekindle/internal/needs"
 )
 
 // The leader takes a backup immediately and stores later writes as deltas. While the next backup uploads, both backups get deltas.
@@ -98,6 +99,7 @@ func (w *world) entry(id string) backup.Entry {
 
 // Leadership moves during a backup and several times afterwards. The result is one backup, with no gap in its deltas.
 func TestLeadershipMoves(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 3, etcdtest.Options{})
 	blocked := make(chan struct{}, 10)
 	w.store.before(func(ctx context.Context, key string) error {
@@ -214,6 +216,7 @@ func TestGapMakesAFullBackup(t *testing.T) {
 
 // Retention deletes old backups, but never a locked one or the newest.
 func TestRetention(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 1, etcdtest.Options{})
 	c := rarely()
 	c.Interval, c.NoDeltas = time.Second, true
@@ -247,6 +250,7 @@ func TestRetention(t *testing.T) {
 
 // The term ends when the lineage moves to a new generation. It then stores no more deltas and does not complete the backup in progress.
 func TestNothingIsWrittenUnderANewerGeneration(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 1, etcdtest.Options{})
 	c := rarely()
 	c.Interval = 2 * time.Second

@@ -9,9 +9,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/etcd/etcdtest"
+	"rekindle/internal/needs"
 )
 
 func TestNodeStepsAsideToDefragmentItsMember(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 3, etcdtest.Options{})
 	var revision int64
 	for range 30 {

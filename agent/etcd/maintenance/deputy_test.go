@@ -7,10 +7,12 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/etcdtest"
+	"rekindle/internal/needs"
 )
 
 // A follower's node takes the scheduled backups, the leader's adds the deltas, and takes the backups too once the others are silent.
 func TestAFollowerTakesTheBackups(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 3, etcdtest.Options{})
 	c := rarely()
 	c.Interval = 3 * time.Second

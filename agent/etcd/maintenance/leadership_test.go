@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/etcd/peers"
+	"rekindle/internal/needs"
 )
 
 var discard = slog.New(slog.DiscardHandler)
@@ -74,6 +75,7 @@ func TestFence(t *testing.T) {
 
 // Run waits for all its goroutines before it returns, even while a delta or a backup is uploading.
 func TestTheEndJoinsAll(t *testing.T) {
+	needs.Time(t)
 	w := newWorldAlone(t, 1, etcdtest.Options{})
 	blocked := make(chan struct{}, 10)
 	n := w.start(w.cluster.Members[0], rarely())

@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/etcd/etcdtest"
 	"rekindle/agent/etcd/restore"
+	"rekindle/internal/needs"
 )
 
 func (w *world) followers() []*etcdtest.Member {
@@ -93,6 +94,7 @@ func TestTheStoreLacksAtMostAMinute(t *testing.T) {
 
 // The leader's deltas are so slow that both followers stand in, so three members store the same revisions.
 func TestMembersMayStoreAtOnce(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 3, etcdtest.Options{})
 	w.backedUpOnce()
 	slow := rarely()
@@ -136,6 +138,7 @@ func TestFollowersStoreNothingWhileTheLeaderDoes(t *testing.T) {
 
 // A store that fails is no reason for a full backup. A gap is, but its attempts are a minute apart.
 func TestStandInTakesAFullBackupOnlyForAGap(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 3, etcdtest.Options{})
 	w.backedUpOnce()
 	var snapshots, deltas atomic.Int64
@@ -178,6 +181,7 @@ func TestStandInTakesAFullBackupOnlyForAGap(t *testing.T) {
 
 // The other members have ended first.
 func TestMakeUpNeedsNoQuorum(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 3, etcdtest.Options{})
 	w.backedUpOnce()
 	last := w.followers()[0]
@@ -224,6 +228,7 @@ func TestMakeUpIsFenced(t *testing.T) {
 
 // Neither the leader's agent nor the deputy's is running.
 func TestTheLastAgentKeepsTheSchedule(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t, 3, etcdtest.Options{})
 	w.backedUpOnce()
 	c := rarely()
