@@ -45,14 +45,14 @@ NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB
 RELEASE     := $(GATE) test-fresh test-golden test-long test-crashes test-versions test-rules test-bench test-benchmarks test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
                test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-mistakes test-rollback test-way-back test-encryption test-sick test-failover test-authority \
                test-closing test-storms storm test-planned test-air-gap test-proxy test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
-# The release tier repeats these targets only when their inputs change. All others run the whole agent, so any change repeats them.
-INPUTS.test-model       := test/model
-INPUTS.test-simulations := agent/etcd
+# The release tier repeats these targets only when their inputs change. All others repeat on every commit.
+INPUTS.test-model       := test/model docs/reference/etcd-decisions.md
+INPUTS.test-simulations := agent/etcd docs/reference/etcd-decisions.md
 INPUTS.test-crashes     := agent/etcd
 INPUTS.test-rules       := agent/rollout
 INPUTS.test-oci         := agent/images/registry
 INPUTS.test-containerd  := agent/images test/machine/kubernetes/build
-INPUTS.test-addons      := test/machine/addons test/machine/kubernetes/build
+INPUTS.test-addons      := test/machine/addons test/machine/kubernetes/build test/machine/kubernetes/programs/main.go
 INPUTS.ami-check        := packer
 # The quick packages of the test module. They read files outside it, which Go's test cache does not track.
 BESIDE_UNITS := -count=1 ./lab/store ./tools/tiers ./machine/nspawn
@@ -188,7 +188,7 @@ test-all: ## run lint, the race detector, the slow unit tests and scripts, and t
 test-gate: ## run what .ci/run runs (root)
 	@test/tools/tiers/run.sh $(GATE)
 
-test-release: ## run the gate and all slower tests, resuming after those that passed on this commit (root, after make deps-release; TARGETS='test-fleet test-sick', SHARD=1/4)
+test-release: ## run the gate and all slower tests, but not those that passed on this commit or with the same inputs (root, after make deps-release; TARGETS='test-fleet test-sick', SHARD=1/4)
 	@test/tools/tiers/run.sh --resume $(if $(SHARD),--shard $(SHARD)) $(or $(TARGETS),$(RELEASE))
 
 inputs-%:

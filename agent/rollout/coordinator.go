@@ -169,8 +169,8 @@ func (r *Coordinator) Complete(ctx context.Context, n Local) {
 
 // Resynced makes the node look for a publication, and end what a failed restart has left behind.
 func (r *Coordinator) Resynced(ctx context.Context) {
-	if !r.Follower.InTurn() && r.Healthy(ctx, r.current()) == nil {
-		if err := r.mark(ctx, r.current(), ""); err != nil {
+	if n := r.current(); !r.Follower.InTurn() && r.Healthy(ctx, n) == nil {
+		if err := r.mark(ctx, n, ""); err != nil {
 			r.Logger.Info("cannot mark this node healthy: other nodes keep waiting for it", "error", err)
 		}
 	}

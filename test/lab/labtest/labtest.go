@@ -1,4 +1,4 @@
-// Package labtest has the cluster of all suites on simulated nodes, and the programs and assets that their clusters share.
+// Package labtest has the cluster type of the suites on simulated nodes, and the programs and assets that their clusters share.
 package labtest
 
 import (

@@ -43,6 +43,7 @@ run() {
   keyed=$(keyed "$target")
   if $resume && [ -f "$keyed" ]; then
     touch "$passes/$target"
+    cp "$keyed.log" "$results/$target.log"
     line "$target" passed "$(cat "$keyed")" ', earlier, with the same inputs'
     return
   fi
@@ -57,7 +58,7 @@ run() {
   touch "$passes/$target"
   if [ "$(commit)" = "$tested" ]; then
     echo $((SECONDS - start)) >"$results/$target.passed"
-    [ -z "$keyed" ] || install -D -m 644 "$results/$target.passed" "$keyed"
+    [ -z "$keyed" ] || { install -D -m 644 "$results/$target.log" "$keyed.log" && cp "$results/$target.passed" "$keyed"; }
   else
     note=', but files have changed since the start: the next run repeats it'
   fi

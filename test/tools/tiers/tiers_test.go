@@ -46,7 +46,8 @@ type repository struct {
 func newRepository(t *testing.T) repository {
 	r := repository{t, t.TempDir()}
 	r.write("Makefile", makefile)
-	r.write(".gitignore", "/out/\n")
+	r.write(".gitignore", "/out/\n/.cache/\n")
+	r.write(".config/go/telemetry/mode", "off") // otherwise go leaves a process behind that writes here
 	r.write("test/tools/tiers/run.sh", read(t, "run.sh"))
 	r.write("test/tools/tiers/inputs.sh", read(t, "inputs.sh"))
 	r.want(0, "git init -q")
