@@ -40,7 +40,7 @@ var scenarios = []scenario{
 	{name: "refresh", tests: "TestRefresh", cluster: withCloudController},
 	{name: "rollback", tests: "TestRollback", cluster: plain},
 	{name: "sick", tests: "TestSick", cluster: plain},
-	{name: "storm", tests: "TestStorm", cluster: forStorm},
+	{name: "storm-real", tests: "TestStorm", cluster: forStorm}, // `make storm` runs it
 	{name: "upgrade", tests: "TestUpgrade", cluster: toUpgrade},
 	{name: "way-back", tests: "TestWayBack", cluster: toUpgrade},
 }
@@ -84,7 +84,7 @@ func TestMain(m *testing.M) {
 // chooseScenario returns the scenario of the command line, and makes the tests of the others skip.
 func chooseScenario() (scenario, error) {
 	if storming.Out != "" {
-		*scenarioName = "storm"
+		*scenarioName = "storm-real"
 	}
 
 	var chosen scenario
