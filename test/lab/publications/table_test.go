@@ -54,6 +54,7 @@ var table = []mistake{
 	{name: "mirrors", config: "mirrors: {first: other}", state: rollout.Unusable, says: "mirrors"},
 	{name: "assets", config: "assets: {publicKey: RWQf6LRCGA9i53mlYecO4IzT51TGPpvWucNSCh1CBM0QTaLn73Y7GFO3}", state: rollout.Unusable, says: "signature"},
 	{name: "aws", config: "aws: {region: cn-north-1}", state: rollout.Unusable, says: "s3://rekindle-publications/cluster"},
+	{name: "company-proxy", config: "proxy: {url: 'http://127.0.0.1:9'}", state: rollout.Unusable, says: "proxy"},
 	{name: "node", config: "node: {ipFamily: ipv6}", state: rollout.Unusable, says: "(?i)ipv6"},
 	{name: "network", config: "network: {mode: vpc}", state: rollout.Unusable, says: "vpc"},
 	{name: "discovery", config: "discovery: {gossip: {keyring: 's3:secrets/no-keyring'}}", state: rollout.Refused, says: "GossipOff"},
