@@ -14,16 +14,13 @@ import (
 	"rekindle/agent/status/reasons"
 )
 
-const (
-	groupTag     = "aws:autoscaling:groupName"
-	endpointHint = "let the node reach that endpoint (docs/guides/fips.md), or run `rekindle rollout undo`"
-)
+const endpointHint = "let the node reach that endpoint (docs/guides/fips.md), or run `rekindle rollout undo`"
 
 // cloudOf returns the AWS services that a planned node needs.
 func cloudOf(n *node.Node) []reach.Service {
 	_, master := node.OwnServer(n.Want)
 	attaches := func(v config.EBSVolume) bool { return node.NeedsVolume(n.Want, v) }
-	return reach.Services(reach.Node{Config: &n.Config, Instance: n.Facts.Instance.ID, Group: n.Facts.Tags.All[groupTag],
+	return reach.Services(reach.Node{Config: &n.Config, Instance: n.Facts.Instance.ID, Group: n.Facts.Tags.All[aws.GroupTag],
 		Server: isServer(n), Master: master, Volumes: slices.ContainsFunc(n.Config.Volumes.EBS, attaches)})
 }
 
@@ -68,7 +65,7 @@ func (a *Agent) checkBootEndpoints(ctx context.Context, o origin, id string, n *
 	}}}
 	if n != nil {
 		services = append(services, reach.Services(reach.Node{Config: cfg, Instance: n.Facts.Instance.ID,
-			Group: n.Facts.Tags.All[groupTag], Server: holdsKeys(n.Role)})...)
+			Group: n.Facts.Tags.All[aws.GroupTag], Server: holdsKeys(n.Role)})...)
 	}
 	lost := reach.Lost(ctx, reach.Only(services, func(s reach.Service) bool { return s.ForBoot }), o.clients, clients)
 

@@ -114,7 +114,7 @@ func (s *assessment) removed() bool {
 // canFormQuorum reports whether the cluster has a quorum or, as far as is known, can form one with this data. It must not during a
 // rollback.
 func (s *assessment) canFormQuorum() bool {
-	if s.Record.rollingBack() {
+	if s.Record.RollingBack() {
 		return false
 	}
 	if s.hasOtherVoters() && s.reachable() {

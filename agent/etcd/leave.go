@@ -49,7 +49,7 @@ func (r *Reconciler) leaveStep(ctx context.Context, member plan.Etcd, stepDown f
 		return false, err
 	case record.IsCopyIn(r.Store), record.MovedTo != "", record.on(r.Instance) == nil:
 		return true, nil
-	case record.State != Running, record.rollingBack():
+	case record.State != Running, record.RollingBack():
 		return false, again("a new generation is about to begin")
 	}
 

@@ -17,8 +17,8 @@ type Rollback struct {
 	Generation int    `json:"generation"` // the generation that the rollback ends
 }
 
-// rollingBack reports whether a rollback is pending, in which case the members stop.
-func (l *Lineage) rollingBack() bool {
+// RollingBack reports whether a rollback is pending, in which case the members stop.
+func (l *Lineage) RollingBack() bool {
 	return l != nil && l.State == Running && l.Rollback != nil && l.Rollback.Generation == l.Generation
 }
 
@@ -46,7 +46,7 @@ func RollBack(record *Lineage, to backup.Entry, supports func(instance string) b
 	switch {
 	case record == nil:
 		return nil, errors.New("the store has no lineage: see `rekindle etcd list`")
-	case record.rollingBack():
+	case record.RollingBack():
 		return nil, fmt.Errorf("the cluster is already rolling back to backup %s", record.Rollback.Backup)
 	case record.State != Running:
 		return nil, fmt.Errorf("the cluster is %s: wait until it runs", record.State)
@@ -71,7 +71,7 @@ func RollBack(record *Lineage, to backup.Entry, supports func(instance string) b
 
 // CancelRollback returns the record without a pending rollback, whose generation has not started yet. The members keep their data.
 func CancelRollback(record *Lineage) (*Lineage, error) {
-	if !record.rollingBack() {
+	if !record.RollingBack() {
 		return nil, errors.New("no rollback is under way; to undo one that is done, roll back to the backup that was taken before it")
 	}
 	next := record.clone()

@@ -102,13 +102,13 @@ func TestRollBackRefuses(t *testing.T) {
 	good := backup.Entry{ID: "1/x-5", Generation: 1, Complete: true}
 	all := func(string) bool { return true }
 	next, err := RollBack(cluster(1, "a", "b"), good, all)
-	if err != nil || !next.rollingBack() {
+	if err != nil || !next.RollingBack() {
 		t.Fatalf("%+v, %v", next, err)
 	}
 	if _, err := RollBack(next, good, all); err == nil {
 		t.Error("twice")
 	}
-	if off, err := CancelRollback(next); err != nil || off.rollingBack() {
+	if off, err := CancelRollback(next); err != nil || off.RollingBack() {
 		t.Errorf("called off: %v", err)
 	}
 	if _, err := CancelRollback(cluster(1, "a")); err == nil {

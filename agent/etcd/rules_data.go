@@ -27,7 +27,7 @@ var etcdRuns = []Rule{
 	},
 	{
 		Name: "halt for rollback",
-		When: func(s *assessment) bool { return s.busy() && s.Record.rollingBack() },
+		When: func(s *assessment) bool { return s.busy() && s.Record.RollingBack() },
 		Then: Halt,
 		Why:  (*assessment).rescueReason,
 

@@ -96,7 +96,7 @@ var membersLeft = []Rule{
 	{
 		Name: "join",
 		When: func(s *assessment) bool {
-			return s.Record.State == Running && !s.Record.rollingBack() &&
+			return s.Record.State == Running && !s.Record.RollingBack() &&
 				len(s.Record.Members) > 0 && s.reachable()
 		},
 		Then: Join,

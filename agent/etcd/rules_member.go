@@ -149,7 +149,7 @@ var ownData = []Rule{
 	{
 		Name: "wait volumes",
 		When: func(s *assessment) bool {
-			return s.sound() && !s.Record.rollingBack() && len(s.awaited()) > 0
+			return s.sound() && !s.Record.RollingBack() && len(s.awaited()) > 0
 		},
 		Then: Wait,
 		Why: func(s *assessment) string {

@@ -28,7 +28,7 @@ func (s *assessment) behind() bool {
 
 // rescueReason explains why the cluster cannot continue with its members' data as it is.
 func (s *assessment) rescueReason() string {
-	if s.Record.rollingBack() {
+	if s.Record.RollingBack() {
 		return "the cluster is being rolled back to backup " + s.Record.Rollback.Backup
 	}
 	if s.behind() {

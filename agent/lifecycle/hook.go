@@ -8,8 +8,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
-	"github.com/aws/smithy-go"
 
+	rekindleaws "rekindle/agent/aws"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/status/progress"
@@ -41,9 +41,6 @@ const (
 	cohortAge = 10 * time.Minute
 )
 
-// groupTag is on every instance of a group.
-const groupTag = "aws:autoscaling:groupName"
-
 // hook is a lifecycle hook. The group keeps the instance waiting until the hook is completed.
 type hook struct {
 	client          *autoscaling.Client
@@ -60,7 +57,7 @@ func hookOf(b *node.Base, cloud node.Cloud, name string) *hook {
 	if name == "" {
 		return nil
 	}
-	return &hook{client: cloud.Clients.AutoScaling(), name: name, group: cloud.Tags[groupTag], id: cloud.Instance.ID, logger: b.Logger,
+	return &hook{client: cloud.Clients.AutoScaling(), name: name, group: cloud.Tags[rekindleaws.GroupTag], id: cloud.Instance.ID, logger: b.Logger,
 		others: b.Others}
 }
 
@@ -105,7 +102,7 @@ func (h *hook) holdOpen(ctx context.Context, atOnce bool, wanted func() bool) {
 		if !wanted() {
 			continue
 		}
-		if err := h.beat(ctx); err != nil && !noActiveHook(err) {
+		if err := h.beat(ctx); err != nil && !rekindleaws.NoActiveHook(err) {
 			pause = heartbeatRetry
 		}
 	}
@@ -142,14 +139,14 @@ func (h *hook) complete(ctx context.Context, result string) {
 			h.logger.Info("lifecycle hook completed", "hook", h.name, "group", group, "result", result)
 			return
 		}
-		if noActiveHook(err) && time.Now().Before(opensBy) {
+		if rekindleaws.NoActiveHook(err) && time.Now().Before(opensBy) {
 			wait.Update("the hook has not opened yet: " + err.Error())
 			if sleep.About(ctx, sleep.Backoff(n, firstPause, closedPause)) != nil {
 				return
 			}
 			continue
 		}
-		if noActiveHook(err) || errors.Is(err, errNoGroup) {
+		if rekindleaws.NoActiveHook(err) || errors.Is(err, errNoGroup) {
 			h.logger.Info("no lifecycle hook with this name is pending for this instance; if the group shows it as waiting, correct `lifecycle` in the configuration",
 				"hook", h.name, "error", err)
 			return
@@ -161,12 +158,6 @@ func (h *hook) complete(ctx context.Context, result string) {
 			return
 		}
 	}
-}
-
-// noActiveHook reports whether err is "No active Lifecycle Action found with instance ID i-...".
-func noActiveHook(err error) bool {
-	answer, ok := errors.AsType[smithy.APIError](err)
-	return ok && answer.ErrorCode() == "ValidationError"
 }
 
 var errNoGroup = errors.New("the instance belongs to no Auto Scaling group")

@@ -146,7 +146,7 @@ func playAs(t *testing.T, isServer bool, lifecycle config.Lifecycle, story func(
 		ctx, stop := context.WithCancel(t.Context())
 		s.Spawn = func(loop func(context.Context)) { s.Background.Go(func() { loop(ctx) }) }
 		n := &node.Node{Inputs: &node.Inputs{Clients: clients, Config: config.Config{Lifecycle: lifecycle},
-			Facts: facts.Facts{Instance: facts.Instance{ID: "i-1", Lifecycle: "spot"}, Tags: facts.Tags{All: map[string]string{groupTag: "minions"}}}},
+			Facts: facts.Facts{Instance: facts.Instance{ID: "i-1", Lifecycle: "spot"}, Tags: facts.Tags{All: map[string]string{aws.GroupTag: "minions"}}}},
 			Want: &plan.Plan{Node: "i-1", Units: []plan.Unit{{Name: "kubelet.service"}}}}
 		if isServer {
 			n.Want.Etcd = []plan.Etcd{{Name: "main"}}

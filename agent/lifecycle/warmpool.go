@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"rekindle/agent/aws"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
 	"rekindle/agent/status/progress"
@@ -34,7 +35,7 @@ func (l *Launch) InWarmPool(ctx context.Context, cloud node.Cloud, hook string, 
 
 // inGroup reports whether a group has launched the instance. Without tags, only a configured hook suggests that.
 func inGroup(tags map[string]string, hook string) bool {
-	return tags[groupTag] != "" || len(tags) == 0 && hook != ""
+	return tags[aws.GroupTag] != "" || len(tags) == 0 && hook != ""
 }
 
 // awaitState returns the target lifecycle state, or "" if it does not appear.

@@ -2,7 +2,6 @@ package condemned
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -12,13 +11,9 @@ import (
 	scaling "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
-	"github.com/aws/smithy-go"
 
 	rekindleaws "rekindle/agent/aws"
 )
-
-// groupTag is on every instance of a group.
-const groupTag = "aws:autoscaling:groupName"
 
 // terminating lists the lifecycle states from which no instance returns. A group keeps one in Terminating:Retained for its operator.
 var terminating = []scaling.LifecycleState{
@@ -78,7 +73,7 @@ func (i instance) isTerminating(member scaling.AutoScalingInstanceDetails) bool 
 
 func groupOf(i types.Instance) string {
 	for _, tag := range i.Tags {
-		if aws.ToString(tag.Key) == groupTag {
+		if aws.ToString(tag.Key) == rekindleaws.GroupTag {
 			return aws.ToString(tag.Value)
 		}
 	}
@@ -103,7 +98,7 @@ func (e *Ender) completeHook(ctx context.Context, i instance) (wasOpen bool, err
 
 	_, err = e.Clients.AutoScaling().CompleteLifecycleAction(ctx, &autoscaling.CompleteLifecycleActionInput{
 		AutoScalingGroupName: &i.group, LifecycleHookName: &e.Hook, InstanceId: &i.id, LifecycleActionResult: aws.String("CONTINUE")})
-	if answer, ok := errors.AsType[smithy.APIError](err); ok && answer.ErrorCode() == "ValidationError" { // no such action is pending
+	if rekindleaws.NoActiveHook(err) {
 		return false, nil
 	}
 	if err != nil {

@@ -181,7 +181,7 @@ func (w *world) serve(form url.Values) *awstest.Answer {
 	case action == "DescribeInstances":
 		result = fmt.Sprintf(`<reservationSet><item><instancesSet><item><instanceId>%s</instanceId><privateIpAddress>192.0.2.1</privateIpAddress>
 <instanceState><name>%s</name></instanceState><tagSet><item><key>%s</key><value>masters</value></item></tagSet>
-</item></instancesSet></item></reservationSet>`, victim, w.ec2, groupTag)
+</item></instancesSet></item></reservationSet>`, victim, w.ec2, "aws:autoscaling:groupName")
 	case action == "DescribeAutoScalingInstances":
 		result = fmt.Sprintf(`<%[1]sResult><AutoScalingInstances><member><InstanceId>%s</InstanceId><LifecycleState>%s</LifecycleState>
 </member></AutoScalingInstances></%[1]sResult>`, action, victim, w.lifecycle)
