@@ -11,6 +11,7 @@ import (
 	awssdk "github.com/aws/aws-sdk-go-v2/aws"
 	scaling "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
+	"rekindle/agent/aws"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 	"rekindle/internal/human"
@@ -78,6 +79,9 @@ func (o *Overview) addAbsent(r Records) {
 		}
 		a := r.absenceOf(Node{Instance: id, State: cmp.Or(human.When(state.Leaving(), string(state)), Silent)})
 		a.Group = r.groupOf(id, "")
+		if state == aws.ShuttingDown {
+			forecast{Absence: &a, o: o, r: r, machine: r.Machines[id]}.minionShuttingDown()
+		}
 		o.Absent = append(o.Absent, a)
 	}
 }

@@ -50,6 +50,12 @@ func (r *Records) shutDown(instance string, ago time.Duration) {
 	r.Machines[instance] = Machine{State: aws.ShuttingDown, Since: now.Add(-ago)}
 }
 
+func (r *Records) endMinion(ago time.Duration) {
+	const id = "i-0123456789abcdef0"
+	r.Servers["i-a"].Status.Warnings = []status.Warning{{Reason: reasons.InstanceCondemned, Message: id + " was condemned and silent"}}
+	r.Machines[id] = Machine{State: aws.ShuttingDown, Since: now.Add(-ago), dnsName: "ip-10-0-0-1.ec2.internal"}
+}
+
 func (r *Records) condemn() {
 	r.Groups = []GroupRecords{{
 		AutoScalingGroup: scaling.AutoScalingGroup{AutoScalingGroupName: new("masters"), Instances: []scaling.Instance{
@@ -139,6 +145,12 @@ func TestAbsentMasters(t *testing.T) {
 				next.Status.Etcd = []status.Etcd{{Cluster: "main", Verdict: "wait", Hint: "run", Command: "sudo go on without i-a"}}
 				r.Servers["i-new"], r.Machines, r.NoEC2 = next, nil, errors.New("denied")
 			}},
+		"a minion shuts down": {want: Degraded, shows: "in at most 5 min 00 s", hides: "kubectl taint",
+			change: func(r *Records) { r.endMinion(time.Minute) }},
+		"EC2 cannot end a minion": {want: Degraded, shows: "kubectl taint node i-0123456789abcdef0 node.kubernetes.io/out-of-service=",
+			change: func(r *Records) { r.endMinion(time.Hour) }},
+		"its Node has a DNS name": {want: Degraded, shows: "kubectl taint node ip-10-0-0-1.ec2.internal ",
+			change: func(r *Records) { r.endMinion(time.Hour); r.NodeName = "private-dns-name" }},
 		"a minion is silent": {want: Degraded,
 			shows: "i-0123456789abcdef0 is silent\n                EC2: running; failed status checks: system",
 			change: func(r *Records) {

@@ -22,7 +22,6 @@ import (
 const (
 	// cloudTimeout bounds each of the two rounds of requests to EC2 and Auto Scaling.
 	cloudTimeout = 3 * time.Second
-	groupTag     = "aws:autoscaling:groupName"
 	clusterTag   = "rekindle:cluster"
 	roleTag      = "rekindle:role"
 	terminating  = "autoscaling:EC2_INSTANCE_TERMINATING"
@@ -43,6 +42,8 @@ type Machine struct {
 	Failed []string          `json:"failed,omitempty"` // the status checks that fail: `instance`, `system` or `ebs`
 	Passes bool              `json:"passes"`           // EC2 has run its status checks, and they pass
 	Group  string            `json:"group,omitempty"`  // its Auto Scaling group, by its tag
+
+	dnsName string
 }
 
 // GroupRecords are what Auto Scaling says of a group.
@@ -75,7 +76,8 @@ func (r *reader) queryEC2(ctx context.Context, ids []string) *aws.Clients {
 		i, there := found[id]
 		switch {
 		case there:
-			r.Machines[id] = Machine{State: aws.StateOf(i), Since: aws.StateSince(i), Group: tagOf(i, groupTag)}
+			r.Machines[id] = Machine{State: aws.StateOf(i), Since: aws.StateSince(i), Group: tagOf(i, aws.GroupTag),
+				dnsName: awssdk.ToString(i.PrivateDnsName)}
 		case slices.Contains(unknown, id):
 			r.unasked(fmt.Errorf("EC2 does not answer about %s: its zone may be disrupted", id))
 		default:

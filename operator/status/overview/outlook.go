@@ -119,6 +119,29 @@ func (f forecast) shuttingDown() {
 	f.Command = human.Join(" && ", append(detach, f.recoverCommand())...)
 }
 
+// minionShuttingDown is for a silent Node. Kubernetes keeps its StatefulSets' pods and volumes there until EC2 has ended it.
+// https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
+func (f forecast) minionShuttingDown() {
+	stuckAt := f.machine.Since.Add(aws.StuckAfter)
+	f.Next = "the pods of its StatefulSets start elsewhere once EC2 has ended it"
+	switch {
+	case f.machine.Since.IsZero():
+		f.Hint = fmt.Sprintf("if it is still shutting down %.0f minutes after it began to, EC2 cannot end it. ", aws.StuckAfter.Minutes())
+	case f.o.At.Before(stuckAt):
+		f.Next, f.Until = f.Next+"; if EC2 cannot, a command appears here", stuckAt
+		return
+	default:
+		f.Next = "EC2 cannot end it, and may take hours; the pods of its StatefulSets wait for that"
+	}
+
+	name := f.Instance
+	if f.r.NodeName == "private-dns-name" {
+		name = cmp.Or(f.machine.dnsName, "NODE")
+	}
+	f.Hint += "Going on without it has a risk: if it still runs, each of those pods runs twice. To go on, run"
+	f.Command = "kubectl taint node " + human.ShellWords(name) + " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+}
+
 // detachCommands returns the commands that take from the server the volumes that others wait for. To a file system, that is a power cut.
 func (f forecast) detachCommands() (all []string) {
 	for _, w := range f.Waiting {
@@ -184,6 +207,9 @@ func (f forecast) silent() {
 		return
 	case f.does(config.HealthReplace) && judged:
 		f.Next, f.Until = "the leading master has it replaced after health.replaceAfter", f.Seen.Add(f.r.Health.ReplaceAfter)
+	case f.does(config.HealthReplace):
+		f.Next = "if it is the only master and does not boot, it powers off within 15 minutes, unless the store lacks writes. " +
+			"Its group then replaces it"
 	case f.r.Health == nil:
 		f.Next = "its group replaces it if a status check fails; anything else depends on health.mode"
 	default:

@@ -74,9 +74,10 @@ type Records struct {
 	Machines map[string]Machine // by instance
 	NoEC2    error              // why Machines is empty
 	// These are read only if an instance is absent. What could not be read is in Unasked, and does not change the verdict.
-	Groups  []GroupRecords
-	Health  *config.Health // of cluster.yaml
-	Unasked []error
+	Groups   []GroupRecords
+	Health   *config.Health // of cluster.yaml
+	NodeName string         // its node.name
+	Unasked  []error
 }
 
 // EtcdRecords are the records of one etcd cluster.
@@ -343,5 +344,5 @@ func (r *reader) readHealth(ctx context.Context) {
 		r.unasked(fmt.Errorf("health.mode is unknown: %w", err))
 		return
 	}
-	r.keep(nil, func() { r.Health = &cfg.Health })
+	r.keep(nil, func() { r.Health, r.NodeName = &cfg.Health, cfg.Node.Name })
 }
