@@ -77,6 +77,7 @@ func (a *Agent) services(n *node.Node, reached stage) (all []service.Service) {
 		{lifecycleServiceName, stageServing, a.lifecycleService},
 		{"addresses", stageServing, a.addressesService},
 		{"health", stageServing, a.healthService},
+		{"boot guard", stageServing, a.guardService},
 		{"join server", stageServing, a.joinService},
 		{"add-on images", stagePlaced, a.preloadService},
 		{"roll-outs", stagePlaced, a.rolloutService},

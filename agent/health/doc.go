@@ -5,5 +5,6 @@
 //   - repair restarts units that hang, reboots the only master, and has failed or silent machines replaced
 //   - condemned ends machines that are condemned and silent
 //   - watchdog has the kernel reset a machine that hangs
+//   - guard powers off an only master that no longer boots
 //   - bulletin puts the node's state into the store
 package health

@@ -44,7 +44,7 @@ func TestVerify(t *testing.T) {
 	m := newMachine(t, nspawn.Options{PrivateNetwork: true})
 	m.instead("held hang")
 	m.boot()
-	out := m.run("sh", "-c", "cd /lib/systemd/system && systemd-analyze verify --man=no rekindle.service rekindle-api.socket "+
+	out := m.run("sh", "-c", "cd /lib/systemd/system && systemd-analyze verify --man=no rekindle.service rekindle-api.socket rekindle-guard.service "+
 		"rekindle-ready.target cloud-init.target cloud-final.service containerd.service multi-user.target")
 	if out != "" {
 		t.Error(out)

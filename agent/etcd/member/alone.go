@@ -35,18 +35,30 @@ func (m Local) CheckAlone(ctx context.Context) error {
 			return err
 		}
 
-		rollsBack := record.Rollback != nil && record.Rollback.Generation == record.Generation
 		moved := record.MovedTo != "" || record.IsCopyIn(m.reconciler.Store)
 		switch {
 		case len(record.Members) != 1 || record.Members[0].Instance != self:
 			return ErrNotAlone
-		case record.State != etcd.Running || record.Change != nil || record.Members[0].Lost != "" || rollsBack || moved:
+		case record.State != etcd.Running || record.Change != nil || record.Members[0].Lost != "" || record.RollingBack() || moved:
 			return ErrUnsettled
 		}
 	}
 
 	_, err := m.reconciler.Query.Instances(ctx, []string{self})
 	return err
+}
+
+// CheckReplaceable returns nil if CheckAlone does, and each cluster has a backup with deltas that is fit to restore.
+func (m Local) CheckReplaceable(ctx context.Context) error {
+	if m.settings.Backup.Disabled || m.settings.Backup.NoDeltas {
+		return ErrUnprotected
+	}
+	for _, member := range m.settings.Members {
+		if err := m.checkBackup(ctx, member.Name); err != nil {
+			return err
+		}
+	}
+	return m.CheckAlone(ctx)
 }
 
 // SaveForSuccessor stores what the only members have, and checks that there is a backup to restore. If a member does not answer, it

@@ -74,7 +74,14 @@ func (w *Watchdog) Run(ctx context.Context, wanted bool) {
 	}
 }
 
-func (w *Watchdog) arm(ctx context.Context) error {
+// Rearm arms a watchdog that the agent had armed in the last boot. It asks no metadata service, so it works before the network does.
+func (w *Watchdog) Rearm(ctx context.Context) error {
+	return w.armUnless(ctx, func(context.Context) (bool, error) { return false, nil })
+}
+
+func (w *Watchdog) arm(ctx context.Context) error { return w.armUnless(ctx, w.hibernates) }
+
+func (w *Watchdog) armUnless(ctx context.Context, mayHibernate func(context.Context) (bool, error)) error {
 	current, err := w.Systemd.RuntimeWatchdog(ctx)
 	if err != nil {
 		return err
@@ -92,7 +99,7 @@ func (w *Watchdog) arm(ctx context.Context) error {
 		return w.armContainer(ctx, container)
 	}
 
-	hibernates, err := w.hibernates(ctx)
+	hibernates, err := mayHibernate(ctx)
 	if err != nil {
 		return err
 	}

@@ -27,15 +27,16 @@ type death struct {
 }
 
 var deaths = map[string]death{
-	"terminated":        {cause: terminate},
-	"stopped":           {cause: stop, lossless: true},
-	"hangs-check-fails": {cause: hang(region.Hang{CheckFails: true})},
-	"hangs-reset-cures": {cause: hang(region.Hang{ResetCures: true}), survives: true, lossless: true},
-	"hangs-on-ebs":      {cause: hang(region.Hang{EBSFails: true})},
-	"hangs-for-good":    {cause: hang(region.Hang{})},
-	"disk-fails":        {cause: failDisk},
-	"etcd-incurable":    {cause: blockEtcd},
-	"bad-host":          {cause: hang(region.Hang{CheckFails: true, BadHost: true}), person: true},
+	"terminated":         {cause: terminate},
+	"stopped":            {cause: stop, lossless: true},
+	"hangs-check-fails":  {cause: hang(region.Hang{CheckFails: true})},
+	"hangs-reset-cures":  {cause: hang(region.Hang{ResetCures: true}), survives: true, lossless: true},
+	"hangs-on-ebs":       {cause: hang(region.Hang{EBSFails: true})},
+	"hangs-for-good":     {cause: hang(region.Hang{})},
+	"hangs-in-each-boot": {cause: hangInEachBoot},
+	"disk-fails":         {cause: failDisk},
+	"etcd-incurable":     {cause: blockEtcd},
+	"bad-host":           {cause: hang(region.Hang{CheckFails: true, BadHost: true}), person: true},
 }
 
 func terminate(_ context.Context, c *casualty) error {
@@ -52,6 +53,48 @@ func stop(_ context.Context, c *casualty) error {
 
 func hang(how region.Hang) func(context.Context, *casualty) error {
 	return func(_ context.Context, c *casualty) error { return c.Hang(c.victim.ID, how) }
+}
+
+// staller holds each later boot up once the network may start, before the agent and etcd do.
+const staller = `set -e
+until [ -e /var/lib/rekindle/guard-consent.json ]; do sleep 1; done
+cat >/etc/systemd/system/staller.service <<EOF
+[Unit]
+After=network-pre.target
+Before=rekindle.service etcd-main.service kubelet.service
+[Service]
+Type=oneshot
+ExecStart=sh -c 'touch /run/stalled; exec sleep infinity'
+[Install]
+WantedBy=multi-user.target
+EOF
+systemctl enable staller.service
+sync`
+
+// hangInEachBoot makes a machine hang, and after its reset hang again before its agent has started. EC2's checks pass throughout.
+func hangInEachBoot(ctx context.Context, c *casualty) error {
+	if _, err := c.victim.Run(ctx, "sh", "-c", staller); err != nil {
+		return err
+	}
+
+	c.died = time.Now()
+	if err := c.Hang(c.victim.ID, region.Hang{ResetCures: true}); err != nil {
+		return err
+	}
+	if err := c.Await(ctx, "the second hang", func(ctx context.Context) error {
+		if c.victim.Hung() {
+			c.readStatus(ctx)
+			return errors.New("it has not been reset")
+		}
+		if err := c.victim.Up(); err != nil {
+			return err
+		}
+		_, err := c.victim.Run(ctx, "test", "-e", "/run/stalled")
+		return err
+	}); err != nil {
+		return err
+	}
+	return c.Hang(c.victim.ID, region.Hang{ResetCures: true})
 }
 
 // failDisk makes the disks of the agent and of etcd read-only, and ends etcd as its next write would.
@@ -125,7 +168,7 @@ func (c *casualty) happen(ctx context.Context) error {
 }
 
 var (
-	printedRemedy = regexp.MustCompile(`(?m)rekindle (etcd recover .*--yes)`)
+	printedRemedy = regexp.MustCompile(`(?m)rekindle (etcd recover .*--yes)|kubectl (taint node .*)`)
 	numbers       = regexp.MustCompile(`[0-9]+|\s+`)
 )
 
@@ -143,8 +186,12 @@ func (c *casualty) readStatus(ctx context.Context) {
 
 	if remedy := printedRemedy.FindStringSubmatch(said); remedy != nil && !c.typed {
 		c.typed = true
-		said, err := c.Command(ctx, strings.Fields(remedy[1])...)
-		c.Logf("rekindle %s: %v\n%s", remedy[1], err, said)
+		run := c.Command
+		if remedy[2] != "" {
+			run = c.Kubectl
+		}
+		said, err := run(ctx, strings.Fields(remedy[1]+remedy[2])...)
+		c.Logf("%s: %v\n%s", remedy[0], err, said)
 	}
 }
 

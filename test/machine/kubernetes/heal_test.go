@@ -36,12 +36,13 @@ type ward struct {
 // A group's daily budget allows three replacements, so no ward has more deaths that need one.
 var wards = []ward{
 	{name: "one-master", masters: 1, minions: 1, group: "master",
-		deaths: []string{"terminated", "stopped", "hangs-check-fails", "hangs-reset-cures", "hangs-on-ebs", "disk-fails", "etcd-incurable", "bad-host"}},
+		deaths: []string{"terminated", "stopped", "hangs-check-fails", "hangs-reset-cures", "hangs-in-each-boot", "hangs-on-ebs",
+			"disk-fails", "etcd-incurable", "bad-host"}},
 	{name: "one-master-volume", masters: 1, minions: 1, group: "master", volume: true, deaths: []string{"terminated"}},
 	{name: "three-masters", masters: 3, minions: 1, group: "master",
 		deaths: []string{"terminated", "stopped", "hangs-check-fails", "hangs-reset-cures", "hangs-for-good", "disk-fails", "bad-host"}},
 	{name: "minion", masters: 1, minions: 2, group: "minion",
-		deaths: []string{"terminated", "stopped", "hangs-check-fails", "hangs-reset-cures", "hangs-for-good", "disk-fails"}},
+		deaths: []string{"terminated", "stopped", "hangs-check-fails", "hangs-reset-cures", "hangs-for-good", "disk-fails", "bad-host"}},
 }
 
 // TestHeal lets machines die in every way, in an EC2 that takes its time. It prints the figures of `make bench-heal`, and fails if

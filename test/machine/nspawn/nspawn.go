@@ -153,6 +153,9 @@ func (m *Machine) Boot(ctx context.Context) error {
 		}
 		select {
 		case <-m.ended:
+			if cmd.ProcessState.Success() { // the machine has powered off by itself, which Ended reports
+				return nil
+			}
 			m.spawned = nil
 			said, _ := os.ReadFile(m.Console)
 			return fmt.Errorf("machine %s: systemd-nspawn: %s: %s", m.Name, cmd.ProcessState, said)

@@ -8,6 +8,7 @@ import (
 
 	"rekindle/test/fake/cloud"
 	lab "rekindle/test/lab/region"
+	"rekindle/test/machine/nspawn"
 )
 
 // Hang says how a machine hangs.
@@ -97,10 +98,14 @@ func (r *Region) start(m *Machine) {
 		if now.err != nil {
 			return
 		}
-		rebooted := m.Rebooted()
+		ended := m.Ended()
 		go func() {
-			if rebooted(m.ctx) {
-				r.resetIf(m, func() bool { return m.run.Load() == now })
+			end, current := ended(m.ctx), func() bool { return m.run.Load() == now }
+			if end == nspawn.Rebooted {
+				r.resetIf(m, current)
+			}
+			if end == nspawn.PoweredOff && current() && m.Instance.State() == "running" {
+				_ = r.Cloud.Stop(m.ID) // it fails if the instance has ended meanwhile
 			}
 		}()
 	})

@@ -1,0 +1,122 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"time"
+
+	"rekindle/agent/host"
+	"rekindle/agent/node"
+	"rekindle/internal/sleep"
+)
+
+const (
+	// unvouched is how long etcd may have written after the last renewal of a consent. More risks more writes. Less voids the consent
+	// of a machine whose agent hangs before its etcd does.
+	unvouched = 2 * renewEvery
+	// bootLimit is how long a boot may take to start the agent or etcd. It outlasts systemd's waits for the network and for a device.
+	bootLimit = 10 * time.Minute
+	// livesAfter is how long a machine has to outlive that start. The writes of this time are at risk if it hangs again.
+	livesAfter = time.Minute
+
+	pollEvery = time.Second
+	// The calls to systemd hold the network up, so they end within the unit's TimeoutStartSec.
+	callAttempts = 4
+	callLimit    = 8 * time.Second
+)
+
+// Guard watches one boot. All fields are required.
+type Guard struct {
+	Host       *host.Host
+	Logger     *slog.Logger
+	StatusPath string // it exists once an agent has started in this boot
+
+	Arm      func(context.Context) error // arms the kernel's watchdog
+	Ready    func() error                // lets the boot go on
+	PowerOff func(context.Context) error
+}
+
+// Run returns once the machine has proved that it lives, or has been told to power off.
+func (g *Guard) Run(ctx context.Context) error {
+	if exists(g.Host, g.StatusPath) { // a restart of the agent has started the unit again
+		return g.Ready()
+	}
+	if exists(g.Host, trialPath) && !exists(g.Host, consentPath) {
+		return g.end(ctx, "its last boot hung too")
+	}
+
+	c, written, err := g.beginTrial(ctx)
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			g.Logger.Warn("this boot is not guarded: save /var/lib/etcd before you terminate the instance", "error", err)
+		}
+		return errors.Join(remove(ctx, g.Host, trialPath), g.Ready())
+	}
+	if c.Watchdog {
+		if err := insist(ctx, g.Arm); err != nil {
+			g.Logger.Warn("cannot arm the kernel's watchdog before the agent does", "error", err)
+		}
+	}
+
+	err = g.Ready()
+	if err == nil && g.isDead(ctx, c, written) {
+		return g.end(ctx, fmt.Sprintf("neither the agent nor etcd has started in %s", bootLimit))
+	}
+	return errors.Join(err, remove(ctx, g.Host, trialPath))
+}
+
+// beginTrial uses the consent up. It also returns the time of etcd's last write.
+func (g *Guard) beginTrial(ctx context.Context) (consent, time.Time, error) {
+	c, err := readConsent(g.Host)
+	if err = errors.Join(err, remove(ctx, g.Host, consentPath)); err != nil {
+		return c, time.Time{}, err
+	}
+
+	written, err := c.lastWrite(g.Host)
+	if err != nil {
+		return c, written, err
+	}
+	if written.Sub(c.At) > unvouched {
+		return c, written, fmt.Errorf("the store may lack etcd's writes since %s", c.At.UTC().Format(time.RFC3339))
+	}
+	return c, written, node.WriteDurably(ctx, g.Host, trialPath, nil, 0o600)
+}
+
+// insist repeats a call to systemd, which is busy with the boot.
+func insist(ctx context.Context, call func(context.Context) error) (err error) {
+	for range callAttempts {
+		attempt, cancel := context.WithTimeout(ctx, callLimit)
+		err = call(attempt)
+		cancel()
+		if err == nil || sleep.For(ctx, pollEvery) != nil {
+			break
+		}
+	}
+	return err
+}
+
+// isDead waits for the end of the trial, and reports whether the boot has shown no sign of life.
+func (g *Guard) isDead(ctx context.Context, c consent, written time.Time) bool {
+	deadline, started := time.Now().Add(bootLimit), false
+	for time.Now().Before(deadline) {
+		if sleep.For(ctx, pollEvery) != nil || exists(g.Host, consentPath) {
+			return false
+		}
+
+		now, err := c.lastWrite(g.Host)
+		stirs := err != nil || !now.Equal(written) || exists(g.Host, g.StatusPath)
+		if stirs && !started {
+			deadline, started = time.Now().Add(livesAfter), true
+		}
+	}
+	return !started
+}
+
+// end powers the machine off. It ends the trial first, so that an operator can start the instance again.
+func (g *Guard) end(ctx context.Context, why string) error {
+	g.Logger.Error("the only master powers off, so that its group replaces it: " + why)
+	return errors.Join(remove(ctx, g.Host, trialPath), insist(ctx, g.PowerOff))
+}

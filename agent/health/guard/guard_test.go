@@ -1,0 +1,201 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rekindle/agent/host"
+	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
+)
+
+const (
+	statusPath = "/run/status.json"
+	walPath    = "/data/member/wal/0.wal"
+	long       = time.Hour
+)
+
+// machine is the disk of an only master, and what its agent knows.
+type machine struct {
+	*testing.T
+	root     string
+	status   status.Status
+	checkErr error
+	armed    int
+	off      bool
+}
+
+func (m *machine) touch(name string) {
+	file := filepath.Join(m.root, name)
+	err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, nil, 0o600), os.Chtimes(file, time.Now(), time.Now()))
+	if err != nil {
+		m.Fatal(err)
+	}
+}
+
+func (m *machine) pass(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
+
+// serve lets the agent and etcd run.
+func (m *machine) serve(d time.Duration) {
+	m.touch(statusPath)
+	ctx, cancel := context.WithTimeout(m.Context(), d)
+	defer cancel()
+	v := &Voucher{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), DataDirs: []string{"/data"},
+		Status: func() *status.Status { return &m.status },
+		Check:  func(context.Context) error { return m.checkErr },
+		Armed:  func(context.Context) bool { return true }}
+	v.Run(ctx)
+	m.touch(walPath)
+}
+
+// boot starts the guard beside a story. Then the machine is reset: the next boot finds the disk as it was before the guard ended.
+func (m *machine) boot(story func(shutDown func())) {
+	m.pass(2 * time.Minute)
+	if err := os.RemoveAll(filepath.Join(m.root, "run")); err != nil {
+		m.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(m.Context())
+	ready, ended := make(chan struct{}), make(chan error, 1)
+	go func() { ended <- m.guard(func() { close(ready) }).Run(ctx) }()
+	synctest.Wait()
+	select {
+	case <-ready:
+		story(func() { cancel(); synctest.Wait() })
+	default:
+		if !m.off {
+			m.Error("the guard holds the boot up")
+		}
+	}
+
+	next := filepath.Join(m.TempDir(), "root")
+	err := os.CopyFS(next, os.DirFS(m.root))
+	if wal, missing := os.Stat(filepath.Join(m.root, walPath)); missing == nil {
+		err = errors.Join(err, os.Chtimes(filepath.Join(next, walPath), wal.ModTime(), wal.ModTime()))
+	}
+	cancel()
+	if err = errors.Join(err, <-ended); err != nil {
+		m.Error(err)
+	}
+	m.root = next
+}
+
+func (m *machine) guard(ready func()) *Guard {
+	return &Guard{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), StatusPath: statusPath,
+		Arm:      func(context.Context) error { m.armed++; return nil },
+		Ready:    func() error { ready(); return nil },
+		PowerOff: func(context.Context) error { m.off = true; return nil }}
+}
+
+func (m *machine) hangs(func()) { m.pass(5 * time.Second) }
+func (m *machine) idles(func()) { m.pass(long) }
+
+func live(t *testing.T, story func(*machine)) (m *machine) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		m = &machine{T: t, root: t.TempDir()}
+		m.status.Etcd = []status.Etcd{{Leads: true, Members: make([]status.EtcdMember, 1), Delta: &status.EtcdDelta{Proved: time.Now()}}}
+		m.serve(time.Minute)
+		story(m)
+	})
+	return m
+}
+
+func TestMachineThatDoesNotBootPowersOff(t *testing.T) {
+	for name, story := range map[string]func(*machine){
+		"it hangs again": func(m *machine) { m.boot(m.hangs); m.boot(m.hangs) },
+		"nothing starts": func(m *machine) { m.boot(m.idles) },
+		"it hangs as the agent and etcd start": func(m *machine) {
+			m.boot(func(func()) { m.touch(statusPath); m.touch(walPath); m.pass(10 * time.Second) })
+			m.boot(m.hangs)
+		},
+		"the store had caught up": func(m *machine) {
+			m.checkErr = errors.New("S3 is away")
+			m.serve(long)
+			m.checkErr = nil
+			m.serve(time.Minute)
+			m.boot(m.idles)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if m := live(t, story); !m.off || m.armed != 1 {
+				t.Errorf("got off %t with the watchdog armed %d times, want off and once", m.off, m.armed)
+			}
+		})
+	}
+}
+
+func TestMachineThatLivesIsKept(t *testing.T) {
+	for name, first := range map[string]func(m *machine, shutDown func()){
+		"the agent waits for S3":    func(m *machine, _ func()) { m.touch(statusPath); m.pass(long) },
+		"etcd runs without it":      func(m *machine, _ func()) { m.touch(walPath); m.pass(long) },
+		"a slow boot":               func(m *machine, _ func()) { m.pass(bootLimit - 5*time.Second); m.touch(statusPath); m.pass(long) },
+		"a reboot during the boot":  func(_ *machine, shutDown func()) { shutDown() },
+		"a reset soon after a boot": func(m *machine, _ func()) { m.serve(3 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := live(t, func(m *machine) {
+				m.boot(func(shutDown func()) { first(m, shutDown) })
+				m.boot(m.hangs)
+			})
+			if m.off {
+				t.Error("the machine is off, want it kept")
+			}
+		})
+	}
+}
+
+func TestMachineWithUnsavedWritesIsKept(t *testing.T) {
+	warn := func(reason reasons.Reason) func(*machine) {
+		return func(m *machine) { m.status.Warnings = []status.Warning{{Reason: reason}}; m.serve(5 * time.Second) }
+	}
+	for name, before := range map[string]func(*machine){
+		"deltas lag":           warn(reasons.EtcdDeltaLag),
+		"a test restore fails": warn(reasons.EtcdDrillFailed),
+		"no node could boot":   warn(reasons.StoreIncomplete),
+		"an upload fails":      func(m *machine) { m.status.Etcd[0].Delta.Failed = "denied"; m.serve(5 * time.Second) },
+		"no deltas are stored": func(m *machine) { m.status.Etcd[0].Delta = nil; m.serve(long) },
+		"no backup is fit":     func(m *machine) { m.checkErr = errors.New("none"); m.serve(time.Minute) },
+		"the agent is stopped": func(m *machine) { m.pass(2 * time.Minute); m.touch(walPath) },
+		"the consent is torn":  func(m *machine) { m.touch(consentPath) },
+		"other masters came":   func(m *machine) { m.status.Etcd[0].Members = make([]status.EtcdMember, 2); m.serve(5 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := live(t, func(m *machine) {
+				before(m)
+				m.boot(m.hangs)
+				m.boot(m.idles)
+			})
+			if m.off || m.armed > 0 {
+				t.Errorf("got off %t with the watchdog armed %d times, want neither", m.off, m.armed)
+			}
+		})
+	}
+}
+
+func TestOperatorCanStartItAgain(t *testing.T) {
+	m := live(t, func(m *machine) {
+		m.boot(m.idles)
+		m.off = false
+		m.boot(m.idles)
+	})
+	if m.off {
+		t.Error("the machine has powered off again")
+	}
+}
+
+func TestRestartOfTheAgentIsNoBoot(t *testing.T) {
+	live(t, func(m *machine) {
+		if err := m.guard(func() {}).Run(m.Context()); err != nil || m.off || !exists(host.New(m.root), consentPath) {
+			m.Errorf("got %v and off %t, want the consent kept", err, m.off)
+		}
+	})
+}
