@@ -20,41 +20,53 @@ const (
 	trialPath   = node.StateDir + "/guard-trial"
 )
 
-// consent is the agent's word that the machine may be ended if it does not boot.
+// Member is where a member of etcd has its data.
+type Member struct {
+	DataDir string `json:"dataDir"`
+	Lasts   bool   `json:"lasts"` // it is on a volume that outlives the machine, and that is not mounted early in a boot
+}
+
+// consent is the agent's word that the machine may be ended if it does not boot. A trial is a consent that the guard has renewed.
 type consent struct {
-	At       time.Time `json:"at"`
-	DataDirs []string  `json:"dataDirs"` // of etcd's members
+	Covers   time.Time `json:"covers"` // a later write of etcd makes it void
+	Members  []Member  `json:"members"`
 	Watchdog bool      `json:"watchdog"` // the agent had armed it
 }
 
-func (c consent) write(ctx context.Context, h *host.Host) error {
+func (c consent) write(ctx context.Context, h *host.Host, name string) error {
 	data, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
-	return node.WriteDurably(ctx, h, consentPath, data, 0o600)
+	return node.WriteDurably(ctx, h, name, data, 0o600)
 }
 
-func readConsent(h *host.Host) (c consent, err error) {
-	data, err := h.Read(consentPath)
-	if err != nil {
-		return c, err
+// take removes a consent or a trial, and returns it with the time of etcd's last write. It returns an error if that is void.
+func take(ctx context.Context, h *host.Host, name string) (c consent, written time.Time, err error) {
+	data, err := h.Read(name)
+	if err = errors.Join(err, remove(ctx, h, name)); err != nil {
+		return c, written, err
 	}
 	if err := json.Unmarshal(data, &c); err != nil {
-		return c, fmt.Errorf("%s: %w", consentPath, err)
+		return c, written, fmt.Errorf("%s: %w", name, err)
 	}
-	return c, nil
+
+	written, err = c.lastWrite(h)
+	if err == nil && written.After(c.Covers) {
+		err = fmt.Errorf("the store may lack writes of etcd, whose last is of %s", written.UTC().Format(time.RFC3339))
+	}
+	return c, written, err
 }
 
-// lastWrite returns when etcd has last written to its log. It is zero for a volume that is not mounted yet, which outlives the machine.
+// lastWrite returns when etcd has last written to its log.
 func (c consent) lastWrite(h *host.Host) (last time.Time, err error) {
-	for _, dir := range c.DataDirs {
-		wal, err := h.Path(path.Join(dir, "member/wal"))
+	for _, member := range c.Members {
+		wal, err := h.Path(path.Join(member.DataDir, "member/wal"))
 		if err != nil {
 			return last, err
 		}
 		files, err := os.ReadDir(wal)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err != nil && (!member.Lasts || !errors.Is(err, fs.ErrNotExist)) {
 			return last, err
 		}
 

@@ -4,19 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"time"
 
 	"rekindle/agent/host"
-	"rekindle/agent/node"
 	"rekindle/internal/sleep"
 )
 
 const (
-	// unvouched is how long etcd may have written after the last renewal of a consent. More risks more writes. Less voids the consent
-	// of a machine whose agent hangs before its etcd does.
-	unvouched = 2 * renewEvery
 	// bootLimit is how long a boot may take to start the agent or etcd. It outlasts systemd's waits for the network and for a device.
 	bootLimit = 10 * time.Minute
 	// livesAfter is how long a machine has to outlive that start. The writes of this time are at risk if it hangs again.
@@ -44,17 +39,24 @@ func (g *Guard) Run(ctx context.Context) error {
 	if exists(g.Host, g.StatusPath) { // a restart of the agent has started the unit again
 		return g.Ready()
 	}
-	if exists(g.Host, trialPath) && !exists(g.Host, consentPath) {
+
+	name := consentPath
+	if !exists(g.Host, name) {
+		name = trialPath
+	}
+	c, written, err := take(ctx, g.Host, name)
+	if err == nil && name == trialPath {
 		return g.end(ctx, "its last boot hung too")
 	}
-
-	c, written, err := g.beginTrial(ctx)
+	if err == nil {
+		c.Covers = time.Now().Add(bootLimit + livesAfter)
+		err = c.write(ctx, g.Host, trialPath)
+	}
 	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			g.Logger.Warn("this boot is not guarded: save /var/lib/etcd before you terminate the instance", "error", err)
-		}
+		g.Logger.Warn("this boot is not guarded: if it hangs, save /var/lib/etcd before you terminate the instance", "error", err)
 		return errors.Join(remove(ctx, g.Host, trialPath), g.Ready())
 	}
+
 	if c.Watchdog {
 		if err := insist(ctx, g.Arm); err != nil {
 			g.Logger.Warn("cannot arm the kernel's watchdog before the agent does", "error", err)
@@ -66,23 +68,6 @@ func (g *Guard) Run(ctx context.Context) error {
 		return g.end(ctx, fmt.Sprintf("neither the agent nor etcd has started in %s", bootLimit))
 	}
 	return errors.Join(err, remove(ctx, g.Host, trialPath))
-}
-
-// beginTrial uses the consent up. It also returns the time of etcd's last write.
-func (g *Guard) beginTrial(ctx context.Context) (consent, time.Time, error) {
-	c, err := readConsent(g.Host)
-	if err = errors.Join(err, remove(ctx, g.Host, consentPath)); err != nil {
-		return c, time.Time{}, err
-	}
-
-	written, err := c.lastWrite(g.Host)
-	if err != nil {
-		return c, written, err
-	}
-	if written.Sub(c.At) > unvouched {
-		return c, written, fmt.Errorf("the store may lack etcd's writes since %s", c.At.UTC().Format(time.RFC3339))
-	}
-	return c, written, node.WriteDurably(ctx, g.Host, trialPath, nil, 0o600)
 }
 
 // insist repeats a call to systemd, which is busy with the boot.

@@ -27,6 +27,8 @@ type machine struct {
 	root     string
 	status   status.Status
 	checkErr error
+	stalls   bool // no delta is stored
+	lasts    bool // etcd has its own volume
 	armed    int
 	off      bool
 }
@@ -35,6 +37,12 @@ func (m *machine) touch(name string) {
 	file := filepath.Join(m.root, name)
 	err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, nil, 0o600), os.Chtimes(file, time.Now(), time.Now()))
 	if err != nil {
+		m.Fatal(err)
+	}
+}
+
+func (m *machine) unmount() {
+	if err := os.RemoveAll(filepath.Join(m.root, "data")); err != nil {
 		m.Fatal(err)
 	}
 }
@@ -49,10 +57,15 @@ func (m *machine) serve(d time.Duration) {
 	m.touch(statusPath)
 	ctx, cancel := context.WithTimeout(m.Context(), d)
 	defer cancel()
-	v := &Voucher{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), DataDirs: []string{"/data"},
-		Status: func() *status.Status { return &m.status },
-		Check:  func(context.Context) error { return m.checkErr },
-		Armed:  func(context.Context) bool { return true }}
+	v := &Voucher{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), Members: []Member{{DataDir: "/data", Lasts: m.lasts}},
+		Status: func() *status.Status {
+			if !m.stalls {
+				m.status.Etcd[0].Delta = &status.EtcdDelta{Proved: time.Now()}
+			}
+			return &m.status
+		},
+		Check: func(context.Context) error { return m.checkErr },
+		Armed: func(context.Context) bool { return true }}
 	v.Run(ctx)
 	m.touch(walPath)
 }
@@ -102,7 +115,8 @@ func live(t *testing.T, story func(*machine)) (m *machine) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		m = &machine{T: t, root: t.TempDir()}
-		m.status.Etcd = []status.Etcd{{Leads: true, Members: make([]status.EtcdMember, 1), Delta: &status.EtcdDelta{Proved: time.Now()}}}
+		m.status.Etcd = []status.Etcd{{Members: make([]status.EtcdMember, 1)}}
+		m.status.StoreCheck = &status.StoreCheck{At: time.Now()}
 		m.serve(time.Minute)
 		story(m)
 	})
@@ -117,6 +131,8 @@ func TestMachineThatDoesNotBootPowersOff(t *testing.T) {
 			m.boot(func(func()) { m.touch(statusPath); m.touch(walPath); m.pass(10 * time.Second) })
 			m.boot(m.hangs)
 		},
+		"etcd stalled before the hang": func(m *machine) { m.stalls = true; m.serve(20 * time.Second); m.boot(m.idles) },
+		"etcd has its own volume":      func(m *machine) { m.lasts = true; m.serve(time.Minute); m.unmount(); m.boot(m.idles) },
 		"the store had caught up": func(m *machine) {
 			m.checkErr = errors.New("S3 is away")
 			m.serve(long)
@@ -158,11 +174,16 @@ func TestMachineWithUnsavedWritesIsKept(t *testing.T) {
 		return func(m *machine) { m.status.Warnings = []status.Warning{{Reason: reason}}; m.serve(5 * time.Second) }
 	}
 	for name, before := range map[string]func(*machine){
-		"deltas lag":           warn(reasons.EtcdDeltaLag),
 		"a test restore fails": warn(reasons.EtcdDrillFailed),
 		"no node could boot":   warn(reasons.StoreIncomplete),
-		"an upload fails":      func(m *machine) { m.status.Etcd[0].Delta.Failed = "denied"; m.serve(5 * time.Second) },
-		"no deltas are stored": func(m *machine) { m.status.Etcd[0].Delta = nil; m.serve(long) },
+		"no deltas are stored": func(m *machine) { m.stalls = true; m.serve(2 * time.Minute) },
+		"etcd's log is hidden": (*machine).unmount,
+		"no node could boot, and the master steps aside": func(m *machine) {
+			m.status.StoreCheck.Faults = 1
+			warn(reasons.StoreIncomplete)(m)
+			m.status.StoreCheck, m.status.Warnings = nil, nil
+			m.serve(time.Minute)
+		},
 		"no backup is fit":     func(m *machine) { m.checkErr = errors.New("none"); m.serve(time.Minute) },
 		"the agent is stopped": func(m *machine) { m.pass(2 * time.Minute); m.touch(walPath) },
 		"the consent is torn":  func(m *machine) { m.touch(consentPath) },
@@ -178,6 +199,18 @@ func TestMachineWithUnsavedWritesIsKept(t *testing.T) {
 				t.Errorf("got off %t with the watchdog armed %d times, want neither", m.off, m.armed)
 			}
 		})
+	}
+}
+
+func TestTrialIsVoidOnceEtcdHasRunUnguarded(t *testing.T) {
+	m := live(t, func(m *machine) {
+		m.boot(m.hangs)
+		m.pass(long)
+		m.touch(walPath)
+		m.boot(m.idles)
+	})
+	if m.off {
+		t.Error("the machine is off, want it kept")
 	}
 }
 

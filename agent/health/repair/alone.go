@@ -9,6 +9,8 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/etcd/member"
+	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 	"rekindle/internal/human"
 )
 
@@ -91,7 +93,7 @@ func (w *Watcher) cureAlone(ctx context.Context, all []*checkState) (alone bool)
 	etcdWorked := w.etcdWorks
 	w.etcdWorks = slices.ContainsFunc(all, func(c *checkState) bool { return c.Name == etcdCheck && c.err == nil })
 	if w.etcdWorks {
-		w.history.Unsaved = w.Recorder.Snapshot().StoreIsBehind()
+		w.history.Unsaved = isBehind(w.Recorder.Snapshot())
 	}
 	failed := w.curable(all)
 	if len(failed) == 0 {
@@ -218,4 +220,12 @@ func (w *Watcher) condemn(ctx context.Context, check string) error {
 		return fmt.Errorf("save: %w", err)
 	}
 	return w.Alone.Condemn(ctx, check)
+}
+
+// isBehind reports whether a status shows that the store lacks more than the next delta.
+func isBehind(s *status.Status) bool {
+	fails := slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return e.Delta != nil && e.Delta.Failed != "" })
+	return fails || slices.ContainsFunc(s.Warnings, func(w status.Warning) bool {
+		return w.Reason == reasons.EtcdDeltaLag || w.Reason == reasons.EtcdNoBackup
+	})
 }

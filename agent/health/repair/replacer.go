@@ -159,6 +159,21 @@ func (r *Replacer) ReplaceOnlyMaster(ctx context.Context, id, check string) erro
 	return r.mark(ctx, id, check, []string{id}, nil)
 }
 
+// CheckGroup returns nil if an instance is in service in a group that would replace it. It needs only the field Scaling.
+func (r *Replacer) CheckGroup(ctx context.Context, id string) error {
+	found, err := r.Scaling.DescribeAutoScalingInstances(ctx, &autoscaling.DescribeAutoScalingInstancesInput{InstanceIds: []string{id}})
+	if err != nil {
+		return err
+	}
+	all := found.AutoScalingInstances
+	if len(all) != 1 || aws.ToString(all[0].LifecycleState) != string(types.LifecycleStateInService) {
+		return refusal("it is not in service in an Auto Scaling group")
+	}
+
+	_, err = r.group(ctx, aws.ToString(all[0].AutoScalingGroupName))
+	return err
+}
+
 // mark marks an instance unhealthy if its pool can spare it. masters is nil unless it is one of them.
 func (r *Replacer) mark(ctx context.Context, id, check string, masters []string, all map[string]*corev1.Node) error {
 	ids := slices.Compact(slices.Sorted(slices.Values(append([]string{id}, masters...))))

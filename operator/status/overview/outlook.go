@@ -135,7 +135,10 @@ func (f forecast) minionShuttingDown() {
 	}
 
 	name := f.Instance
-	if f.r.NodeName == "private-dns-name" {
+	switch {
+	case f.r.Health == nil: // cluster.yaml was not read
+		name = "NODE"
+	case f.r.NodeName == "private-dns-name":
 		name = cmp.Or(f.machine.dnsName, "NODE")
 	}
 	f.Hint += "Going on without it has a risk: if it still runs, each of those pods runs twice. To go on, run"
