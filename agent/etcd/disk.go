@@ -235,6 +235,7 @@ func (d *Directory) buildNext(ctx context.Context, member plan.Etcd, dir string,
 	var warnings []string
 	if ahead := reachingBeyond(revision, request.Backups); len(ahead) > 0 {
 		d.Logger.Warn("the backup is ahead of the local data", "etcd", member.Name, "backup", ahead[0].ID, "reaches", ahead[0].Reaches(), "here", revision)
+		o.Beyond = revision // the listing also counts damaged deltas
 		built, err := d.fromBackups(ctx, member, request, ahead, revision, o)
 		if !errors.Is(err, ErrNothingToBuild) {
 			return built, err

@@ -1,7 +1,9 @@
 package etcd
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -9,12 +11,28 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"go.uber.org/zap"
+
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
+	"rekindle/agent/etcd/restore"
 	"rekindle/agent/etcd/restore/restoretest"
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
 )
+
+// TestMain also stands in for the agent, which datadir starts to read a member's data.
+func TestMain(m *testing.M) {
+	if len(os.Args) < 4 || os.Args[1] != "etcd-offline" {
+		os.Exit(m.Run())
+	}
+	if err := datadir.Offline(context.Background(), os.Args[2], os.Args[3], os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
 
 // A restore drops the leases that only the lost masters held, and keeps those that other components rely on.
 func TestStale(t *testing.T) {
@@ -59,4 +77,58 @@ func TestBuildInAnEmptiedDirectory(t *testing.T) {
 	if _, err := build(Build{Own: true}); !errors.Is(err, ErrNothingToBuild) {
 		t.Errorf("a rescue does not see that its data is gone: %v", err)
 	}
+}
+
+// A backup may be ahead of a survivor only in the listing. A rescue takes it only if its readable part is ahead too.
+func TestRescueWithADamagedDelta(t *testing.T) {
+	const ownKeys = 20
+	for name, c := range map[string]struct {
+		keys     int // in the snapshot
+		restored bool
+	}{
+		"the snapshot is behind the survivor":   {keys: ownKeys - 1},
+		"the snapshot is ahead of the survivor": {keys: ownKeys + 1, restored: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			blobs, dir := store.NewDir(t.TempDir()), t.TempDir()
+			entry, err := restoretest.Store(t.Context(), blobs, database(t, c.keys))
+			if err != nil {
+				t.Fatal(err)
+			}
+			damaged := backup.DeltaEntry{Key: entry.DeltaKey(entry.Revision, 100), Base: entry.Revision, Last: 100, Stored: 5}
+			entry.Deltas = []backup.DeltaEntry{damaged}
+			if _, err := blobs.Upload(t.Context(), damaged.Key, strings.NewReader("noise")); err != nil {
+				t.Fatal(err)
+			}
+
+			own := restore.Options{Dir: datadir.Data(dir), Part: datadir.Part(dir), Name: "i-1", PeerURL: "http://127.0.0.1:1", Token: "old"}
+			if _, err := restore.FromFile(t.Context(), database(t, ownKeys), own); err != nil {
+				t.Fatal(err)
+			}
+
+			d := &Directory{Blobs: blobs, Path: func(path string) (string, error) { return path, nil }, Logger: slog.New(slog.DiscardHandler)}
+			member := plan.Etcd{Name: "main", DataDir: dir, Version: "3.7.3", Scheme: "https", Domain: "main", PeerPort: 2380}
+			marker := datadir.Marker{UID: restoretest.UID, Generation: entry.Generation + 1, Member: "i-1", Token: "new", Instance: "i-1", Fresh: true}
+			built, err := d.Build(t.Context(), member, Build{Marker: marker, Own: true, Backups: []backup.Entry{entry}})
+			if err != nil || (built.Backup != "") != c.restored || len(built.Warnings) == 0 {
+				t.Errorf("got %+v, %v; want a warning, and the backup restored: %t", built, err, c.restored)
+			}
+		})
+	}
+}
+
+// database returns the path of a new database with so many keys, and with all buckets that a member has.
+func database(t *testing.T, keys int) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "db")
+	if err := restoretest.Database(file, keys, 100); err != nil {
+		t.Fatal(err)
+	}
+
+	be := backend.NewDefaultBackend(zap.NewNop(), file)
+	schema.NewAuthBackend(zap.NewNop(), be).CreateAuthBuckets()
+	if err := be.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return file
 }

@@ -85,6 +85,9 @@ func (b *build) replay(ctx context.Context, blobs store.Blobs, db *bbolt.DB) err
 	err := b.replayAll(ctx, all, arrivals, db, room)
 	cancel()
 	err = errors.Join(err, g.Wait())
+	if err == nil && b.result.Reached <= b.Beyond {
+		return corrupt("its deltas lead only to revision %d, not beyond %d", b.result.Reached, b.Beyond)
+	}
 	if want := b.Backup.Reaches(); err == nil && b.result.Reached < want {
 		b.warn("the deltas lead to revision %d, not %d: later writes are lost", b.result.Reached, want)
 	}

@@ -34,6 +34,9 @@ type Options struct {
 	Dir    string       // becomes etcd's data directory; must not exist. It is built in Part and renamed.
 	Part   string       // staging directory on the same file system as Dir; existing contents are replaced
 
+	// Beyond is a revision that the backup must pass with its readable deltas. Otherwise it is ErrCorrupt.
+	Beyond int64
+
 	// History, if set, supplies the writes after the snapshot in place of the deltas. The result has no earlier values.
 	History func(ctx context.Context, m backup.Manifest, apply func(*delta.Delta) error) error
 
