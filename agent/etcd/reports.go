@@ -36,10 +36,19 @@ func (f ReportFiles) Has(member plan.Etcd) (bool, error) {
 
 // Set implements Reports.
 func (f ReportFiles) Set(member plan.Etcd, text string) error {
-	if err := os.MkdirAll(f.Dir, 0o755); err != nil {
+	return writeDurably(f.path(member), []byte(text+"\n"))
+}
+
+// writeDurably replaces a file. Once it returns, the new file survives a power cut.
+func writeDurably(path string, data []byte) error {
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	return osfile.WriteFile(f.path(member), []byte(text+"\n"), 0o600, "")
+	if err := osfile.WriteFile(path, data, 0o600, ""); err != nil {
+		return err
+	}
+	return osfile.Sync(dir)
 }
 
 // Clear implements Reports.

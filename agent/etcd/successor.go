@@ -12,7 +12,6 @@ import (
 
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
-	"rekindle/internal/osfile"
 )
 
 // Successor is a cluster that runs on etcd.replica, and has replaced this node's if it is newer. The node notes it on its own disk, because
@@ -59,10 +58,10 @@ func (f SuccessorFiles) read(cluster string) (*Successor, error) {
 
 func (f SuccessorFiles) write(cluster string, successor *Successor) error {
 	data, err := json.Marshal(successor)
-	if err = errors.Join(err, os.MkdirAll(f.Dir, 0o755)); err != nil {
+	if err != nil {
 		return err
 	}
-	return osfile.WriteFile(f.path(cluster), data, 0o600, "")
+	return writeDurably(f.path(cluster), data)
 }
 
 // successor returns what this node has noted, or nil.
