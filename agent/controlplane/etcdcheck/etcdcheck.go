@@ -88,6 +88,9 @@ func Answers(ctx context.Context, read ReadFile, want *plan.Plan) bool {
 	return answered.Load()
 }
 
+// Prefix returns the path in etcd below which a plan's API server keeps its objects.
+func Prefix(want *plan.Plan) string { return locate(want).prefix }
+
 // locate reads the flags of a plan's API server, so that patches and overlays count too. Without an API server there are no servers.
 func locate(want *plan.Plan) location {
 	l := location{prefix: "/registry"}

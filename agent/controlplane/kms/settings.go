@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/config"
+	"rekindle/agent/controlplane/etcdcheck"
 	"rekindle/agent/node"
 )
 
@@ -22,11 +23,8 @@ type Settings struct {
 // SettingsOf returns a master's settings.
 func SettingsOf(n *node.Node) Settings {
 	c := &n.Config
-	s := Settings{Endpoints: c.Etcd.Endpoints, Plaintext: c.Etcd.Plaintext, Prefix: "/registry",
+	s := Settings{Endpoints: c.Etcd.Endpoints, Plaintext: c.Etcd.Plaintext, Prefix: etcdcheck.Prefix(n.Want),
 		EncryptionConfig: c.Kubernetes.EncryptionConfig, Keys: c.Kubernetes.EncryptionKeys, Interval: c.Timeouts.Resync}
-	if custom := c.Kubernetes.APIServer.ExtraArgs["etcd-prefix"]; custom != nil {
-		s.Prefix = *custom
-	}
 
 	for _, member := range n.Want.Etcd {
 		if member.Name == "main" && len(s.Endpoints) == 0 {
