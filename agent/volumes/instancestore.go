@@ -26,9 +26,14 @@ func ephemeral(ctx context.Context, s Settings) (string, error) {
 func (m *Manager) instanceStore(ctx context.Context, s Settings) error {
 	d := disk.Disk{ID: disk.InstanceStore, FileSystem: "ext4", Path: instanceStoreDir, Dirs: s.InstanceStore}
 	_, mounts := units(d)
-	if all, err := m.countActive(ctx, mounts...); all == len(mounts) || err != nil {
+	active, err := m.countActive(ctx, mounts...)
+	if err != nil {
 		return err
 	}
+	if active == len(mounts) {
+		return m.finishStart(ctx, d.Path, mounts...)
+	}
+
 	if busy, err := m.countActive(ctx, "kubelet.service", "kubepods.slice"); busy > 0 || err != nil {
 		return err
 	}

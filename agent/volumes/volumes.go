@@ -68,6 +68,9 @@ func (m *Manager) mountEBS(ctx context.Context, s Settings, v config.EBSVolume) 
 		return false, err
 	}
 	if state.Active == "active" {
+		if err := m.finishStart(ctx, v.Path, mountUnit(v.Path)); err != nil {
+			return false, err
+		}
 		return false, m.grow(ctx, s, v.Path)
 	}
 	if used, err = m.markUnmounted(ctx, v.Path); used || err != nil {
@@ -120,6 +123,25 @@ func (m *Manager) start(ctx context.Context, d disk.Disk) error {
 	m.Logger.Info("volume mounted", "volume", d.ID, "path", d.Path)
 	for _, name := range mounts {
 		if _, err := m.Units.Enable(ctx, name, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finishStart enables the units of a mounted disk, in case start was interrupted. It ignores disks that the agent did not mount.
+func (m *Manager) finishStart(ctx context.Context, path string, mounts ...string) error {
+	service, err := m.Units.State(ctx, serviceUnit(path))
+	if err != nil || service.Load == "not-found" {
+		return err
+	}
+
+	for _, name := range mounts {
+		state, err := m.Units.State(ctx, name)
+		if err == nil && state.File == "disabled" {
+			_, err = m.Units.Enable(ctx, name, true)
+		}
+		if err != nil {
 			return err
 		}
 	}

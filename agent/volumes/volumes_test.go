@@ -109,7 +109,8 @@ func (r *region) disks() (all []facts.Disk, err error) {
 func (r *region) Reload(context.Context) error { return nil }
 func (r *region) State(_ context.Context, name string) (apply.UnitState, error) {
 	if slices.Contains(r.jobs, "start "+name) {
-		return apply.UnitState{Load: "loaded", Active: "active"}, nil
+		file := map[bool]string{true: "enabled", false: "disabled"}[slices.Contains(r.jobs, "enable "+name)]
+		return apply.UnitState{Load: "loaded", Active: "active", File: file}, nil
 	}
 	return apply.UnitState{Load: "not-found", Active: "inactive"}, nil
 }
@@ -231,6 +232,26 @@ func TestMount(t *testing.T) {
 	}
 }
 
+// An agent may end after it has mounted a volume and before it has enabled the unit. The next boot would start etcd without the volume.
+func TestMountedButNotEnabled(t *testing.T) {
+	const service, mount = "rekindle-volume-var-lib-etcd-main.service", "var-lib-etcd-main.mount"
+	for name, c := range map[string]struct{ before, want []string }{
+		"the agent's unit":    {before: []string{"start " + service, "start " + mount}, want: []string{"enable " + mount}},
+		"the operator's unit": {before: []string{"start " + mount}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := &region{jobs: slices.Clone(c.before)}
+			k := New(node.New(t.TempDir(), "v1", r, slog.New(slog.DiscardHandler), false))
+			if _, err := k.mountEBS(t.Context(), Settings{}, config.EBSVolume{Path: "/var/lib/etcd/main"}); err != nil {
+				t.Fatal(err)
+			}
+			if did := r.jobs[len(c.before):]; !slices.Equal(did, c.want) {
+				t.Errorf("%q, want %q", did, c.want)
+			}
+		})
+	}
+}
+
 // Container storage moves to the instance's own disk before anything runs, and never under pods.
 func TestInstanceStore(t *testing.T) {
 	own := []facts.Disk{{Path: "/dev/nvme1n1", Model: "Amazon EC2 NVMe Instance Storage"}}
@@ -248,6 +269,7 @@ func TestInstanceStore(t *testing.T) {
 		"pods run":           {disks: own, before: []string{"start kubepods.slice"}},
 		"no disk (any more)": {want: []string{"disable " + dir, "disable " + store}},
 		"mounted":            {disks: own, before: moves},
+		"not enabled yet":    {disks: own, before: moves[:4], want: moves[4:]},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &region{jobs: slices.Clone(c.before)}
