@@ -207,10 +207,15 @@ func (a *Agent) openStore(ctx context.Context, clients *aws.Clients, cfg *config
 }
 
 func (a *Agent) storeLayer(ctx context.Context, objects *assets.Store) ([]config.Layer, error) {
-	data, err := objects.Read(ctx, node.ClusterFile)
-	if errors.Is(err, store.ErrAbsent) {
+	_, err := objects.Lookup(ctx, node.ClusterFile)
+	if errors.Is(err, store.ErrAbsent) { // from Read, that error may also mean a listed file that the store has lost
 		return nil, nil
 	}
+	if err != nil {
+		return nil, err
+	}
+
+	data, err := objects.Read(ctx, node.ClusterFile)
 	if err != nil {
 		return nil, err
 	}
