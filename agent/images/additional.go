@@ -124,7 +124,7 @@ func (ad *Additional) add(ctx context.Context, o Offer) error {
 		}
 
 		ad.record.Additional = append(ad.record.Additional, o.Archive)
-		if _, err := ad.importAll(ctx, []Archive{o.Archive}); err != nil {
+		if _, err := ad.importAll(ctx, []Archive{o.Archive}, slices.Concat(own, ad.record.Additional)); err != nil {
 			return err
 		}
 		return ad.writePullRecords(ctx, []Archive{o.Archive})

@@ -116,3 +116,16 @@ func TestPartlyRemovedArchiveIsImportedAgain(t *testing.T) {
 	b.take()
 	expect(t, "in the node's turn", b.sync(bundle.Archive), "import /bundle")
 }
+
+// A trial moves a tag, and ends before the earlier archive is cleared away.
+func TestGoingBackRestoresATagAfterAnUnfinishedImport(t *testing.T) {
+	b := newBeside(t)
+	stable, next := b.offer("stable", cniImage), b.offer("next", cniImage)
+	b.sync(stable.Archive)
+	if _, err := b.ImportRequired(t.Context(), []Archive{next.Archive}, []string{cniImage}); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, "the trial", b.containerd.did(), "import /next")
+	expect(t, "going back", b.sync(stable.Archive), "import /stable")
+	expect(t, "again", b.sync(stable.Archive), "")
+}

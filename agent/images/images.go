@@ -105,7 +105,7 @@ func (im *Importer) importMissing(ctx context.Context, archives []Archive, wante
 	}
 	missing := slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return im.complete(a, present) || !wanted(a) })
 	if len(missing) > 0 {
-		if done.Imported, err = im.importAll(ctx, missing); err != nil {
+		if done.Imported, err = im.importAll(ctx, missing, archives); err != nil {
 			return done, nil, err
 		}
 		if present, err = im.Run.list(ctx); err != nil {
@@ -122,8 +122,9 @@ func (im *Importer) complete(a Archive, present []image) bool {
 	return known && !entry.Partial && !slices.ContainsFunc(entry.Images, func(name string) bool { return find(present, name) == nil })
 }
 
-// importAll imports archives in parallel, one per CPU, largest first. One archive's failure does not stop the others.
-func (im *Importer) importAll(ctx context.Context, archives []Archive) (imported []string, err error) {
+// importAll imports archives in parallel, one per CPU, largest first. One archive's failure does not stop the others. They may
+// share names with the archives inUse.
+func (im *Importer) importAll(ctx context.Context, archives, inUse []Archive) (imported []string, err error) {
 	size := func(a Archive) int64 {
 		is, err := im.Host.Stat(a.Path)
 		if err != nil {
@@ -145,7 +146,7 @@ func (im *Importer) importAll(ctx context.Context, archives []Archive) (imported
 			im.mu.Lock()
 			defer im.mu.Unlock()
 			imported = append(imported, a.Path)
-			im.record.Archives[a.SHA256] = contents{Path: a.Path, Images: names}
+			im.record.add(a, names, inUse)
 			return im.record.write(ctx, im.Host)
 		})
 	}

@@ -29,7 +29,7 @@ type contents struct {
 	Path   string            `json:"path"`
 	Images []string          `json:"images"`
 	IDs    map[string]string `json:"ids"` // by name; null if the importing agent did not record IDs
-	// Partial is set if some of its images were removed, and containers still use the others.
+	// Partial is set if some of its images were removed, and containers still use the others, or if another archive has taken a name.
 	Partial bool `json:"partial,omitempty"`
 }
 
@@ -59,6 +59,19 @@ func (r record) write(ctx context.Context, h *host.Host) error {
 		return fmt.Errorf("record of images: %w", err)
 	}
 	return nil
+}
+
+// add lists an archive as imported. One that has lost a name to it is no longer complete, unless both are in use.
+func (r record) add(a Archive, names []string, inUse []Archive) {
+	added := contents{Path: a.Path, Images: names}
+	for sum, other := range r.Archives {
+		isUsed := slices.ContainsFunc(inUse, func(used Archive) bool { return used.SHA256 == sum })
+		if !isUsed && other.contradicts(added) {
+			other.Partial = true
+			r.Archives[sum] = other
+		}
+	}
+	r.Archives[a.SHA256] = added
 }
 
 // images returns the sorted names of the images imported from the archives.
