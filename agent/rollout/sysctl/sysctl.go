@@ -65,7 +65,11 @@ func readSaved(machine *host.Host) (settings, error) {
 }
 
 // Remember saves the kernel's current value of each setting that a plan is the first to change.
+// It also removes the file of an interrupted Restore, which would override the plan.
 func Remember(ctx context.Context, machine *host.Host, want *plan.Plan) error {
+	if err := machine.Remove(restorePath); err != nil {
+		return err
+	}
 	saved, err := readSaved(machine)
 	if err != nil {
 		return err

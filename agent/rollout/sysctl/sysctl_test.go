@@ -66,3 +66,16 @@ func TestRestoresWhatAPlanChanged(t *testing.T) {
 		t.Error("the file stays, and would override later publications")
 	}
 }
+
+func TestAnInterruptedRestoreOverridesNoLaterPlan(t *testing.T) {
+	machine := host.New(t.TempDir())
+	err := errors.Join(
+		node.WriteDurably(t.Context(), machine, restorePath, []byte("-vm.swappiness = 60\n"), 0o644),
+		Remember(t.Context(), machine, &plan.Plan{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if data, err := machine.Read(restorePath); err == nil {
+		t.Errorf("got %q, want no file", data)
+	}
+}
