@@ -96,7 +96,7 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	}
 	a.supervise(n, stageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
-	fallsBack := a.rollouts.Follower.Switches() > 0
+	fallsBack := a.rollouts.Follower.FallsBack()
 
 	a.applying.Lock()
 	defer a.applying.Unlock()

@@ -151,6 +151,13 @@ func (f *Follower) Switches() int {
 	return f.Memory.Switches
 }
 
+// FallsBack reports whether this boot leaves a publication that has failed.
+func (f *Follower) FallsBack() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.Memory.Switches > 0 || f.Memory.phase() == PhaseReturning
+}
+
 // judgeBoot accepts the publication with which the node has come up, or changes to another one. A server has come up when etcd and its
 // API server work. It must not risk them for anything else, which can be mended under the servers' lock.
 func (f *Follower) judgeBoot(ctx context.Context) error {
