@@ -14,6 +14,8 @@ import (
 type answer struct {
 	cachedManifest
 	authorityErr error // why the Authority could not say what is published; nil if it could
+
+	authoritySilent bool // the answer is a mirror's listing, and the Authority may have a manifest
 }
 
 // loadByID activates the publication with this ID, from the cache if possible.
@@ -81,6 +83,8 @@ func (s *Store) loadNewest(ctx context.Context) error {
 func (s *Store) outdated(found answer, last cachedManifest) error {
 	offered, cached := s.publicationOf(found.cachedManifest), s.publicationOf(last)
 	switch {
+	case found.authoritySilent && last.Manifest != nil:
+		return fmt.Errorf("%s does not answer, and the mirror %s has no manifest", s.options.Authority, found.Source)
 	case !offered.Before(cached):
 		return nil
 	case found.authorityErr != nil:

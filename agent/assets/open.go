@@ -46,7 +46,7 @@ func (s *Store) ask(ctx context.Context, id string) (answer, error) {
 			found, err := s.read(ctx, src, id)
 			if err == nil {
 				s.health[i].recordSuccess()
-				return answer{found, s.authorityError(src, errs)}, nil
+				return answer{cachedManifest: found, authorityErr: s.authorityError(src, errs)}, nil
 			}
 			before, _ := reasons.Of(errs[i])
 			now, _ := reasons.Of(err)
@@ -60,7 +60,7 @@ func (s *Store) ask(ctx context.Context, id string) (answer, error) {
 		}
 		if s.options.Unverified && id == "" {
 			if listing, done, err := s.list(ctx, errs); done {
-				return answer{cachedManifest: listing}, err
+				return answer{cachedManifest: listing, authoritySilent: s.isAuthoritySilent(errs)}, err
 			}
 		}
 		if !slices.ContainsFunc(errs, isTemporary) {
@@ -80,6 +80,12 @@ func (s *Store) authorityError(answered Source, errs []error) error {
 		return nil
 	}
 	return errs[i]
+}
+
+// isAuthoritySilent reports whether the Authority has failed in a way that says nothing about its manifest.
+func (s *Store) isAuthoritySilent(errs []error) bool {
+	i := slices.Index(s.sources, s.options.Authority)
+	return i >= 0 && isTemporary(errs[i])
 }
 
 // manifestOrder returns the order in which to query the sources for the manifest. The Authority, if set, comes first: an unsigned

@@ -101,3 +101,14 @@ func TestUnverifiedPrefersAManifest(t *testing.T) {
 		t.Errorf("objects %+v, want the odd one ignored", s.Manifest().Objects)
 	}
 }
+
+func TestAMirrorsListingReplacesNoManifestInAnOutage(t *testing.T) {
+	origin := &unreachable{Source: published(t, map[string][]byte{"a": []byte("a")})}
+	options := Options{Sources: []Source{store.NewPublicDir(t.TempDir()), origin}, Authority: origin, CacheDir: t.TempDir(), Unverified: true}
+	want := opened(t, options).Publication()
+
+	origin.err = errors.New("connection reset by peer")
+	if s := opened(t, options); s.Publication() != want || s.State().Stale == "" {
+		t.Errorf("got %+v, want publication %s, and stale", s.State(), want)
+	}
+}
