@@ -59,6 +59,8 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 	record, err := r.readRecord(ctx, p, ran, ranKeys)
 	if err != nil {
 		r.Logger.Info("cannot read the cluster's running versions", "error", err)
+	} else if admit != nil {
+		r.saveLimits(ctx, p.Instance, record)
 	}
 	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && (r.Follower.served.Load() || servesEtcd(ctx, want)) {
 		own.Etcd = ran.Etcd // a trial has changed the data's format, so the version stays if the node goes back
@@ -130,7 +132,7 @@ func servesEtcd(ctx context.Context, want *plan.Plan) bool {
 	return slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil })
 }
 
-// readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions.
+// readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions and limits.
 func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
 	defer cancel()
@@ -141,7 +143,7 @@ func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.S
 		return versions.Record{}, err
 	}
 	if err != nil && ran.Kubernetes != "" {
-		return versions.Fallback(p.Instance, ran, keys), err
+		return r.withLimits(p.Instance, versions.Fallback(p.Instance, ran, keys)), err
 	}
 	return record, err
 }

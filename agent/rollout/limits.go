@@ -1,0 +1,46 @@
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+
+	"rekindle/agent/config"
+	"rekindle/agent/node"
+	"rekindle/agent/versions"
+)
+
+// limitsPath holds the limits that the node has last read.
+const limitsPath = node.StateDir + "/limits.json"
+
+// limits are the parts of the running record that keep refused settings out of a plan during an outage. A node's last versions and keys
+// are in its environment file.
+type limits struct {
+	Instance               string             `json:"instance"` // an image may have been made from another one's disk
+	Networks               *versions.Networks `json:"networks,omitempty"`
+	EncryptionConfig       config.Ref         `json:"encryptionConfig,omitempty"`
+	UnusedEncryptionConfig config.Ref         `json:"unusedEncryptionConfig,omitempty"`
+}
+
+func (r *Coordinator) saveLimits(ctx context.Context, instance string, record versions.Record) {
+	data, err := json.Marshal(limits{Instance: instance, Networks: record.Networks,
+		EncryptionConfig: record.EncryptionConfig, UnusedEncryptionConfig: record.UnusedEncryptionConfig})
+	if err == nil {
+		err = node.WriteDurably(ctx, r.Host, limitsPath, append(data, '\n'), 0o600)
+	}
+	if err != nil {
+		r.Logger.Warn("cannot save the cluster's limits for an outage of the store", "path", limitsPath, "error", err)
+	}
+}
+
+// withLimits returns a record with the limits that this instance has saved, if there are any.
+func (r *Coordinator) withLimits(instance string, record versions.Record) versions.Record {
+	var saved limits
+	data, err := r.Host.Read(limitsPath)
+	if err != nil || json.Unmarshal(data, &saved) != nil || saved.Instance != instance {
+		return record
+	}
+
+	record.Networks = saved.Networks
+	record.EncryptionConfig, record.UnusedEncryptionConfig = saved.EncryptionConfig, saved.UnusedEncryptionConfig
+	return record
+}
