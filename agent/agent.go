@@ -107,6 +107,9 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	if err := a.checkTrueStore(ctx, n); err != nil {
 		return nil, false, err
 	}
+	if err := a.checkRecordsRead(n); err != nil {
+		return nil, false, err
+	}
 	if a.needsRestart(n) { // an earlier attempt has started services
 		return nil, true, ErrRestart
 	}

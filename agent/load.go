@@ -289,6 +289,7 @@ func (a *Agent) plan(ctx context.Context, n *node.Node, admit rollout.Admit) (_ 
 		return nil, err
 	}
 	n.Runs, n.Live, n.Version, n.Services = allowed.Runs, allowed.Live, allowed.Version, allowed.Services
+	n.RunsUnknown = allowed.RunsUnknown
 	a.Recorder.SetWarnings(reasons.PlanWarning, "", allowed.Want.Warnings...)
 	return allowed.Want, nil
 }

@@ -2,12 +2,14 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/node"
 	"rekindle/agent/rollout"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
 )
@@ -61,5 +63,33 @@ func TestARefusedChangeStaysRefusedInAnOutage(t *testing.T) {
 	during := plannedWith(t, newAgent(a.options), slowStore, "master", forced)
 	if !samePlan(before, during) {
 		t.Errorf("got %+v and %+v, want %+v and %+v", during.Live, during.Runs, before.Live, before.Runs)
+	}
+}
+
+func TestOnlyANewServerWaitsForTheRecords(t *testing.T) {
+	records := store.NewDir(t.TempDir())
+	for _, c := range []struct {
+		name, role    string
+		records       store.Store
+		network       error
+		booted, waits bool
+	}{
+		{name: "all is known", role: "master", records: records},
+		{name: "the versions are unknown", role: "master", records: slowStore, waits: true},
+		{name: "the pod network's owner is unknown", role: "master", records: records, network: context.DeadlineExceeded, waits: true},
+		{name: "waiting cannot help", role: "master", records: failingStore{err: store.ErrDenied}, network: errors.New("damaged")},
+		{name: "a reboot", role: "master", records: slowStore, network: context.DeadlineExceeded, booted: true},
+		{name: "a minion", role: "minion", records: slowStore, network: context.DeadlineExceeded},
+	} {
+		a := idleAgent(t)
+		n := plannedWith(t, a, c.records, c.role, "")
+		n.NetworkUnknown = c.network
+		if c.booted {
+			writeOn(t, a, n.Want.Authorities[0].Path, "a certificate")
+		}
+		err := a.checkRecordsRead(n)
+		if reason, _ := reasons.Of(err); (reason == reasons.StoreUnreachable) != c.waits {
+			t.Errorf("%s: got %v, want a wait: %t", c.name, err, c.waits)
+		}
 	}
 }

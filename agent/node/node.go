@@ -76,6 +76,8 @@ type Node struct {
 
 	Version  string   // the Kubernetes version in the plan
 	Services []string // its networks for Services
+
+	RunsUnknown error // why the plan was made without the record of what the cluster runs
 }
 
 // Inputs are what a plan is made from, and the means to apply it. All but the facts are read once per publication.

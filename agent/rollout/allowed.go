@@ -47,6 +47,8 @@ type Allowance struct {
 	Live     *versions.Networks
 	Version  string
 	Services []string
+
+	RunsUnknown error
 }
 
 // Allowed returns the plan, restricted to the changes that the cluster can accept. A version change may be deferred or refused. It writes
@@ -56,9 +58,9 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 	_, api := node.OwnServer(want)
 	ran, ranKeys := r.lastApplied()
 	self := versions.Node{Instance: p.Instance, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
-	record, err := r.readRecord(ctx, p, ran, ranKeys)
-	if err != nil {
-		r.Logger.Info("cannot read the cluster's running versions", "error", err)
+	record, unknown := r.readRecord(ctx, p, ran, ranKeys)
+	if unknown != nil {
+		r.Logger.Info("cannot read the cluster's running versions", "error", unknown)
 	} else if admit != nil {
 		r.saveLimits(ctx, p.Instance, record)
 	}
@@ -102,7 +104,7 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 		}
 	}
 
-	a := Allowance{Want: want, Version: allowed.Kubernetes.Version, Services: allowed.Kubernetes.ServiceCIDRs}
+	a := Allowance{Want: want, Version: allowed.Kubernetes.Version, Services: allowed.Kubernetes.ServiceCIDRs, RunsUnknown: unknown}
 	if api {
 		networks := versions.NetworksOf(allowed.Kubernetes)
 		a.Runs.Kubernetes, a.Live = allowed.Kubernetes.Version, &networks
