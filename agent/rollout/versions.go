@@ -66,6 +66,9 @@ func (r *Coordinator) backUpBeforeUpgrade(ctx context.Context, n Local) error {
 		return nil
 	}
 	record, err := versions.Read(ctx, n.records)
+	if IsOutage(err) {
+		return fmt.Errorf("the running versions, for the backup before an upgrade: %w", err)
+	}
 	if err != nil {
 		return nil //nolint:nilerr // the versions are unknown without the record, and regular backups exist anyway
 	}

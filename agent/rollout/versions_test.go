@@ -43,3 +43,25 @@ func TestADeniedRecordKeepsTheKeys(t *testing.T) {
 		t.Errorf("got %+v, want the node's own versions and keys", record)
 	}
 }
+
+// timingOut is a store that answers no read in time.
+type timingOut struct{ store.Store }
+
+func (timingOut) Get(context.Context, string) ([]byte, store.Version, error) {
+	return nil, "", context.DeadlineExceeded
+}
+
+func TestATimeoutSkipsNoBackupBeforeAnUpgrade(t *testing.T) {
+	r, was := newServer(t)
+	next := was
+	was.runs, next.runs = versions.Server{Etcd: "3.5.26"}, versions.Server{Etcd: "3.6.8"}
+
+	next.records = timingOut{}
+	if err := r.BackUpBefore(t.Context(), was, next); err == nil {
+		t.Error("a timeout: the upgrade goes on, want an error")
+	}
+	next.records = denying{}
+	if err := r.BackUpBefore(t.Context(), was, next); err != nil {
+		t.Errorf("a denial: got %v, want no error", err)
+	}
+}
