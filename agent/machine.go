@@ -117,6 +117,9 @@ func (a *Agent) loadPlanned(ctx context.Context, id string, admit rollout.Admit)
 		return nil, n.NetworkUnknown
 	}
 	n.Want, err = a.plan(ctx, n, admit)
+	if rollout.IsOutage(n.RunsUnknown) { // the trial would prove the publication without what the fallback holds back
+		return nil, fmt.Errorf("what the cluster runs is unknown: %w", n.RunsUnknown)
+	}
 	return n, err
 }
 

@@ -3,6 +3,9 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/http/httptest"
+	"os"
 	"testing"
 
 	"rekindle/agent/assets"
@@ -12,6 +15,7 @@ import (
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
+	"rekindle/internal/needs"
 )
 
 // failingStore answers every read with an error.
@@ -91,5 +95,37 @@ func TestOnlyANewServerWaitsForTheRecords(t *testing.T) {
 		if reason, _ := reasons.Of(err); (reason == reasons.StoreUnreachable) != c.waits {
 			t.Errorf("%s: got %v, want a wait: %t", c.name, err, c.waits)
 		}
+	}
+}
+
+func TestATurnWaitsForTheRunningVersions(t *testing.T) {
+	needs.Time(t)
+	server := httptest.NewServer(&failure{asked: map[string]int{}, metadata: map[string]string{
+		"dynamic/instance-identity/document": `{"instanceId": "i-1", "region": "cn-north-1", "availabilityZone": "cn-north-1a", "privateIp": "10.0.0.1"}`,
+		"meta-data/mac":                      "02:00:00:00:00:01",
+		"meta-data/services/partition":       "aws-cn",
+		"meta-data/services/domain":          "amazonaws.com.cn",
+	}})
+	defer server.Close()
+	for name, value := range map[string]string{"AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_CA_BUNDLE": "",
+		"AWS_ACCESS_KEY_ID": "AKIDEXAMPLE", "AWS_SECRET_ACCESS_KEY": "secret"} {
+		t.Setenv(name, value)
+	}
+
+	a, mirror := idleAgent(t), t.TempDir()
+	writeOn(t, a, "/etc/rekindle/env", "KUBERNETES_VERSION=1.36.4\n")
+	writeOn(t, a, "/etc/rekindle/10-image.yaml", fmt.Sprintf(`
+cluster: prod
+role: minion
+kubernetes: {version: 1.37.2}
+store: s3://bucket/prod
+mirrors: [%q]
+assets: {unverified: true}
+network: {mode: none}
+aws: {pathStyle: true, endpoints: {imds: %q, s3: %[2]q, ec2: %[2]q, autoscaling: %[2]q}}
+`, "dir://"+mirror, server.URL))
+
+	if _, err := a.loadPlanned(t.Context(), "", nil); !rollout.IsOutage(err) {
+		t.Errorf("got %v, want the store's failure", err)
 	}
 }
