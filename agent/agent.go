@@ -96,7 +96,7 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	}
 	a.supervise(n, stageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
-	fallsBack := a.rollouts.Follower.Switches() > 0
+	fallsBack := a.rollouts.Follower.FallsBack()
 
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -105,6 +105,9 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	}
 	a.readAhead(n.Want, n.Facts.Machine)
 	if err := a.checkTrueStore(ctx, n); err != nil {
+		return nil, false, err
+	}
+	if err := a.checkRecordsRead(n); err != nil {
 		return nil, false, err
 	}
 	if a.needsRestart(n) { // an earlier attempt has started services

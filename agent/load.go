@@ -207,10 +207,15 @@ func (a *Agent) openStore(ctx context.Context, clients *aws.Clients, cfg *config
 }
 
 func (a *Agent) storeLayer(ctx context.Context, objects *assets.Store) ([]config.Layer, error) {
-	data, err := objects.Read(ctx, node.ClusterFile)
-	if errors.Is(err, store.ErrAbsent) {
+	_, err := objects.Lookup(ctx, node.ClusterFile)
+	if errors.Is(err, store.ErrAbsent) { // from Read, that error may also mean a listed file that the store has lost
 		return nil, nil
 	}
+	if err != nil {
+		return nil, err
+	}
+
+	data, err := objects.Read(ctx, node.ClusterFile)
 	if err != nil {
 		return nil, err
 	}
@@ -284,6 +289,7 @@ func (a *Agent) plan(ctx context.Context, n *node.Node, admit rollout.Admit) (_ 
 		return nil, err
 	}
 	n.Runs, n.Live, n.Version, n.Services = allowed.Runs, allowed.Live, allowed.Version, allowed.Services
+	n.RunsUnknown = allowed.RunsUnknown
 	a.Recorder.SetWarnings(reasons.PlanWarning, "", allowed.Want.Warnings...)
 	return allowed.Want, nil
 }

@@ -47,6 +47,8 @@ type Allowance struct {
 	Live     *versions.Networks
 	Version  string
 	Services []string
+
+	RunsUnknown error
 }
 
 // Allowed returns the plan, restricted to the changes that the cluster can accept. A version change may be deferred or refused. It writes
@@ -56,9 +58,11 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 	_, api := node.OwnServer(want)
 	ran, ranKeys := r.lastApplied()
 	self := versions.Node{Instance: p.Instance, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
-	record, err := r.readRecord(ctx, p, ran, ranKeys)
-	if err != nil {
-		r.Logger.Info("cannot read the cluster's running versions", "error", err)
+	record, unknown := r.readRecord(ctx, p, ran, ranKeys)
+	if unknown != nil {
+		r.Logger.Info("cannot read the cluster's running versions", "error", unknown)
+	} else if admit != nil {
+		r.saveLimits(ctx, p.Instance, record)
 	}
 	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && (r.Follower.served.Load() || servesEtcd(ctx, want)) {
 		own.Etcd = ran.Etcd // a trial has changed the data's format, so the version stays if the node goes back
@@ -100,7 +104,7 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 		}
 	}
 
-	a := Allowance{Want: want, Version: allowed.Kubernetes.Version, Services: allowed.Kubernetes.ServiceCIDRs}
+	a := Allowance{Want: want, Version: allowed.Kubernetes.Version, Services: allowed.Kubernetes.ServiceCIDRs, RunsUnknown: unknown}
 	if api {
 		networks := versions.NetworksOf(allowed.Kubernetes)
 		a.Runs.Kubernetes, a.Live = allowed.Kubernetes.Version, &networks
@@ -130,7 +134,7 @@ func servesEtcd(ctx context.Context, want *plan.Plan) bool {
 	return slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil })
 }
 
-// readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions.
+// readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions and limits.
 func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
 	defer cancel()
@@ -141,7 +145,7 @@ func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.S
 		return versions.Record{}, err
 	}
 	if err != nil && ran.Kubernetes != "" {
-		return versions.Fallback(p.Instance, ran, keys), err
+		return r.withLimits(p.Instance, versions.Fallback(p.Instance, ran, keys)), err
 	}
 	return record, err
 }
