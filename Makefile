@@ -6,7 +6,7 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 LESS_GC := GOGC=400 GOMEMLIMIT=6GiB
 TOOL    := $(GO) tool -modfile=$(CURDIR)/test/tools/pinned/go.mod
 LINT    := $(LESS_GC) $(TOOL) golangci-lint run --allow-parallel-runners -c $(CURDIR)/.golangci.yml
-APT     := awscli e2fsprogs fdisk mount openssl spin xfsprogs
+APT     := awscli e2fsprogs fdisk mount openssl spin strace xfsprogs
 # Extra dependencies for building packages and images, and for running machines.
 MACHINES_APT := debootstrap dnsmasq-base dosfstools iproute2 libseccomp-dev lintian mtools openssh-client packer pkg-config qemu-system-x86 \
                 qemu-utils rpm syslinux syslinux-common systemd-container tinyproxy-bin

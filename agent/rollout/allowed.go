@@ -23,6 +23,9 @@ import (
 // readRecordTimeout bounds reading the cluster's running versions. On timeout a node falls back to its own last versions.
 const readRecordTimeout = 2 * time.Second
 
+// slowRecordTimeout takes its place after a slow read. New masters and turns wait for the record, also from a store that is always slow.
+const slowRecordTimeout = 15 * time.Second
+
 // environmentPath is where the last plan left its versions.
 const environmentPath = "/etc/rekindle/env"
 
@@ -136,9 +139,15 @@ func servesEtcd(ctx context.Context, want *plan.Plan) bool {
 
 // readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions and limits.
 func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
+	began, limit := time.Now(), readRecordTimeout
+	if r.slowStore.Load() {
+		limit = slowRecordTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	record, err := versions.Read(ctx, p.Records)
+	r.slowStore.Store(time.Since(began) >= readRecordTimeout)
+
 	// A denial may also be a missing record without list permission, so the node follows its configuration. One that encrypts Secrets has
 	// written the record before.
 	if aws.Denied(err) && ran.Encryption == "" {

@@ -49,6 +49,8 @@ type Coordinator struct {
 	queued atomic.Pointer[string]             // why a server has postponed a restart
 	shown  shown
 
+	slowStore atomic.Bool // see slowRecordTimeout
+
 	own    *latest.Value[Report] // on a server: its report
 	keeper Keeper                // on a server
 	led    atomic.Pointer[Led]   // on the leading master
