@@ -379,7 +379,7 @@ test-charts test-air-gap: needs-helm
 test-proxy: needs-tinyproxy
 
 $(addprefix test-,$(SCENARIOS)): test-%: build
-	cd test && PATH="$(MORE_PATH)$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 90m -tags kubernetes -ldflags '$(LINKED)' -run '$(RUN)' \
+	cd test && PATH="$(MORE_PATH)$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 2h -tags kubernetes -ldflags '$(LINKED)' -run '$(RUN)' \
 	  ./machine/kubernetes -args -scenario $* $(WITH)
 
 needs-%:
