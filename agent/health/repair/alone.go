@@ -93,7 +93,8 @@ func (w *Watcher) cureAlone(ctx context.Context, all []*checkState) (alone bool)
 	etcdWorked := w.etcdWorks
 	w.etcdWorks = slices.ContainsFunc(all, func(c *checkState) bool { return c.Name == etcdCheck && c.err == nil })
 	if w.etcdWorks {
-		w.history.Unsaved = isBehind(w.Recorder.Snapshot())
+		now := w.Recorder.Snapshot()
+		w.history.Unsaved = isBehind(now) || w.history.Unsaved && !hasCaughtUp(now)
 	}
 	failed := w.curable(all)
 	if len(failed) == 0 {
@@ -228,4 +229,9 @@ func isBehind(s *status.Status) bool {
 	return fails || slices.ContainsFunc(s.Warnings, func(w status.Warning) bool {
 		return w.Reason == reasons.EtcdDeltaLag || w.Reason == reasons.EtcdNoBackup
 	})
+}
+
+// hasCaughtUp reports whether this agent has seen the store hold all writes of each member.
+func hasCaughtUp(s *status.Status) bool {
+	return !slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return e.Delta == nil || e.Delta.Proved.IsZero() })
 }

@@ -29,6 +29,7 @@ type lone struct {
 	base       *node.Base
 	stop       func()
 	began      time.Time
+	unproved   bool // the next agent has a member, and stores no delta
 
 	mu sync.Mutex
 	troubles
@@ -59,6 +60,9 @@ func (l *lone) start(publication string) {
 	b := node.New(l.root, "v1", &units{active: "active"}, slog.New(slog.DiscardHandler), false)
 	b.Recorder = status.NewRecorder(filepath.Join(l.TempDir(), "status.json"), "v1", b.Logger)
 	b.Recorder.SetAssets(status.Assets{Manifest: publication})
+	if l.unproved {
+		b.Recorder.Etcd("main", func(*status.Etcd) {})
+	}
 	b.OwnNode.Set(nil, errHung)
 	noServer := func() (*kube.Client, error) {
 		if l.now().check == nil { // the only API server hangs
@@ -275,6 +279,14 @@ func TestOnlyMasterKeepsWritesThatTheStoreLacks(t *testing.T) {
 			l.suffer(failed, time.Minute)
 			l.restart("first")
 			pass(long)
+		}, "lacked writes when etcd last worked"},
+		"a restarted agent has stored no delta yet": {func(l *lone) {
+			l.base.Recorder.Warn(reasons.EtcdDeltaLag, "", "lag")
+			pass(time.Minute)
+			l.unproved = true
+			l.restart("first")
+			pass(time.Second)
+			l.suffer(failed, long)
 		}, "lacked writes when etcd last worked"},
 		"etcd failed in an outage of S3": {func(l *lone) {
 			l.suffer(troubles{failing: "disk etcd", check: errHung}, time.Minute)
