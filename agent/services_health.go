@@ -47,6 +47,7 @@ func (a *Agent) healthService(n *node.Node) service.Service {
 		Run:      w.Run,
 		Clear: func() {
 			a.Recorder.SetHealth(nil)
+			a.Recorder.SetHealing(nil)
 			a.Recorder.Resolve(reasons.HealthCheckFailed)
 			a.Recorder.Resolve(reasons.ReplacementAsked)
 		},

@@ -74,6 +74,17 @@ func (r *Recorder) SetHealth(checks []Check) {
 	r.update(func(s *Status) { s.Health = sanitizedCopy(checks, checkTextLimit) })
 }
 
+// Healing has the settings under `health` that the agent runs with. They may come from user-data.
+type Healing struct {
+	Mode         string  `json:"mode"`         // `health.mode`
+	ReplaceAfter float64 `json:"replaceAfter"` // `health.replaceAfter`, in seconds
+}
+
+// SetHealing records those settings. nil withdraws them.
+func (r *Recorder) SetHealing(now *Healing) {
+	r.update(func(s *Status) { s.Healing = now })
+}
+
 // Network describes the node's pod network.
 type Network struct {
 	Mode   string   `json:"mode"`             // `vpc`, `overlay` or `none`

@@ -51,7 +51,8 @@ type Status struct {
 	Network      *Network      `json:"network,omitempty"`   // the pod network, on nodes with a kubelet
 	Addons       []Addon       `json:"addons,omitempty"`    // the add-ons, on the master that applies them
 
-	Health []Check `json:"health,omitempty"` // the health checks, unless `health.mode` is `off`
+	Health  []Check  `json:"health,omitempty"`  // the health checks, unless `health.mode` is `off`
+	Healing *Healing `json:"healing,omitempty"` // what the agent does about failures, unless `health.mode` is `off`
 
 	Warnings []Warning `json:"warnings"` // problems that block nothing, oldest first
 	Units    []Unit    `json:"units"`    // the systemd units, in the order of the plan

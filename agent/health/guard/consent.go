@@ -10,6 +10,7 @@ import (
 	"path"
 	"time"
 
+	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
 )
@@ -61,7 +62,7 @@ func take(ctx context.Context, h *host.Host, name string) (c consent, written ti
 // lastWrite returns when etcd has last written to its log.
 func (c consent) lastWrite(h *host.Host) (last time.Time, err error) {
 	for _, member := range c.Members {
-		wal, err := h.Path(path.Join(member.DataDir, "member/wal"))
+		wal, err := h.Path(path.Join(datadir.Data(member.DataDir), "member/wal"))
 		if err != nil {
 			return last, err
 		}

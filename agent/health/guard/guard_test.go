@@ -17,7 +17,7 @@ import (
 
 const (
 	statusPath = "/run/status.json"
-	walPath    = "/data/member/wal/0.wal"
+	walPath    = "/data/data/member/wal/0.wal"
 	long       = time.Hour
 )
 

@@ -126,6 +126,7 @@ func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Chec
 		return
 	}
 	ctx = progress.WithWaits(ctx, w.Recorder)
+	w.Recorder.SetHealing(&status.Healing{Mode: w.Health.Mode, ReplaceAfter: w.Health.ReplaceAfter.Seconds()})
 	w.loadHistory()
 	defer func() {
 		w.history.Watching = false

@@ -35,6 +35,10 @@ type forecast struct {
 
 // outlook fills in an absence's Next, Until, Hint and Command.
 func (o *Overview) outlook(r Records, a *Absence) {
+	if s := r.Servers[a.Instance].Status; s != nil && s.Healing != nil { // the Terraform module sets the mode in user-data
+		r.Health = &config.Health{Mode: s.Healing.Mode, ReplaceAfter: time.Duration(s.Healing.ReplaceAfter * float64(time.Second))}
+	}
+
 	f := forecast{Absence: a, o: o, r: r, machine: r.Machines[a.Instance], posted: r.Servers[a.Instance]}
 	_, advised := o.waitersFor(r, a.Instance)
 	switch {
