@@ -10,6 +10,7 @@ import (
 	"rekindle/agent/health/guard"
 	"rekindle/agent/health/watchdog"
 	"rekindle/agent/host"
+	"rekindle/agent/status/display"
 )
 
 // guardBootCommand is what rekindle-guard.service runs.
@@ -27,8 +28,8 @@ func guardBootCommand() *cobra.Command {
 			systemd := host.NewEarlySystemd(logger)
 			defer systemd.Close()
 			dog := &watchdog.Watchdog{Host: h, Systemd: systemd, Logger: logger}
-			g := &guard.Guard{Host: h, Logger: logger, StatusPath: agent.StatusPath, Arm: dog.Rearm, PowerOff: systemd.PowerOff,
-				Ready: func() error { return host.Notify(host.Ready) }}
+			g := &guard.Guard{Host: h, Logger: logger, Console: display.Console{}, StatusPath: agent.StatusPath,
+				Arm: dog.Rearm, PowerOff: systemd.PowerOff, Ready: func() error { return host.Notify(host.Ready) }}
 			return g.Run(c.Context())
 		},
 	}

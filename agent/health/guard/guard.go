@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"time"
 
@@ -27,7 +28,8 @@ const (
 type Guard struct {
 	Host       *host.Host
 	Logger     *slog.Logger
-	StatusPath string // it exists once an agent has started in this boot
+	Console    io.Writer // the journal may not get a line out before the power is off
+	StatusPath string    // it exists once an agent has started in this boot
 
 	Arm      func(context.Context) error // arms the kernel's watchdog
 	Ready    func() error                // lets the boot go on
@@ -102,6 +104,8 @@ func (g *Guard) isDead(ctx context.Context, c consent, written time.Time) bool {
 
 // end powers the machine off. It ends the trial first, so that an operator can start the instance again.
 func (g *Guard) end(ctx context.Context, why string) error {
-	g.Logger.Error("the only master powers off, so that its group replaces it: " + why)
+	line := "the only master powers off, so that its group replaces it: " + why
+	g.Logger.Error(line)
+	fmt.Fprintln(g.Console, "rekindle:", line)
 	return errors.Join(remove(ctx, g.Host, trialPath), insist(ctx, g.PowerOff))
 }

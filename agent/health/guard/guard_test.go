@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -102,7 +103,7 @@ func (m *machine) boot(story func(shutDown func())) {
 }
 
 func (m *machine) guard(ready func()) *Guard {
-	return &Guard{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), StatusPath: statusPath,
+	return &Guard{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), Console: io.Discard, StatusPath: statusPath,
 		Arm:      func(context.Context) error { m.armed++; return nil },
 		Ready:    func() error { ready(); return nil },
 		PowerOff: func(context.Context) error { m.off = true; return nil }}
