@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/status"
 	"rekindle/test/fake/cloud"
 	"rekindle/test/machine/region"
 	"rekindle/test/storm/witness"
@@ -216,6 +217,9 @@ func (c *casualty) healed(ctx context.Context) error {
 	if len(masters) < c.masters {
 		return errors.New("there is no successor")
 	}
+	if c.masters > 1 && c.person { // the successor joins by itself, as a fourth member
+		return errors.Join(agentsReady(masters), hasNoMember(masters[0], c.victim.ID))
+	}
 	if c.masters > 1 {
 		return agentsReady(masters)
 	}
@@ -227,6 +231,20 @@ func (c *casualty) healed(ctx context.Context) error {
 		return errors.New("the old master still answers")
 	}
 	return err
+}
+
+// hasNoMember returns an error while a master counts an instance among etcd's members.
+func hasNoMember(master *region.Machine, instance string) error {
+	s, err := master.Status()
+	if err != nil {
+		return err
+	}
+	for _, e := range s.Etcd {
+		if slices.ContainsFunc(e.Members, func(m status.EtcdMember) bool { return m.Instance == instance }) {
+			return errors.New(instance + " is still a member")
+		}
+	}
+	return nil
 }
 
 // judge prints the figures, and returns an error for a broken promise.
