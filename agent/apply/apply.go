@@ -47,7 +47,8 @@ type Assets interface {
 type Etcd interface {
 	// Prepare may block until ctx ends. It never touches a data directory with intact data unless the lineage requires it.
 	// read returns the certificates that the node will have, because new ones are written only after Prepare returns.
-	Prepare(ctx context.Context, member plan.Etcd, read func(path string) ([]byte, error)) (config []byte, err error)
+	// first reports whether the member of the cluster main is prepared, and is always true for that member.
+	Prepare(ctx context.Context, member plan.Etcd, read func(path string) ([]byte, error), first func() bool) (config []byte, err error)
 }
 
 // Secrets reads what a Ref points to.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -17,19 +18,25 @@ import (
 // etcdMode lets the user that etcd runs as read its configuration, which holds no secret.
 const etcdMode = 0o644
 
-// prepareEtcd prepares all members concurrently, since members of different clusters are independent.
+// prepareEtcd prepares all members concurrently, because other nodes may need this one's part in each cluster.
 func (a *pass) prepareEtcd(ctx context.Context) error {
 	if a.Etcd == nil {
 		return errors.New("etcd: no reconciler is configured")
 	}
 	configs := make([][]byte, len(a.plan.Etcd))
+	var hasMain atomic.Bool
+	hasMain.Store(!slices.ContainsFunc(a.plan.Etcd, isMain))
 	group, ctx := errgroup.WithContext(ctx)
 	for i, member := range a.plan.Etcd {
 		group.Go(func() error {
 			ctx, done := withWait(ctx, a.limit.Etcd, "etcd "+member.Name+": prepare", "a decision on how member "+member.Member+" starts")
 			defer done()
 			var err error
-			configs[i], err = a.Etcd.Prepare(ctx, member, a.readPending) // its error names the cluster
+			first := func() bool { return isMain(member) || hasMain.Load() }
+			configs[i], err = a.Etcd.Prepare(ctx, member, a.readPending, first) // its error names the cluster
+			if err == nil && isMain(member) {
+				hasMain.Store(true)
+			}
 			return err
 		})
 	}
@@ -43,6 +50,8 @@ func (a *pass) prepareEtcd(ctx context.Context) error {
 	}
 	return nil
 }
+
+func isMain(member plan.Etcd) bool { return member.Name == "main" }
 
 // readPending returns the pending content of a certificate, and reads any other file from disk.
 func (a *pass) readPending(path string) ([]byte, error) {

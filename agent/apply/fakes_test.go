@@ -154,7 +154,7 @@ type etcds struct {
 	asked atomic.Int32
 }
 
-func (e *etcds) Prepare(_ context.Context, m plan.Etcd, _ func(string) ([]byte, error)) ([]byte, error) {
+func (e *etcds) Prepare(_ context.Context, m plan.Etcd, _ func(string) ([]byte, error), _ func() bool) ([]byte, error) {
 	e.asked.Add(1)
 	config := "name: " + m.Member + "\n"
 	if e.state != "" {

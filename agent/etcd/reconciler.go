@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"rekindle/agent/etcd/backup"
@@ -112,6 +113,13 @@ type Reconciler struct {
 // Prepare reconciles a member step by step and returns etcd's configuration file. It waits, until ctx ends, for conditions that may
 // resolve by themselves, and fails with reasons.EtcdBlocked if the operator has to intervene.
 func (r *Reconciler) Prepare(ctx context.Context, member plan.Etcd) ([]byte, error) {
+	return r.PrepareAfter(ctx, member, func() bool { return true })
+}
+
+// PrepareAfter is Prepare for a node's second member. It takes no step that other nodes would have to wait for, and that any of them
+// could take, before first reports that the first member is prepared. A node starts its members together, so two nodes that each held
+// one cluster's record would wait for each other.
+func (r *Reconciler) PrepareAfter(ctx context.Context, member plan.Etcd, first func() bool) ([]byte, error) {
 	logged := ""
 	var conflicted *store.Version // the record version on which the last write conflicted
 	for {
@@ -127,6 +135,9 @@ func (r *Reconciler) Prepare(ctx context.Context, member plan.Etcd) ([]byte, err
 			continue
 		}
 		action := r.decide(ctx, member, &facts)
+		if slices.Contains([]Verdict{Create, TakeOver, Restore, Join}, action.Verdict) && !first() {
+			action = Action{Verdict: Wait, Row: action.Row, Why: "this node's member of etcd main comes first"}
+		}
 		if action.Row+action.Why != logged {
 			logged = action.Row + action.Why
 			r.Logger.Info("etcd decision", "etcd", member.Name, "verdict", action.Verdict, "row", action.Row, "why", action.Why)

@@ -94,8 +94,8 @@ type Preparer struct{ *etcd.Reconciler }
 type readKey struct{}
 
 // Prepare implements apply.Etcd.
-func (d Preparer) Prepare(ctx context.Context, member plan.Etcd, read func(string) ([]byte, error)) ([]byte, error) {
-	return d.Reconciler.Prepare(context.WithValue(ctx, readKey{}, read), member)
+func (d Preparer) Prepare(ctx context.Context, member plan.Etcd, read func(string) ([]byte, error), first func() bool) ([]byte, error) {
+	return d.Reconciler.PrepareAfter(context.WithValue(ctx, readKey{}, read), member, first)
 }
 
 // Dial connects to members with the plan's client certificate. own is this node's address.
