@@ -32,6 +32,7 @@ type server struct {
 // newServer returns once the store has a first record.
 func newServer(t *testing.T) *server {
 	s := &server{master: newMaster(t)}
+	synctest.Wait() // the first upload must not find a file whose birth the test has yet to note
 	t.Cleanup(func() { s.file.Close() })
 	s.restart()
 	s.log(1)
