@@ -14,6 +14,7 @@ import (
 
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
+	"rekindle/test/fake/cloud"
 	"rekindle/test/fake/vpc"
 	"rekindle/test/machine/region"
 )
@@ -109,8 +110,9 @@ func sickMaster(ctx context.Context, w *world) error {
 // sickMasters breaks the agent's disk on two masters. The second must not be replaced until the first one's replacement is serving.
 func sickMasters(ctx context.Context, w *world) error {
 	both := w.of("master")[:2]
-	w.Cloud.Suspend("master", "Launch") // simulate a capacity shortage, or the replacement arrives before the masters' next decision
-	defer w.Cloud.Resume("master", "Launch")
+	usual := w.Cloud.Delays()
+	w.Cloud.SetDelays(cloud.Delays{Launch: time.Hour}) // or the replacement arrives before the masters' next decision
+	defer w.Cloud.SetDelays(usual)
 	return w.whileWriting(ctx, func(ctx context.Context) error {
 		for _, m := range both {
 			if err := ruin(ctx, m, "/var/lib/rekindle"); err != nil {
@@ -138,7 +140,7 @@ func sickMasters(ctx context.Context, w *world) error {
 			return err
 		}
 		w.tell(ctx, second, "status")
-		w.Cloud.Resume("master", "Launch")
+		w.Cloud.SetDelays(usual)
 		if err := w.Await(ctx, "the end of the second", func(context.Context) error { return w.gone(second) }); err != nil {
 			return err
 		}
