@@ -176,11 +176,11 @@ golden: ## rewrite the golden files and the generated reference; review the diff
 	@$(GO) test -count=1 -short $$(grep -rl 'flag.Bool("update"' --include='*_test.go' agent cmd internal operator roles terraform | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
 
 storm: NAME = $(if $(SIMULATED),simulated,real)-$(if $(SCHEDULE),$(basename $(notdir $(SCHEDULE))),$(or $(SEED),1))$(if $(AGENT),-$(AGENT))
-storm: build ## throw faults and planned work at a cluster, and check its promises (root; SEED=1 FOR=30m, SIMULATED=1, SCHEDULE=FILE, AGENT=COMMIT)
+storm: build ## throw faults and planned work at a cluster, and check its promises (root; SEED=1 FOR=30m, SIMULATED=1, WORLD='masters=1', SCHEDULE=FILE, AGENT=COMMIT)
 	@$(if $(SIMULATED),,test/lab/binaries/released.sh 2c209649 >/dev/null) # the machines have no network to fetch modules with
 	@agent=$(if $(AGENT),$$(test/lab/binaries/released.sh $(AGENT))) && cd test && \
 	 $(if $(SIMULATED),$(SCRATCH) $(GO) test ./storm/simulated,$(GO) test -tags kubernetes ./machine/kubernetes) -count=1 -v -timeout 0 -run TestStorm \
-	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),0) -schedule '$(abspath $(SCHEDULE))' -binary "$$agent" $(if $(AGENT),-earlier)
+	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),0) -schedule '$(abspath $(SCHEDULE))' -world '$(WORLD)' -binary "$$agent" $(if $(AGENT),-earlier)
 
 test-all: ## run lint, the race detector, the slow unit tests and scripts, and the simulated clusters (after make deps; root for a few)
 	@test/tools/tiers/run.sh $(NO_MACHINES)
@@ -269,13 +269,15 @@ compiled:
 	CGO_ENABLED=1 $(LESS_GC) flock out/compiled.lock $(GO) list -race -deps -export ./cmd/rekindle >/dev/null
 
 test-storm: ## run two minutes of a storm on simulated nodes
-	@$(MAKE) --no-print-directory storm SIMULATED=1 SEED=1 FOR=80s
+	@$(MAKE) --no-print-directory storm SIMULATED=1 SCHEDULE=test/storm/gate.txt
 
-test-storms: build ## run short storms on simulated nodes, side by side (SEEDS='1 8' FOR=3m AT_ONCE=4)
+test-storms: build ## run short storms on simulated nodes, side by side (SEEDS='1 8' FOR=3m AT_ONCE=4; WORLD and AGENT as for storm)
 	cd test && $(GO) test -c -o ../out/programs/storm.test ./storm/simulated
 	@cd test && mkdir -p ../out/storm && seq $(or $(SEEDS),1 8) | $(SCRATCH) REKINDLE_BUILT_SINCE=$$(date +%s) xargs -P $(or $(AT_ONCE),4) -I{} sh -c \
-	 'to=$(CURDIR)/out/storm/simulated-{}; ../out/programs/storm.test -test.v -test.run TestStorm -storm $$to -seed {} -for $(or $(FOR),3m) >$$to.log 2>&1; \
-	  code=$$?; grep -HE "BROKEN|broken promises|^FAIL" $$to.log; exit $$code'
+	 'to=$(CURDIR)/out/storm/simulated-{}; ../out/programs/storm.test -test.v -test.run TestStorm -storm $$to -seed {} -for $(or $(FOR),3m) -world "$(WORLD)" \
+	  $(if $(AGENT),-earlier -binary $(shell test/lab/binaries/released.sh $(AGENT))) >$$to.log 2>&1; \
+	  code=$$?; grep -HE "BROKEN|broken promises|^FAIL" $$to.log; exit $$code'; \
+	 code=$$?; storm/tally.sh $$(seq -f '../out/storm/simulated-%.0f.log' $(or $(SEEDS),1 8)) >../out/storm/tally.txt; exit $$code
 
 test-closing: build ## end the only master in order 100 times while clients write, on ten simulated clusters
 	cd test && $(GO) test -c -o ../out/programs/closing.test ./storm/simulated

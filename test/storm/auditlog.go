@@ -61,13 +61,14 @@ func (s *storm) checkAuditLog(ctx context.Context) error {
 
 // mayLoseRecord reports whether a master was killed just after a write, or in a front that has also kept it from the store.
 func (s *storm) mayLoseRecord(write witness.Span) bool {
-	kills := func(e Event) bool { return kindOf(e).destroys && !strings.HasPrefix(e.Kind, "rollback") }
-	delays := func(e Event) bool { return kindOf(e).delays }
+	kills := func(e Event) bool { return kindOf(e).destroys || kindOf(e).ends && s.traits.Has("hooks", "none") }
+	delays := func(e Event) bool { return kindOf(e).delays || kindOf(e).mutes }
 	near := witness.Span{From: write.From.Add(-time.Second), To: write.To.Add(auditLoss)} // a machine takes a moment to die
 
 	return slices.ContainsFunc(s.report.Happenings, func(h *Happening) bool {
-		return kills(h.Event) && h.Kind != "spot-master" && h.Span.Overlaps(near) // a spot notice leaves time to end in order
+		return kills(h.Event) && h.Span.Overlaps(near)
 	}) || slices.ContainsFunc(s.report.Passages, func(p Passage) bool {
-		return p.Overlaps(near) && slices.ContainsFunc(p.Front, kills) && slices.ContainsFunc(p.Front, delays)
+		hurries := func(e Event) bool { return kills(e) || kindOf(e).deadline }
+		return p.Overlaps(near) && slices.ContainsFunc(p.Front, hurries) && slices.ContainsFunc(p.Front, delays)
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,10 +13,17 @@ import (
 	"rekindle/test/lab/region"
 )
 
-// delays returns how slow EC2 is. It is slow only with instances that are impaired. A hung system takes longer to shut down than the
+// slowEC2 scales EC2's typical delays in the worlds that have them. With all of them, a front would take too long to meet others' effects.
+const slowEC2 = 0.25
+
+// delays returns how slow EC2 is. It is always slow with instances that are impaired. A hung system takes longer to shut down than the
 // cluster has to become whole, so the masters must end it. Earlier agents cannot, and get the typical time.
 func (s *storm) delays() cloud.Delays {
-	d := cloud.Delays{StatusCheck: 10 * time.Second, NoticeImpaired: 20 * time.Second, HungShutdown: 2 * wholeWithin}
+	d := cloud.Delays{StatusCheck: 10 * time.Second, NoticeImpaired: 20 * time.Second}
+	if s.traits.Has("ec2", "slow") {
+		d = cloud.Typical.Scaled(slowEC2)
+	}
+	d.HungShutdown = 2 * wholeWithin
 	if s.earlier {
 		d.HungShutdown = cloud.Typical.HungShutdown
 	}
@@ -94,9 +100,6 @@ func endSlowly(group string) action {
 	})
 }
 
-// wayOut matches the command that the status prints for a master that EC2 cannot end.
-var wayOut = regexp.MustCompile(`rekindle (etcd recover --shutting-down .*--yes)`)
-
 // badHost terminates a master that EC2 cannot end, and types the command that the status prints. The host recovers only when etcd has
 // gone on without the master.
 var badHost = dying(masters, func(ctx context.Context, s *storm, h *Happening, i *cloud.Instance) error {
@@ -118,15 +121,15 @@ var badHost = dying(masters, func(ctx context.Context, s *storm, h *Happening, i
 		}
 
 		said, _ := s.Command(ctx, "status", s.store()) // it fails, since the cluster is not healthy
-		found := wayOut.FindStringSubmatch(said)
-		if found == nil {
-			return fmt.Errorf("the status names no command:\n%s", said)
+		if !strings.Contains(said, "EC2 cannot end it, and may take hours") {
+			return fmt.Errorf("the status does not say that EC2 cannot end it:\n%s", said)
 		}
-		if _, err := s.Command(ctx, strings.Fields(found[1])...); err != nil { // other faults may be in its way
+		command, err := s.typeRemedy(ctx)
+		if err != nil { // other faults may be in its way
 			return err
 		}
-		typed = true
-		h.note("the operator types " + found[0])
+		typed = strings.Contains(command, i.ID)
+		h.note("the operator types " + command)
 		return errors.New("the command has only just been typed")
 	})
 })

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -13,7 +14,7 @@ import (
 const diskSize = 4 << 30
 
 // Disks gives instances a file system for etcd that can fill up. Without root it gives none. The zero value is ready.
-type Disks struct{ mounted sync.Map }
+type Disks struct{ mounted, closed sync.Map }
 
 // Mount puts an instance's disk at a directory.
 func (d *Disks) Mount(id, dir string) error {
@@ -22,6 +23,24 @@ func (d *Disks) Mount(id, dir string) error {
 	}
 	d.mounted.Store(id, dir)
 	return unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d,mode=0700", diskSize))
+}
+
+// sandboxed are directories that rekindle.service keeps the agent from writing to.
+var sandboxed = []string{"srv", "home", "mnt"}
+
+// Sandbox makes those directories read-only on a simulated node, which has no systemd to do so.
+func (d *Disks) Sandbox(root string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	for _, name := range sandboxed {
+		dir := filepath.Join(root, name)
+		if err := errors.Join(os.MkdirAll(dir, 0o755), unix.Mount("tmpfs", dir, "tmpfs", unix.MS_RDONLY, "size=4096")); err != nil {
+			return err
+		}
+		d.closed.Store(dir, true)
+	}
+	return nil
 }
 
 // fill leaves a disk no free block until free is called.
@@ -52,6 +71,9 @@ func (d *Disks) unmount(id string) error {
 func (d *Disks) Close() (err error) {
 	for id := range d.mounted.Range {
 		err = errors.Join(err, d.unmount(id.(string)))
+	}
+	for dir := range d.closed.Range {
+		err = errors.Join(err, unix.Unmount(dir.(string), unix.MNT_DETACH))
 	}
 	return err
 }

@@ -7,12 +7,14 @@ import (
 	"flag"
 	"fmt"
 	"iter"
+	"maps"
 	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -28,6 +30,8 @@ type Flags struct {
 	seed     uint64
 	length   time.Duration
 	schedule []Front
+	replayed Traits // of the schedule
+	chosen   Traits // they override the others
 	earlier  bool
 }
 
@@ -49,7 +53,21 @@ func AddFlags() *Flags {
 		return nil
 	})
 	addFlag("schedule", "replay this file instead of a seed", f.readSchedule)
+	addFlag("world", "traits that override those of the seed or the schedule, such as 'plain masters=1'", func(text string) (err error) {
+		f.chosen, err = ParseTraits(strings.Fields(text))
+		return err
+	})
 	return f
+}
+
+// Traits returns the storm's world, as far as the host can have it. room is as in World.
+func (f *Flags) Traits(isReal bool, room int) Traits {
+	all := f.replayed.complete()
+	if f.schedule == nil {
+		all = DrawTraits(f.seed)
+	}
+	maps.Copy(all, f.chosen)
+	return all.possible(isReal, room)
 }
 
 // addFlag registers a flag whose error is not followed by the list of all flags of a test.
@@ -72,7 +90,7 @@ func (f *Flags) readSchedule(file string) error {
 		return err
 	}
 
-	f.schedule, err = Parse(string(text))
+	f.replayed, f.schedule, err = Parse(string(text))
 	if err == nil && len(f.schedule) == 0 {
 		return errors.New("it has no event")
 	}
@@ -114,7 +132,8 @@ func (f *Flags) Run(t *testing.T, w *World) {
 	s := &storm{World: w, interrupted: ctx.Err, earlier: f.earlier, scratch: t.TempDir(), log: func(format string, args ...any) {
 		fmt.Fprintf(t.Output(), time.Now().Format(time.TimeOnly)+" "+format+"\n", args...)
 	}}
-	s.report.Title = filepath.Base(f.Out)
+	s.traits = f.Traits(w.Real, w.Room)
+	s.report.Title, s.report.Traits = filepath.Base(f.Out), s.traits
 	fronts, length := f.fronts()
 	if err := s.blow(ctx, fronts, length); err != nil {
 		t.Fatal(err)

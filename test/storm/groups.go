@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"rekindle/test/fake/cloud"
-	"rekindle/test/lab/groups"
 	"rekindle/test/lab/region"
 )
 
@@ -19,8 +18,7 @@ const (
 	pool    = "pool" // minions of another kind
 )
 
-// sizes are the groups' sizes between fronts.
-var sizes = map[string]int{masters: 3, minions: 2, pool: 0}
+var allGroups = []string{masters, minions, pool}
 
 // launchSettings are what events change in all launch templates.
 type launchSettings struct {
@@ -28,29 +26,16 @@ type launchSettings struct {
 	released bool // the image has a released agent
 }
 
-// hurriedFurther returns intervals that released agents refuse. Minions renew their certificates every five minutes. Masters take a turn
-// for that, so they do it every 15 minutes: with less, the cluster would hardly ever be at rest.
-func hurriedFurther(group string) string {
-	life := "15m"
-	if group == masters {
-		life = "30m"
-	}
-	return fmt.Sprintf("pki: {life: %s}\ntimeouts: {resync: %s}\netcd: {backup: {drill: 2m}}\n", life, resync)
-}
-
-// module gives the groups the hooks and health checks of the Terraform module.
-var module groups.Settings
-
 func (s *storm) createGroups() (err error) {
-	for _, group := range []string{masters, minions, pool} {
+	for _, group := range allGroups {
 		role := "minion"
 		if group == masters {
 			role = "master"
 		}
 
-		err = errors.Join(err, module.Create(s.Cloud, cloud.GroupSpec{
+		err = errors.Join(err, s.traits.module().Create(s.Cloud, cloud.GroupSpec{
 			Name:     group,
-			Desired:  sizes[group],
+			Desired:  s.traits.size(group),
 			Tags:     map[string]string{"rekindle:role": role, "rekindle:cluster": cluster},
 			Template: s.template(group),
 		}))
@@ -64,7 +49,7 @@ func (s *storm) grow(h *Happening, more int, change func() error) error {
 	defer s.launching.Unlock()
 
 	count := more
-	for name := range sizes {
+	for _, name := range allGroups {
 		group := s.Cloud.Group(name)
 		count += group.Desired
 		if group.Refreshing {
@@ -84,20 +69,20 @@ func (s *storm) changeLaunch(change func(*launchSettings)) {
 	s.launching.Lock()
 	defer s.launching.Unlock()
 	change(&s.launch)
-	for group := range sizes {
-		template, err := module.Template(s.template(group))
+	for _, group := range allGroups {
+		template, err := s.traits.module().Template(s.template(group))
 		s.find(err)
 		s.Cloud.SetTemplate(group, template)
 	}
 }
 
 func (s *storm) template(group string) cloud.InstanceSpec {
-	userData := fmt.Sprintf("store: %s\nassets: {publicKey: %s}\n", s.store(), s.launch.key.public)
+	userData := fmt.Sprintf("store: %s\nassets: {publicKey: %s}\n", s.store(), s.launch.key.public) + s.UserData
 	switch {
 	case s.launch.released && !s.earlier: // as docs/guides/signing-key.md says, for a key that was not the first to sign
 		userData += fmt.Sprintf("mirrors: [%s/objects/keys/%016X]\n", s.store(), s.launch.key.public.ID())
 	case !s.earlier:
-		userData += hurriedFurther(group)
+		userData += s.traits.hurriedFurther(group)
 		if s.Real {
 			userData += "audit: {upload: true}\nimages: {onDemand: true}\n"
 		}

@@ -8,15 +8,23 @@ import (
 	"time"
 )
 
+// exactWithin is how much a rollback to a time may lack without saying so: two deltas, and a second for their upload.
+const exactWithin = 5 * time.Second
+
 // rollBackToTime returns to the time at which it began. The command may refuse that while members are away, across a restore, or
 // if nothing was stored around that time.
 var rollBackToTime = hitting(masters, func(ctx context.Context, s *storm, h *Happening, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, h.Length+2*time.Minute)
 	defer cancel()
-	then := time.Now().UTC().Format(time.RFC3339Nano)
+	then := time.Now()
 
 	pass(ctx, h.Length)
-	_, err := s.CommandOn(ctx, id, "etcd", "rollback", "--at", then, "--yes")
+	said, err := s.CommandOn(ctx, id, "etcd", "rollback", "--at", then.UTC().Format(time.RFC3339Nano), "--yes")
+	if strings.Contains(said, " is not exact: ") {
+		h.note("it says that the time is not exact")
+	} else {
+		h.ReturnsTo = then.Add(-exactWithin)
+	}
 	return err
 })
 

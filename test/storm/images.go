@@ -18,5 +18,5 @@ func (s *storm) pullNewImage(ctx context.Context) error {
 			return fmt.Errorf("%s cannot pull a new image: %w", n.ID, err)
 		}
 	}
-	return s.awaitWhole(ctx, false)
+	return s.awaitWhole(ctx, nil)
 }

@@ -14,11 +14,22 @@ type kind struct {
 	name string
 	do   action
 
-	cards    int  // how often it is in the deck; 0 means once
-	planned  bool // no client may notice it
-	destroys bool // it may cost the writes that the store does not have
-	delays   bool // it may keep writes from the store
+	cards     int  // how often it is in the deck; 0 means once
+	picks     int  // how many different picks it has; 0 means usualPicks
+	planned   bool // no client may notice it
+	publishes bool
+	rollsBack bool
+	destroys  bool // it cuts a master's power, which costs the writes that the store does not have
+	ends      bool // it ends masters in order
+	deadline  bool // that end cannot wait for the store
+	delays    bool // it may keep writes from the store
+	mutes     bool // it may also keep a master from ending in order
+	flickers  bool // it may interrupt a service any number of times
 }
+
+const usualPicks = 60
+
+func (k kind) delaysStoring() bool { return k.delays || k.mutes || k.destroys }
 
 func kinds() []kind {
 	return []kind{
@@ -27,57 +38,58 @@ func kinds() []kind {
 		{name: "terminate-two-masters", do: terminate(masters, 2), destroys: true},
 		{name: "terminate-all-masters", do: terminate(masters, 9), destroys: true},
 		{name: "stop-minion", do: stop(minions)},
-		{name: "stop-master", do: stop(masters), delays: true},
+		{name: "stop-master", do: stop(masters), mutes: true},
 		{name: "freeze-minion", do: freeze(minions)},
-		{name: "freeze-master", do: freeze(masters), delays: true},
+		{name: "freeze-master", do: freeze(masters), mutes: true},
 		{name: "reboot-minion", do: reboot(minions)},
 		{name: "spot-minion", do: interrupt(minions)},
-		{name: "spot-master", do: interrupt(masters), destroys: true},
-		{name: "kill-agent", do: killAgent, delays: true},
-		{name: "cut-zone", do: cutZone, delays: true},
-		{name: "one-way-link", do: link(vpc.Link{Cut: true}), delays: true},
-		{name: "lossy-link", do: link(vpc.Link{Loss: 0.2}), delays: true},
+		{name: "spot-master", do: interrupt(masters), ends: true, deadline: true},
+		{name: "kill-agent", do: killAgent, mutes: true},
+		{name: "cut-zone", do: cutZone, mutes: true},
+		{name: "one-way-link", do: link(vpc.Link{Cut: true}), delays: true, flickers: true},
+		{name: "lossy-link", do: link(vpc.Link{Loss: 0.2}), delays: true, flickers: true},
 		{name: "s3-trouble", do: troubleS3, cards: 2, delays: true},
 		{name: "ec2-trouble", do: trouble("ec2")},
 		{name: "sts-trouble", do: trouble("sts")},
-		{name: "kms-trouble", do: trouble("kms")},
-		{name: "full-disk", do: fillDisk, delays: true},
-		{name: "clock-jump", do: jumpClock, delays: true},
-		{name: "closed-webhook", do: closeWebhook},
+		{name: "kms-trouble", do: trouble("kms"), flickers: true},
+		{name: "full-disk", do: fillDisk, mutes: true, flickers: true},
+		{name: "clock-jump", do: jumpClock, delays: true, flickers: true},
+		{name: "closed-webhook", do: closeWebhook, flickers: true},
 		{name: "released-ami", do: releasedAMI, destroys: true},
 
 		{name: "hang-minion", do: hang(minions)},
-		{name: "hang-master", do: hang(masters), destroys: true, delays: true},
+		{name: "hang-master", do: hang(masters), destroys: true, mutes: true},
 		{name: "watchdog-minion", do: hangUntilReset(minions)},
-		{name: "watchdog-master", do: hangUntilReset(masters), delays: true},
+		{name: "watchdog-master", do: hangUntilReset(masters), mutes: true},
 		{name: "abandon-minion", do: stopForGood(minions)},
-		{name: "abandon-master", do: stopForGood(masters), destroys: true, delays: true},
+		{name: "abandon-master", do: stopForGood(masters), destroys: true, mutes: true},
 		{name: "slow-end-minion", do: endSlowly(minions)},
 		{name: "slow-end-master", do: endSlowly(masters), destroys: true},
 		{name: "bad-host-master", do: badHost, destroys: true},
 
-		{name: "publish-bad-flag", do: publishBad("kubernetes.apiServer.extraArgs.max-requests-inflight", "many")},
-		{name: "publish-bad-kubelet", do: publishBad("roles.minion.kubelet.extraArgs.no-such-flag", "x")},
-		{name: "publish-bad-runtime", do: publishBad("containerd", missingRuntime)},
-		{name: "rollback", do: rollBack, destroys: true},
-		{name: "rollback-to-time", do: rollBackToTime, destroys: true},
-		{name: "masters-to-zero", do: resize(masters, 0)},
-		{name: "masters-to-one", do: resize(masters, 1)},
+		{name: "publish-bad-flag", do: publishBad("kubernetes.apiServer.extraArgs.max-requests-inflight", "many"), publishes: true},
+		{name: "publish-bad-kubelet", do: publishBad("roles.minion.kubelet.extraArgs.no-such-flag", "x"), publishes: true},
+		{name: "publish-bad-runtime", do: publishBad("containerd", missingRuntime), publishes: true},
+		{name: "publish-drawn", do: publishDrawn, cards: 12, picks: 1_000_000, publishes: true},
+		{name: "rollback", do: rollBack, rollsBack: true},
+		{name: "rollback-to-time", do: rollBackToTime, rollsBack: true},
+		{name: "masters-to-zero", do: resize(masters, 0), ends: true},
+		{name: "masters-to-one", do: resize(masters, 1), ends: true},
 
-		{name: "publish-etcd", do: publishFlag("etcd.extraArgs.snapshot-count", 20000), planned: true},
-		{name: "publish-apiserver", do: publishFlag("kubernetes.apiServer.extraArgs.audit-log-maxage", 40), planned: true},
-		{name: "publish-kubelet", do: publishFlag("kubelet.extraArgs.max-pods", 50), planned: true},
+		{name: "publish-etcd", do: publishFlag("etcd.extraArgs.snapshot-count", 20000), planned: true, publishes: true},
+		{name: "publish-apiserver", do: publishFlag("kubernetes.apiServer.extraArgs.audit-log-maxage", 40), planned: true, publishes: true},
+		{name: "publish-kubelet", do: publishFlag("kubelet.extraArgs.max-pods", 50), planned: true, publishes: true},
 		{name: "pause", do: pause, planned: true},
-		{name: "upgrade", do: upgrade, planned: true},
-		{name: "refresh-masters", do: refresh(masters), planned: true},
+		{name: "upgrade", do: upgrade, planned: true, publishes: true},
+		{name: "refresh-masters", do: refresh(masters), planned: true, ends: true},
 		{name: "refresh-minions", do: refresh(minions), planned: true},
-		{name: "masters-to-five", do: resize(masters, 5), planned: true},
+		{name: "masters-to-five", do: resize(masters, 5), planned: true, ends: true},
 		{name: "pool-from-zero", do: resize(pool, 1), planned: true},
 		{name: "reboot-master", do: reboot(masters), planned: true},
 		{name: "rotate-authority", do: rotateAuthority, cards: 3, planned: true},
 		{name: "rotate-gossip-key", do: rotateGossipKey, planned: true},
-		{name: "rotate-secrets-key", do: rotateSecretsKey, planned: true},
-		{name: "rotate-signing-key", do: rotateSigningKey, planned: true},
+		{name: "rotate-secrets-key", do: rotateSecretsKey, planned: true, publishes: true},
+		{name: "rotate-signing-key", do: rotateSigningKey, planned: true, publishes: true},
 		{name: "undelete", do: undelete, planned: true},
 		{name: "prune", do: prune, planned: true},
 	}

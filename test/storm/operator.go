@@ -48,17 +48,17 @@ func refresh(group string) action {
 // resize gives a group another size, and then its usual one.
 func resize(group string, size int) action {
 	return func(ctx context.Context, s *storm, h *Happening) error {
-		if err := s.grow(h, size-sizes[group], func() error { return s.Cloud.SetDesired(group, size) }); err != nil {
+		if err := s.grow(h, size-s.traits.size(group), func() error { return s.Cloud.SetDesired(group, size) }); err != nil {
 			return err
 		}
 		err := insist(ctx, "the group's new size", func(context.Context) error { return s.inService(group) })
-		return errors.Join(err, s.Cloud.SetDesired(group, sizes[group]))
+		return errors.Join(err, s.Cloud.SetDesired(group, s.traits.size(group)))
 	}
 }
 
 // rotateAuthority takes the next step of a rotation. The cluster is whole between fronts, which stands for the hours between steps.
 func rotateAuthority(ctx context.Context, s *storm, h *Happening) error {
-	if !s.rotating.TryLock() {
+	if s.traits.Has("resync", "default") || !s.rotating.TryLock() { // each step has to reach all nodes
 		return errLeftOut
 	}
 	defer s.rotating.Unlock()
@@ -98,6 +98,7 @@ var backupID = regexp.MustCompile(`backup (\S+): revision`)
 var rollBack = hitting(masters, func(ctx context.Context, s *storm, h *Happening, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, h.Length+2*time.Minute)
 	defer cancel()
+	h.ReturnsTo = time.Now()
 	said, err := s.CommandOn(ctx, id, "etcd", "snapshot")
 	found := backupID.FindStringSubmatch(said)
 	if found == nil {

@@ -2,40 +2,25 @@ package storm
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"sigs.k8s.io/yaml"
 
+	"rekindle/agent/config"
 	"rekindle/test/lab/region"
+	"rekindle/test/storm/drawn"
 )
 
 // settings are values for cluster.yaml, by their dotted paths.
 type settings map[string]any
-
-// hurried makes time pass: the intervals are the shortest that released agents allow. User-data shortens two of them further.
-func hurried() settings {
-	return settings{
-		"etcd.backup.interval":    "1m",
-		"etcd.backup.drill":       "1h",
-		"etcd.backup.keep.all":    keepAll.String(),
-		"etcd.backup.keep.hourly": "1h",
-		"pki.life":                "1h",
-		"timeouts.resync":         resync.String(),
-		"lifecycle.drain":         "2m",
-		"pools.spare.node.labels": map[string]string{"example.com/pool": "spare"},
-	}
-}
-
-const (
-	keepAll = 10 * time.Minute
-	resync  = 15 * time.Second
-)
 
 var missingRuntime = map[string]any{"runtimes": map[string]string{"nvidia": "/usr/bin/nvidia-container-runtime"}, "defaultRuntime": "nvidia"}
 
@@ -45,7 +30,7 @@ func (s settings) over(file []byte) ([]byte, error) {
 	if err := yaml.Unmarshal(file, &all); err != nil {
 		return nil, err
 	}
-	for path, value := range s {
+	for _, path := range slices.Sorted(maps.Keys(s)) {
 		section, keys := all, strings.Split(path, ".")
 		for _, key := range keys[:len(keys)-1] {
 			if section[key] == nil {
@@ -53,7 +38,7 @@ func (s settings) over(file []byte) ([]byte, error) {
 			}
 			section = section[key].(map[string]any)
 		}
-		section[keys[len(keys)-1]] = value
+		section[keys[len(keys)-1]] = s[path]
 	}
 	return yaml.Marshal(all)
 }
@@ -150,6 +135,53 @@ func publishBad(path string, value any) action {
 		}
 		return errors.Join(err, s.publish(ctx, s.settings))
 	}
+}
+
+// drawnLasts is how long a drawn publication stays, beyond the event's length, if its roll-out does not end.
+const drawnLasts = time.Minute
+
+// publishDrawn publishes a valid setting that may be good or bad, and then the correction. For a third of the picks, a master is lost
+// before that.
+func publishDrawn(ctx context.Context, s *storm, h *Happening) error {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
+	with := func(one drawn.Setting) settings {
+		all := maps.Clone(s.settings)
+		all[one.Path] = one.Value
+		return all
+	}
+	one := drawn.Draw(uint64(h.Pick), func(one drawn.Setting) bool { return with(one).areValidOver(s.original) })
+	text, err := json.Marshal(one.Value)
+	if err != nil {
+		return err
+	}
+	h.note(fmt.Sprintf("%s: %s", one.Path, text))
+	s.log("it publishes %s", h.Notes[0])
+	h.Unstores = strings.HasPrefix(one.Path, "etcd.backup.")
+
+	if err := s.publish(ctx, with(one)); err != nil {
+		return err
+	}
+	waiting, cancel := context.WithTimeout(ctx, h.Length+drawnLasts)
+	defer cancel()
+	_, failed := s.Command(waiting, "rollout", "status", s.store(), "--wait")
+	h.note(fmt.Sprint("stable: ", failed == nil))
+
+	if h.Pick%3 == 0 {
+		s.happen(ctx, &Happening{Event: Event{Kind: "terminate-master", Pick: h.Pick / 3}}, terminate(masters, 1))
+		pass(ctx, h.Length)
+	}
+	return s.publish(ctx, s.settings)
+}
+
+// areValidOver reports whether the agent accepts a configuration file with the settings.
+func (s settings) areValidOver(file []byte) bool {
+	data, err := s.over(file)
+	if err != nil {
+		return false
+	}
+	loaded, _ := config.Check("cluster.yaml", data)
+	return loaded != nil
 }
 
 func pause(ctx context.Context, s *storm, h *Happening) error {

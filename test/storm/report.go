@@ -2,7 +2,6 @@ package storm
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,10 +11,12 @@ import (
 // Report is what happened in a storm.
 type Report struct {
 	Title      string
+	Traits     Traits
 	Findings   []string // the broken promises
 	Passages   []Passage
 	Happenings []*Happening
 	States     []State
+	Outages    []Outage
 	Levels     []Level
 	Routine    Routine
 	Restores   []witness.Restore
@@ -40,7 +41,7 @@ func (r *Report) String() string {
 
 // Schedule returns the file that replays the storm.
 func (r *Report) Schedule() string {
-	text := scheduleHeader
+	text := scheduleHeader + worldWord + " " + r.Traits.String() + "\n"
 	for _, p := range r.Passages {
 		text += fmt.Sprintf("\n# at %s\n%s", p.From.Format(time.TimeOnly), p.Front)
 	}
@@ -53,6 +54,9 @@ type Happening struct {
 	Span    witness.Span
 	Notes   []string // what it has picked, or why it was left out
 	LeftOut bool
+
+	ReturnsTo time.Time // a rollback keeps the writes before it; zero if it does not promise a time
+	Unstores  bool      // a drawn setting may have slowed the backups, or turned them off
 }
 
 func (h *Happening) note(text string) { h.Notes = append(h.Notes, strings.TrimSpace(text)) }
@@ -71,26 +75,4 @@ type Passage struct {
 	Front   Front
 	Planned bool
 	Healing time.Duration // from the end of its last event
-}
-
-// lostAtMost is how old a lost write may be. A delta is due every 2 s, and a new leader's agent takes a few seconds to resume them.
-const lostAtMost = 10 * time.Second
-
-// restores returns the losses that the front explains, if it has led to so many new generations.
-func (p Passage) restores(generations int) []witness.Restore {
-	if !slices.ContainsFunc(p.Front, func(e Event) bool { return kindOf(e).destroys }) {
-		return nil
-	}
-
-	// A rollback to a time keeps all earlier writes, however late they were stored, unless the clocks are wrong.
-	losesUnstored := slices.ContainsFunc(p.Front, func(e Event) bool {
-		return kindOf(e).destroys && e.Kind != "rollback-to-time" || e.Kind == "clock-jump"
-	})
-	first := p.Length()
-	for _, e := range p.Front {
-		if k := kindOf(e); k.destroys || k.delays && losesUnstored {
-			first = min(first, e.After)
-		}
-	}
-	return slices.Repeat([]witness.Restore{{Span: p.Span, Keeps: p.From.Add(first - lostAtMost)}}, max(generations, 0))
 }

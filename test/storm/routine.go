@@ -68,14 +68,16 @@ func (r *Routine) noteBackups(all []backup.Entry) {
 	r.Removals += len(gone)
 }
 
-// check returns an error if a test restore has failed without a fault, or if a storm of this length has not seen each routine.
-func (r *Routine) check(length time.Duration, fronts []Passage) error {
+// check returns an error if a test restore has failed without a fault, or if a storm of this length has not seen each hurried routine.
+func (r *Routine) check(world Traits, length time.Duration, fronts []Passage) error {
 	hasCause := func(o witness.Observation) bool {
 		return slices.ContainsFunc(fronts, func(p Passage) bool { return !p.Planned && p.Overlaps(o.Span) })
 	}
 	err := witness.Complaint(slices.DeleteFunc(slices.Clone(r.failures), hasCause))
 
-	if length >= routineWithin && min(r.Renewals, r.TestRestores, r.Removals) == 0 {
+	lacks := func(trait string, count int) bool { return count == 0 && world.Has(trait, "hurried") }
+	lacksOne := lacks("certificates", r.Renewals) || lacks("drills", r.TestRestores) || lacks("backups", r.Removals)
+	if length >= routineWithin && lacksOne {
 		err = errors.Join(err, errors.New("a routine has never run: "+r.String()))
 	}
 	return err

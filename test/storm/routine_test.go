@@ -20,13 +20,13 @@ func TestEachRoutineMustHaveRun(t *testing.T) {
 	r.noteStatus("i-1", saying(time.Minute, drill))
 	r.noteStatus("i-1", saying(time.Hour, drill)) // a new authority, not time
 	r.noteBackups([]backup.Entry{{ID: "a"}, {ID: "b"}})
-	if r.check(routineWithin, nil) == nil || r.check(routineWithin/2, nil) != nil {
+	if r.check(Traits{}, routineWithin, nil) == nil || r.check(Traits{}, routineWithin/2, nil) != nil {
 		t.Errorf("with %s, want only a long storm to fail", &r)
 	}
 
 	r.noteBackups([]backup.Entry{{ID: "b"}, {ID: "c"}})
-	if want := "1 renewals, 1 test restores, 1 backups removed"; r.String() != want || r.check(routineWithin, nil) != nil {
-		t.Errorf("got %s and %v, want %s", &r, r.check(routineWithin, nil), want)
+	if want := "1 renewals, 1 test restores, 1 backups removed"; r.String() != want || r.check(Traits{}, routineWithin, nil) != nil {
+		t.Errorf("got %s and %v, want %s", &r, r.check(Traits{}, routineWithin, nil), want)
 	}
 }
 
@@ -35,7 +35,7 @@ func TestOnlyAFaultExplainsAFailedTestRestore(t *testing.T) {
 	r.noteStatus("i-1", saying(time.Hour, status.EtcdDrill{Failed: "503"}))
 	around := witness.Span{From: time.Now().Add(-time.Minute), To: time.Now().Add(time.Minute)}
 	for _, planned := range []bool{true, false} {
-		if err := r.check(time.Minute, []Passage{{Span: around, Planned: planned}}); (err != nil) != planned {
+		if err := r.check(Traits{}, time.Minute, []Passage{{Span: around, Planned: planned}}); (err != nil) != planned {
 			t.Errorf("planned %t: got %v", planned, err)
 		}
 	}

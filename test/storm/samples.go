@@ -24,6 +24,7 @@ type State struct {
 
 func (s *storm) sampleStates(ctx context.Context) {
 	for open := map[string]int{}; ctx.Err() == nil; pass(ctx, time.Second) { // by instance, the index of its latest state
+		s.noteOutages()
 		was, all := open, &s.report.States
 		open = map[string]int{}
 		for _, n := range s.Nodes() {
@@ -74,7 +75,10 @@ func (s *storm) sampleLevels(ctx context.Context) {
 		}
 		s.report.Routine.noteBackups(backups)
 
-		l := Level{At: time.Now(), Backups: len(backups), Overdue: overdue(backups, time.Now())}
+		l := Level{At: time.Now(), Backups: len(backups)}
+		if s.traits.Has("backups", "hurried") {
+			l.Overdue = overdue(backups, time.Now())
+		}
 		l.BackupObjects, l.Records = countObjects(keys)
 		for _, n := range s.Nodes() {
 			l.Memory = max(l.Memory, s.memory(n))
@@ -87,11 +91,13 @@ func (s *storm) sampleLevels(ctx context.Context) {
 // countObjects sorts the store's keys. `prune` removes published files and former masters' reports, and lifecycle rules nodes/ and audit/.
 func countObjects(keys []string) (ofBackups, records int) {
 	operators := []string{"objects/", "locks/status/", "nodes/", "audit/"}
+	backups := []string{storekey.Backups("main"), storekey.History("main"), storekey.Backups("events"), storekey.History("events")}
 	for _, key := range keys {
+		below := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
 		switch {
-		case strings.HasPrefix(key, storekey.Backups("main")), strings.HasPrefix(key, storekey.History("main")):
+		case slices.ContainsFunc(backups, below):
 			ofBackups++
-		case !slices.ContainsFunc(operators, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
+		case !slices.ContainsFunc(operators, below):
 			records++
 		}
 	}

@@ -1,6 +1,7 @@
 package storm
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"math/rand/v2"
@@ -49,7 +50,9 @@ func Generate(seed uint64) iter.Seq[Front] {
 			var front Front
 			after := time.Duration(0)
 			for _, i := range random.Perm(len(names)) {
-				front = append(front, Event{After: after, Kind: names[i], Pick: random.IntN(60), Length: seconds(random, 10, 75)})
+				e := Event{After: after, Kind: names[i]}
+				e.Pick, e.Length = random.IntN(cmp.Or(kindOf(e).picks, usualPicks)), seconds(random, 10, 75)
+				front = append(front, e)
 				after += seconds(random, 0, 20)
 			}
 			if !yield(front) {
@@ -84,9 +87,12 @@ func deck(random *rand.Rand, planned bool) func() string {
 // scheduleHeader explains a schedule's file.
 const scheduleHeader = "# AFTER KIND PICK LENGTH. A blank line ends a front. Delete lines to cut the schedule down.\n"
 
+// worldWord begins the line of a schedule that has its world's traits. Without that line, the world is the plain one.
+const worldWord = "world"
+
 // Parse reads a schedule's file.
-func Parse(text string) ([]Front, error) {
-	fronts := []Front{nil}
+func Parse(text string) (Traits, []Front, error) {
+	world, fronts := Traits{}, []Front{nil}
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		event, _, commented := strings.Cut(line, "#")
 		words := strings.Fields(event)
@@ -97,13 +103,19 @@ func Parse(text string) ([]Front, error) {
 			continue
 		}
 
-		e, err := parseEvent(words)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		var err error
+		if words[0] == worldWord {
+			world, err = ParseTraits(words[1:])
+		} else {
+			var e Event
+			e, err = parseEvent(words)
+			fronts[len(fronts)-1] = append(fronts[len(fronts)-1], e)
 		}
-		fronts[len(fronts)-1] = append(fronts[len(fronts)-1], e)
+		if err != nil {
+			return nil, nil, fmt.Errorf("line %d: %w", i+1, err)
+		}
 	}
-	return slices.DeleteFunc(fronts, func(f Front) bool { return len(f) == 0 }), nil
+	return world, slices.DeleteFunc(fronts, func(f Front) bool { return len(f) == 0 }), nil
 }
 
 func parseEvent(words []string) (e Event, err error) {

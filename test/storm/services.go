@@ -44,7 +44,7 @@ func cutZone(ctx context.Context, s *storm, h *Happening) error {
 
 	cut := func(i *cloud.Instance, isCut bool) {
 		if s.Net == nil {
-			_ = s.Freeze(i.ID, isCut) // it may be terminated
+			_ = s.setFrozen(i.ID, isCut) // it may be terminated
 			return
 		}
 		s.Net.Between([]netip.Addr{i.PrivateIP}, []netip.Addr{{}}, vpc.Link{Cut: isCut})

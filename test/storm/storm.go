@@ -21,6 +21,7 @@ import (
 // storm is one run.
 type storm struct {
 	*World
+	traits    Traits
 	records   *store.S3
 	witnesses *witness.Group
 	log       func(format string, args ...any)
@@ -40,6 +41,7 @@ type storm struct {
 	rotating   sync.Mutex
 	rotation   [][2]string // the steps that are left, with their authority
 	hadWebhook atomic.Bool // in this front
+	frozen     sync.Map    // by instance
 
 	mu     sync.Mutex
 	report Report
@@ -47,7 +49,7 @@ type storm struct {
 
 // blow boots a cluster, and sends it fronts until one does not pass or a time is over. An error means that the storm could not begin.
 func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Duration) error {
-	s.log("the cluster boots")
+	s.log("the world is %s", s.traits)
 	if err := s.boot(ctx); err != nil {
 		return err
 	}
@@ -67,9 +69,9 @@ func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Du
 	samplers.Wait()
 	r := &s.report
 	r.Seen, r.Replaced = s.witnesses.Stop(), len(s.Cloud.Instances())-len(s.Nodes())
-	s.find(r.Seen.Consistent(r.Restores...), r.Seen.Admitted(), checkLevels(r.Levels))
+	s.find(r.Seen.Consistent(r.Restores...), r.Seen.Admitted(), checkBlame(r.Seen, r.Happenings, r.Outages), checkLevels(r.Levels))
 	if !s.earlier {
-		s.find(r.Routine.check(r.Seen.Length(), r.Passages))
+		s.find(r.Routine.check(s.traits, r.Seen.Length(), r.Passages))
 	}
 	if s.Real && !s.earlier {
 		s.find(s.checkAuditLog(ctx))
@@ -78,7 +80,7 @@ func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Du
 }
 
 func (s *storm) boot(ctx context.Context) (err error) {
-	s.records, s.settings = store.NewS3(s.S3.Client(), s.Bucket, ""), hurried()
+	s.records, s.settings = store.NewS3(s.S3.Client(), s.Bucket, ""), s.traits.settings()
 	s.Cloud.SetDelays(s.delays())
 	s.Cloud.Subscribe(cloud.Subscriber{OnTerminate: func(i *cloud.Instance) { s.find(s.Disks.unmount(i.ID)) }})
 	if s.original, err = os.ReadFile(filepath.Join(s.Assets, "cluster.yaml")); err != nil {
@@ -91,13 +93,16 @@ func (s *storm) boot(ctx context.Context) (err error) {
 	if err := s.createGroups(); err != nil {
 		return err
 	}
-	if err := s.awaitWhole(ctx, false); err != nil {
+	if err := s.awaitWhole(ctx, nil); err != nil {
 		return err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, wholeWithin/2)
 	defer cancel()
 	users, err := s.Witnesses(ctx)
+	if s.traits.Has("objects", "large") {
+		users.Padding = largeObject
+	}
 	if err == nil {
 		s.witnesses, err = witness.Start(ctx, users)
 	}
@@ -108,7 +113,7 @@ func (s *storm) boot(ctx context.Context) (err error) {
 func (s *storm) endure(ctx context.Context, front Front) bool {
 	passage := Passage{Front: front, Planned: !slices.ContainsFunc(front, func(e Event) bool { return !kindOf(e).planned })}
 	passage.From = time.Now()
-	generation := s.generation(ctx)
+	generation, earlier := s.generation(ctx), len(s.report.Happenings)
 	s.hadWebhook.Store(false)
 
 	var events sync.WaitGroup
@@ -125,22 +130,29 @@ func (s *storm) endure(ctx context.Context, front Front) bool {
 	}
 
 	over := time.Now()
-	err := s.awaitWhole(ctx, !passage.Planned)
+	err := s.awaitWhole(ctx, front)
 	passage.To, passage.Healing = time.Now(), time.Since(over).Round(time.Second)
 	s.find(err)
 	s.log("front %d is over, %s after its last event", len(s.report.Passages)+1, passage.Healing)
 
-	if passage.Planned && s.Real {
+	happened := s.report.Happenings[earlier:]
+	s.find(checkInterruptions(s.witnesses.Testimony(), passage.Span, happened))
+	if passage.Planned && s.hidesPlannedWork() {
 		if harm, _ := s.witnesses.Testimony().Harm(passage.Span); len(harm) > 0 {
 			s.find(fmt.Errorf("planned work was noticed: %w", witness.Complaint(harm)))
 		}
 	}
 	s.report.Passages = append(s.report.Passages, passage)
-	s.report.Restores = append(s.report.Restores, passage.restores(s.generation(ctx)-generation)...)
+	s.report.Restores = append(s.report.Restores, s.traits.losses(happened, passage.To, s.generation(ctx)-generation)...)
 	if err == nil && s.AddImage != nil && !s.earlier {
 		s.find(s.pullNewImage(ctx))
 	}
 	return err == nil
+}
+
+// hidesPlannedWork reports whether promise 10 applies. It takes three masters and the hooks, and only real Kubernetes can show it.
+func (s *storm) hidesPlannedWork() bool {
+	return s.Real && s.traits.masters() >= 3 && s.traits.Has("hooks", "module")
 }
 
 func (s *storm) generation(ctx context.Context) int {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,9 +21,10 @@ const (
 	wholeFor = 10 * time.Second
 )
 
-// awaitWhole waits until nothing is left of a front. After faults, it types the command that the status names, once.
-func (s *storm) awaitWhole(ctx context.Context, mayNeedPerson bool) error {
+// awaitWhole waits until nothing is left of a front. It types the command that each status names, once.
+func (s *storm) awaitWhole(ctx context.Context, front Front) error {
 	begun, since, told := time.Now(), time.Now(), time.Now()
+	retried, rescued := false, false
 	check := func(ctx context.Context) error {
 		if s.hadWebhook.Load() {
 			_ = s.removeWebhook(ctx) // a restore may have brought it back
@@ -38,12 +38,12 @@ func (s *storm) awaitWhole(ctx context.Context, mayNeedPerson bool) error {
 			return err
 		}
 
-		// Only the roll-out's status can ask for a person. A node's report may still warn of a publication that is undone.
+		// The roll-out's status comes first, because a node's report may still warn of a publication that is undone.
 		_, err = s.Command(ctx, "rollout", "status", s.store())
 		if err == nil {
 			_, err = s.Command(ctx, "status", s.store())
-		} else if mayNeedPerson {
-			mayNeedPerson = !s.obey(ctx, err.Error())
+		} else if !retried {
+			retried = s.retry(ctx, err.Error(), front)
 		}
 		if err != nil || s.witnesses == nil {
 			return err
@@ -53,6 +53,9 @@ func (s *storm) awaitWhole(ctx context.Context, mayNeedPerson bool) error {
 
 	return insist(ctx, "a whole cluster", func(ctx context.Context) error {
 		err := check(ctx)
+		if err != nil && !rescued && time.Since(begun) >= patience {
+			rescued = s.rescue(ctx)
+		}
 		if err != nil && time.Since(told) >= time.Minute {
 			told = time.Now()
 			s.log("not whole yet: %.900s", err)
@@ -75,7 +78,7 @@ func (s *storm) checkNodes(ctx context.Context) error {
 	}
 
 	lineage, _, err := etcd.ReadLineage(ctx, s.records, "main")
-	if err == nil && (lineage.State != etcd.Running || len(lineage.Members) != sizes[masters]) {
+	if err == nil && (lineage.State != etcd.Running || len(lineage.Members) != s.traits.masters()) {
 		err = fmt.Errorf("etcd is %s, on %v", lineage.State, lineage.Instances())
 	}
 	return errors.Join(append(errs, err)...)
@@ -119,24 +122,4 @@ func (s *storm) checkUsers(ctx context.Context, since time.Time) error {
 		}
 	}
 	return s.witnesses.Content(since)
-}
-
-// remedy matches the documented case that needs a person once the faults are over: they have made a good publication fail.
-var remedy = regexp.MustCompile("rekindle (rollout retry)")
-
-// obey types the command that a status names, and reports whether there is one.
-func (s *storm) obey(ctx context.Context, said string) bool {
-	found := remedy.FindStringSubmatch(said)
-	if found == nil {
-		return false
-	}
-
-	h := &Happening{Event: Event{Kind: "the operator types " + found[1]}, Notes: []string{said}}
-	s.happen(ctx, h, func(ctx context.Context, s *storm, _ *Happening) error {
-		s.publishing.Lock()
-		defer s.publishing.Unlock()
-		_, err := s.Command(ctx, slices.Concat(strings.Fields(found[1]), []string{s.store()}, s.signing())...)
-		return err
-	})
-	return true
 }

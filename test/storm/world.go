@@ -14,13 +14,15 @@ import (
 
 // World is a region without instances, whose machines are real or simulated. Functions take instance IDs.
 type World struct {
-	Real   bool // Kubernetes is real, so it shows whether clients notice planned work
-	Cloud  *cloud.Cloud
-	S3     *s3.Server
-	Bucket string // the store
-	Assets string // the directory that is published
-	Disks  *Disks
-	Room   int // how many machines the host can carry; 0 means any number
+	Real     bool // Kubernetes is real, so it shows whether clients notice planned work
+	Cloud    *cloud.Cloud
+	S3       *s3.Server
+	API      string // the URL of EC2 and Auto Scaling
+	UserData string // more of it, for all instances
+	Bucket   string // the store
+	Assets   string // the directory that is published
+	Disks    *Disks
+	Room     int // how many machines the host can carry; 0 means any number
 
 	Nodes     func() []witness.Node
 	Witnesses func(context.Context) (witness.Options, error)   // called once the nodes are ready

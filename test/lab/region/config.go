@@ -9,10 +9,13 @@ import (
 	"rekindle/test/fake/cloud"
 )
 
+// API returns the endpoint of all services except S3.
+func (r *Region) API() string { return "http://" + r.net.api() }
+
 // imageConfig returns the configuration layer in this region's AMI: the API endpoints and the settings for a node on a loopback address. A
 // real AMI needs at most the store.
 func (r *Region) imageConfig(i *cloud.Instance) (string, error) {
-	api := "http://" + r.net.api()
+	api := r.API()
 	c := map[string]any{
 		"aws": map[string]any{"pathStyle": true, "endpoints": map[string]string{
 			"ec2": api, "autoscaling": api, "sts": api, "ssm": api, "kms": api, "route53": api, "s3": r.S3.URL(),

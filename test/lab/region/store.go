@@ -145,8 +145,8 @@ func (r *Region) command(ctx context.Context, out io.Writer, args ...string) err
 	cmd := exec.CommandContext(ctx, r.options.Binary, append(args, "--region", r.options.Name, "--endpoint", r.S3.URL(), "--path-style")...)
 	cmd.Env = []string{
 		"AWS_ACCESS_KEY_ID=" + admin.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + admin.SecretAccessKey,
-		"AWS_EC2_METADATA_DISABLED=true", "AWS_ENDPOINT_URL_EC2=http://" + r.net.api(),
-		"AWS_ENDPOINT_URL_AUTO_SCALING=http://" + r.net.api(),
+		"AWS_EC2_METADATA_DISABLED=true", "AWS_ENDPOINT_URL_EC2=" + r.API(),
+		"AWS_ENDPOINT_URL_AUTO_SCALING=" + r.API(),
 	}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Run(); err != nil {

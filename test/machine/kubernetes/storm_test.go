@@ -33,9 +33,14 @@ func TestStorm(t *testing.T) {
 	var useReleased atomic.Bool
 	o, disks := options, &storm.Disks{}
 	o.Force, o.Unpublished = true, true
+	room := 3*runtime.NumCPU() + 1 // six masters on two cores starve the minions' pods
+	traits := storming.Traits(true, room)
 	o.Machine = func(m *nspawn.Options) error {
 		disk := m.Dir + ".etcd"
 		m.Binds = []string{disk + ":/var/lib/etcd"}
+		if traits.Has("proxy", "on") { // only user-data names the CA
+			delete(m.Files, region.Trusted)
+		}
 		if useReleased.Load() {
 			m.Binds = append(m.Binds, released+":/usr/bin/rekindle")
 		}
@@ -51,9 +56,18 @@ func TestStorm(t *testing.T) {
 		}
 	})
 
+	if traits.Has("volume", "on") {
+		c.CreateEtcdVolume()
+	}
+	if traits.Has("proxy", "on") {
+		if err := (&world{Cluster: c, T: t}).startProxy(t); err != nil {
+			t.Fatal(err)
+		}
+	}
+
 	w := stormWorld(c)
 	w.Disks, w.UseReleased = disks, useReleased.Store
-	w.Room = 3*runtime.NumCPU() + 1 // six masters on two cores starve the minions' pods
+	w.Room, w.API, w.UserData = room, c.API(), c.UserData
 	w.AddNext = func() (string, error) { return o.Next.Kubernetes, o.AddNext() }
 	w.AddImage = func(ctx context.Context, name string) error { return o.AddImage(ctx, name, 1<<20) }
 	storming.Run(t, w)

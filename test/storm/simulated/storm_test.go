@@ -51,7 +51,7 @@ func TestStorm(t *testing.T) {
 	}
 	l := open(t, false)
 	w := &storm.World{
-		Cloud: l.Cloud, S3: l.S3, Bucket: bucket, Assets: l.assets, Disks: &l.disks,
+		Cloud: l.Cloud, S3: l.S3, API: l.API(), Bucket: bucket, Assets: l.assets, Disks: &l.disks,
 
 		Nodes: l.nodes, Witnesses: l.witnesses, Command: l.Command, CommandOn: l.commandOn, AddNext: l.addNext,
 		Publish: func(ctx context.Context, flags ...string) error {
@@ -97,7 +97,7 @@ func open(t *testing.T, route53 bool) *lab {
 	api := sharedapi.Start("cn-northwest-1a")
 	t.Cleanup(api.Close)
 	bake := func(root string) error {
-		return errors.Join(api.Bake(root), l.disks.Mount(filepath.Base(filepath.Dir(root)), filepath.Join(root, "var/lib/etcd")))
+		return errors.Join(api.Bake(root), l.disks.Sandbox(root), l.disks.Mount(filepath.Base(filepath.Dir(root)), filepath.Join(root, "var/lib/etcd")))
 	}
 	t.Cleanup(func() { must(errors.Join(l.disks.Close(), saveLogs(dir))) }) // after the region is closed
 	l.Cluster = labtest.Prepared{Programs: programs}.Open(t, store, region.Options{Dir: dir, Route53: route53, Bake: bake})
@@ -156,11 +156,8 @@ func (l *lab) nodes() (all []witness.Node) {
 
 func (l *lab) witnesses(context.Context) (witness.Options, error) {
 	seats := &witness.Seats{Nodes: l.nodes, JSON: true}
-	healthy := func(ctx context.Context) bool {
-		_, err := l.Command(ctx, "status", store)
-		return err == nil
-	}
-	return witness.Options{Routes: []*witness.Route{seats.Route("proxy", "127.0.0.1:6443")}, Healthy: healthy}, nil
+	status := func(ctx context.Context) (string, error) { return l.Command(ctx, "status", store) }
+	return witness.Options{Routes: []*witness.Route{seats.Route("proxy", "127.0.0.1:6443")}, Status: status}, nil
 }
 
 // addNext publishes the stand-ins under the next patch version.

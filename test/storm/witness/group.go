@@ -16,8 +16,10 @@ import (
 type Options struct {
 	Routes []*Route // each gets writers, a watch and a controller
 	Checks []Check
-	// Healthy reports whether `rekindle status STORE` calls the cluster healthy. It may be nil.
-	Healthy func(context.Context) bool
+	// Status runs `rekindle status STORE`, which fails unless the cluster is healthy. It may be nil.
+	Status func(context.Context) (string, error)
+	// Padding is how many bytes the writers add to their ConfigMap.
+	Padding int
 }
 
 // Check is a witness that repeats one use of the cluster.
@@ -38,6 +40,7 @@ const (
 // Group is a set of running witnesses. It is safe for concurrent use.
 type Group struct {
 	object  string // the name of the ConfigMap, and the prefix of the Leases
+	padding int
 	names   []string
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -51,7 +54,7 @@ type Group struct {
 // Start returns once every witness has succeeded, which ctx bounds. They run until Stop.
 func Start(ctx context.Context, o Options) (*Group, error) {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	g := &Group{object: fmt.Sprint("witness-", time.Now().UnixMilli()), stop: stop, latest: map[string]Observation{}}
+	g := &Group{object: fmt.Sprint("witness-", time.Now().UnixMilli()), padding: o.Padding, stop: stop, latest: map[string]Observation{}}
 
 	checks := slices.Clone(o.Checks)
 	for _, route := range o.Routes {
@@ -66,8 +69,8 @@ func Start(ctx context.Context, o Options) (*Group, error) {
 		g.running.Go(func() { g.repeat(life, check) })
 	}
 	g.running.Go(func() { g.measureHost(life) })
-	if o.Healthy != nil {
-		g.running.Go(func() { g.askStatus(life, o.Healthy) })
+	if o.Status != nil {
+		g.running.Go(func() { g.askStatus(life, o.Status) })
 	}
 
 	if err := g.Await(ctx); err != nil {
@@ -143,10 +146,11 @@ func (g *Group) repeat(ctx context.Context, check Check) {
 	}
 }
 
-func (g *Group) askStatus(ctx context.Context, healthy func(context.Context) bool) {
+func (g *Group) askStatus(ctx context.Context, status func(context.Context) (string, error)) {
 	for sleep.About(ctx, statusEvery) == nil {
 		v := Verdict{At: time.Now()}
-		v.Healthy = healthy(ctx)
+		said, err := status(ctx)
+		v.Said, v.Healthy = said, err == nil
 		g.record(func(t *Testimony) { t.Verdicts = append(t.Verdicts, v) })
 	}
 }

@@ -46,6 +46,7 @@ func (o Observation) String() string {
 type Verdict struct {
 	At      time.Time
 	Healthy bool
+	Said    string
 }
 
 // Testimony is what a Group has seen. Its span begins when every witness has first succeeded.

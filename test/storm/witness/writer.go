@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,6 +41,9 @@ func (g *Group) swap(ctx context.Context, api kubernetes.Interface) error {
 
 	write := Operation{Found: read.Found, Wrote: Value{Number: read.Found.Number + 1, Nonce: rand.Text()[:8]}}
 	object.Data = map[string]string{"number": strconv.Itoa(write.Wrote.Number), "nonce": write.Wrote.Nonce}
+	if g.padding > 0 {
+		object.Data["padding"] = strings.Repeat(write.Wrote.Nonce, g.padding/len(write.Wrote.Nonce))
+	}
 	write.From = time.Now()
 	if object.ResourceVersion == "" {
 		_, err = maps.Create(ctx, object, metav1.CreateOptions{FieldManager: write.Wrote.Mark()})

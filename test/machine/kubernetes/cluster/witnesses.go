@@ -74,12 +74,9 @@ func (c *Cluster) Nodes() (all []witness.Node) {
 // Clients returns the witnesses of the API. They sit on a minion, and use the Service `kubernetes` and the node's proxy.
 func (c *Cluster) Clients() witness.Options {
 	seats := &witness.Seats{Nodes: c.Nodes}
-	healthy := func(ctx context.Context) bool {
-		_, err := c.Command(ctx, "status", c.Store())
-		return err == nil
-	}
+	status := func(ctx context.Context) (string, error) { return c.Command(ctx, "status", c.Store()) }
 	apiProxy := fmt.Sprint("127.0.0.1:", c.APIPort)
-	return witness.Options{Routes: []*witness.Route{seats.Route("Service", apiService), seats.Route("proxy", apiProxy)}, Healthy: healthy}
+	return witness.Options{Routes: []*witness.Route{seats.Route("Service", apiService), seats.Route("proxy", apiProxy)}, Status: status}
 }
 
 // Users returns all witnesses: the Clients, writers with HTTP/1.1, new pods, and a visitor of Steady, which must exist.
