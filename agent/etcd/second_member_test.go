@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,11 +18,11 @@ var errClaimed = errors.New("the record is claimed")
 
 type unclaimed struct {
 	store.Records
-	claims int
+	claims atomic.Int32
 }
 
 func (u *unclaimed) Put(context.Context, string, []byte, store.Version) (store.Version, error) {
-	u.claims++
+	u.claims.Add(1)
 	return "", errClaimed
 }
 
@@ -36,8 +37,8 @@ func TestSecondMemberClaimsNothingBeforeTheFirstIsPrepared(t *testing.T) {
 			defer cancel()
 
 			_, err := r.PrepareAfter(ctx, plan.Etcd{Name: "events", Member: "a"}, func() bool { return first })
-			if (records.claims > 0) != first {
-				t.Errorf("the first member is prepared: %t; got %d claims and %v", first, records.claims, err)
+			if (records.claims.Load() > 0) != first {
+				t.Errorf("the first member is prepared: %t; got %d claims and %v", first, records.claims.Load(), err)
 			}
 		})
 	}
