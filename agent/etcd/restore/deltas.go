@@ -4,28 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"time"
 
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/delta"
 	"rekindle/agent/store"
 	"rekindle/internal/osfile"
 	"rekindle/internal/sleep"
-	"rekindle/internal/stall"
 )
 
-const (
-	deltasAhead  = 256 << 20 // approximate memory limit for prefetched deltas, in bytes
-	deltaReaders = 64        // 15 minutes have 450 deltas, and S3 takes tens of milliseconds for each
-	deltaLimit   = 512 << 20 // maximum size of one delta, in bytes
-	deltaGrowth  = 8         // assumed maximum ratio of a delta's size in the database or in memory to its stored size
-)
+// deltaGrowth is the assumed ratio of a delta's size in the database to its stored size.
+const deltaGrowth = 8
 
 // replayedSize estimates the bytes of the database after the deltas.
 func (b *build) replayedSize() int64 {
@@ -50,12 +43,6 @@ func (b *build) pendingDeltas() (all []backup.DeltaEntry) {
 	return all
 }
 
-// deltaResult is the result of reading one delta.
-type deltaResult struct {
-	*delta.Delta
-	err error
-}
-
 // replay fetches the deltas concurrently and applies them in order. It stops at a missing or damaged delta unless another covers the same
 // revisions. The database is then at a consistent earlier state.
 func (b *build) replay(ctx context.Context, blobs store.Blobs, db *bbolt.DB) error {
@@ -63,26 +50,9 @@ func (b *build) replay(ctx context.Context, blobs store.Blobs, db *bbolt.DB) err
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
-	room := semaphore.NewWeighted(deltasAhead)
-	arrivals := make([]chan deltaResult, len(all))
-	for i := range arrivals {
-		arrivals[i] = make(chan deltaResult, 1)
-	}
-	g.Go(func() error {
-		for i, d := range all {
-			if room.Acquire(ctx, b.weight(d)) != nil {
-				return nil // replayAll reports the cause
-			}
-			g.Go(func() error {
-				read, err := b.readDelta(ctx, blobs, d)
-				arrivals[i] <- deltaResult{read, err}
-				return nil
-			})
-		}
-		return nil
-	})
+	arrivals := b.prefetch(ctx, g, blobs, all)
 	g.Go(func() error { return writeBehind(ctx, db.Path()) })
-	err := b.replayAll(ctx, all, arrivals, db, room)
+	err := b.replayAll(ctx, all, arrivals, db)
 	cancel()
 	err = errors.Join(err, g.Wait())
 	if err == nil && b.result.Reached <= b.Beyond {
@@ -106,11 +76,11 @@ func writeBehind(ctx context.Context, path string) error {
 	return file.Close()
 }
 
-func (b *build) replayAll(ctx context.Context, all []backup.DeltaEntry, arrivals []chan deltaResult, db *bbolt.DB, room *semaphore.Weighted) error {
-	for i, entry := range all {
+func (b *build) replayAll(ctx context.Context, all []backup.DeltaEntry, arrivals <-chan deltaResult, db *bbolt.DB) error {
+	for _, entry := range all {
 		var a deltaResult
 		select {
-		case a = <-arrivals[i]:
+		case a = <-arrivals:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -127,47 +97,8 @@ func (b *build) replayAll(ctx context.Context, all []backup.DeltaEntry, arrivals
 		} else if err != nil {
 			return err
 		}
-		room.Release(b.weight(entry))
 	}
 	return nil
-}
-
-// weight returns a delta's share of the prefetch budget. Small deltas are rounded up so that at most deltaReaders are in memory.
-func (b *build) weight(d backup.DeltaEntry) int64 {
-	return min(max(deltaGrowth*d.Stored, deltasAhead/deltaReaders), deltasAhead)
-}
-
-// readDelta reads one delta. It reads a damaged delta a second time, in case it was corrupted in transit.
-func (b *build) readDelta(ctx context.Context, blobs store.Blobs, entry backup.DeltaEntry) (d *delta.Delta, err error) {
-	for range 2 {
-		var data []byte
-		var openErr error
-		err = b.retry(ctx, func(ctx context.Context, w *stall.Timer) error {
-			body, err := blobs.Open(ctx, entry.Key, 0, 0)
-			if openErr = err; errors.Is(err, store.ErrAbsent) {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-			defer body.Close()
-			data, err = io.ReadAll(io.LimitReader(b.counted(body, w), deltaLimit))
-			return err
-		})
-		if err = errors.Join(err, openErr); err != nil {
-			return nil, fmt.Errorf("%s: %w", entry.Key, err)
-		}
-		if d, err = delta.Decode(data); !errors.Is(err, delta.ErrDamaged) {
-			break
-		}
-	}
-	if err != nil && !errors.Is(err, delta.ErrDamaged) {
-		err = fmt.Errorf("%w: %w", ErrNewer, err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", entry.Key, err)
-	}
-	return d, nil
 }
 
 func (b *build) replayOne(ctx context.Context, d *delta.Delta, entry backup.DeltaEntry, db *bbolt.DB) error {
