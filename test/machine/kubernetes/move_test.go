@@ -261,6 +261,7 @@ func (r *removal) retire(ctx context.Context, w *world) error {
 	if err := w.drain(ctx, nodeName(m)); err != nil {
 		return err
 	}
+	defer r.witnesses.stopping()()
 	if _, err := m.Run(ctx, "sh", "-c", "mv /etc/kubernetes/manifests/kube-*.yaml /etc/kubernetes/"); err != nil {
 		return err
 	}
@@ -383,6 +384,7 @@ func (r *removal) back(ctx context.Context, w *world) error {
 	}
 
 	r.balance(w, false)
+	defer r.witnesses.stopping()()
 	if _, err := w.typed(ctx, "move", "back", region.Store, "--yes"); err != nil {
 		return err
 	}

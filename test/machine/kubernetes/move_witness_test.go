@@ -66,6 +66,15 @@ type witnesses struct {
 	via      atomic.Pointer[string] // the address at which the Service is asked
 	holder   holder
 	objects  []string // from before the move, with their UIDs
+
+	// stops are the times in which an API server ends without stepping aside. The guide says that its clients get an error.
+	stops []witness.Span
+}
+
+// stopping records such a time, until the result is called and a controller has had time to take its Lease again.
+func (s *witnesses) stopping() (done func()) {
+	from := time.Now()
+	return func() { s.stops = append(s.stops, witness.Span{From: from, To: time.Now().Add(movePauseLimit)}) }
 }
 
 // startWitnesses creates the workloads, and starts to use them. The Service is asked at a node port of via.
@@ -147,9 +156,9 @@ func (s *witnesses) testify(ctx context.Context, w *world) error {
 	content := s.group.Await(ctx)
 	s.end()
 	seen := s.group.Testimony()
-	errs := []error{content, seen.Consistent(), seen.Unbroken(movePauseLimit), seen.Served(atNodePort), s.sameObjects(ctx, w)}
-	if harm := seen.Unharmed(); harm != nil { // kubeadm's API servers do not step aside
-		w.Log(harm)
+	errs := []error{content, seen.Consistent(), seen.Unbroken(movePauseLimit), seen.Served(atNodePort), seen.UnharmedBut(s.stops), s.sameObjects(ctx, w)}
+	if harm := seen.Unharmed(); harm != nil {
+		w.Logf("measured, with the stops of API servers and the times of a busy host: %v", harm)
 	}
 	if len(s.holder.refusals) > 0 || s.holder.reads == 0 {
 		errs = append(errs, fmt.Errorf("the old token read the Secret %d times, and was refused: %q", s.holder.reads, s.holder.refusals))

@@ -126,6 +126,15 @@ func (t Testimony) Unharmed() error {
 	return Complaint(harm)
 }
 
+// UnharmedBut returns an error if a witness has noticed anything outside some spans, unless the host was measured as too busy for most
+// of a Lease's duration before the failure.
+func (t Testimony) UnharmedBut(expected []Span) error {
+	harm, _ := t.Harm(t.Span)
+	return Complaint(slices.DeleteFunc(harm, func(o Observation) bool {
+		return slices.ContainsFunc(expected, o.Overlaps) || t.stalled(Span{o.To.Add(-leaseDuration), o.To}) > leaseDuration/2
+	}))
+}
+
 // Served returns an error if an attempt of the named witness has failed.
 func (t Testimony) Served(name string) error {
 	harm, _ := t.Harm(t.Span)

@@ -83,3 +83,21 @@ func TestStatusMustAdmitSuffering(t *testing.T) {
 		}
 	}
 }
+
+func TestFailureNeedsAnExpectedSpanOrAMeasuredCause(t *testing.T) {
+	for name, c := range map[string]struct {
+		expected, stalls []Span
+		excused          bool
+	}{
+		"without a cause":             {},
+		"in an expected span":         {expected: []Span{span(18, 22)}, excused: true},
+		"after an expected span":      {expected: []Span{span(10, 19)}},
+		"on a host that is too busy":  {stalls: []Span{span(10, 21)}, excused: true},
+		"on a host that stalled once": {stalls: []Span{span(17, 20)}},
+	} {
+		seen := Testimony{Span: span(0, 50), Observations: []Observation{{Span: span(20, 21), Error: "EOF"}}, Stalls: c.stalls}
+		if err := seen.UnharmedBut(c.expected); (err == nil) != c.excused {
+			t.Errorf("a failure %s: got %v, want excused: %t", name, err, c.excused)
+		}
+	}
+}
