@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/etcd/member"
 	"rekindle/agent/join/signer"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
@@ -57,7 +58,7 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 		a.superviseEarly(shared)
 	}
 
-	n.Report, err = n.Engine.Apply(ctx, n.Want)
+	n.Report, err = a.applyPlan(ctx, n, why)
 	n.Engine.Ended = nil // confirmEtcd changes nothing that pods need
 	if err == nil && why != causeTurn {
 		err = a.confirmEtcd(ctx, n)
@@ -70,6 +71,14 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 	a.reportRenewals(n.Report)
 	a.Recorder.Applied(digest(n.Want), time.Since(start), changed(n.Report)...)
 	return err
+}
+
+// applyPlan applies n's plan. A turn applies it whole or not at all, so it does not start etcd main ahead of events.
+func (a *Agent) applyPlan(ctx context.Context, n *node.Node, why cause) (apply.Report, error) {
+	if why == causeTurn {
+		return n.Engine.Apply(ctx, n.Want)
+	}
+	return member.Preparer{Reconciler: a.members.Reconciler(n.Inputs)}.Apply(ctx, n.Engine, n.Want)
 }
 
 // superviseEarly starts the services that need not wait for a boot's files.

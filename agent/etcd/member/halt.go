@@ -29,7 +29,7 @@ func (m *Members) haltEtcd(ctx context.Context, in *node.Inputs, member plan.Etc
 	disk := &etcd.Directory{Path: m.Host.Path}
 	ran, _ := disk.Busy(ctx, member) // an error is reported below, after the stop
 
-	manifest := "/etc/kubernetes/manifests/etcd-" + member.Name + ".yaml"
+	manifest := manifestOf(member)
 	m.halted.Store(cmp.Or(member.Unit, manifest), nil)
 	if member.Unit != "" {
 		state, err := m.Units.State(ctx, member.Unit)
@@ -60,6 +60,11 @@ func (m *Members) haltEtcd(ctx context.Context, in *node.Inputs, member plan.Etc
 			return err
 		}
 	}
+}
+
+// manifestOf returns the path of a member's static pod.
+func manifestOf(member plan.Etcd) string {
+	return kubelet.ManifestDir + "/etcd-" + member.Name + ".yaml"
 }
 
 // TakeHalted returns the units that the agent has stopped, and the manifests that it has removed, since the last call. To an apply they
