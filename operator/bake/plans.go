@@ -37,13 +37,11 @@ func Layers(root string) ([]config.Layer, error) {
 // Instance-specific facts, such as the address, get example values; no asset depends on them.
 func Plans(ctx context.Context, objects *assets.Store, names []string, image, own []config.Layer) ([]*plan.Plan, error) {
 	layers := append([]config.Layer{{Name: "bake", Data: []byte("cluster: image\n")}}, image...)
-	data, err := objects.Read(ctx, "cluster.yaml")
-	switch {
-	case err == nil:
-		layers = append(layers, config.Layer{Name: objects.State().Source + "/cluster.yaml", Data: data})
-	case !errors.Is(err, store.ErrAbsent):
+	cluster, err := storeLayer(ctx, objects)
+	if err != nil {
 		return nil, err
 	}
+	layers = append(layers, cluster...)
 	if err := objects.Prefetch(ctx, "roles"); err != nil {
 		return nil, err
 	}
@@ -59,4 +57,21 @@ func Plans(ctx context.Context, objects *assets.Store, names []string, image, ow
 		plans = append(plans, p)
 	}
 	return plans, nil
+}
+
+// storeLayer returns the publication's cluster.yaml, or no layer if it lists none.
+func storeLayer(ctx context.Context, objects *assets.Store) ([]config.Layer, error) {
+	_, err := objects.Lookup(ctx, node.ClusterFile)
+	if errors.Is(err, store.ErrAbsent) { // from Read, that error may also mean a listed file that the store has lost
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	data, err := objects.Read(ctx, node.ClusterFile)
+	if err != nil {
+		return nil, err
+	}
+	return []config.Layer{{Name: objects.State().Source + "/" + node.ClusterFile, Data: data}}, nil
 }
