@@ -3,6 +3,7 @@ package assets
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"golang.org/x/sync/errgroup"
@@ -125,6 +126,9 @@ func storedCluster(ctx context.Context, target Source, m *Manifest) ([]byte, err
 	data, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
 		return getOnce(ctx, target, storekey.Object(o.SHA256), maxRead, entryTimeout)
 	})
+	if errors.Is(err, store.ErrAbsent) { // callers would take that error for a publication without the file
+		return nil, fmt.Errorf("%s: the store has lost %s; %s", storekey.Cluster, storekey.Object(o.SHA256), lostObjectHint)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", storekey.Cluster, err)
 	}
