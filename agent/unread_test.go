@@ -8,6 +8,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/aws/smithy-go"
+
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/node"
@@ -64,9 +66,11 @@ func TestARefusedChangeStaysRefusedInAnOutage(t *testing.T) {
 	writeOn(t, a, "/etc/rekindle/env", "KUBERNETES_VERSION=1.37.2\n")
 
 	before := plannedWith(t, a, records, "master", forced)
-	during := plannedWith(t, newAgent(a.options), slowStore, "master", forced)
-	if !samePlan(before, during) {
-		t.Errorf("got %+v and %+v, want %+v and %+v", during.Live, during.Runs, before.Live, before.Runs)
+	for _, records := range []failingStore{slowStore, {err: &smithy.GenericAPIError{Code: "AccessDenied"}}} {
+		during := plannedWith(t, newAgent(a.options), records, "master", forced)
+		if !samePlan(before, during) {
+			t.Errorf("%v: got %+v and %+v, want %+v and %+v", records.err, during.Live, during.Runs, before.Live, before.Runs)
+		}
 	}
 }
 

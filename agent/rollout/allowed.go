@@ -148,10 +148,10 @@ func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.S
 	record, err := versions.Read(ctx, p.Records)
 	r.slowStore.Store(time.Since(began) >= readRecordTimeout)
 
-	// A denial may also be a missing record without list permission, so the node follows its configuration. One that encrypts Secrets has
-	// written the record before.
+	// A denial may also be a missing record without list permission, so the node follows its configuration, within the limits that it
+	// has read before. One that encrypts Secrets has written the record before.
 	if aws.Denied(err) && ran.Encryption == "" {
-		return versions.Record{}, err
+		return r.withLimits(p.Instance, versions.Record{}), err
 	}
 	if err != nil && ran.Kubernetes != "" {
 		return r.withLimits(p.Instance, versions.Fallback(p.Instance, ran, keys)), err
