@@ -66,7 +66,7 @@ func (n *simNode) observeBoot(p *simPublication, view View) {
 	if n.last == nil || p.gives[n.group] != n.last.gives[n.group] {
 		blind := view.Stale && m.Kept.ID == ""
 		newKind := !n.w.passedAny(n.group) || n.w.mixed && p == n.w.bootsFirst(n.group) // released agents prove nothing
-		n.exempt = len(m.Failed) > 0 || n.self.Manual || blind || newKind
+		n.exempt = len(m.Failed) > 0 || m.phase() == PhaseReturning || n.self.Manual || blind || newKind
 	}
 }
 
