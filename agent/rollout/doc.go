@@ -40,6 +40,7 @@ back when nodes have left it and recovered. Role.Stable never moves back, becaus
 
  1. A probe passes, fails, or is unknown. Only a pass promotes, and only a failure refuses (watch.go). A node that is cut off in its turn
     cannot tell the publication from an outage. It goes back, and refuses only if that happens again after it was healthy.
+    A trial that has failed for blameAfter ends without a verdict once a later publication may correct it (correction.go).
  2. A pass means that new work has succeeded: a new pod, and each component that the publication changes (doubt.go). A probe that could
     not run before the turn is excused. One that ran before and cannot run now is unknown for as long as that lasts (skips.go).
  3. Proof belongs to a kind (stable.go, wave.go). EC2 overrides what a node claims about its kind (leader.go).

@@ -97,6 +97,7 @@ type Follower struct {
 	found      []readiness.Failure // at the last check
 	failures   []readiness.Failure // those of them that count
 	lastAsked  time.Time           // whether the masters work
+	lastSought time.Time           // a correction of a failing trial
 	downSince  time.Time
 	returned   bool // the kept publication has been applied again
 	unlock     func()

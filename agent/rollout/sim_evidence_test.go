@@ -8,6 +8,7 @@ import (
 // The rules of evidence, as doc.go numbers them. Rules 2 and 3 also rest on oneTries, and rule 7 on reachesAll and notRefused.
 const (
 	unknownWaits    invariant = "1: an outage moves no booting node to another publication"
+	takesCorrection invariant = "1: a failing trial does not keep a node from its correction"
 	stableIsProved  invariant = "2: what a new node boots has worked on a node of its kind"
 	fairWaves       invariant = "3: a wave takes only its share of a pool and a zone"
 	safeFallback    invariant = "4: no fallback takes what is held, or cannot be undone"
@@ -124,6 +125,20 @@ func (w *world) checkEvidence() {
 			w.unbootable[n.failedBoots[0]] = time.Now()
 		}
 		n.checkLateFault()
+		n.checkCorrection()
+	}
+}
+
+// checkCorrection covers a node that is down in its trial, while the store has other files for it.
+func (n *simNode) checkCorrection() {
+	w, p := n.w, n.w.newest()
+	corrects := w.manifest == p && p.gives[n.group] != n.last.gives[n.group] && w.read().refusal(p.Short(), n.role) == ""
+	if !corrects || n.f.Memory.phase() != PhaseTrying || !n.following || n.works() {
+		return
+	}
+
+	if min(time.Since(p.Time), time.Since(n.since), time.Since(n.disturbed), time.Since(w.storeBack)) > 2*time.Minute {
+		w.violate(takesCorrection, "%s still tries %s", n.name, n.last.Short())
 	}
 }
 

@@ -21,6 +21,8 @@ var rules = []struct {
 }{
 	{name: "1 an outage is no failure", file: "fallback.go", breaks: unknownWaits, seed: 60,
 		has: "m.Outage = found == doubtful", without: "m.Outage = false"},
+	{name: "1 a correction ends a failing trial", file: "trial.go", breaks: takesCorrection, seed: firstScene + 8,
+		has: "f.isCorrected(ctx, t, failures)", without: "false"},
 	{name: "2 a probe without a result is no pass", file: "trial.go", breaks: oneTries, seed: 2,
 		has: "failures := t.counting(f.failures)", without: "failures := slices.DeleteFunc(t.counting(f.failures), func(f readiness.Failure) bool { return f.Unknown })"},
 	{name: "2 a sick node proves nothing", file: "doubt.go", breaks: stableIsProved, seed: firstScene,
@@ -33,7 +35,7 @@ var rules = []struct {
 		has: "earned && fair &&", without: "earned && (fair || true) &&"},
 	{name: "4 a boot is a trial", file: "boot.go", breaks: stableIsProved, seed: firstScene + 4,
 		has: "f.putOnTrial(with)", without: ""},
-	{name: "4 no fallback takes what is held", file: "choose.go", breaks: safeFallback, seed: firstScene + 18,
+	{name: "4 no fallback takes what is held", file: "choose.go", breaks: safeFallback, seed: firstScene + 20,
 		has: "!r.Paused.IsZero() || slices.Contains", without: "slices.Contains"},
 	{name: "4 no fallback upgrades", file: "fallback.go", breaks: safeFallback, seed: firstScene + 3,
 		has: "h.oneWay = r.running.OneWay(c)", without: ""},
@@ -45,7 +47,7 @@ var rules = []struct {
 		has: "if f.Memory.phase() == PhasePassed {", without: "if false {"},
 	{name: "7 an ending node gets no turn", file: "follower.go", breaks: noTurnForEnding, seed: 23,
 		has: "f.ending != nil && f.ending()", without: "false"},
-	{name: "7 no node holds the others up", file: "stuck.go", breaks: reachesAll, seed: firstScene + 22,
+	{name: "7 no node holds the others up", file: "stuck.go", breaks: reachesAll, seed: firstScene + 23,
 		has: "patience = 15 * time.Minute", without: "patience = 15 * time.Hour"},
 }
 

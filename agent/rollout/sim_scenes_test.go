@@ -47,6 +47,11 @@ var scenes = []func(*world){
 		w.wait(6 * time.Minute)
 		w.publishWith(content{defect: noPods}, "ingress")
 	},
+	8: func(w *world) { // a correction follows a fault that looks like an outage
+		w.publishWith(content{defect: cutsOff}, "master")
+		w.wait(time.Minute)
+		w.publishWith(content{}, "master")
+	},
 }
 
 // publishWith publishes other files for some groups, with c's defect.

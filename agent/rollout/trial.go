@@ -164,6 +164,8 @@ func (f *Follower) judgeTrial(ctx context.Context, t *Trial) (occupied bool, err
 		err = f.fail(ctx, explain(failures), found == broken && (onTrial || f.health.sure))
 	case found == doubtful && !up:
 		return true, f.tryAnother(ctx, failures, found)
+	case t.Phase == PhaseTrying && f.isCorrected(ctx, t, failures):
+		err = f.yield(ctx, t, failures)
 	case t.Phase == PhaseTrying && found == healthy:
 		f.Logger.Info("this node is healthy with the publication", "publication", t.String())
 		t.Phase, t.Request, t.Until = PhasePassed, nil, time.Now().Add(wayBackFor)
