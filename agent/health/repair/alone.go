@@ -9,6 +9,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/etcd/member"
+	"rekindle/agent/plan"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 	"rekindle/internal/human"
@@ -94,7 +95,7 @@ func (w *Watcher) cureAlone(ctx context.Context, all []*checkState) (alone bool)
 	w.etcdWorks = slices.ContainsFunc(all, func(c *checkState) bool { return c.Name == etcdCheck && c.err == nil })
 	if w.etcdWorks {
 		now := w.Recorder.Snapshot()
-		w.history.Unsaved = isBehind(now) || w.history.Unsaved && !hasCaughtUp(now)
+		w.history.Unsaved = isBehind(now) || w.history.Unsaved && !hasCaughtUp(now, w.Want.Etcd)
 	}
 	failed := w.curable(all)
 	if len(failed) == 0 {
@@ -231,7 +232,13 @@ func isBehind(s *status.Status) bool {
 	})
 }
 
-// hasCaughtUp reports whether this agent has seen the store hold all writes of each member.
-func hasCaughtUp(s *status.Status) bool {
-	return !slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return e.Delta == nil || e.Delta.Proved.IsZero() })
+// hasCaughtUp reports whether this agent has seen the store hold all writes of each member. A new agent's status lists none at first.
+func hasCaughtUp(s *status.Status, members []plan.Etcd) bool {
+	for _, m := range members {
+		proves := func(e status.Etcd) bool { return e.Cluster == m.Name && e.Delta != nil && !e.Delta.Proved.IsZero() }
+		if !slices.ContainsFunc(s.Etcd, proves) {
+			return false
+		}
+	}
+	return true
 }

@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
+	"rekindle/agent/plan"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 )
@@ -79,6 +80,7 @@ func (l *lone) start(publication string) {
 			Reboot:      func(context.Context) error { return l.note("reboot") },
 			Condemn:     func(context.Context, string) error { b.Ending.Store(true); return l.note("replace") },
 		}}
+	w.Want.Etcd = []plan.Etcd{{Name: "main"}}
 
 	ctx, cancel := context.WithCancel(l.Context())
 	b.Background.Go(func() { w.watch(ctx, l.checks) })
@@ -288,6 +290,13 @@ func TestOnlyMasterKeepsWritesThatTheStoreLacks(t *testing.T) {
 			pass(time.Second)
 			l.suffer(failed, long)
 		}, "lacked writes when etcd last worked"},
+		"a restarted agent's status has no member yet": {func(l *lone) {
+			l.base.Recorder.Warn(reasons.EtcdDeltaLag, "", "lag")
+			pass(time.Minute)
+			l.restart("first")
+			pass(time.Second)
+			l.suffer(failed, long)
+		}, "lacked writes when etcd last worked"},
 		"etcd failed in an outage of S3": {func(l *lone) {
 			l.suffer(troubles{failing: "disk etcd", check: errHung}, time.Minute)
 			l.suffer(failed, long)
@@ -301,6 +310,20 @@ func TestOnlyMasterKeepsWritesThatTheStoreLacks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOnlyMasterIsReplacedOnceTheStoreHasCaughtUp(t *testing.T) {
+	alone(t, config.HealthReplace, func(l *lone) {
+		l.base.Recorder.Warn(reasons.EtcdDeltaLag, "", "lag")
+		pass(time.Minute)
+		l.restart("first")
+		l.base.Recorder.Etcd("main", func(e *status.Etcd) { e.Delta = &status.EtcdDelta{Proved: time.Now()} })
+		pass(time.Minute)
+
+		l.began = time.Now()
+		l.suffer(troubles{failing: "disk etcd", save: member.ErrSilent}, long)
+		l.want("replace 10", "")
+	})
 }
 
 // The watchdog resets such a machine before it counts as silent.
