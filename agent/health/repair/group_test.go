@@ -56,7 +56,8 @@ type group struct {
 	away      int // replacements in progress
 	most      int // peak of away
 	suspended string
-	silent    bool // Auto Scaling does not answer
+	state     string // of the instances' lifecycle, as DescribeAutoScalingInstances reports it
+	silent    bool   // Auto Scaling does not answer
 
 	gossiping, reporting []string // instances that show these signs of life
 	warnings             []string
@@ -91,7 +92,7 @@ func (g *group) setRecord(text string) {
 
 func play(t *testing.T, size int, masters bool, story func(*group)) {
 	t.Helper()
-	g := &group{masters: masters, size: size, instances: map[string]string{}, told: map[string]time.Time{}}
+	g := &group{masters: masters, size: size, state: "InService", instances: map[string]string{}, told: map[string]time.Time{}}
 	g.clients = awstest.Clients(t, g)
 	synctest.Test(t, func(t *testing.T) {
 		g.T, g.records = t, &flakyRecords{Records: store.NewDir(t.TempDir())}
@@ -162,8 +163,8 @@ func (g *group) RoundTrip(r *http.Request) (*http.Response, error) {
 		body.WriteString("<AutoScalingInstances>")
 		for id := range g.instances {
 			health := g.shown(id)
-			fmt.Fprintf(&body, "<member><InstanceId>%s</InstanceId><AutoScalingGroupName>nodes</AutoScalingGroupName><LifecycleState>InService</LifecycleState>"+
-				"<HealthStatus>%s</HealthStatus></member>", id, spelt(id, health))
+			fmt.Fprintf(&body, "<member><InstanceId>%s</InstanceId><AutoScalingGroupName>nodes</AutoScalingGroupName><LifecycleState>%s</LifecycleState>"+
+				"<HealthStatus>%s</HealthStatus></member>", id, g.state, spelt(id, health))
 		}
 		body.WriteString("</AutoScalingInstances>")
 	case "DescribeAutoScalingGroups":

@@ -107,6 +107,33 @@ func TestBudget(t *testing.T) {
 	}
 }
 
+// The guard may power an only master off only if its group would launch a successor.
+func TestCheckGroup(t *testing.T) {
+	for name, c := range map[string]struct {
+		spoil func(*group)
+		want  string
+	}{
+		"in service":    {func(*group) {}, "<nil>"},
+		"in no group":   {func(g *group) { clear(g.instances) }, "not in service"},
+		"on standby":    {func(g *group) { g.state = "Standby" }, "not in service"},
+		"no launch":     {func(g *group) { g.suspended = "Launch" }, "has suspended Launch"},
+		"no end":        {func(g *group) { g.suspended = "Terminate" }, "has suspended Terminate"},
+		"no successor":  {func(g *group) { g.suspended = "ReplaceUnhealthy" }, "has suspended ReplaceUnhealthy"},
+		"no rebalance":  {func(g *group) { g.suspended = "AZRebalance" }, "<nil>"},
+		"AWS is silent": {func(g *group) { g.silent = true }, "no route to host"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, true, func(g *group) {
+				c.spoil(g)
+				err := (&Replacer{Scaling: g.clients.AutoScaling()}).CheckGroup(g.Context(), "i-1")
+				if !strings.Contains(fmt.Sprint(err), c.want) {
+					g.Errorf("got %v, want %q", err, c.want)
+				}
+			})
+		})
+	}
+}
+
 // The masters mark no instance as unhealthy while a replacement is impossible, unsafe or pointless.
 func TestNotReplaced(t *testing.T) {
 	for name, c := range map[string]struct {
