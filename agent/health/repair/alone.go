@@ -212,7 +212,7 @@ func (w *Watcher) condemn(ctx context.Context, check string) error {
 	err = w.Alone.Save(ctx)
 	switch {
 	case errors.Is(err, member.ErrSilent) && w.history.Unsaved:
-		return refusal("the store lacked writes when etcd last worked" + byHand)
+		return refusal("the store may have lacked writes when etcd last worked" + byHand)
 	case errors.Is(err, member.ErrUnprotected):
 		return refusal(err.Error() + byHand)
 	case errors.Is(err, member.ErrBehind):

@@ -297,6 +297,13 @@ func TestOnlyMasterKeepsWritesThatTheStoreLacks(t *testing.T) {
 			pass(time.Second)
 			l.suffer(failed, long)
 		}, "lacked writes when etcd last worked"},
+		"etcd ran without an agent": {func(l *lone) {
+			l.stop()
+			pass(time.Hour)
+			l.suffer(failed, time.Minute)
+			l.start("first")
+			pass(long)
+		}, "lacked writes when etcd last worked"},
 		"etcd failed in an outage of S3": {func(l *lone) {
 			l.suffer(troubles{failing: "disk etcd", check: errHung}, time.Minute)
 			l.suffer(failed, long)
@@ -322,6 +329,20 @@ func TestOnlyMasterIsReplacedOnceTheStoreHasCaughtUp(t *testing.T) {
 
 		l.began = time.Now()
 		l.suffer(troubles{failing: "disk etcd", save: member.ErrSilent}, long)
+		l.want("replace 10", "")
+	})
+}
+
+// A shutdown stores the last writes and stops etcd, so the time without an agent adds none.
+func TestOnlyMasterIsReplacedIfEtcdFailsAfterAShutdown(t *testing.T) {
+	alone(t, config.HealthReplace, func(l *lone) {
+		l.base.Ending.Store(true)
+		l.stop()
+		l.suffer(troubles{failing: "disk etcd", save: member.ErrSilent}, time.Hour)
+
+		l.began = time.Now()
+		l.start("first")
+		pass(long)
 		l.want("replace 10", "")
 	})
 }

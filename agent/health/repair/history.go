@@ -20,6 +20,10 @@ const (
 	resetsCheck = "resets"
 	maxResets   = 3
 	resetWindow = 3 * time.Hour
+
+	// restartWithin is how long etcd may run without an agent before its writes count as unsaved. More can lose the writes of that time.
+	// With less, an etcd that fails during a restart of the agent waits for an operator.
+	restartWithin = time.Minute
 )
 
 // history is what the checks have to know after a restart of the agent, or a reboot. Without it, less is replaced.
@@ -36,6 +40,7 @@ type history struct {
 	Rebooted time.Time `json:"rebooted,omitzero"` // when it has last rebooted itself
 	Failing  time.Time `json:"failing,omitzero"`  // the start of the failure that this reboot has not ended
 	Unsaved  bool      `json:"unsaved,omitempty"` // the store may have lacked writes when etcd last worked
+	Left     time.Time `json:"left,omitzero"`     // when the last agent stopped, if etcd went on working
 }
 
 // loadHistory reads the history. It must run before the Subject is saved, whose absence shows a boot.
@@ -50,6 +55,11 @@ func (w *Watcher) loadHistory() {
 	}
 	w.history.Resets = w.history.Resets[max(0, len(w.history.Resets)-maxResets):]
 	w.history.Watching, w.saved = true, string(data)
+
+	if !w.history.Left.IsZero() && time.Since(w.history.Left) > restartWithin {
+		w.history.Unsaved = true
+	}
+	w.history.Left = time.Time{}
 }
 
 // remember notes which checks pass, and gives the others the passes of earlier agents.

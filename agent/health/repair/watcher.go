@@ -130,6 +130,9 @@ func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Chec
 	w.loadHistory()
 	defer func() {
 		w.history.Watching = false
+		if w.etcdWorks && !w.Ending.Load() {
+			w.history.Left = time.Now().UTC()
+		}
 		_ = w.saveHistory(context.WithoutCancel(ctx)) // it logs the error
 	}()
 
