@@ -90,6 +90,24 @@ func TestPoolHookEndsWithThePool(t *testing.T) {
 	})
 }
 
+// While the state is unknown, the open hook may be the one of the way into service.
+func TestPoolHookWaitsForAKnownState(t *testing.T) {
+	for state, want := range map[string]string{"InService": "", "Warmed:Running": "CompleteLifecycleAction minions up"} {
+		play(t, config.Lifecycle{}, func(s *scene) {
+			s.set(groupKey, "")
+			s.Spawn(func(ctx context.Context) {
+				s.launch.completePoolHook(ctx, s.node.Cloud(), hooks.LaunchHook, s.instance)
+			})
+			time.Sleep(time.Minute)
+			s.want("unknown", s.actions(), "")
+
+			s.set(groupKey, state)
+			time.Sleep(time.Minute)
+			s.want(state, s.actions(), want)
+		})
+	}
+}
+
 func TestStateThatAppearsLate(t *testing.T) {
 	for appears, want := range map[time.Duration]string{20 * time.Second: "Warmed:Stopped", time.Hour: ""} {
 		play(t, config.Lifecycle{}, func(s *scene) {

@@ -78,7 +78,7 @@ func (l *Launch) AwaitService(ctx context.Context, cloud node.Cloud, hook string
 }
 
 // completePoolHook completes the launch hook of an instance that enters a warm pool. The same hook opens again when the group puts the
-// instance into service, and must then wait for the node.
+// instance into service, and must then wait for the node. Only a known state tells the two apart.
 func (l *Launch) completePoolHook(ctx context.Context, cloud node.Cloud, name string, from metadata) {
 	hook := hookOf(l.Base, cloud, name)
 	if hook == nil {
@@ -87,7 +87,10 @@ func (l *Launch) completePoolHook(ctx context.Context, cloud node.Cloud, name st
 	hook.opensWithin = launchOpensWithin
 	hook.due = func(ctx context.Context) bool {
 		state := targetState(ctx, from)
-		return state == "" || strings.HasPrefix(state, stateWarmed) && !terminates(state)
+		for state == "" && sleep.About(ctx, warmPoolPollInterval) == nil {
+			state = targetState(ctx, from)
+		}
+		return strings.HasPrefix(state, stateWarmed) && !terminates(state)
 	}
 	hook.complete(ctx, resultContinue)
 }
