@@ -13,6 +13,10 @@ import (
 // ec2QueryDelay is how long to wait for the members before querying EC2 for whether they still exist.
 const ec2QueryDelay = 200 * time.Millisecond
 
+// progressAttempts is the number of attempts to read the leader's progress, which fails during an election. After that the node decides
+// without it, and may start from an older disk. More attempts delay each start beside a leader that never answers this request.
+const progressAttempts = 4
+
 var errNobodyLeft = errors.New("EC2 reports that all other members are terminated")
 
 // quorum requests a linearizable member list from the other members. In a VPC, connections to a terminated instance are not refused, so
@@ -57,14 +61,20 @@ func (r *Reconciler) view(ctx context.Context, member plan.Etcd, facts Facts) ([
 		return nil, err
 	}
 	defer cluster.Close()
-	if _, err = cluster.View(ctx); err != nil || facts.Found.State != datadir.Sound {
-		return nil, err
+
+	for n := 1; ; n++ {
+		if _, err = cluster.View(ctx); err != nil || facts.Found.State != datadir.Sound {
+			return nil, err
+		}
+		members, err := cluster.Progress(ctx)
+		if err == nil {
+			return members, nil
+		}
+		if n == progressAttempts || r.pause(ctx, time.Second) != nil {
+			r.Logger.Warn("cannot determine whether this data is an older copy", "etcd", member.Name, "error", err)
+			return nil, nil
+		}
 	}
-	members, err := cluster.Progress(ctx)
-	if err != nil {
-		r.Logger.Warn("cannot determine whether this data is an older copy", "etcd", member.Name, "error", err)
-	}
-	return members, nil
 }
 
 // anybodyLeft reports whether another member may still be alive, according to EC2.

@@ -3,11 +3,13 @@ package etcd
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/peers"
 	"rekindle/agent/plan"
 )
@@ -76,6 +78,59 @@ func TestQuorumOfTheTerminated(t *testing.T) {
 				}
 				if all := name == "all are terminated"; strings.Contains(quorum.Why, "terminated") != all {
 					t.Errorf("why: %s", quorum.Why)
+				}
+			})
+		})
+	}
+}
+
+// changingLeader is a cluster whose leader fails its first requests for the members' progress.
+type changingLeader struct {
+	peers.Cluster
+	failures  int
+	collapses bool // the quorum ends with the first failure
+	requests  int
+}
+
+func (c *changingLeader) Close() error { return nil }
+
+func (c *changingLeader) View(context.Context) (peers.View, error) {
+	if c.collapses && c.requests > 0 {
+		return peers.View{}, errors.New("no leader")
+	}
+	return peers.View{}, nil
+}
+
+func (c *changingLeader) Progress(context.Context) ([]peers.Progress, error) {
+	c.requests++
+	if c.requests <= c.failures {
+		return nil, errors.New("not the leader")
+	}
+	return []peers.Progress{{ID: 1, Confirmed: 9}}, nil
+}
+
+// Beside a quorum, only the leader's progress shows an older copy of a disk.
+func TestProgressIsReadAgain(t *testing.T) {
+	for name, tt := range map[string]struct {
+		cluster   changingLeader
+		reachable bool
+		members   int
+	}{
+		"an election":            {cluster: changingLeader{failures: 2}, reachable: true, members: 1},
+		"the quorum ends":        {cluster: changingLeader{failures: 1, collapses: true}},
+		"the leader never tells": {cluster: changingLeader{failures: 1000}, reachable: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				k := &Reconciler{Instance: "i-1", Logger: slog.New(slog.DiscardHandler), Query: Queries{
+					Instances: func(context.Context, []string) (Instances, error) { return Instances{}, nil },
+					Dial:      func(context.Context, plan.Etcd, []peers.Endpoint) (peers.Cluster, error) { return &tt.cluster, nil },
+				}}
+				record := &Lineage{Members: []Member{{Instance: "i-2", Name: "i-2", Address: "10.0.0.1", ClientURL: "https://i-2"}}}
+
+				quorum, _ := k.quorum(t.Context(), plan.Etcd{Name: "main"}, Facts{Record: record, Found: datadir.Found{State: datadir.Sound}})
+				if quorum.Reachable != tt.reachable || len(quorum.Members) != tt.members {
+					t.Errorf("got %+v, want reachable: %t, with the progress of %d", quorum, tt.reachable, tt.members)
 				}
 			})
 		})
