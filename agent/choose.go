@@ -17,6 +17,7 @@ import (
 
 // loadChosen loads the publication that this node is to boot. chosen says that an error may be that publication's.
 func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err error) {
+	a.stableUnknown = nil
 	o, err := a.findStore(ctx)
 	if err != nil {
 		return nil, false, err
@@ -37,10 +38,10 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 	if reason, _ := reasons.Of(errNewest); reasons.IsPermanent(errNewest) || reason == reasons.StoreUnreachable {
 		return nil, false, errNewest
 	}
-	view, err := rollout.ReadView(ctx, newest, o.records)
+	view, errView := rollout.ReadView(ctx, newest, o.records)
 	a.rollouts.NoteAddons(view.Record)
-	if err != nil && a.rollouts.Accepted() == "" && errNewest == nil && !view.Stale {
-		return nil, false, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", err))
+	if errView != nil && a.rollouts.Accepted() == "" && errNewest == nil && !view.Stale {
+		return nil, false, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", errView))
 	}
 
 	a.self.Pool, a.self.Arch = cmp.Or(a.self.Pool, o.config.Pool), runtime.GOARCH
@@ -70,6 +71,10 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 	}
 	if err != nil {
 		return nil, true, err
+	}
+
+	if n.Config.Store == o.config.Store { // a store that the cluster has left may never answer
+		a.stableUnknown = errView
 	}
 	return n, true, nil
 }

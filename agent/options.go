@@ -61,7 +61,8 @@ type Agent struct {
 	self    rollout.Self // what this boot has learned about the node
 	restart func()       // makes Run return ErrRestart
 
-	hasReadAhead bool // only the boot uses it
+	hasReadAhead  bool  // only the boot uses it
+	stableUnknown error // why this boot attempt has chosen its publication without the roll-out record
 
 	supervisor   *service.Supervisor
 	supervised   node.Latest                       // the node whose settings the supervisor was last given

@@ -24,6 +24,8 @@ func (a *Agent) checkRecordsRead(n *node.Node) error {
 	}
 
 	switch {
+	case rollout.IsOutage(a.stableUnknown):
+		return reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", a.stableUnknown))
 	case rollout.IsOutage(n.RunsUnknown):
 		return reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("what the cluster runs is unknown: %w", n.RunsUnknown))
 	case rollout.IsOutage(n.NetworkUnknown):

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/aws/smithy-go"
@@ -102,34 +103,65 @@ func TestOnlyANewServerWaitsForTheRecords(t *testing.T) {
 	}
 }
 
-func TestATurnWaitsForTheRunningVersions(t *testing.T) {
-	needs.Time(t)
+// agentInOutage returns an agent whose store fails every request, and whose mirror is a directory.
+func agentInOutage(t *testing.T, role, mirror string) *Agent {
+	t.Helper()
 	server := httptest.NewServer(&failure{asked: map[string]int{}, metadata: map[string]string{
 		"dynamic/instance-identity/document": `{"instanceId": "i-1", "region": "cn-north-1", "availabilityZone": "cn-north-1a", "privateIp": "10.0.0.1"}`,
 		"meta-data/mac":                      "02:00:00:00:00:01",
 		"meta-data/services/partition":       "aws-cn",
 		"meta-data/services/domain":          "amazonaws.com.cn",
 	}})
-	defer server.Close()
+	t.Cleanup(server.Close)
 	for name, value := range map[string]string{"AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_CA_BUNDLE": "",
 		"AWS_ACCESS_KEY_ID": "AKIDEXAMPLE", "AWS_SECRET_ACCESS_KEY": "secret"} {
 		t.Setenv(name, value)
 	}
 
-	a, mirror := idleAgent(t), t.TempDir()
-	writeOn(t, a, "/etc/rekindle/env", "KUBERNETES_VERSION=1.36.4\n")
+	a := idleAgent(t)
 	writeOn(t, a, "/etc/rekindle/10-image.yaml", fmt.Sprintf(`
 cluster: prod
-role: minion
+role: %s
 kubernetes: {version: 1.37.2}
 store: s3://bucket/prod
 mirrors: [%q]
 assets: {unverified: true}
 network: {mode: none}
-aws: {pathStyle: true, endpoints: {imds: %q, s3: %[2]q, ec2: %[2]q, autoscaling: %[2]q}}
-`, "dir://"+mirror, server.URL))
+aws: {pathStyle: true, endpoints: {imds: %q, s3: %[3]q, ec2: %[3]q, autoscaling: %[3]q, sts: %[3]q}}
+`, role, "dir://"+mirror, server.URL))
+	return a
+}
+
+func TestATurnWaitsForTheRunningVersions(t *testing.T) {
+	needs.Time(t)
+	a := agentInOutage(t, "minion", t.TempDir())
+	writeOn(t, a, "/etc/rekindle/env", "KUBERNETES_VERSION=1.36.4\n")
 
 	if _, err := a.loadPlanned(t.Context(), "", nil); !rollout.IsOutage(err) {
 		t.Errorf("got %v, want the store's failure", err)
+	}
+}
+
+// The store returns after a new master has taken a mirror's publication, which may be refused or held.
+func TestANewServerWaitsForTheStablePublication(t *testing.T) {
+	needs.Time(t)
+	from, mirror := t.TempDir(), t.TempDir()
+	errWrite := os.WriteFile(filepath.Join(from, "cluster.yaml"), []byte("cluster: prod\n"), 0o600)
+	_, err := assets.Publish(t.Context(), assets.PublishOptions{Dir: from, Target: store.NewPublicDir(mirror)})
+	if err = errors.Join(errWrite, err); err != nil {
+		t.Fatal(err)
+	}
+	a := agentInOutage(t, "master", mirror)
+	if _, _, err := a.loadChosen(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	n := plannedWith(t, a, store.NewDir(t.TempDir()), "master", "")
+	if reason, _ := reasons.Of(a.checkRecordsRead(n)); reason != reasons.StoreUnreachable {
+		t.Errorf("a new master: got the reason %q, want %s", reason, reasons.StoreUnreachable)
+	}
+	writeOn(t, a, n.Want.Authorities[0].Path, "a certificate")
+	if err := a.checkRecordsRead(n); err != nil {
+		t.Errorf("a reboot: got %v, want no wait", err)
 	}
 }
