@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"reflect"
@@ -73,7 +74,11 @@ func (k *Keeper) Decide(ctx context.Context, in Round) (Record, error) {
 	if in.Led != nil {
 		k.answerNodes(ctx, in.Led, answers)
 	}
-	return record, tellReleased(ctx, in.Records, record, in.Own.Role)
+
+	if record.running.NeedsRenewal(in.Instance) { // resyncs renew it too, but they may be rare or fail
+		err = versions.Renew(ctx, in.Records, in.Instance)
+	}
+	return record, errors.Join(err, tellReleased(ctx, in.Records, record, in.Own.Role))
 }
 
 // restored returns the record with what a server of release 2c209649 has dropped since this one last led.

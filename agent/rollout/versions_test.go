@@ -2,11 +2,18 @@ package rollout
 
 import (
 	"context"
+	"errors"
+	"log/slog"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/aws/smithy-go"
 
+	"rekindle/agent/assets"
 	"rekindle/agent/store"
+	"rekindle/agent/store/storekey"
 	"rekindle/agent/versions"
 	"rekindle/internal/needs"
 )
@@ -63,5 +70,52 @@ func TestATimeoutSkipsNoBackupBeforeAnUpgrade(t *testing.T) {
 	next.records = denying{}
 	if err := r.BackUpBefore(t.Context(), was, next); err != nil {
 		t.Errorf("a denial: got %v, want no error", err)
+	}
+}
+
+// timeouts.resync may be a day, and resyncs may fail. The other masters must not encrypt Secrets that this one cannot read.
+func TestAServerCountsWithoutResyncs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, records := t.Context(), store.NewDir(t.TempDir())
+		err := errors.Join(versions.RecordRunning(ctx, records, "lives", versions.Server{Kubernetes: "1.37.2"}, nil),
+			versions.RecordRunning(ctx, records, "gone", versions.Server{Kubernetes: "1.37.2"}, nil),
+			versions.RecordRunning(ctx, records, "marked", versions.Server{Kubernetes: "1.37.2"}, nil),
+			versions.Mark(ctx, records, "marked", "etcd"))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(markTTL)
+		for _, instance := range []string{"lives", "marked", "forgotten"} {
+			keeper := Keeper{Logger: slog.New(slog.DiscardHandler)}
+			round := Round{Seen: Seen{Instance: instance}, Records: records, Newest: func(context.Context) (none assets.Publication) { return none }}
+			if _, err := keeper.Decide(ctx, round); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		record, err := versions.Read(ctx, records)
+		counted := record.APIServers()
+		if _, lives := counted["lives"]; err != nil || !lives || len(counted) != 1 || len(record.Servers) != 3 {
+			t.Errorf("got %v of %v and %v, want only the one that lives, of three", counted, record.Servers, err)
+		}
+	})
+}
+
+func TestADamagedRecordKeepsNewNodesOffTheCandidate(t *testing.T) {
+	ctx, records := t.Context(), store.NewDir(t.TempDir())
+	stable, candidate := strings.Repeat("a", 64), strings.Repeat("b", 64)
+	errStable := versions.RecordRollout(ctx, records, stable, short(candidate), "")
+	errDamage := store.Change(ctx, records, storekey.Rollout, func([]byte) ([]byte, error) { return []byte("no JSON"), nil })
+	view, err := ReadView(ctx, nil, records)
+	if err = errors.Join(errStable, errDamage, err); err != nil {
+		t.Fatal(err)
+	}
+
+	view.Newest.ID = candidate
+	for _, self := range []Self{{Role: "master", Server: true}, {Role: "minion"}} {
+		if got := choose(Memory{}, view, self); got != stable {
+			t.Errorf("%s: got %s, want %s", self.Role, got, stable)
+		}
 	}
 }

@@ -176,6 +176,25 @@ func RecordRunning(ctx context.Context, records store.Records, instance string, 
 	})
 }
 
+// NeedsRenewal reports whether a server's entry is due for Renew. One with a restart mark is not, because the mark expires with it.
+func (r Record) NeedsRenewal(instance string) bool {
+	s, listed := r.Servers[instance]
+	return listed && s.Restarting == "" && time.Since(s.Seen) >= renewAge
+}
+
+// Renew records that a listed server still lives.
+func Renew(ctx context.Context, records store.Records, instance string) error {
+	return change(ctx, records, func(r *Record) bool {
+		if !r.NeedsRenewal(instance) {
+			return false
+		}
+		s := r.Servers[instance]
+		s.Seen = time.Now().UTC().Truncate(time.Second)
+		r.Servers[instance] = s
+		return true
+	})
+}
+
 // Forget removes the servers that are gone.
 func Forget(ctx context.Context, records store.Records, gone func(instance string, s Server) bool) error {
 	return change(ctx, records, func(r *Record) bool {
