@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"rekindle/test/fake/cloud"
+	"rekindle/test/lab/groups"
 	"rekindle/test/lab/region"
 )
 
@@ -26,6 +27,11 @@ type launchSettings struct {
 	released bool // the image has a released agent
 }
 
+// module returns the groups' hooks and health checks.
+func (s *storm) module() groups.Settings {
+	return groups.Settings{WithoutModule: s.traits.Has("hooks", "none"), Replace: s.traits.Has("health", "replace"), Earlier: s.earlier}
+}
+
 func (s *storm) createGroups() (err error) {
 	for _, group := range allGroups {
 		role := "minion"
@@ -33,7 +39,7 @@ func (s *storm) createGroups() (err error) {
 			role = "master"
 		}
 
-		err = errors.Join(err, s.traits.module().Create(s.Cloud, cloud.GroupSpec{
+		err = errors.Join(err, s.module().Create(s.Cloud, cloud.GroupSpec{
 			Name:     group,
 			Desired:  s.traits.size(group),
 			Tags:     map[string]string{"rekindle:role": role, "rekindle:cluster": cluster},
@@ -70,7 +76,7 @@ func (s *storm) changeLaunch(change func(*launchSettings)) {
 	defer s.launching.Unlock()
 	change(&s.launch)
 	for _, group := range allGroups {
-		template, err := s.traits.module().Template(s.template(group))
+		template, err := s.module().Template(s.template(group))
 		s.find(err)
 		s.Cloud.SetTemplate(group, template)
 	}

@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"rekindle/test/lab/groups"
 )
 
 // trait is one way in which the worlds of storms differ.
@@ -125,11 +123,6 @@ func (t Traits) size(group string) int {
 	return map[string]int{masters: t.masters(), minions: minionCount}[group]
 }
 
-// module returns the groups' hooks and health checks.
-func (t Traits) module() groups.Settings {
-	return groups.Settings{WithoutModule: t.Has("hooks", "none"), Replace: t.Has("health", "replace")}
-}
-
 const (
 	keepAll     = 10 * time.Minute
 	resync      = 15 * time.Second
@@ -151,7 +144,7 @@ func (t Traits) settings() settings {
 		{"fips", "on"}:              {"fips": true},
 		{"volume", "on"}:            {"volumes.ebs": []map[string]string{{"tag": "rekindle:volume=etcd-main", "path": "/var/lib/etcd/main"}}},
 		{"events", "on"}:            {"etcd.clusters": []string{"main", "events"}},
-		{"settings", "newer"}:       {"roles.minion.images.skip": []string{"example.com/unused"}},
+		{"settings", "newer"}:       {"etcd.backup.keep.history": "1h"},
 	} {
 		if t.Has(condition[0], condition[1]) {
 			maps.Copy(all, more)
