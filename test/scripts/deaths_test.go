@@ -84,12 +84,14 @@ func remedy(s script, args []string) error {
 	return s.typed(found[0])
 }
 
-// typed runs a command in bash, with an administrator's keys, or on the current instance if it begins with sudo. The AWS CLI gets its
-// endpoint as a flag, because older versions ignore the variable.
+// shellFunctions stand before a command that an operator types. The AWS CLI gets its endpoint as a flag, because older versions ignore
+// the variable.
+const shellFunctions = `sudo() { "$@" --root "$ROOT"; }; aws() { command aws "$@" --endpoint-url "$AWS_ENDPOINT_URL"; }; `
+
+// typed runs a command in bash, with an administrator's keys, or on the current instance if it begins with sudo.
 func (s script) typed(command string) error {
 	s.Logf("$ %s", command)
-	shell := []string{"bash", "-c",
-		`sudo() { "$@" --root "$ROOT"; }; aws() { command aws "$@" --endpoint-url "$AWS_ENDPOINT_URL"; }; ` + command}
+	shell := []string{"bash", "-c", shellFunctions + command}
 	if !strings.HasPrefix(command, "sudo ") {
 		env := []string{"AWS_ENDPOINT_URL=" + s.site.API.URL, "AWS_DEFAULT_REGION=" + s.Getenv("REGION"), "PATH=" + s.Getenv("PATH")}
 		shell = slices.Concat(s.site.Publisher(), env, shell)

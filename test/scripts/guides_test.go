@@ -21,7 +21,7 @@ func follow(s script, args []string) error {
 	}
 	s.Logf("$ %s", command)
 
-	shell := []string{"bash", "-o", "pipefail", "-c", `sudo() { "$@" --root "$ROOT"; }; ` + command}
+	shell := []string{"bash", "-o", "pipefail", "-c", shellFunctions + command}
 	if !strings.HasPrefix(command, "sudo ") && s.site != nil {
 		env := []string{"AWS_ENDPOINT_URL=" + s.site.API.URL, "AWS_ENDPOINT_URL_S3=" + s.Getenv("S3"), "PATH=" + s.Getenv("PATH")}
 		shell = slices.Concat(s.site.Publisher(), env, shell)

@@ -50,6 +50,46 @@ func unplug(s script, args []string) error {
 	return m.Destroy()
 }
 
+// freeze suspends an instance's processes. EC2 still reports it as running.
+func freeze(s script, args []string) error {
+	m, err := s.machine("freeze", args)
+	if err != nil {
+		return err
+	}
+	agent, err := agentOf(m)
+	if err != nil {
+		return err
+	}
+
+	s.Defer(func() { _ = agent.Signal(unix.SIGCONT) }) // a script that has failed waits for its agents to end
+	return errors.Join(agent.Signal(unix.SIGSTOP), m.Pause())
+}
+
+// thaw lets a frozen instance's units, or its agent, go on.
+func thaw(s script, args []string) error {
+	if len(args) != 2 || s.machines[args[0]] == nil || args[1] != "units" && args[1] != "agent" {
+		return errors.New("usage: thaw NAME units|agent")
+	}
+	if args[1] == "units" {
+		return s.machines[args[0]].Resume()
+	}
+
+	agent, err := agentOf(s.machines[args[0]])
+	if err != nil {
+		return err
+	}
+	return agent.Signal(unix.SIGCONT)
+}
+
+// agentOf returns the agent that the script has started on a machine. The machine knows only its units.
+func agentOf(m *site.Machine) (*os.Process, error) {
+	now, err := m.Status()
+	if err != nil {
+		return nil, err
+	}
+	return os.FindProcess(now.Agent.PID)
+}
+
 // crash kills the current instance's processes whose command line contains a text, and waits until they are gone.
 func crash(s script, args []string) error {
 	if len(args) != 1 || s.current == nil {

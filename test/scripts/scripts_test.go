@@ -15,6 +15,10 @@
 //		suspends processes of a group.
 //	impair NAME check|host
 //		fails an instance's status check, or keeps it shutting-down for ever once it is terminated.
+//	freeze NAME
+//		suspends an instance's agent and units, so it is silent while EC2 says that it runs.
+//	thaw NAME units|agent
+//		lets its units or its agent go on. Without the agent, nothing on the instance reads the store.
 //	backdate NAME DURATION
 //		makes an instance's termination have begun so much earlier.
 //	remedy TEXT
@@ -173,6 +177,8 @@ func TestScripts(t *testing.T) {
 			"fault":       command(fault),
 			"terminate":   command(terminate),
 			"unplug":      command(unplug),
+			"freeze":      command(freeze),
+			"thaw":        command(thaw),
 			"group":       command(group),
 			"suspend":     command(suspend),
 			"impair":      command(impair),

@@ -3,9 +3,12 @@
 package terraform
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
+	"rekindle/internal/doctest"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/labtest"
 )
@@ -46,6 +50,8 @@ func TestVolumes(t *testing.T) {
 				{"the master gets a volume in its zone", w.addVolume},
 				{"destroy leaves the volume", w.keepVolume},
 				{"another zone has another volume", w.moveVolume},
+				{"a volume that has left the state stays", w.forgetVolume},
+				{"a later apply deletes the volume of a lost zone", w.leaveLostZone},
 				{"the volume goes after its master", w.removeVolume},
 				{"a group gets the initialization rate that it asks for", w.setRate},
 			} {
@@ -108,6 +114,86 @@ func (w *walk) moveVolume() {
 	}
 }
 
+// forgetVolume moves the master while the old one holds its volume, which is no longer in the state.
+func (w *walk) forgetVolume() {
+	old := w.checkVolume(secondZone)
+	held := w.holdVolume()
+	command, err := doctest.Command("guides/zone-loss.md", "state rm")
+	if err != nil {
+		w.Fatal(err)
+	}
+	out, err := w.command(w.T, "bash", "-c", strings.Replace(command, "tofu", w.program, 1))
+	if err != nil {
+		w.Fatalf("%s: %v\n%s", command, err, lastWords(out))
+	}
+	_, name, _ := strings.Cut(old, "=")
+	if plan := w.must(w.T, "plan"); !strings.Contains(plan, "aws_ebs_volume.etcd[0] will be created") || !strings.Contains(plan, name) {
+		w.Errorf("the guide warns of a second volume with the tag %s, and the plan is\n%s", old, lastWords(plan))
+	}
+
+	write(w.T, w.impatience(), "resource \"aws_ebs_volume\" \"etcd\" {\n  timeouts {\n    delete = \"30s\"\n  }\n}\n")
+	w.override(w.T, volumeIn(firstZone))
+	w.apply(w.T, nil)
+	w.must(w.T, "plan", "-detailed-exitcode")
+	w.checkMovedFrom(old, firstZone)
+
+	client := ec2.NewFromConfig(w.machines.config())
+	_, errDetach := client.DetachVolume(w.Context(), held)
+	_, errDelete := client.DeleteVolume(w.Context(), &ec2.DeleteVolumeInput{VolumeId: held.VolumeId})
+	if err := errors.Join(errDetach, errDelete); err != nil {
+		w.Fatal(err)
+	}
+}
+
+// impatience is a file that shortens the wait for the deletion of volumes that are created while it exists.
+func (w *walk) impatience() string { return filepath.Join(w.dir, "../../impatient_override.tf") }
+
+// leaveLostZone moves the master while the old one holds its volume for longer than apply waits.
+func (w *walk) leaveLostZone() {
+	old := w.checkVolume(firstZone)
+	held := w.holdVolume()
+	if err := os.Remove(w.impatience()); err != nil {
+		w.Fatal(err)
+	}
+
+	w.override(w.T, volumeIn(secondZone))
+	out, err := w.run(w.T, "apply", "-auto-approve")
+	if err == nil || !strings.Contains(out, "VolumeInUse") {
+		w.Fatalf("got %v, want VolumeInUse in\n%s", err, lastWords(out))
+	}
+	w.checkMovedFrom(old, secondZone)
+
+	if _, err := ec2.NewFromConfig(w.machines.config()).DetachVolume(w.Context(), held); err != nil {
+		w.Fatal(err)
+	}
+	w.apply(w.T, nil)
+	w.must(w.T, "plan", "-detailed-exitcode")
+	w.checkVolume(secondZone)
+}
+
+// checkMovedFrom checks that the volume with the old tag still exists, and that the next master takes another one in a zone.
+func (w *walk) checkMovedFrom(old, zone string) {
+	userData, err := base64.StdEncoding.DecodeString(*w.machines.template(w.Context(), w.T, "demo-master").UserData)
+	if err != nil {
+		w.Fatal(err)
+	}
+
+	got := map[string]string{}
+	for _, volume := range w.etcdVolumes() {
+		tag := "rekindle:volume=" + tagsOf(types.Instance{Tags: volume.Tags})["rekindle:volume"]
+		got[fmt.Sprintf("old %t, wanted %t", tag == old, strings.Contains(string(userData), tag))] = *volume.AvailabilityZone
+	}
+	if len(got) != 2 || got["old true, wanted false"] == "" || got["old false, wanted true"] != zone {
+		w.Errorf("got the volumes %q, want the old one, and a new one in %s that the launch template names", got, zone)
+	}
+
+	zones, refresh := w.machines.group(w.T, "demo-master").AvailabilityZones, w.refreshOfMaster()
+	if !slices.Equal(zones, []string{zone}) || refresh != "0-100" {
+		w.Errorf("got the zones %q and the refresh %q, want %s and 0-100", zones, refresh, zone)
+	}
+	w.comparePolicies()
+}
+
 func (w *walk) removeVolume() {
 	w.applyBesideMaster("", "100-110")
 	w.must(w.T, "plan", "-detailed-exitcode")
@@ -130,8 +216,8 @@ func (w *walk) setRate() {
 	}
 }
 
-// applyBesideMaster applies arguments that give up the volume, which the master holds until its refresh has begun.
-func (w *walk) applyBesideMaster(arguments, wantedRefresh string) {
+// holdVolume attaches the volume to the master, forgets that master's last refresh, and returns the request that detaches the volume.
+func (w *walk) holdVolume() *ec2.DetachVolumeInput {
 	client, volume := ec2.NewFromConfig(w.machines.config()), w.etcdVolumes()[0].VolumeId
 	master := w.machines.group(w.T, "demo-master").Instances[0].InstanceId
 	_, errAttach := client.AttachVolume(w.Context(), &ec2.AttachVolumeInput{VolumeId: volume, InstanceId: master, Device: new("/dev/sdf")})
@@ -141,7 +227,12 @@ func (w *walk) applyBesideMaster(arguments, wantedRefresh string) {
 	if err := errors.Join(errAttach, errForget); err != nil {
 		w.Fatal(err)
 	}
+	return &ec2.DetachVolumeInput{VolumeId: volume, InstanceId: master, Device: new("/dev/sdf")}
+}
 
+// applyBesideMaster applies arguments that give up the volume, which the master holds until its refresh has begun.
+func (w *walk) applyBesideMaster(arguments, wantedRefresh string) {
+	held := w.holdVolume()
 	w.override(w.T, arguments)
 	applied := make(chan error, 1)
 	go func(t *testing.T) {
@@ -158,7 +249,7 @@ func (w *walk) applyBesideMaster(arguments, wantedRefresh string) {
 		return nil
 	})
 
-	_, err := client.DetachVolume(w.Context(), &ec2.DetachVolumeInput{VolumeId: volume, InstanceId: master, Device: new("/dev/sdf")})
+	_, err := ec2.NewFromConfig(w.machines.config()).DetachVolume(w.Context(), held)
 	if err := errors.Join(err, <-applied); err != nil {
 		w.Fatal(err)
 	}
