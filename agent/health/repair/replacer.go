@@ -49,7 +49,8 @@ type Replacer struct {
 	Masters func(ctx context.Context, instance string) (members []string, why string, err error)
 	Silence Silence
 
-	silent silences
+	silent  silences
+	outages outages
 }
 
 // Run handles requests and silent nodes until ctx ends. seen returns the Nodes that EC2 has confirmed, by instance ID.
@@ -62,6 +63,7 @@ func (r *Replacer) Run(ctx context.Context, seen func() map[string]*corev1.Node)
 	for sleep.About(ctx, lookEvery) == nil {
 		all := seen()
 		r.silent.update(all, r.Silence.Gossips, time.Now())
+		r.noteOutage(ctx, len(all))
 		due := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(id string) bool { return r.checkOf(id, all) == "" })
 		maps.DeleteFunc(answers, func(id, _ string) bool { return r.checkOf(id, all) == "" })
 		maps.DeleteFunc(decided, func(_ string, at time.Time) bool { return time.Since(at) >= decideEvery })

@@ -18,6 +18,11 @@ const (
 	noticedAfter = 40 * time.Second
 	// If more than one Node in commonShare is silent, and more than one at all, they have a common cause.
 	commonShare = 5
+
+	// returnWithin is how long nodes may take to answer again after an outage. More delays the replacement of one that has died in it.
+	returnWithin = 90 * time.Second
+	// askStoreEvery is how often a master with silent nodes checks the store. A shorter outage leaves the reports of nodes fresh.
+	askStoreEvery = 20 * time.Second
 )
 
 // Silence says how a Replacer recognises a machine that hangs. All fields are required.
@@ -51,6 +56,28 @@ func (s silences) checkCause(nodes int) error {
 	return nil
 }
 
+// outages has the last times at which something other than a machine could explain its silence.
+type outages struct {
+	seen       time.Time // a common cause, or a store that does not answer
+	askedStore time.Time
+}
+
+// noteOutage looks for an outage while instances are silent. Their time runs on meanwhile, so all would be due at its end.
+func (r *Replacer) noteOutage(ctx context.Context, nodes int) {
+	err := r.silent.checkCause(nodes)
+	for id := range r.silent {
+		if err == nil && time.Since(r.outages.askedStore) >= askStoreEvery {
+			asking, cancel := context.WithTimeout(ctx, askStoreEvery)
+			_, err = r.Silence.Reports(asking, id)
+			cancel()
+			r.outages.askedStore = time.Now()
+		}
+	}
+	if err != nil {
+		r.outages.seen = time.Now()
+	}
+}
+
 // checkSilent returns a refusal unless an instance is silent for a reason that a new machine mends.
 func (r *Replacer) checkSilent(ctx context.Context, id string, nodes int) error {
 	if err := r.silent.checkCause(nodes); err != nil {
@@ -58,8 +85,13 @@ func (r *Replacer) checkSilent(ctx context.Context, id string, nodes int) error 
 	}
 
 	reports, err := r.Silence.Reports(ctx, id)
-	if err == nil && reports {
+	switch {
+	case err != nil:
+		return err
+	case reports:
 		return refusal("it writes to the store, so it lives and is cut off: check its security groups and routes")
+	case time.Since(r.outages.seen) < returnWithin:
+		return refusal("an outage has only just ended, and it may still come back")
 	}
-	return err
+	return nil
 }

@@ -23,6 +23,9 @@ func (g *group) gossips(id string) bool {
 func (g *group) reports(_ context.Context, id string) (bool, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.records.unreachable.Load() {
+		return false, errHung
+	}
 	return slices.Contains(g.reporting, id), nil
 }
 
@@ -115,6 +118,50 @@ func TestSilenceThatReplacesNothing(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Nodes come back one after another, and write their reports only after the store is back.
+func TestEndOfAnOutageReplacesOnlyTheDead(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage   func(g *group, lasts bool)
+		comeBack func(*group)
+	}{
+		"of the network": {
+			outage: func(g *group, lasts bool) {
+				g.setReady(map[bool]corev1.ConditionStatus{true: corev1.ConditionUnknown, false: corev1.ConditionTrue}[lasts], "i-3", "i-4")
+			},
+			comeBack: func(g *group) { g.setReady(corev1.ConditionTrue, "i-1") },
+		},
+		"of S3, behind a wrong security group": {
+			outage: func(g *group, lasts bool) { g.records.unreachable.Store(lasts) },
+			comeBack: func(g *group) {
+				g.mu.Lock()
+				defer g.mu.Unlock()
+				g.reporting = []string{"i-1"}
+			},
+		},
+	} {
+		for _, length := range []time.Duration{replaceAfter - time.Minute, 2 * replaceAfter} {
+			t.Run(fmt.Sprint(name, " for ", length), func(t *testing.T) {
+				led(t, 10, false, func(g *group) {
+					g.setReady(corev1.ConditionUnknown, "i-1", "i-2")
+					c.outage(g, true)
+					pass(length)
+					c.outage(g, false)
+
+					pass(returnWithin - askStoreEvery - lookEvery)
+					if got := g.all(); got != "" {
+						t.Errorf("got %q marked as the outage ends, want none", got)
+					}
+					c.comeBack(g)
+					pass(3 * decideEvery)
+					if got := g.all(); got != "i-2" {
+						t.Errorf("got %q marked, want i-2; the warning is %q", got, g.warned())
+					}
+				})
+			})
+		}
 	}
 }
 
