@@ -139,6 +139,16 @@ func (l *lone) want(steps, warning string) {
 	}
 }
 
+// kill ends the agent, and leaves the files as they were while it ran.
+func (l *lone) kill() {
+	before := l.TempDir()
+	err := os.CopyFS(before, os.DirFS(l.root))
+	l.stop()
+	if err = errors.Join(err, os.RemoveAll(l.root), os.CopyFS(l.root, os.DirFS(before))); err != nil {
+		l.Fatal(err)
+	}
+}
+
 func (l *lone) restart(publication string) {
 	l.stop()
 	pass(20 * time.Second)
@@ -299,6 +309,13 @@ func TestOnlyMasterKeepsWritesThatTheStoreLacks(t *testing.T) {
 		}, "lacked writes when etcd last worked"},
 		"etcd ran without an agent": {func(l *lone) {
 			l.stop()
+			pass(time.Hour)
+			l.suffer(failed, time.Minute)
+			l.start("first")
+			pass(long)
+		}, "lacked writes when etcd last worked"},
+		"etcd ran after the agent was killed": {func(l *lone) {
+			l.kill()
 			pass(time.Hour)
 			l.suffer(failed, time.Minute)
 			l.start("first")

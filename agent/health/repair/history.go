@@ -14,6 +14,8 @@ import (
 
 const (
 	historyPath = node.StateDir + "/health-history.json"
+	// pulsePath has the last time at which the agent saw etcd work. It is left behind only by an agent that is killed.
+	pulsePath = "/run/rekindle/health-pulse"
 
 	// resetsCheck fails after maxResets boots within resetWindow that followed no shutdown. Such a machine hangs again and again, and
 	// never for long enough to count as silent.
@@ -56,10 +58,26 @@ func (w *Watcher) loadHistory() {
 	w.history.Resets = w.history.Resets[max(0, len(w.history.Resets)-maxResets):]
 	w.history.Watching, w.saved = true, string(data)
 
+	if pulse, err := w.Host.Read(pulsePath); err == nil {
+		_ = w.history.Left.UnmarshalText(pulse) // it is written atomically
+	}
 	if !w.history.Left.IsZero() && time.Since(w.history.Left) > restartWithin {
 		w.history.Unsaved = true
 	}
 	w.history.Left = time.Time{}
+}
+
+// savePulse writes pulsePath, or removes it.
+func (w *Watcher) savePulse(ctx context.Context, etcdWorks bool) {
+	var err error
+	if etcdWorks {
+		err = node.WriteDurably(ctx, w.Host, pulsePath, []byte(time.Now().UTC().Format(time.RFC3339)), 0o600)
+	} else {
+		err = w.Host.Remove(pulsePath)
+	}
+	if err != nil {
+		w.Logger.Debug("health: pulse", "error", err)
+	}
 }
 
 // remember notes which checks pass, and gives the others the passes of earlier agents.

@@ -133,7 +133,9 @@ func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Chec
 		if w.etcdWorks && !w.Ending.Load() {
 			w.history.Left = time.Now().UTC()
 		}
-		_ = w.saveHistory(context.WithoutCancel(ctx)) // it logs the error
+		if w.saveHistory(context.WithoutCancel(ctx)) == nil { // it logs the error
+			w.savePulse(ctx, false)
+		}
 	}()
 
 	var all []*checkState
@@ -171,6 +173,7 @@ func (w *Watcher) act(ctx context.Context, all []*checkState) {
 
 	alone := w.cureAlone(ctx, all)
 	_ = w.saveHistory(ctx) // it logs the error
+	w.savePulse(ctx, w.etcdWorks)
 	w.repair(ctx, all)
 	w.report(all)
 
