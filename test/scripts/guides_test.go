@@ -23,7 +23,8 @@ func follow(s script, args []string) error {
 
 	shell := []string{"bash", "-o", "pipefail", "-c", shellFunctions + command}
 	if !strings.HasPrefix(command, "sudo ") && s.site != nil {
-		env := []string{"AWS_ENDPOINT_URL=" + s.site.API.URL, "AWS_ENDPOINT_URL_S3=" + s.Getenv("S3"), "PATH=" + s.Getenv("PATH")}
+		env := []string{"AWS_ENDPOINT_URL=" + s.site.API.URL, "AWS_ENDPOINT_URL_S3=" + s.Getenv("S3"), "AWS_DEFAULT_REGION=" + s.Getenv("REGION"),
+			"PATH=" + s.Getenv("PATH")}
 		shell = slices.Concat(s.site.Publisher(), env, shell)
 		if rest, ok := strings.CutPrefix(command, "rekindle publish "); ok {
 			s.site.Audit.Published(s.MkAbs(strings.Fields(rest)[0]))
