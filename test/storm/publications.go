@@ -180,8 +180,8 @@ func (s settings) areValidOver(file []byte) bool {
 	if err != nil {
 		return false
 	}
-	loaded, _ := config.Check("cluster.yaml", data)
-	return loaded != nil
+	layers, _, problems := config.Read("cluster.yaml", data)
+	return problems.Err() == nil && config.ResolveFor("master", layers...).Config != nil && config.ResolveFor("minion", layers...).Config != nil
 }
 
 func pause(ctx context.Context, s *storm, h *Happening) error {
