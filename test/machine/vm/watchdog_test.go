@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,7 +64,7 @@ func addHang(image, dir string) error {
 func launchAlone(ctx context.Context, t *testing.T) *node {
 	t.Helper()
 	b := &bench{vpc: openVPC(t)}
-	const store = "watchdog"
+	store := strings.ToLower(t.Name()) // the tests share the S3 server's directory
 	b.newStore(t, store)
 	n, err := b.launch(ctx, b.newCloud(firstSeed), minionSlot, store, image(), cloud.InstanceSpec{Role: nodeRole,
 		UserData: []byte("store: s3://" + store + "\n"), Tags: map[string]string{"rekindle:role": "minion", "rekindle:cluster": "demo"}})
