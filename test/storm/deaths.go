@@ -103,9 +103,6 @@ func endSlowly(group string) action {
 // badHost terminates a master that EC2 cannot end, and types the command that the status prints. The host recovers only when etcd has
 // gone on without the master.
 var badHost = dying(masters, func(ctx context.Context, s *storm, h *Happening, i *cloud.Instance) error {
-	if s.earlier {
-		return errLeftOut
-	}
 	s.Cloud.Impair(i.ID, cloud.Impairment{BadHost: true})
 	defer s.Cloud.Impair(i.ID, cloud.Impairment{})
 	s.kill(i.ID)

@@ -44,10 +44,16 @@ func (t Traits) loss(h *Happening, front []*Happening) (time.Time, bool) {
 	hinders := func(other kind) bool { return other.mutes || other.delays && k.deadline }
 	ending := witness.Span{From: h.Span.From, To: h.Span.To.Add(catchUp)}
 	hindered := slices.ContainsFunc(front, func(other *Happening) bool { return hinders(other.kind()) && other.lingers().Overlaps(ending) })
-	if !k.ends || !hindered {
+	if !k.ends || !hindered || t.othersStore(h, front) {
 		return time.Time{}, false
 	}
 	return unstoredSince(ending, front, hinders).Add(-lostAtMost), true
+}
+
+// othersStore reports whether only one of several masters is hindered while masters end in order. The others then store every write.
+func (t Traits) othersStore(ending *Happening, front []*Happening) bool {
+	others := slices.DeleteFunc(slices.Clone(front), func(h *Happening) bool { return h == ending || !h.kind().delaysStoring() && !h.kind().ends })
+	return t.masters() >= 3 && len(others) == 1 && kindOf(others[0].Event).mutes
 }
 
 // unstoredSince returns the beginning of a span, or of the unbroken chain of faults that kept writes from the store before it.
