@@ -86,7 +86,7 @@ func (a *Agent) isManual(ctx context.Context, o origin, objects *assets.Store) b
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	cluster, err := a.storeLayer(ctx, objects)
+	cluster, err := node.StoreLayer(ctx, objects)
 	result := config.Resolve(slices.Concat(o.image, cluster, o.userData)...)
 	return err == nil && result.Problems.Err() == nil && result.Config.Rollout.Mode != config.RolloutAuto
 }
@@ -99,7 +99,7 @@ func (a *Agent) configOf(ctx context.Context, o origin, id string) *config.Confi
 	if err != nil {
 		return nil
 	}
-	cluster, err := a.storeLayer(ctx, objects)
+	cluster, err := node.StoreLayer(ctx, objects)
 	if err != nil {
 		return nil
 	}

@@ -75,5 +75,5 @@ func (a *Agent) readStoreLayer(ctx context.Context, clients *aws.Clients, launch
 	if err != nil {
 		return nil, err
 	}
-	return a.storeLayer(ctx, objects)
+	return node.StoreLayer(ctx, objects)
 }

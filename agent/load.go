@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -78,7 +77,7 @@ func (a *Agent) loadFrom(ctx context.Context, o origin, objects *assets.Store) (
 	}
 
 	in := &node.Inputs{StoreRoute: o.route(), Objects: objects}
-	cluster, err := a.storeLayer(ctx, objects)
+	cluster, err := node.StoreLayer(ctx, objects)
 	if err != nil {
 		return nil, err
 	}
@@ -204,22 +203,6 @@ func (a *Agent) openStore(ctx context.Context, clients *aws.Clients, cfg *config
 	}
 	a.reportAssets(objects, options.Sources)
 	return objects, nil
-}
-
-func (a *Agent) storeLayer(ctx context.Context, objects *assets.Store) ([]config.Layer, error) {
-	_, err := objects.Lookup(ctx, node.ClusterFile)
-	if errors.Is(err, store.ErrAbsent) { // from Read, that error may also mean a listed file that the store has lost
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	data, err := objects.Read(ctx, node.ClusterFile)
-	if err != nil {
-		return nil, err
-	}
-	return []config.Layer{{Name: objects.State().Source + "/" + node.ClusterFile, Data: data}}, nil
 }
 
 // loadRole loads the role and applies the store's overlay.

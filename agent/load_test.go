@@ -27,9 +27,8 @@ func publishedFile(t *testing.T, name string) (objects *assets.Store, dir string
 }
 
 func TestALostClusterFileIsNotAnAbsentOne(t *testing.T) {
-	a := idleAgent(t)
 	without, _ := publishedFile(t, "other.yaml")
-	if layers, err := a.storeLayer(t.Context(), without); layers != nil || err != nil {
+	if layers, err := node.StoreLayer(t.Context(), without); layers != nil || err != nil {
 		t.Errorf("a publication without it: got %v and %v, want neither a layer nor an error", layers, err)
 	}
 
@@ -38,7 +37,7 @@ func TestALostClusterFileIsNotAnAbsentOne(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, assets.ObjectKey(listed.SHA256))); err != nil {
 		t.Fatal(err)
 	}
-	_, err := a.storeLayer(t.Context(), with)
+	_, err := node.StoreLayer(t.Context(), with)
 	if reason, _ := reasons.Of(err); reason != reasons.AssetMissing {
 		t.Errorf("the store has lost it: got %v, want AssetMissing", err)
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -66,4 +67,21 @@ func OpenRecords(place string, client *s3.Client, cfg *config.Config) (store.Sto
 		}
 	}
 	return store.NewS3(client, bucket, prefix, options...), nil
+}
+
+// StoreLayer returns the publication's cluster.yaml, or no layer if it lists none.
+func StoreLayer(ctx context.Context, objects *assets.Store) ([]config.Layer, error) {
+	_, err := objects.Lookup(ctx, ClusterFile)
+	if errors.Is(err, store.ErrAbsent) { // from Read, that error may also mean a listed file that the store has lost
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	data, err := objects.Read(ctx, ClusterFile)
+	if err != nil {
+		return nil, err
+	}
+	return []config.Layer{{Name: objects.State().Source + "/" + ClusterFile, Data: data}}, nil
 }

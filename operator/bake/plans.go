@@ -13,7 +13,6 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/store"
 	"rekindle/operator/directory/offline"
 )
 
@@ -37,7 +36,7 @@ func Layers(root string) ([]config.Layer, error) {
 // Instance-specific facts, such as the address, get example values; no asset depends on them.
 func Plans(ctx context.Context, objects *assets.Store, names []string, image, own []config.Layer) ([]*plan.Plan, error) {
 	layers := append([]config.Layer{{Name: "bake", Data: []byte("cluster: image\n")}}, image...)
-	cluster, err := storeLayer(ctx, objects)
+	cluster, err := node.StoreLayer(ctx, objects)
 	if err != nil {
 		return nil, err
 	}
@@ -57,21 +56,4 @@ func Plans(ctx context.Context, objects *assets.Store, names []string, image, ow
 		plans = append(plans, p)
 	}
 	return plans, nil
-}
-
-// storeLayer returns the publication's cluster.yaml, or no layer if it lists none.
-func storeLayer(ctx context.Context, objects *assets.Store) ([]config.Layer, error) {
-	_, err := objects.Lookup(ctx, node.ClusterFile)
-	if errors.Is(err, store.ErrAbsent) { // from Read, that error may also mean a listed file that the store has lost
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	data, err := objects.Read(ctx, node.ClusterFile)
-	if err != nil {
-		return nil, err
-	}
-	return []config.Layer{{Name: objects.State().Source + "/" + node.ClusterFile, Data: data}}, nil
 }
