@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
+	"rekindle/agent/apply"
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
 	"rekindle/agent/host"
@@ -19,7 +21,8 @@ import (
 	"rekindle/internal/sleep"
 )
 
-// imageLayers reads /etc/rekindle/*.yaml in name order.
+// imageLayers reads /etc/rekindle/*.yaml in name order. It passes over an invalid file that a publication has written, because the agent
+// needs these layers to read the correction.
 func (a *Agent) imageLayers() (layers []config.Layer, err error) {
 	names, err := a.Host.List(node.ConfigDir)
 	for _, name := range names {
@@ -31,7 +34,16 @@ func (a *Agent) imageLayers() (layers []config.Layer, err error) {
 		if err != nil {
 			return nil, reasons.Fail(reasons.ConfigInvalid, "make the file readable by root", err)
 		}
-		layers = append(layers, config.Layer{Name: name, Data: data})
+
+		with := append(slices.Clone(layers), config.Layer{Name: name, Data: data})
+		if apply.Wrote(a.Host, name) {
+			if invalid := config.Resolve(with...).Problems.Err(); invalid != nil {
+				a.Recorder.Warn(reasons.ConfigWarning, "publish it under another path, and put settings into cluster.yaml",
+					"the agent ignores a published file among its own settings: "+invalid.Error())
+				continue
+			}
+		}
+		layers = with
 	}
 	return layers, err
 }

@@ -106,12 +106,11 @@ func parseRecord(data []byte) (*record, error) {
 	return r, nil
 }
 
-// Owned returns the sha256 of each asset that earlier applies placed directly in dir. It may include files that a running apply is
-// about to remove.
-func Owned(h Host, dir string) (map[string]string, error) {
+// readRecord returns the machine's record, which is empty before the first apply.
+func readRecord(h Host) (*record, error) {
 	data, err := h.Read(RecordPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return newRecord(), nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("record: %w", err)
@@ -119,6 +118,27 @@ func Owned(h Host, dir string) (map[string]string, error) {
 	r, err := parseRecord(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", RecordPath, err)
+	}
+	return r, nil
+}
+
+// Wrote reports whether an earlier apply has written a file or an asset to this path. It is false if the record is unreadable.
+func Wrote(h Host, name string) bool {
+	r, err := readRecord(h)
+	if err != nil {
+		return false
+	}
+	_, isFile := r.Files[name]
+	_, isAsset := r.Assets[name]
+	return isFile || isAsset
+}
+
+// Owned returns the sha256 of each asset that earlier applies placed directly in dir. It may include files that a running apply is
+// about to remove.
+func Owned(h Host, dir string) (map[string]string, error) {
+	r, err := readRecord(h)
+	if err != nil {
+		return nil, err
 	}
 	sums := map[string]string{}
 	for p, asset := range r.Assets {
