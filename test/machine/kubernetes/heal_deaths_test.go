@@ -137,6 +137,7 @@ type casualty struct {
 
 	pod              corev1.Pod // of the StatefulSet, before
 	died, back, told time.Time  // told is when the status first named the victim
+	votes            time.Time  // when the successor of one of several masters became a voter
 	status           string     // as last printed
 	typed            bool
 }
@@ -196,7 +197,7 @@ func (c *casualty) readStatus(ctx context.Context) {
 	}
 }
 
-// healed returns nil once the API, the third voter or the StatefulSet's pod is back.
+// healed returns nil once the API, the third master or the StatefulSet's pod is back.
 func (c *casualty) healed(ctx context.Context) error {
 	if c.survives {
 		s, err := c.victim.Status()
@@ -217,6 +218,9 @@ func (c *casualty) healed(ctx context.Context) error {
 	if len(masters) < c.masters {
 		return errors.New("there is no successor")
 	}
+	if c.masters > 1 && !c.survives && c.votes.IsZero() && !slices.ContainsFunc(masters, hasNoVote) {
+		c.votes = time.Now()
+	}
 	if c.masters > 1 && c.person { // the successor joins by itself, as a fourth member
 		return errors.Join(agentsReady(masters), hasNoMember(masters[0], c.victim.ID))
 	}
@@ -231,6 +235,13 @@ func (c *casualty) healed(ctx context.Context) error {
 		return errors.New("the old master still answers")
 	}
 	return err
+}
+
+// hasNoVote reports whether a master's status does not list it as a voter.
+func hasNoVote(master *region.Machine) bool {
+	s, err := master.Status()
+	votes := func(m status.EtcdMember) bool { return m.Instance == master.ID && !m.Learner }
+	return err != nil || len(s.Etcd) == 0 || !slices.ContainsFunc(s.Etcd[0].Members, votes)
 }
 
 // hasNoMember returns an error while a master counts an instance among etcd's members.
@@ -255,6 +266,9 @@ func (c *casualty) judge(name string, seen witness.Testimony, involved []*cloud.
 	}
 	figure("back", total.Seconds(), "s")
 	figure("our-part", (total - c.Cloud.Delayed(c.died, c.back, involved...)).Seconds(), "s")
+	if !c.votes.IsZero() {
+		figure("our-part-until-it-votes", (c.votes.Sub(c.died) - c.Cloud.Delayed(c.died, c.votes, involved...)).Seconds(), "s")
+	}
 	figure("longest-wait-for-a-write", longestWait(seen).Seconds(), "s")
 	figure("lost", float64(lost), "writes")
 	figure("person", map[bool]float64{true: 1}[c.typed], "commands")

@@ -457,6 +457,8 @@ files:
         rekindle/inputs: "@inputs@"
     spec:
       hostNetwork: true
+      dnsConfig:
+        options: [{name: timeout, value: "1"}, {name: attempts, value: "1"}]
       priority: 2000001000
       priorityClassName: system-node-critical
       securityContext:

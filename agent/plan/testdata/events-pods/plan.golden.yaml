@@ -486,6 +486,8 @@ files:
         rekindle/inputs: "@inputs@"
     spec:
       hostNetwork: true
+      dnsConfig:
+        options: [{name: timeout, value: "1"}, {name: attempts, value: "1"}]
       priority: 2000001000
       priorityClassName: system-node-critical
       securityContext:
@@ -592,6 +594,8 @@ files:
         rekindle/inputs: "@inputs@"
     spec:
       hostNetwork: true
+      dnsConfig:
+        options: [{name: timeout, value: "1"}, {name: attempts, value: "1"}]
       priority: 2000001000
       priorityClassName: system-node-critical
       securityContext:

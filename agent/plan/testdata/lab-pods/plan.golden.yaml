@@ -402,6 +402,8 @@ files:
         rekindle/kubelet: "1.37"
     spec:
       hostNetwork: true
+      dnsConfig:
+        options: [{name: timeout, value: "1"}, {name: attempts, value: "1"}]
       priority: 2000001000
       priorityClassName: system-node-critical
       securityContext:
@@ -498,6 +500,8 @@ files:
         rekindle/kubelet: "1.37"
     spec:
       hostNetwork: true
+      dnsConfig:
+        options: [{name: timeout, value: "1"}, {name: attempts, value: "1"}]
       priority: 2000001000
       priorityClassName: system-node-critical
       securityContext:
