@@ -86,7 +86,9 @@ func remedy(s script, args []string) error {
 
 // shellFunctions stand before a command that an operator types. The AWS CLI gets its endpoint as a flag, because older versions ignore
 // the variable.
-const shellFunctions = `sudo() { "$@" --root "$ROOT"; }; aws() { command aws "$@" --endpoint-url "$AWS_ENDPOINT_URL"; }; `
+const shellFunctions = `sudo() { "$@" --root "$ROOT"; }
+aws() { case $1 in s3*) command aws "$@" --endpoint-url "$AWS_ENDPOINT_URL_S3" ;; *) command aws "$@" --endpoint-url "$AWS_ENDPOINT_URL" ;; esac; }
+`
 
 // typed runs a command in bash, with an administrator's keys, or on the current instance if it begins with sudo.
 func (s script) typed(command string) error {
