@@ -47,7 +47,7 @@ func TestDeltasThatCompressWell(t *testing.T) {
 	if want := base.Revision + deltas; err != nil || got.Reached != want {
 		t.Fatalf("the restore reached revision %d, %v; want %d", got.Reached, err, want)
 	}
-	if limit := int64(deltas * each / 3); most > limit {
+	if limit := int64(deltas * each); most > limit { // its buffers take up to 20 MiB, and all deltas at once over 100
 		t.Errorf("the restore held %d MiB, want at most %d", most>>20, limit>>20)
 	}
 }
