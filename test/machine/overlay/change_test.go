@@ -66,7 +66,7 @@ func TestRestartUnderTraffic(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop := stream(t, one.pod, two.pod.Addresses[0])
-	for range 20 {
+	for round, begun := 0, time.Now(); round < 20 || time.Since(begun) < time.Second; round++ { // a fast host must send enough packets too
 		one.open(t)
 		if n, err := one.kernel.Apply(overlay.Want(one.Node, nil), true); n != 0 || err != nil {
 			t.Fatalf("with nobody known: %d changes, %v", n, err)
