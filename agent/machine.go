@@ -77,6 +77,9 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	if err := checkEndpoints(ctx, now, next); err != nil {
 		return change, err
 	}
+	if err := a.checkOwnSettings(ctx, id, next); err != nil {
+		return change, err
+	}
 	if err := etcdcheck.CheckMove(ctx, a.Host.Read, now.Want, next.Want); err != nil {
 		return change, err
 	}
@@ -93,9 +96,12 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	return change, err
 }
 
+// checkStoreWithin limits a try of the store with other settings.
+const checkStoreWithin = time.Minute
+
 // checkStore reads the store with n's settings. A node that could not would be beyond the reach of a correction.
 func (a *Agent) checkStore(ctx context.Context, n *node.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, checkStoreWithin)
 	defer cancel()
 	objects, err := newAgent(a.options).openStore(ctx, n.Clients, &n.Config, "")
 	if err == nil && objects.State().Stale != "" {

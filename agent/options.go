@@ -47,6 +47,8 @@ type Agent struct {
 	options  Options
 	readOnly bool // it previews or inspects, and must not write to the store; only Run clears this
 
+	coming map[string][]byte // by path, files that it takes for the image's settings although they are not written yet
+
 	signals   *signals
 	readiness *readiness.Tracker
 	newPods   *newpod.Prober
