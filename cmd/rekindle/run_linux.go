@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/host/fakesystemd"
 	"rekindle/agent/status/display"
+	"rekindle/internal/heap"
 )
 
 func runCommand(shared *globalFlags) *cobra.Command {
@@ -54,6 +55,7 @@ func run(ctx context.Context, shared *globalFlags, kind string, once bool, stder
 	signal.Notify(resync, syscall.SIGHUP)
 	defer signal.Stop(resync)
 	options.Console, options.Again, options.Once = console(shared.root, stderr), resync, once
+	heap.Limit()
 	err = agent.Run(ctx, options)
 	for errors.Is(err, agent.ErrRestart) {
 		err = agent.Run(ctx, options)
