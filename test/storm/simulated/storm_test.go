@@ -89,8 +89,14 @@ func open(t *testing.T, route53 bool) *lab {
 		must(err)
 	}
 	if flags.MayHave("released-ami") {
-		l.released, err = binaries.Released(ctx, storm.Released)
-		must(err)
+		released, err := binaries.Released(ctx, storm.Released)
+		l.released = filepath.Join(bin, "released")
+		must(errors.Join(err, binaries.Link(released, l.released)))
+	}
+	if *agent != "" { // nodes share a program only within one file system, and their disks may be in memory
+		given := programs.Rekindle
+		programs.Rekindle = filepath.Join(bin, "given")
+		must(binaries.Link(given, programs.Rekindle))
 	}
 	must(demo.Assets(ctx, l.assets, dir, programs, []string{"master", "minion"}, ""))
 
