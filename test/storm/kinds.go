@@ -25,6 +25,9 @@ type kind struct {
 	delays    bool // it may keep writes from the store
 	mutes     bool // it may also keep a master from ending in order
 	flickers  bool // it may interrupt a service any number of times
+
+	needsStore bool // its result depends on what the store has got
+	undealt    bool // it only accompanies other events
 }
 
 const usualPicks = 60
@@ -36,7 +39,7 @@ func kinds() []kind {
 		{name: "terminate-minion", do: terminate(minions, 1), cards: 2},
 		{name: "terminate-master", do: terminate(masters, 1), cards: 3, destroys: true},
 		{name: "terminate-two-masters", do: terminate(masters, 2), destroys: true},
-		{name: "terminate-all-masters", do: terminate(masters, 9), destroys: true},
+		{name: "terminate-all-masters", do: terminate(masters, 9), destroys: true, needsStore: true},
 		{name: "stop-minion", do: stop(minions)},
 		{name: "stop-master", do: stop(masters), mutes: true},
 		{name: "freeze-minion", do: freeze(minions)},
@@ -45,6 +48,7 @@ func kinds() []kind {
 		{name: "spot-minion", do: interrupt(minions)},
 		{name: "spot-master", do: interrupt(masters), ends: true, deadline: true},
 		{name: "kill-agent", do: killAgent, mutes: true},
+		{name: stuckLeader, do: stickLeader, mutes: true, undealt: true},
 		{name: "cut-zone", do: cutZone, mutes: true},
 		{name: "one-way-link", do: link(vpc.Link{Cut: true}), delays: true, flickers: true},
 		{name: "lossy-link", do: link(vpc.Link{Loss: 0.2}), delays: true, flickers: true},
@@ -72,8 +76,8 @@ func kinds() []kind {
 		{name: "publish-bad-runtime", do: publishBad("containerd", missingRuntime), publishes: true},
 		{name: "publish-drawn", do: publishDrawn, cards: 12, picks: 1_000_000, publishes: true},
 		{name: "rollback", do: rollBack, rollsBack: true},
-		{name: "rollback-to-time", do: rollBackToTime, rollsBack: true},
-		{name: "masters-to-zero", do: resize(masters, 0), ends: true},
+		{name: "rollback-to-time", do: rollBackToTime, rollsBack: true, needsStore: true},
+		{name: "masters-to-zero", do: resize(masters, 0), ends: true, needsStore: true},
 		{name: "masters-to-one", do: resize(masters, 1), ends: true},
 
 		{name: "publish-etcd", do: publishFlag("etcd.extraArgs.snapshot-count", 20000), planned: true, publishes: true},

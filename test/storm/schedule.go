@@ -55,7 +55,7 @@ func Generate(seed uint64) iter.Seq[Front] {
 				front = append(front, e)
 				after += seconds(random, 0, 20)
 			}
-			if !yield(front) {
+			if !yield(front.withStuckLeader()) {
 				return
 			}
 		}
@@ -72,7 +72,7 @@ func deck(random *rand.Rand, planned bool) func() string {
 	return func() string {
 		if len(left) == 0 {
 			for _, k := range kinds() {
-				if k.planned == planned {
+				if k.planned == planned && !k.undealt {
 					left = append(left, slices.Repeat([]string{k.name}, max(k.cards, 1))...)
 				}
 			}

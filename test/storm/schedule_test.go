@@ -49,3 +49,18 @@ func TestWrongScheduleNamesItsLine(t *testing.T) {
 		}
 	}
 }
+
+func TestStuckLeaderOutlastsTheEventThatNeedsTheStore(t *testing.T) {
+	for schedule, want := range map[string]string{
+		"0s pause 1 5s\n20s masters-to-zero 3 5s": "0s pause 1 5s 20s masters-to-zero 3 5s",
+		"0s pause 1 5s\n20s masters-to-zero 4 5s": "0s stuck-leader 0 1m35s 1m10s pause 1 5s 1m30s masters-to-zero 4 5s",
+	} {
+		_, fronts, err := Parse(schedule)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(strings.Fields(fronts[0].withStuckLeader().String()), " "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

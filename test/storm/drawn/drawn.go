@@ -35,9 +35,33 @@ func Draw(seed uint64, valid func(Setting) bool) Setting {
 	for {
 		name := pick(random, "files", "units", pick(random, names...), pick(random, names...))
 		if s, found := Field(random, name, valid); found {
-			return s
+			return lengthened(random, s, valid)
 		}
 	}
+}
+
+// mostItems is how long a drawn list gets.
+const mostItems = 4
+
+// lengthened adds items to a setting that is a list. Each is drawn by itself, because a whole list of random items is seldom valid.
+func lengthened(random *rand.Rand, s Setting, valid func(Setting) bool) Setting {
+	items, isList := s.Value.([]any)
+	if !isList {
+		return s
+	}
+
+	joined := func(more Setting) Setting {
+		added, _ := more.Value.([]any) // the field is the same
+		return Setting{Path: s.Path, Value: slices.Concat(items, added)}
+	}
+	for range random.IntN(mostItems) {
+		more, found := Field(random, s.Path, func(more Setting) bool { return valid(joined(more)) })
+		if !found {
+			break
+		}
+		items, _ = joined(more).Value.([]any)
+	}
+	return Setting{Path: s.Path, Value: items}
 }
 
 // Field returns a valid setting of one field, if it finds any.
