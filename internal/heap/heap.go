@@ -15,7 +15,7 @@ import (
 const (
 	// leastLimit is what the runtime may always hold. With less, the collector runs more often while backups run.
 	leastLimit = 192 << 20
-	// overhead is left for stacks and the runtime's own tables.
+	// overhead is left for the runtime's own tables.
 	overhead = 24 << 20
 )
 
@@ -29,9 +29,9 @@ func Limit() {
 
 // follow sets the limit, and has the next collection call it again.
 func follow(struct{}) {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(sample)
-	inUse := int64(sample[0].Value.Uint64())
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	metrics.Read(samples)
+	inUse := int64(samples[0].Value.Uint64() + samples[1].Value.Uint64())
 
 	debug.SetMemoryLimit(max(leastLimit, inUse+inUse/2+overhead))
 	runtime.AddCleanup(new(*byte), follow, struct{}{})
