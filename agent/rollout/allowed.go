@@ -137,6 +137,9 @@ func servesEtcd(ctx context.Context, want *plan.Plan) bool {
 	return slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil })
 }
 
+// ExpectSlowStore gives the next read of the record the longer time limit. A Coordinator that reads only once would never get it.
+func (r *Coordinator) ExpectSlowStore() { r.slowStore.Store(true) }
+
 // readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions and limits.
 func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, error) {
 	began, limit := time.Now(), readRecordTimeout

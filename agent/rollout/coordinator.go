@@ -221,7 +221,11 @@ func ReadView(ctx context.Context, objects *assets.Store, records store.Records)
 		v.Newest, v.Stale = objects.Publication(), objects.State().Stale != ""
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, 2*readRecordTimeout)
+	limit := 2 * readRecordTimeout
+	if objects != nil && !v.Stale { // the store has just answered, so it is slow at worst
+		limit = slowRecordTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	v.Record, err = Read(ctx, records)
 	if aws.Denied(err) || errors.Is(err, versions.ErrDamaged) {

@@ -2,10 +2,14 @@ package rollout
 
 import (
 	"context"
+	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"rekindle/agent/assets"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
 	"rekindle/internal/sleep"
@@ -28,6 +32,31 @@ func TestStoreThatIsAlwaysSlowIsNoOutage(t *testing.T) {
 			if _, err := r.readRecord(t.Context(), Proposal{Records: lateStore{}}, versions.Server{}, nil); IsOutage(err) != want {
 				t.Errorf("attempt %d: got %v, want an outage: %t", attempt+1, err, want)
 			}
+		}
+	})
+}
+
+// A node prepares each publication with a new Coordinator, and reads two records in a row for its view.
+func TestPublicationArrivesFromASlowStore(t *testing.T) {
+	from, target := t.TempDir(), store.NewPublicDir(t.TempDir())
+	errWrite := os.WriteFile(filepath.Join(from, "cluster.yaml"), []byte("cluster: prod\n"), 0o600)
+	_, errPublish := assets.Publish(t.Context(), assets.PublishOptions{Dir: from, Target: target})
+	objects, err := assets.Open(t.Context(), assets.Options{Sources: []assets.Source{target}, CacheDir: t.TempDir()})
+	if err := errors.Join(errWrite, errPublish, err); err != nil {
+		t.Fatal(err)
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		r := new(Coordinator)
+		r.ExpectSlowStore()
+		if _, err := r.readRecord(t.Context(), Proposal{Records: lateStore{}}, versions.Server{}, nil); err != nil {
+			t.Errorf("the first read: got %v, want the record", err)
+		}
+		if _, err := ReadView(t.Context(), objects, lateStore{}); err != nil {
+			t.Errorf("after a manifest: got %v, want the view", err)
+		}
+		if _, err := ReadView(t.Context(), nil, lateStore{}); !IsOutage(err) {
+			t.Errorf("without a manifest: got %v, want an outage", err)
 		}
 	})
 }
