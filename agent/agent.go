@@ -94,6 +94,9 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	if err != nil {
 		return nil, chosen, err
 	}
+	if err := a.startTrial().Admit(n.Objects.Publication().ID); err != nil {
+		return nil, true, err
+	}
 	a.supervise(n, stageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
 	fallsBack := a.rollouts.Follower.FallsBack()

@@ -19,6 +19,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/ownunit"
 	"rekindle/agent/rollout/sysctl"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
@@ -43,7 +44,7 @@ func (m machine) Check(ctx context.Context) []readiness.Failure { return m.check
 
 func (a *Agent) check(ctx context.Context) []readiness.Failure {
 	n := a.current()
-	return append(a.evidence(ctx, n), a.checkCloud(ctx, n)...)
+	return slices.Concat(a.checkOwnStart(ctx, n), a.evidence(ctx, n), a.checkCloud(ctx, n))
 }
 
 // prepare finds out what a publication would change, and fetches its assets. It works like a read-only command, so the status and the
@@ -53,7 +54,9 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	ctx, cancel := context.WithTimeout(ctx, now.Config.Timeouts.Assets)
 	defer cancel()
 
-	next, err := newAgent(a.options).loadPlanned(ctx, id, nil)
+	reader := newAgent(a.options)
+	reader.rollouts.ExpectSlowStore()
+	next, err := reader.loadPlanned(ctx, id, nil)
 	if err != nil {
 		return change, err
 	}
@@ -77,9 +80,6 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	if err := checkEndpoints(ctx, now, next); err != nil {
 		return change, err
 	}
-	if err := a.checkOwnSettings(ctx, id, next); err != nil {
-		return change, err
-	}
 	if err := etcdcheck.CheckMove(ctx, a.Host.Read, now.Want, next.Want); err != nil {
 		return change, err
 	}
@@ -96,12 +96,9 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 	return change, err
 }
 
-// checkStoreWithin limits a try of the store with other settings.
-const checkStoreWithin = time.Minute
-
 // checkStore reads the store with n's settings. A node that could not would be beyond the reach of a correction.
 func (a *Agent) checkStore(ctx context.Context, n *node.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, checkStoreWithin)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	objects, err := newAgent(a.options).openStore(ctx, n.Clients, &n.Config, "")
 	if err == nil && objects.State().Stale != "" {
@@ -187,6 +184,9 @@ func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error 
 	if err := sysctl.Remember(ctx, a.Host, next.Want); err != nil {
 		return err
 	}
+	if err := a.startTrial().Begin(ctx, was.Objects.Publication().ID, id, ownunit.Changed(was.Want, next.Want)); err != nil {
+		return err
+	}
 	a.previous, a.abandoned = was, ""
 	if err := a.switchTo(ctx, was, next); err != nil {
 		return err
@@ -201,6 +201,10 @@ func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error 
 
 // goBack returns to a publication. If this agent has run it before, it needs neither the store nor AWS for that.
 func (a *Agent) goBack(ctx context.Context, id string) (err error) {
+	if err := a.startTrial().Return(ctx, id); err != nil {
+		a.Logger.Warn("cannot put back the files with which the agent starts", "error", err)
+	}
+
 	was, next := a.current(), a.previous
 	if next == nil || next.Objects.Publication().ID != id {
 		if next, err = a.load(ctx, id); err != nil {

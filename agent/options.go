@@ -20,6 +20,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/node/service"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/ownunit"
 	"rekindle/agent/volumes"
 )
 
@@ -39,6 +40,8 @@ type Options struct {
 	Console io.Writer        // receives one line at the end of a boot; may be nil
 	Again   <-chan os.Signal // each signal triggers a resync (SIGHUP)
 	Once    bool             // exit after the first boot attempt
+
+	StartedWith ownunit.Files // as they were when the process began
 }
 
 // Agent is one run of the agent on one node.
@@ -46,8 +49,6 @@ type Agent struct {
 	*node.Base
 	options  Options
 	readOnly bool // it previews or inspects, and must not write to the store; only Run clears this
-
-	coming map[string][]byte // by path, files that it takes for the image's settings although they are not written yet
 
 	signals   *signals
 	readiness *readiness.Tracker

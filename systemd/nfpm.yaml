@@ -24,12 +24,14 @@ contents:
 - {src: systemd/rekindle-shutdown.service, dst: /usr/lib/systemd/system/, packager: rpm}
 - {src: systemd/rekindle-readahead.service, dst: /usr/lib/systemd/system/, packager: rpm}
 - {src: systemd/rekindle-guard.service, dst: /usr/lib/systemd/system/, packager: rpm}
+- {src: systemd/rekindle-revert.service, dst: /usr/lib/systemd/system/, packager: rpm}
 - {src: systemd/rekindle.service, dst: /lib/systemd/system/, packager: deb} # where Debian 12 looks for packaged units
 - {src: systemd/rekindle-api.socket, dst: /lib/systemd/system/, packager: deb}
 - {src: systemd/rekindle-ready.target, dst: /lib/systemd/system/, packager: deb}
 - {src: systemd/rekindle-shutdown.service, dst: /lib/systemd/system/, packager: deb}
 - {src: systemd/rekindle-readahead.service, dst: /lib/systemd/system/, packager: deb}
 - {src: systemd/rekindle-guard.service, dst: /lib/systemd/system/, packager: deb}
+- {src: systemd/rekindle-revert.service, dst: /lib/systemd/system/, packager: deb}
 - {src: systemd/90-rekindle.preset, dst: /usr/lib/systemd/system-preset/90-rekindle.preset, packager: rpm}
 - {src: systemd/rekindle.tmpfiles, dst: /usr/lib/tmpfiles.d/rekindle.conf}
 - {expand: true, src: "${STAGE}/rekindle.bash", dst: /usr/share/bash-completion/completions/rekindle}

@@ -20,7 +20,7 @@ func (a *pass) stopRemovedUnits(ctx context.Context) (keep map[string]bool) {
 			continue
 		}
 		file := a.rec.Units[name].Path
-		if _, stays := a.want[file]; file != "" && !stays {
+		if _, stays := a.want[file]; file != "" && !stays && name != plan.AgentUnit {
 			if err := a.ensureStopped(ctx, name, "not in the plan any more"); err != nil {
 				a.leave(err)
 				for p := range a.rec.Files {

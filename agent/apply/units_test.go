@@ -165,3 +165,13 @@ func program(t *testing.T, name string) string {
 	must(t, err)
 	return string(data)
 }
+
+// The plans of earlier releases could have the agent's own unit.
+func TestAgentsUnitLeavesThePlanWithoutAStop(t *testing.T) {
+	n, p := first(t)
+	with := *p
+	with.Files = append(slices.Clone(p.Files), plan.File{Path: "/etc/systemd/system/" + plan.AgentUnit, Mode: 0o644, Content: "[Service]\n"})
+	with.Units = append(slices.Clone(p.Units), plan.Unit{Name: plan.AgentUnit, State: plan.Started})
+	n.apply(&with)
+	n.want("removed", n.apply(p), "remove file /etc/systemd/system/"+plan.AgentUnit)
+}

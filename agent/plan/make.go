@@ -25,6 +25,9 @@ const (
 	unitsDir          = "/etc/systemd/system"
 )
 
+// AgentUnit runs the agent. A plan may have its files, but an apply never stops or restarts it.
+const AgentUnit = "rekindle.service"
+
 // Input is all that a plan depends on.
 type Input struct {
 	Config config.Config // complete: the result of config.Load
@@ -231,6 +234,12 @@ func (m *maker) units() {
 		})
 	}
 	for _, u := range m.config.Units {
+		if u.Name == AgentUnit {
+			if u.State == Stopped {
+				m.warn("units: %s stays started, or no publication could start it again: remove its state", AgentUnit)
+			}
+			continue
+		}
 		unit := Unit{Name: u.Name, State: cmp.Or(u.State, Started)}
 		// systemd cannot enable a unit without an [Install] section.
 		unit.Enable = unit.State != Stopped && (u.Content == "" || strings.Contains("\n"+u.Content, "\n[Install]"))

@@ -171,6 +171,25 @@ func TestUnknownFlags(t *testing.T) {
 	}
 }
 
+// An apply that stopped or restarted the agent would never end.
+func TestPlanHasOnlyTheFilesOfTheAgentsUnit(t *testing.T) {
+	for _, state := range []string{"", Started, Enabled, Stopped} {
+		in := readCase(t, "master-aws")
+		in.Config.Units = []config.Unit{{Name: AgentUnit, State: state, DropIns: map[string]string{"10-nice.conf": "[Service]\nNice=1\n"}}}
+		p, err := Make(in)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		hasUnit := slices.ContainsFunc(p.Units, func(u Unit) bool { return u.Name == AgentUnit })
+		hasFile := slices.ContainsFunc(p.Files, func(f File) bool { return f.Path == unitsDir+"/rekindle.service.d/10-nice.conf" })
+		warns := strings.Contains(strings.Join(p.Warnings, ""), "stays started")
+		if hasUnit || !hasFile || warns != (state == Stopped) {
+			t.Errorf("state %q: unit %t, drop-in %t, warning %t; want only the drop-in, and a warning if stopped", state, hasUnit, hasFile, warns)
+		}
+	}
+}
+
 // After an undo, a master keeps the tried minor under a configuration that lacks kubernetes.tryMinor.
 func TestATriedMinorOutlivesItsSetting(t *testing.T) {
 	in := readCase(t, "master-aws")

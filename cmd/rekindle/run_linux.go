@@ -17,6 +17,7 @@ import (
 	"rekindle/agent"
 	"rekindle/agent/host"
 	"rekindle/agent/host/fakesystemd"
+	"rekindle/agent/rollout/ownunit"
 	"rekindle/agent/status/display"
 	"rekindle/internal/heap"
 )
@@ -55,6 +56,7 @@ func run(ctx context.Context, shared *globalFlags, kind string, once bool, stder
 	signal.Notify(resync, syscall.SIGHUP)
 	defer signal.Stop(resync)
 	options.Console, options.Again, options.Once = console(shared.root, stderr), resync, once
+	options.StartedWith, _ = ownunit.Read(host.New(options.Root)) // the boot reports a file that it cannot read
 	heap.Limit()
 	err = agent.Run(ctx, options)
 	for errors.Is(err, agent.ErrRestart) {

@@ -42,8 +42,16 @@ func newCluster(t *testing.T) *cluster {
 		}
 	})
 	c := &cluster{opened, t}
+	c.publish(published)
+	return c
+}
+
+// publish publishes files, by path.
+func (c *cluster) publish(files map[string]string) {
+	t := c.t
+	t.Helper()
 	assets := t.TempDir()
-	for name, text := range published {
+	for name, text := range files {
 		path := filepath.Join(assets, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
 			t.Fatal(err)
@@ -52,7 +60,6 @@ func newCluster(t *testing.T) *cluster {
 	if _, err := c.Publish(t.Context(), assets, c.Store()); err != nil {
 		t.Fatal(err)
 	}
-	return c
 }
 
 // node launches an instance and returns its machine, powered off, with the given extra files on its disk.

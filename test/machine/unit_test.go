@@ -45,7 +45,7 @@ func TestVerify(t *testing.T) {
 	m.instead("held hang")
 	m.boot()
 	out := m.run("sh", "-c", "cd /lib/systemd/system && systemd-analyze verify --man=no rekindle.service rekindle-api.socket rekindle-guard.service "+
-		"rekindle-ready.target cloud-init.target cloud-final.service containerd.service multi-user.target")
+		"rekindle-revert.service rekindle-ready.target cloud-init.target cloud-final.service containerd.service multi-user.target")
 	if out != "" {
 		t.Error(out)
 	}
