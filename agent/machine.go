@@ -189,6 +189,9 @@ func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error 
 	}
 	a.previous, a.abandoned = was, ""
 	if err := a.switchTo(ctx, was, next); err != nil {
+		if ctx.Err() == nil { // otherwise the next agent goes on with the trial
+			err = errors.Join(err, a.startTrial().Abandon(ctx, id))
+		}
 		return err
 	}
 

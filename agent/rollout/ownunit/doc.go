@@ -5,7 +5,7 @@
 //
 //	trying    the new agent has not read the store yet; the publication's trial cannot pass
 //	passed    it has; the saved files stay for a later way back
-//	reverted  rekindle-revert.service has put the saved files back, and the node must not boot the publication
+//	reverted  the apply has failed, or rekindle-revert.service has put the saved files back; the node must not boot the publication
 //
 // rekindle-revert.service needs neither the agent nor these files. The record is durable, so a reboot starts that unit again.
 package ownunit

@@ -78,22 +78,21 @@ func (f Files) differing(others Files, of []string) []string {
 
 func (f Files) paths() []string { return slices.Sorted(maps.Keys(f)) }
 
-// restore puts f on the disk, and reports whether that has changed anything.
-func (f Files) restore(ctx context.Context, machine *host.Host) (changed bool, err error) {
+// restore puts f on the disk.
+func (f Files) restore(ctx context.Context, machine *host.Host) error {
 	present, err := Read(machine)
 	if err != nil {
-		return false, err
+		return err
 	}
 
-	names := f.differing(present, f.paths())
-	for _, name := range names {
+	for _, name := range f.differing(present, f.paths()) {
 		if file := f[name]; file == nil {
 			err = errors.Join(err, machine.Remove(name))
 		} else {
 			err = errors.Join(err, node.WriteDurably(ctx, machine, name, file.Content, fs.FileMode(file.Mode)))
 		}
 	}
-	return len(names) > 0, err
+	return err
 }
 
 // Changed returns the paths of the agent's start that two plans fill differently.

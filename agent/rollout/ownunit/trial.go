@@ -65,16 +65,18 @@ func (t Trial) Check(ctx context.Context, id string, readStore func(context.Cont
 	case id == r.To && r.Phase == reverted:
 		return r.failure()
 	case id == r.From:
-		err = t.restore(ctx, r)
-	}
-	if err == nil && (id == r.To || id == r.From) {
-		err = t.restartIfBehind(ctx, r)
+		err = r.Before.restore(ctx, t.Host)
+	case id != r.To:
+		return t.Host.Remove(recordPath)
 	}
 	if err != nil {
 		return err
 	}
 
-	if id != r.To {
+	if err := t.restartIfBehind(ctx, r); err != nil {
+		return err
+	}
+	if id == r.From {
 		return t.Host.Remove(recordPath)
 	}
 	if err := readStore(ctx); err != nil {
@@ -90,7 +92,17 @@ func (t Trial) Return(ctx context.Context, id string) error {
 	if r == nil || r.From != id {
 		return err
 	}
-	return t.restore(ctx, r)
+	return r.Before.restore(ctx, t.Host)
+}
+
+// Abandon ends the trial of a publication that the node could not apply, so that the agent does not restart with its files.
+func (t Trial) Abandon(ctx context.Context, id string) error {
+	r, err := readRecord(t.Host)
+	if r == nil || r.To != id || r.Phase != trying {
+		return err
+	}
+	r.Phase = reverted
+	return r.write(ctx, t.Host)
 }
 
 // Admit returns an error if the agent has failed to start with the files of this publication.
@@ -118,21 +130,21 @@ func (t Trial) Revert(ctx context.Context) error {
 
 	r.Phase = reverted
 	err = r.write(ctx, t.Host) // a full disk must not keep the files in place
-	return errors.Join(err, t.restore(ctx, r), t.restart(ctx, plan.AgentUnit))
+	return errors.Join(err, r.Before.restore(ctx, t.Host), t.reload(ctx), t.restart(ctx, plan.AgentUnit))
 }
 
-func (t Trial) restore(ctx context.Context, r *record) error {
-	changed, err := r.Before.restore(ctx, t.Host)
-	if !changed {
-		return err
-	}
+// reload is due even if no file has just changed: an agent may have ended between its change and its reload.
+func (t Trial) reload(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
 	defer cancel()
-	return errors.Join(err, t.Units.Reload(ctx))
+	return t.Units.Reload(ctx)
 }
 
 // restartIfBehind returns nil only if this process has started with the files that are on the disk.
 func (t Trial) restartIfBehind(ctx context.Context, r *record) error {
+	if err := t.reload(ctx); err != nil {
+		return err
+	}
 	present, err := Read(t.Host)
 	if err != nil || len(present.differing(t.StartedWith, r.Before.paths())) == 0 {
 		return err
@@ -157,5 +169,5 @@ func (t Trial) restart(ctx context.Context, unit string) error {
 func (r *record) names() string { return strings.Join(r.Before.paths(), ", ") }
 
 func (r *record) failure() error {
-	return fmt.Errorf("with the new %s the agent did not start and read the store: see `journalctl -u %s`", r.names(), plan.AgentUnit)
+	return fmt.Errorf("the agent has not started and read the store with the new %s: see `journalctl -u %s`", r.names(), plan.AgentUnit)
 }

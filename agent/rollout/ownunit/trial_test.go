@@ -26,11 +26,15 @@ type machine struct {
 	t        *testing.T
 	active   string
 	refusal  error
+	loaded   Files // at the last reload
 	restarts int
 	watched  bool // rekindle-revert.service has been started
 }
 
-func (m *machine) Reload(context.Context) error { return nil }
+func (m *machine) Reload(context.Context) (err error) {
+	m.loaded, err = Read(m.Host)
+	return err
+}
 
 func (m *machine) Enable(context.Context, string, bool) (bool, error) { return false, nil }
 
@@ -38,7 +42,7 @@ func (m *machine) State(context.Context, string) (apply.UnitState, error) {
 	return apply.UnitState{Active: m.active}, nil
 }
 
-func (m *machine) Do(_ context.Context, _, name string) (err error) {
+func (m *machine) Do(_ context.Context, _, name string) error {
 	if name == revertUnit {
 		m.watched = true
 		return nil
@@ -47,8 +51,8 @@ func (m *machine) Do(_ context.Context, _, name string) (err error) {
 		return m.refusal
 	}
 	m.restarts++
-	m.StartedWith, err = Read(m.Host)
-	return err
+	m.StartedWith = m.loaded
+	return nil
 }
 
 func (m *machine) must(err error) {
@@ -120,11 +124,30 @@ func TestAgentThatDoesNotStartGetsItsFilesBack(t *testing.T) {
 		if err := m.Admit("new"); err == nil || !strings.Contains(err.Error(), dropInPath) {
 			t.Errorf("the boot of the publication gets %v, want an error that names its files", err)
 		}
-		m.check("new", nil, "did not start")
+		m.check("new", nil, "has not started")
 		m.must(m.Admit("old"))
 		m.check("old", nil, "")
 		m.must(m.Admit("new")) // a later trial begins anew
 	})
+}
+
+// An agent that systemd is stopping may still put the files back, but no longer reload them.
+func TestRevertReloadsFilesThatAreBackAlready(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := published(t, "active")
+		m.check("new", nil, "it restarts")
+		m.must(m.Return(t.Context(), "old"))
+		m.must(m.Revert(t.Context()))
+		m.wantImagesFiles(2)
+	})
+}
+
+func TestFailedApplyRestartsNoAgent(t *testing.T) {
+	m := published(t, "active")
+	m.must(m.Abandon(t.Context(), "new"))
+	m.check("new", nil, "has not started")
+	m.check("old", nil, "")
+	m.wantImagesFiles(0)
 }
 
 func TestLateWayBackRestoresTheImagesFile(t *testing.T) {
