@@ -10,6 +10,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/host"
 	"rekindle/agent/plan"
+	"rekindle/agent/status/reasons"
 	"rekindle/internal/sleep"
 )
 
@@ -169,5 +170,6 @@ func (t Trial) restart(ctx context.Context, unit string) error {
 func (r *record) names() string { return strings.Join(r.Before.paths(), ", ") }
 
 func (r *record) failure() error {
-	return fmt.Errorf("the agent has not started and read the store with the new %s: see `journalctl -u %s`", r.names(), plan.AgentUnit)
+	return reasons.Fail(reasons.ChangeFailed, "read `journalctl -u "+plan.AgentUnit+"`, correct those files, and publish again",
+		errors.New("the agent has not started and read the store with the new "+r.names()))
 }
