@@ -103,16 +103,11 @@ var killAgent = hitting(masters, func(ctx context.Context, s *storm, h *Happenin
 		return s.KillAgent(ctx, id)
 	}
 	h.note("its next boot is stuck")
-	return s.whileStuck(ctx, id, func() { pass(ctx, h.Length) })
-})
-
-// whileStuck kills a node's agent, and keeps the next one from booting until meanwhile returns.
-func (s *storm) whileStuck(ctx context.Context, id string, meanwhile func()) error {
 	tag := func(name string) error { return s.Cloud.SetTags(id, map[string]string{"KubernetesCluster": name}) }
 	err := errors.Join(tag("another"), s.KillAgent(ctx, id))
-	meanwhile()
+	pass(ctx, h.Length)
 	return errors.Join(err, tag(cluster))
-}
+})
 
 var fillDisk = hitting(masters, func(ctx context.Context, s *storm, h *Happening, id string) error {
 	free, err := s.Disks.fill(id)

@@ -8,6 +8,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/status"
+	"rekindle/test/storm/witness"
 )
 
 // An event that relies on the store shows most when the store is behind. Two such faults seldom meet by chance, so schedules pair them.
@@ -39,7 +40,8 @@ func (f Front) withStuckLeader() Front {
 	return paired
 }
 
-// stickLeader keeps the agent of etcd's leader from booting. Of several masters, the others have to store the writes meanwhile.
+// stickLeader keeps the agent of etcd's leader from starting, since one that only fails to boot still takes backups. Of several
+// masters, the others have to store the writes meanwhile.
 func stickLeader(ctx context.Context, s *storm, h *Happening) error {
 	id, found := s.leader()
 	if !found {
@@ -47,16 +49,18 @@ func stickLeader(ctx context.Context, s *storm, h *Happening) error {
 	}
 	h.note(id)
 
-	var behind error
-	err := s.whileStuck(ctx, id, func() {
-		stuck, cancel := context.WithTimeout(ctx, h.Length)
-		defer cancel()
-		if s.traits.masters() > 1 && h.Length >= stuckAlone {
-			behind = s.checkStoring(ctx)
-		}
-		<-stuck.Done()
-	})
-	if err != nil { // another event has ended the instance
+	behind := s.HoldAgent(ctx, id, true)
+	stuck, cancel := context.WithTimeout(ctx, h.Length)
+	defer cancel()
+	if behind == nil && s.traits.masters() > 1 && h.Length >= stuckAlone {
+		behind = s.checkStoring(ctx)
+	}
+	<-stuck.Done()
+
+	if !slices.ContainsFunc(s.Nodes(), func(n witness.Node) bool { return n.ID == id }) {
+		return behind // another event has ended the machine, and a boot releases the agent
+	}
+	if err := s.HoldAgent(ctx, id, false); err != nil {
 		h.note(err.Error())
 	}
 	return behind

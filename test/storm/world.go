@@ -35,8 +35,9 @@ type World struct {
 
 	Reboot    func(id string) error
 	Freeze    func(id string, frozen bool) error
-	KillAgent func(ctx context.Context, id string) error // it starts again
-	Hang      func(id string, how region.Hang) error     // Nodes leaves out a machine that hangs
+	KillAgent func(ctx context.Context, id string) error            // it starts again
+	HoldAgent func(ctx context.Context, id string, held bool) error // kills it, and lets it start only once released
+	Hang      func(id string, how region.Hang) error                // Nodes leaves out a machine that hangs
 	// Watchdog returns after what time the kernel resets a machine that hangs; zero: never.
 	Watchdog func(ctx context.Context, id string) (time.Duration, error)
 

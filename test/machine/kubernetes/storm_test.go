@@ -110,6 +110,10 @@ func stormWorld(c *cluster.Cluster) *storm.World {
 			})
 			return after, err
 		},
+		HoldAgent: func(ctx context.Context, id string, held bool) error {
+			_, err := run(ctx, id, "sh", "-ec", map[bool]string{true: holdAgent, false: releaseAgent}[held])
+			return err
+		},
 		KillAgent: func(ctx context.Context, id string) error {
 			_, err := run(ctx, id, "systemctl", "kill", "--signal=KILL", "rekindle.service")
 			return err
@@ -124,3 +128,11 @@ func stormWorld(c *cluster.Cluster) *storm.World {
 		},
 	}
 }
+
+// These scripts make each start of the agent fail, and end that. So does a reboot.
+const (
+	holdDir   = "/run/systemd/system/rekindle.service.d"
+	holdAgent = "mkdir -p " + holdDir + "; printf '[Service]\\nExecStartPre=/bin/false\\n' >" + holdDir + "/hold.conf; " +
+		"systemctl daemon-reload; systemctl kill --signal=KILL rekindle.service"
+	releaseAgent = "rm -f " + holdDir + "/hold.conf; systemctl daemon-reload"
+)

@@ -63,7 +63,7 @@ func TestStorm(t *testing.T) {
 		},
 		UseReleased: func(use bool) { l.UseAgent(map[bool]string{true: l.released}[use]) },
 
-		Reboot: l.Reset, Freeze: l.freeze, KillAgent: l.killAgent, Hang: l.Hang,
+		Reboot: l.Reset, Freeze: l.freeze, KillAgent: l.killAgent, HoldAgent: l.holdAgent, Hang: l.Hang,
 		Watchdog: func(context.Context, string) (time.Duration, error) { return watchdog, nil },
 	}
 	if *agent == "" {
@@ -204,6 +204,18 @@ func (l *lab) freeze(id string, frozen bool) error {
 
 func (l *lab) killAgent(_ context.Context, id string) error {
 	return l.on(id, func(n *node.Node) error { return errors.Join(n.Kill(), n.Start()) })
+}
+
+func (l *lab) holdAgent(_ context.Context, id string, held bool) error {
+	return l.on(id, func(n *node.Node) error {
+		switch {
+		case held:
+			return n.Kill()
+		case n.PID() == 0: // unless a reboot has started it
+			return n.Start()
+		}
+		return nil
+	})
 }
 
 func (l *lab) shiftClock(id string, by time.Duration) error {
