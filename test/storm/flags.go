@@ -71,6 +71,9 @@ func (f *Flags) Traits(isReal bool, room int) Traits {
 }
 
 // addFlag registers a flag whose error is not followed by the list of all flags of a test.
+// Earlier reports whether the agent is that of an earlier commit.
+func (f *Flags) Earlier() bool { return f.earlier }
+
 func addFlag(name, usage string, set func(string) error) {
 	flag.Func(name, usage, func(text string) error {
 		err := set(text)

@@ -83,6 +83,10 @@ LogLevel Connect
 LogFile "%s"
 `
 
+func proxyURL() string {
+	return fmt.Sprintf("http://nodes:%s@%s:3128", proxyPassword, region.SpareAddress)
+}
+
 func (w *world) proxyLog() string { return filepath.Join(w.Dir, "tinyproxy.log") }
 
 // startProxy runs tinyproxy, which alone knows AWS's names, until t ends. It closes all other ways, and names the proxy in user-data.
@@ -110,7 +114,7 @@ func (w *world) startProxy(t *testing.T) error {
 		endpoints[service] = "https://" + service + "." + w.Domain()
 	}
 	text, err := json.Marshal(map[string]any{"endpoints": endpoints, "pathStyle": false})
-	w.UserData = fmt.Sprintf("aws: %s\nproxy: {url: 'http://nodes:%s@%s:3128', ca: %q}\n", text, proxyPassword, region.SpareAddress, w.Authority())
+	w.UserData = fmt.Sprintf("aws: %s\nproxy: {url: '%s', ca: %q}\n", text, proxyURL(), w.Authority())
 	return err
 }
 

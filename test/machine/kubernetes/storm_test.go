@@ -38,7 +38,10 @@ func TestStorm(t *testing.T) {
 	o.Machine = func(m *nspawn.Options) error {
 		disk := m.Dir + ".etcd"
 		m.Binds = []string{disk + ":/var/lib/etcd"}
-		if traits.Has("proxy", "on") { // only user-data names the CA
+		switch {
+		case traits.Has("proxy", "on") && storming.Earlier():
+			m.Files["/etc/rekindle/agent.env"] += "HTTPS_PROXY=" + proxyURL() + "\n"
+		case traits.Has("proxy", "on"): // only user-data names the CA
 			delete(m.Files, region.Trusted)
 		}
 		if useReleased.Load() {
@@ -62,6 +65,10 @@ func TestStorm(t *testing.T) {
 	if traits.Has("proxy", "on") {
 		if err := (&world{Cluster: c, T: t}).startProxy(t); err != nil {
 			t.Fatal(err)
+		}
+		if storming.Earlier() { // it has only the variables
+			endpoints, _, _ := strings.Cut(c.UserData, "proxy: ")
+			c.UserData = endpoints + "env: {HTTPS_PROXY: '" + proxyURL() + "'}\n"
 		}
 	}
 
