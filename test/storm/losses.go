@@ -19,6 +19,9 @@ func (t Traits) losses(events []*Happening, end time.Time, generations int) (all
 	events = slices.DeleteFunc(slices.Clone(events), func(h *Happening) bool { return h.LeftOut })
 	for _, h := range events {
 		keeps, loses := t.loss(h, events)
+		if loses && !kindOf(h.Event).rollsBack {
+			keeps = notBeforeRollbacks(keeps, h, events)
+		}
 		if loses {
 			all = append(all, witness.Restore{Span: witness.Span{From: h.Span.From, To: end}, Keeps: keeps})
 		}
@@ -30,7 +33,7 @@ func (t Traits) losses(events []*Happening, end time.Time, generations int) (all
 func (t Traits) loss(h *Happening, front []*Happening) (time.Time, bool) {
 	k := kindOf(h.Event)
 	switch {
-	case !h.ReturnsTo.IsZero() && !slices.ContainsFunc(front, func(other *Happening) bool { return other.Kind == "clock-jump" }):
+	case h.isExact(front):
 		return h.ReturnsTo, true
 	case k.rollsBack:
 		return unstoredSince(h.Span, front, kind.delaysStoring).Add(-lostAtMost), true
@@ -48,6 +51,22 @@ func (t Traits) loss(h *Happening, front []*Happening) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	return unstoredSince(ending, front, hinders).Add(-lostAtMost), true
+}
+
+// isExact reports whether the event is a rollback to a time on which its command and the witnesses agree.
+func (h *Happening) isExact(front []*Happening) bool {
+	return !h.ReturnsTo.IsZero() && !slices.ContainsFunc(front, func(other *Happening) bool { return other.Kind == "clock-jump" })
+}
+
+// notBeforeRollbacks moves the beginning of an event's loss to the time of each earlier rollback, which has found all older writes in
+// the store. Otherwise the event would excuse what the rollback has lost.
+func notBeforeRollbacks(keeps time.Time, h *Happening, front []*Happening) time.Time {
+	for _, other := range front {
+		if other.isExact(front) && other.Span.To.Before(h.Span.From) && other.ReturnsTo.After(keeps) {
+			keeps = other.ReturnsTo
+		}
+	}
+	return keeps
 }
 
 // othersStore reports whether only one of several masters is hindered while masters end in order. The others then store every write.

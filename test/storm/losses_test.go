@@ -34,20 +34,21 @@ func played(t *testing.T, schedule string) (world Traits, all []*Happening) {
 func TestEachLossHasItsOwnPromise(t *testing.T) {
 	const none = time.Hour
 	for schedule, want := range map[string]time.Duration{ // the oldest write that may be lost
-		"0s pause 0 1m\n30s terminate-all-masters 0 0s":                            20 * time.Second,
-		"15s s3-trouble 0 1m\n30s terminate-all-masters 0 0s":                      5 * time.Second,
-		"0s s3-trouble 0 10s\n100s terminate-all-masters 0 0s":                     90 * time.Second,
-		"60s s3-trouble 0 10s\n20s kill-agent 0 10s\n100s terminate-master 0 0s":   10 * time.Second,
-		"0s s3-trouble 0 1m\n30s masters-to-zero 0 0s":                             none,
-		"20s kill-agent 1 1m\n30s masters-to-zero 0 0s":                            none,
-		"world masters=1\n20s freeze-master 0 1m\n30s masters-to-zero 0 0s":        10 * time.Second,
-		"20s freeze-master 0 1m\n25s kill-agent 1 1m\n30s masters-to-zero 0 0s":    10 * time.Second,
-		"world hooks=none\n30s masters-to-zero 0 0s":                               20 * time.Second,
-		"30s spot-master 0 2m":                                                     none,
-		"20s s3-trouble 0 3m\n30s spot-master 0 2m":                                10 * time.Second,
-		"world masters=1 volume=on\n0s s3-trouble 0 1m\n30s terminate-master 0 0s": none,
-		"0s s3-trouble 0 1m\n30s rollback-to-time 0 10s":                           30 * time.Second,
-		"20s clock-jump 0 1m\n30s rollback-to-time 0 10s":                          10 * time.Second,
+		"0s pause 0 1m\n30s terminate-all-masters 0 0s":                             20 * time.Second,
+		"15s s3-trouble 0 1m\n30s terminate-all-masters 0 0s":                       5 * time.Second,
+		"0s s3-trouble 0 10s\n100s terminate-all-masters 0 0s":                      90 * time.Second,
+		"60s s3-trouble 0 10s\n20s kill-agent 0 10s\n100s terminate-master 0 0s":    10 * time.Second,
+		"0s s3-trouble 0 1m\n30s masters-to-zero 0 0s":                              none,
+		"20s kill-agent 1 1m\n30s masters-to-zero 0 0s":                             none,
+		"world masters=1\n20s freeze-master 0 1m\n30s masters-to-zero 0 0s":         10 * time.Second,
+		"20s freeze-master 0 1m\n25s kill-agent 1 1m\n30s masters-to-zero 0 0s":     10 * time.Second,
+		"world hooks=none\n30s masters-to-zero 0 0s":                                20 * time.Second,
+		"30s spot-master 0 2m":                                                      none,
+		"20s s3-trouble 0 3m\n30s spot-master 0 2m":                                 10 * time.Second,
+		"world masters=1 volume=on\n0s s3-trouble 0 1m\n30s terminate-master 0 0s":  none,
+		"0s s3-trouble 0 1m\n30s rollback-to-time 0 10s":                            30 * time.Second,
+		"0s s3-trouble 0 1m\n30s rollback-to-time 0 10s\n45s terminate-master 0 0s": 30 * time.Second,
+		"20s clock-jump 0 1m\n30s rollback-to-time 0 10s":                           10 * time.Second,
 	} {
 		world, front := played(t, schedule)
 		got := none
