@@ -94,9 +94,6 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	if err != nil {
 		return nil, chosen, err
 	}
-	if err := a.startTrial().Admit(n.Objects.Publication().ID); err != nil {
-		return nil, true, err
-	}
 	a.supervise(n, stageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
 	fallsBack := a.rollouts.Follower.FallsBack()
@@ -104,6 +101,9 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	a.applying.Lock()
 	defer a.applying.Unlock()
 	if n.Want, err = a.plan(ctx, n, rollout.ReserveKey); err != nil {
+		return nil, true, err
+	}
+	if err := a.resumeOwnStart(ctx, n); err != nil {
 		return nil, true, err
 	}
 	a.readAhead(n.Want, n.Facts.Machine)

@@ -56,7 +56,7 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 
 	reader := newAgent(a.options)
 	reader.rollouts.ExpectSlowStore()
-	next, err := reader.loadPlanned(ctx, id, nil)
+	next, err := reader.loadCandidate(ctx, now, id, nil)
 	if err != nil {
 		return change, err
 	}
@@ -165,7 +165,7 @@ func (a *Agent) resyncIfChanged(was *node.Node) {
 func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error {
 	loading, cancel := context.WithTimeout(ctx, was.Config.Timeouts.Assets)
 	defer cancel()
-	next, err := a.loadPlanned(loading, id, rollout.ReserveKey)
+	next, err := a.loadCandidate(loading, was, id, rollout.ReserveKey)
 	if err != nil {
 		return err
 	}

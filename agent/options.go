@@ -50,6 +50,8 @@ type Agent struct {
 	options  Options
 	readOnly bool // it previews or inspects, and must not write to the store; only Run clears this
 
+	coming atomic.Pointer[map[string][]byte] // by path, layers of the image that are not written yet; see loadCandidate
+
 	signals   *signals
 	readiness *readiness.Tracker
 	newPods   *newpod.Prober

@@ -7,6 +7,7 @@ import (
 
 	"rekindle/agent/health/readiness"
 	"rekindle/agent/node"
+	"rekindle/agent/plan"
 	"rekindle/agent/rollout/ownunit"
 	"rekindle/agent/status/reasons"
 )
@@ -16,6 +17,15 @@ const readStoreWithin = 30 * time.Second
 
 func (a *Agent) startTrial() ownunit.Trial {
 	return ownunit.Trial{Host: a.Host, Units: a.Units, StartedWith: a.options.StartedWith}
+}
+
+// resumeOwnStart goes on with the trial of the agent's start, if this boot belongs to a turn.
+func (a *Agent) resumeOwnStart(ctx context.Context, n *node.Node) error {
+	from, to := a.rollouts.Trying()
+	if id := n.Objects.Publication().ID; to == "" || to != id {
+		return a.startTrial().Forget(id)
+	}
+	return a.startTrial().Resume(ctx, from, to, ownunit.Changed(new(plan.Plan), n.Want))
 }
 
 // checkOwnStart fails until the agent runs with the files that n's publication has for its start, and has read the store with them.

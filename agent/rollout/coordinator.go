@@ -207,6 +207,16 @@ func (r *Coordinator) Accepted() string {
 	return r.Follower.Memory.accepted().ID
 }
 
+// Trying returns the IDs of the publications between which this node is in its turn, or none.
+func (r *Coordinator) Trying() (from, to string) {
+	r.Follower.mu.Lock()
+	defer r.Follower.mu.Unlock()
+	if m := &r.Follower.Memory; m.phase() == PhaseTrying {
+		return m.Kept.ID, m.Trial.ID
+	}
+	return "", ""
+}
+
 // Refuses reports whether this node has gone back from a publication.
 func (r *Coordinator) Refuses(id string) bool {
 	r.Follower.mu.Lock()

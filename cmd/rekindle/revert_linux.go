@@ -17,13 +17,13 @@ func revertStartCommand() *cobra.Command {
 		Short: "take published files back if the agent does not start with them; used by the node's systemd units",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if os.Getenv("INVOCATION_ID") == "" || os.Getenv(host.RootEnv) != "" {
+			if os.Getenv("NOTIFY_SOCKET") == "" || os.Getenv(host.RootEnv) != "" {
 				return errors.New("only rekindle-revert.service runs this command")
 			}
 
 			systemd := host.NewSystemd(new(globalFlags).logger(os.Stderr))
 			defer systemd.Close()
-			return ownunit.Trial{Host: host.New("/"), Units: systemd}.Revert(c.Context())
+			return ownunit.Trial{Host: host.New("/"), Units: systemd}.Revert(c.Context(), func() error { return host.Notify(host.Ready) })
 		},
 	}
 }

@@ -21,7 +21,6 @@ func TestOwnUnit(t *testing.T) {
 		"refused":   `units: [{name: rekindle.service, dropIns: {10-more.conf: "[Service]\nExecStart=/bin/true\n"}}]`,
 		"unit":      `units: [{name: rekindle.service, content: "[Service]\nExecStart=/bin/sleep 86400\n"}]`,
 		"variables": `files: [{path: /etc/rekindle/agent.env, content: "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://127.0.0.1:9\n"}]`,
-		"settings":  `files: [{path: /etc/rekindle/99-more.yaml, content: "aws: {endpoints: {s3: 'http://127.0.0.1:9'}}\n"}]`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -5,7 +5,8 @@
 //
 //	trying    the new agent has not read the store yet; the publication's trial cannot pass
 //	passed    it has; the saved files stay for a later way back
-//	reverted  the apply has failed, or rekindle-revert.service has put the saved files back; the node must not boot the publication
+//	reverted  the apply has failed, or rekindle-revert.service has put the saved files back; the turn fails
 //
-// rekindle-revert.service needs neither the agent nor these files. The record is durable, so a reboot starts that unit again.
+// rekindle-revert.service needs no agent, and the agent restarts only once that unit is ready. The record is durable, so a
+// reboot starts that unit again.
 package ownunit

@@ -43,6 +43,9 @@ func (t Trial) Begin(ctx context.Context, from, to string, changed []string) err
 		return err
 	}
 
+	if _, err := t.Units.Enable(ctx, revertUnit, true); err != nil { // a published unit may not want it
+		return err
+	}
 	present, err := Read(t.Host)
 	if err != nil {
 		return err
@@ -61,12 +64,13 @@ func (t Trial) Check(ctx context.Context, id string, readStore func(context.Cont
 	switch {
 	case r == nil:
 		return err
-	case id == r.To && r.Phase == passed:
+	case id == r.To && r.Phase != trying: // the turn knows of a reverted one by its apply or its boot
 		return nil
-	case id == r.To && r.Phase == reverted:
-		return r.failure()
 	case id == r.From:
 		err = r.Before.restore(ctx, t.Host)
+	case id != r.To && r.Phase == passed: // the way back may still lead to r.From
+		r.To = id
+		return r.write(ctx, t.Host)
 	case id != r.To:
 		return t.Host.Remove(recordPath)
 	}
@@ -106,19 +110,38 @@ func (t Trial) Abandon(ctx context.Context, id string) error {
 	return r.write(ctx, t.Host)
 }
 
-// Admit returns an error if the agent has failed to start with the files of this publication.
-func (t Trial) Admit(id string) error {
+// Resume is for a boot in the middle of a turn. It returns an error if the agent has failed to start with the publication's files, and
+// begins the trial if the last agent did not get that far.
+func (t Trial) Resume(ctx context.Context, from, to string, planned []string) error {
+	r, err := readRecord(t.Host)
+	switch {
+	case err != nil:
+		return err
+	case r == nil || r.To != to:
+		return t.Begin(ctx, from, to, planned)
+	case r.Phase == reverted:
+		return r.failure()
+	}
+	return nil
+}
+
+// Forget is for a boot outside a turn. It drops a failed trial of that publication, whose files Revert would take back again.
+func (t Trial) Forget(id string) error {
 	r, err := readRecord(t.Host)
 	if r == nil || r.To != id || r.Phase != reverted {
 		return err
 	}
-	return r.failure()
+	return t.Host.Remove(recordPath)
 }
 
-// Revert waits for the trial to end. If it does not, Revert puts the saved files back and restarts the agent.
-func (t Trial) Revert(ctx context.Context) error {
+// Revert waits for the trial to end. If it does not, Revert puts the saved files back and restarts the agent. It calls ready once it
+// has read the record, because a published drop-in for all services may keep it from that.
+func (t Trial) Revert(ctx context.Context, ready func() error) error {
 	watched, err := readRecord(t.Host)
-	if watched == nil || watched.Phase == passed {
+	if err == nil {
+		err = ready()
+	}
+	if err != nil || watched == nil || watched.Phase == passed {
 		return err
 	}
 	if err := sleep.For(ctx, revertAfter); err != nil {

@@ -106,8 +106,8 @@ func TestTrialPassesOnceTheNewAgentHasReadTheStore(t *testing.T) {
 		m.check("new", nil, "")
 		m.check("new", errors.New("a later outage"), "")
 
-		m.must(m.Revert(t.Context()))
-		m.must(m.Admit("new"))
+		m.must(m.Revert(t.Context(), func() error { return nil }))
+		m.must(m.Resume(t.Context(), "old", "new", nil))
 		if m.restarts != 1 || !m.watched || m.StartedWith[dropInPath] == nil {
 			t.Errorf("%d restarts, watched: %t, with %v; want one that is watched, with the drop-in", m.restarts, m.watched, m.StartedWith.paths())
 		}
@@ -118,16 +118,14 @@ func TestAgentThatDoesNotStartGetsItsFilesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := published(t, "active")
 		m.check("new", nil, "it restarts")
-		m.must(m.Revert(t.Context()))
+		m.must(m.Revert(t.Context(), func() error { return nil }))
 		m.wantImagesFiles(2)
 
-		if err := m.Admit("new"); err == nil || !strings.Contains(err.Error(), dropInPath) {
+		if err := m.Resume(t.Context(), "old", "new", nil); err == nil || !strings.Contains(err.Error(), dropInPath) {
 			t.Errorf("the boot of the publication gets %v, want an error that names its files", err)
 		}
-		m.check("new", nil, "has not started")
-		m.must(m.Admit("old"))
 		m.check("old", nil, "")
-		m.must(m.Admit("new")) // a later trial begins anew
+		m.must(m.Resume(t.Context(), "old", "new", nil)) // a later trial begins anew
 	})
 }
 
@@ -137,7 +135,7 @@ func TestRevertReloadsFilesThatAreBackAlready(t *testing.T) {
 		m := published(t, "active")
 		m.check("new", nil, "it restarts")
 		m.must(m.Return(t.Context(), "old"))
-		m.must(m.Revert(t.Context()))
+		m.must(m.Revert(t.Context(), func() error { return nil }))
 		m.wantImagesFiles(2)
 	})
 }
@@ -145,9 +143,19 @@ func TestRevertReloadsFilesThatAreBackAlready(t *testing.T) {
 func TestFailedApplyRestartsNoAgent(t *testing.T) {
 	m := published(t, "active")
 	m.must(m.Abandon(t.Context(), "new"))
-	m.check("new", nil, "has not started")
+	m.check("new", nil, "")
 	m.check("old", nil, "")
 	m.wantImagesFiles(0)
+}
+
+func TestLaterBootKeepsTheFilesOfAFailedApply(t *testing.T) {
+	m := published(t, "active")
+	m.must(m.Abandon(t.Context(), "new"))
+	m.must(m.Forget("new"))
+	m.must(m.Revert(t.Context(), func() error { return nil }))
+	if present, _ := Read(m.Host); present[dropInPath] == nil || m.restarts != 0 {
+		t.Errorf("the disk has %v after %d restarts, want the drop-in and no restart", present.paths(), m.restarts)
+	}
 }
 
 func TestLateWayBackRestoresTheImagesFile(t *testing.T) {
@@ -162,15 +170,26 @@ func TestLateWayBackRestoresTheImagesFile(t *testing.T) {
 	m.wantImagesFiles(2)
 }
 
-func TestLaterPublicationKeepsTheFiles(t *testing.T) {
+func TestWayBackLeadsPastALaterPublication(t *testing.T) {
 	m := published(t, "active")
 	m.check("new", nil, "it restarts")
 	m.check("new", nil, "")
 	m.check("later", nil, "")
-	m.check("old", nil, "")
 	if present, _ := Read(m.Host); present[dropInPath] == nil || m.restarts != 1 {
 		t.Errorf("the disk has %v after %d restarts, want the drop-in after one", present.paths(), m.restarts)
 	}
+
+	m.check("old", nil, "it restarts")
+	m.wantImagesFiles(2)
+}
+
+func TestBootBeginsTheTrialThatACrashHasSkipped(t *testing.T) {
+	m := published(t, "active")
+	m.check("old", nil, "")
+
+	m.must(m.Resume(t.Context(), "old", "new", []string{envPath}))
+	m.write(envPath, "A=published\n")
+	m.check("new", nil, "it restarts")
 }
 
 func TestUnitThatSystemdRefuses(t *testing.T) {
