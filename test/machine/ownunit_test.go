@@ -17,7 +17,7 @@ func TestOwnUnit(t *testing.T) {
 	const nice = `units: [{name: rekindle.service, state: stopped, dropIns: {10-more.conf: "[Service]\nNice=1\n"}}]`
 	for name, mistake := range map[string]string{
 		"drop-in":   `units: [{name: rekindle.service, dropIns: {10-more.conf: "[Service]\nExecStartPre=/bin/false\n"}}]`,
-		"and-more":  `units: [{name: rekindle.service, dropIns: {10-more.conf: "[Service]\nExecStartPre=/bin/false\n"}}, {name: absent.service}]`,
+		"and-more":  `units: [{name: rekindle.service, dropIns: {10-more.conf: "[Service]\nExecStartPre=/bin/false\n"}}, {name: a.service, state: enabled}]`,
 		"refused":   `units: [{name: rekindle.service, dropIns: {10-more.conf: "[Service]\nExecStart=/bin/true\n"}}]`,
 		"unit":      `units: [{name: rekindle.service, content: "[Service]\nExecStart=/bin/sleep 86400\n"}]`,
 		"variables": `files: [{path: /etc/rekindle/agent.env, content: "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://127.0.0.1:9\n"}]`,
