@@ -57,6 +57,17 @@ func (r *Records) setCensus(instance string, c bulletin.Census) {
 	r.Servers[instance] = p
 }
 
+// replaceEventsMember adds an events cluster whose only member has ended, and lets i-a run members of some clusters.
+func (r *Records) replaceEventsMember(clusters ...string) {
+	r.Servers["i-old"], r.Machines["i-old"] = posted("i-old", "master", status.StateReady, time.Hour), Machine{State: aws.Terminated}
+	lineage := &etcd.Lineage{State: etcd.Running, Generation: 1, Members: []etcd.Member{{Instance: "i-old"}}}
+	r.Etcd = append(r.Etcd, EtcdRecords{Cluster: "events", StoreState: admin.StoreState{Record: lineage, Newest: &backup.Entry{Taken: now}}})
+
+	for _, name := range clusters {
+		r.Servers["i-a"].Status.Etcd = append(r.Servers["i-a"].Status.Etcd, status.Etcd{Cluster: name})
+	}
+}
+
 func TestVerdicts(t *testing.T) {
 	both := func(r *Records, change func(id string)) {
 		for id := range r.Servers {
@@ -100,6 +111,11 @@ func TestVerdicts(t *testing.T) {
 		"a master was replaced": {func(r *Records) {
 			r.Servers["i-old"], r.Machines["i-old"] = posted("i-old", "master", status.StateReady, 0), Machine{State: aws.Terminated}
 		}, Healthy, ""},
+		"a master was replaced after the events cluster had been removed": {func(r *Records) { r.replaceEventsMember("main") },
+			Healthy, "etcd events, which no server runs"},
+		"the events cluster still counts on a master": {func(r *Records) { r.replaceEventsMember("main", "events") },
+			Degraded, "master i-old is terminated"},
+		"no server says which clusters it runs": {func(r *Records) { r.replaceEventsMember() }, Degraded, "master i-old is terminated"},
 		"Nodes are not ready": {func(r *Records) {
 			r.setCensus("i-a", bulletin.Census{})
 			r.setCensus("i-b", bulletin.Census{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.NotReady, Count: 7, Names: []string{"x"}}}})

@@ -52,6 +52,11 @@ func (r Records) Summarise(now time.Time) Overview {
 			human.Duration(r.ClockAhead.Abs())))
 	}
 
+	r, dropped := r.withoutUnusedEtcd(now)
+	if dropped {
+		o.Notes = append(o.Notes, "the store has the records of etcd events, which no server runs any more")
+	}
+
 	o.addMasters(r, now)
 	down := o.judgeAPI(r)
 	o.addAbsent(r)
