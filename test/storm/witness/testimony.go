@@ -16,6 +16,8 @@ const (
 	endsApart = 5 * time.Second
 	// admitWithin is how long a witness may suffer before the status must stop saying HEALTHY.
 	admitWithin = 2 * time.Minute
+	// podsFollow is how long a witness may still suffer once the nodes are ready: its pods start, and an attempt under way times out.
+	podsFollow = visitLimit + 5*time.Second
 	// clock is the format of times, which matches the machines' journals.
 	clock = "15:04:05.000"
 )
@@ -178,11 +180,11 @@ func (t Testimony) Sufferings() (all []Observation) {
 	return all
 }
 
-// Admitted returns an error if the status said HEALTHY when a witness had suffered for two minutes.
+// Admitted returns an error if the status said HEALTHY when a witness had suffered for two minutes, and did not recover next.
 func (t Testimony) Admitted() error {
 	for _, suffering := range t.Sufferings() {
 		for _, v := range t.Verdicts {
-			if v.Healthy && v.At.Sub(suffering.From) >= admitWithin && v.At.Before(suffering.To) {
+			if v.Healthy && v.At.Sub(suffering.From) >= admitWithin && suffering.To.Sub(v.At) > podsFollow {
 				return fmt.Errorf("the status said HEALTHY at %s, despite %s", v.At.Format(clock), suffering)
 			}
 		}

@@ -76,7 +76,7 @@ func TestStatusMustAdmitSuffering(t *testing.T) {
 		{Span: span(0, 90), Error: "Pending"}, {Span: span(95, 96), Witness: "another"}, {Span: span(100, 190), Error: "Pending"},
 		{Span: span(200, 201)}, {Span: span(210, 300), Error: "Pending"},
 	}}
-	for at, want := range map[int]bool{100: true, 130: false, 250: true} {
+	for at, want := range map[int]bool{100: true, 130: false, 170: false, 188: true, 250: true} {
 		seen.Verdicts = []Verdict{{At: second(at), Healthy: true}, {At: second(150)}}
 		if err := seen.Admitted(); (err == nil) != want {
 			t.Errorf("HEALTHY after %d s: got %v, want accepted: %t", at, err, want)
