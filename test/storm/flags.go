@@ -70,10 +70,10 @@ func (f *Flags) Traits(isReal bool, room int) Traits {
 	return all.possible(isReal, room)
 }
 
-// addFlag registers a flag whose error is not followed by the list of all flags of a test.
 // Earlier reports whether the agent is that of an earlier commit.
 func (f *Flags) Earlier() bool { return f.earlier }
 
+// addFlag registers a flag whose error is not followed by the list of all flags of a test.
 func addFlag(name, usage string, set func(string) error) {
 	flag.Func(name, usage, func(text string) error {
 		err := set(text)
@@ -136,6 +136,11 @@ func (f *Flags) Run(t *testing.T, w *World) {
 		fmt.Fprintf(t.Output(), time.Now().Format(time.TimeOnly)+" "+format+"\n", args...)
 	}}
 	s.traits = f.Traits(w.Real, w.Room)
+	for name, value := range f.chosen {
+		if !s.traits.Has(name, value) {
+			s.log("WARNING: this world cannot have %s=%s, and has %s: see docs/dev/storm.md", name, value, s.traits[name])
+		}
+	}
 	s.report.Title, s.report.Traits = filepath.Base(f.Out), s.traits
 	fronts, length := f.fronts()
 	if err := s.blow(ctx, fronts, length); err != nil {
