@@ -142,12 +142,12 @@ func (r *refusing) Enable(ctx context.Context, name string, on bool) (bool, erro
 // extended returns a plan with one more thing of each kind, which also changes the kubelet's configuration.
 func extended(t *testing.T, n *node) *plan.Plan {
 	p := master(t, n)
-	p.Dirs = append(p.Dirs, plan.Dir{Path: "/srv/dir", Mode: 0o711})
+	p.Dirs = append(p.Dirs, plan.Dir{Path: "/mnt/dir", Mode: 0o711})
 	p.Assets = append(p.Assets,
-		plan.Asset{Object: "tool", Path: "/srv/bin/tool", SHA256: n.store.put(t, "tool", "#!tool")},
-		plan.Asset{Object: "more.tar", Path: "/srv/more", Unpack: true, SHA256: n.store.put(t, "more.tar", tarball(t, "a", "dir/", "dir/b"))})
+		plan.Asset{Object: "tool", Path: "/mnt/bin/tool", SHA256: n.store.put(t, "tool", "#!tool")},
+		plan.Asset{Object: "more.tar", Path: "/mnt/more", Unpack: true, SHA256: n.store.put(t, "more.tar", tarball(t, "a", "dir/", "dir/b"))})
 	p.Files[3].Content += "maxPods: 3\n"
-	p.Files = append(p.Files, plan.File{Path: "/srv/shop/notice", Content: "hello"}, plan.File{Path: "/etc/hosts", Content: "10.0.0.9 shop\n"},
+	p.Files = append(p.Files, plan.File{Path: "/mnt/shop/notice", Content: "hello"}, plan.File{Path: "/etc/hosts", Content: "10.0.0.9 shop\n"},
 		plan.File{Path: "/etc/systemd/system/new.service", Content: "[Service]\n"})
 	p.Units = append(p.Units, plan.Unit{Name: "new.service", State: plan.Started, Enable: true})
 	return p
@@ -163,7 +163,7 @@ func withoutHosts(tree string) []string {
 func TestFailedApplyNeverStopsTheNext(t *testing.T) {
 	files := []string{"", "Stat", "Read", "Sum", "List", "Mkdir", "Stage", "Write", "Sync", "Remove", "RemoveAll", "Sweep"}
 	for subject, ops := range map[string][]string{
-		"/srv/dir": files, "/srv/bin/tool": files, "/srv/more": files, "/srv/shop": files, "/etc/systemd/system/new.service": files,
+		"/mnt/dir": files, "/mnt/bin/tool": files, "/mnt/more": files, "/mnt/shop": files, "/etc/systemd/system/new.service": files,
 		"/etc/hosts": {"", "Block", "HasBlock"}, "new.service": {"", "State", "Do", "Enable"},
 	} {
 		t.Run(path.Base(subject), func(t *testing.T) {
@@ -223,7 +223,7 @@ func (l *countingLock) Take(context.Context, []string) (func(context.Context, er
 
 // A master steps aside when it takes the lock. Work that cannot be done must fail before that, and must not cause a restart later.
 func TestLockIsTakenOnlyForWorkThatIsReady(t *testing.T) {
-	for _, subject := range []string{"", "/srv/shop/notice", "/srv/more/.rekindle-unpack", "/srv/dir"} {
+	for _, subject := range []string{"", "/mnt/shop/notice", "/mnt/more/.rekindle-unpack", "/mnt/dir"} {
 		n, old := first(t)
 		next, lock := extended(t, n), &countingLock{}
 		for i := range next.Units {
@@ -256,18 +256,18 @@ func TestLockIsTakenOnlyForWorkThatIsReady(t *testing.T) {
 	}
 }
 
-// Release 0.1.0 left such a record after it could not write below /srv, and then failed every apply.
+// Release 0.1.0 left such a record after it could not write below /mnt, and then failed every apply.
 func TestRecordOfAWedgedNode(t *testing.T) {
 	n, old := first(t)
-	must(t, os.MkdirAll(n.path("/srv"), 0o755))
-	must(t, os.WriteFile(n.path("/srv/own"), []byte("the image's"), 0o644))
+	must(t, os.MkdirAll(n.path("/mnt"), 0o755))
+	must(t, os.WriteFile(n.path("/mnt/own"), []byte("the image's"), 0o644))
 	record, err := n.host.Read(apply.RecordPath)
 	must(t, err)
-	wedged := strings.NewReplacer(`"dirs": {`, `"cut": true, "dirs": {"/srv/kubernetes": {"mode": 0, "made": true},`,
-		`"files": {`, `"files": {"/srv/own": {"sha256": "00", "mode": 420},`).Replace(string(record))
+	wedged := strings.NewReplacer(`"dirs": {`, `"cut": true, "dirs": {"/mnt/kubernetes": {"mode": 0, "made": true},`,
+		`"files": {`, `"files": {"/mnt/own": {"sha256": "00", "mode": 420},`).Replace(string(record))
 	must(t, os.WriteFile(n.path(apply.RecordPath), []byte(wedged), 0o600))
 
-	r := &refusing{Host: n.host, Units: n.units, subject: "/srv", op: "Remove"}
+	r := &refusing{Host: n.host, Units: n.units, subject: "/mnt", op: "Remove"}
 	report, err := n.engine(r, r).Apply(t.Context(), old)
 	if err != nil || len(report.Leftovers)+len(report.Warnings) > 0 || r.failed != 1 {
 		t.Errorf("got %+v and %v after %d refusals, want a clean apply after one", report, err, r.failed)

@@ -15,11 +15,14 @@ import (
 var ErrUnwritable = errors.New("the agent may write only below " + strings.Join(writable, ", "))
 
 // writable are the directories that systemd/rekindle.service opens to the agent.
-var writable = []string{"/etc", "/opt", "/usr/local", "/var", "/run/rekindle"}
+var writable = []string{"/etc", "/opt", "/usr/local", "/var", "/srv", "/run/rekindle"}
+
+// MayWrite reports whether the agent's unit lets it write to a path.
+func MayWrite(path string) bool { return within(path, writable) }
 
 // withDenial adds ErrUnwritable to the error of a refused write, if the agent's unit is the cause. Elsewhere it is this machine.
 func withDenial(err error, paths ...string) error {
-	if isDenial(err) && slices.ContainsFunc(paths, func(p string) bool { return !within(p, writable) }) {
+	if isDenial(err) && slices.ContainsFunc(paths, func(p string) bool { return !MayWrite(p) }) {
 		return fmt.Errorf("%w: %w", err, ErrUnwritable)
 	}
 	return err

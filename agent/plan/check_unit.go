@@ -21,6 +21,9 @@ var directive = regexp.MustCompile(`^(X-.+|[A-Z][A-Za-z0-9]*)$`)
 // checkUnitFile validates a unit or a drop-in. systemd ignores unknown settings, with a warning that is easy to miss at boot.
 func checkUnitFile(name, text string, dropIn bool) (errs []error) {
 	typeSection, known := unitSections[path.Ext(name)]
+	if !known && path.Ext(name) == "" {
+		return []error{fmt.Errorf("%q names no unit: write its whole name, such as kubelet.service", name)}
+	}
 	if !known {
 		return []error{fmt.Errorf("%q is not a unit type: use .service, .mount, .timer, ...", path.Ext(name))}
 	}

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/yaml"
-
 	"rekindle/agent/config"
 )
 
@@ -62,51 +60,33 @@ func (m *maker) extendComponents() {
 }
 
 func (m *maker) extendPod(f *File, c config.Component, env map[string]string) error {
-	type object = map[string]any
-	var pod object
-	if err := yaml.Unmarshal([]byte(f.Content), &pod); err != nil {
+	pod, err := parsePod(f.Content)
+	if err != nil {
 		return err
-	}
-	spec, _ := pod["spec"].(object)
-	containers, _ := spec["containers"].([]any)
-	var container object
-	if len(containers) > 0 {
-		container, _ = containers[0].(object)
-	}
-	if container == nil {
-		return fmt.Errorf("the pod has no container")
-	}
-	add := func(to object, list string, item object) {
-		items, _ := to[list].([]any)
-		to[list] = append(items, item)
 	}
 
 	for i, mount := range c.Mounts {
-		volume := fmt.Sprintf("mount-%d", i)
-		add(spec, "volumes", object{"name": volume, "hostPath": object{"path": mount.Path}})
-		add(container, "volumeMounts", object{"name": volume, "mountPath": mount.Path, "readOnly": !mount.Writable})
+		pod.mount(fmt.Sprintf("mount-%d", i), mapping{"path": mount.Path}, !mount.Writable)
 		if strings.Contains(f.Content, InputsMark) { // a component reads most files only when it starts
 			f.Inputs = append(f.Inputs, m.operatorFilesBelow(mount.Path)...)
 		}
 	}
 	if env[certDirVariable] != "" {
-		add(spec, "volumes", object{"name": "proxy-ca", "hostPath": object{"path": proxyCADir}})
-		add(container, "volumeMounts", object{"name": "proxy-ca", "mountPath": proxyCADir, "readOnly": true})
+		pod.mount("proxy-ca", mapping{"path": proxyCADir}, true)
 		if strings.Contains(f.Content, InputsMark) {
 			f.Inputs = append(f.Inputs, proxyCADir+"/*")
 		}
 	}
 	for _, name := range slices.Concat(proxyVariables, noProxyVariables, []string{certDirVariable}) {
 		if value := env[name]; value != "" {
-			add(container, "env", object{"name": name, "value": strings.ReplaceAll(value, "$", "$$")}) // the kubelet expands $(NAME)
+			pod.setEnv(name, strings.ReplaceAll(value, "$", "$$")) // the kubelet expands $(NAME)
 		}
 	}
 	if m.config.FIPS {
-		add(container, "env", object{"name": "GODEBUG", "value": fipsMode})
+		pod.setEnv("GODEBUG", fipsMode)
 	}
 
-	text, err := yaml.Marshal(pod)
-	f.Content = string(text)
+	f.Content, err = pod.text()
 	return err
 }
 

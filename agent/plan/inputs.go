@@ -24,7 +24,7 @@ func (m *maker) globs(where string, texts []string) (globs []string) {
 // inputs returns the paths of the plan that the globs match.
 func (m *maker) inputs(globs []string) (all []string) {
 	if m.paths == nil {
-		m.paths = m.plan.paths()
+		m.paths = m.plan.Paths()
 	}
 	for _, glob := range globs {
 		literal := glob
@@ -52,8 +52,8 @@ func (m *maker) fileInputs() {
 	}
 }
 
-// paths returns the sorted paths that the plan writes.
-func (p *Plan) paths() (all []string) {
+// Paths returns the sorted paths of the files and archives that the plan writes.
+func (p *Plan) Paths() (all []string) {
 	for _, o := range p.outputs() {
 		all = append(all, o.path)
 	}

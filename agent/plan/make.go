@@ -79,8 +79,10 @@ func (m *maker) make() {
 	m.files()
 	m.encryptionConfig()
 	m.addOperatorConfig()
+	m.oidcIntoFile()
 	m.fileInputs()
 	m.units()
+	m.orderUnits()
 	m.warnUnknownFlags()
 	m.warnOfBypass()
 	m.warnOfAuditLog()
@@ -219,7 +221,7 @@ func (m *maker) files() {
 	}
 }
 
-// units sets the start order: first the operator's mounts, swaps and slices, which the role's units may need; then the role's units in
+// units sets the default start order: first the operator's mounts, swaps and slices, which the role's units may need; then the role's units in
 // their order; then the operator's remaining units.
 func (m *maker) units() {
 	var first, units []Unit

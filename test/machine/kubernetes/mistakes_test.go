@@ -25,13 +25,13 @@ func TestOnlyMasterGoesBack(t *testing.T) {
 		{"three nodes are Ready", bootLimit, launch(1, 2)},
 		{"the publication is refused with its cause", 4 * time.Minute, func(ctx context.Context, w *world) error {
 			_, err := w.Rollout(ctx, "status", "--wait")
-			if err := errors.Join(err, w.Change(ctx, flagged, "files: [{path: /srv/kubernetes/notice, content: hello}]\n")); err != nil {
+			if err := errors.Join(err, w.Change(ctx, flagged, "files: [{path: /usr/share/shop/notice, content: hello}]\n")); err != nil {
 				return err
 			}
 
 			said, err := w.Rollout(ctx, "status", "--wait")
 			w.Log("\n" + said)
-			if err == nil || !strings.Contains(said, "/srv/kubernetes: mkdir: read-only file system") {
+			if err == nil || !strings.Contains(said, "/usr/share/shop: mkdir: read-only file system") {
 				return errors.New("want a failure that names the path")
 			}
 			return w.steppedAside(ctx, 0)

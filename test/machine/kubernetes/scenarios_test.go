@@ -32,7 +32,7 @@ var scenarios = []scenario{
 	{name: "failover", tests: "TestFailover", cluster: plain},
 	{name: "heal", tests: "TestHeal", cluster: plain},
 	{name: "history", tests: "TestHistory", cluster: plain},
-	{name: "mistakes", tests: "TestOnlyMasterGoesBack", cluster: plain},
+	{name: "mistakes", tests: "TestOnlyMasterGoesBack TestAsWritten", cluster: plain},
 	{name: "move", tests: "TestMoveIn TestMoveBack", cluster: ofKubeadm},
 	{name: "planned", tests: "TestPlannedWork", cluster: plain},
 	{name: "proxy", tests: "TestProxy", cluster: plain},
