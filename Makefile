@@ -147,7 +147,7 @@ else
 	@echo "building and running the unit tests; the first time takes minutes"
 	@$(PLAIN) -short ./...
 	@echo "testing the store against an S3-compatible server"
-	@cd test && $(PLAIN) -short $(BESIDE_UNITS)
+	@cd test && $(PLAIN) -short $(BESIDE_UNITS) ./desk
 	@echo "testing the commands on simulated nodes"
 	@cd test && $(PLAIN) -short -count=1 -parallel 4 ./scripts # these run the built agent, which Go's test cache does not track
 	@echo "The skipped tests are slow, or need root or more programs. make test-all runs them."
@@ -222,6 +222,7 @@ test-race: export REKINDLE_DEPS := installed
 test-race: ## run the quick unit tests under the race detector, also those that need root or more programs
 	$(RACE) -short -p 3 $$($(GO) list ./... | grep -v '/agent/plan$$') # three at a time, because many tests wait
 	$(PLAIN) -short ./agent/plan # it is pure
+	cd test && $(PLAIN) -short ./desk # so is this
 	cd test && $(RACE) -short $(BESIDE_UNITS)
 
 test-long: ## run the unit tests with the slow ones, the simulations, and those that need root or more programs

@@ -38,7 +38,7 @@ contents:
 - {expand: true, src: "${STAGE}/rekindle.zsh", dst: /usr/share/zsh/vendor-completions/_rekindle, packager: deb}
 - {expand: true, src: "${STAGE}/rekindle.zsh", dst: /usr/share/zsh/site-functions/_rekindle, packager: rpm}
 - {expand: true, src: "${STAGE}/rekindle.fish", dst: /usr/share/fish/vendor_completions.d/rekindle.fish}
-- {expand: true, src: "${STAGE}/rekindle.8.gz", dst: /usr/share/man/man8/rekindle.8.gz}
+- {expand: true, src: "${STAGE}/man/*.8.gz", dst: /usr/share/man/man8/}
 - {expand: true, src: "${STAGE}/copyright", dst: /usr/share/doc/rekindle/copyright, packager: deb}
 - {src: LICENSE, dst: /usr/share/licenses/rekindle/LICENSE, type: license, packager: rpm}
 - {expand: true, src: "${STAGE}/changelog.Debian.gz", dst: /usr/share/doc/rekindle/changelog.Debian.gz, packager: deb}

@@ -2,6 +2,7 @@ package assets
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 
 // SecretKey reads a minisign secret key. It asks for the password only if the key has one.
 func SecretKey(path string, password func() (string, error)) (*minisign.PrivateKey, error) {
-	data, err := os.ReadFile(path)
+	data, err := ReadKeyFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("signing key: %w", err)
 	}
@@ -33,6 +34,24 @@ func SecretKey(path string, password func() (string, error)) (*minisign.PrivateK
 		return nil, fmt.Errorf("signing key %s: %w; is the password right?", path, err)
 	}
 	return key, nil
+}
+
+// maxKeyFile bounds the file of a key or a password, in bytes. A key has about 250.
+const maxKeyFile = 64 << 10
+
+// ReadKeyFile reads a file or a pipe that has a key or a password.
+func ReadKeyFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+
+	data, err := io.ReadAll(io.LimitReader(f, maxKeyFile+1))
+	if len(data) > maxKeyFile {
+		return nil, fmt.Errorf("%s is larger than %d KiB: is it the right file?", path, maxKeyFile>>10)
+	}
+	return data, err
 }
 
 // bareKey removes what pasting adds to a key: a byte order mark, comments and white space.

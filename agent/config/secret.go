@@ -28,3 +28,6 @@ func secretKind(text string) string {
 	}
 	return ""
 }
+
+// SuggestsSecret reports whether a variable's name is that of a password, a token or a key.
+func SuggestsSecret(name string) bool { return secretName.MatchString(name) }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -34,7 +35,7 @@ func (t *timeFlag) Type() string { return "TIME" }
 
 func (t *timeFlag) Set(text string) error {
 	if t.momentFlag.Set(text) != nil || t.Time.IsZero() {
-		return errors.New("give a time that has passed, such as '10m ago', 14:03 or '2027-01-31 14:03'")
+		return errors.New("give a time that has passed, such as '10m ago', 14:03, yesterday or '2027-01-31 14:03'")
 	}
 	return nil
 }
@@ -122,6 +123,7 @@ func (f *auditFlags) run(ctx context.Context, from *access.Access, span audit.Sp
 	gaps, records := append(t.Gaps(now), silent...), ""
 	if !f.gapsOnly {
 		count := 0
+		t.KeepLines = f.format.forPrograms()
 		unread, err := t.Search(ctx, f.filter.Matches, func(r audit.Record) error {
 			count++
 			return f.print(stdout, count == 1, r)
@@ -147,6 +149,9 @@ func (f *auditFlags) run(ctx context.Context, from *access.Access, span audit.Sp
 
 // print writes one line. The columns have fixed widths, because a list can be too long for memory.
 func (f *auditFlags) print(w io.Writer, first bool, r audit.Record) error {
+	if f.format == "yaml" {
+		return f.format.writeItem(w, json.RawMessage(r.Line))
+	}
 	if f.format == "json" {
 		_, err := w.Write(append(r.Line, '\n'))
 		return err

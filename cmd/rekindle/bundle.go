@@ -83,12 +83,15 @@ func (f *bundleFlags) run(c *cobra.Command, dir string) (err error) {
 	if f.since != "" {
 		fmt.Fprintf(c.OutOrStdout(), "the store must have publication %s; --undo returns to that\n", since.Publication)
 	}
-	fmt.Fprintf(c.OutOrStdout(), "next, on the other side: rekindle publish %s STORE\n", filepath.Base(f.output))
+	fmt.Fprintf(c.OutOrStdout(), "next, on the other side: %s\n", human.Command("publish", filepath.Base(f.output), "STORE"))
 	return nil
 }
 
 // checkInput checks the flags and the directory, and returns what --since names.
 func (f *bundleFlags) checkInput(d *directory.Directory, stderr io.Writer) (since assets.Base, err error) {
+	if f.output == "-" {
+		return since, errors.New("a bundle cannot go to standard output, because the next one needs it for --since: give --output a file, or ./- for that name")
+	}
 	if _, err := os.Lstat(f.output); err == nil {
 		return since, fmt.Errorf("%s exists, and may be needed for --since or --undo: give --output another name", f.output)
 	}

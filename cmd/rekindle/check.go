@@ -12,7 +12,9 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
+	"rekindle/internal/human"
 	"rekindle/operator/directory"
+	"rekindle/operator/directory/check"
 	"rekindle/operator/directory/offline"
 )
 
@@ -21,6 +23,15 @@ type checkFlags struct {
 	configs, arches   []string
 	facts             facts.Facts
 	noPrograms        bool
+	format            output
+	results           []checkResult
+}
+
+// checkResult is the verdict on one argument, for programs.
+type checkResult struct {
+	Name     string        `json:"name"`
+	OK       bool          `json:"ok"`
+	Findings []check.Entry `json:"findings"`
 }
 
 func checkCommand() *cobra.Command {
@@ -49,6 +60,7 @@ reads standard input.`,
 	set.StringArrayVar(&flags.configs, "config", nil, "for a DIR: file that overrides cluster.yaml, such as user-data; repeatable")
 	set.StringSliceVar(&flags.arches, "arch", nil, "for a DIR: architectures of the nodes (default: those that it has a kubelet for)")
 	set.BoolVar(&flags.noPrograms, "no-programs", false, "for a DIR: do not look for programs and images, as in a pull request")
+	flags.format.add(command)
 	return command
 }
 
@@ -73,6 +85,11 @@ func (f *checkFlags) run(c *cobra.Command, names []string) error {
 			bad++
 		}
 	}
+	if f.format.forPrograms() {
+		if err := f.format.write(c.OutOrStdout(), f.results); err != nil {
+			return err
+		}
+	}
 	switch {
 	case bad > 0 && len(names) == 1 && isDirectory(names[0]):
 		return errors.New("the directory has errors")
@@ -83,8 +100,12 @@ func (f *checkFlags) run(c *cobra.Command, names []string) error {
 }
 
 func (f *checkFlags) checkOne(c *cobra.Command, name string) (ok bool, err error) {
+	stdout := c.OutOrStdout()
+	if f.format.forPrograms() {
+		stdout = io.Discard
+	}
 	if isDirectory(name) {
-		return f.checkDirectory(c.Context(), c.InOrStdin(), c.OutOrStdout(), name)
+		return f.checkDirectory(c.Context(), c.InOrStdin(), stdout, name)
 	}
 
 	roles := f.roles
@@ -95,15 +116,18 @@ func (f *checkFlags) checkOne(c *cobra.Command, name string) (ok bool, err error
 	if err != nil {
 		return false, err
 	}
-	return checkFile(c.InOrStdin(), c.OutOrStdout(), name, f.role, overlay, f.facts)
+	return f.checkFile(c.InOrStdin(), stdout, name, overlay)
 }
 
-func checkFile(stdin io.Reader, stdout io.Writer, name, role string, overlay fs.FS, observed facts.Facts) (ok bool, err error) {
+func (f *checkFlags) checkFile(stdin io.Reader, stdout io.Writer, name string, overlay fs.FS) (ok bool, err error) {
 	data, err := readInput(stdin, name)
 	if err != nil {
 		return false, err
 	}
-	problems, findings := offline.Check(name, data, role, overlay, observed)
+	problems, findings := offline.Check(name, data, f.role, overlay, f.facts)
+	defer func() {
+		f.results = append(f.results, checkResult{Name: name, OK: ok, Findings: entriesOfFile(name, problems, findings)})
+	}()
 	if err := problems.Print(stdout, true); err != nil {
 		return false, err
 	}
@@ -121,8 +145,25 @@ func checkFile(stdin io.Reader, stdout io.Writer, name, role string, overlay fs.
 	if layers, _, _ := config.Read(name, data); len(layers) == 0 {
 		fmt.Fprintf(stdout, "%s: warning: nothing in it is configuration for rekindle\n", name)
 	}
-	fmt.Fprintf(stdout, "%s: ok\n", name)
+	fmt.Fprintf(stdout, "%s: %s\n", name, human.Paint(stdout, human.Green, "ok"))
 	return true, nil
+}
+
+func entriesOfFile(name string, problems config.Problems, findings []offline.Finding) []check.Entry {
+	all := []check.Entry{}
+	for _, p := range problems {
+		all = append(all, check.EntryOf(p, ""))
+	}
+
+	for _, finding := range findings {
+		for _, text := range finding.Warnings {
+			all = append(all, check.EntryOf(config.Problem{File: name, Message: text, Warning: true}, "role "+finding.Role))
+		}
+		for _, err := range finding.Errs {
+			all = append(all, check.EntryOf(config.Problem{File: name, Message: err.Error()}, "role "+finding.Role))
+		}
+	}
+	return all
 }
 
 // printWarnings prints each warning once, with the roles it applies to.

@@ -34,10 +34,11 @@ func (f *checkFlags) checkDirectory(ctx context.Context, stdin io.Reader, stdout
 
 	report := check.Directory(d, check.Options{Role: f.role, Arches: f.arches, NoPrograms: f.noPrograms})
 	report.Print(stdout)
+	f.results = append(f.results, checkResult{Name: dir, OK: report.Errors() == 0, Findings: report.Entries()})
 	if n := report.Errors(); n > 0 {
-		fmt.Fprintf(stdout, "%s: %s\n", dir, human.Count(n, "error", "errors"))
+		fmt.Fprintf(stdout, "%s: %s\n", dir, human.Paint(stdout, human.Red, human.Count(n, "error", "errors")))
 		return false, nil
 	}
-	fmt.Fprintf(stdout, "%s: ok: %s\n", dir, report.Scope())
+	fmt.Fprintf(stdout, "%s: %s: %s\n", dir, human.Paint(stdout, human.Green, "ok"), report.Scope())
 	return true, nil
 }

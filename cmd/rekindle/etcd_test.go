@@ -11,7 +11,7 @@ func TestEtcdUsage(t *testing.T) {
 	store := "dir://" + t.TempDir()
 	for _, args := range [][]string{
 		{"nonsense"}, {"list", "x"}, {"list", "--etcd", "other", "--store", store}, {"list", "--format", "xml", "--store", store},
-		{"list", "--store", "ftp://x"}, {"list", "--region", "eu-central-1"}, {"members", "--format", "yaml", "--store", store},
+		{"list", "--store", "ftp://x"}, {"list", "--region", "eu-central-1"}, {"members", "--format", "xml", "--store", store},
 		{"verify", "--store", store}, {"restore", "--store", store}, {"restore", "--to", "/var/lib/etcd/main/data", "--store", store},
 		{"restore", "--to", ".", "--store", store}, {"adopt", "--member", "x", "--store", store}, {"snapshot", "--store", store},
 		{"clone", store}, {"failover"}, {"failover", "ftp://x"}, {"failover", store, "--old-store", store + "/"},

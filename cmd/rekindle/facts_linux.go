@@ -7,7 +7,8 @@ import (
 )
 
 func factsCommand(shared *globalFlags) *cobra.Command {
-	return &cobra.Command{
+	var format output
+	command := &cobra.Command{
 		Use:   "facts",
 		Short: "print what the agent knows about this node, as JSON",
 		Long:  `Prints the instance, its tags and the machine. It waits at most 15 s for tags; a boot waits longer.`,
@@ -18,7 +19,9 @@ func factsCommand(shared *globalFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printJSON(c.OutOrStdout(), observed)
+			return format.write(c.OutOrStdout(), observed)
 		},
 	}
+	format.offer(command, "json", "yaml")
+	return command
 }

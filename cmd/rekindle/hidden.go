@@ -6,9 +6,9 @@ import (
 	"rekindle/agent/etcd/datadir"
 )
 
-// withHidden adds the commands that only the agent and its units run. Neither --help nor the manual lists them.
+// withHidden adds the commands that only the agent, its units and the packages' build run. Neither --help nor the manual lists them.
 func withHidden(root *cobra.Command) *cobra.Command {
-	for _, command := range append(unitCommands(), etcdOfflineCommand()) {
+	for _, command := range append(unitCommands(), etcdOfflineCommand(), manPagesCommand()) {
 		command.Hidden = true
 		root.AddCommand(strict(command))
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -138,8 +137,8 @@ func (l *historyList) deleter(ctx context.Context, h *historyContext, r objects.
 // print writes one line. The columns have fixed widths, because a list can be too long for memory.
 func (l *historyList) print(ctx context.Context, h *historyContext, first bool, r objects.Ref, c history.Change) error {
 	who := l.deleter(ctx, h, r, c)
-	if l.format == "json" {
-		return json.NewEncoder(h.out).Encode(struct {
+	if l.format.forPrograms() {
+		return l.format.writeItem(h.out, struct {
 			history.Point
 			Change string `json:"change"`
 			objects.Ref

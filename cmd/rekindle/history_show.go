@@ -1,11 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"sigs.k8s.io/yaml"
 
 	"rekindle/internal/human"
 )
@@ -14,6 +18,7 @@ const showSecretsUsage = "print the values of Secrets; encrypted ones need kms:D
 
 func historyShowCommand(shared *globalFlags) *cobra.Command {
 	var at momentFlag
+	var format output
 	var secrets bool
 	command := withHistory(shared, &cobra.Command{
 		Use:     "show TYPE/NAME",
@@ -30,17 +35,27 @@ func historyShowCommand(shared *globalFlags) *cobra.Command {
 			return err
 		}
 		if stored.Value == nil {
-			return fmt.Errorf("%s did not exist at %s: check its namespace (%s) and the time with `rekindle history %s/%s`",
-				h.selector, point, h.object().Namespace, h.selector.Type, h.selector.Name)
+			return fmt.Errorf("%s did not exist at %s: check its namespace (%s) and the time with `%s`",
+				h.selector, point, h.object().Namespace, human.Command("history", h.selector.Type+"/"+h.selector.Name))
 		}
 
 		text, err := h.YAML(ctx, stored, secrets)
-		if err == nil {
-			fmt.Fprintf(h.out, "# at %s\n%s", point, text)
+		if err != nil {
+			return err
 		}
-		return err
+		if format != "json" {
+			fmt.Fprintf(h.out, "# at %s\n%s", point, text)
+			return nil
+		}
+
+		data, err := yaml.YAMLToJSON([]byte(text))
+		if err != nil || string(data) == "null" { // the text is a comment that says why
+			return cmp.Or(err, errors.New(strings.TrimSpace(strings.TrimPrefix(text, "#"))))
+		}
+		return format.writeUnescaped(h.out, json.RawMessage(data))
 	})
 
+	format.offer(command, "yaml", "json")
 	command.Flags().Var(&at, "at", atUsage+" (default: the newest)")
 	command.Flags().BoolVar(&secrets, "show-secrets", false, showSecretsUsage)
 	return command

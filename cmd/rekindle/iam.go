@@ -28,6 +28,7 @@ var roleARN = regexp.MustCompile(`^arn:aws[a-z-]*:iam::[0-9]{12}:role/[A-Za-z0-9
 
 func iamCommand() *cobra.Command {
 	var flags iamFlags
+	var format output
 	command := &cobra.Command{
 		Use:   "iam DIR|FILE...",
 		Short: "print the least-privilege IAM policy for a role and a configuration",
@@ -44,9 +45,10 @@ IAM. See docs/reference/permissions.md.`,
 			if err != nil {
 				return exit{exitUsage, err}
 			}
-			return printUnescapedJSON(c.OutOrStdout(), policy)
+			return format.writeUnescaped(c.OutOrStdout(), policy)
 		},
 	}
+	format.offer(command, "json", "yaml")
 	set := command.Flags()
 	set.StringVar(&flags.role, "role", "", "print the policy for instances of this role")
 	set.BoolVar(&flags.bucket, "bucket", false, "print the policy for the store's bucket: TLS only, and no deletion of authorities or lineage records")

@@ -36,8 +36,9 @@ func imagesAddCommand() *cobra.Command {
 	var name string
 	command := &cobra.Command{
 		Use:   "add DIR SOURCE...",
-		Short: "add images from a registry, an archive or an OCI layout",
-		Long:  `If one SOURCE fails, no image is added.`,
+		Short: "add images from a registry, an archive, an OCI layout or a directory of skopeo",
+		Long: `If one SOURCE fails, no image is added. If a SOURCE has several images with tags but no names, --name REPOSITORY adds all of
+them, and --name REPOSITORY:TAG one.`,
 		Example: `  rekindle images add prod nginx:1.29
   rekindle images add prod web.tar
   rekindle images add prod ./layout --name example.com/shop/web:1.2`,
@@ -74,9 +75,10 @@ func imagesAddCommand() *cobra.Command {
 // fileName matches what is meant as a path, so that a mistyped one is not sent to a registry.
 var fileName = regexp.MustCompile(`^[./~]|\\|/$|\.(tar|tgz|gz|zst|oci)$`)
 
-func addImages(ctx context.Context, e mirror.Editor, source, as string) (err error) {
-	if as != "" {
-		if as, err = layout.Name(as); err != nil {
+func addImages(ctx context.Context, e mirror.Editor, source, given string) (err error) {
+	var as string
+	if given != "" {
+		if as, err = layout.Name(given); err != nil {
 			return err
 		}
 	}
@@ -84,7 +86,7 @@ func addImages(ctx context.Context, e mirror.Editor, source, as string) (err err
 	_, err = os.Stat(source)
 	switch {
 	case err == nil:
-		return e.Import(ctx, source, as)
+		return e.Import(ctx, source, given)
 	case fileName.MatchString(source):
 		return errors.Unwrap(err)
 	}
@@ -111,7 +113,7 @@ func imagesRemoveCommand() *cobra.Command {
 				for _, given := range args[1:] {
 					name, _ := layout.Name(given)
 					if _, known := before[name]; !known {
-						return exit{exitUsage, fmt.Errorf("nothing was removed: there is no image %s: see `rekindle images list %s`", cmp.Or(name, given), args[0])}
+						return exit{exitUsage, fmt.Errorf("nothing was removed: there is no image %s: see `%s`", cmp.Or(name, given), human.Command("images", "list", args[0]))}
 					}
 					if tag, has := layout.Tag(given); has && before[tag].Digest == before[name].Digest {
 						delete(e.Names, tag)
@@ -160,6 +162,6 @@ func editImages(o mirror.Options, out, stderr io.Writer, change func(mirror.Edit
 		fmt.Fprintln(stderr, warning)
 	}
 	slices.Sort(lines)
-	fmt.Fprintf(out, "%s\nnext: rekindle publish %s STORE\n", cmp.Or(strings.Join(lines, "\n"), "no name has changed"), o.Dir)
+	fmt.Fprintf(out, "%s\nnext: %s\n", cmp.Or(strings.Join(lines, "\n"), "no name has changed"), human.Command("publish", o.Dir, "STORE"))
 	return nil
 }

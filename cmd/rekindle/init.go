@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/config"
+	"rekindle/internal/human"
 	"rekindle/operator/directory/starter"
 )
 
@@ -32,8 +33,8 @@ func initCommand() *cobra.Command {
 			if err != nil {
 				return exit{exitUsage, err}
 			}
-			fmt.Fprintf(c.OutOrStdout(), "%s: wrote %s for the cluster %s\nnext: edit cluster.yaml, then run `rekindle mirror %s`\n",
-				dir, strings.Join(written, ", "), options.Cluster, dir)
+			fmt.Fprintf(c.OutOrStdout(), "%s: wrote %s for the cluster %s\nnext: edit cluster.yaml, then run `%s`\n",
+				dir, strings.Join(written, ", "), options.Cluster, human.Command("mirror", dir))
 			return nil
 		},
 	}

@@ -22,6 +22,7 @@ import (
 
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/pki"
+	"rekindle/internal/human"
 	"rekindle/internal/log"
 	"rekindle/operator/etcd/access"
 	"rekindle/operator/etcd/failover"
@@ -79,11 +80,11 @@ func code(stderr io.Writer, err error) int {
 	var coded exit
 	if errors.As(err, &coded) {
 		if coded.err != nil {
-			_, _ = fmt.Fprintln(stderr, "rekindle:", coded.err)
+			_, _ = fmt.Fprintln(stderr, "rekindle:", human.Message(coded.err.Error()))
 		}
 		return coded.code
 	}
-	_, _ = fmt.Fprintln(stderr, "rekindle:", err)
+	_, _ = fmt.Fprintln(stderr, "rekindle:", human.Message(err.Error()))
 	switch {
 	case errors.Is(err, access.ErrNoStore):
 		return exitUsage
@@ -144,14 +145,14 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	flags.BoolVarP(&shared.verbose, "verbose", "v", false, "also log debug messages")
 	addGroup(command, "Describe a cluster (start with init, then mirror, check and publish):",
 		initCommand(), convertCommand(shared), mirrorCommand(), imagesCommand(shared), checkCommand(), planCommand(shared), renderCommand(),
-		iamCommand(), publishCommand(shared), bundleCommand(), schemaCommand())
+		iamCommand(), diffCommand(shared), publishCommand(shared), bundleCommand(), schemaCommand())
 	addGroup(command, "Operate it:",
 		statusCommand(shared), rolloutCommand(shared), kubeconfigCommand(shared), doctorCommand(shared), supportCommand(shared),
 		historyCommand(shared), auditCommand(shared), undeleteCommand(shared), etcdCommand(shared), pkiCommand(shared),
 		gossipCommand(shared), moveCommand(shared), pruneCommand(shared))
 	addGroup(command, "On a node:", append(nodeCommands(shared), timelineCommand(shared))...)
 	command.AddCommand(versionCommand())
-	return strict(withAnyStore(command))
+	return strict(withCompletions(withAnyStore(command)))
 }
 
 func addGroup(to *cobra.Command, title string, commands ...*cobra.Command) {

@@ -23,7 +23,7 @@ type mirrorFlags struct {
 	mirror.Options
 	config []string
 	dryRun bool
-	format string
+	format output
 }
 
 func mirrorCommand() *cobra.Command {
@@ -71,7 +71,7 @@ registry.k8s.io with the hosts that it redirects to, which may change.`,
 	set.StringSliceVar(&flags.Roles, "role", nil, "gather for these roles only (default: all)")
 	set.StringArrayVar(&flags.config, "config", nil, "file that overrides cluster.yaml, such as user-data; repeatable")
 	set.BoolVar(&flags.dryRun, "dry-run", false, "download nothing; print each file's URL, size, checksum and availability")
-	set.StringVar(&flags.format, "format", "text", "output format for --dry-run: text or json")
+	flags.format.add(command)
 	set.BoolVar(&flags.NoImages, "no-images", false, "leave container images out: nodes pull them from registries")
 	set.StringToStringVar(&flags.Use, "use", nil, "versions of programs, such as containerd=2.4.3 (default: those in mirror.lock, then those that rekindle is tested with)")
 	set.BoolVar(&flags.Update, "update", false, "look up versions and checksums again instead of taking them from mirror.lock")
@@ -146,8 +146,8 @@ func (f *mirrorFlags) check() error {
 	if f.Account != "" && !regexp.MustCompile(`^[0-9]{12}$`).MatchString(f.Account) {
 		return fmt.Errorf("--account %s: write its twelve digits", f.Account)
 	}
-	if f.format != "text" && f.format != "json" || f.format == "json" && !f.dryRun {
-		return fmt.Errorf("--format %s: write text, or json with --dry-run", f.format)
+	if f.format.forPrograms() && !f.dryRun {
+		return fmt.Errorf("--format %s: give --dry-run too", f.format)
 	}
 	if f.Parallel < 1 {
 		return fmt.Errorf("--parallel %d: write at least 1", f.Parallel)
@@ -158,8 +158,8 @@ func (f *mirrorFlags) check() error {
 // list prints the state and source of every item.
 func (f *mirrorFlags) list(out io.Writer, m *mirror.Mirror) error {
 	items := m.Items()
-	if f.format == "json" {
-		return printUnescapedJSON(out, items)
+	if f.format.forPrograms() {
+		return f.format.writeUnescaped(out, items)
 	}
 	for _, i := range items {
 		state := "to download"
@@ -167,10 +167,10 @@ func (f *mirrorFlags) list(out io.Writer, m *mirror.Mirror) error {
 			state = "here"
 		}
 		if i.Error != "" {
-			fmt.Fprintf(out, "%s\n  NOT AVAILABLE: %s\n", i.Path, strings.ReplaceAll(i.Error, "\n", "\n  "))
+			fmt.Fprintf(out, "%s\n  NOT AVAILABLE: %s\n", human.OneLine(i.Path), strings.ReplaceAll(human.Message(i.Error), "\n", "\n  "))
 			continue
 		}
-		fmt.Fprintf(out, "%s\n  %s, %s, %s\n  from %s\n", i.Path, state, sizeOf(i), i.Digest, i.From)
+		fmt.Fprintf(out, "%s\n  %s, %s, %s\n  from %s\n", human.OneLine(i.Path), state, sizeOf(i), i.Digest, human.OneLine(i.From))
 	}
 	printNotices(out, m)
 	fmt.Fprintf(out, "%d files, %s to download\n", len(items), human.Bytes(mirror.Bytes(items)))
@@ -186,7 +186,7 @@ func sizeOf(i mirror.Item) string {
 
 func printNotices(out io.Writer, m *mirror.Mirror) {
 	for _, text := range m.Notices {
-		fmt.Fprintln(out, "note:", text)
+		fmt.Fprintln(out, "note:", human.OneLine(text))
 	}
 }
 
@@ -212,5 +212,5 @@ func (f *mirrorFlags) report(out io.Writer, m *mirror.Mirror, before []mirror.It
 	if !strings.HasPrefix(store, "s3://") && !strings.HasPrefix(store, "dir://") {
 		store = "s3://BUCKET/PREFIX"
 	}
-	fmt.Fprintf(out, "next: rekindle publish %s %s\n", f.Dir, store)
+	fmt.Fprintf(out, "next: %s\n", human.Command("publish", f.Dir, store))
 }

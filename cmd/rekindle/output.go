@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"rekindle/agent/apply"
@@ -29,25 +32,74 @@ func (s *stdout) Write(data []byte) (int, error) {
 // Fd returns the file descriptor, for terminal detection.
 func (s *stdout) Fd() uintptr { return s.file.Fd() }
 
-// output is the value of --format: text or json.
+// output is the value of --format, which is also -o and --output.
 type output string
 
-// add registers the flag on command and validates it before the command runs.
-func (o *output) add(command *cobra.Command) {
-	command.Flags().StringVar((*string)(o), "format", "text", "text or json")
+// add registers the flag with text, json, yaml and more formats.
+func (o *output) add(command *cobra.Command, more ...string) {
+	o.offer(command, append([]string{"text", "json", "yaml"}, more...)...)
+}
+
+// offer registers the flag, and validates it before the command runs. The first format is the default.
+func (o *output) offer(command *cobra.Command, formats ...string) {
+	choice := strings.Join(formats[:len(formats)-1], ", ") + " or " + formats[len(formats)-1]
+	command.Flags().StringVarP((*string)(o), "format", "o", formats[0], choice)
+	command.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(human.When(name == "output", "format"), name))
+	})
+	_ = command.RegisterFlagCompletionFunc("format", words(formats...)) // the flag exists
+
 	command.PreRunE = func(*cobra.Command, []string) error {
-		if *o != "text" && *o != "json" {
-			return exit{exitUsage, fmt.Errorf("--format %q: use text or json", *o)}
+		if !slices.Contains(formats, string(*o)) {
+			return exit{exitUsage, fmt.Errorf("--format %q: use %s", *o, choice)}
 		}
 		return nil
 	}
 }
 
-// print writes value as JSON, or calls text for human-readable output. It returns an exit error if exitCode is not 0.
+// forPrograms reports whether the output is JSON or YAML.
+func (o output) forPrograms() bool { return o == "json" || o == "yaml" }
+
+// write writes value as YAML, or else as JSON.
+func (o output) write(w io.Writer, value any) error {
+	if o != "yaml" {
+		return printJSON(w, value)
+	}
+	text, err := human.YAML(value)
+	if err == nil {
+		_, err = w.Write(text)
+	}
+	return err
+}
+
+// writeUnescaped is like write, but JSON has <, > and & as they are, for URLs and policies.
+func (o output) writeUnescaped(w io.Writer, value any) error {
+	if o == "yaml" {
+		return o.write(w, value)
+	}
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(value)
+}
+
+// writeItem writes one value of a list that may be too long for memory: a line of JSON, or a document of YAML.
+func (o output) writeItem(w io.Writer, value any) error {
+	if o != "yaml" {
+		return json.NewEncoder(w).Encode(value)
+	}
+	fmt.Fprintln(w, "---")
+	return o.write(w, value)
+}
+
+// verdictColors are the colours of exit codes.
+var verdictColors = map[int]string{0: human.Green, exitFailed: human.Red, exitUsage: human.Red, exitNotYet: human.Yellow}
+
+// print writes value for programs, or calls text for people. It returns an exit error if exitCode is not 0.
 func (o output) print(w io.Writer, value any, text func(), exitCode int) error {
-	if o != "json" {
+	if !o.forPrograms() {
 		text()
-	} else if err := printJSON(w, value); err != nil {
+	} else if err := o.write(w, value); err != nil {
 		return err
 	}
 	if exitCode == 0 {
@@ -59,14 +111,6 @@ func (o output) print(w io.Writer, value any, text func(), exitCode int) error {
 func printJSON(w io.Writer, value any) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetIndent("", "  ")
-	return encoder.Encode(value)
-}
-
-// printUnescapedJSON is like printJSON, but leaves <, > and & as they are, for URLs and policies.
-func printUnescapedJSON(w io.Writer, value any) error {
-	encoder := json.NewEncoder(w)
-	encoder.SetIndent("", "  ")
-	encoder.SetEscapeHTML(false)
 	return encoder.Encode(value)
 }
 

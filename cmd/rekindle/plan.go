@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,11 +13,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"sigs.k8s.io/yaml"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
+	"rekindle/internal/human"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/offline"
 )
@@ -25,6 +29,7 @@ type planFlags struct {
 	node, role, roles, manifest, factsTo string
 	dir, diff, pool                      string
 	units                                string
+	format                               output
 }
 
 // onNode is the value of a --diff without a file.
@@ -64,6 +69,7 @@ With --diff, it exits with 3 if something differs.`,
 	set.StringVar(&flags.units, "units", "", "how units are run: systemd or process (default: systemd if it is PID 1)")
 	set.StringVar(&flags.diff, "diff", "", "compare with a printed plan, or with this node if no file is given")
 	set.Lookup("diff").NoOptDefVal = onNode
+	flags.format.offer(command, "yaml", "json")
 	return command
 }
 
@@ -154,6 +160,9 @@ func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, stderr io.
 		d.Facts = &observed
 	}
 
+	if err := d.Config("", "").Problems.Err(); err != nil && f.pool != "" {
+		return nil, planError(err)
+	}
 	if pools := d.Config("", "").Sections.Pools; f.pool != "" && !slices.Contains(pools, f.pool) {
 		return nil, planError(fmt.Errorf("--pool %s: the pools in %s are: %s", f.pool, f.dir, cmp.Or(strings.Join(pools, ", "), "none")))
 	}
@@ -183,10 +192,29 @@ func planError(err error) error {
 	return exit{exitUsage, err}
 }
 
+func (f *planFlags) print(stdout io.Writer, want *plan.Plan) error {
+	if f.format != "json" {
+		return plan.Print(stdout, want)
+	}
+
+	var text bytes.Buffer
+	if err := plan.Print(&text, want); err != nil {
+		return err
+	}
+	data, err := yaml.YAMLToJSON(text.Bytes())
+	if err != nil {
+		return err
+	}
+	return f.format.writeUnescaped(stdout, json.RawMessage(data))
+}
+
 // show prints a plan, or how it differs from an older one.
 func (f *planFlags) show(stdout io.Writer, want *plan.Plan) error {
 	if f.diff == "" {
-		return plan.Print(stdout, want)
+		return f.print(stdout, want)
+	}
+	if f.format == "json" {
+		return exit{exitUsage, errors.New("the difference between two plans is text: leave out --format, or run `rekindle diff -o json`")}
 	}
 	file, err := os.Open(f.diff)
 	if err != nil {
@@ -197,8 +225,7 @@ func (f *planFlags) show(stdout io.Writer, want *plan.Plan) error {
 	if err != nil {
 		return exit{exitUsage, fmt.Errorf("%s: %w", f.diff, err)}
 	}
-	color, _ := terminal(stdout)
-	differs, err := plan.Diff(stdout, old, want, color)
+	differs, err := plan.Diff(stdout, old, want, human.Colors(stdout))
 	if err == nil && differs {
 		return exit{code: exitNotYet}
 	}

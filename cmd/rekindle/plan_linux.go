@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"rekindle/agent"
+	"rekindle/agent/apply"
 )
 
 // onThisNode queries IMDS and the store as a boot does, but changes nothing.
@@ -31,7 +32,11 @@ func (f *planFlags) onThisNode(ctx context.Context, shared *globalFlags, stdout,
 	if err != nil {
 		return err
 	}
-	printChanges(stdout, report.Changes, "nothing would change")
+	if f.format != "json" {
+		printChanges(stdout, report.Changes, "nothing would change")
+	} else if err := printJSON(stdout, append([]apply.Change{}, report.Changes...)); err != nil {
+		return err
+	}
 	if !report.Empty() {
 		return exit{code: exitNotYet}
 	}

@@ -33,9 +33,11 @@ type publishFlags struct {
 	force, dryRun       bool
 	undoBundle          bool
 	configs             []string
+	format              output
 
 	target        assets.Target // set by open
-	keepsVersions bool          // an undo leaves the servers on the minor versions that they cannot leave
+	outcome       outcome
+	keepsVersions bool // an undo leaves the servers on the minor versions that they cannot leave
 }
 
 func publishCommand(shared *globalFlags) *cobra.Command {
@@ -45,7 +47,7 @@ func publishCommand(shared *globalFlags) *cobra.Command {
 		Short: "upload a directory or a bundle to a store, with a manifest",
 		Long: `Checks DIR, prints what changes, uploads the files missing from STORE, and writes the manifest last, so that nodes never
 see a partial publication. It is safe to interrupt or repeat. A FILE of "rekindle bundle" is signed already, and needs
-no key.
+no key. Without STORE, $REKINDLE_STORE counts, and then the store that DIR names.
 
 It also uploads the files that STORE has archived. It prints the publication's serial, and says if roll-outs are paused.
 The changes go to standard error, or with --dry-run to standard output. A dry run needs no signing key.
@@ -53,13 +55,14 @@ The changes go to standard error, or with --dry-run to standard output. A dry ru
 Exits with 2, and publishes nothing, if the check finds errors or the change does not fit the cluster. See
 docs/reference/directory.md.`,
 		Example: `  rekindle publish prod s3://my-bucket/prod --dry-run
+  rekindle publish prod
   rekindle publish prod s3://my-bucket/prod
   rekindle publish prod dir:///srv/mirror --sign minisign.key
   rekindle publish prod.bundle s3://my-bucket/prod`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			flags.at.Store = args[1]
-			return flags.publish(c, shared.options(c.ErrOrStderr()), args[0])
+			return flags.printingOutcome(c, func() error { return flags.publish(c, shared.options(c.ErrOrStderr()), args[0]) })
 		},
 	}
 	set := command.Flags()
@@ -70,6 +73,7 @@ docs/reference/directory.md.`,
 	set.StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml in the checks, such as user-data; repeatable")
 	set.BoolVar(&flags.undoBundle, "undo", false, "take the bundle FILE back: publish again what its --since has named")
 	flags.addForce(set)
+	flags.format.add(command)
 	return command
 }
 
@@ -155,7 +159,7 @@ func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir stri
 // warnOfUnreadableKeys only warns, because a pipeline may rehearse without its keys.
 func (f *publishFlags) warnOfUnreadableKeys(stderr io.Writer) {
 	for _, path := range f.keys {
-		if _, err := os.ReadFile(path); err != nil && path != "" {
+		if _, err := assets.ReadKeyFile(path); err != nil && path != "" {
 			fmt.Fprintf(stderr, "warning: --sign will fail without --dry-run: %v\n", err)
 		}
 	}
@@ -219,6 +223,7 @@ func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, recor
 
 // printResult says what a publication that began at start has done.
 func (f *publishFlags) printResult(stdout, stderr io.Writer, result assets.Result, start time.Time) {
+	f.outcome.Publication, f.outcome.Unchanged, f.outcome.Signed = &result.Publication, result.Unchanged, result.Signed
 	how := "unsigned"
 	if result.Signed {
 		how = "signed"
@@ -243,10 +248,10 @@ func (f *publishFlags) printResult(stdout, stderr io.Writer, result assets.Resul
 // printNext says how the roll-out of a new publication goes on.
 func (f *publishFlags) printNext(w io.Writer, record rollout.Record) {
 	if !record.Paused.IsZero() {
-		fmt.Fprintf(w, "roll-outs are paused since %s: to go on, run `rekindle rollout resume %s`\n", human.Time(record.Paused), f.at.Store)
+		fmt.Fprintf(w, "roll-outs are paused since %s: to go on, run `%s`\n", human.Time(record.Paused), human.Command("rollout", "resume", f.at.Store))
 	}
 	if record.Version > 0 {
-		fmt.Fprintf(w, "follow it with `rekindle rollout status --wait %s`\n", f.at.Store)
+		fmt.Fprintf(w, "follow it with `%s`\n", human.Command("rollout", "status", "--wait", f.at.Store))
 	}
 }
 
@@ -291,7 +296,7 @@ func (f *publishFlags) password(i int) (string, error) {
 		file = f.passwordFiles[n-1]
 	}
 	if file != "" {
-		data, err := os.ReadFile(file)
+		data, err := assets.ReadKeyFile(file)
 		return strings.TrimRight(string(data), "\r\n"), err
 	}
 	if secret, ok := os.LookupEnv("REKINDLE_SIGN_PASSWORD"); ok {

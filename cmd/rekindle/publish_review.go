@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/term"
+
 	"rekindle/agent/assets"
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/pki"
@@ -91,8 +93,11 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	if newest.Serial == 0 {
 		changes.Addons = append(changes.Addons, preview.NewlyFilled(known.Newest, next)...)
 	}
-	if newest.ID != "" || f.dryRun {
-		changes.Print(out, f.dryRun)
+	f.outcome.Changes, f.outcome.Unchanged = changes, changes.Empty()
+	if f.dryRun {
+		changes.Print(out, preview.Listed)
+	} else if newest.ID != "" {
+		changes.Print(out, preview.Short)
 	}
 	for _, warning := range preview.OlderAgents(next, f.agentVersions(ctx, record), version) {
 		fmt.Fprintln(out, "warning: "+warning)
@@ -100,10 +105,27 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	if len(changes.Charts) > 0 && f.hasEarlierMasters(ctx, record) {
 		objections = append(objections, changes.Charts[0]+" is a chart's: masters of earlier releases would ignore its namespace, and run its delete hooks at once")
 	}
+	if len(objections) > 0 && next.IsCheckout() {
+		objections = append(objections, "it has no programs: run `"+human.Command("mirror", next.Name)+"`, or review it without them: `"+human.Command("diff", next.Name)+"`")
+	}
 	if len(objections) > 0 && !f.force {
 		return refusal("%s does not fit %s (--force publishes it anyway):\n  %s", next.Name, f.at.Store, strings.Join(objections, "\n  "))
 	}
+	if known.IsForeign(next) {
+		return f.askAboutStore(next, out)
+	}
 	return nil
+}
+
+// askAboutStore warns that the first publication goes to a store that it does not name. A person has to confirm that. A script goes on,
+// because it may fill a mirror's directory.
+func (f *publishFlags) askAboutStore(next directory.Content, out io.Writer) error {
+	own := next.Config("", "").Readable.Store
+	fmt.Fprintf(out, "warning: %s has no publication yet, and %s names another store, %s: check the name, or list it in mirrors\n",
+		f.at.Store, next.Name, human.OneLine(own))
+
+	isTerminal, _ := terminal(out)
+	return confirm(f.force || f.dryRun || !isTerminal || !term.IsTerminal(int(os.Stdin.Fd())), "yes", out)
 }
 
 // readNewest opens a store's newest publication. It returns zero values if there is none.

@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/rollout"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
+	"rekindle/internal/human"
 	"rekindle/operator/etcd/access"
 	"rekindle/operator/rollout/admin"
 )
@@ -121,7 +122,7 @@ func (f *rolloutFlags) setPaused(c *cobra.Command, paused bool) error {
 		fmt.Fprintln(out, "roll-outs are not paused")
 	}
 	if paused {
-		fmt.Fprintf(out, "to go on, run `rekindle rollout resume %s`\n", f.at.Store)
+		fmt.Fprintf(out, "to go on, run `%s`\n", human.Command("rollout", "resume", f.at.Store))
 	}
 	if paused && !state.Record.Attended {
 		fmt.Fprintln(c.ErrOrStderr(), "warning: masters of earlier releases ignore a pause; `rekindle rollout status` shows whether there may be any")

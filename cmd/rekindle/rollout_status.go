@@ -205,7 +205,7 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 	for _, r := range s.Refusals {
 		lines = append(lines, fmt.Sprintf("%s: refused %s%s: %s", cmp.Or(r.Role, "an earlier release"), s.Candidate, human.When(r.All, " for all roles"), r.Why))
 	}
-	if text := human.Join("\n", append(lines, rolloutAdvice(s, place))...); text != "" {
+	if text := human.Join("\n", append(lines, rolloutAdvice(s, human.ShellWords(place)))...); text != "" {
 		fmt.Fprintf(w, "\n%s\n", text)
 	}
 }

@@ -33,6 +33,7 @@ nothing and exits with 0.`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	flags.run = func(c *cobra.Command, args []string) error { return flags.undo(c, strings.Join(args, "")) }
+	command.ValidArgsFunction = flags.completePublications
 	flags.addSigning(command.Flags())
 	flags.addForce(command.Flags())
 	command.Flags().BoolVar(&flags.dryRun, "dry-run", false, "print what would change, but write nothing")

@@ -11,6 +11,7 @@ import (
 
 	"rekindle/agent/status"
 	"rekindle/agent/status/display"
+	"rekindle/internal/human"
 )
 
 func statusCommand(shared *globalFlags) *cobra.Command {
@@ -51,7 +52,7 @@ See docs/reference/status.md for the fields.`,
 			if err != nil {
 				return err
 			}
-			color, _ := terminal(c.OutOrStdout())
+			color := human.Colors(c.OutOrStdout())
 			return format.print(c.OutOrStdout(), now, func() { _ = display.WriteStatus(c.OutOrStdout(), now, color) }, now.ExitCode())
 		},
 	}

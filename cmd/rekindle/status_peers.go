@@ -13,6 +13,7 @@ import (
 	"rekindle/agent/node/peer"
 	"rekindle/agent/status"
 	"rekindle/agent/status/display"
+	"rekindle/internal/human"
 )
 
 // peersPath is the file in which the agent lists the known nodes.
@@ -60,8 +61,8 @@ func (f *peersFlags) print(c *cobra.Command, path string, format output) error {
 		return err
 	}
 	view := display.PeersView{Roles: f.roles, States: f.states}
-	if color, width := terminal(c.OutOrStdout()); color {
-		view.Color, view.Width = color, width
+	if isTerminal, width := terminal(c.OutOrStdout()); isTerminal {
+		view.Color, view.Width = human.Colors(c.OutOrStdout()), width
 	}
 	text := func() { _ = display.WritePeers(c.OutOrStdout(), peers, view) }
 	return format.print(c.OutOrStdout(), peers.Filter(f.roles, f.states), text, exitCodeUnless(!peers.Stale(time.Now()), exitNotYet))

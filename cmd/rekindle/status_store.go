@@ -40,6 +40,11 @@ func (f *clusterFlags) choose(c *cobra.Command, args []string, shared *globalFla
 	case !isNode(c, shared):
 		f.at.Store = cmp.Or(f.at.Store, os.Getenv(storeVariable))
 	}
+
+	var err error
+	if f.at.Store, err = orItsStore(c, f.at.Store); err != nil {
+		return false, exit{exitUsage, err}
+	}
 	return f.at.Store != "", checkStore(f.at)
 }
 

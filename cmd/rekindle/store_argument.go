@@ -18,7 +18,8 @@ var ownStores = []string{
 	"rekindle etcd failover", "rekindle etcd clone", "rekindle init", "rekindle convert", "rekindle status", "rekindle support", "rekindle doctor",
 }
 
-// withAnyStore lets a command and its subcommands take their store as an argument, as --store, or from storeVariable.
+// withAnyStore lets a command and its subcommands take their store as an argument, as --store, or from storeVariable. A cluster's
+// directory stands for its store.
 func withAnyStore(command *cobra.Command) *cobra.Command {
 	for _, below := range command.Commands() {
 		withAnyStore(below)
@@ -41,6 +42,7 @@ func withAnyStore(command *cobra.Command) *cobra.Command {
 		return command
 	}
 
+	rewrite = withDirectories(rewrite, position)
 	if command.Annotations[ownSource] != "" {
 		rewrite = afterSource(rewrite)
 	}
@@ -55,6 +57,17 @@ func withAnyStore(command *cobra.Command) *cobra.Command {
 	}
 	command.RunE = func(c *cobra.Command, _ []string) error { return run(c, rewritten) }
 	return command
+}
+
+// withDirectories applies a rewrite after a cluster's directory has become its store.
+func withDirectories(rewrite func(*cobra.Command, []string) ([]string, error), position int) func(*cobra.Command, []string) ([]string, error) {
+	return func(c *cobra.Command, args []string) ([]string, error) {
+		args, err := directoryToStore(c, args, position)
+		if err != nil {
+			return nil, err
+		}
+		return rewrite(c, args)
+	}
 }
 
 // ownSource is the annotation of a command whose first argument may be a URL, and is not the cluster's store.
@@ -83,9 +96,16 @@ func storeToArgument(c *cobra.Command, args []string, position int) ([]string, e
 		return nil, errTwoStores
 	}
 
-	store := cmp.Or(flag, os.Getenv(storeVariable))
-	if given || store == "" || len(args) < position {
+	if given || len(args) < position {
 		return args, nil
+	}
+
+	store, err := orItsStore(c, cmp.Or(flag, os.Getenv(storeVariable)))
+	if c.CommandPath() == "rekindle publish" && store == "" && len(args) == 1 && isClusterDirectory(args[0]) {
+		store, err = storeOfDirectory(c, args[0])
+	}
+	if store == "" {
+		return args, err
 	}
 	return slices.Insert(slices.Clone(args), position, store), nil
 }
@@ -101,5 +121,10 @@ func storeToFlag(c *cobra.Command, args []string) ([]string, error) {
 	case flag.Changed, c.Name() == "iam":
 		return args, nil
 	}
-	return args, flag.Value.Set(os.Getenv(storeVariable))
+
+	store, err := orItsStore(c, os.Getenv(storeVariable))
+	if err != nil {
+		return nil, err
+	}
+	return args, flag.Value.Set(store)
 }

@@ -115,7 +115,7 @@ func takesStore(c *cobra.Command) bool {
 
 // withUsage adds the command's usage line to a mistake.
 func withUsage(c *cobra.Command, mistake string) error {
-	store := human.When(takesStore(c), ", with STORE as s3://BUCKET/PREFIX or in $"+storeVariable)
+	store := human.When(takesStore(c), ", with STORE as s3://BUCKET/PREFIX, as the cluster's directory, or in $"+storeVariable)
 	return fmt.Errorf("%s: write `%s %s`%s", mistake, c.Parent().CommandPath(), c.Use, store)
 }
 

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"io"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -68,6 +70,11 @@ func examples(c *cobra.Command) (all [][]string) {
 
 func TestExamplesParse(t *testing.T) {
 	t.Setenv(storeVariable, "")
+	t.Chdir(t.TempDir())
+	if err := errors.Join(os.Mkdir("prod", 0o755), os.WriteFile("prod/cluster.yaml", []byte("store: s3://my-bucket/prod"), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+
 	for _, c := range slices.DeleteFunc(tree(root(io.Discard, io.Discard)), onlyGroups) {
 		shown := false
 		for _, args := range examples(c) {

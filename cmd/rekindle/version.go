@@ -12,15 +12,18 @@ import (
 )
 
 func versionCommand() *cobra.Command {
-	return &cobra.Command{
+	var format output
+	command := &cobra.Command{
 		Use:     "version",
 		Short:   "print the agent's version",
 		Example: `  rekindle version`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			fmt.Fprintln(c.OutOrStdout(), versionLine())
-			return nil
+			fields := map[string]string{"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH, "fipsModule": fips.Module()}
+			return format.print(c.OutOrStdout(), fields, func() { fmt.Fprintln(c.OutOrStdout(), versionLine()) }, 0)
 		},
 	}
+	format.add(command)
+	return command
 }
 
 func versionLine() string {

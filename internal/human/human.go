@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -52,21 +51,6 @@ func Bytes(n int64) string {
 		return fmt.Sprintf("%.1f %s", v, units[0])
 	}
 	return fmt.Sprintf("%.0f %s", v, units[0])
-}
-
-// OneLine makes untrusted text safe for a terminal by removing control characters and line breaks.
-func OneLine(s string) string {
-	s = strings.ToValidUTF8(s, "?")
-	s = strings.Map(func(r rune) rune {
-		switch {
-		case unicode.IsSpace(r):
-			return ' '
-		case unicode.IsControl(r) || unicode.In(r, unicode.Cf): // Cf: direction marks, invisible joiners
-			return -1
-		}
-		return r
-	}, s)
-	return strings.Join(strings.Fields(s), " ")
 }
 
 // Shorten cuts the middle out of s, so that both the start of a path and its file name stay visible.

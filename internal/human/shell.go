@@ -8,9 +8,12 @@ func ShellWords(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
 		quoted[i] = word
-		if strings.Trim(word, plain) != "" {
+		if word == "" || strings.Trim(word, plain) != "" {
 			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 		}
 	}
 	return strings.Join(quoted, " ")
 }
+
+// Command returns a command of rekindle that works when it is pasted.
+func Command(words ...string) string { return "rekindle " + ShellWords(words...) }

@@ -40,6 +40,8 @@ type Directory struct {
 	files     fs.FS
 	omitted   map[string]bool
 	generated map[string]string
+	shared    map[string]bool // links that leave the directory; generated has their files
+	linkDepth int             // how many of those the walk is below
 	temp      string
 }
 
@@ -51,7 +53,7 @@ func Read(ctx context.Context, dir string, o Options) (*Directory, error) {
 		return nil, fmt.Errorf("%s: not a directory: give the one that has cluster.yaml", dir)
 	}
 
-	d := &Directory{files: os.DirFS(dir), omitted: map[string]bool{}, generated: map[string]string{}}
+	d := &Directory{files: os.DirFS(dir), omitted: map[string]bool{}, generated: map[string]string{}, shared: map[string]bool{}}
 	d.Content = newContent(dir, d.readFile)
 	d.Overrides = o.Layers
 	for _, pattern := range []string{ClusterFile, kubelets} { // charts need the version before the walk reaches these
@@ -68,13 +70,7 @@ func Read(ctx context.Context, dir string, o Options) (*Directory, error) {
 		}
 	}
 
-	err := fs.WalkDir(d.files, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || name == "." {
-			return err
-		}
-		return d.visit(ctx, name, entry, keys)
-	})
-	if err != nil {
+	if err := d.walk(ctx, ".", keys); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), d.Close())
 	}
 	d.nameImages()
@@ -89,7 +85,8 @@ func (d *Directory) Close() error { return os.RemoveAll(d.temp) }
 
 // PublishOptions completes the options with what this directory publishes.
 func (d *Directory) PublishOptions(o assets.PublishOptions) assets.PublishOptions {
-	o.Dir, o.Generated, o.Omit = d.Name, d.generated, d.omits
+	o.Dir, o.Generated = d.Name, d.generated
+	o.Omit = func(name string) bool { return d.omits(name) || d.shared[name] }
 	return o
 }
 
@@ -106,6 +103,15 @@ func isLitter(name string) bool {
 	return name[0] == '.' || name == assets.MirrorLock || slices.Contains(litter, base) || strings.HasPrefix(base, "._")
 }
 
+func (d *Directory) walk(ctx context.Context, dir string, keys []fs.FileInfo) error {
+	return fs.WalkDir(d.files, dir, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+		return d.visit(ctx, name, entry, keys)
+	})
+}
+
 func (d *Directory) visit(ctx context.Context, name string, entry fs.DirEntry, keys []fs.FileInfo) error {
 	if entry.IsDir() && !d.omits(name) && isBelow(name+"/", addons.StoreDir) {
 		if err := d.render(ctx, name); err != nil {
@@ -115,31 +121,17 @@ func (d *Directory) visit(ctx context.Context, name string, entry fs.DirEntry, k
 	if !entry.IsDir() && !d.omits(name) && !d.omitTerraform(name) {
 		d.screen(name, keys)
 	}
-	if !entry.IsDir() && !d.omits(name) && !entry.Type().IsRegular() {
-		d.checkLink(name)
-	}
 
 	switch omitted := d.omits(name); {
 	case omitted && entry.IsDir():
 		return fs.SkipDir
-	case !omitted && !entry.IsDir():
+	case omitted, entry.IsDir():
+	case entry.Type().IsRegular() && d.linkDepth == 0:
 		d.Digests[name] = ""
+	default:
+		return d.followLink(ctx, name, keys)
 	}
 	return ctx.Err()
-}
-
-// checkLink reports anything but a link to a regular file in the directory, since publishing fails on it.
-func (d *Directory) checkLink(name string) {
-	root, err := os.OpenRoot(d.Name)
-	if err != nil {
-		return // the walk reports it
-	}
-	defer root.Close()
-
-	if info, err := root.Stat(filepath.FromSlash(name)); err != nil || !info.Mode().IsRegular() {
-		d.report(name, config.Problem{Message: "is neither a file nor a relative link to a file in this directory",
-			Remedy: "copy what it points to"})
-	}
 }
 
 func (d *Directory) report(name string, p config.Problem) {
@@ -173,5 +165,12 @@ func (o overlay) Open(name string) (fs.File, error) { return o.d.files.Open(path
 func (o overlay) ReadDir(name string) ([]fs.DirEntry, error) {
 	dir := path.Join(RolesDir, name)
 	entries, err := fs.ReadDir(o.d.files, dir)
+	for i, entry := range entries {
+		if link := path.Join(dir, entry.Name()); o.d.shared[link] {
+			if info, err := fs.Stat(o.d.files, link); err == nil {
+				entries[i] = fs.FileInfoToDirEntry(info)
+			}
+		}
+	}
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return o.d.omits(path.Join(dir, e.Name())) }), err
 }

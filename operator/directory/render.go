@@ -149,6 +149,7 @@ func stem(name string) string { return strings.TrimSuffix(name, path.Ext(name)) 
 var (
 	valuesName  = regexp.MustCompile(`^values(-[^.]*)?\.ya?ml$`)
 	asBase      = regexp.MustCompile(`/(bases?|overlays)(/|$)`)
+	viaJSON     = regexp.MustCompile(`error (unmarshaling JSON|converting YAML to JSON): |while decoding JSON: |json: `)
 	orderPrefix = regexp.MustCompile(`^[0-9]+[-_]`)
 )
 
@@ -160,7 +161,7 @@ func (d *Directory) helm(from source, dir, chart string, values []string) (sourc
 		err = yaml.UnmarshalStrict(data, &r)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return from, fmt.Errorf("%s: %w; its keys are name, namespace and apiVersions", releaseFile, err)
+		return from, fmt.Errorf("%s: %s; its keys are name, namespace and apiVersions", releaseFile, viaJSON.ReplaceAllString(err.Error(), ""))
 	}
 	if len(validation.IsDNS1123Label(r.Namespace)) > 0 {
 		return from, fmt.Errorf("%s: namespace %q: write lower-case letters, digits and dashes", releaseFile, r.Namespace)

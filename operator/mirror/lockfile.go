@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"rekindle/agent/assets"
+	served "rekindle/agent/images/catalog"
 	"rekindle/internal/osfile"
 	"rekindle/operator/directory"
 )
@@ -55,6 +56,25 @@ func (o *Options) readLock() (*Lock, error) {
 		return nil, fmt.Errorf("%s: %w; restore it from version control, or delete it to look up versions and checksums again", o.lockPath(), err)
 	}
 	return l, nil
+}
+
+// LockedDigests returns the digests that a directory's downloads have, by their paths in a publication. It needs only the lock file.
+func LockedDigests(dir string) (map[string]string, error) {
+	lock, err := (&Options{Dir: dir}).readLock()
+	if err != nil {
+		return nil, err
+	}
+
+	digests := map[string]string{}
+	for _, i := range lock.Files {
+		switch {
+		case i.isServed():
+			digests[served.Tags+served.Pulled(i.From)] = strings.TrimPrefix(i.Digest, "sha256:")
+		case i.SHA256 != "":
+			digests[i.Path] = i.SHA256
+		}
+	}
+	return digests, nil
 }
 
 // check rejects paths that escape the directory, and malformed digests.

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +16,7 @@ import (
 	"oras.land/oras-go/v2/errdef"
 
 	"rekindle/agent/config"
+	"rekindle/internal/human"
 )
 
 // LookUp requests the size and checksum of every missing item. It returns ErrUnavailable if a required item is not available.
@@ -31,7 +34,7 @@ func (m *Mirror) LookUp(ctx context.Context) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	var missing []string
+	var missing []*item
 	required := m.items[:0]
 	for _, i := range m.items {
 		if i.changed {
@@ -47,14 +50,47 @@ func (m *Mirror) LookUp(ctx context.Context) error {
 		}
 		required = append(required, i)
 		if i.err != nil {
-			missing = append(missing, i.Path+": "+i.Error)
+			missing = append(missing, i)
 		}
 	}
 	m.items = required
 	if len(missing) > 0 {
-		return fmt.Errorf("%w:\n  %s", ErrUnavailable, strings.Join(missing, "\n  "))
+		return fmt.Errorf("%w:\n  %s", ErrUnavailable, strings.Join(describeMissing(missing), "\n  "))
 	}
 	return nil
+}
+
+// describeMissing returns a line for each item, but only one for all of a host that cannot be reached.
+func describeMissing(items []*item) (lines []string) {
+	byHost, counts := map[string]error{}, map[string]int{}
+	for _, i := range items {
+		host, cause := unreachable(i.err)
+		if cause == nil {
+			lines = append(lines, i.Path+": "+i.Error)
+			continue
+		}
+		byHost[host] = cause
+		counts[host]++
+	}
+
+	for _, host := range sortedKeys(byHost) {
+		lines = append(lines, fmt.Sprintf("%s, for %s: %v; set HTTPS_PROXY, or give --mirror %s=URL", host, human.Count(counts[host], "file", "files"), byHost[host], host))
+	}
+	return lines
+}
+
+// unreachable returns the host to which no connection could be made, and why. The cause is nil for any other error.
+func unreachable(err error) (host string, cause error) {
+	request, isRequest := errors.AsType[*url.Error](err)
+	network, isNetwork := errors.AsType[*net.OpError](err)
+	if !isRequest || !isNetwork || network.Op != "dial" && network.Op != "proxyconnect" {
+		return "", nil
+	}
+	address, errAddress := url.Parse(request.URL)
+	if errAddress != nil {
+		return "", nil
+	}
+	return address.Host, network
 }
 
 // optionalNotice returns the notice for an optional program that is not available, or "" for any other item.
@@ -146,7 +182,8 @@ func (m *Mirror) lookUpImage(ctx context.Context, i *item) (err error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w%s", err, imageRemedy(i.From, m.Config))
+		_, offline := unreachable(err)
+		return fmt.Errorf("%w%s", err, human.When(offline == nil, imageRemedy(i.From, m.Config)))
 	}
 	i.Digest, i.Size = i.image.root.Digest.String(), 0
 	for _, part := range i.image.parts {

@@ -92,6 +92,9 @@ func (r *requirements) imageItems() (all []*item, err error) {
 			return nil, fmt.Errorf("%s: an image's name depends on the account: give --account", u.At)
 		case u.Pulled && !r.settings.OnDemand:
 			r.notice(fmt.Sprintf("%s: %s is pulled at every start, so it needs its registry: set imagePullPolicy: IfNotPresent, or images.onDemand", u.At, name))
+		case u.Moves():
+			r.notice(fmt.Sprintf("%s: %s is frozen at the digest in mirror.lock, for every pod: --update takes the newest, and images.skip "+
+				"leaves it to its registry", u.At, name))
 		}
 
 		file := imageref.Archive(name)

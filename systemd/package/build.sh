@@ -22,7 +22,10 @@ release/notices.sh "$binary" >"$stage/docs/THIRD-PARTY-NOTICES"
 host=$(go env GOHOSTARCH)
 [ "$arch" = "$host" ] || binary=${COMPLETER:?a rekindle for $host, to write the completions}
 for shell in bash zsh fish; do "$binary" completion $shell >"$stage/rekindle.$shell"; done
-gzip -9n <systemd/rekindle.8 >"$stage/rekindle.8.gz"
+mkdir "$stage/man"
+cp systemd/rekindle.8 "$stage/man"
+"$binary" man-pages "$stage/man"
+gzip -9n "$stage"/man/*.8
 cat >"$stage/copyright" <<END
 Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
 Upstream-Name: rekindle

@@ -27,6 +27,12 @@ func openInternet(s script, args []string) error {
 	for _, arch := range []string{"amd64", "arm64"} {
 		err = errors.Join(err, i.PublishNoise(internet.Releases("1.37.3", "3.6.16", arch)))
 	}
+	if slices.Contains(args, "patched-runc") {
+		const dir = "/opencontainers/runc/releases/download/v1.5.99/"
+		err = errors.Join(err, i.PublishNoise(map[string]internet.Release{
+			"runc/linux/amd64/runc": {Host: "github.com", Path: dir + "runc.amd64", Sums: dir + "runc.sha256sum"},
+		}))
+	}
 	images := []string{"pause:3.10.1", "etcd:3.6.16-0", "coredns/coredns:v1.14.6"}
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"} {
 		images = append(images, name+":v1.37.3")

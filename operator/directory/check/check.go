@@ -164,8 +164,8 @@ func (r Report) Lenient() Report {
 // Print writes each finding, with its source line if that is known.
 func (r Report) Print(w io.Writer) {
 	for _, f := range r.Findings {
-		nodes := r.Nodes(f)
-		fmt.Fprint(w, human.OneLine(f.String()), human.When(nodes != "", " ["+nodes+"]"), "\n", f.Caret())
+		color := cmp.Or(human.When(f.Warning, human.Yellow), human.Red)
+		fmt.Fprint(w, human.Paint(w, color, EntryOf(f.Problem, r.Nodes(f)).String()), "\n", f.Caret())
 	}
 	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Line > 0 && filepath.Base(f.File) == addons.Rendered }) {
 		fmt.Fprintln(w, "`rekindle render DIR FILE` prints a", addons.Rendered)

@@ -48,7 +48,7 @@ func (c *checker) missingImages() {
 			}
 		}
 
-		remedy := "run `rekindle mirror " + c.Name + "`, unless nodes can pull them or another archive has them"
+		remedy := "run `" + human.Command("mirror", c.Name) + "`, unless nodes can pull them or another archive has them"
 		if len(archives) > 0 && len(unarchived) > 0 {
 			c.warnOfImages("images/linux/"+arch, "has no archive named after "+someOf(unarchived), remedy)
 		}

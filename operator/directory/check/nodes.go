@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/status/reasons"
+	"rekindle/internal/human"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/imageref"
 	"rekindle/operator/directory/lint"
@@ -103,7 +104,7 @@ func (n nodeCheck) missingPrograms(p *plan.Plan) {
 	programs := n.Below("kubernetes")
 	if len(programs) == 0 || !versioned && n.Version() == "" {
 		n.report(config.Problem{File: n.Name, Message: "has no kubelet, so no node can boot from it",
-			Remedy: "run `rekindle mirror " + n.Name + "`; `rekindle check --no-programs` needs none"}, true)
+			Remedy: "run `" + human.Command("mirror", n.Name) + "`; `rekindle check --no-programs` needs none"}, true)
 		return
 	}
 
@@ -112,7 +113,7 @@ func (n nodeCheck) missingPrograms(p *plan.Plan) {
 		if n.Has(a.Object) || !versioned && strings.HasPrefix(a.Object, "kubernetes/") { // user-data chooses the version
 			continue
 		}
-		n.report(config.Problem{File: n.Place(a.Object), Message: "is missing", Remedy: "run `rekindle mirror " + n.Name + "`, or add it"}, !kubelet)
+		n.report(config.Problem{File: n.Place(a.Object), Message: "is missing", Remedy: "run `" + human.Command("mirror", n.Name) + "`, or add it"}, !kubelet)
 	}
 }
 

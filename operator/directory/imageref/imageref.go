@@ -2,17 +2,21 @@
 package imageref
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"rekindle/agent/controlplane/addons"
 	"rekindle/agent/controlplane/addons/objects"
 	"rekindle/agent/images"
 	"rekindle/agent/images/catalog"
 	"rekindle/agent/plan"
+	"rekindle/internal/human"
 )
 
 // Certainty says how sure it is that a name is an image that nodes run.
@@ -87,8 +91,10 @@ const pinned = `(?::\w[\w.-]*(?:@sha256:[0-9a-f]{64})?|@sha256:[0-9a-f]{64})`
 
 var (
 	// inText matches a name with a registry and a tag, or any name after "image:" in an embedded manifest.
-	inText    = regexp.MustCompile(`(?:^|[\s="'])((?:[a-z0-9-]+\.)+[a-z]{2,}(?::\d+)?/[a-z0-9._/-]+` + pinned + `)|(?m:^[ -]*image: *["']?([a-z0-9][\w./:@-]+)["']?\s*$)`)
-	wholeName = regexp.MustCompile(`^[a-z0-9][a-z0-9.:/_-]*` + pinned + `$`)
+	inText = regexp.MustCompile(`(?:^|[\s="'])((?:[a-z0-9-]+\.)+[a-z]{2,}(?::\d+)?/[a-z0-9._/-]+` + pinned + `)|(?m:^[ -]*image: *["']?([a-z0-9][\w./:@-]+)["']?\s*$)`)
+	// onDockerHub matches ORGANISATION/NAME:TAG. The tag must look like a version, because much else has a slash and a colon.
+	onDockerHub = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*/[a-z0-9][a-z0-9._/-]*(?::(?:latest|[\w.-]*\d[\w.-]*)(?:@sha256:[0-9a-f]{64})?|@sha256:[0-9a-f]{64})$`)
+	wholeName   = regexp.MustCompile(`^[a-z0-9][a-z0-9.:/_-]*` + pinned + `$`)
 )
 
 // find returns the images below a value, however deeply a pod is nested. like has the fields that they share.
@@ -107,8 +113,46 @@ func find(value any, like Ref) (refs []Ref) {
 		for _, match := range inText.FindAllStringSubmatch(value, -1) {
 			refs = append(refs, like.named(match[1]+match[2], Text))
 		}
+		for word := range strings.FieldsFuncSeq(value, endsWord) {
+			if strings.Contains(word, "/") && onDockerHub.MatchString(word) {
+				refs = append(refs, like.named(word, Text))
+			}
+		}
 	}
 	return refs
+}
+
+func endsWord(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`="',`, r) }
+
+// inParts returns the image that a mapping gives in several fields, as charts' values and the resources of operators do, or "".
+func inParts(fields map[string]any) string {
+	text := func(key string) string {
+		switch value := fields[key].(type) {
+		case string:
+			return value
+		case int64, float64:
+			return fmt.Sprint(value)
+		}
+		return ""
+	}
+
+	tag := cmp.Or(text("tag"), text("version"), text("digest"))
+	if tag == "" || text("repository")+text("image") == "" || wholeName.MatchString(text("image")) {
+		return ""
+	}
+	separator := ":"
+	if strings.HasPrefix(tag, "sha256:") {
+		separator = "@"
+	}
+	name := human.Join("/", text("registry"), text("repository"), text("image")) + separator + tag
+	return human.When(wholeName.MatchString(name) && !strings.Contains(name, "://"), name)
+}
+
+// Moves reports whether the image's tag is meant to name another image later.
+func (r Ref) Moves() bool {
+	tag := strings.TrimPrefix(r.Name, catalog.Repository(r.Name))
+	isVersion := strings.ContainsFunc(tag, unicode.IsDigit)
+	return !strings.Contains(tag, "@") && (r.Pulled || !isVersion)
 }
 
 func findInMap(fields map[string]any, like Ref) (refs []Ref) {
@@ -120,6 +164,9 @@ func findInMap(fields map[string]any, like Ref) (refs []Ref) {
 		like.Arch = arch
 	}
 	like.Boots = like.Boots || fields["hostNetwork"] == true
+	if name := inParts(fields); name != "" {
+		refs = append(refs, like.named(name, Text))
+	}
 
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
 		if name, ok := fields[key].(string); ok && key == "image" && wholeName.MatchString(name) {

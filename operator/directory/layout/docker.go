@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
 	"github.com/opencontainers/go-digest"
 	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -22,11 +24,13 @@ type saved struct {
 	RepoTags, Layers []string
 }
 
+var errNoImage = errors.New("it has neither the index.json of an OCI layout nor the manifest.json of `docker save` or skopeo; `docker export` writes no image")
+
 // convertDocker stores the images of such an archive, each with a new manifest, and returns them as an index would.
 func (l *Layout) convertDocker(dir string) (listed []ocispec.Descriptor, err error) {
 	var all []saved
 	if readJSON(filepath.Join(dir, "manifest.json"), &all) != nil {
-		return nil, errors.New("it has neither the index.json of an OCI layout nor the manifest.json of `docker save`; `docker export` writes no image")
+		return nil, errNoImage
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -64,7 +68,7 @@ func (l *Layout) putSaved(root *os.Root, image saved) (d ocispec.Descriptor, err
 		if err != nil {
 			return d, err
 		}
-		if layer.MediaType == ocispec.MediaTypeImageLayer && !slices.Contains(config.RootFS.DiffIDs, layer.Digest) {
+		if unpacked, err := l.diffID(layer); err != nil || !slices.Contains(config.RootFS.DiffIDs, unpacked) {
 			return d, fmt.Errorf("the layer %s is damaged", name)
 		}
 		m.Layers = append(m.Layers, layer)
@@ -76,6 +80,32 @@ func (l *Layout) putSaved(root *os.Root, image saved) (d ocispec.Descriptor, err
 	}
 	d = ocispec.Descriptor{MediaType: m.MediaType, Digest: digest.SHA256.FromBytes(data), Size: int64(len(data))}
 	return d, l.Put(d.Digest, bytes.NewReader(data))
+}
+
+// diffID returns the digest of a stored layer's unpacked content. Only that is in the archive's configuration.
+func (l *Layout) diffID(layer ocispec.Descriptor) (digest.Digest, error) {
+	if layer.MediaType == ocispec.MediaTypeImageLayer {
+		return layer.Digest, nil
+	}
+	f, err := os.Open(l.File(layer.Digest))
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+
+	if layer.MediaType == ocispec.MediaTypeImageLayerGzip {
+		unpacked, err := gzip.NewReader(f)
+		if err != nil {
+			return "", err
+		}
+		return digest.SHA256.FromReader(io.LimitReader(unpacked, maxUnpacked))
+	}
+	unpacked, err := zstd.NewReader(f, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return "", err
+	}
+	defer unpacked.Close()
+	return digest.SHA256.FromReader(io.LimitReader(unpacked, maxUnpacked))
 }
 
 // putMember stores a file of the archive, and describes it as a layer.

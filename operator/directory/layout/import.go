@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -13,10 +14,12 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/images/catalog"
+	"rekindle/internal/human"
 )
 
-// Import adds the images of an OCI layout, of an archive of one, or of `docker save`. If name is not "", the
-// source has one image, which gets that name.
+// Import adds the images of an OCI layout, of `docker save` or of skopeo's `dir:`, each as a directory or an archive. If name is not "",
+// the source's only image gets that name. Among images that have only tags, its tag chooses one; without a tag, all keep theirs.
 func (l *Layout) Import(ctx context.Context, source, name string) (err error) {
 	if err := os.MkdirAll(l.temp, 0o755); err != nil {
 		return err
@@ -39,7 +42,7 @@ func (l *Layout) Import(ctx context.Context, source, name string) (err error) {
 	listed, err := readIndex(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		from = l
-		listed, err = l.convertDocker(dir)
+		listed, err = l.convert(dir, name != "")
 	}
 	if err != nil {
 		return err
@@ -63,6 +66,18 @@ func (l *Layout) Import(ctx context.Context, source, name string) (err error) {
 	return nil
 }
 
+// convert stores the images of a directory that is no OCI layout.
+func (l *Layout) convert(dir string, named bool) ([]ocispec.Descriptor, error) {
+	listed, err := l.convertDocker(dir)
+	if !errors.Is(err, errNoImage) {
+		return listed, err
+	}
+	if dirs := skopeoDirs(dir); len(dirs) > 0 {
+		return l.convertSkopeo(dir, dirs, named)
+	}
+	return nil, err
+}
+
 // maxUnpacked bounds the content of an archive, in bytes.
 const maxUnpacked = 256 << 30
 
@@ -71,6 +86,8 @@ func withNames(listed []ocispec.Descriptor, given string) (map[string]ocispec.De
 	isUnnamed := func(d ocispec.Descriptor) bool { return nameOf(d) == "" }
 	if named := slices.DeleteFunc(slices.Clone(listed), isUnnamed); len(named) > 0 {
 		listed = named
+	} else if tags := bareTags(listed); len(tags) > 1 {
+		return withTags(tags, given)
 	} else if given == "" || len(listed) == 0 {
 		return nil, errors.New("it has no image with a name: give one with --name")
 	}
@@ -88,6 +105,41 @@ func withNames(listed []ocispec.Descriptor, given string) (map[string]ocispec.De
 			return nil, fmt.Errorf("%s has the digest %s here: add it from its registry, or name it by a tag", name, d.Digest)
 		}
 		all[name] = d
+	}
+	return all, nil
+}
+
+// bareTags returns the images that have a tag without a repository, unless they are all the same.
+func bareTags(listed []ocispec.Descriptor) map[string]ocispec.Descriptor {
+	tags, digests := map[string]ocispec.Descriptor{}, map[string]bool{}
+	for _, d := range listed {
+		if tag := d.Annotations[ocispec.AnnotationRefName]; tag != "" {
+			tags[tag], digests[string(d.Digest)] = d, true
+		}
+	}
+	if len(digests) < 2 {
+		return nil
+	}
+	return tags
+}
+
+// withTags names all images after a repository, or returns the one that has the given name's tag.
+func withTags(tags map[string]ocispec.Descriptor, given string) (map[string]ocispec.Descriptor, error) {
+	repository, all := catalog.Repository(given), map[string]ocispec.Descriptor{}
+	for tag, d := range tags {
+		if given == "" || given != repository && given != repository+":"+tag {
+			continue
+		}
+		name, err := Name(repository + ":" + tag)
+		if err != nil {
+			return nil, err
+		}
+		all[name] = d
+	}
+
+	if len(all) == 0 {
+		listed := human.Shorten(strings.Join(slices.Sorted(maps.Keys(tags)), ", "), 200, "...")
+		return nil, fmt.Errorf("its images have only the tags %s: give --name REPOSITORY for all, or --name REPOSITORY:TAG for one", listed)
 	}
 	return all, nil
 }

@@ -18,6 +18,11 @@ func Plan(c *config.Config, p *plan.Plan) config.Problems {
 		l.flagValues(component)
 		l.pod(component)
 	}
+	l.kubelet()
+	l.idleSettings()
+	l.agentSettings()
+	l.unwritablePaths()
+	l.impossibleOrders()
 	l.containerd()
 	l.apiPort()
 	l.podCapacity()

@@ -36,9 +36,38 @@ func (l *linter) pod(c component) {
 			l.mounted(c, container.VolumeMounts, name, file)
 		}
 	}
+
+	flags := parseFlags(words)
+	l.protectiveFlags(c, flags)
 	if c.name == "kube-apiserver" {
-		l.apiServer(strings.Join(words, " "))
+		l.encryption(flags)
+		l.anonymousRequests(flags)
 	}
+}
+
+// parseFlags returns the flags of a command, which may be a shell's script. A flag without a value is "true". The values of a repeated
+// list are joined, as pflag does.
+func parseFlags(command []string) map[string]string {
+	flags, words := map[string]string{}, strings.Fields(strings.Join(command, " "))
+	for i, word := range words {
+		word, isFlag := strings.CutPrefix(word, "--")
+		name, value, hasValue := strings.Cut(word, "=")
+		switch {
+		case !isFlag:
+			continue
+		case hasValue:
+		case i+1 < len(words) && !strings.HasPrefix(words[i+1], "-"):
+			value = words[i+1]
+		default:
+			value = "true"
+		}
+
+		if flags[name] != "" && (strings.HasSuffix(name, "-plugins") || name == "authorization-mode") {
+			value = flags[name] + "," + value
+		}
+		flags[name] = value
+	}
+	return flags
 }
 
 // mounted checks that the pod can read the file that a flag names, or write its audit log to the node.
@@ -64,18 +93,11 @@ func (l *linter) mounted(c component, mounts []corev1.VolumeMount, flag, file st
 	report(setting, fmt.Sprintf("the pod of %s does not mount %s", c.name, file), "add it to "+c.setting+".mounts")
 }
 
-var admissionPlugins = regexp.MustCompile(`--enable-admission-plugins[= ]\S*NodeRestriction`)
-
-// apiServer checks that the API server's command line keeps the cluster's protections.
-func (l *linter) apiServer(command string) {
+// encryption checks that the API server can read the Secrets that it has encrypted.
+func (l *linter) encryption(flags map[string]string) {
 	encrypts := len(l.config.Kubernetes.EncryptionKeys) > 0 || l.config.Kubernetes.EncryptionConfig != ""
-	if encrypts && !strings.Contains(command+" ", "--encryption-provider-config=") &&
-		!strings.Contains(command, "--encryption-provider-config ") {
+	if encrypts && flags["encryption-provider-config"] == "" {
 		l.fail("kubernetes.encryptionKeys", "the API server's pod has no --encryption-provider-config, so it cannot encrypt or decrypt Secrets",
 			"an overlay or a patch has dropped it: start again from this release's kube-apiserver.yaml.tmpl")
-	}
-	if !admissionPlugins.MatchString(command) {
-		l.warn("kubernetes.apiServer.extraArgs.enable-admission-plugins", "without NodeRestriction, one node can change all Nodes and pods",
-			"list your plugins in kubernetes.admissionPlugins, which adds to the role's")
 	}
 }

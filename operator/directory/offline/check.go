@@ -82,7 +82,7 @@ func renderWith(cfg config.Config, name string, overlay fs.FS, nodeFacts facts.F
 		return nil, []error{err}
 	}
 	cfg.Role = name
-	p, err := plan.Make(plan.Input{Config: cfg, Role: role, Facts: nodeFacts})
+	p, err := plan.Make(plan.Input{Config: cfg, Role: role, Facts: withPrefixes(nodeFacts, &cfg)})
 	if err != nil {
 		return nil, Unjoin(err)
 	}

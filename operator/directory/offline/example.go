@@ -8,11 +8,13 @@ import (
 	"rekindle/agent/facts"
 )
 
+const exampleID = "i-0123456789abcdef0"
+
 // Example returns facts that every role renders with. `rekindle check` uses them by default.
 func Example() facts.Facts {
 	return facts.Facts{
 		Instance: facts.Instance{
-			ID: "i-0123456789abcdef0", Type: "m6i.large", ImageID: "ami-0123456789abcdef0", AccountID: "123456789012",
+			ID: exampleID, Type: "m6i.large", ImageID: "ami-0123456789abcdef0", AccountID: "123456789012",
 			Region: "cn-north-1", Zone: "cn-north-1a", ZoneID: "cnn1-az1", Partition: "aws-cn", DNSSuffix: "amazonaws.com.cn",
 			PrivateDNSName: "ip-10-0-1-20.cn-north-1.compute.internal", PrivateIPv4: netip.MustParseAddr("10.0.1.20"),
 			IPv6: netip.MustParseAddr("2400:7fc0:1::20"), MAC: "0a:00:00:00:00:01",
@@ -28,6 +30,14 @@ func Example() facts.Facts {
 			ENI:          &facts.ENILimits{Interfaces: 3, IPv4PerInterface: 10},
 		},
 	}
+}
+
+// withPrefixes gives the example node the prefixes that the network mode vpc needs. A real node's facts stay as they are.
+func withPrefixes(f facts.Facts, c *config.Config) facts.Facts {
+	if c.Network.Mode == facts.ModeVPC && f.Instance.ID == exampleID && len(f.Instance.Prefixes) == 0 {
+		f.Instance.Prefixes = []netip.Prefix{netip.MustParsePrefix("10.0.1.32/28"), netip.MustParsePrefix("2400:7fc0:1:0:1::/80")}
+	}
+	return f
 }
 
 // InRegion returns the facts of a node in another region. An isolated region gets the commercial partition's domain.

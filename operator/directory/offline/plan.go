@@ -76,7 +76,7 @@ func (f Files) input(cfg config.Config) (in plan.Input, err error) {
 	if err != nil {
 		return in, err
 	}
-	in = plan.Input{Config: resolved, Role: role, Facts: f.Facts}
+	in = plan.Input{Config: resolved, Role: role, Facts: withPrefixes(f.Facts, &resolved)}
 	if f.Manifest != nil {
 		in.Manifest = map[string]string{}
 		for _, object := range f.Manifest.Objects {

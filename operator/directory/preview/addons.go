@@ -17,6 +17,7 @@ import (
 type survey struct {
 	digests map[string]string // of the objects, by their identity
 	names   map[string]string // likewise
+	objects map[string]objects.Object
 	stays   map[string]bool   // the object is never deleted
 	hooks   map[string][]hook // by file
 	texts   map[string]string // the digests of the files' rendered text
@@ -32,12 +33,13 @@ type hook struct {
 }
 
 // addonChanges lists the objects that masters would delete, create and change, and the hooks that they would run.
-func addonChanges(was, next directory.Content) (lines, charts []string) {
+func addonChanges(was, next directory.Content) (c Changes) {
 	if len(next.Below(addons.StoreDir)) == 0 {
 		if len(was.Addons()) > 0 {
-			lines = []string{"! there are none any more, so all objects stay; to delete them, publish an empty file such as addons/none.yaml"}
+			c.Addons = []Change{{Action: Notice, Name: "there are none any more,",
+				Note: "so all objects stay; to delete them, publish an empty file such as addons/none.yaml"}}
 		}
-		return lines, nil
+		return c
 	}
 
 	// A file with the same digest can only differ if the configuration fills it in.
@@ -46,14 +48,19 @@ func addonChanges(was, next directory.Content) (lines, charts []string) {
 	old, now := surveyOf(was, unchanged), surveyOf(next, unchanged)
 
 	for _, id := range differing(old.digests, now.digests) {
-		line := mark(old.digests, now.digests, id) + " " + cmp.Or(now.names[id], old.names[id])
-		if line[0] == '-' && old.stays[id] {
-			line = "! " + old.names[id] + " is in no file any more, but stays"
+		change := Change{Action: actionOf(old.digests, now.digests, id), Name: cmp.Or(now.names[id], old.names[id])}
+		switch {
+		case change.Action == Changed:
+			change.Fields = objectFields(old.objects[id], now.objects[id])
+		case change.Action == Removed && old.stays[id]:
+			change.Action, change.Note = Notice, "is in no file any more, but stays"
+		case change.Action == Removed && slices.Contains(holdsData, old.objects[id].GetKind()):
+			c.Final = append(c.Final, change.Name+" is deleted, and what it holds may go with it")
 		}
-		lines = append(lines, line)
+		c.Addons = append(c.Addons, change)
 	}
 	for _, file := range old.broken {
-		lines = append(lines, "! the published "+file+" cannot be read, so its objects are not compared")
+		c.Addons = append(c.Addons, Change{Action: Notice, Name: "the published " + file, Note: "cannot be read, so its objects are not compared"})
 	}
 
 	for _, file := range differing(old.texts, now.texts) {
@@ -66,19 +73,34 @@ func addonChanges(was, next directory.Content) (lines, charts []string) {
 		}
 		for _, h := range hooks {
 			if h.RunsAt(action) {
-				lines = append(lines, fmt.Sprintf("! %s has the %s hook %s", file, action, h.name))
+				c.Addons = append(c.Addons, Change{Action: Notice, Name: file, Note: fmt.Sprintf("has the %s hook %s", action, h.name)})
 			}
 		}
 		if now.namespaced[file] || slices.ContainsFunc(now.hooks[file], func(h hook) bool { return h.RunsAt("delete") }) {
-			charts = append(charts, file)
+			c.Charts = append(c.Charts, file)
 		}
 	}
-	return deletionsFirst(lines), charts
+	c.Addons = deletionsFirst(c.Addons)
+	return c
+}
+
+// holdsData are the kinds whose deletion can delete a volume.
+var holdsData = []string{"PersistentVolume", "PersistentVolumeClaim", "StatefulSet", "VolumeSnapshot"}
+
+// objectFields returns the changed fields of an object. Of a Secret it shows only which: its annotations may have copies of its values.
+func objectFields(was, next objects.Object) []Change {
+	fields := changedFields(was.Object, next.Object)
+	for i, f := range fields {
+		if next.GetKind() == "Secret" && f.Name != "type" && !strings.HasPrefix(f.Name, "metadata.labels.") {
+			fields[i] = f.hidden()
+		}
+	}
+	return fields
 }
 
 func surveyOf(c directory.Content, skip func(path string) bool) survey {
 	s := survey{digests: map[string]string{}, names: map[string]string{}, stays: map[string]bool{}, hooks: map[string][]hook{},
-		texts: map[string]string{}, namespaced: map[string]bool{}, members: map[string][]string{}}
+		texts: map[string]string{}, namespaced: map[string]bool{}, members: map[string][]string{}, objects: map[string]objects.Object{}}
 	read := c.AddonReader(c.Arches()[0])
 	for _, path := range slices.DeleteFunc(c.Addons(), skip) {
 		text, err := read(path)
@@ -111,7 +133,7 @@ func (s survey) add(o objects.Object) {
 	id := strings.Join([]string{o.GetKind(), cmp.Or(o.GetNamespace(), "default"), o.GetName(), o.GroupVersionKind().Group}, " ")
 	text, _ := json.Marshal(o.Object) // it was decoded from JSON
 	annotations := o.GetAnnotations()
-	s.digests[id], s.names[id] = digest(text), o.String()
+	s.digests[id], s.names[id], s.objects[id] = digest(text), o.String(), o
 	if o.GetKind() != "Namespace" && o.GetKind() != "CustomResourceDefinition" {
 		s.members[o.File] = append(s.members[o.File], id)
 	}

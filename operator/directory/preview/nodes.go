@@ -1,6 +1,7 @@
 package preview
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -8,38 +9,93 @@ import (
 
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
+	"rekindle/agent/rollout/ownunit"
 	"rekindle/internal/human"
 	"rekindle/operator/directory"
 )
 
-// nodes says what each role restarts. A pool has a line of its own if it differs from its role.
-func nodes(was, next directory.Content) (lines []string) {
+// Effect is what the nodes of one kind do.
+type Effect struct {
+	Role string `json:"role"`
+	Pool string `json:"pool,omitempty"`
+	Arch string `json:"arch,omitempty"` // if it differs from the first architecture
+	// Drains is set if each node's pods are evicted first.
+	Drains   bool     `json:"drains"`
+	Restarts []string `json:"restarts,omitempty"` // units and static pods
+	Stops    []string `json:"stops,omitempty"`    // those that the next plan lacks
+	Paths    []string `json:"changes,omitempty"`  // what changes, if nothing restarts
+}
+
+func (e Effect) String() string {
+	return e.Role + human.When(e.Pool != "", " in pool "+e.Pool) + human.When(e.Arch != "", " on "+e.Arch) + ": " + e.what()
+}
+
+// what says what the nodes do, or returns "".
+func (e Effect) what() string {
+	switch {
+	case len(e.Restarts)+len(e.Stops) > 0:
+		return human.When(e.Drains, "drains each node, and ") + human.Join("; ",
+			human.When(len(e.Restarts) > 0, "restarts "+strings.Join(e.Restarts, ", ")), human.When(len(e.Stops) > 0, "stops "+strings.Join(e.Stops, ", ")))
+	case len(e.Paths) > 0:
+		return "restarts nothing; changes " + human.Shorten(strings.Join(e.Paths, ", "), 200, "...")
+	}
+	return ""
+}
+
+// nodes says what each role restarts. A pool has an entry of its own if it differs from its role, and has had nodes.
+func nodes(was, next directory.Content) (all []Effect) {
 	if len(was.Digests) == 0 {
 		return nil // no node runs yet
 	}
 
 	kinds, _ := next.Kinds(next.Arches()) // a check has reported the error
-	effects := map[directory.Kind]string{}
+	pools, effects := was.Config("", "").Sections.Pools, map[directory.Kind]string{}
 	for _, k := range kinds {
-		old, errOld := was.Plan(k)
-		now, errNow := next.Plan(k)
-		if errOld != nil || errNow != nil {
+		old, now, planned := plans(was, next, k)
+		if !planned || k.Pool != "" && !slices.Contains(pools, k.Pool) {
 			continue
 		}
 
-		effects[k] = effect(old, now)
+		e := effect(old, now)
+		e.Role, e.Pool, e.Arch = k.Role, k.Pool, human.When(k.Arch != kinds[0].Arch, k.Arch)
+		e.Drains = slices.Contains(e.Restarts, "kubelet.service") && changesMinor(was, next, k)
+		effects[k] = e.what()
 		samePool := k.Pool != "" && effects[k] == effects[directory.Kind{Role: k.Role, Arch: k.Arch}]
-		sameArch := k.Arch != kinds[0].Arch && effects[k] == effects[directory.Kind{Role: k.Role, Pool: k.Pool, Arch: kinds[0].Arch}]
+		sameArch := e.Arch != "" && effects[k] == effects[directory.Kind{Role: k.Role, Pool: k.Pool, Arch: kinds[0].Arch}]
 		if effects[k] != "" && !samePool && !sameArch {
-			who := k.Role + human.When(k.Pool != "", " in pool "+k.Pool) + human.When(k.Arch != kinds[0].Arch, " on "+k.Arch)
-			lines = append(lines, who+": "+effects[k])
+			all = append(all, e)
 		}
 	}
-	return lines
+	return all
 }
 
-// effect says what a node does to get from one plan to the next, or returns "".
-func effect(old, now *plan.Plan) string {
+// plans returns a node's two plans. If one side lacks its programs, both go by the programs' names.
+func plans(was, next directory.Content, k directory.Kind) (old, now *plan.Plan, ok bool) {
+	before, errBefore := was.Input(k)
+	after, errAfter := next.Input(k)
+	if errBefore != nil || errAfter != nil {
+		return nil, nil, false
+	}
+
+	for range 2 {
+		old, errBefore = plan.Make(before)
+		now, errAfter = plan.Make(after)
+		if errBefore == nil && errAfter == nil {
+			return old, now, true
+		}
+		before.Manifest, after.Manifest = nil, nil
+	}
+	return nil, nil, false
+}
+
+// changesMinor reports whether a node's kubelet gets another minor version, as rollout.Coordinator.NeedsDrain does.
+func changesMinor(was, next directory.Content, k directory.Kind) bool {
+	old, now := was.Config(k.Role, k.Pool).Readable.Kubernetes.Version, next.Config(k.Role, k.Pool).Readable.Kubernetes.Version
+	return isLaterMinor(old, now) || isLaterMinor(now, old)
+}
+
+// effect says what a node does to get from one plan to the next.
+func effect(old, now *plan.Plan) Effect {
 	changed := differing(outputs(old), outputs(now))
 	uses := func(inputs []string) bool {
 		return slices.ContainsFunc(inputs, func(input string) bool { _, found := slices.BinarySearch(changed, input); return found })
@@ -59,15 +115,29 @@ func effect(old, now *plan.Plan) string {
 	if _, serves := node.OwnServer(now); serves && slices.ContainsFunc(restarts, stepsAside) {
 		restarts = append(restarts, "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 	}
-	slices.Sort(restarts)
-
-	switch {
-	case len(restarts) > 0:
-		return "restarts " + strings.Join(slices.Compact(restarts), ", ")
-	case len(changed) > 0:
-		return "restarts nothing; changes " + human.Shorten(strings.Join(changed, ", "), 200, "...")
+	if len(ownunit.Changed(old, now)) > 0 {
+		restarts = append(restarts, plan.AgentUnit)
 	}
-	return ""
+
+	if len(restarts) == 0 {
+		return Effect{Paths: changed}
+	}
+	slices.Sort(restarts)
+	return sortOut(slices.Compact(restarts), outputs(now))
+}
+
+// sortOut tells the units and pods that restart from those that a plan's outputs lack.
+func sortOut(names []string, planned map[string]string) (e Effect) {
+	for _, name := range names {
+		_, isUnit := planned[name]
+		_, isPod := planned["/etc/kubernetes/manifests/"+name+".yaml"]
+		if isUnit || isPod || name == plan.AgentUnit {
+			e.Restarts = append(e.Restarts, name)
+		} else {
+			e.Stops = append(e.Stops, name)
+		}
+	}
+	return e
 }
 
 // outputs describes what a plan puts at each path, and the state of each unit.
@@ -77,7 +147,7 @@ func outputs(p *plan.Plan) map[string]string {
 		all[f.Path] = fmt.Sprint(f.Mode, f.From, f.KMS, f.Content)
 	}
 	for _, a := range p.Assets {
-		all[a.Path] += a.SHA256
+		all[a.Path] += cmp.Or(a.SHA256, a.Object)
 	}
 	for _, c := range p.Certs {
 		all[c.Path] = fmt.Sprint(c)

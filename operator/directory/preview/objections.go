@@ -47,6 +47,13 @@ func (s Store) Objections(next directory.Content) (all []string) {
 	return slices.Concat(all, s.lostCharts(next), s.lostValues(next), s.lostNodes(next))
 }
 
+// IsForeign reports whether next would be the first publication in a store that is neither its own nor one of its mirrors.
+func (s Store) IsForeign(next directory.Content) bool {
+	settings := next.Config("", "").Readable
+	isThis := func(store string) bool { return strings.TrimRight(store, "/") == strings.TrimRight(s.Name, "/") }
+	return len(s.Newest.Digests) == 0 && settings.Store != "" && !isThis(settings.Store) && !slices.ContainsFunc(settings.Mirrors, isThis)
+}
+
 // lostCharts names the directories that were rendered and still exist, but render nothing, as a submodule does before it is checked out.
 func (s Store) lostCharts(next directory.Content) (all []string) {
 	for _, file := range s.Newest.Addons() {

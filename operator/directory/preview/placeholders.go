@@ -11,7 +11,7 @@ import (
 )
 
 // NewlyFilled warns of the placeholders that masters fill in, although they were text when one of the first two releases published was.
-func NewlyFilled(was, next directory.Content) (lines []string) {
+func NewlyFilled(was, next directory.Content) (all []Change) {
 	render := next.AddonReader(next.Arches()[0])
 	for _, path := range was.Addons() {
 		if !next.Has(path) {
@@ -22,11 +22,12 @@ func NewlyFilled(was, next directory.Content) (lines []string) {
 		left := plan.Placeholders(text)
 		for _, name := range slices.Sorted(maps.Keys(plan.Placeholders(string(raw)))) {
 			if err == nil && left[name] == 0 {
-				lines = append(lines, fmt.Sprintf("! %s: masters of this release replace %%%%%s%%%%; the line `%s` keeps it", path, name, plan.KeepLine))
+				note := fmt.Sprintf("masters of this release replace %%%%%s%%%%; the line `%s` keeps it", name, plan.KeepLine)
+				all = append(all, Change{Action: Notice, Name: path + ":", Note: note})
 			}
 		}
 	}
-	return lines
+	return all
 }
 
 // lostValues names the placeholders that stay in next, although the newest publication gives them a value.

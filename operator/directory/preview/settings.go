@@ -1,84 +1,109 @@
 package preview
 
 import (
-	"encoding/json"
-	"fmt"
+	"slices"
 	"strings"
 
-	"sigs.k8s.io/yaml"
+	"go.yaml.in/yaml/v4"
 
-	"rekindle/internal/log"
+	"rekindle/agent/config"
+	"rekindle/agent/controlplane/addons/objects"
 	"rekindle/operator/directory"
 )
 
-// maxValue is the length up to which a setting's value is shown.
-const maxValue = 100
+// settings lists the settings of cluster.yaml that differ. It hides variables whose names suggest a secret, and files that are private.
+func settings(was, next directory.Content) []Change {
+	old, now := typedSettings(was), typedSettings(next)
+	changes := changedFields(old, now)
 
-// settings lists the settings of cluster.yaml that differ.
-func settings(was, next directory.Content) (lines []string) {
-	old, now := flatSettings(was), flatSettings(next)
-	for _, path := range differing(old, now) {
-		sign, value := mark(old, now, path), old[path]+now[path]
-		if sign == "~" {
-			value = old[path] + " -> " + now[path]
+	private := slices.Concat(privateFiles(old), privateFiles(now))
+	for i, c := range changes {
+		_, variable, _ := strings.Cut("."+c.Name, ".env.")
+		if config.SuggestsSecret(variable) || slices.Contains(private, c.Name) {
+			changes[i] = c.hidden()
 		}
-		if len(value) > maxValue || strings.Contains(value, `\n`) {
-			lines = append(lines, sign+" "+path)
-			continue
-		}
-		lines = append(lines, fmt.Sprintf("%s %s: %s", sign, path, log.Redact(value)))
 	}
-	return lines
+	return changes
 }
 
-// flatSettings returns each value in cluster.yaml by its path. A file that cannot be parsed has none.
-func flatSettings(c directory.Content) map[string]string {
-	flat := map[string]string{}
+// privateFiles returns the fields with the content of a file that not every user of a node may read.
+func privateFiles(settings any) (fields []string) {
+	flat := map[string]leaf{}
+	flatten(flat, "", settings)
+	for name, value := range flat {
+		if file, isMode := strings.CutSuffix(name, "].mode"); isMode && strings.HasSuffix(value.text, "0") {
+			fields = append(fields, file+"].content")
+		}
+	}
+	return fields
+}
+
+// typedSettings returns cluster.yaml with its values as they were typed: nodes read 1.10 as "1.10". It returns nil for a file that nodes
+// cannot read. They also bound its size and its aliases.
+func typedSettings(c directory.Content) any {
 	if !c.Has(directory.ClusterFile) {
-		return flat
-	}
-
-	var all map[string]any
-	if data, err := c.ReadFile(directory.ClusterFile); err == nil && yaml.Unmarshal(data, &all) == nil {
-		flatten(flat, "", all)
-	}
-	return flat
-}
-
-func flatten(flat map[string]string, path string, value any) {
-	switch value := value.(type) {
-	case map[string]any:
-		for key, below := range value {
-			flatten(flat, strings.TrimPrefix(path+"."+key, "."), below)
-		}
-		return
-	case []any:
-		if named := byName(value); len(named) > 0 {
-			for name, item := range named {
-				text, _ := json.Marshal(item) // it was decoded from JSON
-				flat[path+"["+name+"]"] = string(text)
-			}
-			return
-		}
-	}
-	text, _ := json.Marshal(value) // it was decoded from JSON
-	flat[path] = string(text)
-}
-
-// byName returns a list's items by their path, name or host, or nil unless each has its own.
-func byName(items []any) map[string]any {
-	named := map[string]any{}
-	for _, item := range items {
-		fields, _ := item.(map[string]any)
-		for _, key := range []string{"path", "name", "host"} {
-			if name, ok := fields[key].(string); ok {
-				named[name] = item
-				break
-			}
-		}
-	}
-	if len(named) != len(items) {
 		return nil
 	}
-	return named
+
+	var document yaml.Node
+	data, err := c.ReadFile(directory.ClusterFile)
+	if err != nil || yaml.Unmarshal(objects.ToUTF8(data), &document) != nil || len(document.Content) == 0 {
+		return nil
+	}
+	budget := maxValues
+	return asTyped(document.Content[0], &budget)
+}
+
+// maxValues bounds what aliases expand to. A file that nodes accept has fewer values.
+const maxValues = 1 << 20
+
+func asTyped(n *yaml.Node, budget *int) any {
+	*budget--
+	switch {
+	case *budget < 0:
+		return nil
+	case n.Kind == yaml.AliasNode:
+		return asTyped(n.Alias, budget)
+	case n.Kind == yaml.MappingNode:
+		return typedMapping(n, budget)
+	case n.Kind == yaml.SequenceNode:
+		items := []any{}
+		for _, item := range n.Content {
+			items = append(items, asTyped(item, budget))
+		}
+		return items
+	case n.ShortTag() == "!!null":
+		return nil
+	case n.ShortTag() == "!!str":
+		return n.Value
+	}
+	return typed(n.Value)
+}
+
+// typedMapping also resolves merge keys. The mapping's own keys win, and then the earlier merge.
+func typedMapping(n *yaml.Node, budget *int) map[string]any {
+	fields := map[string]any{}
+	var merged []any
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		value := asTyped(n.Content[i+1], budget)
+		several, isList := value.([]any)
+		switch {
+		case n.Content[i].ShortTag() != "!!merge":
+			fields[n.Content[i].Value] = value
+		case isList:
+			merged = append(merged, several...)
+		default:
+			merged = append(merged, value)
+		}
+	}
+
+	for _, one := range merged {
+		other, _ := one.(map[string]any)
+		for key, value := range other {
+			if _, own := fields[key]; !own {
+				fields[key] = value
+			}
+		}
+	}
+	return fields
 }

@@ -9,8 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"rekindle/agent/config"
+	"rekindle/operator/directory"
 )
 
 // SchemaFile is the JSON Schema that cluster.yaml names for editors. It is hidden, so it is not published.
@@ -41,17 +43,7 @@ audit:
 #     node: {labels: {example.com/pool: gpu}}
 `
 
-const gitignore = `# What rekindle mirror downloads. mirror.lock pins it.
-/.mirror/
-/cni-plugins/
-/containerd/
-/cri-tools/
-/ecr-credential-provider/
-/etcd-release/
-/images/
-/kubernetes/
-/runc/
-`
+var gitignore = "# What rekindle mirror downloads. mirror.lock pins it.\n/.mirror/\n/" + strings.Join(directory.DownloadDirs, "/\n/") + "/\n"
 
 // Write creates the directory's files, and returns their names. It changes no file that exists, and refuses a directory that has a
 // cluster.yaml.

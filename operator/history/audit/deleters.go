@@ -106,7 +106,6 @@ func (d *Deleters) readTo(ctx context.Context, span Span) (err error) {
 		if r.ObjectRef.Resource == objects.Namespaces {
 			key[0] = ""
 		}
-		r.Line = nil
 		d.writes[key] = append(d.writes[key], r)
 		return nil
 	})

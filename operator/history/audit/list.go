@@ -23,6 +23,8 @@ type Trail struct {
 	Span
 	// Unchecked says why a segment that was replaced or deleted may not show. It is nil if the store has listed their versions.
 	Unchecked error
+	// KeepLines makes Search fill in the records' Line.
+	KeepLines bool
 
 	store    store.Store
 	segments []auditlog.Segment    // by First, with those of the margin around the span

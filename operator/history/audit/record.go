@@ -18,7 +18,8 @@ type Record struct {
 	ObjectRef        struct{ Resource, APIGroup, Namespace, Name, Subresource string }
 	ResponseStatus   struct{ Code int }
 
-	Line []byte `json:"-"` // all of it, as the API server wrote it
+	Line []byte `json:"-"` // all of it, as the API server wrote it; only with Trail.KeepLines
+	long extent // where a Line is that was not kept
 }
 
 // Who returns the user, and whom they have acted as.

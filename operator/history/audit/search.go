@@ -1,17 +1,13 @@
 package audit
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
+	"sync"
 
-	"github.com/klauspost/compress/gzip"
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/controlplane/auditlog"
@@ -19,35 +15,33 @@ import (
 )
 
 const (
-	// parallelReads is how many segments are read at a time, and held in memory. Most have a few kilobytes.
+	// parallelReads is how many segments are fetched at a time, and held packed. Most have a few kilobytes.
 	parallelReads = 32
-	// maxSegment bounds a segment's lines, in bytes. Quoting can make an unreadable one six times as long.
-	maxSegment = 8 * auditlog.MaxLine
+	// maxUnpacked is how many bytes are parsed at a time. More uses more cores and memory. A larger segment is parsed alone.
+	maxUnpacked = 16 << 20
 )
 
 // Search calls found for the wanted records, the earliest first, and stops at its error. wanted is called concurrently. The gaps are
 // those that only reading shows. It needs s3:GetObject.
 func (t *Trail) Search(ctx context.Context, wanted func(Record) bool, found func(Record) error) (gaps []Gap, err error) {
 	var waiting []Record
+	var fetched []packedSegment // the beginning of rest
 	for rest := t.within(t.Span); len(rest) > 0; {
-		some := rest[:min(parallelReads, len(rest))]
-		rest = rest[len(some):]
-		contents, err := t.readAll(ctx, some, func(r Record) bool { return t.overlaps(r.Time, r.Time) && wanted(r) })
-		if err != nil {
-			return gaps, err
-		}
-
-		for i, c := range contents {
-			waiting = append(waiting, c.records...)
-			if s := some[i]; errors.Is(c.flaw, errNoOriginal) {
-				gaps = extend(gaps, Gap{spanOf(s), s.Instance, c.flaw.Error()})
-			} else if c.flaw != nil {
-				gaps = append(gaps, Gap{Span{s.First, s.Last}, s.Instance, fmt.Sprintf("%s: %v", s.Key(), c.flaw)})
+		if len(fetched) == 0 {
+			if fetched, err = t.fetchAll(ctx, rest[:min(parallelReads, len(rest))]); err != nil {
+				return gaps, err
 			}
 		}
+
+		contents := parseSome(fetched, t.KeepLines, func(r Record) bool { return t.overlaps(r.Time, r.Time) && wanted(r) })
+		for i, c := range contents {
+			waiting, gaps = append(waiting, c.records...), withFlaw(gaps, rest[i], c.flaw)
+		}
+		rest, fetched = rest[len(contents):], fetched[len(contents):]
+
 		slices.SortStableFunc(waiting, byTime)
 		for ; len(waiting) > 0 && (len(rest) == 0 || waiting[0].Time.Before(rest[0].First)); waiting = waiting[1:] {
-			if err := found(waiting[0]); err != nil {
+			if err := t.deliver(ctx, waiting[0], found); err != nil {
 				return gaps, err
 			}
 		}
@@ -57,16 +51,35 @@ func (t *Trail) Search(ctx context.Context, wanted func(Record) bool, found func
 
 func byTime(a, b Record) int { return a.Time.Compare(b.Time) }
 
-// content is the wanted records of a segment.
-type content struct {
-	records []Record
-	flaw    error // why some may be missing
+func withFlaw(gaps []Gap, s auditlog.Segment, flaw error) []Gap {
+	switch {
+	case flaw == nil:
+		return gaps
+	case errors.Is(flaw, errNoOriginal):
+		return extend(gaps, Gap{spanOf(s), s.Instance, flaw.Error()})
+	}
+	return append(gaps, Gap{Span{s.First, s.Last}, s.Instance, fmt.Sprintf("%s: %v", s.Key(), flaw)})
 }
 
-func (t *Trail) readAll(ctx context.Context, segments []auditlog.Segment, wanted func(Record) bool) ([]content, error) {
-	all := make([]content, len(segments))
+// deliver calls found, after it has read a long line again.
+func (t *Trail) deliver(ctx context.Context, r Record, found func(Record) error) error {
+	if r.long.key == "" {
+		return found(r)
+	}
+
+	packed, _, err := t.read(ctx, r.long.key)
+	if err == nil {
+		r.Line, err = r.long.in(packed)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", r.long.key, err)
+	}
+	return found(r)
+}
+
+func (t *Trail) fetchAll(ctx context.Context, segments []auditlog.Segment) ([]packedSegment, error) {
+	all := make([]packedSegment, len(segments))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelReads)
 	for i, s := range segments {
 		group.Go(func() error {
 			packed, flaw, err := t.read(ctx, s.Key())
@@ -76,13 +89,29 @@ func (t *Trail) readAll(ctx context.Context, segments []auditlog.Segment, wanted
 			case err != nil:
 				return err
 			default:
-				all[i] = parse(packed, wanted)
+				all[i] = measure(s.Key(), packed)
 			}
 			all[i].flaw = cmp.Or(flaw, all[i].flaw)
 			return nil
 		})
 	}
 	return all, group.Wait()
+}
+
+// parseSome parses the first segment, and as many more as maxUnpacked allows.
+func parseSome(segments []packedSegment, keepLines bool, wanted func(Record) bool) []content {
+	n, size := 1, segments[0].size
+	for ; n < len(segments) && size+segments[n].size <= maxUnpacked; n++ {
+		size += segments[n].size
+	}
+
+	all := make([]content, n)
+	var group sync.WaitGroup
+	for i := range n {
+		group.Go(func() { all[i] = segments[i].parse(keepLines, wanted) })
+	}
+	group.Wait()
+	return all
 }
 
 var errNoOriginal = errors.New("the originals of replaced or deleted objects were not read: allow s3:GetObjectVersion on audit/*")
@@ -98,30 +127,4 @@ func (t *Trail) read(ctx context.Context, key string) (packed []byte, flaw, err 
 	}
 	packed, _, err = t.store.Get(ctx, key)
 	return packed, flaw, err
-}
-
-var errDamaged = errors.New("the object is damaged")
-
-func parse(packed []byte, wanted func(Record) bool) (c content) {
-	unzipped, err := gzip.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		return content{flaw: errDamaged}
-	}
-
-	limited := &io.LimitedReader{R: unzipped, N: maxSegment}
-	lines := bufio.NewScanner(limited)
-	lines.Buffer(nil, maxSegment)
-	for lines.Scan() {
-		var r Record
-		if json.Unmarshal(lines.Bytes(), &r) != nil || r.Time.IsZero() {
-			c.flaw = errors.New("a line is no record, as after a crash or with a full disk")
-		} else if wanted(r) {
-			r.Line = bytes.Clone(lines.Bytes())
-			c.records = append(c.records, r)
-		}
-	}
-	if lines.Err() != nil || limited.N == 0 {
-		return content{flaw: errDamaged} // gzip's checksum is at the end, so no line can be trusted
-	}
-	return c
 }

@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"rekindle/internal/human"
 )
 
 // Ref names an object. As a selector, its empty fields match all.
@@ -30,6 +32,11 @@ func (r Ref) String() string {
 		return r.Type + "/" + r.Name
 	}
 	return r.Type + "/" + r.Name + " -n " + r.Namespace
+}
+
+// Arguments returns r as a command line has it, quoted for a shell.
+func (r Ref) Arguments() string {
+	return human.ShellWords(r.Type+"/"+r.Name) + human.When(r.Namespace != "", " -n "+human.ShellWords(r.Namespace))
 }
 
 // Compare orders by namespace, type and name.

@@ -32,7 +32,7 @@ func (m Moment) String() string {
 }
 
 // ParseMoment reads a revision, or a time as people type it. A time without a zone is in that of now. A time without a date is the
-// last such time.
+// last such time, and a date without a time is its midnight.
 func ParseMoment(text string, now time.Time) (Moment, error) {
 	clean := strings.ToUpper(strings.Join(strings.Fields(text), " "))
 	if revision, err := strconv.ParseInt(clean, 10, 64); err == nil && revision > 0 {
@@ -49,10 +49,13 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 	}
 
 	clean = strings.Replace(clean, "TODAY", now.Format(time.DateOnly), 1)
+	if _, err := time.Parse(time.DateOnly, clean); err == nil || clean == "YESTERDAY" {
+		clean += " 00:00"
+	}
 	t, ok := parseTime(clean, now)
 	switch {
 	case !ok, t.IsZero():
-		return Moment{}, fmt.Errorf("write a revision, or a time like '10m ago', 14:03, '14:03 UTC' or %s", now.Format(time.RFC3339))
+		return Moment{}, fmt.Errorf("write a revision, or a time like '10m ago', 14:03, '14:03 UTC', yesterday or %s", now.Format(time.RFC3339))
 	case t.After(now.Add(time.Minute)): // the masters' clocks may be ahead of this one
 		return Moment{}, fmt.Errorf("%s is in the future, for it is %s now: check the zone", Moment{Time: t}, Moment{Time: now})
 	}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/pmezard/go-difflib/difflib"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/yaml"
 
 	"rekindle/agent/etcd/history"
 	"rekindle/agent/plan/encryption"
+	"rekindle/internal/human"
 	"rekindle/operator/history/objects"
 )
 
@@ -27,7 +27,7 @@ func (p *Past) YAML(ctx context.Context, s objects.Stored, secrets bool) (string
 	case s.Value == nil:
 		return "", nil
 	case hidden && encryption.IsEncrypted(s.Value):
-		return fmt.Sprintf("# %s of revision %d is encrypted: --show-secrets decrypts it\n", s.Ref, s.Revision), nil
+		return fmt.Sprintf("# %s of revision %d is encrypted: --show-secrets decrypts it\n", human.OneLine(s.Ref.String()), s.Revision), nil
 	}
 
 	o, err := p.Keys.Open(ctx, s)
@@ -40,8 +40,11 @@ func (p *Past) YAML(ctx context.Context, s objects.Stored, secrets bool) (string
 		hide(o, "data")
 		hide(o, "metadata", "annotations") // kubectl and other tools keep a copy of the values there
 	}
-	text, err := yaml.Marshal(o.Object)
-	return string(text), err
+	text, err := human.YAML(o.Object)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", s.Ref, err)
+	}
+	return string(text), nil
 }
 
 func hide(o *unstructured.Unstructured, path ...string) {
@@ -127,7 +130,7 @@ func (p *Past) WriteDiff(ctx context.Context, w io.Writer, pair Pair, from, to h
 		return err
 	}
 	return difflib.WriteUnifiedDiff(w, difflib.UnifiedDiff{
-		A: slices.Collect(strings.Lines(before)), FromFile: pair.String(), FromDate: from.String(),
-		B: slices.Collect(strings.Lines(after)), ToFile: pair.String(), ToDate: to.String(), Context: 3,
+		A: slices.Collect(strings.Lines(before)), FromFile: human.OneLine(pair.String()), FromDate: from.String(),
+		B: slices.Collect(strings.Lines(after)), ToFile: human.OneLine(pair.String()), ToDate: to.String(), Context: 3,
 	})
 }

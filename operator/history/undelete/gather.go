@@ -41,7 +41,7 @@ type Facts struct {
 
 // Show returns the command that prints an object as it was.
 func (f *Facts) Show(r objects.Ref) string {
-	return fmt.Sprintf("`rekindle history show %s --at %d`", r, f.Revision)
+	return fmt.Sprintf("`rekindle history show %s --at %d`", r.Arguments(), f.Revision)
 }
 
 var kubeSystem = objects.Ref{Type: objects.Namespaces, Name: "kube-system"}
@@ -56,8 +56,8 @@ func Gather(ctx context.Context, p *past.Past, object objects.Ref, revision int6
 		return nil, err
 	}
 	if root.Value == nil {
-		return nil, fmt.Errorf("%s/%s did not exist at revision %d: check its namespace (%s) and the time with `rekindle history %[1]s/%[2]s`",
-			object.Type, object.Name, revision, object.Namespace)
+		return nil, fmt.Errorf("%s/%s did not exist at revision %d: check its namespace (%s) and the time with `rekindle history %s`",
+			object.Type, object.Name, revision, object.Namespace, objects.Ref{Type: object.Type, Name: object.Name}.Arguments())
 	}
 
 	f := &Facts{Root: root.Ref, Revision: revision, Objects: []*Object{read(ctx, p, root)}, Volumes: map[string]*Object{}}

@@ -151,6 +151,26 @@ func TestTheProxyGoesToUserData(t *testing.T) {
 	}
 }
 
+func TestDerivedValuesAreCarried(t *testing.T) {
+	const kops = "{kind: Cluster, metadata: {name: prod}, spec: {%s}}"
+	for _, c := range []struct{ tool, input, want string }{
+		{Kops, fmt.Sprintf(kops, "nonMasqueradeCIDR: 10.64.0.0/10, serviceClusterIPRange: 10.64.0.0/16"), "10.96.0.0/11"},
+		{Kops, fmt.Sprintf(kops, "nonMasqueradeCIDR: '::/0', serviceClusterIPRange: 'fd00:5e4f:ce::/108'"), `allocate-node-cidrs: "false"`},
+		{Kops, fmt.Sprintf(kops, "kubeDNS: {nodeLocalDNS: {enabled: true}}"), "169.254.20.10"},
+		{Kops, fmt.Sprintf(kops, "channel: stable"), "https://api.internal.prod/openid/v1/jwks"},
+		{"kubeadm", "{kind: ClusterConfiguration, controlPlaneEndpoint: api.example.com}\n---\n{kind: InitConfiguration, localAPIEndpoint: {bindPort: 443}}",
+			"https://api.example.com:443"},
+	} {
+		r, err := converted(c.tool, []byte(c.input))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Contains(r.Config, []byte(c.want)) {
+			t.Errorf("%s: want %s, got\n%s", c.input, c.want, r.Config)
+		}
+	}
+}
+
 func TestLongName(t *testing.T) {
 	name := strings.Repeat("really.", 12) + "long.example.com"
 	if got := printed(t, Kops, bytes.ReplaceAll(sample(t, Kops), []byte("shop.k8s.local"), []byte(name))); !strings.Contains(got, "cluster: "+name) {

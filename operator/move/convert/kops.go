@@ -55,6 +55,7 @@ func (c *converter) kopsDefaults(spec *field) {
 	c.imply(securePort, port)
 	c.imply(at("kubernetes.apiEndpoint"), "https://"+net.JoinHostPort("api.internal."+c.Cluster, port))
 	c.imply(at("kubernetes.serviceAccountIssuers"), []string{internal})
+	c.kopsJWKS(spec)
 	c.imply(apiServer.section.at("extraArgs.api-audiences"), "kubernetes.svc.default")
 	c.imply(at("pki.keyAlgorithm"), "RSA-2048")
 	c.implyItem(at("pki.names"), "api."+c.Cluster)
@@ -79,11 +80,8 @@ func (c *converter) kopsNetworks(spec *field) {
 	c.setList(spec.get("podCIDR"), at("kubernetes.podCIDRs"))
 	c.setText(spec.get("clusterDNSDomain"), at("kubernetes.clusterDomain"))
 	c.setText(spec.get("kubeDNS.domain"), at("kubernetes.clusterDomain"))
-	if whole := spec.get("nonMasqueradeCIDR"); whole.String() == "100.64.0.0/10" || spec.get("serviceClusterIPRange") != nil {
-		c.skip(whole, "kOps only derives the networks of Services and pods from it")
-	} else {
-		c.person(whole, "kOps derives the networks from it: convert the state store, or set kubernetes.serviceCIDRs and podCIDRs by hand")
-	}
+	c.kopsNonMasquerade(spec)
+	c.kopsLocalDNS(spec)
 
 	for _, plugin := range spec.get("networking").entries() {
 		switch plugin.key {

@@ -3,6 +3,7 @@ package convert
 import (
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -16,6 +17,7 @@ func (c *converter) kubeadm(documents []*field) error {
 		return err
 	}
 	c.kubeadmCluster(cluster)
+	c.kubeadmEndpoint(cluster.get("controlPlaneEndpoint"), documentsOf(documents, "InitConfiguration"))
 
 	for _, d := range documents {
 		c.skipAll(d, "it names the format", "apiVersion", "kind")
@@ -88,8 +90,17 @@ func (c *converter) kubeadmNetworks(d *field) {
 	c.setList(networking.get("podSubnet"), at("kubernetes.podCIDRs"))
 	c.ipFamily()
 	c.usable(networking)
+}
 
-	endpoint := d.get("controlPlaneEndpoint")
+// kubeadmEndpoint converts the API's address. Without a port it has that of the first master (util.GetControlPlaneEndpoint).
+func (c *converter) kubeadmEndpoint(endpoint *field, first []*field) {
+	port := "6443"
+	for _, d := range first {
+		if n, isNumber := d.get("localAPIEndpoint.bindPort").count(); isNumber && n > 0 {
+			port = strconv.Itoa(n)
+		}
+	}
+
 	if endpoint.String() == "" {
 		c.todo("controlPlaneEndpoint", "old kubelets and kube-proxy know only the first master's address: give them a load balancer or a "+
 			"name before that master is retired")
@@ -97,7 +108,7 @@ func (c *converter) kubeadmNetworks(d *field) {
 	if c.usable(endpoint) {
 		address := endpoint.String()
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			address = net.JoinHostPort(strings.Trim(address, "[]"), "6443")
+			address = net.JoinHostPort(strings.Trim(address, "[]"), port)
 		}
 		c.set(endpoint, at("kubernetes.apiEndpoint"), "https://"+address)
 	}

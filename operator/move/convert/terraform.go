@@ -270,7 +270,7 @@ func (c *converter) infrastructure(beside bool) {
 	c.nameOwnDefaults()
 	c.todo("AMI", fmt.Sprintf("new nodes have nothing of the old image, and no SSH key. After `rekindle publish`, build theirs: "+
 		"packer/build.sh %s -var instance_profile=%s-minion -var subnet_id=SUBNET%s",
-		cmp.Or(c.options.Store, "$STORE"), t.Name, human.When(c.valueAt(eniPods) == true, " -var eni_pods=true")))
+		cmp.Or(human.When(c.options.Store != "", human.ShellWords(c.options.Store)), "$STORE"), t.Name, human.When(c.valueAt(eniPods) == true, " -var eni_pods=true")))
 	c.nameGraviton()
 	if !beside {
 		return

@@ -22,8 +22,9 @@ type sections struct{ now time.Time }
 
 // Print writes the overview for people.
 func (o Overview) Print(w io.Writer) {
-	p, page := sections{o.At}, new(human.Page)
-	fmt.Fprintf(page, "%s: %s\n", strings.ToUpper(string(o.State)), human.Join(" in ", o.Cluster, o.Store))
+	p, page := sections{o.At}, &human.Page{Color: human.Colors(w)}
+	color := map[State]string{Healthy: human.Green, Degraded: human.Yellow, Down: human.Red}[o.State]
+	fmt.Fprintf(page, "%s: %s\n", page.Paint(human.Bold+";"+color, strings.ToUpper(string(o.State))), human.Join(" in ", o.Cluster, o.Store))
 	page.Beside("problems", o.Problems)
 	page.Beside("masters", p.masters(o.Masters))
 	page.Beside("absent", p.absent(o.Absent))

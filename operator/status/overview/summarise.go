@@ -221,7 +221,7 @@ func (o *Overview) addLineage(e *Etcd, from EtcdRecords, place string) {
 		o.problem("etcd %s has backups but no lineage: see `rekindle etcd adopt --help`", e.Cluster)
 		return
 	case l.MovedTo != "":
-		o.problem("the cluster has failed over: run `rekindle status %s`", l.MovedTo)
+		o.problem("the cluster has failed over: run `%s`", human.Command("status", l.MovedTo))
 	case l.IsCopyIn(store.Name(place)):
 		o.problem("this store is a copy or a replica of %s: run `rekindle status` on that store", l.Store)
 	case l.State != etcd.Running:
@@ -330,7 +330,7 @@ func (o *Overview) addRollout(r Records, now time.Time) {
 	}
 	o.Rollout = new(r.Rollout.Summarise(now))
 	if o.Rollout.Result == rollouts.Failed {
-		o.problem("publication %s has failed: run `rekindle rollout status %s`", o.Rollout.Newest, r.Place)
+		o.problem("publication %s has failed: run `%s`", o.Rollout.Newest, human.Command("rollout", "status", r.Place))
 	}
 }
 

@@ -1,0 +1,228 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rekindle/agent/assets"
+	"rekindle/agent/versions"
+	"rekindle/internal/human"
+	"rekindle/operator/directory"
+	"rekindle/operator/directory/check"
+	"rekindle/operator/directory/preview"
+	"rekindle/operator/etcd/access"
+	"rekindle/operator/mirror"
+)
+
+type diffFlags struct {
+	publishFlags
+	common access.Options
+}
+
+func diffCommand(shared *globalFlags) *cobra.Command {
+	var flags diffFlags
+	command := &cobra.Command{
+		Use:   "diff DIR [BASE]",
+		Short: "show what publishing a directory would change, for a review",
+		Long: `Checks DIR, and compares it with BASE: a store's newest publication, or another directory. The default is $REKINDLE_STORE, or
+else the store that DIR names. It shows each changed setting, each changed object field by field without the values of
+Secrets, which nodes restart or drain, and what cannot be undone.
+
+It only reads, and needs none of the programs that "rekindle mirror" downloads. See docs/guides/review.md.
+
+Exits with 0 if nothing changes, with 3 if something does, and with 2 if "rekindle publish" would refuse DIR.`,
+		Example: `  rekindle diff prod
+  rekindle diff prod ../main/prod -o markdown > comment.md
+  rekindle diff prod s3://my-bucket/prod -o json`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(c *cobra.Command, args []string) error {
+			flags.common = shared.options(c.ErrOrStderr())
+			return flags.run(c, args[0], strings.Join(args[1:], ""))
+		},
+	}
+	s3Flags(command.Flags(), &flags.at, "with a store: ")
+	command.Flags().StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml, such as user-data; repeatable")
+	flags.format.add(command, "markdown")
+	return command
+}
+
+// review is the result of `rekindle diff`.
+type review struct {
+	Directory string `json:"directory"`
+	Base      string `json:"base"`
+	Changed   bool   `json:"changed"`
+	// Refusals say why `rekindle publish` would stop.
+	Refusals []string      `json:"refusals"`
+	Findings []check.Entry `json:"findings"`
+	preview.Changes
+}
+
+func (f *diffFlags) run(c *cobra.Command, dir, base string) (err error) {
+	d, err := readDirectory(c.Context(), c.InOrStdin(), dir, f.configs)
+	if err != nil {
+		return exit{exitUsage, err}
+	}
+	defer func() { err = errors.Join(err, d.Close()) }()
+
+	report := check.Directory(d, check.Options{NoPrograms: d.IsCheckout()}).Lenient()
+	r := review{Directory: dir, Base: base, Refusals: []string{}, Findings: withoutSecrets(d, report.Entries())}
+	if err := d.Config("", "").Problems.Err(); err != nil || d.Unrendered { // the changes would be wrong
+		r.Changes, r.Refusals = preview.Compare(directory.Content{}, directory.Content{}), []string{dir + " cannot be read whole"}
+		return f.print(c.OutOrStdout(), r)
+	}
+	if n := report.Errors(); n > 0 {
+		r.Refusals = append(r.Refusals, dir+" has "+human.Count(n, "error", "errors"))
+	}
+
+	if r.Base == "" {
+		if r.Base, err = orItsStore(c, cmp.Or(os.Getenv(storeVariable), dir)); err != nil {
+			return exit{exitUsage, fmt.Errorf("%w, or give a BASE", err)}
+		}
+	}
+	if isStore(r.Base) {
+		err = f.withStore(c.Context(), d, &r)
+	} else {
+		err = f.withDirectory(c.Context(), d, &r)
+	}
+	if err != nil {
+		return err
+	}
+	r.Changed = !r.Empty()
+	return f.print(c.OutOrStdout(), r)
+}
+
+// withoutSecrets drops the messages about files that have a Secret. A parser's error repeats a part of the text.
+func withoutSecrets(d *directory.Directory, findings []check.Entry) []check.Entry {
+	for _, path := range d.Addons() {
+		isAbout := func(e check.Entry) bool { return e.File == d.Place(path) && e.Severity == "error" }
+		if !slices.ContainsFunc(findings, isAbout) {
+			continue
+		}
+
+		data, _ := d.ReadFile(path) // a finding has the error
+		for i, e := range findings {
+			if isAbout(e) && bytes.Contains(data, []byte("Secret")) {
+				findings[i].Message, findings[i].Remedy = "has a mistake, and may have a Secret", "`rekindle check` shows it"
+			}
+		}
+	}
+	return findings
+}
+
+// hashed returns a directory's content with its digests. A checkout gets those of its downloads from mirror.lock, or else from base.
+func hashed(ctx context.Context, d *directory.Directory, base directory.Content) (directory.Content, error) {
+	manifest, err := assets.Scan(ctx, d.PublishOptions(assets.PublishOptions{}))
+	if err != nil {
+		return directory.Content{}, exit{exitUsage, fmt.Errorf("%s: %w", d.Name, err)}
+	}
+	if !d.IsCheckout() {
+		return d.With(manifest), nil
+	}
+
+	locked, err := mirror.LockedDigests(d.Name)
+	if err != nil {
+		return directory.Content{}, exit{exitUsage, err}
+	}
+	return d.With(manifest).WithDownloads(base.Digests).WithDownloads(locked), nil
+}
+
+func (f *diffFlags) withDirectory(ctx context.Context, d *directory.Directory, r *review) (err error) {
+	other, err := directory.Read(ctx, r.Base, directory.Options{Layers: d.Overrides})
+	if err != nil {
+		return exit{exitUsage, fmt.Errorf("the base: %w; give a directory, s3://BUCKET/PREFIX or dir:///PATH", err)}
+	}
+	defer func() { err = errors.Join(err, other.Close()) }()
+	if other.Unrendered {
+		return exit{exitUsage, fmt.Errorf("the base: %w", other.Problems.Err())}
+	}
+
+	was, err := hashed(ctx, other, directory.Content{})
+	if err != nil {
+		return err
+	}
+	next, err := hashed(ctx, d, was)
+	if err != nil {
+		return err
+	}
+	if other.IsCheckout() && !d.IsCheckout() { // what no lock file lists counts as unchanged
+		was = was.WithDownloads(next.Digests).WithDownloads(was.Digests)
+	}
+	r.Changes, r.Refusals = preview.Compare(was, next), append(r.Refusals, preview.Impossible(was, next)...)
+	return nil
+}
+
+func (f *diffFlags) withStore(ctx context.Context, d *directory.Directory, r *review) (err error) {
+	f.at.Store = r.Base
+	if err := f.open(ctx, f.common); err != nil {
+		return err
+	}
+	cache, err := os.MkdirTemp("", "rekindle-published-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(cache)) }()
+
+	known := preview.Store{Name: r.Base, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(f.readRecord(ctx, io.Discard))}
+	if known.Newest, _, err = readNewest(ctx, f.target, cache); err != nil {
+		return fmt.Errorf("%s: the newest publication: %w; see docs/guides/review.md for the permissions", r.Base, err)
+	}
+	known.Newest.Overrides = d.Overrides
+	next, err := hashed(ctx, d, known.Newest)
+	if err != nil {
+		return err
+	}
+
+	r.Changes, r.Refusals = preview.Compare(known.Newest, next), append(r.Refusals, known.Objections(next)...)
+	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
+	defer cancel()
+	refused, _ := versions.Refused(ctx, f.target, d.Config("", "").Readable) // a reviewer need not be allowed to read what runs
+	for _, why := range refused {
+		r.Refusals = append(r.Refusals, why.Error())
+	}
+	return nil
+}
+
+func (r review) verdict() (text string, code int) {
+	switch {
+	case len(r.Refusals) > 0:
+		return "publish would refuse it", exitUsage
+	case r.Changed:
+		return "it differs", exitNotYet
+	}
+	return "no change", 0
+}
+
+func (f *diffFlags) print(w io.Writer, r review) error {
+	var findings []string
+	for _, entry := range r.Findings {
+		findings = append(findings, entry.String())
+	}
+	for _, why := range r.Refusals {
+		findings = append(findings, "! "+human.OneLine(why))
+	}
+
+	verdict, code := r.verdict()
+	compared := human.OneLine(r.Directory + human.When(r.Base != "", " against "+r.Base))
+	return f.format.print(w, r, func() {
+		if f.format == "markdown" {
+			fmt.Fprintf(w, "### rekindle diff: %s\n", verdict)
+			preview.WriteBlock(w, "Compared", append([]string{compared}, findings...), preview.MaxMarkdown/5)
+			r.Markdown(w)
+			return
+		}
+		r.Print(w, preview.Whole)
+		for _, line := range findings {
+			fmt.Fprintln(w, line)
+		}
+		fmt.Fprintf(w, "%s: %s\n", compared, human.Paint(w, verdictColors[code], verdict))
+	}, code)
+}

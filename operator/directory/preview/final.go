@@ -1,0 +1,62 @@
+package preview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"rekindle/agent/config"
+	"rekindle/agent/versions"
+	"rekindle/operator/directory"
+)
+
+// finalSettings names the changes of the masters' settings that the cluster cannot take back. Masters judge them with versions.OneWay.
+func finalSettings(was, next directory.Content) (all []string) {
+	if !was.HasSettings() {
+		return nil
+	}
+	old, now := was.Config("master", "").Readable, next.Config("master", "").Readable
+
+	if isLaterMinor(now.Kubernetes.Version, old.Kubernetes.Version) {
+		all = append(all, "Kubernetes "+now.Kubernetes.Version+" is a new minor version: once all masters run it, going back rolls the data back too")
+	}
+	if isLaterMinor(now.Etcd.Version, old.Etcd.Version) {
+		all = append(all, "etcd "+now.Etcd.Version+" is a new minor version: once all members run it, they cannot go back")
+	}
+	for _, key := range now.Kubernetes.EncryptionKeys {
+		if key != config.Unencrypted && !slices.Contains(old.Kubernetes.EncryptionKeys, key) {
+			all = append(all, "the key "+key+" is needed for as long as Secrets or backups are encrypted with it")
+		}
+	}
+	if old.Network.Mode != now.Network.Mode {
+		all = append(all, "network.mode "+now.Network.Mode+" needs every node replaced, and so does going back")
+	}
+	if !slices.Equal(old.Kubernetes.PodCIDRs, now.Kubernetes.PodCIDRs) {
+		all = append(all, fmt.Sprintf("the pod network %s cannot shrink again", strings.Join(now.Kubernetes.PodCIDRs, " and ")))
+	}
+	return all
+}
+
+// Impossible returns the changes of versions and networks that a cluster which runs was would refuse, if next describes the same cluster.
+func Impossible(was, next directory.Content) (all []string) {
+	old, now := was.Config("master", "").Readable, next.Config("master", "").Readable
+	if old.Cluster != now.Cluster || old.Kubernetes.Version == "" {
+		return nil
+	}
+
+	networks := versions.NetworksOf(old.Kubernetes)
+	running := versions.Fallback("base", versions.Server{Kubernetes: old.Kubernetes.Version, Etcd: old.Etcd.Version}, nil)
+	refused, _ := versions.Record{Servers: running.Servers, Networks: &networks}.Restrict(now, versions.Node{API: true, Etcd: true})
+	for _, why := range refused { // the error only adds that there is nothing to fall back to
+		all = append(all, why.Error())
+	}
+	return all
+}
+
+func isLaterMinor(next, was string) bool {
+	later, errLater := version.ParseGeneric(next)
+	earlier, errEarlier := version.ParseGeneric(was)
+	return errLater == nil && errEarlier == nil && later.Minor() > earlier.Minor()
+}
