@@ -115,7 +115,10 @@ func (b *Bundle) readHeader(archive *tar.Reader) error {
 	if err != nil {
 		return err
 	}
-	data, err := io.ReadAll(io.LimitReader(archive, maxHeader))
+	if entry.Size > maxHeader {
+		return damagedf("its header has %s bytes, and the limit is %d MiB", human.Thousands(int(entry.Size)), maxHeader>>20)
+	}
+	data, err := io.ReadAll(archive)
 	if err != nil {
 		return err
 	}

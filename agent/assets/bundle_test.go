@@ -1,9 +1,11 @@
 package assets
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -138,6 +140,16 @@ func TestBundlesThatDoNotFit(t *testing.T) {
 		if _, err := carryIn(t, c.data, target, false); !errors.Is(err, c.want) || target.left.Load() != 0 {
 			t.Errorf("%s: got %v after %d writes, want %v and none", name, err, -target.left.Load(), c.want)
 		}
+	}
+}
+
+func TestAHeaderBeyondTheLimitIsNotRead(t *testing.T) {
+	var data bytes.Buffer
+	if err := tar.NewWriter(&data).WriteHeader(&tar.Header{Name: headerName(nil), Size: 3 << 30}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := carryIn(t, data.Bytes(), nil, false); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "the limit is") {
+		t.Errorf("got %v, want damage that names the limit", err)
 	}
 }
 

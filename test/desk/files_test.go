@@ -34,11 +34,26 @@ func TestEveryKindOfFileHasAnEffectOrIsNamed(t *testing.T) {
 		"roles/minion/role.yaml": "labels: {a: b}", "roles/minion/role.yml": "labels: {a: b}", "roles/role.yaml": "labels: {a: b}",
 		"roles/minion/rootfs/etc/a": "a", "roles/minion/rootfs/etc/a.tmpl": "a", "roles/base/rootfs/etc/a": "a",
 		"roles/minion/etc/a": "a", "roles/minion/files/etc/a": "a", "roles/minion/partials/a.txt": "a", "rootfs/etc/a": "a",
+		"roles/minion/partials/a.tmpl": `{{ define "a" }}a{{ end }}`, "roles/minion/partials/b.tmpl": "b",
 	} {
 		next := open(t, map[string]string{"cluster.yaml": plain, name: text})
 		changes := preview.Compare(was, hashed(t, next))
 		if len(changes.Nodes)+len(changes.Addons)+len(check.Directory(next, check.Options{NoPrograms: true}).Findings) == 0 {
 			t.Errorf("%s changes no node and no object, and `check` does not say so", name)
+		}
+	}
+}
+
+func TestPartialsWithAnEffectAreNotNamed(t *testing.T) {
+	const partial = `{{- define "a" }}a{{ end }}`
+	for _, files := range []map[string]string{
+		{"roles/minion/partials/a.tmpl": partial, "roles/minion/rootfs/etc/a.tmpl": `{{ template "a" . }}`},
+		{"roles/base/partials/a.tmpl": partial, "roles/minion/role.yaml": `files: [{path: /etc/a, content: '{{ include "a" . }}'}]`},
+		{"roles/common/partials/kubeconfig.tmpl": `{{ define "kubeconfig" }}{apiVersion: v1, kind: Config}{{ end }}`},
+	} {
+		files["cluster.yaml"] = plain
+		if got := findings(open(t, files)); len(got) > 0 {
+			t.Errorf("%v: got the findings %q, want none", files, got)
 		}
 	}
 }

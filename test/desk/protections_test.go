@@ -80,3 +80,18 @@ func TestKubeletProtectionsAreMissed(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownAdmissionPluginsAreNamed(t *testing.T) {
+	for settings, want := range map[string]bool{
+		"admissionPlugins: [AlwaysPullImages, Priority]":                                     false,
+		"admissionPlugins: [AlwaysPullImage]":                                                true,
+		"admissionPlugins: [PodSecurityPolicy]":                                              true,
+		"apiServer: {extraArgs: {enable-admission-plugins: 'NodeRestriction,Initializers'}}": true,
+		"apiServer: {extraArgs: {disable-admission-plugins: PersistentVolumeLabel}}":         true,
+	} {
+		said := strings.Join(findings(with(t, "kubernetes: {"+settings+"}")), "\n")
+		if strings.Contains(said, "is not known") != want {
+			t.Errorf("%s: `check` says %q; want a warning: %t", settings, said, want)
+		}
+	}
+}

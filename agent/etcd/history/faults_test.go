@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"rekindle/agent/etcd/delta"
 	"rekindle/agent/store"
 )
 
@@ -51,6 +52,13 @@ func TestABadSegmentIsReplacedOrNamed(t *testing.T) {
 				t.Errorf("before the segment: %d keys, error %v; want 17", len(keys), err)
 			}
 		})
+	}
+}
+
+func TestAnIndexBeyondTheLimitIsNotRead(t *testing.T) {
+	_, err := piece{indexSize: maxRead + 1}.readIndex(t.Context(), nil)
+	if !errors.Is(err, delta.ErrDamaged) || !strings.Contains(err.Error(), "the limit is 512 MiB") {
+		t.Errorf("got %v, want damage that names the limit", err)
 	}
 }
 

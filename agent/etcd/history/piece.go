@@ -71,7 +71,10 @@ func (p piece) readIndex(ctx context.Context, blobs store.Blobs) (*index, error)
 		return x, nil
 	}
 
-	body, err := blobs.Open(ctx, p.key, 0, min(p.indexSize, maxRead))
+	if p.indexSize > maxRead {
+		return nil, fmt.Errorf("%w: its index has %d bytes, and the limit is %d MiB", delta.ErrDamaged, p.indexSize, maxRead>>20)
+	}
+	body, err := blobs.Open(ctx, p.key, 0, p.indexSize)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ const maxUnused = 20
 var (
 	// notes matches the names of files for people.
 	notes    = regexp.MustCompile(`(?i)^(readme|license|notice)(\.(md|txt))?$`)
-	roleFile = regexp.MustCompile(`^roles/[^/]+/(role\.yaml$|rootfs/)`)
+	roleFile = regexp.MustCompile(`^roles/[^/]+/(role\.yaml$|rootfs/|partials/[^/]+\.tmpl$)`)
 	action   = regexp.MustCompile(`\{\{.*?\}\}`)
 )
 
@@ -48,6 +48,8 @@ func (n nodeCheck) noteUses(p *plan.Plan) {
 
 // unusedFiles warns of the files that are published although no node of any role, version or architecture takes them.
 func (c *checker) unusedFiles() {
+	c.unusedPartials()
+
 	patterns, count := c.assetPatterns(), map[string]int{}
 	for _, name := range slices.Sorted(maps.Keys(c.Digests)) {
 		if c.isUsed(name, patterns) || notes.MatchString(path.Base(name)) {

@@ -42,6 +42,7 @@ func (l *linter) pod(c component) {
 	if c.name == "kube-apiserver" {
 		l.encryption(flags)
 		l.anonymousRequests(flags)
+		l.admissionPlugins(c, flags)
 	}
 }
 
