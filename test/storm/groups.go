@@ -44,9 +44,21 @@ func (s *storm) createGroups() (err error) {
 			Desired:  s.traits.size(group),
 			Tags:     map[string]string{"rekindle:role": role, "rekindle:cluster": cluster},
 			Template: s.template(group),
+			Subnets:  s.subnets(group),
 		}))
 	}
 	return err
+}
+
+// hasVolume reports whether a group's only instance keeps etcd's data on a volume of its own.
+func (s *storm) hasVolume(group string) bool { return group == masters && s.traits.Has("volume", "on") }
+
+// subnets returns where a group launches, or nil for everywhere. The module keeps a master in the zone of its volume.
+func (s *storm) subnets(group string) []string {
+	if !s.hasVolume(group) {
+		return nil
+	}
+	return []string{s.Cloud.Subnets()[0].ID}
 }
 
 // grow makes a change that adds so many machines, if the host can carry them.

@@ -13,20 +13,22 @@ const exactWithin = 5 * time.Second
 
 // rollBackToTime returns to the time at which it began. The command may refuse that while members are away, across a restore, or
 // if nothing was stored around that time.
-var rollBackToTime = hitting(masters, func(ctx context.Context, s *storm, h *Happening, id string) error {
+func rollBackToTime(ctx context.Context, s *storm, h *Happening) error {
 	ctx, cancel := context.WithTimeout(ctx, h.Length+2*time.Minute)
 	defer cancel()
 	then := time.Now()
 
-	pass(ctx, h.Length)
-	said, err := s.CommandOn(ctx, id, "etcd", "rollback", "--at", then.UTC().Format(time.RFC3339Nano), "--yes")
-	if strings.Contains(said, " is not exact: ") {
-		h.note("it says that the time is not exact")
-	} else {
-		h.ReturnsTo = then.Add(-exactWithin)
-	}
-	return err
-})
+	pass(ctx, h.Length) // other events end masters meanwhile, so one is picked afterwards
+	return hitting(masters, func(ctx context.Context, s *storm, h *Happening, id string) error {
+		said, err := s.CommandOn(ctx, id, "etcd", "rollback", "--at", then.UTC().Format(time.RFC3339Nano), "--yes")
+		if strings.Contains(said, " is not exact: ") {
+			h.note("it says that the time is not exact")
+		} else {
+			h.ReturnsTo = then.Add(-exactWithin)
+		}
+		return err
+	})(ctx, s, h)
+}
 
 // undelete deletes a ConfigMap, finds it in the history, and brings it back. Faults may stop any step, but none may change the object.
 func undelete(ctx context.Context, s *storm, h *Happening) error {

@@ -30,6 +30,30 @@ func TestTerminationLastsUntilTheMachinesEnd(t *testing.T) {
 	}
 }
 
+func TestNoSecondMasterWaitsForTheVolume(t *testing.T) {
+	for _, do := range []action{refresh(masters), resize(masters, 5)} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &storm{World: &World{Cloud: cloud.New(cloud.Options{Region: "cn-north-1"})}, log: t.Logf}
+			s.traits = Traits{"masters": "1", "volume": "on"}
+			defer s.Cloud.Settle()
+			if err := s.Cloud.CreateGroup(cloud.GroupSpec{Name: masters, Desired: 1, Subnets: s.subnets(masters)}); err != nil {
+				t.Fatal(err)
+			}
+			volume := s.Cloud.CreateVolume(cloud.Volume{SizeGiB: 4})
+
+			s.happen(t.Context(), &Happening{}, do)
+			for _, i := range s.Cloud.Instances() {
+				if i.Zone != volume.Zone {
+					t.Errorf("a master was launched in %s, want only the volume's zone %s", i.Zone, volume.Zone)
+				}
+			}
+			if got := s.Cloud.Group(masters).Living(); len(got) > 1 {
+				t.Errorf("got the masters %v, want one at a time", got)
+			}
+		})
+	}
+}
+
 func withThreeMasters(t *testing.T) *storm {
 	t.Helper()
 	c := cloud.New(cloud.Options{Region: "cn-north-1"})

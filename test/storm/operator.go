@@ -38,6 +38,9 @@ func (s *storm) run(ctx context.Context, args ...string) error {
 func refresh(group string) action {
 	return func(_ context.Context, s *storm, h *Happening) error {
 		how := cloud.Refresh{MinHealthy: 100, MaxHealthy: 110, Warmup: 5 * time.Second}
+		if s.hasVolume(group) { // as in the module: the successor needs the old master's volume
+			how.MinHealthy, how.MaxHealthy = 0, 100
+		}
 		if s.grow(h, 1, func() error { return s.Cloud.Refresh(group, how) }) != nil { // one may be under way
 			return errLeftOut
 		}
@@ -48,6 +51,10 @@ func refresh(group string) action {
 // resize gives a group another size, and then its usual one.
 func resize(group string, size int) action {
 	return func(ctx context.Context, s *storm, h *Happening) error {
+		if s.hasVolume(group) && size > 1 {
+			h.note("etcd's volume is for one master")
+			return errLeftOut
+		}
 		if err := s.grow(h, size-s.traits.size(group), func() error { return s.Cloud.SetDesired(group, size) }); err != nil {
 			return err
 		}
