@@ -144,15 +144,17 @@ func (i *Internet) files(host string) *Files {
 	return files
 }
 
-// PublishNoise serves releases filled with random bytes. The etcd release is an archive of random files.
+// PublishNoise serves releases filled with random bytes. A file's address seeds them, so no two files are equal. The etcd release is an
+// archive of random files.
 func (i *Internet) PublishNoise(releases map[string]Release) error {
-	noise := rand.NewChaCha8([32]byte{1})
-	random := func(size int) []byte {
-		data := make([]byte, size)
-		_, _ = noise.Read(data)
-		return data
-	}
 	for object, release := range releases {
+		noise := rand.NewChaCha8(sha256.Sum256([]byte(release.Host + release.Path)))
+		random := func(size int) []byte {
+			data := make([]byte, size)
+			_, _ = noise.Read(data)
+			return data
+		}
+
 		data := random(200_000)
 		if strings.HasPrefix(object, "etcd-release/") {
 			var err error
