@@ -2,6 +2,7 @@ package storm
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
@@ -124,7 +125,7 @@ func (r *Report) witnessSection() *section {
 	s.add("rekindle status", s.axis, bar{Class: "ready"})
 	for i, v := range r.Seen.Verdicts {
 		if !v.Healthy && i+1 < len(r.Seen.Verdicts) {
-			s.add("rekindle status", witness.Span{From: v.At, To: r.Seen.Verdicts[i+1].At}, bar{Class: "degraded", Tip: v.Said})
+			s.add("rekindle status", witness.Span{From: v.At, To: r.Seen.Verdicts[i+1].At}, bar{Class: "degraded", Tip: cmp.Or(v.Said, "no answer")})
 		}
 	}
 	return s

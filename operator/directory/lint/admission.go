@@ -8,7 +8,8 @@ import (
 	"rekindle/agent/config"
 )
 
-// optionalPlugins are the other admission plugins that `kube-apiserver --help` names in Kubernetes 1.36 or 1.37.
+// optionalPlugins are the admission plugins that `kube-apiserver --help` names in Kubernetes 1.36 or 1.37, apart from those of
+// config.DefaultAdmissionPlugins.
 var optionalPlugins = strings.Fields(`
 	AlwaysAdmit AlwaysDeny AlwaysPullImages DenyServiceExternalIPs EventRateLimit ExtendedResourceToleration ImagePolicyWebhook
 	JobValidation LimitPodHardAntiAffinityTopology NamespaceAutoProvision NamespaceExists NodeDeclaredFeatureValidator NodeRestriction
