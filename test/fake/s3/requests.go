@@ -27,6 +27,7 @@ type Request struct {
 	AccessKeyID string // empty: unsigned
 	UserAgent   string
 	Status      int    // 0: the connection was closed without an answer
+	NoBucket    bool   // the answer is NoSuchBucket
 	Bytes       int64  // size of the response body
 	Fault       string // name of the injected effect
 }
@@ -100,6 +101,7 @@ func (r *recorder) handle(c fiber.Ctx) error {
 	r.keys.answer(c, q)
 	if !fault.lost {
 		q.Status = c.Response().StatusCode()
+		q.NoBucket = q.Status == http.StatusNotFound && bytes.Contains(c.Response().Body(), []byte("<Code>NoSuchBucket</Code>"))
 		q.Bytes = max(0, int64(c.Response().Header.ContentLength()))
 	}
 	r.mu.Lock()

@@ -63,7 +63,7 @@ func s3Calls(partition string, r s3.Request) []call {
 		return []call{{"s3:" + r.Method + "?" + r.Query, bucket}} // matches no policy
 	case reads && query.Has("versionId"):
 		return []call{{"s3:GetObjectVersion", object}}
-	case reads && r.Status == http.StatusNotFound: // without s3:ListBucket, S3 would return 403
+	case reads && r.Status == http.StatusNotFound && !r.NoBucket: // without s3:ListBucket, S3 would return 403 for a missing key
 		return []call{{"s3:GetObject", object}, {"s3:ListBucket", bucket}}
 	case reads:
 		return []call{{"s3:GetObject", object}}

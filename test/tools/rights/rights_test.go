@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -60,5 +61,14 @@ func TestCheck(t *testing.T) {
 	unused, err := Unused(string(used))
 	if err != nil || slices.Contains(unused, "minion s3:GetObject") || !slices.Contains(unused, "master s3:GetObject") {
 		t.Errorf("%q leaves %q, %v", used, unused, err)
+	}
+}
+
+func TestOnlyAMissingKeyNeedsTheRightToList(t *testing.T) {
+	for noBucket, want := range map[bool]bool{false: true, true: false} {
+		calls := s3Calls("aws", s3.Request{Method: http.MethodGet, Path: "/other/key", Status: http.StatusNotFound, NoBucket: noBucket})
+		if got := slices.Contains(calls, call{"s3:ListBucket", "arn:aws:s3:::other"}); got != want {
+			t.Errorf("with NoBucket %t: got %v", noBucket, calls)
+		}
 	}
 }
