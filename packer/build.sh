@@ -3,7 +3,7 @@
 # partition and the region from your AWS credentials, the Kubernetes version and node.eniPods from the store, and the rest from EC2.
 #
 #   ARCHITECTURE  x86_64 or arm64; bin/rekindle must be built for it    BASE_NAME  a pattern for the base AMI (Amazon Linux 2023)
-#   BASE_OWNER    its owner (amazon)
+#   BASE_OWNER    its owner (amazon)                                    INSTANCE_TYPE  the builder's (m6i.large or m7g.large)
 set -eu
 case ${1:-} in
 s3://*/*) ;;
@@ -15,8 +15,8 @@ cd "$(dirname "$0")/.."
 fail() { echo "build.sh: $1" >&2 && exit 1; }
 
 case $architecture in
-x86_64) type=m5.large machine=3e ;;
-arm64) type=m6g.large machine=b7 ;;
+x86_64) type=${INSTANCE_TYPE:-m6i.large} machine=3e ;;
+arm64) type=${INSTANCE_TYPE:-m7g.large} machine=b7 ;;
 *) fail "ARCHITECTURE is x86_64 or arm64" ;;
 esac
 [ "$(od -An -tx1 -j18 -N1 bin/rekindle 2>/dev/null | tr -d ' ')" = $machine ] ||

@@ -65,7 +65,7 @@ variable "instance_profile" {
 variable "instance_type" {
   type        = string
   description = "The builder's instance type. It determines the image's architecture."
-  default     = "m5.large"
+  default     = "m6i.large"
 }
 
 variable "architecture" {

@@ -18,23 +18,29 @@ func doctorCommand(shared *globalFlags) *cobra.Command {
 	var cluster clusterFlags
 	var format output
 	var room bool
+	var instanceType string
 	command := &cobra.Command{
 		Use:   "doctor [STORE]",
 		Short: "try what the configuration needs from AWS and the network, and say what to change",
 		Long: `With a store, it checks the bucket, the instances and their groups with your credentials. On a node, it tries the node's
 own permissions and connections. Exits with 1 if a check fails, and with 3 if one warns or cannot be made.
-Only the checks of launches, quotas and keys pass without an answer, and then say "not checked".
+Only the checks of launches, quotas, types and keys pass without an answer, and then say "not checked".
 
 The JSON is a list of findings, each with "check", "state", "message" and "remedy".`,
 		Example: `  rekindle doctor s3://my-bucket/prod   # anywhere
   rekindle doctor                       # on a node, as root
   rekindle doctor --account             # before the first cluster`,
 		RunE: func(c *cobra.Command, args []string) error {
-			look := examine
-			if room {
-				look = examineRoom
+			var found []doctor.Finding
+			var err error
+			switch {
+			case room:
+				found, err = examineRoom(c, args, shared, &cluster, instanceType)
+			case c.Flags().Changed("instance-type"):
+				err = usageError(c, errors.New("--instance-type needs --account"))
+			default:
+				found, err = examine(c, args, shared, &cluster)
 			}
-			found, err := look(c, args, shared, &cluster)
 			if err != nil {
 				return err
 			}
@@ -50,7 +56,8 @@ The JSON is a list of findings, each with "check", "state", "message" and "remed
 	}
 	cluster.add(command)
 	format.add(command)
-	command.Flags().BoolVar(&room, "account", false, "check only the region's quotas and its default key for EBS, without a store")
+	command.Flags().BoolVar(&room, "account", false, "check only the region's quotas, zones and default key for EBS, without a store")
+	command.Flags().StringVar(&instanceType, "instance-type", doctor.ExampleInstanceType, "with --account: the type that the zones must offer")
 	return command
 }
 
@@ -68,7 +75,7 @@ func examine(c *cobra.Command, args []string, shared *globalFlags, cluster *clus
 	return examineNode(c.Context(), options)
 }
 
-func examineRoom(c *cobra.Command, args []string, shared *globalFlags, cluster *clusterFlags) ([]doctor.Finding, error) {
+func examineRoom(c *cobra.Command, args []string, shared *globalFlags, cluster *clusterFlags, instanceType string) ([]doctor.Finding, error) {
 	if len(args) > 0 || cluster.at.Store != "" {
 		return nil, usageError(c, errors.New("--account takes no store: leave out one of them"))
 	}
@@ -76,7 +83,7 @@ func examineRoom(c *cobra.Command, args []string, shared *globalFlags, cluster *
 	if err != nil {
 		return nil, err
 	}
-	return doctor.Room(c.Context(), clients), nil
+	return doctor.Room(c.Context(), clients, instanceType), nil
 }
 
 func examineAccount(ctx context.Context, options access.Options, at access.Remote) ([]doctor.Finding, error) {

@@ -51,10 +51,11 @@ func Account(ctx context.Context, clients *aws.Clients, place string, records st
 	), fleet)
 }
 
-// Room checks that the clients' region can take a first cluster. It needs no store.
-func Room(ctx context.Context, clients *aws.Clients) []Finding {
+// Room checks that the clients' region can take a first cluster with nodes of a type. It needs no store.
+func Room(ctx context.Context, clients *aws.Clients, instanceType string) []Finding {
+	offered := check{"instance type", func(ctx context.Context) []Finding { return checkInstanceType(ctx, clients, instanceType) }}
 	addresses := check{"quotas", func(ctx context.Context) []Finding { return checkAddresses(ctx, clients) }}
-	return slices.Compact(runAll(ctx, append(roomChecks(clients), addresses)...))
+	return slices.Compact(runAll(ctx, append(roomChecks(clients), addresses, offered)...))
 }
 
 // roomChecks returns the checks for what keeps groups from launching their first instances.

@@ -99,6 +99,11 @@ var healthy = account{
 	"GetEbsDefaultKmsKeyId":     `<R><kmsKeyId>alias/aws/ebs</kmsKeyId></R>`,
 	"GetServiceQuota":           `{"Quota": {"Value": 32.0}}`,
 	"DescribeVolumes":           `<R><volumeSet><item><size>40</size></item></volumeSet></R>`,
+
+	"DescribeAvailabilityZones":     inZones("availabilityZoneInfo", "zoneName", "dcba"),
+	"DescribeInstanceTypeOfferings": offeredIn("abcd"),
+	"DescribeInstanceTypes": `<R><instanceTypeSet><item><networkInfo>
+<encryptionInTransitSupported>true</encryptionInTransitSupported></networkInfo></item></instanceTypeSet></R>`,
 }
 
 // problems returns the findings that are not OK, one a line.

@@ -82,7 +82,7 @@ func TestRoomForAFirstCluster(t *testing.T) {
 		"a disabled key":    {ownKey.with("DescribeKey", `{"KeyMetadata": {"Enabled": false}}`), `^disk key failed`},
 		"AWS's key, by ARN": {ownKey.with("DescribeKey", `{"KeyMetadata": {"Enabled": true, "KeyManager": "AWS"}}`), `^$`},
 	} {
-		if got := problems(Room(t.Context(), awstest.Clients(t, c.account))); !regexp.MustCompile(c.want).MatchString(got) {
+		if got := problems(Room(t.Context(), awstest.Clients(t, c.account), ExampleInstanceType)); !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%s: got\n%s\nwant %s", name, got, c.want)
 		}
 	}

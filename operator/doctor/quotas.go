@@ -43,7 +43,7 @@ type need struct {
 	state   State
 }
 
-// What terraform/examples/small needs: three m5.large, one more in each of its two groups, and a NAT gateway.
+// What terraform/examples/small needs: three instances with 2 vCPUs, one more in each of its two groups, and a NAT gateway.
 var (
 	firstVCPUs     = []need{{6, "the small example", Failed}, {10, "the small example with an instance refresh", Warning}}
 	firstAddresses = []need{{1, "the small example's NAT gateway", Failed}}

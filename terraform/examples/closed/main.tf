@@ -26,12 +26,12 @@ module "cluster" {
   services_without_fips   = var.services_without_fips
   replace_unhealthy_nodes = var.replace_unhealthy_nodes
 
-  masters               = { count = 3 }
+  masters               = { count = 3, instance_type = var.instance_type }
   encrypt_secrets       = true
   create_karpenter_role = true
   api_cidr_blocks       = [module.vpc.cidr_block]
 
   pools = {
-    general = { min_size = 2 }
+    general = { min_size = 2, instance_types = [var.instance_type] }
   }
 }

@@ -32,3 +32,9 @@ variable "replace_unhealthy_nodes" {
   type        = bool
   default     = true
 }
+
+variable "instance_type" {
+  description = "The type of all nodes, for x86_64. Changing it replaces them"
+  type        = string
+  default     = "m6i.large" # AWS encrypts the traffic between such instances
+}

@@ -13,8 +13,10 @@ module "vpc" {
 }
 
 locals {
+  xlarge = "${split(".", var.instance_type)[0]}.xlarge"
+
   arm64_pools = {
-    for name, pool in { arm64 = { instance_types = ["m6g.large"], min_size = 0, max_size = 10 } } : name => pool if var.arm64_ami_id != ""
+    for name, pool in { arm64 = { instance_types = ["m7g.large"], min_size = 0, max_size = 10 } } : name => pool if var.arm64_ami_id != ""
   }
 }
 
@@ -29,7 +31,7 @@ module "cluster" {
   vpc_id        = module.vpc.vpc_id
   subnet_ids    = module.vpc.private_subnet_ids
 
-  masters                        = { count = 3, instance_type = "m5.xlarge" }
+  masters                        = { count = 3, instance_type = local.xlarge }
   pod_prefixes                   = 7 # 92 pods on each node
   encrypt_secrets                = true
   audit_logs                     = true
@@ -43,10 +45,10 @@ module "cluster" {
   create_private_zone = true
 
   pools = merge(local.arm64_pools, {
-    general = { min_size = 3, max_size = 20, warm_pool_size = 2 }
+    general = { min_size = 3, max_size = 20, warm_pool_size = 2, instance_types = [var.instance_type] }
 
     batch = {
-      instance_types = ["m5.xlarge", "m5d.xlarge", "r5.xlarge"]
+      instance_types = distinct([local.xlarge, "m6i.xlarge", "r6i.xlarge"])
       spot           = true
       min_size       = 0
       max_size       = 50
@@ -55,11 +57,12 @@ module "cluster" {
     }
 
     ingress = {
-      role        = "loadbalancer"
-      min_size    = 2
-      subnet_ids  = module.vpc.public_subnet_ids
-      elastic_ips = true
-      ingress     = [{ port = 80 }, { port = 443 }]
+      role           = "loadbalancer"
+      instance_types = [var.instance_type]
+      min_size       = 2
+      subnet_ids     = module.vpc.public_subnet_ids
+      elastic_ips    = true
+      ingress        = [{ port = 80 }, { port = 443 }]
     }
   })
 }

@@ -32,3 +32,9 @@ variable "fips" {
   type        = bool
   default     = false
 }
+
+variable "instance_type" {
+  description = "The type of the nodes, for x86_64. Masters get its family's xlarge. Changing it replaces them"
+  type        = string
+  default     = "m6i.large" # AWS encrypts the traffic between such instances
+}

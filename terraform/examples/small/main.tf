@@ -20,7 +20,8 @@ module "cluster" {
   open_ports_between_nodes = ["prometheus"]
   replace_unhealthy_nodes  = var.replace_unhealthy_nodes
 
+  masters = { instance_type = var.instance_type }
   pools = {
-    general = { min_size = 2 }
+    general = { min_size = 2, instance_types = [var.instance_type] }
   }
 }

@@ -32,9 +32,9 @@ module "cluster" {
   encrypt_secrets         = true
   replace_unhealthy_nodes = var.replace_unhealthy_nodes
 
-  masters = { count = var.stage == "active" ? 3 : 0, instance_type = "m5.xlarge" }
+  masters = { count = var.stage == "active" ? 3 : 0, instance_type = "${split(".", var.instance_type)[0]}.xlarge" }
   pools = {
-    general = { min_size = var.stage == "active" ? 3 : 0 }
+    general = { min_size = var.stage == "active" ? 3 : 0, instance_types = [var.instance_type] }
   }
 }
 

@@ -18,6 +18,7 @@ var ec2Operations = map[string]operation{
 	"DescribeAvailabilityZones":     describeAvailabilityZones,
 	"DescribeInstances":             describeInstances,
 	"DescribeInstanceStatus":        describeInstanceStatus,
+	"DescribeInstanceTypeOfferings": describeInstanceTypeOfferings,
 	"DescribeInstanceTypes":         describeInstanceTypes,
 	"DescribeNetworkInterfaces":     describeNetworkInterfaces,
 	"DescribeRegions":               describeRegions,
@@ -98,6 +99,14 @@ func accept(filters []filter, tags map[string]string, values func(name string) (
 		}
 	}
 	return true, nil
+}
+
+// oneValueEach returns the lookup that accept needs, for a resource that has one value for each filter.
+func oneValueEach(values map[string]string) func(name string) ([]string, bool) {
+	return func(name string) ([]string, bool) {
+		value, known := values[name]
+		return []string{value}, known
+	}
 }
 
 func cutTag(name string) (string, bool) {

@@ -3,6 +3,7 @@ package cloud
 import (
 	"maps"
 	"slices"
+	"strings"
 )
 
 // instanceType is the part of a type's description that node agents read.
@@ -22,6 +23,8 @@ var instanceTypes = map[string]instanceType{
 	"m5.xlarge":   {"x86_64", 4, 16384, 4, 15},
 	"m5.4xlarge":  {"x86_64", 16, 65536, 8, 30},
 	"m6g.large":   {"arm64", 2, 8192, 3, 10},
+	"m6i.large":   {"x86_64", 2, 8192, 3, 10},
+	"m6i.xlarge":  {"x86_64", 4, 16384, 4, 15},
 	"c5.large":    {"x86_64", 2, 4096, 3, 10},
 	"c5.18xlarge": {"x86_64", 72, 147456, 15, 50},
 	"r5.large":    {"x86_64", 2, 16384, 3, 10},
@@ -46,6 +49,15 @@ type xmlInstanceType struct {
 	IPv4PerENI    int      `xml:"networkInfo>ipv4AddressesPerInterface"`
 	IPv6PerENI    int      `xml:"networkInfo>ipv6AddressesPerInterface"`
 	IPv6          bool     `xml:"networkInfo>ipv6Supported"`
+	Encrypts      bool     `xml:"networkInfo>encryptionInTransitSupported"`
+	DefaultCard   int      `xml:"networkInfo>defaultNetworkCardIndex"`
+	Card          xmlCard  `xml:"networkInfo>networkCards>item"`
+	Markets       []string `xml:"supportedUsageClasses>item"`
+}
+
+type xmlCard struct {
+	Index      int `xml:"networkCardIndex"`
+	Interfaces int `xml:"maximumNetworkInterfaces"`
 }
 
 func describeInstanceTypes(a *call) (any, error) {
@@ -60,7 +72,7 @@ func describeInstanceTypes(a *call) (any, error) {
 		t := instanceTypes[name]
 		accepted, err := a.accept(nil, func(filter string) ([]string, bool) {
 			v, known := map[string]string{
-				"instance-type": name, "processor-info.supported-architecture": t.arch,
+				"instance-type": name, "processor-info.supported-architecture": t.arch, "supported-virtualization-type": "hvm",
 			}[filter]
 			return []string{v}, known
 		})
@@ -71,6 +83,7 @@ func describeInstanceTypes(a *call) (any, error) {
 			all = append(all, xmlInstanceType{
 				name, true, "nitro", []string{t.arch}, t.vcpus, t.memoryMiB,
 				t.interfaces, 1, t.addressesPerENI, t.addressesPerENI, true,
+				strings.HasPrefix(name, "m6i."), 0, xmlCard{0, t.interfaces}, []string{"on-demand", "spot"},
 			})
 		}
 	}
@@ -78,5 +91,37 @@ func describeInstanceTypes(a *call) (any, error) {
 	return struct {
 		Types     []xmlInstanceType `xml:"instanceTypeSet>item"`
 		NextToken string            `xml:"nextToken,omitempty"`
+	}{items, next}, err
+}
+
+// describeInstanceTypeOfferings offers every type in every zone.
+func describeInstanceTypeOfferings(a *call) (any, error) {
+	type offering struct {
+		Type     string `xml:"instanceType"`
+		Kind     string `xml:"locationType"`
+		Location string `xml:"location"`
+	}
+	kind, locations := "region", []string{a.opts.Region}
+	if a.form.get("LocationType") == "availability-zone" {
+		kind, locations = "availability-zone", a.zones
+	}
+
+	var all []offering
+	for _, name := range slices.Sorted(maps.Keys(instanceTypes)) {
+		for _, location := range locations {
+			accepted, err := a.accept(nil, oneValueEach(map[string]string{"instance-type": name, "location": location}))
+			if err != nil {
+				return nil, err
+			}
+			if accepted {
+				all = append(all, offering{name, kind, location})
+			}
+		}
+	}
+
+	items, next, err := ec2Page(a, all)
+	return struct {
+		Offerings []offering `xml:"instanceTypeOfferingSet>item"`
+		NextToken string     `xml:"nextToken,omitempty"`
 	}{items, next}, err
 }

@@ -13,6 +13,7 @@ from moto.autoscaling.models import AutoScalingBackend, FakeAutoScalingGroup, Li
 from moto.autoscaling.responses import AutoScalingResponse
 from moto.core.authorization import ActionAuthenticatorMixin
 from moto.core.responses import ActionResult, EmptyResult
+from moto.ec2.models.instance_types import INSTANCE_TYPE_OFFERINGS
 from moto.ec2.models.instances import MetadataOptions
 from moto.ec2.models.launch_templates import LaunchTemplateBackend
 from moto.ec2.models.security_groups import SecurityGroupRule
@@ -218,6 +219,11 @@ def get_replication(original, self):
     stored = self.backend.get_bucket_replication(self.bucket_name)
     return xmltodict.unparse({"ReplicationConfiguration": stored}) if stored else original(self)
 
+
+# Moto has no offerings for China. The trial's type is in its price list.
+INSTANCE_TYPE_OFFERINGS["availability-zone"]["cn-north-1"] = [
+    {"InstanceType": "m6i.large", "LocationType": "availability-zone", "Location": "cn-north-1" + zone} for zone in "abcd"
+]
 
 # Moto knows neither EC2's quotas nor the default key for EBS.
 ServiceQuotasResponse.get_service_quota = lambda _: json.dumps({"Quota": {"Value": 64.0}})
