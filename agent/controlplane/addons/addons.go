@@ -69,11 +69,14 @@ type Reconciler struct {
 	client *kube.Client
 	logger *slog.Logger
 	kinds  map[schema.GroupVersionKind]kind // API discovery cache
+
+	policies policies
 }
 
 // New returns a Reconciler. The client needs administrator permissions.
 func New(client *kube.Client, logger *slog.Logger) *Reconciler {
-	return &Reconciler{client: client, logger: logger, kinds: map[schema.GroupVersionKind]kind{}}
+	return &Reconciler{client: client, logger: logger, kinds: map[schema.GroupVersionKind]kind{},
+		policies: policies{versions: map[identity]string{}}}
 }
 
 // Round applies want once and returns the status of every file. An error means that the round could not start, or that another master

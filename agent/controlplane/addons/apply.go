@@ -9,6 +9,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
@@ -126,6 +127,12 @@ func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err
 		return nil, err
 	}
 	for _, o := range ready {
+		if !o.isMutatingPolicy() {
+			if err := r.policies.await(ctx); err != nil {
+				return nil, err
+			}
+		}
+
 		apply := r.applyOne
 		if o.isJob() {
 			apply = r.applyJob
@@ -144,7 +151,7 @@ func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err
 			r.fail(o, err)
 		}
 	}
-	return waiting, nil
+	return waiting, r.policies.await(ctx)
 }
 
 // fail records that an object could not be applied.
@@ -154,7 +161,7 @@ func (r *round) fail(o *object, err error) {
 
 // applyOne applies an object and takes ownership of conflicting fields, except those that yield leaves to other managers.
 func (r *round) applyOne(ctx context.Context, o *object) error {
-	_, err := r.client.Apply(ctx, o.kind.resource, o.DeepCopy(), Manager, false)
+	err := r.write(ctx, o, o.DeepCopy(), false)
 	if !apierrors.IsConflict(err) {
 		return err
 	}
@@ -167,6 +174,14 @@ func (r *round) applyOne(ctx context.Context, o *object) error {
 		result := r.result(o.File)
 		result.notes = append(result.notes, fmt.Sprintf("%s: others set %s", o, strings.Join(yielded, ", ")))
 	}
-	_, err = r.client.Apply(ctx, o.kind.resource, wanted, Manager, o.builtin == "")
+	return r.write(ctx, o, wanted, o.builtin == "")
+}
+
+// write sends some or all of an object's fields to the API server.
+func (r *round) write(ctx context.Context, o *object, fields *unstructured.Unstructured, force bool) error {
+	live, err := r.client.Apply(ctx, o.kind.resource, fields, Manager, force)
+	if err == nil {
+		r.policies.record(o, live.GetResourceVersion())
+	}
 	return err
 }

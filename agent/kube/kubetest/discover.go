@@ -18,6 +18,10 @@ var served = map[string]metav1.APIResource{
 	"api/v1/secrets":         {Kind: "Secret", Namespaced: true},
 	"api/v1/serviceaccounts": {Kind: "ServiceAccount", Namespaced: true},
 	"api/v1/services":        {Kind: "Service", Namespaced: true},
+
+	"apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies":       {Kind: "MutatingAdmissionPolicy"},
+	"apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicybindings": {Kind: "MutatingAdmissionPolicyBinding"},
+
 	"apis/apiextensions.k8s.io/v1/customresourcedefinitions": {Kind: "CustomResourceDefinition"},
 	"apis/apps/v1/daemonsets":                                {Kind: "DaemonSet", Namespaced: true},
 	"apis/apps/v1/deployments":                               {Kind: "Deployment", Namespaced: true},
