@@ -19,8 +19,19 @@ type Access struct {
 type PodRole struct {
 	// ServiceAccount is the service account as `NAMESPACE/NAME`, such as `shop/reader`. Required and unique.
 	ServiceAccount string `yaml:"serviceAccount,omitempty"`
-	// Role is the ARN of the IAM role. Required.
+	// Role is the IAM role, by ARN or name. A name refers to a role without a path in the masters' account. Required.
 	Role string `yaml:"role,omitempty"`
+}
+
+// IsByName reports whether Role is a name.
+func (p PodRole) IsByName() bool { return roleName.MatchString(p.Role) }
+
+// ARN returns the role's ARN, given the masters' partition and account.
+func (p PodRole) ARN(partition, account string) string {
+	if p.IsByName() {
+		return "arn:" + partition + ":iam::" + account + ":role/" + p.Role
+	}
+	return p.Role
 }
 
 // IAMIdentity maps an IAM role or user to a Kubernetes user and groups.
@@ -65,8 +76,8 @@ func (v *validator) access() {
 		if len(validation.IsDNS1123Label(namespace)) > 0 || len(validation.IsDNS1123Subdomain(name)) > 0 {
 			v.fail(path+".serviceAccount", "not a service account: "+quote(pods.ServiceAccount), "write NAMESPACE/NAME, for instance shop/reader")
 		}
-		if !roleARN.MatchString(pods.Role) {
-			v.fail(path+".role", "not the ARN of an IAM role: "+quote(pods.Role), "write arn:PARTITION:iam::ACCOUNT:role/NAME")
+		if !roleARN.MatchString(pods.Role) && !pods.IsByName() {
+			v.fail(path+".role", "not an IAM role: "+quote(pods.Role), "write its name, or arn:PARTITION:iam::ACCOUNT:role/NAME")
 		}
 	}
 	uniqueBy(v, "access.pods", v.config.Access.Pods, func(p PodRole) string { return p.ServiceAccount }, ".serviceAccount")

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"strings"
@@ -23,6 +24,9 @@ type Addons struct{ m *maker }
 func NewAddons(in Input) Addons {
 	m := newMaker(in)
 	m.deriveData()
+	if _, set := m.data.Env["VPC_ID"]; !set && m.data.Env != nil { // not in the nodes' environment, whose change restarts units
+		m.data.Env["VPC_ID"] = cmp.Or(m.data.Instance.VPCID, "vpc-unknown")
+	}
 	return Addons{m}
 }
 

@@ -88,8 +88,9 @@ func (n Node) Policy() Policy {
 	if signs && len(n.Config.Access.Pods) > 0 {
 		var arns []string
 		for _, pods := range n.Config.Access.Pods {
-			if !slices.Contains(arns, pods.Role) {
-				arns = append(arns, pods.Role)
+			arn := pods.ARN(n.Partition, "*")
+			if !slices.Contains(arns, arn) {
+				arns = append(arns, arn)
 			}
 		}
 		p.allow(arns, "sts:AssumeRole", "sts:TagSession")

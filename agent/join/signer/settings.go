@@ -26,6 +26,12 @@ type Settings struct {
 func SettingsOf(n *node.Node) (s Settings, signs bool) {
 	authority, hasKey := node.SigningAuthority(n.Want)
 	serves := slices.ContainsFunc(n.Want.Certs, func(c plan.Cert) bool { return c.Path == joinCertPath })
+
+	roles := slices.Clone(n.Config.Access.Pods)
+	for i, pods := range roles {
+		roles[i].Role = pods.ARN(n.Facts.Instance.Partition, n.Facts.Instance.AccountID)
+	}
+
 	return Settings{
 		Cluster:   n.Config.Cluster,
 		Addresses: n.Addresses(),
@@ -33,6 +39,6 @@ func SettingsOf(n *node.Node) (s Settings, signs bool) {
 		Authority: authority,
 		Life:      n.Config.PKI.Life,
 		IAM:       n.Config.Access.IAM,
-		Pods:      podidentity.MasterSettings{Cluster: n.Config.Cluster, Roles: n.Config.Access.Pods, API: n.API()},
+		Pods:      podidentity.MasterSettings{Cluster: n.Config.Cluster, Roles: roles, API: n.API()},
 	}, hasKey && serves
 }

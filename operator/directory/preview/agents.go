@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"rekindle/agent/config"
 	"rekindle/internal/human"
 	"rekindle/internal/released"
 	"rekindle/operator/directory"
@@ -13,12 +14,16 @@ import (
 // OlderAgents returns a warning for each version of the nodes' agents that is older than own, and may lack a setting of next.
 func OlderAgents(next directory.Content, agents []string, own string) (warnings []string) {
 	keys := keysOf(next)
+	byName := slices.ContainsFunc(next.Config("", "").Readable.Access.Pods, config.PodRole.IsByName)
 	for _, agent := range slices.Compact(slices.Sorted(slices.Values(agents))) {
 		if agent == "" || !released.IsOlder(agent, own) {
 			continue
 		}
 
 		unknown := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return released.HasSetting(agent, key) })
+		if byName && released.IsOlder(agent, "0.2.0") {
+			unknown = append(unknown, "a role's name in access.pods")
+		}
 		if len(unknown) > 0 {
 			warnings = append(warnings, fmt.Sprintf("some nodes run rekindle %s, which may not know %s: if so, they cannot take "+
 				"this publication, and neither can new nodes of their AMI; upgrade the agents first (docs/guides/upgrade-agent.md)",
