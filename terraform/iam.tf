@@ -24,7 +24,7 @@ locals {
     master    = aws_iam_role.node["master"].name
   }))
 
-  pod_role_arns = concat(var.pod_role_arns, aws_iam_role.autoscaler[*].arn, aws_iam_role.karpenter[*].arn)
+  pod_role_arns = concat(var.pod_role_arns, aws_iam_role.autoscaler[*].arn, [for role in aws_iam_role.addon : role.arn])
 
   # `rekindle iam` allows the key for Secrets only while it is configured. Here it stays allowed, for the backups from that time.
   # Audit logs are always allowed, because cluster.yaml can turn them on too.

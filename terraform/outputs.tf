@@ -70,5 +70,5 @@ output "cluster_autoscaler_role_arn" {
 
 output "karpenter_role_arn" {
   description = "Karpenter's role, for `access.pods`"
-  value       = one(aws_iam_role.karpenter[*].arn)
+  value       = try(aws_iam_role.addon["karpenter"].arn, null)
 }

@@ -18,6 +18,9 @@ locals {
   untagged  = { for key, value in local.tags : key => value if key != "KubernetesCluster" }
   own_group = length(flatten([var.masters.security_group_ids, [for pool in var.pools : pool.security_group_ids]])) == 0
 
+  # So does the load balancer controller, on an instance with several groups. It knows only the newer tag.
+  nodes_tags = merge(local.tags, var.create_load_balancer_controller_role ? { "kubernetes.io/cluster/${local.cluster}" = "owned" } : {})
+
   ingress = merge([for name, pool in var.pools : {
     for rule in pool.ingress : "${name}/${rule.protocol}/${rule.port}/${rule.cidr_block}" => merge(rule, { pool = name })
   }]...)
@@ -29,7 +32,7 @@ resource "aws_security_group" "this" {
   name        = "${var.name}-${each.key}"
   description = "The ${each.key} of the cluster ${var.name}"
   vpc_id      = var.vpc_id
-  tags        = merge(each.key == "nodes" && local.own_group ? local.tags : local.untagged, { Name = "${var.name}-${each.key}" })
+  tags        = merge(each.key == "nodes" && local.own_group ? local.nodes_tags : local.untagged, { Name = "${var.name}-${each.key}" })
 }
 
 resource "aws_vpc_security_group_ingress_rule" "between_nodes" {

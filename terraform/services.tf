@@ -4,6 +4,7 @@ locals {
   services = compact(concat(
     ["autoscaling", "ec2", "ecr.api", "ecr.dkr", "s3", "sts"],
     [var.encrypt_secrets ? "kms" : "", var.create_private_zone ? "route53" : ""],
+    [var.create_load_balancer_controller_role ? "elasticloadbalancing" : ""],
     var.session_manager ? ["ssm", "ssmmessages"] : [],
   ))
 

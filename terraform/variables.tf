@@ -495,3 +495,24 @@ variable "create_karpenter_role" {
   default     = false
   nullable    = false
 }
+
+variable "tag_amis_for_karpenter" {
+  description = "Tag `ami_id` and `arm64_ami_id`, so that the nodes of `rekindle init --with karpenter` follow them"
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
+variable "create_ebs_csi_driver_role" {
+  description = "Create an IAM role for the EBS CSI driver's controller"
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
+variable "create_load_balancer_controller_role" {
+  description = "Create an IAM role for the AWS Load Balancer Controller, which may then open ports of the group `nodes`"
+  type        = bool
+  default     = false
+  nullable    = false
+}

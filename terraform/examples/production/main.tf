@@ -40,6 +40,10 @@ module "cluster" {
   replace_unhealthy_nodes        = true
   create_cluster_autoscaler_role = true
 
+  # For `rekindle init --with ebs,load-balancers`.
+  create_ebs_csi_driver_role           = true
+  create_load_balancer_controller_role = true
+
   api_load_balancer   = { internal = true }
   api_cidr_blocks     = [module.vpc.cidr_block]
   create_private_zone = true

@@ -20,6 +20,10 @@ module "cluster" {
   open_ports_between_nodes = ["prometheus"]
   replace_unhealthy_nodes  = var.replace_unhealthy_nodes
 
+  # For `rekindle init --with ebs,load-balancers`.
+  create_ebs_csi_driver_role           = true
+  create_load_balancer_controller_role = true
+
   masters = { instance_type = var.instance_type }
   pools = {
     general = { min_size = 2, instance_types = [var.instance_type] }

@@ -32,6 +32,9 @@ module "cluster" {
   encrypt_secrets         = true
   replace_unhealthy_nodes = var.replace_unhealthy_nodes
 
+  create_ebs_csi_driver_role           = true
+  create_load_balancer_controller_role = true
+
   masters = { count = var.stage == "active" ? 3 : 0, instance_type = "${split(".", var.instance_type)[0]}.xlarge" }
   pools = {
     general = { min_size = var.stage == "active" ? 3 : 0, instance_types = [var.instance_type] }

@@ -64,6 +64,7 @@ func TestExamples(t *testing.T) {
 				t.Parallel()
 				m := startMoto(t, p.region)
 				w := &walk{T: t, workspace: newWorkspace(t, m, p.program, example), machines: newMachines(t, m, programs), assets: assets}
+				w.override(t, allAddons())
 				for _, step := range []struct {
 					name string
 					do   func()
@@ -71,6 +72,7 @@ func TestExamples(t *testing.T) {
 					{"the store comes before the AMI", w.publish},
 					{"a second plan is empty", w.launch},
 					{"the policies are those of rekindle iam", w.comparePolicies},
+					{"the add-ons have their roles", w.checkAddonRoles},
 					{"only masters upload audit logs, and only on request", func() { w.compareUserData(example == "production") }},
 					{"agents boot and complete their hooks", w.boot},
 					{"the doctor finds nothing wrong", w.examine},
@@ -287,7 +289,9 @@ func (w *walk) loseMasters() {
 
 func (w *walk) changeAMI() {
 	w.machines.endAll(w.T)
-	w.apply(w.T, map[string]any{"ami_id": w.machines.register(w.T, "second")})
+	second := w.machines.register(w.T, "second")
+	w.apply(w.T, map[string]any{"ami_id": second})
+	w.checkKarpentersAMI(second)
 	w.awaitTag("moto:refresh", "100-110")
 }
 

@@ -31,6 +31,9 @@ func TestUpgrade(t *testing.T) {
 			t.Parallel()
 			m := startMoto(t, "eu-central-1")
 			w := newWorkspaceFrom(t, m, program, example, releasedModule(t))
+			if example == "production" {
+				w.override(t, "create_karpenter_role = true") // its role has moved within the module
+			}
 			w.apply(t, map[string]any{"ami_id": m.register(t, "first")})
 			groups := w.outputs(t).Groups
 			m.checkHooks(t, groups["master"], 600)
@@ -57,7 +60,7 @@ func releasedModule(t *testing.T) fs.FS {
 
 func upgrade(t *testing.T, m *moto, w *workspace) {
 	t.Helper()
-	const script = `rm -r "$1"/*.tf "$1"/generated "$1"/modules && cp -r "$0"/*.tf "$0"/*.json "$0"/generated "$0"/modules "$1"`
+	const script = `rm -r "$1"/*.tf "$1"/generated "$1"/modules && cp -r "$0"/*.tf "$0"/*.json "$0"/generated "$0"/policies "$0"/modules "$1"`
 	update := exec.CommandContext(t.Context(), "sh", "-c", script, moduleDir, filepath.Join(w.dir, "../.."))
 	if out, err := update.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
