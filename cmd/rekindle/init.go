@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -10,39 +12,95 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/internal/human"
+	"rekindle/operator/directory"
 	"rekindle/operator/directory/starter"
 )
 
-func initCommand() *cobra.Command {
-	var options starter.Options
-	command := &cobra.Command{
-		Use:     "init DIR",
-		Short:   "write the directory of a new cluster",
-		Long:    `It overwrites nothing, and exits with 2 if DIR has a cluster.yaml.`,
-		Example: `  rekindle init prod --store s3://my-bucket/prod`,
-		Args:    cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			dir := args[0]
-			whole, err := filepath.Abs(dir)
-			if err != nil {
-				return err
-			}
-			options.Cluster = cmp.Or(options.Cluster, strings.ToLower(filepath.Base(whole)))
+type initFlags struct {
+	starter.Options
+	with []string
+}
 
-			written, err := starter.Write(dir, options)
-			if err != nil {
+func initCommand() *cobra.Command {
+	var flags initFlags
+	command := &cobra.Command{
+		Use:   "init DIR",
+		Short: "write the directory of a new cluster, or put tested add-ons into one",
+		Long: `It overwrites nothing. If DIR has a cluster.yaml, it only adds what --with names, and exits with 2 without that flag.
+
+--with writes each add-on's version and values below addons/, and its IAM role into access.pods. See docs/guides/ready.md.`,
+		Example: `  rekindle init prod --store s3://my-bucket/prod
+  rekindle init prod --with ebs,load-balancers,karpenter,network-policy`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := flags.run(c, args[0]); err != nil {
 				return exit{exitUsage, err}
 			}
-			fmt.Fprintf(c.OutOrStdout(), "%s: wrote %s for the cluster %s\nnext: edit cluster.yaml, then run `%s`\n",
-				dir, strings.Join(written, ", "), options.Cluster, human.Command("mirror", dir))
 			return nil
 		},
 	}
 	set := command.Flags()
-	set.StringVar(&options.Cluster, "cluster", "", "the cluster's name (default: the directory's)")
-	set.StringVar(&options.Kubernetes, "kubernetes", config.ExampleVersion, "the Kubernetes version")
-	set.StringVar(&options.Store, "store", "", "s3://BUCKET/PREFIX or dir:///PATH")
+	set.StringVar(&flags.Cluster, "cluster", "", "the cluster's name (default: the directory's)")
+	set.StringVar(&flags.Kubernetes, "kubernetes", config.ExampleVersion, "the Kubernetes version")
+	set.StringVar(&flags.Store, "store", "", "s3://BUCKET/PREFIX or dir:///PATH")
+	set.StringSliceVar(&flags.with, "with", nil, "add-ons: "+strings.Join(starter.Names(), ", "))
+	_ = command.RegisterFlagCompletionFunc("with", cobra.FixedCompletions(starter.Names(), cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	return command
+}
+
+func (f *initFlags) run(c *cobra.Command, dir string) error {
+	addons, err := starter.Find(f.with)
+	if err != nil {
+		return fmt.Errorf("--with: %w", err)
+	}
+	whole, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	f.Cluster = cmp.Or(f.Cluster, strings.ToLower(filepath.Base(whole)))
+
+	_, err = os.Lstat(filepath.Join(dir, directory.ClusterFile))
+	extends := err == nil && len(addons) > 0
+	if extends && (c.Flags().Changed("kubernetes") || c.Flags().Changed("store")) {
+		return fmt.Errorf("%s has a cluster.yaml already: edit it, and leave out --kubernetes and --store", dir)
+	}
+
+	out, next := c.OutOrStdout(), "run"
+	if !extends {
+		written, err := starter.Write(dir, f.Options)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "%s: wrote %s for the cluster %s\n", dir, strings.Join(written, ", "), f.Cluster)
+		next = "edit cluster.yaml, then run"
+	}
+	if len(addons) > 0 {
+		added, err := starter.Add(dir, f.Cluster, addons)
+		if err != nil {
+			return err
+		}
+		printAdded(out, dir, added, addons)
+	}
+	fmt.Fprintf(out, "next: %s `%s`\n", next, human.Command("mirror", dir))
+	return nil
+}
+
+func printAdded(out io.Writer, dir string, added starter.Added, addons []starter.Addon) {
+	if len(added.Written) > 0 {
+		fmt.Fprintf(out, "%s: wrote %s\n", dir, strings.Join(added.Written, ", "))
+	}
+	if len(added.Kept) > 0 {
+		fmt.Fprintf(out, "%s: has %s already, whose files were kept\n", dir, strings.Join(added.Kept, ", "))
+	}
+
+	for _, a := range addons {
+		if len(a.Variables) > 0 {
+			fmt.Fprintf(out, "%s needs its IAM role: set `%s = true` in the Terraform module\n", a.Name, strings.Join(a.Variables, " = true` and `"))
+		}
+	}
+	for _, warning := range added.Warnings {
+		fmt.Fprintln(out, "warning:", warning)
+	}
 }
 
 func schemaCommand() *cobra.Command {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,13 +10,16 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"rekindle/agent/config"
 	"rekindle/internal/human"
+	"rekindle/operator/directory"
 	"rekindle/operator/mirror"
 )
 
@@ -40,6 +44,8 @@ file in version control. Partial downloads are in DIR/.mirror.
 
 It looks everything up first. If anything is unavailable, it lists that, downloads nothing, and exits with 1, also with
 --dry-run. It names the images that it cannot find by itself.
+
+A chart that an add-on's helm.yaml names is downloaded first, into that add-on's directory. Commit it.
 
 A program that you put into DIR stays, and so does a downloaded file that you replaced. When kubernetes.version changes,
 the old version's files stay too, because nodes need them until the upgrade is over.
@@ -88,47 +94,82 @@ func downloadFlags(set *pflag.FlagSet, o *mirror.Options) {
 	set.IntVar(&o.Parallel, "parallel", 4, "number of parallel downloads")
 }
 
-func (f *mirrorFlags) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) (err error) {
+func (f *mirrorFlags) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) error {
 	if err := f.check(); err != nil {
 		return exit{exitUsage, err}
 	}
-	d, err := readDirectory(ctx, stdin, f.Dir, f.config, "")
-	if err != nil {
+	layers, problems, err := readLayers(stdin, f.config)
+	if err = cmp.Or(err, problems.Err()); err != nil {
+		return exit{exitUsage, err}
+	}
+
+	fresh, err := f.pass(ctx, layers, stdout, stderr)
+	if err != nil || !f.OnlyCharts {
 		return err
 	}
-	defer func() { err = errors.Join(err, d.Close()) }()
-	if d.Unrendered {
-		return exit{exitUsage, d.Problems.Err()}
+	if f.dryRun {
+		fmt.Fprintln(stderr, "only the charts are listed: their images are not known until they are here")
+		return nil
 	}
-	f.Content = d.Content
+	fmt.Fprintf(stderr, "downloaded %s\n", human.Count(fresh, "chart", "charts"))
+	_, err = f.pass(ctx, layers, stdout, stderr)
+	return err
+}
+
+// pass gathers the charts if one is missing, and otherwise everything. It returns how many files were new.
+func (f *mirrorFlags) pass(ctx context.Context, layers []config.Layer, stdout, stderr io.Writer) (fresh int, err error) {
+	d, err := directory.Read(ctx, f.Dir, directory.Options{Layers: layers})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, d.Close()) }()
+	f.Content, f.Charts = d.Content, d.Charts
+	hasCharts := f.OnlyCharts // from the first pass
+	f.OnlyCharts = !hasCharts && slices.ContainsFunc(d.Charts, func(c directory.Chart) bool { return c.Missing })
+	if d.Unrendered && !f.OnlyCharts {
+		return 0, exit{exitUsage, d.Problems.Err()}
+	}
 
 	bar := newProgressBar(stderr)
 	bar.lines = stderr
 	f.Progress = bar.show
 	m, err := mirror.New(f.Options)
 	if err != nil {
-		return exit{exitUsage, err}
+		return 0, exit{exitUsage, err}
 	}
-	fmt.Fprintf(stderr, "looking up %d files\n", len(m.Items()))
+	fmt.Fprintf(stderr, "looking up %s\n", human.Count(len(m.Items()), "file", "files"))
 	err = m.LookUp(ctx)
 	unavailable := errors.Is(err, mirror.ErrUnavailable)
 	switch {
 	case f.dryRun && unavailable: // the list shows each error next to its item
-		return errors.Join(f.list(stdout, m), mirror.ErrUnavailable)
+		return 0, errors.Join(f.list(stdout, m), mirror.ErrUnavailable)
 	case f.dryRun && err == nil:
-		return f.list(stdout, m)
+		return 0, f.list(stdout, m)
+	case err != nil && hasCharts:
+		return 0, fmt.Errorf("%w\nnothing but the charts was downloaded", err)
+	case err != nil:
+		return 0, fmt.Errorf("%w\nnothing was downloaded", err)
 	}
-	if err != nil {
-		return fmt.Errorf("%w\nnothing was downloaded", err)
-	}
+
 	start, items := time.Now(), m.Items()
 	err = m.Gather(ctx)
 	bar.end()
 	if err != nil {
-		return fmt.Errorf("%w\nwhat was downloaded is kept: run it again to go on", err)
+		return 0, fmt.Errorf("%w\nwhat was downloaded is kept: run it again to go on", err)
 	}
-	f.report(stdout, m, items, time.Since(start))
-	return nil
+	if !f.OnlyCharts {
+		f.report(stdout, m, items, time.Since(start))
+	}
+	return countFresh(items), nil
+}
+
+func countFresh(items []mirror.Item) (fresh int) {
+	for _, i := range items {
+		if !i.Here {
+			fresh++
+		}
+	}
+	return fresh
 }
 
 func (f *mirrorFlags) check() error {
@@ -192,12 +233,6 @@ func printNotices(out io.Writer, m *mirror.Mirror) {
 
 // report prints a summary and the next step.
 func (f *mirrorFlags) report(out io.Writer, m *mirror.Mirror, before []mirror.Item, took time.Duration) {
-	fresh := 0
-	for _, i := range before {
-		if !i.Here {
-			fresh++
-		}
-	}
 	printNotices(out, m)
 	if old := m.Obsolete(); len(old) > 0 {
 		fmt.Fprintf(out, "note: %d files of earlier runs are not needed any more, such as %s: once no node runs those versions, remove them with --prune\n", len(old), old[0])
@@ -207,7 +242,7 @@ func (f *mirrorFlags) report(out io.Writer, m *mirror.Mirror, before []mirror.It
 		state = "gathered, apart from " + human.Count(m.Doubts, "image", "images") + " in the notes,"
 	}
 	fmt.Fprintf(out, "%s: %s for Kubernetes %s on %s: %d files, of which %d were new (%s) in %s\n", f.Dir, state, m.Config.Kubernetes.Version,
-		strings.Join(m.Arches, " and "), len(before), fresh, human.Bytes(mirror.Bytes(before)), human.Duration(took))
+		strings.Join(m.Arches, " and "), len(before), countFresh(before), human.Bytes(mirror.Bytes(before)), human.Duration(took))
 	store := m.Config.Store
 	if !strings.HasPrefix(store, "s3://") && !strings.HasPrefix(store, "dir://") {
 		store = "s3://BUCKET/PREFIX"

@@ -36,6 +36,8 @@ type Directory struct {
 	ExposesKey bool
 	// Images are those that nodes can pull from the store, by name.
 	Images map[string]layout.Image
+	// Charts are those that a helm.yaml names.
+	Charts []Chart
 
 	files     fs.FS
 	omitted   map[string]bool

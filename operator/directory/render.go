@@ -16,9 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/validation"
-	"sigs.k8s.io/yaml"
-
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/addons"
 	"rekindle/agent/controlplane/addons/objects"
@@ -26,18 +23,8 @@ import (
 	"rekindle/internal/human"
 )
 
-const (
-	releaseFile = "helm.yaml"
-	// renderTimeout limits one run of helm or kubectl. The largest charts take seconds, but a kustomization may download its bases.
-	renderTimeout = 2 * time.Minute
-)
-
-// release is the content of helm.yaml.
-type release struct {
-	Name        string   `json:"name"`
-	Namespace   string   `json:"namespace"`
-	APIVersions []string `json:"apiVersions"`
-}
+// renderTimeout limits one run of helm or kubectl. The largest charts take seconds, but a kustomization may download its bases.
+const renderTimeout = 2 * time.Minute
 
 // source is what a directory of add-ons is rendered from.
 type source struct {
@@ -126,8 +113,15 @@ func (d *Directory) findSource(dir string) (source, error) {
 	}
 
 	from := source{inputs: slices.Concat(charts, values, []string{releaseFile})}
+	r, err := d.readRelease(dir)
+	if err != nil {
+		return from, err
+	}
+	if r.Chart != "" {
+		return d.helmWithNamed(from, Chart{Dir: dir, Repository: r.Repository, Name: r.Chart, Version: r.Version}, values)
+	}
 	if len(charts) == 0 {
-		return from, fmt.Errorf("has %s, but no chart: put its archive there with `helm pull`", settings[0])
+		return from, fmt.Errorf("has %s, but no chart: name it in helm.yaml, or put its archive there with `helm pull`", settings[0])
 	}
 	if len(charts) > 1 {
 		return from, fmt.Errorf("has several charts, %s: keep one", strings.Join(charts, " and "))
@@ -147,24 +141,15 @@ func (d *Directory) hasValues(dir string, names []string) bool {
 func stem(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 
 var (
-	valuesName  = regexp.MustCompile(`^values(-[^.]*)?\.ya?ml$`)
-	asBase      = regexp.MustCompile(`/(bases?|overlays)(/|$)`)
-	viaJSON     = regexp.MustCompile(`error (unmarshaling JSON|converting YAML to JSON): |while decoding JSON: |json: `)
-	orderPrefix = regexp.MustCompile(`^[0-9]+[-_]`)
+	valuesName = regexp.MustCompile(`^values(-[^.]*)?\.ya?ml$`)
+	asBase     = regexp.MustCompile(`/(bases?|overlays)(/|$)`)
 )
 
 // helm completes a source with the command that renders a chart for the cluster's version.
 func (d *Directory) helm(from source, dir, chart string, values []string) (source, error) {
-	r := release{Name: orderPrefix.ReplaceAllString(path.Base(dir), ""), Namespace: "default"}
-	data, err := d.readFile(path.Join(dir, releaseFile))
-	if err == nil {
-		err = yaml.UnmarshalStrict(data, &r)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return from, fmt.Errorf("%s: %s; its keys are name, namespace and apiVersions", releaseFile, viaJSON.ReplaceAllString(err.Error(), ""))
-	}
-	if len(validation.IsDNS1123Label(r.Namespace)) > 0 {
-		return from, fmt.Errorf("%s: namespace %q: write lower-case letters, digits and dashes", releaseFile, r.Namespace)
+	r, err := d.readRelease(dir)
+	if err != nil {
+		return from, err
 	}
 
 	command := []string{"helm", "template", "--include-crds", "--skip-tests", "--namespace=" + r.Namespace}

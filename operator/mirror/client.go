@@ -59,7 +59,7 @@ func (o *Options) upstream() (*upstream, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
-	logins, err := credentials.NewStoreFromDocker(credentials.StoreOptions{})
+	logins, err := dockerLogins()
 	if err != nil {
 		return nil, fmt.Errorf("credentials of `docker login`: %w", err)
 	}
@@ -77,6 +77,14 @@ func (o *Options) upstream() (*upstream, error) {
 	}
 	u.client = client(mirrorTransport{u.mirrors, transport})
 	return u, nil
+}
+
+// dockerLogins returns what `docker login` has saved. A job without a home directory, such as a systemd unit, has nothing.
+func dockerLogins() (credentials.Store, error) {
+	if home, _ := os.UserHomeDir(); home == "" && os.Getenv("DOCKER_CONFIG") == "" {
+		return credentials.NewMemoryStore(), nil
+	}
+	return credentials.NewStoreFromDocker(credentials.StoreOptions{})
 }
 
 // certPool returns the system's CAs plus those in the named file.

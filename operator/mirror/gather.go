@@ -108,6 +108,9 @@ func (m *Mirror) download(ctx context.Context) error {
 		if i.image != nil {
 			all = slices.DeleteFunc(i.image.downloads(), func(d download) bool { return i.isServed() && m.hasBlob(d) })
 		}
+		if i.chart != nil {
+			all = []download{i.archive}
+		}
 		for _, d := range all {
 			wanted[d.sum] = d
 		}

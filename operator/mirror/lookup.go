@@ -115,6 +115,9 @@ func (m *Mirror) lookUp(ctx context.Context, i *item) error {
 		i.Item, i.Here, i.changed = *known, true, true
 		return nil
 	}
+	if i.chart != nil {
+		return m.lookUpChart(ctx, i)
+	}
 	if known != nil && !m.Update && m.matchesLock(i, known) {
 		i.Item = *known
 		if len(i.programs) > 0 && i.program.member == "" {

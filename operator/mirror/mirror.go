@@ -1,5 +1,5 @@
 // Package mirror gathers the files that a cluster's nodes fetch from the store: programs from their upstream projects, and container
-// images from registries. It fills a directory that `rekindle publish` uploads.
+// images and charts from registries. It fills a directory that `rekindle publish` uploads.
 //
 // A run lists what the roles need (requirements.go, catalog.go), resolves locations and checksums (lookup.go), then downloads
 // (gather.go).
@@ -19,8 +19,12 @@ import (
 
 // Options configure a run. Dir and Content are required.
 type Options struct {
-	Dir      string // contains cluster.yaml, and optionally roles/ and addons/
-	Content  directory.Content
+	Dir     string // contains cluster.yaml, and optionally roles/ and addons/
+	Content directory.Content
+	Charts  []directory.Chart // those that the add-ons name
+	// OnlyCharts is for a first run. The images of a chart are not known until it is there.
+	OnlyCharts bool
+
 	Arches   []string // amd64, arm64; empty: those of earlier runs, or amd64
 	Roles    []string // empty: all
 	NoImages bool
@@ -56,8 +60,10 @@ type item struct {
 	programs []program // candidate sources, preferred version first; empty for an image
 	program  program   // the selected candidate
 	image    *image
-	guessed  bool // an image that no pod names, so the run goes on without it
-	changed  bool // modified since it was gathered
+	chart    *directory.Chart
+	archive  download // the chart's
+	guessed  bool     // an image that no pod names, so the run goes on without it
+	changed  bool     // modified since it was gathered
 	err      error
 }
 
@@ -104,12 +110,17 @@ func New(o Options) (*Mirror, error) {
 		m.Arches = m.lock.arches()
 	}
 
+	if o.OnlyCharts {
+		m.items, m.Prune = chartItems(o.Charts), false
+		return m, nil
+	}
+
 	before := m.lock
 	if o.Update {
 		before = &Lock{Files: m.lock.Files}
 	}
 	m.items, err = m.requiredItems(before)
-	m.items = slices.DeleteFunc(m.items, m.isOperators)
+	m.items = append(chartItems(o.Charts), slices.DeleteFunc(m.items, m.isOperators)...)
 	return m, err
 }
 

@@ -33,6 +33,10 @@ func openInternet(s script, args []string) error {
 			"runc/linux/amd64/runc": {Host: "github.com", Path: dir + "runc.amd64", Sums: dir + "runc.sha256sum"},
 		}))
 	}
+	if slices.Contains(args, "addons") {
+		i.Registry("public.ecr.aws")
+		err = errors.Join(err, i.PushNoise(ctx, "public.ecr.aws/of-a-chart:1", "registry.k8s.io/networking/kube-network-policies:v1.2.0"))
+	}
 	images := []string{"pause:3.10.1", "etcd:3.6.16-0", "coredns/coredns:v1.14.6"}
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"} {
 		images = append(images, name+":v1.37.3")
@@ -58,4 +62,12 @@ func spoil(s script, args []string) error {
 		return err
 	}
 	return s.internet.Fault(args[0], args[1], count)
+}
+
+// publishChart serves a text as a chart's archive.
+func publishChart(s script, args []string) error {
+	if len(args) != 4 || s.internet == nil {
+		return errors.New("usage, after internet: chart REPOSITORY NAME VERSION TEXT")
+	}
+	return s.internet.PublishChart(context.Background(), args[0], args[1], args[2], []byte(args[3]))
 }

@@ -219,6 +219,7 @@ func TestScripts(t *testing.T) {
 			"certificate": command(certificate),
 			"crash":       command(crash),
 			"kops":        command(kops),
+			"chart":       command(publishChart),
 			"spoil":       command(spoil),
 		},
 	})

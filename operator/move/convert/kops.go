@@ -167,7 +167,7 @@ func (c *converter) kopsAddons(spec *field) {
 	const unmanaged = "it keeps running, but nothing updates it any more: after the move, copy its manifest from addons/ in the state store to addons/"
 	c.person(spec.get("cloudConfig.elbSecurityGroup"), "add it to /etc/kubernetes/cloud.config in roles.master.files")
 	c.person(spec.get("cloudConfig.disableSecurityGroupIngress"), "add it to /etc/kubernetes/cloud.config in roles.master.files")
-	c.person(spec.get("karpenter"), "its nodes need this product's AMI and user-data: see docs/guides/autoscaling.md")
+	c.person(spec.get("karpenter"), "its nodes need this product's AMI and user-data: see docs/guides/ready.md")
 	c.person(spec.get("clusterAutoscaler"), "it keeps running, and must learn the new groups: see docs/guides/autoscaling.md")
 	c.kopsTerminationHandler(spec.get("nodeTerminationHandler"))
 	c.skip(spec.get("kubeDNS.serverIP"), "the Service of DNS stays")

@@ -12,7 +12,7 @@ func (c *converter) kopsGroups(groups []*field, subnets map[string]*field) {
 		spec := d.get("spec")
 		switch role := spec.get("role").String(); {
 		case spec.get("manager").String() == "Karpenter":
-			c.person(spec, "Karpenter launches these nodes, so they get no pool: see docs/guides/autoscaling.md")
+			c.person(spec, "Karpenter launches these nodes, so they get no pool: see docs/guides/ready.md")
 		case role == "Master", role == "ControlPlane":
 			controlPlane = append(controlPlane, spec)
 		case role == "Node":

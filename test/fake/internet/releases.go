@@ -169,10 +169,10 @@ func (i *Internet) PublishNoise(releases map[string]Release) error {
 	return nil
 }
 
-// PublishTools serves an etcd release that contains only no-op etcdctl and etcdutl scripts.
+// PublishTools serves an etcd release that contains only no-op scripts.
 func (i *Internet) PublishTools(release Release) error {
 	dir, script := strings.TrimSuffix(path.Base(release.Path), ".tar.gz"), []byte("#!/bin/sh\n")
-	data, err := archive(map[string][]byte{dir + "/etcdctl": script, dir + "/etcdutl": script})
+	data, err := archive(map[string][]byte{dir + "/etcd": script, dir + "/etcdctl": script, dir + "/etcdutl": script})
 	if err == nil {
 		i.Publish(release, data)
 	}
