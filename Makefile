@@ -33,6 +33,7 @@ PROGRAMS = $$(cd $(CURDIR)/test && $(GO) run ./machine/kubernetes/build)
 TERRAFORM ?= /opt/terraform
 HELM      ?= /opt/helm
 MDBOOK    ?= /opt/mdbook
+PACKER    ?= /opt/packer
 # bench-images compares with Debian's docker-registry. It is only unpacked, because the package would start a server.
 PEER      := /opt/docker-registry
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
@@ -99,6 +100,7 @@ deps-release: deps deps-machines ## install the programs that only test-release 
 	[ -x $(TERRAFORM)/bin/moto_server ] || micromamba create -y -q -p $(TERRAFORM) -c conda-forge opentofu terraform terraform-provider-aws moto
 	[ -x $(HELM)/bin/helm ] || micromamba create -y -q -p $(HELM) -c conda-forge kubernetes-helm
 	[ -x $(MDBOOK)/bin/mdbook ] || micromamba create -y -q -p $(MDBOOK) -c conda-forge mdbook
+	[ -x $(PACKER)/bin/packer ] || micromamba create -y -q -p $(PACKER) -c conda-forge packer=1.9.5 # the last with the plugins built in
 
 # install installs any of the given Debian packages that are missing.
 define install
@@ -131,8 +133,8 @@ test-packages: packages ## check that builds are reproducible, and that installs
 image: build ## build a disk image for QEMU from a debootstrap base, with the real Kubernetes (root)
 	cd test && $(GO) run ./machine/image
 
-ami-check: ## validate the templates in packer/ with Debian's Packer
-	packer/check.sh
+ami-check: ## validate the templates in packer/ with Debian's Packer, and with a newer one that has the Amazon plugin
+	packer/check.sh $(PACKER)/bin/packer
 
 clean: ## remove build output
 	rm -rf bin out
@@ -325,8 +327,8 @@ test-power-cut: build ## cut the power once, to a VM that runs only etcd: slow h
 test-guest: build ## run the machines of make cluster inside a VM that has only cgroup v2 (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestGuest ./machine/emulated/guest
 
-test-minion: build ## join a VM from Packer's image, with nothing overridden, to a native master (root; IMAGE=FILE keeps the image)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./machine/emulated/minion -args -image '$(abspath $(IMAGE))'
+test-minion: build ## join a VM from Packer's image, with nothing overridden, to a native master (root; DEBIAN=13; IMAGE=FILE keeps the image)
+	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./machine/emulated/minion -args -image '$(abspath $(IMAGE))' $(if $(DEBIAN),-debian-$(DEBIAN))
 
 test-rights: ## as a part of test-release, check that agents used every permission `rekindle iam` prints
 	cd test && $(GO) run ./tools/rights/unused
@@ -346,6 +348,7 @@ conformance: build ## run a ten-minute sample of the Kubernetes conformance suit
 test-air-gap: ## publish bundles to a cluster without a registry, read its audit log, and turn on FIPS mode (root, helm)
 test-authority: ## replace expired and leaked authorities on three masters (root)
 test-charts: ## install, upgrade and remove a chart that has every kind of hook (root, helm)
+test-ecosystem: ## a tier of its own: run other projects' add-ons and pod networks, built from source (root, helm; ONLY=ebs,karpenter)
 test-encryption: ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
 test-failover: ## lose a region, and fail over to a replica that lags and reorders (root)
 test-heal: ## let one master, one of three and a minion die in every way, in an EC2 that takes its time (root; ONLY=minion DEATHS=stopped)
@@ -363,8 +366,9 @@ test-upgrade: ## upgrade a live three-master cluster to the next minor Kubernete
 test-way-back: ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
 
 # test/machine/kubernetes/scenarios_test.go has each one's tests and cluster. RUN narrows the tests, and WITH are their flags.
-SCENARIOS := air-gap authority charts encryption failover heal history kubernetes mistakes move planned proxy publications-real refresh rollback sick upgrade way-back
+SCENARIOS := air-gap authority charts ecosystem encryption failover heal history kubernetes mistakes move planned proxy publications-real refresh rollback sick upgrade way-back
 test-kubernetes: WITH = $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
+test-ecosystem:  WITH = -with '$(ONLY)'
 test-heal:       RUN  = TestHeal/$(if $(ONLY),^($(ONLY))$$)
 test-heal:       WITH = -binary $(CURDIR)/out/sick/rekindle -deaths '$(DEATHS)' $(BENCHFLAGS)
 test-history:    WITH = -mib $(or $(MIB),0)
@@ -378,7 +382,7 @@ test-upgrade:    WITH = -from $(or $(FROM),1.37.3) -from-etcd $(or $(FROM_ETCD),
 test-way-back:   WITH = -from 1.36.8 -from-etcd 3.6.17 -to-etcd 3.7.3
 test-kubernetes: MORE_PATH = $(BOTO3)
 test-charts:     MORE_PATH = $(PROGRAMS):
-test-charts test-air-gap: needs-helm
+test-charts test-air-gap test-ecosystem: needs-helm
 test-proxy: needs-tinyproxy
 
 $(addprefix test-,$(SCENARIOS)): test-%: build

@@ -1,9 +1,11 @@
 #!/bin/sh
-# check.sh: checks the formatting and validity of the templates with the installed Packer. Debian's version, 1.6.6, cannot parse all of them
-# (see readable.sh).
+# check.sh [NEWER]: checks the formatting and validity of the templates with the installed Packer. Debian's version, 1.6.6, cannot parse all
+# of them (see readable.sh). NEWER is the path of Packer 1.9.5, whose built-in Amazon plugin lacks only imds_support.
 set -eu
+newer=${1:-}
+[ -z "$newer" ] || [ -x "$newer" ] || { echo "$newer is missing: run make deps-release" >&2; exit 1; }
 cd "$(dirname "$0")"
-export CHECKPOINT_DISABLE=1
+export CHECKPOINT_DISABLE=1 AWS_EC2_METADATA_DISABLED=true
 packer version
 packer fmt -check -diff .
 work=$(mktemp -d)
@@ -14,6 +16,17 @@ ssh-keygen -q -t ed25519 -N '' -f "$work/out/image/id"
 touch "$work/bin/rekindle" "$work/out/image/base.img"
 cd "$work"
 packer validate -var version=v1.2.3 -var kubernetes_version=1.37.2 packer
+
+if [ -n "$newer" ]; then
+  "$newer" validate -syntax-only "$OLDPWD"
+  cp -r packer whole
+  grep -v imds_support "$OLDPWD/amazon.pkr.hcl" >whole/amazon.pkr.hcl
+  for architecture in x86_64 arm64; do
+    "$newer" validate -var version=v1.2.3 -var kubernetes_version=1.37.2 -var architecture=$architecture whole >said 2>&1 ||
+      { cat said >&2; exit 1; }
+  done
+  echo "$("$newer" version) takes the Amazon sources"
+fi
 
 # Invalid values must be rejected, each by the rule of its variable.
 rejected() { # NAME=VALUE MESSAGE

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// LoadBalancer is a Classic Load Balancer. It forwards no traffic itself: a lab listens on its address in response to OnBalance.
+// LoadBalancer forwards no traffic itself: a lab listens on its address in response to OnBalance.
 type LoadBalancer struct {
+	Type        string // "" for a classic one. Route has the targets of the types "application" and "network"
 	Name        string
 	DNSName     string
 	Address     netip.Addr // address behind DNSName, in the first subnet
@@ -70,7 +71,7 @@ func (c *Cloud) addBalancer(name, scheme string, subnets []string) (*balancer, e
 	return b, nil
 }
 
-// LoadBalancers returns all load balancers, sorted by name.
+// LoadBalancers returns all load balancers: the classic ones by name, and then the others.
 func (c *Cloud) LoadBalancers() []LoadBalancer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,6 +83,14 @@ func (c *Cloud) loadBalancers() (all []LoadBalancer) {
 		b := c.balancers[name].LoadBalancer
 		b.Listeners, b.Instances = slices.Clone(b.Listeners), slices.Clone(b.Instances)
 		all = append(all, b)
+	}
+
+	for _, b := range c.elb.balancers {
+		shown := LoadBalancer{Type: b.Type, Name: b.Name, DNSName: b.DNSName, Address: b.address}
+		for _, l := range where(c.elb.listeners, func(l *listenerV2) bool { return l.Balancer == b.ARN }) {
+			shown.Listeners = append(shown.Listeners, Listener{Protocol: l.Protocol, LoadBalancerPort: l.Port})
+		}
+		all = append(all, shown)
 	}
 	return all
 }

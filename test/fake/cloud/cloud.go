@@ -38,6 +38,9 @@ type Options struct {
 	Subnets []Subnet
 	VPCCIDR netip.Prefix // default 10.20.0.0/16
 
+	// NodesGroup names the security group that all instances are in. Default "default".
+	NodesGroup string
+
 	// Route53 makes Route 53 reachable. If false, its connections are reset. To get 403 responses instead, set it and add Fault{Service:
 	// "route53", Do: Deny}.
 	Route53 bool
@@ -77,18 +80,24 @@ type Cloud struct {
 	tags      map[string]map[string]string // resource id -> tags
 	volumes   map[string]*Volume
 	addresses map[string]*Address
-	enis      map[string]*Interface // excludes primary interfaces
+	enis      map[string]*Interface   // excludes primary interfaces
+	secondary map[string][]netip.Addr // by interface
 	groups    map[string]*group
 	firewall  map[string]*securityGroup // by id
 	params    map[string]*parameter
 	dns       map[string]*hostedZone
 	changes   map[string]time.Time
-	keys      map[string]*principal // by access key id
-	rights    map[string][]string   // role -> allowed actions, for limited roles
-	trusts    map[string][]string   // role -> roles that can assume it
-	balancers map[string]*balancer  // by name
-	kms       map[string]*Key       // by id
-	aliases   map[string]*Key       // by alias/NAME
+	keys      map[string]*principal      // by access key id
+	rights    map[string][]string        // role -> allowed actions, for limited roles
+	trusts    map[string][]string        // role -> roles that can assume it
+	balancers map[string]*balancer       // by name
+	kms       map[string]*Key            // by id
+	aliases   map[string]*Key            // by alias/NAME
+	templates map[string]*launchTemplate // by name
+	images    map[string]time.Time       // when each AMI was made
+	policies  map[string][]statement     // by role
+	denials   map[string]bool
+	elb       elbv2
 	admin     Credentials
 }
 
@@ -116,6 +125,7 @@ func New(o Options) *Cloud {
 		volumes:   map[string]*Volume{},
 		addresses: map[string]*Address{},
 		enis:      map[string]*Interface{},
+		secondary: map[string][]netip.Addr{},
 		groups:    map[string]*group{},
 		firewall:  map[string]*securityGroup{},
 		balancers: map[string]*balancer{},
@@ -126,6 +136,11 @@ func New(o Options) *Cloud {
 		rights:    map[string][]string{},
 		kms:       map[string]*Key{},
 		aliases:   map[string]*Key{},
+		templates: map[string]*launchTemplate{},
+		images:    map[string]time.Time{},
+		policies:  map[string][]statement{},
+		denials:   map[string]bool{},
+		elb:       elbv2{tags: map[string]map[string]string{}, attributes: map[string]map[string]string{}},
 	}
 	if c.now == nil {
 		c.now = time.Now
@@ -144,6 +159,9 @@ func New(o Options) *Cloud {
 	}
 	if !o.VPCCIDR.IsValid() {
 		o.VPCCIDR = netip.MustParsePrefix("10.20.0.0/16")
+	}
+	if o.NodesGroup == "" {
+		o.NodesGroup = "default"
 	}
 	c.opts = o
 	c.layNetwork()

@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
-// securityGroup holds ingress rules, which are not enforced. All instances are in the VPC's default group.
+// securityGroup holds ingress rules, which only the load balancers of elbv2.go obey. All instances are in the VPC's default group.
 type securityGroup struct {
 	id, name, description string
 	rules                 []rule
@@ -17,12 +18,29 @@ type securityGroup struct {
 type rule struct {
 	protocol, from, to string // protocol -1 has no ports
 	source             string // a network, or the id of a security group
+	description        string
+}
+
+// same ignores the description, as EC2 does.
+func (r rule) same(other rule) bool {
+	other.description = r.description
+	return r == other
+}
+
+// admits reports whether the instances' group lets one of these groups reach a TCP port.
+func (c *Cloud) admits(groups []string, port int) bool {
+	return slices.ContainsFunc(c.firewall[securityGroupID].rules, func(r rule) bool {
+		from, _ := strconv.Atoi(r.from) // the protocol -1 has none
+		to, _ := strconv.Atoi(r.to)
+		covers := r.protocol == "-1" || r.protocol == "tcp" && from <= port && port <= to
+		return covers && slices.Contains(groups, r.source)
+	})
 }
 
 // layFirewall creates the VPC's default group, which allows traffic between its members.
 func (c *Cloud) layFirewall() {
 	c.firewall[securityGroupID] = &securityGroup{
-		id: securityGroupID, name: "default", description: "default VPC security group", rules: []rule{{protocol: "-1", source: securityGroupID}},
+		id: securityGroupID, name: c.opts.NodesGroup, description: "default VPC security group", rules: []rule{{protocol: "-1", source: securityGroupID}},
 	}
 	c.tags[securityGroupID] = map[string]string{}
 }
@@ -38,16 +56,19 @@ type xmlPermission struct {
 }
 
 type xmlPair struct {
-	Account string `xml:"userId"`
-	ID      string `xml:"groupId"`
+	Account     string `xml:"userId"`
+	ID          string `xml:"groupId"`
+	Description string `xml:"description,omitempty"`
 }
 
 type xmlRange struct {
-	CIDR string `xml:"cidrIp"`
+	CIDR        string `xml:"cidrIp"`
+	Description string `xml:"description,omitempty"`
 }
 
 type xmlIPRange struct {
-	CIDR string `xml:"cidrIpv6"`
+	CIDR        string `xml:"cidrIpv6"`
+	Description string `xml:"description,omitempty"`
 }
 
 func (a *call) permissions(g *securityGroup) []xmlPermission {
@@ -60,11 +81,11 @@ func (a *call) permissions(g *securityGroup) []xmlPermission {
 		}
 		switch p := &all[i]; {
 		case strings.HasPrefix(r.source, "sg-"):
-			p.Groups = append(p.Groups, xmlPair{a.opts.AccountID, r.source})
+			p.Groups = append(p.Groups, xmlPair{a.opts.AccountID, r.source, r.description})
 		case strings.Contains(r.source, ":"):
-			p.Ranges6 = append(p.Ranges6, xmlIPRange{r.source})
+			p.Ranges6 = append(p.Ranges6, xmlIPRange{r.source, r.description})
 		default:
-			p.Ranges4 = append(p.Ranges4, xmlRange{r.source})
+			p.Ranges4 = append(p.Ranges4, xmlRange{r.source, r.description})
 		}
 	}
 	return all
@@ -145,6 +166,9 @@ func deleteSecurityGroup(a *call) (any, error) {
 	for _, b := range a.balancers {
 		used = used || slices.Contains(b.securityGroups, id)
 	}
+	for _, b := range a.elb.balancers {
+		used = used || slices.Contains(b.SecurityGroups, id)
+	}
 	if used {
 		return nil, errorf(400, "DependencyViolation", "resource %s has a dependent object", id)
 	}
@@ -159,8 +183,9 @@ func (p params) rules() (all []rule) {
 		of := fmt.Sprintf("IpPermissions.%d.", n)
 		for list, field := range map[string]string{"IpRanges": "CidrIp", "Ipv6Ranges": "CidrIpv6", "Groups": "GroupId"} {
 			for m := 1; p.has(fmt.Sprintf("%s%s.%d.%s", of, list, m, field)); m++ {
+				source := fmt.Sprintf("%s%s.%d.", of, list, m)
 				all = append(all, rule{
-					p.get(of + "IpProtocol"), p.get(of + "FromPort"), p.get(of + "ToPort"), p.get(fmt.Sprintf("%s%s.%d.%s", of, list, m, field)),
+					p.get(of + "IpProtocol"), p.get(of + "FromPort"), p.get(of + "ToPort"), p.get(source + field), p.get(source + "Description"),
 				})
 			}
 		}
@@ -177,7 +202,7 @@ func authorizeSecurityGroupIngress(a *call) (any, error) {
 		if strings.HasPrefix(r.source, "sg-") && a.firewall[r.source] == nil {
 			return nil, notFound(r.source)
 		}
-		if slices.Contains(g.rules, r) {
+		if slices.ContainsFunc(g.rules, r.same) {
 			return nil, errorf(400, "InvalidPermission.Duplicate", "the specified rule \"peer: %s, %s, from port: %s, to port: %s, ALLOW\" already exists",
 				r.source, r.protocol, r.from, r.to)
 		}
@@ -192,10 +217,10 @@ func revokeSecurityGroupIngress(a *call) (any, error) {
 		return nil, notFound(a.form.get("GroupId"))
 	}
 	for _, r := range rules {
-		if !slices.Contains(g.rules, r) {
+		if !slices.ContainsFunc(g.rules, r.same) {
 			return nil, errorf(400, "InvalidPermission.NotFound", "The specified rule does not exist in this security group.")
 		}
 	}
-	g.rules = slices.DeleteFunc(g.rules, func(r rule) bool { return slices.Contains(rules, r) })
+	g.rules = slices.DeleteFunc(g.rules, func(r rule) bool { return slices.ContainsFunc(rules, r.same) })
 	return ok{true}, nil
 }

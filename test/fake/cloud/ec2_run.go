@@ -2,7 +2,6 @@ package cloud
 
 import (
 	"encoding/base64"
-	"fmt"
 	"net/netip"
 )
 
@@ -13,7 +12,7 @@ func terminateInstances(a *call) (any, error) {
 		return nil, err
 	}
 	if a.form.get("DryRun") == "true" {
-		return nil, errorf(412, "DryRunOperation", "Request would have succeeded, but DryRun flag is set.")
+		return nil, errDryRun
 	}
 
 	var out stateChanges
@@ -93,11 +92,7 @@ func runInstances(a *call) (any, error) {
 			return nil, errorf(400, "InvalidParameterValue", "Invalid IP address %s", address)
 		}
 	}
-	for n := 1; a.form.has(fmt.Sprintf("TagSpecification.%d.ResourceType", n)); n++ {
-		if a.form.get(fmt.Sprintf("TagSpecification.%d.ResourceType", n)) == "instance" {
-			spec.Tags = a.form.tags(fmt.Sprintf("TagSpecification.%d.Tag", n))
-		}
-	}
+	spec.Tags = a.form.tagsFor("", "instance")
 	count, err := a.form.integer("MaxCount", 1)
 	if err != nil {
 		return nil, err

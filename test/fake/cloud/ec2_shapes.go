@@ -35,6 +35,7 @@ type xmlInstance struct {
 	LaunchTime string   `xml:"launchTime"`
 	Placement  struct {
 		Zone    string `xml:"availabilityZone"`
+		ZoneID  string `xml:"availabilityZoneId"`
 		Tenancy string `xml:"tenancy"`
 	} `xml:"placement"`
 	SubnetID        string         `xml:"subnetId,omitempty"`
@@ -78,11 +79,13 @@ type xmlInterface struct {
 	SubnetID    string          `xml:"subnetId"`
 	VpcID       string          `xml:"vpcId"`
 	Zone        string          `xml:"availabilityZone,omitempty"`
+	Description string          `xml:"description"`
 	MAC         string          `xml:"macAddress"`
 	Status      string          `xml:"status"`
 	PrivateIP   string          `xml:"privateIpAddress"`
 	PrivateDNS  string          `xml:"privateDnsName"`
 	SourceCheck bool            `xml:"sourceDestCheck"`
+	Groups      []xmlGroup      `xml:"groupSet>item"`
 	IPv4        []xmlIPv4       `xml:"privateIpAddressesSet>item"`
 	IPv6        []xmlIPv6       `xml:"ipv6AddressesSet>item"`
 	Prefixes4   []xmlIPv4Prefix `xml:"ipv4PrefixSet>item"`
@@ -96,6 +99,8 @@ type xmlInterfaceAttachment struct {
 	Instance string `xml:"instanceId"`
 	Index    int    `xml:"deviceIndex"`
 	Status   string `xml:"status"`
+	ID       string `xml:"attachmentId"`
+	Deleted  bool   `xml:"deleteOnTermination"`
 }
 
 // xmlIPv4 is an individual address, outside any delegated prefix.
@@ -134,7 +139,7 @@ func (a *call) describe(i *Instance) xmlInstance {
 		Metadata: xmlMetadata{"applied", "required", i.Metadata.HopLimit, "enabled", "disabled"},
 	}
 	x.Reason = transitionReason(i, x.State.Name)
-	x.Placement.Zone, x.Placement.Tenancy = i.Zone, "default"
+	x.Placement.Zone, x.Placement.ZoneID, x.Placement.Tenancy = i.Zone, zoneID(i.Zone), "default"
 	if i.Metadata.TokensOptional {
 		x.Metadata.Tokens = "optional"
 	}
@@ -160,7 +165,7 @@ func (a *call) describe(i *Instance) xmlInstance {
 	}
 	x.PrivateDNS, x.PrivateIP = i.PrivateDNSName(), i.PrivateIP.String()
 	x.SubnetID, x.VpcID = i.SubnetID, vpcID
-	x.Groups = []xmlGroup{{securityGroupID, "default"}}
+	x.Groups = []xmlGroup{{securityGroupID, a.opts.NodesGroup}}
 	if public := a.publicIPOf(i); public.IsValid() {
 		x.PublicIP = public.String()
 		x.PublicDNS = "ec2-" + dashed(public) + "." + a.publicDomain()
@@ -180,7 +185,8 @@ func (a *call) describeInterface(i *Instance) xmlInterface {
 		ID: shortID("eni", i.ID), SubnetID: i.SubnetID, VpcID: vpcID, MAC: i.MAC, Status: "in-use", Zone: i.Zone,
 		PrivateIP: i.PrivateIP.String(), PrivateDNS: i.PrivateDNSName(), SourceCheck: i.sourceDestCheck,
 	}
-	x.IPv4 = []xmlIPv4{{x.PrivateIP, x.PrivateDNS, true}}
+	x.Groups = []xmlGroup{{securityGroupID, a.opts.NodesGroup}}
+	x.IPv4 = append([]xmlIPv4{{x.PrivateIP, x.PrivateDNS, true}}, a.describeSecondary(x.ID)...)
 	if i.IPv6.IsValid() {
 		x.IPv6 = []xmlIPv6{{i.IPv6.String()}}
 	}
@@ -191,7 +197,7 @@ func (a *call) describeInterface(i *Instance) xmlInterface {
 			x.Prefixes6 = append(x.Prefixes6, xmlIPv6Prefix{p.String()})
 		}
 	}
-	x.Attachment = &xmlInterfaceAttachment{i.ID, 0, "attached"}
+	x.Attachment = &xmlInterfaceAttachment{i.ID, 0, "attached", shortID("eni-attach", i.ID), true}
 	return x
 }
 

@@ -11,6 +11,7 @@ func describeSubnets(a *call) (any, error) {
 		Zone   string   `xml:"availabilityZone"`
 		ZoneID string   `xml:"availabilityZoneId"`
 		Public bool     `xml:"mapPublicIpOnLaunch"`
+		Free   int      `xml:"availableIpAddressCount"`
 		Tags   []xmlTag `xml:"tagSet>item"`
 	}
 	wanted := a.form.list("SubnetId")
@@ -31,7 +32,7 @@ func describeSubnets(a *call) (any, error) {
 			return nil, err
 		}
 		if accepted && (len(wanted) == 0 || slices.Contains(wanted, s.ID)) {
-			all = append(all, subnet{s.ID, vpcID, "available", s.CIDR.String(), s.Zone, zoneID(s.Zone), s.Public, xmlTags(a.tags[s.ID])})
+			all = append(all, subnet{s.ID, vpcID, "available", s.CIDR.String(), s.Zone, zoneID(s.Zone), s.Public, s.room(), xmlTags(a.tags[s.ID])})
 		}
 	}
 	items, next, err := ec2Page(a, all)
@@ -72,6 +73,32 @@ func describeRouteTables(a *call) (any, error) {
 			[]route{{a.opts.VPCCIDR.String(), "local", "active"}, {"0.0.0.0/0", shortID("igw", vpcID), "active"}},
 			[]association{{shortID("rtbassoc", vpcID), id, true}},
 		}}
+	}
+	return out, err
+}
+
+// room returns how many addresses are free. AWS reserves five.
+func (s *Subnet) room() int { return 1<<(32-s.CIDR.Bits()) - 5 - len(s.used) }
+
+func describeVpcs(a *call) (any, error) {
+	type vpc struct {
+		ID    string `xml:"vpcId"`
+		CIDR  string `xml:"cidrBlock"`
+		Block string `xml:"cidrBlockAssociationSet>item>cidrBlock"`
+		State string `xml:"cidrBlockAssociationSet>item>cidrBlockState>state"`
+	}
+	for _, id := range a.form.list("VpcId") {
+		if id != vpcID {
+			return nil, notFound(id)
+		}
+	}
+
+	var out struct {
+		VPCs []vpc `xml:"vpcSet>item"`
+	}
+	accepted, err := a.accept(nil, oneValueEach(map[string]string{"vpc-id": vpcID}))
+	if cidr := a.opts.VPCCIDR.String(); accepted {
+		out.VPCs = []vpc{{vpcID, cidr, cidr, "associated"}}
 	}
 	return out, err
 }

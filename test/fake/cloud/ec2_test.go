@@ -292,7 +292,7 @@ func TestCatalogue(t *testing.T) {
 	equal(t, "region", aws.ToString(regions.Regions[0].Endpoint), "ec2.us-gov-west-1.amazonaws.com")
 	zones := must[*ec2.DescribeAvailabilityZonesOutput](t)(c.DescribeAvailabilityZones(t.Context(), nil))
 	equal(t, "zone", aws.ToString(zones.AvailabilityZones[2].ZoneId), "usgw1-az3")
-	_, err = c.DescribeVpcs(t.Context(), nil)
+	_, err = c.DescribeKeyPairs(t.Context(), nil)
 	wantCode(t, err, "InvalidAction")
 }
 

@@ -15,6 +15,8 @@ func errorf(status int, code, format string, args ...any) *Error {
 	return &Error{Status: status, Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
+var errDryRun = errorf(412, "DryRunOperation", "Request would have succeeded, but DryRun flag is set.")
+
 // codes holds one service's errors for the failures common to all services.
 type codes struct {
 	throttled, denied, internal, unavailable     Error

@@ -11,6 +11,7 @@ type Subscriber struct {
 	OnStart     func(*Instance) // after a stop
 	OnAttach    func(*Instance, Volume)
 	OnDetach    func(*Instance, Volume)
+	OnCards     func(*Instance)      // its interfaces or their addresses have changed
 	OnBalance   func([]LoadBalancer) // receives all load balancers after any change
 }
 
@@ -116,6 +117,16 @@ func (c *Cloud) emitDetach(i *Instance, v Volume) {
 	c.events.emit(func(s Subscriber) {
 		if s.OnDetach != nil {
 			s.OnDetach(i, v)
+		}
+	})
+}
+
+// emitCards does nothing for the ID "".
+func (c *Cloud) emitCards(instance string) {
+	i := c.instances[instance]
+	c.events.emit(func(s Subscriber) {
+		if s.OnCards != nil && i != nil {
+			s.OnCards(i)
 		}
 	})
 }

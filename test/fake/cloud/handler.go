@@ -42,6 +42,7 @@ var services = map[string]*service{
 	"ec2":         {"ec2", ec2Query{}, &ec2Codes, ec2Operations},
 	"autoscaling": {"autoscaling", awsQuery{"http://autoscaling.amazonaws.com/doc/2011-01-01/"}, &queryCodes, autoscalingOperations},
 	"elb":         {"elasticloadbalancing", awsQuery{"http://elasticloadbalancing.amazonaws.com/doc/2012-06-01/"}, &queryCodes, elbOperations},
+	"elbv2":       {"elasticloadbalancing", awsQuery{"http://elasticloadbalancing.amazonaws.com/doc/2015-12-01/"}, &queryCodes, elbv2Operations},
 	"sts":         {"sts", awsQuery{"https://sts.amazonaws.com/doc/2011-06-15/"}, &queryCodes, stsOperations},
 	"ssm":         {"ssm", awsJSON{}, &ssmCodes, ssmOperations},
 	"kms":         {"kms", awsJSON{}, &kmsCodes, kmsOperations},
@@ -50,7 +51,7 @@ var services = map[string]*service{
 }
 
 // versions maps an API version to the query service it identifies.
-var versions = map[string]string{"2016-11-15": "ec2", "2011-01-01": "autoscaling", "2012-06-01": "elb", "2011-06-15": "sts"}
+var versions = map[string]string{"2016-11-15": "ec2", "2011-01-01": "autoscaling", "2012-06-01": "elb", "2015-12-01": "elbv2", "2011-06-15": "sts"}
 
 // pace is the minimum response latency; no AWS endpoint is faster. If a response arrives before the client's write loop finishes, net/http
 // closes the connection, because smithy-go (v1.28.8) request bodies return io.EOF from WriteTo once closed.
@@ -195,7 +196,7 @@ func (a *call) run() ([]byte, error) {
 	if a.caller.account != a.opts.AccountID && a.service.name != "sts" && a.service.name != "kms" {
 		return nil, a.refuse(deny) // other accounts' resources are not simulated
 	}
-	if !a.allowed() {
+	if !a.allowed() || !a.permitted() {
 		return nil, a.refuse(deny)
 	}
 	op, ok := a.service.operations[a.action]
@@ -204,6 +205,9 @@ func (a *call) run() ([]byte, error) {
 		e.Message += " (" + a.action + ")"
 		a.log.Warn("unknown action", "service", a.service.name, "action", a.action)
 		return nil, &e
+	}
+	if a.form.get("DryRun") == "true" && a.action != "TerminateInstances" { // that one checks its instances first
+		return nil, errDryRun
 	}
 	a.tick()
 	out, err := op(a)

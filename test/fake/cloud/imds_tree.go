@@ -22,7 +22,7 @@ func (m *metadata) tree(i *Instance) map[string]string {
 		t["meta-data/network/interfaces/macs/"+i.MAC+"/"+k] = v
 	}
 	for _, n := range m.attached(i.ID) {
-		for k, v := range n.second() {
+		for k, v := range m.second(n) {
 			t["meta-data/network/interfaces/macs/"+mac(n.PrivateIP)+"/"+k] = v
 		}
 	}
@@ -123,7 +123,7 @@ func (m *metadata) network(i *Instance) map[string]string {
 		"device-number":          "0",
 		"interface-id":           shortID("eni", i.ID),
 		"local-hostname":         i.PrivateDNSName(),
-		"local-ipv4s":            i.PrivateIP.String(),
+		"local-ipv4s":            m.addressLines(i.primary()),
 		"mac":                    i.MAC,
 		"network-card-index":     "0",
 		"owner-id":               m.opts.AccountID,

@@ -119,6 +119,9 @@ func describeInstanceStatus(a *call) (any, error) {
 
 // values returns what a filter compares with, and false for an unknown filter.
 func (x xmlInstanceStatus) values(filter string) ([]string, bool) {
+	if filter == "event.code" { // no maintenance is ever scheduled
+		return nil, true
+	}
 	value, known := map[string]string{
 		"availability-zone": x.Zone, "instance-state-name": x.State.Name, "system-status.status": x.System.Status,
 		"instance-status.status": x.Instance.Status, "attached-ebs-status.status": x.EBS.Status,

@@ -125,6 +125,7 @@ func (c *Cloud) launch(spec InstanceSpec, group string) (*Instance, error) {
 	if c.tags[i.ID] == nil {
 		c.tags[i.ID] = map[string]string{}
 	}
+	c.tags[i.primary().ID] = map[string]string{}
 	if group != "" {
 		c.tags[i.ID]["aws:autoscaling:groupName"] = group
 	}
@@ -161,9 +162,7 @@ func (c *Cloud) terminate(i *Instance) {
 			a.Instance, a.AssociationID = "", ""
 		}
 	}
-	for _, n := range c.attached(i.ID) {
-		n.Instance, n.Index = "", 0
-	}
+	c.releaseInterfaces(i)
 	c.emitTerminate(i)
 }
 

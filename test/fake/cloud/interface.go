@@ -17,7 +17,10 @@ type Interface struct {
 	Instance  string // attached instance, if any
 	Index     int    // device index, if attached
 
-	subnet *Subnet
+	subnet           *Subnet
+	description      string
+	attachment       string // its ID, while it is attached
+	endsWithInstance bool
 }
 
 // CreateInterface creates a network interface and returns it with its ID and address set. Errors match EC2's.
@@ -62,9 +65,9 @@ func (c *Cloud) attached(instance string) (all []*Interface) {
 func (a *call) describeSecond(n *Interface) xmlInterface {
 	x := xmlInterface{ID: n.ID, SubnetID: n.SubnetID, VpcID: vpcID, Zone: n.subnet.Zone, MAC: mac(n.PrivateIP), Status: "available",
 		PrivateIP: n.PrivateIP.String(), SourceCheck: true, Tags: xmlTags(a.tags[n.ID])}
-	x.IPv4 = []xmlIPv4{{x.PrivateIP, "", true}}
+	x.Description, x.IPv4 = n.description, append([]xmlIPv4{{x.PrivateIP, "", true}}, a.describeSecondary(n.ID)...)
 	if n.Instance != "" {
-		x.Status, x.Attachment = "in-use", &xmlInterfaceAttachment{n.Instance, n.Index, "attached"}
+		x.Status, x.Attachment = "in-use", &xmlInterfaceAttachment{n.Instance, n.Index, "attached", n.attachment, n.endsWithInstance}
 	}
 	return x
 }
@@ -84,6 +87,7 @@ func describeNetworkInterfaces(a *call) (any, error) {
 		accepted, err := accept(filters, a.tags[x.ID], func(name string) ([]string, bool) {
 			v, known := map[string]string{
 				"subnet-id": x.SubnetID, "vpc-id": x.VpcID, "mac-address": x.MAC, "availability-zone": x.Zone, "status": x.Status,
+				"description":          x.Description,
 				"network-interface-id": x.ID, "private-ip-address": x.PrivateIP, "addresses.private-ip-address": x.PrivateIP,
 			}[name]
 			if name == "attachment.instance-id" {
@@ -130,17 +134,18 @@ func attachNetworkInterface(a *call) (any, error) {
 	if t, known := instanceTypes[i.Type]; known && len(others)+2 > t.interfaces {
 		return nil, errorf(400, "AttachmentLimitExceeded", "Interface count %d exceeds the limit for %s", len(others)+2, i.Type)
 	}
-	n.Instance, n.Index = i.ID, index
+	n.Instance, n.Index, n.attachment = i.ID, index, a.id("eni-attach")
+	a.emitCards(i.ID)
 	return struct {
 		ID   string `xml:"attachmentId"`
 		Card int    `xml:"networkCardIndex"`
-	}{a.id("eni-attach"), 0}, nil
+	}{n.attachment, 0}, nil
 }
 
 // second returns a secondary interface's IMDS entries, keyed by path below its MAC address.
-func (n *Interface) second() map[string]string {
+func (c *Cloud) second(n *Interface) map[string]string {
 	return map[string]string{
-		"device-number": strconv.Itoa(n.Index), "interface-id": n.ID, "local-ipv4s": n.PrivateIP.String(), "mac": mac(n.PrivateIP),
+		"device-number": strconv.Itoa(n.Index), "interface-id": n.ID, "local-ipv4s": c.addressLines(n), "mac": mac(n.PrivateIP),
 		"network-card-index": "0", "subnet-id": n.SubnetID, "subnet-ipv4-cidr-block": n.subnet.CIDR.String(), "vpc-id": vpcID,
 	}
 }

@@ -10,6 +10,9 @@ const (
 	securityGroupID = "sg-0a1b2c3d4e5f60718"
 )
 
+// VPC returns the IDs of the VPC, and of the security group that all instances are in.
+func (c *Cloud) VPC() (id, nodesGroup string) { return vpcID, securityGroupID }
+
 // Subnet is a part of the VPC in one zone.
 type Subnet struct {
 	ID     string // generated if empty

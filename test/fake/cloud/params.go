@@ -47,6 +47,16 @@ func (p params) tags(name string) map[string]string {
 	return tags
 }
 
+// tagsFor returns the tags for one kind of resource, from the TagSpecification that follows prefix.
+func (p params) tagsFor(prefix, kind string) map[string]string {
+	for n := 1; p.has(fmt.Sprintf("%sTagSpecification.%d.ResourceType", prefix, n)); n++ {
+		if of := fmt.Sprintf("%sTagSpecification.%d.", prefix, n); p.get(of+"ResourceType") == kind {
+			return p.tags(of + "Tag")
+		}
+	}
+	return map[string]string{}
+}
+
 // filter is an EC2 filter: any value may match, and * and ? are wildcards.
 type filter struct {
 	name   string

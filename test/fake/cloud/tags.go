@@ -42,6 +42,13 @@ func (c *Cloud) SetTags(id string, tags map[string]string) error {
 	return c.setTags(id, tags)
 }
 
+// DeleteTag removes a tag from a resource.
+func (c *Cloud) DeleteTag(id, key string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.tags[id], key)
+}
+
 func (c *Cloud) setTags(id string, tags map[string]string) error {
 	have, ok := c.tags[id]
 	if !ok {
@@ -71,6 +78,9 @@ var resourceTypes = []struct{ prefix, name, missing string }{
 	{"eni-", "network-interface", "InvalidNetworkInterfaceID.NotFound"},
 	{"subnet-", "subnet", "InvalidSubnetID.NotFound"},
 	{"sg-", "security-group", "InvalidGroup.NotFound"},
+	{"ami-", "image", "InvalidAMIID.NotFound"},
+	{"lt-", "launch-template", "InvalidLaunchTemplateId.NotFound"},
+	{"vpc-", "vpc", "InvalidVpcID.NotFound"},
 }
 
 func resourceType(id string) string {

@@ -19,6 +19,8 @@ type Volume struct {
 	Stuck bool
 	// MultiAttach marks the volume as attachable to several instances at once.
 	MultiAttach bool
+
+	token string // of the request that made it
 }
 
 // CreateVolume creates a volume and returns it with its ID set.

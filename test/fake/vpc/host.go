@@ -24,6 +24,7 @@ type Host struct {
 	Address netip.Addr
 	vpc     *VPC
 	port    *port
+	further map[int]*port // by device index
 }
 
 // Space is a network namespace that lives as long as it is open, or in use.
@@ -63,8 +64,9 @@ func (h *Host) Traffic() (sent, received int64) { return h.port.sent.Load(), h.p
 
 // Close unplugs the instance.
 func (h *Host) Close() error {
+	err := h.SetInterfaces(nil)
 	h.vpc.unplug(h.port)
-	return errors.Join(h.port.tap.Close(), h.space.Close())
+	return errors.Join(err, h.port.tap.Close(), h.space.Close())
 }
 
 // held keeps the garbage collector from closing namespace files, which other processes refer to only by descriptor number.

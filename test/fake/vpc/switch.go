@@ -27,7 +27,8 @@ type mac [6]byte
 // port is where an instance is plugged in.
 type port struct {
 	address        netip.Addr
-	mac            mac // known once the instance has a prefix
+	mac            mac  // known once the instance has a prefix
+	routed         bool // it is a further interface, which gets no broadcast
 	tap            *os.File
 	sent, received atomic.Int64
 }
@@ -70,6 +71,10 @@ func (v *VPC) handOn(p *port, frame []byte) {
 	from, to := addresses(frame)
 	source := mac(frame[6:12])
 	v.mu.RLock()
+	if p.routed && !v.route(p, frame, to) {
+		v.mu.RUnlock()
+		return
+	}
 	if owner := v.owner(to); owner != nil && owner != p && asks(frame) {
 		v.mu.RUnlock()
 		p.deliver(answer(frame, owner.mac))
@@ -94,7 +99,7 @@ func (v *VPC) handOn(p *port, frame []byte) {
 		}
 		ways := make([]way, 0, len(v.ports))
 		for address, q := range v.ports {
-			if q != p && q.address == address {
+			if q != p && q.address == address && !q.routed {
 				ways = append(ways, way{q, v.link(from, address)})
 			}
 		}

@@ -49,6 +49,9 @@ func New(cidr netip.Prefix, others ...netip.Addr) (*VPC, error) {
 		err = configure(gatewayName, v.cidr, append([]netip.Addr{v.Gateway()}, others...)...)
 		v.own = &port{address: v.Gateway(), tap: tap}
 	}
+	if link, _ := netlink.LinkByName(gatewayName); err == nil && link != nil { // configure has found it
+		v.own.mac = mac(link.Attrs().HardwareAddr)
+	}
 	if err != nil {
 		v.late.close()
 		return nil, fmt.Errorf("vpc: %w (it takes root and /dev/net/tun)", err)
@@ -196,6 +199,9 @@ func addAddress(link netlink.Link, address netip.Prefix) error {
 	if err == nil {
 		if address.Addr().Is6() {
 			parsed.Flags = unix.IFA_F_NODAD // otherwise it stays tentative for a second
+		}
+		if address.Addr() == metadata { // a real instance lacks this address, so the kernel must not choose it as a source
+			parsed.Scope = unix.RT_SCOPE_HOST
 		}
 		err = netlink.AddrAdd(link, parsed)
 	}

@@ -3,6 +3,7 @@
 # syslinux. PUBLIC-KEY is authorized for root over SSH. Packer logs in with it, and bake removes it.
 #
 #   SUITE (bookworm)  MIRROR (debootstrap's default)  SIZE (7G)  CLOUD_INIT (no)  FS (ext4)  PACKAGES (extra packages)  CACHE (out/image)
+#   SELINUX (no; with yes, it is permissive)
 set -eu
 disk=$1 key=${2:-}
 suite=${SUITE:-bookworm} mirror=${MIRROR:-} size=${SIZE:-7G} cache=${CACHE:-out/image}
@@ -11,6 +12,8 @@ packages=$packages,iproute2,iptables,conntrack,ethtool,socat,ca-certificates,ope
 more=${PACKAGES:-} fs=${FS:-ext4}
 [ "$fs" != xfs ] || more="$more xfsprogs"
 [ "${CLOUD_INIT:-no}" = no ] || more="$more cloud-init cloud-guest-utils"
+security=
+[ "${SELINUX:-no}" = no ] || more="$more selinux-policy-default policycoreutils selinux-utils dbus-broker" security=security=selinux
 
 # Cache one plain Debian tree per package list; the later steps take seconds. Trees with extra packages build on the minimal one.
 mkdir -p "$cache"
@@ -95,10 +98,11 @@ if [ -n "$key" ]; then
   install -d -m 0700 "$root/root/.ssh"
   install -m 0600 "$key" "$root/root/.ssh/authorized_keys"
 fi
+[ -z "$security" ] || chroot "$root" setfiles -m -F /etc/selinux/default/contexts/files/file_contexts /
 
 # The CPUs of an emulated machine appear to disagree on the time. Without tsc=reliable, the kernel falls back to the board's clock. That
 # slows down Go programs, which read the time constantly.
-cat >"$disk.cfg" <<'EOF'
+cat >"$disk.cfg" <<EOF
 DEFAULT linux
 PROMPT 0
 TIMEOUT 1
@@ -106,7 +110,7 @@ SERIAL 0 115200
 LABEL linux
   LINUX vmlinuz
   INITRD initrd.img
-  APPEND root=LABEL=root ro console=tty0 console=ttyS0,115200 net.ifnames=0 tsc=reliable
+  APPEND root=LABEL=root ro console=tty0 console=ttyS0,115200 net.ifnames=0 tsc=reliable $security
 EOF
 truncate -s "${boot}M" "$disk.boot"
 mkfs.vfat -n BOOT -h $((end * 2048)) "$disk.boot" >/dev/null

@@ -32,6 +32,7 @@ var options cluster.Options
 type world struct {
 	*cluster.Cluster
 	*testing.T
+	size       int           // how many nodes were launched
 	booted     time.Duration // until all nodes were Ready
 	complaints error         // of the witnesses
 }
@@ -138,6 +139,7 @@ func life(t *testing.T, o cluster.Options, steps []step) {
 func launch(masters, minions int) func(context.Context, *world) error {
 	return func(ctx context.Context, w *world) error {
 		start := time.Now()
+		w.size = masters + minions
 		if err := w.Launch(masters, minions); err != nil {
 			return err
 		}
@@ -186,7 +188,7 @@ func deploy(ctx context.Context, w *world) error {
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	for _, name := range []string{"web", "client"} {
-		if _, err := w.Kubectl(ctx, "rollout", "status", "deployment/"+name, "--timeout=60s"); err != nil {
+		if _, err := w.Kubectl(ctx, "rollout", "status", "deployment/"+name); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -27,6 +28,7 @@ var (
 	prefix  = flag.Int("prefixes", 0, "of 16 addresses of the VPC for the pods of each node; without any they have those of an overlay network")
 	delays  = flag.Float64("delays", 0, "let EC2 take its time: 1 is as slow as AWS, and 0.1 ten times as fast")
 	replace = flag.Bool("replace", false, "as with the module's replace_unhealthy_nodes")
+	addons  = flag.String("with", "", "add-ons that out/cluster/desk rekindle mirror can get, as for rekindle init --with")
 	runs    = flag.Int("bench", 0, "measure so many clusters instead, and print medians")
 	pulls   = flag.Bool("images", false, "with --bench: measure the store's registry")
 	pullMiB = flag.Int64("image-mib", 1024, "with --images: the size of the image that is pulled")
@@ -53,6 +55,7 @@ func run(ctx context.Context) (code int, err error) {
 		return 1, err
 	}
 	o.CloudController, o.Prefixes = *control, *prefix
+	o.Addons = strings.FieldsFunc(*addons, func(r rune) bool { return r == ',' })
 	if *delays < 0 {
 		return 1, errors.New("--delays is negative: write a factor such as 0.1")
 	}

@@ -296,6 +296,7 @@ func (r *removal) cleanUp(ctx context.Context, w *world) error {
 	if said, err := w.typed(ctx, "move", "back", region.Store, "--yes"); err == nil {
 		return fmt.Errorf("going back without an old master printed %q", said)
 	}
+	w.size = 5
 	return w.Await(ctx, "the new nodes", func(context.Context) error { return w.settled() })
 }
 

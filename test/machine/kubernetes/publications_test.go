@@ -103,7 +103,7 @@ func (w *world) refuses(ctx context.Context, o cluster.Options, m mistake) error
 		}
 	}
 
-	said, err := w.watched(ctx, func() (string, error) {
+	said, err := w.watched(ctx, o, func() (string, error) {
 		if _, err := w.Rollout(ctx, "resume"); err != nil {
 			return "", err
 		}
@@ -137,7 +137,7 @@ func (w *world) publishPaused(ctx context.Context, o cluster.Options, m mistake)
 }
 
 // watched calls happens while clients use a Service and the API. At most one node may have a turn, and no backup may fall behind.
-func (w *world) watched(ctx context.Context, happens func() (string, error)) (string, error) {
+func (w *world) watched(ctx context.Context, o cluster.Options, happens func() (string, error)) (string, error) {
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	tried, behind := map[string]bool{}, time.Duration(0)
@@ -158,7 +158,7 @@ func (w *world) watched(ctx context.Context, happens func() (string, error)) (st
 	})
 
 	var said string
-	seen, err := w.witnessed(ctx, w.Users(), func(context.Context) (err error) {
+	seen, err := w.witnessed(ctx, w.usersOf(o), func(context.Context) (err error) {
 		said, err = happens()
 		return err
 	})
@@ -176,10 +176,10 @@ func inTurn(s *status.Status) bool {
 	return s.Rollout != nil && (s.Rollout.Phase == string(rollout.PhaseTrying) || s.Rollout.Phase == string(rollout.PhaseReturning))
 }
 
-// settled returns an error unless five nodes are READY, and none has a turn.
+// settled returns an error unless all nodes are READY, and none has a turn.
 func (w *world) settled() error {
 	all := w.Machines()
-	if len(all) != 5 {
+	if len(all) != w.size {
 		return fmt.Errorf("%d machines", len(all))
 	}
 	for _, m := range all {
@@ -214,7 +214,7 @@ func replaces(group string, count int) func(context.Context, *world) error {
 			if slices.ContainsFunc(w.Machines(), func(m *region.Machine) bool { return slices.Contains(all[:count], m) }) {
 				return errors.New("a terminated machine is still there")
 			}
-			return errors.Join(w.settled(), w.NodesReady(ctx, 5))
+			return errors.Join(w.settled(), w.NodesReady(ctx, w.size))
 		})
 	}
 }

@@ -28,6 +28,7 @@ var scenarios = []scenario{
 	{name: "air-gap", tests: "TestAirGap", cluster: plain},
 	{name: "authority", tests: "TestAuthority", cluster: plain},
 	{name: "charts", tests: "TestCharts", cluster: withCloudController},
+	{name: "ecosystem", tests: "TestEcosystem", cluster: withAddons}, // a tier of its own
 	{name: "encryption", tests: "TestEncryption", cluster: plain},
 	{name: "failover", tests: "TestFailover", cluster: plain},
 	{name: "heal", tests: "TestHeal", cluster: plain},

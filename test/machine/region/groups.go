@@ -22,7 +22,7 @@ func (r *Region) securityGroups() vpc.Rules {
 		return nodes == ports.All || role == "master" || role == "etcd"
 	}
 	return func(from, to netip.Addr, protocol string, port int) bool {
-		if r.Prefixes > 0 || r.AllPortsOpen || slices.Contains(r.OpenPorts, fmt.Sprintf("%s/%d", protocol, port)) {
+		if r.Prefixes > 0 || r.Cards || r.AllPortsOpen || slices.Contains(r.OpenPorts, fmt.Sprintf("%s/%d", protocol, port)) {
 			return true
 		}
 		return slices.ContainsFunc(between, func(p ports.Port) bool {

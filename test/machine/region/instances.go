@@ -63,6 +63,7 @@ func (r *Region) newMachine(i *cloud.Instance) (m *Machine, err error) {
 	if m.Net, err = r.Net.Attach(i.PrivateIP, six...); err != nil {
 		return nil, err
 	}
+	err = r.setCards(m)
 	for _, prefix := range i.Prefixes {
 		err = errors.Join(err, m.Net.Assign(prefix))
 	}

@@ -49,6 +49,8 @@ const (
 	Store = "s3://" + bucket
 	// ReplicaStore is the URL of the store in the second region.
 	ReplicaStore = Store + replicaSuffix
+	// PlainAPI is what API returns.
+	PlainAPI = "http://10.61.0.1:" + apiPort
 	// Cluster is the cluster name in the instances' tags.
 	Cluster = "demo"
 )
@@ -76,6 +78,8 @@ type Options struct {
 	Prepare func(*nspawn.Options) error
 	// Prefixes is how many prefixes of 16 addresses the launch template gives each instance for its pods.
 	Prefixes int
+	// Cards makes the network interfaces and addresses that an instance gets from EC2 real.
+	Cards bool
 	// Dual also gives instances an IPv6 address, and an IPv6 prefix if they have IPv4 prefixes.
 	Dual bool
 	// Groups says how the groups differ from the Terraform module's, and how slow EC2 is.
@@ -92,6 +96,8 @@ type Options struct {
 	UserData string
 	// Name is the cluster's, if it is not Cluster.
 	Name string
+	// NodeProfile is the minions' instance profile, if it is not the lab's.
+	NodeProfile string
 	// APIPort, OpenPorts and AllPortsOpen change the security groups, as the module's variables do. OpenPorts are like tcp/9100.
 	APIPort      int
 	OpenPorts    []string
@@ -133,15 +139,17 @@ func Open(ctx context.Context, o Options) (*Region, error) {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(ctx)
-	o.Name = cmp.Or(o.Name, Cluster)
+	o.Name, o.NodeProfile = cmp.Or(o.Name, Cluster), cmp.Or(o.NodeProfile, lab.NodeProfile)
 	r := &Region{Options: o, Net: net, stop: stop, machines: map[string]*Machine{}, disks: map[string]*disk{}}
 	net.Guard(r.securityGroups())
 	// A distinct seed gives each region in a process its own instance IDs, so leftovers of one do not collide with the next.
 	r.Cloud = cloud.New(cloud.Options{
 		Region: o.name(), VPCCIDR: cidr, Subnets: o.subnets(), Route53: o.Route53, Seed: opened.Add(1) - 1, Delays: o.Groups.CloudDelays(),
+		NodesGroup: o.Name + "-nodes",
 	})
 	r.Cloud.Subscribe(cloud.Subscriber{
 		OnLaunch: r.launched, OnTerminate: r.terminated, OnStop: r.power((*Machine).halt), OnStart: r.power(r.start), OnAttach: r.attached,
+		OnDetach: r.detached, OnCards: r.cardsChanged,
 	})
 	if r.api, err = r.Cloud.ServeAPI(ctx, strings.TrimPrefix(r.API(), "http://")); err != nil {
 		return nil, err
@@ -205,7 +213,7 @@ func (r *Region) identify(key string) (s3.Identity, bool) {
 
 // publish creates the bucket, grants both instance profiles what `rekindle iam` prints, and publishes the assets.
 func (r *Region) publish(ctx context.Context) error {
-	err := lab.CreateStore(ctx, r.Cloud, r.S3, r.Store(), lab.NodeProfile)
+	err := lab.CreateStore(ctx, r.Cloud, r.S3, r.Store(), r.NodeProfile)
 	if err != nil || r.Replica || r.Unpublished {
 		r.audit.Published(r.Assets)
 		return err

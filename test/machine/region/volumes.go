@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -60,12 +61,13 @@ func newDisk(dir string, v cloud.Volume) (*disk, error) {
 	return d, nil
 }
 
-// plugScript shows a machine a disk as Nitro does, in a /sys/block of its own. The size comes last, because the agent ignores a disk
-// without one. Arguments: name, major number, minor number, serial number, sectors.
+// plugScript shows a machine a disk as Nitro and udev do, in a /sys/block of its own. The size comes last, because the agent ignores a
+// disk without one. Arguments: name, major number, minor number, serial number, sectors.
 const plugScript = `set -e
 [ "$(stat -f -c %T /sys/block)" = tmpfs ] || mount -t tmpfs -o mode=0755 tmpfs /sys/block
 [ -e /dev/$1 ] || mknod /dev/$1 b $2 $3
-mkdir -p /sys/block/$1/device
+mkdir -p /sys/block/$1/device /dev/disk/by-id
+ln -sf ../../$1 /dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_$4
 cd /sys/block/$1
 echo $2:$3 >dev
 echo Amazon Elastic Block Store >device/model
@@ -98,6 +100,20 @@ func (r *Region) attached(i *cloud.Instance, v cloud.Volume) {
 			m.disks = append(m.disks, d)
 			if m.Leader() != 0 {
 				_ = m.plug(d) // the machine may be ending; if not, its agent says that the disk is missing
+			}
+		})
+	})(i)
+}
+
+// detached takes a volume from a machine that still exists.
+func (r *Region) detached(i *cloud.Instance, v cloud.Volume) {
+	r.power(func(m *Machine) {
+		d := r.disks[v.ID]
+		m.next(func() {
+			m.disks = slices.DeleteFunc(m.disks, func(other *disk) bool { return other == d })
+			if d != nil && m.Leader() != 0 && !m.Hung() {
+				link := "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_" + strings.Replace(d.ID, "-", "", 1)
+				_, _ = m.Run(m.ctx, "rm", "-rf", link, "/dev/"+d.name(), "/sys/block/"+d.name()) // the machine may be ending
 			}
 		})
 	})(i)

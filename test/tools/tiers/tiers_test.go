@@ -268,7 +268,7 @@ func TestOptionsAreUnset(t *testing.T) {
 // A test that no tier runs stops working unnoticed.
 func TestReleaseHasEveryTarget(t *testing.T) {
 	// The tiers themselves, the two parts of test-thorough, and test-vm, which runs as test-power-cut.
-	exempt := []string{"test-all", "test-gate", "test-release", "test-race", "test-scripts", "test-vm"}
+	exempt := []string{"test-all", "test-gate", "test-release", "test-race", "test-scripts", "test-vm", "test-ecosystem"}
 
 	release := strings.Fields(strings.ReplaceAll(dryRun(t, "test-release"), "+", " "))
 

@@ -13,12 +13,19 @@ import (
 	"rekindle/test/machine/kubernetes/cluster"
 )
 
-var keptImage = flag.String("image", "", "keeps Packer's image for later runs, which then have that run's agent")
+var (
+	keptImage = flag.String("image", "", "keeps Packer's image for later runs, which then have that run's agent")
+	debian13  = flag.Bool("debian-13", false, "on Debian 13; its kernel is 6.12, and SELinux is permissive, as on Amazon Linux")
+)
 
 // makeBase makes what stands for a distribution's AMI. The store is put on it, because an upload over SSH is slow under emulation.
 func makeBase(ctx context.Context, o cluster.Options) error {
-	const script = `ssh-keygen -q -t ed25519 -N '' -f id; FS=xfs CLOUD_INIT=yes SIZE=8G "$1/machine/image/base.sh" base.raw id.pub`
-	if err := emulated.Shell(ctx, o.Dir, script, o.Module); err != nil {
+	const script = `ssh-keygen -q -t ed25519 -N '' -f id; env $2 FS=xfs CLOUD_INIT=yes SIZE=8G "$1/machine/image/base.sh" base.raw id.pub`
+	system := ""
+	if *debian13 {
+		system = "SUITE=trixie SELINUX=yes"
+	}
+	if err := emulated.Shell(ctx, o.Dir, script, o.Module, system); err != nil {
 		return err
 	}
 	return emulated.Edit(ctx, filepath.Join(o.Dir, "base.raw"), `cp -r "$1" var/tmp/store`, o.Store())

@@ -92,6 +92,9 @@ func (w *world) inspect() {
 	w.expect("ss -Hltnp sport = 443", `127.0.0.1:443 .*"rekindle"`)
 	w.expect("cat /proc/$(pgrep -x kubelet)/oom_score_adj", `^-999`)
 	w.expect("rekindle status | head -n 1", `(?i)ready`)
+	if *debian13 {
+		w.expect("cat /etc/debian_version; uname -r; getenforce", `^13\..*\n6\.12\..*\nPermissive\n`)
+	}
 }
 
 func (w *world) knock() {

@@ -41,9 +41,9 @@ func fillBuilt(ctx context.Context, o Options, trees []string) error {
 		return err
 	}
 	if o.Lean {
-		return errors.Join(busyboxImage(ctx, o, trees), networkPolicies(ctx, o, p))
+		return errors.Join(busyboxImage(ctx, o, trees), networkPolicies(ctx, o, trees))
 	}
-	return errors.Join(testImages(ctx, o, p, trees), addons(ctx, o, p), networkPolicies(ctx, o, p))
+	return errors.Join(testImages(ctx, o, p, trees), addons(ctx, o, p), networkPolicies(ctx, o, trees))
 }
 
 // fill puts into the directory to publish the files that an operator would download. trees are the Debian layers.
@@ -133,6 +133,10 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 			return err
 		}
 		i := images.Image{Tags: []string{image}, Layer: layer}
+		if name == "coredns" {
+			i.User = "65532:65532" // nonroot, as its Dockerfile has it
+			layer.AllowLowPorts(entrypoint[1:])
+		}
 		if entrypoint != "" {
 			i.Entrypoint = []string{entrypoint}
 		}
@@ -148,8 +152,7 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 	if err != nil {
 		return err
 	}
-	if err := layer.Take(trees, "usr/sbin/iptables", "usr/sbin/iptables-save", "usr/sbin/iptables-restore", "usr/sbin/ip6tables",
-		"usr/sbin/ip6tables-save", "usr/sbin/ip6tables-restore", "usr/lib/x86_64-linux-gnu/xtables", "etc/alternatives", "usr/sbin/ethtool"); err != nil {
+	if err := layer.Take(trees, append([]string{"usr/sbin/ethtool"}, iptablesFiles...)...); err != nil {
 		return err
 	}
 	return images.Write(o.image("kubernetes.tar"), images.Image{Tags: kubernetes, Layer: layer})

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -28,11 +30,13 @@ type balancers struct {
 	region *region.Region
 	names  string // the file that is mounted as hosts
 	before []byte // original content of hosts
+	stop   context.CancelFunc
+	checks sync.WaitGroup
 
 	mu        sync.Mutex
 	closed    bool
 	addresses []netip.Addr
-	ports     map[netip.AddrPort]*forwarder
+	ports     map[netip.AddrPort]io.Closer
 	errs      []error
 }
 
@@ -41,7 +45,7 @@ func openBalancers(r *region.Region) (*balancers, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &balancers{region: r, names: filepath.Join(r.Dir, "hosts"), before: before, ports: map[netip.AddrPort]*forwarder{}}
+	b := &balancers{region: r, names: filepath.Join(r.Dir, "hosts"), before: before, ports: map[netip.AddrPort]io.Closer{}}
 	if err := os.WriteFile(b.names, before, 0o644); err != nil {
 		return nil, err
 	}
@@ -49,6 +53,9 @@ func openBalancers(r *region.Region) (*balancers, error) {
 		return nil, fmt.Errorf("mount %s: %w", hosts, err)
 	}
 	r.Cloud.Subscribe(cloud.Subscriber{OnBalance: b.follow})
+	ctx, stop := context.WithCancel(context.Background())
+	b.stop = stop
+	b.checks.Go(func() { checkTargets(ctx, r.Cloud) })
 	return b, nil
 }
 
@@ -60,6 +67,8 @@ func (b *balancers) Err() error {
 }
 
 func (b *balancers) Close() error {
+	b.stop()
+	b.checks.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.closed = true
@@ -79,18 +88,18 @@ func (b *balancers) follow(all []cloud.LoadBalancer) {
 // listen serves these load balancers, and no others. The caller holds mu.
 func (b *balancers) listen(all []cloud.LoadBalancer) {
 	var addresses []netip.Addr
-	var ports []netip.AddrPort
+	ports := map[netip.AddrPort]string{} // the types of their load balancers
 	names := strings.Builder{}
 	names.Write(b.before)
 	for _, balancer := range all {
 		addresses = append(addresses, balancer.Address)
 		fmt.Fprintln(&names, balancer.Address, balancer.DNSName)
 		for _, l := range balancer.Listeners {
-			ports = append(ports, netip.AddrPortFrom(balancer.Address, uint16(l.LoadBalancerPort)))
+			ports[netip.AddrPortFrom(balancer.Address, uint16(l.LoadBalancerPort))] = balancer.Type
 		}
 	}
 	for at, port := range b.ports {
-		if !slices.Contains(ports, at) {
+		if _, wanted := ports[at]; !wanted {
 			b.errs = append(b.errs, port.Close())
 			delete(b.ports, at)
 		}
@@ -105,11 +114,11 @@ func (b *balancers) listen(all []cloud.LoadBalancer) {
 			b.errs = append(b.errs, b.region.Net.Assign(address))
 		}
 	}
-	for _, at := range ports {
+	for at, kind := range ports {
 		if b.ports[at] != nil {
 			continue
 		}
-		port, err := forward(at, func() (net.Conn, error) { return b.dial(at) })
+		port, err := b.open(kind, at)
 		if err != nil {
 			b.errs = append(b.errs, err)
 			continue

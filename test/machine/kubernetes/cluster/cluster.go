@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"rekindle/agent/kube"
+	"rekindle/test/fake/internet"
 	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/nspawn"
 	"rekindle/test/machine/region"
@@ -34,7 +35,9 @@ type Cluster struct {
 	front     *forwarder
 	targets   atomic.Pointer[func(*region.Machine) bool] // of front
 	balancers *balancers
-	registry  io.Closer // nil without Options.Suite
+	registry  io.Closer          // nil without Options.Suite
+	upstreams *internet.Internet // nil without Options.Addons
+	ami       string             // the one that Karpenter launches
 }
 
 // Open creates a region without instances for a prepared run. It removes the state of the run's previous cluster.
@@ -54,6 +57,7 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	r, err := region.Open(ctx, region.Options{
 		Dir: o.Dir, Image: o.layer() + ":" + strings.Join(trees, ":"), Assets: o.assets(), Binary: o.Binary,
 		Prefixes: o.Prefixes, Dual: o.Dual, Groups: o.Groups, Route53: o.Route53, Replica: o.Replica, Force: o.Force,
+		NodeProfile: o.nodeProfile(), Cards: o.Cards,
 		Unpublished: o.Kubeadm || o.Unpublished,
 		Name:        o.Name, APIPort: cmp.Or(o.APIPort, 6443), OpenPorts: o.OpenPorts, AllPortsOpen: o.Suite, // its tests use NodePorts and host ports
 		Prepare: func(m *nspawn.Options) error {
@@ -93,12 +97,18 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
+	if len(o.Addons) > 0 {
+		c.upstreams, err = serveUpstreams(ctx, o)
+		if err = errors.Join(err, c.applyModule(o)); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
 	return c, nil
 }
 
 // Launch makes the Auto Scaling groups.
 func (c *Cluster) Launch(masters, minions int) error {
-	return errors.Join(c.Group("master", lab.MasterProfile, masters), c.Group("minion", lab.NodeProfile, minions))
+	return errors.Join(c.Group("master", lab.MasterProfile, masters), c.Group("minion", c.NodeProfile, minions))
 }
 
 // Close stops all machines.
@@ -106,6 +116,9 @@ func (c *Cluster) Close() error {
 	err := errors.Join(c.front.Close(), c.balancers.Close(), c.Region.Close())
 	if c.registry != nil {
 		err = errors.Join(err, c.registry.Close())
+	}
+	if c.upstreams != nil {
+		err = errors.Join(err, c.upstreams.Close())
 	}
 	return err
 }

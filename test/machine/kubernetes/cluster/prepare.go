@@ -14,6 +14,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/test/lab/groups"
+	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/kubernetes/release"
 	"rekindle/test/machine/nspawn"
 	"rekindle/test/machine/region"
@@ -54,6 +55,10 @@ type Options struct {
 	// Prepared, if set, runs after Prepare, while the process still has the host's network.
 	Prepared func(context.Context, Options) error
 
+	// Addons names the other projects whose charts and images `rekindle mirror` can get. None is installed.
+	Addons []string
+	Cards  bool // a CNI plugin attaches network interfaces, and all ports are open
+
 	Lean      bool     // without agnhost and the metrics server
 	ECR       bool     // nodes have the credential provider for ECR
 	Name      string   // the cluster's, if it is not region.Cluster
@@ -67,7 +72,7 @@ type Options struct {
 // clusterYAML is the base of the store's cluster.yaml. Options.Config is appended.
 const clusterYAML = `cluster: %s
 kubernetes: {version: %s%s}
-join: {iamRoles: [rekindle-node]}
+join: {iamRoles: [%s]}
 `
 
 // Extra settings for dual-stack clusters.
@@ -88,6 +93,9 @@ func (o Options) writeConfig() error {
 	if o.Suite {
 		more += registryYAML
 	}
+	if len(o.Addons) > 0 {
+		more += addonsYAML
+	}
 	if o.Versions.Etcd != "" {
 		more += "etcd: {version: " + o.Versions.Etcd + "}\n"
 	}
@@ -95,8 +103,16 @@ func (o Options) writeConfig() error {
 	if o.APIPort != 0 {
 		networks += fmt.Sprintf(otherPort, name, o.APIPort)
 	}
-	config := fmt.Sprintf(clusterYAML, name, o.Versions.Kubernetes, networks+o.Kubernetes) + more
+	config := fmt.Sprintf(clusterYAML, name, o.Versions.Kubernetes, networks+o.Kubernetes, o.nodeProfile()) + more
 	return os.WriteFile(filepath.Join(o.assets(), "cluster.yaml"), []byte(config), 0o644)
+}
+
+// nodeProfile returns the minions' instance profile. Karpenter expects the Terraform module's name.
+func (o Options) nodeProfile() string {
+	if len(o.Addons) == 0 {
+		return lab.NodeProfile
+	}
+	return cmp.Or(o.Name, region.Cluster) + "-minion"
 }
 
 // MachineYAML holds settings that these machines need and an AMI does not. Their hosts may use cgroup v1, and forbid lowering OOM scores and
@@ -180,6 +196,9 @@ func Trees(ctx context.Context) ([]string, error) {
 func Prepare(ctx context.Context, o Options) error {
 	_, trees, err := Publish(ctx, o)
 	if err != nil {
+		return err
+	}
+	if err := buildUpstreams(ctx, o, trees); err != nil {
 		return err
 	}
 	repository := filepath.Join(o.Module, "..")

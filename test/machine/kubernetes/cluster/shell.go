@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"rekindle/agent/kube"
+	"rekindle/internal/human"
 	"rekindle/test/machine/region"
 )
 
@@ -99,6 +100,10 @@ exec nsenter --net=/proc/$(cat %s)/ns/net env AWS_ACCESS_KEY_ID=%s AWS_SECRET_AC
 exec nsenter --net=/proc/$(cat %s)/ns/net env AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_EC2_METADATA_DISABLED=true \
   AWS_ENDPOINT_URL=%s KUBECONFIG=%s REKINDLE_STORE=%s %s "$@" --region %s --endpoint %s --path-style
 `
+	desk = `#!/bin/sh
+# desk COMMAND...: runs a command, such as rekindle mirror, where the projects of the add-ons can be reached.
+exec nsenter --net=/proc/$(cat %s)/ns/net env %s "$@"
+`
 	on = `#!/bin/sh
 # on INSTANCE COMMAND...: runs a command on a machine, such as rekindle status.
 set -eu
@@ -138,6 +143,7 @@ func (c *Cluster) Tools(dir string) error {
 		{"status", fmt.Sprintf(clusterStatus, pid, admin.AccessKeyID, admin.SecretAccessKey, c.API(), c.Binary, region.Store, c.Cloud.Region(), c.S3.URL())},
 		{"rekindle", fmt.Sprintf(laptop, pid, admin.AccessKeyID, admin.SecretAccessKey, c.API(), config, region.Store, c.Binary, c.Cloud.Region(), c.S3.URL())},
 		{"curl", fmt.Sprintf(curl, pid)},
+		{"desk", fmt.Sprintf(desk, pid, human.ShellWords(c.DeskEnv()...))},
 		{"on", on},
 		{"kubectl", fmt.Sprintf(kubectl, pid, filepath.Join(c.programs, "kubectl"), config)},
 	} {

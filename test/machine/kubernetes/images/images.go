@@ -24,6 +24,8 @@ type Image struct {
 	Entrypoint []string
 	Command    []string // default command, or default arguments of the entrypoint
 	User       string   // "0" when empty
+	Env        []string // beside PATH
+	Dir        string   // the working directory
 }
 
 // entry and config are an image's metadata in a Docker archive (moby/docker-image-spec, spec.md).
@@ -41,6 +43,7 @@ type config struct {
 		Entrypoint []string `json:"Entrypoint,omitempty"`
 		Cmd        []string `json:"Cmd,omitempty"`
 		User       string   `json:"User,omitempty"`
+		WorkingDir string   `json:"WorkingDir,omitempty"`
 	} `json:"config"`
 	RootFS struct {
 		Type    string   `json:"type"`
@@ -84,7 +87,7 @@ func Write(to string, images ...Image) (err error) {
 			return err
 		}
 	}
-	if err := add(t, list[0].Layers[0], layer, 0o644); err != nil {
+	if err := add(t, tar.Header{Name: list[0].Layers[0], Mode: 0o644}, layer); err != nil {
 		return err
 	}
 	return t.Close()
@@ -92,14 +95,14 @@ func Write(to string, images ...Image) (err error) {
 
 func (i Image) config(layer string) (c config) {
 	c.Architecture, c.OS = runtime.GOARCH, "linux"
-	c.Config.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
-	c.Config.Entrypoint, c.Config.Cmd, c.Config.User = i.Entrypoint, i.Command, i.User
+	c.Config.Env = append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, i.Env...)
+	c.Config.Entrypoint, c.Config.Cmd, c.Config.User, c.Config.WorkingDir = i.Entrypoint, i.Command, i.User, i.Dir
 	c.RootFS.Type, c.RootFS.DiffIDs = "layers", []string{"sha256:" + layer}
 	return c
 }
 
 // add copies a file into an archive.
-func add(t *tar.Writer, name, from string, mode int64) error {
+func add(t *tar.Writer, header tar.Header, from string) error {
 	f, err := os.Open(from)
 	if err != nil {
 		return err
@@ -109,7 +112,8 @@ func add(t *tar.Writer, name, from string, mode int64) error {
 	if err != nil {
 		return err
 	}
-	if err := t.WriteHeader(&tar.Header{Name: name, Mode: mode, Size: info.Size(), Typeflag: tar.TypeReg}); err != nil {
+	header.Size, header.Typeflag = info.Size(), tar.TypeReg
+	if err := t.WriteHeader(&header); err != nil {
 		return err
 	}
 	_, err = io.Copy(t, f)

@@ -24,6 +24,8 @@ type Layer struct {
 	texts map[string]string
 	modes map[string]int64 // of files that are not 0755
 	dirs  map[string]int64 // mode
+
+	lowPorts string // the program that has CAP_NET_BIND_SERVICE
 }
 
 // NewLayer returns a layer with the basic files and directories that programs expect.
@@ -46,6 +48,12 @@ func (l *Layer) Add(path, from string) error {
 
 // Mode overrides a file's default mode of 0755.
 func (l *Layer) Mode(path string, mode int64) { l.modes[path] = mode }
+
+// AllowLowPorts does what `setcap cap_net_bind_service=+ep` does to a program. It then starts only in a container that has that capability.
+func (l *Layer) AllowLowPorts(path string) { l.lowPorts = path }
+
+// bindService is that capability as an extended attribute: struct vfs_cap_data in revision 2, effective, with bit 10 permitted.
+const bindService = "\x01\x00\x00\x02" + "\x00\x04\x00\x00" + "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
 // Text sets the content of the file at path.
 func (l *Layer) Text(path, text string) { l.texts[path] = text }
@@ -202,7 +210,11 @@ func (l *Layer) write(to string) (digest string, err error) {
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(l.files)) {
-		if err := add(t, path, l.files[path], cmp.Or(l.modes[path], 0o755)); err != nil {
+		header := tar.Header{Name: path, Mode: cmp.Or(l.modes[path], 0o755)}
+		if path == l.lowPorts {
+			header.PAXRecords = map[string]string{"SCHILY.xattr.security.capability": bindService}
+		}
+		if err := add(t, header, l.files[path]); err != nil {
 			return "", err
 		}
 	}

@@ -28,7 +28,7 @@ func compilerFlags(program string) []string {
 
 // compilerEnv returns a program's environment. The compiler and the linker use more memory to collect garbage less often.
 func (p Programs) compilerEnv(program string) []string {
-	env := []string{"GOBIN=" + p.Dir, "GOGC=400", "GOMEMLIMIT=4GiB"}
+	env := append([]string{"GOBIN=" + p.Dir, "GOGC=400", "GOMEMLIMIT=4GiB"}, p.env...)
 	switch {
 	case program == "runc":
 		return append(env, "CGO_ENABLED=1")

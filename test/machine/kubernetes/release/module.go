@@ -4,15 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 )
 
 // download fetches a module. Without @VERSION, it uses the version that the module in source requires. It returns the version, without
 // "v", and the module's directory.
-func download(ctx context.Context, source, module string) (version, dir string, err error) {
+func download(ctx context.Context, source, module string, env ...string) (version, dir string, err error) {
 	c := exec.CommandContext(ctx, "go", "mod", "download", "-json", module)
-	c.Dir = source
+	c.Dir, c.Env = source, append(os.Environ(), env...)
 	out, err := c.Output()
 	if err != nil {
 		return "", "", fmt.Errorf("go mod download %s: %w", module, err)

@@ -33,6 +33,7 @@ type Programs struct {
 	Versions
 
 	given map[string]string // the paths of prebuilt programs
+	env   []string          // for the compiler
 }
 
 // Path returns the path of a program.
