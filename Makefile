@@ -44,7 +44,7 @@ GATE        := test-size lint test-portable programs test-thorough test-simulati
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-fresh test-golden test-long test-crashes test-versions test-rules test-bench test-benchmarks test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
-               test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-refresh test-history test-mistakes test-rollback test-way-back test-encryption test-sick test-heal test-failover test-authority \
+               test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-from-release test-refresh test-history test-mistakes test-rollback test-way-back test-encryption test-sick test-heal test-failover test-authority \
                test-closing test-storms storm test-planned test-air-gap test-proxy test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
 # The release tier repeats these targets only when their inputs change. All others repeat on every commit.
 INPUTS.test-model       := test/model docs/reference/etcd-decisions.md
@@ -351,6 +351,7 @@ test-charts: ## install, upgrade and remove a chart that has every kind of hook 
 test-ecosystem: ## a tier of its own: run other projects' add-ons and pod networks, built from source (root, helm; ONLY=ebs,karpenter)
 test-encryption: ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
 test-failover: ## lose a region, and fail over to a replica that lags and reorders (root)
+test-from-release: ## replace every node of a cluster of the last release, under load (root)
 test-heal: ## let one master, one of three and a minion die in every way, in an EC2 that takes its time (root; ONLY=minion DEATHS=stopped)
 test-history: ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
 test-kubernetes: ## test real Kubernetes on systemd machines: pods, Services, master and minion failures (root; KUBERNETES=1.36.8)
@@ -366,7 +367,7 @@ test-upgrade: ## upgrade a live three-master cluster to the next minor Kubernete
 test-way-back: ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
 
 # test/machine/kubernetes/scenarios_test.go has each one's tests and cluster. RUN narrows the tests, and WITH are their flags.
-SCENARIOS := air-gap authority charts ecosystem encryption failover heal history kubernetes mistakes move planned proxy publications-real refresh rollback sick upgrade way-back
+SCENARIOS := air-gap authority charts ecosystem encryption failover from-release heal history kubernetes mistakes move planned proxy publications-real refresh rollback sick upgrade way-back
 test-kubernetes: WITH = $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
 test-ecosystem:  WITH = -with '$(ONLY)'
 test-heal:       RUN  = TestHeal/$(if $(ONLY),^($(ONLY))$$)

@@ -31,6 +31,7 @@ var scenarios = []scenario{
 	{name: "ecosystem", tests: "TestEcosystem", cluster: withAddons}, // a tier of its own
 	{name: "encryption", tests: "TestEncryption", cluster: plain},
 	{name: "failover", tests: "TestFailover", cluster: plain},
+	{name: "from-release", tests: "TestFromRelease", cluster: ofLastRelease},
 	{name: "heal", tests: "TestHeal", cluster: plain},
 	{name: "history", tests: "TestHistory", cluster: plain},
 	{name: "mistakes", tests: "TestOnlyMasterGoesBack TestAsWritten", cluster: plain},

@@ -34,6 +34,7 @@ type Cluster struct {
 	agnhost   string
 	front     *forwarder
 	targets   atomic.Pointer[func(*region.Machine) bool] // of front
+	image     atomic.Pointer[Options]                    // of the instances that are launched next
 	balancers *balancers
 	registry  io.Closer          // nil without Options.Suite
 	upstreams *internet.Internet // nil without Options.Addons
@@ -54,14 +55,23 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	c, first := &Cluster{programs: o.programs()}, o
+	if o.Released != "" {
+		first = o.released()
+	}
+	c.image.Store(&first)
+	base := ":" + strings.Join(trees, ":")
+
 	r, err := region.Open(ctx, region.Options{
-		Dir: o.Dir, Image: o.layer() + ":" + strings.Join(trees, ":"), Assets: o.assets(), Binary: o.Binary,
+		Dir: o.Dir, Image: o.layer() + base, Assets: o.assets(), Binary: first.Binary,
 		Prefixes: o.Prefixes, Dual: o.Dual, Groups: o.Groups, Route53: o.Route53, Replica: o.Replica, Force: o.Force,
 		NodeProfile: o.nodeProfile(), Cards: o.Cards,
 		Unpublished: o.Kubeadm || o.Unpublished,
 		Name:        o.Name, APIPort: cmp.Or(o.APIPort, 6443), OpenPorts: o.OpenPorts, AllPortsOpen: o.Suite, // its tests use NodePorts and host ports
 		Prepare: func(m *nspawn.Options) error {
-			m.Containers = filepath.Join(m.Dir, "containerd")
+			image := c.image.Load()
+			m.Base, m.Containers = image.layer()+base, filepath.Join(m.Dir, "containerd")
 			if o.Machine != nil {
 				if err := o.Machine(m); err != nil {
 					return err
@@ -70,7 +80,7 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 			if o.Bare {
 				return nil
 			}
-			if out, err := exec.Command("sh", "-c", clone, "sh", o.containers(), m.Containers).CombinedOutput(); err != nil {
+			if out, err := exec.Command("sh", "-c", clone, "sh", image.containers(), m.Containers).CombinedOutput(); err != nil {
 				return fmt.Errorf("containerd's store: %w\n%s", err, out)
 			}
 			return nil
@@ -79,7 +89,7 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Region: r, programs: o.programs()}
+	c.Region = r
 	tag, err := os.ReadFile(o.agnhost())
 	c.agnhost = string(tag)
 	if err != nil && !o.Lean {

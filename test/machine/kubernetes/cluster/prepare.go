@@ -49,6 +49,7 @@ type Options struct {
 	Replica         bool            // the cluster is in the second region, whose store starts empty
 	Kubeadm         bool            // kubeadm is among the programs, and the store starts empty
 	Newer           string          // optional agent version to package for an upgrade; see NewerDeb
+	Released        string          // the commit of a release that the cluster starts with; see LeaveRelease
 	Unpublished     bool            // the store starts empty
 	// Machine, if set, adjusts each machine before it boots.
 	Machine func(*nspawn.Options) error
@@ -202,9 +203,6 @@ func Prepare(ctx context.Context, o Options) error {
 		return err
 	}
 	repository := filepath.Join(o.Module, "..")
-	if err := region.Pack(ctx, repository, o.Binary, "v0.1.0", filepath.Join(o.Dir, "agent")); err != nil {
-		return err
-	}
 	if o.Next.Kubernetes != "" {
 		if _, _, err := Publish(ctx, o.next()); err != nil {
 			return err
@@ -219,6 +217,19 @@ func Prepare(ctx context.Context, o Options) error {
 		if err := newer(ctx, repository, o.Newer, filepath.Join(o.Dir, "newer")); err != nil {
 			return err
 		}
+	}
+	if o.Released != "" {
+		if err := bakeReleased(ctx, o, trees); err != nil {
+			return err
+		}
+	}
+	return bake(ctx, o, repository, trees)
+}
+
+// bake packages the agent with a repository's units, and makes the machines' image.
+func bake(ctx context.Context, o Options, repository string, trees []string) error {
+	if err := region.Pack(ctx, repository, o.Binary, "v0.1.0", filepath.Join(o.Dir, "agent")); err != nil {
+		return err
 	}
 	if err := os.WriteFile(filepath.Join(o.Dir, "containers.service"), []byte(nspawn.ContainersUnit), 0o644); err != nil {
 		return err
