@@ -10,6 +10,8 @@ APT     := awscli e2fsprogs fdisk mount openssl spin strace xfsprogs
 # Extra dependencies for building packages and images, and for running machines.
 MACHINES_APT := debootstrap dnsmasq-base dosfstools iproute2 libseccomp-dev lintian mtools openssh-client packer pkg-config qemu-system-x86 \
                 qemu-utils rpm syslinux syslinux-common systemd-container tinyproxy-bin
+# test-minion-arm64 needs these too.
+ARM64_APT := gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-efi-aarch64 qemu-system-arm qemu-user-static
 # Tests that need root and machines. Each has its own target and build tag.
 TAGGED  := machine image vm fleet kubernetes containerd terraform
 # All targets compile with the same settings as `make build`, so they share the build cache.
@@ -44,7 +46,7 @@ GATE        := test-size lint test-portable programs test-thorough test-simulati
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-fresh test-golden test-long test-crashes test-versions test-rules test-bench test-benchmarks test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
-               test-packages docs ami-check test-fleet test-power-cut test-guest test-minion conformance test-upgrade test-from-release test-refresh test-history test-mistakes test-rollback test-way-back test-encryption test-sick test-heal test-failover test-authority \
+               test-packages docs ami-check test-fleet test-power-cut test-guest test-minion test-minion-arm64 conformance test-upgrade test-from-release test-refresh test-history test-mistakes test-rollback test-way-back test-encryption test-sick test-heal test-failover test-authority \
                test-closing test-storms storm test-planned test-air-gap test-proxy test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
 # The release tier repeats these targets only when their inputs change. All others repeat on every commit.
 INPUTS.test-model       := test/model docs/reference/etcd-decisions.md
@@ -94,8 +96,9 @@ deps: ## install the Debian packages for tests and benchmarks, and fetch the Go 
 deps-machines: ## install the extra Debian packages for packaging, images and machines (root, apt)
 	$(call install,$(MACHINES_APT))
 
-deps-release: deps deps-machines ## install the programs that only test-release needs, from conda-forge (root, micromamba)
+deps-release: deps deps-machines ## install the programs that only test-release needs, from Debian and conda-forge (root, micromamba)
 	@command -v micromamba >/dev/null || { echo "install micromamba, and put it in PATH"; exit 1; }
+	$(call install,$(ARM64_APT))
 	[ -x $(PEER)/usr/bin/docker-registry ] || { mkdir -p $(PEER) && cd $(PEER) && apt-get download -qq docker-registry && dpkg -x *.deb .; }
 	[ -x $(TERRAFORM)/bin/moto_server ] || micromamba create -y -q -p $(TERRAFORM) -c conda-forge opentofu terraform terraform-provider-aws moto
 	[ -x $(HELM)/bin/helm ] || micromamba create -y -q -p $(HELM) -c conda-forge kubernetes-helm
@@ -327,8 +330,11 @@ test-power-cut: build ## cut the power once, to a VM that runs only etcd: slow h
 test-guest: build ## run the machines of make cluster inside a VM that has only cgroup v2 (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes -run TestGuest ./machine/emulated/guest
 
-test-minion: build ## join a VM from Packer's image, with nothing overridden, to a native master (root; DEBIAN=13; IMAGE=FILE keeps the image)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags kubernetes ./machine/emulated/minion -args -image '$(abspath $(IMAGE))' $(if $(DEBIAN),-debian-$(DEBIAN))
+test-minion: ## join a VM from Packer's image, with nothing overridden, to a native master (root; DEBIAN=13; IMAGE=FILE keeps the image)
+test-minion-arm64: ## the same on arm64, with cross-compiled programs (root)
+test-minion test-minion-arm64: build
+	cd test && $(GO) test -count=1 -v -timeout 2h -tags kubernetes ./machine/emulated/minion -args -image '$(abspath $(IMAGE))' \
+	  $(if $(DEBIAN),-debian-$(DEBIAN)) $(if $(findstring arm64,$@),-arm64)
 
 test-rights: ## as a part of test-release, check that agents used every permission `rekindle iam` prints
 	cd test && $(GO) run ./tools/rights/unused

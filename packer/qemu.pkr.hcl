@@ -7,7 +7,8 @@ source "qemu" "debian" {
   disk_interface       = "virtio"
   net_device           = "virtio-net"
   accelerator          = var.accelerator
-  machine_type         = "q35"
+  qemu_binary          = var.architecture == "arm64" ? "qemu-system-aarch64" : "qemu-system-x86_64"
+  machine_type         = var.architecture == "arm64" ? "virt,gic-version=3" : "q35"
   memory               = 2048
   cpus                 = 2
   headless             = true
@@ -20,5 +21,9 @@ source "qemu" "debian" {
   shutdown_timeout     = "5m"
   output_directory     = var.output
   vm_name              = "rekindle.qcow2"
-  qemuargs             = [["-serial", "file:${var.output}.console"], ["-cpu", "max"]]
+
+  # arm64 boots by Debian's UEFI firmware, and has no boot order for Packer to set.
+  qemuargs = concat([["-serial", "file:${var.output}.console"]], var.architecture != "arm64" ? [["-cpu", "max"]] : [
+    ["-cpu", "neoverse-n1"], ["-bios", "/usr/share/qemu-efi-aarch64/QEMU_EFI.fd"], ["-boot", "strict=off"],
+  ])
 }

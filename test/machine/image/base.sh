@@ -3,17 +3,24 @@
 # syslinux. PUBLIC-KEY is authorized for root over SSH. Packer logs in with it, and bake removes it.
 #
 #   SUITE (bookworm)  MIRROR (debootstrap's default)  SIZE (7G)  CLOUD_INIT (no)  FS (ext4)  PACKAGES (extra packages)  CACHE (out/image)
-#   SELINUX (no; with yes, it is permissive)
+#   SELINUX (no; with yes, it is permissive)  BASE_ARCH (amd64; arm64 needs qemu-user-static, and boots by UEFI)
 set -eu
 disk=$1 key=${2:-}
-suite=${SUITE:-bookworm} mirror=${MIRROR:-} size=${SIZE:-7G} cache=${CACHE:-out/image}
-packages=systemd-sysv,systemd-resolved,dbus,udev,kmod,linux-image-cloud-amd64,initramfs-tools,zstd
+suite=${SUITE:-bookworm} mirror=${MIRROR:-} size=${SIZE:-7G} cache=${CACHE:-out/image} arch=${BASE_ARCH:-amd64}
+packages=systemd-sysv,systemd-resolved,dbus,udev,kmod,linux-image-cloud-$arch,initramfs-tools,zstd
 packages=$packages,iproute2,iptables,conntrack,ethtool,socat,ca-certificates,openssh-server,e2fsprogs,procps,netbase
 more=${PACKAGES:-} fs=${FS:-ext4}
 [ "$fs" != xfs ] || more="$more xfsprogs"
 [ "${CLOUD_INIT:-no}" = no ] || more="$more cloud-init cloud-guest-utils"
 security=
 [ "${SELINUX:-no}" = no ] || more="$more selinux-policy-default policycoreutils selinux-utils dbus-broker" security=security=selinux
+
+# The packages' scripts run under emulation. The kernel may keep this registration, as it does when systemd loads that file.
+if [ "$arch" = arm64 ]; then
+  more="$more systemd-boot-efi" formats=/proc/sys/fs/binfmt_misc
+  [ -e $formats/register ] || mount -t binfmt_misc none $formats
+  [ -e $formats/qemu-aarch64 ] || cat /usr/lib/binfmt.d/qemu-aarch64.conf >$formats/register
+fi
 
 # Cache one plain Debian tree per package list; the later steps take seconds. Trees with extra packages build on the minimal one.
 mkdir -p "$cache"
@@ -27,7 +34,7 @@ tree=$(named "") full=$(named "$more")
 if [ ! -f "$tree" ] && [ ! -f "$full" ]; then
   work=$(mktemp -d "$cache/debootstrap.XXXXXX")
   chmod 0755 "$work" # it becomes /
-  debootstrap --variant=minbase --include="$packages" "$suite" "$work" ${mirror:+"$mirror"} >"$tree.log" 2>&1 ||
+  debootstrap --arch="$arch" --variant=minbase --include="$packages" "$suite" "$work" ${mirror:+"$mirror"} >"$tree.log" 2>&1 ||
     { tail -5 "$tree.log" >&2; exit 1; }
   pack "$work" "$tree"
 fi
@@ -43,14 +50,14 @@ if [ ! -f "$full" ]; then # apt resolves dependencies that debootstrap cannot
 fi
 tree=$full
 
-# The disk boots by BIOS and has two partitions: the system, then the boot loader and kernel. The boot partition is built as a file, because
+# The disk has two partitions: the system, then the boot loader and kernel. The boot partition is built as a file, because
 # kernels may refuse writes to a mounted device.
 boot=96 # MiB
 rm -f "$disk"
 truncate -s "$size" "$disk"
 end=$(($(stat -c %s "$disk") / 1048576 - boot))
-printf 'start=2048, size=%d, type=83\nstart=%d, type=c, bootable\n' $(((end - 1) * 2048)) $((end * 2048)) | sfdisk -q "$disk"
-dd if=/usr/lib/syslinux/mbr/mbr.bin of="$disk" conv=notrunc status=none
+if [ "$arch" = arm64 ]; then type=ef; else type=c; fi
+printf 'start=2048, size=%d, type=83\nstart=%d, type=%s, bootable\n' $(((end - 1) * 2048)) $((end * 2048)) $type | sfdisk -q "$disk"
 device=$(losetup --find --show --offset 1048576 --sizelimit $(((end - 1) * 1048576)) "$disk")
 root=$(mktemp -d)
 finish() {
@@ -86,6 +93,8 @@ ExecStartPre=/usr/sbin/sshd -t
 EOF
 if [ -d "$root/etc/cloud/cloud.cfg.d" ]; then # otherwise cloud-init sets a locale, using a program that is not installed
   printf 'locale: false\nssh_genkeytypes: [ed25519]\n' >"$root/etc/cloud/cloud.cfg.d/90-image.cfg"
+  # Unless the firmware names a cloud, it stays off. On arm64 it would try every metadata service, which Packer's QEMU passes to the host.
+  echo 'policy: search,found=all,maybe=none,notfound=disabled' >"$root/etc/cloud/ds-identify.cfg"
 fi
 # Mask these unused mounts. On a slow machine, systemd 252 sometimes misses that they are mounted: "Mount process finished, but there is no
 # mount".
@@ -93,16 +102,28 @@ for mount in dev-hugepages dev-mqueue sys-kernel-debug sys-kernel-tracing sys-ke
   ln -s /dev/null "$root/etc/systemd/system/$mount.mount"
 done
 ln -sf /run/systemd/resolve/stub-resolv.conf "$root/etc/resolv.conf"
-chroot "$root" systemctl -q enable systemd-networkd.service systemd-resolved.service ssh.service serial-getty@ttyS0.service
+chroot "$root" systemctl -q enable systemd-networkd.service systemd-resolved.service ssh.service
+[ "$arch" = arm64 ] || chroot "$root" systemctl -q enable serial-getty@ttyS0.service
 if [ -n "$key" ]; then
   install -d -m 0700 "$root/root/.ssh"
   install -m 0600 "$key" "$root/root/.ssh/authorized_keys"
 fi
 [ -z "$security" ] || chroot "$root" setfiles -m -F /etc/selinux/default/contexts/files/file_contexts /
 
-# The CPUs of an emulated machine appear to disagree on the time. Without tsc=reliable, the kernel falls back to the board's clock. That
-# slows down Go programs, which read the time constantly.
-cat >"$disk.cfg" <<EOF
+truncate -s "${boot}M" "$disk.boot"
+mkfs.vfat -n BOOT -h $((end * 2048)) "$disk.boot" >/dev/null
+mcopy -i "$disk.boot" "$root/vmlinuz" ::vmlinuz
+mcopy -i "$disk.boot" "$root/initrd.img" ::initrd.img
+kernel="root=LABEL=root ro net.ifnames=0 $security"
+if [ "$arch" = arm64 ]; then
+  printf 'linux /vmlinuz\ninitrd /initrd.img\noptions %s console=ttyAMA0\n' "$kernel" >"$disk.cfg"
+  mmd -i "$disk.boot" ::EFI ::EFI/BOOT ::loader ::loader/entries
+  mcopy -i "$disk.boot" "$disk.cfg" ::loader/entries/linux.conf
+  mcopy -i "$disk.boot" "$root/usr/lib/systemd/boot/efi/systemd-bootaa64.efi" ::EFI/BOOT/BOOTAA64.EFI
+else
+  # The CPUs of an emulated machine appear to disagree on the time. Without tsc=reliable, the kernel falls back to the board's clock. That
+  # slows down Go programs, which read the time constantly.
+  cat >"$disk.cfg" <<EOF
 DEFAULT linux
 PROMPT 0
 TIMEOUT 1
@@ -110,12 +131,10 @@ SERIAL 0 115200
 LABEL linux
   LINUX vmlinuz
   INITRD initrd.img
-  APPEND root=LABEL=root ro console=tty0 console=ttyS0,115200 net.ifnames=0 tsc=reliable $security
+  APPEND $kernel console=tty0 console=ttyS0,115200 tsc=reliable
 EOF
-truncate -s "${boot}M" "$disk.boot"
-mkfs.vfat -n BOOT -h $((end * 2048)) "$disk.boot" >/dev/null
-mcopy -i "$disk.boot" "$disk.cfg" ::syslinux.cfg
-mcopy -i "$disk.boot" "$root/vmlinuz" ::vmlinuz
-mcopy -i "$disk.boot" "$root/initrd.img" ::initrd.img
-syslinux --install "$disk.boot"
+  mcopy -i "$disk.boot" "$disk.cfg" ::syslinux.cfg
+  syslinux --install "$disk.boot"
+  dd if=/usr/lib/syslinux/mbr/mbr.bin of="$disk" conv=notrunc status=none
+fi
 dd if="$disk.boot" of="$disk" bs=1M seek="$end" conv=notrunc,sparse status=none

@@ -40,7 +40,7 @@ func (w *world) launch(ctx context.Context) {
 	key, err := os.ReadFile(filepath.Join(options.Dir, "id.pub"))
 	w.check(err)
 	w.instance, err = w.cluster.Cloud.Launch(cloud.InstanceSpec{
-		Type: "m5.large", Role: lab.NodeProfile, Metadata: cloud.MetadataOptions{Tags: true},
+		Type: minionKind().instanceType, Role: lab.NodeProfile, Metadata: cloud.MetadataOptions{Tags: true},
 		UserData: fmt.Appendf(nil, userData, region.Store, strings.TrimSpace(string(key))),
 		Tags:     map[string]string{"rekindle:role": "minion", "rekindle:cluster": options.Name, region.WithoutMachine: "true"},
 	})
@@ -80,7 +80,7 @@ func (w *world) serveNames(ctx context.Context) {
 func (w *world) boot() {
 	var err error
 	w.machine, err = qemu.Start(qemu.Options{
-		Name: "minion", Dir: given.Out, Disk: w.disk, Tap: vpc.Card, MAC: w.instance.MAC, Memory: 4096, CPUs: 2, EC2: true,
+		Name: "minion", Dir: given.Out, Disk: w.disk, Tap: vpc.Card, MAC: w.instance.MAC, Memory: 4096, CPUs: 2, EC2: true, Arm64: *onArm64,
 	})
 	w.check(err)
 

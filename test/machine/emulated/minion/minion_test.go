@@ -86,6 +86,7 @@ func TestMinion(t *testing.T) {
 
 func (w *world) inspect() {
 	w.expect("stat -f -c %T / /sys/fs/cgroup", `^xfs\ncgroup2fs\n`)
+	w.expect("uname -m", "^"+minionKind().uname)
 	w.expect("cat /run/cloud-init/cloud-id", `^aws`)
 	w.expect("find /etc/rekindle -maxdepth 1 -name '*.yaml'; systemctl --failed --no-legend", `^$`)
 	w.expect("runc --version | head -n 1", regexp.QuoteMeta(options.Versions.Runc))

@@ -70,9 +70,11 @@ func (w *world) awaitStatus(name, want string) {
 	w.awaitOutput(want, "get", "pod/"+name, "--output=jsonpath={.status}")
 }
 
+// exceedMemory asks the kernel for the cause. containerd can miss it, and say Error for OOMKilled (containerd/containerd#12714).
 func (w *world) exceedMemory() {
 	w.run("greedy", "sleep 5; exec dd if=/dev/zero of=/dev/null bs=200M count=1")
-	w.awaitStatus("greedy", "OOMKilled")
+	w.awaitStatus("greedy", `"exitCode":137`)
+	w.expect("journalctl -k --grep 'Memory cgroup out of memory' -o cat", `Killed process \d+ \(dd\)`)
 }
 
 // pull serves a registry that wants the password which ECR has given to this instance.
@@ -80,7 +82,7 @@ func (w *world) pull() {
 	images := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
 	open := httptest.NewServer(images)
 	defer open.Close()
-	w.check(cluster.Push(w.Context(), options.BusyboxArchive(), open.Listener.Addr().String()))
+	w.check(cluster.Push(w.Context(), minionKind().BusyboxArchive(), open.Listener.Addr().String()))
 
 	private, err := cloud.Serve(w.Context(), region.RegistryBackend.String(), http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
 		if user, password, _ := r.BasicAuth(); user != "AWS" || password != cloud.RegistryPassword(w.instance.ID) {

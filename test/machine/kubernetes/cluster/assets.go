@@ -10,7 +10,6 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -29,15 +28,11 @@ func fillBuilt(ctx context.Context, o Options, trees []string) error {
 	if err == nil && o.Kubeadm {
 		err = p.BuildKubeadm(ctx, o.Module)
 	}
-	if err == nil && o.ECR {
-		to := filepath.Join(o.assets(), release.ECRProvider, "linux", runtime.GOARCH, release.ECRProvider)
-		err = errors.Join(p.BuildECRProvider(ctx, o.Module), copyFile(p.Path(release.ECRProvider), to))
-	}
 	if err != nil {
 		return err
 	}
 
-	if err := errors.Join(cloudController(ctx, o, p), fill(ctx, o, p, trees)); err != nil {
+	if err := errors.Join(ecrProvider(ctx, o, p), cloudController(ctx, o, p), fill(ctx, o, p, trees)); err != nil {
 		return err
 	}
 	if o.Lean {
@@ -46,9 +41,18 @@ func fillBuilt(ctx context.Context, o Options, trees []string) error {
 	return errors.Join(testImages(ctx, o, p, trees), addons(ctx, o, p), networkPolicies(ctx, o, trees))
 }
 
+// ecrProvider adds the program of Options.ECR.
+func ecrProvider(ctx context.Context, o Options, p release.Programs) error {
+	if !o.ECR {
+		return nil
+	}
+	to := filepath.Join(o.assets(), release.ECRProvider, "linux", o.arch(), release.ECRProvider)
+	return errors.Join(p.BuildECRProvider(ctx, o.Module), copyFile(p.Path(release.ECRProvider), to))
+}
+
 // fill puts into the directory to publish the files that an operator would download. trees are the Debian layers.
 func fill(ctx context.Context, o Options, p release.Programs, trees []string) error {
-	arch := "linux/" + runtime.GOARCH
+	arch := "linux/" + o.arch()
 	v := "kubernetes/v" + p.Kubernetes + "/" + arch
 	for _, dir := range []string{v, "containerd/" + arch, "runc/" + arch, "cni-plugins/" + arch, "images/" + arch + "/minion"} {
 		if err := os.MkdirAll(filepath.Join(o.assets(), dir), 0o755); err != nil {
@@ -58,10 +62,11 @@ func fill(ctx context.Context, o Options, p release.Programs, trees []string) er
 	if err := o.writeConfig(); err != nil {
 		return err
 	}
-	for to, from := range map[string]string{
-		v + "/kubelet": p.Path("kubelet"), v + "/kubectl": p.Path("kubectl"), "runc/" + arch + "/runc": p.Path("runc"),
-	} {
-		if err := copyFile(from, filepath.Join(o.assets(), to)); err != nil {
+	for name, dir := range map[string]string{"kubelet": v, "kubectl": v, "runc": "runc/" + arch} {
+		if o.lacks(name) {
+			continue
+		}
+		if err := copyFile(p.Path(name), filepath.Join(o.assets(), dir, name)); err != nil {
 			return err
 		}
 	}
@@ -122,6 +127,8 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 		name, _, _ := strings.Cut(path.Base(image), ":")
 		entrypoint, ok := single[name]
 		switch {
+		case o.lacks(name):
+			continue
 		case strings.HasPrefix(name, "kube-"):
 			kubernetes = append(kubernetes, image)
 			continue
@@ -132,7 +139,7 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 		if err != nil {
 			return err
 		}
-		i := images.Image{Tags: []string{image}, Layer: layer}
+		i := images.Image{Tags: []string{image}, Layer: layer, Arch: o.foreign}
 		if name == "coredns" {
 			i.User = "65532:65532" // nonroot, as its Dockerfile has it
 			layer.AllowLowPorts(entrypoint[1:])
@@ -148,14 +155,15 @@ func containerImages(ctx context.Context, o Options, p release.Programs, trees [
 		return nil
 	}
 	// One image under several names: it is copied and unpacked once. kube-proxy calls iptables.
-	layer, err := programLayer(p, trees, "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")
+	names := []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"}
+	layer, err := programLayer(p, trees, slices.DeleteFunc(names, o.lacks)...)
 	if err != nil {
 		return err
 	}
-	if err := layer.Take(trees, append([]string{"usr/sbin/ethtool"}, iptablesFiles...)...); err != nil {
+	if err := layer.Take(trees, append([]string{"usr/sbin/ethtool"}, iptablesFiles(o.arch())...)...); err != nil {
 		return err
 	}
-	return images.Write(o.image("kubernetes.tar"), images.Image{Tags: kubernetes, Layer: layer})
+	return images.Write(o.image("kubernetes.tar"), images.Image{Tags: kubernetes, Layer: layer, Arch: o.foreign})
 }
 
 var imageLine = regexp.MustCompile(`(?m)^\s*(?:- )?(?:image:|sandbox =)\s*["']?([^\s"']+)`)

@@ -20,5 +20,8 @@ func networkPolicies(ctx context.Context, o Options, trees []string) error {
 	if _, err := starter.Add(o.assets(), o.Name, chosen); err != nil {
 		return err
 	}
-	return upstreams[name].images[0].write(ctx, o.image("kube-network-policies.tar"), trees)
+
+	source := upstreams[name].images[0]
+	source.Arch = o.foreign
+	return source.write(ctx, o.image("kube-network-policies.tar"), trees)
 }

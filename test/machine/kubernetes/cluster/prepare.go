@@ -68,6 +68,7 @@ type Options struct {
 
 	prebuilt string // see usePrebuilt
 	isMirror bool
+	foreign  string // see Arm64
 }
 
 // clusterYAML is the base of the store's cluster.yaml. Options.Config is appended.
@@ -148,9 +149,12 @@ func (o Options) assets() string  { return cmp.Or(o.Assets, filepath.Join(o.Dir,
 func (o Options) layer() string   { return filepath.Join(o.Dir, "image") }
 func (o Options) agnhost() string { return filepath.Join(o.Dir, "agnhost") } // holds the tag
 
+// arch returns the GOARCH of the programs and images.
+func (o Options) arch() string { return cmp.Or(o.foreign, runtime.GOARCH) }
+
 // image returns the path of an image archive in the assets.
 func (o Options) image(name string) string {
-	return filepath.Join(o.assets(), "images/linux", runtime.GOARCH, name)
+	return filepath.Join(o.assets(), "images/linux", o.arch(), name)
 }
 
 // containers returns the path of containerd's baked store. It is outside the tree because containerd mounts overlays on it.
@@ -159,7 +163,6 @@ func (o Options) containers() string { return filepath.Join(o.Dir, "containerd")
 // Publish builds the programs and publishes them to a store in the run directory. It returns the store's path and the Debian layers,
 // uppermost first.
 func Publish(ctx context.Context, o Options) (store string, trees []string, err error) {
-	store = o.Store()
 	if trees, err = Trees(ctx); err != nil {
 		return "", nil, err
 	}
@@ -171,13 +174,16 @@ func Publish(ctx context.Context, o Options) (store string, trees []string, err 
 	if err := gather(ctx, o, trees); err != nil {
 		return "", nil, err
 	}
+	return o.Store(), trees, o.publish(ctx)
+}
 
-	target, err := assets.ParseTarget("dir://"+store, nil)
+func (o Options) publish(ctx context.Context) error {
+	target, err := assets.ParseTarget("dir://"+o.Store(), nil)
 	if err != nil {
-		return "", nil, err
+		return err
 	}
 	_, err = assets.Publish(ctx, assets.PublishOptions{Dir: o.assets(), Target: target, Parallel: 2})
-	return store, trees, err
+	return err
 }
 
 // Store returns the directory that Publish publishes to.

@@ -12,10 +12,16 @@ const (
 	chinaECR     = "918309763551.dkr.ecr.cn-north-1.amazonaws.com.cn"
 )
 
-// iptablesFiles are what an image needs to run Debian's iptables.
-var iptablesFiles = []string{
-	"usr/sbin/iptables", "usr/sbin/iptables-save", "usr/sbin/iptables-restore", "usr/sbin/ip6tables", "usr/sbin/ip6tables-save",
-	"usr/sbin/ip6tables-restore", "usr/lib/x86_64-linux-gnu/xtables", "etc/alternatives",
+// iptablesFiles returns what an image of a GOARCH needs to run Debian's iptables.
+func iptablesFiles(arch string) []string {
+	files := []string{
+		"usr/sbin/iptables", "usr/sbin/iptables-save", "usr/sbin/iptables-restore", "usr/sbin/ip6tables", "usr/sbin/ip6tables-save",
+		"usr/sbin/ip6tables-restore",
+	}
+	if arch == arm64 {
+		return append(files, "usr/lib/aarch64-linux-gnu/xtables")
+	}
+	return append(files, "usr/lib/x86_64-linux-gnu/xtables", "etc/alternatives")
 }
 
 func ofCilium(name, pkg string) release.Project {
@@ -48,7 +54,7 @@ var cilium = upstream{
 				"cni-uninstall.sh":   "plugins/cilium-cni/cni-uninstall.sh",
 			},
 			packages: "clang-19 bpftool ipset iproute2",
-			debian: slices.Concat(iptablesFiles, []string{
+			debian: slices.Concat(iptablesFiles("amd64"), []string{
 				"bin/bash", "bin/sh", "bin/basename", "bin/cat", "bin/cp", "bin/env", "bin/grep", "bin/mkdir", "bin/mount", "bin/mv", "bin/nsenter",
 				"bin/rm", "bin/clang-19", "bin/ip", "sbin/bpftool", "sbin/ipset", "sbin/tc",
 			}),
@@ -78,7 +84,7 @@ var vpcCNI = upstream{
 				"app/grpc-health-probe": ofVPCCNI("grpc-health-probe", "grpc-health-probe"),
 			},
 			files:  map[string]string{"app/10-aws.conflist": "misc/10-aws.conflist", "app/eni-max-pods.txt": "misc/eni-max-pods.txt"},
-			debian: iptablesFiles,
+			debian: iptablesFiles("amd64"),
 		},
 		{
 			Project: ofVPCCNI("aws-vpc-cni-init", "aws-vpc-cni-init"),

@@ -92,7 +92,7 @@ func busyboxImage(ctx context.Context, o Options, trees []string, otherTags ...s
 	if err := errors.Join(shell(ctx, layer, trees), os.MkdirAll(o.image("minion"), 0o755)); err != nil {
 		return err
 	}
-	return images.Write(o.BusyboxArchive(), images.Image{Tags: append(otherTags, Busybox), Layer: layer, Command: []string{"sh"}})
+	return images.Write(o.BusyboxArchive(), images.Image{Tags: append(otherTags, Busybox), Layer: layer, Arch: o.foreign, Command: []string{"sh"}})
 }
 
 // shell adds busybox and links its applets without replacing existing files. sh is bash, because the busybox shell drops environment
@@ -102,7 +102,11 @@ func shell(ctx context.Context, l *images.Layer, trees []string) error {
 	if err := l.Take(trees, program, "usr/bin/bash"); err != nil {
 		return err
 	}
-	applets, err := exec.CommandContext(ctx, l.From(program), "--list").Output()
+	native, err := Trees(ctx) // the layer's busybox may be for another architecture
+	if err != nil {
+		return err
+	}
+	applets, err := exec.CommandContext(ctx, filepath.Join(native[0], program), "--list").Output()
 	if err != nil {
 		return fmt.Errorf("busybox --list: %w", err)
 	}

@@ -37,7 +37,9 @@ func (i imageSource) write(ctx context.Context, to string, trees []string) error
 		return err
 	}
 
-	image := images.Image{Tags: []string{i.tag}, Layer: layer, User: i.user, Dir: i.dir, Env: []string{"AWS_ENDPOINT_URL=" + region.PlainAPI}}
+	image := images.Image{
+		Tags: []string{i.tag}, Layer: layer, Arch: i.Arch, User: i.user, Dir: i.dir, Env: []string{"AWS_ENDPOINT_URL=" + region.PlainAPI},
+	}
 	if !i.asArgs {
 		image.Entrypoint = []string{"/" + i.path}
 	}

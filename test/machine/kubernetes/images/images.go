@@ -4,6 +4,7 @@ package images
 
 import (
 	"archive/tar"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -26,6 +27,7 @@ type Image struct {
 	User       string   // "0" when empty
 	Env        []string // beside PATH
 	Dir        string   // the working directory
+	Arch       string   // a GOARCH, if it is not the host's
 }
 
 // entry and config are an image's metadata in a Docker archive (moby/docker-image-spec, spec.md).
@@ -94,7 +96,7 @@ func Write(to string, images ...Image) (err error) {
 }
 
 func (i Image) config(layer string) (c config) {
-	c.Architecture, c.OS = runtime.GOARCH, "linux"
+	c.Architecture, c.OS = cmp.Or(i.Arch, runtime.GOARCH), "linux"
 	c.Config.Env = append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, i.Env...)
 	c.Config.Entrypoint, c.Config.Cmd, c.Config.User, c.Config.WorkingDir = i.Entrypoint, i.Command, i.User, i.Dir
 	c.RootFS.Type, c.RootFS.DiffIDs = "layers", []string{"sha256:" + layer}

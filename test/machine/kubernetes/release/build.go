@@ -12,7 +12,7 @@ import (
 )
 
 // ofKubernetes lists the programs from Kubernetes' module, which share compiled packages.
-var ofKubernetes = []string{"kubernetes", "agnhost", "ginkgo", "nnp", "e2e.test", "kubeadm"}
+var ofKubernetes = []string{"kubernetes", "agnhost", "ginkgo", "nnp", "e2e.test", "kubeadm", "kubelet", "kube-proxy"}
 
 // compilerFlags returns the flags that shorten a program's first build. The programs are stripped, so they need no debugging information.
 // The end-to-end tests and the add-ons mostly wait, so they need no inlining. The last pattern that matches a package applies.

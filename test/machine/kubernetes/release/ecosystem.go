@@ -13,6 +13,7 @@ type Project struct {
 	Package string
 	Tags    string // build tags, with commas
 	Stamp   string // linker flags that set its version
+	Arch    string // a GOARCH, if it is not the host's
 }
 
 // ecosystemToolchain is the newest Go that one of the projects asks for. With one version, they share compiled packages.
@@ -26,7 +27,7 @@ func Source(ctx context.Context, module string) (string, error) {
 
 // Build builds the program unless it is cached, and returns its path. The large ones take ten minutes on two cores.
 func (project Project) Build(ctx context.Context) (string, error) {
-	p := Programs{Dir: filepath.Join(Cache, "ecosystem"), env: []string{ecosystemToolchain}}
+	p := Programs{Dir: filepath.Join(Cache, "ecosystem", project.Arch), env: []string{ecosystemToolchain, "GOARCH=" + project.Arch}}
 	if err := os.MkdirAll(p.Dir, 0o755); err != nil {
 		return "", err
 	}

@@ -34,6 +34,7 @@ type Programs struct {
 
 	given map[string]string // the paths of prebuilt programs
 	env   []string          // for the compiler
+	cc    string            // the C compiler, if it is not gcc
 }
 
 // Path returns the path of a program.

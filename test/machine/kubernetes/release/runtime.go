@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path"
@@ -9,6 +10,14 @@ import (
 
 // buildRuntime builds what every cluster needs beside Kubernetes.
 func (p Programs) buildRuntime(ctx context.Context, module string) error {
+	if err := p.buildForNodes(ctx); err != nil {
+		return err
+	}
+	return p.buildEtcd(ctx, module)
+}
+
+// buildForNodes builds the part of that which minions need too.
+func (p Programs) buildForNodes(ctx context.Context) error {
 	const (
 		containerd = "github.com/containerd/containerd/v2/"
 		plugins    = "github.com/containernetworking/plugins/plugins/"
@@ -28,12 +37,9 @@ func (p Programs) buildRuntime(ctx context.Context, module string) error {
 			return err
 		}
 	}
-	if err := p.buildEtcd(ctx, module); err != nil {
-		return err
-	}
 
 	pause := filepath.Join(p.Source, "build", "pause", "linux", "pause.c") // the program of the sandbox containers
-	if err := command(ctx, p.Dir, nil, "gcc", "-Os", "-static", "-DVERSION=test", "-o", p.Path(".pause"), pause); err != nil {
+	if err := command(ctx, p.Dir, nil, cmp.Or(p.cc, "gcc"), "-Os", "-static", "-DVERSION=test", "-o", p.Path(".pause"), pause); err != nil {
 		return err
 	}
 	return os.Rename(p.Path(".pause"), p.Path("pause")) // another test may be reading it

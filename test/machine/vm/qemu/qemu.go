@@ -26,6 +26,8 @@ type Options struct {
 	MAC    string
 	Memory int // MiB; 1024 when 0
 	CPUs   int // 1 when 0
+	// Arm64 emulates a Graviton 2, which boots by UEFI and cannot Sleep.
+	Arm64 bool
 	// EC2 makes the firmware identify itself as EC2. Without that, cloud-init does nothing.
 	EC2 bool
 	// Kernel and Initrd are files to boot directly, which saves firmware and boot loader time. Append is the kernel command line.
@@ -53,10 +55,19 @@ func (o *Options) control() string { return filepath.Join(o.Dir, "qmp") }
 // hashing and signing are 1.5 times as fast, byte search 3 times, and TLS, which then uses ChaCha20, twice.
 const emulated = "max,-avx,-avx2,-bmi1,-bmi2,-adx,-aes,-pclmulqdq"
 
+// board returns QEMU's program, and the arguments that depend on the architecture.
+func (o *Options) board() (program string, args []string) {
+	if o.Arm64 {
+		const firmware = "/usr/share/qemu-efi-aarch64/QEMU_EFI.fd"
+		return "qemu-system-aarch64", []string{"-machine", "virt,gic-version=3", "-cpu", "neoverse-n1", "-bios", firmware}
+	}
+	return "qemu-system-x86_64", []string{"-machine", "q35", "-cpu", emulated, "-global", "ICH9-LPC.disable_s3=0"}
+}
+
 func (o *Options) args() []string {
 	args := []string{
-		"-machine", "q35", "-cpu", emulated, "-accel", "tcg,thread=multi", "-smp", strconv.Itoa(max(o.CPUs, 1)), "-m", strconv.Itoa(o.Memory),
-		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-global", "ICH9-LPC.disable_s3=0",
+		"-accel", "tcg,thread=multi", "-smp", strconv.Itoa(max(o.CPUs, 1)), "-m", strconv.Itoa(o.Memory),
+		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
 		// Flushed writes are in the host's page cache and outlive QEMU. Unflushed writes are in the guest's memory.
 		"-drive", "file=" + o.Disk + ",if=none,id=disk,format=qcow2,cache=writeback", "-device", "virtio-blk-pci,drive=disk,bootindex=1",
 		"-object", "rng-random,id=random,filename=/dev/urandom", "-device", "virtio-rng-pci,rng=random",
@@ -96,7 +107,8 @@ func Start(o Options) (*Machine, error) {
 		return nil, fmt.Errorf("vm %s: %w", o.Name, err)
 	}
 	m := &Machine{Options: o, ended: make(chan struct{})}
-	m.cmd = exec.Command("qemu-system-x86_64", o.args()...)
+	program, board := o.board()
+	m.cmd = exec.Command(program, append(board, o.args()...)...)
 	m.cmd.Stderr = &m.errors
 	m.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	console, err := m.cmd.StdoutPipe()
