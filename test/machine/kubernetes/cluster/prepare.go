@@ -201,6 +201,10 @@ func Trees(ctx context.Context) ([]string, error) {
 
 // Prepare publishes a store and bakes the machine image from it.
 func Prepare(ctx context.Context, o Options) error {
+	if err := o.checkAddons(); err != nil {
+		return err
+	}
+
 	_, trees, err := Publish(ctx, o)
 	if err != nil {
 		return err

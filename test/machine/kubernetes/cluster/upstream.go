@@ -31,14 +31,24 @@ const addonsYAML = `images:
 
 func (o Options) upstreamPath(name string) string { return filepath.Join(o.Dir, "upstream", name) }
 
-// buildUpstreams makes the images of Options.Addons, and copies their charts. It needs the network.
-func buildUpstreams(ctx context.Context, o Options, trees []string) error {
+// checkAddons finds the mistakes in Options.Addons that would otherwise show only after the builds.
+func (o Options) checkAddons() error {
 	for _, addon := range o.Addons {
 		project, known := upstreams[addon]
 		if !known {
 			return fmt.Errorf("there is no add-on %q: choose among %v", addon, slices.Sorted(maps.Keys(upstreams)))
 		}
+		if _, err := exec.LookPath("helm"); err != nil && project.chart.module != "" {
+			return fmt.Errorf("the add-on %s has a chart: install helm, and put it in PATH", addon)
+		}
+	}
+	return nil
+}
 
+// buildUpstreams makes the images of Options.Addons, and copies their charts. It needs the network.
+func buildUpstreams(ctx context.Context, o Options, trees []string) error {
+	for _, addon := range o.Addons {
+		project := upstreams[addon]
 		err := errors.Join(os.MkdirAll(o.upstreamPath(""), 0o755), project.chart.copyTo(ctx, o.upstreamPath(addon)))
 		for _, i := range project.images {
 			err = errors.Join(err, i.write(ctx, o.upstreamPath(i.Name+".tar"), trees))
