@@ -1,6 +1,6 @@
 # Roles for the add-ons of `rekindle init --with`. The masters assume them: see access.pods in cluster.yaml.
 # Each policy in policies/ lets its controller change only what it has made for this cluster. The load balancer controller
-# may also add a listener or a rule to any load balancer, as with AWS's own policies.
+# may also change the inbound rules of the nodes' security groups.
 
 locals {
   pod_trust = jsonencode({

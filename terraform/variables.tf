@@ -511,7 +511,7 @@ variable "create_ebs_csi_driver_role" {
 }
 
 variable "create_load_balancer_controller_role" {
-  description = "Create an IAM role for the AWS Load Balancer Controller, which may then open ports of the group `nodes`"
+  description = "Create an IAM role for the AWS Load Balancer Controller, which may then change the inbound rules of the group `nodes`"
   type        = bool
   default     = false
   nullable    = false
