@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
+	"rekindle/agent/plan"
 	"rekindle/internal/human"
 	"rekindle/internal/released"
 	"rekindle/operator/directory"
@@ -14,15 +15,14 @@ import (
 // OlderAgents returns a warning for each version of the nodes' agents that is older than own, and may lack a setting of next.
 func OlderAgents(next directory.Content, agents []string, own string) (warnings []string) {
 	keys := keysOf(next)
-	byName := slices.ContainsFunc(next.Config("", "").Readable.Access.Pods, config.PodRole.IsByName)
 	for _, agent := range slices.Compact(slices.Sorted(slices.Values(agents))) {
 		if agent == "" || !released.IsOlder(agent, own) {
 			continue
 		}
 
 		unknown := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return released.HasSetting(agent, key) })
-		if byName && released.IsOlder(agent, "0.2.0") {
-			unknown = append(unknown, "a role's name in access.pods")
+		if released.IsOlder(agent, "0.2.0") {
+			unknown = append(unknown, newerValues(next)...)
 		}
 		if len(unknown) > 0 {
 			warnings = append(warnings, fmt.Sprintf("some nodes run rekindle %s, which may not know %s: if so, they cannot take "+
@@ -31,6 +31,24 @@ func OlderAgents(next directory.Content, agents []string, own string) (warnings 
 		}
 	}
 	return warnings
+}
+
+// newerValues names the values in c that need 0.2.0, although their keys are older.
+func newerValues(c directory.Content) (names []string) {
+	settings := c.Config("master", "").Readable
+	if slices.ContainsFunc(settings.Access.Pods, config.PodRole.IsByName) {
+		names = append(names, "a role's name in access.pods")
+	}
+
+	_, isSet := settings.Env["VPC_ID"]
+	asksForVPC := func(path string) bool {
+		text, _ := c.ReadFile(path) // a check has reported the error
+		return plan.Placeholders(string(text))["VPC_ID"] > 0 && !plan.KeepsPlaceholders(string(text))
+	}
+	if !isSet && slices.ContainsFunc(c.Addons(), asksForVPC) {
+		names = append(names, "%%VPC_ID%% in an add-on")
+	}
+	return names
 }
 
 // keysOf returns the fields that cluster.yaml sets, also in its sections.
