@@ -85,7 +85,7 @@ func (a API) Refuses(k schema.GroupVersionKind) (why, remedy string) {
 	known := slices.Contains(a.kinds, k)
 	builtIn := slices.Contains(removedGroups, k.Group) ||
 		slices.ContainsFunc(a.kinds, func(other schema.GroupVersionKind) bool { return other.Group == k.Group })
-	if !builtIn || known && a.enabled(k) {
+	if k.Kind == "" || !builtIn || known && a.enabled(k) {
 		return "", ""
 	}
 
