@@ -53,11 +53,6 @@ func (f *initFlags) run(c *cobra.Command, dir string) error {
 	if err != nil {
 		return fmt.Errorf("--with: %w", err)
 	}
-	whole, err := filepath.Abs(dir)
-	if err != nil {
-		return err
-	}
-	f.Cluster = cmp.Or(f.Cluster, strings.ToLower(filepath.Base(whole)))
 
 	_, err = os.Lstat(filepath.Join(dir, directory.ClusterFile))
 	extends := err == nil && len(addons) > 0
@@ -67,6 +62,7 @@ func (f *initFlags) run(c *cobra.Command, dir string) error {
 
 	out, next := c.OutOrStdout(), "run"
 	if !extends {
+		f.Cluster = cmp.Or(f.Cluster, starter.NameOf(dir))
 		written, err := starter.Write(dir, f.Options)
 		if err != nil {
 			return err
@@ -95,7 +91,8 @@ func printAdded(out io.Writer, dir string, added starter.Added, addons []starter
 
 	for _, a := range addons {
 		if len(a.Variables) > 0 {
-			fmt.Fprintf(out, "%s needs its IAM role: set `%s = true` in the Terraform module\n", a.Name, strings.Join(a.Variables, " = true` and `"))
+			fmt.Fprintf(out, "%s needs the IAM role %s: set `%s = true` in the Terraform module\n",
+				a.Name, added.Roles[a.ServiceAccount], strings.Join(a.Variables, " = true` and `"))
 		}
 	}
 	for _, warning := range added.Warnings {

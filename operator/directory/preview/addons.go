@@ -56,6 +56,8 @@ func addonChanges(was, next directory.Content) (c Changes) {
 			change.Action, change.Note = Notice, "is in no file any more, but stays"
 		case change.Action == Removed && slices.Contains(holdsData, old.objects[id].GetKind()):
 			c.Final = append(c.Final, change.Name+" is deleted, and what it holds may go with it")
+		case change.Action == Removed && slices.Contains(holdsNodes, old.objects[id].GroupVersionKind().Group):
+			c.Final = append(c.Final, change.Name+" is deleted, so Karpenter may end all its nodes at once")
 		}
 		c.Addons = append(c.Addons, change)
 	}
@@ -86,6 +88,9 @@ func addonChanges(was, next directory.Content) (c Changes) {
 
 // holdsData are the kinds whose deletion can delete a volume.
 var holdsData = []string{"PersistentVolume", "PersistentVolumeClaim", "StatefulSet", "VolumeSnapshot"}
+
+// holdsNodes are the API groups of Karpenter's pools and their classes.
+var holdsNodes = []string{"karpenter.sh", "karpenter.k8s.aws"}
 
 // objectFields returns the changed fields of an object. Of a Secret it shows only which: its annotations may have copies of its values.
 func objectFields(was, next objects.Object) []Change {

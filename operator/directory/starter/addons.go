@@ -1,7 +1,9 @@
 package starter
 
 import (
+	"cmp"
 	"embed"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -27,8 +29,12 @@ type Addon struct {
 	ServiceAccount string   // gets Role; "" if it does not call AWS
 	Role           string   // follows the cluster's name and a dash
 	Variables      []string // of the Terraform module: the first creates Role
-	Webhook        string   // a Service that needs a certificate in the chart's values
+
+	Webhook string // a Service that needs a certificate in the values of Chart
+	Chart   string
 }
+
+const networkPolicy = "network-policy"
 
 // Addons are those that `rekindle init --with` writes.
 var Addons = []Addon{
@@ -46,6 +52,7 @@ var Addons = []Addon{
 		Role:           "load-balancer-controller",
 		Variables:      []string{"create_load_balancer_controller_role"},
 		Webhook:        "aws-load-balancer-webhook-service.kube-system.svc",
+		Chart:          "aws-load-balancer-controller",
 	},
 	{
 		Name:           "karpenter",
@@ -55,7 +62,7 @@ var Addons = []Addon{
 		Variables:      []string{"create_karpenter_role", "tag_amis_for_karpenter"},
 	},
 	{
-		Name: "network-policy",
+		Name: networkPolicy,
 		Dirs: []string{"05-network-policy"},
 	},
 }
@@ -81,12 +88,15 @@ func Find(names []string) ([]Addon, error) {
 }
 
 // Added is what Add has done. Its paths are below the cluster's directory.
-type Added struct{ Written, Kept, Warnings []string }
+type Added struct {
+	Written, Kept, Warnings []string
+	Roles                   map[string]string // as access.pods has them now, by ServiceAccount
+}
 
-// Add writes add-ons into a cluster's directory, and their roles into its cluster.yaml. It keeps each add-on's directory and each role
-// that exists. cluster is the name to use if the file has none.
+// Add writes add-ons into a cluster's directory, and their roles into its cluster.yaml. It keeps each add-on and each role
+// that exists. cluster may be "": the name is then the file's, or else the directory's.
 func Add(dir, cluster string, addons []Addon) (Added, error) {
-	var done Added
+	done := Added{Roles: map[string]string{}}
 	file := filepath.Join(dir, directory.ClusterFile)
 	before, err := os.ReadFile(file)
 	if err != nil {
@@ -97,7 +107,15 @@ func Add(dir, cluster string, addons []Addon) (Added, error) {
 		return done, err
 	}
 
-	roles := missingRoles(settings.Config, cluster, addons)
+	named := cmp.Or(settings.Config.Cluster, cluster, NameOf(dir))
+	if cluster != "" && cluster != named {
+		return done, fmt.Errorf("%s is of the cluster %s: leave out --cluster", file, named)
+	}
+
+	roles := missingRoles(settings.Config, named, addons)
+	for _, p := range slices.Concat(settings.Config.Access.Pods, roles) {
+		done.Roles[p.ServiceAccount] = p.Role
+	}
 	after, err := withPodRoles(before, roles)
 	if err != nil {
 		return done, fmt.Errorf("%s: %w", file, err)
@@ -106,7 +124,7 @@ func Add(dir, cluster string, addons []Addon) (Added, error) {
 		if err := done.write(dir, a); err != nil {
 			return done, err
 		}
-		done.warn(a, roles)
+		done.warn(a, settings.Config, roles)
 	}
 
 	if len(roles) == 0 {
@@ -116,10 +134,15 @@ func Add(dir, cluster string, addons []Addon) (Added, error) {
 	return done, replace(file, after)
 }
 
-func missingRoles(c *config.Config, cluster string, addons []Addon) (roles []config.PodRole) {
-	if c.Cluster != "" {
-		cluster = c.Cluster
+// NameOf returns the name that a cluster gets from its directory.
+func NameOf(dir string) string {
+	if whole, err := filepath.Abs(dir); err == nil {
+		dir = whole
 	}
+	return strings.ToLower(filepath.Base(dir))
+}
+
+func missingRoles(c *config.Config, cluster string, addons []Addon) (roles []config.PodRole) {
 	for _, a := range addons {
 		has := slices.ContainsFunc(c.Access.Pods, func(p config.PodRole) bool { return p.ServiceAccount == a.ServiceAccount })
 		if a.ServiceAccount != "" && !has {
@@ -130,10 +153,12 @@ func missingRoles(c *config.Config, cluster string, addons []Addon) (roles []con
 }
 
 // warn names what speaks against an add-on that has been written. roles are those that cluster.yaml has lacked.
-func (done *Added) warn(a Addon, roles []config.PodRole) {
+func (done *Added) warn(a Addon, c *config.Config, roles []config.PodRole) {
 	i := slices.IndexFunc(roles, func(p config.PodRole) bool { return p.ServiceAccount == a.ServiceAccount })
 	fresh := path.Join("addons", a.Dirs[0])
 	switch {
+	case a.Name == networkPolicy && c.Network.Mode == "none" && slices.Contains(done.Written, fresh):
+		done.Warnings = append(done.Warnings, "the cluster has another network plugin: if that enforces policies itself, delete "+fresh)
 	case i < 0 && a.ServiceAccount != "" && slices.Contains(done.Written, fresh):
 		done.Warnings = append(done.Warnings, fmt.Sprintf("access.pods had %s already: if the cluster runs that program, %s would take it over, "+
 			"so compare the values before you publish", a.ServiceAccount, fresh))
@@ -143,32 +168,56 @@ func (done *Added) warn(a Addon, roles []config.PodRole) {
 	}
 }
 
-// write copies an add-on's directories. It also makes the webhook's certificate if the add-on's chart lacks that.
+// write copies an add-on's directories, unless one of them is in use: the others might not fit it. It also makes the webhook's
+// certificate if the add-on's chart lacks that.
 func (done *Added) write(dir string, a Addon) error {
+	var names, used []string
 	for _, name := range a.Dirs {
 		name = path.Join("addons", name)
-		to := filepath.Join(dir, filepath.FromSlash(name))
-		if _, err := os.Lstat(to); err == nil {
-			done.Kept = append(done.Kept, name)
-			continue
+		names = append(names, name)
+		if isInUse(filepath.Join(dir, name)) {
+			used = append(used, name)
 		}
-
-		from, err := fs.Sub(files, name)
-		if err == nil {
-			err = os.CopyFS(to, from)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w; delete it, and try again", to, err)
-		}
-		done.Written = append(done.Written, name)
 	}
 
-	name := path.Join("addons", a.Dirs[0], webhookValues)
-	to := filepath.Join(dir, filepath.FromSlash(name))
-	release, _ := os.ReadFile(filepath.Join(filepath.Dir(to), "helm.yaml")) // a directory without one is somebody's own
-	if _, err := os.Lstat(to); err == nil || a.Webhook == "" || !strings.Contains(string(release), "chart: ") {
+	done.Kept = append(done.Kept, used...)
+	if len(used) == 0 {
+		if err := copyDirs(dir, names); err != nil {
+			return fmt.Errorf("%w; delete %s, and try again", err, strings.Join(names, " and "))
+		}
+		done.Written = append(done.Written, names...)
+	}
+
+	name := path.Join(names[0], webhookValues)
+	to := filepath.Join(dir, name)
+	release, _ := os.ReadFile(filepath.Join(dir, names[0], "helm.yaml")) // a directory without one is somebody's own
+	isOurs := a.Webhook != "" && strings.Contains(string(release), "chart: "+a.Chart)
+	if _, err := os.Lstat(to); err == nil || !isOurs {
 		return nil
 	}
 	done.Written = append(done.Written, name)
+	done.Warnings = append(done.Warnings, name+" has a private key: keep it as you keep secrets")
 	return writeWebhookValues(to, a.Webhook)
+}
+
+// isInUse reports whether a path has anything but the webhook's values, which git may have ignored and left behind.
+func isInUse(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != webhookValues })
+}
+
+func copyDirs(dir string, names []string) error {
+	for _, name := range names {
+		from, err := fs.Sub(files, name)
+		if err == nil {
+			err = os.CopyFS(filepath.Join(dir, name), from)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
 }

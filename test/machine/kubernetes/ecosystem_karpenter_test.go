@@ -5,9 +5,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"rekindle/test/machine/kubernetes/cluster"
+	"rekindle/test/machine/region"
 )
 
 var karpenterScenes = []step{
@@ -23,7 +25,13 @@ var karpenterScenes = []step{
 	}},
 	{"a pending pod gets a node", 4 * time.Minute, scaleFromZero},
 	{"a new AMI replaces the node", 10 * time.Minute, driftToNewAMI},
-	{"consolidation removes it", 8 * time.Minute, consolidate},
+	{"the node hangs, and is replaced", 15 * time.Minute, repairHungNode},
+	{"the pool outlives its file", 5 * time.Minute, removePoolsFile},
+	{"consolidation removes the node", 8 * time.Minute, consolidate},
+	{"the guide's command deletes the pool", 3 * time.Minute, func(ctx context.Context, w *world) error {
+		_, err := w.Kubectl(ctx, "delete", "nodepool/minions", "ec2nodeclass/minions")
+		return err
+	}},
 }
 
 const sleeper = `apiVersion: apps/v1
@@ -80,6 +88,51 @@ func driftToNewAMI(ctx context.Context, w *world) error {
 		return err
 	}
 	return w.settlesAt(ctx, 2)
+}
+
+// repairHungNode dates the node's silence back, because Karpenter waits for half an hour. No reset cures this hang.
+func repairHungNode(ctx context.Context, w *world) error {
+	node, err := w.Kubectl(ctx, "get", "pods", "-l", "app=sleeper", "-o", "jsonpath={.items[0].spec.nodeName}")
+	if err != nil {
+		return err
+	}
+	if err := w.Hang(node, region.Hang{CheckFails: true}); err != nil {
+		return err
+	}
+	if _, err := w.Kubectl(ctx, "wait", "--for=condition=Ready=Unknown", "node/"+node, "--timeout=3m"); err != nil {
+		return err
+	}
+
+	since := time.Now().Add(-31 * time.Minute).UTC().Format(time.RFC3339)
+	patch := fmt.Sprintf(`{"status": {"conditions": [{"type": "Ready", "lastTransitionTime": %q}]}}`, since)
+	if _, err := w.Kubectl(ctx, "patch", "node", node, "--subresource=status", "-p", patch); err != nil {
+		return err
+	}
+	if _, err := w.Kubectl(ctx, "wait", "--for=delete", "node/"+node, "--timeout=12m"); err != nil {
+		return err
+	}
+	if err := w.sleepsOn(ctx, ""); err != nil {
+		return err
+	}
+	return w.settlesAt(ctx, 2)
+}
+
+func removePoolsFile(ctx context.Context, w *world) error {
+	if err := os.RemoveAll(w.Assets + "/addons/31-karpenter-nodes"); err != nil {
+		return err
+	}
+	if err := w.Publish(ctx); err != nil {
+		return err
+	}
+	if _, err := w.Rollout(ctx, "status", "--wait", "--addons"); err != nil {
+		return err
+	}
+
+	deleted, err := w.Kubectl(ctx, "get", "nodepool/minions", "ec2nodeclass/minions", "-o", "jsonpath={..deletionTimestamp}")
+	if err == nil && deleted != "" {
+		return fmt.Errorf("it was deleted at %s", deleted)
+	}
+	return err
 }
 
 func consolidate(ctx context.Context, w *world) error {
