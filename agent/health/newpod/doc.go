@@ -1,7 +1,7 @@
 // Package newpod finds out whether the node can start pods. Running pods survive a broken runtime or network plugin, so only a new
 // pod shows such a fault.
 //
-// The Prober starts two pods directly in the container runtime, and removes them at once. The first is on the host's network, and needs
+// The Prober starts two pods directly in the container runtime, and stops them at once. The first is on the host's network, and needs
 // no API server. The second is on the pod network, and connects to the Service `kubernetes`. docs/decisions/019-new-pods.md says why the
 // kubelet does not start them.
 //
@@ -10,6 +10,7 @@
 //	machine.go   what a pod needs first, and what the kubelet's own pods show
 //	start.go     one pod's life
 //	sandbox.go   the calls to the container runtime
+//	removal.go   how pods are stopped and removed
 //	mirror.go    the pod's object in the API server, for network plugins that look it up
 //	connect.go   the program that runs in the pod
 package newpod

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"path"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
@@ -39,6 +40,9 @@ type machine struct {
 	Host    *host.Host
 	OwnNode *latest.Value[*corev1.Node]
 	Logger  *slog.Logger
+
+	removals   *sync.WaitGroup
+	removalLag time.Duration
 }
 
 // missing implements starter.

@@ -76,6 +76,8 @@ type Prober struct {
 	starter starter
 	results *latest.Value[Results]
 
+	removals sync.WaitGroup // of the starter's pods
+
 	mu           sync.Mutex
 	change       change
 	runtime, pod startHistory
@@ -84,8 +86,8 @@ type Prober struct {
 
 // New returns a prober that waits for Placed.
 func New(b *node.Base) *Prober {
-	p := &Prober{logger: b.Logger, ending: &b.Ending, results: latest.New[Results](),
-		starter: machine{Host: b.Host, OwnNode: b.OwnNode, Logger: b.Logger}}
+	p := &Prober{logger: b.Logger, ending: &b.Ending, results: latest.New[Results]()}
+	p.starter = machine{Host: b.Host, OwnNode: b.OwnNode, Logger: b.Logger, removals: &p.removals, removalLag: removalLag}
 	p.invalidate(waitsForUnits)
 	return p
 }
@@ -163,6 +165,7 @@ func (p *Prober) Run(ctx context.Context) {
 		})
 	}
 	loops.Wait()
+	p.removals.Wait()
 }
 
 // step starts a pod if one is due and can be started. It returns the time until the next step.

@@ -45,8 +45,9 @@ type pod struct {
 	name, uid string
 	image     string
 
-	config *cri.PodSandboxConfig
-	id     string // of the sandbox, once it runs
+	config  *cri.PodSandboxConfig
+	id      string   // of the sandbox, once it runs
+	stopped []string // its sandbox and earlier ones, once it has ended
 }
 
 func newPod(runtime *kubelet.Runtime, on network, image string) *pod {
@@ -159,28 +160,4 @@ func (p *pod) wasStopped(ctx context.Context) bool {
 	}
 	answer, err := p.runtime.PodSandboxStatus(ctx, &cri.PodSandboxStatusRequest{PodSandboxId: p.id})
 	return status.Code(err) == codes.NotFound || answer.GetStatus().GetState() == cri.PodSandboxState_SANDBOX_NOTREADY
-}
-
-// removePods removes the probe's pods on a network, also those of an earlier agent. It returns how many are left, and why.
-func removePods(ctx context.Context, runtime *kubelet.Runtime, on network) (left int, last error) {
-	filter := &cri.PodSandboxFilter{LabelSelector: map[string]string{label: string(on)}}
-	found, err := runtime.ListPodSandbox(ctx, &cri.ListPodSandboxRequest{Filter: filter})
-	if err != nil {
-		return 0, err
-	}
-
-	for _, sandbox := range found.Items {
-		// A user's pod can have the label too, but only the kubelet's pods have this annotation.
-		if sandbox.Labels[label] != string(on) || sandbox.Annotations[kubelet.SeenAnnotation] != "" {
-			continue
-		}
-		_, err := runtime.StopPodSandbox(ctx, &cri.StopPodSandboxRequest{PodSandboxId: sandbox.Id})
-		if err == nil {
-			_, err = runtime.RemovePodSandbox(ctx, &cri.RemovePodSandboxRequest{PodSandboxId: sandbox.Id})
-		}
-		if err != nil {
-			left, last = left+1, err
-		}
-	}
-	return left, last
 }

@@ -13,7 +13,7 @@ import (
 const (
 	// startTimeout bounds one pod's life. With less, a busy node fails the probe. With more, a runtime that hangs shows later.
 	startTimeout = 45 * time.Second
-	// stopGrace is how long a stopping agent waits for its pod to end and be removed.
+	// stopGrace is how long a stopping agent waits for its pod to end and be stopped.
 	stopGrace = 3 * time.Second
 	// maxRaces is how many pods in a row the kubelet may cut short before an attempt makes do with what it has seen.
 	maxRaces = 4
@@ -38,7 +38,9 @@ func (m machine) start(stopping context.Context, c change, on network, started f
 	began := time.Now()
 	for range maxRaces {
 		var raced bool
-		a, raced = m.runPod(ctx, c.Target, newPod(runtime, on, m.sandboxImage()), started)
+		p := newPod(runtime, on, m.sandboxImage())
+		a, raced = m.runPod(ctx, c.Target, p, started)
+		m.removeLater(stopping, p.stopped)
 		if !raced || stopping.Err() != nil || time.Since(began) > raceFor {
 			break
 		}
@@ -46,7 +48,7 @@ func (m machine) start(stopping context.Context, c change, on network, started f
 	return a
 }
 
-// runPod runs one pod and removes it. raced means that the kubelet has removed the pod or its object too early. The next pod then has
+// runPod runs one pod and stops it. raced means that the kubelet has removed the pod or its object too early. The next pod then has
 // most of the time until the kubelet's next round.
 func (m machine) runPod(parent context.Context, t Target, p *pod, started func()) (a attempt, raced bool) {
 	ctx, cancel := context.WithTimeout(parent, startTimeout)
@@ -54,8 +56,8 @@ func (m machine) runPod(parent context.Context, t Target, p *pod, started func()
 
 	a.foreign = p.on == podNetwork && m.hasForeignPlugin(t.Want)
 	a.err = m.checkResolvConf()
-	if left, err := removePods(ctx, p.runtime, p.on); left >= maxLeft {
-		a.err = err
+	if s := stopPods(ctx, p.runtime, p.on); s.failed >= maxLeft {
+		a.err = s.err
 	}
 	if a.err != nil {
 		return a, false
@@ -111,8 +113,7 @@ func withoutObject(a attempt, raced bool) (attempt, bool) {
 func (m machine) cleanUp(ctx context.Context, p *pod) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	_, err := removePods(ctx, p.runtime, p.on)
-	if err := errors.Join(err, m.Host.Remove(path.Join(logDir, p.logName()))); err != nil {
-		m.Logger.Debug("new pod: its removal is left to the next probe, or to the kubelet", "error", err)
-	}
+	s := stopPods(ctx, p.runtime, p.on)
+	p.stopped = s.stopped
+	m.leave(errors.Join(s.err, m.Host.Remove(path.Join(logDir, p.logName()))))
 }

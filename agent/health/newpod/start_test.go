@@ -8,9 +8,12 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -22,7 +25,10 @@ import (
 	"rekindle/agent/node"
 )
 
-// fakeRuntime is a container runtime. The prober's calls come one after the other.
+// stopTakes is how long the kubelet's call to stop a container may still run after its sandbox was stopped.
+const stopTakes = 50 * time.Millisecond
+
+// fakeRuntime is a container runtime. It takes one call at a time.
 type fakeRuntime struct {
 	cri.UnimplementedRuntimeServiceServer
 	sandboxes []*cri.PodSandbox
@@ -30,30 +36,39 @@ type fakeRuntime struct {
 	races     int  // so many more sandboxes are stopped by the kubelet
 	stuck     bool // no sandbox can be removed
 	exit      int32
+
+	stops   map[string]time.Time // by sandbox
+	crashed bool                 // as containerd does if a sandbox is removed under that call
 }
 
 func (f *fakeRuntime) RunPodSandbox(_ context.Context, r *cri.RunPodSandboxRequest) (*cri.RunPodSandboxResponse, error) {
-	s := &cri.PodSandbox{Id: r.Config.Metadata.Name, Labels: r.Config.Labels}
+	s := &cri.PodSandbox{Id: r.Config.Metadata.Name, Labels: r.Config.Labels, CreatedAt: time.Now().UnixNano()}
 	f.sandboxes = append(f.sandboxes, s)
 	return &cri.RunPodSandboxResponse{PodSandboxId: s.Id}, f.plugin(s.Id)
 }
 
 func (f *fakeRuntime) ListPodSandbox(_ context.Context, _ *cri.ListPodSandboxRequest) (*cri.ListPodSandboxResponse, error) {
-	return &cri.ListPodSandboxResponse{Items: f.sandboxes}, nil
+	return proto.CloneOf(&cri.ListPodSandboxResponse{Items: f.sandboxes}), nil
 }
 
 func (f *fakeRuntime) PodSandboxStatus(_ context.Context, _ *cri.PodSandboxStatusRequest) (*cri.PodSandboxStatusResponse, error) {
 	return &cri.PodSandboxStatusResponse{Status: &cri.PodSandboxStatus{State: cri.PodSandboxState_SANDBOX_NOTREADY}}, nil
 }
 
-func (f *fakeRuntime) StopPodSandbox(_ context.Context, _ *cri.StopPodSandboxRequest) (*cri.StopPodSandboxResponse, error) {
+func (f *fakeRuntime) StopPodSandbox(_ context.Context, r *cri.StopPodSandboxRequest) (*cri.StopPodSandboxResponse, error) {
 	if f.stuck {
 		return nil, errNoPlugin
+	}
+	for _, s := range f.sandboxes {
+		if s.Id == r.PodSandboxId && s.State == cri.PodSandboxState_SANDBOX_READY {
+			s.State, f.stops[s.Id] = cri.PodSandboxState_SANDBOX_NOTREADY, time.Now()
+		}
 	}
 	return nil, nil
 }
 
 func (f *fakeRuntime) RemovePodSandbox(_ context.Context, r *cri.RemovePodSandboxRequest) (*cri.RemovePodSandboxResponse, error) {
+	f.crashed = f.crashed || time.Since(f.stops[r.PodSandboxId]) < stopTakes
 	f.sandboxes = slices.DeleteFunc(f.sandboxes, func(s *cri.PodSandbox) bool { return s.Id == r.PodSandboxId })
 	return nil, nil
 }
@@ -91,18 +106,34 @@ func startOn(t *testing.T, f *fakeRuntime, target Target, config string) attempt
 		t.Fatal(err)
 	}
 
-	server := grpc.NewServer(grpc.WaitForHandlers(true))
+	var turn sync.Mutex
+	inTurn := func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		turn.Lock()
+		defer turn.Unlock()
+		return handle(ctx, request)
+	}
+	server := grpc.NewServer(grpc.WaitForHandlers(true), grpc.UnaryInterceptor(inTurn))
 	cri.RegisterRuntimeServiceServer(server, f)
-	b.Background.Go(func() { _ = server.Serve(listener) })
-	defer b.Background.Wait()
-	defer server.Stop()
-	return New(b).starter.start(t.Context(), change{Target: target}, podNetwork, func() {})
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(listener) })
+
+	m := machine{Host: b.Host, OwnNode: b.OwnNode, Logger: b.Logger, removals: new(sync.WaitGroup), removalLag: 2 * stopTakes}
+	f.stops = map[string]time.Time{}
+	got := m.start(t.Context(), change{Target: target}, podNetwork, func() {})
+	m.removals.Wait()
+	server.Stop()
+	serving.Wait()
+	if f.crashed {
+		t.Error("a sandbox was removed while the kubelet may still stop its container, want it to stay for a while")
+	}
+	return got
 }
 
 func TestPodOutlastsTheKubeletAndLeavesNothing(t *testing.T) {
 	labels := map[string]string{label: string(podNetwork)}
 	f := &fakeRuntime{races: 1, exit: exitRefused, plugin: func(string) error { return nil }, sandboxes: []*cri.PodSandbox{
-		{Id: "a killed agent's", Labels: labels},
+		{Id: "a killed agent's", Labels: labels, CreatedAt: time.Now().UnixNano()},
+		{Id: "from before a reboot", Labels: labels, State: cri.PodSandboxState_SANDBOX_NOTREADY},
 		{Id: "a user's", Labels: labels, Annotations: map[string]string{kubelet.SeenAnnotation: "now"}},
 	}}
 	if got := startOn(t, f, target(), ""); got.err != nil || !strings.Contains(fmt.Sprint(got.service), "connection refused") {
