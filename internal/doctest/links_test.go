@@ -120,3 +120,25 @@ func TestPathsThatReleasesPrint(t *testing.T) {
 		}
 	}
 }
+
+// TestSymbolicLinks finds the relative links that a moved folder has broken, also in tests that the gate does not run.
+func TestSymbolicLinks(t *testing.T) {
+	err := fs.WalkDir(repo, ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && slices.Contains([]string{".git", ".terraform", "bin", "out"}, entry.Name()):
+			return fs.SkipDir
+		case entry.Type() != fs.ModeSymlink:
+			return nil
+		}
+
+		if _, err := fs.Stat(repo, name); err != nil {
+			t.Errorf("a symbolic link leads nowhere: %v", err)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

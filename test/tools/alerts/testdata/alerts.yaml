@@ -1,1 +1,1 @@
-../../../docs/alerts.yaml
+../../../../docs/alerts.yaml
