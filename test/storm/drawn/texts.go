@@ -56,8 +56,10 @@ var specialTexts = map[string]func(*rand.Rand) any{
 	"patches[].path":  among(files...),
 	"units[].name": among("drawn.service", "drawn.service", "kubelet.service", "containerd.service", "etcd-main.service",
 		"rekindle.service"),
-	"units[].content":   among(unitTexts...),
-	"units[].dropIns.*": among(unitTexts...),
+	"units[].content":               among(unitTexts...),
+	"units[].dropIns.*":             among(unitTexts...),
+	"pki.authorities.*.certificate": among("s3:pki/absent.crt"),
+	"pki.authorities.*.key":         among("s3:secrets/absent", "ssm:/absent"),
 	"staticPods.*": func(random *rand.Rand) any {
 		container := map[string]string{"name": "drawn", "image": pick(random, "registry.k8s.io/pause:3.10.1", "127.0.0.1:9/absent:1")}
 		return map[string]any{"apiVersion": "v1", "kind": "Pod", "metadata": map[string]string{"name": "drawn"},
