@@ -33,9 +33,8 @@ func (c *Cluster) loseVoterInJoin(ctx context.Context, t *testing.T, writes int)
 		t.Fatal(err)
 	}
 	c.Await(ctx, "the join is held up", func() error { return atLeast(held.Hits(), 1) })
-	if err := c.isJoining(ctx, writes == 1); err != nil {
-		t.Fatal(err)
-	}
+	// The boot and the member's watcher can both send a write. The second is then held up, while the first one's step is still under way.
+	c.Await(ctx, "etcd has the new member", func() error { return c.isJoining(ctx, writes == 1) })
 
 	c.End(first...)
 	held.Remove()
