@@ -1,6 +1,6 @@
 #!/bin/sh
-# Prints the version of this tree. VERSION has the last release, whose commit has the tag v0.1.0. Any other commit adds its time and its
-# hash, as in 0.1.0+20270102024134.g25ecac26f1d0, and so sorts above all earlier ones for dpkg and rpm.
+# Prints the version of this tree. VERSION has the last release, whose commit has the tag v0.2.0. Any other commit adds its time and its
+# hash, as in 0.2.0+20270102024134.g25ecac26f1d0, and so sorts above all earlier ones for dpkg and rpm.
 set -eu
 cd "$(dirname "$0")/.."
 version=$(tr -d ' \r\n' <VERSION)
