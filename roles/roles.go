@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"embed"
 	"io/fs"
+	"sync"
 )
 
 // Role is a loaded role. Its texts are templates; agent/plan renders them.
@@ -53,6 +54,23 @@ func BuiltinHas(file string) bool {
 	}
 	return false
 }
+
+// BuiltinHasAsset reports whether some built-in role can place or unpack an asset at this path of a node.
+func BuiltinHasAsset(path string) bool { return builtinAssetPaths()[path] }
+
+var builtinAssetPaths = sync.OnceValue(func() map[string]bool {
+	paths := map[string]bool{}
+	names, _ := builtin.ReadDir(".") // it is embedded, and tests load each role
+	for _, role := range names {
+		m, _, _ := layer{"roles", builtin}.manifest(role.Name())
+		for _, node := range m.Assets {
+			var asset Asset
+			_ = node.Decode(&asset)
+			paths[asset.Path] = true
+		}
+	}
+	return paths
+})
 
 // Taint is registered by the kubelet with the node.
 type Taint struct {

@@ -96,6 +96,8 @@ type Engine struct {
 	Unpack   func(ctx context.Context, archive, dir string) error
 	Timeouts config.Timeouts
 	Logger   *slog.Logger
+	// Checkpoints makes an apply keep what GoBack needs. The caller advances them.
+	Checkpoints bool
 
 	mu sync.Mutex
 }

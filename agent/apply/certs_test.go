@@ -179,7 +179,7 @@ func TestCertOrder(t *testing.T) {
 	p.Authorities[0].Signer = "/etc/kubernetes/pki/etcd/signer.crt"
 	_, err := n.engine(r, n.units).Apply(t.Context(), p)
 	must(t, err)
-	r.paths = slices.DeleteFunc(r.paths, func(p string) bool { return p == apply.RecordPath })
+	r.paths = slices.DeleteFunc(r.paths, func(p string) bool { return p == apply.RecordPath || p == apply.OriginalsPath })
 	n.want("order", r.paths, caKey, "/etc/kubernetes/pki/etcd/signer.crt", caCrt, serverKey, serverCrt, adminConf,
 		"/etc/a.yaml", "/etc/kubernetes/manifests/etcd.yaml")
 }

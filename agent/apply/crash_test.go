@@ -92,6 +92,11 @@ func (f *faulty) RemoveAll(p string) error {
 }
 func (f *faulty) Sweep(p ...string) error { return f.op(func() error { return f.Host.Sweep(p...) }) }
 
+func (f *faulty) PutBack(ctx context.Context, kept, p string) (changed bool, err error) {
+	err = f.op(func() error { changed, err = f.Host.PutBack(ctx, kept, p); return err })
+	return changed, err
+}
+
 func (f *faulty) Reload(ctx context.Context) error {
 	return f.op(func() error { return f.Units.Reload(ctx) })
 }

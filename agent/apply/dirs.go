@@ -71,9 +71,20 @@ func notADirectory(p string, entry Entry) error {
 
 // dirs creates the missing directories and corrects the modes of the others.
 func (a *pass) dirs(ctx context.Context) error {
-	if len(a.makeDirs) == 0 {
-		return nil
+	if err := a.noteOriginals(ctx); err != nil || len(a.makeDirs) == 0 {
+		return err
 	}
+
+	var modes []replacement
+	for _, d := range a.makeDirs {
+		if d.Action == "chmod" {
+			modes = append(modes, replacement{path: d.Name})
+		}
+	}
+	if err := a.keepBefore(ctx, modes...); err != nil {
+		return err
+	}
+
 	if err := a.markInProgress(ctx); err != nil {
 		return err
 	}

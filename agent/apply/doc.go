@@ -7,5 +7,8 @@
 //
 // A failed apply never stops the next one: only what the plan has can fail an apply. What earlier plans have left is a warning.
 //
+// What an apply first replaces is kept as an original, and returns when the plan drops the path or the unit (originals.go,
+// imageunits.go). A [Checkpoint] keeps what the operator's own paths had when the machine last worked, for [Engine.GoBack].
+//
 // Package refs reads the secrets that a plan only points to.
 package apply

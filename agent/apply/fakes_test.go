@@ -331,7 +331,7 @@ func tree(t *testing.T, root string) string {
 			return err
 		}
 		name := strings.TrimPrefix(p, root)
-		if name == apply.RecordPath {
+		if name == apply.RecordPath || name == apply.OriginalsPath {
 			return nil
 		}
 		fmt.Fprintf(&out, "%s %s", info.Mode(), name)

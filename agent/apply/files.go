@@ -108,6 +108,16 @@ func (a *pass) compareAssets(w *changeSet) {
 
 // commit applies the change set.
 func (a *pass) commit(ctx context.Context, w *changeSet) error {
+	var changes []replacement
+	for p, c := range w.changes {
+		if c.Kind != "cert" { // an old key must not stay on the disk
+			changes = append(changes, replacement{path: p, added: a.isAdded(p), drift: c.Drift})
+		}
+	}
+	if err := a.keepBefore(ctx, changes...); err != nil {
+		return err
+	}
+
 	a.touched = true
 	a.invalidateUnits()
 	if err := a.markInProgress(ctx); err != nil {

@@ -36,9 +36,16 @@ type Host interface {
 	Remove(path string) error
 	// RemoveAll recursively removes a directory that only the agent has used.
 	RemoveAll(path string) error
+	// Keep durably gives the file or link at path a second name, which it returns. label tells several such names apart.
+	Keep(ctx context.Context, path, label string) (kept string, err error)
+	// PutBack atomically makes path the entry that Keep has kept, which stays kept. It does nothing if that is gone.
+	PutBack(ctx context.Context, kept, path string) (changed bool, err error)
 	// Sweep removes the temporary files that Stage or an interrupted Write has left for these paths.
 	Sweep(paths ...string) error
 }
+
+// KeptDir is the name of the directories in which Host.Keep holds entries.
+const KeptDir = ".rekindle-kept"
 
 // The kinds of an Entry.
 const (

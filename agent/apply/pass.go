@@ -27,6 +27,10 @@ type pass struct {
 	rec    *record // as this one will leave it
 	saved  []byte  // the record on disk
 
+	owned     map[string]bool // the paths that the last apply has left as the agent's
+	originals *shelf
+	givenBack []string // the paths whose originals finish forgets, once the record no longer owns them
+
 	want    map[string]File       // the desired files with their content, by path
 	hosts   []byte                // the lines that the plan has for the hosts file
 	sums    map[string]string     // digests of the desired content and mode, by path

@@ -70,10 +70,21 @@ func (a *pass) prune(ctx context.Context, keep map[string]bool) error {
 		stay(p)
 	}
 	paths := slices.SortedFunc(maps.Keys(gone), func(p, q string) int { return strings.Compare(q, p) }) // children before parents
+	added := slices.DeleteFunc(slices.Clone(paths), func(p string) bool {
+		return !a.originals.entries[p].Added || a.originals.entries[p].InPlace
+	})
+	if err := a.extendCheckpoints(ctx, added); err != nil {
+		a.log.Warn("cannot keep the files that leave the plan, so a boot cannot go back to them", "error", err)
+	}
+
 	for _, p := range paths {
-		if err := a.remove(ctx, p, gone[p]); err != nil {
+		err := a.remove(ctx, p, gone[p])
+		switch {
+		case err != nil:
 			a.leave(err)
 			stay(p)
+		case !a.originals.entries[p].Lost:
+			a.givenBack = append(a.givenBack, p)
 		}
 		a.disown(p, gone[p], stays[p])
 	}
@@ -133,6 +144,13 @@ func (a *pass) obsolete(keep map[string]bool) map[string]ownedEntry {
 			gone[p] = ownedEntry{Kind: KindDir}
 		}
 	}
+	for _, p := range a.unclaimedOriginals() { // GoBack leaves files that the record does not list
+		_, listed := gone[p]
+		isNewParent := a.needed[p] && a.originals.entries[p].Kind == KindNone
+		if !listed && !keep[p] && !isNewParent {
+			gone[p], _ = a.statEntry(p) // remove reports the error
+		}
+	}
 	for p := range gone { // a file that is an asset now, an entry that came back in another archive
 		if _, ok := a.want[p]; ok || assets[p] || a.inArchive(p) {
 			delete(gone, p)
@@ -163,8 +181,12 @@ func (a *pass) inArchive(p string) bool {
 	return false
 }
 
-// remove deletes one path, unless it has been replaced by another kind of entry.
+// remove gives a path back to its original. Without one it deletes the path, unless that has been replaced by another kind of entry.
 func (a *pass) remove(ctx context.Context, p string, was ownedEntry) error {
+	if original := a.originals.entries[p]; original.InPlace || original.Kind != KindNone {
+		return a.giveBack(ctx, p)
+	}
+
 	is, err := a.Host.Stat(p)
 	if err != nil {
 		return err

@@ -31,6 +31,8 @@ type record struct {
 	Hosts      bool                  `json:"hosts,omitempty"` // lines in the hosts file
 	Etcd       map[string]string     `json:"etcd,omitempty"`  // digest of the plan's member, by cluster
 	Units      map[string]ownedUnit  `json:"units,omitempty"`
+	// ImageUnits has what each unit was before a plan first named it.
+	ImageUnits map[string]string `json:"imageUnits,omitempty"`
 	// Staged are the paths that may have a temporary copy: KindFile, or KindDir for an archive. That does not make them the agent's.
 	Staged map[string]string `json:"staged,omitempty"`
 }
@@ -79,6 +81,8 @@ func newRecord() *record {
 		Etcd:    map[string]string{},
 		Units:   map[string]ownedUnit{},
 		Staged:  map[string]string{},
+
+		ImageUnits: map[string]string{},
 	}
 }
 
@@ -122,17 +126,6 @@ func readRecord(h Host) (*record, error) {
 	return r, nil
 }
 
-// Wrote reports whether an earlier apply has written a file or an asset to this path. It is false if the record is unreadable.
-func Wrote(h Host, name string) bool {
-	r, err := readRecord(h)
-	if err != nil {
-		return false
-	}
-	_, isFile := r.Files[name]
-	_, isAsset := r.Assets[name]
-	return isFile || isAsset
-}
-
 // Owned returns the sha256 of each asset that earlier applies placed directly in dir. It may include files that a running apply is
 // about to remove.
 func Owned(h Host, dir string) (map[string]string, error) {
@@ -151,10 +144,16 @@ func Owned(h Host, dir string) (map[string]string, error) {
 
 // paths returns every path that the record names.
 func (r *record) paths() map[string]bool {
-	paths := map[string]bool{}
+	paths := r.owned()
 	for p := range r.Staged {
 		paths[p] = true
 	}
+	return paths
+}
+
+// owned returns the paths that applies have made, written, or given their mode.
+func (r *record) owned() map[string]bool {
+	paths := map[string]bool{}
 	for p := range r.Dirs {
 		paths[p] = true
 	}
@@ -172,7 +171,11 @@ func (r *record) paths() map[string]bool {
 
 // loadRecord reads the record. An invalid record is set aside and replaced with an empty one. Files from earlier plans then stay, because
 // their owner is unknown.
-func (a *pass) loadRecord(ctx context.Context) error {
+func (a *pass) loadRecord(ctx context.Context) (err error) {
+	if a.originals, err = readShelf(a.Host, originalsShelf); err != nil {
+		return err
+	}
+
 	a.old, a.rec = newRecord(), newRecord()
 	data, err := a.Host.Read(RecordPath)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -183,7 +186,7 @@ func (a *pass) loadRecord(ctx context.Context) error {
 	}
 	old, err := parseRecord(data)
 	if err == nil {
-		a.old, a.saved = old, data
+		a.old, a.saved, a.owned = old, data, old.owned()
 		a.rec, err = parseRecord(data) // the one that this apply changes
 		return err
 	}
@@ -208,23 +211,27 @@ func (a *pass) writeRecord(ctx context.Context, r *record) error {
 	if a.dry || bytes.Equal(data, a.saved) {
 		return nil
 	}
-	for _, dir := range parentDirs(RecordPath) { // the agent's own directories, which are never pruned
-		entry, err := a.Host.Stat(dir)
-		if err != nil {
-			return fmt.Errorf("record: %w", err)
-		}
-		if entry.Kind != KindNone {
-			continue
-		}
-		if err := a.Host.Mkdir(dir, 0o755); err != nil {
-			return fmt.Errorf("record: %w", err)
-		}
-	}
-	if _, err := a.Host.Write(ctx, File{Path: RecordPath, Mode: 0o600, Content: data}); err != nil {
+	if err := writeState(ctx, a.Host, RecordPath, data); err != nil {
 		return fmt.Errorf("record: %w", err)
 	}
 	a.saved = data
 	return nil
+}
+
+// writeState writes one of the engine's own files. Their directories are never pruned.
+func writeState(ctx context.Context, h Host, name string, data []byte) error {
+	for _, dir := range parentDirs(name) {
+		entry, err := h.Stat(dir)
+		if err == nil && entry.Kind == KindNone {
+			err = h.Mkdir(dir, 0o755)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	_, err := h.Write(ctx, File{Path: name, Mode: 0o600, Content: data})
+	return err
 }
 
 // markInProgress saves the record as in progress, including everything that the apply is about to own.
@@ -257,7 +264,10 @@ func (a *pass) finish(ctx context.Context) error {
 		return err
 	}
 	a.rec.InProgress = false
-	return a.saveRecord(ctx)
+	if err := a.saveRecord(ctx); err != nil {
+		return err
+	}
+	return a.originals.drop(ctx, a.givenBack...)
 }
 
 // stamp sets each missing stamp of an asset's file to of(path).

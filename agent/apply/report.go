@@ -22,7 +22,7 @@ func (r Report) Empty() bool { return len(r.Changes) == 0 }
 type Change struct {
 	Kind   string `json:"kind"`   // dir, file, asset, cert, etcd or unit
 	Name   string `json:"name"`   // its path, name of the etcd cluster, or name of the unit
-	Action string `json:"action"` // create, update, renew, chmod, remove; start, restart, reload, stop, enable, disable
+	Action string `json:"action"` // create, update, renew, chmod, remove, restore; start, restart, reload, stop, enable, disable
 	Detail string `json:"detail,omitempty"`
 	// Drift is set when the machine changed and the plan did not.
 	Drift bool `json:"drift,omitempty"`

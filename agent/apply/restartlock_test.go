@@ -31,7 +31,7 @@ func (s *story) note(event string) { s.events = append(s.events, event) }
 func (s *story) Write(ctx context.Context, files ...apply.File) ([]string, error) {
 	written, err := s.Host.Write(ctx, files...)
 	for _, p := range written {
-		if p != apply.RecordPath {
+		if p != apply.RecordPath && p != apply.OriginalsPath {
 			s.note("write " + p)
 		}
 	}

@@ -24,6 +24,10 @@ func (a *pass) units(ctx context.Context) error {
 	if err := a.reload(ctx); err != nil {
 		return append(errs, err).err()
 	}
+	a.restoreImageUnits(ctx)
+	if err := a.noteImageUnits(ctx); err != nil {
+		errs = append(errs, err)
+	}
 	for _, u := range a.plan.Units {
 		if err := a.unit(ctx, u); err != nil {
 			errs = append(errs, err)

@@ -75,6 +75,15 @@ func (a *pass) claimEntries(ctx context.Context, p *placement, changes map[strin
 	if err := a.scanDir(path.Join(p.Path, stageDir), "", entries); err != nil {
 		return nil, err
 	}
+
+	var replaced []replacement
+	for name := range entries {
+		replaced = append(replaced, replacement{path: path.Join(p.Path, name), added: a.isAdded(p.Path), drift: p.change.Drift})
+	}
+	if err := a.keepBefore(ctx, replaced...); err != nil {
+		return nil, err
+	}
+
 	for name, entry := range a.old.Assets[p.Path].Entries {
 		if _, ok := entries[name]; !ok {
 			a.orphans[path.Join(p.Path, name)] = entry

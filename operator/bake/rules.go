@@ -67,7 +67,7 @@ var rules = []rule{
 		Paths: inHomes(".*_history", ".lesshst", ".viminfo", ".wget-hsts"),
 		Why:   "command history from baking",
 	}, {
-		Paths: []string{"/var/lib/rekindle/*", "/var/lib/rekindle/cache/manifest.kept"}, Skip: []string{"/var/lib/rekindle/cache", images.Dir, images.RecordPath, apply.RecordPath, "/var/lib/rekindle/pki"},
+		Paths: []string{"/var/lib/rekindle/*", "/var/lib/rekindle/cache/manifest.kept"}, Skip: []string{"/var/lib/rekindle/cache", images.Dir, images.RecordPath, apply.RecordPath, apply.OriginalsPath, "/var/lib/rekindle/pki"},
 		Why: "the agent's state from an earlier boot",
 	}, {
 		Paths: []string{"/var/lib/amazon/ssm/*"},
