@@ -61,7 +61,10 @@ func Run(ctx context.Context, options Options) (err error) {
 
 	a.master.Recover()
 	a.self.Running = a.rollouts.Running()
-	if err = a.bootUntilReady(running); err == nil && !a.Once {
+	if err = a.tryOwnStart(running); err == nil {
+		err = a.bootUntilReady(running)
+	}
+	if err == nil && !a.Once {
 		a.resyncLoop(running)
 	}
 	switch {
@@ -97,14 +100,18 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	a.supervise(n, stageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
 	fallsBack := a.rollouts.Follower.FallsBack()
+	a.bootsOnTrial = a.rollouts.IsTrying()
 
 	a.applying.Lock()
 	defer a.applying.Unlock()
 	if n.Want, err = a.plan(ctx, n, rollout.ReserveKey); err != nil {
 		return nil, true, err
 	}
-	if err := a.resumeOwnStart(ctx, n); err != nil {
+	if err := a.rehearsal().Objection(ctx, n.Objects.Publication().ID); err != nil {
 		return nil, true, err
+	}
+	if !a.storeAnswered && !a.self.Running {
+		a.forgetReboot()
 	}
 	a.readAhead(n.Want, n.Facts.Machine)
 	if err := a.checkTrueStore(ctx, n); err != nil {

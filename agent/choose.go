@@ -17,7 +17,7 @@ import (
 
 // loadChosen loads the publication that this node is to boot. chosen says that an error may be that publication's.
 func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err error) {
-	a.stableUnknown = nil
+	a.stableUnknown, a.storeAnswered = nil, false
 	o, err := a.findStore(ctx)
 	if err != nil {
 		return nil, false, err
@@ -39,6 +39,7 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 		return nil, false, errNewest
 	}
 	view, errView := rollout.ReadView(ctx, newest, o.records)
+	a.storeAnswered = errNewest == nil && !view.Stale
 	a.rollouts.NoteAddons(view.Record)
 	if errView != nil && a.rollouts.Accepted() == "" && errNewest == nil && !view.Stale {
 		return nil, false, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", errView))

@@ -250,7 +250,7 @@ func (a *Agent) buildEngine(in *node.Inputs) (err error) {
 		Unpack: func(ctx context.Context, archive, dir string) error {
 			return assets.Unpack(ctx, archive, dir, assets.Limits{})
 		},
-		Timeouts: in.Config.Timeouts, Logger: a.Logger,
+		Timeouts: in.Config.Timeouts, Logger: a.Logger, Checkpoints: true,
 	}
 	in.Engine.Certs = certs.New(a.Base, in)
 	return nil

@@ -25,46 +25,28 @@ import (
 // layerExtension marks the files in node.ConfigDir that are settings.
 const layerExtension = ".yaml"
 
-// imageLayers reads /etc/rekindle/*.yaml in name order. It passes over an invalid file that a publication has written, because the agent
-// needs these layers to read the correction.
+// imageLayers reads /etc/rekindle/*.yaml in name order, as the image has them. The agent needs these layers to read a correction, so no
+// publication can change them.
 func (a *Agent) imageLayers() (layers []config.Layer, err error) {
-	files, err := a.layerFiles()
-	var coming map[string][]byte
-	if candidate := a.coming.Load(); candidate != nil && err == nil {
-		coming = *candidate
-		maps.Copy(files, coming)
+	files, published, err := apply.ImageFiles(a.Host, node.ConfigDir)
+	for _, name := range published {
+		if path.Ext(name) == layerExtension {
+			a.Recorder.Warn(reasons.ConfigWarning, "publish it under another path, and put settings into cluster.yaml",
+				"the agent ignores a published file among its own settings: "+name)
+		}
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		with := append(slices.Clone(layers), config.Layer{Name: name, Data: files[name]})
-		if _, comes := coming[name]; comes || apply.Wrote(a.Host, name) {
-			if invalid := config.Resolve(with...).Problems.Err(); invalid != nil {
-				a.Recorder.Warn(reasons.ConfigWarning, "publish it under another path, and put settings into cluster.yaml",
-					"the agent ignores a published file among its own settings: "+invalid.Error())
-				continue
-			}
-		}
-		layers = with
-	}
-	return layers, err
-}
-
-// layerFiles returns the files of the image's layers, by path.
-func (a *Agent) layerFiles() (map[string][]byte, error) {
-	files := map[string][]byte{}
-	names, listing := a.Host.List(node.ConfigDir)
-	for _, name := range names {
 		if path.Ext(name) != layerExtension {
 			continue
 		}
-		name = path.Join(node.ConfigDir, name)
-		data, err := a.Host.Read(name)
+		data, err := a.Host.Read(files[name])
 		if err != nil {
 			return nil, reasons.Fail(reasons.ConfigInvalid, "make the file readable by root", err)
 		}
-		files[name] = data
+		layers = append(layers, config.Layer{Name: name, Data: data})
 	}
-	return files, listing
+	return layers, err
 }
 
 // upPollInterval is how often the agent checks whether a script has called `rekindle up`.

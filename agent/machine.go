@@ -19,7 +19,6 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
-	"rekindle/agent/rollout/ownunit"
 	"rekindle/agent/rollout/sysctl"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
@@ -44,7 +43,7 @@ func (m machine) Check(ctx context.Context) []readiness.Failure { return m.check
 
 func (a *Agent) check(ctx context.Context) []readiness.Failure {
 	n := a.current()
-	return slices.Concat(a.checkOwnStart(ctx, n), a.evidence(ctx, n), a.checkCloud(ctx, n))
+	return slices.Concat(a.evidence(ctx, n), a.checkCloud(ctx, n))
 }
 
 // prepare finds out what a publication would change, and fetches its assets. It works like a read-only command, so the status and the
@@ -56,7 +55,7 @@ func (a *Agent) prepare(ctx context.Context, id string) (change rollout.Change, 
 
 	reader := newAgent(a.options)
 	reader.rollouts.ExpectSlowStore()
-	next, err := reader.loadCandidate(ctx, now, id, nil)
+	next, err := reader.loadPlanned(ctx, id, nil)
 	if err != nil {
 		return change, err
 	}
@@ -165,7 +164,7 @@ func (a *Agent) resyncIfChanged(was *node.Node) {
 func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error {
 	loading, cancel := context.WithTimeout(ctx, was.Config.Timeouts.Assets)
 	defer cancel()
-	next, err := a.loadCandidate(loading, was, id, rollout.ReserveKey)
+	next, err := a.loadPlanned(loading, id, rollout.ReserveKey)
 	if err != nil {
 		return err
 	}
@@ -184,14 +183,9 @@ func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error 
 	if err := sysctl.Remember(ctx, a.Host, next.Want); err != nil {
 		return err
 	}
-	if err := a.startTrial().Begin(ctx, was.Objects.Publication().ID, id, ownunit.Changed(was.Want, next.Want)); err != nil {
-		return err
-	}
 	a.previous, a.abandoned = was, ""
-	if err := a.switchTo(ctx, was, next); err != nil {
-		if ctx.Err() == nil { // otherwise the next agent goes on with the trial
-			err = errors.Join(err, a.startTrial().Abandon(ctx, id))
-		}
+	a.forgetReboot()
+	if err := a.switchTo(ctx, was, next, causeTurn); err != nil {
 		return err
 	}
 
@@ -204,10 +198,6 @@ func (a *Agent) goForward(ctx context.Context, was *node.Node, id string) error 
 
 // goBack returns to a publication. If this agent has run it before, it needs neither the store nor AWS for that.
 func (a *Agent) goBack(ctx context.Context, id string) (err error) {
-	if err := a.startTrial().Return(ctx, id); err != nil {
-		a.Logger.Warn("cannot put back the files with which the agent starts", "error", err)
-	}
-
 	was, next := a.current(), a.previous
 	if next == nil || next.Objects.Publication().ID != id {
 		if next, err = a.load(ctx, id); err != nil {
@@ -229,7 +219,7 @@ func (a *Agent) goBack(ctx context.Context, id string) (err error) {
 	}
 	a.supervise(next.Copy(), stagePlaced) // first, because the apply may need them to reach the masters
 	a.reportPublication(next)
-	return a.switchTo(ctx, was, next)
+	return a.switchTo(ctx, was, next, causeWayBack)
 }
 
 // restoreKernel takes back the kernel settings that n's plan does not have.
@@ -240,7 +230,7 @@ func (a *Agent) restoreKernel(ctx context.Context, n *node.Node) {
 }
 
 // switchTo applies another publication's plan. New images are imported first, or their pods would be down in the meantime.
-func (a *Agent) switchTo(ctx context.Context, was, next *node.Node) (err error) {
+func (a *Agent) switchTo(ctx context.Context, was, next *node.Node, why cause) (err error) {
 	defer func() {
 		if a.current() != was {
 			a.readiness.Resynced(err)
@@ -253,11 +243,11 @@ func (a *Agent) switchTo(ctx context.Context, was, next *node.Node) (err error) 
 		first.Engine.RestartLock = rollout.LockFunc(func(context.Context, []string) (func(context.Context, error) error, error) {
 			return nil, apply.ErrQueued
 		})
-		if err := a.syncLocked(ctx, first, causeTurn); err != nil && !errors.Is(err, apply.ErrNoRestartLock) {
+		if err := a.syncLocked(ctx, first, why); err != nil && !errors.Is(err, apply.ErrNoRestartLock) {
 			return err
 		}
 	}
-	return a.sync(ctx, next, causeTurn)
+	return a.sync(ctx, next, why)
 }
 
 func imagesOf(want *plan.Plan) []plan.Asset {

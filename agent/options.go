@@ -20,7 +20,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/node/service"
 	"rekindle/agent/rollout"
-	"rekindle/agent/rollout/ownunit"
+	"rekindle/agent/rollout/nextboot"
 	"rekindle/agent/volumes"
 )
 
@@ -41,7 +41,8 @@ type Options struct {
 	Again   <-chan os.Signal // each signal triggers a resync (SIGHUP)
 	Once    bool             // exit after the first boot attempt
 
-	StartedWith ownunit.Files // as they were when the process began
+	Rehearse func(ctx context.Context, id string) error // calls Rehearse in a new process; without it, the next boot is not tried
+	Service  *nextboot.Service                          // nil unless systemd runs the agent
 }
 
 // Agent is one run of the agent on one node.
@@ -49,8 +50,6 @@ type Agent struct {
 	*node.Base
 	options  Options
 	readOnly bool // it previews or inspects, and must not write to the store; only Run clears this
-
-	coming atomic.Pointer[map[string][]byte] // by path, layers of the image that are not written yet; see loadCandidate
 
 	signals   *signals
 	readiness *readiness.Tracker
@@ -67,6 +66,8 @@ type Agent struct {
 	restart func()       // makes Run return ErrRestart
 
 	hasReadAhead  bool  // only the boot uses it
+	storeAnswered bool  // this boot attempt has read the newest manifest
+	bootsOnTrial  bool  // it is the machine's first, or belongs to a turn
 	stableUnknown error // why this boot attempt has chosen its publication without the roll-out record
 
 	supervisor   *service.Supervisor

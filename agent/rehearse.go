@@ -3,58 +3,105 @@ package agent
 import (
 	"context"
 	"errors"
-	"time"
+	"slices"
+	"strings"
 
-	"rekindle/agent/health/readiness"
+	"rekindle/agent/apply"
 	"rekindle/agent/node"
-	"rekindle/agent/plan"
-	"rekindle/agent/rollout/ownunit"
+	"rekindle/agent/rollout/nextboot"
+	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
 )
 
-// readStoreWithin limits one read of the store by a restarted agent. The roll-out waits for it.
-const readStoreWithin = 30 * time.Second
-
-func (a *Agent) startTrial() ownunit.Trial {
-	return ownunit.Trial{Host: a.Host, Units: a.Units, StartedWith: a.options.StartedWith}
-}
-
-// resumeOwnStart goes on with the trial of the agent's start, if this boot belongs to a turn.
-func (a *Agent) resumeOwnStart(ctx context.Context, n *node.Node) error {
-	from, to := a.rollouts.Trying()
-	if id := n.Objects.Publication().ID; to == "" || to != id {
-		return a.startTrial().Forget(id)
-	}
-	return a.startTrial().Resume(ctx, from, to, ownunit.Changed(new(plan.Plan), n.Want))
-}
-
-// checkOwnStart fails until the agent runs with the files that n's publication has for its start, and has read the store with them.
-func (a *Agent) checkOwnStart(ctx context.Context, n *node.Node) []readiness.Failure {
-	if n == nil {
-		return nil
-	}
-
-	err := a.startTrial().Check(ctx, n.Objects.Publication().ID, a.readNewest)
-	if err == nil {
-		return nil
-	}
-	refused := errors.Is(err, ownunit.ErrRefused)
-	return []readiness.Failure{{Component: "the agent", Why: reasons.Message(err), Certain: refused, Shared: !refused}}
-}
-
-// readNewest reads the newest manifest as a boot does, without the settings of cluster.yaml.
-func (a *Agent) readNewest(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readStoreWithin)
+// Rehearse reads the store as a boot does, and loads the publication with this ID unless that is "". It changes only the cache.
+func Rehearse(ctx context.Context, options Options, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, nextboot.LoadWithin)
 	defer cancel()
 
-	fresh := newAgent(a.options)
-	o, err := fresh.findStore(ctx)
+	a := newAgent(options)
+	o, err := a.findStore(ctx)
 	if err != nil {
 		return err
 	}
-	objects, err := fresh.openStore(ctx, o.clients, o.config, "")
-	if err == nil && objects.State().Stale != "" {
-		err = errors.New(objects.State().Stale)
+	newest, err := a.openStore(ctx, o.clients, o.config, "")
+	switch {
+	case err != nil:
+		return err
+	case newest.State().Stale != "":
+		return errors.New(newest.State().Stale)
+	case id == "":
+		return nil
+	}
+
+	_, err = a.load(ctx, id)
+	return err
+}
+
+func (a *Agent) rehearsal() *nextboot.Rehearsal {
+	return &nextboot.Rehearsal{Host: a.Host, Units: a.Units, Logger: a.Logger, Load: a.options.Rehearse, Service: a.options.Service}
+}
+
+// rehearses reports whether this agent tries its next start. One that exits after its boot leaves that to its successor.
+func (a *Agent) rehearses() bool { return !a.Once && a.options.Rehearse != nil }
+
+// tryOwnStart comes before the first boot attempt. Its only errors are ErrRestart and the end of ctx.
+func (a *Agent) tryOwnStart(ctx context.Context) error {
+	if !a.rehearses() {
+		a.rehearsal().NoteStart(ctx)
+		return nil
+	}
+	ctx = progress.WithWaits(ctx, a.Recorder)
+	defer progress.Waiting(ctx, "rehearsal", "the store to answer with the files that have changed since the last start")()
+
+	err := a.rehearsal().BeforeBoot(ctx, a.rollouts.Accepted())
+	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrRestart) {
+		a.Logger.Warn("cannot try the files that have changed since the last start", "error", err)
+		return nil
 	}
 	return err
+}
+
+// rehearse tries the next boot after an apply that has ended with applyErr. untried is what apply.LastLoad had before.
+func (a *Agent) rehearse(ctx context.Context, n *node.Node, why cause, untried []string, applyErr error) (err error) {
+	bootsBlind := why == causeBoot && !a.storeAnswered
+	if !a.rehearses() || bootsBlind || ctx.Err() != nil {
+		return nil
+	}
+
+	applied := nextboot.Applied{Publication: n.Objects.Publication().ID, Complete: applyErr == nil}
+	switch why {
+	case causeBoot:
+		applied.Expected, applied.Always = true, applied.Complete && a.bootsOnTrial
+	case causeTurn:
+		applied.Expected, applied.Always = true, applied.Complete
+	case causeResync:
+		now, _ := apply.LastLoad.Changed(a.Host)
+		applied.Expected = !slices.Equal(now, untried) // the content behind a reference has changed
+	}
+
+	ctx, span := progress.Step(ctx, "rehearsal")
+	defer func() { span.Done(err) }()
+	defer progress.Waiting(ctx, "rehearsal", "a new process to read the store")()
+	return a.rehearsal().Prove(ctx, applied)
+}
+
+// reportWayBack warns of what the node cannot take back, or had to.
+func (a *Agent) reportWayBack() {
+	var lost, rebooted []string
+	if paths, _ := apply.LostOriginals(a.Host); len(paths) > 0 { // the apply reports the error
+		lost = append(lost, "an earlier agent has written these without keeping what the image had there: "+strings.Join(paths, ", "))
+	}
+	if why := a.rehearsal().Rebooted(); why != "" {
+		rebooted = append(rebooted, "after a reboot, "+why)
+	}
+
+	a.Recorder.SetWarnings(reasons.OriginalLost, "", lost...)
+	a.Recorder.SetWarnings(reasons.BootWentBack, "", rebooted...)
+}
+
+// forgetReboot ends the warning BootWentBack.
+func (a *Agent) forgetReboot() {
+	if err := a.rehearsal().ForgetReboot(); err != nil {
+		a.Logger.Warn("cannot end the warning of an earlier boot", "error", err)
+	}
 }

@@ -21,8 +21,12 @@ type cause int
 const (
 	causeBoot cause = iota // the services start as the apply proceeds
 	causeResync
-	causeTurn // the trial waits for the etcd members, so the apply does not
+	causeTurn
+	causeWayBack
 )
+
+// inTurn reports whether a trial waits for the etcd members, so that the apply does not.
+func (c cause) inTurn() bool { return c == causeTurn || c == causeWayBack }
 
 // sync applies n's plan. Once its files are in place, n is the current node. The caller holds a.applying.
 func (a *Agent) sync(ctx context.Context, n *node.Node, why cause) error {
@@ -58,15 +62,20 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 		a.superviseEarly(shared)
 	}
 
+	untried, _ := apply.LastLoad.Changed(a.Host) // the rehearsal reports the error
 	n.Report, err = a.applyPlan(ctx, n, why)
-	n.Engine.Ended = nil // confirmEtcd changes nothing that pods need
-	if err == nil && why != causeTurn {
+	n.Engine.Ended = nil                                                // confirmEtcd changes nothing that pods need
+	if cutOff := a.rehearse(ctx, n, why, untried, err); cutOff != nil { // first, because confirmEtcd needs the store
+		err = cutOff
+	}
+	if err == nil && !why.inTurn() {
 		err = a.confirmEtcd(ctx, n)
 	}
 	if placed {
 		a.Applied.Set(n.Want, nil)
 		a.Recorder.SetWarnings(reasons.LeftoverNotRemoved, "", n.Report.Leftovers...)
 	}
+	a.reportWayBack()
 	a.reportUnits(ctx, n.Want)
 	a.reportRenewals(n.Report)
 	a.Recorder.Applied(digest(n.Want), time.Since(start), changed(n.Report)...)
@@ -75,7 +84,7 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 
 // applyPlan applies n's plan. A turn applies it whole or not at all, so it does not start etcd main ahead of events.
 func (a *Agent) applyPlan(ctx context.Context, n *node.Node, why cause) (apply.Report, error) {
-	if why == causeTurn {
+	if why.inTurn() {
 		return n.Engine.Apply(ctx, n.Want)
 	}
 	return member.Preparer{Reconciler: a.members.Reconciler(n.Inputs)}.Apply(ctx, n.Engine, n.Want)

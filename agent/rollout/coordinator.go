@@ -207,14 +207,12 @@ func (r *Coordinator) Accepted() string {
 	return r.Follower.Memory.accepted().ID
 }
 
-// Trying returns the IDs of the publications between which this node is in its turn, or none.
-func (r *Coordinator) Trying() (from, to string) {
+// IsTrying reports whether this node tries a publication in its turn, or has accepted none yet.
+func (r *Coordinator) IsTrying() bool {
 	r.Follower.mu.Lock()
 	defer r.Follower.mu.Unlock()
-	if m := &r.Follower.Memory; m.phase() == PhaseTrying {
-		return m.Kept.ID, m.Trial.ID
-	}
-	return "", ""
+	m := &r.Follower.Memory
+	return m.phase() == PhaseTrying || m.accepted().ID == ""
 }
 
 // Refuses reports whether this node has gone back from a publication.

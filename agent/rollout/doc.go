@@ -13,8 +13,8 @@ A server is a node with an API server or etcd. Any other node is a worker. A [Ki
 The [Follower] changes one machine, and saves its [Memory] before each change. [Decide] is a pure function. Every server calls it, so
 servers need neither an elected leader nor an API server to take a correction. Only the master that manages the Nodes knows the workers;
 the other servers leave their part of the [Record] alone. A [Worker] that cannot reach an API server reports through the store. The
-[Coordinator] connects these parts to the agent. Package storecheck checks that the store can boot a new node, and package sysctl restores
-kernel settings on the way back.
+[Coordinator] connects these parts to the agent. Package storecheck checks that the store can boot a new node, package nextboot that
+this node can boot again, and package sysctl restores kernel settings on the way back.
 
 A [Report] is a state, not an event. It may be lost, repeated or late, and the next one puts that right. A node asks for a turn by adding
 a [Request], and ends the turn by removing it.

@@ -19,7 +19,7 @@ import (
 // unitCommands returns the commands that the node's systemd units run.
 func unitCommands() []*cobra.Command {
 	return []*cobra.Command{importImagesCommand(), prepareDiskCommand(), serveKMSCommand(), probeConnectCommand(), guardBootCommand(),
-		revertStartCommand()}
+		revertStartCommand(), rehearseBootCommand()}
 }
 
 // importImagesCommand is what rekindle-images.service and rekindle-images-first.service run.

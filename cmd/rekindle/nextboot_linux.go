@@ -1,14 +1,81 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"os"
+	"strings"
+	"time"
 
+	"github.com/coreos/go-systemd/v22/util"
 	"github.com/spf13/cobra"
 
+	"rekindle/agent"
 	"rekindle/agent/host"
-	"rekindle/agent/rollout/ownunit"
+	"rekindle/agent/plan"
+	"rekindle/agent/rollout/nextboot"
+	"rekindle/agent/status/reasons"
 )
+
+// askSystemdWithin limits a question about the agent's own unit.
+const askSystemdWithin = 30 * time.Second
+
+// rehearseBootCommand runs in a child process of the agent. It prints only its error.
+func rehearseBootCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   nextboot.Command + " [PUBLICATION]",
+		Short: "load and read the store as a boot does, for the agent",
+		Args:  cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			options := agent.Options{Root: c.Flag("root").Value.String(), Version: version, Logger: slog.New(slog.DiscardHandler)}
+			err := agent.Rehearse(c.Context(), options, strings.Join(args, ""))
+			if err == nil && hasSystemd(options.Root) {
+				err = askSystemBus(c.Context())
+			}
+			if err != nil {
+				return errors.New(reasons.Message(err))
+			}
+			return nil
+		},
+	}
+}
+
+func hasSystemd(root string) bool { return !host.New(root).Simulated() && util.IsRunningSystemd() }
+
+// askSystemBus returns an error if a new agent could start no unit.
+func askSystemBus(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askSystemdWithin)
+	defer cancel()
+
+	systemd := host.NewSystemd(nil)
+	defer systemd.Close()
+	_, err := systemd.State(ctx, plan.AgentUnit)
+	return err
+}
+
+// addRehearsal lets the agent try its next start. The caller calls close when the agent has ended.
+func addRehearsal(ctx context.Context, options *agent.Options) (close func(), err error) {
+	program, err := os.Executable()
+	options.Rehearse = nextboot.InChild(program, options.Root)
+	if err != nil || !hasSystemd(options.Root) {
+		return func() {}, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, askSystemdWithin)
+	defer cancel()
+	systemd := host.NewEarlySystemd(options.Logger)
+	state, err := systemd.State(ctx, plan.AgentUnit)
+	if err == nil && state.Active != "active" && state.Active != "activating" { // somebody runs the agent by hand
+		return systemd.Close, nil
+	}
+
+	options.Service = &nextboot.Service{Manager: systemd}
+	if options.Service.StartedWith, err = systemd.Definition(ctx, plan.AgentUnit); err != nil {
+		options.Logger.Warn("cannot ask systemd how it has started the agent, so the next changed file restarts it", "error", err)
+	}
+	return systemd.Close, nil
+}
 
 // revertStartCommand is what rekindle-revert.service runs.
 func revertStartCommand() *cobra.Command {
@@ -21,9 +88,11 @@ func revertStartCommand() *cobra.Command {
 				return errors.New("only rekindle-revert.service runs this command")
 			}
 
-			systemd := host.NewSystemd(new(globalFlags).logger(os.Stderr))
+			logger := new(globalFlags).logger(os.Stderr)
+			systemd := host.NewEarlySystemd(logger)
 			defer systemd.Close()
-			return ownunit.Trial{Host: host.New("/"), Units: systemd}.Revert(c.Context(), func() error { return host.Notify(host.Ready) })
+			r := nextboot.Rehearsal{Host: host.New("/"), Units: systemd, Logger: logger, Service: &nextboot.Service{Manager: systemd}}
+			return r.Watch(c.Context(), func() error { return host.Notify(host.Ready) })
 		},
 	}
 }

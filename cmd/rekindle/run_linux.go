@@ -11,13 +11,11 @@ import (
 	"syscall"
 
 	"github.com/coreos/go-systemd/v22/journal"
-	"github.com/coreos/go-systemd/v22/util"
 	"github.com/spf13/cobra"
 
 	"rekindle/agent"
 	"rekindle/agent/host"
 	"rekindle/agent/host/fakesystemd"
-	"rekindle/agent/rollout/ownunit"
 	"rekindle/agent/status/display"
 	"rekindle/internal/heap"
 )
@@ -56,7 +54,11 @@ func run(ctx context.Context, shared *globalFlags, kind string, once bool, stder
 	signal.Notify(resync, syscall.SIGHUP)
 	defer signal.Stop(resync)
 	options.Console, options.Again, options.Once = console(shared.root, stderr), resync, once
-	options.StartedWith, _ = ownunit.Read(host.New(options.Root)) // the boot reports a file that it cannot read
+	closeRehearsal, err := addRehearsal(ctx, &options)
+	if err != nil {
+		return err
+	}
+	defer closeRehearsal()
 	heap.Limit()
 	err = agent.Run(ctx, options)
 	for errors.Is(err, agent.ErrRestart) {
@@ -83,7 +85,7 @@ func console(root string, stderr io.Writer) io.Writer {
 func openUnits(options *agent.Options, kind string) (close func(), err error) {
 	if kind == "" {
 		kind = "process"
-		if !host.New(options.Root).Simulated() && util.IsRunningSystemd() {
+		if hasSystemd(options.Root) {
 			kind = "systemd"
 		}
 	}

@@ -1,12 +1,18 @@
-// Package ownunit tries a publication that changes how the agent itself starts: its unit, its drop-ins, its variables, or the settings
-// of its image. The agent reads these files before it can read a publication, so a mistake in them would also keep the correction away.
-//
-// The agent saves the files before the apply, and has systemd restart it afterwards. The trial then has one of three phases:
-//
-//	trying    the new agent has not read the store yet; the publication's trial cannot pass
-//	passed    it has; the saved files stay for a later way back
-//	reverted  the apply has failed, or rekindle-revert.service has put the saved files back; the turn fails
-//
-// rekindle-revert.service needs no agent, and the agent restarts only once that unit is ready. The record is durable, so a
-// reboot starts that unit again.
-package ownunit
+/*
+Package nextboot makes sure that the agent's next start can read the store, whatever files a publication has brought. Otherwise no
+correction could arrive. The package has no list of the files that matter: it tries the start, and takes all added files back if that fails.
+
+	apply ──> rehearse in a child process ──> restart the agent, if systemd starts it differently now ──> advance apply.LastLoad
+	                      │                                     │
+	                      └────────── go back to apply.LastLoad, and fail the apply or the boot
+
+Some files take effect only when the machine boots. So a boot of the machine that cannot read the store goes back to apply.LastBoot, and
+reboots.
+
+Three callers share the work. [Rehearsal.Prove] follows an apply, and [Rehearsal.BeforeBoot] comes first in each run of the agent.
+[Rehearsal.Watch] runs in rekindle-revert.service, for an agent that does not start at all.
+
+An outage looks like a bad file, so one failure proves nothing. A publication is at fault if the store has answered before its files, and
+not with them, twice. Going back empties the checkpoint, so it cannot repeat before an apply has changed the files again.
+*/
+package nextboot

@@ -21,7 +21,7 @@ var recoverableReasons = []Reason{
 	DeadlineExceeded, Interrupted, Unknown, // the cause is unknown, so keep trying
 
 	// Warnings, some of which also end a boot.
-	StoreIncomplete,
+	StoreIncomplete, OriginalLost, BootWentBack,
 	AssetsUnverified, ManifestStale, InstanceTypeUnknown, UserDataNearLimit, ConfigWarning, PlanWarning, ChangeRefused, ChangeUnusable, ChangeFailed,
 	TurnAwaited, LeftoverNotRemoved, DriftRepaired, CertificateNotRenewed, JoinNotServed, MetricsNotServed, NodePressure, InstanceEnding, InstanceEventAhead, AddonFailed,
 	GossipOff, OverlayOff, NoMasterKnown, APIProxyOff, APIUnreachable, Route53Denied, Route53ZoneUnusable, Route53NameForeign,

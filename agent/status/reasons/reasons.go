@@ -64,6 +64,8 @@ const (
 	ChangeFailed            Reason = "ChangeFailed"
 	TurnAwaited             Reason = "TurnAwaited"
 	LeftoverNotRemoved      Reason = "LeftoverNotRemoved"
+	OriginalLost            Reason = "OriginalLost"
+	BootWentBack            Reason = "BootWentBack"
 	DriftRepaired           Reason = "DriftRepaired"
 	CertificateNotRenewed   Reason = "CertificateNotRenewed"
 	JoinNotServed           Reason = "JoinNotServed"

@@ -43,14 +43,11 @@ func hasSettings(c config.Component) bool {
 	return !reflect.ValueOf(c).IsZero()
 }
 
-// agentSettings warns of a file for the agent's own directory that it would ignore.
+// agentSettings refuses a file among the image's settings, which the agent would ignore.
 func (l *linter) agentSettings() {
-	for _, f := range l.plan.Files {
-		if path.Dir(f.Path) != node.ConfigDir || path.Ext(f.Path) != ".yaml" {
-			continue
-		}
-		if _, problems := config.Check(f.Path, []byte(f.Content)); len(problems.Errors()) > 0 {
-			l.warn("", "the agent ignores "+problems.Errors()[0].String(), "write the settings into cluster.yaml")
+	for _, name := range l.plan.Paths() {
+		if path.Dir(name) == node.ConfigDir && path.Ext(name) == ".yaml" {
+			l.fail(l.settingOf(name), name+": the agent reads only the image's files there", "write the settings into cluster.yaml")
 		}
 	}
 }

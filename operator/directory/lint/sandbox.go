@@ -19,13 +19,10 @@ func (l *linter) unwritablePaths() {
 	}
 
 	for _, name := range paths {
-		at := slices.IndexFunc(l.config.Files, func(f config.File) bool { return f.Path == name })
-		setting := ""
-		if at >= 0 {
-			setting = fmt.Sprintf("files[%d].path", at)
-		}
-
+		setting := l.settingOf(name)
 		switch {
+		case apply.IsState(name) && !slices.ContainsFunc(l.plan.Dirs, func(d plan.Dir) bool { return d.Path == name }):
+			l.fail(setting, name+": the agent or etcd keeps its own data there", "choose another path")
 		case strings.HasPrefix(name, "/tmp/"), strings.HasPrefix(name, "/var/tmp/"):
 			l.warn(setting, name+": only the agent would see it, because its temporary directories are private", "choose a path below /var/lib")
 		case !apply.MayWrite(name):
@@ -33,6 +30,15 @@ func (l *linter) unwritablePaths() {
 				"choose another path, or allow this one in the image: see docs/explanations/machine.md")
 		}
 	}
+}
+
+// settingOf returns the entry of `files` that has a path, or "".
+func (l *linter) settingOf(name string) string {
+	at := slices.IndexFunc(l.config.Files, func(f config.File) bool { return f.Path == name })
+	if at < 0 {
+		return ""
+	}
+	return fmt.Sprintf("files[%d].path", at)
 }
 
 // beforeTheAgent are units that have started before the agent writes its first file.

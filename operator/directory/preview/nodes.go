@@ -9,7 +9,6 @@ import (
 
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/rollout/ownunit"
 	"rekindle/internal/human"
 	"rekindle/operator/directory"
 )
@@ -115,7 +114,7 @@ func effect(old, now *plan.Plan) Effect {
 	if _, serves := node.OwnServer(now); serves && slices.ContainsFunc(restarts, stepsAside) {
 		restarts = append(restarts, "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 	}
-	if len(ownunit.Changed(old, now)) > 0 {
+	if slices.ContainsFunc(changed, definesAgent) {
 		restarts = append(restarts, plan.AgentUnit)
 	}
 
@@ -124,6 +123,13 @@ func effect(old, now *plan.Plan) Effect {
 	}
 	slices.Sort(restarts)
 	return sortOut(slices.Compact(restarts), outputs(now))
+}
+
+// definesAgent reports whether systemd starts the agent with a file, on a usual image. A node asks systemd itself.
+func definesAgent(name string) bool {
+	const units = "/etc/systemd/system/"
+	dropInDirs := []string{units + plan.AgentUnit + ".d", units + "service.d"}
+	return name == node.ConfigDir+"/agent.env" || name == units+plan.AgentUnit || slices.Contains(dropInDirs, path.Dir(name))
 }
 
 // sortOut tells the units and pods that restart from those that a plan's outputs lack.

@@ -1,0 +1,123 @@
+package nextboot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rekindle/agent/apply"
+	"rekindle/agent/status/reasons"
+)
+
+// Applied describes an apply that has just ended.
+type Applied struct {
+	Publication string // its ID
+	// Expected says that the store has answered just before. Otherwise a failed rehearsal means nothing, and a later call repeats it.
+	Expected bool
+	// Always asks for a rehearsal even if no added file has changed.
+	Always bool
+	// Complete says that the whole plan is applied. Only then may the agent restart.
+	Complete bool
+}
+
+// Prove returns nil unless the agent's next start is shown to fail. The added files have then gone back. Prove may restart the agent,
+// which ends ctx.
+func (r *Rehearsal) Prove(ctx context.Context, a Applied) error {
+	changed, err := apply.LastLoad.Changed(r.Host)
+	switch {
+	case err != nil, len(changed) == 0 && !a.Always:
+		return err
+	case len(changed) == 0:
+		return unreachable(r.Load(ctx, ""))
+	}
+
+	behind, err := r.Service.isBehind(ctx)
+	if err != nil {
+		return fmt.Errorf("the agent's unit: %w", err)
+	}
+	restarts := a.Complete && (behind || r.Service.names(changed))
+
+	// A child has this process's variables, which may not fit the new files.
+	onlyRestartTells := behind && restarts && a.Expected
+	if !onlyRestartTells {
+		err = r.Load(ctx, a.Publication)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil && a.Expected:
+		return r.takeBack(ctx, a.Publication, err)
+	case err != nil:
+		r.Logger.Warn("cannot rehearse the next boot yet", "error", err)
+		return nil
+	case restarts:
+		return r.restart(ctx, a.Publication)
+	case behind, r.Service.names(changed):
+		return nil
+	}
+	return r.pass(ctx, a.Publication)
+}
+
+func unreachable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("a new agent cannot read the store: %w", err))
+}
+
+// pass notes that a new process works with the files as they are.
+func (r *Rehearsal) pass(ctx context.Context, id string) error {
+	if r.about(id).Failures > 0 {
+		r.write(ctx, record{})
+	}
+	return apply.LastLoad.Advance(ctx, r.Host)
+}
+
+// takeBack returns the files to what has loaded last, and counts a failure if that helps.
+func (r *Rehearsal) takeBack(ctx context.Context, id string, cause error) error {
+	paths := r.goBack(ctx, apply.LastLoad, cause)
+	if len(paths) == 0 || r.Load(ctx, id) != nil {
+		return unreachable(cause)
+	}
+
+	found := r.about(id)
+	found.Failures++
+	r.write(ctx, found)
+	return found.failure(explain(paths, cause))
+}
+
+// restart tries the files by a restart of the agent. The next process ends that in BeforeBoot.
+func (r *Rehearsal) restart(ctx context.Context, id string) error {
+	r.Logger.Info("the agent restarts, because the files of its own start have changed")
+	r.write(ctx, record{Publication: id, Failures: r.about(id).Failures, Restarting: true})
+
+	err := r.Service.restartWatched(ctx)
+	if err == nil || ctx.Err() != nil {
+		return errors.Join(errors.New("the agent restarts"), context.Cause(ctx))
+	}
+
+	err = fmt.Errorf("systemd does not restart it: %w", err)
+	paths := r.goBack(ctx, apply.LastLoad, err)
+	refused := record{Publication: id, Failures: convictAfter}
+	r.write(ctx, refused)
+	return errors.Join(refused.failure(explain(paths, err)), r.Service.Manager.Reload(ctx))
+}
+
+// objectFor is how long a boot leaves a publication alone after repeated failures. Its files may be mended behind a reference, but each
+// further attempt can leave the node without an agent for restartWithin.
+const objectFor = 30 * time.Minute
+
+// Objection returns an error if the agent has failed to restart with the files of the publication that it is about to boot. After the
+// first failure it does so once, and after the second for objectFor.
+func (r *Rehearsal) Objection(ctx context.Context, id string) error {
+	found := r.about(id)
+	if found.Why == "" || time.Since(found.Failed) > objectFor {
+		return nil
+	}
+
+	if found.Failures < convictAfter {
+		r.write(ctx, record{Publication: id, Failures: found.Failures})
+	}
+	return found.failure(found.Why)
+}

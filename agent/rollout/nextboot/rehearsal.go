@@ -1,0 +1,64 @@
+package nextboot
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"os/exec"
+	"strings"
+	"time"
+
+	"rekindle/agent/apply"
+	"rekindle/agent/host"
+)
+
+// Command is the hidden command that loads as a boot does. Its argument is the ID of a publication, or none to read only the manifest.
+const Command = "rehearse-boot"
+
+// LoadWithin limits that command. With less, a slow machine fails a good publication. With more, a bad one stops backups for longer.
+const LoadWithin = 40 * time.Second
+
+// Rehearsal tries the next start of one node's agent. It keeps its state on the disk. No apply may run during its calls.
+type Rehearsal struct {
+	Host   *host.Host
+	Units  apply.Units
+	Logger *slog.Logger
+
+	// Load returns nil if a new process has loaded the publication with this ID from the disk, and has read the store.
+	Load func(ctx context.Context, id string) error
+	// Service is the agent's unit. It is nil if systemd does not run the agent.
+	Service *Service
+}
+
+// InChild returns a Rehearsal.Load that runs the agent's program. A child has none of the agent's clients, connections and cached CAs.
+func InChild(program, root string) func(context.Context, string) error {
+	return func(ctx context.Context, id string) error {
+		ctx, cancel := context.WithTimeout(ctx, LoadWithin+5*time.Second)
+		defer cancel()
+
+		child := exec.CommandContext(ctx, program, append([]string{Command, "--root", root}, strings.Fields(id)...)...)
+		child.WaitDelay = time.Second
+		said, err := child.CombinedOutput()
+		if err == nil || len(said) == 0 {
+			return err
+		}
+
+		line, _, _ := bytes.Cut(said, []byte("\n"))
+		return errors.New(strings.TrimPrefix(string(line), "rekindle: "))
+	}
+}
+
+// goBack returns the added files to a checkpoint, and returns those that have changed. What cannot go back must not stop the rest.
+func (r *Rehearsal) goBack(ctx context.Context, to apply.Checkpoint, cause error) []string {
+	engine := apply.Engine{Host: r.Host, Units: r.Units, Logger: r.Logger}
+	paths, err := engine.GoBack(ctx, to)
+	if err != nil {
+		r.Logger.Warn("cannot take all published files back", "error", err)
+	}
+
+	if len(paths) > 0 {
+		r.Logger.Error("the agent's next start would fail, so published files have gone back", "path", names(paths), "error", cause)
+	}
+	return paths
+}

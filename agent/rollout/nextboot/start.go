@@ -1,0 +1,152 @@
+package nextboot
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"rekindle/agent/apply"
+	"rekindle/agent/rollout"
+	"rekindle/internal/sleep"
+)
+
+// Patience of a start with files that no start has tried. With less, a slow network or boot takes good files back. With more, a node
+// stays without backups and corrections for longer.
+const (
+	networkWithin = 45 * time.Second // for the store to answer after a boot of the machine
+	restartWithin = 90 * time.Second // for a restarted agent to act
+	bootWithin    = 3 * time.Minute  // for the agent to act, from the start of the machine
+)
+
+// start is what a start of the agent has yet to try.
+type start struct {
+	checkpoint apply.Checkpoint
+	paths      []string
+}
+
+func (s start) isBoot() bool { return s.checkpoint == apply.LastBoot }
+
+// untried returns the files that no start like this one has read the store with.
+func (r *Rehearsal) untried() (s start, err error) {
+	s.checkpoint = apply.LastLoad
+	if _, hasStarted := r.read(); !hasStarted && !r.hasMountedData() {
+		s.checkpoint = apply.LastBoot
+	}
+	s.paths, err = s.checkpoint.Changed(r.Host)
+	return s, err
+}
+
+// BeforeBoot tries the files that have changed since a start has last read the store, and takes them back if this one cannot. It then
+// ends ctx by a restart of the agent or the machine, or returns rollout.ErrRestart. id names the publication that the node runs.
+func (r *Rehearsal) BeforeBoot(ctx context.Context, id string) error {
+	s, err := r.untried()
+	if err != nil || len(s.paths) == 0 {
+		r.NoteStart(ctx)
+		return err
+	}
+
+	err = r.Load(ctx, id)
+	for until := time.Now().Add(networkWithin); err != nil && s.isBoot() && time.Now().Before(until); {
+		if sleep.For(ctx, 5*time.Second) != nil {
+			break
+		}
+		err = r.Load(ctx, id)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err == nil:
+		return r.passStart(ctx, s)
+	}
+
+	if !r.abandon(ctx, s, err) {
+		r.NoteStart(ctx)
+		return nil
+	}
+	if r.Service == nil {
+		return rollout.ErrRestart
+	}
+	if err := r.startAgain(ctx, s); err != nil {
+		return err
+	}
+	return sleep.For(ctx, jobTimeout)
+}
+
+// NoteStart records that the machine's boot is over: from now on, no failure of the agent's start reboots it.
+func (r *Rehearsal) NoteStart(ctx context.Context) {
+	found, _ := r.read()
+	found.Restarting = false
+	r.write(ctx, found)
+}
+
+// passStart advances the checkpoints, unless this process has started with other files than the disk has.
+func (r *Rehearsal) passStart(ctx context.Context, s start) error {
+	behind, err := r.Service.isBehind(ctx)
+	if behind || err != nil {
+		r.NoteStart(ctx)
+		return err
+	}
+
+	r.write(ctx, record{})
+	return errors.Join(s.checkpoint.Advance(ctx, r.Host), apply.LastLoad.Advance(ctx, r.Host))
+}
+
+// abandon takes the untried files back, and reports whether that has changed any.
+func (r *Rehearsal) abandon(ctx context.Context, s start, cause error) bool {
+	paths := r.goBack(ctx, s.checkpoint, cause)
+	left, err := s.checkpoint.Changed(r.Host)
+	if len(paths) == 0 || s.isBoot() && (err != nil || len(left) > 0) { // a checkpoint that stays must not cause one reboot after another
+		return false
+	}
+
+	if s.isBoot() {
+		r.noteReboot(ctx, explain(paths, cause))
+	}
+	if found, _ := r.read(); found.Restarting {
+		found.Restarting, found.Why, found.Failed = false, explain(paths, cause), time.Now()
+		found.Failures++
+		r.write(ctx, found)
+	}
+	return true
+}
+
+// startAgain repeats a start, after its files have gone back.
+func (r *Rehearsal) startAgain(ctx context.Context, s start) error {
+	if s.isBoot() {
+		return r.Service.Manager.Reboot(ctx)
+	}
+	return r.Service.restart(ctx)
+}
+
+// Watch waits for the agent to try the files of its start. If it does not, Watch takes them back and starts again. It calls ready once it
+// has read its state, because a published drop-in for all services may keep it from that.
+func (r *Rehearsal) Watch(ctx context.Context, ready func() error) error {
+	s, err := r.untried()
+	if err == nil {
+		err = ready()
+	}
+	if err != nil || len(s.paths) == 0 {
+		return err
+	}
+
+	patience := restartWithin
+	if s.isBoot() {
+		patience = bootWithin
+	}
+	for until := time.Now().Add(patience); time.Now().Before(until); {
+		if err := sleep.For(ctx, time.Second); err != nil {
+			return err
+		}
+		now, err := r.untried()
+		if err != nil || now.checkpoint != s.checkpoint || !slices.Equal(now.paths, s.paths) {
+			return err
+		}
+	}
+
+	hasChanged := r.abandon(ctx, s, errors.New("it does not start: read `journalctl -u rekindle`"))
+	if !hasChanged {
+		return nil
+	}
+	return r.startAgain(ctx, s)
+}
