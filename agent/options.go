@@ -41,8 +41,8 @@ type Options struct {
 	Again   <-chan os.Signal // each signal triggers a resync (SIGHUP)
 	Once    bool             // exit after the first boot attempt
 
-	Rehearse func(ctx context.Context, id string) error // calls Rehearse in a new process; without it, the next boot is not tried
-	Service  *nextboot.Service                          // nil unless systemd runs the agent
+	Rehearse func(context.Context, nextboot.Depth, string) error // calls Rehearse in a new process; without it, the next boot is not tried
+	Service  *nextboot.Service                                   // nil unless systemd runs the agent
 }
 
 // Agent is one run of the agent on one node.

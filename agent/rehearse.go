@@ -7,14 +7,16 @@ import (
 	"strings"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/aws"
+	"rekindle/agent/config"
 	"rekindle/agent/node"
 	"rekindle/agent/rollout/nextboot"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
 )
 
-// Rehearse reads the store as a boot does, and loads the publication with this ID unless that is "". It changes only the cache.
-func Rehearse(ctx context.Context, options Options, id string) error {
+// Rehearse reads the store as a boot of the publication with this ID does. It changes only the cache.
+func Rehearse(ctx context.Context, options Options, depth nextboot.Depth, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, nextboot.LoadWithin)
 	defer cancel()
 
@@ -23,17 +25,25 @@ func Rehearse(ctx context.Context, options Options, id string) error {
 	if err != nil {
 		return err
 	}
-	newest, err := a.openStore(ctx, o.clients, o.config, "")
-	switch {
-	case err != nil:
-		return err
-	case newest.State().Stale != "":
-		return errors.New(newest.State().Stale)
-	case id == "":
-		return nil
-	}
 
-	_, err = a.load(ctx, id)
+	err = a.readNewest(ctx, o.clients, o.config)
+	if err != nil && id != "" { // a store that the cluster has left may never answer
+		if cfg := a.configOf(ctx, o, id); cfg != nil && cfg.Store != o.config.Store {
+			err = a.readNewest(ctx, o.clientsFor(cfg), cfg)
+		}
+	}
+	if err == nil && id != "" && depth == nextboot.Whole {
+		_, err = a.load(ctx, id)
+	}
+	return err
+}
+
+// readNewest returns an error unless the store itself says what is published.
+func (a *Agent) readNewest(ctx context.Context, clients *aws.Clients, cfg *config.Config) error {
+	newest, err := a.openStore(ctx, clients, cfg, "")
+	if err == nil && newest.State().Stale != "" {
+		return errors.New(newest.State().Stale)
+	}
 	return err
 }
 

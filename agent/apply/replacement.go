@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -61,11 +62,11 @@ func (a *pass) keepBefore(ctx context.Context, changes ...replacement) error {
 // IsState reports whether a path belongs to etcd's data, or to what the agent needs for its way back.
 func IsState(p string) bool {
 	isPlanned := within(p, []string{plan.ImagesDir, "/var/lib/rekindle/pki"})
-	isBelow := func(dir string) bool { return strings.HasPrefix(p, dir+"/") }
-	return !isPlanned && (isBelow("/var/lib/etcd") || isBelow("/var/lib/rekindle")) || strings.Contains(p, "/"+KeptDir+"/")
+	isOwn := within(path.Dir(p), []string{"/var/lib/etcd", "/var/lib/rekindle", "/run/rekindle"})
+	return isOwn && !isPlanned || strings.Contains(p, "/"+KeptDir+"/")
 }
 
-// checkReplaceable refuses to replace a file that changes while the node runs. Its original would be of no use later.
+// checkReplaceable refuses to change etcd's data, or a file that changes while the node runs. Its original would be of no use later.
 func (a *pass) checkReplaceable(r replacement) error {
 	mayLive := r.added && !a.owned[r.path] && (IsState(r.path) || r.path == hostsPath)
 	if !mayLive {
@@ -73,7 +74,8 @@ func (a *pass) checkReplaceable(r replacement) error {
 	}
 
 	is, err := a.Host.Stat(r.path)
-	if err != nil || is.Kind == KindNone || is.Kind == KindDir {
+	isOfMember := slices.ContainsFunc(a.plan.Etcd, func(m plan.Etcd) bool { return within(r.path, []string{m.DataDir}) })
+	if err != nil || !isOfMember && (is.Kind == KindNone || is.Kind == KindDir) {
 		return err
 	}
 	return reasons.Fail(reasons.PlanInvalid, "remove it from the publication", fmt.Errorf("%s: the agent or etcd manages this file", r.path))

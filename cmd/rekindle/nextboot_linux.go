@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/util"
@@ -24,12 +23,12 @@ const askSystemdWithin = 30 * time.Second
 // rehearseBootCommand runs in a child process of the agent. It prints only its error.
 func rehearseBootCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   nextboot.Command + " [PUBLICATION]",
+		Use:   nextboot.Command + " store|whole PUBLICATION",
 		Short: "load and read the store as a boot does, for the agent",
-		Args:  cobra.MaximumNArgs(1),
+		Args:  cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			options := agent.Options{Root: c.Flag("root").Value.String(), Version: version, Logger: slog.New(slog.DiscardHandler)}
-			err := agent.Rehearse(c.Context(), options, strings.Join(args, ""))
+			err := agent.Rehearse(c.Context(), options, nextboot.Depth(args[0]), args[1])
 			if err == nil && hasSystemd(options.Root) {
 				err = askSystemBus(c.Context())
 			}

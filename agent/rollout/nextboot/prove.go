@@ -29,7 +29,7 @@ func (r *Rehearsal) Prove(ctx context.Context, a Applied) error {
 	case err != nil, len(changed) == 0 && !a.Always:
 		return err
 	case len(changed) == 0:
-		return unreachable(r.Load(ctx, ""))
+		return unreachable(r.Load(ctx, StoreOnly, a.Publication))
 	}
 
 	behind, err := r.Service.isBehind(ctx)
@@ -41,7 +41,7 @@ func (r *Rehearsal) Prove(ctx context.Context, a Applied) error {
 	// A child has this process's variables, which may not fit the new files.
 	onlyRestartTells := behind && restarts && a.Expected
 	if !onlyRestartTells {
-		err = r.Load(ctx, a.Publication)
+		err = r.Load(ctx, Whole, a.Publication)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -77,7 +77,7 @@ func (r *Rehearsal) pass(ctx context.Context, id string) error {
 // takeBack returns the files to what has loaded last, and counts a failure if that helps.
 func (r *Rehearsal) takeBack(ctx context.Context, id string, cause error) error {
 	paths := r.goBack(ctx, apply.LastLoad, cause)
-	if len(paths) == 0 || r.Load(ctx, id) != nil {
+	if len(paths) == 0 || r.Load(ctx, Whole, id) != nil {
 		return unreachable(cause)
 	}
 

@@ -13,8 +13,17 @@ import (
 	"rekindle/agent/host"
 )
 
-// Command is the hidden command that loads as a boot does. Its argument is the ID of a publication, or none to read only the manifest.
+// Command is the hidden command that loads as a boot does. Its arguments are a Depth, and the ID of a publication or "".
 const Command = "rehearse-boot"
+
+// Depth says how much of a boot a rehearsal repeats.
+type Depth string
+
+// The depths.
+const (
+	StoreOnly Depth = "store" // it reads the newest manifest
+	Whole     Depth = "whole" // it also loads the publication and the facts, which may cost a request to EC2
+)
 
 // LoadWithin limits that command. With less, a slow machine fails a good publication. With more, a bad one stops backups for longer.
 const LoadWithin = 40 * time.Second
@@ -26,18 +35,18 @@ type Rehearsal struct {
 	Logger *slog.Logger
 
 	// Load returns nil if a new process has loaded the publication with this ID from the disk, and has read the store.
-	Load func(ctx context.Context, id string) error
+	Load func(ctx context.Context, depth Depth, id string) error
 	// Service is the agent's unit. It is nil if systemd does not run the agent.
 	Service *Service
 }
 
 // InChild returns a Rehearsal.Load that runs the agent's program. A child has none of the agent's clients, connections and cached CAs.
-func InChild(program, root string) func(context.Context, string) error {
-	return func(ctx context.Context, id string) error {
+func InChild(program, root string) func(context.Context, Depth, string) error {
+	return func(ctx context.Context, depth Depth, id string) error {
 		ctx, cancel := context.WithTimeout(ctx, LoadWithin+5*time.Second)
 		defer cancel()
 
-		child := exec.CommandContext(ctx, program, append([]string{Command, "--root", root}, strings.Fields(id)...)...)
+		child := exec.CommandContext(ctx, program, Command, "--root", root, string(depth), id)
 		child.WaitDelay = time.Second
 		said, err := child.CombinedOutput()
 		if err == nil || len(said) == 0 {

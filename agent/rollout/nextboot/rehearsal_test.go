@@ -33,6 +33,7 @@ type machine struct {
 	t                 *testing.T
 	outage            bool
 	bootedWith        string
+	unit              apply.UnitState
 	refusal           error
 	restarts, reboots int
 }
@@ -63,7 +64,7 @@ func (m *machine) text(name string) string {
 	return string(text)
 }
 
-func (m *machine) load(context.Context, string) error {
+func (m *machine) load(context.Context, Depth, string) error {
 	if m.outage || slices.Contains([]string{m.text(resolver), m.bootedWith, m.Service.StartedWith.Files[dropIn]}, "bad") {
 		return errors.New("no route")
 	}
@@ -74,7 +75,7 @@ func (m *machine) Reload(context.Context) error                       { return n
 func (m *machine) Enable(context.Context, string, bool) (bool, error) { return false, nil }
 
 func (m *machine) State(context.Context, string) (apply.UnitState, error) {
-	return apply.UnitState{}, nil
+	return m.unit, nil
 }
 
 func (m *machine) Definition(context.Context, string) (host.Definition, error) {
@@ -241,6 +242,16 @@ func TestMachineThatBootsCutOffRebootsOnceWithoutTheFiles(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMachineWithADisabledAgentIsLeftAlone(t *testing.T) {
+	run(t, func(m *machine) {
+		m.must(m.turn(map[string]string{network: "good"}))
+		m.unit = apply.UnitState{File: "disabled", Active: "inactive"}
+		m.must(m.Reboot(m.t.Context()))
+		m.must(m.Watch(m.t.Context(), func() error { return nil }))
+		m.want(network, "good", 0, 1)
+	})
 }
 
 func TestIncompleteApplyRestartsNoAgent(t *testing.T) {

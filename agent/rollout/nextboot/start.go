@@ -3,10 +3,12 @@ package nextboot
 import (
 	"context"
 	"errors"
+	"path"
 	"slices"
 	"time"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
 	"rekindle/internal/sleep"
 )
@@ -46,12 +48,12 @@ func (r *Rehearsal) BeforeBoot(ctx context.Context, id string) error {
 		return err
 	}
 
-	err = r.Load(ctx, id)
+	err = r.Load(ctx, Whole, id)
 	for until := time.Now().Add(networkWithin); err != nil && s.isBoot() && time.Now().Before(until); {
 		if sleep.For(ctx, 5*time.Second) != nil {
 			break
 		}
-		err = r.Load(ctx, id)
+		err = r.Load(ctx, Whole, id)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -144,9 +146,18 @@ func (r *Rehearsal) Watch(ctx context.Context, ready func() error) error {
 		}
 	}
 
-	hasChanged := r.abandon(ctx, s, errors.New("it does not start: read `journalctl -u rekindle`"))
-	if !hasChanged {
+	if r.isTurnedOff(ctx, s) || !r.abandon(ctx, s, errors.New("it does not start: read `journalctl -u rekindle`")) {
 		return nil
 	}
 	return r.startAgain(ctx, s)
+}
+
+// isTurnedOff reports whether the operator has booted the machine without its agent.
+func (r *Rehearsal) isTurnedOff(ctx context.Context, s start) bool {
+	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
+	defer cancel()
+
+	state, _ := r.Service.Manager.State(ctx, plan.AgentUnit) // a systemd that does not answer has turned nothing off
+	isPublished := slices.ContainsFunc(s.paths, func(p string) bool { return path.Base(p) == plan.AgentUnit })
+	return !isPublished && (state.File == "disabled" || state.File == "masked") && state.Active == "inactive"
 }
