@@ -50,7 +50,10 @@ func terminateInAutoScalingGroup(a *call) (any, error) {
 		}
 		g.Desired--
 	}
-	if !m.leaving() {
+	switch {
+	case m.lifecycle == retained:
+		a.end(g, m)
+	case !m.leaving():
 		a.leave(g, m)
 	}
 	a.tick()

@@ -9,10 +9,13 @@ import (
 
 var autoscalingOperations = map[string]operation{
 	"CompleteLifecycleAction":             completeLifecycleAction,
+	"DescribeAccountSettings":             describeAccountSettings,
 	"DescribeAutoScalingGroups":           describeAutoScalingGroups,
 	"DescribeAutoScalingInstances":        describeAutoScalingInstances,
 	"DescribeLifecycleHooks":              describeLifecycleHooks,
 	"DescribeScalingActivities":           describeScalingActivities,
+	"EnterStandby":                        enterStandby,
+	"ExitStandby":                         exitStandby,
 	"RecordLifecycleActionHeartbeat":      recordLifecycleActionHeartbeat,
 	"ResumeProcesses":                     resumeProcesses,
 	"SetDesiredCapacity":                  setDesiredCapacity,
@@ -53,6 +56,8 @@ type xmlAutoScalingGroup struct {
 	Members     []xmlMember   `xml:"Instances>member"`
 	Tags        []xmlGroupTag `xml:"Tags>member"`
 	Suspended   []xmlProcess  `xml:"SuspendedProcesses>member"`
+	Maintenance *Maintenance  `xml:"InstanceMaintenancePolicy"`
+	Abandoned   string        `xml:"InstanceLifecyclePolicy>RetentionTriggers>TerminateHookAbandon"`
 }
 
 type xmlProcess struct{ ProcessName string }
@@ -85,6 +90,10 @@ func (a *call) describeGroup(g *group) xmlAutoScalingGroup {
 		HealthCheck: cmp.Or(g.HealthChecks, "EC2"), Grace: int(g.GracePeriod.Seconds()),
 		ARN:     a.arn("autoscaling", a.opts.Region, "autoScalingGroup:"+shortID("uuid", g.Name)+":autoScalingGroupName/"+g.Name),
 		Created: timestamp(a.now()), Zones: slices.Sorted(maps.Keys(zones)), Subnets: strings.Join(subnets, ","),
+		Maintenance: g.Maintenance, Abandoned: "terminate",
+	}
+	if g.Retains {
+		x.Abandoned = "retain"
 	}
 	for _, m := range g.members {
 		x.Members = append(x.Members, xmlMember{m.ID, m.Type, m.Zone, m.lifecycle, m.health, false, ""})

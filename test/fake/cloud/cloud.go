@@ -71,34 +71,35 @@ type Cloud struct {
 	requests  recorder
 	events    dispatcher
 
-	mu        sync.Mutex // guards the fields below and the mutable fields of Instance
-	rand      *rand.Rand
-	instances map[string]*Instance
-	order     []string // instance ids in launch order
-	subnets   []Subnet
-	zones     []string
-	tags      map[string]map[string]string // resource id -> tags
-	volumes   map[string]*Volume
-	addresses map[string]*Address
-	enis      map[string]*Interface   // excludes primary interfaces
-	secondary map[string][]netip.Addr // by interface
-	groups    map[string]*group
-	firewall  map[string]*securityGroup // by id
-	params    map[string]*parameter
-	dns       map[string]*hostedZone
-	changes   map[string]time.Time
-	keys      map[string]*principal      // by access key id
-	rights    map[string][]string        // role -> allowed actions, for limited roles
-	trusts    map[string][]string        // role -> roles that can assume it
-	balancers map[string]*balancer       // by name
-	kms       map[string]*Key            // by id
-	aliases   map[string]*Key            // by alias/NAME
-	templates map[string]*launchTemplate // by name
-	images    map[string]time.Time       // when each AMI was made
-	policies  map[string][]statement     // by role
-	denials   map[string]bool
-	elb       elbv2
-	admin     Credentials
+	mu          sync.Mutex // guards the fields below and the mutable fields of Instance
+	rand        *rand.Rand
+	instances   map[string]*Instance
+	order       []string // instance ids in launch order
+	subnets     []Subnet
+	zones       []string
+	tags        map[string]map[string]string // resource id -> tags
+	volumes     map[string]*Volume
+	addresses   map[string]*Address
+	enis        map[string]*Interface   // excludes primary interfaces
+	secondary   map[string][]netip.Addr // by interface
+	groups      map[string]*group
+	launchFirst bool                      // the account setting launchBeforeTerminate
+	firewall    map[string]*securityGroup // by id
+	params      map[string]*parameter
+	dns         map[string]*hostedZone
+	changes     map[string]time.Time
+	keys        map[string]*principal      // by access key id
+	rights      map[string][]string        // role -> allowed actions, for limited roles
+	trusts      map[string][]string        // role -> roles that can assume it
+	balancers   map[string]*balancer       // by name
+	kms         map[string]*Key            // by id
+	aliases     map[string]*Key            // by alias/NAME
+	templates   map[string]*launchTemplate // by name
+	images      map[string]time.Time       // when each AMI was made
+	policies    map[string][]statement     // by role
+	denials     map[string]bool
+	elb         elbv2
+	admin       Credentials
 }
 
 // New returns an empty region. It panics if Options.Region is empty, so no test runs in the wrong region by accident.

@@ -34,6 +34,11 @@ type GroupSpec struct {
 	HealthChecks string
 	// GracePeriod is how long a member is in service before failed status checks count.
 	GracePeriod time.Duration
+
+	// Maintenance is the instance maintenance policy. Without one, the account's setting applies: see [Cloud.LaunchBeforeTerminate].
+	Maintenance *Maintenance
+	// Retains is an instance lifecycle policy that keeps a member whose termination hook is abandoned.
+	Retains bool
 }
 
 // Hook is a lifecycle hook.
@@ -60,7 +65,7 @@ func (g Group) Living() []Member {
 // Member is an instance of a group.
 type Member struct {
 	InstanceID, Zone string
-	State            string // InService, Warmed:Stopped; Pending or Terminating, also with Warmed: before and :Wait or :Proceed after
+	State            string // InService, Standby, Terminating:Retained, Warmed:Stopped; Pending or Terminating, also with Warmed: before and :Wait or :Proceed after
 	Health           string // Healthy, Unhealthy
 	Gone             bool   // EC2 says shutting-down or terminated
 }
@@ -96,7 +101,9 @@ type member struct {
 const (
 	pending     = "Pending"
 	inService   = "InService"
+	standby     = "Standby"
 	terminating = "Terminating"
+	retained    = terminating + ":Retained"
 	proceeding  = terminating + ":Proceed" // the hooks are over, and EC2 has yet to say terminated
 )
 
@@ -175,7 +182,7 @@ func (c *Cloud) SetTemplate(name string, template InstanceSpec) {
 	}
 }
 
-// Suspend suspends a group's processes: Launch, Terminate (scale-in only), HealthCheck or ReplaceUnhealthy.
+// Suspend suspends a group's processes: Launch, Terminate, HealthCheck or ReplaceUnhealthy.
 func (c *Cloud) Suspend(name string, processes ...string) { c.suspend(name, true, processes) }
 
 // Resume undoes Suspend.

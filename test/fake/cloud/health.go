@@ -9,14 +9,14 @@ import (
 // goes through the termination hooks like any other (AWS Support, quoted in getsocial-rnd/ecs-drain-lambda#6).
 func (c *Cloud) checkHealth(g *group) {
 	for _, m := range slices.Clone(g.members) {
-		if m.leaving() {
+		if m.leaving() || m.lifecycle == standby {
 			continue
 		}
 		wait, failing := c.failing(g, m)
 		if failing && m.health == "Healthy" && !g.suspended["HealthCheck"] && !c.now().Before(wait.to) {
 			m.health, m.delayed = "Unhealthy", append(m.delayed, wait)
 		}
-		if m.health == "Unhealthy" && !g.suspended["ReplaceUnhealthy"] {
+		if m.health == "Unhealthy" && g.replacesUnhealthy() && !c.awaitsSuccessor(g, m) {
 			c.leave(g, m)
 		}
 	}

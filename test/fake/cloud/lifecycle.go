@@ -86,10 +86,12 @@ func (c *Cloud) expireWaits(g *group) {
 }
 
 // complete finishes one lifecycle action. A launching instance proceeds once all its actions continue, and is terminated if one is
-// abandoned. A terminating instance is terminated once all finish or one is abandoned.
+// abandoned. A terminating instance is terminated once all finish or one is abandoned, unless the group then retains it.
 func (c *Cloud) complete(g *group, m *member, w *wait, result string) {
 	m.waits = slices.DeleteFunc(m.waits, func(o *wait) bool { return o == w })
 	switch {
+	case result == "ABANDON" && g.Retains && m.leaving():
+		m.waits, m.lifecycle = nil, retained
 	case result == "ABANDON":
 		m.waits = nil
 		c.end(g, m)
@@ -110,6 +112,8 @@ func (c *Cloud) targetState(i *Instance) string {
 		return "Terminated"
 	case m.pooled():
 		return warm
+	case m.lifecycle == standby:
+		return standby
 	default:
 		return inService
 	}

@@ -29,7 +29,9 @@ func (g *group) dropEnded() {
 }
 
 func (c *Cloud) scale(g *group) {
-	staying := slices.DeleteFunc(slices.Clone(g.members), (*member).leaving)
+	staying := slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool {
+		return m.leaving() || m.lifecycle == standby || c.awaitsSuccessor(g, m)
+	})
 	for n := len(staying); n > g.target() && !g.suspended["Terminate"]; n-- {
 		// AWS terminates the oldest instance in the fullest zone.
 		victim := slices.MinFunc(staying, func(a, b *member) int { return g.count(b.SubnetID) - g.count(a.SubnetID) })
