@@ -141,6 +141,9 @@ func (w *Watcher) leave(ctx context.Context, notice *Notice) {
 	if left != "" && ctx.Err() == nil {
 		w.Logger.Warn("the instance is shutting down with pods that could not be moved", "left", left)
 	}
+	if hook != nil && left == "" {
+		w.awaitVolumes(ctx, notice, reserve)
+	}
 	if w.settings.Server {
 		w.retire(ctx, notice, hook != nil && notice.Group)
 	}
