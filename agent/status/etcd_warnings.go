@@ -76,6 +76,10 @@ func (e *Etcd) backupFailing(now time.Time) string {
 }
 
 func (e *Etcd) deltaLags(now time.Time) string {
+	if e.runsWithoutTerm() && now.Sub(e.Decided) > deltaLagThreshold {
+		return "this master stores no writes, because it cannot read the lineage: " + e.Lineage.Unknown
+	}
+
 	d := e.Delta
 	if !e.Leads || d == nil {
 		return ""
@@ -89,6 +93,12 @@ func (e *Etcd) deltaLags(now time.Time) string {
 		text += ": " + d.Failed
 	}
 	return text
+}
+
+// runsWithoutTerm reports whether etcd runs here, the store keeps this agent from maintaining it, and no other member is known.
+func (e *Etcd) runsWithoutTerm() bool {
+	isUnread := e.Lineage != nil && e.Lineage.Unknown != ""
+	return isUnread && !e.Leads && e.Data == "busy" && len(e.Members) <= 1
 }
 
 func (e *Etcd) drillFailed() string {

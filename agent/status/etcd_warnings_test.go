@@ -62,6 +62,11 @@ func TestEtcdWarnings(t *testing.T) {
 		{"alarms", time.Hour, func(e *Etcd) { e.Alarms = []string{"NOSPACE i-1", "CORRUPT i-2"} }, []reasons.Reason{reasons.EtcdAlarm}, "NOSPACE i-1; CORRUPT i-2"},
 		{"no record", time.Hour, func(e *Etcd) { e.Row, e.Why, e.Lineage = RowGone, "gone", nil }, []reasons.Reason{reasons.EtcdRecordGone}, "gone"},
 		{"unread", time.Hour, func(e *Etcd) { e.Lineage.Unknown = "403" }, []reasons.Reason{reasons.EtcdRecordUnknown}, "403"},
+		{"unread since the agent began", time.Hour, func(e *Etcd) {
+			e.Leads, e.Members, e.Decided, e.Lineage.Unknown = false, nil, ago(61*time.Second), "403"
+		}, []reasons.Reason{reasons.EtcdDeltaLag, reasons.EtcdRecordUnknown}, "403"},
+		{"unread on a follower", time.Hour, func(e *Etcd) { e.Leads, e.Decided, e.Lineage.Unknown = false, ago(time.Hour), "403" },
+			[]reasons.Reason{reasons.EtcdRecordUnknown}, "403"},
 		{"aside", time.Hour, func(e *Etcd) {
 			e.Aside = []EtcdAside{{Path: "/1"}, {Path: "/2"}, {Path: "/3", Why: "torn"}, {Path: "/4"}}
 		},
