@@ -58,6 +58,13 @@ resource "aws_autoscaling_group" "master" {
     }
   }
 
+  # An unhealthy master ends before its successor is ready, because that successor waits for its end. Without a policy, the account's
+  # setting launchBeforeTerminate would reverse that. All masters but one stay, also when the group rebalances its zones.
+  instance_maintenance_policy {
+    min_healthy_percentage = floor(100 * max(0, var.masters.count - 1) / max(1, var.masters.count))
+    max_healthy_percentage = 100
+  }
+
   # One at a time: 110 % of up to ten instances is one more. The launch hook holds the old master until the new one votes in etcd.
   # With etcd's volume the old master ends first, because the new one needs that volume.
   instance_refresh {

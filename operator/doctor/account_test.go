@@ -94,6 +94,8 @@ var healthy = account{
 	"DescribeSecurityGroups": `<R><securityGroupInfo><item><groupId>sg-1</groupId><ipPermissions>` + allOpen + `</ipPermissions>
 <ipPermissionsEgress><item><ipProtocol>-1</ipProtocol><ipRanges><item><cidrIp>0.0.0.0/0</cidrIp></item></ipRanges></item></ipPermissionsEgress>
 </item></securityGroupInfo></R>`,
+	"DescribeAccountSettings": `<R><DescribeAccountSettingsResult><Settings>
+<member><Name>launchBeforeTerminate</Name><Value>disabled</Value></member></Settings></DescribeAccountSettingsResult></R>`,
 	"DescribeScalingActivities": activities(),
 	"DescribeAddresses":         `<R><addressesSet><item/></addressesSet></R>`,
 	"GetEbsDefaultKmsKeyId":     `<R><kmsKeyId>alias/aws/ebs</kmsKeyId></R>`,

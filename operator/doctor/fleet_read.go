@@ -55,6 +55,7 @@ func checkFleet(ctx context.Context, clients *aws.Clients, records store.Records
 		check{"pod networks", func(ctx context.Context) []Finding { return checkCapacity(ctx, clients, records, shared, pools) }},
 		check{"hop limit", func(context.Context) []Finding { return judgeMetadata(pools) }},
 		check{"hooks", func(ctx context.Context) []Finding { return checkHooks(ctx, clients, pools) }},
+		check{"replacement", func(ctx context.Context) []Finding { return checkReplacement(ctx, clients, pools) }},
 		check{"tags", func(ctx context.Context) []Finding { return checkGroupTags(ctx, clients, pools) }},
 		check{"ports", func(ctx context.Context) []Finding { return checkSecurityGroups(ctx, clients, pools) }},
 		check{"disk", func(ctx context.Context) []Finding { return checkVolumes(ctx, clients, pools) }},

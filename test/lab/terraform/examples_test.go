@@ -114,12 +114,30 @@ func (w *walk) launch() {
 			w.Errorf("the health check of %s: got %s, want %s", group, check, wanted)
 		}
 
+		if pool == "master" {
+			w.checkMaintenancePolicy(group)
+		}
+
 		template := w.machines.template(w.Context(), w.T, group)
 		imds := template.MetadataOptions
 		got := fmt.Sprintln(imds.HttpTokens, *imds.HttpPutResponseHopLimit, imds.InstanceMetadataTags, *template.BlockDeviceMappings[0].DeviceName)
 		if want := "required 1 enabled /dev/sda1\n"; got != want {
 			w.Errorf("%s: got %s, want %s", group, got, want)
 		}
+	}
+}
+
+// checkMaintenancePolicy checks that a group terminates an unhealthy master first, and keeps all others.
+func (w *walk) checkMaintenancePolicy(name string) {
+	group := w.machines.group(w.T, name)
+	policy := group.InstanceMaintenancePolicy
+	if policy == nil {
+		w.Fatalf("%s has no maintenance policy", name)
+	}
+
+	got := fmt.Sprintf("%d-%d", *policy.MinHealthyPercentage, *policy.MaxHealthyPercentage)
+	if want := map[int32]string{1: "0-100", 3: "66-100"}[*group.DesiredCapacity]; got != want {
+		w.Errorf("the maintenance policy of %s: got %s, want %s", name, got, want)
 	}
 }
 

@@ -61,6 +61,19 @@ def update_group(original, self, *args, **options):
         self.mixed_instances_policy = before
 
 
+# A group keeps its maintenance policy.
+def keep_maintenance_policy(original, self):
+    answer = original(self)
+    policy = self._get_param("InstanceMaintenancePolicy")
+    if policy:
+        group_of(self.autoscaling_backend, self._get_param("AutoScalingGroupName")).instance_maintenance_policy = policy
+    return answer
+
+
+wrap(AutoScalingResponse, "create_auto_scaling_group")(keep_maintenance_policy)
+wrap(AutoScalingResponse, "update_auto_scaling_group")(keep_maintenance_policy)
+
+
 # A group's instances lack their launch template's metadata options, and the security groups of its network interface.
 @wrap(FakeAutoScalingGroup, "replace_autoscaling_group_instances")
 def launch(original, self, *args):
