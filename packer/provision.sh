@@ -54,6 +54,10 @@ mkdir -p /etc/systemd/networkd.conf.d /etc/systemd/network/99-default.link.d
 printf '[Network]\nManageForeignRoutes=no\nManageForeignRoutingPolicyRules=no\n' >/etc/systemd/networkd.conf.d/80-rekindle.conf
 printf '[Link]\nMACAddressPolicy=none\n' >/etc/systemd/network/99-default.link.d/80-rekindle.conf
 
+# The agent loads softdog through this unit, which heeds the kernel package's blacklist. Ubuntu's lists softdog.
+mkdir -p /etc/systemd/system/modprobe@softdog.service.d
+printf '[Service]\nExecStart=\nExecStart=-/sbin/modprobe -q softdog\n' >/etc/systemd/system/modprobe@softdog.service.d/80-rekindle.conf
+
 # amazon-ec2-net-utils and cloud-init would put the pods' addresses on the host, and take over the plugin's interfaces.
 if [ "${ENI_PODS:-false}" = true ]; then
   mkdir -p /etc/udev/rules.d
