@@ -35,10 +35,8 @@ func (a *Agent) guardService(n *node.Node) service.Service {
 
 	cloud := n.Cloud()
 	v := &guard.Voucher{Host: a.Host, Logger: a.Logger, Members: members, Status: a.Recorder.Snapshot,
-		Check: func(ctx context.Context) error {
-			if err := a.members.On(a.latest()).CheckReplaceable(ctx); err != nil {
-				return err
-			}
+		Check: func(ctx context.Context) error { return a.members.On(a.latest()).CheckReplaceable(ctx) },
+		CheckGroup: func(ctx context.Context) error {
 			return (&repair.Replacer{Scaling: cloud.Clients.AutoScaling()}).CheckGroup(ctx, cloud.Instance.ID)
 		},
 		Armed: func(ctx context.Context) bool {

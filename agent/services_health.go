@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/health/condemned"
 	"rekindle/agent/health/repair"
 	"rekindle/agent/kube"
+	"rekindle/agent/lifecycle"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/node/service"
@@ -57,8 +58,9 @@ func (a *Agent) healthService(n *node.Node) service.Service {
 // alone returns the means of a master that may be the only one.
 func (a *Agent) alone(cloud node.Cloud) *repair.Alone {
 	return &repair.Alone{
-		Check: func(ctx context.Context) error { return a.members.On(a.latest()).CheckAlone(ctx) },
-		Busy:  func() bool { return a.IsAside() || a.switching.Load() || a.rollouts.Follower.InTurn() },
+		Check:     func(ctx context.Context) error { return a.members.On(a.latest()).CheckAlone(ctx) },
+		Busy:      func() bool { return a.IsAside() || a.switching.Load() || a.rollouts.Follower.InTurn() },
+		InStandby: func(ctx context.Context) bool { return lifecycle.InStandby(ctx, cloud.Meta) },
 		Reboot: func(ctx context.Context) error {
 			systemd, ok := a.Units.(interface{ Reboot(context.Context) error })
 			if !ok || a.Host.Simulated() {
@@ -94,15 +96,16 @@ func (a *Agent) replacer(cloud node.Cloud, after time.Duration) nodecontroller.R
 			others, _, _ := a.Others.Get()
 			return peer.Gossips(others, instance)
 		},
-		Reports: func(ctx context.Context, instance string) (bool, error) {
-			now, err := bulletin.Now(ctx, cloud.Records, cloud.Instance.ID)
-			if err != nil {
-				return false, err
-			}
-			sign, err := bulletin.LastSign(ctx, cloud.Records, instance, now)
-			return sign.Holds(now), err
-		},
-		Warn: func(messages ...string) { a.Recorder.SetWarnings(reasons.InstanceSilent, "", messages...) },
+		Posts: a.bulletins.Arrives,
+		Warn:  func(messages ...string) { a.Recorder.SetWarnings(reasons.InstanceSilent, "", messages...) },
+	}
+	lastSign := func(ctx context.Context, instance string) (bulletin.Sign, bool, error) {
+		now, err := bulletin.Now(ctx, cloud.Records, cloud.Instance.ID)
+		if err != nil {
+			return bulletin.Sign{}, false, err
+		}
+		sign, err := bulletin.LastSign(ctx, cloud.Records, instance, now)
+		return sign, sign.Holds(now), err
 	}
 	masters := func(ctx context.Context, instance string) ([]string, string, error) {
 		return a.members.On(a.latest()).CheckRemoval(ctx, instance)
@@ -110,7 +113,7 @@ func (a *Agent) replacer(cloud node.Cloud, after time.Duration) nodecontroller.R
 
 	return func(ctx context.Context, client *kube.Client, seen func() map[string]*corev1.Node) {
 		r := &repair.Replacer{Scaling: cloud.Clients.AutoScaling(), Records: cloud.Records, Client: client, Logger: a.Logger,
-			Masters: masters, Silence: silence}
+			Masters: masters, LastSign: lastSign, Silence: silence}
 		r.Run(ctx, seen)
 	}
 }

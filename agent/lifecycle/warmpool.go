@@ -55,6 +55,9 @@ func targetState(ctx context.Context, from metadata) string {
 	return state
 }
 
+// InStandby reports whether the instance's group has it in Standby. It returns false if the metadata service does not say.
+func InStandby(ctx context.Context, from facts.IMDS) bool { return targetState(ctx, from) == "Standby" }
+
 // AwaitService waits until the group takes the instance from the warm pool into service. Joining earlier would leave a NotReady Node in
 // the cluster and, for a master, a stopped etcd member. fetched is the number of assets that the node has by now.
 func (l *Launch) AwaitService(ctx context.Context, cloud node.Cloud, hook string, fetched int) error {

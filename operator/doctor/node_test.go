@@ -116,7 +116,7 @@ func TestAServiceWithoutAnEndpoint(t *testing.T) {
 
 // A policy or a closed network that sufficed for an earlier release gets a warning.
 func TestEndingDeadMachinesIsOptional(t *testing.T) {
-	const plain, describe = "{cluster: prod, store: s3://bucket/prod, kubernetes: {version: 1.37.2}}", "DescribeAutoScalingInstances"
+	const plain, describe = "{cluster: prod, store: s3://bucket/prod, kubernetes: {version: 1.37.2}}", "DescribeAutoScalingGroups"
 	for name, c := range map[string]struct{ settings, denied, ignored, want string }{
 		"all is allowed":  {plain, "", "", ""},
 		"no termination":  {everything, "TerminateInstances", "", "permissions warning: ec2:TerminateInstances is denied, so a dead"},

@@ -31,12 +31,8 @@ const (
 
 // isOptional reports whether a policy has an action only to end condemned instances sooner.
 func isOptional(policy iam.Policy, action string) bool {
-	has := func(action string) bool {
-		return slices.ContainsFunc(policy.Statement, func(s iam.Statement) bool { return slices.Contains(s.Action, action) })
-	}
-	replaces := has("autoscaling:SetInstanceHealth")
-	asksForItsGroup := has("autoscaling:RecordLifecycleActionHeartbeat") && has("ec2:DescribeTags")
-	return action == "ec2:TerminateInstances" || action == "autoscaling:DescribeAutoScalingInstances" && !replaces && !asksForItsGroup
+	replaces := slices.ContainsFunc(policy.Statement, func(s iam.Statement) bool { return slices.Contains(s.Action, "autoscaling:SetInstanceHealth") })
+	return action == "ec2:TerminateInstances" || action == "autoscaling:DescribeAutoScalingGroups" && !replaces
 }
 
 // checkPermissions tries what `rekindle iam` prints for the node. That also shows whether each service is reachable. Without conditional

@@ -46,12 +46,12 @@ func (n Node) allowAutoScaling(p *Policy, serves bool) {
 
 	if replaces {
 		n.ofCluster(p.allow(n.groups(), "autoscaling:SetInstanceHealth"))
-		p.allow(all, "autoscaling:DescribeAutoScalingGroups")
 	}
 	if ends {
+		p.allow(all, "autoscaling:DescribeAutoScalingGroups")
 		n.allowEnding(p)
 	}
-	if ends || hooks && n.Untagged {
+	if replaces || hooks && n.Untagged {
 		p.allow(all, "autoscaling:DescribeAutoScalingInstances")
 	}
 	if n.Untagged {
@@ -66,6 +66,7 @@ func (n Node) allowEnding(p *Policy) {
 	}
 
 	n.ofCluster(p.allow([]string{n.arn("ec2", "instance/*")}, "ec2:TerminateInstances"))
+	n.ofCluster(p.allow(n.groups(), "autoscaling:TerminateInstanceInAutoScalingGroup"))
 	if n.Config.Lifecycle.TerminationHook != "" {
 		n.ofCluster(p.allow(n.groups(), "autoscaling:CompleteLifecycleAction"))
 	}

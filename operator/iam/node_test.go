@@ -93,6 +93,8 @@ func TestRightsEndAtTheRole(t *testing.T) {
 		{"the end of an instance", "ec2:TerminateInstances", "arn:aws:ec2:us-east-1:1:instance/i-1", tags{clusterTag: "prod"}, "master"},
 		{"an end in another cluster", "ec2:TerminateInstances", "arn:aws:ec2:us-east-1:1:instance/i-1", tags{clusterTag: "test"}, ""},
 		{"an end in no cluster", "ec2:TerminateInstances", "arn:aws:ec2:us-east-1:1:instance/i-1", nil, ""},
+		{"an end by the group", "autoscaling:TerminateInstanceInAutoScalingGroup", group, tags{clusterTag: "prod"}, "master"},
+		{"an end by another cluster's group", "autoscaling:TerminateInstanceInAutoScalingGroup", group, tags{clusterTag: "test"}, ""},
 		{"the health of a minion", "autoscaling:SetInstanceHealth", group, tags{clusterTag: "prod", roleTag: "minion"}, "master"},
 		{"the health in another cluster", "autoscaling:SetInstanceHealth", group, tags{clusterTag: "test"}, ""},
 		{"etcd's volume", "ec2:AttachVolume", volume, tags{clusterTag: "prod", resourceTag + "rekindle:volume": "etcd-main"}, "master"},

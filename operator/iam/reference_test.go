@@ -23,13 +23,16 @@ var purposes = map[string]string{
 	"s3:GetObject objects/*":       "published files, except the add-ons, which `publish` tags",
 	"s3:GetObject cluster.yaml":    "configuration, CA certificates, the masters' addresses, and gossip keys; whoever reads those can join gossip",
 
-	"s3:AbortMultipartUpload etcd/*":             "to clean up failed uploads",
-	"s3:GetObjectVersion etcd/*/lineage.json":    "to put back a lineage record that replication has overwritten",
-	"s3:DeleteObject etcd/*/backups/*":           "to remove expired backups and leftover test objects",
-	"ec2:DescribeInstances *":                    "to find masters, and to learn which instances have ended and which may join",
-	"ec2:TerminateInstances instance/*":          "to end a condemned instance that hangs; without it, its successor waits minutes longer",
-	"autoscaling:DescribeAutoScalingInstances *": "to learn which instances their groups have condemned",
-	"ecr:GetAuthorizationToken *":                "to pull images from ECR",
+	"s3:AbortMultipartUpload etcd/*":          "to clean up failed uploads",
+	"s3:GetObjectVersion etcd/*/lineage.json": "to put back a lineage record that replication has overwritten",
+	"s3:DeleteObject etcd/*/backups/*":        "to remove expired backups and leftover test objects",
+	"ec2:DescribeInstances *":                 "to find masters, and to learn which instances have ended and which may join",
+	"ec2:TerminateInstances instance/*":       "to end a condemned instance that hangs; without it, its successor waits minutes longer",
+	"autoscaling:DescribeAutoScalingGroups *": "to learn which instances their groups have condemned, and which they are to keep",
+	"ecr:GetAuthorizationToken *":             "to pull images from ECR",
+
+	"autoscaling:TerminateInstanceInAutoScalingGroup autoScalingGroupName/*": "to end an unhealthy master " +
+		"whose group waits for its successor",
 }
 
 // setting adds statements to the default policies. placeholders turns the values in its yaml into names.

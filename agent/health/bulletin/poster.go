@@ -44,6 +44,7 @@ type Poster struct {
 	server  atomic.Bool
 	api     atomic.Bool
 	led     atomic.Pointer[led]
+	arrived atomic.Pointer[time.Time] // of the last bulletin that the store took
 }
 
 // address says where to post, and as whom.
@@ -72,6 +73,12 @@ func (p *Poster) Serve(api bool) {
 // Observe takes the Nodes while this master leads, which is until ctx ends.
 func (p *Poster) Observe(ctx context.Context, nodes Nodes) {
 	p.led.Store(&led{Nodes: nodes, ended: ctx.Err})
+}
+
+// Arrives reports whether this server's bulletins reach the store. While they do not, no other node's silence there proves anything.
+func (p *Poster) Arrives() bool {
+	last := p.arrived.Load()
+	return last != nil && time.Since(*last) <= serverLasts
 }
 
 // Run posts until ctx ends. A failure is logged and retried, and affects nothing else.
@@ -185,6 +192,9 @@ func (p *Poster) post(ctx context.Context, at *address, key string, b Bulletin) 
 
 	b.Version, b.Written = Version, time.Now().UTC()
 	err := store.Change(ctx, at.records, key, func([]byte) ([]byte, error) { return json.Marshal(b) })
+	if err == nil {
+		p.arrived.Store(new(time.Now()))
+	}
 	if err != nil && !errors.Is(err, context.Canceled) {
 		p.Logger.Info("cannot post this node's state, so `rekindle status STORE` does not show it", "error", err)
 	}

@@ -122,6 +122,26 @@ func TestAServerPostsWhileItEnds(t *testing.T) {
 	})
 }
 
+func TestAServerKnowsWhetherItsBulletinsArrive(t *testing.T) {
+	root := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		to := new(writes)
+		p, stop := start(t, root, to)
+		defer stop()
+		p.Serve(true)
+
+		for _, denied := range []bool{true, false, true, false} {
+			to.mu.Lock()
+			to.denied = denied
+			to.mu.Unlock()
+			to.during(serverLasts + time.Second)
+			if p.Arrives() == denied {
+				t.Errorf("while denied is %t: got Arrives %t, want the opposite", denied, p.Arrives())
+			}
+		}
+	})
+}
+
 func TestWritesAreLimited(t *testing.T) {
 	for name, c := range map[string]struct {
 		server, flaps, denied bool

@@ -3,72 +3,76 @@ package condemned
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
-	scaling "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	scalingtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	rekindleaws "rekindle/agent/aws"
 )
 
-// terminating lists the lifecycle states from which no instance returns. A group keeps one in Terminating:Retained for its operator.
-var terminating = []scaling.LifecycleState{
-	scaling.LifecycleStateTerminating, scaling.LifecycleStateTerminatingWait, scaling.LifecycleStateTerminatingProceed,
-}
-
-// instance is what AWS says about one that is condemned, or may be.
+// instance is what AWS says about a suspect.
 type instance struct {
 	id, group string
 	address   netip.Addr
 	state     rekindleaws.InstanceState
-	certain   bool // false if the policy does not allow asking its group
+	standing
 }
 
-// condemned returns those of the instances that are condemned, or may be.
-func (e *Ender) condemned(ctx context.Context, ids []string) (all []instance, err error) {
+// condemned returns those of the suspects that are condemned, or may be.
+func (e *Ender) condemned(ctx context.Context, suspects map[string]suspect) (all []instance, err error) {
+	ids := slices.Sorted(maps.Keys(suspects))
 	found, _, err := rekindleaws.Instances(ctx, e.Clients.DescribeInstancesLimited, ids)
 	if err != nil {
 		return nil, err
 	}
 
-	var grouped []string
 	for _, id := range ids {
-		i, there := found[id]
-		if !there || rekindleaws.StateOf(i).Gone() {
-			continue
+		if i, there := found[id]; there && !rekindleaws.StateOf(i).Gone() {
+			address, _ := netip.ParseAddr(aws.ToString(i.PrivateIpAddress)) // one that shuts down may have lost it
+			all = append(all, instance{id: id, group: groupOf(i), address: address, state: rekindleaws.StateOf(i)})
 		}
-		address, _ := netip.ParseAddr(aws.ToString(i.PrivateIpAddress)) // one that shuts down may have lost it
-		one := instance{id: id, group: groupOf(i), address: address, state: rekindleaws.StateOf(i)}
-		one.certain = one.state == rekindleaws.ShuttingDown
-		if one.certain || one.group != "" {
-			all = append(all, one)
-		}
-		if !one.certain && one.group != "" {
-			grouped = append(grouped, id)
-		}
-	}
-	if len(grouped) == 0 {
-		return all, nil
 	}
 
-	members, err := e.Clients.AutoScaling().DescribeAutoScalingInstances(ctx, &autoscaling.DescribeAutoScalingInstancesInput{InstanceIds: grouped})
-	if rekindleaws.Denied(err) {
-		return all, nil
+	groups, err := e.groups(ctx, all)
+	for n, i := range all {
+		all[n].standing = standingIn(groups[i.group], i.id, suspects[i.id].member)
+		all[n].unasked = i.group != "" && rekindleaws.Denied(err)
 	}
-	if err == nil {
-		for n, one := range all {
-			all[n].certain = one.certain || slices.ContainsFunc(members.AutoScalingInstances, one.isTerminating)
-		}
-	}
-	return slices.DeleteFunc(all, func(i instance) bool { return !i.certain }), err
+	return slices.DeleteFunc(all, func(i instance) bool { return !i.isCondemned() && !i.unasked }), err
 }
 
-func (i instance) isTerminating(member scaling.AutoScalingInstanceDetails) bool {
-	return aws.ToString(member.InstanceId) == i.id && slices.Contains(terminating, scaling.LifecycleState(aws.ToString(member.LifecycleState)))
+// isCondemned reports whether EC2 or the group has decided to end an instance.
+func (i instance) isCondemned() bool {
+	return i.state == rekindleaws.ShuttingDown || i.terminating || i.blocksSuccessor
+}
+
+// groups returns the instances' groups by name.
+func (e *Ender) groups(ctx context.Context, instances []instance) (map[string]scalingtypes.AutoScalingGroup, error) {
+	var names []string
+	for _, i := range instances {
+		if i.group != "" && !slices.Contains(names, i.group) {
+			names = append(names, i.group)
+		}
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+
+	found, err := e.Clients.AutoScaling().DescribeAutoScalingGroups(ctx, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: names})
+	if err != nil {
+		return nil, fmt.Errorf("autoscaling:DescribeAutoScalingGroups: %w", err)
+	}
+	groups := map[string]scalingtypes.AutoScalingGroup{}
+	for _, g := range found.AutoScalingGroups {
+		groups[aws.ToString(g.AutoScalingGroupName)] = g
+	}
+	return groups, nil
 }
 
 func groupOf(i types.Instance) string {
@@ -80,7 +84,7 @@ func groupOf(i types.Instance) string {
 	return ""
 }
 
-// terminate cuts an instance's power.
+// terminate cuts the power of an instance that is shutting down.
 func (e *Ender) terminate(ctx context.Context, i instance) error {
 	_, err := e.Clients.EC2().TerminateInstances(ctx, &ec2.TerminateInstancesInput{
 		InstanceIds: []string{i.id}, SkipOsShutdown: aws.Bool(true), Force: aws.Bool(true)})
@@ -90,19 +94,12 @@ func (e *Ender) terminate(ctx context.Context, i instance) error {
 	return nil
 }
 
-// completeHook completes an instance's termination hook, and reports whether it was open. That does nothing to an instance in service.
-func (e *Ender) completeHook(ctx context.Context, i instance) (wasOpen bool, err error) {
-	if e.Hook == "" || i.group == "" {
-		return false, nil
-	}
-
-	_, err = e.Clients.AutoScaling().CompleteLifecycleAction(ctx, &autoscaling.CompleteLifecycleActionInput{
+// completeHook completes the agent's termination hook of an instance. CONTINUE leaves the operator's hooks open; ABANDON would end them.
+func (e *Ender) completeHook(ctx context.Context, i instance) error {
+	_, err := e.Clients.AutoScaling().CompleteLifecycleAction(ctx, &autoscaling.CompleteLifecycleActionInput{
 		AutoScalingGroupName: &i.group, LifecycleHookName: &e.Hook, InstanceId: &i.id, LifecycleActionResult: aws.String("CONTINUE")})
-	if rekindleaws.NoActiveHook(err) {
-		return false, nil
+	if err != nil && !rekindleaws.NoActiveHook(err) {
+		return fmt.Errorf("autoscaling:CompleteLifecycleAction: %w", err)
 	}
-	if err != nil {
-		return false, fmt.Errorf("autoscaling:CompleteLifecycleAction: %w", err)
-	}
-	return true, nil
+	return nil
 }

@@ -20,7 +20,7 @@ const (
 // sight is one complete look at a condemned instance.
 type sight struct {
 	at      time.Time // by this master's clock
-	stopped bool      // EC2 says so; the fields below are then not set
+	stopped bool      // EC2 says so; the fields below then do not count
 
 	answers  bool // to gossip, or on a port
 	member   bool // it has a member of etcd

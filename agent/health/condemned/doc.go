@@ -3,14 +3,19 @@ Package condemned ends machines that are condemned and silent. Such a machine ca
 it would use up all the time that AWS allows for those. Its etcd member and its StatefulSets wait meanwhile, because only `terminated`
 counts as gone.
 
-	condemned ── silent to gossip, on its ports and in the store, for a while ──> terminated without a shutdown, hook completed
+Once a machine has been silent to gossip, on its ports and in the store for a while, each state has one step:
+
+	unhealthy in service, and its successor waits ──> the group is asked to terminate it, with proof that its disk may go
+	Terminating:Wait                              ──> the agent's own hook is completed
+	shutting-down                                 ──> it is terminated without a shutdown
 
 A master that is not ready watches etcd's members: it may be the successor of one. The leading master watches the silent Nodes. Several
 masters may end the same instance, which does no harm.
 
 # Invariants
 
- 1. The package condemns nothing. It only hurries an end that the group or EC2 has begun, and that cannot be taken back.
+ 1. The package condemns nothing. It only hurries an end that the group or EC2 has decided. Only the group takes an instance
+    from there to shutting-down, so the operator's hooks, retention policy and suspended processes hold.
  2. A machine that answers anything, or writes to the store, keeps its grace. A wrong security group cuts the first, but not the second.
  3. Silence in the store counts only while this master's own writes arrive there, and by the store's clock.
  4. A failed request starts the silence anew, and so does a long pause between two looks or writes.

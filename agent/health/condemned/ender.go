@@ -2,9 +2,7 @@ package condemned
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -25,7 +23,7 @@ const (
 	// idleEvery is the pause while AWS has condemned none of the suspects, which may last for days.
 	idleEvery = 12 * time.Second
 	lookLimit = 15 * time.Second
-	// againAfter is the pause before an instance that is still there is ended again.
+	// againAfter is the pause before an instance in the same state is ended again.
 	againAfter = 30 * time.Second
 )
 
@@ -57,7 +55,8 @@ type Ender struct {
 // file is what is known about one condemned instance.
 type file struct {
 	watch
-	tried   time.Time // when it was last ended
+	tried   time.Time // when its end was last hurried
+	triedAs instance  // what AWS said about it then
 	outcome string    // of that, for the status
 }
 
@@ -77,7 +76,7 @@ func (e *Ender) round(ctx context.Context) time.Duration {
 	var found []instance
 	suspects, err := e.suspects(ctx)
 	if len(suspects) > 0 {
-		found, err = e.condemned(ctx, slices.Sorted(maps.Keys(suspects)))
+		found, err = e.condemned(ctx, suspects)
 	}
 	if err != nil {
 		e.Logger.Debug("health: cannot find out whether a silent instance is condemned", "error", err)
@@ -98,7 +97,7 @@ func (e *Ender) round(ctx context.Context) time.Duration {
 	judging.Wait()
 	e.Recorder.SetWarnings(reasons.InstanceCondemned, "", slices.DeleteFunc(texts, func(text string) bool { return text == "" })...)
 
-	if len(suspects) > 0 && !slices.ContainsFunc(found, func(i instance) bool { return i.certain }) {
+	if len(suspects) > 0 && !slices.ContainsFunc(found, instance.isCondemned) {
 		return idleEvery
 	}
 	return lookEvery
@@ -115,11 +114,11 @@ func (e *Ender) judge(ctx context.Context, i instance, who suspect, f *file) str
 
 	found := f.see(seen)
 	switch {
-	case found == dead && time.Since(f.tried) >= againAfter:
-		f.tried, f.outcome = time.Now(), e.end(ctx, i)
-	case found == suspected && i.certain:
-		return fmt.Sprintf("%s is condemned and silent: this master ends it at about %s", i.id, f.first.at.Add(silentFor).UTC().Format("15:04:05 UTC"))
-	case found == unknown && i.certain:
+	case found == dead && (i != f.triedAs || time.Since(f.tried) >= againAfter):
+		f.tried, f.triedAs, f.outcome = time.Now(), i, e.end(ctx, i, who, seen.sign)
+	case found == suspected && i.isCondemned():
+		return fmt.Sprintf("%s is condemned and silent: this master hurries its end at about %s", i.id, f.first.at.Add(silentFor).UTC().Format("15:04:05 UTC"))
+	case found == unknown && i.isCondemned():
 		return i.id + " is condemned and does not answer, but its agent is too old to show whether it lives: its hook has to time out"
 	case found != dead:
 		return ""
@@ -130,7 +129,7 @@ func (e *Ender) judge(ctx context.Context, i instance, who suspect, f *file) str
 // look gathers the signs of an instance's life.
 func (e *Ender) look(ctx context.Context, i instance, who suspect) (s sight, err error) {
 	s = sight{at: time.Now(), member: who.member, stopped: i.state == aws.Stopped}
-	if s.stopped {
+	if s.stopped && !i.blocksSuccessor { // the end of that one needs its last bulletin
 		return s, nil
 	}
 
@@ -147,30 +146,4 @@ func (e *Ender) look(ctx context.Context, i instance, who suspect) (s sight, err
 	}
 	s.answers = i.address.IsValid() && e.Answers(ctx, ports)
 	return s, ctx.Err() // a look that was cut short has heard nothing
-}
-
-// end terminates an instance before it completes the hook, because the group would ask for a shutdown. It describes the outcome.
-func (e *Ender) end(ctx context.Context, i instance) string {
-	if !i.certain {
-		wasOpen, err := e.completeHook(ctx, i)
-		if err == nil && wasOpen {
-			e.Logger.Warn("health: completed the termination hook of a silent instance", "instance", i.id)
-		}
-		return i.id + " is silent, and the masters' role lacks autoscaling:DescribeAutoScalingInstances: they can only complete its hook"
-	}
-
-	e.Logger.Warn("health: ending an instance that is condemned and silent", "instance", i.id, "state", i.state)
-	refused := e.terminate(ctx, i)
-	_, err := e.completeHook(ctx, i)
-	if err = errors.Join(refused, err); err != nil {
-		e.Logger.Warn("health: the end of an instance", "instance", i.id, "error", err)
-	}
-
-	switch {
-	case aws.Denied(refused):
-		return i.id + " is condemned and silent, and the masters' role lacks ec2:TerminateInstances: EC2 waits minutes for its shutdown"
-	case refused != nil:
-		return i.id + " is condemned and silent, and EC2 has not accepted its termination: this master tries again; its journal says more"
-	}
-	return i.id + " was condemned and silent, so this master has terminated it without a shutdown"
 }

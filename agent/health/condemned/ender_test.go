@@ -1,6 +1,7 @@
 package condemned
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -22,13 +23,14 @@ import (
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store/storekey"
 )
 
 const (
 	terminated = "terminate i-old skip=true"
 	completed  = "CONTINUE masters/down"
-	both       = terminated + ", " + completed
+	both       = completed + ", " + terminated
 )
 
 func TestACondemnedSilentMachineIsEnded(t *testing.T) {
@@ -38,13 +40,23 @@ func TestACondemnedSilentMachineIsEnded(t *testing.T) {
 		want, warns string
 	}{
 		"its hook is open":        {conditions{ec2: "running", lifecycle: "Terminating:Wait"}, 80 * time.Second, both, "has terminated it"},
-		"it is deregistered":      {conditions{ec2: "running", lifecycle: "Terminating"}, 80 * time.Second, terminated, "has terminated it"},
+		"it is deregistered":      {conditions{ec2: "running", lifecycle: "Terminating"}, 80 * time.Second, "", "wait for its group's load balancers"},
 		"it ignores its shutdown": {conditions{ec2: "shutting-down"}, 80 * time.Second, terminated, "has terminated it"},
-		"it is stopped":           {conditions{ec2: "stopped", lifecycle: "Terminating:Wait"}, 16 * time.Second, both, "has terminated it"},
-		"the policy is that of 0.1.0": {
-			conditions{ec2: "running", lifecycle: "Terminating:Wait", denied: []string{"TerminateInstances", "DescribeAutoScalingInstances"}},
-			100 * time.Second, completed, "lacks autoscaling:DescribeAutoScalingInstances"},
-		"the policy is that of 0.1.0 for replacements": {
+		"it is stopped":           {conditions{ec2: "stopped", lifecycle: "Terminating:Wait"}, 16 * time.Second, completed, ""},
+		"another hook saves its disk": {
+			conditions{ec2: "running", lifecycle: "Terminating:Wait", otherHook: true}, 5 * time.Minute, completed, "any other hook still holds it"},
+		"another hook saves the disk of a stopped one": {
+			conditions{ec2: "stopped", lifecycle: "Terminating:Wait", otherHook: true}, 5 * time.Minute, completed, "any other hook still holds it"},
+		"its group has a retention policy": {
+			conditions{ec2: "running", lifecycle: "Terminating:Wait", retains: true}, 5 * time.Minute, "", "has a retention policy"},
+		"its group has suspended Terminate": {
+			conditions{ec2: "stopped", lifecycle: "Terminating:Wait", suspended: "Terminate"}, 5 * time.Minute, "", "has suspended Terminate"},
+		"the masters may not read its group": {
+			conditions{ec2: "running", lifecycle: "Terminating:Wait", denied: []string{"DescribeAutoScalingGroups"}},
+			100 * time.Second, "", "lacks autoscaling:DescribeAutoScalingGroups"},
+		"the masters may not read the group of one that shuts down": {
+			conditions{ec2: "shutting-down", denied: []string{"DescribeAutoScalingGroups"}}, 80 * time.Second, terminated, "has terminated it"},
+		"the masters may not terminate": {
 			conditions{ec2: "running", lifecycle: "Terminating:Wait", denied: []string{"TerminateInstances"}},
 			80 * time.Second, completed, "lacks ec2:TerminateInstances"},
 	} {
@@ -54,6 +66,54 @@ func TestACondemnedSilentMachineIsEnded(t *testing.T) {
 				pass(3 * time.Minute)
 				w.change(func(now *conditions) { *now = c.conditions })
 				pass(c.within)
+				if got := w.done(); got != c.want || !strings.Contains(w.warnings(), c.warns) {
+					t.Errorf("got %q and the warnings %s, want %q and %q", got, w.warnings(), c.want, c.warns)
+				}
+			})
+		})
+	}
+}
+
+// The group launches first, so it waits for the successor, which waits for the old master's end.
+func TestAnUnhealthyMasterThatBlocksItsSuccessor(t *testing.T) {
+	const asked = "group terminates i-old decrement=false, " + both
+	for name, c := range map[string]struct {
+		conditions
+		members     int
+		lag         time.Duration // of its deltas
+		booting     bool          // its status has no member yet
+		warning     reasons.Reason
+		want, warns string
+	}{
+		"the store has its writes":      {members: 1, want: asked},
+		"other members have its writes": {members: 2, lag: time.Hour, want: asked},
+		"nothing has its writes":        {members: 1, lag: time.Hour, warns: "the store may lack writes"},
+		"it hung early in a boot":       {members: 1, booting: true, warns: "no report says"},
+		"it has audit records":          {members: 2, warning: reasons.AuditLogNotUploaded, warns: "save the audit log"},
+		"replacements are suspended":    {members: 1, conditions: conditions{suspended: "ReplaceUnhealthy"}},
+		"no successor is launched":      {members: 1, conditions: conditions{successor: "InService"}},
+		"it is in Standby":              {members: 1, conditions: conditions{lifecycle: "Standby"}},
+		"it answers":                    {members: 1, conditions: conditions{answers: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(w *world) {
+				if c.members > 1 {
+					w.addMember()
+				}
+				if !c.booting {
+					w.victim.Recorder.Etcd("main", func(e *status.Etcd) { e.Delta = &status.EtcdDelta{Proved: time.Now().Add(-c.lag)} })
+				}
+				if c.warning != "" {
+					w.victim.Recorder.Warn(c.warning, "", "it is so")
+				}
+				pass(bulletin.ServerInterval + 5*time.Second)
+
+				w.hang()
+				w.change(func(now *conditions) {
+					*now = c.conditions
+					now.ec2, now.lifecycle, now.unhealthy = "running", cmp.Or(c.lifecycle, "InService"), true
+				})
+				pass(2 * time.Minute)
 				if got := w.done(); got != c.want || !strings.Contains(w.warnings(), c.warns) {
 					t.Errorf("got %q and the warnings %s, want %q and %q", got, w.warnings(), c.want, c.warns)
 				}

@@ -1,6 +1,7 @@
 package condemned
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,10 @@ type conditions struct {
 	answers        bool   // on its ports
 	denied         []string
 
+	unhealthy, otherHook, retains bool
+	suspended                     string
+	successor                     string // its lifecycle state, if it is not Pending:Wait
+
 	awsDown, storeDown, readOnly bool
 	cutOff                       string // the instance that cannot reach the store
 }
@@ -49,6 +54,7 @@ type conditions struct {
 type world struct {
 	*testing.T
 	ender      *Ender
+	victim     *node.Base
 	stopVictim func()
 
 	mu sync.Mutex
@@ -69,7 +75,7 @@ func play(t *testing.T, story func(*world)) {
 	clients := awstest.Clients(t, w)
 	synctest.Test(t, func(t *testing.T) {
 		w.T, w.objects = t, map[string]object{storekey.Lineage("main"): {data: []byte(lineage)}}
-		_, w.stopVictim = w.post(victim)
+		w.victim, w.stopVictim = w.post(victim)
 		b, stopPosting := w.post(judge)
 		w.ender = &Ender{Base: b, Settings: Settings{Hook: "down", API: "https://own:6443"}, Self: judge, Clients: clients,
 			Store: bucket{world: w, of: judge}, Leading: new(Leading), Answers: w.answer}
@@ -123,6 +129,14 @@ func (w *world) change(edit func(*conditions)) {
 func (w *world) hang() {
 	w.stopVictim()
 	w.change(func(c *conditions) { c.answers = false })
+}
+
+// addMember gives etcd a second member.
+func (w *world) addMember() {
+	const second = `"members":[{"name":"i-new","instance":"i-new","peerURL":"https://new:2380","clientURL":"https://new:2379"},`
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.objects[storekey.Lineage("main")] = object{data: []byte(strings.Replace(lineage, `"members":[`, second, 1))}
 }
 
 func (w *world) condemn() { w.change(func(c *conditions) { c.lifecycle = "Terminating:Wait" }) }
@@ -182,9 +196,11 @@ func (w *world) serve(form url.Values) *awstest.Answer {
 		result = fmt.Sprintf(`<reservationSet><item><instancesSet><item><instanceId>%s</instanceId><privateIpAddress>192.0.2.1</privateIpAddress>
 <instanceState><name>%s</name></instanceState><tagSet><item><key>%s</key><value>masters</value></item></tagSet>
 </item></instancesSet></item></reservationSet>`, victim, w.ec2, "aws:autoscaling:groupName")
-	case action == "DescribeAutoScalingInstances":
-		result = fmt.Sprintf(`<%[1]sResult><AutoScalingInstances><member><InstanceId>%s</InstanceId><LifecycleState>%s</LifecycleState>
-</member></AutoScalingInstances></%[1]sResult>`, action, victim, w.lifecycle)
+	case action == "DescribeAutoScalingGroups":
+		result = w.describeGroup()
+	case action == "TerminateInstanceInAutoScalingGroup":
+		note("group terminates " + form.Get("InstanceId") + " decrement=" + form.Get("ShouldDecrementDesiredCapacity"))
+		w.lifecycle, result = "Terminating:Wait", "<"+action+"Result/>"
 	case action == "TerminateInstances":
 		note("terminate " + form.Get("InstanceId.1") + " skip=" + form.Get("SkipOsShutdown"))
 	case w.lifecycle != "Terminating:Wait":
@@ -192,8 +208,29 @@ func (w *world) serve(form url.Values) *awstest.Answer {
 	default:
 		note(form.Get("LifecycleActionResult") + " " + form.Get("AutoScalingGroupName") + "/" + form.Get("LifecycleHookName"))
 		result = "<" + action + "Result/>"
+		if !w.otherHook {
+			w.ec2, w.lifecycle = map[string]string{"running": "shutting-down", "stopped": "terminated"}[w.ec2], "Terminating:Proceed"
+		}
 	}
 	return &awstest.Answer{Code: http.StatusOK, Body: fmt.Sprintf("<%[1]sResponse>%s</%[1]sResponse>", action, result)}
+}
+
+func (w *world) describeGroup() string {
+	health, abandoned := "Healthy", "terminate"
+	if w.unhealthy {
+		health = "Unhealthy"
+	}
+	if w.retains {
+		abandoned = "retain"
+	}
+
+	const member = "<member><InstanceId>%s</InstanceId><LifecycleState>%s</LifecycleState><HealthStatus>%s</HealthStatus></member>"
+	members := fmt.Sprintf(member+member, victim, w.lifecycle, health, judge, cmp.Or(w.successor, "Pending:Wait"), "Healthy")
+	return fmt.Sprintf(`<DescribeAutoScalingGroupsResult><AutoScalingGroups><member>
+<AutoScalingGroupName>masters</AutoScalingGroupName><Instances>%s</Instances>
+<SuspendedProcesses><member><ProcessName>%s</ProcessName></member></SuspendedProcesses>
+<InstanceLifecyclePolicy><RetentionTriggers><TerminateHookAbandon>%s</TerminateHookAbandon></RetentionTriggers></InstanceLifecyclePolicy>
+</member></AutoScalingGroups></DescribeAutoScalingGroupsResult>`, members, cmp.Or(w.suspended, "AZRebalance"), abandoned)
 }
 
 // bucket is the store, as one instance reaches it. Its clock is a day ahead, and has whole seconds.

@@ -56,6 +56,7 @@ func (l *Leading) silentInstances() []string {
 // suspect is an instance that may hold the cluster up.
 type suspect struct {
 	member bool     // of etcd
+	alone  bool     // no other member has its writes
 	ports  []uint16 // on which its programs speak TLS
 }
 
@@ -78,7 +79,8 @@ func (e *Ender) suspects(ctx context.Context) (map[string]suspect, error) {
 		for _, m := range record.Everyone() {
 			if !m.IsForeign() && (waits || slices.Contains(silent, m.Instance)) {
 				ports := append(all[m.Instance].ports, portOf(m.ClientURL), portOf(e.API), kubeletPort)
-				all[m.Instance] = suspect{member: true, ports: slices.Compact(slices.Sorted(slices.Values(ports)))}
+				alone := all[m.Instance].alone || len(record.Members) == 1
+				all[m.Instance] = suspect{member: true, alone: alone, ports: slices.Compact(slices.Sorted(slices.Values(ports)))}
 			}
 		}
 	}

@@ -6,11 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"time"
 
-	"rekindle/agent/etcd/datadir"
+	"rekindle/agent/health/proof"
 	"rekindle/agent/host"
 	"rekindle/agent/node"
 )
@@ -53,8 +52,8 @@ func take(ctx context.Context, h *host.Host, name string) (c consent, written ti
 	}
 
 	written, err = c.lastWrite(h)
-	if err == nil && written.After(c.Covers) {
-		err = fmt.Errorf("the store may lack writes of etcd, whose last is of %s", written.UTC().Format(time.RFC3339))
+	if err == nil {
+		err = proof.MayGo(nil, proof.Log{Written: written, Covers: c.Covers})
 	}
 	return c, written, err
 }
@@ -62,23 +61,12 @@ func take(ctx context.Context, h *host.Host, name string) (c consent, written ti
 // lastWrite returns when etcd has last written to its log.
 func (c consent) lastWrite(h *host.Host) (last time.Time, err error) {
 	for _, member := range c.Members {
-		wal, err := h.Path(path.Join(datadir.Data(member.DataDir), "member/wal"))
-		if err != nil {
-			return last, err
-		}
-		files, err := os.ReadDir(wal)
+		written, err := proof.LastWrite(h, member.DataDir)
 		if err != nil && (!member.Lasts || !errors.Is(err, fs.ErrNotExist)) {
 			return last, err
 		}
-
-		for _, file := range files {
-			info, err := file.Info()
-			if err != nil {
-				return last, err
-			}
-			if info.ModTime().After(last) {
-				last = info.ModTime()
-			}
+		if written.After(last) {
+			last = written
 		}
 	}
 	return last, nil

@@ -58,17 +58,21 @@ func (m *machine) serve(d time.Duration) {
 	m.touch(statusPath)
 	ctx, cancel := context.WithTimeout(m.Context(), d)
 	defer cancel()
-	v := &Voucher{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), Members: []Member{{DataDir: "/data", Lasts: m.lasts}},
+	m.voucher().Run(ctx)
+	m.touch(walPath)
+}
+
+func (m *machine) voucher() *Voucher {
+	return &Voucher{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), Members: []Member{{DataDir: "/data", Lasts: m.lasts}},
 		Status: func() *status.Status {
 			if !m.stalls {
 				m.status.Etcd[0].Delta = &status.EtcdDelta{Proved: time.Now()}
 			}
 			return &m.status
 		},
-		Check: func(context.Context) error { return m.checkErr },
-		Armed: func(context.Context) bool { return true }}
-	v.Run(ctx)
-	m.touch(walPath)
+		Check:      func(context.Context) error { return m.checkErr },
+		CheckGroup: func(context.Context) error { return nil },
+		Armed:      func(context.Context) bool { return true }}
 }
 
 // boot starts the guard beside a story. Then the machine is reset: the next boot finds the disk as it was before the guard ended.
@@ -175,10 +179,12 @@ func TestMachineWithUnsavedWritesIsKept(t *testing.T) {
 		return func(m *machine) { m.status.Warnings = []status.Warning{{Reason: reason}}; m.serve(5 * time.Second) }
 	}
 	for name, before := range map[string]func(*machine){
-		"a test restore fails": warn(reasons.EtcdDrillFailed),
-		"no node could boot":   warn(reasons.StoreIncomplete),
-		"no deltas are stored": func(m *machine) { m.stalls = true; m.serve(2 * time.Minute) },
-		"etcd's log is hidden": (*machine).unmount,
+		"a test restore fails":          warn(reasons.EtcdDrillFailed),
+		"the audit log is not uploaded": warn(reasons.AuditLogNotUploaded),
+		"data was set aside":            warn(reasons.EtcdDataSetAside),
+		"no node could boot":            warn(reasons.StoreIncomplete),
+		"no deltas are stored":          func(m *machine) { m.stalls = true; m.serve(2 * time.Minute) },
+		"etcd's log is hidden":          (*machine).unmount,
 		"no node could boot, and the master steps aside": func(m *machine) {
 			m.status.StoreCheck.Faults = 1
 			warn(reasons.StoreIncomplete)(m)
@@ -198,6 +204,33 @@ func TestMachineWithUnsavedWritesIsKept(t *testing.T) {
 			})
 			if m.off || m.armed > 0 {
 				t.Errorf("got off %t with the watchdog armed %d times, want neither", m.off, m.armed)
+			}
+		})
+	}
+}
+
+// An operator puts the only master in Standby, and soon tries a kernel that does not boot. No group would replace the machine.
+func TestStandbyEndsTheConsent(t *testing.T) {
+	for name, stopsEtcd := range map[string]bool{"etcd runs": false, "etcd is stopped first": true} {
+		t.Run(name, func(t *testing.T) {
+			m := live(t, func(m *machine) {
+				standby := time.Now().Add(time.Minute)
+				ctx, cancel := context.WithDeadline(m.Context(), standby.Add(renewEvery+2*lookEvery))
+				defer cancel()
+
+				v := m.voucher()
+				v.CheckGroup = func(context.Context) error {
+					if time.Now().Before(standby) {
+						m.stalls, m.status.Etcd[0].Delta = stopsEtcd, nil
+						return nil
+					}
+					return errors.New("it is not in service in an Auto Scaling group")
+				}
+				v.Run(ctx)
+				m.boot(m.idles)
+			})
+			if m.off {
+				t.Error("the machine is off, want it kept")
 			}
 		})
 	}

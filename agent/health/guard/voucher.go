@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"rekindle/agent/health/proof"
 	"rekindle/agent/host"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
@@ -13,10 +14,8 @@ import (
 )
 
 const (
-	// renewEvery is how often the consent is written, which costs a disk sync.
+	// renewEvery is how often the consent is written, which costs a disk sync and two requests to Auto Scaling.
 	renewEvery = 30 * time.Second
-	// unstored is how much of etcd's writes a consent may cost. It has to outlast a renewal and a delta.
-	unstored = time.Minute
 	// lookEvery is how often the status is read. The first consent after a boot ends its trial.
 	lookEvery = 2 * time.Second
 	// checkEvery is how long a passed Check holds. Each costs a few requests.
@@ -31,13 +30,15 @@ type Voucher struct {
 	Members []Member
 
 	Status func() *status.Status
-	// Check returns nil if this node has etcd's only members, the store has backups with deltas that are fit to restore, and a group
-	// would launch a successor.
+	// Check returns nil if this node has etcd's only members, and the store has backups with deltas that are fit to restore.
 	Check func(context.Context) error
+	// CheckGroup returns nil if a group would launch a successor. An operator changes that just before working on the machine.
+	CheckGroup func(context.Context) error
 	// Armed reports whether the agent has armed the kernel's watchdog.
 	Armed func(context.Context) bool
 
 	renewed, checked time.Time
+	asked            time.Time // when only the group was checked
 	checkErr         error
 	storeBoots       bool // as last known: the status lacks that while the master steps aside
 }
@@ -58,28 +59,46 @@ func (v *Voucher) step(ctx context.Context) error {
 		v.storeBoots = s.StoreCheck.Faults == 0
 	}
 
-	stored := storedUntil(s)
-	switch {
-	case objects(s):
+	if objects(s) {
 		v.renewed = time.Time{}
 		return Withdraw(ctx, v.Host)
-	case !v.storeBoots || stored.IsZero() || time.Since(v.renewed) < renewEvery:
+	}
+
+	covers := coveredUntil(s)
+	renews := v.storeBoots && !covers.IsZero()
+	switch {
+	case renews && time.Since(v.renewed) >= renewEvery:
+		v.renewed = time.Now()
+	case !renews && time.Since(v.asked) >= renewEvery && exists(v.Host, consentPath): // it stays valid while etcd is stopped
+		v.asked = time.Now()
+	default:
 		return nil
 	}
 
-	v.renewed = time.Now()
 	asking, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
-	if v.checkErr != nil || time.Since(v.checked) >= checkEvery {
-		v.checked, v.checkErr = time.Now(), v.Check(asking)
+	err := v.CheckGroup(asking)
+	if err == nil && renews {
+		err = v.checkStore(asking)
 	}
-	if ctx.Err() != nil {
+
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case err != nil:
+		return Withdraw(ctx, v.Host)
+	case !renews:
 		return nil
 	}
-	if v.checkErr != nil {
-		return Withdraw(ctx, v.Host)
+	return consent{Covers: covers, Members: v.Members, Watchdog: v.Armed(asking)}.write(ctx, v.Host, consentPath)
+}
+
+// checkStore calls Check, unless that has passed recently.
+func (v *Voucher) checkStore(ctx context.Context) error {
+	if v.checkErr != nil || time.Since(v.checked) >= checkEvery {
+		v.checked, v.checkErr = time.Now(), v.Check(ctx)
 	}
-	return consent{Covers: stored.Add(unstored), Members: v.Members, Watchdog: v.Armed(asking)}.write(ctx, v.Host, consentPath)
+	return v.checkErr
 }
 
 // Withdraw has the next boot keep the machine, whatever happens to it.
@@ -93,18 +112,16 @@ func Withdraw(ctx context.Context, h *host.Host) error {
 // objects reports whether a status shows other masters to judge this one, or that its successor would lack something.
 func objects(s *status.Status) bool {
 	unfit := []reasons.Reason{reasons.EtcdNoBackup, reasons.EtcdDrillFailed, reasons.StoreIncomplete}
-	return slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return len(e.Members) > 1 }) ||
+	return proof.MayGo(s.Warnings) != nil ||
+		slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return len(e.Members) > 1 }) ||
 		slices.ContainsFunc(s.Warnings, func(w status.Warning) bool { return slices.Contains(unfit, w.Reason) })
 }
 
-// storedUntil returns the time before which the store has all writes of all members. It is zero if that is not known.
-func storedUntil(s *status.Status) (until time.Time) {
+// coveredUntil returns the time up to which the writes of all members may go with the disk. It is zero if that is not known.
+func coveredUntil(s *status.Status) (until time.Time) {
 	for i, e := range s.Etcd {
-		if e.Delta == nil {
-			return time.Time{}
-		}
-		if i == 0 || e.Delta.Proved.Before(until) {
-			until = e.Delta.Proved
+		if covers := proof.Covers(e); i == 0 || covers.Before(until) {
+			until = covers
 		}
 	}
 	return until

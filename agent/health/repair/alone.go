@@ -9,9 +9,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/etcd/member"
-	"rekindle/agent/plan"
-	"rekindle/agent/status"
-	"rekindle/agent/status/reasons"
+	"rekindle/agent/health/proof"
 	"rekindle/internal/human"
 )
 
@@ -27,8 +25,10 @@ type Alone struct {
 	// Check returns nil if this node has etcd's only member, and the store and EC2 answer. It returns member.ErrNotAlone if there are others.
 	Check func(context.Context) error
 	// Busy reports whether planned work may be the cause of a failure.
-	Busy   func() bool
-	Reboot func(context.Context) error
+	Busy func() bool
+	// InStandby reports whether an operator has put the instance in Standby.
+	InStandby func(context.Context) bool
+	Reboot    func(context.Context) error
 	// StoreFaults returns what would keep a new machine from booting.
 	StoreFaults func(context.Context) ([]string, error)
 	// Save stores what etcd has, and returns nil if a successor could restore that. Where etcd does not answer, it returns member.ErrSilent.
@@ -65,7 +65,7 @@ func (s symptoms) next() (cure, time.Time) {
 	after := s.health.ReplaceAfter
 	// A machine may not boot from a failed disk, and then nobody is left to condemn it. Pods that outlive a broken runtime may not start again.
 	risky := s.check == diskCheck || s.serves
-	rebootHelps := !risky && s.check != resetsCheck && s.now.Sub(s.Rebooted) >= rebootEvery
+	rebootHelps := !risky && s.now.Sub(s.Rebooted) >= rebootEvery
 
 	switch {
 	case s.restartsLeft || !s.health.Does(config.HealthRepair):
@@ -91,12 +91,6 @@ func (w *Watcher) cureAlone(ctx context.Context, all []*checkState) (alone bool)
 		return false
 	}
 
-	etcdWorked := w.etcdWorks
-	w.etcdWorks = slices.ContainsFunc(all, func(c *checkState) bool { return c.Name == etcdCheck && c.err == nil })
-	if w.etcdWorks {
-		now := w.Recorder.Snapshot()
-		w.history.Unsaved = isBehind(now) || w.history.Unsaved && !hasCaughtUp(now, w.Want.Etcd)
-	}
 	failed := w.curable(all)
 	if len(failed) == 0 {
 		w.history.Failing = time.Time{}
@@ -110,11 +104,8 @@ func (w *Watcher) cureAlone(ctx context.Context, all []*checkState) (alone bool)
 		w.isAlone = false
 		return false
 	}
-	if err != nil && etcdWorked && !w.etcdWorks { // the last writes may have met the same outage
-		w.history.Unsaved = true
-	}
 	w.isAlone = w.isAlone || err == nil || errors.Is(err, member.ErrUnsettled)
-	if why := w.excuse(all, err); why != "" {
+	if why := w.excuse(ctx, all, err); why != "" {
 		w.excused, w.curing = time.Now(), human.When(w.isAlone, "the agent neither reboots nor replaces the only master while "+why)
 		return w.isAlone
 	}
@@ -126,12 +117,12 @@ func (w *Watcher) cureAlone(ctx context.Context, all []*checkState) (alone bool)
 // curable returns the failing checks that have passed on this machine with this publication.
 func (w *Watcher) curable(all []*checkState) []*checkState {
 	return slices.DeleteFunc(slices.Clone(all), func(c *checkState) bool {
-		return !c.Replace || !c.fails() || c.Name != resetsCheck && !slices.Contains(w.history.Passed, c.Name)
+		return !c.Replace || !c.fails() || !slices.Contains(w.history.Passed, c.Name)
 	})
 }
 
 // excuse returns why the machine may not be the cause, or "".
-func (w *Watcher) excuse(all []*checkState, unsure error) string {
+func (w *Watcher) excuse(ctx context.Context, all []*checkState, unsure error) string {
 	for _, c := range all {
 		if c.fails() && slices.Contains(causes, c.Name) {
 			return "the check " + c.Name + " fails"
@@ -143,6 +134,8 @@ func (w *Watcher) excuse(all []*checkState, unsure error) string {
 		return "its instance ends"
 	case w.Alone.Busy():
 		return "planned work is under way"
+	case w.Alone.InStandby(ctx):
+		return "its instance is in Standby"
 	case errors.Is(unsure, member.ErrUnsettled):
 		return unsure.Error()
 	case unsure != nil:
@@ -211,8 +204,6 @@ func (w *Watcher) condemn(ctx context.Context, check string) error {
 	const byHand = "; save /var/lib/etcd before you terminate the instance"
 	err = w.Alone.Save(ctx)
 	switch {
-	case errors.Is(err, member.ErrSilent) && w.history.Unsaved:
-		return refusal("the store may have lacked writes when etcd last worked" + byHand)
 	case errors.Is(err, member.ErrUnprotected):
 		return refusal(err.Error() + byHand)
 	case errors.Is(err, member.ErrBehind):
@@ -221,24 +212,13 @@ func (w *Watcher) condemn(ctx context.Context, check string) error {
 	case err != nil && !errors.Is(err, member.ErrSilent):
 		return fmt.Errorf("save: %w", err)
 	}
-	return w.Alone.Condemn(ctx, check)
-}
 
-// isBehind reports whether a status shows that the store lacks more than the next delta.
-func isBehind(s *status.Status) bool {
-	fails := slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return e.Delta != nil && e.Delta.Failed != "" })
-	return fails || slices.ContainsFunc(s.Warnings, func(w status.Warning) bool {
-		return w.Reason == reasons.EtcdDeltaLag || w.Reason == reasons.EtcdNoBackup
-	})
-}
-
-// hasCaughtUp reports whether this agent has seen the store hold all writes of each member. A new agent's status lists none at first.
-func hasCaughtUp(s *status.Status, members []plan.Etcd) bool {
-	for _, m := range members {
-		proves := func(e status.Etcd) bool { return e.Cluster == m.Name && e.Delta != nil && !e.Delta.Proved.IsZero() }
-		if !slices.ContainsFunc(s.Etcd, proves) {
-			return false
-		}
+	var unsaved []proof.Log
+	if errors.Is(err, member.ErrSilent) {
+		unsaved = w.logs
 	}
-	return true
+	if err := proof.MayGo(w.Recorder.Snapshot().Warnings, unsaved...); err != nil {
+		return refusal(err.Error())
+	}
+	return w.Alone.Condemn(ctx, check)
 }

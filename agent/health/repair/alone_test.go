@@ -15,13 +15,18 @@ import (
 	"time"
 
 	"rekindle/agent/config"
+	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/member"
+	"rekindle/agent/health/probe"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
+	"rekindle/internal/sleep"
 )
+
+const dataDir = "/var/lib/etcd/main"
 
 // lone is the machine of an only master. Its agent can restart, and it can reboot.
 type lone struct {
@@ -30,7 +35,7 @@ type lone struct {
 	base       *node.Base
 	stop       func()
 	began      time.Time
-	unproved   bool // the next agent has a member, and stores no delta
+	unproved   bool // the next agent stores no delta
 
 	mu sync.Mutex
 	troubles
@@ -38,10 +43,11 @@ type lone struct {
 }
 
 type troubles struct {
-	failing     string // names of checks
-	check, save error
-	busy        bool
-	faults      []string // of the store
+	failing       string // names of checks
+	check, save   error
+	busy, standby bool
+	lags          bool     // no delta is stored
+	faults        []string // of the store
 }
 
 func alone(t *testing.T, mode string, story func(*lone)) {
@@ -61,9 +67,6 @@ func (l *lone) start(publication string) {
 	b := node.New(l.root, "v1", &units{active: "active"}, slog.New(slog.DiscardHandler), false)
 	b.Recorder = status.NewRecorder(filepath.Join(l.TempDir(), "status.json"), "v1", b.Logger)
 	b.Recorder.SetAssets(status.Assets{Manifest: publication})
-	if l.unproved {
-		b.Recorder.Etcd("main", func(*status.Etcd) {})
-	}
 	b.OwnNode.Set(nil, errHung)
 	noServer := func() (*kube.Client, error) {
 		if l.now().check == nil { // the only API server hangs
@@ -77,13 +80,17 @@ func (l *lone) start(publication string) {
 			Save:        func(context.Context) error { return l.now().save },
 			StoreFaults: func(context.Context) ([]string, error) { return l.now().faults, nil },
 			Busy:        func() bool { return l.now().busy },
+			InStandby:   func(context.Context) bool { return l.now().standby },
 			Reboot:      func(context.Context) error { return l.note("reboot") },
 			Condemn:     func(context.Context, string) error { b.Ending.Store(true); return l.note("replace") },
 		}}
-	w.Want.Etcd = []plan.Etcd{{Name: "main"}}
+	w.Want.Etcd = []plan.Etcd{{Name: "main", DataDir: dataDir}}
 
 	ctx, cancel := context.WithCancel(l.Context())
 	b.Background.Go(func() { w.watch(ctx, l.checks) })
+	if !l.unproved {
+		b.Background.Go(func() { l.storeDeltas(ctx, b) })
+	}
 	l.base, l.stop = b, func() {
 		cancel()
 		b.Background.Wait()
@@ -93,13 +100,35 @@ func (l *lone) start(publication string) {
 	}
 }
 
+// storeDeltas keeps the status as the maintenance of etcd does.
+func (l *lone) storeDeltas(ctx context.Context, b *node.Base) {
+	for sleep.For(ctx, 10*time.Second) == nil {
+		now := l.now()
+		b.Recorder.Etcd("main", func(e *status.Etcd) {
+			e.Leads = !strings.Contains(now.failing, etcdCheck)
+			if e.Leads && !now.lags && now.check == nil {
+				e.Delta = &status.EtcdDelta{Proved: time.Now()}
+			}
+		})
+	}
+}
+
+// write lets etcd write to its log.
+func (l *lone) write() {
+	wal := filepath.Join(l.root, datadir.Data(dataDir), "member/wal/0.wal")
+	err := errors.Join(os.MkdirAll(filepath.Dir(wal), 0o755), os.WriteFile(wal, nil, 0o600), os.Chtimes(wal, time.Now(), time.Now()))
+	if err != nil {
+		l.Fatal(err)
+	}
+}
+
 func (l *lone) checks(context.Context) (all []Check) {
 	for _, c := range policy {
 		c.Unit, c.Every, c.Probe = "", 0, func(context.Context) error {
-			if strings.Contains(" "+l.now().failing+" ", " "+c.Name+" ") {
-				return errHung
+			if !strings.Contains(" "+l.now().failing+" ", " "+c.Name+" ") {
+				return nil
 			}
-			return nil
+			return errorOf([]probe.Failure{{Probe: c.of, Component: probe.ComponentEtcd + "main", Why: errHung.Error()}})
 		}
 		if c.Replace || slices.Contains(causes, c.Name) {
 			all = append(all, c)
@@ -228,6 +257,7 @@ func TestOnlyMasterWithAnExcuse(t *testing.T) {
 		"a full disk":             {troubles{failing: "etcd disk-space"}, "while the check disk-space fails"},
 		"a slow restore":          {troubles{failing: "etcd", check: member.ErrUnsettled}, "while etcd is being restored"},
 		"a turn, or a long drain": {troubles{failing: "api-server", busy: true}, "while planned work"},
+		"Standby":                 {troubles{failing: "api-server", standby: true}, "while its instance is in Standby"},
 		"other masters":           {troubles{failing: "etcd", check: member.ErrNotAlone}, "masters cannot see the request"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -278,54 +308,86 @@ func TestAFailureJustAfterTheBootIsCured(t *testing.T) {
 }
 
 func TestOnlyMasterKeepsWritesThatTheStoreLacks(t *testing.T) {
+	const lacks = "the store may lack writes of etcd"
 	failed := troubles{failing: "disk etcd", save: member.ErrSilent}
+	warns := func(reason reasons.Reason) func(*lone) {
+		return func(l *lone) {
+			l.base.Recorder.Warn(reason, "", "it is so")
+			l.suffer(troubles{failing: "disk"}, long)
+		}
+	}
 	for name, c := range map[string]struct {
 		story func(*lone)
 		says  string
 	}{
 		"they cannot be stored": {func(l *lone) { l.suffer(troubles{failing: "disk", save: member.ErrBehind}, long) }, "does not have all"},
 		"there is no backup":    {func(l *lone) { l.suffer(troubles{failing: "disk", save: member.ErrUnprotected}, long) }, "has no backup"},
+		"the deltas lagged": {func(l *lone) {
+			l.suffer(troubles{lags: true}, 2*time.Minute)
+			l.write()
+			l.suffer(failed, long)
+		}, lacks},
 		"the deltas lagged before an agent's restart": {func(l *lone) {
-			l.base.Recorder.Warn(reasons.EtcdDeltaLag, "", "lag")
-			pass(time.Minute)
+			l.suffer(troubles{lags: true}, 2*time.Minute)
+			l.write()
 			l.suffer(failed, time.Minute)
 			l.restart("first")
 			pass(long)
-		}, "lacked writes when etcd last worked"},
-		"a restarted agent has stored no delta yet": {func(l *lone) {
-			l.base.Recorder.Warn(reasons.EtcdDeltaLag, "", "lag")
-			pass(time.Minute)
+		}, lacks},
+		"an agent began without the store, and so never warned": {func(l *lone) {
 			l.unproved = true
+			l.suffer(troubles{check: errHung}, time.Second)
 			l.restart("first")
-			pass(time.Second)
-			l.suffer(failed, long)
-		}, "lacked writes when etcd last worked"},
-		"a restarted agent's status has no member yet": {func(l *lone) {
-			l.base.Recorder.Warn(reasons.EtcdDeltaLag, "", "lag")
-			pass(time.Minute)
-			l.restart("first")
-			pass(time.Second)
-			l.suffer(failed, long)
-		}, "lacked writes when etcd last worked"},
+			pass(3 * time.Hour)
+
+			l.kill() // a reset, which erases /run
+			l.write()
+			if err := os.RemoveAll(filepath.Join(l.root, "run")); err != nil {
+				l.Fatal(err)
+			}
+			l.suffer(failed, time.Minute)
+			l.start("first")
+			pass(long)
+		}, lacks},
 		"etcd ran without an agent": {func(l *lone) {
 			l.stop()
 			pass(time.Hour)
+			l.write()
 			l.suffer(failed, time.Minute)
 			l.start("first")
 			pass(long)
-		}, "lacked writes when etcd last worked"},
+		}, lacks},
 		"etcd ran after the agent was killed": {func(l *lone) {
 			l.kill()
 			pass(time.Hour)
+			l.write()
 			l.suffer(failed, time.Minute)
 			l.start("first")
 			pass(long)
-		}, "lacked writes when etcd last worked"},
-		"etcd failed in an outage of S3": {func(l *lone) {
-			l.suffer(troubles{failing: "disk etcd", check: errHung}, time.Minute)
+		}, lacks},
+		"etcd recovered without an agent, and failed again": {func(l *lone) {
+			l.suffer(failed, time.Minute)
+			l.stop()
+			pass(time.Hour)
+			l.write()
+			l.start("first")
+			pass(long)
+		}, lacks},
+		"etcd recovered in an outage of S3, and failed again": {func(l *lone) {
+			l.suffer(failed, time.Minute)
+			l.suffer(troubles{check: errHung}, 2*time.Minute)
+			l.write()
 			l.suffer(failed, long)
-		}, "lacked writes when etcd last worked"},
-		"the store lacks a file": {func(l *lone) { l.suffer(troubles{failing: "disk", faults: []string{"no kubelet"}}, long) }, "might not boot"},
+		}, lacks},
+		"the time of etcd's log is unknown": {func(l *lone) {
+			l.stop()
+			l.suffer(failed, time.Hour)
+			l.start("first")
+			pass(long)
+		}, lacks},
+		"the audit log is not uploaded": {warns(reasons.AuditLogNotUploaded), "save the audit log"},
+		"data was set aside":            {warns(reasons.EtcdDataSetAside), "delete that data"},
+		"the store lacks a file":        {func(l *lone) { l.suffer(troubles{failing: "disk", faults: []string{"no kubelet"}}, long) }, "might not boot"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			alone(t, config.HealthReplace, func(l *lone) {
@@ -338,11 +400,11 @@ func TestOnlyMasterKeepsWritesThatTheStoreLacks(t *testing.T) {
 
 func TestOnlyMasterIsReplacedOnceTheStoreHasCaughtUp(t *testing.T) {
 	alone(t, config.HealthReplace, func(l *lone) {
-		l.base.Recorder.Warn(reasons.EtcdDeltaLag, "", "lag")
-		pass(time.Minute)
+		l.suffer(troubles{lags: true}, 5*time.Minute)
+		l.suffer(troubles{}, time.Second)
 		l.restart("first")
-		l.base.Recorder.Etcd("main", func(e *status.Etcd) { e.Delta = &status.EtcdDelta{Proved: time.Now()} })
-		pass(time.Minute)
+		pass(15 * time.Second) // a delta is stored between two rounds of checks
+		l.write()
 
 		l.began = time.Now()
 		l.suffer(troubles{failing: "disk etcd", save: member.ErrSilent}, long)
@@ -350,9 +412,23 @@ func TestOnlyMasterIsReplacedOnceTheStoreHasCaughtUp(t *testing.T) {
 	})
 }
 
+// A member that fails still writes elections and expired leases to its log, also after the reboot.
+func TestWritesOfAFailingEtcdDoNotKeepTheMachine(t *testing.T) {
+	alone(t, config.HealthReplace, func(l *lone) {
+		l.suffer(troubles{failing: "etcd api-server", save: member.ErrSilent}, 6*time.Minute)
+		l.stop()
+		pass(2 * time.Minute)
+		l.write()
+		l.start("first")
+		pass(long)
+		l.want("reboot 5, replace 11", "")
+	})
+}
+
 // A shutdown stores the last writes and stops etcd, so the time without an agent adds none.
 func TestOnlyMasterIsReplacedIfEtcdFailsAfterAShutdown(t *testing.T) {
 	alone(t, config.HealthReplace, func(l *lone) {
+		l.write()
 		l.base.Ending.Store(true)
 		l.stop()
 		l.suffer(troubles{failing: "disk etcd", save: member.ErrSilent}, time.Hour)
@@ -364,9 +440,9 @@ func TestOnlyMasterIsReplacedIfEtcdFailsAfterAShutdown(t *testing.T) {
 	})
 }
 
-// The watchdog resets such a machine before it counts as silent.
-func TestAMachineThatKeepsHangingIsReplaced(t *testing.T) {
-	for orderly, want := range map[bool]string{true: "", false: "replace 18"} {
+// Each reset has cured the machine, and one cause can reset many.
+func TestAMachineThatKeepsHangingIsReportedAndKept(t *testing.T) {
+	for orderly, want := range map[bool]string{true: "", false: "was reset 3 times"} {
 		alone(t, config.HealthReplace, func(l *lone) {
 			for range maxResets {
 				pass(4 * time.Minute)
@@ -383,7 +459,7 @@ func TestAMachineThatKeepsHangingIsReplaced(t *testing.T) {
 				l.start("first")
 			}
 			pass(long)
-			l.want(want, "")
+			l.want("", want)
 		})
 	}
 }

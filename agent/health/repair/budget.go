@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -19,6 +20,12 @@ const (
 	// A pool gets at most perDay times its concurrent budget of replacements within the window. Beyond that, new machines are not helping.
 	window = 24 * time.Hour
 	perDay = 3
+	// apart is the least time between two replacements for the same check, in the whole cluster. The failures may have one cause, and
+	// the disks all replicas of some data. Less gives an operator less time to step in, and more delays the end of unrelated failures.
+	apart = 10 * time.Minute
+
+	// controlPlane names the masters' pool. It does not wait for other replacements, because its disks go only with proof.
+	controlPlane = "the control plane"
 )
 
 // record is the content of Key.
@@ -76,6 +83,20 @@ func (p pool) checkBudget(slots []slot, instance string, now time.Time) error {
 	return refusal(fmt.Sprintf("%s can spare %d at once, and has fewer instances than it should", p.name, p.maxUnavailable))
 }
 
+// checkApart returns a refusal if another instance of any pool has just been replaced for the same check.
+func (p pool) checkApart(slots []slot, instance, check string, now time.Time) error {
+	if p.name == controlPlane {
+		return nil
+	}
+	for _, o := range slots {
+		if o.Instance != instance && o.Check == check && now.Sub(o.Taken) < apart {
+			return refusal(fmt.Sprintf("%s was just replaced for the same failure, so the next instance waits until %s",
+				o.Instance, clock(o.Taken.Add(apart))))
+		}
+	}
+	return nil
+}
+
 // reserveSlot reserves a slot for an instance if the budget allows. When two masters race, the second write conflicts, so that master decides
 // again and sees the first one's slot.
 func (p pool) reserveSlot(ctx context.Context, records store.Records, instance, check string) error {
@@ -88,14 +109,16 @@ func (p pool) reserveSlot(ctx context.Context, records store.Records, instance, 
 			return nil, refusal("a newer agent keeps the store's " + storekey.Replacements)
 		}
 		now := time.Now().UTC().Truncate(time.Second)
-		if err := p.checkBudget(r.Slots, instance, now); err != nil {
+		r.Slots = slices.DeleteFunc(r.Slots, func(o slot) bool { return now.Sub(o.Taken) > window })
+		if err := cmp.Or(p.checkBudget(r.Slots, instance, now), p.checkApart(r.Slots, instance, check, now)); err != nil {
 			return nil, err
 		}
+
 		has := func(o slot) bool { return o.Instance == instance }
 		if i := slices.IndexFunc(r.Slots, has); i >= 0 && now.Sub(r.Slots[i].Taken) < slotTTL {
 			return nil, nil // SetInstanceHealth failed or has not taken effect yet
 		}
-		r.Slots = slices.DeleteFunc(r.Slots, func(o slot) bool { return has(o) || now.Sub(o.Taken) > window })
+		r.Slots = slices.DeleteFunc(r.Slots, has)
 		r.Slots = append(r.Slots, slot{Instance: instance, Pool: p.name, Check: check, Taken: now})
 		text, err := json.MarshalIndent(r, "", "  ")
 		return append(text, '\n'), err

@@ -25,6 +25,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/kube"
 	"rekindle/agent/kube/kubetest"
+	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
@@ -46,21 +47,23 @@ type group struct {
 	server  *kubetest.Server
 	client  *kube.Client
 
-	mu        sync.Mutex
-	size      int
-	last      int
-	instances map[string]string // Healthy or Unhealthy
-	members   []string          // etcd members; a terminated one stays until its replacement joins
-	marked    []string          // instances marked unhealthy, in order
-	told      map[string]time.Time
-	away      int // replacements in progress
-	most      int // peak of away
-	suspended string
-	state     string // of the instances' lifecycle, as DescribeAutoScalingInstances reports it
-	silent    bool   // Auto Scaling does not answer
+	mu            sync.Mutex
+	size          int
+	last          int
+	instances     map[string]string // Healthy or Unhealthy
+	members       []string          // etcd members; a terminated one stays until its replacement joins
+	marked        []string          // instances marked unhealthy, in order
+	told          map[string]time.Time
+	away          int // replacements in progress
+	most          int // peak of away
+	suspended     string
+	state         string // of the instances' lifecycle, as DescribeAutoScalingInstances reports it
+	launchesFirst bool   // it terminates an unhealthy instance only when it is told to
+	silent        bool   // Auto Scaling does not answer
 
 	gossiping, reporting []string // instances that show these signs of life
 	warnings             []string
+	posted               []status.Warning // in every instance's bulletin
 }
 
 // flakyRecords is a store that can be made unreachable.
@@ -184,6 +187,13 @@ func (g *group) RoundTrip(r *http.Request) (*http.Response, error) {
 			g.marked = append(g.marked, id)
 			g.away++
 			g.most = max(g.most, g.away)
+			if !g.launchesFirst {
+				go g.replace(id)
+			}
+		}
+	case "TerminateInstanceInAutoScalingGroup":
+		if id := form.Get("InstanceId"); g.launchesFirst && form.Get("ShouldDecrementDesiredCapacity") == "false" {
+			g.launchesFirst = false
 			go g.replace(id)
 		}
 	}
@@ -211,7 +221,7 @@ func (g *group) lead(ctx context.Context, masters int) {
 	for range masters {
 		r := &Replacer{Scaling: g.clients.AutoScaling(), Records: g.records, Client: g.client,
 			Logger: slog.New(slog.DiscardHandler), Masters: g.spares,
-			Silence: Silence{After: replaceAfter, Gossips: g.gossips, Reports: g.reports, Warn: g.warn}}
+			LastSign: g.lastSign, Silence: Silence{After: replaceAfter, Gossips: g.gossips, Posts: g.posts, Warn: g.warn}}
 		go r.Run(ctx, func() map[string]*corev1.Node {
 			all, err := kube.List[corev1.Node](ctx, g.client, kube.Nodes, "", metav1.ListOptions{})
 			if err != nil {

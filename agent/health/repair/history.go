@@ -14,18 +14,12 @@ import (
 
 const (
 	historyPath = node.StateDir + "/health-history.json"
-	// pulsePath has the last time at which the agent saw etcd work. It is left behind only by an agent that is killed.
-	pulsePath = "/run/rekindle/health-pulse"
 
-	// resetsCheck fails after maxResets boots within resetWindow that followed no shutdown. Such a machine hangs again and again, and
-	// never for long enough to count as silent.
+	// resetsCheck fails after maxResets boots within resetWindow that followed no shutdown. It replaces nothing: each reset has cured
+	// the machine, and one cause can reset many.
 	resetsCheck = "resets"
 	maxResets   = 3
 	resetWindow = 3 * time.Hour
-
-	// restartWithin is how long etcd may run without an agent before its writes count as unsaved. More can lose the writes of that time.
-	// With less, an etcd that fails during a restart of the agent waits for an operator.
-	restartWithin = time.Minute
 )
 
 // history is what the checks have to know after a restart of the agent, or a reboot. Without it, less is replaced.
@@ -41,8 +35,8 @@ type history struct {
 	// The remaining fields are the only master's.
 	Rebooted time.Time `json:"rebooted,omitzero"` // when it has last rebooted itself
 	Failing  time.Time `json:"failing,omitzero"`  // the start of the failure that this reboot has not ended
-	Unsaved  bool      `json:"unsaved,omitempty"` // the store may have lacked writes when etcd last worked
-	Left     time.Time `json:"left,omitzero"`     // when the last agent stopped, if etcd went on working
+
+	Covers map[string]cover `json:"covers,omitempty"` // by etcd cluster
 }
 
 // loadHistory reads the history. It must run before the Subject is saved, whose absence shows a boot.
@@ -57,26 +51,8 @@ func (w *Watcher) loadHistory() {
 	}
 	w.history.Resets = w.history.Resets[max(0, len(w.history.Resets)-maxResets):]
 	w.history.Watching, w.saved = true, string(data)
-
-	if pulse, err := w.Host.Read(pulsePath); err == nil {
-		_ = w.history.Left.UnmarshalText(pulse) // it is written atomically
-	}
-	if !w.history.Left.IsZero() && time.Since(w.history.Left) > restartWithin {
-		w.history.Unsaved = true
-	}
-	w.history.Left = time.Time{}
-}
-
-// savePulse writes pulsePath, or removes it.
-func (w *Watcher) savePulse(ctx context.Context, etcdWorks bool) {
-	var err error
-	if etcdWorks {
-		err = node.WriteDurably(ctx, w.Host, pulsePath, []byte(time.Now().UTC().Format(time.RFC3339)), 0o600)
-	} else {
-		err = w.Host.Remove(pulsePath)
-	}
-	if err != nil {
-		w.Logger.Debug("health: pulse", "error", err)
+	if w.history.Covers == nil {
+		w.history.Covers = map[string]cover{}
 	}
 }
 
@@ -111,10 +87,8 @@ func (w *Watcher) saveHistory(ctx context.Context) error {
 		return err
 	}
 
-	if w.writer.pending != nil { // the result of an earlier write says nothing about this one
-		if err := w.writer.run(ctx); w.writer.pending != nil {
-			return err
-		}
+	if !w.writer.isIdle(ctx) {
+		return errors.New("an earlier write of the history has not ended")
 	}
 	w.writer = prober{Check: Check{Probe: func(ctx context.Context) error { return node.WriteDurably(ctx, w.Host, historyPath, data, 0o600) }}}
 	if err := w.writer.run(ctx); err != nil {
@@ -131,7 +105,7 @@ func (h history) resets(now time.Time) *checkState {
 		return nil
 	}
 	return &checkState{
-		prober:    prober{Check: Check{Name: resetsCheck, Replace: true}},
+		prober:    prober{Check: Check{Name: resetsCheck}},
 		err:       fmt.Errorf("the machine was reset %d times within %.0f hours", maxResets, resetWindow.Hours()),
 		since:     h.Resets[0],
 		hasPassed: true,

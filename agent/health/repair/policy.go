@@ -77,6 +77,11 @@ func checksOf(m probe.Machine) (all []Check) {
 	return all
 }
 
+// failedMember names the etcd cluster whose local member has failed its check.
+type failedMember string
+
+func (m failedMember) Error() string { return string(m) }
+
 // errorOf returns one probe's results as a check's error.
 func errorOf(found []probe.Failure) error {
 	var errs []error
@@ -86,7 +91,7 @@ func errorOf(found []probe.Failure) error {
 		case f.Unknown:
 			err = fmt.Errorf("%w: %w", ErrUnknown, err)
 		case f.Probe == probe.Etcd:
-			err = fmt.Errorf("%s: %w", strings.TrimPrefix(f.Component, probe.ComponentEtcd), err)
+			err = fmt.Errorf("%w: %w", failedMember(strings.TrimPrefix(f.Component, probe.ComponentEtcd)), err)
 		}
 		errs = append(errs, err)
 	}

@@ -59,6 +59,14 @@ func (q *prober) run(ctx context.Context) error {
 	}
 }
 
+// isIdle waits for a timed-out attempt, drops its result, and reports whether it has ended.
+func (q *prober) isIdle(ctx context.Context) bool {
+	if q.pending != nil {
+		_ = q.run(ctx) // that result says nothing about the next attempt
+	}
+	return q.pending == nil
+}
+
 // Run runs a check once and returns its result.
 func Run(ctx context.Context, c Check) status.Check {
 	return result(c.Name, (&prober{Check: c}).run(ctx), time.Now())

@@ -19,6 +19,8 @@ import (
 
 	rekindleaws "rekindle/agent/aws"
 	"rekindle/agent/controlplane/nodecontroller"
+	"rekindle/agent/health/bulletin"
+	"rekindle/agent/health/scaling"
 	"rekindle/agent/kube"
 	"rekindle/agent/store"
 	"rekindle/internal/sleep"
@@ -47,10 +49,12 @@ type Replacer struct {
 	// Masters returns the instances that run an etcd member, or nil if instance is not one of them. why is empty if etcd can tolerate
 	// losing it, and the reason otherwise.
 	Masters func(ctx context.Context, instance string) (members []string, why string, err error)
-	Silence Silence
+	// LastSign returns an instance's newest bulletin, and whether that is recent enough to show that the instance lives.
+	LastSign func(ctx context.Context, instance string) (sign bulletin.Sign, lives bool, err error)
+	Silence  Silence
 
-	silent  silences
-	outages outages
+	silent     silences
+	lastOutage time.Time
 }
 
 // Run handles requests and silent nodes until ctx ends. seen returns the Nodes that EC2 has confirmed, by instance ID.
@@ -63,7 +67,11 @@ func (r *Replacer) Run(ctx context.Context, seen func() map[string]*corev1.Node)
 	for sleep.About(ctx, lookEvery) == nil {
 		all := seen()
 		r.silent.update(all, r.Silence.Gossips, time.Now())
-		r.noteOutage(ctx, len(all))
+		outage := r.outage(len(all))
+		if outage != "" {
+			r.lastOutage = time.Now()
+		}
+
 		due := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(id string) bool { return r.checkOf(id, all) == "" })
 		maps.DeleteFunc(answers, func(id, _ string) bool { return r.checkOf(id, all) == "" })
 		maps.DeleteFunc(decided, func(_ string, at time.Time) bool { return time.Since(at) >= decideEvery })
@@ -76,7 +84,7 @@ func (r *Replacer) Run(ctx context.Context, seen func() map[string]*corev1.Node)
 				r.tell(ctx, all[id], answers[id])
 			}
 		}
-		r.Silence.Warn(r.describeSilent(answers)...)
+		r.Silence.Warn(r.describeSilent(answers, outage)...)
 	}
 }
 
@@ -88,17 +96,20 @@ func (r *Replacer) checkOf(id string, all map[string]*corev1.Node) string {
 	if request := nodecontroller.ReplaceRequestOf(all[id]); request != nil {
 		return cmp.Or(request.Check, "unnamed")
 	}
-	if since, silent := r.silent[id]; silent && time.Since(since) >= r.Silence.After {
+	if _, silent := r.silent[id]; silent && !time.Now().Before(r.dueAt(id)) {
 		return silentCheck
 	}
 	return ""
 }
 
 // describeSilent says what happens to the instances that have been silent for longest.
-func (r *Replacer) describeSilent(answers map[string]string) (texts []string) {
+func (r *Replacer) describeSilent(answers map[string]string, outage string) (texts []string) {
 	ids := slices.SortedFunc(maps.Keys(r.silent), func(a, b string) int { return cmp.Or(r.silent[a].Compare(r.silent[b]), strings.Compare(a, b)) })
 	for _, id := range ids[:min(maxDescribed, len(ids))] {
-		next := cmp.Or(answers[id], "the masters decide on its replacement at "+clock(r.silent[id].Add(r.Silence.After)))
+		next := cmp.Or(answers[id], "the masters decide on its replacement at "+clock(r.dueAt(id)))
+		if outage != "" {
+			next = "not now: " + outage
+		}
 		texts = append(texts, id+" has been silent since "+clock(r.silent[id])+": "+next)
 	}
 	return texts
@@ -137,15 +148,13 @@ func (r *Replacer) tell(ctx context.Context, n *corev1.Node, answer string) {
 func (r *Replacer) decide(ctx context.Context, id, check string, all map[string]*corev1.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, decideLimit)
 	defer cancel()
-	if nodecontroller.ReplaceRequestOf(all[id]) == nil {
-		if err := r.checkSilent(ctx, id, len(all)); err != nil {
-			return err
-		}
-	}
 
 	masters, why, err := r.Masters(ctx, id)
 	if err == nil && why != "" {
 		err = refusal(why)
+	}
+	if err == nil {
+		err = r.checkSigns(ctx, id, nodecontroller.ReplaceRequestOf(all[id]) == nil, masters != nil)
 	}
 	if err != nil {
 		return err
@@ -191,7 +200,7 @@ func (r *Replacer) mark(ctx context.Context, id, check string, masters []string,
 	switch {
 	case !there:
 		return refusal("it belongs to no Auto Scaling group")
-	case !isHealthy(own):
+	case strings.HasPrefix(aws.ToString(own.LifecycleState), string(types.LifecycleStateTerminating)) && !isHealthy(own):
 		return nil // marked already
 	case aws.ToString(own.LifecycleState) != string(types.LifecycleStateInService):
 		return refusal("its Auto Scaling lifecycle state is " + aws.ToString(own.LifecycleState))
@@ -200,9 +209,13 @@ func (r *Replacer) mark(ctx context.Context, id, check string, masters []string,
 	if err != nil {
 		return err
 	}
+	if !isHealthy(own) {
+		return r.hurry(ctx, id, masters != nil)
+	}
+
 	p, err := r.poolOf(group, id, all)
 	if masters != nil {
-		p, err = pool{name: "the control plane", size: len(masters), maxUnavailable: 1, listed: masters}, nil
+		p, err = pool{name: controlPlane, size: len(masters), maxUnavailable: 1, listed: masters}, nil
 		for _, m := range masters {
 			i, scaled := states[m]
 			inService := !scaled || isHealthy(i) && aws.ToString(i.LifecycleState) == string(types.LifecycleStateInService)
@@ -223,6 +236,16 @@ func (r *Replacer) mark(ctx context.Context, id, check string, masters []string,
 	return err
 }
 
+// hurry handles an instance that is marked as unhealthy, and still in service. Its group may be waiting for a successor, and a master's
+// successor waits for that master's end.
+func (r *Replacer) hurry(ctx context.Context, id string, isMaster bool) error {
+	if !isMaster {
+		return nil
+	}
+	r.Logger.Warn("health: asking the group to terminate an unhealthy master that is still in service", "instance", id)
+	return scaling.Terminate(ctx, r.Scaling, id)
+}
+
 // group returns the Auto Scaling group, or a refusal if it would not replace an unhealthy instance.
 func (r *Replacer) group(ctx context.Context, name string) (g types.AutoScalingGroup, err error) {
 	found, err := r.Scaling.DescribeAutoScalingGroups(ctx, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}})
@@ -233,11 +256,8 @@ func (r *Replacer) group(ctx context.Context, name string) (g types.AutoScalingG
 		return g, refusal("the Auto Scaling group " + name + " is being deleted")
 	}
 	g = found.AutoScalingGroups[0]
-	for _, s := range g.SuspendedProcesses {
-		// Without Launch the group would terminate the instance, and start no other.
-		if p := aws.ToString(s.ProcessName); p == "Launch" || p == "Terminate" || p == "ReplaceUnhealthy" {
-			return g, refusal("the Auto Scaling group " + name + " has suspended " + p)
-		}
+	if process := scaling.Suspended(g, scaling.Replacing...); process != "" {
+		return g, refusal("the Auto Scaling group " + name + " has suspended " + process)
 	}
 	return g, nil
 }
@@ -245,11 +265,19 @@ func (r *Replacer) group(ctx context.Context, name string) (g types.AutoScalingG
 // poolOf returns the budget of a group without masters. If most instances are unhealthy it refuses, since the cause is elsewhere.
 func (r *Replacer) poolOf(g types.AutoScalingGroup, id string, all map[string]*corev1.Node) (pool, error) {
 	p := pool{name: "the Auto Scaling group " + aws.ToString(g.AutoScalingGroupName), size: int(aws.ToInt32(g.DesiredCapacity))}
-	if _, silent := r.silent[id]; p.size > 1 || silent { // a group of one loses nothing with a silent instance
+	_, silent := r.silent[id]
+	if p.size == 1 && silent && len(r.silent) > 1 { // groups of one may hold all replicas of a database, and none has a majority to ask
+		return p, refusal("it is the only instance of " + p.name + ", and other Nodes are silent too, so the machine may not be the cause")
+	}
+	if p.size > 1 || silent { // a group of one serves nothing with a silent instance
 		p.maxUnavailable = max(1, p.size/10)
 	}
+
 	unhealthy := 1
 	for _, i := range g.Instances {
+		if !scaling.Counts(i.LifecycleState) {
+			continue
+		}
 		other := aws.ToString(i.InstanceId)
 		p.listed = append(p.listed, other)
 		if other == id {

@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -107,6 +108,27 @@ func TestBudget(t *testing.T) {
 	}
 }
 
+// A group that launches first keeps an unhealthy master until its successor is ready, and that successor waits for the master's end.
+func TestAMarkedMasterThatStaysInServiceIsTerminated(t *testing.T) {
+	play(t, 1, true, func(g *group) {
+		g.launchesFirst = true
+		r := &Replacer{Scaling: g.clients.AutoScaling(), Records: g.records, Logger: slog.New(slog.DiscardHandler)}
+		for range 2 {
+			if err := r.ReplaceOnlyMaster(g.Context(), "i-1", diskCheck); err != nil {
+				g.Fatal(err)
+			}
+			pass(lag)
+		}
+
+		pass(ends + begins)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.instances["i-1"] != "" {
+			g.Errorf("got the instances %v, want i-1 terminated", g.instances)
+		}
+	})
+}
+
 // The guard may power an only master off only if its group would launch a successor.
 func TestCheckGroup(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -119,6 +141,7 @@ func TestCheckGroup(t *testing.T) {
 		"no launch":     {func(g *group) { g.suspended = "Launch" }, "has suspended Launch"},
 		"no end":        {func(g *group) { g.suspended = "Terminate" }, "has suspended Terminate"},
 		"no successor":  {func(g *group) { g.suspended = "ReplaceUnhealthy" }, "has suspended ReplaceUnhealthy"},
+		"no checks":     {func(g *group) { g.suspended = "HealthCheck" }, "has suspended HealthCheck"},
 		"no rebalance":  {func(g *group) { g.suspended = "AZRebalance" }, "<nil>"},
 		"AWS is silent": {func(g *group) { g.silent = true }, "no route to host"},
 	} {

@@ -10,6 +10,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"rekindle/agent/health/bulletin"
+	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 )
 
 const replaceAfter = 15 * time.Minute
@@ -20,14 +24,17 @@ func (g *group) gossips(id string) bool {
 	return slices.Contains(g.gossiping, id)
 }
 
-func (g *group) reports(_ context.Context, id string) (bool, error) {
+func (g *group) lastSign(_ context.Context, id string) (sign bulletin.Sign, lives bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.records.unreachable.Load() {
-		return false, errHung
+		return sign, false, errHung
 	}
-	return slices.Contains(g.reporting, id), nil
+	sign.Status = &status.Status{Warnings: g.posted}
+	return sign, slices.Contains(g.reporting, id), nil
 }
+
+func (g *group) posts() bool { return !g.records.unreachable.Load() }
 
 func (g *group) warn(messages ...string) {
 	g.mu.Lock()
@@ -94,6 +101,21 @@ func TestTwoHungMachinesAreReplacedInTurn(t *testing.T) {
 	})
 }
 
+func TestAMasterWhoseDiskHasMoreThanTheStoreIsKept(t *testing.T) {
+	for _, reason := range []reasons.Reason{reasons.AuditLogNotUploaded, reasons.EtcdDataSetAside} {
+		led(t, 3, true, func(g *group) {
+			g.mu.Lock()
+			g.posted = []status.Warning{{Reason: reason}}
+			g.mu.Unlock()
+			g.setReady(corev1.ConditionUnknown, "i-1")
+			pass(replaceAfter + 2*decideEvery)
+			if got := g.all(); got != "" || !strings.Contains(g.warned(), string(reason)) {
+				g.Errorf("got %q marked and the warning %q, want none and %s", got, g.warned(), reason)
+			}
+		})
+	}
+}
+
 func TestSilenceThatReplacesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(*group)
@@ -150,12 +172,12 @@ func TestEndOfAnOutageReplacesOnlyTheDead(t *testing.T) {
 					pass(length)
 					c.outage(g, false)
 
-					pass(returnWithin - askStoreEvery - lookEvery)
+					pass(bulletin.TroubleInterval + time.Minute)
 					if got := g.all(); got != "" {
 						t.Errorf("got %q marked as the outage ends, want none", got)
 					}
 					c.comeBack(g)
-					pass(3 * decideEvery)
+					pass(replaceAfter - bulletin.TroubleInterval)
 					if got := g.all(); got != "i-2" {
 						t.Errorf("got %q marked, want i-2; the warning is %q", got, g.warned())
 					}

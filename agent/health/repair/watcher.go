@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/config"
 	"rekindle/agent/health/probe"
+	"rekindle/agent/health/proof"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/status"
@@ -57,13 +58,15 @@ type Watcher struct {
 	history   history
 	saved     string // the history on the disk
 	writer    prober // of the history
+	reader    prober // of etcd's logs
 	lastRound time.Time
 
 	// The only master's state.
-	isAlone, etcdWorks bool
-	excused            time.Time // when it last had an excuse for a failure
-	due                time.Time // of its next cure
-	curing             string    // what it does next, for the status
+	isAlone bool
+	logs    []proof.Log // as of the last round
+	excused time.Time   // when it last had an excuse for a failure
+	due     time.Time   // of its next cure
+	curing  string      // what it does next, for the status
 }
 
 // saveChecks returns this node's checks, and saves their Subject for `rekindle health`.
@@ -130,12 +133,8 @@ func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Chec
 	w.loadHistory()
 	defer func() {
 		w.history.Watching = false
-		if w.etcdWorks && !w.Ending.Load() {
-			w.history.Left = time.Now().UTC()
-		}
-		if w.saveHistory(context.WithoutCancel(ctx)) == nil { // it logs the error
-			w.savePulse(ctx, false)
-		}
+		w.noteStored()
+		_ = w.saveHistory(context.WithoutCancel(ctx)) // it logs the error
 	}()
 
 	var all []*checkState
@@ -153,12 +152,31 @@ func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Chec
 		if left := time.Until(w.due); left > 0 {
 			pause = min(pause, left)
 		}
-		select {
-		case <-ctx.Done():
+		w.rest(ctx, pause)
+		if ctx.Err() != nil {
 			return
-		case <-time.After(pause):
+		}
+	}
+}
+
+// rest waits for the next round of checks.
+func (w *Watcher) rest(ctx context.Context, pause time.Duration) {
+	var notes <-chan time.Time
+	if w.mayCondemn() {
+		notes = time.Tick(noteEvery)
+	}
+
+	for over := time.After(pause); ; {
+		select {
+		case <-notes:
+			w.noteStored()
 		case <-w.NodeLost:
 			w.registerAgain(ctx)
+			return
+		case <-over:
+			return
+		case <-ctx.Done():
+			return
 		}
 	}
 }
@@ -171,9 +189,9 @@ func (w *Watcher) act(ctx context.Context, all []*checkState) {
 		all = append(slices.Clone(all), resets)
 	}
 
+	w.logs = w.noteLogs(ctx, all)
 	alone := w.cureAlone(ctx, all)
 	_ = w.saveHistory(ctx) // it logs the error
-	w.savePulse(ctx, w.etcdWorks)
 	w.repair(ctx, all)
 	w.report(all)
 
@@ -279,6 +297,8 @@ func (w *Watcher) nextAction(c *checkState) string {
 		return c.Unit + " is not running, and systemd will restart it"
 	case w.restartable(c):
 		return fmt.Sprintf("the agent restarted %s %d of %d times, and tries again at %s", c.Unit, c.restarts.Count, maxRestarts, clock(c.restarts.Next))
+	case c.Name == resetsCheck:
+		return "`journalctl --boot -1` may show why it hung; if no other node has this fault, terminate the instance"
 	case !c.Replace:
 		return "a new machine would not fix it, so this needs an operator"
 	case w.curing != "":

@@ -138,7 +138,7 @@ func All() []Explanation {
 		{InstanceSilent, "another instance runs, but its Node has stopped reporting",
 			"nothing, unless the message says why the masters do not replace it; to replace the node yourself, terminate its instance"},
 		{InstanceCondemned, "another instance is about to be terminated, and does not answer",
-			"nothing, unless the message names a permission: then give the masters the policy that `rekindle iam` prints"},
+			"nothing, unless the message says why the masters wait; if it names a permission, give them the policy that `rekindle iam` prints"},
 		{AddonFailed, "an add-on could not be applied, or the store's add-ons could not be read",
 			"correct what the message names; if that is a file, run `rekindle publish` again; the agent keeps trying"},
 

@@ -112,6 +112,8 @@ func TestAbsentMasters(t *testing.T) {
 			change: func(r *Records) { r.addMaster("i-b", 0); r.Health.Mode = config.HealthReplace }},
 		"it is condemned": {silent: time.Minute, want: Down, hides: "aws ec2", change: (*Records).condemn,
 			shows: "ends it after a minute of silence. Otherwise the hook end holds it for up to 180 s"},
+		"it is in Standby": {silent: time.Minute, want: Down, shows: "nothing replaces it, because it is in Standby",
+			change: func(r *Records) { r.condemn(); r.Groups[0].Instances[0].LifecycleState = "Standby" }},
 		"nobody ends it": {silent: 4 * time.Minute, want: Down, shows: "aws ec2 terminate-instances", change: (*Records).condemn},
 		"EC2 does not find it": {silent: time.Minute, want: Down, shows: "another account", hides: "is terminated",
 			change: func(r *Records) { r.Machines["i-a"] = Machine{State: aws.NotFound} }},

@@ -10,6 +10,7 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/etcd"
+	"rekindle/agent/health/scaling"
 	"rekindle/internal/human"
 )
 
@@ -19,10 +20,6 @@ const (
 	// endedWithin is how long a condemned machine may be silent before the masters should have ended it.
 	endedWithin = 3 * time.Minute
 )
-
-// replacing are the processes that a group needs to replace an instance.
-// https://docs.aws.amazon.com/autoscaling/ec2/userguide/understand-how-suspending-processes-affects-other-processes.html
-var replacing = []string{"HealthCheck", "ReplaceUnhealthy", "Terminate", "Launch"}
 
 // forecast words what happens to an absent server, and what the operator can do. A script in test/scripts runs each of its commands.
 type forecast struct {
@@ -75,7 +72,7 @@ func (f forecast) aws(words ...string) string {
 // hindrances returns the group's suspended processes that keep it from replacing the server.
 func (f forecast) hindrances() []string {
 	suspended := cmp.Or(f.Group, new(Group)).Suspended
-	return slices.DeleteFunc(slices.Clone(replacing), func(p string) bool { return !slices.Contains(suspended, p) })
+	return slices.DeleteFunc(slices.Clone(scaling.Replacing), func(p string) bool { return !slices.Contains(suspended, p) })
 }
 
 // successor says where the server's successor is.
@@ -205,6 +202,8 @@ func (f forecast) silent() {
 	judged := slices.ContainsFunc(f.o.Masters, Node.serves)
 	fails := slices.ContainsFunc(f.machine.Failed, func(check string) bool { return check != "ebs" })
 	switch {
+	case f.Group != nil && f.Group.Lifecycle == "Standby":
+		f.Next = "nothing replaces it, because it is in Standby"
 	case len(f.hindrances()) > 0 && !slices.Equal(f.hindrances(), []string{"Launch"}):
 		f.Next = "nothing replaces it, because its group has suspended " + human.List(f.hindrances()...)
 	case fails && f.machine.Group != "":

@@ -94,14 +94,20 @@ func TestLeastRights(t *testing.T) {
 	}
 }
 
-// hangMaster makes the only master hang in its termination hook, so that its successor has to end it.
+// hangMaster makes the only master hang in a group that launches first. Its successor has to end it in service, in its termination hook
+// and in its shutdown.
 func hangMaster(ctx context.Context, t *testing.T, r *region.Region) {
 	t.Helper()
 	awaitStates(ctx, t, r, "minion", "InService") // it needs a master for that
 	awaitStates(ctx, t, r, "master", "InService")
-	if err := r.Hang(r.Members("master")[0].ID, region.Hang{CheckFails: true}); err != nil {
+
+	r.Cloud.LaunchBeforeTerminate(true)
+	r.Cloud.SetDelays(cloud.Delays{HungShutdown: time.Hour})
+	old := r.Members("master")[0].ID
+	if err := r.Hang(old, region.Hang{CheckFails: true}); err != nil {
 		t.Fatal(err)
 	}
+	ready(ctx, t, r, "master", old)
 }
 
 // awaitAction waits until a node of the role has made that request.

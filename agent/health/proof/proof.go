@@ -1,0 +1,76 @@
+// Package proof answers one question for all who end a master: may its disk go?
+//
+// A disk may go only if the store is known to have what the disk holds. A missing warning is no such knowledge, because an agent that
+// has not begun its backups does not warn about them. So the answer compares two times: etcd's last write to its log, and the time
+// up to which a delta has proved the store.
+//
+//	who asks                     with the status of      and the log's time from
+//	the only master (repair)     its own agent           its disk
+//	its next boot (guard)        its last agent          its disk
+//	another master (repair)      its last bulletin       none: the other members of etcd have its writes
+//	its successor (condemned)    its last bulletin       that bulletin, if it has etcd's only member
+package proof
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"rekindle/agent/health/bulletin"
+	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
+)
+
+// Unstored is how much of etcd's last writes the end of an only master may cost. It has to outlast a round of checks and a delta.
+const Unstored = time.Minute
+
+// Log is what is known about the log of an etcd member that has no other members beside it.
+type Log struct {
+	Written time.Time // the member wrote nothing after this time
+	Covers  time.Time // the writes up to this time may go with the disk; zero if nothing is proved
+}
+
+// MayGo returns nil if a master's disk may be destroyed. Otherwise its error says what would be lost, and what to do. The error's
+// text is stable while its cause lasts. warnings are those of that master's agent.
+func MayGo(warnings []status.Warning, logs ...Log) error {
+	for _, w := range warnings {
+		switch w.Reason {
+		case reasons.AuditLogNotUploaded:
+			return fmt.Errorf("the store lacks audit records (%s); save the audit log before you terminate the instance", w.Reason)
+		case reasons.EtcdDataSetAside:
+			return fmt.Errorf("its disk has etcd data that was set aside (%s); delete that data if the cluster does not need it, "+
+				"or terminate the instance yourself", w.Reason)
+		}
+	}
+
+	for _, log := range logs {
+		if log.Written.After(log.Covers) {
+			return errors.New("the store may lack writes of etcd; save /var/lib/etcd before you terminate the instance")
+		}
+	}
+	return nil
+}
+
+// Reported is MayGo for another master, by its last bulletin. alone says that it has etcd's only member.
+func Reported(b bulletin.Bulletin, alone bool) error {
+	if b.Status == nil || alone && len(b.Status.Etcd) == 0 {
+		return errors.New("no report says what its disk holds; save /var/lib/etcd before you terminate the instance")
+	}
+	if !alone {
+		return MayGo(b.Status.Warnings)
+	}
+
+	var logs []Log
+	for _, e := range b.Status.Etcd {
+		logs = append(logs, Log{Written: b.Written, Covers: Covers(e)})
+	}
+	return MayGo(b.Status.Warnings, logs...)
+}
+
+// Covers returns the Log.Covers that a member's status proves.
+func Covers(e status.Etcd) time.Time {
+	if e.Delta == nil || e.Delta.Proved.IsZero() {
+		return time.Time{}
+	}
+	return e.Delta.Proved.Add(Unstored)
+}
