@@ -117,7 +117,8 @@ func (e *Ender) judge(ctx context.Context, i instance, who suspect, f *file) str
 	case found == dead && (i != f.triedAs || time.Since(f.tried) >= againAfter):
 		f.tried, f.triedAs, f.outcome = time.Now(), i, e.end(ctx, i, who, seen.sign)
 	case found == suspected && i.isCondemned():
-		return fmt.Sprintf("%s is condemned and silent: this master hurries its end at about %s", i.id, f.first.at.Add(silentFor).UTC().Format("15:04:05 UTC"))
+		at := f.first.at.Add(silentFor).UTC().Format("15:04:05 UTC")
+		return fmt.Sprintf("%s is condemned and silent: this master hurries its end at about %s", i.id, at)
 	case found == unknown && i.isCondemned():
 		return i.id + " is condemned and does not answer, but its agent is too old to show whether it lives: its hook has to time out"
 	case found != dead:

@@ -65,9 +65,11 @@ func (g Group) Living() []Member {
 // Member is an instance of a group.
 type Member struct {
 	InstanceID, Zone string
-	State            string // InService, Standby, Terminating:Retained, Warmed:Stopped; Pending or Terminating, also with Warmed: before and :Wait or :Proceed after
-	Health           string // Healthy, Unhealthy
-	Gone             bool   // EC2 says shutting-down or terminated
+	// State is InService, Standby, Terminating:Retained or Warmed:Stopped. It can also be Pending or Terminating, with Warmed: before
+	// and :Wait or :Proceed after.
+	State  string
+	Health string // Healthy, Unhealthy
+	Gone   bool   // EC2 says shutting-down or terminated
 }
 
 // Activity is a launch or termination that the group undertook.

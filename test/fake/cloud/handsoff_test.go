@@ -46,6 +46,7 @@ func TestStandbyHasNoHealthChecksAndNoHooks(t *testing.T) {
 }
 
 func TestWhenAnUnhealthyMemberEnds(t *testing.T) {
+	endsFirst := &cloud.Maintenance{MaxHealthyPercentage: 100}
 	for name, c := range map[string]struct {
 		launchFirst bool
 		policy      *cloud.Maintenance
@@ -54,7 +55,7 @@ func TestWhenAnUnhealthyMemberEnds(t *testing.T) {
 	}{
 		"by default":               {want: []string{"Terminating:Wait", "Pending:Wait"}},
 		"the account's setting":    {launchFirst: true, want: []string{"InService", "Pending:Wait"}},
-		"a policy that ends first": {launchFirst: true, policy: &cloud.Maintenance{MaxHealthyPercentage: 100}, want: []string{"Terminating:Wait", "Pending:Wait"}},
+		"a policy that ends first": {launchFirst: true, policy: endsFirst, want: []string{"Terminating:Wait", "Pending:Wait"}},
 		"Terminate is suspended":   {suspended: []string{"Terminate"}, want: []string{"InService"}},
 	} {
 		t.Run(name, func(t *testing.T) {
