@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"golang.org/x/net/http/httpproxy"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
@@ -54,8 +55,18 @@ type Options struct {
 // Client is an API server client. It reloads certificates when their files change, and is safe for concurrent use.
 type Client struct {
 	dynamic.Interface
-	rest *rest.RESTClient
+	rest   *rest.RESTClient
+	dryRun []string
 }
+
+// DryRun returns a client whose Apply, Write, Patch and Merge pass admission and validation, but store
+// nothing. Its other methods are unchanged.
+func (c *Client) DryRun() *Client {
+	return &Client{Interface: c.Interface, rest: c.rest, dryRun: []string{metav1.DryRunAll}}
+}
+
+// IsDryRun reports whether the client comes from DryRun.
+func (c *Client) IsDryRun() bool { return len(c.dryRun) > 0 }
 
 // Open reads the kubeconfig. It does not connect.
 func Open(o Options) (*Client, error) {

@@ -24,11 +24,23 @@ const (
 // Lead runs do on one node at a time: the holder of the named Lease in kube-system. self is this node's holder identity. do's context is
 // cancelled when the lease is lost, and do is called again when the lease is reacquired. Lead returns when ctx ends.
 func Lead(ctx context.Context, c *Client, name, self string, logger *slog.Logger, do func(ctx context.Context)) {
+	Campaign(ctx, c, name, self, func(err error) {
+		if err != nil {
+			logger.Debug("lease", "lease", name, "error", err)
+		}
+	}, do)
+}
+
+// Campaign is Lead for a caller that acts on errors. attempted gets the error of each attempt to acquire
+// the lease, or nil. It never runs beside do.
+func Campaign(ctx context.Context, c *Client, name, self string, attempted func(error), do func(ctx context.Context)) {
 	l := &lease{client: c, name: name, self: self}
 	for ctx.Err() == nil {
-		if held, err := l.renew(ctx); err != nil && ctx.Err() == nil {
-			logger.Debug("lease", "lease", name, "error", err)
-		} else if held {
+		held, err := l.renew(ctx)
+		if ctx.Err() == nil {
+			attempted(err)
+		}
+		if held {
 			l.lead(ctx, do)
 			continue
 		}

@@ -82,7 +82,7 @@ func (c *Client) patch(ctx context.Context, resource schema.GroupVersionResource
 	if subresource != "" {
 		subresources = []string{subresource}
 	}
-	_, err = c.in(resource, namespace).Patch(ctx, name, kind, data, metav1.PatchOptions{}, subresources...)
+	_, err = c.in(resource, namespace).Patch(ctx, name, kind, data, metav1.PatchOptions{DryRun: c.dryRun}, subresources...)
 	return err
 }
 
@@ -103,18 +103,13 @@ func (c *Client) Find(ctx context.Context, kind schema.GroupVersionKind) (resour
 	if kind.Group == "" {
 		path = "/api/" + kind.Version
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	data, err := c.rest.Get().AbsPath(path).Do(ctx).Raw()
+	var served metav1.APIResourceList
+	err = c.discover(ctx, path, &served)
 	if apierrors.IsNotFound(err) {
 		return resource, false, fmt.Errorf("%w: %s: %s is not served", ErrNoKind, kind.Kind, kind.GroupVersion())
 	}
 	if err != nil {
-		return resource, false, fmt.Errorf("%s: %w", path, err)
-	}
-	var served metav1.APIResourceList
-	if err := json.Unmarshal(data, &served); err != nil {
-		return resource, false, fmt.Errorf("%s: %w", path, err)
+		return resource, false, err
 	}
 	for _, r := range served.APIResources {
 		if r.Kind == kind.Kind && !strings.Contains(r.Name, "/") {
@@ -124,13 +119,47 @@ func (c *Client) Find(ctx context.Context, kind schema.GroupVersionKind) (resour
 	return resource, false, fmt.Errorf("%w: %s of %s", ErrNoKind, kind.Kind, kind.GroupVersion())
 }
 
+// FindAnyVersion is Find for whichever version of its group serves a kind.
+func (c *Client) FindAnyVersion(ctx context.Context, kind schema.GroupKind) (schema.GroupVersionResource, error) {
+	group := metav1.APIGroup{Versions: []metav1.GroupVersionForDiscovery{{Version: "v1"}}}
+	if kind.Group != "" {
+		group.Versions = nil
+		if err := c.discover(ctx, "/apis/"+kind.Group, &group); err != nil && !apierrors.IsNotFound(err) {
+			return schema.GroupVersionResource{}, err
+		}
+	}
+
+	for _, served := range group.Versions {
+		resource, _, err := c.Find(ctx, kind.WithVersion(served.Version))
+		if !errors.Is(err, ErrNoKind) {
+			return resource, err
+		}
+	}
+	return schema.GroupVersionResource{}, fmt.Errorf("%w: %s", ErrNoKind, kind)
+}
+
+// discover reads a discovery document.
+func (c *Client) discover(ctx context.Context, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	data, err := c.rest.Get().AbsPath(path).Do(ctx).Raw()
+	if err == nil {
+		err = json.Unmarshal(data, into)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
 // Apply performs a server-side apply as manager and returns the resulting object. Fields that manager applied before and now omits are
 // removed. On a conflict with another manager, force takes ownership of the field. Without force nothing changes, and the error
 // satisfies apierrors.IsConflict.
 func (c *Client) Apply(ctx context.Context, resource schema.GroupVersionResource, object *unstructured.Unstructured, manager string, force bool) (*unstructured.Unstructured, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return c.in(resource, object.GetNamespace()).Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: manager, Force: force})
+	return c.in(resource, object.GetNamespace()).Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: manager, Force: force, DryRun: c.dryRun})
 }
 
 // OnlyUID returns options that delete only the object with this UID, and leave its dependents to the garbage collector. If the object
@@ -151,9 +180,9 @@ func Write[T any](ctx context.Context, c *Client, resource schema.GroupVersionRe
 	defer cancel()
 	in := c.in(resource, untyped.GetNamespace())
 	if untyped.GetResourceVersion() == "" {
-		untyped, err = in.Create(ctx, untyped, metav1.CreateOptions{})
+		untyped, err = in.Create(ctx, untyped, metav1.CreateOptions{DryRun: c.dryRun})
 	} else {
-		untyped, err = in.Update(ctx, untyped, metav1.UpdateOptions{})
+		untyped, err = in.Update(ctx, untyped, metav1.UpdateOptions{DryRun: c.dryRun})
 	}
 	if err != nil {
 		return nil, err

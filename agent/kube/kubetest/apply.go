@@ -66,6 +66,10 @@ func (s *Server) apply(w http.ResponseWriter, r *http.Request, k key, current, w
 		answer(w, current)
 		return
 	}
+	if query.Has("dryRun") {
+		answer(w, next)
+		return
+	}
 	s.owners[k] = owners
 	answer(w, s.put(k, next, map[bool]string{true: "MODIFIED", false: "ADDED"}[current != nil]))
 }

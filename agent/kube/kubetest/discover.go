@@ -19,8 +19,11 @@ var served = map[string]metav1.APIResource{
 	"api/v1/serviceaccounts": {Kind: "ServiceAccount", Namespaced: true},
 	"api/v1/services":        {Kind: "Service", Namespaced: true},
 
-	"apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies":       {Kind: "MutatingAdmissionPolicy"},
-	"apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicybindings": {Kind: "MutatingAdmissionPolicyBinding"},
+	"apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies":         {Kind: "MutatingAdmissionPolicy"},
+	"apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicybindings":   {Kind: "MutatingAdmissionPolicyBinding"},
+	"apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies":       {Kind: "ValidatingAdmissionPolicy"},
+	"apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings": {Kind: "ValidatingAdmissionPolicyBinding"},
+	"apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations":   {Kind: "ValidatingWebhookConfiguration"},
 
 	"apis/apiextensions.k8s.io/v1/customresourcedefinitions": {Kind: "CustomResourceDefinition"},
 	"apis/apps/v1/daemonsets":                                {Kind: "DaemonSet", Namespaced: true},
@@ -32,17 +35,21 @@ var served = map[string]metav1.APIResource{
 	"apis/rbac.authorization.k8s.io/v1/clusterroles":         {Kind: "ClusterRole"},
 }
 
-// isDiscovery reports whether a path is a discovery request, such as /api/v1 or /apis/apps/v1.
+// isDiscovery reports whether a path is a discovery request, such as /api/v1, /apis/apps or /apis/apps/v1.
 func isDiscovery(url string) bool {
 	parts := strings.Split(strings.Trim(url, "/"), "/")
-	return parts[0] == "api" && len(parts) == 2 || parts[0] == "apis" && len(parts) == 3
+	return len(parts) == 2 || parts[0] == "apis" && len(parts) == 3
 }
 
-// discover lists the kinds of a group version, including those defined by CustomResourceDefinitions.
+// discover lists the versions of a group or the kinds of a group version, including those defined by CustomResourceDefinitions.
 func (s *Server) discover(w http.ResponseWriter, url string) {
 	version := strings.Trim(url, "/")
 	list := metav1.APIResourceList{GroupVersion: strings.TrimPrefix(strings.TrimPrefix(version, "apis/"), "api/")}
+	var group metav1.APIGroup
 	add := func(resource string, kind metav1.APIResource) {
+		if path.Dir(path.Dir(resource)) == version {
+			group.Versions = append(group.Versions, metav1.GroupVersionForDiscovery{Version: path.Base(path.Dir(resource))})
+		}
 		if path.Dir(resource) == version {
 			kind.Name = path.Base(resource)
 			list.APIResources = append(list.APIResources, kind)
@@ -68,6 +75,10 @@ func (s *Server) discover(w http.ResponseWriter, url string) {
 			name, _ := text(v, "name")
 			add("apis/"+group+"/"+name+"/"+plural, metav1.APIResource{Kind: kind, Namespaced: scope == "Namespaced"})
 		}
+	}
+	if len(group.Versions) > 0 {
+		answer(w, group)
+		return
 	}
 	if len(list.APIResources) == 0 {
 		fail(w, http.StatusNotFound, "NotFound")

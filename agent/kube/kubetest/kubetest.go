@@ -192,6 +192,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case found && current["status"] != nil:
 			next["status"] = current["status"]
 		}
+		if r.URL.Query().Has("dryRun") {
+			answer(w, next)
+			return
+		}
 		s.track(r, k, current, next, subresource)
 		answer(w, s.put(k, next, map[bool]string{true: "MODIFIED", false: "ADDED"}[found]))
 	}
