@@ -1,23 +1,23 @@
-// Package addons applies a cluster's add-ons: the built-in CoreDNS, and the files under addons/ in the store.
-//
-// One master at a time calls Round repeatedly. A round applies every object server-side, as field manager "rekindle", and prunes
-// previously applied objects that are no longer in any file. A ConfigMap holds the inventory. It is written before the objects, so an
-// interrupted round leaves no untracked objects behind.
 package addons
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"path"
+	"slices"
 	"strings"
+	"time"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"rekindle/agent/controlplane/addons/objects"
 	"rekindle/agent/kube"
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 )
 
 // Manager is the agent's field manager for server-side apply.
@@ -71,6 +71,9 @@ type Reconciler struct {
 	kinds  map[schema.GroupVersionKind]kind // API discovery cache
 
 	policies policies
+
+	rolloutStates []string  // the states of the workloads that old objects have waited for
+	progressed    time.Time // when the last of them was first seen
 }
 
 // New returns a Reconciler. The client needs administrator permissions.
@@ -79,47 +82,109 @@ func New(client *kube.Client, logger *slog.Logger) *Reconciler {
 		policies: policies{versions: map[identity]string{}}}
 }
 
+// maxRestarts bounds how often a round starts again after it has changed a webhook or a policy. An
+// error names only the first one that is in the way.
+const maxRestarts = 3
+
 // Round applies want once and returns the status of every file. An error means that the round could not start, or that another master
 // took over.
 func (rec *Reconciler) Round(ctx context.Context, want Wanted) ([]status.Addon, error) {
-	r := &round{Reconciler: rec, want: want, placed: map[identity]*object{}, results: map[string]*result{},
-		defined: map[string]bool{}, waiting: map[string]bool{}}
-	var err error
+	for restarts := 0; ; restarts++ {
+		report, err := rec.attempt(ctx, want)
+		if !errors.Is(err, errUnblocked) || restarts == maxRestarts {
+			return report, err
+		}
+		if err := sleep.For(ctx, policyDelay); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// attempt runs a round, and then clears away the webhooks and policies that its errors name.
+func (rec *Reconciler) attempt(ctx context.Context, want Wanted) ([]status.Addon, error) {
+	r, err := rec.begin(ctx, want)
+	if err != nil {
+		return nil, err
+	}
+
+	err = r.run(ctx)
+	if errors.Is(err, errUnblocked) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, cmp.Or(r.unblock(ctx, err), err)
+	}
+
+	var failures []error
+	for _, file := range r.order {
+		failures = append(failures, r.results[file].errs...)
+	}
+	if err := r.unblock(ctx, errors.Join(failures...)); err != nil {
+		return nil, err
+	}
+	return r.report(), nil
+}
+
+// begin reads the inventory, the files and the cluster. It writes nothing.
+func (rec *Reconciler) begin(ctx context.Context, want Wanted) (r *round, err error) {
+	r = &round{Reconciler: rec, want: want, placed: map[identity]*object{}, results: map[string]*result{},
+		defined: map[string]bool{}, waiting: map[string]bool{}, stops: map[string]stop{}, down: map[string]bool{}}
 	if r.inventory, err = loadInventory(ctx, rec.client); err != nil {
 		return nil, err
 	}
 	if err := r.hold(ctx); err != nil {
 		return nil, err
 	}
+
 	r.read()
 	if err := r.skipProvidedBuiltins(ctx); err != nil {
 		return nil, err
 	}
 	r.skipReplacedBuiltins()
+	r.all = slices.Clone(r.objects)
+	return r, r.observe(ctx)
+}
+
+// run takes the steps that doc.go describes.
+func (r *round) run(ctx context.Context) error {
 	r.cancelRemovals(ctx)
+	for _, file := range r.order {
+		if r.broken(file) {
+			r.stopFailed(file)
+		}
+	}
+	if err := r.review(ctx); err != nil {
+		return err
+	}
+	r.dropStopped()
+
 	releases := r.findReleases()
 	if err := r.apply(ctx, r.objects); err != nil {
-		return nil, err
+		return err
 	}
 	for _, rel := range releases {
 		if err := r.advance(ctx, rel); err != nil {
-			return nil, err
+			return err
 		}
 	}
+
+	r.successor = r.awaitedSuccessor()
 	if err := r.uninstall(ctx); err != nil {
-		return nil, err
+		return err
 	}
 	if err := r.prune(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	return r.report(), r.inventory.save(ctx)
+	r.endUpgrades()
+	return r.inventory.save(ctx)
 }
 
 // round holds the state of one call to Round.
 type round struct {
 	*Reconciler
 	want      Wanted
-	objects   []*object // from all files, in order
+	all       []*object // from all files, in order
+	objects   []*object // those that are left to apply
 	placed    map[identity]*object
 	inventory *inventory
 	held      []string // files that are not applied
@@ -127,6 +192,11 @@ type round struct {
 	results   map[string]*result
 	defined   map[string]bool // files that have an object or a hook
 	waiting   map[string]bool // files whose objects stay as they are until a hook has run
+
+	stops     map[string]stop // by add-on
+	down      map[string]bool // for each installed add-on, whether one of its workloads has no available pod
+	successor successor       // what the old objects wait for
+	postponed bool            // an old object stays because of it
 }
 
 // object is a desired object.
@@ -135,6 +205,12 @@ type object struct {
 	builtin string // name of its built-in add-on, if any
 	kind    kind
 	missing error // why it cannot be applied yet
+
+	key, digest string                     // of its name and of its text, as the file has them
+	changed     bool                       // the inventory has another digest
+	exists      bool                       // the cluster has this namespace or CRD
+	afterHooks  bool                       // its dry run has to wait for the hooks
+	applied     *unstructured.Unstructured // the API server's answer
 }
 
 func (o *object) entry() entry {
@@ -164,7 +240,10 @@ func (r *round) read() {
 			continue
 		}
 		for _, o := range all {
-			r.objects = append(r.objects, &object{Object: o, builtin: builtin(f.Name)})
+			next := &object{Object: o, builtin: builtin(f.Name)}
+			next.key, next.digest = digests(o)
+			next.changed = r.inventory.digests[next.key] != next.digest
+			r.objects = append(r.objects, next)
 		}
 		result.Objects, r.defined[f.Name] = len(all), len(all) > 0
 	}
@@ -178,7 +257,7 @@ func (r *round) read() {
 // result is the outcome for one file.
 type result struct {
 	status.Addon
-	errs   []string
+	errs   []error
 	notes  []string
 	broken bool // the file could not be read or parsed
 }
@@ -197,14 +276,18 @@ func (r *round) broken(file string) bool { return r.results[file] != nil && r.re
 func (r *result) fail(err error) {
 	r.State = status.AddonFailed
 	r.Failed++
-	r.errs = append(r.errs, err.Error())
+	r.errs = append(r.errs, err)
 }
 
 func (r *round) report() []status.Addon {
 	all := make([]status.Addon, 0, len(r.order))
 	for _, file := range r.order {
 		result := r.results[file]
-		result.Error, result.Note = strings.Join(result.errs, "; "), strings.Join(result.notes, "; ")
+		var errs []string
+		for _, err := range result.errs {
+			errs = append(errs, err.Error())
+		}
+		result.Error, result.Note = strings.Join(errs, "; "), strings.Join(result.notes, "; ")
 		all = append(all, result.Addon)
 	}
 	return all

@@ -145,7 +145,7 @@ func TestARoundWaitsForWhatComesMeanwhile(t *testing.T) {
 	})
 }
 
-func TestOneBadObjectStopsNoOther(t *testing.T) {
+func TestOneBadObjectStopsNoOtherAddon(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.server.Refuse(func(r *http.Request) int {
 			if strings.HasSuffix(r.URL.Path, "/bad") {
@@ -154,7 +154,7 @@ func TestOneBadObjectStopsNoOther(t *testing.T) {
 			return 0
 		})
 		report := c.round(files("addons/a.yaml", configMap("one")+configMap("bad")+configMap("two"), "addons/b.yaml", "kind: [\n", "addons/c.yaml", configMap("three")))
-		c.has(configMaps+"one", configMaps+"two", configMaps+"three", "!"+configMaps+"bad")
+		c.has("!"+configMaps+"one", "!"+configMaps+"two", configMaps+"three", "!"+configMaps+"bad")
 		for file, prefix := range map[string]string{"addons/a.yaml": "addons/a.yaml:6: ConfigMap default/bad: ", "addons/b.yaml": "addons/b.yaml:"} {
 			if a := report[file]; a.State != status.AddonFailed || !strings.HasPrefix(a.Error, prefix) {
 				t.Errorf("%+v, want an error that begins with %s", a, prefix)

@@ -23,7 +23,7 @@ func TestPodsWaitUntilAChangedPolicyIsEnforced(t *testing.T) {
 			inCluster(t, func(c *cluster) {
 				var written time.Time
 				c.server.Refuse(func(r *http.Request) int {
-					if r.Method != http.MethodGet && strings.Contains(r.URL.Path, "/"+name) && written.IsZero() {
+					if isWrite(r) && strings.Contains(r.URL.Path, "/"+name) && written.IsZero() {
 						written = time.Now()
 					}
 					return 0

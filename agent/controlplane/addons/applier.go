@@ -24,10 +24,11 @@ import (
 // addonsCache caches the add-ons of a store without a manifest.
 const addonsCache = "/var/lib/rekindle/addons"
 
-// The backoff range after a failed round. After a successful round, the next resync triggers another.
+// The backoff range after a failed round. After a successful round, the next resync triggers another. A longer
+// backoff saves requests, but an object that an operator has deleted for a refused upgrade is missing for longer.
 const (
 	minRetryBackoff = 5 * time.Second
-	maxRetryBackoff = 5 * time.Minute
+	maxRetryBackoff = 45 * time.Second
 )
 
 // Applier applies the cluster's add-ons, from both the role and the store.
@@ -67,7 +68,9 @@ func (a *Applier) Run(ctx context.Context, s Settings) {
 			a.awaitStable(stable, false)
 			stop()
 		})
-		kube.Lead(stable, client, "rekindle-addons", s.Node, a.Logger, func(ctx context.Context) { a.applyAddons(ctx, client) })
+		kube.Campaign(stable, client, "rekindle-addons", s.Node, func(err error) { a.unblockLease(stable, client, err) },
+			func(ctx context.Context) { a.applyAddons(ctx, client) })
+		a.Recorder.Resolve(reasons.AddonFailed)
 	}
 }
 
@@ -86,6 +89,44 @@ func (a *Applier) awaitStable(ctx context.Context, runs bool) bool {
 	return false
 }
 
+// unblockLease takes the outcome of an attempt to get the lease. If a webhook or a policy is in the way,
+// no master leads, so each one corrects it.
+func (a *Applier) unblockLease(ctx context.Context, client *kube.Client, cause error) {
+	if cause == nil {
+		a.Recorder.Resolve(reasons.AddonFailed)
+		return
+	}
+
+	a.Logger.Debug("lease", "error", cause)
+	stable, _, doubt := a.Stable.Get()
+	mayBeBlocked := isByAdmission(cause) || errors.Is(cause, context.DeadlineExceeded)
+	if stable == nil || !mayBeBlocked {
+		return
+	}
+
+	if isByAdmission(cause) {
+		a.Recorder.SetWarnings(reasons.AddonFailed, "", "no master can apply add-ons: "+cause.Error())
+	}
+	if err := New(client, a.Logger).Unblock(ctx, a.wanted(ctx, stable, doubt), cause); err != nil {
+		a.Logger.Warn("add-on", "error", err)
+	}
+	_ = sleep.For(ctx, minRetryBackoff) // the campaign ends with ctx
+}
+
+// wanted returns the add-ons of the role and of the stable publication.
+func (a *Applier) wanted(ctx context.Context, stable *node.Node, doubt error) Wanted {
+	want := a.published(ctx, a.sourceOf(stable), doubt)
+	want.Files = append(a.builtinAddons(stable.Want), want.Files...)
+	want.MovedIn = func(ctx context.Context) (bool, error) {
+		record, err := versions.Read(ctx, stable.Records)
+		if aws.Denied(err) { // a policy of an earlier release
+			return false, nil
+		}
+		return record.MovedIn, err
+	}
+	return want
+}
+
 // applyAddons runs rounds until ctx ends, or until this master no longer runs the stable publication.
 func (a *Applier) applyAddons(ctx context.Context, client *kube.Client) {
 	a.Logger.Info("this master applies the cluster's add-ons")
@@ -98,16 +139,7 @@ func (a *Applier) applyAddons(ctx context.Context, client *kube.Client) {
 			return
 		}
 
-		round := a.published(ctx, a.sourceOf(stable), doubt)
-		round.Files = append(a.builtinAddons(stable.Want), round.Files...)
-		round.MovedIn = func(ctx context.Context) (bool, error) {
-			record, err := versions.Read(ctx, stable.Records)
-			if aws.Denied(err) { // a policy of an earlier release
-				return false, nil
-			}
-			return record.MovedIn, err
-		}
-		report, err := reconciler.Round(ctx, round)
+		report, err := reconciler.Round(ctx, a.wanted(ctx, stable, doubt))
 		if ctx.Err() != nil {
 			return
 		}
@@ -148,7 +180,9 @@ func (a *Applier) recordRound(report []status.Addon, err error) bool {
 	for _, text := range failed {
 		a.Logger.Warn("add-on", "error", text)
 	}
-	return len(failed) == 0 && !slices.ContainsFunc(report, func(a status.Addon) bool { return a.State == status.AddonWaiting })
+	return len(failed) == 0 && !slices.ContainsFunc(report, func(a status.Addon) bool {
+		return a.State == status.AddonWaiting || a.State == status.AddonSuspended
+	})
 }
 
 // builtinAddons returns the add-on files of this node's role. The disk may already have those of a later publication.

@@ -11,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"rekindle/agent/kube"
 )
 
 // How long a round waits for the kinds and namespaces that its own objects create, and how often it polls. Objects that are still
@@ -110,12 +112,13 @@ func (r *round) place(ctx context.Context, o *object) (err error) {
 func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err error) {
 	var ready []*object
 	for _, o := range all {
+		r.inventory.accept(o)
 		if o.missing = r.place(ctx, o); o.missing != nil {
 			waiting = append(waiting, o)
 			continue
 		}
 		e := o.entry()
-		if other, ok := r.placed[e.identity()]; ok && other != o {
+		if other, ok := r.placed[e.identity()]; ok && other != o { // its kind was unknown in the review
 			r.fail(o, fmt.Errorf("also defined in %s: keep only one", other.At()))
 			continue
 		}
@@ -159,29 +162,37 @@ func (r *round) fail(o *object, err error) {
 	r.result(o.File).fail(fmt.Errorf("%s: %s: %w", o.At(), o, err))
 }
 
-// applyOne applies an object and takes ownership of conflicting fields, except those that yield leaves to other managers.
+// applyOne applies an object.
 func (r *round) applyOne(ctx context.Context, o *object) error {
-	err := r.write(ctx, o, o.DeepCopy(), false)
-	if !apierrors.IsConflict(err) {
-		return err
-	}
-	wanted := o.DeepCopy()
-	yielded, err := yield(wanted, err, o.builtin != "")
+	live, yielded, err := o.send(ctx, r.client)
 	if err != nil {
 		return err
 	}
+	o.applied = live
+	r.policies.record(o, live.GetResourceVersion())
+
 	if len(yielded) > 0 {
 		result := r.result(o.File)
 		result.notes = append(result.notes, fmt.Sprintf("%s: others set %s", o, strings.Join(yielded, ", ")))
 	}
-	return r.write(ctx, o, wanted, o.builtin == "")
+	if o.builtin != "" { // operators' edits stay
+		return nil
+	}
+	return r.dropCoOwners(ctx, o)
 }
 
-// write sends some or all of an object's fields to the API server.
-func (r *round) write(ctx context.Context, o *object, fields *unstructured.Unstructured, force bool) error {
-	live, err := r.client.Apply(ctx, o.kind.resource, fields, Manager, force)
-	if err == nil {
-		r.policies.record(o, live.GetResourceVersion())
+// send writes an object and takes ownership of conflicting fields, except those that yield leaves to
+// other managers.
+func (o *object) send(ctx context.Context, client *kube.Client) (
+	live *unstructured.Unstructured, yielded []string, err error) {
+	wanted := o.fields()
+	if live, err = o.write(ctx, client, wanted, false); !apierrors.IsConflict(err) {
+		return live, nil, err
 	}
-	return err
+
+	if yielded, err = yield(wanted, err, o.builtin != ""); err != nil {
+		return nil, nil, err
+	}
+	live, err = o.write(ctx, client, wanted, o.builtin == "")
+	return live, yielded, err
 }

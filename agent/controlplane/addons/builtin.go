@@ -116,7 +116,5 @@ func (r *round) addressTaken(ctx context.Context, own []*object) (string, error)
 
 // managed reports whether the agent applied an object.
 func managed(o metav1.Object) bool {
-	return slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
-		return f.Manager == Manager && f.Operation == metav1.ManagedFieldsOperationApply
-	})
+	return slices.ContainsFunc(o.GetManagedFields(), isOurs)
 }

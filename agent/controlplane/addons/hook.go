@@ -100,14 +100,11 @@ func (r *round) liveObject(ctx context.Context, o *object) (*unstructured.Unstru
 	if err := r.place(ctx, o); err != nil {
 		return nil, err
 	}
-	live, err := kube.Get[map[string]any](ctx, r.client, o.kind.resource, o.GetNamespace(), o.GetName())
+	live, err := r.get(ctx, o.kind, o.GetNamespace(), o.GetName())
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &unstructured.Unstructured{Object: *live}, nil
+	return live, err
 }
 
 // outcome returns nil once a hook has succeeded.

@@ -30,6 +30,8 @@ const (
 	heldKey       = "held"
 	releasesKey   = "releases"
 	jobsKey       = "jobs"
+	digestsKey    = "digests"
+	upgradingKey  = "upgrading"
 	builtinPrefix = "builtin."
 )
 
@@ -76,6 +78,8 @@ type inventory struct {
 	entries         map[identity]entry
 	releases        map[string]progress // by file
 	jobs            map[identity]string // the digest with which each Job was last applied
+	digests         map[string]string   // of the objects that have passed their review, by key
+	upgrading       map[string]bool     // the add-ons that have changed since the old objects were last deleted
 	builtin         map[string]string   // by add-on
 	held            *string             // see hold; nil: not decided
 	resourceVersion string              // empty until the ConfigMap exists
@@ -85,7 +89,7 @@ type inventory struct {
 // loadInventory reads the inventory. A missing one is empty: applied objects are tracked again as long as a file still defines them.
 func loadInventory(ctx context.Context, client *kube.Client) (*inventory, error) {
 	i := &inventory{client: client, entries: map[identity]entry{}, releases: map[string]progress{}, builtin: map[string]string{},
-		jobs: map[identity]string{}}
+		jobs: map[identity]string{}, digests: map[string]string{}, upgrading: map[string]bool{}}
 	configMap, err := kube.Get[corev1.ConfigMap](ctx, client, kube.ConfigMaps, Namespace, Inventory)
 	if apierrors.IsNotFound(err) {
 		return i, nil
@@ -110,6 +114,13 @@ func loadInventory(ctx context.Context, client *kube.Client) (*inventory, error)
 			i.jobs[e.identity()] = digest
 		}
 	}
+	for line := range strings.Lines(configMap.Data[digestsKey]) {
+		key, digest, _ := strings.Cut(strings.TrimSpace(line), " ")
+		i.digests[key] = digest
+	}
+	for line := range strings.Lines(configMap.Data[upgradingKey]) {
+		i.upgrading[strings.TrimSpace(line)] = true
+	}
 	if held, ok := configMap.Data[heldKey]; ok {
 		i.held = &held
 	}
@@ -132,6 +143,11 @@ func (i *inventory) find(o *object) (entry, bool) {
 	return entry{}, false
 }
 
+// sorted returns the entries in an order that is the same in every round.
+func (i *inventory) sorted() []entry {
+	return slices.SortedFunc(maps.Values(i.entries), func(a, b entry) int { return cmp.Compare(a.line(), b.line()) })
+}
+
 func (i *inventory) data() map[string]string {
 	var lines, jobs []string
 	for id, e := range i.entries {
@@ -148,6 +164,12 @@ func (i *inventory) data() map[string]string {
 	if len(jobs) > 0 {
 		slices.Sort(jobs)
 		data[jobsKey] = strings.Join(jobs, "")
+	}
+	for _, key := range slices.Sorted(maps.Keys(i.digests)) {
+		data[digestsKey] += key + " " + i.digests[key] + "\n"
+	}
+	for _, addon := range slices.Sorted(maps.Keys(i.upgrading)) {
+		data[upgradingKey] += addon + "\n"
 	}
 	if i.held != nil {
 		data[heldKey] = *i.held

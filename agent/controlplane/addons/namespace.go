@@ -11,11 +11,17 @@ import (
 	"rekindle/agent/kube"
 )
 
+func (o *object) isNamespace(name string) bool {
+	return o.GetKind() == "Namespace" && o.GetName() == name
+}
+
 // ensureNamespace creates an object's namespace if it is missing, as `helm install --create-namespace` does. It leaves that to a file
 // that defines the namespace, or may define it, because its labels may be what restricts the pods.
 func (r *round) ensureNamespace(ctx context.Context, o *object) error {
 	name := o.GetNamespace()
-	defined := slices.ContainsFunc(r.objects, func(other *object) bool { return other.GetKind() == "Namespace" && other.GetName() == name })
+	defined := slices.ContainsFunc(r.all, func(other *object) bool {
+		return other.isNamespace(name) && (slices.Contains(r.objects, other) || r.isStopped(other.File))
+	})
 	if name == "" || defined || slices.ContainsFunc(r.order, r.broken) {
 		return nil
 	}

@@ -5,11 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"rekindle/agent/kube"
 	"rekindle/agent/status"
@@ -29,16 +28,16 @@ func Kept(annotations map[string]string) bool {
 // prune deletes previously applied objects that are no longer in any file.
 func (r *round) prune(ctx context.Context) error {
 	whyStay := r.whyStoreObjectsStay()
-	entries := slices.SortedFunc(maps.Values(r.inventory.entries), func(a, b entry) int { return cmp.Compare(a.line(), b.line()) })
 
 	var gone []entry
-	for _, e := range entries { // in order, so that the report is the same in every round
+	for _, e := range r.inventory.sorted() {
 		switch {
 		case r.placed[e.identity()] != nil, r.waiting[e.file]:
 		case r.broken(e.file):
 			r.leave(e, "its file has an error")
 		case whyStay != "" && builtin(e.file) == "":
 			r.leave(e, whyStay)
+		case r.isStopped(e.file):
 		default:
 			gone = append(gone, e)
 		}
@@ -47,8 +46,12 @@ func (r *round) prune(ctx context.Context) error {
 }
 
 // removeAll deletes objects in roughly the reverse order of their creation, because later objects depend on earlier ones.
+// Webhooks and policies go first, while their pods still answer.
 func (r *round) removeAll(ctx context.Context, gone []entry) error {
-	slices.SortFunc(gone, func(a, b entry) int { return cmp.Or(-cmp.Compare(a.file, b.file), cmp.Compare(a.line(), b.line())) })
+	rank := map[bool]int{true: 0, false: 1}
+	slices.SortFunc(gone, func(a, b entry) int {
+		return cmp.Or(rank[isAdmission(a.kind)]-rank[isAdmission(b.kind)], -cmp.Compare(a.file, b.file), cmp.Compare(a.line(), b.line()))
+	})
 	for _, e := range gone {
 		done, err := r.remove(ctx, e)
 		if ctx.Err() != nil {
@@ -76,7 +79,7 @@ func (r *round) leave(e entry, why string) {
 
 // remove deletes an object unless it is no longer managed, has the Keep annotation, or holds data. done means that nothing is left to do.
 func (r *round) remove(ctx context.Context, e entry) (done bool, err error) {
-	live, err := r.live(ctx, e)
+	live, served, err := r.live(ctx, e)
 	if errors.Is(err, errGone) {
 		return true, nil
 	}
@@ -92,29 +95,50 @@ func (r *round) remove(ctx context.Context, e entry) (done bool, err error) {
 	case slices.Contains(statefulKinds, e.kind.Kind):
 		r.leave(e, "it may hold data, so it is yours to delete")
 		return false, nil
+	case r.mustWait(e):
+		r.postpone(e)
+		return false, nil
 	}
-	r.logger.Info("removing an add-on's object", "object", e.String(), "file", e.file)
-	if err = r.client.Delete(ctx, r.kinds[e.kind].resource, e.namespace, e.name, kube.OnlyUID(live.GetUID())); apierrors.IsNotFound(err) {
-		err = nil
-	}
+
+	err = r.delete(ctx, e, served, live)
 	return err == nil, err
+}
+
+func (r *round) delete(ctx context.Context, e entry, served kind, live *unstructured.Unstructured) error {
+	r.logger.Info("removing an add-on's object", "object", e.String(), "file", e.file)
+	err := r.client.Delete(ctx, served.resource, e.namespace, e.name, kube.OnlyUID(live.GetUID()))
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
 }
 
 var errGone = errors.New("the object does not exist")
 
-// live returns the metadata of an entry's object, or errGone.
-func (r *round) live(ctx context.Context, e entry) (*metav1.PartialObjectMetadata, error) {
-	served, err := r.find(ctx, e.kind)
-	if errors.Is(err, kube.ErrNoKind) {
-		return nil, errGone // deleted along with its CustomResourceDefinition
+// live returns an entry's object and how it is served, or errGone. The entry's version may be gone
+// while the object lives on in another.
+func (r *round) live(ctx context.Context, e entry) (live *unstructured.Unstructured, served kind, err error) {
+	if served, err = r.find(ctx, e.kind); err == nil {
+		live, err = r.get(ctx, served, e.namespace, e.name)
 	}
+	if !lacksKind(err) {
+		return live, served, err
+	}
+
+	delete(r.kinds, e.kind)
+	if served.resource, err = r.client.FindAnyVersion(ctx, e.kind.GroupKind()); err == nil {
+		live, err = r.get(ctx, served, e.namespace, e.name)
+	}
+	if lacksKind(err) {
+		return nil, served, errGone // without a kind, it was deleted along with its CustomResourceDefinition
+	}
+	return live, served, err
+}
+
+func (r *round) get(ctx context.Context, served kind, namespace, name string) (*unstructured.Unstructured, error) {
+	live, err := kube.Get[map[string]any](ctx, r.client, served.resource, namespace, name)
 	if err != nil {
 		return nil, err
 	}
-
-	live, err := kube.Get[metav1.PartialObjectMetadata](ctx, r.client, served.resource, e.namespace, e.name)
-	if apierrors.IsNotFound(err) {
-		return nil, errGone
-	}
-	return live, err
+	return &unstructured.Unstructured{Object: *live}, nil
 }

@@ -111,6 +111,7 @@ func (r *round) findReleases() (open []*release) {
 func (r *round) noteHook(o *object) {
 	result := r.result(o.File)
 	result.Objects--
+	r.inventory.accept(o)
 	if o.Hook().NeverRuns() {
 		result.notes = append(result.notes, fmt.Sprintf("%s is not applied: it is a %s hook", o, strings.Join(o.Hook().Events, " and ")))
 	}
@@ -200,6 +201,9 @@ func (r *round) runAction(ctx context.Context, rel *release, apply step) error {
 	}
 
 	applyObjects := func(ctx context.Context) error {
+		if !r.reviewAfterHooks(ctx, rel) {
+			return errReported
+		}
 		if err := r.saveDeleteHooks(ctx, rel); err != nil {
 			return err
 		}

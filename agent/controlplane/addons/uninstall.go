@@ -78,11 +78,11 @@ func (r *round) loadDeleteHooks(ctx context.Context, file string) (hooks []*obje
 
 // uninstall removes the releases whose files are gone or empty, between their delete hooks.
 func (r *round) uninstall(ctx context.Context) error {
-	if r.whyStoreObjectsStay() != "" {
+	if r.whyStoreObjectsStay() != "" || r.successor.what != "" {
 		return nil
 	}
 	for _, file := range slices.Sorted(maps.Keys(r.inventory.releases)) {
-		if r.defined[file] || r.isHeld(file) {
+		if r.defined[file] || r.isHeld(file) || r.isStopped(file) {
 			continue
 		}
 		if err := r.uninstallOne(ctx, file); err != nil {
@@ -133,7 +133,7 @@ func (r *round) uninstallOne(ctx context.Context, file string) error {
 // one over to another tool, does not want it uninstalled.
 func (r *round) beginRemoval(ctx context.Context, file string, own []entry) error {
 	for _, e := range own {
-		live, err := r.live(ctx, e)
+		live, _, err := r.live(ctx, e)
 		if err != nil && !errors.Is(err, errGone) {
 			return err
 		}

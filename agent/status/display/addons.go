@@ -14,7 +14,7 @@ func addonSummary(s *status.Status) string {
 	if len(s.Addons) == 0 {
 		return ""
 	}
-	held, waiting := 0, 0
+	held, waiting, suspended := 0, 0, 0
 	for _, a := range s.Addons {
 		if a.State == status.AddonHeld {
 			held++
@@ -22,10 +22,14 @@ func addonSummary(s *status.Status) string {
 		if a.State == status.AddonWaiting {
 			waiting++
 		}
+		if a.State == status.AddonSuspended {
+			suspended++
+		}
 	}
 	applied, failed := s.AddonObjects()
 	return human.List(fmt.Sprintf("%d objects applied", applied), human.When(failed > 0, fmt.Sprintf("%d failed", failed)),
-		human.When(waiting > 0, fmt.Sprintf("%d files wait for a Helm hook", waiting)),
+		human.When(waiting > 0, fmt.Sprintf("%d files wait for a Helm hook, another file or new pods", waiting)),
+		human.When(suspended > 0, fmt.Sprintf("%d files suspended", suspended)),
 		human.When(held > 0, fmt.Sprintf("%d files held because they are older than the cluster's add-ons", held)))
 }
 
