@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 	"rekindle/internal/human"
@@ -18,6 +20,24 @@ import (
 
 // AddonPatience is how long a wait lets an add-on fail, as long as Helm waits. Its webhook or its CRD may still be on its way.
 const AddonPatience = 5 * time.Minute
+
+// addAddons makes a problem of add-ons that fail or are suspended: the cluster does not run what is published.
+func (o *Overview) addAddons(r Records) {
+	for _, m := range o.Masters {
+		if !m.reports() {
+			continue
+		}
+		if slices.ContainsFunc(m.Warnings, func(w status.Warning) bool { return w.Reason == reasons.AddonFailed }) {
+			o.problem("an add-on is not applied: %s warns of %s", m.Instance, reasons.AddonFailed)
+		}
+
+		for _, a := range r.Servers[m.Instance].Status.Addons {
+			if a.State == status.AddonSuspended && !slices.Contains(o.Problems, a.Note) {
+				o.problem("%s", a.Note)
+			}
+		}
+	}
+}
 
 // AddonWatch extends a roll-out to its add-ons.
 type AddonWatch struct {
@@ -45,7 +65,7 @@ func (w *AddonWatch) Judge(ctx context.Context, state admin.State, s *admin.Summ
 	var failing time.Time
 	for _, a := range all {
 		switch a.State {
-		case status.AddonWaiting, status.AddonHeld:
+		case status.AddonWaiting, status.AddonHeld, status.AddonSuspended:
 			note("AddonsPending", a.File+": "+a.Note)
 		case status.AddonFailed:
 			note("AddonFailed", a.Error)

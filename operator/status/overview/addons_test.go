@@ -2,6 +2,7 @@ package overview
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,10 +11,29 @@ import (
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/rollout"
 	"rekindle/agent/status"
+	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 	"rekindle/operator/rollout/admin"
 )
+
+func TestClusterIsDegradedWhileAnAddonIsNotApplied(t *testing.T) {
+	const note = "addons/policy is suspended"
+	suspended := status.Addon{State: status.AddonSuspended, Note: note}
+
+	for problem, s := range map[string]status.Status{
+		"i-a warns of AddonFailed": {Warnings: []status.Warning{{Reason: reasons.AddonFailed}}},
+		note:                       {Addons: []status.Addon{suspended, suspended}},
+	} {
+		r := healthy()
+		r.Servers["i-a"].Status.Warnings, r.Servers["i-a"].Status.Addons = s.Warnings, s.Addons
+
+		o := r.Summarise(now)
+		if o.State != Degraded || len(o.Problems) != 1 || !strings.Contains(o.Problems[0], problem) {
+			t.Errorf("got %s with %q, want degraded with %q", o.State, o.Problems, problem)
+		}
+	}
+}
 
 func TestAddonWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

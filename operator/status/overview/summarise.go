@@ -64,6 +64,7 @@ func (r Records) Summarise(now time.Time) Overview {
 	o.addNodes(r, down)
 	o.addTroubles(r, now, down)
 	o.addRollout(r, now)
+	o.addAddons(r)
 	o.addContents(r)
 	o.addCertificates(r, now)
 	o.addLaunched()
