@@ -52,6 +52,9 @@ func addonChanges(was, next directory.Content) (c Changes) {
 		switch {
 		case change.Action == Changed:
 			change.Fields = objectFields(old.objects[id], now.objects[id])
+			if fixed := objects.ImmutableChanges(old.objects[id], now.objects[id]); len(fixed) > 0 {
+				c.Immutable = append(c.Immutable, change.Name+": "+addons.CannotChange(now.objects[id], fixed))
+			}
 		case change.Action == Removed && old.stays[id]:
 			change.Action, change.Note = Notice, "is in no file any more, but stays"
 		case change.Action == Removed && slices.Contains(holdsData, old.objects[id].GetKind()):

@@ -17,6 +17,8 @@ type Changes struct {
 	Nodes    []Effect `json:"nodes"`
 	// Final are the changes that an undo does not take back.
 	Final []string `json:"cannotBeUndone"`
+	// Immutable are the changes of add-ons that the API server will refuse, each with what to do.
+	Immutable []string `json:"apiServerWillRefuse"`
 	// Charts are the changed add-ons that masters of earlier releases would get wrong: they have delete hooks, or a chart's namespace.
 	Charts []string `json:"-"`
 }
@@ -32,6 +34,8 @@ func Compare(was, next directory.Content) Changes {
 		Nodes:    append([]Effect{}, nodes(was, next)...),
 		Final:    append(append([]string{}, finalSettings(was, next)...), ofAddons.Final...),
 		Charts:   ofAddons.Charts,
+
+		Immutable: append([]string{}, ofAddons.Immutable...),
 	}
 }
 

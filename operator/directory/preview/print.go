@@ -21,6 +21,8 @@ const (
 // maxLines limits each part in its short form. Deletions come first, so they are the last to be cut.
 const maxLines = 40
 
+const willRefuse = "the API server will refuse"
+
 // part is a title with its lines. A line that belongs to the one before is indented.
 type part struct {
 	title string
@@ -36,9 +38,15 @@ func (c Changes) parts(detail Detail) (all []part) {
 		final = append(final, "! "+human.OneLine(text))
 	}
 
+	var refused []string
+	for _, text := range c.Immutable {
+		refused = append(refused, "! "+human.OneLine(text))
+	}
+
 	for _, p := range []part{
 		{"settings", linesOf(c.Settings, detail, "")}, {"files", linesOf(c.Files, detail, "")}, {"images", linesOf(c.Images, detail, "")},
 		{"add-ons", linesOf(c.Addons, detail, "")}, {"nodes", effects}, {"cannot be undone", final},
+		{willRefuse, refused},
 	} {
 		if more := len(p.lines) - maxLines; more > 1 && detail == Short {
 			p.lines = append(p.lines[:maxLines], fmt.Sprintf("and %d more, which --dry-run shows", more))
@@ -94,7 +102,7 @@ func (c Changes) Markdown(w io.Writer) {
 	room := MaxMarkdown
 	for _, first := range []bool{true, false} {
 		for _, p := range parts {
-			if (p.title == "nodes" || p.title == "cannot be undone") == first {
+			if (p.title == "nodes" || p.title == "cannot be undone" || p.title == willRefuse) == first {
 				room -= WriteBlock(w, strings.ToUpper(p.title[:1])+p.title[1:], p.lines, room)
 			}
 		}
