@@ -159,7 +159,8 @@ func (c *Client) discover(ctx context.Context, path string, into any) error {
 func (c *Client) Apply(ctx context.Context, resource schema.GroupVersionResource, object *unstructured.Unstructured, manager string, force bool) (*unstructured.Unstructured, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return c.in(resource, object.GetNamespace()).Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: manager, Force: force, DryRun: c.dryRun})
+	options := metav1.ApplyOptions{FieldManager: manager, Force: force, DryRun: c.dryRun}
+	return c.in(resource, object.GetNamespace()).Apply(ctx, object.GetName(), object, options)
 }
 
 // OnlyUID returns options that delete only the object with this UID, and leave its dependents to the garbage collector. If the object

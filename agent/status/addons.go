@@ -8,7 +8,8 @@ type Addon struct {
 	Objects int    `json:"objects"`          // number of objects in the file
 	Failed  int    `json:"failed,omitempty"` // objects that do not match the file; 1 if the file is unreadable
 	// State is `applied`, `failed` (partly or wholly), `waiting` (for a Helm hook, another file or new pods),
-	// `suspended` (by you), `kept` (somebody else installed it), `held` (until you release it) or `left` (the file is gone, but objects remain).
+	// `suspended` (by you), `kept` (somebody else installed it), `held` (until you release it)
+	// or `left` (the file is gone, but objects remain).
 	State string `json:"state"`
 	Error string `json:"error,omitempty"` // what failed, with file, line and the API server's message
 	Note  string `json:"note,omitempty"`  // why it has that state, or differences that somebody else made and the agent keeps

@@ -40,8 +40,8 @@ the result:
   3  pending   anything else; it also exits with 3 if it cannot read the store
 
 --wait looks every 2 s, prints each change to standard error, and outlasts an outage of the store. With --addons, the
-add-ons must be applied and their hooks must have run; their pods need not be ready. A failing add-on makes the result
-"failed", with --wait after five minutes.
+add-ons must be applied and their hooks must have run; their pods need to be ready only if old objects wait for them. A
+failing add-on makes the result "failed", with --wait after five minutes.
 
 The JSON has:
 

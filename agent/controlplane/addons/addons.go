@@ -208,7 +208,7 @@ type object struct {
 
 	key, digest string                     // of its name and of its text, as the file has them
 	changed     bool                       // the inventory has another digest
-	exists      bool                       // the cluster has this namespace or CRD
+	exists      bool                       // it is a changed namespace or CRD that the cluster has
 	afterHooks  bool                       // its dry run has to wait for the hooks
 	applied     *unstructured.Unstructured // the API server's answer
 }

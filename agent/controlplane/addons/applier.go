@@ -68,7 +68,8 @@ func (a *Applier) Run(ctx context.Context, s Settings) {
 			a.awaitStable(stable, false)
 			stop()
 		})
-		kube.Campaign(stable, client, "rekindle-addons", s.Node, func(err error) { a.unblockLease(stable, client, err) },
+		kube.Campaign(stable, client, "rekindle-addons", s.Node,
+			func(err error) { a.unblockLease(stable, client, err) },
 			func(ctx context.Context) { a.applyAddons(ctx, client) })
 		a.Recorder.Resolve(reasons.AddonFailed)
 	}
@@ -99,8 +100,7 @@ func (a *Applier) unblockLease(ctx context.Context, client *kube.Client, cause e
 
 	a.Logger.Debug("lease", "error", cause)
 	stable, _, doubt := a.Stable.Get()
-	mayBeBlocked := isByAdmission(cause) || errors.Is(cause, context.DeadlineExceeded)
-	if stable == nil || !mayBeBlocked {
+	if stable == nil || !mayBeByAdmission(cause) {
 		return
 	}
 

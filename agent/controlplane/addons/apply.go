@@ -126,7 +126,7 @@ func (r *round) pass(ctx context.Context, all []*object) (waiting []*object, err
 		r.inventory.entries[e.identity()] = e
 		ready = append(ready, o)
 	}
-	if err := r.inventory.save(ctx); err != nil {
+	if err := r.inventory.saveEntries(ctx); err != nil {
 		return nil, err
 	}
 	for _, o := range ready {

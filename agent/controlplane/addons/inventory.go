@@ -145,7 +145,9 @@ func (i *inventory) find(o *object) (entry, bool) {
 
 // sorted returns the entries in an order that is the same in every round.
 func (i *inventory) sorted() []entry {
-	return slices.SortedFunc(maps.Values(i.entries), func(a, b entry) int { return cmp.Compare(a.line(), b.line()) })
+	return slices.SortedFunc(maps.Values(i.entries), func(a, b entry) int {
+		return cmp.Compare(a.line(), b.line())
+	})
 }
 
 func (i *inventory) data() map[string]string {
@@ -178,6 +180,16 @@ func (i *inventory) data() map[string]string {
 		data[builtinPrefix+addon] = value
 	}
 	return data
+}
+
+// saveEntries is save, but does without the digests if a webhook or a policy is in the way: the objects
+// that follow may repair it. Without their digests they are only reviewed again.
+func (i *inventory) saveEntries(ctx context.Context) error {
+	err := i.save(ctx)
+	if err != nil && mayBeByAdmission(err) && i.data()[objectsKey] == i.saved[objectsKey] {
+		return nil
+	}
+	return err
 }
 
 // save writes the inventory if it changed. The write is conditional, which stops a master that has unknowingly lost its lease.

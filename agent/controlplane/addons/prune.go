@@ -50,7 +50,8 @@ func (r *round) prune(ctx context.Context) error {
 func (r *round) removeAll(ctx context.Context, gone []entry) error {
 	rank := map[bool]int{true: 0, false: 1}
 	slices.SortFunc(gone, func(a, b entry) int {
-		return cmp.Or(rank[isAdmission(a.kind)]-rank[isAdmission(b.kind)], -cmp.Compare(a.file, b.file), cmp.Compare(a.line(), b.line()))
+		return cmp.Or(rank[isAdmission(a.kind)]-rank[isAdmission(b.kind)],
+			-cmp.Compare(a.file, b.file), cmp.Compare(a.line(), b.line()))
 	})
 	for _, e := range gone {
 		done, err := r.remove(ctx, e)
@@ -86,7 +87,11 @@ func (r *round) remove(ctx context.Context, e entry) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	_, isRelease := r.inventory.releases[e.file]
+	awaitsUninstall := isRelease && !r.defined[e.file] && r.successor.what != ""
 	switch {
+	case awaitsUninstall && (!managed(live) || Kept(live.GetAnnotations())):
+		return false, nil // beginRemoval has yet to see it
 	case !managed(live):
 		return true, nil
 	case Kept(live.GetAnnotations()):

@@ -41,7 +41,8 @@ func (r *round) judgeNow(o *object) {
 func (r *round) hasHooksBefore(of *object) bool {
 	return slices.ContainsFunc(r.all, func(o *object) bool {
 		events := o.Hook().Events
-		return o.File == of.File && (slices.Contains(events, "pre-"+install) || slices.Contains(events, "pre-"+upgrade))
+		isBefore := slices.Contains(events, "pre-"+install) || slices.Contains(events, "pre-"+upgrade)
+		return isBefore && o.File == of.File
 	})
 }
 

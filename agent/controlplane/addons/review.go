@@ -23,8 +23,8 @@ func (r *round) review(ctx context.Context) error {
 	var refused []*object
 	var answers []error
 	for _, o := range r.objects {
-		hook := o.Hook()
-		if !o.changed || r.isStopped(o.File) || hook.Exists() && !hook.RunsAt(install, upgrade) {
+		isWritten := !o.Hook().Exists() || o.Hook().RunsAt(install, upgrade)
+		if !o.changed || !isWritten || r.isStopped(o.File) {
 			continue
 		}
 		if o.missing = r.dryRun(ctx, o); o.missing != nil {
@@ -37,7 +37,7 @@ func (r *round) review(ctx context.Context) error {
 
 	var afterAdding, afterChanging []*object
 	for _, o := range refused {
-		definition := r.changedDefinition(o)
+		definition := r.pendingDefinition(o)
 		switch {
 		case definition != nil && definition.exists:
 			afterChanging = append(afterChanging, o)
@@ -54,20 +54,26 @@ func (r *round) review(ctx context.Context) error {
 	return r.reviewAgain(ctx, afterChanging)
 }
 
-// refuseDuplicates refuses the second definition of an object.
+// refuseDuplicates refuses all definitions of an object but one: that which is applied, or the first.
 func (r *round) refuseDuplicates(ctx context.Context) {
-	first := map[identity]*object{}
+	chosen := map[identity]*object{}
 	for _, o := range r.objects {
 		if o.Hook().Exists() || r.place(ctx, o) != nil {
 			continue
 		}
 
 		id := o.entry().identity()
-		if first[id] == nil {
-			first[id] = o
-		} else {
-			r.refuse(o, fmt.Errorf("also defined in %s: keep only one", first[id].At()))
+		kept, extra := chosen[id], o
+		if kept == nil {
+			chosen[id] = o
+			continue
 		}
+		if applied := r.inventory.entries[id].file; o.File == applied && kept.File != applied {
+			kept, extra = o, kept
+		}
+
+		chosen[id] = kept
+		r.refuse(extra, fmt.Errorf("also defined in %s: keep only one", kept.At()))
 	}
 }
 
@@ -114,7 +120,7 @@ func (r *round) reviewAgain(ctx context.Context, all []*object) error {
 			o.missing = r.dryRun(ctx, o)
 			switch {
 			case o.missing == nil:
-			case r.changedDefinition(o) != nil && time.Now().Before(end):
+			case r.pendingDefinition(o) != nil && time.Now().Before(end):
 				waiting = append(waiting, o)
 			default:
 				r.judge(o)
@@ -130,11 +136,11 @@ func (r *round) reviewAgain(ctx context.Context, all []*object) error {
 	return ctx.Err()
 }
 
-// provide writes the changed CRD of an object, and its namespace if that is missing.
+// provide writes the pending CRD of an object, and its namespace if that is missing.
 func (r *round) provide(ctx context.Context, o *object) error {
-	definition := r.changedDefinition(o)
+	definition := r.pendingDefinition(o)
 	needed := slices.DeleteFunc(slices.Clone(r.objects), func(other *object) bool {
-		isNamespace := other.isNamespace(o.GetNamespace()) && other.changed && !other.exists
+		isNamespace := other.isNamespace(o.GetNamespace()) && !other.exists
 		isWanted := other == definition || isNamespace && r.mayProvide(other)
 		return !isWanted || other.applied != nil
 	})
@@ -150,10 +156,10 @@ func (r *round) provide(ctx context.Context, o *object) error {
 	return nil
 }
 
-// changedDefinition returns the CRD of an object's kind, if this round is going to write it.
-func (r *round) changedDefinition(of *object) *object {
+// pendingDefinition returns the CRD of an object's kind, if it has changed or may be missing.
+func (r *round) pendingDefinition(of *object) *object {
 	for _, o := range r.objects {
-		if o.GetKind() != "CustomResourceDefinition" || !o.changed {
+		if o.GetKind() != "CustomResourceDefinition" || !o.changed && !lacksKind(of.missing) {
 			continue
 		}
 

@@ -1,13 +1,16 @@
 package addons
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"rekindle/agent/kube"
 	"rekindle/agent/status"
 )
 
@@ -168,5 +171,37 @@ func TestOnlyChangedObjectsGetADryRun(t *testing.T) {
 		if want := []string{"/" + configMaps + "new"}; !slices.Equal(tried, want) {
 			t.Errorf("got %q, want %q", tried, want)
 		}
+	})
+}
+
+func TestADuplicateDoesNotStopTheOriginal(t *testing.T) {
+	for _, copied := range []string{"addons/a.yaml", "addons/z.yaml"} {
+		inCluster(t, func(c *cluster) {
+			c.round(files("addons/m.yaml", configMap("one")))
+
+			next := files("addons/m.yaml", configMap("one")+configMap("two"), copied, configMap("one"))
+			slices.SortFunc(next.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+			report := c.round(next)
+			if report[copied].State != status.AddonFailed || report["addons/m.yaml"].State != status.AddonApplied {
+				t.Errorf("got %+v, want only %s to fail", report, copied)
+			}
+		})
+	}
+}
+
+func TestADeletedNamespaceAndCRDReturnWithAChangedObject(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		installed := configMap("one") + space + "---\n" + crd + "---\n"
+		c.round(files("addons/app.yaml", installed))
+
+		crds := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+		err := errors.Join(c.client.Delete(c.Context(), kube.Namespaces, "", "gadgets", metav1.DeleteOptions{}),
+			c.client.Delete(c.Context(), crds, "", "gadgets.example.org", metav1.DeleteOptions{}))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		c.round(files("addons/app.yaml", installed+gadget))
+		c.has(gadgetAt)
 	})
 }

@@ -42,12 +42,23 @@ func (r *round) stop(addon string, why stop) {
 	r.stops[addon] = why
 
 	for _, o := range r.all {
-		e, known := r.inventory.find(o)
-		if known && (o.addon() == addon || addonOf(e.file) == addon) {
+		if from, moves := r.origin(o); moves && (o.addon() == addon || from == addon) {
 			r.stop(o.addon(), why)
-			r.stop(addonOf(e.file), why)
+			r.stop(from, why)
 		}
 	}
+}
+
+// origin returns the other add-on that had an object, if that no longer defines it.
+func (r *round) origin(of *object) (addon string, moves bool) {
+	e, known := r.inventory.find(of)
+	if !known || addonOf(e.file) == of.addon() {
+		return "", false
+	}
+
+	return addonOf(e.file), !slices.ContainsFunc(r.all, func(o *object) bool {
+		return o.key == of.key && o.addon() == addonOf(e.file)
+	})
 }
 
 // stopFailed stops the add-on of a file whose result has an error.

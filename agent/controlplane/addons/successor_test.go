@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"rekindle/agent/kube"
 	"rekindle/agent/status"
 )
 
@@ -92,4 +93,17 @@ func TestARefusalKeepsTheOldObjectsOfOtherFiles(t *testing.T) {
 			c.has(configMaps+"old", "!"+jobs+"uninstall", webhookStays+webhookAt)
 		})
 	}
+}
+
+func TestAKeptObjectCancelsDeleteHooksThatHadToWait(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.round(files("addons/old.yaml", configMap("old")+hookJob("uninstall", "pre-delete", "")))
+		c.edit(kube.ConfigMaps, "old", `{"metadata": {"annotations": {"rekindle/keep": "true"}}}`, "kubectl")
+
+		for _, answer := range []int{http.StatusForbidden, 0} {
+			c.refuse("daemonsets", answer)
+			c.round(files(networkFile, networkPlugin("1")))
+			c.has(configMaps+"old", "!"+jobs+"uninstall")
+		}
+	})
 }

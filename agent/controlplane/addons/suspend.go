@@ -17,6 +17,7 @@ const Suspend = "rekindle/suspend"
 
 // observe reads the objects of the inventory, and stops the add-ons that are suspended or may be.
 func (r *round) observe(ctx context.Context) error {
+	var unread []string
 	for _, e := range r.inventory.sorted() {
 		live, _, err := r.live(ctx, e)
 		switch {
@@ -25,12 +26,16 @@ func (r *round) observe(ctx context.Context) error {
 		case errors.Is(err, errGone), lacksService(err): // the add-on itself may have to serve it
 		case err != nil:
 			r.result(e.file).fail(fmt.Errorf("%s: %s: reading it: %w", e.file, e, err))
-			r.stopFailed(e.file)
+			unread = append(unread, e.file)
 		case live.GetAnnotations()[Suspend] == "true":
 			r.suspend(e)
 		default:
 			r.down[addonOf(e.file)] = r.down[addonOf(e.file)] || podsOf(live).areDown()
 		}
+	}
+
+	for _, file := range unread {
+		r.stopFailed(file)
 	}
 	return nil
 }

@@ -112,7 +112,8 @@ func blocks(admission *unstructured.Unstructured, cause error) bool {
 	webhooks, isWebhook := admission.Object["webhooks"].([]any)
 	if !isWebhook {
 		name := admission.GetName()
-		return isByAdmission(cause) && (strings.Contains(text, "'"+name+"'") || strings.Contains(text, `"`+name+`"`))
+		isNamed := strings.Contains(text, "'"+name+"'") || strings.Contains(text, `"`+name+`"`)
+		return isNamed && isByAdmission(cause)
 	}
 
 	return slices.ContainsFunc(webhooks, func(item any) bool {
@@ -128,4 +129,9 @@ func blocks(admission *unstructured.Unstructured, cause error) bool {
 // isByAdmission reports whether an error names a webhook or a policy.
 func isByAdmission(err error) bool {
 	return strings.Contains(err.Error(), `webhook "`) || strings.Contains(err.Error(), "denied request")
+}
+
+// mayBeByAdmission is isByAdmission, but includes a request that a slow webhook may have outlasted.
+func mayBeByAdmission(err error) bool {
+	return isByAdmission(err) || errors.Is(err, context.DeadlineExceeded)
 }
