@@ -111,6 +111,9 @@ func (rec *Reconciler) attempt(ctx context.Context, want Wanted) ([]status.Addon
 	if errors.Is(err, errUnblocked) {
 		return nil, err
 	}
+	if err != nil && r.wroteAdmission && isByAdmission(err) { // the API server may not have noticed yet
+		return nil, fmt.Errorf("%w: %w", errUnblocked, err)
+	}
 	if err != nil {
 		return nil, cmp.Or(r.unblock(ctx, err), err)
 	}
@@ -197,6 +200,8 @@ type round struct {
 	down      map[string]bool // for each installed add-on, whether one of its workloads has no available pod
 	successor successor       // what the old objects wait for
 	postponed bool            // an old object stays because of it
+
+	wroteAdmission bool // a webhook or a policy has been changed or deleted
 }
 
 // object is a desired object.

@@ -169,6 +169,7 @@ func (r *round) applyOne(ctx context.Context, o *object) error {
 		return err
 	}
 	o.applied = live
+	r.wroteAdmission = r.wroteAdmission || o.changed && isAdmission(o.GroupVersionKind())
 	r.policies.record(o, live.GetResourceVersion())
 
 	if len(yielded) > 0 {

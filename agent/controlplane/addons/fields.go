@@ -3,6 +3,7 @@ package addons
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"maps"
 	"slices"
 	"strings"
@@ -30,7 +31,30 @@ func (o *object) fields() *unstructured.Unstructured {
 	if isEmpty(rest) {
 		wanted.SetAnnotations(map[string]string{marker: "true"})
 	}
+	if o.GetAPIVersion() == "v1" && o.GetKind() == "Secret" {
+		encodeStringData(wanted.Object)
+	}
 	return wanted
+}
+
+// encodeStringData moves a Secret's stringData to its data, as the API server does. The server does that
+// after it has recorded the managers, so a key that leaves stringData would stay.
+func encodeStringData(secret map[string]any) {
+	texts, _ := secret["stringData"].(map[string]any)
+	if len(texts) > 0 && secret["data"] == nil {
+		secret["data"] = map[string]any{}
+	}
+
+	data, isMap := secret["data"].(map[string]any)
+	for key, value := range texts {
+		if text, isText := value.(string); isText && isMap { // the API server names any other value
+			data[key] = base64.StdEncoding.EncodeToString([]byte(text))
+			delete(texts, key)
+		}
+	}
+	if texts != nil && len(texts) == 0 {
+		delete(secret, "stringData")
+	}
 }
 
 func isEmpty(value any) bool {

@@ -111,6 +111,8 @@ func (r *round) remove(ctx context.Context, e entry) (done bool, err error) {
 
 func (r *round) delete(ctx context.Context, e entry, served kind, live *unstructured.Unstructured) error {
 	r.logger.Info("removing an add-on's object", "object", e.String(), "file", e.file)
+	r.wroteAdmission = r.wroteAdmission || isAdmission(e.kind)
+
 	err := r.client.Delete(ctx, served.resource, e.namespace, e.name, kube.OnlyUID(live.GetUID()))
 	if apierrors.IsNotFound(err) {
 		return nil

@@ -18,7 +18,7 @@ import (
 const defaultWebhookSeconds = 10
 
 // errUnblocked ends a round that has changed what blocked it, so that it can start again.
-var errUnblocked = errors.New("a webhook or an admission policy was in the way, and has been changed")
+var errUnblocked = errors.New("a webhook or an admission policy has just been changed")
 
 // isAdmission reports whether a kind is a webhook configuration, an admission policy or its binding.
 // The API server exempts these kinds from all webhooks and policies (k8s.io/apiserver,

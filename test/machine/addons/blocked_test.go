@@ -114,6 +114,10 @@ func firstAidStays(c *cluster) {
 			c.Errorf("got the failurePolicy %s, want %s", got, want)
 		}
 	}
+	c.await("the first aid to work", func(ctx context.Context) error {
+		_, err := c.keeper.Round(ctx, published(dead))
+		return err
+	})
 	if a := c.round(published(dead))[appFile]; a.State != status.AddonSuspended {
 		c.Errorf("got %+v, want it suspended", a)
 	}

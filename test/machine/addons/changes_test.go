@@ -42,6 +42,7 @@ func TestChanges(t *testing.T) {
 		{"a CRD and its objects change together", crdChanges},
 		{"what a dry run cannot see is no refusal", unseenByDryRun},
 		{"a field goes whoever set it first", fieldGoes},
+		{"a key goes when it leaves stringData", secretKeyGoes},
 		{"an object with only a name is removed", onlyAName},
 		{"an object is removed although its version is gone", versionIsGone},
 		{"a workload can leave the strategy RollingUpdate", strategyChanges},
@@ -282,6 +283,16 @@ func fieldGoes(c *cluster) {
 				c.Errorf("after %s: got %s; want %s in it: %t", tool, spec, text, want)
 			}
 		}
+	}
+}
+
+func secretKeyGoes(c *cluster) {
+	const secret = "{apiVersion: v1, kind: Secret, metadata: {name: logins}, stringData: {%s}}"
+	c.apply(fmt.Sprintf(secret, "alice: a, bob: b"))
+	c.apply(fmt.Sprintf(secret, "alice: a"))
+
+	if got := fmt.Sprint(c.get(kube.Secrets, "default", "logins").Object["data"]); got != "map[alice:YQ==]" {
+		c.Errorf("got %s, want only the key alice", got)
 	}
 }
 
