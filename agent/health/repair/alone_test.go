@@ -373,6 +373,14 @@ func TestOnlyMasterKeepsWritesThatTheStoreLacks(t *testing.T) {
 			l.start("first")
 			pass(long)
 		}, lacks},
+		"etcd did so within minutes": {func(l *lone) {
+			l.suffer(failed, time.Minute)
+			l.stop()
+			pass(4 * time.Minute)
+			l.write()
+			l.start("first")
+			pass(long)
+		}, lacks},
 		"etcd recovered in an outage of S3, and failed again": {func(l *lone) {
 			l.suffer(failed, time.Minute)
 			l.suffer(troubles{check: errHung}, 2*time.Minute)

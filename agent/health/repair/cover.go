@@ -14,8 +14,7 @@ import (
 const (
 	// noteEvery is how often the stored deltas are noted between two rounds of checks. The status forgets them when etcd fails.
 	noteEvery = 2 * time.Second
-	// failsFor is how long a member that was seen failing counts as taking no writes. It has to outlast a reboot. With more, a member
-	// that recovers and fails again while no agent watches can lose more writes.
+	// failsFor is how long a member that was seen failing counts as taking no writes. It has to outlast the agent's own reboot.
 	failsFor = 10 * time.Minute
 )
 
@@ -33,6 +32,14 @@ func (c cover) until() time.Time {
 		return c.Stored
 	}
 	return later(c.Stored, c.Failing.Add(failsFor))
+}
+
+// unwatched returns what is left of a cover after a time in which no agent has watched the member.
+func (c cover) unwatched() cover {
+	if c.Failing.IsZero() {
+		return c
+	}
+	return cover{Stored: later(c.Stored, c.Failing.Add(proof.Unstored))}
 }
 
 // mayCondemn reports whether this node may come to condemn itself. Only then does it keep covers, which cost a disk sync a round.

@@ -46,13 +46,22 @@ func (w *Watcher) loadHistory() {
 		w.history = history{Instance: w.Instance}
 	}
 
-	if _, err := w.Host.Read(SubjectPath); errors.Is(err, fs.ErrNotExist) && w.history.Watching {
+	_, err = w.Host.Read(SubjectPath)
+	hasBooted := errors.Is(err, fs.ErrNotExist)
+	if hasBooted && w.history.Watching {
 		w.history.Resets = append(w.history.Resets, time.Now().UTC())
 	}
 	w.history.Resets = w.history.Resets[max(0, len(w.history.Resets)-maxResets):]
 	w.history.Watching, w.saved = true, string(data)
 	if w.history.Covers == nil {
 		w.history.Covers = map[string]cover{}
+	}
+
+	for name, c := range w.history.Covers {
+		followsOwnReboot := hasBooted && c.Failing.Before(w.history.Rebooted.Add(settleFor))
+		if !followsOwnReboot { // only the agent starts etcd after a boot; at other times, etcd may have recovered unseen
+			w.history.Covers[name] = c.unwatched()
+		}
 	}
 }
 
