@@ -52,6 +52,19 @@ func TestHousekeepingOfAFullEtcd(t *testing.T) {
 	if turns.Load() == 0 {
 		t.Error("members were defragmented out of turn")
 	}
+
+	isAdvised := func() bool { return strings.Contains(strings.Join(n.seen().Alarms, ""), "delete what is not needed") }
+	key := 0
+	w.until("live keys to fill it", func() bool {
+		key++
+		_, _ = w.client.Put(t.Context(), fmt.Sprint("live-", key), value) // it fails while the alarm lasts
+		return isAdvised()
+	})
+	before := turns.Load()
+	time.Sleep(500 * time.Millisecond) // several housekeeping rounds
+	if got := turns.Load() - before; got != 0 || !isAdvised() {
+		t.Errorf("got %d turns and the alarms %q, want no turn while live keys fill the database", got, n.seen().Alarms)
+	}
 	w.end()
 }
 

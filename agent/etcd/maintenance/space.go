@@ -18,6 +18,9 @@ func (h *housekeeping) space(ctx context.Context) error {
 	}
 	var result peers.Space
 	if slices.ContainsFunc(all, func(a peers.Alarm) bool { return a.Kind == peers.NoSpace }) {
+		result, err = h.members.Compact(ctx)
+	}
+	if err == nil && result.Alarmed && result.Advice == "" {
 		err = h.withRestartLock(ctx, func(ctx context.Context) (err error) {
 			result, err = h.members.FreeSpace(ctx)
 			return err

@@ -217,6 +217,12 @@ func testLiveKeysFill(t *testing.T, c *etcdtest.Cluster) {
 	if alarms, err := client.Alarms(t.Context()); err != nil || len(alarms) == 0 {
 		t.Errorf("the alarm is gone although the database is full: %v", err)
 	}
+	for range 2 { // housekeeping repeats it while the alarm stays
+		again, err := client.FreeSpace(t.Context())
+		if err != nil || again.Advice == "" || len(again.Defragmented) > 0 {
+			t.Errorf("got %+v and %v, want advice and no defragmentation", again, err)
+		}
+	}
 	// The operator deletes keys, which etcd allows during the alarm.
 	_, err := c.Client(t).Delete(t.Context(), "/registry/configmaps/", clientv3.WithPrefix())
 	if err != nil {

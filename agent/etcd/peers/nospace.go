@@ -17,6 +17,9 @@ const (
 	historyKept = 1000
 	// usable is the fraction of the quota below which the alarm is cleared.
 	usable = 0.8
+	// worthwhile is the fraction of a file that must be free pages before a member above usable is defragmented. Deleted keys also
+	// leave pages half empty, which count as in use, so it may gain more than that. With less, each expired event would block a member.
+	worthwhile = 0.05
 )
 
 // Space is the result of FreeSpace.
@@ -28,14 +31,12 @@ type Space struct {
 	Advice       string         // what the operator must do; empty when Disarmed or nothing was wrong
 }
 
-// FreeSpace resolves a NOSPACE alarm that is caused by history and free pages. It compacts, defragments one member at a time, and clears
-// the alarm if every member is then comfortably below its quota. If live keys fill the database, the alarm stays and Advice explains why.
+// Compact is the part of FreeSpace that blocks no member, so it needs no lock. FreeSpace can only help if the result is Alarmed and has
+// no Advice.
 //
-// The Kubernetes API server compacts every five minutes, but not during this alarm: it first writes the revision to etcd, and that write
-// is rejected. The history therefore stays until another client compacts.
-//
-// Callers must follow the same rules as for Defragment.
-func (c *Client) FreeSpace(ctx context.Context) (Space, error) {
+// The Kubernetes API server compacts every five minutes, but not during a NOSPACE alarm: it first writes the revision to etcd, and that
+// write is rejected. The history therefore stays until another client compacts.
+func (c *Client) Compact(ctx context.Context) (Space, error) {
 	var s Space
 	all, err := c.Alarms(ctx)
 	if err != nil {
@@ -50,6 +51,45 @@ func (c *Client) FreeSpace(ctx context.Context) (Space, error) {
 	}
 	if !s.Alarmed {
 		return s, nil
+	}
+
+	s.Compacted, err = c.compact(ctx, historyKept)
+	if err == nil && slices.ContainsFunc(c.healths(ctx), func(h Health) bool { return h.overfull(usable) }) {
+		s.Compacted, err = c.compact(ctx, 0) // lagging watches will have to restart
+	}
+	if err != nil {
+		return s, fmt.Errorf("free space: compact: %w", err)
+	}
+
+	view, err := c.View(ctx)
+	if err != nil {
+		return s, fmt.Errorf("free space: %w", err)
+	}
+	healths := c.healths(ctx)
+	if len(healths) < len(view.Members) || slices.ContainsFunc(healths, Health.staysFull) {
+		s.Advice = advise(Full(view, healths, usable))
+	}
+	return s, nil
+}
+
+// staysFull reports whether live keys fill the member, so that a defragmentation would not help.
+func (h Health) staysFull() bool {
+	return h.overfull(usable) && float64(h.DBSize-h.DBInUse) < worthwhile*float64(h.DBSize)
+}
+
+func advise(full []string) string {
+	return strings.Join(full, "; ") + ": delete what is not needed, or raise etcd.quotaBytes on all masters"
+}
+
+// FreeSpace resolves a NOSPACE alarm that is caused by history and free pages. It compacts, defragments one member at a time, and clears
+// the alarm if every member is then comfortably below its quota. If live keys fill the database, nothing is defragmented, the alarm
+// stays, and Advice explains why.
+//
+// Callers must follow the same rules as for Defragment.
+func (c *Client) FreeSpace(ctx context.Context) (Space, error) {
+	s, err := c.Compact(ctx)
+	if err != nil || !s.Alarmed || s.Advice != "" {
+		return s, err
 	}
 	if err := c.free(ctx, &s); err != nil {
 		return s, fmt.Errorf("free space: %w", err)
@@ -66,21 +106,17 @@ func (c *Client) FreeSpace(ctx context.Context) (Space, error) {
 		s.Disarmed = true
 		return s, nil
 	}
-	s.Advice = strings.Join(full, "; ") + ": delete what is not needed, or raise etcd.quotaBytes on all masters"
+	s.Advice = advise(full)
 	return s, nil
 }
 
-// free compacts and then defragments every member.
+// free defragments every member, unless a larger quota has already made room.
 func (c *Client) free(ctx context.Context, s *Space) error {
-	var err error
-	if s.Compacted, err = c.compact(ctx, historyKept); err != nil {
-		return fmt.Errorf("compact: %w", err)
+	isLarge := func(h Health) bool { return h.Quota >= 0 && float64(h.DBSize) >= usable*float64(h.Quota) }
+	if !slices.ContainsFunc(c.healths(ctx), isLarge) {
+		return nil
 	}
-	if slices.ContainsFunc(c.healths(ctx), func(h Health) bool { return h.overfull(usable) }) { // lagging watches will have to restart
-		if s.Compacted, err = c.compact(ctx, 0); err != nil {
-			return fmt.Errorf("compact: %w", err)
-		}
-	}
+
 	began, last := time.Now(), map[string]time.Time{}
 	policy := DefragPolicy{Spare: -1, Share: 1e-9, Every: 1000 * time.Hour, Stall: true}
 	for {
@@ -114,8 +150,9 @@ func (c *Client) compact(ctx context.Context, margin int64) (int64, error) {
 	if to < 1 {
 		return 0, nil
 	}
-	// The size in use lags one commit behind, and almost nothing commits during the alarm. The second compaction forces a commit.
-	for _, at := range []int64{max(to-1, 1), to} {
+	// bbolt counts a page as free only some commits after its release, and almost nothing commits during the alarm. Each further
+	// compaction forces a commit.
+	for _, at := range []int64{max(to-1, 1), to, to, to} {
 		for _, h := range all {
 			if h.Learner { // a learner compacts asynchronously
 				continue
