@@ -2,6 +2,7 @@ package apply
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,12 +19,20 @@ import (
 // etcdMode lets the user that etcd runs as read its configuration, which holds no secret.
 const etcdMode = 0o644
 
-// prepareEtcd prepares all members concurrently, because other nodes may need this one's part in each cluster.
+// OtherEtcdError means that the member of main could start, and another member could not.
+type OtherEtcdError struct{ Err error }
+
+func (e *OtherEtcdError) Error() string { return e.Err.Error() }
+func (e *OtherEtcdError) Unwrap() error { return e.Err }
+
+// prepareEtcd prepares all members concurrently, because other nodes may need this one's part in each cluster. An error of main
+// ends the others. Theirs waits for main, and is an *OtherEtcdError if main is prepared.
 func (a *pass) prepareEtcd(ctx context.Context) error {
 	if a.Etcd == nil {
 		return errors.New("etcd: no reconciler is configured")
 	}
 	configs := make([][]byte, len(a.plan.Etcd))
+	others := make([]error, len(a.plan.Etcd))
 	var hasMain atomic.Bool
 	hasMain.Store(!slices.ContainsFunc(a.plan.Etcd, isMain))
 	group, ctx := errgroup.WithContext(ctx)
@@ -34,14 +43,19 @@ func (a *pass) prepareEtcd(ctx context.Context) error {
 			var err error
 			first := func() bool { return isMain(member) || hasMain.Load() }
 			configs[i], err = a.Etcd.Prepare(ctx, member, a.readPending, first) // its error names the cluster
-			if err == nil && isMain(member) {
-				hasMain.Store(true)
+			if !isMain(member) {
+				others[i] = err
+				return nil
 			}
+			hasMain.Store(err == nil)
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
 		return err
+	}
+	if err := cmp.Or(others...); err != nil {
+		return &OtherEtcdError{Err: err}
 	}
 	for i, member := range a.plan.Etcd {
 		a.addFile(member.ConfigPath, etcdMode, configs[i])

@@ -23,17 +23,26 @@ func (r *Reconciler) self(member plan.Etcd, name string) Member {
 	}
 }
 
-// create writes the first record of a new cluster.
-func (r *Reconciler) create(ctx context.Context, member plan.Etcd, was store.Version) error {
+// create writes the first record of a new cluster. Its generation is above those of the backups that an earlier cluster of events has
+// left, so that none of them counts as newer.
+func (r *Reconciler) create(ctx context.Context, member plan.Etcd, left *Backups, was store.Version) error {
 	if err := r.selfTest(ctx, member.Name); err != nil {
 		return err
 	}
-	uid := nonce()
+	uid, generation := nonce(), 1
+	if left != nil && len(left.Entries) > 0 {
+		generation += left.Entries[0].Generation
+	}
 	record := &Lineage{
-		UID: uid, Generation: 1, State: Creating, Token: ClusterToken(uid, 1),
+		UID: uid, Generation: generation, State: Creating, Token: ClusterToken(uid, generation),
 		Members: []Member{r.self(member, member.Member)},
 	}
 	return r.openGeneration(ctx, member, record, was)
+}
+
+// beginEmpty opens the next generation without any data.
+func (r *Reconciler) beginEmpty(ctx context.Context, member plan.Etcd, now *Lineage, was store.Version) error {
+	return r.openGeneration(ctx, member, r.nextGeneration(member, now, Creating, member.Member), was)
 }
 
 // nextGeneration returns the record of a new generation whose only member is on this node.
@@ -136,7 +145,12 @@ func (r *Reconciler) restore(ctx context.Context, member plan.Etcd, facts Facts,
 	}
 	// This generation has not served yet, so it cannot have valid backups.
 	entries = slices.DeleteFunc(entries, func(e backup.Entry) bool { return e.Generation >= record.Generation })
-	return r.build(ctx, member, record, Build{Marker: *facts.Found.Marker, Backups: append(record.rollbackBackup(entries), entries...)})
+	err = r.build(ctx, member, record, Build{Marker: *facts.Found.Marker, Backups: append(record.rollbackBackup(entries), entries...)})
+	if facts.Expendable && errors.Is(err, ErrNothingToBuild) {
+		r.Logger.Warn("no backup can be restored: events begin empty", "etcd", member.Name)
+		return r.beginEmpty(ctx, member, record, was)
+	}
+	return err
 }
 
 // rescue starts a new generation from this node's data or, once the generation is recorded, builds its data.

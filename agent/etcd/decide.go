@@ -72,8 +72,10 @@ var decisionTable = slices.Concat(
 	// Is there a record, and does the data belong to it?
 	afterFailover,
 	unreadableRecord,
+	eventsWithoutRecord,
 	noRecord,
 	otherStore,
+	eventsOfOtherLineage,
 	otherLineage,
 	closedByMove,
 	outdatedRecord,
@@ -88,6 +90,7 @@ var decisionTable = slices.Concat(
 	// There is none.
 	unfinishedStart,
 	membersLeft,
+	eventsWithoutBackup,
 	allGone,
 )
 

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -122,12 +123,34 @@ func TestDecideNeverForks(t *testing.T) {
 		if err := harm(f, action); err != nil {
 			t.Fatalf("%v\nrow %q, verdict %q, facts %s", err, action.Row, action.Verdict, text(f))
 		}
+
+		f.Expendable, f.OnlyMaster = true, r.IntN(2) == 0
+		ofEvents := Decide(f)
+		seen[ofEvents.Row]++
+		if err := harmToEvents(f, action, ofEvents); err != nil {
+			t.Fatalf("%v\nrow %q, verdict %q, facts %s", err, ofEvents.Row, ofEvents.Verdict, text(f))
+		}
 	}
 	for _, rule := range decisionTable {
 		if seen[rule.Name] == 0 {
 			t.Errorf("row %q was never drawn", rule.Name)
 		}
 	}
+}
+
+// harmToEvents allows events another decision only where main would stop, and nothing of them runs or is unknown.
+func harmToEvents(f Facts, ofMain, action Action) error {
+	switch {
+	case action.Row == ofMain.Row, action.Verdict == Look:
+		return nil
+	case ofMain.Verdict != Stop:
+		return fmt.Errorf("main takes the row %q", ofMain.Row)
+	case f.RecordUnknown != nil, f.Found.State == datadir.Busy:
+		return errors.New("events are given up although they may be there")
+	case f.Record == nil && !f.OnlyMaster:
+		return errors.New("events are created beside other masters")
+	}
+	return nil
 }
 
 func harm(f Facts, action Action) error {

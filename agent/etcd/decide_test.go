@@ -242,6 +242,13 @@ var decisions = []decision{
 	{"wait quorum", Wait, Facts{Record: cluster(1, "b", "c"), Found: empty, Quorum: silent, Instances: gone("i-b")}},
 	{"wait quorum", Wait, Facts{Record: cluster(1, "b", "c"), Found: empty, Quorum: silent, Instances: &Instances{Unknown: errDown}}},
 	{"unknown backups", Wait, Facts{Record: cluster(1, "b"), Found: empty, Quorum: silent, Instances: gone("i-b"), Backups: &Backups{Unknown: errDown}}},
+	{"begin events anew", TakeOver, Facts{Expendable: true, Record: cluster(1, "b"), Found: empty, Quorum: silent, Instances: gone("i-b")}},
+	{"wait quorum", Wait, Facts{Expendable: true, Record: cluster(1, "b"), Found: empty, Quorum: silent, Instances: gone()}},
+	{"create events", Create, Facts{Expendable: true, OnlyMaster: true, Found: empty, Trace: &Trace{Found: true}}},
+	{"adopt", Stop, Facts{Expendable: true, Found: empty, Trace: &Trace{Found: true}}},
+	{"set aside unrecorded events", SetAside, Facts{Expendable: true, OnlyMaster: true, Found: data(datadir.Sound, "a", 1)}},
+	{"set aside foreign events", SetAside, Facts{Expendable: true, Record: with(cluster(1, "b"), func(r *Lineage) { r.UID = "v" }),
+		Found: data(datadir.Sound, "a", 1)}},
 	{"no backup", Stop, Facts{Record: cluster(1, "b"), Found: empty, Quorum: silent, Instances: gone("i-b"), Backups: none}},
 	{"take over", Restore, Facts{Record: with(cluster(2, "b"), holder(Restoring, "i-b")), Found: empty, Instances: gone("i-b"), Backups: some}},
 	{"restore", Restore, Facts{Record: cluster(1, "b", "c"), Found: empty, Quorum: silent, Instances: gone("i-b", "i-c"), Backups: some}},
@@ -337,7 +344,7 @@ func TestDecideAsks(t *testing.T) {
 		full := d.facts
 		full.Self = "i-a"
 		asked := Facts{Self: full.Self, Store: full.Store, Found: full.Found, Reported: full.Reported, Leaderless: full.Leaderless,
-			Record: full.Record, RecordUnknown: full.RecordUnknown, Stuck: full.Stuck}
+			Record: full.Record, RecordUnknown: full.RecordUnknown, Stuck: full.Stuck, Expendable: full.Expendable, OnlyMaster: full.OnlyMaster}
 		var needs []Need
 		for {
 			action := Decide(asked)

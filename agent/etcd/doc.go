@@ -35,6 +35,7 @@ Later rules assume that no earlier one applies. The files are named rules_*.go.
   - data: etcd runs, a rescue was interrupted, or the data is of an older generation
   - member: the data is sound. Its member starts or rescues the cluster, or the data is set aside
   - join_restore: there is no data. The node joins, or restores a backup if all members are gone
+  - events: where these would stop for want of a record or a backup, the etcd for events begins empty
 
 # Invariants
 

@@ -21,6 +21,11 @@ type Facts struct {
 	// Successor is the cluster that this node has seen running on etcd.replica, or nil.
 	Successor *Successor
 
+	// Expendable is set for the cluster Events, once this node's member of main is prepared.
+	Expendable bool
+	// OnlyMaster is set if the record is absent, and that of main lists no other instance.
+	OnlyMaster bool
+
 	// Record is the lineage. If RecordUnknown is set, it could not be read and may or may not exist.
 	Record        *Lineage
 	RecordUnknown error

@@ -58,6 +58,13 @@ func (r *Reconciler) observe(ctx context.Context, member plan.Etcd) (Facts, stor
 	return facts, version, nil
 }
 
+// isOnlyMaster reports whether the record of main is known to list no other instance.
+func (r *Reconciler) isOnlyMaster(ctx context.Context) bool {
+	main, _, err := ReadLineage(ctx, r.Records, "main")
+	isOther := func(m Member) bool { return m.Instance != r.Instance }
+	return err == nil && find(main.Members, isOther) == nil
+}
+
 // trace checks whether the cluster ever existed: the store has, or once had, its record or a backup.
 func (r *Reconciler) trace(ctx context.Context, member plan.Etcd) *Trace {
 	prefixes := []string{storekey.Lineage(member.Name), storekey.Backups(member.Name)}
@@ -123,7 +130,7 @@ func (r *Reconciler) instances(ctx context.Context, cluster string, record *Line
 
 // overtaken reports whether the backups are ahead of the record only because the record has changed since it was read.
 func (r *Reconciler) overtaken(ctx context.Context, cluster string, facts Facts) bool {
-	if !(&assessment{Facts: facts}).backupsAhead() {
+	if facts.Record == nil || !(&assessment{Facts: facts}).backupsAhead() {
 		return false
 	}
 	now, _, err := ReadLineage(ctx, r.Records, cluster)

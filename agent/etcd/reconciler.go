@@ -127,6 +127,10 @@ func (r *Reconciler) PrepareAfter(ctx context.Context, member plan.Etcd, first f
 		if err != nil {
 			return nil, fmt.Errorf("etcd %s: %w", member.Name, err)
 		}
+		mayLead := first()
+		if member.Name == Events && mayLead {
+			facts.Expendable, facts.OnlyMaster = true, facts.Record == nil && r.isOnlyMaster(ctx)
+		}
 		if conflicted != nil && *conflicted == version {
 			if err := r.wait(ctx, member.Name, spuriousConflict(member)); err != nil {
 				return nil, err
@@ -135,7 +139,7 @@ func (r *Reconciler) PrepareAfter(ctx context.Context, member plan.Etcd, first f
 			continue
 		}
 		action := r.decide(ctx, member, &facts)
-		if slices.Contains([]Verdict{Create, TakeOver, Restore, Join}, action.Verdict) && !first() {
+		if slices.Contains([]Verdict{Create, TakeOver, Restore, Join, Stop}, action.Verdict) && !mayLead {
 			action = Action{Verdict: Wait, Row: action.Row, Why: "this node's member of etcd main comes first"}
 		}
 		if action.Row+action.Why != logged {
@@ -230,9 +234,9 @@ func (r *Reconciler) do(ctx context.Context, member plan.Etcd, facts Facts, was 
 	case Begin:
 		return r.config(member, *facts.Found.Marker, "new", nil)
 	case Create:
-		return nil, r.create(ctx, member, was)
-	case TakeOver: // the holder went away before the cluster ever served
-		return nil, r.openGeneration(ctx, member, r.nextGeneration(member, facts.Record, Creating, member.Member), was)
+		return nil, r.create(ctx, member, facts.Backups, was)
+	case TakeOver: // the holder went away before the cluster ever served, or events are given up
+		return nil, r.beginEmpty(ctx, member, facts.Record, was)
 	case Claim:
 		return nil, r.claim(ctx, member, facts, was)
 	case PutBack:

@@ -55,7 +55,7 @@ const (
 	GoesOn   Prospect = "goes on"  // the remaining members are a majority
 	Rescued  Prospect = "rescued"  // the most advanced remaining member builds a new generation from its data
 	Restored Prospect = "restored" // a master makes a new generation from a backup
-	Begun    Prospect = "begun"    // the cluster had never served: it is created again
+	Begun    Prospect = "begun"    // the cluster had never served, or has only events: it is created again
 	Stuck    Prospect = "stuck"    // no master can make progress
 )
 
@@ -73,11 +73,11 @@ type Outlook struct {
 
 // Predict runs the decision table on a record, for each remaining member with its data and for a master without data. gone holds the
 // instances that EC2 reports as gone. answers means that a quorum just responded; it only counts if a majority remains.
-func Predict(record *Lineage, gone map[string]bool, answers bool, backups []backup.Entry) Outlook {
+func Predict(cluster string, record *Lineage, gone map[string]bool, answers bool, backups []backup.Entry) Outlook {
 	left := !record.lostQuorum(func(m Member) bool { return m.Lost != "" || gone[m.Instance] })
 	base := Facts{
 		Record: record, Quorum: &Quorum{Reachable: answers && left, Why: "as is assumed here"}, Backups: &Backups{Entries: backups},
-		Instances: &Instances{Gone: gone, Stopped: map[string]bool{}},
+		Instances: &Instances{Gone: gone, Stopped: map[string]bool{}}, Expendable: cluster == Events,
 	}
 	var o Outlook
 	for _, m := range record.Everyone() {

@@ -102,7 +102,7 @@ func TestPredict(t *testing.T) {
 		}), gone(), false, one, Restored},
 		"nobody, of an empty record": {cluster(1), gone(), false, one, Restored},
 	} {
-		outlook := Predict(c.record, c.gone.Gone, c.answers, c.backups)
+		outlook := Predict("main", c.record, c.gone.Gone, c.answers, c.backups)
 		if outlook.Prospect != c.want {
 			t.Errorf("%s: %s, want %s: %+v", name, outlook.Prospect, c.want, outlook.Steps)
 		}
@@ -130,7 +130,7 @@ func TestPredictMatchesDecide(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		outlook := Predict(next, map[string]bool{}, false, storedFor(next).Entries)
+		outlook := Predict("main", next, map[string]bool{}, false, storedFor(next).Entries)
 		seen[outlook.Prospect]++
 		if came := play(next); came != outlook.Prospect {
 			t.Fatalf("foretold %s, and it came to %s\nrecord %+v former %+v\nsteps %+v", outlook.Prospect, came, next, next.Former, outlook.Steps)

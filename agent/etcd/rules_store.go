@@ -170,7 +170,8 @@ func (s *assessment) backupsAhead() bool {
 	if len(entries) == 0 {
 		return false
 	}
-	return entries[0].Generation > s.Record.Generation || s.Record.State == Creating && s.empty()
+	givenUp := s.Expendable && entries[0].Generation < s.Record.Generation // rule 20
+	return entries[0].Generation > s.Record.Generation || s.Record.State == Creating && s.empty() && !givenUp
 }
 
 // unlisted reports whether the data is of the record's generation, but the record does not say where its member runs.

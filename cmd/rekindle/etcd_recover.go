@@ -29,7 +29,8 @@ func etcdRecoverCommand(flags *etcdFlags) *cobra.Command {
 cannot report that: an instance is stopped for good, a member was added by hand, or the account may not query EC2.
 
 It shows the current state and what the masters will do, then marks the members as lost in the lineage. It never touches
-data. A member that returns with its data clears the mark, unless a new generation has started.
+data. A member that returns with its data clears the mark, unless a new generation has started. If events have their own
+etcd, it then does the same there, unless --etcd names one.
 
 It refuses if a quorum responds or EC2 reports that an instance is still running, because etcd could keep running there
 unnoticed as a second cluster. Terminate the instance instead; then no manual recovery is needed.
@@ -45,7 +46,14 @@ again, but its etcd may still run. The command refuses while its agent reports t
 		if len(opts.shuttingDown) > 0 && !command.Flag("etcd").Changed {
 			return d.recoverEverywhere(ctx, flags, opts)
 		}
-		return d.recover(ctx, opts)
+		if flags.name == etcd.Events && d.hasLostAll(opts) {
+			d.Printf("%s: those members are already marked as lost", d.Title())
+			return nil
+		}
+		if err := d.recover(ctx, opts); err != nil || command.Flag("etcd").Changed {
+			return err
+		}
+		return d.recoverEvents(ctx, flags, opts)
 	}
 	set := command.Flags()
 	set.StringArrayVar(&opts.lost, "lost", nil, "name or instance of a permanently lost member; repeat for several")
@@ -62,9 +70,7 @@ again, but its etcd may still run. The command refuses while its agent reports t
 
 // recoverEverywhere gives up instances that are shutting down, in each etcd cluster that still counts on one of them.
 func (d *etcdContext) recoverEverywhere(ctx context.Context, flags *etcdFlags, opts etcdRecoverFlags) error {
-	ofEvents := *flags
-	ofEvents.name = "events"
-	events, err := ofEvents.open(flags.command)
+	events, err := flags.openEvents()
 	if err != nil {
 		return err
 	}
@@ -91,6 +97,51 @@ func (d *etcdContext) recoverEverywhere(ctx context.Context, flags *etcdFlags, o
 		return exit{exitUsage, errors.New("nothing was done: see `rekindle etcd members`")}
 	}
 	return nil
+}
+
+func (f etcdFlags) openEvents() (*etcdContext, error) {
+	f.name = etcd.Events
+	return f.open(f.command)
+}
+
+// recoverEvents marks the members of events as lost that share an instance with the lost members of main.
+func (d *etcdContext) recoverEvents(ctx context.Context, flags *etcdFlags, opts etcdRecoverFlags) error {
+	events, err := flags.openEvents()
+	if err != nil {
+		return err
+	}
+
+	opts.lost = events.counted(d.instancesOf(opts))
+	opts.all = opts.all && events.Record != nil && len(events.counted(events.instancesOf(opts))) > 0
+	if len(opts.lost) == 0 && !opts.all && events.Unknown == nil {
+		return nil
+	}
+
+	d.Printf("")
+	opts.yes = true // the operator has just confirmed these losses
+	if err := events.recover(ctx, opts); err != nil {
+		return fmt.Errorf("main is done, but not events: %w; repeat the command with --etcd events", err)
+	}
+	return nil
+}
+
+// instancesOf returns the instances of the members that --lost or --all name.
+func (d *etcdContext) instancesOf(opts etcdRecoverFlags) (instances []string) {
+	for _, m := range d.Record.Everyone() {
+		if opts.all || slices.Contains(opts.lost, m.Name) || slices.Contains(opts.lost, m.Instance) {
+			instances = append(instances, m.Instance)
+		}
+	}
+	return instances
+}
+
+// hasLostAll reports whether the lineage has the named members, and all are marked as lost.
+func (d *etcdContext) hasLostAll(opts etcdRecoverFlags) bool {
+	if d.Record == nil {
+		return false
+	}
+	named := d.instancesOf(opts)
+	return len(named) >= max(1, len(opts.lost)) && len(d.counted(named)) == 0
 }
 
 // counted returns those of the instances on which the lineage has a member that is not lost.
@@ -147,7 +198,7 @@ func (d *etcdContext) printMembersAndBackups(ctx context.Context, report members
 func (d *etcdContext) previewRecovery(ctx context.Context, next *etcd.Lineage, marked []string, live *admin.LiveStatus,
 	known admin.Evidence, force bool,
 ) error {
-	outlook := etcd.Predict(next, etcd.GoneIn(known.States), known.Answers, backup.Candidates(d.Backups.Entries, etcd.AnyGeneration))
+	outlook := etcd.Predict(d.Operator.Cluster, next, etcd.GoneIn(known.States), known.Answers, backup.Candidates(d.Backups.Entries, etcd.AnyGeneration))
 	var reach *admin.Reach
 	if d.Newest != nil {
 		r := d.Operator.Reach(ctx, *d.Newest)

@@ -82,6 +82,11 @@ var standsFor = map[string][]string{
 	"no backup":               nil,
 	"take over":               {"row: take over", "row: resume"},
 	"restore":                 {"row: restore"},
+
+	"set aside unrecorded events": nil, // the model is that of main
+	"create events":               nil,
+	"set aside foreign events":    nil,
+	"begin events anew":           nil,
 }
 
 // untaken are the rows for what the model has not: other stores, unmarked or torn data, listings that fail, a rescuer's volume that
@@ -93,6 +98,7 @@ var untaken = map[string]bool{
 	"halt failed over": true, "failed over": true, "put back": true, "run on copy": true, "copy": true, "newer backups": true, "relist": true,
 	"awaited": true, "importing": true, "moved back": true,
 	"set aside shrunk": true, "set aside unseated": true, "set aside overtaken": true, "set aside copy": true,
+	"set aside unrecorded events": true, "create events": true, "set aside foreign events": true, "begin events anew": true,
 }
 
 // The names come from the manual, which a test of agent/etcd keeps equal to the decision table.

@@ -14,14 +14,15 @@ import (
 )
 
 // mainWaitsFor is how long the prepared member of main waits for the node's other member. More prolongs an outage; less starts API
-// servers more often before their etcd for events.
+// servers more often without their etcd for events, and they then restart.
 const mainWaitsFor = 30 * time.Second
 
 var errMainWaits = reasons.Fail(reasons.EtcdBlocked, "wait: the agent tries again, and starts etcd main first",
 	errors.New("etcd main is ready to start, and etcd events is not"))
 
 // Apply applies a plan with an engine. An apply starts no member before all are prepared, so two nodes could each wait for a member
-// that the other has prepared. Apply therefore starts main alone if events holds it up, and then applies the whole plan.
+// that the other has prepared. Apply therefore starts main alone if events holds it up or fails, with an API server that
+// keeps events in main. It then applies the whole plan, and waits for events as long as the engine allows.
 // Nothing else may apply a plan with the engine meanwhile.
 func (d Preparer) Apply(ctx context.Context, engine *apply.Engine, want *plan.Plan) (apply.Report, error) {
 	at := slices.IndexFunc(want.Etcd, func(m plan.Etcd) bool { return m.Name == "main" })
@@ -29,15 +30,21 @@ func (d Preparer) Apply(ctx context.Context, engine *apply.Engine, want *plan.Pl
 		return engine.Apply(ctx, want)
 	}
 	defer func(was apply.Etcd) { engine.Etcd = was }(engine.Etcd)
-	engine.Etcd = mainFirst{Preparer: d, main: want.Etcd[at]}
+	engine.Etcd = mainFirst{d}
 
 	report, err := engine.Apply(ctx, want)
-	if !errors.Is(err, errMainWaits) {
+	other, mainIsPrepared := errors.AsType[*apply.OtherEtcdError](err)
+	if !mainIsPrepared || ctx.Err() != nil || d.runs(ctx, want.Etcd[1-at]) {
 		return report, err
 	}
 
-	d.Logger.Warn("starting etcd main before the node's other member is prepared", "etcd", "main")
-	changes, err := d.startAlone(ctx, engine, withOnly(want, want.Etcd[at]))
+	d.Logger.Warn("running etcd main without the node's other member", "etcd", "main", "why", other)
+	only, err := withOnly(want, want.Etcd[at])
+	if err != nil {
+		return report, err
+	}
+	engine.Etcd = d
+	changes, err := d.startAlone(ctx, engine, only)
 	changes = append(report.Changes, changes...)
 	if err == nil {
 		report, err = engine.Apply(ctx, want)
@@ -47,11 +54,11 @@ func (d Preparer) Apply(ctx context.Context, engine *apply.Engine, want *plan.Pl
 	return report, err
 }
 
-// startAlone starts and confirms the only member of a plan. It restarts nothing that needs the restart lock, because the lock's holder
-// waits for all of its members.
+// startAlone starts and confirms the only member of a plan. It does not take the restart lock, because the lock's holder waits for
+// all of its members.
 func (d Preparer) startAlone(ctx context.Context, engine *apply.Engine, want *plan.Plan) ([]apply.Change, error) {
 	defer func(was apply.RestartLock) { engine.RestartLock = was }(engine.RestartLock)
-	engine.RestartLock = noRestarts{}
+	engine.RestartLock = onlyAPIServer{}
 
 	started, err := engine.Apply(ctx, want)
 	if err != nil && !errors.Is(err, apply.ErrNoRestartLock) {
@@ -71,16 +78,19 @@ func (d Preparer) startAlone(ctx context.Context, engine *apply.Engine, want *pl
 	return append(started.Changes, settled.Changes...), err
 }
 
-// noRestarts is a restart lock that is never free.
-type noRestarts struct{}
+// onlyAPIServer is a restart lock that is free for the API server alone, which is of no use while it asks for a member that is down.
+type onlyAPIServer struct{}
 
 // Take implements apply.RestartLock.
-func (noRestarts) Take(context.Context, []string) (func(context.Context, error) error, error) {
-	return nil, apply.ErrQueued
+func (onlyAPIServer) Take(_ context.Context, what []string) (func(context.Context, error) error, error) {
+	if len(what) != 1 || what[0] != plan.APIServerManifest {
+		return nil, apply.ErrQueued
+	}
+	return func(context.Context, error) error { return nil }, nil
 }
 
 // withOnly returns a plan in which the node's other members have no configuration and do not run. Their data stays as it is.
-func withOnly(want *plan.Plan, kept plan.Etcd) *plan.Plan {
+func withOnly(want *plan.Plan, kept plan.Etcd) (*plan.Plan, error) {
 	only := *want
 	only.Etcd, only.Files, only.Units = []plan.Etcd{kept}, slices.Clone(want.Files), slices.Clone(want.Units)
 
@@ -89,24 +99,24 @@ func withOnly(want *plan.Plan, kept plan.Etcd) *plan.Plan {
 			continue
 		}
 		only.Files = slices.DeleteFunc(only.Files, func(f plan.File) bool { return f.Path == manifestOf(other) })
+		if err := only.KeepEventsInMain(other); err != nil {
+			return nil, err
+		}
 		for i, unit := range only.Units {
 			if unit.Name == other.Unit {
 				only.Units[i] = plan.Unit{Name: unit.Name, State: plan.Stopped}
 			}
 		}
 	}
-	return &only
+	return &only, nil
 }
 
 // mainFirst is a Preparer that gives up on a member with errMainWaits, if that member holds up main.
-type mainFirst struct {
-	Preparer
-	main plan.Etcd
-}
+type mainFirst struct{ Preparer }
 
 // Prepare implements apply.Etcd.
 func (d mainFirst) Prepare(ctx context.Context, member plan.Etcd, read func(string) ([]byte, error), first func() bool) ([]byte, error) {
-	if member.Name == d.main.Name {
+	if member.Name == "main" {
 		return d.Preparer.Prepare(ctx, member, read, first)
 	}
 
@@ -117,7 +127,7 @@ func (d mainFirst) Prepare(ctx context.Context, member plan.Etcd, read func(stri
 	watching.Go(func() {
 		for since := time.Now(); sleep.For(ctx, time.Second) == nil; {
 			switch {
-			case !first() || !d.isDown(ctx, d.main) || !d.isDown(ctx, member):
+			case !first() || d.runs(ctx, member):
 				since = time.Now()
 			case time.Since(since) >= mainWaitsFor:
 				end(errMainWaits)
@@ -132,8 +142,8 @@ func (d mainFirst) Prepare(ctx context.Context, member plan.Etcd, read func(stri
 	return config, err
 }
 
-// isDown reports whether a member is known not to run.
-func (d mainFirst) isDown(ctx context.Context, member plan.Etcd) bool {
+// runs reports whether a member is known to run. One whose disk fails does not.
+func (d Preparer) runs(ctx context.Context, member plan.Etcd) bool {
 	busy, err := d.Disk.Busy(ctx, member)
-	return err == nil && !busy
+	return err == nil && busy
 }

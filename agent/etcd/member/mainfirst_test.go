@@ -143,7 +143,10 @@ func TestMainStartsWithoutThePodOfEvents(t *testing.T) {
 	main, events := plan.Etcd{Name: "main"}, plan.Etcd{Name: "events"}
 	want := &plan.Plan{Etcd: []plan.Etcd{main, events}, Files: []plan.File{{Path: manifestOf(events)}, {Path: manifestOf(main)}}}
 
-	got := withOnly(want, main)
+	got, err := withOnly(want, main)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if len(got.Files) != 1 || got.Files[0].Path != manifestOf(main) || want.Files[0].Path != manifestOf(events) {
 		t.Errorf("got %v from %v; want only the pod of main, and the whole plan unchanged", got.Files, want.Files)
 	}

@@ -39,7 +39,7 @@ func Cost(o etcd.Outlook, now time.Time, reach *Reach) []string {
 			revisionBumpNotice,
 		}
 	case etcd.Begun:
-		return []string{"The cluster had never served. A master without data creates it again: it begins empty."}
+		return []string{"The cluster had never served, or is that of events and has no backup. A master without data creates it again: it begins empty."}
 	}
 	return []string{"The cluster could not recover from that state: the masters would wait, or stop."}
 }
