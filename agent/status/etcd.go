@@ -43,6 +43,10 @@ type Etcd struct {
 	// days if a newer backup exists, but always keeps the data that was set aside last.
 	Aside []EtcdAside `json:"aside"`
 
+	// Restorable is whether the store can restore this generation of `main`: `yes`, `disabled`, `unknown` without the lineage
+	// record, or why not. It is absent for up to a minute, while the node waits for the first backup.
+	Restorable string `json:"restorable,omitempty"`
+
 	NoRoom        string `json:"noRoom,omitempty"`        // why the disk is, or will soon be, too small for a rescue
 	HistoryFailed string `json:"historyFailed,omitempty"` // why deltas could not be joined into the history last time
 }
@@ -164,6 +168,13 @@ func (e *Etcd) LocalMember() *EtcdMember {
 	}
 	return nil
 }
+
+// Values of Etcd.Restorable.
+const (
+	RestorableYes      = "yes"
+	RestorableDisabled = "disabled"
+	RestorableUnknown  = "unknown"
+)
 
 // Member roles.
 const (

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -29,7 +30,7 @@ func (s *Status) updateEtcdWarnings(e *Etcd) {
 	}{
 		{reasons.EtcdRecordGone, human.When(e.Row == rowGone, e.Why)},
 		{reasons.EtcdRecordUnknown, unknown},
-		{reasons.EtcdNoBackup, e.noBackup(now)},
+		{reasons.EtcdNoBackup, cmp.Or(e.noBackup(now), e.notRestorable())},
 		{reasons.EtcdBackupFailing, e.backupFailing(now)},
 		{reasons.EtcdDeltaLag, e.deltaLags(now)},
 		{reasons.EtcdDrillFailed, e.drillFailed()},
@@ -58,6 +59,15 @@ func (e *Etcd) noBackup(now time.Time) string {
 		return "no backup of this generation is known, and none was finished since " + human.Time(e.Led)
 	}
 	return ""
+}
+
+// notRestorable returns why the store cannot restore the generation, or "". It applies on every member's node.
+func (e *Etcd) notRestorable() string {
+	switch e.Restorable {
+	case RestorableYes, RestorableDisabled, RestorableUnknown:
+		return ""
+	}
+	return e.Restorable
 }
 
 func (e *Etcd) backupFailing(now time.Time) string {

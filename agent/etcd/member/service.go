@@ -45,6 +45,9 @@ func (m Local) Run(ctx context.Context, lock Lock) {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.watchReplica(running) })
 	for _, member := range s.Members {
+		if member.Name == "main" {
+			loops.Go(func() { m.watchRestorable(running) })
+		}
 		maintainer := m.maintainer(cloud, reconciler, member, s.Backup)
 		maintainer.AcquireRestartLock = func(ctx context.Context) (func(context.Context, error) error, error) {
 			return lock(ctx, []string{"etcd " + member.Name})

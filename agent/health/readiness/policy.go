@@ -34,7 +34,7 @@ var (
 	// machineProbes fail no trial. They show that another failure may have its cause in the machine.
 	machineProbes = []probe.Name{probe.Disk, probe.DiskSpace, probe.Memory}
 
-	readinessProbes = slices.Concat(essential, []probe.Name{probe.Voter})
+	readinessProbes = slices.Concat(essential, []probe.Name{probe.Voter, firstBackup})
 	trialProbes     = slices.Concat(essential, []probe.Name{probe.Units, probe.KMS, probe.Agent, probe.Forwarding, probe.Service})
 )
 

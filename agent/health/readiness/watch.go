@@ -90,7 +90,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		_, podStarted := w.newPods.Results()
 		nodeChanged := w.recordNode()
 		round := &probe.Round{Machine: w.machine(w.settings, w.want, w.recorded)}
-		found := round.Run(ctx, readinessProbes...)
+		found := append(round.Run(ctx, readinessProbes...), w.awaitBackup()...)
 		if ctx.Err() != nil {
 			return
 		}
@@ -102,7 +102,9 @@ func (w *Watcher) Run(ctx context.Context) {
 		w.update(func(c *conditions) { c.setKubernetes(notReady, outage, time.Now()) })
 
 		w.staticPods.ReplaceStale(ctx, w.want.Node, round.CheckedPods(ctx))
-		failing := slices.ContainsFunc(obstacles, func(f Failure) bool { return f.Probe != probe.Node && !f.Unknown })
+		failing := slices.ContainsFunc(obstacles, func(f Failure) bool {
+			return f.Probe == firstBackup || f.Probe != probe.Node && !f.Unknown
+		})
 		w.pause(ctx, w.nextProbe(failing), applied, nodeChanged, podStarted, probe.MastersAreDown(others))
 		if ctx.Err() != nil {
 			return

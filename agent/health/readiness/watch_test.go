@@ -100,6 +100,28 @@ func TestEtcdWithoutLeaderHasNoGrace(t *testing.T) {
 	}
 }
 
+func TestBootWaitsForTheFirstBackup(t *testing.T) {
+	const missing = "the store has no complete backup of generation 2 yet"
+	for restorable, warnings := range map[string]int{status.RestorableYes: 0, status.RestorableDisabled: 0, missing: 1} {
+		tracker := newTracker(t)
+		watcher := tracker.Watcher(Settings{}, &plan.Plan{Etcd: []plan.Etcd{{Name: "main"}}})
+		if got := statusError(watcher.cleared.update(watcher.awaitBackup())); got == nil {
+			t.Error("got no obstacle, want the boot to wait for a backup")
+		}
+
+		tracker.Recorder.Etcd("main", func(e *status.Etcd) { e.Restorable = restorable })
+		got := statusError(watcher.cleared.update(watcher.awaitBackup()))
+		if said := tracker.Recorder.Snapshot().Warnings; got != nil || len(said) != warnings {
+			t.Errorf("%s: got %v and %+v, want no obstacle and %d warnings", restorable, got, said, warnings)
+		}
+
+		tracker.Recorder.Etcd("main", func(e *status.Etcd) { e.Restorable = "" })
+		if got := statusError(watcher.cleared.update(watcher.awaitBackup())); got != nil {
+			t.Errorf("got %v, want a ready node to stay ready in a later generation", got)
+		}
+	}
+}
+
 // A component that begins to fail is probed often, so that a boot is soon ready. One that keeps failing must not load the machine.
 func TestProbesSlowDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
