@@ -33,7 +33,7 @@ func (a *Agent) loadChosen(ctx context.Context) (n *node.Node, chosen bool, err 
 		return n, false, err
 	}
 
-	o.records.Prefetch(ctx, storekey.Rollout, storekey.Running)
+	o.records.Prefetch(ctx, storekey.Rollout, storekey.Running, storekey.Held)
 	newest, errNewest := a.openStore(ctx, o.clients, o.config, "")
 	if reason, _ := reasons.Of(errNewest); reasons.IsPermanent(errNewest) || reason == reasons.StoreUnreachable {
 		return nil, false, errNewest

@@ -14,7 +14,7 @@ import (
 var notTheAgents = strings.Fields(`
 	Environment Hardening Role Pool Kubelet Containerd Rollout Images.Extra Images.Skip Env Files Patches StaticPods Units Sysctls Modules
 	Kubernetes.Version Kubernetes.ServiceCIDRs Kubernetes.ClusterDNS Kubernetes.ClusterDomain Kubernetes.ServiceAccountIssuers
-	Kubernetes.ImageRepository Kubernetes.FeatureGates Kubernetes.AdmissionPlugins Kubernetes.DNS Kubernetes.TryMinor
+	Kubernetes.ImageRepository Kubernetes.FeatureGates Kubernetes.AdmissionPlugins Kubernetes.DNS Kubernetes.TryMinor Kubernetes.RevokedIssuers
 	Kubernetes.APIServer Kubernetes.ControllerManager Kubernetes.Scheduler Kubernetes.Proxy`)
 
 // A setting that no service and no apply names would be taken without a turn, or not at all.

@@ -57,11 +57,16 @@ func writeOn(t *testing.T, a *Agent, name, text string) {
 }
 
 func TestARefusedChangeStaysRefusedInAnOutage(t *testing.T) {
-	const forced = "kubernetes: {clusterDomain: other.local, apiServer: {extraArgs: {etcd-prefix: /other}}}\n"
+	const forced = "kubernetes: {clusterDomain: other.local, apiServer: {extraArgs: {etcd-prefix: /other}},\n" +
+		"  serviceAccountIssuers: [https://new.example], controllerManager: {extraArgs: {node-cidr-mask-size: 23}}}\n"
 	a, records := idleAgent(t), store.NewDir(t.TempDir())
 	networks := versions.NetworksOf(config.Default().Kubernetes)
 	runs := versions.Server{Kubernetes: "1.37.2", EncryptionConfig: "s3:keys.yaml"}
 	if err := versions.RecordRunning(t.Context(), records, "i-2", runs, &networks); err != nil {
+		t.Fatal(err)
+	}
+	held := versions.Held{}.With("i-2", planned(t, "master", "").Want, nil)
+	if err := versions.ChangeHeld(t.Context(), records, func(versions.Held) versions.Held { return held }); err != nil {
 		t.Fatal(err)
 	}
 	writeOn(t, a, "/etc/rekindle/env", "KUBERNETES_VERSION=1.37.2\n")

@@ -40,8 +40,11 @@ type Kubernetes struct {
 	ClusterDomain string `yaml:"clusterDomain,omitempty"`
 	// ServiceAccountIssuers are the issuers of service account tokens, such as `https://oidc.example.com/prod`. All are
 	// accepted, and new tokens use the first. When absent, the issuer is `https://kubernetes.default.svc.CLUSTERDOMAIN`.
-	// See docs/guides/issuer.md.
+	// An issuer that leaves the list stays accepted. See docs/guides/issuer.md.
 	ServiceAccountIssuers []string `yaml:"serviceAccountIssuers,omitempty"`
+	// RevokedIssuers are former issuers and audiences of service account tokens that the masters stop accepting. Their
+	// tokens become invalid. See docs/guides/issuer.md.
+	RevokedIssuers []string `yaml:"revokedIssuers,omitempty"`
 	// EncryptionKeys are the ARNs of KMS keys for Secrets in etcd. The first encrypts new Secrets, and all decrypt. With
 	// `none` as the first entry, new Secrets are not encrypted. See docs/guides/encrypt.md.
 	EncryptionKeys []string `yaml:"encryptionKeys,omitempty"`
@@ -186,6 +189,7 @@ func (v *validator) kubernetes() {
 		v.endpoint(itemPath("kubernetes.serviceAccountIssuers", i), issuer, []string{"https"}, true)
 	}
 	v.unique("kubernetes.serviceAccountIssuers", k.ServiceAccountIssuers)
+	v.unique("kubernetes.revokedIssuers", k.RevokedIssuers)
 	v.encryption(k)
 	for name, c := range map[string]Component{
 		"apiServer": k.APIServer, "controllerManager": k.ControllerManager, "scheduler": k.Scheduler, "proxy": k.Proxy,

@@ -87,6 +87,7 @@ func (m *maker) make() {
 	m.warnOfBypass()
 	m.warnOfAuditLog()
 	m.sort()
+	m.checkRevoked()
 	if len(m.errs) == 0 {
 		for _, err := range Check(m.plan) {
 			m.fail(m.withOrigin(err))

@@ -1,11 +1,13 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"rekindle/agent/assets"
@@ -61,11 +63,11 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 	_, api := node.OwnServer(want)
 	ran, ranKeys := r.lastApplied()
 	self := versions.Node{Instance: p.Instance, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
-	record, unknown := r.readRecord(ctx, p, ran, ranKeys)
+	record, held, unknown := r.readRecords(ctx, p, ran, ranKeys)
 	if unknown != nil {
 		r.Logger.Info("cannot read the cluster's running versions", "error", unknown)
 	} else if admit != nil {
-		r.saveLimits(ctx, p.Instance, record)
+		r.saveLimits(ctx, p.Instance, record, held)
 	}
 	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && (r.Follower.served.Load() || servesEtcd(ctx, want)) {
 		own.Etcd = ran.Etcd // a trial has changed the data's format, so the version stays if the node goes back
@@ -85,10 +87,7 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 	if err != nil {
 		return Allowance{}, reasons.Fail(reasons.ConfigInvalid, "", err)
 	}
-	r.Recorder.Resolve(reasons.ChangeRefused)
-	for _, why := range refused {
-		r.Recorder.Warn(reasons.ChangeRefused, "", why.Error())
-	}
+	r.showRefused(refused)
 	if allowed.Kubernetes.Version != p.Config.Kubernetes.Version {
 		r.borrow(ctx, p, allowed.Kubernetes.Version)
 	}
@@ -100,6 +99,14 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 			return Allowance{}, reasons.Fail(reasons.PlanInvalid, "publish the assets of the running versions along with the new ones",
 				fmt.Errorf("%w (this node stays with what the cluster runs: %w)", err, errors.Join(refused...)))
 		}
+	}
+	inPlan, err := held.Restrict(want, p.Instance, allowed.Kubernetes.RevokedIssuers)
+	if err != nil {
+		return Allowance{}, reasons.Fail(reasons.ChangeRefused, "", err)
+	}
+	if len(inPlan) > 0 {
+		refused = append(refused, inPlan...)
+		r.showRefused(refused)
 	}
 	if r.Recorder == nil { // read-only commands show the plan's warnings instead
 		for _, why := range refused {
@@ -122,6 +129,13 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 	return a, nil
 }
 
+func (r *Coordinator) showRefused(refused []error) {
+	r.Recorder.Resolve(reasons.ChangeRefused)
+	for _, why := range refused {
+		r.Recorder.Warn(reasons.ChangeRefused, "", why.Error())
+	}
+}
+
 // mayHaveForeignServers reports whether old masters still take part in etcd. If that is unknown, the node goes on as it did.
 func mayHaveForeignServers(ctx context.Context, records store.Store, ran versions.Server) bool {
 	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
@@ -140,16 +154,35 @@ func servesEtcd(ctx context.Context, want *plan.Plan) bool {
 // ExpectSlowStore gives the next read of the record the longer time limit. A Coordinator that reads only once would never get it.
 func (r *Coordinator) ExpectSlowStore() { r.slowStore.Store(true) }
 
+func (r *Coordinator) recordTimeout() time.Duration {
+	if r.slowStore.Load() {
+		return slowRecordTimeout
+	}
+	return readRecordTimeout
+}
+
+// readRecords reads both records of what the cluster runs, at the same time. With an error they are this node's fallbacks.
+func (r *Coordinator) readRecords(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, versions.Held, error) {
+	began := time.Now()
+	var held versions.Held
+	var heldUnknown error
+	var reading sync.WaitGroup
+	reading.Go(func() { held, heldUnknown = r.readHeld(ctx, p) })
+	record, unknown := r.readRecord(ctx, p, ran, keys)
+	reading.Wait()
+	r.slowStore.Store(time.Since(began) >= readRecordTimeout)
+
+	if unknown == nil {
+		held = held.For(record)
+	}
+	return record, held, cmp.Or(heldUnknown, unknown)
+}
+
 // readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions and limits.
 func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, error) {
-	began, limit := time.Now(), readRecordTimeout
-	if r.slowStore.Load() {
-		limit = slowRecordTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, r.recordTimeout())
 	defer cancel()
 	record, err := versions.Read(ctx, p.Records)
-	r.slowStore.Store(time.Since(began) >= readRecordTimeout)
 
 	// A denial may also be a missing record without list permission, so the node follows its configuration, within the limits that it
 	// has read before. One that encrypts Secrets has written the record before.

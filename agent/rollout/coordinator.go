@@ -332,5 +332,5 @@ func (r *Coordinator) settle(ctx context.Context, keep ...string) error {
 	if unhealthy := r.Healthy(ctx, n); unhealthy != nil {
 		return fmt.Errorf("other servers keep waiting for this one: %w", unhealthy)
 	}
-	return errors.Join(err, r.mark(ctx, n, ""))
+	return errors.Join(err, r.mark(ctx, n, ""), r.recordHeld(ctx, n))
 }

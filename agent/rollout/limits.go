@@ -19,10 +19,11 @@ type limits struct {
 	Networks               *versions.Networks `json:"networks,omitempty"`
 	EncryptionConfig       config.Ref         `json:"encryptionConfig,omitempty"`
 	UnusedEncryptionConfig config.Ref         `json:"unusedEncryptionConfig,omitempty"`
+	Held                   versions.Held      `json:"held,omitzero"`
 }
 
-func (r *Coordinator) saveLimits(ctx context.Context, instance string, record versions.Record) {
-	data, err := json.Marshal(limits{Instance: instance, Networks: record.Networks,
+func (r *Coordinator) saveLimits(ctx context.Context, instance string, record versions.Record, held versions.Held) {
+	data, err := json.Marshal(limits{Instance: instance, Networks: record.Networks, Held: held,
 		EncryptionConfig: record.EncryptionConfig, UnusedEncryptionConfig: record.UnusedEncryptionConfig})
 	if err == nil {
 		err = node.WriteDurably(ctx, r.Host, limitsPath, append(data, '\n'), 0o600)
@@ -32,14 +33,18 @@ func (r *Coordinator) saveLimits(ctx context.Context, instance string, record ve
 	}
 }
 
-// withLimits returns a record with the limits that this instance has saved, if there are any.
-func (r *Coordinator) withLimits(instance string, record versions.Record) versions.Record {
-	var saved limits
+// savedLimits returns the limits that this instance has saved, or the zero value.
+func (r *Coordinator) savedLimits(instance string) (saved limits) {
 	data, err := r.Host.Read(limitsPath)
 	if err != nil || json.Unmarshal(data, &saved) != nil || saved.Instance != instance {
-		return record
+		return limits{}
 	}
+	return saved
+}
 
+// withLimits returns a record with the limits that this instance has saved, if there are any.
+func (r *Coordinator) withLimits(instance string, record versions.Record) versions.Record {
+	saved := r.savedLimits(instance)
 	record.Networks = saved.Networks
 	record.EncryptionConfig, record.UnusedEncryptionConfig = saved.EncryptionConfig, saved.UnusedEncryptionConfig
 	return record

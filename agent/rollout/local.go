@@ -25,7 +25,8 @@ type Local struct {
 	want     *plan.Plan
 	runs     versions.Server
 	live     *versions.Networks
-	version  string // of Kubernetes, in the plan
+	version  string   // of Kubernetes, in the plan
+	revoked  []string // issuers and audiences
 
 	// These read the plan, so they are called only when they are needed.
 	members   func() member.Local
@@ -42,7 +43,7 @@ func (r *Coordinator) On(n *node.Node) Local {
 	return Local{
 		instance: n.Facts.Instance.ID, limits: n.Config.Rollout, timeouts: n.Config.Timeouts, backup: n.Config.Etcd.Backup,
 		storage: versions.StorageOf(&n.Config), objects: n.Objects, records: n.Records,
-		want: n.Want, runs: n.Runs, live: n.Live, version: n.Version,
+		want: n.Want, runs: n.Runs, live: n.Live, version: n.Version, revoked: n.Config.Kubernetes.RevokedIssuers,
 
 		members:   func() member.Local { return r.Members.On(n) },
 		api:       n.API,

@@ -21,7 +21,10 @@ func (r *Coordinator) RecordRunning(ctx context.Context, n Local) {
 	if err == nil {
 		err = r.forgetReplaced(ctx, n)
 	}
-	if err != nil && ctx.Err() == nil {
+	if err == nil {
+		err = r.recordHeld(ctx, n)
+	}
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errNotInForce) {
 		r.Logger.Warn("cannot record this node's versions in the store", "error", err)
 	}
 }

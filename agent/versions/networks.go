@@ -24,6 +24,12 @@ func NetworksOf(k config.Kubernetes) Networks {
 	return Networks{Services: k.ServiceCIDRs, Pods: k.PodCIDRs, DNS: k.ClusterDNS, Domain: k.ClusterDomain, EtcdPrefix: prefixOf(k)}
 }
 
+// Keep reverts the fields that a cluster with these networks cannot change.
+func (n Networks) Keep(k *config.Kubernetes) {
+	n.restrict(k)
+	n.restrictPrefix(k)
+}
+
 // restrict reverts the settings that a running cluster cannot change, and returns an error for each.
 func (n Networks) restrict(k *config.Kubernetes) (refused []error) {
 	if n.Domain != "" && k.ClusterDomain != n.Domain {

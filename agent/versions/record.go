@@ -293,6 +293,13 @@ func Copy(ctx context.Context, from, to store.Records) error {
 	if err != nil {
 		return err
 	}
+	held, err := ReadHeld(ctx, from)
+	if err == nil {
+		err = ChangeHeld(ctx, to, func(Held) Held { return Held{Settings: held.Settings, Ever: held.Ever} })
+	}
+	if err != nil {
+		return err
+	}
 
 	return change(ctx, to, func(r *Record) bool {
 		r.Networks, r.EncryptionKeys = original.Networks, original.EncryptionKeys

@@ -1,7 +1,8 @@
 // Package versions records what a cluster runs, and decides which changes of its configuration it can take.
 //
 // Kubernetes and etcd upgrade one minor version at a time, masters first. Some settings can never change in a running cluster. A record
-// in the store tracks what the cluster runs, and each master writes its own entry.
+// in the store tracks what the cluster runs, and each master writes its own entry. A second record, [Held], has what running pods
+// hold. It is compared with the plan, so no flag, patch or overlay evades it.
 package versions
 
 import (

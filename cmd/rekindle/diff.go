@@ -172,6 +172,7 @@ func (f *diffFlags) withStore(ctx context.Context, d *directory.Directory, r *re
 	defer func() { err = errors.Join(err, os.RemoveAll(cache)) }()
 
 	known := preview.Store{Name: r.Base, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(f.readRecord(ctx, io.Discard))}
+	f.readRunning(ctx, &known)
 	if known.Newest, _, err = readNewest(ctx, f.target, cache); err != nil {
 		return fmt.Errorf("%s: the newest publication: %w; see docs/guides/review.md for the permissions", r.Base, err)
 	}

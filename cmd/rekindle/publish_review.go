@@ -80,6 +80,7 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	defer func() { err = errors.Join(err, os.RemoveAll(cache)) }()
 
 	known := preview.Store{Name: f.at.Store, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(record)}
+	f.readRunning(ctx, &known)
 	var newest assets.Publication
 	if known.Newest, newest, err = readNewest(ctx, f.target, cache); err != nil {
 		if ctx.Err() != nil {
@@ -160,6 +161,12 @@ func (f *publishFlags) authoritiesCluster(ctx context.Context) string {
 		return ""
 	}
 	return record.Cluster
+}
+
+func (f *publishFlags) readRunning(ctx context.Context, known *preview.Store) {
+	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
+	defer cancel()
+	known.ReadRunning(ctx, f.target)
 }
 
 // hasEarlierMasters reports whether the cluster runs, and not all of its masters take part in the roll-out record.

@@ -98,7 +98,7 @@ func findings(d *directory.Directory) (all []string) {
 // notInPlans are the settings that the running agent or `mirror` reads. TestEverySettingNeedsATurn holds the agent to them.
 var notInPlans = strings.Fields(`
 	access.pods addresses apiProxy assets audit aws discovery etcd.backup etcd.replica health images join lifecycle metrics mirrors
-	pki rollout store timeouts volumes role pool kubernetes.tryMinor`)
+	pki rollout store timeouts volumes role pool kubernetes.tryMinor kubernetes.revokedIssuers`)
 
 func TestEveryFieldHasAnEffectOrIsNamed(t *testing.T) {
 	for _, base := range []struct{ settings, fields string }{

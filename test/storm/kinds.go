@@ -84,6 +84,7 @@ func kinds() []kind {
 		{name: "publish-etcd", do: publishFlag("etcd.extraArgs.snapshot-count", 20000), planned: true, publishes: true},
 		{name: "publish-apiserver", do: publishFlag("kubernetes.apiServer.extraArgs.audit-log-maxage", 40), planned: true, publishes: true},
 		{name: "publish-kubelet", do: publishFlag("kubelet.extraArgs.max-pods", 50), planned: true, publishes: true},
+		{name: "publish-issuer", do: publishIssuer, planned: true, publishes: true},
 		{name: "pause", do: pause, planned: true},
 		{name: "upgrade", do: upgrade, planned: true, publishes: true},
 		{name: "refresh-masters", do: refresh(masters), planned: true, ends: true},

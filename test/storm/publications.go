@@ -74,6 +74,19 @@ func publishFlag(path string, least int) action {
 	}
 }
 
+// publishIssuer adds an issuer of tokens, or lets the other one sign. Masters of the last release can take these steps too.
+func publishIssuer(ctx context.Context, s *storm, _ *Happening) error {
+	const path = "kubernetes.serviceAccountIssuers"
+	return s.change(ctx, func(now settings) error {
+		issuers := []string{"https://kubernetes.default.svc.cluster.local", "https://oidc.example.com/storm"}
+		if was, _ := now[path].([]string); slices.Equal(was, issuers) {
+			slices.Reverse(issuers)
+		}
+		now[path] = issuers
+		return nil
+	})
+}
+
 // upgradeLasts is how long the operator follows a minor upgrade. On two cores, each node's turn takes about two minutes.
 const upgradeLasts = 10 * time.Minute
 

@@ -30,6 +30,7 @@ func Layout() []Entry {
 		{Network, "who provides the pod network"},
 		{Rollout, "the roll-out record"},
 		{Running, "the versions and settings that the cluster runs"},
+		{Held, "what running pods hold: the domain, the networks, and the issuers and audiences of tokens"},
 		{RestartLock, "the lock that lets one master restart at a time"},
 		{Departures, "the masters that are leaving etcd"},
 		{Replacements, "the instances that were replaced as unhealthy"},

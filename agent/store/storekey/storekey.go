@@ -29,6 +29,7 @@ const (
 	Network = Discovery + "network.json"
 	Rollout = Discovery + "rollout.json"
 	Running = Discovery + "running.json"
+	Held    = Discovery + "held.json"
 
 	RestartLock   = Locks + "turn.json"
 	Departures    = Locks + "departures.json"

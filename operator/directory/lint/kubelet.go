@@ -109,6 +109,6 @@ func (l *linter) maxPods(setting, value string) {
 	const unusable = 3 // the network's address, the gateway and the last one
 	if addresses := 1<<max(32-capacity.NodeBits, 2) - unusable; pods > addresses+1 {
 		l.warn(setting, fmt.Sprintf("a node takes %d pods, but its /%d has addresses for %d", pods, capacity.NodeBits, addresses),
-			"lower it, or give new nodes more with kubernetes.controllerManager.extraArgs.node-cidr-mask-size")
+			"lower it: the size of a node's part cannot change once the cluster runs")
 	}
 }

@@ -36,7 +36,7 @@ func finalSettings(was, next directory.Content) (all []string) {
 	if !slices.Equal(old.Kubernetes.PodCIDRs, now.Kubernetes.PodCIDRs) {
 		all = append(all, fmt.Sprintf("the pod network %s cannot shrink again", strings.Join(now.Kubernetes.PodCIDRs, " and ")))
 	}
-	return all
+	return append(all, finalTokens(was, next)...)
 }
 
 // Impossible returns the changes of versions and networks that a cluster which runs was would refuse, if next describes the same cluster.
@@ -52,7 +52,7 @@ func Impossible(was, next directory.Content) (all []string) {
 	for _, why := range refused { // the error only adds that there is nothing to fall back to
 		all = append(all, why.Error())
 	}
-	return all
+	return append(all, Store{Newest: was, Running: running, assumed: true}.againstPods(next)...)
 }
 
 func isLaterMinor(next, was string) bool {

@@ -9,6 +9,7 @@ import (
 
 	"rekindle/agent/controlplane/addons"
 	"rekindle/agent/status/reasons"
+	"rekindle/agent/versions"
 	"rekindle/operator/directory"
 )
 
@@ -19,9 +20,13 @@ type Store struct {
 	Cluster string            // the name in its authorities, or ""
 	// Roles have nodes, as far as the masters have recorded that. Nil stands for master and minion.
 	Roles []string
+
+	Running versions.Record // empty if no cluster is known to run
+	Held    versions.Held
+	assumed bool // there is no store, so the masters count as being of this release
 }
 
-// Objections returns the signs that next is another cluster's directory, or lacks what this cluster runs.
+// Objections returns the signs that next is another cluster's directory, lacks what this cluster runs, or changes what its pods hold.
 func (s Store) Objections(next directory.Content) (all []string) {
 	was, now := s.Newest.Config("", "").Readable, next.Config("", "").Readable
 	own := was.Cluster
@@ -44,7 +49,7 @@ func (s Store) Objections(next directory.Content) (all []string) {
 	if s.Newest.HasSettings() && !next.HasSettings() {
 		return append(all, "its cluster.yaml is empty, but that of the newest publication is not")
 	}
-	return slices.Concat(all, s.lostCharts(next), s.lostValues(next), s.lostNodes(next))
+	return slices.Concat(all, s.lostCharts(next), s.lostValues(next), s.lostNodes(next), s.againstPods(next))
 }
 
 // IsForeign reports whether next would be the first publication in a store that is neither its own nor one of its mirrors.
