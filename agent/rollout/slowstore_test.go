@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/host"
+	"rekindle/agent/node"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
 	"rekindle/internal/sleep"
@@ -27,9 +29,9 @@ func (lateStore) Get(ctx context.Context, _ string) ([]byte, store.Version, erro
 
 func TestStoreThatIsAlwaysSlowIsNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := new(Coordinator)
+		r := &Coordinator{Base: &node.Base{Host: host.New(t.TempDir())}}
 		for attempt, want := range []bool{true, false, false} {
-			if _, err := r.readRecord(t.Context(), Proposal{Records: lateStore{}}, versions.Server{}, nil); IsOutage(err) != want {
+			if _, _, err := r.readRecords(t.Context(), Proposal{Records: lateStore{}}, versions.Server{}, nil); IsOutage(err) != want {
 				t.Errorf("attempt %d: got %v, want an outage: %t", attempt+1, err, want)
 			}
 		}
@@ -47,9 +49,9 @@ func TestPublicationArrivesFromASlowStore(t *testing.T) {
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		r := new(Coordinator)
+		r := &Coordinator{Base: &node.Base{Host: host.New(t.TempDir())}}
 		r.ExpectSlowStore()
-		if _, err := r.readRecord(t.Context(), Proposal{Records: lateStore{}}, versions.Server{}, nil); err != nil {
+		if _, _, err := r.readRecords(t.Context(), Proposal{Records: lateStore{}}, versions.Server{}, nil); err != nil {
 			t.Errorf("the first read: got %v, want the record", err)
 		}
 		if _, err := ReadView(t.Context(), objects, lateStore{}); err != nil {
