@@ -32,7 +32,7 @@ func immutableFields(c *cluster) {
 		{"apps/v1", "StatefulSet", "spec: {«|podManagementPolicy: OrderedReady,» " + constant + "}", false},
 		{"apps/v1", "StatefulSet", "spec: {«|volumeClaimTemplates: [{metadata: {name: a}, " +
 			"spec: {accessModes: [ReadWriteOnce], " + claim + "}}],» " + constant + "}", true},
-		{"v1", "Service", "spec: {ports: [{port: 1}], clusterIP: «None|100.64.0.77»}", true},
+		{"v1", "Service", "spec: {selector: {a: b}, ports: [{port: 1}], clusterIP: «None|100.64.0.77»}", true},
 		{"v1", "Service", "spec: {ports: [{port: 1}], «clusterIP: 100.64.0.78|»}", false},
 		{"v1", "Service", "spec: {ports: [{port: 1}], type: LoadBalancer, loadBalancerClass: «a|b»}", true},
 		{"v1", "Secret", "«|type: example.org/a»", true},
