@@ -25,7 +25,7 @@ func TestLintian(t *testing.T) {
 // TestPackageInImage checks that installing into an offline image enables the units, so they start at first boot.
 func TestPackageInImage(t *testing.T) {
 	m := newMachine(t, nspawn.Options{PrivateNetwork: true})
-	for _, unit := range []string{"rekindle.service", "rekindle-api.socket"} {
+	for _, unit := range []string{"rekindle.service", "rekindle-api.socket", "rekindle-revert.service"} {
 		if state := m.chroot("systemctl", "is-enabled", unit); state != "enabled" {
 			t.Errorf("%s is %s", unit, state)
 		}
@@ -79,7 +79,7 @@ func TestPackageOnNode(t *testing.T) {
 	m.run("systemctl", "enable", "rekindle.service")
 
 	m.run("dpkg", "--remove", "rekindle")
-	for _, unit := range []string{"rekindle.service", "rekindle-api.socket"} {
+	for _, unit := range []string{"rekindle.service", "rekindle-api.socket", "rekindle-revert.service"} {
 		if state := m.property(unit, "ActiveState"); state != "inactive" && state != "failed" {
 			t.Errorf("removed, and %s is %s", unit, state)
 		}
