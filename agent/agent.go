@@ -107,11 +107,8 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	if n.Want, err = a.plan(ctx, n, rollout.ReserveKey); err != nil {
 		return nil, true, err
 	}
-	if err := a.rehearsal().Objection(ctx, n.Objects.Publication().ID); err != nil {
+	if err := a.checkEarlierStarts(ctx, n); err != nil {
 		return nil, true, err
-	}
-	if !a.storeAnswered && !a.self.Running {
-		a.forgetReboot()
 	}
 	a.readAhead(n.Want, n.Facts.Machine)
 	if err := a.checkTrueStore(ctx, n); err != nil {

@@ -71,6 +71,19 @@ func (a *Agent) tryOwnStart(ctx context.Context) error {
 	return err
 }
 
+// checkEarlierStarts returns an error if the agent has failed to start with the files of the publication that it is about to boot.
+func (a *Agent) checkEarlierStarts(ctx context.Context, n *node.Node) error {
+	if !a.storeAnswered && !a.self.Running { // the reboot has not helped, so the files were not the cause
+		a.forgetReboot()
+	}
+
+	why := a.rehearsal().Rebooted()
+	if why != "" && a.bootsOnTrial && a.rollouts.Follower.InTurn() { // the error ends the trial
+		return reasons.Fail(reasons.ChangeFailed, "", errors.New("after a reboot, "+why))
+	}
+	return a.rehearsal().Objection(ctx, n.Objects.Publication().ID)
+}
+
 // rehearse tries the next boot after an apply that has ended with applyErr. untried is what apply.LastLoad had before.
 func (a *Agent) rehearse(ctx context.Context, n *node.Node, why cause, untried []string, applyErr error) (err error) {
 	bootsBlind := why == causeBoot && !a.storeAnswered

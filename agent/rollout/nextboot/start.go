@@ -137,8 +137,8 @@ func (r *Rehearsal) Watch(ctx context.Context, ready func() error) error {
 		patience = bootWithin
 	}
 	for until := time.Now().Add(patience); time.Now().Before(until); {
-		if err := sleep.For(ctx, time.Second); err != nil {
-			return err
+		if sleep.For(ctx, time.Second) != nil {
+			return nil // systemd stops the unit
 		}
 		now, err := r.untried()
 		if err != nil || now.checkpoint != s.checkpoint || !slices.Equal(now.paths, s.paths) {
