@@ -22,7 +22,7 @@ func TestReleasedClusterIsReplaced(t *testing.T) {
 		t.Skip("only some mistakes are asked for")
 	}
 	t.Parallel()
-	for _, commit := range []string{"a5a9b47a", "2c209649", "a1f26e04"} {
+	for _, commit := range []string{"a5a9b47a", "2c209649", "a1f26e04", "8a08fb7f"} {
 		t.Run(commit, func(t *testing.T) { replaceReleased(t, commit) })
 	}
 }
