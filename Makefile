@@ -38,6 +38,8 @@ MDBOOK    ?= /opt/mdbook
 PACKER    ?= /opt/packer
 # bench-images compares with Debian's docker-registry. It is only unpacked, because the package would start a server.
 PEER      := /opt/docker-registry
+# The commit that the storm's released-ami boots.
+LAST_RELEASE = $(shell sed -n 's/^const Released = "\(.*\)"/\1/p' test/storm/flags.go)
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
 SIZE_LIMIT := 80000000
 
@@ -182,7 +184,7 @@ golden: ## rewrite the golden files and the generated reference; review the diff
 
 storm: NAME = $(if $(SIMULATED),simulated,real)-$(if $(SCHEDULE),$(basename $(notdir $(SCHEDULE))),$(or $(SEED),1))$(if $(AGENT),-$(AGENT))
 storm: build ## throw faults and planned work at a cluster, and check its promises (root; SEED=1 FOR=30m, SIMULATED=1, WORLD='masters=1', SCHEDULE=FILE, AGENT=COMMIT)
-	@$(if $(SIMULATED),,test/lab/binaries/released.sh 2c209649 >/dev/null) # the machines have no network to fetch modules with
+	@$(if $(SIMULATED),,test/lab/binaries/released.sh $(LAST_RELEASE) >/dev/null) # the machines have no network to fetch modules with
 	@agent=$(if $(AGENT),$$(test/lab/binaries/released.sh $(AGENT))) && cd test && \
 	 $(if $(SIMULATED),$(SCRATCH) $(GO) test ./storm/simulated,$(GO) test -tags kubernetes ./machine/kubernetes) -count=1 -v -timeout 0 -run TestStorm \
 	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),0) -schedule '$(abspath $(SCHEDULE))' -world '$(WORLD)' -binary "$$agent" $(if $(AGENT),-earlier)

@@ -20,8 +20,8 @@ import (
 	"time"
 )
 
-// Released is the commit whose agent the event released-ami boots.
-const Released = "2c209649"
+// Released is the commit of the last release, whose agent the event released-ami boots. The Makefile reads this line.
+const Released = "8a08fb7f"
 
 // Flags are those of a test that runs a storm.
 type Flags struct {

@@ -23,8 +23,7 @@ var allGroups = []string{masters, minions, pool}
 
 // launchSettings are what events change in all launch templates.
 type launchSettings struct {
-	key      signingKey
-	released bool // the image has a released agent
+	key signingKey
 }
 
 // module returns the groups' hooks and health checks.
@@ -96,10 +95,7 @@ func (s *storm) changeLaunch(change func(*launchSettings)) {
 
 func (s *storm) template(group string) cloud.InstanceSpec {
 	userData := fmt.Sprintf("store: %s\nassets: {publicKey: %s}\n", s.store(), s.launch.key.public) + s.UserData
-	switch {
-	case s.launch.released && !s.earlier: // as docs/guides/signing-key.md says, for a key that was not the first to sign
-		userData += fmt.Sprintf("mirrors: [%s/objects/keys/%016X]\n", s.store(), s.launch.key.public.ID())
-	case !s.earlier:
+	if !s.earlier {
 		userData += s.traits.hurriedFurther(group)
 		if s.Real {
 			userData += "audit: {upload: true}\nimages: {onDemand: true}\n"

@@ -132,26 +132,18 @@ var jumpClock = hitting(masters, func(ctx context.Context, s *storm, h *Happenin
 })
 
 // releasedAMI replaces a master and a minion from an image with a released agent. That keeps fewer promises, so they go again.
-// A released master refuses a key that it does not know for all nodes, so only a minion meets newer settings.
 func releasedAMI(ctx context.Context, s *storm, h *Happening) error {
 	if s.traits.Has("proxy", "on") {
 		return errLeftOut
 	}
-	replaced := []string{masters, minions}
-	if s.traits.outrunsReleased() {
-		replaced = []string{minions}
-	}
 
 	before := s.Cloud.Instances()
-	s.changeLaunch(func(l *launchSettings) { l.released = true })
-	pass(ctx, 3*time.Second) // instances with the earlier user-data get their image
 	s.UseReleased(true)
-	for _, group := range replaced {
+	for _, group := range []string{masters, minions} {
 		_ = terminate(group, 1)(ctx, s, h) // it never fails
 	}
 	pass(ctx, h.Length+time.Minute/2)
 	s.UseReleased(false)
-	s.changeLaunch(func(l *launchSettings) { l.released = false })
 
 	for _, i := range s.Cloud.Instances() {
 		if !slices.Contains(before, i) {

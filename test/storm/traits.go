@@ -31,7 +31,7 @@ var traits = []trait{
 	{name: "fips", values: []string{"off", "off", "on"}},
 	{name: "volume", values: []string{"off", "on"}, real: true},
 	{name: "events", values: []string{"off", "off", "on"}},
-	{name: "settings", values: []string{"older", "older", "newer"}},
+	{name: "history", values: []string{"default", "default", "short"}},
 	{name: "objects", values: []string{"small", "small", "large"}},
 	{name: "ec2", values: []string{"instant", "slow"}},
 }
@@ -130,7 +130,7 @@ const (
 	largeObject = 64 << 10
 )
 
-// settings returns the world's cluster.yaml. Its hurried intervals are the shortest that released agents allow.
+// settings returns the world's cluster.yaml. Its hurried intervals are the shortest that agents before 0.1.0 allow.
 func (t Traits) settings() settings {
 	all := settings{"lifecycle.drain": "2m", "pools.spare.node.labels": map[string]string{"example.com/pool": "spare"}}
 	for condition, more := range map[[2]string]settings{
@@ -144,7 +144,7 @@ func (t Traits) settings() settings {
 		{"fips", "on"}:              {"fips": true},
 		{"volume", "on"}:            {"volumes.ebs": []map[string]string{{"tag": "rekindle:volume=etcd-main", "path": "/var/lib/etcd/main"}}},
 		{"events", "on"}:            {"etcd.clusters": []string{"main", "events"}},
-		{"settings", "newer"}:       {"etcd.backup.keep.history": "1h"},
+		{"history", "short"}:        {"etcd.backup.keep.history": "1h"},
 	} {
 		if t.Has(condition[0], condition[1]) {
 			maps.Copy(all, more)
@@ -153,12 +153,7 @@ func (t Traits) settings() settings {
 	return all
 }
 
-// outrunsReleased reports whether the world's cluster.yaml has a key that the agent of Released does not know.
-func (t Traits) outrunsReleased() bool {
-	return t.Has("settings", "newer") || t.Has("soak", "long") || t.Has("fips", "on")
-}
-
-// hurriedFurther returns user-data with intervals that released agents refuse. Minions renew their certificates every five minutes.
+// hurriedFurther returns user-data with intervals that agents before 0.1.0 refuse. Minions renew their certificates every five minutes.
 // Masters take a turn for that, so they do it every 15 minutes: with less, the cluster would hardly ever be at rest.
 func (t Traits) hurriedFurther(group string) (userData string) {
 	if t.Has("certificates", "hurried") {
