@@ -15,6 +15,7 @@ func (r *Region) Registry() string { return r.Cloud.AccountID() + ".dkr.ecr." + 
 // Names returns AWS's own names of the region's endpoints. An instance that can resolve them needs no ImageYAML.
 func (r *Region) Names() map[string]netip.Addr {
 	names := map[string]netip.Addr{r.bucket() + ".s3." + r.Domain(): S3Address, r.Registry(): RegistryBackend.Addr()}
+	names["s3."+r.Domain()] = S3Address
 	for _, service := range []string{"ec2", "autoscaling", "sts", "ssm", "kms", "api.ecr"} {
 		names[service+"."+r.Domain()] = r.Net.Gateway()
 	}

@@ -1,4 +1,5 @@
-// Package drawn draws settings that the configuration's schema accepts, without knowing whether a node can run with them.
+// Package drawn draws settings that the configuration's schema accepts, and damaged contents for a machine's files, without knowing
+// whether a node can run with them.
 //
 // Every host that it names is on loopback, and every program is harmless: simulated nodes share both with the test's machine.
 package drawn

@@ -11,8 +11,11 @@ var texts = []string{
 	"s3:secrets/absent", "ssm:/absent", "/var/lib/absent", "/etc/hosts", "10.200.0.0/16", "100.64.0.11", "1.37.99", "3.6.99", "1.39", "key=value",
 	"02:00-02:01", "alias/absent", "arn:aws-cn:iam::123456789012:role/absent", "default/absent", "cn-north-1", "Z0000000000000", "minion", "runc",
 	"arn:aws-cn:kms:cn-northwest-1:123456789012:key/00000000-0000-0000-0000-000000000000", "AlwaysPullImages", "[debug]\nlevel = 'info'",
-	"RWQf6LRCGA9i53mlYecO4IzT51TGPpvWucNSCh1CBM0QTaLn73Y7GFO3",
+	otherKey,
 }
+
+// otherKey has signed no publication.
+const otherKey = "RWQf6LRCGA9i53mlYecO4IzT51TGPpvWucNSCh1CBM0QTaLn73Y7GFO3"
 
 // keys are those of mappings.
 var keys = []string{"v", "log-level", "absent", "ABSENT", "Absent", "example.com/label", "vm.absent", "10-absent.conf", "kubernetes", "ssm"}
