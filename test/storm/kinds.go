@@ -76,6 +76,7 @@ func kinds() []kind {
 		{name: "publish-bad-runtime", do: publishBad("containerd", missingRuntime), publishes: true},
 		{name: "publish-drawn", do: publishDrawn, cards: 12, picks: 1_000_000, publishes: true},
 		{name: "publish-refused-addon", do: publishRefusedAddon, publishes: true},
+		{name: "publish-file", do: publishFile, cards: 4, picks: 1_000_000, publishes: true, mutes: true},
 		{name: "rollback", do: rollBack, rollsBack: true},
 		{name: "rollback-to-time", do: rollBackToTime, rollsBack: true, needsStore: true},
 		{name: "masters-to-zero", do: resize(masters, 0), ends: true, needsStore: true},

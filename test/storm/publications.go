@@ -172,19 +172,27 @@ func publishDrawn(ctx context.Context, s *storm, h *Happening) error {
 	s.log("it publishes %s", h.Notes[0])
 	h.Unstores = strings.HasPrefix(one.Path, "etcd.backup.")
 
-	if err := s.publish(ctx, with(one)); err != nil {
+	if err := s.publishAndWatch(ctx, h, with(one)); err != nil {
 		return err
 	}
-	waiting, cancel := context.WithTimeout(ctx, h.Length+drawnLasts)
-	defer cancel()
-	_, failed := s.Command(waiting, "rollout", "status", s.store(), "--wait")
-	h.note(fmt.Sprint("stable: ", failed == nil))
-
 	if h.Pick%3 == 0 {
 		s.happen(ctx, &Happening{Event: Event{Kind: "terminate-master", Pick: h.Pick / 3}}, terminate(masters, 1))
 		pass(ctx, h.Length)
 	}
 	return s.publish(ctx, s.settings)
+}
+
+// publishAndWatch publishes drawn settings, waits for the end of their roll-out, and notes it. The caller holds s.publishing.
+func (s *storm) publishAndWatch(ctx context.Context, h *Happening, with settings) error {
+	if err := s.publish(ctx, with); err != nil {
+		return err
+	}
+
+	waiting, cancel := context.WithTimeout(ctx, h.Length+drawnLasts)
+	defer cancel()
+	_, failed := s.Command(waiting, "rollout", "status", s.store(), "--wait")
+	h.note(fmt.Sprint("stable: ", failed == nil))
+	return nil
 }
 
 // areValidOver reports whether the agent accepts a configuration file with the settings.
