@@ -48,7 +48,7 @@ GATE        := test-size lint test-portable programs test-thorough test-simulati
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB)
 RELEASE     := $(GATE) test-fresh test-golden test-long test-crashes test-versions test-rules test-bench test-benchmarks test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
-               test-packages docs ami-check test-fleet test-power-cut test-guest test-minion test-minion-arm64 conformance test-upgrade test-from-release test-refresh test-history test-mistakes test-rollback test-way-back test-encryption test-sick test-heal test-failover test-authority \
+               test-packages docs ami-check test-fleet test-files test-power-cut test-guest test-minion test-minion-arm64 conformance test-upgrade test-from-release test-refresh test-history test-mistakes test-taken-back test-rollback test-way-back test-encryption test-sick test-heal test-failover test-authority \
                test-closing test-storms storm test-planned test-air-gap test-proxy test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
 # The release tier repeats these targets only when their inputs change. All others repeat on every commit.
 INPUTS.test-model       := test/model docs/reference/etcd-decisions.md
@@ -323,6 +323,10 @@ test-image: build ## test image builds, on a busy machine and with Packer (root)
 test-fleet: build ## kill, isolate and replace machines in Auto Scaling groups, on lossy networks (root)
 	cd test && $(GO) test -count=1 -v -timeout 60m -tags fleet ./machine/fleet
 
+test-files: build ## publish damaged files of the image and of the agent's start, and take them back (root; SEED=1 DRAWS=200 AT_ONCE=16, ONLY='7 9/2', AGENT=COMMIT)
+	cd test && $(GO) test -count=1 -v -timeout 0 -tags machine ./machine/files \
+	  -args -seed $(or $(SEED),1) -draws $(or $(DRAWS),200) -at-once $(or $(AT_ONCE),16) -only '$(ONLY)' -agent '$(AGENT)'
+
 test-vm: build ## cut the power to VMs with real Kubernetes while they boot and restore (root; CUTS=1, ETCD_ONLY=1)
 	cd test && $(GO) test -count=1 -v -timeout 2h -tags vm $(if $(SKIP),-skip '$(SKIP)') ./machine/vm -args $(if $(CUTS),-cuts $(CUTS)) $(if $(ETCD_ONLY),-etcd-only)
 
@@ -371,11 +375,12 @@ test-publications-real: ## publish a mistake for each component to real Kubernet
 test-refresh: ## replace every node of a live cluster under load, and interrupt a spot instance (root; MINIONS=6)
 test-rollback: ## roll one master back, and then three, to a backup without their minion (root; ETCD=3.7.3)
 test-sick: ## check that masters with failing disks are replaced one at a time (root)
+test-taken-back: ## publish changes that would cut the only master or its pods off, and take them back (root)
 test-upgrade: ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.37.3 TO=1.38.0-rc.0 FROM_ETCD=3.5.36 TO_ETCD=3.6.17)
 test-way-back: ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
 
 # test/machine/kubernetes/scenarios_test.go has each one's tests and cluster. RUN narrows the tests, and WITH are their flags.
-SCENARIOS := air-gap authority charts ecosystem encryption failover from-release heal history kubernetes mistakes move planned proxy publications-real refresh rollback sick upgrade way-back
+SCENARIOS := air-gap authority charts ecosystem encryption failover from-release heal history kubernetes mistakes move planned proxy publications-real refresh rollback sick taken-back upgrade way-back
 test-kubernetes: WITH = $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
 test-ecosystem:  WITH = -with '$(ONLY)'
 test-heal:       RUN  = TestHeal/$(if $(ONLY),^($(ONLY))$$)
