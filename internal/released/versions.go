@@ -13,6 +13,7 @@ var releases = []struct{ commit, version string }{
 	{commit: "a5a9b47a"},
 	{commit: "2c209649"},
 	{commit: "a1f26e04", version: "0.1.0"},
+	{commit: "8a08fb7f", version: "0.2.0"},
 }
 
 // IsOlder reports whether one version of rekindle is known to be older than another. A build between releases adds its commit's time
