@@ -38,9 +38,15 @@ type tree map[string]entry
 // largestRead spares reading the journal and etcd's log, whose size stands for their content. No drawn content is that large.
 const largestRead = 1 << 20
 
+// keptDir names the directories in which the agent keeps the originals of the entries that it has replaced.
+const keptDir = ".rekindle-kept"
+
 func readTree(root string) (tree, error) {
 	all := tree{}
 	err := drawn.Walk(root, "/", func(name string, found fs.DirEntry) error {
+		if found.IsDir() && found.Name() == keptDir {
+			return fs.SkipDir
+		}
 		info, err := found.Info()
 		if err != nil {
 			return err
