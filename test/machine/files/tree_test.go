@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"rekindle/agent/node"
 	"rekindle/test/storm/drawn"
 )
 
@@ -87,13 +88,14 @@ func (s *survey) leftovers(now, image tree, published []file) (all []string) {
 	for _, name := range now.changed(image) {
 		is := now[name]
 		usual, isUsual := s.changes[name]
-		isState := strings.HasPrefix(name, "/var/")
+		isRecord := strings.HasPrefix(name, node.StateDir+"/")
+		isState := strings.HasPrefix(name, "/var/") && (isUsual || !image[name].exists()) // such as logs and etcd's data
 		isPublished := slices.ContainsFunc(published, func(f file) bool { return f.path == name && digest(f.content) == is.content })
 
 		switch {
 		case isPublished && is.content != usual.content:
 			all = append(all, name+" still has the published content")
-		case isState && (isUsual || !image[name].exists()): // logs, etcd's data, and the agent's records
+		case isRecord || isState:
 		case isUsual && is.mode != usual.mode: // the content may be the instance's own, such as a certificate
 			all = append(all, fmt.Sprintf("%s: got %s, want the mode of %s", name, is, usual))
 		case !isUsual:
