@@ -24,7 +24,7 @@ import (
 const clusterYAML = `kubernetes: {version: %s}
 etcd: {version: %s}
 discovery: {mode: gossip}
-timeouts: {resync: 15s, assets: 30s, unit: 1m}
+timeouts: {resync: 1m, assets: 30s, unit: 1m}
 `
 
 // writeDirectory replaces dir with a cluster's directory that has these files.

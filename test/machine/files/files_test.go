@@ -126,7 +126,10 @@ type result struct {
 }
 
 func (r result) String() string {
-	text := fmt.Sprintf("\n  %s:%s", r.verdict, list(r.published))
+	text := ""
+	if r.verdict != "" {
+		text = fmt.Sprintf("\n  %s:%s", r.verdict, list(r.published))
+	}
 	if len(r.refused) > 0 {
 		text += "\n  refused by publish:" + list(r.refused)
 	}
@@ -224,7 +227,7 @@ func (c *cluster) checkWrites(ctx context.Context) error {
 	return nil
 }
 
-// treeWithin lets one resync finish what the remedy's apply has left.
+// treeWithin is how long the agent may tidy up after it has accepted the remedy.
 const treeWithin = 20 * time.Second
 
 // checkTree fails unless the node has its image's tree again, and the marker of a correction.

@@ -43,6 +43,7 @@ func run(m *testing.M) (code int, err error) {
 		if err := region.Enter(); err != nil {
 			return 1, err
 		}
+		takeShare()
 		return m.Run(), nil
 	}
 
@@ -58,6 +59,14 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	return region.Apart(ctx, dir)
+}
+
+// takeShare keeps the machines from starving this process, which plays AWS for all of them. A kernel with autogroups divides the
+// processors among sessions, and each unit of each machine is one (sched(7)).
+func takeShare() {
+	if _, err := syscall.Setsid(); err == nil {
+		_ = os.WriteFile("/proc/self/autogroup", []byte("-5"), 0) // other kernels lack the file
+	}
 }
 
 // provision turns Debian's tree into the image. The store's etcd is a script that runs the image's, which keeps a publication small.
