@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"rekindle/agent/plan"
@@ -74,8 +75,21 @@ func (c *cluster) begin(ctx context.Context) error {
 	if err := c.launch(); err != nil {
 		return err
 	}
-	_, err := c.Command(ctx, "rollout", "status", c.store, "--wait", "--timeout", patience.String())
-	return err
+	return await(ctx, *patience, c.isStable)
+}
+
+// isStable fails unless the node has proved the newest publication. `rollout status` is also content with a role that has no node yet.
+func (c *cluster) isStable() error {
+	s, err := c.status()
+	if err != nil {
+		return err
+	}
+
+	proved := func(r status.RolloutRole) bool { return r.State == "stable" && r.Done > 0 }
+	if s.Rollout == nil || s.Rollout.Serial != c.serial || !slices.ContainsFunc(s.Rollout.Roles, proved) {
+		return fmt.Errorf("the node is %s %q, with the roll-out %+v", s.State, s.Message, s.Rollout)
+	}
+	return nil
 }
 
 func (c *cluster) machine() (*region.Machine, error) {
@@ -155,7 +169,7 @@ func (c *cluster) publishAccepted(ctx context.Context, files []file) (accepted, 
 func (c *cluster) awaitVerdict(ctx context.Context) string {
 	_, err := c.Command(ctx, "rollout", "status", c.store, "--wait", "--timeout", verdictWithin.String())
 	switch {
-	case err == nil:
+	case err == nil && await(ctx, startWithin, c.isStable) == nil:
 		return "stable"
 	case exitsWith(err, exitFailed):
 		return "refused by the node"

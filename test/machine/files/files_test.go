@@ -29,7 +29,7 @@ var (
 	draws    = flag.Int("draws", 200, "how many clusters get a bad publication")
 	only     = flag.String("only", "", "the numbers of the draws to run; 7/2 is draw 7 with only its second file")
 	atOnce   = flag.Int("at-once", 16, "how many clusters run side by side")
-	patience = flag.Duration("patience", 5*time.Minute, "how long a node may take to run a good publication")
+	patience = flag.Duration("patience", 8*time.Minute, "how long a node may take to run a good publication")
 )
 
 // betweenDraws keeps the first machines from booting all at once.
