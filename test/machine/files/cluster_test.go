@@ -144,7 +144,7 @@ func (c *cluster) runPublish(ctx context.Context, files []file, flags ...string)
 	return err
 }
 
-// publishAccepted publishes those of the files that `publish` does not refuse. If it refuses all, the publication has none of them.
+// publishAccepted publishes those of the files that `publish` does not refuse.
 func (c *cluster) publishAccepted(ctx context.Context, files []file) (accepted, refused []file, err error) {
 	err = c.publish(ctx, files)
 	if !exitsWith(err, exitRefused) {
@@ -161,6 +161,9 @@ func (c *cluster) publishAccepted(ctx context.Context, files []file) (accepted, 
 		default:
 			accepted = append(accepted, f)
 		}
+	}
+	if len(accepted) == 0 {
+		return nil, refused, nil
 	}
 	return accepted, refused, c.publish(ctx, accepted)
 }

@@ -147,6 +147,10 @@ func (w *world) live(ctx context.Context, name string, d draw, s *survey) (r res
 	}
 
 	r.err = c.damage(ctx, d, &r)
+	if r.err == nil && len(r.published) == 0 {
+		r.err = c.close()
+		return r
+	}
 	if r.err == nil {
 		r.err = c.remedy(ctx, d)
 	}
@@ -157,7 +161,7 @@ func (w *world) live(ctx context.Context, name string, d draw, s *survey) (r res
 	return r
 }
 
-// damage publishes a draw's files, and lets its events happen. It fills r.
+// damage publishes a draw's files, and lets its events happen. It fills r, and stops if `publish` refuses all files.
 func (c *cluster) damage(ctx context.Context, d draw, r *result) (err error) {
 	if !d.first {
 		if err = c.begin(ctx); err == nil {
@@ -169,11 +173,13 @@ func (c *cluster) damage(ctx context.Context, d draw, r *result) (err error) {
 	}
 
 	r.published, r.refused, err = c.publishAccepted(ctx, d.files)
-	if err == nil && d.first {
-		err = c.launch()
-	}
-	if err != nil {
+	if err != nil || len(r.published) == 0 {
 		return err
+	}
+	if d.first {
+		if err := c.launch(); err != nil {
+			return err
+		}
 	}
 	r.verdict = c.awaitVerdict(ctx)
 
