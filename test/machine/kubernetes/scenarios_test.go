@@ -44,7 +44,7 @@ var scenarios = []scenario{
 	{name: "rollback", tests: "TestRollback", cluster: plain},
 	{name: "sick", tests: "TestSick", cluster: plain},
 	{name: "storm-real", tests: "TestStorm", cluster: forStorm}, // `make storm` runs it
-	{name: "taken-back", tests: "TestFilesAreTakenBack|TestRefusedAddon|TestNewIssuer", cluster: plain},
+	{name: "taken-back", tests: "TestFilesAreTakenBack TestRefusedAddon TestNewIssuer", cluster: plain},
 	{name: "upgrade", tests: "TestUpgrade", cluster: toUpgrade},
 	{name: "way-back", tests: "TestWayBack", cluster: toUpgrade},
 }
