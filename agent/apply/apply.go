@@ -98,6 +98,9 @@ type Engine struct {
 	Logger   *slog.Logger
 	// Checkpoints makes an apply keep what GoBack needs. The caller advances them.
 	Checkpoints bool
+	// Returning is set on the way back from a publication, which may have cut the node off. A file then stays as it is if its
+	// reference does not answer.
+	Returning bool
 
 	mu sync.Mutex
 }

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rekindle/agent/plan"
-	"rekindle/agent/plan/encryption"
 	"rekindle/agent/status/reasons"
 )
 
@@ -53,15 +52,9 @@ func (a *pass) readFiles(ctx context.Context) error {
 		if a.Secrets == nil {
 			return fmt.Errorf("%s: %s: no reader for references is configured", f.Path, f.From)
 		}
+		a.sources[f.Path] = sourceOf(f)
 		group.Go(func() (err error) {
-			ctx, done := withWait(ctx, a.limit.Assets, "read "+string(f.From), "the content of "+f.Path)
-			defer done()
-			contents[i], err = a.Secrets.Read(ctx, string(f.From))
-			if err == nil && f.KMS != "" {
-				contents[i], err = encryption.WithKMS(contents[i], f.KMS)
-				err = reasons.Fail(reasons.PlanInvalid, "", err)
-			}
-			if err != nil {
+			if contents[i], err = a.readReference(ctx, f); err != nil {
 				return fmt.Errorf("%s: %s: %w", f.Path, f.From, err)
 			}
 			return nil

@@ -95,6 +95,9 @@ func (e *Engine) GoBack(ctx context.Context, to Checkpoint) (changed []string, e
 		}
 	}
 	slices.Reverse(changed)
+	if to == LastLoad { // the other checkpoint is followed by a reboot
+		a.restartReaders(ctx, changed)
+	}
 
 	if err := errors.Join(errs...); err != nil {
 		return changed, err
@@ -114,6 +117,49 @@ func (a *pass) withdrawUnits(ctx context.Context, s *shelf) {
 		err := a.enable(ctx, name, false)
 		if err == nil && path.Ext(name) == ".service" {
 			err = a.ensureStopped(ctx, name, "its file goes back")
+		}
+		if err != nil {
+			a.leave(err)
+		}
+	}
+}
+
+// noteReads records which added paths the plan's units are about to start with, beside those that they have had before.
+func (a *pass) noteReads() {
+	reads := map[string][]string{}
+	for _, u := range a.plan.Units {
+		if u.State != plan.Started || u.Exclusive {
+			continue
+		}
+
+		definition, inputs := a.inputs(u)
+		paths := slices.DeleteFunc(slices.Concat(definition, inputs), func(p string) bool { return !a.isAdded(p) })
+		if paths = append(paths, a.rec.Reads[u.Name]...); len(paths) > 0 {
+			reads[u.Name] = slices.Compact(slices.Sorted(slices.Values(paths)))
+		}
+	}
+	a.rec.Reads = reads
+}
+
+// restartReaders restarts the units that run with files which have gone back, such as a resolver or a firewall.
+func (a *pass) restartReaders(ctx context.Context, changed []string) {
+	readers := slices.DeleteFunc(slices.Sorted(maps.Keys(a.rec.Reads)), func(name string) bool {
+		return !slices.ContainsFunc(changed, func(p string) bool { return within(p, a.rec.Reads[name]) })
+	})
+	if len(readers) == 0 {
+		return
+	}
+
+	reloading, done := withWait(ctx, a.limit.Unit, "systemd: daemon-reload", "systemd to read the unit files")
+	defer done()
+	if err := a.Units.Reload(reloading); err != nil {
+		a.leave(err)
+	}
+
+	for _, name := range readers {
+		st, err := a.state(ctx, name)
+		if err == nil && st.Load == "loaded" {
+			err = a.runAndReport(ctx, "restart", name, "its files have gone back", false)
 		}
 		if err != nil {
 			a.leave(err)

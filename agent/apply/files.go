@@ -57,7 +57,7 @@ func (a *pass) compareAll(ctx context.Context) (w *changeSet, err error) {
 			return err
 		}
 		f := a.want[p]
-		a.rec.Files[p] = ownedFile{SHA256: hexSum(f.Content), Mode: f.Mode}
+		a.rec.Files[p] = ownedFile{SHA256: hexSum(f.Content), Mode: f.Mode, Source: a.sources[p]}
 		if change == nil {
 			return nil
 		}

@@ -112,6 +112,21 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// A node without files of the operator's own has nothing to take back, so it never reboots for that.
+func TestSettingsAloneAddNoPath(t *testing.T) {
+	for _, name := range []string{"master-aws", "minion-aws"} {
+		p, e := readPlan(t, "../plan/testdata/"+name+"/plan.golden.yaml"), anyEngine(t, memoryDir(t))
+		p.Files = append(p.Files, plan.File{Path: "/etc/containerd/certs.d/_default/hosts.toml"}) // images.onDemand, which init sets
+		e.Checkpoints = true
+		_, err := e.Apply(t.Context(), p)
+		must(t, err)
+
+		if added, err := apply.LastBoot.Changed(e.Host); len(added) > 0 || err != nil {
+			t.Errorf("%s: got the added paths %q (%v), want none", name, added, err)
+		}
+	}
+}
+
 // BenchmarkApply applies a master's plan to an empty machine. BenchmarkAgain reapplies it.
 func BenchmarkApply(b *testing.B) {
 	p := readPlan(b, "../plan/testdata/master-aws/plan.golden.yaml")

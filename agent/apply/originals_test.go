@@ -245,3 +245,43 @@ func TestImageFilesLeaveOutWhatIsPublished(t *testing.T) {
 		t.Errorf("got %q (%v) from %v, want the image's text, and no entry for the new file", text, err, at)
 	}
 }
+
+func TestGoingBackRestartsTheUnitsThatReadTheFiles(t *testing.T) {
+	n := withImage(t)
+	for _, name := range []string{"resolver.service", "other.service", "exclusive.service"} {
+		n.units.known["image/"+name] = ""
+	}
+	p := &plan.Plan{
+		Files: []plan.File{{Path: "/etc/resolv.conf", Content: "bad"}},
+		Units: []plan.Unit{
+			{Name: "resolver.service", State: plan.Started, Inputs: []string{"/etc/resolv.conf"}},
+			{Name: "other.service", State: plan.Started},
+			{Name: "exclusive.service", State: plan.Started, Inputs: []string{"/etc/resolv.conf"}, Exclusive: true},
+		},
+	}
+	n.apply(p)
+	n.units.did()
+
+	_, err := n.GoBack(t.Context(), apply.LastLoad)
+	must(t, err)
+	n.want("going back", n.units.did(), "restart resolver.service")
+}
+
+func TestWayBackKeepsAFileWhoseReferenceDoesNotAnswer(t *testing.T) {
+	n := withImage(t)
+	secret := plan.File{Path: "/etc/key", From: "ssm:/key"}
+	n.apply(&plan.Plan{Files: []plan.File{secret, {Path: "/etc/resolv.conf", Content: "bad"}}})
+	n.Secrets = secrets{}
+
+	back := &plan.Plan{Files: []plan.File{secret}}
+	if _, err := n.Apply(t.Context(), back); err == nil {
+		t.Error("an ordinary apply succeeds without the reference, want an error")
+	}
+	n.Returning = true
+	n.want("the way back", n.apply(back), "restore file /etc/resolv.conf")
+
+	back.Files[0].From = "ssm:/other"
+	if _, err := n.Apply(t.Context(), back); err == nil {
+		t.Error("the content of another reference is accepted, want an error")
+	}
+}

@@ -34,6 +34,7 @@ type pass struct {
 	want    map[string]File       // the desired files with their content, by path
 	hosts   []byte                // the lines that the plan has for the hosts file
 	sums    map[string]string     // digests of the desired content and mode, by path
+	sources map[string]string     // see sourceOf, by path
 	needed  map[string]bool       // directories that have to stay
 	changed map[string]bool       // paths whose content this pass replaces
 	issued  map[string]IssuedFile // CA and certificate files, by path
@@ -58,7 +59,7 @@ func newPass(e *Engine, p *plan.Plan, dry bool) *pass {
 		Engine: e, plan: p, dry: dry, log: log, limit: limits(e.Timeouts),
 		want: map[string]File{}, sums: map[string]string{}, needed: map[string]bool{}, changed: map[string]bool{},
 		issued: map[string]IssuedFile{}, postponed: map[string]bool{}, retained: map[string]bool{},
-		unpacking: map[string]ownedAsset{}, orphans: map[string]ownedEntry{},
+		unpacking: map[string]ownedAsset{}, orphans: map[string]ownedEntry{}, sources: map[string]string{},
 	}
 }
 

@@ -33,6 +33,8 @@ type record struct {
 	Units      map[string]ownedUnit  `json:"units,omitempty"`
 	// ImageUnits has what each unit was before a plan first named it.
 	ImageUnits map[string]string `json:"imageUnits,omitempty"`
+	// Reads has, for each unit that may restart without the lock, the added paths that it has been started with.
+	Reads map[string][]string `json:"reads,omitempty"`
 	// Staged are the paths that may have a temporary copy: KindFile, or KindDir for an archive. That does not make them the agent's.
 	Staged map[string]string `json:"staged,omitempty"`
 }
@@ -45,6 +47,7 @@ type ownedDir struct {
 type ownedFile struct {
 	SHA256 string    `json:"sha256"`
 	Mode   plan.Mode `json:"mode"`
+	Source string    `json:"source,omitempty"` // see sourceOf
 }
 
 // sum returns the file's digest in the format of pass.sums.
@@ -83,6 +86,7 @@ func newRecord() *record {
 		Staged:  map[string]string{},
 
 		ImageUnits: map[string]string{},
+		Reads:      map[string][]string{},
 	}
 }
 

@@ -23,7 +23,7 @@ func (a *pass) isAdded(p string) bool {
 	if isCert || isEtcd || within(p, []string{plan.ImagesDir, manifestsDir}) {
 		return false
 	}
-	return !roles.BuiltinHas(p) && !roles.BuiltinHasAsset(p)
+	return !roles.BuiltinHas(p) && !roles.BuiltinHasAsset(p) && !plan.ConfiguresPulls(p)
 }
 
 // replacement is a path that an apply is about to write, or whose mode it changes.

@@ -25,6 +25,7 @@ func (a *pass) units(ctx context.Context) error {
 		return append(errs, err).err()
 	}
 	a.restoreImageUnits(ctx)
+	a.noteReads()
 	if err := a.noteImageUnits(ctx); err != nil {
 		errs = append(errs, err)
 	}

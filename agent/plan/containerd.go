@@ -76,6 +76,11 @@ func (m *maker) registryURL() string {
 
 func hostsPath(host string) string { return path.Join("/etc/containerd/certs.d", host, "hosts.toml") }
 
+// ConfiguresPulls reports whether a path is one that a plan fills from the settings of registries and their logins.
+func ConfiguresPulls(name string) bool {
+	return name == kubeletLogins || name == hostsPath(path.Base(path.Dir(name)))
+}
+
 // warnOfBypass names the operator's own files that keep containerd from asking the agent for a registry's images.
 func (m *maker) warnOfBypass() {
 	for _, f := range m.plan.Files {
