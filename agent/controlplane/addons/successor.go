@@ -25,7 +25,8 @@ type successor struct {
 func (r *round) awaitedSuccessor() successor {
 	for _, o := range r.all {
 		if r.isOutstanding(o) {
-			return successor{what: o.File + " is applied"}
+			what := o.File + " is applied"
+			return successor{what: what, isStuck: r.isStopped(o.File) && r.sinceProgress(what) >= rolloutPatience}
 		}
 	}
 

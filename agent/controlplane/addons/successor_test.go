@@ -95,6 +95,20 @@ func TestARefusalKeepsTheOldObjectsOfOtherFiles(t *testing.T) {
 	}
 }
 
+func TestAnObjectThatWaitsForARefusedAddonGetsARemedy(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.round(files("addons/old.yaml", configMap("old")))
+		c.refuse("daemonsets", http.StatusForbidden)
+		c.round(files(networkFile, networkPlugin("1")))
+		<-time.After(rolloutPatience)
+
+		a := c.round(files(networkFile, networkPlugin("1")))["addons/old.yaml"]
+		if a.State != status.AddonFailed || !strings.Contains(a.Error, "delete configmap old") {
+			t.Errorf("got %+v, want a failure that names the command", a)
+		}
+	})
+}
+
 func TestAKeptObjectCancelsDeleteHooksThatHadToWait(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.round(files("addons/old.yaml", configMap("old")+hookJob("uninstall", "pre-delete", "")))
