@@ -14,6 +14,7 @@ package proof
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"rekindle/agent/health/bulletin"
@@ -34,10 +35,11 @@ type Log struct {
 // text is stable while its cause lasts. warnings are those of that master's agent.
 func MayGo(warnings []status.Warning, logs ...Log) error {
 	for _, w := range warnings {
-		switch w.Reason {
-		case reasons.AuditLogNotUploaded:
+		isOfEvents := strings.HasPrefix(w.Message, "etcd events: ") // the cluster can do without those
+		switch {
+		case w.Reason == reasons.AuditLogNotUploaded:
 			return fmt.Errorf("the store lacks audit records (%s); save the audit log before you terminate the instance", w.Reason)
-		case reasons.EtcdDataSetAside:
+		case w.Reason == reasons.EtcdDataSetAside && !isOfEvents:
 			return fmt.Errorf("its disk has etcd data that was set aside (%s); delete that data if the cluster does not need it, "+
 				"or terminate the instance yourself", w.Reason)
 		}
