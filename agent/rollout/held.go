@@ -43,6 +43,27 @@ func (r *Coordinator) recordHeld(ctx context.Context, n Local) error {
 	return nil
 }
 
+// forgetOverridden drops the recorded settings if the operator has deleted the record of what runs. It has to come before that record
+// is written again, or the old settings would be in force again.
+func (r *Coordinator) forgetOverridden(ctx context.Context, n Local) error {
+	if n.live == nil {
+		return nil
+	}
+	running, err := versions.Read(ctx, n.records)
+	if err != nil || running.Networks != nil {
+		return nil // the write of that record reports the error
+	}
+
+	err = versions.ChangeHeld(ctx, n.records, func(held versions.Held) versions.Held {
+		held.Settings = nil
+		return held
+	})
+	if aws.Denied(err) {
+		return nil
+	}
+	return err
+}
+
 func (r *Coordinator) writeHeld(ctx context.Context, n Local) error {
 	running, err := versions.Read(ctx, n.records)
 	if err != nil {

@@ -17,7 +17,10 @@ func (r *Coordinator) RecordRunning(ctx context.Context, n Local) {
 	if !n.isServer() {
 		return
 	}
-	err := versions.RecordRunning(ctx, n.records, n.instance, n.runs, n.live)
+	err := r.forgetOverridden(ctx, n)
+	if err == nil {
+		err = versions.RecordRunning(ctx, n.records, n.instance, n.runs, n.live)
+	}
 	if err == nil {
 		err = r.forgetReplaced(ctx, n)
 	}

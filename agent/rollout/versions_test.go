@@ -12,6 +12,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"rekindle/agent/assets"
+	"rekindle/agent/plan"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 	"rekindle/agent/versions"
@@ -117,5 +118,23 @@ func TestADamagedRecordKeepsNewNodesOffTheCandidate(t *testing.T) {
 		if got := choose(Memory{}, view, self); got != stable {
 			t.Errorf("%s: got %s, want %s", self.Role, got, stable)
 		}
+	}
+}
+
+// The operator deletes the record of what runs, to change the nodes' mask. The master that writes it anew is not healthy yet.
+func TestAnOverrideOutlivesTheNextRecord(t *testing.T) {
+	r, n := newServer(t)
+	n.records, n.live = store.NewDir(t.TempDir()), new(versions.Networks)
+	n.runs = versions.Server{Etcd: "3.6.8"}
+	err := versions.ChangeHeld(t.Context(), n.records, func(versions.Held) versions.Held {
+		return versions.Held{Settings: map[plan.Setting][]string{"mask": {"24"}}}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r.RecordRunning(t.Context(), n)
+	if held, err := versions.ReadHeld(t.Context(), n.records); len(held.Settings) > 0 || err != nil {
+		t.Errorf("got the settings %v (%v), want none", held.Settings, err)
 	}
 }

@@ -77,7 +77,7 @@ func finalTokens(was, next directory.Content) (all []string) {
 	for _, name := range named(old) {
 		if !slices.Contains(stay, name) {
 			all = append(all, fmt.Sprintf("masters go on accepting tokens of %s until "+
-				"kubernetes.revokedIssuers lists it", name))
+				"kubernetes.revokedIssuers lists it; a master with agent 0.2.0 refuses them at once", name))
 		}
 	}
 
