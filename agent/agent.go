@@ -99,8 +99,7 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	}
 	a.supervise(n, stageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
-	fallsBack := a.rollouts.Follower.FallsBack()
-	a.bootsOnTrial = a.rollouts.IsTrying()
+	a.bootsBack, a.bootsOnTrial = a.rollouts.Follower.FallsBack(), a.rollouts.Accepted() != n.Objects.Publication().ID
 
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -122,7 +121,7 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	}
 	a.supervise(n.Copy(), stageDrafted)
 
-	if fallsBack {
+	if a.bootsBack {
 		a.restoreKernel(ctx, n)
 	}
 	if err := sysctl.Remember(ctx, a.Host, n.Want); err != nil {

@@ -67,7 +67,8 @@ type Agent struct {
 
 	hasReadAhead  bool  // only the boot uses it
 	storeAnswered bool  // this boot attempt has read the newest manifest
-	bootsOnTrial  bool  // it is the machine's first, or belongs to a turn
+	bootsOnTrial  bool  // the node has not accepted its publication yet
+	bootsBack     bool  // it leaves a publication that has failed
 	stableUnknown error // why this boot attempt has chosen its publication without the roll-out record
 
 	supervisor   *service.Supervisor

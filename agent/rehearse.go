@@ -3,8 +3,12 @@ package agent
 import (
 	"context"
 	"errors"
+	"path"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/aws"
@@ -13,6 +17,7 @@ import (
 	"rekindle/agent/rollout/nextboot"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
+	"rekindle/agent/store/storekey"
 )
 
 // Rehearse reads the store as a boot of the publication with this ID does. It changes only the cache.
@@ -32,10 +37,31 @@ func Rehearse(ctx context.Context, options Options, depth nextboot.Depth, id str
 			err = a.readNewest(ctx, o.clientsFor(cfg), cfg)
 		}
 	}
-	if err == nil && id != "" && depth == nextboot.Whole {
+	switch {
+	case err != nil && o.responds(ctx):
+		return errors.Join(err, nextboot.ErrStoreFails)
+	case err == nil && id != "" && depth == nextboot.Whole:
 		_, err = a.load(ctx, id)
 	}
 	return err
+}
+
+// respondWithin limits the question whether a store that fails can be reached at all.
+const respondWithin = 5 * time.Second
+
+// responds reports whether a request to the store gets any response. It tries once, because a retry that is cut short hides the response.
+func (o origin) responds(ctx context.Context) bool {
+	place, isS3 := strings.CutPrefix(o.config.Store, "s3://")
+	if !isS3 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, respondWithin)
+	defer cancel()
+
+	bucket, prefix, _ := strings.Cut(place, "/")
+	request := &s3.HeadObjectInput{Bucket: &bucket, Key: new(path.Join(prefix, storekey.Manifest))}
+	_, err := o.clients.S3(o.config.AWS.Region).HeadObject(ctx, request, func(o *s3.Options) { o.RetryMaxAttempts = 1 })
+	return aws.Reached(err)
 }
 
 // readNewest returns an error unless the store itself says what is published.
@@ -77,15 +103,19 @@ func (a *Agent) checkEarlierStarts(ctx context.Context, n *node.Node) error {
 		a.forgetReboot()
 	}
 
-	why := a.rehearsal().Rebooted()
-	if why != "" && a.bootsOnTrial && a.rollouts.Follower.InTurn() { // the error ends the trial
+	if !a.bootsOnTrial {
+		return nil
+	}
+
+	isTrying := a.rollouts.Follower.InTurn() && !a.bootsBack
+	if why := a.rehearsal().Rebooted(); why != "" && isTrying { // the error ends the trial
 		return reasons.Fail(reasons.ChangeFailed, "", errors.New("after a reboot, "+why))
 	}
 	return a.rehearsal().Objection(ctx, n.Objects.Publication().ID)
 }
 
-// rehearse tries the next boot after an apply that has ended with applyErr. untried is what apply.LastLoad had before.
-func (a *Agent) rehearse(ctx context.Context, n *node.Node, why cause, untried []string, applyErr error) (err error) {
+// rehearse tries the next boot after an apply that has ended with applyErr.
+func (a *Agent) rehearse(ctx context.Context, n *node.Node, why cause, applyErr error) (err error) {
 	bootsBlind := why == causeBoot && !a.storeAnswered
 	if !a.rehearses() || bootsBlind || ctx.Err() != nil {
 		return nil
@@ -94,12 +124,16 @@ func (a *Agent) rehearse(ctx context.Context, n *node.Node, why cause, untried [
 	applied := nextboot.Applied{Publication: n.Objects.Publication().ID, Complete: applyErr == nil}
 	switch why {
 	case causeBoot:
-		applied.Expected, applied.Always = true, applied.Complete && a.bootsOnTrial
+		applied.Expected, applied.OnTrial = true, a.bootsOnTrial
 	case causeTurn:
-		applied.Expected, applied.Always = true, applied.Complete
-	case causeResync:
-		now, _ := apply.LastLoad.Changed(a.Host)
-		applied.Expected = !slices.Equal(now, untried) // the content behind a reference has changed
+		applied.Expected, applied.OnTrial = true, true
+	case causeWayBack:
+		applied.Returning = true
+	case causeResync: // the content behind a reference may have changed
+		untried, _ := apply.LastLoad.Changed(a.Host) // Prove reports the error
+		applied.Expected = slices.ContainsFunc(n.Report.Changes, func(c apply.Change) bool {
+			return !c.Drift && slices.Contains(untried, c.Name)
+		})
 	}
 
 	ctx, span := progress.Step(ctx, "rehearsal")

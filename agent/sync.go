@@ -62,10 +62,10 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 		a.superviseEarly(shared)
 	}
 
-	untried, _ := apply.LastLoad.Changed(a.Host) // the rehearsal reports the error
+	n.Engine.Returning = why == causeWayBack || why == causeBoot && a.bootsBack
 	n.Report, err = a.applyPlan(ctx, n, why)
-	n.Engine.Ended = nil                                                // confirmEtcd changes nothing that pods need
-	if cutOff := a.rehearse(ctx, n, why, untried, err); cutOff != nil { // first, because confirmEtcd needs the store
+	n.Engine.Ended = nil                                       // confirmEtcd changes nothing that pods need
+	if cutOff := a.rehearse(ctx, n, why, err); cutOff != nil { // first, because confirmEtcd needs the store
 		err = cutOff
 	}
 	if err == nil && !why.inTurn() {

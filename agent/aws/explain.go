@@ -208,6 +208,9 @@ func isNetworkError(err error) bool {
 // Denied reports whether a service rejected the request for lack of permission.
 func Denied(err error) bool { return slices.Contains(deniedCodes, callOf(err).code) }
 
+// Reached reports whether a request has got any response over HTTP. The network, the resolver and the CAs then work.
+func Reached(err error) bool { return err == nil || callOf(err).status != 0 }
+
 // Answered reports whether a service has judged a request, if only to refuse or throttle it. A proxy's page has no error code.
 func Answered(err error) bool {
 	c := callOf(err)

@@ -207,14 +207,6 @@ func (r *Coordinator) Accepted() string {
 	return r.Follower.Memory.accepted().ID
 }
 
-// IsTrying reports whether this node tries a publication in its turn, or has accepted none yet.
-func (r *Coordinator) IsTrying() bool {
-	r.Follower.mu.Lock()
-	defer r.Follower.mu.Unlock()
-	m := &r.Follower.Memory
-	return m.phase() == PhaseTrying || m.accepted().ID == ""
-}
-
 // Refuses reports whether this node has gone back from a publication.
 func (r *Coordinator) Refuses(id string) bool {
 	r.Follower.mu.Lock()

@@ -32,7 +32,10 @@ func rehearseBootCommand() *cobra.Command {
 			if err == nil && hasSystemd(options.Root) {
 				err = askSystemBus(c.Context())
 			}
-			if err != nil {
+			switch {
+			case errors.Is(err, nextboot.ErrStoreFails):
+				return exit{nextboot.ExitStoreFails, errors.New(reasons.Message(err))}
+			case err != nil:
 				return errors.New(reasons.Message(err))
 			}
 			return nil

@@ -15,18 +15,24 @@ type Applied struct {
 	Publication string // its ID
 	// Expected says that the store has answered just before. Otherwise a failed rehearsal means nothing, and a later call repeats it.
 	Expected bool
-	// Always asks for a rehearsal even if no added file has changed.
-	Always bool
-	// Complete says that the whole plan is applied. Only then may the agent restart.
+	// OnTrial says that the node has yet to accept the publication. It is then rehearsed even if no added file has changed, and may be blamed.
+	OnTrial bool
+	// Returning says that the node goes back in its turn.
+	Returning bool
+	// Complete says that the whole plan is applied.
 	Complete bool
 }
+
+// mayRestart reports whether the agent may restart to try its files. The content behind a reference reaches all nodes without a turn,
+// so it has to wait for each agent's next start.
+func (a Applied) mayRestart() bool { return a.Complete && (a.OnTrial || a.Returning) }
 
 // Prove returns nil unless the agent's next start is shown to fail. The added files have then gone back. Prove may restart the agent,
 // which ends ctx.
 func (r *Rehearsal) Prove(ctx context.Context, a Applied) error {
 	changed, err := apply.LastLoad.Changed(r.Host)
 	switch {
-	case err != nil, len(changed) == 0 && !a.Always:
+	case err != nil, len(changed) == 0 && !(a.OnTrial && a.Complete):
 		return err
 	case len(changed) == 0:
 		return unreachable(r.Load(ctx, StoreOnly, a.Publication))
@@ -36,7 +42,7 @@ func (r *Rehearsal) Prove(ctx context.Context, a Applied) error {
 	if err != nil {
 		return fmt.Errorf("the agent's unit: %w", err)
 	}
-	restarts := a.Complete && (behind || r.Service.names(changed))
+	restarts := a.mayRestart() && (behind || r.Service.names(changed))
 
 	// A child has this process's variables, which may not fit the new files.
 	onlyRestartTells := behind && restarts && a.Expected
@@ -47,13 +53,13 @@ func (r *Rehearsal) Prove(ctx context.Context, a Applied) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil && a.Expected:
-		return r.takeBack(ctx, a.Publication, err)
+		return r.takeBack(ctx, a, err)
 	case err != nil:
 		r.Logger.Warn("cannot rehearse the next boot yet", "error", err)
 		return nil
 	case restarts:
 		return r.restart(ctx, a.Publication)
-	case behind, r.Service.names(changed):
+	case behind, !a.Complete && r.Service.names(changed):
 		return nil
 	}
 	return r.pass(ctx, a.Publication)
@@ -75,13 +81,16 @@ func (r *Rehearsal) pass(ctx context.Context, id string) error {
 }
 
 // takeBack returns the files to what has loaded last, and counts a failure if that helps.
-func (r *Rehearsal) takeBack(ctx context.Context, id string, cause error) error {
+func (r *Rehearsal) takeBack(ctx context.Context, a Applied, cause error) error {
 	paths := r.goBack(ctx, apply.LastLoad, cause)
-	if len(paths) == 0 || r.Load(ctx, Whole, id) != nil {
+	if len(paths) == 0 || r.Load(ctx, Whole, a.Publication) != nil {
 		return unreachable(cause)
 	}
+	if !a.OnTrial {
+		return reasons.Fail(reasons.ApplyFailed, "correct the content behind their `from`", errors.New(explain(paths, cause)))
+	}
 
-	found := r.about(id)
+	found := r.about(a.Publication)
 	found.Failures++
 	r.write(ctx, found)
 	return found.failure(explain(paths, cause))
@@ -94,7 +103,7 @@ func (r *Rehearsal) restart(ctx context.Context, id string) error {
 
 	err := r.Service.restartWatched(ctx)
 	if err == nil || ctx.Err() != nil {
-		return errors.Join(errors.New("the agent restarts"), context.Cause(ctx))
+		return errors.New("the agent restarts")
 	}
 
 	err = fmt.Errorf("systemd does not restart it: %w", err)

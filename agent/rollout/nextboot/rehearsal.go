@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os/exec"
 	"strings"
 	"time"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/config"
 	"rekindle/agent/host"
 )
 
@@ -27,6 +29,15 @@ const (
 
 // LoadWithin limits that command. With less, a slow machine fails a good publication. With more, a bad one stops backups for longer.
 const LoadWithin = 40 * time.Second
+
+// ErrStoreFails is part of the error of a load if the store has responded, if only with an error. Command then exits with ExitStoreFails.
+var ErrStoreFails = errors.New("the store responds")
+
+// ExitStoreFails is an exit code of Command.
+const ExitStoreFails = 3
+
+// unitWithin is how long a unit may take to follow its files back. More delays the others, and the way back.
+const unitWithin = 30 * time.Second
 
 // Rehearsal tries the next start of one node's agent. It keeps its state on the disk. No apply may run during its calls.
 type Rehearsal struct {
@@ -54,13 +65,17 @@ func InChild(program, root string) func(context.Context, Depth, string) error {
 		}
 
 		line, _, _ := bytes.Cut(said, []byte("\n"))
-		return errors.New(strings.TrimPrefix(string(line), "rekindle: "))
+		why := errors.New(strings.TrimPrefix(string(line), "rekindle: "))
+		if child.ProcessState.ExitCode() == ExitStoreFails {
+			return fmt.Errorf("%w: %w", ErrStoreFails, why)
+		}
+		return why
 	}
 }
 
 // goBack returns the added files to a checkpoint, and returns those that have changed. What cannot go back must not stop the rest.
 func (r *Rehearsal) goBack(ctx context.Context, to apply.Checkpoint, cause error) []string {
-	engine := apply.Engine{Host: r.Host, Units: r.Units, Logger: r.Logger}
+	engine := apply.Engine{Host: r.Host, Units: r.Units, Logger: r.Logger, Timeouts: config.Timeouts{Unit: unitWithin}}
 	paths, err := engine.GoBack(ctx, to)
 	if err != nil {
 		r.Logger.Warn("cannot take all published files back", "error", err)

@@ -111,7 +111,7 @@ func (m *machine) apply(files map[string]string) {
 func (m *machine) turn(files map[string]string) error {
 	m.t.Helper()
 	m.apply(files)
-	return m.Prove(m.t.Context(), Applied{Publication: "new", Expected: true, Always: true, Complete: true})
+	return m.Prove(m.t.Context(), Applied{Publication: "new", Expected: true, OnTrial: true, Complete: true})
 }
 
 func (m *machine) want(name, text string, restarts, reboots int) {
@@ -150,7 +150,7 @@ func TestOutageBlamesNothing(t *testing.T) {
 		m.wantFailure(m.turn(nil), "cannot read the store", false)
 
 		m.apply(map[string]string{resolver: "good"})
-		m.must(m.Prove(m.t.Context(), Applied{Complete: true})) // as on a way back
+		m.must(m.Prove(m.t.Context(), Applied{Complete: true, Returning: true}))
 		m.want(resolver, "good", 0, 0)
 	})
 }
@@ -242,6 +242,30 @@ func TestMachineThatBootsCutOffRebootsOnceWithoutTheFiles(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNewContentOfAReferenceRestartsNoAgentAndBlamesNothing(t *testing.T) {
+	run(t, func(m *machine) {
+		resync := func(files map[string]string) error {
+			m.apply(files)
+			return m.Prove(m.t.Context(), Applied{Publication: "stable", Expected: true, Complete: true})
+		}
+		for range convictAfter {
+			m.wantFailure(resync(map[string]string{resolver: "bad"}), resolver, false)
+		}
+		m.must(resync(map[string]string{dropIn: "bad"}))
+		m.want(dropIn, "bad", 0, 0)
+	})
+}
+
+func TestStoreThatRespondsWithErrorsCausesNoReboot(t *testing.T) {
+	run(t, func(m *machine) {
+		m.must(m.turn(map[string]string{network: "good"}))
+		m.must(m.Reboot(m.t.Context()))
+		m.Load = func(context.Context, Depth, string) error { return ErrStoreFails }
+		m.must(m.BeforeBoot(m.t.Context(), "new"))
+		m.want(network, "good", 0, 1)
+	})
 }
 
 func TestMachineWithADisabledAgentIsLeftAlone(t *testing.T) {

@@ -49,7 +49,8 @@ func (r *Rehearsal) BeforeBoot(ctx context.Context, id string) error {
 	}
 
 	err = r.Load(ctx, Whole, id)
-	for until := time.Now().Add(networkWithin); err != nil && s.isBoot() && time.Now().Before(until); {
+	isCutOff := func() bool { return err != nil && !errors.Is(err, ErrStoreFails) }
+	for until := time.Now().Add(networkWithin); isCutOff() && s.isBoot() && time.Now().Before(until); {
 		if sleep.For(ctx, 5*time.Second) != nil {
 			break
 		}
@@ -60,6 +61,9 @@ func (r *Rehearsal) BeforeBoot(ctx context.Context, id string) error {
 		return context.Cause(ctx)
 	case err == nil:
 		return r.passStart(ctx, s)
+	case s.isBoot() && !isCutOff(): // the machine's boot has worked, so only what no process has tried can be the cause
+		r.NoteStart(ctx)
+		s.checkpoint = apply.LastLoad
 	}
 
 	if !r.abandon(ctx, s, err) {
