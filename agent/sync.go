@@ -68,8 +68,13 @@ func (a *Agent) syncLocked(ctx context.Context, n *node.Node, why cause) (err er
 	if cutOff := a.rehearse(ctx, n, why, err); cutOff != nil { // first, because confirmEtcd needs the store
 		err = cutOff
 	}
-	if err == nil && !why.inTurn() {
+	reason, _ := reasons.Of(err)
+	switch {
+	case why.inTurn():
+	case err == nil:
 		err = a.confirmEtcd(ctx, n)
+	case reason == reasons.UnitFailed:
+		a.preparer(n).SpareAPI(ctx, n.Engine, n.Want)
 	}
 	if placed {
 		a.Applied.Set(n.Want, nil)
@@ -87,7 +92,11 @@ func (a *Agent) applyPlan(ctx context.Context, n *node.Node, why cause) (apply.R
 	if why.inTurn() {
 		return n.Engine.Apply(ctx, n.Want)
 	}
-	return member.Preparer{Reconciler: a.members.Reconciler(n.Inputs)}.Apply(ctx, n.Engine, n.Want)
+	return a.preparer(n).Apply(ctx, n.Engine, n.Want)
+}
+
+func (a *Agent) preparer(n *node.Node) member.Preparer {
+	return member.Preparer{Reconciler: a.members.Reconciler(n.Inputs)}
 }
 
 // superviseEarly starts the services that need not wait for a boot's files.
@@ -110,7 +119,7 @@ func (a *Agent) makeCurrent(n *node.Node) {
 }
 
 // confirmEtcd confirms the etcd members. It applies the plan again if a member's configuration was only for its first start: one with
-// state "new", or with the members that it joined.
+// state "new", or with the members that it joined. It also does so if the API server has done without events.
 func (a *Agent) confirmEtcd(ctx context.Context, n *node.Node) (err error) {
 	if len(n.Want.Etcd) == 0 {
 		return nil
@@ -120,7 +129,7 @@ func (a *Agent) confirmEtcd(ctx context.Context, n *node.Node) (err error) {
 	first := false
 	for _, member := range n.Want.Etcd {
 		ctx, cancel := context.WithTimeout(ctx, n.Config.Timeouts.Etcd)
-		confirmed, err := a.members.Reconciler(n.Inputs).Confirm(ctx, member)
+		confirmed, err := a.preparer(n).ConfirmSparing(ctx, n.Engine, n.Want, member)
 		cancel()
 		if err != nil {
 			return err
@@ -128,7 +137,7 @@ func (a *Agent) confirmEtcd(ctx context.Context, n *node.Node) (err error) {
 		// The member's watcher may have confirmed it already.
 		first = first || confirmed || slices.ContainsFunc(n.Report.Changes, func(c apply.Change) bool { return c.Name == member.ConfigPath })
 	}
-	if !first {
+	if !first && !member.IsSpared(n.Engine.Host, n.Want) {
 		return nil
 	}
 	more, err := n.Engine.Apply(ctx, n.Want)

@@ -35,13 +35,18 @@ func New(b *node.Base) *Manager {
 
 // Mount returns when all of the node's volumes are mounted. Callers must not start units or decide about etcd's data before then: an
 // empty directory would look like a lost member, and etcd would rejoin or be restored although its data is on the volume.
+// Only the volume of events may be missing: see mayStayUnmounted.
 func (m *Manager) Mount(ctx context.Context, s Settings) error {
-	var unused []string
-	for _, v := range s.EBS {
+	var unused, missing []string
+	for _, v := range eventsLast(s.EBS) {
 		if !node.NeedsVolume(s.Want, v) {
 			continue
 		}
 		used, err := m.mountEBS(ctx, s, v)
+		if err != nil && m.mayStayUnmounted(v) && ctx.Err() == nil {
+			missing = append(missing, "volume of "+v.Path+": "+err.Error())
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("volume of %s: %w", v.Path, err)
 		}
@@ -49,6 +54,7 @@ func (m *Manager) Mount(ctx context.Context, s Settings) error {
 			unused = append(unused, v.Path+" has data on the root volume, and keeps using it")
 		}
 	}
+	m.Recorder.SetWarnings(reasons.VolumeMissing, "", missing...)
 	m.Recorder.SetWarnings(reasons.VolumeUnused, "", unused...)
 	if len(s.InstanceStore) == 0 {
 		return nil
@@ -78,7 +84,9 @@ func (m *Manager) mountEBS(ctx context.Context, s Settings, v config.EBSVolume) 
 	}
 	ctx, span := progress.Step(ctx, "volume "+v.Path)
 	defer func() { span.Done(err) }()
-	d, err := m.attach(ctx, s, v)
+	attaching, cancel := context.WithTimeout(ctx, patienceFor(v))
+	defer cancel()
+	d, err := m.attach(attaching, s, v)
 	if err != nil {
 		return false, err
 	}

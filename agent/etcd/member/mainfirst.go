@@ -31,6 +31,7 @@ func (d Preparer) Apply(ctx context.Context, engine *apply.Engine, want *plan.Pl
 	}
 	defer func(was apply.Etcd) { engine.Etcd = was }(engine.Etcd)
 	engine.Etcd = mainFirst{d}
+	want = staysSpared(ctx, engine.Host, want)
 
 	report, err := engine.Apply(ctx, want)
 	other, mainIsPrepared := errors.AsType[*apply.OtherEtcdError](err)
