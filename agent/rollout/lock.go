@@ -12,17 +12,18 @@ import (
 	"rekindle/agent/status/progress"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
+	"rekindle/internal/pace"
 	"rekindle/internal/sleep"
 )
 
 // turnKey is the cluster's lease for restarts that other nodes would notice.
 const turnKey = storekey.RestartLock
 
-const (
+var (
 	// turnWait is how long a server waits for the lock at once, and turnRetry is when it tries again. The store sends no notifications.
 	turnWait    = 20 * time.Second
-	turnRetry   = 10 * time.Second
-	othersPause = 5 * time.Second // between checks of the other nodes while one is down
+	turnRetry   = pace.Scaled(10 * time.Second)
+	othersPause = pace.Scaled(5 * time.Second) // between checks of the other nodes while one is down
 )
 
 // errRetired ends a turn, or the wait for one. A master that has retired is never healthy again, and would hold up those that stay.

@@ -13,12 +13,14 @@ import (
 
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
+	"rekindle/internal/pace"
 )
 
+// mailPause is how often the leading master reads the reports in the store, and a worker looks for its answer. It adds to each turn of
+// a node without a Node.
+var mailPause = pace.Scaled(10 * time.Second)
+
 const (
-	// mailPause is how often the leading master reads the reports in the store, and a worker looks for its answer. It adds to each turn of
-	// a node without a Node.
-	mailPause = 10 * time.Second
 	// quietMailPause applies while no report is expected. Listing every mailPause costs $1.31 a month.
 	quietMailPause = 2 * time.Minute
 	maxMail        = 10000 // reports that the master lists

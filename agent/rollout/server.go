@@ -10,17 +10,18 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/internal/human"
+	"rekindle/internal/pace"
 )
 
-const (
+var (
 	// A server decides every idlePause, which costs three requests to the store and bounds how soon it notices a publication. For
 	// busyFor after any progress it decides every busyPause, which adds to every turn.
-	idlePause = 5 * time.Second
+	idlePause = pace.Scaled(5 * time.Second)
 	busyPause = time.Second
 	busyFor   = time.Minute
 
 	// restPause applies to a server with nothing to do while another one leads. That one notices a publication, and gossip tells the rest.
-	restPause = 30 * time.Second
+	restPause = pace.Scaled(30 * time.Second)
 
 	decideTimeout = 30 * time.Second
 )

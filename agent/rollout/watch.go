@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"rekindle/agent/health/readiness"
+	"rekindle/internal/pace"
 )
 
+// settleTime is how long a node must stay healthy before it counts as healthy. A longer time catches more components that fail
+// soon after they start, and makes every wave that much slower.
+var settleTime = pace.Scaled(20 * time.Second)
+
 const (
-	// settleTime is how long a node must stay healthy before it counts as healthy. A longer time catches more components that fail
-	// soon after they start, and makes every wave that much slower.
-	settleTime = 20 * time.Second
 	// crashes is how often a container must exit, while all that it depends on works, before the node stops waiting for it.
 	crashes = 3
 	// blameAfter is how long the same component must have failed to be the certain cause.

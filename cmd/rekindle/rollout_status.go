@@ -16,12 +16,13 @@ import (
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/internal/human"
+	"rekindle/internal/pace"
 	"rekindle/operator/rollout/admin"
 	"rekindle/operator/status/overview"
 )
 
 // rolloutPoll is the pause between two looks at the store. Each look costs three requests.
-const rolloutPoll = 2 * time.Second
+var rolloutPoll = pace.Scaled(2 * time.Second)
 
 var rolloutExitCodes = map[string]int{admin.Done: 0, admin.Failed: exitFailed, admin.Pending: exitNotYet}
 
