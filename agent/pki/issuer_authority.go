@@ -118,21 +118,23 @@ func (a *authorityState) checkDisk() error {
 }
 
 // read gets the authority from the source. A node that needs only the public bundle waits for the first master to create it.
-func (b *batch) read(ctx context.Context, a *authorityState, wait *progress.Ongoing) (*Authority, error) {
+func (b *batch) read(ctx context.Context, a *authorityState, wait *progress.Ongoing) (fetched *Authority, err error) {
 	if a.want.Key != "" {
 		return b.Source.Private(ctx, a.want.Name)
 	}
-	for n := 0; ; n++ {
-		fetched, err := b.Source.Public(ctx, a.want.Name)
-		if !errors.Is(err, ErrAbsent) || a.disk != nil { // with a copy on disk, it was already created, so waiting is pointless
-			return fetched, err
-		}
-		wait.Update(err.Error())
-		if sleep.About(ctx, sleep.Backoff(n, time.Second, 8*time.Second)) != nil {
-			return nil, reasons.Fail(reasons.PKIBlocked, "a master creates it: run `rekindle status` on a master",
-				fmt.Errorf("%w: %w", err, context.Cause(ctx)))
-		}
+
+	// With a copy on disk, the authority was already created, so waiting is pointless.
+	awaited := func(err error) bool { return errors.Is(err, ErrAbsent) && a.disk == nil }
+	retry := sleep.Retry{First: time.Second, Last: 8 * time.Second, If: awaited, Notify: func(_ int, err error) { wait.Update(err.Error()) }}
+	_ = retry.Do(ctx, func(ctx context.Context) error { // err is the last attempt's
+		fetched, err = b.Source.Public(ctx, a.want.Name)
+		return err
+	})
+	if awaited(err) {
+		return nil, reasons.Fail(reasons.PKIBlocked, "a master creates it: run `rekindle status` on a master",
+			fmt.Errorf("%w: %w", err, context.Cause(ctx)))
 	}
+	return fetched, err
 }
 
 // adopt accepts the source's authority, unless that would move a master to another cluster. After a rotation, the source either shares

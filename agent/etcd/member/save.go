@@ -114,9 +114,10 @@ func (m Local) recordClosure(ctx context.Context, member plan.Etcd, revision int
 // reopen withdraws a closure whenever this master serves again, until ctx ends.
 func (m *Members) reopen(ctx context.Context, reconciler *etcd.Reconciler, member plan.Etcd) {
 	m.WhileInService(ctx, func(ctx context.Context) {
-		for tries := 0; ctx.Err() == nil && reconciler.WithdrawClosure(ctx, member.Name) != nil; tries++ {
-			_ = sleep.About(ctx, sleep.Backoff(tries, node.RetryPause, 10*time.Minute)) // the loop ends with ctx
-		}
+		retry := sleep.Retry{First: node.RetryPause, Last: 10 * time.Minute}
+		_ = retry.Do(ctx, func(ctx context.Context) error { // it fails only when ctx ends
+			return reconciler.WithdrawClosure(ctx, member.Name)
+		})
 	})
 }
 
