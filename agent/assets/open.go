@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -156,10 +155,7 @@ func (s *Store) save(path string, found cachedManifest) error {
 	if old, err := os.ReadFile(path); err == nil && string(old) == string(data) {
 		return nil
 	}
-	if err = osfile.WriteFile(path, data, 0o644, ""); err == nil {
-		err = osfile.Sync(filepath.Dir(path))
-	}
-	if err != nil {
+	if err := osfile.WriteDurably(path, data, 0o600); err != nil {
 		return fmt.Errorf("cache: %w", err)
 	}
 	return nil

@@ -36,19 +36,10 @@ func (f ReportFiles) Has(member plan.Etcd) (bool, error) {
 
 // Set implements Reports.
 func (f ReportFiles) Set(member plan.Etcd, text string) error {
-	return writeDurably(f.path(member), []byte(text+"\n"))
-}
-
-// writeDurably replaces a file. Once it returns, the new file survives a power cut.
-func writeDurably(path string, data []byte) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(f.Dir, 0o755); err != nil {
 		return err
 	}
-	if err := osfile.WriteFile(path, data, 0o600, ""); err != nil {
-		return err
-	}
-	return osfile.Sync(dir)
+	return osfile.WriteDurably(f.path(member), []byte(text+"\n"), 0o600)
 }
 
 // Clear implements Reports.

@@ -12,6 +12,7 @@ import (
 
 	"rekindle/agent/plan"
 	"rekindle/agent/store"
+	"rekindle/internal/osfile"
 )
 
 // Successor is a cluster that runs on etcd.replica, and has replaced this node's if it is newer. The node notes it on its own disk, because
@@ -61,7 +62,10 @@ func (f SuccessorFiles) write(cluster string, successor *Successor) error {
 	if err != nil {
 		return err
 	}
-	return writeDurably(f.path(cluster), data)
+	if err := os.MkdirAll(f.Dir, 0o755); err != nil {
+		return err
+	}
+	return osfile.WriteDurably(f.path(cluster), data, 0o600)
 }
 
 // successor returns what this node has noted, or nil.

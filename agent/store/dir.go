@@ -154,10 +154,7 @@ func (d *Dir) put(ctx context.Context, key, path string, data []byte, was Versio
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fileError(err)
 	}
-	if err := osfile.WriteExactly(path, data, d.mode); err != nil {
-		return fileError(err)
-	}
-	return osfile.Sync(filepath.Dir(path))
+	return fileError(osfile.WriteDurably(path, data, d.mode))
 }
 
 // lock excludes other writers. Writes are rare and take microseconds, so the wait needs no deadline. Publishers lock the directory itself,

@@ -5,6 +5,7 @@ package osfile
 import (
 	"errors"
 	"io/fs"
+	"path/filepath"
 )
 
 // LockMode says who else may hold a lock at the same time.
@@ -38,4 +39,14 @@ func Mode(bits uint32) fs.FileMode {
 		}
 	}
 	return mode
+}
+
+// WriteDurably replaces a file atomically, through a temporary file beside it whose name begins with a dot. Once it returns, the new
+// file survives a power failure. A file that exists keeps its mode, and a new one gets this mode whatever the umask is.
+func WriteDurably(path string, data []byte, mode fs.FileMode) error {
+	dir := filepath.Dir(path)
+	if err := writeExactly(path, data, mode, dir); err != nil {
+		return err
+	}
+	return Sync(dir)
 }

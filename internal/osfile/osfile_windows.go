@@ -87,9 +87,9 @@ func WriteFile(path string, data []byte, mode fs.FileMode, tempDir string) error
 	})
 }
 
-// WriteExactly is WriteFile, because Windows has no umask.
-func WriteExactly(path string, data []byte, mode fs.FileMode) error {
-	return WriteFile(path, data, mode, "")
+// writeExactly is WriteFile, because Windows has no umask.
+func writeExactly(path string, data []byte, mode fs.FileMode, tempDir string) error {
+	return WriteFile(path, data, mode, tempDir)
 }
 
 // Sync flushes a file. Windows cannot flush a directory.

@@ -52,9 +52,9 @@ func WriteFile(path string, data []byte, mode fs.FileMode, tempDir string) error
 	return renameio.WriteFile(path, data, mode, renameio.WithTempDir(tempDir))
 }
 
-// WriteExactly is like WriteFile, but the file gets this mode whatever the umask is.
-func WriteExactly(path string, data []byte, mode fs.FileMode) error {
-	return renameio.WriteFile(path, data, 0, renameio.WithStaticPermissions(mode))
+// writeExactly is like WriteFile, but a new file gets this mode whatever the umask is.
+func writeExactly(path string, data []byte, mode fs.FileMode, tempDir string) error {
+	return renameio.WriteFile(path, data, 0, renameio.WithStaticPermissions(mode), renameio.WithTempDir(tempDir))
 }
 
 // Sync flushes a file, or the names in a directory, so that they survive a power failure.

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -149,13 +150,8 @@ func (e Entry) Write(path string) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	temp := path + ".new"
-	defer os.Remove(temp) //nolint:errcheck // it was renamed, or its content is of no use
-	if err := os.WriteFile(temp, content, mode); err != nil {
+	return osfile.Replace(path, mode, filepath.Dir(path), func(w io.Writer) error {
+		_, err := w.Write(content)
 		return err
-	}
-	if err := errors.Join(os.Chmod(temp, mode), osfile.Sync(temp)); err != nil {
-		return err
-	}
-	return os.Rename(temp, path)
+	})
 }

@@ -137,7 +137,7 @@ func TestWrite(t *testing.T) {
 	if err := entry.Write(real); err == nil || !strings.Contains(err.Error(), "delete the lock") {
 		t.Errorf("while another program writes: %v", err)
 	}
-	if left, err := filepath.Glob(dir + "/*.new"); len(left) > 0 {
+	if left, err := filepath.Glob(dir + "/.*"); len(left) > 0 {
 		t.Errorf("%v, %v", left, err)
 	}
 }

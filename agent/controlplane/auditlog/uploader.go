@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -242,7 +241,7 @@ func (u *Uploader) send(ctx context.Context, next state, lines []byte) error {
 
 	data, err := json.Marshal(u.last)
 	if err == nil {
-		err = errors.Join(osfile.WriteFile(u.State, data, 0o600, ""), osfile.Sync(filepath.Dir(u.State)), os.WriteFile(u.Running, nil, 0o600))
+		err = errors.Join(osfile.WriteDurably(u.State, data, 0o600), os.WriteFile(u.Running, nil, 0o600))
 	}
 	if err != nil {
 		u.Logger.Warn("a restarted agent may upload audit records twice", "error", err)

@@ -72,15 +72,7 @@ func WriteMarker(dir string, m Marker) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return writeDurably(dir, MarkerPath(dir), append(data, '\n'))
-}
-
-// writeDurably replaces a file in dir atomically and syncs dir.
-func writeDurably(dir, path string, data []byte) error {
-	if err := osfile.WriteFile(path, data, 0o600, dir); err != nil {
-		return err
-	}
-	return osfile.Sync(dir)
+	return osfile.WriteDurably(MarkerPath(dir), append(data, '\n'), 0o600)
 }
 
 // currentMarker returns the marker of the data in Data. It ignores a marker that an interrupted SetAside left behind, which it

@@ -90,13 +90,13 @@ func (m *mover) setAside(now time.Time, why string) (aside string, err error) {
 	err = m.run(
 		step{"make aside", func() (err error) { aside, err = makeAside(m.dir, now); return err }},
 		step{"write why", func() error {
-			return writeDurably(aside, filepath.Join(aside, whyName), fmt.Appendf(nil, "%.*s\n", maxWhy, why))
+			return osfile.WriteDurably(filepath.Join(aside, whyName), fmt.Appendf(nil, "%.*s\n", maxWhy, why), 0o600)
 		}},
 		step{"copy marker", func() error {
 			if marker == nil {
 				return nil
 			}
-			return writeDurably(aside, MarkerPath(aside), marker)
+			return osfile.WriteDurably(MarkerPath(aside), marker, 0o600)
 		}},
 		step{"sync dir, with aside", func() error { return osfile.Sync(m.dir) }},
 		step{"rename data", func() error { return os.Rename(Data(m.dir), Data(aside)) }},
