@@ -93,7 +93,7 @@ func attribute(dir, name string) string {
 }
 
 // parseMountinfo maps device numbers ("259:1") to where they are mounted, in the order of /proc/self/mountinfo.
-// Bind mounts of a part of a file system are left out: the volume is not mounted there.
+// It leaves out bind mounts of a part of a file system. It skips odd lines, where procfs would fail the boot for one pod's CIFS share.
 func parseMountinfo(data []byte) map[string][]string {
 	mounted := map[string][]string{}
 	for line := range strings.Lines(string(data)) {
