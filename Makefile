@@ -13,7 +13,7 @@ MACHINES_APT := debootstrap dnsmasq-base dosfstools iproute2 libseccomp-dev lint
 # test-minion-arm64 needs these too.
 ARM64_APT := gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-efi-aarch64 qemu-system-arm qemu-user-static
 # Tests that need root and machines. Each has its own target and build tag.
-TAGGED  := machine image vm fleet kubernetes containerd terraform
+TAGGED  := machine image vm kubernetes containerd terraform
 # All targets compile with the same settings as `make build`, so they share the build cache.
 export CGO_ENABLED := 0
 # Tests skip go vet, which would analyse every dependency. `make lint` runs it.
@@ -43,13 +43,21 @@ LAST_RELEASE = $(shell sed -n 's/^const Released = "\(.*\)"/\1/p' test/storm/fla
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
 SIZE_LIMIT := 80000000
 
+# The scenarios on real Kubernetes, as targets and as groups of the release tier.
+SCENARIO_TABLE  := test/machine/kubernetes/scenarios.txt
+SCENARIOS       := $(shell awk '/^[a-z]/ {name = $$1} /^ / {print "test-" name}' $(SCENARIO_TABLE))
+SCENARIO_GROUPS := $(shell awk '/^[a-z]/ && $$2 != "-" {print "test-" $$1 ($$3 == "-" ? "" : "+" $$3) ":" $$2}' $(SCENARIO_TABLE))
+
 # The tiers. test/tools/tiers/run.sh runs their targets in order. Those joined by + mostly wait, and run side by side.
 GATE        := test-size lint test-portable programs test-thorough test-simulations demo-fresh test-network test-storm test-kubernetes
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB)
-RELEASE     := $(GATE) test-fresh test-golden test-long test-crashes test-versions test-rules test-bench test-benchmarks test-model $(IN_THE_LAB) test-addons test-containerd test-machine+test-image \
-               test-packages docs ami-check test-fleet test-files test-power-cut test-guest test-minion test-minion-arm64 conformance test-upgrade test-from-release test-refresh test-history test-mistakes test-taken-back test-rollback test-way-back test-encryption test-sick test-heal test-failover test-authority \
-               test-closing test-storms storm test-planned test-air-gap test-proxy test-fips test-oci test-charts test-move test-terraform test-publications test-publications-real test-rights
+# SHARD balances by the minutes after a colon. They were measured on two cores, or are estimates (~), and the first are those of the whole gate.
+# test-long includes test-simulations. The scenarios bring their own minutes, and the targets that run beside them.
+RELEASE     := $(filter-out test-simulations,$(GATE)):~30 test-fresh:4 test-golden:~2 test-long:15 test-versions:~5 test-bench:~3 test-benchmarks:~8 \
+               $(IN_THE_LAB):33 test-addons:~2 test-containerd:1 test-machine+test-image:4 test-packages+docs+ami-check+test-oci:~4 test-files:42 \
+               test-power-cut:10 test-guest:7 test-minion:10 test-minion-arm64:26 conformance:13 test-closing:~6 test-storms:~12 storm:~36 \
+               test-fips:~5 test-terraform:48 test-publications:25 $(SCENARIO_GROUPS) test-rights
 # The release tier repeats these targets only when their inputs change. All others repeat on every commit.
 INPUTS.test-model       := test/model docs/reference/etcd-decisions.md
 INPUTS.test-simulations := agent/etcd docs/reference/etcd-decisions.md
@@ -65,7 +73,7 @@ BESIDE_UNITS := -count=1 ./lab/store ./tools/tiers ./machine/nspawn
 BENCHFLAGS ?=
 
 .PHONY: help help-all release vuln fuzz demo cluster cluster-down deps deps-machines deps-release build build-fips packages image clean golden test test-all test-gate test-release test-vm \
-        stress test-race test-scripts sick-agent $(subst +, ,$(RELEASE))
+        stress test-race test-scripts sick-agent test-simulations $(SCENARIOS) $(foreach group,$(RELEASE),$(subst +, ,$(firstword $(subst :, ,$(group)))))
 
 # `make help` shows these.
 COMMON := demo|cluster|cluster-down|build|release|docs|deps|test|lint|golden|test-gate|help-all
@@ -76,6 +84,8 @@ help:
 
 help-all: ## list all targets: the parts of the test tiers, and the benchmarks
 	@$(call LIST,[a-z0-9-]+)
+	@printf '\nScenarios on real Kubernetes, as root\n'
+	@awk '/^[a-z]/ {name = $$1} sub(/^ +/, "") {printf "  %-16s %s\n", "test-" name, $$0}' $(SCENARIO_TABLE)
 
 ##@ Try it
 
@@ -195,7 +205,7 @@ test-all: ## run lint, the race detector, the slow unit tests and scripts, and t
 test-gate: ## run what .ci/run runs (root)
 	@test/tools/tiers/run.sh $(GATE)
 
-test-release: ## run the gate and all slower tests, but not those that passed on this commit or with the same inputs (root, after make deps-release; TARGETS='test-fleet test-sick', SHARD=1/4)
+test-release: ## run the gate and all slower tests, but not those that passed on this commit or with the same inputs (root, after make deps-release; TARGETS='test-fleet test-sick', SHARD=1/9)
 	@test/tools/tiers/run.sh --resume $(if $(SHARD),--shard $(SHARD)) $(or $(TARGETS),$(RELEASE))
 
 inputs-%:
@@ -240,13 +250,13 @@ test-simulations: ## run all seeds of the simulations of etcd's lineage, a part 
 	$(PLAIN) ./agent/etcd
 
 test-crashes: ## at every point where an agent can crash in those simulations, try every fate of its machine
-	$(PLAIN) -timeout 60m -run TestCrash ./agent/etcd -args -sim.all
+	$(PLAIN) -exec nice -timeout 60m -run TestCrash ./agent/etcd -args -sim.all
 
 test-versions: build ## rescue and restore the data of each supported etcd, and start it with that etcd (ROUNDS=100)
 	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 30m -parallel 3 ./lab/versions -args -rounds $(or $(ROUNDS),100)
 
 test-rules: ## take each rule of evidence out of the roll-outs, and see their simulation fail
-	$(GO) test -count=1 -v -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
+	$(GO) test -count=1 -v -exec nice -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
 
 test-scripts: build ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
 	cd test && $(PLAIN) -timeout 30m -count=1 -parallel 6 ./scripts
@@ -295,7 +305,7 @@ test-publications: ## publish a table of mistakes to simulated nodes, and lose n
 	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 70m -parallel 5 ./lab/publications -args -only '$(ONLY)'
 
 test-model: ## model-check how masters agree on which etcd data is authoritative
-	cd test && $(RACE) -timeout 80m ./model
+	cd test && $(RACE) -exec nice -timeout 80m ./model
 
 programs: ## build the programs of test-kubernetes ahead of it, unless they are cached (root)
 	cd test && $(GO) run ./machine/kubernetes/build --cloud-controller
@@ -319,9 +329,6 @@ test-machine: build ## test the units, sandbox and packages on machines with sys
 
 test-image: build ## test image builds, on a busy machine and with Packer (root)
 	cd test && $(GO) test -count=1 -v -timeout 30m -tags image ./machine/image
-
-test-fleet: build ## kill, isolate and replace machines in Auto Scaling groups, on lossy networks (root)
-	cd test && $(GO) test -count=1 -v -timeout 60m -tags fleet ./machine/fleet
 
 test-files: build ## publish damaged files of the image and of the agent's start, and take them back (root; SEED=1 DRAWS=200 AT_ONCE=16, ONLY='7 9/2', AGENT=COMMIT)
 	cd test && $(GO) test -count=1 -v -timeout 0 -tags machine ./machine/files \
@@ -355,32 +362,7 @@ conformance: build ## run a ten-minute sample of the Kubernetes conformance suit
 	cd test && $(GO) run ./machine/kubernetes/conformance $(if $(KUBERNETES),--kubernetes $(KUBERNETES)) $(if $(SEED),--seed $(SEED)) $(if $(ALL),--all) \
 	  $(if $(BUDGET),--budget $(BUDGET)) $(if $(FOCUS),--focus '$(FOCUS)') $(CLUSTERFLAGS)
 
-##@ Scenarios on real Kubernetes, as root
-
-test-air-gap: ## publish bundles to a cluster without a registry, read its audit log, and turn on FIPS mode (root, helm)
-test-authority: ## replace expired and leaked authorities on three masters (root)
-test-charts: ## install, upgrade and remove a chart that has every kind of hook (root, helm)
-test-ecosystem: ## a tier of its own: run other projects' add-ons and pod networks, built from source (root, helm; ONLY=ebs,karpenter)
-test-encryption: ## encrypt a live cluster's Secrets with KMS keys, survive a KMS outage, and decrypt them (root)
-test-failover: ## lose a region, and fail over to a replica that lags and reorders (root)
-test-from-release: ## replace every node of a cluster of the last release, under load (root)
-test-heal: ## let one master, one of three and a minion die in every way, in an EC2 that takes its time (root; ONLY=minion DEATHS=stopped)
-test-history: ## delete a namespace and a definition, bring them back, and roll back to a time (root; MIB=2048 fills etcd first)
-test-kubernetes: ## test real Kubernetes on systemd machines: pods, Services, master and minion failures (root; KUBERNETES=1.36.8)
-test-mistakes: ## give the only master a file that it may not write, and then a wrong flag, which the guide to logs finds (root)
-test-move: ## move a living cluster of the real kubeadm in, and go back halfway with another (root; ONLY=In or Back, ETCD=3.7.3)
-test-planned: ## do each kind of planned work on three masters, and check that no client notices (root; ONLY=reboots)
-test-proxy: ## run a cluster in a network in which only tinyproxy leads to AWS, with a company's own CA (root)
-test-publications-real: ## publish a mistake for each component to real Kubernetes, and lose nodes meanwhile (root)
-test-refresh: ## replace every node of a live cluster under load, and interrupt a spot instance (root; MINIONS=6)
-test-rollback: ## roll one master back, and then three, to a backup without their minion (root; ETCD=3.7.3)
-test-sick: ## check that masters with failing disks are replaced one at a time (root)
-test-taken-back: ## publish changes that would cut the only master or its pods off, and take them back (root)
-test-upgrade: ## upgrade a live three-master cluster to the next minor Kubernetes and etcd (root; FROM=1.37.3 TO=1.38.0-rc.0 FROM_ETCD=3.5.36 TO_ETCD=3.6.17)
-test-way-back: ## upgrade Kubernetes and etcd by a minor version, and take Kubernetes back with the data (root)
-
-# test/machine/kubernetes/scenarios_test.go has each one's tests and cluster. RUN narrows the tests, and WITH are their flags.
-SCENARIOS := air-gap authority charts ecosystem encryption failover from-release heal history kubernetes mistakes move planned proxy publications-real refresh rollback sick taken-back upgrade way-back
+# The options of the scenarios on real Kubernetes. RUN narrows the tests, and WITH are their flags.
 test-kubernetes: WITH = $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
 test-ecosystem:  WITH = -with '$(ONLY)'
 test-heal:       RUN  = TestHeal/$(if $(ONLY),^($(ONLY))$$)
@@ -399,7 +381,7 @@ test-charts:     MORE_PATH = $(PROGRAMS):
 test-charts test-air-gap test-ecosystem: needs-helm
 test-proxy: needs-tinyproxy
 
-$(addprefix test-,$(SCENARIOS)): test-%: build
+$(SCENARIOS): test-%: build
 	cd test && PATH="$(MORE_PATH)$$PATH:$(HELM)/bin" $(GO) test -count=1 -v -timeout 2h -tags kubernetes -ldflags '$(LINKED)' -run '$(RUN)' \
 	  ./machine/kubernetes -args -scenario $* $(WITH)
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # run.sh [--resume] [--shard I/N] TARGET...: runs make targets in order, prints a line for each, and goes on after a failure.
-# Targets joined by + run side by side. --shard takes every Nth group, from the Ith, without test-rights, which needs all the others.
+# Targets joined by + run side by side. A group may end with :MINUTES, by which shard.sh chooses the groups of a shard.
 #
 # Logs and results stay in out/results/COMMIT. --resume skips the targets that have passed on this
 # commit, and those that have passed with the inputs that `make inputs-TARGET` digests.
@@ -87,11 +87,11 @@ fi
 
 if [ "${1:-}" = --shard ]; then
   [[ ${2:-} =~ ^([1-9][0-9]*)/([1-9][0-9]*)$ ]] && ((BASH_REMATCH[1] <= BASH_REMATCH[2])) || refuse "write a shard as in 1/4"
-  shard=${BASH_REMATCH[1]} shards=${BASH_REMATCH[2]}
   shift 2
-  mapfile -t groups < <(printf '%s\n' "$@" | grep -vx test-rights | sed -n "$shard~${shards}p")
+  mapfile -t groups < <(bash test/tools/tiers/shard.sh "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}" "$@")
   set -- "${groups[@]}"
 fi
+set -- "${@%:*}"
 
 targets=()
 for group in "$@"; do
@@ -100,8 +100,9 @@ for group in "$@"; do
   targets+=("${names[@]}")
 done
 [ ${#targets[@]} -gt 0 ] || refuse "usage: run.sh [--resume] [--shard I/N] TARGET..."
+rules=$(MAKEFLAGS= make --print-data-base --question build 2>/dev/null)
 for target in "${targets[@]}"; do
-  grep -q "^$target:" Makefile || refuse "there is no target $target: make help-all lists them"
+  grep -q "^$target:" <<<"$rules" || refuse "there is no target $target: make help-all lists them"
 done
 
 # The targets get the variables of make's command line, but none of its flags, such as --ignore-errors.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -49,6 +50,7 @@ func newRepository(t *testing.T) repository {
 	r.write(".gitignore", "/out/\n/.cache/\n")
 	r.write(".config/go/telemetry/mode", "off") // otherwise go leaves a process behind that writes here
 	r.write("test/tools/tiers/run.sh", read(t, "run.sh"))
+	r.write("test/tools/tiers/shard.sh", read(t, "shard.sh"))
 	r.write("test/tools/tiers/inputs.sh", read(t, "inputs.sh"))
 	r.want(0, "git init -q")
 	r.commit()
@@ -215,14 +217,15 @@ func TestRunSideBySide(t *testing.T) {
 func TestRunInShards(t *testing.T) {
 	r := newRepository(t)
 	r.write("out/mended", "")
-	const targets = " good bad skipping test-rights"
-	r.want(0, "MAKEFLAGS=' -- SHARD=1/2' "+run+"--resume --shard 1/2"+targets, `^good +passed .* s of processor time$`, `^2 passed`)
-	r.ran("good")
-	r.want(0, "MAKEFLAGS=' -- SHARD=2/2' "+run+"--resume --shard 2/2"+targets, `^1 passed`)
+	const targets = " good:1 bad:~5 skipping:2 test-rights"
+	r.want(0, "MAKEFLAGS=' -- SHARD=1/2' "+run+"--resume --shard 1/2"+targets, `^1 passed`)
 	r.ran("bad")
+	r.want(0, "MAKEFLAGS=' -- SHARD=2/2' "+run+"--resume --shard 2/2"+targets, `^good +passed .* s of processor time$`, `^2 passed`)
+	r.ran("good")
 
 	r.want(0, run+"--resume good bad", `^bad +passed .*in an earlier run$`)
 	r.ran()
+	r.want(0, run+"--shard 2/2 good bad", `^bad +passed`, `^1 passed`)
 	r.want(2, run+"--shard 3/2 good", `write a shard as in`)
 }
 
@@ -250,6 +253,57 @@ func dryRun(t *testing.T, target string) string {
 	return string(out)
 }
 
+// groupsOf returns the groups that a tier gives to run.sh, with their minutes.
+func groupsOf(t *testing.T, tier string) []string {
+	t.Helper()
+	call := regexp.MustCompile(`test/tools/tiers/run\.sh (?:--resume )?(.+)`).FindStringSubmatch(dryRun(t, tier))
+	if call == nil {
+		t.Fatalf("make %s does not call test/tools/tiers/run.sh", tier)
+	}
+	return strings.Fields(call[1])
+}
+
+func targetsOf(groups []string) (targets []string) {
+	for _, group := range groups {
+		names, _, _ := strings.Cut(group, ":")
+		targets = append(targets, strings.Split(names, "+")...)
+	}
+	return targets
+}
+
+func TestShardsAreShortAndCoverTheRelease(t *testing.T) {
+	const shards, mostMinutes = 9, 90 // as docs/dev/tests.md says
+	release, gate := groupsOf(t, "test-release"), groupsOf(t, "test-gate")
+
+	covered := []string{"test-rights"}
+	for i := range shards {
+		args := append([]string{"shard.sh", strconv.Itoa(i + 1), strconv.Itoa(shards)}, release...)
+		out, err := exec.CommandContext(t.Context(), "bash", args...).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		sum, groups := 0, strings.Fields(string(out))
+		for _, group := range groups {
+			_, text, _ := strings.Cut(group, ":")
+			minutes, err := strconv.Atoi(strings.TrimPrefix(text, "~"))
+			if err != nil && !slices.Contains(gate, group) {
+				t.Errorf("%s has no minutes: write them as in %[1]s:5", group)
+			}
+			sum += minutes
+		}
+		if sum > mostMinutes {
+			t.Errorf("shard %d takes %d minutes, want at most %d: %s", i+1, sum, mostMinutes, groups)
+		}
+		covered = append(covered, targetsOf(groups)...)
+	}
+
+	slices.Sort(covered)
+	if want := slices.Compact(slices.Sorted(slices.Values(targetsOf(release)))); !slices.Equal(covered, want) {
+		t.Errorf("the shards have %s, want each of %s once", covered, want)
+	}
+}
+
 // A variable of the Makefile must not set an option that is meant for the command line, such as ALL.
 func TestOptionsAreUnset(t *testing.T) {
 	makefile := read(t, "../../../Makefile")
@@ -267,12 +321,16 @@ func TestOptionsAreUnset(t *testing.T) {
 
 // A test that no tier runs stops working unnoticed.
 func TestReleaseHasEveryTarget(t *testing.T) {
-	// The tiers themselves, the two parts of test-thorough, and test-vm, which runs as test-power-cut.
-	exempt := []string{"test-all", "test-gate", "test-release", "test-race", "test-scripts", "test-vm", "test-ecosystem"}
+	// The tiers themselves, the parts of test-thorough and test-long, and test-vm, which runs as test-power-cut.
+	exempt := []string{"test-all", "test-gate", "test-release", "test-race", "test-scripts", "test-simulations", "test-vm", "test-ecosystem"}
 
-	release := strings.Fields(strings.ReplaceAll(dryRun(t, "test-release"), "+", " "))
+	release := targetsOf(groupsOf(t, "test-release"))
 
-	targets := regexp.MustCompile(`(?m)^(test-[a-z-]+):`).FindAllStringSubmatch(read(t, "../../../Makefile"), -1)
+	help, err := exec.CommandContext(t.Context(), "make", "--directory", "../../..", "help-all").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	targets := regexp.MustCompile(`(?m)^(?:  )?(test-[a-z0-9-]+)[: ]`).FindAllStringSubmatch(read(t, "../../../Makefile")+string(help), -1)
 	if len(targets) < 20 {
 		t.Fatalf("found %d test targets in the Makefile, want at least 20", len(targets))
 	}
@@ -285,10 +343,7 @@ func TestReleaseHasEveryTarget(t *testing.T) {
 
 // test-rights reads the calls of the targets before it, and any target may be the only one that uses a permission.
 func TestReleaseChecksTheRightsLast(t *testing.T) {
-	groups := strings.Fields(regexp.MustCompile(`test/tools/tiers/run\.sh .*`).FindString(dryRun(t, "test-release")))
-	if len(groups) == 0 {
-		t.Fatal("make test-release does not call test/tools/tiers/run.sh")
-	}
+	groups := groupsOf(t, "test-release")
 	if last := groups[len(groups)-1]; last != "test-rights" {
 		t.Errorf("make test-release ends with %s, want test-rights: move it to the end of RELEASE in the Makefile", last)
 	}
