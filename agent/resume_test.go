@@ -9,11 +9,12 @@ import (
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/lifecycle"
 	"rekindle/agent/node"
+	"rekindle/agent/node/nodetest"
 )
 
 // A setting that got lost on the way could store backups without their KMS key, or remove them early.
 func TestNextAgentReadsTheAppliedSettings(t *testing.T) {
-	a, was := idleAgent(t), planned(t, "master", `
+	a, was := idleAgent(t), nodetest.Planned(t, "master", `
 etcd: {backup: {kmsKey: alias/backups, interval: 5m, keep: {all: 48h}}, replica: {store: s3://other/prod}}
 pki: {kmsKey: alias/keys}
 lifecycle: {terminationHook: down}
@@ -32,7 +33,7 @@ files: [{path: /etc/odd, content: "\t \n\n  yes: no\r\n"}]
 		t.Errorf("got\n%+v\nwant\n%+v", got, want)
 	}
 
-	errSave = a.SaveApplied(t.Context(), planned(t, "minion", ""))
+	errSave = a.SaveApplied(t.Context(), nodetest.Planned(t, "minion", ""))
 	if _, err := a.ReadApplied(); errSave != nil || !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without etcd: got %v and %v, want nothing to resume", errSave, err)
 	}

@@ -3,14 +3,20 @@ package agent
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/config"
 	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/health/condemned"
+	"rekindle/agent/health/guard"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/health/repair"
+	"rekindle/agent/health/watchdog"
 	"rekindle/agent/kube"
 	"rekindle/agent/lifecycle"
 	"rekindle/agent/node"
@@ -20,9 +26,16 @@ import (
 	"rekindle/agent/status/reasons"
 )
 
-// saveForSuccessorLimit bounds the only master's check of the store, and its attempt to store its last writes.
-// It tries again at its next checks.
-const saveForSuccessorLimit = 5 * time.Minute
+// newPodsService has no settings: each apply gives it its target.
+func (a *Agent) newPodsService(*node.Node) service.Service {
+	return service.Service{Run: a.newPods.Run}
+}
+
+func (a *Agent) readinessService(n *node.Node) service.Service {
+	s := readiness.SettingsOf(n)
+	w := a.readiness.Watcher(s, n.Want)
+	return service.Service{Settings: s, Begin: w.Begin, Run: w.Run}
+}
 
 func (a *Agent) healthService(n *node.Node) service.Service {
 	api, anyServer := n.API(), n.Config.APIURL()
@@ -31,7 +44,7 @@ func (a *Agent) healthService(n *node.Node) service.Service {
 		Settings: repair.SettingsOf(n),
 		Instance: n.Facts.Instance.ID,
 		Restart: func(ctx context.Context, unit string) error {
-			return a.rollouts.RestartUnit(ctx, a.rollouts.On(a.latest()), unit)
+			return a.rollouts.RestartUnit(ctx, a.rollouts.On(a.services.Latest()), unit)
 		},
 		OwnServer:  func() (*kube.Client, error) { return a.Client(api, kube.NodeConfig) },
 		AnyServer:  func() (*kube.Client, error) { return a.ClientOf(api, kube.NodeConfig, anyServer) },
@@ -55,11 +68,15 @@ func (a *Agent) healthService(n *node.Node) service.Service {
 	}
 }
 
-// alone returns the means of a master that may be the only one.
+// saveForSuccessorLimit bounds the only master's check of the store, and its attempt to store its last writes.
+// The master tries again at its next checks.
+const saveForSuccessorLimit = 5 * time.Minute
+
+// alone returns what a master needs to repair or replace itself, in case it is the only master.
 func (a *Agent) alone(cloud node.Cloud) *repair.Alone {
 	return &repair.Alone{
-		Check:     func(ctx context.Context) error { return a.members.On(a.latest()).CheckAlone(ctx) },
-		Busy:      func() bool { return a.IsAside() || a.switching.Load() || a.rollouts.Follower.InTurn() },
+		Check:     func(ctx context.Context) error { return a.members.On(a.services.Latest()).CheckAlone(ctx) },
+		Busy:      func() bool { return a.IsAside() || a.machine.Applying.Switching() || a.rollouts.Follower.InTurn() },
 		InStandby: func(ctx context.Context) bool { return lifecycle.InStandby(ctx, cloud.Meta) },
 		Reboot: func(ctx context.Context) error {
 			systemd, ok := a.Units.(interface{ Reboot(context.Context) error })
@@ -71,7 +88,7 @@ func (a *Agent) alone(cloud node.Cloud) *repair.Alone {
 		StoreFaults: func(ctx context.Context) ([]string, error) {
 			ctx, cancel := context.WithTimeout(ctx, saveForSuccessorLimit)
 			defer cancel()
-			n := a.latest()
+			n := a.services.Latest()
 			settings := storecheck.SettingsOf(&n.Config, n.Want.Authorities)
 			report := (&storecheck.Auditor{Settings: settings, Store: storecheck.TargetOf(cloud.Records), Entitled: true}).Check(ctx)
 			return report.Faults, report.Unknown
@@ -79,7 +96,7 @@ func (a *Agent) alone(cloud node.Cloud) *repair.Alone {
 		Save: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, saveForSuccessorLimit)
 			defer cancel()
-			return a.members.On(a.latest()).SaveForSuccessor(ctx)
+			return a.members.On(a.services.Latest()).SaveForSuccessor(ctx)
 		},
 		Condemn: func(ctx context.Context, check string) error {
 			r := &repair.Replacer{Scaling: cloud.Clients.AutoScaling(), Records: cloud.Records, Logger: a.Logger}
@@ -108,7 +125,7 @@ func (a *Agent) replacer(cloud node.Cloud, after time.Duration) nodecontroller.R
 		return sign, sign.Holds(now), err
 	}
 	masters := func(ctx context.Context, instance string) ([]string, string, error) {
-		return a.members.On(a.latest()).CheckRemoval(ctx, instance)
+		return a.members.On(a.services.Latest()).CheckRemoval(ctx, instance)
 	}
 
 	return func(ctx context.Context, client *kube.Client, seen func() map[string]*corev1.Node) {
@@ -118,8 +135,8 @@ func (a *Agent) replacer(cloud node.Cloud, after time.Duration) nodecontroller.R
 	}
 }
 
-// enderService starts before the volumes are mounted, because the instance that it ends may hold them.
-func (a *Agent) enderService(n *node.Node) service.Service {
+// terminatorService starts before the volumes are mounted, because the instance that it terminates may hold them.
+func (a *Agent) terminatorService(n *node.Node) service.Service {
 	s, ends := condemned.SettingsOf(n)
 	if !ends {
 		return absent
@@ -129,4 +146,50 @@ func (a *Agent) enderService(n *node.Node) service.Service {
 	e := &condemned.Ender{Base: a.Base, Settings: s, Self: cloud.Instance.ID, Clients: cloud.Clients, Store: cloud.Records,
 		Leading: &a.signals.leading, Answers: condemned.Answers}
 	return service.Service{Settings: withCloud(n, s), Run: e.Run}
+}
+
+// guardService also runs where no guard is wanted, to withdraw the consent of an earlier agent.
+func (a *Agent) guardService(n *node.Node) service.Service {
+	systemd, ok := a.Units.(watchdog.Systemd)
+	if !ok || a.Host.Simulated() {
+		return absent
+	}
+
+	var members []guard.Member
+	for _, member := range n.Want.Etcd {
+		holds := func(v config.EBSVolume) bool { return strings.HasPrefix(member.DataDir+"/", v.Path+"/") }
+		members = append(members, guard.Member{DataDir: member.DataDir, Lasts: slices.ContainsFunc(n.Config.Volumes.EBS, holds)})
+	}
+	if !n.Config.Health.Does(config.HealthReplace) || n.API().Own == "" || len(members) == 0 {
+		return service.Service{Run: func(ctx context.Context) {
+			if err := guard.Withdraw(ctx, a.Host); err != nil {
+				a.Logger.Warn("cannot turn rekindle-guard.service off for the next boot", "error", err)
+			}
+		}}
+	}
+
+	cloud := n.Cloud()
+	v := &guard.Voucher{Host: a.Host, Logger: a.Logger, Members: members, Status: a.Recorder.Snapshot,
+		Check: func(ctx context.Context) error { return a.members.On(a.services.Latest()).CheckReplaceable(ctx) },
+		CheckGroup: func(ctx context.Context) error {
+			return (&repair.Replacer{Scaling: cloud.Clients.AutoScaling()}).CheckGroup(ctx, cloud.Instance.ID)
+		},
+		Armed: func(ctx context.Context) bool {
+			timeout, err := systemd.RuntimeWatchdog(ctx)
+			return err == nil && timeout == watchdog.Timeout
+		},
+	}
+	return service.Service{Settings: withCloud(n, members, n.Config.Etcd.Backup), Run: v.Run}
+}
+
+// watchdogService also runs where no watchdog is wanted, to disarm the watchdog of an earlier agent.
+func (a *Agent) watchdogService(n *node.Node) service.Service {
+	systemd, ok := a.Units.(watchdog.Systemd)
+	if !ok || a.Host.Simulated() {
+		return absent
+	}
+
+	wanted := n.Config.Health.Does(config.HealthRepair)
+	w := &watchdog.Watchdog{Host: a.Host, Systemd: systemd, Metadata: n.Cloud().Meta, Logger: a.Logger}
+	return service.Service{Settings: wanted, Run: func(ctx context.Context) { w.Run(ctx, wanted) }}
 }

@@ -71,7 +71,7 @@ func number(name string) (h uint64) {
 	return h & 0xffff
 }
 
-// run simulates the agent's boot and main loop, following agent/agent.go and member/members.go.
+// run simulates the agent's boot and main loop, following agent/boot.go and member/members.go.
 func (a *agent) run() {
 	a.keep()
 	for pause := 2 * time.Second; a.sync() != nil; pause = min(2*pause, time.Minute) {

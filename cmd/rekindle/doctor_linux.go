@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"rekindle/agent"
 	"rekindle/agent/status/reasons"
 	"rekindle/operator/doctor"
 	"rekindle/operator/etcd/access"
@@ -18,11 +17,12 @@ const examineLoadTimeout = 30 * time.Second
 func examineNode(ctx context.Context, options access.Options) ([]doctor.Finding, error) {
 	loading, cancel := context.WithTimeout(ctx, examineLoadTimeout)
 	defer cancel()
-	loaded, err := agent.Inspect(loading, options.Agent())
+	loader := options.Loader()
+	n, err := loader.Inspect(loading)
 	if err != nil {
 		_, remedy := reasons.Of(err)
 		remedy = cmp.Or(remedy, "see what the node waits for: rekindle status")
 		return []doctor.Finding{{Check: "configuration", State: doctor.Failed, Message: reasons.Message(err), Remedy: remedy}}, nil
 	}
-	return doctor.Node(ctx, loaded.Host, doctor.SettingsOf(loaded.Node)), nil
+	return doctor.Node(ctx, loader.Host, doctor.SettingsOf(n)), nil
 }

@@ -2,8 +2,6 @@ package main
 
 import (
 	"github.com/spf13/cobra"
-
-	"rekindle/agent"
 )
 
 func factsCommand(shared *globalFlags) *cobra.Command {
@@ -15,7 +13,7 @@ func factsCommand(shared *globalFlags) *cobra.Command {
 		Example: `  rekindle facts > facts.json
   rekindle plan --config cluster.yaml --facts facts.json # the same plan, on a laptop`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			observed, err := agent.Observe(c.Context(), shared.options(c.ErrOrStderr()).Agent())
+			observed, err := shared.options(c.ErrOrStderr()).Loader().Facts(c.Context())
 			if err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/plan"
 	"rekindle/agent/rollout/nextboot"
 	"rekindle/agent/status/reasons"
+	"rekindle/operator/etcd/access"
 )
 
 // askSystemdWithin limits a question about the agent's own unit.
@@ -27,8 +28,8 @@ func rehearseBootCommand() *cobra.Command {
 		Short: "load and read the store as a boot does, for the agent",
 		Args:  cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			options := agent.Options{Root: c.Flag("root").Value.String(), Version: version, Logger: slog.New(slog.DiscardHandler)}
-			err := agent.Rehearse(c.Context(), options, nextboot.Depth(args[0]), args[1])
+			options := access.Options{Root: c.Flag("root").Value.String(), Version: version, Logger: slog.New(slog.DiscardHandler)}
+			err := options.Loader().Rehearse(c.Context(), nextboot.Depth(args[0]), args[1])
 			if err == nil && hasSystemd(options.Root) {
 				err = askSystemBus(c.Context())
 			}

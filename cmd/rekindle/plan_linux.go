@@ -4,19 +4,21 @@ import (
 	"context"
 	"io"
 
-	"rekindle/agent"
 	"rekindle/agent/apply"
+	"rekindle/agent/load"
+	"rekindle/agent/node"
 )
 
 // onThisNode queries IMDS and the store as a boot does, but changes nothing.
 func (f *planFlags) onThisNode(ctx context.Context, shared *globalFlags, stdout, stderr io.Writer) error {
-	options := shared.options(stderr).Agent()
+	options := shared.agentOptions(stderr)
 	closeUnits, err := openUnits(&options, f.units)
 	if err != nil {
 		return err
 	}
 	defer closeUnits()
-	inspected, err := agent.InspectNewest(ctx, options)
+	loader := load.ReadOnly(node.New(options.Root, options.Version, options.Units, options.Logger, false))
+	inspected, err := loader.InspectNewest(ctx)
 	if err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ the process keeps running.`,
 }
 
 func run(ctx context.Context, shared *globalFlags, kind string, once bool, stderr io.Writer) error {
-	options := shared.options(stderr).Agent()
+	options := shared.agentOptions(stderr)
 	closeUnits, err := openUnits(&options, kind)
 	if err != nil {
 		return err
@@ -68,6 +68,12 @@ func run(ctx context.Context, shared *globalFlags, kind string, once bool, stder
 		return err // nothing has reported this error yet
 	}
 	return exit{code: exitFailed} // already reported on the console and in the log
+}
+
+// agentOptions returns the options that all commands share, as the agent takes them.
+func (c *globalFlags) agentOptions(stderr io.Writer) agent.Options {
+	o := c.options(stderr)
+	return agent.Options{Root: o.Root, Version: o.Version, Logger: o.Logger}
 }
 
 // console returns the machine's console or, for a simulated node, a file below its root.

@@ -13,9 +13,9 @@ import (
 	"github.com/coreos/go-systemd/v22/util"
 	"github.com/spf13/cobra"
 
-	"rekindle/agent"
 	"rekindle/agent/config"
 	"rekindle/agent/host"
+	"rekindle/agent/load"
 )
 
 func upCommand(shared *globalFlags) *cobra.Command {
@@ -45,7 +45,7 @@ ordered after cloud-init cannot start until the user-data script has exited. The
 				return exit{exitUsage, fmt.Errorf("%s: nothing to hand over: there is no configuration in it, so the saved configuration is unchanged", name)}
 			}
 			// Persist it: scripts run only on the first boot, and the node must come back after a reboot without them.
-			if err := agent.HandOver(c.Context(), shared.root, data); err != nil {
+			if err := load.HandOver(c.Context(), shared.root, data); err != nil {
 				return err
 			}
 			if err := startAgent(c.Context(), shared.root); err != nil {

@@ -6,19 +6,19 @@ import (
 	"fmt"
 	"time"
 
-	"rekindle/agent"
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/kms"
 	"rekindle/agent/discovery/finder"
 	"rekindle/agent/etcd/member"
 	"rekindle/agent/etcd/peers"
+	"rekindle/agent/load"
 	"rekindle/agent/node"
 )
 
-// Agent returns the options for running the agent's code from a command.
-func (o Options) Agent() agent.Options {
-	return agent.Options{Root: o.Root, Version: o.Version, Logger: o.Logger}
+// Loader returns a read-only loader of this node's inputs.
+func (o Options) Loader() *load.Loader {
+	return load.ReadOnly(node.New(o.Root, o.Version, nil, o.Logger, false))
 }
 
 // accessTimeout bounds loading the node's configuration. It is short because a user is waiting.
@@ -29,26 +29,26 @@ func Node(ctx context.Context, options Options, cluster string) (*Access, error)
 	loadCtx, cancel := context.WithTimeoutCause(ctx, accessTimeout,
 		fmt.Errorf("not loaded within %s: give --store s3://BUCKET/PREFIX, or see what the node waits for: rekindle status", accessTimeout))
 	defer cancel()
-	loaded, err := agent.Inspect(loadCtx, options.Agent())
+	loader := options.Loader()
+	n, err := loader.Inspect(loadCtx)
 	if err != nil {
 		if loadCtx.Err() != nil && ctx.Err() == nil {
 			err = fmt.Errorf("%w (%w)", context.Cause(loadCtx), err)
 		}
 		return nil, fmt.Errorf("this node's configuration: %w", err)
 	}
-	n := loaded.Node
 	out := &Access{
 		Place: n.Config.Store, Store: n.Records, Cluster: n.Config.Cluster, Instance: n.Facts.Instance.ID,
 		Clients: func(context.Context) (*aws.Clients, error) { return n.Clients, nil }, ClockAhead: n.Clients.StoreClockAhead,
-		Path: loaded.Host.Path, Deltas: n.Config.Etcd.Backup.Deltas,
+		Path: loader.Host.Path, Deltas: n.Config.Etcd.Backup.Deltas,
 	}
-	if out.Spool, err = loaded.Host.Path(n.Config.Etcd.Backup.SpoolDir); err != nil {
+	if out.Spool, err = loader.Host.Path(n.Config.Etcd.Backup.SpoolDir); err != nil {
 		return nil, err
 	}
 	if _, serves := node.OwnServer(n.Want); serves {
 		out.Decrypt = kms.NewPlugin(n.Clients.KMS(), "").DataKey
 	}
-	members := &member.Members{Base: loaded.Base}
+	members := &member.Members{Base: loader.Base}
 	for _, planned := range n.Want.Etcd {
 		if planned.Name != cluster {
 			continue
@@ -63,7 +63,7 @@ func Node(ctx context.Context, options Options, cluster string) (*Access, error)
 
 // NodeConfig returns the configuration that this node runs, from all its layers.
 func NodeConfig(ctx context.Context, options Options) (*config.Config, error) {
-	loaded, err := agent.Load(ctx, options.Agent())
+	loaded, err := options.Loader().Running(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,8 @@ func NodeKeys(ctx context.Context, options Options) (*Keys, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, accessTimeout,
 		fmt.Errorf("not loaded within %s: see what the node waits for: rekindle status", accessTimeout))
 	defer cancel()
-	loaded, err := agent.Load(ctx, options.Agent())
+	loader := options.Loader()
+	loaded, err := loader.Running(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("this node's configuration: %w", cmp.Or(context.Cause(ctx), err))
 	}
@@ -83,6 +84,6 @@ func NodeKeys(ctx context.Context, options Options) (*Keys, error) {
 	if ref := loaded.Config.Discovery.Gossip.Keyring; ref != "" {
 		k.Place, k.External = string(ref), true
 	}
-	k.Ring, k.Version, err = finder.ReadKeys(ctx, loaded.Base, loaded.Cloud(), loaded.Config.Discovery)
+	k.Ring, k.Version, err = finder.ReadKeys(ctx, loader.Base, loaded.Cloud(), loaded.Config.Discovery)
 	return k, err
 }
