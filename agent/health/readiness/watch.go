@@ -17,15 +17,14 @@ import (
 	"rekindle/agent/status"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
-	"rekindle/internal/pace"
 )
 
 // silenceLimit is how long the last known Node stays valid, which gives a broken watch time to resume on another master.
 const silenceLimit = 10 * time.Second
 
 // How often the local components are probed. Longer intervals delay the status, and shorter ones load the components.
-var (
-	probeInterval         = pace.Scaled(5 * time.Second)
+const (
+	probeInterval         = 5 * time.Second
 	probeIntervalNotReady = 500 * time.Millisecond
 	// A component that has failed for probeFastFor is probed less often. The machine may be overloaded, and probes add to that.
 	probeFastFor         = time.Minute
