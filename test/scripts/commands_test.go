@@ -31,6 +31,7 @@ type stateKey struct{}
 
 // state holds the resources that a script has opened.
 type state struct {
+	kit
 	site     *site.Site
 	machines map[string]*site.Machine
 	current  *site.Machine
@@ -61,7 +62,7 @@ func openCloud(s script, args []string) error {
 	if len(args) != 1 || s.site != nil {
 		return errors.New("usage: cloud REGION, once and before everything else")
 	}
-	options := site.Options{Region: args[0], Dir: s.Getenv("WORK"), Programs: programs}
+	options := site.Options{Region: args[0], Dir: s.Getenv("WORK"), Programs: s.programs}
 	if args[0] == region {
 		options.Stores = stores
 	}

@@ -145,7 +145,7 @@ func (k *kopsCluster) start(ctx context.Context, s script, trusting bool) error 
 	s.Defer(func() { k.stop("") })
 	for _, name := range kopsMembers {
 		at, own := addresses[name].String(), filepath.Join(root, name)
-		member := exec.Command(programs.Etcd, "--name", name, "--data-dir", own, "--initial-cluster", strings.Join(all, ","), "--unsafe-no-fsync",
+		member := exec.Command(whole.programs.Etcd, "--name", name, "--data-dir", own, "--initial-cluster", strings.Join(all, ","), "--unsafe-no-fsync",
 			"--listen-peer-urls", "https://"+at+":2380", "--initial-advertise-peer-urls", "https://"+name+kopsDomain+":2380",
 			"--listen-client-urls", "https://"+at+":4001", "--advertise-client-urls", "https://"+name+kopsDomain+":4001",
 			"--peer-client-cert-auth", "--peer-trusted-ca-file", root+"/peers-ca.crt", "--peer-cert-file", own+"-peer.crt", "--peer-key-file", own+"-peer.key",

@@ -22,7 +22,7 @@ func cutExitCode(args []string) (int, []string) {
 
 // exitCode runs rekindle.
 func (s script) exitCode(args []string) (int, error) {
-	err := s.Exec(programs.Rekindle, args...)
+	err := s.Exec(s.programs.Rekindle, args...)
 	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
 		return ended.ExitCode(), nil
 	}

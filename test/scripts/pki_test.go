@@ -23,7 +23,7 @@ func pki(ts *testscript.TestScript, neg bool, args []string) {
 		defer s.Setenv(key, before)
 	}
 	full := append([]string{"pki"}, args...)
-	if err := s.Exec(programs.Rekindle, append(full, "--endpoint", s.Getenv("S3"), "--path-style")...); (err == nil) == neg {
+	if err := s.Exec(s.programs.Rekindle, append(full, "--endpoint", s.Getenv("S3"), "--path-style")...); (err == nil) == neg {
 		s.Fatalf("pki: %v", err)
 	}
 }

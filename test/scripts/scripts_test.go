@@ -1,6 +1,10 @@
 // Package scripts drives the real rekindle binary, as its users do: one txtar script per verb or behaviour. A script may
 // use everything of testscript (github.com/rogpeppe/go-internal/testscript) and these commands:
 //
+//	realistic
+//		gives the script the agent with the real times, and whole programs as assets. It comes before all other commands.
+//		Other scripts get an agent whose pauses last a quarter (internal/pace), and assets that only start the programs.
+//		A script that must act within a node's turn needs it. The flag -realistic gives it to all scripts.
 //	cloud REGION
 //		opens the script's AWS region; without it the first instance opens cn-north-1. $STORE is an empty store in
 //		its own bucket; $S3 is the endpoint.
@@ -129,9 +133,9 @@ import (
 const region = "cn-north-1"
 
 var (
-	programs site.Programs
-	stores   *site.Stores
-	here     string
+	whole, quick kit
+	stores       *site.Stores
+	here         string
 )
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
@@ -144,7 +148,7 @@ func run(m *testing.M) int {
 		here, err = os.Getwd() // the S3 server changes it
 	}
 	if err == nil {
-		programs, err = site.Build(ctx, dir, false) // without the race detector: the scripts start it three hundred times
+		whole, quick, err = buildKits(ctx, dir)
 	}
 	if err == nil {
 		stores, err = site.OpenStores(ctx, filepath.Join(dir, "s3"), region)
@@ -159,8 +163,8 @@ func run(m *testing.M) int {
 
 func TestScripts(t *testing.T) {
 	t.Cleanup(func() { closing.report(t) }) // when all scripts have ended
-	testscript.Run(t, testscript.Params{
-		Dir:                 here,
+	runInOrder(t, testscript.Params{
+		Files:               slowestFirst(t),
 		Setup:               setup,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
@@ -172,6 +176,7 @@ func TestScripts(t *testing.T) {
 			return os.Getuid() == 0, nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"realistic":   command(beRealistic),
 			"cloud":       command(openCloud),
 			"instance":    command(launch),
 			"fault":       command(fault),
@@ -227,9 +232,14 @@ func TestScripts(t *testing.T) {
 
 // setup gives every script the binary and a state of its own.
 func setup(env *testscript.Env) error {
-	env.Values[stateKey{}] = &state{machines: map[string]*site.Machine{}}
+	own := &state{kit: quick, machines: map[string]*site.Machine{}}
+	if *allRealistic {
+		own.kit = whole
+	}
+
+	env.Values[stateKey{}] = own
 	env.Setenv("RELEASED", filepath.Join(here, "testdata", "released"))
 	env.Vars = append(append(env.Vars, site.Quick), node.RuntimeEnv()...)
-	env.Setenv("PATH", filepath.Dir(programs.Rekindle)+string(os.PathListSeparator)+env.Getenv("PATH"))
+	env.Setenv("PATH", own.path(env.Getenv("PATH")))
 	return nil
 }

@@ -25,7 +25,7 @@ func stock(s script, args []string) error {
 	if err := os.MkdirAll(scratch, 0o755); err != nil {
 		return err
 	}
-	return demo.Assets(context.Background(), s.MkAbs(args[0]), scratch, programs, args[1:], "")
+	return demo.Assets(context.Background(), s.MkAbs(args[0]), scratch, s.assets, args[1:], "")
 }
 
 func publish(ts *testscript.TestScript, neg bool, args []string) {
@@ -39,7 +39,7 @@ func publish(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	s.site.Audit.Published(s.MkAbs(args[0]))
 	full := []string{"publish", args[0], s.site.Store(), "--endpoint", s.Getenv("S3"), "--path-style"}
-	if err := s.Exec(programs.Rekindle, append(full, args[1:]...)...); (err == nil) == neg {
+	if err := s.Exec(s.programs.Rekindle, append(full, args[1:]...)...); (err == nil) == neg {
 		s.Fatalf("publish: %v", err)
 	}
 }

@@ -70,6 +70,11 @@ func Agent(ctx context.Context, dir string, race bool) (string, error) {
 	return program{name: "rekindle", module: "..", pkg: "./cmd/rekindle", version: "v0.0.0-test", race: race}.place(ctx, dir)
 }
 
+// QuickAgent places an agent in dir whose pauses last a quarter of the real ones (internal/pace), and returns its path.
+func QuickAgent(ctx context.Context, dir string) (string, error) {
+	return program{name: "rekindle", module: "..", pkg: "./cmd/rekindle", version: "v0.0.0-test", quick: true}.place(ctx, dir)
+}
+
 // program is one command to build.
 type program struct {
 	name, pkg string
@@ -77,6 +82,7 @@ type program struct {
 	version   string // stamped as main.version
 	race      bool
 	clock     bool // see WithMovableClocks
+	quick     bool // see QuickAgent
 }
 
 // place builds the program in out/programs and links it into dir. Go skips the linker when its output is up to date, so test packages
@@ -96,6 +102,9 @@ func (p program) place(ctx context.Context, dir string) (string, error) {
 	}
 	if p.clock {
 		built += "-clock"
+	}
+	if p.quick {
+		built += "-quick"
 	}
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.MkdirAll(filepath.Dir(built), 0o755)); err != nil {
 		return "", err
@@ -131,8 +140,12 @@ func (p program) build(ctx context.Context, module, built, cgo string) error {
 	if err := p.writeOverlay(module, built+".json"); err != nil {
 		return err
 	}
+	linked := "-s -w -X main.version=" + p.version
+	if p.quick {
+		linked += " -X rekindle/internal/pace.divisor=4"
+	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-overlay", built+".json", "-buildvcs=false", fmt.Sprint("-race=", p.race),
-		"-ldflags", "-s -w -X main.version="+p.version, "-o", built, p.pkg)
+		"-ldflags", linked, "-o", built, p.pkg)
 	cmd.Dir, cmd.Env = filepath.Join(module, p.module), append(os.Environ(), "CGO_ENABLED="+cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build %s: %w\n%s", p.pkg, err, out)
