@@ -28,7 +28,10 @@ SCRATCH := $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 
 GOTEST = $(SCRATCH) $(TOOL) gotestsum --format pkgname --format-hide-empty-pkg --format-icons text $(SUMMARY) --
 PLAIN  = $(GOTEST) -timeout 20m
 TESTFLAGS ?= -race -timeout 20m
-RACE   = CGO_ENABLED=1 $(GOTEST) $(TESTFLAGS)
+# The race detector would sleep for a second at the end of each process.
+RACE   = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) $(TESTFLAGS)
+# Runs a command in a copy of the tree that Go's test cache recognises in any clone.
+SAME_PATH := test/tools/tiers/samepath.sh env
 # The directory with Kubernetes' and containerd's programs, which the first use builds.
 PROGRAMS = $$(cd $(CURDIR)/test && $(GO) run ./machine/kubernetes/build)
 # Where deps-release installs the programs of test-terraform, test-charts and docs.
@@ -49,12 +52,12 @@ SCENARIOS       := $(shell awk '/^[a-z]/ {name = $$1} /^ / {print "test-" name}'
 SCENARIO_GROUPS := $(shell awk '/^[a-z]/ && $$2 != "-" {print "test-" $$1 ($$3 == "-" ? "" : "+" $$3) ":" $$2}' $(SCENARIO_TABLE))
 
 # The tiers. test/tools/tiers/run.sh runs their targets in order. Those joined by + mostly wait, and run side by side.
-GATE        := test-size lint test-portable programs test-thorough test-simulations demo-fresh test-network test-storm test-kubernetes
+GATE        := test-size lint test-portable programs test-thorough test-simulations test-network test-storm+demo-fresh test-kubernetes
 IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB)
 # SHARD balances by the minutes after a colon. They were measured on two cores, or are estimates (~), and the first are those of the whole gate.
 # test-long includes test-simulations. The scenarios bring their own minutes, and the targets that run beside them.
-RELEASE     := $(filter-out test-simulations,$(GATE)):~30 test-fresh:4 test-golden:~2 test-long:15 test-versions:~5 test-bench:~3 test-benchmarks:~8 \
+RELEASE     := $(filter-out test-simulations,$(GATE)):~30 test-fresh:4 test-scripts-realistic:~12 test-golden:~2 test-long:15 test-versions:~5 test-bench:~3 test-benchmarks:~8 \
                $(IN_THE_LAB):33 test-addons:~2 test-containerd:1 test-machine+test-image:4 test-packages+docs+ami-check+test-oci:~4 test-files:42 \
                test-power-cut:10 test-guest:7 test-minion:10 test-minion-arm64:26 conformance:13 test-closing:~6 test-storms:~12 storm:~36 \
                test-fips:~5 test-terraform:48 test-publications:25 $(SCENARIO_GROUPS) test-rights
@@ -67,8 +70,10 @@ INPUTS.test-oci         := agent/images/registry
 INPUTS.test-containerd  := agent/images test/machine/kubernetes/build
 INPUTS.test-addons      := test/machine/addons test/machine/kubernetes/build test/machine/kubernetes/programs/main.go
 INPUTS.ami-check        := packer
-# The quick packages of the test module. They read files outside it, which Go's test cache does not track.
-BESIDE_UNITS := -count=1 ./lab/store ./tools/tiers ./machine/nspawn
+# The quick packages of the test module that read files outside it, which Go's test cache does not track.
+BESIDE_UNITS := -count=1 ./tools/tiers ./machine/nspawn
+# These packages only compute, and the race detector would make their tests ten times slower.
+PURE := agent/config agent/plan internal/doctest operator/iam operator/move/convert
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
@@ -164,7 +169,7 @@ else
 	@echo "building and running the unit tests; the first time takes minutes"
 	@$(PLAIN) -short ./...
 	@echo "testing the store against an S3-compatible server"
-	@cd test && $(PLAIN) -short $(BESIDE_UNITS) ./desk
+	@cd test && $(PLAIN) -short $(BESIDE_UNITS) ./lab/store ./desk
 	@echo "testing the commands on simulated nodes"
 	@cd test && $(PLAIN) -short -count=1 -parallel 4 ./scripts # these run the built agent, which Go's test cache does not track
 	@echo "The skipped tests are slow, or need root or more programs. make test-all runs them."
@@ -218,8 +223,8 @@ test-size: build ## check the size of bin/rekindle
 	 [ $$size -le $(SIZE_LIMIT) ] || { echo "it is too large: docs/decisions/005-binary-size.md says how to find the cause"; exit 1; }
 
 test-portable: ## compile the operator's commands for macOS and Windows, without optimisation to save time
-	GOOS=darwin GOARCH=arm64 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/rekindle
-	GOOS=windows GOARCH=amd64 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/rekindle
+	GOOS=darwin GOARCH=arm64 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' -ldflags '-s -w' -o /dev/null ./cmd/rekindle
+	GOOS=windows GOARCH=amd64 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' -ldflags '-s -w' -o /dev/null ./cmd/rekindle
 
 test-thorough: ## run make test with the race detector, the tests that need root or more programs, and the slow scripts
 	$(MAKE) --no-print-directory -o build test THOROUGH=1
@@ -237,9 +242,10 @@ test-golden: golden ## check that rewriting the golden files changes nothing
 test-race: SUMMARY := --hide-summary skipped
 test-race: export REKINDLE_DEPS := installed
 test-race: ## run the quick unit tests under the race detector, also those that need root or more programs
-	$(RACE) -short -p 3 $$($(GO) list ./... | grep -v '/agent/plan$$') # three at a time, because many tests wait
-	$(PLAIN) -short ./agent/plan # it is pure
-	cd test && $(PLAIN) -short ./desk # so is this
+	$(SAME_PATH) $(RACE) -short -p 3 $$($(GO) list ./... | grep -vx $(PURE:%=-e rekindle/%)) # three at a time, because many tests wait
+	$(SAME_PATH) $(PLAIN) -short $(addprefix ./,$(PURE))
+	cd test && $(PLAIN) -short -count=1 ./desk # it is pure too
+	$(SAME_PATH) -C test $(RACE) -short ./lab/store
 	cd test && $(RACE) -short $(BESIDE_UNITS)
 
 test-long: ## run the unit tests with the slow ones, the simulations, and those that need root or more programs
@@ -247,7 +253,7 @@ test-long: ## run the unit tests with the slow ones, the simulations, and those 
 	cd test/tools/alerts && $(PLAIN) ./...
 
 test-simulations: ## run all seeds of the simulations of etcd's lineage, a part of test-long
-	$(PLAIN) ./agent/etcd
+	$(SAME_PATH) $(PLAIN) ./agent/etcd
 
 test-crashes: ## at every point where an agent can crash in those simulations, try every fate of its machine
 	$(PLAIN) -exec nice -timeout 60m -run TestCrash ./agent/etcd -args -sim.all
@@ -259,7 +265,10 @@ test-rules: ## take each rule of evidence out of the roll-outs, and see their si
 	$(GO) test -count=1 -v -exec nice -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
 
 test-scripts: build ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
-	cd test && $(PLAIN) -timeout 30m -count=1 -parallel 6 ./scripts
+	cd test && $(PLAIN) -timeout 30m -count=1 -parallel 10 ./scripts
+
+test-scripts-realistic: build ## run those scripts with the agent's real times, and with whole programs as assets
+	cd test && $(PLAIN) -timeout 40m -count=1 -parallel 8 ./scripts -args -realistic
 
 test-network: ## send packets between pods in network namespaces (root)
 	cd test && $(PLAIN) -count=1 -p 1 ./machine/overlay ./machine/podnet ./fake/vpc

@@ -33,6 +33,10 @@ esac
 // launch runs launch.sh against the fake and returns all calls recorded in state so far.
 func launch(t *testing.T, state, partition, fail string, args ...string) (calls string, err error) {
 	t.Helper()
+	if _, err := os.ReadDir("."); err != nil { // so that Go's test cache tracks the files that launch.sh reads
+		t.Fatal(err)
+	}
+
 	bin := t.TempDir()
 	for name, script := range map[string]string{"aws": fake, "sleep": "#!/bin/sh\n"} {
 		if err := os.WriteFile(filepath.Join(bin, name), []byte(script), 0o755); err != nil {
