@@ -11,8 +11,7 @@ func (r Record) Bootable() []string {
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }
 
-// LastHealthy returns the ID of the last publication with which a server was healthy, or "". Masters that
-// are older than this record note it too.
+// LastHealthy returns the ID of the last publication with which a server was healthy, or "".
 func (r Record) LastHealthy() string {
 	if len(r.running.Healthy) == 0 {
 		return ""

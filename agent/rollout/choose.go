@@ -116,16 +116,6 @@ func despiteOutage(all []string, m Memory, v View, self Self) []string {
 	})
 }
 
-// serves reports whether a master has said since some time that it manages the Nodes, for long enough that a node could have joined.
-// A master of release 2c209649 does not say so, and counts while it reports.
-func (r Record) serves(since time.Time) bool {
-	return group(r.Servers).count(func(s Report) bool {
-		leads := !s.Leads.IsZero() && time.Since(s.Leads) > renewAfter
-		released := s.Arch == "" && s.Runs != ""
-		return (leads || released) && s.Seen.After(since)
-	}) > 0
-}
-
 // choose returns the best choice that has not failed in this boot, or else the one that failed longest ago. Without a choice it is "".
 func choose(m Memory, v View, self Self) string {
 	all := choices(m, v, self)

@@ -215,7 +215,7 @@ func (r *Coordinator) Refuses(id string) bool {
 }
 
 // ReadView reads the record for a node that has read the newest publication, if objects is not nil. A record that the node may not read
-// counts as empty, as it does for the earlier releases.
+// counts as empty.
 func ReadView(ctx context.Context, objects *assets.Store, records store.Records) (v View, err error) {
 	if objects != nil {
 		v.Newest, v.Stale = objects.Publication(), objects.State().Stale != ""

@@ -95,8 +95,8 @@ func TestNothingBecomesStableDuringAPause(t *testing.T) {
 	}
 }
 
-// A master that has stopped holds no roll-out up, and is not taken for one of an earlier release. Workers would then go without turns.
-func TestAStoppedMasterIsNotAReleasedOne(t *testing.T) {
+// A master that has stopped holds no roll-out up, and the record stays attended. Otherwise cut-off workers would go without turns.
+func TestAStoppedMasterStillAttends(t *testing.T) {
 	r := Record{Servers: map[string]Report{"i-2": {Role: "master", Runs: numbered(1).Short(), Seen: time.Unix(0, 0)}},
 		running: versions.Record{Servers: map[string]versions.Server{"i-1": {Kubernetes: "1.37.2"}, "i-2": {Kubernetes: "1.37.2"}}}}
 	for after := time.Duration(0); after < 2*forgetAfter; after += time.Minute {

@@ -63,12 +63,6 @@ Servers keep their quorum even if the record is wrong, because each also takes t
 A worker that lies cannot touch the servers: it cannot write the record, and its refusal binds only its role. Outside its turn it needs a
 second witness. It can vouch falsely for its own kind, whose other nodes then find the fault themselves and go back.
 
-# Earlier releases
-
-Release 2c209649 shares the record, and drops the fields that it does not know whenever it writes. So turns and refusals stay in [Role],
-and Report.Runs keeps its meaning. The leading Keeper puts the rest back, or Decide finds the kinds anew. Release a5a9b47a reads only the
-annotations and the record of package running.
-
 # To add a rule
 
 Add its invariant to sim_evidence_test.go, and see the simulation fail. Then add the rule, and a row in sim_rules_test.go that takes it out.

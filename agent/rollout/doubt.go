@@ -27,12 +27,9 @@ type Doubt struct {
 // newWork are the probes that every trial must pass, whatever it changes.
 var newWork = []string{readiness.ComponentRuntime, readiness.ComponentPod}
 
-// isFirst reports whether no node of this kind has proved a publication. Masters of release 2c209649 know only roles.
+// isFirst reports whether no node of this kind has proved a publication.
 func (f *Follower) isFirst(p assets.Publication) bool {
-	standing, known := f.view.Record.Kinds[f.self.kind().String()]
-	if !known && len(f.view.Record.Roles[f.self.Role].Tried) > 0 {
-		return false
-	}
+	standing := f.view.Record.Kinds[f.self.kind().String()]
 	return standing.Proved != p.Short() && standing.Stable != p.Short()
 }
 

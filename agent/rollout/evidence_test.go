@@ -319,3 +319,23 @@ func TestServersGoOneAtATime(t *testing.T) {
 		}
 	})
 }
+
+// Each node keeps its own window, and takes the publication when that opens.
+func TestWavesWaitForTheWindow(t *testing.T) {
+	inHerd(t, 1, 3, func(f *herd) {
+		for _, n := range f.nodes[1:] {
+			n.limits.Window = "02:00-05:00"
+		}
+
+		f.newest = second
+		f.run(time.Hour)
+		if says := f.says("minion"); f.count(runsSecond) != 1 || !strings.Contains(says, "held") || !strings.Contains(says, "02:00-05:00") {
+			f.Errorf("before the window %d nodes run it, want only the master, and the window as the reason; %s", f.count(runsSecond), says)
+		}
+
+		f.run(90 * time.Minute)
+		if got := f.count(runsSecond); got != 4 {
+			f.Errorf("in the window %d nodes run it, want all; %s", got, f.says("minion"))
+		}
+	})
+}

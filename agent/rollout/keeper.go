@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"reflect"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -56,7 +57,6 @@ func (k *Keeper) Decide(ctx context.Context, in Round) (Record, error) {
 		seen := in.Seen
 		seen.Newest = in.Newest(ctx) // after the record, so that it is not older than what another server has listed
 		if in.Led != nil {
-			was = k.restored(was)
 			seen.Workers = maps.Clone(seen.Workers)
 			k.mailbox.add(ctx, in.Records, was, &seen)
 		}
@@ -78,33 +78,7 @@ func (k *Keeper) Decide(ctx context.Context, in Round) (Record, error) {
 	if record.running.NeedsRenewal(in.Instance) { // resyncs renew it too, but they may be rare or fail
 		err = versions.Renew(ctx, in.Records, in.Instance)
 	}
-	return record, errors.Join(err, tellReleased(ctx, in.Records, record, in.Own.Role))
-}
-
-// restored returns the record with what a server of release 2c209649 has dropped since this one last led.
-func (k *Keeper) restored(r Record) Record {
-	own := k.decided.Load()
-	if own == nil || r.Version == 0 || r.Heard != "" {
-		return r
-	}
-
-	r, before := r.clone(), own.record
-	maps.Copy(r.Kinds, before.Kinds)
-	for name, role := range r.Roles {
-		was := before.Roles[name]
-		role.Troubled, role.Deferred, role.Storage = was.Troubled, was.Deferred, was.Storage
-		for node, turn := range role.Turns {
-			if old := was.Turns[node]; old.Since.Equal(turn.Since) {
-				turn.First, turn.Yields = old.First, old.Yields
-				role.Turns[node] = turn
-			}
-		}
-		r.Roles[name] = role
-	}
-	for i, p := range r.Publications {
-		r.Publications[i].WasStable, r.Publications[i].Held = before.Find(p.Short()).WasStable, before.Find(p.Short()).Held
-	}
-	return r
+	return record, errors.Join(err, copyStable(ctx, in.Records, record, in.Own.Role))
 }
 
 // Answer returns the last decision's answer to this server's own request. It is safe for concurrent use.
@@ -115,14 +89,12 @@ func (k *Keeper) Answer(request *Request) Answer {
 	return Answer{}
 }
 
-// tellReleased copies the stable publication and the candidate's refusal to where agents of release a5a9b47a read them.
-func tellReleased(ctx context.Context, records store.Records, r Record, role string) error {
-	stable, candidate, why := r.Find(r.Roles[role].Stable).ID, r.Candidate().Short(), ""
-	if refusals := r.Refusals(candidate); len(refusals) > 0 {
-		why = refusals[0].Why
-	}
-	if !r.running.SetRollout(stable, candidate, why) {
+// copyStable copies a role's stable publication to the record of running versions. New nodes boot that copy if the roll-out record is
+// damaged.
+func copyStable(ctx context.Context, records store.Records, r Record, role string) error {
+	stable := r.Find(r.Roles[role].Stable).ID
+	if stable == "" || slices.Contains(r.running.Healthy, stable) {
 		return nil
 	}
-	return versions.RecordRollout(ctx, records, stable, candidate, why)
+	return versions.RecordHealthy(ctx, records, stable)
 }

@@ -79,7 +79,7 @@ func (l *Led) reports() map[string]Report {
 			continue
 		}
 
-		r := Report{Released: true, Runs: n.Annotations[AnnotationRestarted]}
+		r := Report{Released: true}
 		if own := nodecontroller.Annotated[Report](n, AnnotationReport); own != nil {
 			r = *own
 		}

@@ -20,7 +20,7 @@ import (
 	"rekindle/agent/kube/kubetest"
 )
 
-// fleet is a leading master with workers of release a5a9b47a, which speak only through their Nodes' annotations.
+// fleet is a leading master with workers that report through their Nodes' annotations.
 type fleet struct {
 	*testing.T
 	api    *kubetest.Server
@@ -41,6 +41,7 @@ func withFleet(t *testing.T, size, percent int, story func(*fleet)) {
 			n.Name, n.Status.Conditions = fmt.Sprintf("i-%02d", i), []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 			f.api.Put(t, "api/v1/nodes/"+n.Name, n)
 			f.names = append(f.names, n.Name)
+			f.report(n.Name, Report{Runs: "before"})
 		}
 		story(f)
 	})
@@ -67,16 +68,25 @@ func (f *fleet) annotate(name string, annotations object) {
 	f.patch(name, object{"metadata": object{"annotations": annotations}})
 }
 
+// report writes a worker's report as its agent does.
+func (f *fleet) report(name string, own Report) {
+	own.Role = "minion"
+	link := Link{Name: name, Registers: true, Own: f.node(name), Patch: liveNodes{f.client}.Patch}
+	new(Worker).Report(f.Context(), link, own, View{})
+}
+
 func (f *fleet) ask(request Request, names ...string) {
 	request.Asked = time.Now().UTC()
 	for _, name := range names {
-		f.annotate(name, object{"rekindle/restart": encode(&request)})
+		own := *nodecontroller.Annotated[Report](f.node(name), AnnotationReport)
+		own.Request = &request
+		f.report(name, own)
 	}
 }
 
 func (f *fleet) finish(of string, names ...string) {
 	for _, name := range names {
-		f.annotate(name, object{"rekindle/restart": nil, "rekindle/restarted": of})
+		f.report(name, Report{Runs: of})
 	}
 }
 
@@ -167,11 +177,11 @@ func TestWavesStop(t *testing.T) {
 func TestWavesStopAtARefusal(t *testing.T) {
 	withFleet(t, 3, 100, func(f *fleet) {
 		refusal := encode(&Verdict{Publication: "a", Why: "it was unhealthy: " + strings.Repeat("x", 2*maxText)})
-		f.annotate("i-02", object{"rekindle/refused": refusal})
+		f.annotate("i-02", object{AnnotationRefused: refusal})
 		f.ask(Request{Publication: "a"}, "i-00", "i-01")
 		f.wantTurns("i-00")
 
-		f.annotate("i-00", object{"rekindle/refused": refusal, "rekindle/restart": nil})
+		f.annotate("i-00", object{AnnotationRefused: refusal, AnnotationRestart: nil})
 		f.wantTurns()
 		f.wantWaits("i-01", "it was unhealthy")
 		if got := f.reply("i-01").Refused; got != "a" {
@@ -185,20 +195,6 @@ func TestWavesStopAtARefusal(t *testing.T) {
 		f.newest = "b"
 		f.ask(Request{Publication: "b"}, "i-01")
 		f.wantTurns("i-01")
-	})
-}
-
-func TestWavesWaitForTheWindow(t *testing.T) {
-	withFleet(t, 2, 100, func(f *fleet) {
-		f.limits.Window = "02:00-05:00"
-		f.ask(Request{Publication: "a"}, "i-00")
-		f.ask(Request{Publication: "a", AnyTime: true}, "i-01")
-		f.wantTurns("i-01")
-		f.wantWaits("i-00", "02:00-05:00")
-
-		f.finish("a", "i-01")
-		time.Sleep(2 * time.Hour)
-		f.wantTurns("i-00")
 	})
 }
 

@@ -53,7 +53,7 @@ func (d *decision) listServers() {
 	d.Attended = masters > 0 && reporting == masters
 }
 
-// activeServers returns the reports of the servers that have booted and still report. The others stay listed, to show their release.
+// activeServers returns the reports of the servers that have booted and still report. The other servers stay in the record.
 func (d *decision) activeServers() group {
 	active := maps.Clone(d.Servers)
 	maps.DeleteFunc(active, func(instance string, r Report) bool {

@@ -139,32 +139,6 @@ func TestAKindOfOneNodeHoldsNobodyUp(t *testing.T) {
 	}
 }
 
-// A master of release 2c209649 drops the new fields at each of its decisions. The clocks of the waits must run on.
-func TestAReleasedMasterResetsNoWait(t *testing.T) {
-	for _, name := range []string{"unusable", "blocked", "stopped"} {
-		inHerd(t, 1, 10, func(f *herd) {
-			f.newest = second
-			f.nodes[9].unusable, f.nodes[1].blocked = name == "unusable", name == "blocked"
-			for i := range 180 {
-				f.run(30 * time.Second)
-				f.nodes[1].stopped = name == "stopped" && i >= 2
-
-				var keeper Keeper
-				keeper.decided.Store(&decided{record: f.record.clone()})
-				f.record.Version, f.record.Kinds, f.record.Heard = recordVersion, nil, ""
-				for _, role := range f.record.Roles {
-					clear(role.Troubled)
-					clear(role.Deferred)
-				}
-				f.record = keeper.restored(f.record)
-			}
-			if f.record.Roles["minion"].Stable != second.Short() {
-				f.Errorf("%s: %s, want the second publication stable", name, f.says("minion"))
-			}
-		})
-	}
-}
-
 func TestTheWayBackEndsAfterAWithdrawal(t *testing.T) {
 	inHerd(t, 3, 0, func(f *herd) {
 		f.nodes[0].fault, f.nodes[0].after = proxyExits, 20*time.Minute

@@ -24,7 +24,7 @@ func (d *decision) listPending() {
 	d.Restarts = Pending{Count: len(nodes), Nodes: nodes[:min(len(nodes), maxNext)]}
 }
 
-// PendingRestarts returns the servers and workers that wait for such a restart. Servers of earlier releases record none.
+// PendingRestarts returns the servers and workers that wait for such a restart.
 func (r Record) PendingRestarts() Pending {
 	var servers []string
 	for instance, report := range r.Servers {

@@ -32,7 +32,7 @@ type Progress struct {
 	Since    time.Time `json:"since"` // when State, Done or a role's turns last changed
 	Done     int       `json:"done"`
 	Waiting  int       `json:"waiting"`
-	Released int       `json:"released,omitempty"` // nodes whose agents do not report what they run
+	Released int       `json:"released,omitempty"` // nodes that have not reported what they run
 	Next     []string  `json:"next,omitempty"`     // some of the nodes that wait
 	Why      string    `json:"why,omitempty"`      // why they wait
 }
@@ -79,7 +79,7 @@ func (d *decision) progress(role string, nodes group, stable string, was Progres
 	var waiting []string
 	for _, node := range nodes.names() {
 		switch r := nodes[node]; {
-		case r.Released && !r.counts():
+		case r.Released:
 			p.Released++
 		case !r.counts():
 		case d.isDone(r):
@@ -118,7 +118,7 @@ func (d *decision) state(name string, nodes group, p Progress, waiting []string)
 	held, trying := 0, false
 	for _, node := range waiting {
 		r := nodes[node]
-		if why := r.refusal(d.candidate); why != "" && !r.Released {
+		if why := r.refusal(d.candidate); why != "" {
 			return Unusable, why
 		}
 		if r.Held == HoldUnusable {

@@ -29,15 +29,15 @@ type Record struct {
 	Restarts Pending `json:"restarts,omitzero"`
 	// Heard is the last candidate that a master has seen while the API worked.
 	Heard string `json:"heard,omitempty"`
-	// Attended is set if every master takes part in this record, which those of earlier releases do not.
+	// Attended is set if every master has reported in this record. Workers of 0.2.0 take turns by themselves unless it is set.
 	Attended bool              `json:"attended,omitempty"`
 	Paused   time.Time         `json:"paused,omitzero"`
 	Roles    map[string]Role   `json:"roles"`
 	Servers  map[string]Report `json:"servers"` // by instance
-	// Kinds are keyed by Kind.String. A server of release 2c209649 drops them when it writes, and Decide finds them again.
+	// Kinds are keyed by Kind.String.
 	Kinds map[string]Standing `json:"kinds,omitempty"`
 
-	running versions.Record // has the refusals of earlier releases, and the publications that their masters ran
+	running versions.Record // what the servers ran when the record was read
 }
 
 // Listed is a publication with its refusals, of which each role has at most one.
@@ -46,7 +46,7 @@ type Listed struct {
 	Refusals []Refusal `json:"refusals,omitempty"`
 	// Held is set if a pause holds it, or held it when it was last the candidate. The next publication may be its correction.
 	Held bool `json:"held,omitempty"`
-	// WasStable is set once it has been stable for every kind that had nodes. Release 2c209649 does not record that.
+	// WasStable is set once it has been stable for every kind that had nodes.
 	WasStable bool `json:"wasStable,omitempty"`
 }
 
@@ -57,7 +57,7 @@ type Refusal struct {
 	All  bool   `json:"all,omitempty"` // it binds all roles, as a server's does
 }
 
-// Role has the turns of one role's nodes, and sums up its kinds for the add-ons and for earlier releases.
+// Role has the turns of one role's nodes, and sums up its kinds for the add-ons.
 type Role struct {
 	Server bool   `json:"server,omitempty"`
 	Stable string `json:"stable,omitempty"` // the last publication that was stable for all its kinds; it never moves back
@@ -176,7 +176,8 @@ func (r Record) position(id string) int {
 	return slices.IndexFunc(r.Publications, func(p Listed) bool { return p.Short() == id })
 }
 
-// Refusals returns the refusals of a publication. One by an earlier release binds all roles, as it does for that release.
+// Refusals returns the refusals of a publication. A store that is older than the roll-out record has them among the running versions,
+// and those bind all roles.
 func (r Record) Refusals(id string) []Refusal {
 	own := r.Find(id).Refusals
 	if why := r.running.Refused[id]; why != "" && len(own) == 0 {
@@ -205,3 +206,14 @@ func (r Record) later(a, b string) bool { return r.position(a) > r.position(b) }
 
 // short returns the short form of a publication's ID.
 func short(id string) string { return assets.Publication{ID: id}.Short() }
+
+// serves reports whether the API has worked after since, and for long enough that a node could have joined.
+func (r Record) serves(since time.Time) bool {
+	for _, s := range r.Servers {
+		leads := !s.Leads.IsZero() && time.Since(s.Leads) > renewAfter
+		if leads && s.Seen.After(since) {
+			return true
+		}
+	}
+	return false
+}

@@ -42,7 +42,7 @@ func (d *decision) hear(node string, r Report, server bool) {
 func (d *decision) isConfirmed(r Report, id string, server bool) bool {
 	recovered := func(r Report) bool {
 		left := r.refusal(id) != "" && r.took() != "" && r.took() != id
-		return left && !r.Down && !r.Released // release a5a9b47a also repeats the refusals of others
+		return left && !r.Down
 	}
 	if server || !recovered(r) {
 		return recovered(r)

@@ -37,7 +37,7 @@ type Report struct {
 	Queued bool `json:"queued,omitempty"`
 
 	// The leading master adds what it sees in the node's Node, and in EC2.
-	Released bool      `json:"-"` // its agent is of an earlier release, and reports only restarts
+	Released bool      `json:"-"` // its Node has no report: the Node is new, or no agent runs there
 	Silent   bool      `json:"-"` // its kubelet has stopped reporting; gossip says that of a server
 	Began    time.Time `json:"-"` // when it was told to restart; zero while it waits or is drained
 	Draining string    `json:"-"` // what its drain waits for; "" unless it is drained
@@ -51,7 +51,7 @@ func (r Report) kind() Kind { return Kind{Role: r.Role, Pool: r.Pool, Arch: r.Ar
 func (r Report) took() string { return cmp.Or(r.Unproved, r.Runs) }
 
 // counts reports whether a roll-out waits for the node. One that is switched off takes its turn when it is back.
-func (r Report) counts() bool { return !r.Silent && (!r.Released || r.Request != nil) }
+func (r Report) counts() bool { return !r.Silent && !r.Released }
 
 // verdicts returns all refusals of the node.
 func (r Report) verdicts() []Verdict {
@@ -81,7 +81,7 @@ const (
 	HoldUnusable Hold = "unusable" // the node cannot load, plan, fetch or boot the candidate
 )
 
-// Request asks for a turn. Earlier releases read and write it in the annotation rekindle/restart.
+// Request asks for a turn. A worker writes it to the annotation rekindle/restart.
 type Request struct {
 	What        string `json:"what"`
 	Publication string `json:"of,omitempty"` // the publication
@@ -114,7 +114,7 @@ func (r Request) renewed(was *Request) *Request {
 	return &r
 }
 
-// Verdict names the publication that a node went back from. Earlier releases read and write it in the annotation rekindle/refused.
+// Verdict names the publication that a node went back from. A worker writes it to the annotation rekindle/refused.
 type Verdict struct {
 	Publication string `json:"of"`
 	Why         string `json:"why"`

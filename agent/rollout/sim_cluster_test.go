@@ -39,7 +39,7 @@ type decisionInput struct {
 }
 
 func (n *simNode) keepsRecord() bool {
-	return isServerRole(n.role) && n.release == current && n.following && n.died.IsZero()
+	return isServerRole(n.role) && n.following && n.died.IsZero()
 }
 
 func (n *simNode) reachesAPI() bool {
@@ -120,7 +120,7 @@ func (n *simNode) Report(ctx context.Context, own Report, v View) Answer {
 	w.occurred["report through the store"] += w.store.Writes() - writes
 
 	n.reportedEnd = n.reportedEnd || !n.ends.IsZero() && l.OwnError == nil
-	n.unanswered = answer.Granted && !v.Record.Attended && n.replyTo(own.Request).Granted.IsZero()
+	n.unattended = answer.Granted && !v.Record.Attended && n.replyTo(own.Request).Granted.IsZero()
 	answer.Granted = answer.Granted && n.lie == nil
 	return answer
 }
@@ -218,7 +218,7 @@ func (w *world) led() *Led {
 	for _, n := range w.nodes {
 		kind := kindOf(n.group)
 		i := nodecontroller.Identity{Arch: kind.Arch, Zone: n.zone, Off: n.stopped && w.tagged}
-		if w.tagged || n.release != current {
+		if w.tagged {
 			i.Role, i.Pool = kind.Role, kind.Pool
 		}
 		l.Instances[n.name] = i

@@ -39,9 +39,7 @@ func (w *world) play() {
 		}
 	}
 
-	for _, n := range w.live(func(n *simNode) bool {
-		return n.lie != nil || n.sick || n.release != current && (isServerRole(n.role) || !n.works())
-	}) {
+	for _, n := range w.live(func(n *simNode) bool { return n.lie != nil || n.sick }) {
 		w.note("operator replaces a node", "%s", n.name)
 		w.terminate(n)
 		w.wait(6 * time.Minute)
@@ -59,7 +57,7 @@ func (w *world) wait(d time.Duration) {
 	}
 }
 
-// found starts a cluster, sometimes with agents of an earlier release.
+// found starts a cluster.
 func (w *world) found() {
 	w.publish("first publication", simPublication{gives: map[string]content{}, minor: 36, firstMinor: 36, rollout: config.Default().Rollout})
 	w.published[0].rollout.WavePercent = pick(w, []int{10, 30, 50, 100})
@@ -72,17 +70,12 @@ func (w *world) found() {
 	if w.oneIn(4) {
 		w.groups = simGroups
 	}
-	releases := pick(w, [][]release{{current}, {current}, {current}, {current}, {current, releaseA5}, {current, current, releaseA5, release1D}})
-	if w.scene != nil {
-		releases = []release{current}
-	}
 	sizes := map[string]int{"etcd": pick(w, []int{1, 3}), "master": pick(w, []int{1, 3}), "minion": 2 + w.rand.IntN(5),
 		"gpu": 1 + w.rand.IntN(2), "ingress": 1 + w.rand.IntN(3), "arm": w.rand.IntN(3)}
 	for _, group := range w.groups {
 		w.occurred[fmt.Sprint(sizes[group], " ", group)]++
 		for range sizes[group] {
-			n := w.launch(group, pick(w, releases))
-			w.note("launch", "%s %s", n.name, n.release)
+			w.note("launch", "%s", w.launch(group).name)
 		}
 	}
 	w.wait(2 * time.Minute)
@@ -227,7 +220,7 @@ var events = []func(*world){
 	func(w *world) {
 		group := pick(w, simGroups[2:])
 		for i := 0; i < 2 && len(w.live(isWorker)) < 14; i++ {
-			w.note("scale-out", "%s", w.launch(group, current).name)
+			w.note("scale-out", "%s", w.launch(group).name)
 		}
 	},
 	func(w *world) {
@@ -235,7 +228,7 @@ var events = []func(*world){
 		w.note("old manifest is put back", "%s", w.manifest.Short())
 	},
 	func(w *world) {
-		w.toOne("minion lies", func(n *simNode) bool { return n.role == "minion" && n.release == current && n.up }, w.makeUpLie)
+		w.toOne("minion lies", func(n *simNode) bool { return n.role == "minion" && n.up }, w.makeUpLie)
 	},
 }
 
@@ -281,7 +274,7 @@ func (w *world) stop(n *simNode) {
 }
 
 func (w *world) scaleIn(n *simNode) {
-	if n.ready() && n.up && n.release == current {
+	if n.ready() && n.up {
 		n.ends = time.Now().Add(w.between(15*time.Second, 2*time.Minute))
 	}
 }

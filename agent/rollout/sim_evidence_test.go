@@ -48,7 +48,7 @@ func (w *world) bootsFirst(group string) *simPublication {
 func (w *world) checkStable() {
 	for _, group := range w.founders {
 		lied := w.hadLiar && kindOf(group).Role != "master"
-		if p := w.bootsFirst(group); !w.mixed && !lied && !w.hasPassed(p, group) {
+		if p := w.bootsFirst(group); !lied && !w.hasPassed(p, group) {
 			w.violate(stableIsProved, "a new node of %s would boot %s", group, p.Short())
 		}
 	}
@@ -84,7 +84,7 @@ func (n *simNode) checkBoot(p *simPublication, view View) {
 	w, first := n.w, n.w.bootsFirst(n.group)
 	fallsForward := len(n.f.Memory.Failed) > 0 && p.Serial > first.Serial && p != n.last
 	ranBefore := n.accepted || len(w.live(func(o *simNode) bool { return !isWorker(o) && !isWorker(n) && o.last == p })) > 0
-	if !fallsForward || ranBefore || n.self.Manual || view.Stale || w.mixed {
+	if !fallsForward || ranBefore || n.self.Manual || view.Stale {
 		return
 	}
 
@@ -119,7 +119,7 @@ func (n *simNode) checkRetake(p *simPublication) {
 
 // checkEvidence is called after each tick.
 func (w *world) checkEvidence() {
-	for _, n := range w.live(func(n *simNode) bool { return n.release == current && n.accepted && n.started }) {
+	for _, n := range w.live(func(n *simNode) bool { return n.accepted && n.started }) {
 		tells := n.role == "master" && n.up && n.disturbed.IsZero() && time.Since(w.storeBack) > time.Minute
 		if tells && len(n.failedBoots) >= crashes && n.failedBoots[0] == n.failedBoots[crashes-1] && w.unbootable[n.failedBoots[0]].IsZero() {
 			w.unbootable[n.failedBoots[0]] = time.Now()
@@ -156,7 +156,7 @@ func (n *simNode) checkLateFault() {
 	}
 
 	shown := n.since.Add(c.delay)
-	covered := c.defect == badLater && shown.Sub(n.lastSound) < time.Hour && w.era == 0 && !w.mixed && n.lie == nil
+	covered := c.defect == badLater && shown.Sub(n.lastSound) < time.Hour && w.era == 0 && n.lie == nil
 	lost := !isWorker(n) && slices.ContainsFunc(w.nodes, func(o *simNode) bool { return time.Since(o.waitsTill) < forgetAfter })
 	undisturbed := min(time.Since(shown), time.Since(n.disturbed), time.Since(w.storeBack), time.Since(w.apiBack), time.Since(n.clumsyTill))
 	if covered && !lost && undisturbed > 10*time.Minute {

@@ -48,9 +48,8 @@ func (w *world) must(err error) {
 type observations struct {
 	exempt     bool // it may run what it runs although nobody has tried that
 	mayGoBack  bool
-	unanswered bool      // it goes ahead because the masters are of an earlier release
-	oldTurn    time.Time // of the request for which a master of release a5a9b47a gave it a turn
-	accepted   bool      // it has come up once
+	unattended bool // it is cut off, and goes ahead because a master has yet to report
+	accepted   bool // it has come up once
 	phase      Phase
 	disturbed  time.Time // when an event last hit it
 }
@@ -65,7 +64,7 @@ func (n *simNode) observeBoot(p *simPublication, view View) {
 	}
 	if n.last == nil || p.gives[n.group] != n.last.gives[n.group] {
 		blind := view.Stale && m.Kept.ID == ""
-		newKind := !n.w.passedAny(n.group) || n.w.mixed && p == n.w.bootsFirst(n.group) // released agents prove nothing
+		newKind := !n.w.passedAny(n.group)
 		n.exempt = len(m.Failed) > 0 || m.phase() == PhaseReturning || n.self.Manual || blind || newKind
 	}
 }
@@ -79,7 +78,7 @@ func (n *simNode) observeApply(p *simPublication, back bool) {
 		n.exempt = true
 	case n.f.Memory.phase() == PhaseTrying:
 		n.checkRetake(p)
-		n.exempt = !n.works() || n.sick || n.defect() != sound || n.unanswered || n.oldTurn.Equal(n.f.Memory.Trial.Request.Asked)
+		n.exempt = !n.works() || n.sick || n.defect() != sound || n.unattended
 		byHand := p.manual() || n.last.manual() // the operator has chosen the moment
 		if !w.record.Paused.IsZero() || !p.rollout.Open(time.Now()) && !byHand {
 			w.violate(obeysOperator, "%s tries %s", n.name, p.Short())
@@ -182,7 +181,7 @@ func (w *world) isHindered(role string) bool {
 
 // checkChange is called before a machine's components change.
 func (w *world) checkChange(n *simNode, p *simPublication, minor int) {
-	if n.release == current && n.last != nil && p.Serial < n.last.Serial && !n.mayGoBack {
+	if n.last != nil && p.Serial < n.last.Serial && !n.mayGoBack {
 		w.violate(neverOlder, "%s goes from %s to %s", n.name, n.last.Short(), p.Short())
 	}
 	for _, other := range w.live(func(other *simNode) bool { return other.accepted && minor != n.minor }) {
@@ -198,7 +197,7 @@ func (w *world) checkChange(n *simNode, p *simPublication, minor int) {
 func (w *world) checkAlways() {
 	var untried []*simNode
 	for _, n := range w.nodes {
-		counts := n.started && n.died.IsZero() && n.release == current && n.lie == nil && !n.exempt && n.ends.IsZero()
+		counts := n.started && n.died.IsZero() && n.lie == nil && !n.exempt && n.ends.IsZero()
 		if counts && !n.last.excused[n.role] && !w.passed[groupContent{n.group, n.last.gives[n.group]}] {
 			untried = append(untried, n)
 		}
@@ -261,7 +260,7 @@ func (w *world) bootSays(text string) bool {
 
 // owed returns a promise that the cluster has yet to keep, or nil.
 func (w *world) owed() *violation {
-	for _, n := range w.live(func(n *simNode) bool { return n.release == current && n.lie == nil }) {
+	for _, n := range w.live(func(n *simNode) bool { return n.lie == nil }) {
 		switch {
 		case !n.accepted && w.canBoot(n):
 			return &violation{becomesReady, fmt.Sprintf("%s is not ready: %v", n.name, n.f.boot.err)}
@@ -275,7 +274,7 @@ func (w *world) owed() *violation {
 		if !w.mustReach(role) {
 			continue
 		}
-		for _, n := range w.live(func(n *simNode) bool { return n.role == role && n.release == current }) {
+		for _, n := range w.live(func(n *simNode) bool { return n.role == role }) {
 			if n.sick || n.blocked && n.minor != newest.minor {
 				continue
 			}
@@ -315,7 +314,7 @@ func (w *world) canBoot(n *simNode) bool {
 	})
 }
 
-// mustReach reports whether the newest publication must reach all nodes of a role. Liars and released agents can hold their role up.
+// mustReach reports whether the newest publication must reach all nodes of a role. Liars can hold their role up.
 func (w *world) mustReach(role string) bool {
 	if w.bootSays("cannot be undone") {
 		return false
@@ -324,7 +323,7 @@ func (w *world) mustReach(role string) bool {
 	p := w.newest()
 	for _, r := range []string{"etcd", "master", role} {
 		holdsUp := func(n *simNode) bool {
-			return n.sick && !isWorker(n) || n.release != current && (n.role == r && !isWorker(n) || !n.works()) || n.lie != nil && (n.lie.Role == r || n.role == r)
+			return n.sick && !isWorker(n) || n.lie != nil && (n.lie.Role == r || n.role == r)
 		}
 		if slices.Contains(w.groups, r) && (!w.isSoundForRole(p, r) || p.excused[r] || slices.ContainsFunc(w.nodes, holdsUp)) {
 			return false

@@ -22,7 +22,6 @@ type simNode struct {
 	w           *world
 	name, role  string
 	group, zone string
-	release     release
 	lie         *Report   // what it reports instead of the truth
 	died        time.Time // or was stopped
 	stopped     bool
@@ -49,7 +48,6 @@ type simNode struct {
 	following, up     bool
 	attempts          int
 	nextTry, nextSync time.Time
-	old               releasedAgent
 
 	connection
 	observations
@@ -93,10 +91,6 @@ func (n *simNode) step(news bool) {
 	if scaledIn || n.defect() == kills && time.Since(n.since) >= tick {
 		n.w.note("machine dies", "%s", n.name)
 		n.w.terminate(n)
-		return
-	}
-	if n.release != current {
-		n.stepAsReleased()
 		return
 	}
 	if !n.up && !time.Now().Before(n.nextTry) {
@@ -228,7 +222,7 @@ func (n *simNode) run(p *simPublication, minor int) error {
 	if n.changes(p, minor) {
 		n.w.note("node changes", "%s runs %s with 1.%d %s", n.name, p.Short(), minor, n.f.Memory.phase())
 		n.w.checkChange(n, p, minor)
-		n.fromBoot, n.since, n.bootEra = !n.settled && n.release == current || !n.started, time.Now(), n.w.era
+		n.fromBoot, n.since, n.bootEra = !n.settled || !n.started, time.Now(), n.w.era
 	}
 	n.last, n.minor, n.started = p, minor, true
 	n.observeRun()

@@ -10,7 +10,7 @@ import (
 	"rekindle/internal/needs"
 )
 
-// mistake is a fault of an earlier release. The functions in this file put it back from outside, by changing what the real code is told.
+// mistake is a fault that the protocol could have. The functions in this file add it from outside, by changing what the real code is told.
 type mistake string
 
 const (
@@ -120,12 +120,12 @@ func (w *world) distort() {
 	w.write(r)
 }
 
-// skipsTurn reports whether the node takes a change for none. The released agent did so for static pods.
+// skipsTurn reports whether the node takes a change for none.
 func (n *simNode) skipsTurn(p *simPublication) bool {
 	return n.w.mistake == skipsTurn && p.gives[n.group].defect == crashLoop
 }
 
-// blamesBookkeeping returns the error that the released agent made of a failed request.
+// blamesBookkeeping returns an error that blames the publication for a failed request.
 func (n *simNode) blamesBookkeeping(back bool) error {
 	if n.w.mistake != blamesBookkeeping || back || isWorker(n) && n.w.apiWorks || n.w.storeWorks() && !n.clumsyBefore() {
 		return nil

@@ -19,9 +19,6 @@ var (
 	sought    = flag.String("find", "", "make TestSimulation stop at the first story that violates this invariant, and ignore the others")
 )
 
-// telling are seeds whose stories reach a rare rule. Each fails without that rule.
-var telling = []uint64{124, 181, 234}
-
 // simulate plays the story of one seed in virtual time, and adds what has occurred in it.
 func simulate(t *testing.T, seed uint64, m mistake, occurred map[string]int) (w *world) {
 	synctest.Test(t, func(t *testing.T) {
@@ -55,7 +52,6 @@ func TestSimulation(t *testing.T) {
 
 	var all []uint64
 	if *seedCount == 0 {
-		all = slices.Clone(telling)
 		for i := range max(uint64(len(scenes)), seeds/5) {
 			all = append(all, firstScene+i)
 		}
@@ -93,8 +89,7 @@ func mustOccur() []string {
 		"scale-out", "worker is lost", "server is lost", "all masters are lost", "agent is restarted", "reboot", "machine dies",
 		"outage of the store", "long outage of the store", "outage of the API", "long outage of the API", "report through the store",
 		"Save fails", "Settle fails", "Lock fails", "boot reads the mirror", "old manifest is put back", "minion lies",
-		"release a5a9b47a takes a publication", "release 1dc4a70 takes a publication", "released master gives a turn",
-		"released agent goes back", "agent restarts itself", "boot falls back",
+		"agent restarts itself", "boot falls back",
 		"node falls sick", "node is stopped", "scale-in", "group is emptied", "budget blocks", "outage during a boot",
 	}
 	for _, d := range defects {

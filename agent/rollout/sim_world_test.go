@@ -99,7 +99,6 @@ type world struct {
 	ledWith           int      // the serial of the last candidate that a leading master has seen
 	hadLiar, upgraded bool
 	tagged            bool // EC2 knows each role and pool
-	mixed             bool // agents of earlier releases have taken part
 
 	published []*simPublication
 	manifest  *simPublication // the newest, unless an old one was put back
@@ -198,11 +197,11 @@ func ofRole(role string) func(*simNode) bool { return func(n *simNode) bool { re
 func anyNode(*simNode) bool                  { return true }
 
 // launch starts a new machine.
-func (w *world) launch(group string, release release) *simNode {
+func (w *world) launch(group string) *simNode {
 	w.launched++
 	n := &simNode{w: w, name: fmt.Sprintf("%s-%02d", group, w.launched), role: kindOf(group).Role, group: group,
-		zone: pick(w, []string{"a", "b"}), release: release}
-	n.knewOf, w.mixed = w.ledWith, w.mixed || release != current
+		zone: pick(w, []string{"a", "b"})}
+	n.knewOf = w.ledWith
 	w.nodes = append(w.nodes, n)
 	n.startAgent()
 	return n
@@ -239,9 +238,6 @@ func (w *world) step() {
 			w.decide(n, n == leader)
 		}
 	}
-	if leader != nil && leader.release == releaseA5 {
-		w.scheduleAsReleased()
-	}
 	w.checkAlways()
 	w.checkEvidence()
 }
@@ -257,7 +253,7 @@ func (w *world) replaceMachines() {
 		if !l.replaces.ends.IsZero() { // a scale-in
 			return true
 		}
-		n := w.launch(l.replaces.group, current)
+		n := w.launch(l.replaces.group)
 		n.waitsTill = time.Now().Add(l.outage)
 		w.note("successor", "%s for %s", n.name, l.replaces.name)
 		return true

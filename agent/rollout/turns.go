@@ -27,7 +27,6 @@ func (d *decision) endTurns(name string) {
 		delete(role.Turns, node)
 		passed := r.Runs == turn.Publication || r.Unproved == turn.Publication && r.Soaks
 		foreseen := turn.Silent || d.Workers[node].Ending || d.Servers[node].Ending
-		first := turn.First || len(role.Tried) == 0 && role.Stable != turn.Publication // release 2c209649 does not set First
 		switch {
 		case turn.Yields:
 			role.Deferred[node] = d.now
@@ -38,7 +37,7 @@ func (d *decision) endTurns(name string) {
 			role.Tried = append(role.Tried, node)
 		case r.took() == turn.Publication && !slices.Contains(role.Inconclusive, node):
 			role.Inconclusive = append(slices.Clip(role.Inconclusive), node)
-		case !exists && !foreseen && first:
+		case !exists && !foreseen && turn.First:
 			role.Lost++
 			if role.Lost >= maxLost {
 				why := fmt.Sprintf("%d nodes vanished while they tried publication %s, last %s", role.Lost, turn.Publication, node)
@@ -97,8 +96,8 @@ func (d *decision) grantTurns(name string, wave *wave) {
 	}
 }
 
-// rank orders the nodes that ask. First come those that a master of an earlier release has told to restart, then those that are down.
-// A node that cannot start the probe's pod proves less than the others, so it follows them.
+// rank orders the nodes that ask for a turn. A node that restarts already comes first, because a damaged record may have lost its turn.
+// Nodes that are down come next. A node that cannot start the probe's pod proves less than the other nodes, so it follows them.
 func (r Report) rank() int {
 	switch {
 	case !r.Began.IsZero():
@@ -140,8 +139,6 @@ func (d *decision) forbidden(r Report) Answer {
 		return Answer{Waits: serversFirstText}
 	case request.Ahead && d.masterBehind() != "":
 		return Answer{Waits: d.masterBehind() + " must get the new version of Kubernetes first: run `systemctl restart rekindle` there, or terminate it"}
-	case r.Released && !d.Limits.Open(d.now): // later agents keep their own window
-		return Answer{Waits: windowText(d.Limits.Window)}
 	}
 	return Answer{}
 }

@@ -14,13 +14,12 @@ import (
 )
 
 // The annotations of a worker's Node. The leading master writes AnnotationTurn. The node writes the others, which its kubelet's
-// certificate allows. Release a5a9b47a knows all but AnnotationReport.
+// certificate allows.
 const (
-	AnnotationReport    = "rekindle/report"    // Report, without Request and Refused
-	AnnotationRestart   = "rekindle/restart"   // Request
-	AnnotationRefused   = "rekindle/refused"   // Verdict
-	AnnotationRestarted = "rekindle/restarted" // Request.Publication, once the node is healthy with it
-	AnnotationTurn      = "rekindle/turn"      // Reply
+	AnnotationReport  = "rekindle/report"  // Report, without Request and Refused
+	AnnotationRestart = "rekindle/restart" // Request
+	AnnotationRefused = "rekindle/refused" // Verdict
+	AnnotationTurn    = "rekindle/turn"    // Reply
 )
 
 // Reply is an Answer in a Node's annotation.
@@ -46,8 +45,6 @@ func replyTo(n *corev1.Node, request *Request) Reply {
 }
 
 const (
-	// answerTimeout is how long a worker waits for masters that do not answer at all, as those of release 1dc4a70.
-	answerTimeout = 5 * time.Minute
 	// postAfter is how long a worker that cannot reach an API server waits before it reports through the store.
 	postAfter = time.Minute
 
@@ -88,8 +85,7 @@ func (w *Worker) Report(ctx context.Context, l Link, own Report, v View) Answer 
 
 	w.unreachable = time.Time{}
 	reply := replyTo(l.Own, own.Request)
-	ignored := asks && reply == Reply{} && time.Since(own.Request.Asked) > answerTimeout
-	return Answer{Granted: !reply.Granted.IsZero() || ignored && !v.Record.Attended, Waits: reply.Waits}
+	return Answer{Granted: !reply.Granted.IsZero(), Waits: reply.Waits}
 }
 
 // reportCutOff reports for a node that cannot write to a Node.
@@ -130,10 +126,6 @@ func reportPatch(self *corev1.Node, own Report) object {
 	rest := own
 	rest.Request, rest.Refused = nil, nil
 	wanted := map[string]string{AnnotationReport: encode(&rest), AnnotationRestart: encode(own.Request), AnnotationRefused: encode(own.Refused)}
-	was := nodecontroller.Annotated[Request](self, AnnotationRestart)
-	if own.Request == nil && !replyTo(self, was).Granted.IsZero() && was.Publication == own.Runs {
-		wanted[AnnotationRestarted] = own.Runs
-	}
 
 	patch := object{}
 	for name, text := range wanted {

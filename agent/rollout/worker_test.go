@@ -21,21 +21,19 @@ func annotatedNode(annotations map[string]string) *corev1.Node {
 	return n
 }
 
-// Agents of release a5a9b47a read and write exactly these names and fields.
+// Agents of the last release read and write exactly these names and fields.
 func TestAnnotationsOfTheRelease(t *testing.T) {
 	at := time.Date(2026, 12, 21, 2, 0, 0, 0, time.UTC)
 	got := map[string]string{
-		AnnotationRestart:   encode(&Request{What: "kubelet.service", Publication: "a", Drain: true, AnyTime: true, Asked: at}),
-		AnnotationRefused:   encode(&Verdict{Publication: "a", Why: "b"}),
-		AnnotationTurn:      encode(&Reply{For: at, Waits: "b", Refused: "a", Since: at, Granted: at, Cordoned: true}),
-		AnnotationRestarted: "a",
+		AnnotationRestart: encode(&Request{What: "kubelet.service", Publication: "a", Drain: true, AnyTime: true, Asked: at}),
+		AnnotationRefused: encode(&Verdict{Publication: "a", Why: "b"}),
+		AnnotationTurn:    encode(&Reply{For: at, Waits: "b", Refused: "a", Since: at, Granted: at, Cordoned: true}),
 	}
 	want := map[string]string{
 		"rekindle/restart": `{"what":"kubelet.service","of":"a","drain":true,"anyTime":true,"asked":"2026-12-21T02:00:00Z"}`,
 		"rekindle/refused": `{"of":"a","why":"b"}`,
 		"rekindle/turn": `{"for":"2026-12-21T02:00:00Z","waits":"b","refused":"a","since":"2026-12-21T02:00:00Z",` +
 			`"granted":"2026-12-21T02:00:00Z","cordoned":true}`,
-		"rekindle/restarted": "a",
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -57,9 +55,8 @@ func TestReportPatch(t *testing.T) {
 		"first report": {own: Report{Runs: "a"}, want: object{AnnotationReport: runsA}},
 		"unchanged":    {has: waiting, own: Report{Runs: "a", Request: request}, want: object{}},
 		"withdrawn":    {has: waiting, own: Report{Runs: "a"}, want: object{AnnotationRestart: nil}},
-		"passed":       {has: inTurn, own: Report{Runs: "b"}, want: object{AnnotationReport: runsB, AnnotationRestart: nil, AnnotationRestarted: "b"}},
+		"passed":       {has: inTurn, own: Report{Runs: "b"}, want: object{AnnotationReport: runsB, AnnotationRestart: nil}},
 		"went back":    {has: inTurn, own: Report{Runs: "a", Refused: refusal}, want: object{AnnotationRestart: nil, AnnotationRefused: encode(refusal)}},
-		"no turn":      {has: waiting, own: Report{Runs: "b"}, want: object{AnnotationReport: runsB, AnnotationRestart: nil}},
 	}
 	for name, c := range cases {
 		c.own.Role = "minion"
@@ -105,17 +102,6 @@ func FuzzDecide(f *testing.F) {
 	})
 }
 
-// A worker goes ahead without an answer only if the masters are of a release that gives none.
-func TestAWorkerWaitsForMastersThatAttend(t *testing.T) {
-	l := Link{Registers: true, Own: annotatedNode(nil), Patch: func(context.Context, string, object) error { return nil }}
-	own := Report{Request: &Request{Publication: "b", Asked: time.Now().Add(-2 * answerTimeout)}}
-	for _, attended := range []bool{false, true} {
-		if got := new(Worker).Report(t.Context(), l, own, View{Record: Record{Attended: attended}}); got.Granted == attended {
-			t.Errorf("attended: %t, and the answer is %+v", attended, got)
-		}
-	}
-}
-
 func TestEC2OverridesTheKindThatANodeClaims(t *testing.T) {
 	n := annotatedNode(map[string]string{AnnotationReport: `{"role":"etcd","pool":"gpu","arch":"arm64"}`})
 	want := Kind{Role: "minion", Pool: "general", Arch: "amd64"}
@@ -123,5 +109,16 @@ func TestEC2OverridesTheKindThatANodeClaims(t *testing.T) {
 		Instances: map[string]nodecontroller.Identity{n.Name: {Role: want.Role, Pool: want.Pool, Arch: want.Arch}}}
 	if got := l.reports()[n.Name].kind(); got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// A worker that reaches an API server never goes ahead without an answer, whatever the record says about the masters.
+func TestAWorkerWaitsForAnAnswer(t *testing.T) {
+	l := Link{Registers: true, Own: annotatedNode(nil), Patch: func(context.Context, string, object) error { return nil }}
+	own := Report{Request: &Request{Publication: "b", Asked: time.Now().Add(-24 * time.Hour)}}
+	for _, attended := range []bool{false, true} {
+		if got := new(Worker).Report(t.Context(), l, own, View{Record: Record{Attended: attended}}); got.Granted {
+			t.Errorf("attended: %t: got %+v, want no turn", attended, got)
+		}
 	}
 }

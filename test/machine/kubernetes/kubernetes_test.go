@@ -313,7 +313,7 @@ func set(ctx context.Context, w *world, o cluster.Options) error {
 		var errs []error
 		for _, n := range all {
 			_, master := n.Labels[nodecontroller.LabelControlPlane]
-			if n.Status.Capacity.Pods().Value() != pods || !master && n.Annotations[rollout.AnnotationRestarted] == "" || n.Annotations[rollout.AnnotationTurn] != "" {
+			if n.Status.Capacity.Pods().Value() != pods || !master && n.Annotations[rollout.AnnotationReport] == "" || n.Annotations[rollout.AnnotationTurn] != "" {
 				errs = append(errs, fmt.Errorf("%s has room for %s pods, and %v", n.Name, n.Status.Capacity.Pods(), n.Annotations))
 			}
 		}
