@@ -73,7 +73,7 @@ INPUTS.ami-check        := packer
 # The quick packages of the test module that read files outside it, which Go's test cache does not track.
 BESIDE_UNITS := -count=1 ./tools/tiers ./machine/nspawn
 # These packages only compute, and the race detector would make their tests ten times slower.
-PURE := agent/config agent/plan internal/doctest operator/iam operator/move/convert
+PURE := agent/config agent/plan agent/rollout/simulation internal/doctest operator/iam operator/move/convert
 # Benchmark flags, for example: make bench-gossip BENCHFLAGS='--nodes 100,300'
 BENCHFLAGS ?=
 
@@ -262,7 +262,7 @@ test-versions: build ## rescue and restore the data of each supported etcd, and 
 	cd test && $(SCRATCH) $(GO) test -count=1 -v -timeout 30m -parallel 3 ./lab/versions -args -rounds $(or $(ROUNDS),100)
 
 test-rules: ## take each rule of evidence out of the roll-outs, and see their simulation fail
-	$(GO) test -count=1 -v -exec nice -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout -args -rules
+	$(GO) test -count=1 -v -exec nice -timeout 60m -run TestEachRuleIsNeeded ./agent/rollout/simulation -args -rules
 
 test-scripts: build ## test the commands on simulated nodes, with the slow scripts: roll-outs, rollbacks, older disks
 	cd test && $(PLAIN) -timeout 30m -count=1 -parallel 10 ./scripts

@@ -14,7 +14,7 @@ import (
 	"rekindle/agent/join"
 	"rekindle/agent/node"
 	"rekindle/agent/node/service"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 	"rekindle/agent/rollout/nextboot"
 	"rekindle/agent/status"
 	"rekindle/agent/status/metrics"
@@ -27,7 +27,7 @@ const (
 )
 
 // ErrRestart means that the caller must call Run again, for instance because a publication has changed the node's name.
-var ErrRestart = rollout.ErrRestart
+var ErrRestart = follower.ErrRestart
 
 // Options are set from the command line.
 type Options struct {

@@ -15,6 +15,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
@@ -45,7 +46,7 @@ func (a *Agent) bootUntilReady(ctx context.Context) error {
 
 		reason, _ := reasons.Of(err)
 		stage = fmt.Sprintf("trying again after %s: %s", reason, reasons.Message(err))
-		wait := sleep.Spread(sleep.Backoff(failures, firstPause, rollout.LongestPause(err)))
+		wait := sleep.Spread(sleep.Backoff(failures, firstPause, follower.LongestPause(err)))
 		a.Logger.Info("trying again", "pause", wait.Round(time.Millisecond))
 		select {
 		case <-ctx.Done():
@@ -79,7 +80,7 @@ func (a *Agent) attempt(ctx context.Context, stage string) (chosen bool, err err
 
 	booted := readiness.Boot{Cluster: n.Want.Cluster, Role: n.Want.Role, Instance: n.Facts.Instance.ID, Changes: len(n.Report.Changes)}
 	a.readiness.Booted(booted, timeline, a.rollouts.Queued(a.rollouts.On(n), err))
-	if err == nil || a.rollouts.Accepted() == n.Objects.Publication().ID { // otherwise the node does not run the publication until its turn
+	if err == nil || a.rollouts.Follower.Accepted() == n.Objects.Publication().ID { // otherwise the node does not run the publication until its turn
 		a.rollouts.Follower.Up()
 	}
 	complete := err == nil
@@ -105,7 +106,7 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 	a.services.Update(n, machine.StageLoaded)
 	a.bulletins.SetStore(n.Records, n.Facts.Instance.ID) // cluster.yaml may name another store
 	boot := machine.Boot{StoreAnswered: choice.StoreAnswered, OnlyAgent: a.chooser.Self.Running,
-		GoesBack: a.rollouts.Follower.FallsBack(), OnTrial: a.rollouts.Accepted() != n.Objects.Publication().ID}
+		GoesBack: a.rollouts.Follower.FallsBack(), OnTrial: a.rollouts.Follower.Accepted() != n.Objects.Publication().ID}
 
 	a.machine.Applying.Lock()
 	defer a.machine.Applying.Unlock()
@@ -133,7 +134,7 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 // checkTrueStore keeps a new server from using a store that the cluster does not run on.
 func (a *Agent) checkTrueStore(ctx context.Context, n *node.Node) error {
 	a.members.On(n).HeedReplica(ctx)
-	if !load.HoldsKeys(n.Role) || a.rollouts.Accepted() != "" || a.chooser.Self.Running {
+	if !load.HoldsKeys(n.Role) || a.rollouts.Follower.Accepted() != "" || a.chooser.Self.Running {
 		return nil
 	}
 	return a.members.Reconciler(n.Inputs).CheckStore(ctx, "main")
@@ -142,7 +143,7 @@ func (a *Agent) checkTrueStore(ctx context.Context, n *node.Node) error {
 // readAhead starts to read the plan's programs in the background. Only a machine's first boot does so: later boots find the blocks
 // loaded, and would share the volume's throughput with reads that they may not need.
 func (a *Agent) readAhead(want *plan.Plan, hardware facts.Machine) {
-	if a.hasReadAhead || a.Host.Simulated() || a.rollouts.Accepted() != "" {
+	if a.hasReadAhead || a.Host.Simulated() || a.rollouts.Follower.Accepted() != "" {
 		return
 	}
 	a.hasReadAhead = true

@@ -14,7 +14,9 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/choice"
+	"rekindle/agent/rollout/follower"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store/storekey"
 )
@@ -23,7 +25,7 @@ import (
 type Chooser struct {
 	*Loader
 	Bulletins *bulletin.Poster // gets the store as early as possible
-	Self      rollout.Self     // what the attempts have learned about the node
+	Self      choice.Node      // what the attempts have learned about the node
 }
 
 // Choice is what one boot attempt has loaded.
@@ -36,10 +38,10 @@ type Choice struct {
 }
 
 // Choose loads the publication that this node is to boot. With an error, only Choice.Chosen is valid.
-func (c *Chooser) Choose(ctx context.Context) (choice Choice, err error) {
+func (c *Chooser) Choose(ctx context.Context) (chosen Choice, err error) {
 	o, err := c.findStore(ctx)
 	if err != nil {
-		return choice, err
+		return chosen, err
 	}
 	if o.records.Store != nil {
 		o.records.Prefetch(ctx, storekey.Network, storekey.Keyring, storekey.Seeds)
@@ -48,27 +50,27 @@ func (c *Chooser) Choose(ctx context.Context) (choice Choice, err error) {
 		}
 	}
 	if c.Once || o.records.Store == nil {
-		choice.Node, err = c.loadNewest(ctx, o)
-		return choice, err
+		chosen.Node, err = c.loadNewest(ctx, o)
+		return chosen, err
 	}
 
 	o.records.Prefetch(ctx, storekey.Rollout, storekey.Running, storekey.Held)
 	newest, errNewest := c.openStore(ctx, o.clients, o.config, "")
 	if reason, _ := reasons.Of(errNewest); reasons.IsPermanent(errNewest) || reason == reasons.StoreUnreachable {
-		return choice, errNewest
+		return chosen, errNewest
 	}
-	view, errView := rollout.ReadView(ctx, newest, o.records)
-	choice.StoreAnswered = errNewest == nil && !view.Stale
+	view, errView := record.ReadView(ctx, newest, o.records)
+	chosen.StoreAnswered = errNewest == nil && !view.Stale
 	c.Rollouts.NoteAddons(view.Record)
-	if errView != nil && c.Rollouts.Accepted() == "" && choice.StoreAnswered {
-		return choice, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", errView))
+	if errView != nil && c.Rollouts.Follower.Accepted() == "" && chosen.StoreAnswered {
+		return chosen, reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", errView))
 	}
 
 	c.Self.Pool, c.Self.Arch = cmp.Or(c.Self.Pool, o.config.Pool), runtime.GOARCH
-	choice.Chosen = true
+	chosen.Chosen = true
 	var n *node.Node
 	var with string
-	err = c.Rollouts.Follower.Boot(ctx, view, &c.Self, func(id string) (rollout.Loaded, error) {
+	err = c.Rollouts.Follower.Boot(ctx, view, &c.Self, func(id string) (follower.Loaded, error) {
 		with = id
 		objects, err := newest, errNewest
 		hasManifests := newest == nil || !newest.State().Unverified
@@ -82,26 +84,26 @@ func (c *Chooser) Choose(ctx context.Context) (choice Choice, err error) {
 			n, err = c.loadFrom(ctx, o, objects)
 		}
 		if err != nil {
-			return rollout.Loaded{}, err
+			return follower.Loaded{}, err
 		}
 
-		return rollout.Loaded{Publication: objects.Publication(), Config: &n.Config, Instance: n.Facts.Instance.ID,
+		return follower.Loaded{Publication: objects.Publication(), Config: &n.Config, Instance: n.Facts.Instance.ID,
 			Server: HoldsKeys(n.Role), NewestIsManual: objects != newest && c.isManual(ctx, o, newest)}, nil
 	})
-	isNew := c.Rollouts.Accepted() == "" && !c.Self.Running
+	isNew := c.Rollouts.Follower.Accepted() == "" && !c.Self.Running
 	mayBeCutOff := n == nil || !sameEndpoints(&n.Config, o.config)
 	if isNew && with != "" && mayBeCutOff {
 		err = cmp.Or(c.checkBootEndpoints(ctx, o, with, n), err)
 	}
 	if err != nil {
-		return choice, err
+		return chosen, err
 	}
 
 	if n.Config.Store == o.config.Store { // a store that the cluster has left may never answer
-		choice.stableUnknown = errView
+		chosen.stableUnknown = errView
 	}
-	choice.Node = n
-	return choice, nil
+	chosen.Node = n
+	return chosen, nil
 }
 
 // isManual reports whether a publication, which may be nil, sets rollout.mode to restart for this node.
@@ -122,7 +124,7 @@ func (l *Loader) loadNewest(ctx context.Context, o origin) (*node.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if runs := l.Rollouts.Accepted(); runs != "" && l.Rollouts.Refuses(objects.Publication().ID) {
+	if runs := l.Rollouts.Follower.Accepted(); runs != "" && l.Rollouts.Follower.Refuses(objects.Publication().ID) {
 		if objects, err = l.openStore(ctx, o.clients, o.config, runs); err != nil {
 			return nil, err
 		}
@@ -159,11 +161,11 @@ func (c Choice) CheckRecordsRead(h *host.Host) error {
 	}
 
 	switch {
-	case rollout.IsOutage(c.stableUnknown):
+	case record.IsOutage(c.stableUnknown):
 		return reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the stable publication is unknown: %w", c.stableUnknown))
-	case rollout.IsOutage(n.RunsUnknown):
+	case record.IsOutage(n.RunsUnknown):
 		return reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("what the cluster runs is unknown: %w", n.RunsUnknown))
-	case rollout.IsOutage(n.NetworkUnknown):
+	case record.IsOutage(n.NetworkUnknown):
 		return reasons.Fail(reasons.StoreUnreachable, "", fmt.Errorf("the pod network's owner is unknown: %w", n.NetworkUnknown))
 	}
 	return nil

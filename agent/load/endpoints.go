@@ -9,14 +9,15 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/health/probe/reach"
 	"rekindle/agent/node"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status/reasons"
 )
 
 // EndpointHint is the remedy for a publication whose endpoints the node cannot reach.
 const EndpointHint = "let the node reach that endpoint (docs/guides/fips.md), or run `rekindle rollout undo`"
 
-// checkBootEndpoints returns rollout.ErrCutOff if a new node cannot come up with a publication's endpoints or proxy, and can fall back on
+// checkBootEndpoints returns follower.ErrCutOff if a new node cannot come up with a publication's endpoints or proxy, and can fall back on
 // a publication with other endpoints. Without this check the boot would wait for timeouts.etcd, and then assume an outage. n is nil if
 // the publication could not be loaded.
 func (c *Chooser) checkBootEndpoints(ctx context.Context, o origin, id string, n *node.Node) error {
@@ -33,7 +34,7 @@ func (c *Chooser) checkBootEndpoints(ctx context.Context, o origin, id string, n
 	services := []reach.Service{{Name: "the store", ForBoot: true, Ask: func(ctx context.Context, c *aws.Clients) error {
 		records, err := node.OpenRecords(o.config.Store, c.S3(cfg.AWS.Region), cfg)
 		if err == nil {
-			_, err = rollout.Read(ctx, records)
+			_, err = record.Read(ctx, records)
 		}
 		return err
 	}}}
@@ -54,7 +55,7 @@ func (c *Chooser) checkBootEndpoints(ctx context.Context, o origin, id string, n
 	if cfg.FIPS != o.config.FIPS {
 		setting = fmt.Sprintf("`fips: %t`", cfg.FIPS)
 	}
-	return reasons.Fail(reasons.ConfigInvalid, EndpointHint, fmt.Errorf("%w: with %s it loses %w", rollout.ErrCutOff, setting, lost))
+	return reasons.Fail(reasons.ConfigInvalid, EndpointHint, fmt.Errorf("%w: with %s it loses %w", follower.ErrCutOff, setting, lost))
 }
 
 // sameEndpoints reports whether two configurations lead the agent to the same endpoints, through the same proxy.

@@ -10,7 +10,7 @@ import (
 
 // Running loads the publication that the node runs, or the newest if the node runs none. It makes no plan.
 func (l *Loader) Running(ctx context.Context) (*node.Node, error) {
-	return l.Publication(ctx, l.Rollouts.Accepted())
+	return l.Publication(ctx, l.Rollouts.Follower.Accepted())
 }
 
 // Inspect loads the publication that the node runs, and makes its plan.

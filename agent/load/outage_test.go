@@ -21,6 +21,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/node/nodetest"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
@@ -171,7 +172,7 @@ func TestATurnWaitsForTheRunningVersions(t *testing.T) {
 	l := loaderInOutage(t, "minion", t.TempDir())
 	writeOn(t, l, "/etc/rekindle/env", "KUBERNETES_VERSION=1.36.4\n")
 
-	if _, err := l.Planned(t.Context(), "", nil); !rollout.IsOutage(err) {
+	if _, err := l.Planned(t.Context(), "", nil); !record.IsOutage(err) {
 		t.Errorf("got %v, want the store's failure", err)
 	}
 }

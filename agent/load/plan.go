@@ -7,6 +7,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
 )
@@ -42,7 +43,7 @@ func (l *Loader) Planned(ctx context.Context, id string, admit rollout.Admit) (*
 		return nil, n.NetworkUnknown
 	}
 	n.Want, err = l.Plan(ctx, n, admit)
-	if rollout.IsOutage(n.RunsUnknown) { // the trial would prove the publication without what the fallback holds back
+	if record.IsOutage(n.RunsUnknown) { // the trial would prove the publication without what the fallback holds back
 		return nil, fmt.Errorf("what the cluster runs is unknown: %w", n.RunsUnknown)
 	}
 	return n, err

@@ -10,7 +10,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/facts"
 	"rekindle/agent/node"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
@@ -102,7 +102,7 @@ func (l *Loader) CheckStore(ctx context.Context, n *node.Node) error {
 		err = errors.New(objects.State().Stale)
 	}
 	if err == nil {
-		_, err = rollout.ReadView(ctx, objects, n.Records)
+		_, err = record.ReadView(ctx, objects, n.Records)
 	}
 	return err
 }

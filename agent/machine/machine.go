@@ -9,6 +9,7 @@ import (
 	"rekindle/agent/load"
 	"rekindle/agent/node"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 )
 
 // Machine is the node as a roll-out sees it. All exported fields but Applying are required.
@@ -27,20 +28,20 @@ type Machine struct {
 	cloud reach.Watch // only check uses it
 }
 
-// ForRollouts returns m as a rollout.Machine. It may be called before m's fields are set.
-func (m *Machine) ForRollouts() rollout.Machine {
+// ForRollouts returns m as a follower.Machine. It may be called before m's fields are set.
+func (m *Machine) ForRollouts() follower.Machine {
 	return methods{prepare: m.prepare, apply: m.applyPublication, check: m.check}
 }
 
-// methods implements rollout.Machine. Putting Machine itself behind an interface would defeat the linker's dead code elimination
+// methods implements follower.Machine. Putting Machine itself behind an interface would defeat the linker's dead code elimination
 // (docs/decisions/005).
 type methods struct {
-	prepare func(context.Context, string) (rollout.Change, error)
+	prepare func(context.Context, string) (follower.Change, error)
 	apply   func(context.Context, string, bool) error
 	check   func(context.Context) []readiness.Failure
 }
 
-func (m methods) Prepare(ctx context.Context, id string) (rollout.Change, error) {
+func (m methods) Prepare(ctx context.Context, id string) (follower.Change, error) {
 	return m.prepare(ctx, id)
 }
 
@@ -56,7 +57,7 @@ func (m *Machine) Current() *node.Node {
 	return n
 }
 
-// check implements rollout.Machine.Check.
+// check implements follower.Machine.Check.
 func (m *Machine) check(ctx context.Context) []readiness.Failure {
 	n := m.Current()
 	return slices.Concat(m.Evidence(ctx, n), m.checkCloud(ctx, n))

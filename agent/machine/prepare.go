@@ -7,13 +7,13 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/etcdcheck"
 	"rekindle/agent/health/probe/reach"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 	"rekindle/agent/versions"
 )
 
-// prepare implements rollout.Machine.Prepare. It finds out what a publication would change, and fetches its assets. It works like a
+// prepare implements follower.Machine.Prepare. It finds out what a publication would change, and fetches its assets. It works like a
 // read-only command, so the status and the store stay as they are.
-func (m *Machine) prepare(ctx context.Context, id string) (change rollout.Change, err error) {
+func (m *Machine) prepare(ctx context.Context, id string) (change follower.Change, err error) {
 	now := m.Current()
 	ctx, cancel := context.WithTimeout(ctx, now.Config.Timeouts.Assets)
 	defer cancel()

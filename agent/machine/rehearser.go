@@ -9,6 +9,7 @@ import (
 	"rekindle/agent/apply"
 	"rekindle/agent/node"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 	"rekindle/agent/rollout/nextboot"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
@@ -24,7 +25,7 @@ type Rehearser struct {
 // rehearses reports whether this agent tries its next start. An agent that exits after its boot leaves that to the next agent.
 func (r *Rehearser) rehearses() bool { return !r.Once && r.Rehearsal.Load != nil }
 
-// BeforeBoot tries the files that have changed since the last start. Its only errors are rollout.ErrRestart and the end of ctx.
+// BeforeBoot tries the files that have changed since the last start. Its only errors are follower.ErrRestart and the end of ctx.
 func (r *Rehearser) BeforeBoot(ctx context.Context) error {
 	if !r.rehearses() {
 		r.Rehearsal.NoteStart(ctx)
@@ -33,8 +34,8 @@ func (r *Rehearser) BeforeBoot(ctx context.Context) error {
 	ctx = progress.WithWaits(ctx, r.Recorder)
 	defer progress.Waiting(ctx, "rehearsal", "the store to answer with the files that have changed since the last start")()
 
-	err := r.Rehearsal.BeforeBoot(ctx, r.Rollouts.Accepted())
-	if err != nil && ctx.Err() == nil && !errors.Is(err, rollout.ErrRestart) {
+	err := r.Rehearsal.BeforeBoot(ctx, r.Rollouts.Follower.Accepted())
+	if err != nil && ctx.Err() == nil && !errors.Is(err, follower.ErrRestart) {
 		r.Logger.Warn("cannot try the files that have changed since the last start", "error", err)
 		return nil
 	}

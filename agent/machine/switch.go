@@ -14,12 +14,13 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 	"rekindle/agent/rollout/sysctl"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
 )
 
-// applyPublication implements rollout.Machine.Apply. The services keep their settings until the machine has the new plan. The services
+// applyPublication implements follower.Machine.Apply. The services keep their settings until the machine has the new plan. The services
 // whose settings differ then restart.
 func (m *Machine) applyPublication(ctx context.Context, id string, back bool) error {
 	defer m.resyncIfChanged(m.Current())
@@ -39,7 +40,7 @@ func (m *Machine) applyPublication(ctx context.Context, id string, back bool) er
 	if err != nil && unchanged {
 		m.Loader.ReportPublication(was)
 		m.Resync()
-		return fmt.Errorf("%w; %w", err, rollout.ErrUnchanged)
+		return fmt.Errorf("%w; %w", err, follower.ErrUnchanged)
 	}
 	return err
 }
@@ -81,7 +82,7 @@ func (m *Machine) goForward(ctx context.Context, was *node.Node, id string) erro
 	}
 
 	if m.Services.NeedsRestart(next) {
-		return rollout.ErrRestart
+		return follower.ErrRestart
 	}
 	m.Services.Update(m.Current(), StagePlaced)
 	return nil
@@ -102,7 +103,7 @@ func (m *Machine) goBack(ctx context.Context, id string) (err error) {
 
 	m.Applier.restoreKernel(ctx, next)
 	if m.Services.NeedsRestart(next) {
-		return rollout.ErrRestart
+		return follower.ErrRestart
 	}
 
 	if from := was.Objects.Publication().ID; from != id {

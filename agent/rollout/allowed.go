@@ -17,22 +17,17 @@ import (
 	"rekindle/agent/etcd"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
 )
 
-// readRecordTimeout bounds reading the cluster's running versions. On timeout a node falls back to its own last versions.
-const readRecordTimeout = 2 * time.Second
-
-// slowRecordTimeout takes its place after a slow read. New masters and turns wait for the record, also from a store that is always slow.
-const slowRecordTimeout = 15 * time.Second
-
 // environmentPath is where the last plan left its versions.
 const environmentPath = "/etc/rekindle/env"
 
 // Admit is called with the running record before a plan for an API server is restricted. It returns why a new KMS key cannot be used.
-type Admit func(ctx context.Context, p Proposal, record versions.Record) error
+type Admit func(ctx context.Context, p Proposal, running versions.Record) error
 
 // Proposal is a node's configuration and its plan, before the cluster has restricted them.
 type Proposal struct {
@@ -63,27 +58,28 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 	_, api := node.OwnServer(want)
 	ran, ranKeys := r.lastApplied()
 	self := versions.Node{Instance: p.Instance, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
-	record, held, unknown := r.readRecords(ctx, p, ran, ranKeys)
+	running, held, unknown := r.readRecords(ctx, p, ran, ranKeys)
 	if unknown != nil {
 		r.Logger.Info("cannot read the cluster's running versions", "error", unknown)
 	} else if admit != nil {
-		r.saveLimits(ctx, p.Instance, record, held)
+		r.saveLimits(ctx, p.Instance, running, held)
 	}
-	if own := record.Servers[self.Instance]; record.EtcdUpgraded(self.Instance, ran.Etcd) && (r.Follower.served.Load() || servesEtcd(ctx, want)) {
+	if running.EtcdUpgraded(self.Instance, ran.Etcd) && (r.Follower.EtcdHasServed() || servesEtcd(ctx, want)) {
+		own := running.Servers[self.Instance]
 		own.Etcd = ran.Etcd // a trial has changed the data's format, so the version stays if the node goes back
-		record.Servers[self.Instance] = own
+		running.Servers[self.Instance] = own
 	}
-	if api && record.MovedIn && len(p.Config.Kubernetes.EncryptionKeys) > 0 {
+	if api && running.MovedIn && len(p.Config.Kubernetes.EncryptionKeys) > 0 {
 		self.Moving = mayHaveForeignServers(ctx, p.Records, ran)
 	}
 	if api && admit != nil {
-		self.KeyError = admit(ctx, p, record)
+		self.KeyError = admit(ctx, p, running)
 	}
-	if self.KeyError != nil && len(record.Servers) == 0 { // a new cluster waits instead of storing plain Secrets
+	if self.KeyError != nil && len(running.Servers) == 0 { // a new cluster waits instead of storing plain Secrets
 		return Allowance{}, reasons.Fail(reasons.ChangeRefused, "correct kubernetes.encryptionKeys or the key policy: see docs/guides/encrypt.md", self.KeyError)
 	}
 	allowed := p.Config
-	refused, err := record.Restrict(&allowed, self)
+	refused, err := running.Restrict(&allowed, self)
 	if err != nil {
 		return Allowance{}, reasons.Fail(reasons.ConfigInvalid, "", err)
 	}
@@ -138,7 +134,7 @@ func (r *Coordinator) showRefused(refused []error) {
 
 // mayHaveForeignServers reports whether old masters still take part in etcd. If that is unknown, the node goes on as it did.
 func mayHaveForeignServers(ctx context.Context, records store.Store, ran versions.Server) bool {
-	ctx, cancel := context.WithTimeout(ctx, readRecordTimeout)
+	ctx, cancel := context.WithTimeout(ctx, record.ReadTimeout)
 	defer cancel()
 	lineage, _, err := etcd.ReadLineage(ctx, records, "main")
 	if err != nil {
@@ -151,48 +147,49 @@ func servesEtcd(ctx context.Context, want *plan.Plan) bool {
 	return slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return etcd.Healthy(ctx, member) == nil })
 }
 
-// ExpectSlowStore gives the next read of the record the longer time limit. A Coordinator that reads only once would never get it.
+// ExpectSlowStore gives the next read of the record the longer time limit. It is for a Coordinator that reads only once, and so
+// cannot learn that the store is slow.
 func (r *Coordinator) ExpectSlowStore() { r.slowStore.Store(true) }
 
 func (r *Coordinator) recordTimeout() time.Duration {
 	if r.slowStore.Load() {
-		return slowRecordTimeout
+		return record.SlowReadTimeout
 	}
-	return readRecordTimeout
+	return record.ReadTimeout
 }
 
-// readRecords reads both records of what the cluster runs, at the same time. With an error they are this node's fallbacks.
+// readRecords reads both records of what the cluster runs, at the same time. With an error it returns this node's fallbacks.
 func (r *Coordinator) readRecords(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, versions.Held, error) {
 	began := time.Now()
 	var held versions.Held
 	var heldUnknown error
 	var reading sync.WaitGroup
 	reading.Go(func() { held, heldUnknown = r.readHeld(ctx, p) })
-	record, unknown := r.readRecord(ctx, p, ran, keys)
+	running, unknown := r.readRecord(ctx, p, ran, keys)
 	reading.Wait()
-	r.slowStore.Store(time.Since(began) >= readRecordTimeout)
+	r.slowStore.Store(time.Since(began) >= record.ReadTimeout)
 
 	if unknown == nil {
-		held = held.For(record)
+		held = held.For(running)
 	}
-	return record, held, cmp.Or(heldUnknown, unknown)
+	return running, held, cmp.Or(heldUnknown, unknown)
 }
 
 // readRecord reads the rollout record. If the store is unavailable, it falls back to this node's last versions and limits.
 func (r *Coordinator) readRecord(ctx context.Context, p Proposal, ran versions.Server, keys []string) (versions.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.recordTimeout())
 	defer cancel()
-	record, err := versions.Read(ctx, p.Records)
+	running, err := versions.Read(ctx, p.Records)
 
-	// A denial may also be a missing record without list permission, so the node follows its configuration, within the limits that it
-	// has read before. One that encrypts Secrets has written the record before.
+	// A denial may also mean a missing record without list permission. The node then follows its configuration, within the limits
+	// that it has read before. A node that encrypts Secrets has written the record, so the record is not missing there.
 	if aws.Denied(err) && ran.Encryption == "" {
 		return r.withLimits(p.Instance, versions.Record{}), err
 	}
 	if err != nil && ran.Kubernetes != "" {
 		return r.withLimits(p.Instance, versions.Fallback(p.Instance, ran, keys)), err
 	}
-	return record, err
+	return running, err
 }
 
 // lastApplied returns the versions and encryption keys of the last applied plan, or those that the image was built with.
@@ -219,10 +216,10 @@ func (r *Coordinator) lastApplied() (s versions.Server, keys []string) {
 // reserveTimeout limits the test of a new KMS key and its entry in the store.
 const reserveTimeout = 20 * time.Second
 
-// ReserveKey tests the key that the configuration newly encrypts Secrets with, if there is one, and records it in the store. All masters switch
+// ReserveKey tests a new KMS key for Secrets, if the configuration has one, and records the key in the store. All masters switch
 // keys at about the same time, so a wrong ARN or a missing permission would otherwise stop all writes of Secrets.
-func ReserveKey(ctx context.Context, p Proposal, record versions.Record) error {
-	key := record.NewKey(p.Config.Kubernetes)
+func ReserveKey(ctx context.Context, p Proposal, running versions.Record) error {
+	key := running.NewKey(p.Config.Kubernetes)
 	if key == "" {
 		return nil
 	}

@@ -12,8 +12,8 @@ import (
 	"rekindle/agent/versions"
 )
 
-// readHeld reads what running pods hold. A node that finds no record relies on what it has
-// read before. The error is that of an outage.
+// readHeld reads the settings that running pods depend on. A node that finds no record relies on what it has read before. An
+// error means an outage.
 func (r *Coordinator) readHeld(ctx context.Context, p Proposal) (versions.Held, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.recordTimeout())
 	defer cancel()
@@ -25,7 +25,7 @@ func (r *Coordinator) readHeld(ctx context.Context, p Proposal) (versions.Held, 
 	if aws.Denied(err) || errors.Is(err, versions.ErrDamaged) {
 		err = nil
 	}
-	return r.savedLimits(p.Instance).Held, err
+	return r.readLimits(p.Instance).Held, err
 }
 
 // errNotInForce means that the control plane does not run with the node's plan yet.
@@ -43,8 +43,8 @@ func (r *Coordinator) recordHeld(ctx context.Context, n Local) error {
 	return nil
 }
 
-// forgetOverridden drops the recorded settings if the operator has deleted the record of what runs. It has to come before that record
-// is written again, or the old settings would be in force again.
+// forgetOverridden drops the recorded settings if the operator has deleted the record of running versions. It must run before
+// that record is written again, or the old settings would stay in force.
 func (r *Coordinator) forgetOverridden(ctx context.Context, n Local) error {
 	if n.live == nil {
 		return nil
@@ -99,7 +99,7 @@ func (r *Coordinator) writeHeld(ctx context.Context, n Local) error {
 // runsItsPlan reports whether the control plane is healthy, and its restart was not postponed.
 func (r *Coordinator) runsItsPlan(ctx context.Context, n Local) bool {
 	if r.Once {
-		return true // it has applied all, and waits for no pod
+		return true // `run --once` has applied everything, and waits for no pod
 	}
 
 	manifest, err := r.Host.Read(plan.APIServerManifest)

@@ -6,38 +6,35 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"rekindle/agent/apply"
 	"rekindle/agent/health/readiness"
+	"rekindle/agent/rollout/record"
+	"rekindle/agent/rollout/restartlock"
+	"rekindle/agent/rollout/watch"
+	"rekindle/agent/store"
 	"rekindle/internal/sleep"
 )
 
-// restart is a worker's wish to restart units for another cause than a publication, such as a renewed CA or changed user-data.
-type restart struct {
-	request *Request
-	answer  atomic.Pointer[Answer]
-	begun   atomic.Bool // a resync has been asked to use the turn
-	failed  atomic.Bool
-}
-
 // LockFunc adapts a function to apply.RestartLock. A method on Coordinator would work too, but putting it behind an interface defeats the
 // linker's dead code elimination (docs/decisions/005).
-type LockFunc func(ctx context.Context, what []string) (releaseFunc, error)
+type LockFunc func(ctx context.Context, what []string) (restartlock.Release, error)
 
 // Take implements apply.RestartLock.
-func (t LockFunc) Take(ctx context.Context, what []string) (releaseFunc, error) { return t(ctx, what) }
+func (t LockFunc) Take(ctx context.Context, what []string) (restartlock.Release, error) {
+	return t(ctx, what)
+}
 
 // everywhere are the units that run on every node.
 var everywhere = []string{"containerd.service", "kubelet.service"}
 
 // RestartLock returns the lock for the apply engine. Servers take the lock in the store, and workers ask for a turn.
 func (r *Coordinator) RestartLock(n Local) apply.RestartLock {
-	return LockFunc(func(ctx context.Context, what []string) (releaseFunc, error) {
+	return LockFunc(func(ctx context.Context, what []string) (restartlock.Release, error) {
 		free := func(context.Context, error) error { return nil }
-		if r.Follower.restartsFreely.Load() {
+		if r.Follower.RestartsFreely() {
 			return free, nil
 		}
 		if !slices.ContainsFunc(what, func(name string) bool { return !slices.Contains(everywhere, name) }) {
@@ -57,11 +54,11 @@ func (r *Coordinator) RestartLock(n Local) apply.RestartLock {
 		}
 
 		lock := r.newLock(n)
-		lock.before = func(ctx context.Context) error { return r.backUpBeforeUpgrade(ctx, n) }
+		lock.Before = func(ctx context.Context) error { return r.backUpBeforeUpgrade(ctx, n) }
 		done, err := lock.Take(ctx, what)
 		if errors.Is(err, apply.ErrQueued) {
 			r.Spawn(func(ctx context.Context) {
-				if sleep.About(ctx, turnRetry) == nil {
+				if sleep.About(ctx, restartlock.RetryAfter) == nil {
 					r.Resync()
 				}
 			})
@@ -70,35 +67,30 @@ func (r *Coordinator) RestartLock(n Local) apply.RestartLock {
 	})
 }
 
-// MustRestart reports whether a restart cannot be left for later: the node goes back, or a new agent goes on with its turn.
-func (f *Follower) MustRestart() bool { return f.goesBack.Load() || f.InTurn() && !f.up.Load() }
-
 // askToRestart asks for a turn through the Follower. It does not wait: the answer triggers another resync.
-func (r *Coordinator) askToRestart(ctx context.Context, n Local, what []string) (releaseFunc, error) {
+func (r *Coordinator) askToRestart(ctx context.Context, n Local, what []string) (restartlock.Release, error) {
 	f := r.Follower
-	wanted := Request{What: strings.Join(what, ", "), Publication: n.objects.Publication().Short(), Drain: r.NeedsDrain(n), AnyTime: true}
-	waiting := f.restart.Load()
-	if waiting == nil || wanted.renewed(waiting.request) != waiting.request {
-		waiting = &restart{request: wanted.renewed(nil)}
-		waiting.answer.Store(&Answer{Waits: unanswered})
-		f.restart.Store(waiting)
+	wanted := record.Request{What: strings.Join(what, ", "), Publication: n.objects.Publication().Short(),
+		Drain: r.NeedsDrain(n), AnyTime: true}
+	waiting, isNew := f.AskToRestart(wanted)
+	if isNew {
 		r.nudge()
 	}
-	if answer := waiting.answer.Load(); !answer.Granted {
-		waiting.begun.Store(false)
+	if answer := waiting.Answer(); !answer.Granted {
+		waiting.Postpone()
 		return nil, fmt.Errorf("%w: %s", apply.ErrQueued, answer.Waits)
 	}
 
 	recovered := r.baseline(ctx, n)
 	return func(ctx context.Context, failed error) (err error) {
 		if failed == nil {
-			err = awaitSettled(ctx, recovered, n.timeouts.Unit, nil)
+			err = restartlock.AwaitSettled(ctx, recovered, n.timeouts.Unit, nil)
 		}
 		if failed != nil || err != nil { // the node keeps its turn, which stops the others
-			waiting.failed.Store(true)
+			waiting.Fail()
 			return err
 		}
-		f.restart.CompareAndSwap(waiting, nil)
+		f.EndRestart(waiting)
 		r.nudge()
 		return nil
 	}, nil
@@ -117,14 +109,14 @@ func (r *Coordinator) NeedsDrain(n Local) bool {
 
 // baseline returns a check, for after a restart, that nothing fails that works now.
 func (r *Coordinator) baseline(ctx context.Context, n Local) func(context.Context) error {
-	exempt := components(n.evidence(ctx)) // a probe that was skipped may fail when it is repeated
+	exempt := watch.Components(n.evidence(ctx)) // a probe that was skipped may fail when it is repeated
 	return func(ctx context.Context) error {
-		failures := without(n.failures(ctx), exempt...)
+		failures := watch.Without(n.failures(ctx), exempt...)
 		if r.Ending.Load() { // the node starts no more pods, so their results would never come
 			failures = slices.DeleteFunc(failures, func(f readiness.Failure) bool { return f.Unknown })
 		}
 		if len(failures) > 0 {
-			return errors.New(explain(failures))
+			return errors.New(watch.Explain(failures))
 		}
 		return nil
 	}
@@ -134,7 +126,7 @@ func (r *Coordinator) baseline(ctx context.Context, n Local) func(context.Contex
 // node may need maintenance to free space in a full database.
 func (r *Coordinator) MaintenanceLock(n Local) apply.RestartLock {
 	lock := r.newLock(n)
-	lock.others = func(ctx context.Context) error { return n.members().CheckQuorum(ctx) }
+	lock.Others = func(ctx context.Context) error { return n.members().CheckQuorum(ctx) }
 	return lock
 }
 
@@ -149,4 +141,20 @@ func (r *Coordinator) RestartUnit(ctx context.Context, n Local, unit string) err
 	}
 	err := r.Units.Do(ctx, "restart", unit)
 	return errors.Join(err, done(ctx, err))
+}
+
+func (r *Coordinator) newLock(n Local) *restartlock.Lock {
+	maxWait := restartlock.MaxWait
+	if r.Once {
+		maxWait = 0
+	}
+	lock := store.NewLock(n.records, restartlock.Key, n.instance, r.Logger)
+	lock.Observed = &r.turn
+	return &restartlock.Lock{MaxWait: maxWait, Lease: lock, Retired: r.Retired,
+		Health:   func(ctx context.Context) error { return r.Healthy(ctx, n) },
+		Others:   func(ctx context.Context) error { return r.checkRestart(ctx, n) },
+		Baseline: func(ctx context.Context) func(context.Context) error { return r.baseline(ctx, n) },
+		Mark:     func(ctx context.Context, what string) error { return r.mark(ctx, n, what) },
+		Limit:    n.timeouts.Unit,
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rekindle/agent/aws"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/versions"
 )
 
@@ -29,13 +30,13 @@ func (r *Coordinator) checkRollout(ctx context.Context, n Local) error {
 	if r.Healthy(ctx, n) != nil {
 		return nil
 	}
-	record, err := versions.Read(ctx, n.records)
+	running, err := versions.Read(ctx, n.records)
 	if err != nil && !aws.Denied(err) { // without read permission, rely on the quorum check alone
 		return err
 	}
 	own := n.instance
-	for _, id := range slices.Sorted(maps.Keys(record.Servers)) {
-		if s := record.Servers[id]; id != own && s.Restarting != "" && time.Since(s.Seen) < markTTL {
+	for _, id := range slices.Sorted(maps.Keys(running.Servers)) {
+		if s := running.Servers[id]; id != own && s.Restarting != "" && time.Since(s.Seen) < markTTL {
 			return fmt.Errorf("%s has restarted %s and is not healthy yet: if this persists, fix it, revert the change, or terminate it", id, s.Restarting)
 		}
 	}
@@ -45,4 +46,9 @@ func (r *Coordinator) checkRollout(ctx context.Context, n Local) error {
 // MayRestart reports whether this server is healthy, and no other one is down since its restart.
 func (r *Coordinator) MayRestart(ctx context.Context, n Local) bool {
 	return r.Healthy(ctx, n) == nil && r.checkRollout(ctx, n) == nil
+}
+
+// Healthy checks the local components that other nodes depend on: the etcd members and the API server.
+func (r *Coordinator) Healthy(ctx context.Context, n Local) error {
+	return readiness.Serves(ctx, r.Base, n.want)
 }

@@ -5,37 +5,63 @@ import (
 	"log/slog"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"rekindle/agent/assets"
 	"rekindle/agent/aws"
+	"rekindle/agent/controlplane/nodecontroller"
+	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
+	"rekindle/agent/rollout/decision"
+	"rekindle/agent/rollout/masters"
+	"rekindle/agent/rollout/record"
 	"rekindle/internal/human"
 	"rekindle/internal/pace"
 )
 
-var (
-	// A server decides every idlePause, which costs three requests to the store and bounds how soon it notices a publication. For
-	// busyFor after any progress it decides every busyPause, which adds to every turn.
-	idlePause = pace.Scaled(5 * time.Second)
-	busyPause = time.Second
-	busyFor   = time.Minute
+// NoteAddons updates r.Addons from a record. A record without a stable publication of the masters changes nothing.
+func (r *Coordinator) NoteAddons(rollouts record.Record) {
+	was, _, _ := r.Addons.Get()
+	if id := rollouts.ForAddons(); id != "" && id != was {
+		r.Addons.Set(id, nil)
+	}
+}
 
-	// restPause applies to a server with nothing to do while another one leads. That one notices a publication, and gossip tells the rest.
-	restPause = pace.Scaled(30 * time.Second)
+// Observe implements nodecontroller.Observing.
+func (r *Coordinator) Observe(ctx context.Context, client *kube.Client, all map[string]*corev1.Node,
+	instances map[string]nodecontroller.Identity) {
+	r.nodeView.Store(&masters.NodeView{API: masters.LiveNodes{Client: client}, Nodes: all, Instances: instances, Ended: ctx.Done()})
+}
 
-	decideTimeout = 30 * time.Second
-)
+// leading returns nil unless this master leads.
+func (r *Coordinator) leading() *masters.NodeView {
+	l := r.nodeView.Load()
+	if l == nil {
+		return nil
+	}
+	select {
+	case <-l.Ended:
+		return nil
+	default:
+		return l
+	}
+}
 
-// server is the state of keepRecord.
+// restPause applies to a server with nothing to do while another master leads. The leading master notices a publication, and gossip tells
+// the other servers.
+var restPause = pace.Scaled(30 * time.Second)
+
+// server is the state of decideLoop.
 type server struct {
 	*Coordinator
 	manifest *assets.Follower
 	failing  bool // the last decision failed
 }
 
-// keepRecord decides again and again, until ctx ends. Every server does, so servers roll out without an API server. Only the leading
+// decideLoop decides until ctx ends. Every server runs the loop, so servers roll out without an API server. Only the leading
 // master knows the workers.
-func (r *Coordinator) keepRecord(ctx context.Context) {
+func (r *Coordinator) decideLoop(ctx context.Context) {
 	n := r.current()
 	options, err := n.storeOptions()
 	if err != nil {
@@ -48,11 +74,11 @@ func (r *Coordinator) keepRecord(ctx context.Context) {
 		own, reported, _ := r.own.Get()
 		current, applied, _ := r.Current.Get()
 		n := r.On(current)
-		record, err := s.decide(ctx, n, own)
+		rollouts, err := s.decide(ctx, n, own)
 		if ctx.Err() != nil {
 			return
 		}
-		s.announce(current, record, err)
+		s.announce(current, rollouts, err)
 
 		for since, rests := time.Now(), true; rests; {
 			select {
@@ -62,20 +88,20 @@ func (r *Coordinator) keepRecord(ctx context.Context) {
 				rests = false
 			case <-applied:
 				rests = false
-			case <-time.After(record.NextDecision()):
-				rests = err == nil && time.Since(since) < restPause && s.mayRest(n, record, own)
+			case <-time.After(masters.NextDecision(rollouts)):
+				rests = err == nil && time.Since(since) < restPause && s.mayRest(n, rollouts, own)
 			}
 		}
 	}
 }
 
 // mayRest reports whether all roles are stable, and a healthy master other than this one has read the same record.
-func (s *server) mayRest(n Local, record Record, own Report) bool {
-	if s.leading() != nil || own.Request != nil || !record.Attended {
+func (s *server) mayRest(n Local, rollouts record.Record, own record.NodeReport) bool {
+	if s.leading() != nil || own.Request != nil || !rollouts.Attended {
 		return false
 	}
-	for _, role := range record.Roles {
-		if role.State != Stable {
+	for _, role := range rollouts.Roles {
+		if role.State != record.Stable {
 			return false
 		}
 	}
@@ -86,7 +112,7 @@ func (s *server) mayRest(n Local, record Record, own Report) bool {
 		if !p.IsLiveMaster() || p.Instance == n.instance {
 			continue
 		}
-		if p.API != peer.Healthy || p.Rollout != record.Revision {
+		if p.API != peer.Healthy || p.Rollout != rollouts.Revision {
 			return false
 		}
 		watched = true
@@ -94,21 +120,11 @@ func (s *server) mayRest(n Local, record Record, own Report) bool {
 	return watched
 }
 
-// NextDecision returns how soon a server decides again if its own report does not change.
-func (r Record) NextDecision() time.Duration {
-	for _, role := range r.Roles {
-		if time.Since(role.Since) < busyFor && role.State != Stable {
-			return busyPause
-		}
-	}
-	return idlePause
-}
-
-// decide gives the Keeper what this server knows.
-func (s *server) decide(ctx context.Context, n Local, own Report) (Record, error) {
-	in := Round{Seen: Seen{Instance: n.instance, Own: own, Limits: n.limits}, Records: n.records, Led: s.leading(),
+// decide gives the Decider what this server knows.
+func (s *server) decide(ctx context.Context, n Local, own record.NodeReport) (record.Record, error) {
+	in := masters.Round{Input: decision.Input{Instance: n.instance, Own: own, Limits: n.limits}, Records: n.records, Leading: s.leading(),
 		Newest: func(ctx context.Context) assets.Publication { return s.newest(ctx, n) }}
-	if p := n.objects.Publication(); p.Short() == own.took() {
+	if p := n.objects.Publication(); p.Short() == own.Took() {
 		in.Runs, in.Storage = p, human.When(n.runs.Kubernetes != "", n.storage)
 	}
 	peers, _, _ := s.Others.Get()
@@ -117,17 +133,18 @@ func (s *server) decide(ctx context.Context, n Local, own Report) (Record, error
 		in.Dead[p.Instance] = p.State == peer.Dead || p.State == peer.Left
 	}
 
-	first, was := s.keeper.decided.Load() == nil, s.keeper.Answer(own.Request)
-	record, err := s.keeper.Decide(ctx, in)
-	if first || s.keeper.Answer(own.Request) != was {
+	_, hasDecided := s.decider.Last()
+	was := s.decider.Answer(own.Request)
+	rollouts, err := s.decider.Decide(ctx, in)
+	if !hasDecided || s.decider.Answer(own.Request) != was {
 		s.nudge()
 	}
-	return record, err
+	return rollouts, err
 }
 
 // newest returns the store's newest publication, or the zero value if that is unknown.
 func (s *server) newest(ctx context.Context, n Local) assets.Publication {
-	if n.objects.State().Unverified { // it would have to be listed each time; a resync notices a manifest
+	if n.objects.State().Unverified { // a store without a manifest would be listed each time
 		return *s.looked.Load()
 	}
 	objects, err := s.manifest.Current(ctx)
@@ -138,20 +155,21 @@ func (s *server) newest(ctx context.Context, n Local) assets.Publication {
 }
 
 // announce tells the other nodes and this node's other loops what the server has found.
-func (s *server) announce(current *node.Node, record Record, err error) {
-	n, stable, doubt := s.On(current), current, error(nil)
-	was, _, doubted := s.Stable.Get()
-	switch id := record.Roles[n.want.Role].Stable; {
+func (s *server) announce(current *node.Node, rollouts record.Record, err error) {
+	n, stable, unknown := s.On(current), current, error(nil)
+	was, _, wasUnknown := s.Stable.Get()
+	switch id := rollouts.Roles[n.want.Role].Stable; {
 	case err != nil && !aws.Denied(err):
-		doubt = err
-		if s.Follower.InTurn() || was == nil && s.keeper.decided.Load() != nil {
+		unknown = err
+		_, hasDecided := s.decider.Last()
+		if s.Follower.InTurn() || was == nil && hasDecided {
 			stable = nil
 		}
 	case id != "" && id != n.objects.Publication().Short() && !n.objects.State().Unverified:
 		stable = nil
 	}
-	if stable != was || (doubt == nil) != (doubted == nil) {
-		s.Stable.Set(stable, doubt)
+	if stable != was || (unknown == nil) != (wasUnknown == nil) {
+		s.Stable.Set(stable, unknown)
 	}
 
 	if err != nil {
@@ -162,7 +180,7 @@ func (s *server) announce(current *node.Node, record Record, err error) {
 		return
 	}
 	s.failing = false
-	if revision, _, _ := s.Revision.Get(); revision != record.Revision {
-		s.Revision.Set(record.Revision, nil)
+	if revision, _, _ := s.Revision.Get(); revision != rollouts.Revision {
+		s.Revision.Set(rollouts.Revision, nil)
 	}
 }

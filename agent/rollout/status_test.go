@@ -1,10 +1,15 @@
 package rollout
 
 import (
+	"context"
 	"path/filepath"
 	"testing"
 
 	"rekindle/agent/node"
+	"rekindle/agent/rollout/choice"
+	"rekindle/agent/rollout/follower"
+	"rekindle/agent/rollout/memory"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 )
@@ -14,12 +19,16 @@ func TestPostponedRestartIsNotShownInTurn(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "status.json")
 	recorder := status.NewRecorder(path, "v1", nil)
 	t.Cleanup(func() { _ = recorder.Close() })
-	r := &Coordinator{Base: &node.Base{Recorder: recorder}, Follower: &Follower{}}
+	r := &Coordinator{Base: &node.Base{Recorder: recorder}}
 	r.queued.Store(new("another master restarts"))
 
 	for _, inTurn := range []bool{false, true, false} {
-		r.Follower.inTurn.Store(inTurn)
-		r.show(shown{warnings: map[reasons.Reason][]string{}})
+		r.Follower = &follower.Follower{Save: func(context.Context, memory.Memory) error { return nil }}
+		if inTurn {
+			r.Follower.Memory.Trial = &memory.Trial{Phase: memory.PhaseTrying}
+		}
+		r.Follower.Choose(t.Context(), record.View{}, choice.Node{})
+		r.show(follower.Status{Warnings: map[reasons.Reason][]string{}})
 		got, err := status.Read(path)
 		if err != nil {
 			t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/internal/human"
 	"rekindle/internal/osfile"
 	"rekindle/operator/directory"
@@ -57,7 +57,7 @@ func (f *bundleFlags) run(c *cobra.Command, dir string) (err error) {
 	if err != nil {
 		return exit{exitUsage, fmt.Errorf("nothing was written: %w", err)}
 	}
-	options, err := f.options(rollout.Record{}, c.ErrOrStderr())
+	options, err := f.options(record.Record{}, c.ErrOrStderr())
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/pki"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/internal/human"
 	"rekindle/operator/move"
@@ -86,12 +86,12 @@ and --life at least pki.life.`,
 func warnOfPendingRestarts(ctx context.Context, records store.Records, w io.Writer) {
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
-	record, err := rollout.Read(ctx, records)
+	rollouts, err := record.Read(ctx, records)
 	if err != nil {
 		fmt.Fprintf(w, "warning: cannot check whether nodes still wait for a restart: %v\n", err)
 	}
 
-	if pending := record.PendingRestarts(); pending.Count > 0 {
+	if pending := rollouts.PendingRestarts(); pending.Count > 0 {
 		fmt.Fprintf(w, "warning: %s for a restart (%s), and until then may refuse what the new generation signs; `rekindle status` there says why\n",
 			human.Count(pending.Count, "node still waits", "nodes still wait"), human.OneLine(firstFew(pending.Nodes)))
 	}

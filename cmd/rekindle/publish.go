@@ -17,7 +17,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
 	"rekindle/internal/human"
@@ -100,13 +100,13 @@ func (f *publishFlags) open(ctx context.Context, common access.Options) error {
 }
 
 // options returns the options for publishing to f.target. It may ask for the key's password.
-func (f *publishFlags) options(record rollout.Record, stderr io.Writer) (assets.PublishOptions, error) {
+func (f *publishFlags) options(rollouts record.Record, stderr io.Writer) (assets.PublishOptions, error) {
 	options := assets.PublishOptions{
 		Target:   f.target,
 		Parallel: f.parallel,
-		After:    admin.HighestSerial(record),
+		After:    admin.HighestSerial(rollouts),
 		By:       version,
-		Bootable: record.Bootable(),
+		Bootable: rollouts.Bootable(),
 		Warn:     func(text string) { fmt.Fprintln(stderr, "warning: "+text) },
 	}
 
@@ -148,12 +148,12 @@ func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir stri
 		return err
 	}
 
-	record := f.readRecord(ctx, stderr)
+	rollouts := f.readRecord(ctx, stderr)
 	if f.dryRun {
 		f.warnOfUnreadableKeys(stderr)
-		return f.rehearse(ctx, d, record, stdout)
+		return f.rehearse(ctx, d, rollouts, stdout)
 	}
-	return f.upload(ctx, d, record, stdout, stderr)
+	return f.upload(ctx, d, rollouts, stdout, stderr)
 }
 
 // warnOfUnreadableKeys only warns, because a pipeline may rehearse without its keys.
@@ -166,23 +166,23 @@ func (f *publishFlags) warnOfUnreadableKeys(stderr io.Writer) {
 }
 
 // readRecord returns the roll-out record, or an empty one.
-func (f *publishFlags) readRecord(ctx context.Context, stderr io.Writer) rollout.Record {
+func (f *publishFlags) readRecord(ctx context.Context, stderr io.Writer) record.Record {
 	readCtx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
-	record, errRecord := rollout.Read(readCtx, f.target) // publishing must work without it
+	rollouts, errRecord := record.Read(readCtx, f.target) // publishing must work without it
 	if errRecord != nil && !errors.Is(errRecord, store.ErrNoStore) {
 		fmt.Fprintf(stderr, "warning: cannot check whether roll-outs are paused: %v\n", errRecord)
 	}
-	return record
+	return rollouts
 }
 
 // rehearse prints what a publication would change.
-func (f *publishFlags) rehearse(ctx context.Context, d *directory.Directory, record rollout.Record, stdout io.Writer) error {
+func (f *publishFlags) rehearse(ctx context.Context, d *directory.Directory, rollouts record.Record, stdout io.Writer) error {
 	manifest, err := assets.Scan(ctx, d.PublishOptions(assets.PublishOptions{}))
 	if err != nil {
 		return fmt.Errorf("%s: %w", d.Name, err)
 	}
-	if err := f.review(ctx, d.With(manifest), record, stdout); err != nil {
+	if err := f.review(ctx, d.With(manifest), rollouts, stdout); err != nil {
 		return err
 	}
 	f.printRehearsed(stdout, manifest)
@@ -194,8 +194,8 @@ func (f *publishFlags) printRehearsed(w io.Writer, m *assets.Manifest) {
 }
 
 // upload publishes the directory. The changes go to standard error, so that standard output has only the result.
-func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, record rollout.Record, stdout, stderr io.Writer) error {
-	options, err := f.options(record, stderr)
+func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, rollouts record.Record, stdout, stderr io.Writer) error {
+	options, err := f.options(rollouts, stderr)
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, recor
 	options.Progress = func(now assets.Progress) { progress.show(now) }
 	options.Approve = func(m *assets.Manifest) error {
 		progress.end()
-		refused = f.review(ctx, d.With(m), record, stderr)
+		refused = f.review(ctx, d.With(m), rollouts, stderr)
 		progress = newProgressBar(stderr)
 		return refused
 	}
@@ -217,7 +217,7 @@ func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, recor
 	}
 
 	f.printResult(stdout, stderr, result, start)
-	f.printNext(stdout, record)
+	f.printNext(stdout, rollouts)
 	return nil
 }
 
@@ -246,11 +246,11 @@ func (f *publishFlags) printResult(stdout, stderr io.Writer, result assets.Resul
 }
 
 // printNext says how the roll-out of a new publication goes on.
-func (f *publishFlags) printNext(w io.Writer, record rollout.Record) {
-	if !record.Paused.IsZero() {
-		fmt.Fprintf(w, "roll-outs are paused since %s: to go on, run `%s`\n", human.Time(record.Paused), human.Command("rollout", "resume", f.at.Store))
+func (f *publishFlags) printNext(w io.Writer, rollouts record.Record) {
+	if !rollouts.Paused.IsZero() {
+		fmt.Fprintf(w, "roll-outs are paused since %s: to go on, run `%s`\n", human.Time(rollouts.Paused), human.Command("rollout", "resume", f.at.Store))
 	}
-	if record.Version > 0 {
+	if rollouts.Version > 0 {
 		fmt.Fprintf(w, "follow it with `%s`\n", human.Command("rollout", "status", "--wait", f.at.Store))
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/operator/directory"
 	"rekindle/operator/etcd/access"
 )
@@ -107,15 +107,15 @@ func (p bundlePublisher) newBar() *progressBar {
 var errRehearsed = errors.New("a dry run")
 
 func (p bundlePublisher) send(ctx context.Context) error {
-	record := p.readRecord(ctx, p.stderr)
-	options, err := p.options(record, p.stderr)
+	rollouts := p.readRecord(ctx, p.stderr)
+	options, err := p.options(rollouts, p.stderr)
 	if err != nil {
 		return err
 	}
 
 	start, bar := time.Now(), p.newBar()
 	options.Progress = bar.show
-	options.Approve = func(*assets.Manifest) error { return p.approve(ctx, record) }
+	options.Approve = func(*assets.Manifest) error { return p.approve(ctx, rollouts) }
 	result, err := p.bundle.Publish(ctx, options)
 	bar.end()
 
@@ -130,13 +130,13 @@ func (p bundlePublisher) send(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", p.name, err)
 	default:
 		p.printResult(p.stdout, p.stderr, result, start)
-		p.printNext(p.stdout, record)
+		p.printNext(p.stdout, rollouts)
 	}
 	return nil
 }
 
 // approve gives a bundle the preview and the objections of a directory.
-func (p bundlePublisher) approve(ctx context.Context, record rollout.Record) error {
+func (p bundlePublisher) approve(ctx context.Context, rollouts record.Record) error {
 	cache, err := os.MkdirTemp("", "rekindle-bundle-")
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (p bundlePublisher) approve(ctx context.Context, record rollout.Record) err
 	}
 
 	if p.dryRun {
-		return cmp.Or(p.review(ctx, next, record, p.stdout), errRehearsed)
+		return cmp.Or(p.review(ctx, next, rollouts, p.stdout), errRehearsed)
 	}
-	return p.review(ctx, next, record, p.stderr)
+	return p.review(ctx, next, rollouts, p.stderr)
 }

@@ -16,7 +16,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/pki"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 	"rekindle/agent/versions"
@@ -69,7 +69,7 @@ func checkPublishable(d *directory.Directory, stderr io.Writer) (check.Report, e
 
 // review prints how next differs from the store's newest publication. It stops a directory that seems to be the wrong one, unless
 // --force is given.
-func (f *publishFlags) review(ctx context.Context, next directory.Content, record rollout.Record, out io.Writer) (err error) {
+func (f *publishFlags) review(ctx context.Context, next directory.Content, rollouts record.Record, out io.Writer) (err error) {
 	if err := next.CheckBlobs(); err != nil {
 		return refusal("%w", err)
 	}
@@ -79,7 +79,7 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(cache)) }()
 
-	known := preview.Store{Name: f.at.Store, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(record)}
+	known := preview.Store{Name: f.at.Store, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(rollouts)}
 	f.readRunning(ctx, &known)
 	var newest assets.Publication
 	if known.Newest, newest, err = readNewest(ctx, f.target, cache); err != nil {
@@ -100,10 +100,10 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, recor
 	} else if newest.ID != "" {
 		changes.Print(out, preview.Short)
 	}
-	for _, warning := range preview.OlderAgents(next, f.agentVersions(ctx, record), version) {
+	for _, warning := range preview.OlderAgents(next, f.agentVersions(ctx, rollouts), version) {
 		fmt.Fprintln(out, "warning: "+warning)
 	}
-	if len(changes.Charts) > 0 && f.hasEarlierMasters(ctx, record) {
+	if len(changes.Charts) > 0 && f.hasEarlierMasters(ctx, rollouts) {
 		objections = append(objections, changes.Charts[0]+" is a chart's: masters of earlier releases would ignore its namespace, and run its delete hooks at once")
 	}
 	if len(objections) > 0 && next.IsCheckout() {
@@ -170,8 +170,8 @@ func (f *publishFlags) readRunning(ctx context.Context, known *preview.Store) {
 }
 
 // hasEarlierMasters reports whether the cluster runs, and not all of its masters take part in the roll-out record.
-func (f *publishFlags) hasEarlierMasters(ctx context.Context, record rollout.Record) bool {
-	if record.Attended {
+func (f *publishFlags) hasEarlierMasters(ctx context.Context, rollouts record.Record) bool {
+	if rollouts.Attended {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
@@ -181,11 +181,11 @@ func (f *publishFlags) hasEarlierMasters(ctx context.Context, record rollout.Rec
 }
 
 // agentVersions returns the versions of rekindle that the servers run or know of. A publisher need not be allowed to read them.
-func (f *publishFlags) agentVersions(ctx context.Context, record rollout.Record) (versions []string) {
+func (f *publishFlags) agentVersions(ctx context.Context, rollouts record.Record) (versions []string) {
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 
-	for instance := range record.Servers {
+	for instance := range rollouts.Servers {
 		var posted bulletin.Bulletin
 		data, _, err := f.target.Get(ctx, storekey.Bulletin(instance))
 		if err == nil && json.Unmarshal(data, &posted) == nil {
@@ -195,9 +195,9 @@ func (f *publishFlags) agentVersions(ctx context.Context, record rollout.Record)
 	return versions
 }
 
-func rolesWithNodes(record rollout.Record) (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(record.Roles)) {
-		if record.Roles[name].State != rollout.Empty {
+func rolesWithNodes(rollouts record.Record) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(rollouts.Roles)) {
+		if rollouts.Roles[name].State != record.Empty {
 			names = append(names, name)
 		}
 	}

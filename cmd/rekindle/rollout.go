@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 	"rekindle/internal/human"
@@ -103,7 +103,7 @@ func (f *rolloutFlags) setPaused(c *cobra.Command, paused bool) error {
 	if err != nil {
 		return err
 	}
-	changed, err := rollout.SetPaused(ctx, records, paused)
+	changed, err := record.SetPaused(ctx, records, paused)
 	if errors.Is(err, store.ErrDenied) {
 		return fmt.Errorf("%w; allow s3:PutObject on %s", err, storekey.Rollout)
 	}

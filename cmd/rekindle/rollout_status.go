@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/internal/human"
@@ -194,12 +194,12 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 		}
 		waiting := max(r.Waiting-len(r.Turns), len(r.Next))
 		switch {
-		case r.State == rollout.Unusable:
+		case r.State == record.Unusable:
 			lines = append(lines, fmt.Sprintf("%s: cannot use %s: %s", r.Role, s.Candidate, r.Why))
-		case r.State != rollout.Refused && waiting > 0:
+		case r.State != record.Refused && waiting > 0:
 			who := human.Count(waiting, "node waits", "nodes wait") + human.When(len(r.Next) > 0, " ("+firstFew(r.Next)+")")
 			lines = append(lines, human.Join(": ", r.Role, who, r.Why))
-		case r.State == rollout.Waiting && r.Why != "":
+		case r.State == record.Waiting && r.Why != "":
 			lines = append(lines, fmt.Sprintf("%s: %s", r.Role, r.Why))
 		}
 	}
@@ -213,7 +213,7 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 
 // printKinds prints a table of the kinds if it says more than that of the roles. It returns a line for each kind that needs explaining.
 func printKinds(w io.Writer, s admin.Summary) (lines []string) {
-	if len(s.Kinds) <= len(s.Roles) && !slices.ContainsFunc(s.Kinds, func(k admin.Kind) bool { return k.Pool != "" || k.State == rollout.Refused }) {
+	if len(s.Kinds) <= len(s.Roles) && !slices.ContainsFunc(s.Kinds, func(k admin.Kind) bool { return k.Pool != "" || k.State == record.Refused }) {
 		return nil
 	}
 
@@ -225,7 +225,7 @@ func printKinds(w io.Writer, s admin.Summary) (lines []string) {
 		name := human.Join(" ", k.Role, human.When(k.Pool != "", "pool "+k.Pool), human.When(k.Arch != "", "("+k.Arch+")"))
 		saidForRole := slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return r.Role == k.Role && r.Why == k.Why })
 		switch {
-		case k.State == rollout.Untried:
+		case k.State == record.Untried:
 			lines = append(lines, name+": untried, because no node reports; its first node will try the publication")
 		case k.Why != "" && !saidForRole:
 			lines = append(lines, name+": "+k.Why)
@@ -247,7 +247,7 @@ func rolloutAdvice(s admin.Summary, place string) string {
 			"  if the cause was outside the publication: rekindle rollout retry " + place
 	case !s.Paused.IsZero():
 		return "what to do: to go on, run `rekindle rollout resume " + place + "`"
-	case slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return r.State == rollout.Held && strings.Contains(r.Why, "window") }):
+	case slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return r.State == record.Held && strings.Contains(r.Why, "window") }):
 		return "what to do: wait for the window, or publish another rollout.window if the change is urgent"
 	case s.Result == admin.Pending && len(s.Notes) == 0:
 		return "what to do: follow it with `rekindle rollout status --wait " + place + "`"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status/statustest"
 	"rekindle/agent/store"
 	"rekindle/operator/rollout/admin"
@@ -26,13 +26,13 @@ func TestRolloutStatus(t *testing.T) {
 		return assets.Publication{ID: strings.Repeat(fmt.Sprint(serial, "a"), 32), Serial: serial, Time: now.Add(time.Duration(serial-9) * time.Hour)}
 	}
 	old, candidate := publication(6), publication(7)
-	minions := func(s *admin.State, state rollout.State, since time.Duration, why string) {
-		s.Record.Roles["minion"] = rollout.Role{Stable: old.Short(),
-			Progress: rollout.Progress{State: state, Since: now.Add(-since), Waiting: 2, Next: []string{"node-a", "node-\x1b[2Jb"}, Why: why}}
+	minions := func(s *admin.State, state record.State, since time.Duration, why string) {
+		s.Record.Roles["minion"] = record.Role{Stable: old.Short(),
+			Progress: record.Progress{State: state, Since: now.Add(-since), Waiting: 2, Next: []string{"node-a", "node-\x1b[2Jb"}, Why: why}}
 	}
 	refuse := func(s *admin.State) {
-		minions(s, rollout.Refused, time.Minute, "")
-		s.Record.Publications[1].Refusals = []rollout.Refusal{{Role: "minion", Why: "node-a: kube-proxy\x1b[2J\ncrashes"}}
+		minions(s, record.Refused, time.Minute, "")
+		s.Record.Publications[1].Refusals = []record.Refusal{{Role: "minion", Why: "node-a: kube-proxy\x1b[2J\ncrashes"}}
 	}
 
 	var all bytes.Buffer
@@ -43,52 +43,52 @@ func TestRolloutStatus(t *testing.T) {
 	}{
 		{"stable", func(*admin.State) {}, 0},
 		{"an empty role is behind", func(s *admin.State) {
-			s.Record.Roles["gpu"] = rollout.Role{Stable: old.Short(), Progress: rollout.Progress{State: rollout.Empty, Since: now, Released: 4}}
+			s.Record.Roles["gpu"] = record.Role{Stable: old.Short(), Progress: record.Progress{State: record.Empty, Since: now, Unreported: 4}}
 		}, 0},
 		{"pools", func(s *admin.State) {
-			s.Record.Kinds = map[string]rollout.Standing{}
-			for pool, standing := range map[string]rollout.Standing{
-				"general": {Stable: candidate.Short(), Progress: rollout.Progress{State: rollout.Stable, Done: 3}},
-				"gpu":     {Stable: old.Short(), Progress: rollout.Progress{State: rollout.Untried}},
-				"night":   {Stable: candidate.Short(), Progress: rollout.Progress{State: rollout.Untried}},
+			s.Record.Kinds = map[string]record.KindEntry{}
+			for pool, standing := range map[string]record.KindEntry{
+				"general": {Stable: candidate.Short(), Progress: record.Progress{State: record.Stable, Done: 3}},
+				"gpu":     {Stable: old.Short(), Progress: record.Progress{State: record.Untried}},
+				"night":   {Stable: candidate.Short(), Progress: record.Progress{State: record.Untried}},
 			} {
-				standing.Kind = rollout.Kind{Role: "minion", Pool: pool, Arch: "amd64"}
+				standing.Kind = record.Kind{Role: "minion", Pool: pool, Arch: "amd64"}
 				s.Record.Kinds[standing.String()] = standing
 			}
 		}, 0},
 		{"trying", func(s *admin.State) {
-			minions(s, rollout.Trying, 0, "other nodes have their turn")
+			minions(s, record.Trying, 0, "other nodes have their turn")
 			role := s.Record.Roles["minion"]
-			role.Turns = map[string]rollout.Turn{"node-a": {Since: now.Add(-20 * time.Second)}}
+			role.Turns = map[string]record.Turn{"node-a": {Since: now.Add(-20 * time.Second)}}
 			s.Record.Roles["minion"] = role
 		}, 3},
-		{"paused", func(s *admin.State) { minions(s, rollout.Held, 0, "roll-outs are paused"); s.Record.Paused = now }, 3},
+		{"paused", func(s *admin.State) { minions(s, record.Held, 0, "roll-outs are paused"); s.Record.Paused = now }, 3},
 		{"refused", refuse, 1},
 		{"a correction is not seen yet", func(s *admin.State) { refuse(s); s.Newest.Publication = publication(8) }, 3},
-		{"briefly unusable", func(s *admin.State) { minions(s, rollout.Unusable, time.Minute, "node-a: no such\a secret") }, 3},
-		{"unusable", func(s *admin.State) { minions(s, rollout.Unusable, 61*time.Second, "node-a: no such secret") }, 1},
+		{"briefly unusable", func(s *admin.State) { minions(s, record.Unusable, time.Minute, "node-a: no such\a secret") }, 3},
+		{"unusable", func(s *admin.State) { minions(s, record.Unusable, 61*time.Second, "node-a: no such secret") }, 1},
 		{"put back", func(s *admin.State) { s.Newest.Publication = old }, 3},
 		{"out of date and unattended", func(s *admin.State) {
-			s.Record.Servers["i-1"], s.Record.Attended = rollout.Report{Seen: now.Add(-11 * time.Minute)}, false
+			s.Record.Servers["i-1"], s.Record.Attended = record.NodeReport{Seen: now.Add(-11 * time.Minute)}, false
 		}, 0},
 		{"the first master boots", func(s *admin.State) { s.Record.Servers, s.Record.Roles = nil, nil }, 3},
 		{"all masters are replaced", func(s *admin.State) {
-			s.Record.Roles["master"] = rollout.Role{Server: true, Stable: candidate.Short(), Progress: rollout.Progress{State: rollout.Empty, Since: now}}
+			s.Record.Roles["master"] = record.Role{Server: true, Stable: candidate.Short(), Progress: record.Progress{State: record.Empty, Since: now}}
 		}, 3},
 		{"held, and a node still goes back", func(s *admin.State) {
-			minions(s, rollout.Held, 0, "changes are applied in the window 02:00-05:00")
+			minions(s, record.Held, 0, "changes are applied in the window 02:00-05:00")
 			role := s.Record.Roles["minion"]
-			role.Turns = map[string]rollout.Turn{"node-a": {Publication: old.Short(), Since: now.Add(-time.Minute)}}
+			role.Turns = map[string]record.Turn{"node-a": {Publication: old.Short(), Since: now.Add(-time.Minute)}}
 			s.Record.Roles["minion"] = role
 		}, 3},
-		{"no record", func(s *admin.State) { s.Record = rollout.Record{} }, 3},
+		{"no record", func(s *admin.State) { s.Record = record.Record{} }, 3},
 	} {
-		stable := rollout.Progress{State: rollout.Stable, Since: now.Add(-5 * time.Minute), Done: 3}
-		state := admin.State{Newest: assets.Entry{Publication: candidate}, Record: rollout.Record{
+		stable := record.Progress{State: record.Stable, Since: now.Add(-5 * time.Minute), Done: 3}
+		state := admin.State{Newest: assets.Entry{Publication: candidate}, Record: record.Record{
 			Attended:     true,
-			Publications: []rollout.Listed{{Publication: old}, {Publication: candidate}},
-			Servers:      map[string]rollout.Report{"i-1": {Seen: now}},
-			Roles: map[string]rollout.Role{
+			Publications: []record.Listed{{Publication: old}, {Publication: candidate}},
+			Servers:      map[string]record.NodeReport{"i-1": {Seen: now}},
+			Roles: map[string]record.Role{
 				"master": {Server: true, Stable: candidate.Short(), Progress: stable},
 				"minion": {Stable: candidate.Short(), Progress: stable},
 			},

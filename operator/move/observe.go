@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/etcd"
 	"rekindle/agent/pki"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/annotation"
 )
 
 const (
@@ -97,10 +97,10 @@ func (o *observer) readNodes(ctx context.Context) error {
 			o.machines = append(o.machines, a.Address)
 			ourMaster = ourMaster || slices.Contains(o.masters, a.Address)
 		}
-		if n.Annotations[rollout.AnnotationReport] != "" {
+		if n.Annotations[annotation.Report] != "" {
 			o.Minions++
 		}
-		if ourMaster || n.Annotations[rollout.AnnotationReport] != "" {
+		if ourMaster || n.Annotations[annotation.Report] != "" {
 			continue
 		}
 

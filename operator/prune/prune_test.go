@@ -17,7 +17,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/rollout/storecheck"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
@@ -151,7 +151,7 @@ func TestKeepsWhatNodesMayBoot(t *testing.T) {
 	healthy, listed := s.publish("healthy"), s.publish("listed")
 	s.publish("newest", "shared")
 	s.writeJSON(storekey.Running, versions.Record{Healthy: []string{healthy.ID, listed.ID}})
-	s.writeJSON(storekey.Rollout, rollout.Record{Publications: []rollout.Listed{{Publication: s.publish("candidate")}}})
+	s.writeJSON(storekey.Rollout, record.Record{Publications: []record.Listed{{Publication: s.publish("candidate")}}})
 	s.publish("newest", "shared")
 	for _, key := range []string{"pki/private/etcd.json", "etcd/main/other", "objects/notes", "nodes/i-1/boot.json"} {
 		s.write(key, "x")
@@ -167,7 +167,7 @@ func TestRetention(t *testing.T) {
 		s := newSite(t)
 		s.write("locks/status/i-gone.json", "{}")
 		s.write("locks/status/i-stopped.json", "{}")
-		s.writeJSON(storekey.Rollout, rollout.Record{Servers: map[string]rollout.Report{"i-stopped": {}}})
+		s.writeJSON(storekey.Rollout, record.Record{Servers: map[string]record.NodeReport{"i-stopped": {}}})
 		s.publish("a")
 		s.publish("b")
 		s.age()

@@ -13,7 +13,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/etcd"
 	"rekindle/agent/etcd/backup"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/rollout/storecheck"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
@@ -26,7 +26,7 @@ type contents struct {
 	newest       assets.Entry
 	publications []assets.Entry // with the newest; each has a Time
 	objects      map[string]store.Blob
-	record       rollout.Record
+	record       record.Record
 	backups      []backup.Entry
 	servers      []string // instances that a record names
 	bulletins    []store.Blob
@@ -69,9 +69,9 @@ func readNewest(ctx context.Context, from Store) (assets.Entry, error) {
 }
 
 func (c *contents) readRecords(ctx context.Context, from Store) (err error) {
-	_, err = versions.Read(ctx, from) // rollout.Read takes a damaged one for empty
+	_, err = versions.Read(ctx, from) // record.Read takes a damaged one for empty
 	if err == nil {
-		c.record, err = rollout.Read(ctx, from)
+		c.record, err = record.Read(ctx, from)
 	}
 	if errors.Is(err, versions.ErrDamaged) {
 		return fmt.Errorf("%w; restore its older version, or wait until a master has replaced it", err)

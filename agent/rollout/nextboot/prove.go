@@ -15,7 +15,8 @@ type Applied struct {
 	Publication string // its ID
 	// Expected says that the store has answered just before. Otherwise a failed rehearsal means nothing, and a later call repeats it.
 	Expected bool
-	// OnTrial says that the node has yet to accept the publication. It is then rehearsed even if no added file has changed, and may be blamed.
+	// OnTrial says that the node has yet to accept the publication. Prove then rehearses even if no added file has changed, and
+	// may blame the publication.
 	OnTrial bool
 	// Returning says that the node goes back in its turn.
 	Returning bool
@@ -23,12 +24,12 @@ type Applied struct {
 	Complete bool
 }
 
-// mayRestart reports whether the agent may restart to try its files. The content behind a reference reaches all nodes without a turn,
-// so it has to wait for each agent's next start.
+// mayRestart reports whether the agent may restart to try its files. The content behind a reference reaches all nodes without a
+// turn, so such a change waits for each agent's next start.
 func (a Applied) mayRestart() bool { return a.Complete && (a.OnTrial || a.Returning) }
 
-// Prove returns nil unless the agent's next start is shown to fail. The added files have then gone back. Prove may restart the agent,
-// which ends ctx.
+// Prove returns an error if the agent's next start would fail. It has then taken the added files back. Prove may restart the
+// agent, which ends ctx.
 func (r *Rehearsal) Prove(ctx context.Context, a Applied) error {
 	changed, err := apply.LastLoad.Changed(r.Host)
 	switch {
@@ -80,7 +81,7 @@ func (r *Rehearsal) pass(ctx context.Context, id string) error {
 	return apply.LastLoad.Advance(ctx, r.Host)
 }
 
-// takeBack returns the files to what has loaded last, and counts a failure if that helps.
+// takeBack restores the files that have last loaded, and counts a failure if the agent loads with them.
 func (r *Rehearsal) takeBack(ctx context.Context, a Applied, cause error) error {
 	paths := r.goBack(ctx, apply.LastLoad, cause)
 	if len(paths) == 0 || r.Load(ctx, Whole, a.Publication) != nil {
@@ -96,7 +97,7 @@ func (r *Rehearsal) takeBack(ctx context.Context, a Applied, cause error) error 
 	return found.failure(explain(paths, cause))
 }
 
-// restart tries the files by a restart of the agent. The next process ends that in BeforeBoot.
+// restart tries the files by restarting the agent. The next process completes the attempt in BeforeBoot.
 func (r *Rehearsal) restart(ctx context.Context, id string) error {
 	r.Logger.Info("the agent restarts, because the files of its own start have changed")
 	r.write(ctx, record{Publication: id, Failures: r.about(id).Failures, Restarting: true})
@@ -117,8 +118,8 @@ func (r *Rehearsal) restart(ctx context.Context, id string) error {
 // further attempt can leave the node without an agent for restartWithin.
 const objectFor = 30 * time.Minute
 
-// Objection returns an error if the agent has failed to restart with the files of the publication that it is about to boot. After the
-// first failure it does so once, and after the second for objectFor.
+// Objection returns an error if the agent has failed to restart with the files of the publication that it is about to boot. After
+// the first failure it objects once. After the second failure it objects for the time objectFor.
 func (r *Rehearsal) Objection(ctx context.Context, id string) error {
 	found := r.about(id)
 	if found.Why == "" || time.Since(found.Failed) > objectFor {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// rebootPath has why the machine has rebooted without published files.
+	// rebootPath records why the machine has rebooted without published files.
 	rebootPath = node.StateDir + "/went-back.txt"
 	etcdDir    = "/var/lib/etcd"
 )
@@ -24,15 +24,16 @@ func (r *Rehearsal) noteReboot(ctx context.Context, why string) {
 
 // Rebooted returns why the machine has rebooted without published files, or "".
 func (r *Rehearsal) Rebooted() string {
-	why, _ := r.Host.Read(rebootPath) // few machines have one
+	why, _ := r.Host.Read(rebootPath) // most machines have no such file
 	return string(why)
 }
 
-// ForgetReboot is for a node that has a later publication, or that could not read the store without those files either.
+// ForgetReboot removes that record. The agent calls it when the node has a later publication, or cannot read the store without
+// those files either.
 func (r *Rehearsal) ForgetReboot() error { return r.Host.Remove(rebootPath) }
 
-// hasMountedData reports whether the machine's boot has mounted a file system for etcd. A published file may have done that, and a boot
-// without it would take the data for lost.
+// hasMountedData reports whether the machine's boot has mounted a file system for etcd. A published file may have caused the
+// mount, and a boot without that file would take the data for lost.
 func (r *Rehearsal) hasMountedData() bool {
 	own, known := r.deviceOf(node.StateDir)
 	members, _ := r.Host.List(etcdDir) // a minion has none

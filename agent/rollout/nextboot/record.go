@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rekindle/agent/node"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 	"rekindle/agent/status/reasons"
 	"rekindle/internal/human"
 )
@@ -17,12 +17,12 @@ import (
 // recordPath exists once an agent has read the store since the machine's boot, or has given up on that.
 const recordPath = "/run/rekindle/next-boot.json"
 
-// convictAfter is how often a publication's files must fail. One failure may be an outage.
+// convictAfter is how often a publication's files must fail before the publication is blamed. One failure may be an outage.
 const convictAfter = 2
 
 // record is what the rehearsals have found since the machine's boot.
 type record struct {
-	Publication string `json:"publication,omitempty"` // the ID of the one that the other fields are about
+	Publication string `json:"publication,omitempty"` // the ID of the publication that the other fields are about
 	Failures    int    `json:"failures,omitempty"`
 	Restarting  bool   `json:"restarting,omitempty"` // the agent restarts to try its files
 	Why         string `json:"why,omitempty"`        // why that restart has failed; the next boot attempt reports it
@@ -30,7 +30,7 @@ type record struct {
 	Failed time.Time `json:"failed,omitzero"` // when it has failed
 }
 
-// read returns the record, and whether there is one. A damaged one is empty.
+// read returns the record, and whether it exists. A damaged record is empty.
 func (r *Rehearsal) read() (found record, exists bool) {
 	data, err := r.Host.Read(recordPath)
 	if err == nil && json.Unmarshal(data, &found) != nil {
@@ -61,7 +61,7 @@ func (found record) failure(why string) error {
 	if found.Failures < convictAfter {
 		return reasons.Fail(reasons.ChangeFailed, "wait for the second attempt, because the cause may be an outage", errors.New(why))
 	}
-	return reasons.Fail(reasons.ConfigInvalid, correctionHint, fmt.Errorf("%w: %s", rollout.ErrCutOff, why))
+	return reasons.Fail(reasons.ConfigInvalid, correctionHint, fmt.Errorf("%w: %s", follower.ErrCutOff, why))
 }
 
 func explain(paths []string, cause error) string {

@@ -36,7 +36,8 @@ var ErrStoreFails = errors.New("the store responds")
 // ExitStoreFails is an exit code of Command.
 const ExitStoreFails = 3
 
-// unitWithin is how long a unit may take to follow its files back. More delays the others, and the way back.
+// unitWithin is how long a unit may take to restart after its files have gone back. A longer time delays the other units, and the
+// way back.
 const unitWithin = 30 * time.Second
 
 // Rehearsal tries the next start of one node's agent. It keeps its state on the disk. No apply may run during its calls.
@@ -73,7 +74,8 @@ func InChild(program, root string) func(context.Context, Depth, string) error {
 	}
 }
 
-// goBack returns the added files to a checkpoint, and returns those that have changed. What cannot go back must not stop the rest.
+// goBack restores the added files from a checkpoint, and returns the paths that have changed. A file that cannot be restored does
+// not stop the others.
 func (r *Rehearsal) goBack(ctx context.Context, to apply.Checkpoint, cause error) []string {
 	engine := apply.Engine{Host: r.Host, Units: r.Units, Logger: r.Logger, Timeouts: config.Timeouts{Unit: unitWithin}}
 	paths, err := engine.GoBack(ctx, to)

@@ -16,7 +16,7 @@ import (
 	"rekindle/agent/host"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 )
 
 const (
@@ -123,7 +123,7 @@ func (m *machine) want(name, text string, restarts, reboots int) {
 
 func (m *machine) wantFailure(err error, names string, blames bool) {
 	m.t.Helper()
-	if err == nil || !strings.Contains(err.Error(), names) || errors.Is(err, rollout.ErrCutOff) != blames {
+	if err == nil || !strings.Contains(err.Error(), names) || errors.Is(err, follower.ErrCutOff) != blames {
 		m.t.Errorf("got %v, want an error that names %q, and blames the publication: %t", err, names, blames)
 	}
 }

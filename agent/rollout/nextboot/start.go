@@ -9,12 +9,12 @@ import (
 
 	"rekindle/agent/apply"
 	"rekindle/agent/plan"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/follower"
 	"rekindle/internal/sleep"
 )
 
-// Patience of a start with files that no start has tried. With less, a slow network or boot takes good files back. With more, a node
-// stays without backups and corrections for longer.
+// How long a start with untried files may take. With shorter times, a slow network or boot takes good files back. With longer
+// times, a node stays without backups and corrections for longer.
 const (
 	networkWithin = 45 * time.Second // for the store to answer after a boot of the machine
 	restartWithin = 90 * time.Second // for a restarted agent to act
@@ -29,7 +29,7 @@ type start struct {
 
 func (s start) isBoot() bool { return s.checkpoint == apply.LastBoot }
 
-// untried returns the files that no start like this one has read the store with.
+// untried returns the files with which no start of this kind has read the store yet.
 func (r *Rehearsal) untried() (s start, err error) {
 	s.checkpoint = apply.LastLoad
 	if _, hasStarted := r.read(); !hasStarted && !r.hasMountedData() {
@@ -39,8 +39,9 @@ func (r *Rehearsal) untried() (s start, err error) {
 	return s, err
 }
 
-// BeforeBoot tries the files that have changed since a start has last read the store, and takes them back if this one cannot. It then
-// ends ctx by a restart of the agent or the machine, or returns rollout.ErrRestart. id names the publication that the node runs.
+// BeforeBoot tries the files that have changed since a start last read the store, and takes them back if this start cannot read
+// it. BeforeBoot then ends ctx by restarting the agent or the machine, or returns follower.ErrRestart. id names the publication
+// that the node runs.
 func (r *Rehearsal) BeforeBoot(ctx context.Context, id string) error {
 	s, err := r.untried()
 	if err != nil || len(s.paths) == 0 {
@@ -61,7 +62,7 @@ func (r *Rehearsal) BeforeBoot(ctx context.Context, id string) error {
 		return context.Cause(ctx)
 	case err == nil:
 		return r.passStart(ctx, s)
-	case s.isBoot() && !isCutOff(): // the machine's boot has worked, so only what no process has tried can be the cause
+	case s.isBoot() && !isCutOff(): // the machine's boot has worked, so only an untried file can be the cause
 		r.NoteStart(ctx)
 		s.checkpoint = apply.LastLoad
 	}
@@ -71,7 +72,7 @@ func (r *Rehearsal) BeforeBoot(ctx context.Context, id string) error {
 		return nil
 	}
 	if r.Service == nil {
-		return rollout.ErrRestart
+		return follower.ErrRestart
 	}
 	if err := r.startAgain(ctx, s); err != nil {
 		return err
@@ -102,7 +103,8 @@ func (r *Rehearsal) passStart(ctx context.Context, s start) error {
 func (r *Rehearsal) abandon(ctx context.Context, s start, cause error) bool {
 	paths := r.goBack(ctx, s.checkpoint, cause)
 	left, err := s.checkpoint.Changed(r.Host)
-	if len(paths) == 0 || s.isBoot() && (err != nil || len(left) > 0) { // a checkpoint that stays must not cause one reboot after another
+	wouldRebootAgain := s.isBoot() && (err != nil || len(left) > 0) // some untried files may have stayed
+	if len(paths) == 0 || wouldRebootAgain {
 		return false
 	}
 
@@ -125,8 +127,8 @@ func (r *Rehearsal) startAgain(ctx context.Context, s start) error {
 	return r.Service.restart(ctx)
 }
 
-// Watch waits for the agent to try the files of its start. If it does not, Watch takes them back and starts again. It calls ready once it
-// has read its state, because a published drop-in for all services may keep it from that.
+// Watch waits for the agent to try the files of its start. If the agent does not, Watch takes the files back and repeats the
+// start. Watch calls ready only after it has read its state, because a published drop-in for all services may prevent that read.
 func (r *Rehearsal) Watch(ctx context.Context, ready func() error) error {
 	s, err := r.untried()
 	if err == nil {
@@ -163,5 +165,6 @@ func (r *Rehearsal) isTurnedOff(ctx context.Context, s start) bool {
 
 	state, _ := r.Service.Manager.State(ctx, plan.AgentUnit) // a systemd that does not answer has turned nothing off
 	isPublished := slices.ContainsFunc(s.paths, func(p string) bool { return path.Base(p) == plan.AgentUnit })
-	return !isPublished && (state.File == "disabled" || state.File == "masked") && state.Active == "inactive"
+	isDisabled := state.File == "disabled" || state.File == "masked"
+	return !isPublished && isDisabled && state.Active == "inactive"
 }

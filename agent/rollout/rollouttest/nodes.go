@@ -15,7 +15,7 @@ import (
 	"rekindle/agent/controlplane/nodecontroller"
 )
 
-// Nodes implements rollout.NodeAPI. The zero value has no Nodes. A Node that it has returned never changes.
+// Nodes implements masters.NodeAPI. The zero value has no Nodes. A Node that it has returned never changes.
 type Nodes struct {
 	// Blocked reports whether a disruption budget keeps pods on a Node. It may be nil.
 	Blocked func(name string) bool
@@ -98,7 +98,7 @@ func (s *Nodes) Patch(_ context.Context, name string, patch map[string]any) erro
 	return nil
 }
 
-// Drain implements rollout.NodeAPI. Pods leave at once, unless they are blocked.
+// Drain implements masters.NodeAPI. Pods leave at once, unless they are blocked.
 func (s *Nodes) Drain(_ context.Context, name string) string {
 	if s.Blocked != nil && s.Blocked(name) {
 		return "a disruption budget keeps shop/web"

@@ -1,4 +1,4 @@
-// Package rollouttest has a store and an API server in memory, on which the simulation and the benchmark run package rollout.
+// Package rollouttest has a store and an API server in memory, on which the simulation and the benchmark run roll-outs.
 package rollouttest
 
 import (

@@ -31,7 +31,7 @@ type file struct {
 }
 
 // checkFiles checks each object once, under the name that it has first.
-func (a *Auditor) checkFiles(ctx context.Context, r *Report, files []file, inventory assets.Inventory) {
+func (a *Auditor) checkFiles(ctx context.Context, r *Result, files []file, inventory assets.Inventory) {
 	seen := map[string]bool{}
 	files = slices.DeleteFunc(files, func(f file) bool {
 		again := seen[f.SHA256]

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 )
 
 // The reasons for which a new node may need a publication.
@@ -23,21 +23,21 @@ type Need struct {
 	ID  string
 	Why string // the first reason that applies
 	// Kinds may boot it. An empty role or architecture stands for any.
-	Kinds []rollout.Kind
+	Kinds []record.Kind
 }
 
 // Needs returns the publications that new nodes may boot, the stable ones first. latest may be zero.
-func Needs(r rollout.Record, latest assets.Publication) (all []Need) {
-	add := func(id, why string, k rollout.Kind) {
+func Needs(r record.Record, latest assets.Publication) (all []Need) {
+	add := func(id, why string, k record.Kind) {
 		at := slices.IndexFunc(all, func(n Need) bool { return n.ID == id })
 		if at >= 0 {
 			all[at].Kinds = append(all[at].Kinds, k)
 		} else if id != "" {
-			all = append(all, Need{ID: id, Why: why, Kinds: []rollout.Kind{k}})
+			all = append(all, Need{ID: id, Why: why, Kinds: []record.Kind{k}})
 		}
 	}
 
-	kinds := standings(r)
+	kinds := kindEntries(r)
 	for _, s := range kinds {
 		add(cmp.Or(r.Find(s.Stable).ID, r.Find(r.Roles[s.Role].Stable).ID, r.LastHealthy()), stable, s.Kind)
 	}
@@ -60,26 +60,26 @@ func Needs(r rollout.Record, latest assets.Publication) (all []Need) {
 	return all
 }
 
-// standings returns the record's kinds. Released masters record only roles, or nothing.
-func standings(r rollout.Record) (all []rollout.Standing) {
+// kindEntries returns the record's entries for the kinds. An old store's record has only roles, or nothing.
+func kindEntries(r record.Record) (all []record.KindEntry) {
 	for _, name := range slices.Sorted(maps.Keys(r.Kinds)) {
 		all = append(all, r.Kinds[name])
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Roles)) {
-		if !slices.ContainsFunc(all, func(s rollout.Standing) bool { return s.Role == name }) {
+		if !slices.ContainsFunc(all, func(s record.KindEntry) bool { return s.Role == name }) {
 			role := r.Roles[name]
-			all = append(all, rollout.Standing{Kind: rollout.Kind{Role: name}, Stable: role.Stable, Booted: role.Booted})
+			all = append(all, record.KindEntry{Kind: record.Kind{Role: name}, Stable: role.Stable, Booted: role.Booted})
 		}
 	}
 	if len(all) == 0 {
-		return []rollout.Standing{{}}
+		return []record.KindEntry{{}}
 	}
 	return all
 }
 
 // mayRead reports whether a node of one kind may need a published file. User-data can choose versions and
 // add assets, so only another architecture's programs, and add-ons on minions, are ruled out.
-func mayRead(k rollout.Kind, path string) bool {
+func mayRead(k record.Kind, path string) bool {
 	if strings.HasPrefix(path, "addons/") {
 		return k.Role != "minion"
 	}
@@ -88,7 +88,7 @@ func mayRead(k rollout.Kind, path string) bool {
 }
 
 // lacksKubelet reports whether a publication has kubelets, but none that a kind can run.
-func lacksKubelet(k rollout.Kind, objects []assets.Object) bool {
+func lacksKubelet(k record.Kind, objects []assets.Object) bool {
 	kubelets := slices.DeleteFunc(slices.Clone(objects), func(o assets.Object) bool {
 		return !strings.HasPrefix(o.Path, "kubernetes/") || !strings.HasSuffix(o.Path, "/kubelet")
 	})

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 )
@@ -40,8 +40,8 @@ func TargetOf(records store.Records) assets.Target {
 	return target
 }
 
-// Report is the result of a check.
-type Report struct {
+// Result is the result of a check.
+type Result struct {
 	Publications, Objects int      // how many were checked
 	Faults                []string // what keeps a new node from booting
 	Unknown               error    // why the check is incomplete
@@ -51,7 +51,7 @@ type Report struct {
 const maxShown = 5
 
 // Summary returns the first faults, and the number of the others.
-func (r Report) Summary() []string {
+func (r Result) Summary() []string {
 	if len(r.Faults) <= maxShown {
 		return r.Faults
 	}
@@ -59,8 +59,8 @@ func (r Report) Summary() []string {
 }
 
 // Check examines the publications that new nodes may boot. It reads no unchanged object a second time.
-func (a *Auditor) Check(ctx context.Context) (r Report) {
-	record, err := rollout.Read(ctx, a.Store)
+func (a *Auditor) Check(ctx context.Context) (r Result) {
+	rollouts, err := record.Read(ctx, a.Store)
 	if errors.Is(err, store.ErrArchived) {
 		a.note(&r, storekey.Rollout+" or the running versions", err)
 	}
@@ -70,15 +70,15 @@ func (a *Auditor) Check(ctx context.Context) (r Report) {
 	// The listing comes after both, so it has all objects of their publications.
 	inventory, err := assets.ReadInventory(ctx, a.Store)
 	if err != nil {
-		return Report{Unknown: err}
+		return Result{Unknown: err}
 	}
 	neverPublished := errors.Is(errLatest, store.ErrAbsent) && len(inventory.Objects)+len(inventory.Manifests) == 0
 
 	if a.NeedsManifest || !neverPublished {
 		a.note(&r, assets.ManifestKey, errLatest)
 		var files []file
-		for _, need := range Needs(record, latest.Publication) {
-			files = append(files, a.checkPublication(ctx, &r, need, record)...)
+		for _, need := range Needs(rollouts, latest.Publication) {
+			files = append(files, a.checkPublication(ctx, &r, need, rollouts)...)
 		}
 		a.checkFiles(ctx, &r, files, inventory)
 	}
@@ -90,7 +90,7 @@ func (a *Auditor) Check(ctx context.Context) (r Report) {
 }
 
 // checkPublication checks a manifest and its signatures, and returns the files that its nodes may read.
-func (a *Auditor) checkPublication(ctx context.Context, r *Report, need Need, record rollout.Record) (files []file) {
+func (a *Auditor) checkPublication(ctx context.Context, r *Result, need Need, rollouts record.Record) (files []file) {
 	r.Publications++
 	entry, err := assets.ReadEntry(ctx, a.Store, need.ID)
 	if err != nil {
@@ -106,15 +106,15 @@ func (a *Auditor) checkPublication(ctx context.Context, r *Report, need Need, re
 			r.Faults = append(r.Faults, fmt.Sprintf("%s is not signed with the key %s", name, key))
 		}
 	}
-	for _, s := range standings(record) {
+	for _, s := range kindEntries(rollouts) {
 		if s.Stable == entry.Short() && lacksKubelet(s.Kind, entry.Objects) {
 			r.Faults = append(r.Faults, fmt.Sprintf("%s has no kubelet for %s", name, s.Kind))
 		}
 	}
 
 	for _, o := range entry.Objects {
-		needed := slices.ContainsFunc(need.Kinds, func(k rollout.Kind) bool { return mayRead(k, o.Path) })
-		allowed := !a.SkipAddons || mayRead(rollout.Kind{Role: "minion"}, o.Path)
+		needed := slices.ContainsFunc(need.Kinds, func(k record.Kind) bool { return mayRead(k, o.Path) })
+		allowed := !a.SkipAddons || mayRead(record.Kind{Role: "minion"}, o.Path)
 		if needed && allowed {
 			files = append(files, file{Object: o, of: name})
 		}
@@ -123,7 +123,7 @@ func (a *Auditor) checkPublication(ctx context.Context, r *Report, need Need, re
 }
 
 // note adds the outcome of one read to a report.
-func (a *Auditor) note(r *Report, what string, err error) {
+func (a *Auditor) note(r *Result, what string, err error) {
 	if fault := a.faultOf(err); fault != "" {
 		r.Faults = append(r.Faults, what+" "+fault)
 	} else if err != nil {

@@ -20,7 +20,7 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
@@ -38,7 +38,7 @@ type site struct {
 	root     string
 	key      minisign.PrivateKey
 	settings Settings
-	record   rollout.Record
+	record   record.Record
 	fallback string   // its ID
 	failing  sync.Map // errors of reads, by key
 	reads    atomic.Int32
@@ -59,18 +59,18 @@ func newSite(t *testing.T) *site {
 	first, second := s.publish(amd, "first"), s.publish(amd, arm, "second")
 	s.publish(amd, arm, "third")
 	s.fallback = first.ID
-	s.record = rollout.Record{
-		Publications: []rollout.Listed{{Publication: first}, {Publication: second}},
-		Roles:        map[string]rollout.Role{"minion": {Stable: second.Short(), Booted: first.Short()}},
-		Kinds:        map[string]rollout.Standing{},
+	s.record = record.Record{
+		Publications: []record.Listed{{Publication: first}, {Publication: second}},
+		Roles:        map[string]record.Role{"minion": {Stable: second.Short(), Booted: first.Short()}},
+		Kinds:        map[string]record.KindEntry{},
 	}
 	s.addKind("amd64", second.Short())
 	return s
 }
 
 func (s *site) addKind(arch, id string) {
-	k := rollout.Kind{Role: "minion", Arch: arch}
-	s.record.Kinds[k.String()] = rollout.Standing{Kind: k, Stable: id, Booted: s.fallback[:12]}
+	k := record.Kind{Role: "minion", Arch: arch}
+	s.record.Kinds[k.String()] = record.KindEntry{Kind: k, Stable: id, Booted: s.fallback[:12]}
 	s.save()
 }
 
@@ -129,9 +129,9 @@ func TestCheck(t *testing.T) {
 			s.lose(keyOf(arm))
 		}},
 		"a way back": {fault: "first of the fallback", spoil: func(s *site) {
-			standing := s.record.Kinds["minion//amd64"]
-			standing.Booted, standing.Former = standing.Stable, []rollout.Former{{Publication: standing.Booted}}
-			s.record.Kinds["minion//amd64"] = standing
+			entry := s.record.Kinds["minion//amd64"]
+			entry.Booted, entry.Former = entry.Stable, []record.Former{{Publication: entry.Booted}}
+			s.record.Kinds["minion//amd64"] = entry
 			s.save()
 			s.lose(keyOf("first"))
 		}},

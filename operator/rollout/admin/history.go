@@ -11,7 +11,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/images/catalog"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/internal/human"
 )
@@ -125,7 +125,7 @@ func (s State) walk(ctx context.Context, enough func([]entry) bool) (entries []e
 	id, unread := s.Newest.ID, s.Record.Publications
 	visited := map[string]bool{"": true}
 	for {
-		unread = slices.DeleteFunc(slices.Clone(unread), func(p rollout.Listed) bool { return visited[p.ID] })
+		unread = slices.DeleteFunc(slices.Clone(unread), func(p record.Listed) bool { return visited[p.ID] })
 		if len(unread) > 0 && (visited[id] || s.position(id) >= 0) {
 			id = unread[len(unread)-1].ID
 		}

@@ -9,16 +9,16 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/node"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/internal/human"
 )
 
 // Kind is how far the nodes of one role, pool and architecture are with the candidate.
 type Kind struct {
-	rollout.Kind
+	record.Kind
 	// State is one of a role's states; a kind without nodes is `untried`, or `empty` if it has proved the candidate.
-	State   rollout.State      `json:"state"`
+	State   record.State       `json:"state"`
 	Stable  assets.Publication `json:"stable,omitzero"` // the publication that its new nodes boot
 	Done    int                `json:"done"`            // how many nodes run the candidate
 	Waiting int                `json:"waiting"`         // how many do not
@@ -30,12 +30,12 @@ func (s State) kinds() []Kind {
 	all := []Kind{}
 	for _, key := range slices.Sorted(maps.Keys(s.Record.Kinds)) {
 		from := s.Record.Kinds[key]
-		if from.State == rollout.Untried && from.Stable == s.Record.Candidate().Short() {
-			from.State = rollout.Empty
+		if from.State == record.Untried && from.Stable == s.Record.Candidate().Short() {
+			from.State = record.Empty
 		}
 		all = append(all, Kind{
-			Kind:  rollout.Kind{Role: human.OneLine(from.Role), Pool: human.OneLine(from.Pool), Arch: human.OneLine(from.Arch)},
-			State: rollout.State(human.OneLine(string(from.State))), Stable: s.Record.Find(from.Stable).Publication,
+			Kind:  record.Kind{Role: human.OneLine(from.Role), Pool: human.OneLine(from.Pool), Arch: human.OneLine(from.Arch)},
+			State: record.State(human.OneLine(string(from.State))), Stable: s.Record.Find(from.Stable).Publication,
 			Done: from.Done, Waiting: from.Waiting, Why: human.OneLine(from.Why),
 		})
 	}
@@ -57,7 +57,7 @@ func (s *Summary) AddUnusedPools(ctx context.Context, from store.Records) {
 
 	for _, pool := range config.Resolve(config.Layer{Name: node.ClusterFile, Data: data}).Sections.Pools {
 		if !slices.ContainsFunc(s.Kinds, func(k Kind) bool { return k.Pool == pool }) {
-			s.Kinds = append(s.Kinds, Kind{Kind: rollout.Kind{Pool: human.OneLine(pool)}, State: rollout.Untried})
+			s.Kinds = append(s.Kinds, Kind{Kind: record.Kind{Pool: human.OneLine(pool)}, State: record.Untried})
 		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 )
 
 // WasStable reports whether a publication has been stable for all nodes. It may have been refused since.
@@ -13,7 +13,7 @@ import (
 // the masters were healthy with it, unless a role has not come so far.
 func (s State) WasStable(p assets.Publication) bool {
 	at, reached := s.position(p.ID), s.reached()
-	marked := func(l rollout.Listed) bool { return l.WasStable }
+	marked := func(l record.Listed) bool { return l.WasStable }
 	switch {
 	case at == reached, marked(s.Record.Find(p.Short())):
 		return true
@@ -26,14 +26,14 @@ func (s State) WasStable(p assets.Publication) bool {
 			return true
 		}
 	}
-	return slices.Contains(s.Record.Running().Healthy, p.ID)
+	return slices.Contains(s.Record.Running.Healthy, p.ID)
 }
 
 // reached returns the place of the oldest stable publication of the roles that have nodes, or the list's length if there is none.
 func (s State) reached() int {
 	oldest := len(s.Record.Publications)
 	for _, role := range s.Record.Roles {
-		if at := s.position(role.Stable); at >= 0 && role.State != rollout.Empty {
+		if at := s.position(role.Stable); at >= 0 && role.State != record.Empty {
 			oldest = min(oldest, at)
 		}
 	}
@@ -44,7 +44,7 @@ func (s State) isRefused(p assets.Publication) bool { return len(s.Record.Refusa
 
 // proved returns the IDs of the publications that were stable and are not refused, newest first.
 func (s State) proved() []string {
-	ids := slices.DeleteFunc(slices.Clone(s.Record.Running().Healthy), func(id string) bool { return s.position(id) >= 0 })
+	ids := slices.DeleteFunc(slices.Clone(s.Record.Running.Healthy), func(id string) bool { return s.position(id) >= 0 })
 	for _, p := range s.Record.Publications {
 		ids = append(ids, p.ID)
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
 )
@@ -19,9 +19,9 @@ var ErrEmpty = errors.New("no manifest and no roll-out record")
 // State is what a store holds about roll-outs at one moment.
 type State struct {
 	Store   assets.Target
-	Newest  assets.Entry   // zero if the store has no manifest
-	Record  rollout.Record // empty if it is absent or damaged
-	Damaged error          // of the record
+	Newest  assets.Entry  // zero if the store has no manifest
+	Record  record.Record // empty if it is absent or damaged
+	Damaged error         // of the record
 }
 
 // Read reads the newest manifest and the roll-out record.
@@ -32,7 +32,7 @@ func Read(ctx context.Context, from assets.Target) (State, error) {
 	}
 
 	s := State{Store: from, Newest: newest}
-	s.Record, err = rollout.Read(ctx, from)
+	s.Record, err = record.Read(ctx, from)
 	switch {
 	case errors.Is(err, versions.ErrDamaged):
 		s.Damaged = err
@@ -53,7 +53,7 @@ func (s State) putBack() bool { return s.Newest.Before(s.Record.Candidate()) }
 // Failed reports whether the newest publication is refused, unusable or ignored, so that nodes need a new one to try again.
 func (s State) Failed() bool {
 	for _, role := range s.Record.Roles {
-		if s.seen() && role.State == rollout.Unusable {
+		if s.seen() && role.State == record.Unusable {
 			return true
 		}
 	}
@@ -67,11 +67,11 @@ func (s State) Serves(e assets.Entry) bool {
 
 // position returns the place of a publication in the record, or -1. id is short or full.
 func (s State) position(id string) int {
-	return slices.IndexFunc(s.Record.Publications, func(p rollout.Listed) bool { return p.ID == id || p.Short() == id })
+	return slices.IndexFunc(s.Record.Publications, func(p record.Listed) bool { return p.ID == id || p.Short() == id })
 }
 
 // HighestSerial returns the serial that a new publication must exceed for the servers to take it.
-func HighestSerial(r rollout.Record) (serial int) {
+func HighestSerial(r record.Record) (serial int) {
 	for _, p := range r.Publications {
 		serial = max(serial, p.Serial)
 	}

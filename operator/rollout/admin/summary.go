@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/internal/human"
 )
 
@@ -47,7 +47,7 @@ type Role struct {
 	Role string `json:"role"` // the role's name
 	// State is `stable`, `waiting` (no node has had a turn), `trying` (the canary has), `rolling`, `held` (by a pause, the
 	// window or `rollout.mode`), `unusable`, `refused` or `empty` (no node reports).
-	State    rollout.State      `json:"state"`
+	State    record.State       `json:"state"`
 	Since    time.Time          `json:"since,omitzero"`  // when it last made progress
 	Stable   assets.Publication `json:"stable,omitzero"` // the last publication that was stable for all its kinds with nodes
 	Done     int                `json:"done"`            // how many nodes run the candidate
@@ -89,8 +89,8 @@ func (s State) Summarise(now time.Time) Summary {
 
 	for _, name := range slices.Sorted(maps.Keys(r.Roles)) {
 		from := r.Roles[name]
-		role := Role{Role: human.OneLine(name), State: rollout.State(human.OneLine(string(from.State))), Since: from.Since,
-			Stable: r.Find(from.Stable).Publication, Done: from.Done, Waiting: from.Waiting, Released: from.Released,
+		role := Role{Role: human.OneLine(name), State: record.State(human.OneLine(string(from.State))), Since: from.Since,
+			Stable: r.Find(from.Stable).Publication, Done: from.Done, Waiting: from.Waiting, Released: from.Unreported,
 			Turns: []Turn{}, Next: []string{}, Why: human.OneLine(from.Why)}
 		for _, node := range slices.Sorted(maps.Keys(from.Turns)) {
 			role.Turns = append(role.Turns, Turn{Node: human.OneLine(node), Since: from.Turns[node].Since, Publication: human.OneLine(from.Turns[node].Publication)})
@@ -115,11 +115,11 @@ func (s State) result(now time.Time) string {
 
 	done := len(s.Record.Servers) > 0 && len(s.missingServers()) == 0 // a first master lists the publication while it still boots
 	for _, role := range s.Record.Roles {
-		staysUnusable := role.State == rollout.Unusable && now.Sub(role.Since) > unusableFor
-		if role.State == rollout.Refused || staysUnusable {
+		staysUnusable := role.State == record.Unusable && now.Sub(role.Since) > unusableFor
+		if role.State == record.Refused || staysUnusable {
 			return Failed
 		}
-		done = done && (role.State == rollout.Stable || role.State == rollout.Empty)
+		done = done && (role.State == record.Stable || role.State == record.Empty)
 	}
 	if done {
 		return Done
@@ -131,7 +131,7 @@ func (s State) result(now time.Time) string {
 func (s State) missingServers() (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Record.Roles)) {
 		role := s.Record.Roles[name]
-		if role.Server && role.State != rollout.Empty {
+		if role.Server && role.State != record.Empty {
 			return nil
 		}
 		if role.Server {
@@ -188,7 +188,7 @@ func (s State) notes(now time.Time) []Note {
 		notes = append(notes, Note{"NoServer", "no " + strings.Join(missing, " or ") + " node has come up yet; if this lasts, run `rekindle status` on one"})
 	}
 
-	hasWorkers := func(role rollout.Role) bool { return !role.Server && role.Done+role.Waiting+role.Released > 0 }
+	hasWorkers := func(role record.Role) bool { return !role.Server && role.Done+role.Waiting+role.Unreported > 0 }
 	if !r.Attended && slices.ContainsFunc(slices.Collect(maps.Values(r.Roles)), hasWorkers) {
 		notes = append(notes, Note{"Unattended", "a master still boots or runs an earlier release, so the other nodes' rows may be out of date"})
 	}

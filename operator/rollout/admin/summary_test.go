@@ -6,29 +6,29 @@ import (
 	"time"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 )
 
 func TestRollOutIsDoneOnlyWithAServerThatHasBooted(t *testing.T) {
-	server := func(state rollout.State) (role rollout.Role) {
+	server := func(state record.State) (role record.Role) {
 		role.Server, role.State = true, state
 		return role
 	}
-	worker := server(rollout.Stable)
+	worker := server(record.Stable)
 	worker.Server = false
 
 	for name, c := range map[string]struct {
-		roles map[string]rollout.Role
+		roles map[string]record.Role
 		want  string
 	}{
 		"the first master still boots": {want: Pending},
-		"only workers":                 {roles: map[string]rollout.Role{"minion": worker}, want: Pending},
-		"all masters were lost":        {roles: map[string]rollout.Role{"master": server(rollout.Empty), "minion": worker}, want: Pending},
-		"one role was given up":        {roles: map[string]rollout.Role{"master": server(rollout.Stable), "etcd": server(rollout.Empty)}, want: Done},
+		"only workers":                 {roles: map[string]record.Role{"minion": worker}, want: Pending},
+		"all masters were lost":        {roles: map[string]record.Role{"master": server(record.Empty), "minion": worker}, want: Pending},
+		"one role was given up":        {roles: map[string]record.Role{"master": server(record.Stable), "etcd": server(record.Empty)}, want: Done},
 	} {
 		now, first := time.Now(), assets.Publication{ID: "0123456789abcdef"}
-		s := State{Newest: assets.Entry{Publication: first}, Record: rollout.Record{Roles: c.roles,
-			Publications: []rollout.Listed{{Publication: first}}, Servers: map[string]rollout.Report{"i-1": {Seen: now}}}}
+		s := State{Newest: assets.Entry{Publication: first}, Record: record.Record{Roles: c.roles,
+			Publications: []record.Listed{{Publication: first}}, Servers: map[string]record.NodeReport{"i-1": {Seen: now}}}}
 
 		got := s.Summarise(now)
 		explained := slices.ContainsFunc(got.Notes, func(n Note) bool { return n.Reason == "NoServer" })

@@ -52,7 +52,7 @@ func (s State) PlanUndo(ctx context.Context, name string) (u Undo, err error) {
 	}
 
 	own := versionsIn(u.Config)
-	u.RolledBack = s.Record.Running().MayReturnTo(own.Kubernetes)
+	u.RolledBack = s.Record.Running.MayReturnTo(own.Kubernetes)
 	if u.RolledBack {
 		u.Later = versions.Server{Etcd: own.Etcd}.LaterMinors(servers)
 	}
@@ -89,7 +89,7 @@ func (s State) undoTarget(ctx context.Context) (assets.Entry, error) {
 
 // serverVersions returns what the servers run, and what they try now: such a turn may end before they see the undo.
 func (s State) serverVersions(ctx context.Context) ([]versions.Server, error) {
-	all := slices.Collect(maps.Values(s.Record.Running().Servers))
+	all := slices.Collect(maps.Values(s.Record.Running.Servers))
 	for _, p := range s.Record.Publications {
 		if !s.serverTries(p.Publication) {
 			continue

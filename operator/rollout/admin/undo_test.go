@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 	"rekindle/agent/versions"
@@ -20,20 +20,20 @@ import (
 type past struct {
 	*testing.T
 	target *store.Dir
-	record rollout.Record
+	record record.Record
 	runs   versions.Record
 }
 
 func newPast(t *testing.T, versions ...string) *past {
 	t.Helper()
-	p := &past{T: t, target: store.NewDir(t.TempDir()), record: rollout.Record{Version: 1, Roles: map[string]rollout.Role{}}}
+	p := &past{T: t, target: store.NewDir(t.TempDir()), record: record.Record{Version: 1, Roles: map[string]record.Role{}}}
 	for _, version := range versions {
 		dir := t.TempDir()
 		p.must(os.WriteFile(filepath.Join(dir, "cluster.yaml"), fmt.Appendf(nil, "kubernetes: {version: %s}", version), 0o644))
 		p.must(os.WriteFile(filepath.Join(dir, "kubelet-"+version), []byte(version), 0o644))
 		result, err := assets.Publish(t.Context(), assets.PublishOptions{Dir: dir, Target: p.target})
 		p.must(err)
-		p.record.Publications = append(p.record.Publications, rollout.Listed{Publication: result.Publication})
+		p.record.Publications = append(p.record.Publications, record.Listed{Publication: result.Publication})
 	}
 	return p
 }
@@ -45,9 +45,9 @@ func (p *past) must(err error) {
 	}
 }
 
-func (p *past) listed(serial int) *rollout.Listed {
+func (p *past) listed(serial int) *record.Listed {
 	if serial == 0 {
-		return &rollout.Listed{}
+		return &record.Listed{}
 	}
 	return &p.record.Publications[serial-1]
 }
@@ -89,11 +89,11 @@ func TestUndoGoesToTheLastStablePublication(t *testing.T) {
 		for _, serial := range tc.healthy {
 			p.runs.Healthy = append(p.runs.Healthy, p.listed(serial).ID)
 		}
-		p.listed(tc.refused).Refusals = []rollout.Refusal{{Role: "minion", Why: "broken"}}
-		p.record.Roles["master"] = rollout.Role{Server: true, Stable: p.listed(5).Short()}
-		p.record.Roles["minion"] = rollout.Role{Stable: p.listed(tc.minions).Short(), Booted: p.listed(tc.booted).Short()}
+		p.listed(tc.refused).Refusals = []record.Refusal{{Role: "minion", Why: "broken"}}
+		p.record.Roles["master"] = record.Role{Server: true, Stable: p.listed(5).Short()}
+		p.record.Roles["minion"] = record.Role{Stable: p.listed(tc.minions).Short(), Booted: p.listed(tc.booted).Short()}
 		if tc.minions == 0 {
-			p.record = rollout.Record{}
+			p.record = record.Record{}
 		}
 
 		if got := p.undo().Serial; got != tc.want {
@@ -116,7 +116,7 @@ func TestUndoKeepsTheAssetsOfALaterMinorVersion(t *testing.T) {
 		p.listed(1).WasStable = true
 		p.runs.Servers = map[string]versions.Server{"i-1": {Kubernetes: tc.runs}}
 		if tc.inTurn {
-			p.record.Roles["master"] = rollout.Role{Server: true, Turns: map[string]rollout.Turn{"i-1": {Publication: p.listed(2).Short()}}}
+			p.record.Roles["master"] = record.Role{Server: true, Turns: map[string]record.Turn{"i-1": {Publication: p.listed(2).Short()}}}
 		}
 
 		u := p.undo()
@@ -134,7 +134,7 @@ func TestUndoKeepsTheAssetsOfALaterMinorVersion(t *testing.T) {
 func TestASecondUndoDoesNotRepeatTheMistake(t *testing.T) {
 	p := newPast(t, "1.36.1", "1.36.2", "1.36.1")
 	p.listed(1).WasStable, p.listed(3).WasStable = true, true
-	p.listed(2).Refusals = []rollout.Refusal{{Role: "minion", Why: "broken"}}
+	p.listed(2).Refusals = []record.Refusal{{Role: "minion", Why: "broken"}}
 	if got := p.undo().Serial; got != 3 {
 		t.Errorf("got publication %d, want the newest, so that nothing is published", got)
 	}

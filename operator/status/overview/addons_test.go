@@ -9,7 +9,7 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/health/bulletin"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
@@ -41,7 +41,7 @@ func TestAddonWatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		state := admin.State{Store: target, Record: rollout.Record{Servers: map[string]rollout.Report{"i-1": {}, "i-2": {}}}}
+		state := admin.State{Store: target, Record: record.Record{Servers: map[string]record.NodeReport{"i-1": {}, "i-2": {}}}}
 		state.Newest.ID = "new"
 		watch := AddonWatch{Patience: AddonPatience}
 

@@ -60,7 +60,7 @@ type Records struct {
 	Place    string
 	Flags    []string // as in Source
 	Rollout  *rollouts.State
-	Contents storecheck.Report // of the published objects, by their listing
+	Contents storecheck.Result // of the published objects, by their listing
 	Etcd     []EtcdRecords
 	Servers  map[string]Posted // by instance; the zero value for a server without a bulletin
 	Troubles []Posted          // newest first
@@ -129,7 +129,7 @@ func Read(ctx context.Context, from Source, now time.Time) (Records, error) {
 	if from.ClockAhead != nil {
 		r.Records.ClockAhead = from.ClockAhead()
 	}
-	var contents storecheck.Report
+	var contents storecheck.Result
 	var checking sync.WaitGroup
 	checking.Go(func() { contents = (&storecheck.Auditor{Store: r.Publish, ListOnly: true}).Check(ctx) })
 	for _, id := range r.serverIDs(now.Add(r.Records.ClockAhead)) {

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/test/bench"
 	"rekindle/test/fake/s3"
 	"rekindle/test/lab/binaries"
@@ -72,7 +72,7 @@ func bootAgents(ctx context.Context, r *region.Region, assets string) error {
 		return err
 	}
 	userData := []byte("store: " + labStore + "\n")
-	err := errors.Join(r.Group("master", region.MasterProfile, masters, userData), r.Group("minion", region.NodeProfile, labMinions, userData))
+	err := errors.Join(r.Group("master", region.MasterProfile, masterCount, userData), r.Group("minion", region.NodeProfile, labMinions, userData))
 	if err != nil {
 		return err
 	}
@@ -102,12 +102,12 @@ func awaitStable(ctx context.Context, r *region.Region, publications int) error 
 		return err
 	}
 
-	var record rollout.Record
-	for began := time.Now(); len(record.Publications) < publications || !isStable(record, labMinions); {
+	var rollouts record.Record
+	for began := time.Now(); len(rollouts.Publications) < publications || !isStable(rollouts, labMinions); {
 		if !pass(ctx, time.Second) || time.Since(began) > stableTarget {
-			return fmt.Errorf("publication %d has not become stable: %+v", publications, record.Roles)
+			return fmt.Errorf("publication %d has not become stable: %+v", publications, rollouts.Roles)
 		}
-		record, err = rollout.Read(ctx, records)
+		rollouts, err = record.Read(ctx, records)
 		if err != nil {
 			return err
 		}

@@ -9,12 +9,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/util/flowcontrol"
 
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/masters"
 )
 
 var errAway = errors.New("connection refused")
 
-// client is one node's connection to the API. It implements rollout.NodeAPI.
+// client is one node's connection to the API. It implements masters.NodeAPI.
 type client struct {
 	cluster *cluster
 	limiter flowcontrol.RateLimiter
@@ -43,12 +43,12 @@ func (c *client) Drain(ctx context.Context, name string) string {
 }
 
 // led returns what the Node controller tells the leading master, or nil while that has no API.
-func (c *cluster) led() *rollout.Led {
+func (c *cluster) led() *masters.NodeView {
 	if c.leader.client.broken.Load() {
 		return nil
 	}
 
-	l := &rollout.Led{API: &c.leader.client, Nodes: map[string]*corev1.Node{}, Instances: c.instances}
+	l := &masters.NodeView{API: &c.leader.client, Nodes: map[string]*corev1.Node{}, Instances: c.instances}
 	for name, n := range c.nodes {
 		l.Nodes[name] = n.watched()
 	}

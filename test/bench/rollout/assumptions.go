@@ -22,7 +22,7 @@ const (
 	patchBurst    = 100
 )
 
-const masters = 3
+const masterCount = 3
 
 var (
 	// poolShares are the pools' sizes among 1,000 minions.

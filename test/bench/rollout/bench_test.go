@@ -14,7 +14,7 @@ func small(t *testing.T, s scenario) result {
 		t.Error(err)
 	}
 
-	inOrder := gossipTime < r.firstTurn && r.firstTurn+masters*applyTime < r.mastersDone && r.mastersDone < r.stable
+	inOrder := gossipTime < r.firstTurn && r.firstTurn+masterCount*applyTime < r.mastersDone && r.mastersDone < r.stable
 	counted := min(r.recordWrites, r.largestRecord, r.masterRequests, r.minionRequests, r.patches) > 0
 	if !inOrder || !counted {
 		t.Errorf("got %+v, want times in order, and all counts above 0", r)

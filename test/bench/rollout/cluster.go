@@ -14,7 +14,10 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/nodecontroller"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/choice"
+	"rekindle/agent/rollout/decision"
+	"rekindle/agent/rollout/masters"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/rollout/rollouttest"
 	"rekindle/agent/store/storekey"
 	"rekindle/agent/versions"
@@ -43,15 +46,15 @@ type cluster struct {
 
 	revision atomic.Uint32 // the last one that a master has announced
 	resting  atomic.Bool   // only the leader decides, as in an idle cluster
-	decided  chan decision
+	decided  chan outcome
 
 	work  sync.WaitGroup
 	ended <-chan struct{}
 }
 
-// decision is the outcome of one call of Keeper.Decide.
-type decision struct {
-	rollout.Record
+// outcome is the outcome of one call of Decider.Decide.
+type outcome struct {
+	record.Record
 	took time.Duration
 	err  error
 }
@@ -59,7 +62,7 @@ type decision struct {
 // rollOut starts a cluster, publishes once it is at rest, and waits until the publication is stable.
 func rollOut(ctx context.Context, s scenario) (result, error) {
 	c := &cluster{scenario: s, nodes: map[string]*node{}, instances: map[string]nodecontroller.Identity{},
-		decided: make(chan decision)}
+		decided: make(chan outcome)}
 	if err := c.populate(ctx); err != nil {
 		return result{}, err
 	}
@@ -87,11 +90,11 @@ func (c *cluster) populate(ctx context.Context) error {
 	c.ofMinions = meter{records: &c.records, latency: c.latency}
 
 	servers := map[string]versions.Server{}
-	for i, id := range rand.Perm(masters + c.minions) {
+	for i, id := range rand.Perm(masterCount + c.minions) {
 		name := fmt.Sprintf("i-%017x", id)
-		self, store := rollout.Self{Role: "master", Arch: "amd64", Server: true}, &c.ofMasters
-		if i >= masters {
-			self = rollout.Self{Role: "minion", Arch: "amd64", Pool: fmt.Sprint("pool-", poolOf(i-masters, c.minions))}
+		self, store := choice.Node{Role: "master", Arch: "amd64", Server: true}, &c.ofMasters
+		if i >= masterCount {
+			self = choice.Node{Role: "minion", Arch: "amd64", Pool: fmt.Sprint("pool-", poolOf(i-masterCount, c.minions))}
 			store = &c.ofMinions
 		}
 
@@ -118,8 +121,8 @@ func (c *cluster) later(delay time.Duration, do func()) {
 
 // keepRecord is a master's loop. It begins with the master's first report.
 func (c *cluster) keepRecord(ctx context.Context, n *node) {
-	var last decision
-	for due := (<-chan time.Time)(nil); ; due = time.After(last.NextDecision()) {
+	var last outcome
+	for due := (<-chan time.Time)(nil); ; due = time.After(masters.NextDecision(last.Record)) {
 		select {
 		case <-ctx.Done():
 			return
@@ -138,23 +141,23 @@ func (c *cluster) keepRecord(ctx context.Context, n *node) {
 	}
 }
 
-// decide lets a master's Keeper decide, and tells the nodes that have to know.
-func (c *cluster) decide(ctx context.Context, n *node) decision {
+// decide lets a master's Decider decide, and tells the nodes that have to know.
+func (c *cluster) decide(ctx context.Context, n *node) outcome {
 	own := *n.report.Load()
-	in := rollout.Round{Seen: rollout.Seen{Instance: n.name, Own: own, Limits: defaults.Rollout}, Records: n.store, Newest: n.store.newest}
+	in := masters.Round{Input: decision.Input{Instance: n.name, Own: own, Limits: defaults.Rollout}, Records: n.store, Newest: n.store.newest}
 	if n == c.leader {
-		in.Led = c.led()
+		in.Leading = c.led()
 	}
 
-	began, was := time.Now(), n.keeper.Answer(own.Request)
-	record, err := n.keeper.Decide(ctx, in)
-	if n.keeper.Answer(own.Request) != was {
+	began, was := time.Now(), n.decider.Answer(own.Request)
+	rollouts, err := n.decider.Decide(ctx, in)
+	if n.decider.Answer(own.Request) != was {
 		nudge(n.wake)
 	}
-	if known := c.revision.Load(); record.Revision > known && c.revision.CompareAndSwap(known, record.Revision) {
+	if known := c.revision.Load(); rollouts.Revision > known && c.revision.CompareAndSwap(known, rollouts.Revision) {
 		c.later(gossipTime, c.announce)
 	}
-	return decision{Record: record, took: time.Since(began), err: err}
+	return outcome{Record: rollouts, took: time.Since(began), err: err}
 }
 
 func (c *cluster) announce() {

@@ -5,7 +5,7 @@
 //   - outage: the same, with a slow store, and with the API away for long enough that minions report through the store.
 //   - agents: real agents on a few simulated nodes, whose requests are counted at the S3 server.
 //
-// The first two run the real rollout.Follower, Worker and Keeper in a testing/synctest bubble. So their durations depend on the protocol
+// The first two run the real Follower, Reporter and Decider in a testing/synctest bubble. So their durations depend on the protocol
 // and on assumptions.go, and not on the machine. They count only the protocol's own requests.
 //
 // Results are printed as "name value unit". The command exits with 1 if it misses a target: the first turn within 15 seconds, and all

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/test/bench"
 )
 
@@ -31,16 +31,16 @@ type result struct {
 }
 
 // isStable reports whether all nodes run the record's candidate.
-func isStable(r rollout.Record, minions int) bool {
+func isStable(r record.Record, minions int) bool {
 	master, minion := r.Roles["master"], r.Roles["minion"]
-	return master.State == rollout.Stable && minion.State == rollout.Stable && master.Done+minion.Done == masters+minions
+	return master.State == record.Stable && minion.State == record.Stable && master.Done+minion.Done == masterCount+minions
 }
 
 // next waits for any master's next decision.
-func (c *cluster) next(ctx context.Context) (decision, error) {
+func (c *cluster) next(ctx context.Context) (outcome, error) {
 	select {
 	case <-ctx.Done():
-		return decision{}, context.Cause(ctx)
+		return outcome{}, context.Cause(ctx)
 	case d := <-c.decided:
 		return d, d.err
 	}

@@ -13,37 +13,42 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"rekindle/agent/health/readiness"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/choice"
+	"rekindle/agent/rollout/follower"
+	"rekindle/agent/rollout/masters"
+	"rekindle/agent/rollout/memory"
+	"rekindle/agent/rollout/record"
+	"rekindle/agent/rollout/worker"
 	"rekindle/internal/sleep"
 )
 
-// node is a healthy machine. It implements rollout.Machine and rollout.Cluster, and stands in for the rollout.Coordinator.
+// node is a healthy machine. It implements follower.Machine and follower.Cluster, and stands in for the rollout.Coordinator.
 type node struct {
 	name   string
-	self   rollout.Self
+	self   choice.Node
 	store  *meter
 	client client
 
-	follower rollout.Follower
-	worker   rollout.Worker // on a minion
-	keeper   rollout.Keeper // on a master
+	follower follower.Follower
+	worker   worker.Reporter // on a minion
+	decider  masters.Decider // on a master
 
 	wake, reported chan struct{}
-	report         atomic.Pointer[rollout.Report] // a master's last
+	report         atomic.Pointer[record.NodeReport] // a master's last
 	podRuns        time.Time
 
 	mu     sync.Mutex
 	object *corev1.Node // as its watchers see it
 }
 
-func newNode(c *cluster, name string, self rollout.Self, store *meter) *node {
+func newNode(c *cluster, name string, self choice.Node, store *meter) *node {
 	n := &node{name: name, self: self, store: store, object: c.api.Get(name),
 		wake: make(chan struct{}, 1), reported: make(chan struct{}, 1)}
 	n.client = client{cluster: c, limiter: flowcontrol.NewTokenBucketRateLimiter(patchRate, patchBurst)}
-	n.follower = rollout.Follower{Machine: n, Cluster: n, Logger: slog.New(slog.DiscardHandler),
-		Save: func(context.Context, rollout.Memory) error { return nil }}
-	n.worker.Follower, n.keeper.Logger = &n.follower, n.follower.Logger
-	n.report.Store(new(rollout.Report))
+	n.follower = follower.Follower{Machine: n, Cluster: n, Logger: slog.New(slog.DiscardHandler),
+		Save: func(context.Context, memory.Memory) error { return nil }}
+	n.worker.Awaits, n.decider.Logger = n.follower.Awaits, n.follower.Logger
+	n.report.Store(new(record.NodeReport))
 	return n
 }
 
@@ -77,7 +82,7 @@ func (n *node) watched() *corev1.Node {
 
 // follow boots the node, and steps its Follower.
 func (n *node) follow(ctx context.Context) {
-	n.follower.Choose(ctx, rollout.View{Newest: before}, n.self)
+	n.follower.Choose(ctx, record.View{Newest: before}, n.self)
 	n.follower.Loaded(before, n.name, defaults.Timeouts.Unit)
 	n.follower.Up()
 
@@ -91,8 +96,8 @@ func (n *node) follow(ctx context.Context) {
 	}
 }
 
-func (*node) Prepare(ctx context.Context, _ string) (rollout.Change, error) {
-	change := rollout.Change{What: "kubelet.service", Rollout: defaults.Rollout, Limit: defaults.Timeouts.Unit}
+func (*node) Prepare(ctx context.Context, _ string) (follower.Change, error) {
+	change := follower.Change{What: "kubelet.service", Rollout: defaults.Rollout, Limit: defaults.Timeouts.Unit}
 	return change, sleep.About(ctx, prepareTime)
 }
 
@@ -112,26 +117,26 @@ func (n *node) Check(context.Context) (all []readiness.Failure) {
 	return all
 }
 
-func (*node) Lock(context.Context, string) (func(), error) { return func() {}, nil }
-func (*node) Settle(context.Context, ...string) error      { return nil }
+func (*node) Lock(context.Context, string, bool) (func(), error) { return func() {}, nil }
+func (*node) Settle(context.Context, ...string) error            { return nil }
 
-func (n *node) Look(ctx context.Context, unless string) (v rollout.View, err error) {
+func (n *node) Look(ctx context.Context, unless string) (v record.View, err error) {
 	v.Newest = n.store.newest(ctx)
 	if v.Newest.ID != unless {
-		v.Record, err = rollout.Read(ctx, n.store)
+		v.Record, err = record.Read(ctx, n.store)
 	}
 	return v, err
 }
 
-func (n *node) Report(ctx context.Context, own rollout.Report, v rollout.View) rollout.Answer {
+func (n *node) Report(ctx context.Context, own record.NodeReport, v record.View) record.Answer {
 	if n.self.Server {
 		if was := n.report.Swap(&own); !reflect.DeepEqual(*was, own) {
 			nudge(n.reported)
 		}
-		return n.keeper.Answer(own.Request)
+		return n.decider.Answer(own.Request)
 	}
 
-	l := rollout.Link{Name: n.name, Registers: true, Patience: defaults.Timeouts.Turn, Records: n.store, Own: n.watched(),
+	l := worker.Link{Name: n.name, Registers: true, Patience: defaults.Timeouts.Turn, Records: n.store, Own: n.watched(),
 		Patch: n.client.Patch}
 	if n.client.broken.Load() {
 		l.OwnError = errAway

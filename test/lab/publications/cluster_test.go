@@ -16,7 +16,8 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/kube/kubetest"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/memory"
+	"rekindle/agent/rollout/record"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
 	"rekindle/test/lab/binaries"
@@ -160,17 +161,17 @@ func partOf(n *node.Node) status.Rollout {
 }
 
 func inTurn(r status.Rollout) bool {
-	return r.Phase == string(rollout.PhaseTrying) || r.Phase == string(rollout.PhaseReturning)
+	return r.Phase == string(memory.PhaseTrying) || r.Phase == string(memory.PhaseReturning)
 }
 
 // reaches returns a role once it is in a state with the publication.
-func (c *cluster) reaches(role, publication string, state rollout.State) (found rollout.Role) {
+func (c *cluster) reaches(role, publication string, state record.State) (found record.Role) {
 	c.T.Helper()
 	role = cmp.Or(role, "master")
 	c.await(fmt.Sprintf("%s is %s", role, state), func() error {
-		record, err := rollout.Read(c.T.Context(), c.store)
-		if found = record.Roles[role]; err == nil && (record.Candidate().Short() != publication || found.State != state) {
-			err = fmt.Errorf("the candidate is %s, and the role has %+v", record.Candidate(), found)
+		rollouts, err := record.Read(c.T.Context(), c.store)
+		if found = rollouts.Roles[role]; err == nil && (rollouts.Candidate().Short() != publication || found.State != state) {
+			err = fmt.Errorf("the candidate is %s, and the role has %+v", rollouts.Candidate(), found)
 		}
 		return err
 	})
@@ -180,7 +181,7 @@ func (c *cluster) reaches(role, publication string, state rollout.State) (found 
 // stable waits until the publication is stable for both roles.
 func (c *cluster) stable(publication string) {
 	c.T.Helper()
-	c.reaches("master", publication, rollout.Stable)
-	c.reaches("minion", publication, rollout.Stable)
+	c.reaches("master", publication, record.Stable)
+	c.reaches("minion", publication, record.Stable)
 	c.await("all nodes run it", func() error { return c.all(publication) })
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/tools/apart"
@@ -85,7 +85,7 @@ func (c *cluster) survives(m mistake) {
 	time.Sleep(5 * time.Second) // for the next node's turn, if one came, and for a round of add-ons
 	w.end()
 
-	if w.atOnce > 1 || len(w.tried) > 1 && m.state == rollout.Refused || w.gap > maxGap || w.writes == 0 {
+	if w.atOnce > 1 || len(w.tried) > 1 && m.state == record.Refused || w.gap > maxGap || w.writes == 0 {
 		c.T.Errorf("got %d nodes at once, turns of %v, %d writes and a gap in backups of %s", w.atOnce, w.tried, w.writes, w.gap)
 	}
 	if !c.api.Has("api/v1/namespaces/default/configmaps/shop") {
@@ -98,7 +98,7 @@ func (c *cluster) survives(m mistake) {
 
 func (c *cluster) pause(paused bool) {
 	c.T.Helper()
-	_, err := rollout.SetPaused(c.T.Context(), c.store, paused)
+	_, err := record.SetPaused(c.T.Context(), c.store, paused)
 	c.Must(err)
 }
 
@@ -107,8 +107,8 @@ func (c *cluster) pause(paused bool) {
 func (c *cluster) losesNodes(good string) time.Duration {
 	c.T.Helper()
 	booted := func() error {
-		record, err := rollout.Read(c.T.Context(), c.store)
-		if stable := record.Roles["master"].Stable; err == nil && stable != good {
+		rollouts, err := record.Read(c.T.Context(), c.store)
+		if stable := rollouts.Roles["master"].Stable; err == nil && stable != good {
 			err = fmt.Errorf("%s is stable, want %s", stable, good)
 		}
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/record"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/node"
 	"rekindle/test/tools/apart"
@@ -65,9 +65,9 @@ func replaceReleased(t *testing.T, commit string) {
 	correct := c.spoil(mistake{file: "roles/minion/rootfs/var/lib/kubelet/rekindle-flags.env", text: "KUBELET_ARGS=--no-such-flag=x\n"})
 	bad := c.publish()
 	c.await("the publication is refused", func() error { // a master of either release may lead
-		record, err := rollout.Read(t.Context(), c.store)
-		if err == nil && len(record.Refusals(bad)) == 0 {
-			err = fmt.Errorf("the record has %+v", record.Roles)
+		rollouts, err := record.Read(t.Context(), c.store)
+		if err == nil && len(rollouts.Refusals(bad)) == 0 {
+			err = fmt.Errorf("the record has %+v", rollouts.Roles)
 		}
 		return err
 	})

@@ -20,7 +20,7 @@ import (
 
 	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/kube"
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/annotation"
 	"rekindle/test/fake/cloud"
 	"rekindle/test/machine/kubernetes/cluster"
 )
@@ -313,7 +313,7 @@ func set(ctx context.Context, w *world, o cluster.Options) error {
 		var errs []error
 		for _, n := range all {
 			_, master := n.Labels[nodecontroller.LabelControlPlane]
-			if n.Status.Capacity.Pods().Value() != pods || !master && n.Annotations[rollout.AnnotationReport] == "" || n.Annotations[rollout.AnnotationTurn] != "" {
+			if n.Status.Capacity.Pods().Value() != pods || !master && n.Annotations[annotation.Report] == "" || n.Annotations[annotation.Turn] != "" {
 				errs = append(errs, fmt.Errorf("%s has room for %s pods, and %v", n.Name, n.Status.Capacity.Pods(), n.Annotations))
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"rekindle/agent/rollout"
+	"rekindle/agent/rollout/memory"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 	"rekindle/test/machine/kubernetes/cluster"
@@ -173,7 +173,7 @@ func (w *world) watched(ctx context.Context, o cluster.Options, happens func() (
 }
 
 func inTurn(s *status.Status) bool {
-	return s.Rollout != nil && (s.Rollout.Phase == string(rollout.PhaseTrying) || s.Rollout.Phase == string(rollout.PhaseReturning))
+	return s.Rollout != nil && (s.Rollout.Phase == string(memory.PhaseTrying) || s.Rollout.Phase == string(memory.PhaseReturning))
 }
 
 // settled returns an error unless all nodes are READY, and none has a turn.
