@@ -11,8 +11,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -20,8 +18,7 @@ import (
 
 	"rekindle/internal/sleep"
 	"rekindle/test/bench"
-	"rekindle/test/lab/binaries"
-	"rekindle/test/lab/demo"
+	"rekindle/test/bench/simulated"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
@@ -38,41 +35,19 @@ const (
 
 func main() { bench.Main("cost", run, nil) }
 
-func run(ctx context.Context, args []string) (err error) {
+func run(ctx context.Context, args []string) error {
 	flags := pflag.NewFlagSet("cost", pflag.ExitOnError)
 	binary := flags.String("binary", "", "the rekindle binary; default: built from this checkout")
 	watch := flags.Duration("watch", 15*time.Minute, "how long requests are counted; deltas are joined, and a full backup is due, every 15m")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "rekindle-bench-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	set, err := binaries.Build(ctx, filepath.Join("..", "out", "lab-bin"), *binary, binaries.Default)
-	if err != nil {
-		return err
-	}
 	api := sharedapi.Start("cn-north-1a")
 	defer api.Close()
-	r, err := region.Start(ctx, region.Options{
-		Dir: filepath.Join(dir, "lab"), Name: "cn-north-1", Binary: set.Rekindle, Standin: set.Standin, Bake: api.Bake,
+	return simulated.Run(ctx, simulated.Options{Binary: *binary, Store: store, Bake: api.Bake}, func(r *region.Region) error {
+		return measure(ctx, r, *watch)
 	})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-
-	assets := filepath.Join(dir, "assets")
-	if err := errors.Join(demo.Assets(ctx, assets, dir, set, demo.Roles, ""), r.CreateStore(ctx, store)); err != nil {
-		return err
-	}
-	if err := r.Publish(ctx, assets, store, os.Stderr); err != nil {
-		return err
-	}
-	return measure(ctx, r, *watch)
 }
 
 func measure(ctx context.Context, r *region.Region, watch time.Duration) error {

@@ -2,14 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
-	"os"
-	"path/filepath"
 	"time"
 
+	"rekindle/test/bench/simulated"
 	"rekindle/test/fake/cloud"
-	"rekindle/test/lab/binaries"
-	"rekindle/test/lab/demo"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 )
@@ -37,28 +33,15 @@ type calls map[string]int
 // small boots a small cluster of real agents and returns each node's AWS request counts, by group. Counting starts at launch and continues
 // for watch after the group's last node is ready.
 func small(ctx context.Context, binary string, watch time.Duration) (asked map[string][]calls, err error) {
-	dir, err := os.MkdirTemp("", "rekindle-bench-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	set, err := binaries.Build(ctx, filepath.Join("..", "out", "lab-bin"), binary, binaries.Default)
-	if err != nil {
-		return nil, err
-	}
-	r, err := region.Start(ctx, region.Options{Dir: filepath.Join(dir, "lab"), Name: "cn-north-1", Binary: set.Rekindle, Standin: set.Standin})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-	assets := filepath.Join(dir, "assets")
-	if err := errors.Join(demo.Assets(ctx, assets, dir, set, demo.Roles, ""), r.CreateStore(ctx, store)); err != nil {
-		return nil, err
-	}
-	if err := r.Publish(ctx, assets, store, os.Stderr); err != nil {
-		return nil, err
-	}
-	asked = map[string][]calls{}
+	err = simulated.Run(ctx, simulated.Options{Binary: binary, Store: store}, func(r *region.Region) error {
+		asked, err = countCalls(ctx, r, watch)
+		return err
+	})
+	return asked, err
+}
+
+func countCalls(ctx context.Context, r *region.Region, watch time.Duration) (map[string][]calls, error) {
+	asked := map[string][]calls{}
 	for _, names := range [][]string{{masters}, {minions, hooked}} { // count masters first: their lookups of joining minions are not part of their boot
 		if err := boot(ctx, r, names); err != nil {
 			return nil, err

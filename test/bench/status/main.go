@@ -9,10 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -22,9 +19,8 @@ import (
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 	"rekindle/test/bench"
+	"rekindle/test/bench/simulated"
 	"rekindle/test/fake/s3"
-	"rekindle/test/lab/binaries"
-	"rekindle/test/lab/demo"
 	"rekindle/test/lab/node"
 	"rekindle/test/lab/region"
 	"rekindle/test/lab/sharedapi"
@@ -37,7 +33,7 @@ const (
 
 func main() { bench.Main("status", run, nil) }
 
-func run(ctx context.Context, args []string) (err error) {
+func run(ctx context.Context, args []string) error {
 	flags := pflag.NewFlagSet("status", pflag.ExitOnError)
 	binary := flags.String("binary", "", "the rekindle binary; default: built from this checkout")
 	minions := flags.Int("minions", 1000, "minions in trouble")
@@ -45,40 +41,21 @@ func run(ctx context.Context, args []string) (err error) {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "rekindle-bench-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	set, err := binaries.Build(ctx, filepath.Join("..", "out", "lab-bin"), *binary, binaries.Default)
-	if err != nil {
-		return err
-	}
 	api := sharedapi.Start("cn-north-1a")
 	defer api.Close()
-	r, err := region.Start(ctx, region.Options{
-		Dir: filepath.Join(dir, "lab"), Name: "cn-north-1", Binary: set.Rekindle, Standin: set.Standin, Bake: api.Bake,
+	return simulated.Run(ctx, simulated.Options{Binary: *binary, Store: store, Bake: api.Bake}, func(r *region.Region) error {
+		if err := bootMaster(ctx, r); err != nil {
+			return err
+		}
+		return measure(ctx, r, *minions, *latency)
 	})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-
-	assets := filepath.Join(dir, "assets")
-	if err := errors.Join(demo.Assets(ctx, assets, dir, set, demo.Roles, ""), r.CreateStore(ctx, store)); err != nil {
-		return err
-	}
-	if err := bootMaster(ctx, r, assets); err != nil {
-		return err
-	}
-	return measure(ctx, r, *minions, *latency)
 }
 
-func bootMaster(ctx context.Context, r *region.Region, assets string) error {
+func bootMaster(ctx context.Context, r *region.Region) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
-	if err := errors.Join(r.Publish(ctx, assets, store, io.Discard), r.Group("master", region.MasterProfile, 1, []byte("store: "+store+"\n"))); err != nil {
+	if err := r.Group("master", region.MasterProfile, 1, []byte("store: "+store+"\n")); err != nil {
 		return err
 	}
 	masters, err := r.AwaitMembers(ctx, "master", 1)
