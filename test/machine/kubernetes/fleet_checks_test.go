@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"rekindle/agent/discovery"
 	"rekindle/agent/etcd"
 	"rekindle/agent/status"
+	"rekindle/test/fake/vpc"
 	"rekindle/test/lab/keyspace"
 	"rekindle/test/lab/node"
 	lab "rekindle/test/lab/region"
@@ -32,7 +34,8 @@ const (
 // fleet has what TestFleet expects of its cluster.
 type fleet struct {
 	zone       string // in Route 53
-	generation int    // of etcd's lineage
+	uid        string // of etcd's lineage, as first seen
+	generation int
 }
 
 func (f *fleet) awaitWhole(ctx context.Context, w *world) error {
@@ -66,11 +69,17 @@ func (f *fleet) whole(ctx context.Context, w *world) error {
 
 // harm does small damage to a whole cluster, which the checks must find, and undoes it.
 func (f *fleet) harm(ctx context.Context, w *world) error {
-	minion, master := w.of("minion")[0], w.of("master")[0]
-	on := func(m *region.Machine, command string) func() error {
+	minion := w.of("minion")[0]
+	run := func(command string) func() error {
 		return func() error {
-			_, err := m.Run(ctx, "sh", "-c", command)
+			_, err := minion.Run(ctx, "sh", "-c", command)
 			return err
+		}
+	}
+	link := func(l vpc.Link) func() error {
+		return func() error {
+			w.Net.Between([]netip.Addr{minion.PrivateIP}, addressesOf(w.of("master")), l)
+			return nil
 		}
 	}
 	group := controlGroup(w.terminated()[0])
@@ -79,11 +88,11 @@ func (f *fleet) harm(ctx context.Context, w *world) error {
 		found    string
 		do, undo func() error
 	}{
-		{"failed units: broken", on(minion, "systemd-run --quiet --wait --unit=broken false || true"), on(minion, "systemctl reset-failed")},
-		{"etcd-gone.internal.demo", on(minion, "echo 10.61.0.99 etcd-gone.internal.demo >>/etc/hosts"),
-			on(minion, "grep -v etcd-gone /etc/hosts >/tmp/hosts; cat /tmp/hosts >/etc/hosts")},
+		{"failed units: broken", run("systemd-run --quiet --wait --unit=broken false || true"), run("systemctl reset-failed")},
+		{"etcd-gone.internal.demo", run("echo 10.61.0.99 etcd-gone.internal.demo >>/etc/hosts"),
+			run("grep -v etcd-gone /etc/hosts >/tmp/hosts; cat /tmp/hosts >/etc/hosts")},
 		{"a cgroup is left", func() error { return os.Mkdir(group, 0o755) }, func() error { return os.Remove(group) }},
-		{"API server", on(master, "pkill -STOP -f ^kube-apiserver"), on(master, "pkill -CONT -f ^kube-apiserver")},
+		{"API server", link(vpc.Link{Cut: true}), link(vpc.Link{})},
 	} {
 		if err := h.do(); err != nil {
 			return err
@@ -184,8 +193,10 @@ func (f *fleet) oneEtcd(ctx context.Context, w *world) error {
 	if err != nil {
 		return err
 	}
-	if record.Generation != f.generation || record.State != etcd.Running || record.Change != nil {
-		return fmt.Errorf("got the lineage %+v, want generation %d, running", record, f.generation)
+	f.uid = cmp.Or(f.uid, record.UID)
+	settled := record.State == etcd.Running && record.Change == nil
+	if record.UID != f.uid || record.Generation != f.generation || !settled {
+		return fmt.Errorf("got the lineage %+v, want generation %d of %s, running", record, f.generation, f.uid)
 	}
 
 	var masters []*node.Node

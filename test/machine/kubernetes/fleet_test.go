@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"rekindle/agent/status"
+	"rekindle/internal/sleep"
 	"rekindle/test/fake/cloud"
 	"rekindle/test/fake/vpc"
 	lab "rekindle/test/lab/region"
 	"rekindle/test/machine/region"
-	"rekindle/test/storm/witness/wait"
 )
 
 // newerAgent is the version of the package that the upgrade installs.
@@ -107,13 +107,12 @@ func silentRoute53(ctx context.Context, w *world) error {
 	})
 }
 
-// withoutStoreAndAgents cuts S3 off and splits the network. It then kills the agents every ten seconds for two minutes, and S3
-// returns halfway.
+// withoutStoreAndAgents cuts S3 off, splits the network, and then kills the agents until after S3 has returned.
 func withoutStoreAndAgents(ctx context.Context, w *world) error {
 	everybody, bucket := []netip.Addr{{}}, []netip.Addr{region.S3Address}
 	defer w.Net.Mend()
 
-	return w.withUnitsRunningOn(ctx, func(ctx context.Context) error {
+	return w.whileWriting(ctx, func(ctx context.Context) error {
 		w.Net.Between(everybody, bucket, vpc.Link{Cut: true})
 		if err := splitNetwork(ctx, w); err != nil {
 			return err
@@ -121,17 +120,21 @@ func withoutStoreAndAgents(ctx context.Context, w *world) error {
 		if err := startWithoutStore(ctx, w); err != nil {
 			return err
 		}
-
-		for kill := range 12 {
-			if kill == 6 {
-				w.Net.Mend()
-			}
-			if err := errors.Join(wait.Until(ctx, time.Now().Add(10*time.Second)), w.killAgents(ctx)); err != nil {
-				return err
-			}
-		}
-		return nil
+		return w.withUnitsRunningOn(ctx, w.killAgentsRepeatedly)
 	})
+}
+
+// killAgentsRepeatedly kills the agents every ten seconds for two minutes, and mends the network halfway.
+func (w *world) killAgentsRepeatedly(ctx context.Context) error {
+	for kill := range 12 {
+		if kill == 6 {
+			w.Net.Mend()
+		}
+		if err := errors.Join(sleep.For(ctx, 10*time.Second), w.killAgents(ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // startWithoutStore kills all agents. The next ones must find each other and the API servers within a minute. Masters do not become
@@ -190,17 +193,18 @@ func upgradeInPlace(ctx context.Context, w *world) error {
 			return err
 		})
 	}
-	return w.withUnitsRunningOn(ctx, func(ctx context.Context) error {
+	installAll := func(ctx context.Context) error {
 		for _, m := range w.Machines() {
 			if err := install(ctx, m); err != nil {
 				return fmt.Errorf("%s: %w", m.ID, err)
 			}
 		}
 		return nil
-	})
+	}
+	return w.whileWriting(ctx, func(ctx context.Context) error { return w.withUnitsRunningOn(ctx, installAll) })
 }
 
-// withUnitsRunningOn is whileWriting, and also fails if containerd, a kubelet or etcd restarts.
+// withUnitsRunningOn fails if containerd, a kubelet or etcd restarts while something happens.
 func (w *world) withUnitsRunningOn(ctx context.Context, happens func(context.Context) error) error {
 	const script = "systemctl show --property=Id,MainPID,ActiveEnterTimestampMonotonic containerd kubelet; pgrep -x etcd || true"
 	processes := func() (all string, err error) {
@@ -212,7 +216,7 @@ func (w *world) withUnitsRunningOn(ctx context.Context, happens func(context.Con
 	}
 
 	before, err := processes()
-	if err := errors.Join(err, w.whileWriting(ctx, happens)); err != nil {
+	if err := errors.Join(err, happens(ctx)); err != nil {
 		return err
 	}
 	after, err := processes()
