@@ -38,8 +38,7 @@ type Record struct {
 	UnusedEncryptionConfig config.Ref `json:"unusedEncryptionConfig,omitempty"`
 	// MovedIn is set if another tool has made the cluster.
 	MovedIn bool `json:"movedIn,omitempty"`
-	// Refused says why a node went back from a publication, by its short ID. It is only read: a store without a roll-out record has its
-	// refusals here.
+	// Refused says why a node went back from the newest publication, by its short ID. It counts if the roll-out record is lost or damaged.
 	Refused map[string]string `json:"refused,omitempty"`
 	// Healthy lists the IDs of the publications that servers were healthy with, oldest first.
 	Healthy []string `json:"editions,omitempty"`
@@ -133,15 +132,24 @@ func Mark(ctx context.Context, records store.Records, instance, restarting strin
 // maxHealthy limits Healthy. It has several, because nodes of other roles may refuse some.
 const maxHealthy = 5
 
-// RecordHealthy adds a stable publication's ID to Healthy.
-func RecordHealthy(ctx context.Context, records store.Records, stable string) error {
-	return change(ctx, records, func(r *Record) bool {
-		if slices.Contains(r.Healthy, stable) {
-			return false
-		}
-		r.Healthy = append(r.Healthy[max(0, len(r.Healthy)+1-maxHealthy):], stable)
-		return true
-	})
+// RecordRollout adds a stable publication's ID, and the newest publication's refusal if why is not "". It drops all other refusals.
+func RecordRollout(ctx context.Context, records store.Records, stable, newest, why string) error {
+	return change(ctx, records, func(r *Record) bool { return r.SetRollout(stable, newest, why) })
+}
+
+// SetRollout is RecordRollout for a record in memory. It reports whether the record has changed.
+func (r *Record) SetRollout(stable, newest, why string) (changed bool) {
+	if stable != "" && !slices.Contains(r.Healthy, stable) {
+		r.Healthy, changed = append(slices.Clip(r.Healthy[max(0, len(r.Healthy)+1-maxHealthy):]), stable), true
+	}
+
+	refused := map[string]string{}
+	if why = cmp.Or(r.Refused[newest], why); why != "" {
+		refused[newest] = why
+	}
+	changed = changed || !maps.Equal(refused, r.Refused)
+	r.Refused = refused
+	return changed
 }
 
 // RecordRunning records a node's versions and networks, and keeps its restart mark. networks is nil without an API server.

@@ -116,15 +116,27 @@ func same(a, b Networks) bool {
 	return text(a) == text(b)
 }
 
-func TestRecordHealthyKeepsTheLastFive(t *testing.T) {
+func TestRecordRollout(t *testing.T) {
 	records := store.NewDir(t.TempDir())
-	for id := range strings.SplitSeq("abcdefgg", "") {
-		if err := RecordHealthy(t.Context(), records, id); err != nil {
+	record := func(stable, newest, why string) Record {
+		if err := RecordRollout(t.Context(), records, stable, newest, why); err != nil {
 			t.Fatal(err)
 		}
+		r, err := Read(t.Context(), records)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
 	}
 
-	if r, err := Read(t.Context(), records); err != nil || strings.Join(r.Healthy, "") != "cdefg" {
-		t.Errorf("got %q (%v), want the last five, each once", r.Healthy, err)
+	record("a", "b", "i-1 went back")
+	if r := record("a", "b", ""); r.Refused["b"] != "i-1 went back" || len(r.Healthy) != 1 {
+		t.Errorf("got %q and %q, want a, and the refusal of b", r.Healthy, r.Refused)
+	}
+	for _, id := range strings.Split("cdefg", "") {
+		record(id, id, "")
+	}
+	if r := record("g", "h", ""); strings.Join(r.Healthy, "") != "cdefg" || len(r.Refused) != 0 {
+		t.Errorf("got %q and %q, want the last five, and no refusal", r.Healthy, r.Refused)
 	}
 }

@@ -28,7 +28,7 @@ func TestAServerMayBootWhatTheOthersRun(t *testing.T) {
 func TestADamagedRecordKeepsNewNodesOffTheCandidate(t *testing.T) {
 	ctx, records := t.Context(), store.NewDir(t.TempDir())
 	stable, candidate := strings.Repeat("a", 64), strings.Repeat("b", 64)
-	errStable := versions.RecordHealthy(ctx, records, stable)
+	errStable := versions.RecordRollout(ctx, records, stable, record.Short(candidate), "")
 	errDamage := store.Change(ctx, records, storekey.Rollout, func([]byte) ([]byte, error) { return []byte("no JSON"), nil })
 	view, err := record.ReadView(ctx, nil, records)
 	if err = errors.Join(errStable, errDamage, err); err != nil {

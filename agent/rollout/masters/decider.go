@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"reflect"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -95,7 +94,7 @@ func (d *Decider) Decide(ctx context.Context, in Round) (record.Record, error) {
 	if rollouts.Running.NeedsRenewal(in.Instance) { // resyncs renew it too, but they may be rare or fail
 		err = versions.Renew(ctx, in.Records, in.Instance)
 	}
-	return rollouts, errors.Join(err, copyStable(ctx, in.Records, rollouts, in.Own.Role))
+	return rollouts, errors.Join(err, copyOutcome(ctx, in.Records, rollouts, in.Own.Role))
 }
 
 // Answer returns the last decision's answer to this server's own request. It is safe for concurrent use.
@@ -104,16 +103,6 @@ func (d *Decider) Answer(request *record.Request) record.Answer {
 		return last.answer
 	}
 	return record.Answer{}
-}
-
-// copyStable copies a role's stable publication to the record of running versions. New nodes boot that copy if the roll-out record is
-// damaged.
-func copyStable(ctx context.Context, records store.Records, r record.Record, role string) error {
-	stable := r.Find(r.Roles[role].Stable).ID
-	if stable == "" || slices.Contains(r.Running.Healthy, stable) {
-		return nil
-	}
-	return versions.RecordHealthy(ctx, records, stable)
 }
 
 // Last returns the record after this server's last decision, and whether there was one. It is safe for concurrent use.
@@ -133,4 +122,18 @@ func NextDecision(r record.Record) time.Duration {
 		}
 	}
 	return idlePause
+}
+
+// copyOutcome copies a role's stable publication and the candidate's refusal to the record of running versions. New nodes boot by that
+// copy if the roll-out record is lost or damaged.
+func copyOutcome(ctx context.Context, records store.Records, r record.Record, role string) error {
+	stable, candidate, why := r.Find(r.Roles[role].Stable).ID, r.Candidate().Short(), ""
+	if refusals := r.Refusals(candidate); len(refusals) > 0 {
+		why = refusals[0].Why
+	}
+
+	if !r.Running.SetRollout(stable, candidate, why) {
+		return nil
+	}
+	return versions.RecordRollout(ctx, records, stable, candidate, why)
 }

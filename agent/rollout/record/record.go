@@ -23,7 +23,8 @@ type Record struct {
 	Restarts PendingRestarts `json:"restarts,omitzero"`
 	// Heard is the last candidate that a master has seen while the API worked.
 	Heard string `json:"heard,omitempty"`
-	// Attended is set if every master has reported in this record. Workers of 0.2.0 take turns by themselves unless it is set.
+	// Attended is set if every master has reported in this record. Otherwise a worker that reaches no API server
+	// takes its turn by itself, and a worker of 0.2.0 does so whenever it gets no answer.
 	Attended bool                  `json:"attended,omitempty"`
 	Paused   time.Time             `json:"paused,omitzero"`
 	Roles    map[string]Role       `json:"roles"`
@@ -74,8 +75,8 @@ func (r Record) Position(id string) int {
 	return slices.IndexFunc(r.Publications, func(p Listed) bool { return p.Short() == id })
 }
 
-// Refusals returns the refusals of a publication. A store that is older than the roll-out record has them among the running versions,
-// and those bind all roles.
+// Refusals returns the refusals of a publication. If the record has none, the copy among the running versions counts, and
+// binds all roles.
 func (r Record) Refusals(id string) []Refusal {
 	own := r.Find(id).Refusals
 	if why := r.Running.Refused[id]; why != "" && len(own) == 0 {

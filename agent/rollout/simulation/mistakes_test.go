@@ -41,7 +41,7 @@ func TestSimulationFindsFaults(t *testing.T) {
 		{mistake: blamesBookkeeping, breaks: notRefused, first: 48},
 		{mistake: skipsTurn, breaks: oneTries, first: 172},
 		{mistake: trustsOldManifest, breaks: neverOlder, first: 49},
-		{mistake: forgetsRefusal, breaks: becomesReady, first: 84},
+		{mistake: forgetsRefusal, breaks: becomesReady, first: 144},
 	}
 	for _, c := range cases {
 		t.Run(string(c.mistake), func(t *testing.T) {
