@@ -42,7 +42,7 @@ PACKER    ?= /opt/packer
 # bench-images compares with Debian's docker-registry. It is only unpacked, because the package would start a server.
 PEER      := /opt/docker-registry
 # The commit that the storm's released-ami boots.
-LAST_RELEASE = $(shell sed -n 's/^const Released = "\(.*\)"/\1/p' test/storm/flags.go)
+LAST_RELEASE = $(shell sed -n 's/^\tLast *= "\(.*\)"/\1/p' internal/released/versions.go)
 # The gate fails if bin/rekindle has more bytes. docs/decisions/005 says what makes it grow.
 SIZE_LIMIT := 80000000
 
@@ -202,7 +202,7 @@ storm: build ## throw faults and planned work at a cluster, and check its promis
 	@$(if $(SIMULATED),,test/lab/binaries/released.sh $(LAST_RELEASE) >/dev/null) # the machines have no network to fetch modules with
 	@agent=$(if $(AGENT),$$(test/lab/binaries/released.sh $(AGENT))) && cd test && \
 	 $(if $(SIMULATED),$(SCRATCH) $(GO) test ./storm/simulated,$(GO) test -tags kubernetes ./machine/kubernetes) -count=1 -v -timeout 0 -run TestStorm \
-	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),0) -schedule '$(abspath $(SCHEDULE))' -world '$(WORLD)' -binary "$$agent" $(if $(AGENT),-earlier)
+	  -args -storm $(CURDIR)/out/storm/$(NAME) -seed $(or $(SEED),1) -for $(or $(FOR),0) -schedule '$(abspath $(SCHEDULE))' -world '$(WORLD)' -binary "$$agent"
 
 test-all: ## run lint, the race detector, the slow unit tests and scripts, and the simulated clusters (after make deps; root for a few)
 	@test/tools/tiers/run.sh $(NO_MACHINES)
@@ -302,7 +302,7 @@ test-storms: build ## run short storms on simulated nodes, side by side (SEEDS='
 	cd test && $(GO) test -c -o ../out/programs/storm.test ./storm/simulated
 	@cd test && mkdir -p ../out/storm && seq $(or $(SEEDS),1 8) | $(SCRATCH) REKINDLE_BUILT_SINCE=$$(date +%s) xargs -P $(or $(AT_ONCE),4) -I{} sh -c \
 	 'to=$(CURDIR)/out/storm/simulated-{}; ../out/programs/storm.test -test.v -test.run TestStorm -storm $$to -seed {} -for $(or $(FOR),3m) -world "$(WORLD)" \
-	  $(if $(AGENT),-earlier -binary $(shell test/lab/binaries/released.sh $(AGENT))) >$$to.log 2>&1; \
+	  $(if $(AGENT),-binary $(shell test/lab/binaries/released.sh $(AGENT))) >$$to.log 2>&1; \
 	  code=$$?; grep -HE "BROKEN|broken promises|^FAIL" $$to.log; exit $$code'; \
 	 code=$$?; storm/tally.sh $$(seq -f '../out/storm/simulated-%.0f.log' $(or $(SEEDS),1 8)) >../out/storm/tally.txt; exit $$code
 

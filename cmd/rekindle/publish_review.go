@@ -19,7 +19,6 @@ import (
 	"rekindle/agent/rollout/record"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
-	"rekindle/agent/versions"
 	"rekindle/internal/human"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/check"
@@ -91,21 +90,13 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, rollo
 	known.Newest.Overrides = next.Overrides
 
 	objections, changes := known.Objections(next), preview.Compare(known.Newest, next)
-	if newest.Serial == 0 {
-		changes.Addons = append(changes.Addons, preview.NewlyFilled(known.Newest, next)...)
-	}
 	f.outcome.Changes, f.outcome.Unchanged = changes, changes.Empty()
 	if f.dryRun {
 		changes.Print(out, preview.Listed)
 	} else if newest.ID != "" {
 		changes.Print(out, preview.Short)
 	}
-	for _, warning := range preview.OlderAgents(next, f.agentVersions(ctx, rollouts), version) {
-		fmt.Fprintln(out, "warning: "+warning)
-	}
-	if len(changes.Charts) > 0 && f.hasEarlierMasters(ctx, rollouts) {
-		objections = append(objections, changes.Charts[0]+" is a chart's: masters of earlier releases would ignore its namespace, and run its delete hooks at once")
-	}
+	warnOfAgents(next, f.readBulletins(ctx, rollouts), out)
 	if len(objections) > 0 && next.IsCheckout() {
 		objections = append(objections, "it has no programs: run `"+human.Command("mirror", next.Name)+"`, or review it without them: `"+human.Command("diff", next.Name)+"`")
 	}
@@ -169,30 +160,35 @@ func (f *publishFlags) readRunning(ctx context.Context, known *preview.Store) {
 	known.ReadRunning(ctx, f.target)
 }
 
-// hasEarlierMasters reports whether the cluster runs, and not all of its masters take part in the roll-out record.
-func (f *publishFlags) hasEarlierMasters(ctx context.Context, rollouts record.Record) bool {
-	if rollouts.Attended {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
-	defer cancel()
-	runs, _ := versions.Read(ctx, f.target) // checkRunning has warned if it cannot be read
-	return len(runs.Servers) > 0
-}
-
-// agentVersions returns the versions of rekindle that the servers run or know of. A publisher need not be allowed to read them.
-func (f *publishFlags) agentVersions(ctx context.Context, rollouts record.Record) (versions []string) {
+// readBulletins returns the servers' bulletins by instance. A publisher need not be allowed to read them.
+func (f *publishFlags) readBulletins(ctx context.Context, rollouts record.Record) map[string]bulletin.Bulletin {
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 
+	servers := map[string]bulletin.Bulletin{}
 	for instance := range rollouts.Servers {
 		var posted bulletin.Bulletin
 		data, _, err := f.target.Get(ctx, storekey.Bulletin(instance))
 		if err == nil && json.Unmarshal(data, &posted) == nil {
-			versions = append(versions, posted.Agents()...)
+			servers[instance] = posted
 		}
 	}
-	return versions
+	return servers
+}
+
+// warnOfAgents warns of the agents that are unsupported, and of those that may lack a setting of next.
+func warnOfAgents(next directory.Content, servers map[string]bulletin.Bulletin, out io.Writer) {
+	if message := bulletin.UnsupportedAgents(servers); message != "" {
+		fmt.Fprintln(out, "warning: "+message)
+	}
+
+	var agents []string
+	for _, posted := range servers {
+		agents = append(agents, posted.Agents()...)
+	}
+	for _, warning := range preview.OlderAgents(next, agents, version) {
+		fmt.Fprintln(out, "warning: "+warning)
+	}
 }
 
 func rolesWithNodes(rollouts record.Record) (names []string) {

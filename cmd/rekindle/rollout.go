@@ -94,8 +94,7 @@ func rolloutResumeCommand(flags *rolloutFlags) *cobra.Command {
 
 func (f *rolloutFlags) setPaused(c *cobra.Command, paused bool) error {
 	ctx, out := c.Context(), c.OutOrStdout()
-	state, err := f.read(ctx)
-	if err != nil {
+	if _, err := f.read(ctx); err != nil { // a pause must not create a record in the wrong store
 		return err
 	}
 
@@ -123,9 +122,6 @@ func (f *rolloutFlags) setPaused(c *cobra.Command, paused bool) error {
 	}
 	if paused {
 		fmt.Fprintf(out, "to go on, run `%s`\n", human.Command("rollout", "resume", f.at.Store))
-	}
-	if paused && !state.Record.Attended {
-		fmt.Fprintln(c.ErrOrStderr(), "warning: masters of earlier releases ignore a pause; `rekindle rollout status` shows whether there may be any")
 	}
 	return nil
 }

@@ -1,22 +1,19 @@
-// Package released knows what each release had: verbs, flags, configuration fields, metrics and so on.
-// Tests check that the agent still has all of it, as docs/decisions/013-promises.md promises, and
-// `publish` warns of settings that an older agent lacks.
+// Package released knows the last release, and what it had: verbs, flags, configuration fields, metrics
+// and so on. Tests check that the agent still has all of it, as docs/decisions/013-promises.md promises,
+// and `publish` warns of settings that its agents lack.
 //
-// testdata has one list per release, named after its commit. Each line is a kind and an item. The
-// lists never change, and `make golden` does not write them.
+// The list in testdata is named after the release's commit. Each line is a kind and an item.
+// test/scripts/testdata/released/record.sh writes it, and `make golden` does not.
 //
-// To add a kind, call Check from the released_test.go of the package that defines the items. To add
-// a release, run test/scripts/testdata/released/record.sh, which runs those tests on its source,
-// and add it to the table in versions.go.
+// To add a kind, call Check from the released_test.go of the package that defines the items.
+// CONTRIBUTING.md has the steps of a release.
 package released
 
 import (
 	"embed"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -25,6 +22,12 @@ import (
 
 //go:embed testdata/*.txt
 var lists embed.FS
+
+// lastList returns the list of the last release.
+func lastList() string {
+	list, _ := lists.ReadFile("testdata/" + Last + ".txt") // Check fails without it
+	return string(list)
+}
 
 // recordEnv names a directory. If it is set, Check writes its items there and compares nothing.
 const recordEnv = "REKINDLE_RECORD_RELEASE"
@@ -36,7 +39,7 @@ type Test interface {
 	Fatal(args ...any)
 }
 
-// Check fails the test for each item of a kind that a release had and that is missing from have.
+// Check fails the test for each item of a kind that the last release had and that is missing from have.
 func Check(t Test, kind string, have []string) {
 	t.Helper()
 
@@ -47,7 +50,7 @@ func Check(t Test, kind string, have []string) {
 		return
 	}
 
-	problems, err := missing(lists, kind, have)
+	problems, err := missing(lastList(), kind, have)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,33 +60,20 @@ func Check(t Test, kind string, have []string) {
 }
 
 // missing describes each item of a kind that is in a list and not in have. It returns an error if
-// no list has the kind, because such a check could never fail.
-func missing(lists fs.FS, kind string, have []string) (problems []string, err error) {
-	files, err := fs.Glob(lists, "testdata/*.txt")
-	if err != nil {
-		return nil, err
-	}
-
+// the list lacks the kind, because such a check could never fail.
+func missing(list, kind string, have []string) (problems []string, err error) {
 	listed := false
-	for _, file := range files {
-		data, err := fs.ReadFile(lists, file)
-		if err != nil {
-			return nil, err
-		}
-
-		release := strings.TrimSuffix(path.Base(file), ".txt")
-		for line := range strings.SplitSeq(string(data), "\n") {
-			item, ok := strings.CutPrefix(line, kind+": ")
-			listed = listed || ok
-			if ok && !slices.Contains(have, item) {
-				problems = append(problems, fmt.Sprintf("%s %q: got none, want it as in release %s "+
-					"(docs/decisions/013-promises.md)", kind, item, release))
-			}
+	for line := range strings.SplitSeq(list, "\n") {
+		item, ok := strings.CutPrefix(line, kind+": ")
+		listed = listed || ok
+		if ok && !slices.Contains(have, item) {
+			problems = append(problems, fmt.Sprintf("%s %q: got none, want it as in release %s "+
+				"(docs/decisions/013-promises.md)", kind, item, LastVersion))
 		}
 	}
 
 	if !listed {
-		return nil, errors.New("no release lists the kind " + kind + ": run record.sh for each release")
+		return nil, errors.New("the last release does not list the kind " + kind + ": run record.sh " + Last + " names")
 	}
 	return problems, nil
 }

@@ -4,24 +4,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/fstest"
 	"time"
 )
 
 func TestMissing(t *testing.T) {
-	lists := fstest.MapFS{
-		"testdata/one.txt": {Data: []byte("verb: run\nflag: run --once\n")},
-		"testdata/two.txt": {Data: []byte("verb: run\nverb: up\n")},
-	}
+	const list = "verb: run\nflag: run --once\nverb: up\n"
 
-	got, err := missing(lists, "verb", []string{"run", "new"})
-	want := `verb "up": got none, want it as in release two`
+	got, err := missing(list, "verb", []string{"run", "new"})
+	want := `verb "up": got none, want it as in release ` + LastVersion
 	if err != nil || len(got) != 1 || !strings.HasPrefix(got[0], want) {
 		t.Errorf("got %q and error %v, want only %q", got, err, want)
 	}
 
-	if _, err := missing(lists, "verbs", nil); err == nil {
-		t.Error("a kind that no release lists: got no error, want one")
+	if _, err := missing(list, "verbs", nil); err == nil {
+		t.Error("a kind that is not listed: got no error, want one")
 	}
 }
 

@@ -7,13 +7,26 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// releases has the commit of each release, oldest first. The first three have no version but their hash.
-var releases = []struct{ commit, version string }{
-	{commit: "1dc4a70"},
-	{commit: "a5a9b47a"},
-	{commit: "2c209649"},
-	{commit: "a1f26e04", version: "0.1.0"},
-	{commit: "8a08fb7f", version: "0.2.0"},
+// Last is the commit of the last release, and LastVersion is its version. Its agents run beside this tree's, and every test of an
+// upgrade starts from it. The Makefile reads the line of Last.
+const (
+	Last        = "8a08fb7f"
+	LastVersion = "0.2.0"
+)
+
+// firstVersion is that of the first release with numbers. Test builds have 0.0.0.
+const firstVersion = "0.1.0"
+
+// hashes are the versions of the releases before firstVersion, and that of firstVersion after `go install`.
+var hashes = []string{"1dc4a70", "a5a9b47", "2c20964", "a1f26e0"}
+
+// IsUnsupported reports whether an agent's version is known to be older than the last release. A development build may have any
+// other hash, or no version, and does not count.
+func IsUnsupported(agent string) bool {
+	if slices.ContainsFunc(hashes, func(hash string) bool { return strings.HasPrefix(agent, hash) }) {
+		return true
+	}
+	return !IsOlder(agent, firstVersion) && IsOlder(agent, LastVersion)
 }
 
 // IsOlder reports whether one version of rekindle is known to be older than another. A build between releases adds its commit's time
@@ -32,18 +45,10 @@ func IsOlder(a, b string) bool {
 	return build(a) < build(b)
 }
 
-// HasSetting reports whether an agent is known to have a field of the configuration, as config.Paths names it. A build between
-// releases counts as the release before it.
-func HasSetting(agent, field string) bool {
-	commit := releases[0].commit
-	for _, r := range releases {
-		if strings.Contains(agent, r.commit[:7]) || r.version != "" && !IsOlder(agent, r.version) {
-			commit = r.commit
-		}
-	}
-
-	list, _ := lists.ReadFile("testdata/" + commit + ".txt") // a test checks that it exists
+// HasSetting reports whether the last release has a field of the configuration, as config.Paths names it.
+func HasSetting(field string) bool {
+	list := lastList()
 	return slices.ContainsFunc([]string{" ", ".", "["}, func(end string) bool {
-		return strings.Contains(string(list), "\nconfiguration field: "+field+end)
+		return strings.Contains(list, "\nconfiguration field: "+field+end)
 	})
 }

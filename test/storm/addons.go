@@ -18,9 +18,6 @@ func addonConfigMap(name, version string) string {
 
 // publishRefusedAddon installs an add-on, publishes an upgrade that has a mistake, and takes that back.
 func publishRefusedAddon(ctx context.Context, s *storm, _ *Happening) error {
-	if s.earlier {
-		return errLeftOut
-	}
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
 

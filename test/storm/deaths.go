@@ -17,16 +17,13 @@ import (
 const slowEC2 = 0.25
 
 // delays returns how slow EC2 is. It is always slow with instances that are impaired. A hung system takes longer to shut down than the
-// cluster has to become whole, so the masters must end it. Earlier agents cannot, and get the typical time.
+// cluster has to become whole, so the masters must end it.
 func (s *storm) delays() cloud.Delays {
 	d := cloud.Delays{StatusCheck: 10 * time.Second, NoticeImpaired: 20 * time.Second}
 	if s.traits.Has("ec2", "slow") {
 		d = cloud.Typical.Scaled(slowEC2)
 	}
 	d.HungShutdown = 2 * wholeWithin
-	if s.earlier {
-		d.HungShutdown = cloud.Typical.HungShutdown
-	}
 	return d
 }
 

@@ -20,9 +20,6 @@ import (
 	"time"
 )
 
-// Released is the commit of the last release, whose agent the event released-ami boots. The Makefile reads this line.
-const Released = "8a08fb7f"
-
 // Flags are those of a test that runs a storm.
 type Flags struct {
 	Out string // gets the schedule, the page and the logs; empty if no storm is asked for
@@ -32,14 +29,12 @@ type Flags struct {
 	schedule []Front
 	replayed Traits // of the schedule
 	chosen   Traits // they override the others
-	earlier  bool
 }
 
 // AddFlags registers the flags.
 func AddFlags() *Flags {
 	f := &Flags{seed: 1}
 	flag.StringVar(&f.Out, "storm", "", "run a storm, and leave its results in this absolute directory")
-	flag.BoolVar(&f.earlier, "earlier", false, "-binary is the agent of an earlier commit")
 	addFlag("seed", "the storm's seed (default 1)", func(text string) (err error) {
 		if f.seed, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return errors.New("write a number from 0 on")
@@ -69,9 +64,6 @@ func (f *Flags) Traits(isReal bool, room int) Traits {
 	maps.Copy(all, f.chosen)
 	return all.possible(isReal, room)
 }
-
-// Earlier reports whether the agent is that of an earlier commit.
-func (f *Flags) Earlier() bool { return f.earlier }
 
 // addFlag registers a flag whose error is not followed by the list of all flags of a test.
 func addFlag(name, usage string, set func(string) error) {
@@ -132,7 +124,7 @@ func (f *Flags) Run(t *testing.T, w *World) {
 
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process
-	s := &storm{World: w, interrupted: ctx.Err, earlier: f.earlier, scratch: t.TempDir(), log: func(format string, args ...any) {
+	s := &storm{World: w, interrupted: ctx.Err, scratch: t.TempDir(), log: func(format string, args ...any) {
 		fmt.Fprintf(t.Output(), time.Now().Format(time.TimeOnly)+" "+format+"\n", args...)
 	}}
 	s.traits = f.Traits(w.Real, w.Room)

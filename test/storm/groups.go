@@ -28,7 +28,7 @@ type launchSettings struct {
 
 // module returns the groups' hooks and health checks.
 func (s *storm) module() groups.Settings {
-	return groups.Settings{WithoutModule: s.traits.Has("hooks", "none"), Replace: s.traits.Has("health", "replace"), Earlier: s.earlier}
+	return groups.Settings{WithoutModule: s.traits.Has("hooks", "none"), Replace: s.traits.Has("health", "replace")}
 }
 
 func (s *storm) createGroups() (err error) {
@@ -95,11 +95,9 @@ func (s *storm) changeLaunch(change func(*launchSettings)) {
 
 func (s *storm) template(group string) cloud.InstanceSpec {
 	userData := fmt.Sprintf("store: %s\nassets: {publicKey: %s}\n", s.store(), s.launch.key.public) + s.UserData
-	if !s.earlier {
-		userData += s.traits.hurriedFurther(group)
-		if s.Real {
-			userData += "audit: {upload: true}\nimages: {onDemand: true}\n"
-		}
+	userData += s.traits.hurriedFurther(group)
+	if s.Real {
+		userData += "audit: {upload: true}\nimages: {onDemand: true}\n"
 	}
 	if group == pool {
 		userData += "pool: spare\n"

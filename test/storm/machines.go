@@ -131,12 +131,8 @@ var jumpClock = hitting(masters, func(ctx context.Context, s *storm, h *Happenin
 	return err
 })
 
-// releasedAMI replaces a master and a minion from an image with a released agent. That keeps fewer promises, so they go again.
+// releasedAMI replaces a master and a minion from an image with the last release's agent. That keeps fewer promises, so they go again.
 func releasedAMI(ctx context.Context, s *storm, h *Happening) error {
-	if s.traits.Has("proxy", "on") {
-		return errLeftOut
-	}
-
 	before := s.Cloud.Instances()
 	s.UseReleased(true)
 	for _, group := range []string{masters, minions} {

@@ -215,8 +215,5 @@ func pause(ctx context.Context, s *storm, h *Happening) error {
 
 // prune removes all published files that the product does not need. It may refuse that while the store is in trouble.
 func prune(ctx context.Context, s *storm, _ *Happening) error {
-	if s.earlier {
-		return errLeftOut
-	}
 	return s.run(ctx, "prune", s.store(), "--keep", "0", "--keep-for", "0s")
 }

@@ -44,9 +44,6 @@ func (s *storm) signing() (flags []string) {
 
 // rotateSigningKey follows docs/guides/signing-key.md. Other events replace the nodes, so a key goes at a later rotation, once no node has it.
 func rotateSigningKey(ctx context.Context, s *storm, h *Happening) error {
-	if s.earlier {
-		return errLeftOut
-	}
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
 

@@ -25,7 +25,6 @@ type storm struct {
 	records   *store.S3
 	witnesses *witness.Group
 	log       func(format string, args ...any)
-	earlier   bool   // the agent and the commands are those of an earlier commit
 	scratch   string // a directory
 
 	interrupted func() error // by the user, after which all fails
@@ -70,10 +69,8 @@ func (s *storm) blow(ctx context.Context, fronts iter.Seq[Front], length time.Du
 	r := &s.report
 	r.Seen, r.Replaced = s.witnesses.Stop(), len(s.Cloud.Instances())-len(s.Nodes())
 	s.find(r.Seen.Consistent(r.Restores...), r.Seen.Admitted(), checkBlame(r.Seen, r.Happenings, r.Outages), checkLevels(r.Levels))
-	if !s.earlier {
-		s.find(r.Routine.check(s.traits, r.Seen.Length(), r.Passages))
-	}
-	if s.Real && !s.earlier {
+	s.find(r.Routine.check(s.traits, r.Seen.Length(), r.Passages))
+	if s.Real {
 		s.find(s.checkAuditLog(ctx))
 	}
 	return nil
@@ -144,7 +141,7 @@ func (s *storm) endure(ctx context.Context, front Front) bool {
 	}
 	s.report.Passages = append(s.report.Passages, passage)
 	s.report.Restores = append(s.report.Restores, s.traits.losses(happened, passage.To, s.generation(ctx)-generation)...)
-	if err == nil && s.AddImage != nil && !s.earlier {
+	if err == nil && s.AddImage != nil {
 		s.find(s.pullNewImage(ctx))
 	}
 	return err == nil

@@ -130,7 +130,7 @@ const (
 	largeObject = 64 << 10
 )
 
-// settings returns the world's cluster.yaml. Its hurried intervals are the shortest that agents before 0.1.0 allow.
+// settings returns the world's cluster.yaml.
 func (t Traits) settings() settings {
 	all := settings{"lifecycle.drain": "2m", "pools.spare.node.labels": map[string]string{"example.com/pool": "spare"}}
 	for condition, more := range map[[2]string]settings{
@@ -153,7 +153,7 @@ func (t Traits) settings() settings {
 	return all
 }
 
-// hurriedFurther returns user-data with intervals that agents before 0.1.0 refuse. Minions renew their certificates every five minutes.
+// hurriedFurther returns user-data with a group's shortest intervals. Minions renew their certificates every five minutes.
 // Masters take a turn for that, so they do it every 15 minutes: with less, the cluster would hardly ever be at rest.
 func (t Traits) hurriedFurther(group string) (userData string) {
 	if t.Has("certificates", "hurried") {

@@ -26,9 +26,6 @@ const (
 	// serverLasts allows for one write that times out, and troubleLasts for several.
 	serverLasts  = 50 * time.Second
 	troubleLasts = TroubleInterval + 3*time.Minute
-	// Agents up to 0.1.0 renew a server's bulletin every 5 minutes, and a trouble every 30. They post nothing while they end.
-	earlierServerLasts  = 6 * time.Minute
-	earlierTroubleLasts = 40 * time.Minute
 )
 
 // Bulletin is one node's state at one moment.
@@ -38,38 +35,20 @@ type Bulletin struct {
 	// API is the health of the node's API server, or "" if it has none.
 	API    peer.Health `json:"api,omitempty"`
 	Census *Census     `json:"census,omitempty"` // on servers
-	// Written is the node's time. Agents up to 0.1.0 leave it out.
+	// Written is the node's time. Readers of 0.2.0 need it: without it, their masters do not end a hung master early.
 	Written time.Time `json:"written,omitzero"`
 }
 
-// Pulses reports whether the node renews the bulletin at this release's intervals, also while it ends.
+// Pulses reports whether the node renews the bulletin at these intervals, also while it ends. It is false if the node has posted none,
+// or if its agent is unsupported.
 func (b Bulletin) Pulses() bool { return !b.Written.IsZero() }
 
 // Lasts returns how old the bulletin may be before its node counts as silent.
 func (b Bulletin) Lasts() time.Duration {
-	server := b.Census != nil
-	switch {
-	case server && b.Pulses():
-		return serverLasts
-	case server:
-		return earlierServerLasts
-	case b.Pulses():
-		return troubleLasts
-	}
-	return earlierTroubleLasts
-}
-
-// Agents returns the versions of rekindle that the node runs or has counted.
-func (b Bulletin) Agents() (versions []string) {
-	if b.Status != nil {
-		versions = append(versions, b.Status.Agent.Version)
-	}
 	if b.Census != nil {
-		for _, g := range b.Census.Groups {
-			versions = append(versions, g.Agent)
-		}
+		return serverLasts
 	}
-	return versions
+	return troubleLasts
 }
 
 // TroublePrefix returns where nodes post their troubles on one day, in UTC. A prefix a day keeps listings short. Every node may write

@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/node/peer"
 	"rekindle/internal/human"
+	"rekindle/internal/released"
 )
 
 // Limits that keep a census small, whatever nodes claim about themselves.
@@ -130,7 +131,8 @@ func grouped(byName map[string]Group) []Group {
 		g := &groups[index[key]]
 		g.Count++
 		well := n.State == Alive || n.State == Ready && !n.Pressure
-		if !well && len(g.Names) < maxNames {
+		needsName := !well || released.IsUnsupported(n.Agent)
+		if needsName && len(g.Names) < maxNames {
 			g.Names = append(g.Names, clean(name))
 		}
 	}

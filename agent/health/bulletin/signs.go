@@ -65,7 +65,7 @@ const maxSign = 1 << 20
 // openTrouble returns the instance's newest trouble, unless it has withdrawn it.
 func openTrouble(ctx context.Context, from Source, instance string, now time.Time) ([]store.Blob, error) {
 	days := []string{TroublePrefix(now)}
-	if before := TroublePrefix(now.Add(-earlierTroubleLasts)); before != days[0] {
+	if before := TroublePrefix(now.Add(-troubleLasts)); before != days[0] {
 		days = append(days, before)
 	}
 

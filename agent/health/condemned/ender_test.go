@@ -145,7 +145,7 @@ func TestNothingElseIsEnded(t *testing.T) {
 		"a machine that gossips": {condemn, hang, func(w *world) {
 			w.ender.Others.Set([]peer.Status{{Peer: peer.Peer{Instance: victim}, State: peer.Suspect, Mode: "gossip"}}, nil)
 		}},
-		"an agent of 0.1.0": {condemn, hang, func(w *world) {
+		"a bulletin without a time": {condemn, hang, func(w *world) {
 			w.put(storekey.Bulletin(victim), bulletin.Bulletin{Census: new(bulletin.Census)})
 		}},
 	} {

@@ -18,13 +18,11 @@ type survey struct {
 	digests map[string]string // of the objects, by their identity
 	names   map[string]string // likewise
 	objects map[string]objects.Object
-	stays   map[string]bool   // the object is never deleted
-	hooks   map[string][]hook // by file
-	texts   map[string]string // the digests of the files' rendered text
-	// namespaced are the files whose first line gives their objects a namespace.
-	namespaced map[string]bool
-	members    map[string][]string // the identities of each file's objects, except those that hooks do not wait for
-	broken     []string
+	stays   map[string]bool     // the object is never deleted
+	hooks   map[string][]hook   // by file
+	texts   map[string]string   // the digests of the files' rendered text
+	members map[string][]string // the identities of each file's objects, except those that hooks do not wait for
+	broken  []string
 }
 
 type hook struct {
@@ -81,9 +79,6 @@ func addonChanges(was, next directory.Content) (c Changes) {
 				c.Addons = append(c.Addons, Change{Action: Notice, Name: file, Note: fmt.Sprintf("has the %s hook %s", action, h.name)})
 			}
 		}
-		if now.namespaced[file] || slices.ContainsFunc(now.hooks[file], func(h hook) bool { return h.RunsAt("delete") }) {
-			c.Charts = append(c.Charts, file)
-		}
 	}
 	c.Addons = deletionsFirst(c.Addons)
 	return c
@@ -108,7 +103,7 @@ func objectFields(was, next objects.Object) []Change {
 
 func surveyOf(c directory.Content, skip func(path string) bool) survey {
 	s := survey{digests: map[string]string{}, names: map[string]string{}, stays: map[string]bool{}, hooks: map[string][]hook{},
-		texts: map[string]string{}, namespaced: map[string]bool{}, members: map[string][]string{}, objects: map[string]objects.Object{}}
+		texts: map[string]string{}, members: map[string][]string{}, objects: map[string]objects.Object{}}
 	read := c.AddonReader(c.Arches()[0])
 	for _, path := range slices.DeleteFunc(c.Addons(), skip) {
 		text, err := read(path)
@@ -121,7 +116,6 @@ func surveyOf(c directory.Content, skip func(path string) bool) survey {
 			continue
 		}
 
-		s.namespaced[path] = strings.HasPrefix(text, objects.NamespaceLine) && !strings.HasPrefix(text, objects.NamespaceLine+"default\n")
 		if len(all) > 0 {
 			s.texts[path] = digest([]byte(text))
 		}

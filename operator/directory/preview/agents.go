@@ -5,50 +5,28 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/config"
-	"rekindle/agent/plan"
 	"rekindle/internal/human"
 	"rekindle/internal/released"
 	"rekindle/operator/directory"
 )
 
-// OlderAgents returns a warning for each version of the nodes' agents that is older than own, and may lack a setting of next.
+// OlderAgents returns a warning for each version of the nodes' agents that is older than own, if next has a setting that the last
+// release lacks. It leaves out the unsupported versions, which get a warning of their own.
 func OlderAgents(next directory.Content, agents []string, own string) (warnings []string) {
-	keys := keysOf(next)
+	unknown := slices.DeleteFunc(keysOf(next), released.HasSetting)
+	if len(unknown) == 0 {
+		return nil
+	}
+
 	for _, agent := range slices.Compact(slices.Sorted(slices.Values(agents))) {
-		if agent == "" || !released.IsOlder(agent, own) {
+		if agent == "" || !released.IsOlder(agent, own) || released.IsUnsupported(agent) {
 			continue
 		}
-
-		unknown := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return released.HasSetting(agent, key) })
-		if released.IsOlder(agent, "0.2.0") {
-			unknown = append(unknown, newerValues(next)...)
-		}
-		if len(unknown) > 0 {
-			warnings = append(warnings, fmt.Sprintf("some nodes run rekindle %s, which may not know %s: if so, they cannot take "+
-				"this publication, and neither can new nodes of their AMI; upgrade the agents first (docs/guides/upgrade-agent.md)",
-				human.OneLine(agent), strings.Join(unknown, ", ")))
-		}
+		warnings = append(warnings, fmt.Sprintf("some nodes run rekindle %s, which may not know %s: if so, they cannot take "+
+			"this publication, and neither can new nodes of their AMI; upgrade the agents first (docs/guides/upgrade-agent.md)",
+			human.OneLine(agent), strings.Join(unknown, ", ")))
 	}
 	return warnings
-}
-
-// newerValues names the values in c that need 0.2.0, although their keys are older.
-func newerValues(c directory.Content) (names []string) {
-	settings := c.Config("master", "").Readable
-	if slices.ContainsFunc(settings.Access.Pods, config.PodRole.IsByName) {
-		names = append(names, "a role's name in access.pods")
-	}
-
-	_, isSet := settings.Env["VPC_ID"]
-	asksForVPC := func(path string) bool {
-		text, _ := c.ReadFile(path) // a check has reported the error
-		return plan.Placeholders(string(text))["VPC_ID"] > 0 && !plan.KeepsPlaceholders(string(text))
-	}
-	if !isSet && slices.ContainsFunc(c.Addons(), asksForVPC) {
-		names = append(names, "%%VPC_ID%% in an add-on")
-	}
-	return names
 }
 
 // keysOf returns the fields that cluster.yaml sets, also in its sections.

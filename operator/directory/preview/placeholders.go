@@ -10,26 +10,6 @@ import (
 	"rekindle/operator/directory"
 )
 
-// NewlyFilled warns of the placeholders that masters fill in, although they were text when one of the first two releases published was.
-func NewlyFilled(was, next directory.Content) (all []Change) {
-	render := next.AddonReader(next.Arches()[0])
-	for _, path := range was.Addons() {
-		if !next.Has(path) {
-			continue
-		}
-		raw, _ := next.ReadFile(path) // render fails too
-		text, err := render(path)
-		left := plan.Placeholders(text)
-		for _, name := range slices.Sorted(maps.Keys(plan.Placeholders(string(raw)))) {
-			if err == nil && left[name] == 0 {
-				note := fmt.Sprintf("masters of this release replace %%%%%s%%%%; the line `%s` keeps it", name, plan.KeepLine)
-				all = append(all, Change{Action: Notice, Name: path + ":", Note: note})
-			}
-		}
-	}
-	return all
-}
-
 // lostValues names the placeholders that stay in next, although the newest publication gives them a value.
 func (s Store) lostValues(next directory.Content) (all []string) {
 	lost, now := s.Newest.Config("master", "").Readable.Env, next.Config("master", "").Readable.Env

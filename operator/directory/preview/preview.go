@@ -19,8 +19,6 @@ type Changes struct {
 	Final []string `json:"cannotBeUndone"`
 	// Immutable are the changes of add-ons that the API server will refuse, each with what to do.
 	Immutable []string `json:"apiServerWillRefuse"`
-	// Charts are the changed add-ons that masters of earlier releases would get wrong: they have delete hooks, or a chart's namespace.
-	Charts []string `json:"-"`
 }
 
 // Compare returns the changes from was to next. Both need their digests. No list is nil.
@@ -33,7 +31,6 @@ func Compare(was, next directory.Content) Changes {
 		Addons:   append([]Change{}, ofAddons.Addons...),
 		Nodes:    append([]Effect{}, nodes(was, next)...),
 		Final:    append(append([]string{}, finalSettings(was, next)...), ofAddons.Final...),
-		Charts:   ofAddons.Charts,
 
 		Immutable: append([]string{}, ofAddons.Immutable...),
 	}

@@ -159,7 +159,7 @@ func (s State) notes(now time.Time) []Note {
 	case s.Damaged != nil:
 		return []Note{{"RecordDamaged", human.OneLine(s.Damaged.Error()) + "; a running master replaces it"}}
 	case len(r.Publications) == 0 && len(r.Servers) == 0:
-		return []Note{{"NoRecord", "no master has recorded a roll-out: none has run yet, or all masters run an earlier release"}}
+		return []Note{{"NoRecord", "no master has recorded a roll-out: none has run yet"}}
 	}
 
 	notes := []Note{}
@@ -190,7 +190,7 @@ func (s State) notes(now time.Time) []Note {
 
 	hasWorkers := func(role record.Role) bool { return !role.Server && role.Done+role.Waiting+role.Unreported > 0 }
 	if !r.Attended && slices.ContainsFunc(slices.Collect(maps.Values(r.Roles)), hasWorkers) {
-		notes = append(notes, Note{"Unattended", "a master still boots or runs an earlier release, so the other nodes' rows may be out of date"})
+		notes = append(notes, Note{"Unattended", "a master still boots, so the other nodes' rows may be out of date"})
 	}
 	return notes
 }

@@ -78,7 +78,7 @@ func TestAbsentMasters(t *testing.T) {
 		"the watchdog has not helped": {silent: 5 * time.Minute, want: Down, shows: "aws ec2 reboot-instances --instance-ids i-a"},
 		"its user-data has another mode": {silent: 5 * time.Minute, want: Down, shows: "it powers off",
 			change: func(r *Records) { r.Servers["i-a"].Status.Healing = &status.Healing{Mode: config.HealthReplace} }},
-		"its agent is of an earlier release": {silent: 5 * time.Minute, want: Healthy,
+		"its agent is unsupported, and posts rarely": {silent: 5 * time.Minute, want: Healthy,
 			change: func(r *Records) { r.Servers["i-a"] = posted("i-a", "master", status.StateReady, 5*time.Minute) }},
 		"this machine's clock is ahead": {silent: 5 * time.Minute, want: Healthy, shows: "clock is 5 min 00 s off",
 			change: func(r *Records) { r.ClockAhead = -5 * time.Minute }},

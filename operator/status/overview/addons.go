@@ -60,7 +60,7 @@ func (w *AddonWatch) Judge(ctx context.Context, state admin.State, s *admin.Summ
 		s.Result, s.Notes = admin.Pending, append(s.Notes, admin.Note{Reason: reason, Message: human.OneLine(message)})
 	}
 	if len(all) == 0 {
-		note("AddonsPending", "no master reports this publication's add-ons yet; masters up to release 2c209649 never do")
+		note("AddonsPending", "no master reports this publication's add-ons yet")
 	}
 	var failing time.Time
 	for _, a := range all {

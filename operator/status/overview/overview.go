@@ -75,7 +75,7 @@ type Node struct {
 const (
 	Silent      = "silent"      // its reports have stopped
 	Unreachable = "unreachable" // another master has lost it
-	Unknown     = "unknown"     // it has never reported, as agents of earlier releases do not
+	Unknown     = "unknown"     // it has never reported
 	Launched    = "launched"    // only its group knows of it
 	Terminated  = string(aws.Terminated)
 )

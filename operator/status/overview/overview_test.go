@@ -96,9 +96,15 @@ func TestVerdicts(t *testing.T) {
 		"the credentials are another account's": {func(r *Records) {
 			both(r, func(id string) { r.Machines[id] = Machine{State: aws.NotFound} })
 		}, Healthy, "ready"},
-		"the masters are of an earlier release": {func(r *Records) {
+		"the masters have never reported": {func(r *Records) {
 			both(r, func(id string) { r.Servers[id] = Posted{Instance: id} })
-		}, Degraded, "its agent may be of an earlier release"},
+		}, Degraded, "i-a has not reported"},
+		"a master's agent is unsupported": {func(r *Records) { r.Servers["i-b"].Status.Agent.Version = "0.1.0" },
+			Degraded, "but i-b runs 0.1.0: upgrade to"},
+		"such a master was replaced": {func(r *Records) {
+			r.Servers["i-old"], r.Machines["i-old"] = posted("i-old", "master", status.StateReady, 0), Machine{State: aws.Terminated}
+			r.Servers["i-old"].Status.Agent.Version = "0.1.0"
+		}, Healthy, ""},
 		"a record is unreadable": {func(r *Records) {
 			r.Servers, r.Errors, r.Partial = nil, []error{store.ErrDenied}, true
 		}, Degraded, "a record cannot be read: access denied"},

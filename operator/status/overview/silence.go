@@ -19,7 +19,7 @@ const (
 	togetherFor = 6 * time.Minute
 )
 
-// lasts returns how long a server may give no sign of life.
+// lasts returns how long a server may give no sign of life. An unsupported agent posts rarely, and must not look dead for that.
 func (p Posted) lasts() time.Duration {
 	if p.Status == nil || !p.Pulses() {
 		return silentAfter

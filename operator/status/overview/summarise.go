@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/internal/human"
+	"rekindle/internal/released"
 	rollouts "rekindle/operator/rollout/admin"
 )
 
@@ -62,6 +63,7 @@ func (r Records) Summarise(now time.Time) Overview {
 	o.addAbsent(r)
 	o.addEtcd(r, now)
 	o.addNodes(r, down)
+	o.addUnsupported(r)
 	o.addTroubles(r, now, down)
 	o.addRollout(r, now)
 	o.addAddons(r)
@@ -162,7 +164,8 @@ func (o *Overview) addMasters(r Records, now time.Time) {
 			o.problem("the API server of %s is unhealthy: run `rekindle status` there", n.Instance)
 		}
 		if n.State == Unknown && !r.Servers[n.Instance].Unread {
-			o.Notes = append(o.Notes, n.Instance+" has not reported: its agent may be of an earlier release; run `rekindle status` there")
+			o.Notes = append(o.Notes, n.Instance+" has not reported: run `rekindle status` there; if its agent is older than "+
+				released.LastVersion+", upgrade to that release first")
 		}
 		for _, w := range n.Warnings {
 			if n.reports() && slices.Contains(dataWarnings, w.Reason) {
@@ -288,6 +291,19 @@ func (o *Overview) addNodes(r Records, down bool) {
 	}
 	if short > 0 {
 		o.problem("%s too short of disk or process IDs for new pods: run `rekindle status` on one", human.Count(short, "Node is", "Nodes are"))
+	}
+}
+
+// addUnsupported names the agents that are too old for this release, as far as the masters that report know them.
+func (o *Overview) addUnsupported(r Records) {
+	servers := map[string]bulletin.Bulletin{}
+	for _, m := range o.Masters {
+		if m.reports() {
+			servers[m.Instance] = r.Servers[m.Instance].Bulletin
+		}
+	}
+	if message := bulletin.UnsupportedAgents(servers); message != "" {
+		o.problem("%s", message)
 	}
 }
 

@@ -25,12 +25,7 @@ type Settings struct {
 	Delays float64
 	// WithoutModule leaves groups and their user-data as they are given: without hooks, and with only EC2's checks.
 	WithoutModule bool
-	// Earlier gives the groups what the module of 0.1.0 gave them: hooks of earlierTimeout, and only EC2's checks.
-	Earlier bool
 }
-
-// earlierTimeout is the timeout of both hooks in the module of 0.1.0, in seconds.
-const earlierTimeout = 600
 
 // CloudDelays returns the delays of the region.
 func (s Settings) CloudDelays() cloud.Delays { return cloud.Typical.Scaled(s.Delays) }
@@ -47,15 +42,12 @@ func (s Settings) Create(c *cloud.Cloud, spec cloud.GroupSpec) error {
 
 	for _, setting := range slices.Sorted(maps.Keys(m.Hooks)) {
 		h := m.Hooks[setting]
-		if s.Earlier {
-			h.Timeout = earlierTimeout
-		}
 		spec.Hooks = append(spec.Hooks, cloud.Hook{
 			Name: h.Name, Transition: h.Transition, Default: h.Result, Heartbeat: time.Duration(h.Timeout) * time.Second,
 		})
 	}
 	spec.HealthChecks = m.HealthChecks.Repair
-	if s.Replace && !s.Earlier && spec.Name == "master" { // pools go without the EBS check
+	if s.Replace && spec.Name == "master" { // pools go without the EBS check
 		spec.HealthChecks = m.HealthChecks.Replace
 	}
 	spec.GracePeriod = time.Duration(s.Delays * float64(m.GracePeriod) * float64(time.Second))

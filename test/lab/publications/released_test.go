@@ -5,49 +5,38 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"rekindle/agent/rollout/record"
+	"rekindle/internal/released"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/node"
 	"rekindle/test/tools/apart"
 )
 
-// A cluster of an earlier release is in the middle of a roll-out, and its nodes are replaced one by one. The change reaches all nodes, and a
+// A cluster of the last release is in the middle of a roll-out, and its nodes are replaced one by one. The change reaches all nodes, and a
 // bad publication stops at the first node while both releases run.
 func TestReleasedClusterIsReplaced(t *testing.T) {
 	if *only != "" {
 		t.Skip("only some mistakes are asked for")
 	}
 	t.Parallel()
-	for _, commit := range []string{"a5a9b47a", "2c209649", "a1f26e04", "8a08fb7f"} {
-		t.Run(commit, func(t *testing.T) { replaceReleased(t, commit) })
-	}
-}
-
-func replaceReleased(t *testing.T, commit string) {
-	t.Parallel()
 	if !apart.Here() {
 		apart.Run(t, "", 20*time.Minute, nil)
 		return
 	}
 	set := programs(t)
-	released, err := binaries.Released(t.Context(), commit)
+	agent, err := binaries.Released(t.Context(), released.Last)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := open(t, set, released)
+	c := open(t, set, agent)
 	old := append(c.Members("master"), c.Members("minion")...)
 
-	// An agent of a5a9b47a looks for publications only when it resyncs.
-	c.good = []byte(c.merged("{timeouts: {resync: 10s}, kubelet: {config: {maxPods: 57}}}"))
+	c.good = []byte(c.merged("{kubelet: {config: {maxPods: 57}}}"))
 	c.write("cluster.yaml", c.good)
 	c.publish()
-	for _, n := range old {
-		c.Must(syscall.Kill(n.PID(), syscall.SIGHUP))
-	}
 	c.await("one node has the change", func() error {
 		if has, _ := c.having("57"); has == 0 {
 			return errors.New("none has")

@@ -172,7 +172,7 @@ func (w *walk) comparePolicies() {
 	}
 }
 
-// compareUserData checks the settings that agents of earlier releases refuse.
+// compareUserData checks the settings that the module adds.
 func (w *walk) compareUserData(auditLogs bool) {
 	for pool, userData := range w.outputs(w.T).UserData {
 		got, want := strings.Contains(userData, `"audit":`), auditLogs && pool == "master"

@@ -17,13 +17,11 @@ import (
 	scaling "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
+	"rekindle/internal/released"
 	"rekindle/test/lab/labtest"
 )
 
-// release is a commit whose groups have a termination hook of 600 s, and no resources for their hooks.
-const release = "a1f26e04"
-
-// The module takes over a state of an earlier release, whose configuration stays as it is.
+// The module takes over a state of the last release, whose configuration stays as it is.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	for example, program := range map[string]string{"small": "tofu", "production": "terraform"} {
@@ -32,13 +30,13 @@ func TestUpgrade(t *testing.T) {
 			m := startMoto(t, "eu-central-1")
 			w := newWorkspaceFrom(t, m, program, example, releasedModule(t))
 			if example == "production" {
-				w.override(t, "create_karpenter_role = true") // its role has moved within the module
+				w.override(t, "create_karpenter_role = true")
 			}
 			w.apply(t, map[string]any{"ami_id": m.register(t, "first")})
 			groups := w.outputs(t).Groups
-			m.checkHooks(t, groups["master"], 600)
+			m.checkHooks(t, groups["master"], 180)
 
-			labtest.Step(&t, "the hook gets shorter, and every instance stays", func(t *testing.T) { upgrade(t, m, w) })
+			labtest.Step(&t, "every hook and every instance stays", func(t *testing.T) { upgrade(t, m, w) })
 			if example == "small" {
 				labtest.Step(&t, "a removed pool has its hooks to the end", func(t *testing.T) { swapPool(t, m, w) })
 				labtest.Step(&t, "a later change reaches a later pool", func(t *testing.T) { changeHook(t, m, w) })
@@ -52,7 +50,7 @@ func releasedModule(t *testing.T) fs.FS {
 	t.Helper()
 	dir := t.TempDir()
 	const script = `git -C ../../.. archive "$0" terraform | tar xf - -C "$1"`
-	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, release, dir).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, released.Last, dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	return os.DirFS(filepath.Join(dir, "terraform"))
@@ -68,9 +66,7 @@ func upgrade(t *testing.T, m *moto, w *workspace) {
 	before := m.instanceIDs(t)
 
 	w.must(t, "plan", "-refresh-only")
-	allowed := []string{
-		"create aws_autoscaling_lifecycle_hook", "create terraform_data", "update aws_iam_role_policy", "update aws_autoscaling_group",
-	}
+	allowed := []string{"update aws_iam_role_policy", "update aws_autoscaling_group"}
 	for _, change := range w.plan(t) {
 		if !slices.Contains(allowed, change) {
 			t.Errorf("the plan has %q, want only %q", change, allowed)

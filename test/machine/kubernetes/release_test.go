@@ -10,15 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"rekindle/internal/released"
 	"rekindle/test/machine/kubernetes/cluster"
 )
 
-// lastRelease is the commit of 0.1.0.
-const lastRelease = "a1f26e04"
-
 func ofLastRelease(o *cluster.Options) {
 	plain(o)
-	o.Released = lastRelease
+	o.Released = released.Last
 }
 
 // TestFromRelease follows docs/guides/upgrade-agent.md under load. The last release has made the cluster's store, image and history.
@@ -63,11 +61,11 @@ func (w *world) countReleased(ctx context.Context, want int) error {
 		if err != nil {
 			return err
 		}
-		got += min(1, strings.Count(version, lastRelease))
+		got += min(1, strings.Count(version, released.Last))
 	}
 
 	if got != want {
-		return fmt.Errorf("got %d nodes of %s, want %d", got, lastRelease, want)
+		return fmt.Errorf("got %d nodes of %s, want %d", got, released.Last, want)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"rekindle/internal/released"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/machine/kubernetes/cluster"
 	"rekindle/test/machine/nspawn"
@@ -25,7 +26,7 @@ var storming = storm.AddFlags()
 
 // TestStorm runs a storm on real Kubernetes.
 func TestStorm(t *testing.T) {
-	released, err := binaries.Released(t.Context(), storm.Released)
+	releasedAgent, err := binaries.Released(t.Context(), released.Last)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,14 +39,11 @@ func TestStorm(t *testing.T) {
 	o.Machine = func(m *nspawn.Options) error {
 		disk := m.Dir + ".etcd"
 		m.Binds = []string{disk + ":/var/lib/etcd"}
-		switch {
-		case traits.Has("proxy", "on") && storming.Earlier():
-			m.Files["/etc/rekindle/agent.env"] += "HTTPS_PROXY=" + proxyURL() + "\n"
-		case traits.Has("proxy", "on"): // only user-data names the CA
+		if traits.Has("proxy", "on") { // only user-data names the CA
 			delete(m.Files, region.Trusted)
 		}
 		if useReleased.Load() {
-			m.Binds = append(m.Binds, released+":/usr/bin/rekindle")
+			m.Binds = append(m.Binds, releasedAgent+":/usr/bin/rekindle")
 		}
 		return disks.Mount(m.Name, disk)
 	}
@@ -65,10 +63,6 @@ func TestStorm(t *testing.T) {
 	if traits.Has("proxy", "on") {
 		if err := (&world{Cluster: c, T: t}).startProxy(t); err != nil {
 			t.Fatal(err)
-		}
-		if storming.Earlier() { // it has only the variables
-			endpoints, _, _ := strings.Cut(c.UserData, "proxy: ")
-			c.UserData = endpoints + "env: {HTTPS_PROXY: '" + proxyURL() + "'}\n"
 		}
 	}
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"rekindle/internal/released"
 	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
@@ -89,9 +90,9 @@ func open(t *testing.T, route53 bool) *lab {
 		must(err)
 	}
 	if flags.MayHave("released-ami") {
-		released, err := binaries.Released(ctx, storm.Released)
+		built, err := binaries.Released(ctx, released.Last)
 		l.released = filepath.Join(bin, "released")
-		must(errors.Join(err, binaries.Link(released, l.released)))
+		must(errors.Join(err, binaries.Link(built, l.released)))
 	}
 	if *agent != "" { // nodes share a program only within one file system, and their disks may be in memory
 		given := programs.Rekindle
