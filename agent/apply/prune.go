@@ -52,7 +52,7 @@ func (a *pass) prune(ctx context.Context, keep map[string]bool) error {
 	}
 	for p := range gone {
 		if a.rec.Assets[p].Archive {
-			a.rec.Staged[p] = KindDir // earlier releases do not list what they stage
+			a.rec.Staged[p] = KindDir // a record on disk may be from before Staged existed
 		}
 	}
 	a.discardStaged()

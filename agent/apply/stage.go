@@ -58,7 +58,7 @@ func (a *pass) stageAll(ctx context.Context, w *changeSet, before *record) (err 
 
 // discardInterrupted removes what an earlier apply has staged.
 func (a *pass) discardInterrupted() {
-	if a.old.InProgress && !a.dry { // earlier releases do not list what they stage
+	if a.old.InProgress && !a.dry { // a record on disk may be from before Staged existed
 		if err := a.Host.Sweep(slices.Sorted(maps.Keys(a.old.paths()))...); err != nil {
 			a.leave(err)
 		}

@@ -134,9 +134,6 @@ func write(ctx context.Context, options PublishOptions, data []byte, d draft, be
 	if err != nil {
 		return err
 	}
-	if err := uploadLabel(ctx, target, m.label); err != nil {
-		return err
-	}
 
 	signature, err := writeSignatures(ctx, options, data, before)
 	if err != nil {
@@ -169,20 +166,6 @@ func write(ctx context.Context, options PublishOptions, data []byte, d draft, be
 		return nil
 	}
 	return replace(ctx, target, storekey.Cluster, cluster, ifUnchanged(before.cluster))
-}
-
-// uploadLabel stores the label's empty object, because a released agent may fetch every listed object.
-func uploadLabel(ctx context.Context, target Target, l label) error {
-	if l.path == "" {
-		return nil
-	}
-
-	o := l.object()
-	_, err := target.Ensure(ctx, storekey.Object(o.SHA256), store.Content{ReaderAt: bytes.NewReader(nil), Digest: o.SHA256})
-	if err != nil {
-		return fmt.Errorf("%s: %w", labelDir, err)
-	}
-	return nil
 }
 
 // writeByID stores manifests under their IDs, for nodes that open an earlier publication.

@@ -15,8 +15,8 @@ const labelDir = ".publication"
 // labelTime is the layout of a label's time.
 const labelTime = "20060102T150405Z"
 
-// label holds a manifest's place in the store's history. Released agents reject unknown fields in a
-// manifest, so the label is the path of one empty object:
+// label holds a manifest's place in the store's history. Agents of 0.2.0 reject unknown fields in a
+// manifest, so the label is the path of one empty object, which is listed but not uploaded:
 //
 //	.publication/serial=7/time=20260102T150405Z/previous=<sha256>/repeats=<sha256>/by=0.2.0
 //
@@ -28,7 +28,7 @@ type label struct {
 	time     time.Time
 	previous string // ID of the publication that this one replaced, if any
 	repeats  string // ID of the publication that Republish repeated, if any
-	by       string // the version of rekindle that checked the files; 0.1.0 and earlier do not say
+	by       string // the version of rekindle that checked the files; labels from before 0.2.0 do not say
 	bundled  bool   // it was made without the store, so previous is in a record beside it
 }
 

@@ -169,7 +169,7 @@ func TestOpenByID(t *testing.T) {
 		}
 	}
 
-	// A released agent's cache has only manifest.kept and manifest.last.
+	// A cache of the first two releases has only manifest.kept and manifest.last.
 	kept := filepath.Join(options.CacheDir, keptFile)
 	byID := filepath.Join(options.CacheDir, manifestsDir)
 	if err := errors.Join(os.Rename(filepath.Join(byID, first.Manifest), kept), os.RemoveAll(byID)); err != nil {

@@ -93,7 +93,7 @@ func TestSignatureBetweenWrites(t *testing.T) {
 	}}
 	second := publishTo(t, watched, secret, map[string][]byte{"a": []byte("2")})
 	was, now := first.Manifest, second.Manifest
-	if !slices.Equal(seen, []string{was, was, was, was, now, now}) { // object, label, signature, the manifest by its digest; manifest, signature
+	if !slices.Equal(seen, []string{was, was, was, now, now}) { // object, signature, the manifest by its digest; manifest, signature
 		t.Errorf("manifests seen: %q; want %s, then %s", seen, was, now)
 	}
 }

@@ -59,7 +59,6 @@ func (c *cache) openPart(o Object, synced bool) (_ *part, err error) {
 	if err := p.allocate(); err != nil {
 		return nil, err
 	}
-	_ = os.Remove(path + ".chunks") // journal left by older agent versions
 	return p, nil
 }
 

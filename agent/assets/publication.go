@@ -27,8 +27,8 @@ func (p Publication) String() string {
 	return fmt.Sprintf("%d (%s)", p.Serial, p.Short())
 }
 
-// Before reports whether p is known to be older than q. The serial alone does not decide: a released
-// `publish` writes none, and a rebuilt bucket starts again at 1. The time of such a publication is
+// Before reports whether p is known to be older than q. The serial alone does not decide: a manifest
+// of the first two releases has none, and a rebuilt bucket starts again at 1. The time of such a publication is
 // later or unknown, while an old manifest that was put back has an earlier time.
 func (p Publication) Before(q Publication) bool {
 	timesKnown := !p.Time.IsZero() && !q.Time.IsZero()

@@ -108,8 +108,8 @@ func TestPublishInterrupted(t *testing.T) {
 		cut.left.Store(writes)
 		sent, err := Publish(ctx, PublishOptions{Dir: dir, Target: cut, Key: secret, Parallel: 1})
 		if err == nil {
-			if writes != 10 {
-				t.Errorf("a publication took %d writes, want 4 objects, the label, 2 signatures, a manifest to return to, manifest and cluster.yaml", writes)
+			if writes != 9 {
+				t.Errorf("a publication took %d writes, want 4 objects, 2 signatures, a manifest to return to, manifest and cluster.yaml", writes)
 			}
 			return
 		}

@@ -14,7 +14,7 @@ import (
 // The cache's manifests. Each file holds a cachedManifest.
 const (
 	lastFile     = "manifest.last" // the newest publication that Open has accepted, or a listing
-	keptFile     = "manifest.kept" // the publication that a released agent would roll back to
+	keptFile     = "manifest.kept" // on disks of release a5a9b47a: the last good publication
 	manifestsDir = "manifests"     // every publication that Open has accepted, by ID
 )
 
@@ -35,7 +35,7 @@ func (c cachedManifest) id() string {
 	return sha256Of(c.Manifest)
 }
 
-// Kept returns the ID in a released agent's manifest.kept, or "" if there is none.
+// Kept returns the ID in keptFile, or "" if there is none.
 func Kept(cacheDir string) string {
 	kept, err := readCached(filepath.Join(cacheDir, keptFile))
 	if err != nil {
@@ -110,8 +110,8 @@ func (s *Store) saveByID(ctx context.Context, found cachedManifest) error {
 	return s.save(filepath.Join(dir, found.id()), found)
 }
 
-// copyByID saves a manifest from manifest.last or manifest.kept under its ID, which a released agent
-// did not do. A failure is only logged, so that a node with a full disk still boots from its cache.
+// copyByID saves a manifest from manifest.last or manifest.kept under its ID, which the first two
+// releases did not do. A failure is only logged, so that a node with a full disk still boots from its cache.
 func (s *Store) copyByID(ctx context.Context, cached cachedManifest) {
 	if err := s.saveByID(ctx, cached); err != nil {
 		s.options.Logger.Warn("assets: a cached manifest cannot be saved under its ID", "error", err)

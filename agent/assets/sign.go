@@ -10,7 +10,6 @@ import (
 	"aead.dev/minisign"
 
 	"rekindle/agent/store"
-	"rekindle/agent/store/storekey"
 )
 
 // signingKey is a signing key: a secret one, or the signatures that a bundle has brought.
@@ -38,7 +37,7 @@ func (o PublishOptions) publicKeys() (all []minisign.PublicKey) {
 }
 
 // writeSignatures stores each key's signature of a manifest. It returns the one for the well-known name, or
-// nil without keys. That is a later signature if there is one: released agents then find two.
+// nil without keys. That is a later signature if there is one, so that keyWarnings sees both keys.
 func writeSignatures(ctx context.Context, options PublishOptions, manifest []byte, before targetState) ([]byte, error) {
 	var shown []byte
 	for _, key := range options.keys() {
@@ -90,11 +89,8 @@ func writeSignature(ctx context.Context, target Target, key signingKey, manifest
 		return signature, first, err
 	}
 
-	prefix := signerPrefix(key.ID())
-	if err := store.Change(ctx, overArchives{target}, prefix+signedKey(manifest), sign); err != nil {
-		return nil, false, err
-	}
-	return signature, false, replace(ctx, target, prefix+storekey.Publication(sha256Of(manifest)), manifest, always)
+	err = store.Change(ctx, overArchives{target}, signerPrefix(key.ID())+signedKey(manifest), sign)
+	return signature, false, err
 }
 
 // carrySignatures prepares the earlier publications for a new one, and returns warnings about nodes that the
@@ -139,14 +135,10 @@ func saveSignature(ctx context.Context, target Target, before targetState) (firs
 func keyWarnings(options PublishOptions, first, wellKnown []byte) (warnings []string) {
 	for _, signature := range slices.CompactFunc([][]byte{first, wellKnown}, bytes.Equal) {
 		signer, signed := signerOf(signature)
-		at := slices.IndexFunc(options.keys(), func(key signingKey) bool { return key.ID() == signer })
-		switch {
-		case signed && at < 0:
+		given := slices.ContainsFunc(options.keys(), func(key signingKey) bool { return key.ID() == signer })
+		if signed && !given {
 			warnings = append(warnings, fmt.Sprintf("the store was signed with key %016X, which you did not give: "+
 				"while any node or launch template has that key, publish with --sign OLD --sign NEW", signer))
-		case at > 0 && bytes.Equal(signature, first):
-			warnings = append(warnings, fmt.Sprintf("the keys have changed places: %016X was the first to sign until now. "+
-				"Agents of earlier releases find only the first signature of a stable publication, so the old key must come first", signer))
 		}
 	}
 	return warnings

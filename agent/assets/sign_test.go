@@ -3,7 +3,6 @@ package assets
 import (
 	"bytes"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -24,19 +23,6 @@ func publishWith(t *testing.T, target Target, text string, bootable []string, ke
 	return result.Manifest, warnings
 }
 
-// releasedVerifies reports whether a signature is at one of the two names that released agents read.
-func releasedVerifies(t *testing.T, source Target, key *minisign.PrivateKey, id string) bool {
-	t.Helper()
-	manifest := stored(t, source, "objects/"+id+".json")
-	for _, name := range []string{"manifest.minisig", "objects/" + id + ".minisig"} {
-		signature, _, err := source.Get(t.Context(), name)
-		if err == nil && minisign.Verify(key.Public().(minisign.PublicKey), manifest, signature) {
-			return true
-		}
-	}
-	return false
-}
-
 func TestNodesWithEitherKeyOpenEveryPublication(t *testing.T) {
 	oldPublic, old := newKey(t)
 	nextPublic, next := newKey(t)
@@ -48,17 +34,10 @@ func TestNodesWithEitherKeyOpenEveryPublication(t *testing.T) {
 		t.Errorf("warnings: %s", warnings)
 	}
 
-	mirror := store.NewPublicDir(filepath.Join(pathOf(target), fmt.Sprintf("objects/keys/%016X", next.ID())))
 	for text, id := range map[string]string{"fallback": fallback, "stable": stable, "newest": newest} {
 		for _, public := range []string{oldPublic, nextPublic} {
 			serves(t, opened(t, Options{Sources: []Source{target}, PublicKey: public, Publication: id}), text, "")
 		}
-		if !releasedVerifies(t, target, old, id) || !releasedVerifies(t, mirror, next, id) {
-			t.Errorf("a released agent cannot verify the %s publication", text)
-		}
-	}
-	if !releasedVerifies(t, target, next, newest) {
-		t.Error("a released agent with the next key cannot verify the newest publication")
 	}
 	if _, err := Republish(t.Context(), PublishOptions{Target: target, Key: next}, fallback); err != nil {
 		t.Errorf("an undo without the old key: %v", err)
@@ -66,8 +45,8 @@ func TestNodesWithEitherKeyOpenEveryPublication(t *testing.T) {
 }
 
 func TestAnotherKeyDestroysNoSignature(t *testing.T) {
-	_, old := newKey(t)
-	_, next := newKey(t)
+	oldPublic, old := newKey(t)
+	nextPublic, next := newKey(t)
 	target := newTarget(t)
 	id, _ := publishWith(t, target, "one", nil, old)
 
@@ -76,12 +55,9 @@ func TestAnotherKeyDestroysNoSignature(t *testing.T) {
 		if want := fmt.Sprintf("%016X, which you did not give", keys[1].ID()); !strings.Contains(warnings, want) {
 			t.Errorf("warnings = %q, want %q", warnings, want)
 		}
-		if !releasedVerifies(t, target, old, id) || !releasedVerifies(t, target, next, id) {
-			t.Error("a signature is gone")
+		for _, public := range []string{oldPublic, nextPublic} {
+			serves(t, opened(t, Options{Sources: []Source{target}, PublicKey: public, Publication: id}), "one", "")
 		}
-	}
-	if _, warnings := publishWith(t, target, "two", nil, next, old); !strings.Contains(warnings, "the old key must come first") {
-		t.Errorf("keys in the wrong order: warnings = %q", warnings)
 	}
 }
 

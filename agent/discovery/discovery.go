@@ -31,7 +31,8 @@ type Seed struct {
 	// JoinPort is the port of its join server (package join), or 0 if it has none.
 	JoinPort  int       `json:"joinPort,omitempty"`
 	Announced time.Time `json:"announced"`
-	// Signs says that the master issues grants (package grant). Masters of earlier releases remove it from all seeds when they write.
+	// Signs says that the master issues grants (package grant). Only agents of 0.2.0 read it: without it, they believe
+	// claims to pod networks that have no grant.
 	Signs bool `json:"signs,omitempty"`
 }
 

@@ -32,8 +32,8 @@ func (l *Lineage) HasForeign() bool {
 	return l != nil && slices.ContainsFunc(l.Members, Member.IsForeign)
 }
 
-// AwaitedKey names an object which says that the cluster exists elsewhere. It begins with the record's key, so the agents of all
-// releases take it for a trace of a record, and create no cluster. It is no record, since one would stop members that run.
+// AwaitedKey names an object which says that the cluster exists elsewhere. It begins with the record's key, so agents
+// take it for a trace of a record, and create no cluster. It is no record, since one would stop members that run.
 func AwaitedKey(cluster string) string { return storekey.Lineage(cluster) + ".awaited" }
 
 // Await keeps masters from creating a cluster in a store that has had none. It reports whether they now wait for its data.

@@ -98,7 +98,7 @@ func (c *changer) leave(ctx context.Context, own Member, stepDown func()) error 
 	return c.begin(ctx, Change{Kind: Remove, Member: own.Name}, nil)
 }
 
-// isAttended reports whether a member's agent shows itself: in gossip, or in a roll call, which agents before 0.1.0 do not answer.
+// isAttended reports whether a member's agent shows itself: in gossip, or in a roll call. A member can outlive its agent.
 func (c *changer) isAttended(ctx context.Context, m Member) bool {
 	if alive, _ := c.memory().liveness(m.Instance); alive {
 		return true

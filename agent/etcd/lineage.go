@@ -36,8 +36,8 @@ type Lineage struct {
 	// Rollback is the most recent rollback that an operator requested.
 	Rollback *Rollback `json:"rollback,omitempty"`
 
-	// Store names the store that the record belongs to, so in any other it is a copy. Region is that store's. Masters of the released
-	// versions drop these and the next two fields; newer members put the first two back.
+	// Store names the store that the record belongs to, so in any other it is a copy. Region is that store's. A record that an
+	// early release has stored lacks both, until a member adds them.
 	Store  string `json:"store,omitempty"`
 	Region string `json:"region,omitempty"`
 	// Origin is set if the cluster came from another store.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"rekindle/agent/etcd/backup"
 )
@@ -37,12 +36,8 @@ func (l *Lineage) rollbackBackup(entries []backup.Entry) []backup.Entry {
 	return nil
 }
 
-// ErrRollbackUnsupported is wrapped by RollBack if a member's agent has not reported a version that supports rollbacks.
-var ErrRollbackUnsupported = errors.New("has not reported that it supports rollbacks")
-
-// RollBack returns the record that rolls the cluster back to a backup. supports reports whether an instance's agent supports rollbacks. An
-// older agent would keep etcd running, and the other members would wait for it.
-func RollBack(record *Lineage, to backup.Entry, supports func(instance string) bool) (*Lineage, error) {
+// RollBack returns the record that rolls the cluster back to a backup.
+func RollBack(record *Lineage, to backup.Entry) (*Lineage, error) {
 	switch {
 	case record == nil:
 		return nil, errors.New("the store has no lineage: see `rekindle etcd list`")
@@ -55,15 +50,7 @@ func RollBack(record *Lineage, to backup.Entry, supports func(instance string) b
 	case !to.Complete:
 		return nil, fmt.Errorf("backup %s is not complete", to.ID)
 	}
-	var old []string
-	for _, m := range record.Members {
-		if m.Lost == "" && !supports(m.Instance) {
-			old = append(old, m.On())
-		}
-	}
-	if len(old) > 0 {
-		return nil, fmt.Errorf("the agent of %s %w: upgrade it if it is an earlier release, or try again once `rekindle status` shows READY on that node", strings.Join(old, ", "), ErrRollbackUnsupported)
-	}
+
 	next := record.clone()
 	next.Rollback = &Rollback{Backup: to.ID, Generation: record.Generation}
 	return next, nil

@@ -15,7 +15,7 @@ func (w *world) rollBack() {
 		return
 	}
 	to := w.backups[w.rng.IntN(len(w.backups))]
-	next, err := RollBack(w.record, to.Entry, func(string) bool { return true })
+	next, err := RollBack(w.record, to.Entry)
 	if err != nil || !w.operates(next) {
 		return
 	}
@@ -75,7 +75,7 @@ func TestRollBack(t *testing.T) {
 		var first *saved
 		w.locked(func() {
 			first = w.backups[0]
-			next, err := RollBack(w.record, first.Entry, func(string) bool { return true })
+			next, err := RollBack(w.record, first.Entry)
 			if err != nil || !w.operates(next) {
 				t.Fatalf("not written: %v", err)
 			}
@@ -100,12 +100,11 @@ func TestRollBack(t *testing.T) {
 
 func TestRollBackRefuses(t *testing.T) {
 	good := backup.Entry{ID: "1/x-5", Generation: 1, Complete: true}
-	all := func(string) bool { return true }
-	next, err := RollBack(cluster(1, "a", "b"), good, all)
+	next, err := RollBack(cluster(1, "a", "b"), good)
 	if err != nil || !next.RollingBack() {
 		t.Fatalf("%+v, %v", next, err)
 	}
-	if _, err := RollBack(next, good, all); err == nil {
+	if _, err := RollBack(next, good); err == nil {
 		t.Error("twice")
 	}
 	if off, err := CancelRollback(next); err != nil || off.RollingBack() {
@@ -114,17 +113,14 @@ func TestRollBackRefuses(t *testing.T) {
 	if _, err := CancelRollback(cluster(1, "a")); err == nil {
 		t.Error("called off though there is none")
 	}
-	if _, err := RollBack(cluster(1, "a", "b"), good, func(id string) bool { return id != "i-b" }); err == nil {
-		t.Error("with a member whose agent does not know it")
-	}
-	if _, err := RollBack(cluster(1, "a"), backup.Entry{ID: "1/x-5"}, all); err == nil {
+	if _, err := RollBack(cluster(1, "a"), backup.Entry{ID: "1/x-5"}); err == nil {
 		t.Error("to a backup that is not complete")
 	}
 }
 
 // The command reads the lineage again after the confirmation, and it may be gone by then.
 func TestRollBackWithoutLineage(t *testing.T) {
-	if _, err := RollBack(nil, backup.Entry{Complete: true}, nil); err == nil {
+	if _, err := RollBack(nil, backup.Entry{Complete: true}); err == nil {
 		t.Error("a rollback begins")
 	}
 	if _, err := CancelRollback(nil); err == nil {

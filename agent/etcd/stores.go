@@ -44,8 +44,9 @@ func (l *Lineage) Home() string {
 	return l.Store
 }
 
-// Masters of the released versions do not know MovedTo. Another UID makes them stop etcd and keep their data, and a member that is never
-// gone keeps them from restoring. Its pending addition keeps their leader from dropping it in the seconds before that stops.
+// Stored fences have this form, which also stops masters that do not read MovedTo. Another UID makes them stop etcd and keep their data,
+// and a member that is never gone keeps them from restoring. Its pending addition keeps their leader from dropping it in the
+// seconds before that stops.
 const (
 	fencedUID    = "moved-"
 	fencedMember = "moved"

@@ -42,7 +42,7 @@ type Record struct {
 	Refused map[string]string `json:"refused,omitempty"`
 	// Healthy lists the IDs of the publications that servers were healthy with, oldest first.
 	Healthy []string `json:"editions,omitempty"`
-	// WayBack is set by a rollback to the data of the previous minor version. Releases up to 2c209649 drop it.
+	// WayBack is set by a rollback to the data of the previous minor version.
 	WayBack *WayBack `json:"wayBack,omitempty"`
 
 	storeDown bool // the store did not answer
@@ -59,7 +59,7 @@ func Fallback(instance string, ran Server, keys []string) Record {
 type Server struct {
 	Kubernetes string `json:"kubernetes,omitempty"` // of its API server
 	Etcd       string `json:"etcd,omitempty"`
-	// RestoresEtcd is the newest minor version of etcd 3 whose data its agent reads. Releases up to 2c209649 drop it.
+	// RestoresEtcd is the newest minor version of etcd 3 whose data its agent reads. `publish` refuses an upgrade beyond it, also in 0.2.0.
 	RestoresEtcd uint `json:"restoresEtcd,omitempty"`
 	// Encryption is the KMS key that its API server encrypts Secrets with, or config.Unencrypted. With "" it cannot read encrypted ones.
 	Encryption       string     `json:"encryption,omitempty"`

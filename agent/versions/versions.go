@@ -115,9 +115,6 @@ func (r Record) EtcdUpgraded(instance, now string) bool {
 	return true
 }
 
-// releasedEtcdMinor is the newest minor version of etcd whose data all releases read.
-const releasedEtcdMinor = 6
-
 // unreadableEtcd returns an error for each member whose agent would start a version of etcd, and could not read its data at the next boot.
 func (r Record) unreadableEtcd(wanted string) (refused []error) {
 	want, err := version.ParseSemantic(wanted)
@@ -128,7 +125,7 @@ func (r Record) unreadableEtcd(wanted string) (refused []error) {
 	for _, instance := range slices.Sorted(maps.Keys(r.Servers)) {
 		s := r.Servers[instance]
 		upgrades := s.Etcd != "" && minor(s.Etcd) != minor(wanted) && time.Since(s.Seen) < maxAge
-		if upgrades && want.Minor() > max(s.RestoresEtcd, releasedEtcdMinor) {
+		if upgrades && want.Minor() > s.RestoresEtcd {
 			refused = append(refused, fmt.Errorf("etcd.version %s: the agent of %s has not reported that it can restore such data: "+
 				"give all masters an image with this release first", wanted, instance))
 		}

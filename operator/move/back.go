@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// leavesWithin is how long the new masters' API servers may take to leave the Service. Those of released agents never do.
+	// leavesWithin is how long the new masters' API servers may take to leave the Service. One whose agent is down never does.
 	leavesWithin = 20 * time.Second
 	// servesFor is how long an API server goes on after that: its pod's grace period.
 	servesFor = 30 * time.Second

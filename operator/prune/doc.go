@@ -13,6 +13,6 @@
 //
 // The lock is a lease, so a prune that dies holds publishers up for a minute. One that has only stalled reads
 // the lock before each removal, and stops. Two cases remain: a stall between that read and its removal, and a
-// released publisher, which knows no lock. So a prune stops when manifest.json changes to a publication that
-// needs what it removes, and names any loss. In a versioned bucket it only adds delete markers.
+// manifest that is put there by hand, without the lock. So a prune stops when manifest.json changes to a
+// publication that needs what it removes, and names any loss. In a versioned bucket it only adds delete markers.
 package prune

@@ -14,8 +14,8 @@ import (
 // missing. With more, a file that is replaced that soon after its first record goes unnoticed.
 const slack = time.Second
 
-// position is a place in the log. A line marks its file, so it survives rotation and compression, but no truncation. Earlier releases
-// marked a file by its first line, and left out Line and Inode.
+// position is a place in the log. A line marks its file, so it survives rotation and compression, but no truncation. A position that
+// 0.1.0 has saved marks a file by its first line, and lacks Line and Inode.
 type position struct {
 	Digest string    `json:"file"`  // of the last line that was read; "" before the first
 	Line   int64     `json:"line"`  // where that begins

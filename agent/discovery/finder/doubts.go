@@ -20,8 +20,8 @@ const (
 	maxDoubtBackoff = 5 * time.Minute
 	// inquiryTimePerNode lengthens the pause after an inquiry, whose state sync grows with the cluster.
 	inquiryTimePerNode = 20 * time.Millisecond
-	// unsignedInterval is how often a node reads the seeds while a master does not sign, to notice when all do.
-	unsignedInterval = 10 * time.Minute
+	// noMasterInterval is how often a node reads the seeds while it knows no master, to notice the first.
+	noMasterInterval = 10 * time.Minute
 	// storeBurst is how many inquiries may read the store before they are limited to one in fallbackInterval. Any node can cause doubts,
 	// and all nodes then inquire.
 	storeBurst = 10
@@ -66,7 +66,7 @@ func (f *finder) inquireLoop(ctx context.Context) {
 			f.catchUp(ctx)
 			due = slices.DeleteFunc(f.relevantDoubts(), func(d grant.Doubt) bool { return schedule[d].Count == 0 })
 		}
-		reread := time.Since(lastRead) > unsignedInterval && !f.evidence().Strict()
+		reread := time.Since(lastRead) > noMasterInterval && !f.evidence().Strict()
 		if (len(due) > 0 || reread) && reads.Allow() {
 			lastRead = time.Now()
 			if err := f.refreshListed(ctx, due); err != nil && ctx.Err() == nil {

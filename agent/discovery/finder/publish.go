@@ -102,7 +102,7 @@ func hostLines(names map[string][]netip.Addr) []byte {
 func (f *finder) recordPeers(v view, names map[string][]netip.Addr) {
 	all, mode, now := v.peers, v.mode, time.Now().UTC()
 	peers := status.Peers{Written: now, Self: f.own.Instance, Peers: []status.Peer{}}
-	d := status.Discovery{Mode: mode, Names: []status.Name{}, Unsigned: v.evidence.Unsigned(), Unconfirmed: doubted(v.doubts)}
+	d := status.Discovery{Mode: mode, Names: []status.Name{}, Unconfirmed: doubted(v.doubts)}
 	for _, p := range all {
 		peers.Peers = append(peers.Peers, status.Peer{Instance: p.Instance, Node: p.Node, Role: p.Role, Zone: p.Zone,
 			Addresses: texts(p.Addresses), State: string(p.State), Since: p.Since, API: string(p.API), Etcd: string(p.Etcd),

@@ -83,7 +83,7 @@ func honest(n int) peer.Peer {
 func (c *cluster) join(n int, says peer.Peer, ledger gossip.Ledger, loops func(*gossip.Gossip) []func(context.Context)) {
 	c.titles[says.Instance] = grant.Title{Registered: time.Now(), Addresses: honest(n).Addresses, Pods: podsOf(n)}
 	if n <= 3 {
-		c.check(discovery.Announce(c.Context(), c.records, discovery.Seed{Instance: says.Instance, Addresses: says.Addresses, Signs: ledger != nil}))
+		c.check(discovery.Announce(c.Context(), c.records, discovery.Seed{Instance: says.Instance, Addresses: says.Addresses}))
 	}
 
 	at := netip.AddrPortFrom(says.Addresses[0], gossip.DefaultPort)
@@ -105,7 +105,7 @@ func (c *cluster) join(n int, says peer.Peer, ledger gossip.Ledger, loops func(*
 	c.stops[n] = func() { cancel(); running.Wait() }
 }
 
-// member starts a gossip member without a ledger: an agent of an earlier release, or a liar.
+// member starts a gossip member without a ledger, as a liar may.
 func (c *cluster) member(n int, says peer.Peer) {
 	c.join(n, says, nil, func(*gossip.Gossip) []func(context.Context) { return nil })
 }
@@ -216,8 +216,8 @@ func TestPodNetworkWithoutMasters(t *testing.T) {
 	})
 }
 
-// Minions of an earlier release get grants too. They pass none on, so the few newer nodes among them fetch what they miss.
-func TestAmongEarlierMinions(t *testing.T) {
+// Most members pass no grants on, so a node fetches those that it misses.
+func TestMissedGrantsAreFetched(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		master, minion := c.agent(1, c.TempDir()), c.agent(4, c.TempDir())
 		for n := 10; n < 70; n++ {
@@ -234,33 +234,6 @@ func TestAmongEarlierMinions(t *testing.T) {
 				c.Fatalf("10 s after i-%d came, the minion knows %d networks of %d", n, len(granted), len(c.titles))
 			}
 		}
-	})
-}
-
-// A master of an earlier release signs nothing. While one exists, claims count within the pod networks, and masters by their seeds.
-func TestEarlierMasterComesAndGoes(t *testing.T) {
-	inCluster(t, func(c *cluster) {
-		master, minion := c.agent(1, c.TempDir()), c.agent(5, c.TempDir())
-		c.lead(master)
-
-		c.member(2, honest(2))
-		c.member(4, honest(4))
-		c.member(9, liar())
-		time.Sleep(5 * time.Second)
-		c.wants(minion, "[10.0.0.1 10.0.0.2]", "10.244.1.0/24>1 10.244.2.0/24>2 10.244.4.0/24>4 10.244.9.0/24>9")
-		if got := minion.Recorder.Snapshot().Discovery.Unsigned; !slices.Equal(got, []string{"i-2"}) {
-			c.Errorf("the status names %v, want i-2", got)
-		}
-
-		c.stops[2]()
-		c.check(discovery.Withdraw(c.Context(), c.records, "i-2"))
-		c.titles["i-2"] = grant.Title{Terminated: true}
-		c.lead(master)
-		time.Sleep(unsignedInterval + time.Minute)
-		if granted := granted(minion); granted == nil {
-			c.Error("claims still count")
-		}
-		c.wants(minion, "[10.0.0.1]", "10.244.1.0/24>1 10.244.4.0/24>4 10.244.9.0/24>9")
 	})
 }
 

@@ -69,8 +69,7 @@ func (d delegate) LocalState(bool) []byte {
 // MergeRemoteState implements memberlist.Delegate.
 func (d delegate) MergeRemoteState(message []byte, _ bool) { d.NotifyMsg(message) }
 
-// CatchUp syncs the state with a random member that has a ledger, if there is one. Agents of earlier releases pass no statements on, so
-// a broadcast can miss a node among them.
+// CatchUp syncs the state with a random member that has a ledger, if there is one. A broadcast can miss a node.
 func (g *Gossip) CatchUp(ctx context.Context) error {
 	keepers := g.members.withLedger()
 	if len(keepers) == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Released agents let memberlist encrypt. Both kinds must understand each other's packets and streams.
+// Our encryption has the format of memberlist's own. That pins it for agents of other releases.
 func TestMemberlistsOwnEncryption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)

@@ -9,8 +9,8 @@ import (
 	"rekindle/agent/node/peer"
 )
 
-// Listed is what the store says about the cluster. Only servers can write it. It stands in for grants while a master of an earlier release
-// runs, and on nodes that cannot verify them.
+// Listed is what the store says about the cluster. Only servers can write it. It stands in for the servers' grants on nodes that
+// lack them, or cannot verify them.
 type Listed struct {
 	Masters  []discovery.Seed      `json:"masters,omitempty"`
 	Etcd     map[string]netip.Addr `json:"etcd,omitempty"`     // by instance; only servers can read it
@@ -26,24 +26,10 @@ type Evidence struct {
 	Now    time.Time
 }
 
-// Unsigned returns the masters that do not sign, because they run an earlier release.
-func (e Evidence) Unsigned() (instances []string) {
-	for _, seed := range e.Listed.Masters {
-		if !seed.Signs {
-			instances = append(instances, seed.Instance)
-		}
-	}
-	slices.Sort(instances)
-	return instances
-}
-
-// knowsMasters reports whether the store or a grant names any master. If neither does, claims are all that there is.
-func (e Evidence) knowsMasters() bool {
+// Strict reports whether the store or a grant names any master, so that every claim needs a grant. Otherwise claims are all that there is.
+func (e Evidence) Strict() bool {
 	return len(e.Listed.Masters) > 0 || slices.ContainsFunc(e.Grants, Grant.IsMaster)
 }
-
-// Strict reports whether all masters sign, so that every claim needs a grant.
-func (e Evidence) Strict() bool { return e.knowsMasters() && len(e.Unsigned()) == 0 }
 
 // Servers returns the confirmed servers by instance. One that only the store lists has apiPort if it is a master.
 func (e Evidence) Servers(apiPort int) map[string]Grant {
@@ -76,7 +62,7 @@ type Doubt struct {
 // Confirm returns the peers without the claims that the evidence does not confirm, and lists those. apiPort is the port of the cluster's
 // API servers. Only what came by gossip is a claim.
 func (e Evidence) Confirm(peers []peer.Status, apiPort int) (confirmed []peer.Status, doubts []Doubt) {
-	c := check{Evidence: e, strict: e.Strict(), blind: !e.knowsMasters(), servers: e.Servers(apiPort), networks: map[string]Grant{}}
+	c := check{Evidence: e, strict: e.Strict(), servers: e.Servers(apiPort), networks: map[string]Grant{}}
 	for _, g := range e.Grants {
 		if g.Kind == Network && !g.Revoked {
 			c.networks[g.Instance] = g
@@ -105,14 +91,14 @@ func (e Evidence) Confirm(peers []peer.Status, apiPort int) (confirmed []peer.St
 // check is Evidence, indexed for one pass over the peers.
 type check struct {
 	Evidence
-	strict, blind     bool
+	strict            bool
 	servers, networks map[string]Grant // by instance
 	reserved          discovery.Owners // addresses that no pod network may contain
 }
 
 // confirmServer removes what p wrongly claims to serve, and reports whether there was nothing to remove.
 func (c *check) confirmServer(p *peer.Peer) bool {
-	if c.blind {
+	if !c.strict {
 		return true
 	}
 	server, known := c.servers[p.Instance]
@@ -125,7 +111,7 @@ func (c *check) confirmServer(p *peer.Peer) bool {
 	case !server.Issued.IsZero() && p.API != "":
 		p.APIPort = server.APIPort
 	}
-	if c.strict && !(known && server.Etcd) { // masters of earlier releases do not vouch for etcd's nodes
+	if !known || !server.Etcd {
 		p.Etcd = ""
 	}
 	if p.API == "" && p.Etcd == "" {

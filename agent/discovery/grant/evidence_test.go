@@ -16,9 +16,15 @@ import (
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // evidence describes a cluster with the master i-1. Its pods are in 10.244.0.0/16, and its nodes in 10.0.0.0/16.
-func evidence(signs bool, grants ...Grant) Evidence {
+func evidence(grants ...Grant) Evidence {
 	return Evidence{Grants: grants, Pods: cidrs("10.244.0.0/16"), VPC: cidrs("10.0.0.0/16"), Now: now,
-		Listed: Listed{Masters: []discovery.Seed{{Instance: "i-1", Addresses: at(1), Signs: signs}}}}
+		Listed: Listed{Masters: []discovery.Seed{{Instance: "i-1", Addresses: at(1)}}}}
+}
+
+func withoutMasters() Evidence {
+	e := evidence()
+	e.Listed.Masters = nil
+	return e
 }
 
 func claim(n int, pods ...string) peer.Status {
@@ -39,15 +45,14 @@ func TestWhoCountsAsMaster(t *testing.T) {
 		claim    peer.Status
 		counts   bool
 	}{
-		"with a grant":                       {evidence(true, master(2)), serving(claim(2)), true},
+		"with a grant":                       {evidence(master(2)), serving(claim(2)), true},
 		"with a grant, and no store":         {Evidence{Grants: []Grant{master(2)}}, serving(claim(2)), true},
-		"of an earlier release":              {evidence(false), serving(claim(1)), true},
+		"in the store":                       {evidence(), serving(claim(1)), true},
 		"before anything is known":           {Evidence{}, serving(claim(2)), true},
-		"a minion":                           {evidence(true, owner(9, "10.244.9.0/24")), serving(claim(9)), false},
-		"a minion beside earlier releases":   {evidence(false), serving(claim(9)), false},
-		"a minion with a master's name":      {evidence(true, master(1)), elsewhere, false},
-		"a node of etcd":                     {evidence(true, Grant{Kind: Server, Instance: "i-2", Addresses: at(2), Etcd: true}), serving(claim(2)), false},
-		"terminated, but still in the store": {evidence(true, revoked(master(1))), serving(claim(1)), false},
+		"a minion":                           {evidence(owner(9, "10.244.9.0/24")), serving(claim(9)), false},
+		"a minion with a master's name":      {evidence(master(1)), elsewhere, false},
+		"a node of etcd":                     {evidence(Grant{Kind: Server, Instance: "i-2", Addresses: at(2), Etcd: true}), serving(claim(2)), false},
+		"terminated, but still in the store": {evidence(revoked(master(1))), serving(claim(1)), false},
 	} {
 		peers, doubts := test.evidence.Confirm([]peer.Status{test.claim}, 6443)
 		named := len(peer.Names("prod", peers)[peer.APIName("prod")]) > 0
@@ -60,7 +65,7 @@ func TestWhoCountsAsMaster(t *testing.T) {
 func TestWhoCountsAsEtcd(t *testing.T) {
 	member := claim(2)
 	member.Etcd = peer.Healthy
-	listed := evidence(true)
+	listed := evidence()
 	listed.Listed.Etcd = map[string]netip.Addr{"i-2": at(2)[0]}
 	due := listed.Due(nil, []peer.Status{member})
 
@@ -68,10 +73,9 @@ func TestWhoCountsAsEtcd(t *testing.T) {
 		evidence Evidence
 		counts   bool
 	}{
-		"in etcd's record":        {listed, true},
-		"with a master's grant":   {evidence(true, due...), true},
-		"beside earlier releases": {evidence(false), true},
-		"by its own word":         {evidence(true), false},
+		"in etcd's record":      {listed, true},
+		"with a master's grant": {evidence(due...), true},
+		"by its own word":       {evidence(), false},
 	} {
 		if peers, _ := test.evidence.Confirm([]peer.Status{member}, 6443); (peers[0].Etcd != "") != test.counts {
 			t.Errorf("%s: etcd is %q", name, peers[0].Etcd)
@@ -79,9 +83,9 @@ func TestWhoCountsAsEtcd(t *testing.T) {
 	}
 }
 
-// While a master does not sign, a node takes any claim that can be a pod network, and no other.
+// While it knows no master, a node takes any claim that can be a pod network, and no other.
 func TestUnsignedClaimsStayInThePodNetworks(t *testing.T) {
-	e := evidence(false)
+	e := withoutMasters()
 	e.Listed.Networks = cidrs("10.244.0.0/15")
 	for _, test := range []struct {
 		name, network string
@@ -112,7 +116,7 @@ func TestUnsignedClaimsStayInThePodNetworks(t *testing.T) {
 func TestUnsignedClaimsFromTheFutureLose(t *testing.T) {
 	late := claim(2, "10.244.3.0/24")
 	late.PodsSince = now.AddDate(50, 0, 0)
-	peers, _ := evidence(false).Confirm([]peer.Status{late, claim(3, "10.244.3.0/24")}, 6443)
+	peers, _ := withoutMasters().Confirm([]peer.Status{late, claim(3, "10.244.3.0/24")}, 6443)
 	if !peers[0].PodsSince.Before(peers[1].PodsSince) {
 		t.Errorf("claims since %s and %s", peers[0].PodsSince, peers[1].PodsSince)
 	}
@@ -120,7 +124,7 @@ func TestUnsignedClaimsFromTheFutureLose(t *testing.T) {
 
 func TestSignedClusterTakesOnlyGrantedNetworks(t *testing.T) {
 	claims := []peer.Status{claim(2, "10.244.2.0/24"), claim(9, "10.244.9.0/24", "10.244.2.0/24")}
-	peers, doubts := evidence(true, owner(2, "10.244.2.0/24"), owner(9, "10.244.9.0/24")).Confirm(claims, 6443)
+	peers, doubts := evidence(owner(2, "10.244.2.0/24"), owner(9, "10.244.9.0/24")).Confirm(claims, 6443)
 
 	if !slices.Equal(peers[0].Pods, cidrs("10.244.2.0/24")) || !slices.Equal(peers[1].Pods, cidrs("10.244.9.0/24")) {
 		t.Errorf("networks %v and %v", peers[0].Pods, peers[1].Pods)
@@ -181,7 +185,7 @@ func TestDue(t *testing.T) {
 			claims: []peer.Status{claim(2, "10.244.2.0/24"), claim(3, "10.244.3.0/24")},
 		},
 	} {
-		if diff := cmp.Diff(test.want, evidence(true, test.held...).Due(test.titles, test.claims), byValue); diff != "" {
+		if diff := cmp.Diff(test.want, evidence(test.held...).Due(test.titles, test.claims), byValue); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

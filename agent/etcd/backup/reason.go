@@ -12,8 +12,8 @@ import (
 
 // Reason says why a backup was taken outside the schedule. Retention keeps such a backup as long as the hourly ones.
 //
-// Released agents reject unknown fields in a manifest, so the reason is in the name of an object beside it, where a listing shows it
-// too. No reason may contain deltasLetter. The object has two lines: the reason, and the version of Kubernetes.
+// The reason is in the name of an object beside the manifest, where a listing shows it, and where stored backups have it.
+// No reason may contain deltasLetter. The object has two lines: the reason, and the version of Kubernetes.
 type Reason string
 
 // The reasons.

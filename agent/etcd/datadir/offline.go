@@ -16,7 +16,7 @@ import (
 // The jobs of Offline.
 const (
 	JobCheck   = "check"
-	JobMembers = "members" // check, and list the members
+	JobMembers = "members" // the same as JobCheck, except in 0.2.0, whose check lists no members
 	JobRescue  = "rescue"
 )
 
@@ -43,9 +43,6 @@ func Offline(ctx context.Context, job, dir string, out io.Writer) error {
 		return err
 	}
 	result, err := work(ctx, dir)
-	if job != JobMembers { // an older agent may still be running after its binary was replaced, and it rejects unknown fields
-		result.Members = nil
-	}
 	var found torn
 	switch {
 	case err == nil:

@@ -13,7 +13,8 @@ import (
 // digestSize is that of BLAKE3 and of SHA-256, in bytes.
 const digestSize = 32
 
-// sha256Frame begins a skippable frame of 32 bytes (RFC 8878, 3.1.2). Every zstd decoder passes over it, so released agents do too.
+// sha256Frame begins a skippable frame of 32 bytes (RFC 8878, 3.1.2). Every zstd decoder passes over it, so deltas with and
+// without it have the same format.
 const sha256Frame = "\x5a\x2a\x4d\x18\x20\x00\x00\x00"
 
 // WithDigests returns a head, a zstd stream, and the BLAKE3 of both. In FIPS mode the stream begins with a frame that has their SHA-256.

@@ -13,7 +13,7 @@ import (
 	"rekindle/internal/fips"
 )
 
-// The reader does not remove the frame, so zstd skips it here as it does in released agents.
+// The reader does not remove the frame, so zstd has to skip it.
 func TestSHA256InFIPSMode(t *testing.T) {
 	if !fips.Enabled() { // the mode belongs to the process
 		again := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")

@@ -180,7 +180,7 @@ func TestDrillDue(t *testing.T) {
 		"by a clock that is a year ahead":      {at(-365 * 24 * time.Hour), true},
 		"failed a moment ago":                  {failed(1, time.Minute), false},
 		"failed five minutes ago":              {failed(1, 5*time.Minute), true},
-		"failed under a released agent":        {failed(0, 5*time.Minute), true},
+		"failed, stored without a count":       {failed(0, 5*time.Minute), true},
 		"failed three times":                   {failed(3, 15*time.Minute), false},
 		"failed for months":                    {failed(100, 23*time.Hour), false},
 		"under way":                            {begun(time.Minute), false},

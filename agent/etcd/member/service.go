@@ -73,7 +73,7 @@ func (m Local) Run(ctx context.Context, lock Lock) {
 }
 
 func (m *Members) maintainer(cloud node.Cloud, reconciler *etcd.Reconciler, member plan.Etcd, c config.EtcdBackup) *maintenance.Maintainer {
-	c.Interval = cmp.Or(c.Interval, config.Default().Etcd.Backup.Interval) // settings that release a1f26e04 has saved may lack it
+	c.Interval = cmp.Or(c.Interval, config.Default().Etcd.Backup.Interval) // settings that 0.1.0 has saved on this disk may lack it
 	return &maintenance.Maintainer{
 		Member: member, Instance: cloud.Instance.ID, Config: c, Store: cloud.Records, Reconciler: reconciler,
 		Dial: func(ctx context.Context, endpoints []peers.Endpoint) (*peers.Client, error) {

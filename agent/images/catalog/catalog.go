@@ -1,7 +1,6 @@
 // Package catalog says where a publication has the images that the agent serves.
 //
-// They are ordinary published files, so signatures, mirrors, undo, prune and bundles need to know nothing about them, and released
-// agents ignore them:
+// They are ordinary published files, so signatures, mirrors, undo, prune and bundles need to know nothing about them:
 //
 //	images/registry/blobs/sha256/HEX                  a layer, a configuration or a manifest
 //	images/registry/tags/docker.io/library/nginx:1    the manifest that has this name

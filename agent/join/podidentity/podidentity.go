@@ -21,7 +21,7 @@ import (
 // Path is the join server's endpoint for pod credentials.
 const Path = "/v1/pod-credentials"
 
-// BatchPath takes a list of Requests, and returns an Answer for each, in order. Masters of earlier releases do not have it.
+// BatchPath takes a list of Requests, and returns an Answer for each, in order.
 const BatchPath = Path + "/batch"
 
 // Limits of a request to BatchPath. A master works on all of its tokens at once.

@@ -20,9 +20,6 @@ const (
 	connectionAge = 15 * time.Second
 )
 
-// errNoBatches means that the master is of a release without BatchPath.
-var errNoBatches = errors.New("the master takes one token at a time")
-
 // queue sends tokens to one master. Those that arrive while all connections are busy go together in the next request.
 type queue struct {
 	master string
@@ -31,7 +28,6 @@ type queue struct {
 	mu      sync.Mutex
 	waiting []*call
 	senders int
-	singly  bool // the master has no BatchPath; this is forgotten when the queue is idle
 }
 
 // call is one token that waits for its answer.
@@ -57,7 +53,10 @@ func (q *queue) ask(ctx context.Context, token string) (*Credentials, error) {
 
 	q.mu.Lock()
 	q.waiting = append(q.waiting, c)
-	q.addSender(ctx)
+	if q.senders < connections {
+		q.senders++
+		go q.drain(context.WithoutCancel(ctx))
+	}
 	q.mu.Unlock()
 
 	select {
@@ -65,14 +64,6 @@ func (q *queue) ask(ctx context.Context, token string) (*Credentials, error) {
 		return r.credentials, r.err
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%s: %w", q.master, ctx.Err())
-	}
-}
-
-// addSender starts a sender if a connection is free. It ends when nothing waits. The caller holds q.mu.
-func (q *queue) addSender(ctx context.Context) {
-	if q.senders < connections {
-		q.senders++
-		go q.drain(context.WithoutCancel(ctx))
 	}
 }
 
@@ -99,7 +90,7 @@ func (q *queue) drain(ctx context.Context) {
 		if err == nil {
 			results, err = q.send(ctx, client, calls)
 		}
-		q.finish(ctx, calls, results, err)
+		q.finish(calls, results, err)
 	}
 }
 
@@ -110,12 +101,11 @@ func (q *queue) take() []*call {
 	q.waiting = slices.DeleteFunc(q.waiting, func(c *call) bool { return time.Now().After(c.deadline) })
 	if len(q.waiting) == 0 {
 		q.senders--
-		q.singly = q.singly && q.senders > 0
 		return nil
 	}
 
 	count, size := 1, len(q.waiting[0].request)
-	for !q.singly && count < min(len(q.waiting), maxBatch) {
+	for count < min(len(q.waiting), maxBatch) {
 		size += len(q.waiting[count].request)
 		if size > maxBatchBody/2 {
 			break
@@ -128,14 +118,9 @@ func (q *queue) take() []*call {
 }
 
 // finish hands out the results of a request, or its error.
-func (q *queue) finish(ctx context.Context, calls []*call, results []result, err error) {
+func (q *queue) finish(calls []*call, results []result, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if errors.Is(err, errNoBatches) {
-		q.singly, q.waiting = true, append(calls, q.waiting...)
-		q.addSender(ctx) // the other one has ended if this one had taken all calls
-		return
-	}
 	if err == nil {
 		for i, c := range calls {
 			c.done <- results[i]
@@ -201,15 +186,12 @@ func (q *queue) post(ctx context.Context, client *http.Client, path string, inpu
 		return err
 	}
 
-	switch {
-	case response.StatusCode == http.StatusOK:
+	if response.StatusCode == http.StatusOK {
 		return json.Unmarshal(data, output)
-	case response.StatusCode == http.StatusNotFound && path == BatchPath:
-		return errNoBatches
 	}
 	refusal := &Refusal{status: response.StatusCode}
 	if err := json.Unmarshal(data, refusal); err != nil || refusal.Code == "" {
-		// 404: a master whose agent or configuration is older.
+		// 404: a master whose configuration is older.
 		return errors.New(q.master + " returned " + response.Status)
 	}
 	return refusal

@@ -23,7 +23,7 @@ import (
 )
 
 // slowMasters need 300 ms for a request, and give each token back as its access key. Like join servers, they allow a node four
-// connections. The host "released" has no BatchPath, and "hung" never answers.
+// connections. The host "hung" never answers.
 type slowMasters struct {
 	mu   sync.Mutex
 	open map[string]int
@@ -42,13 +42,9 @@ func (m *slowMasters) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, fmt.Errorf("%s has closed the connection", r.Host)
 	}
 	w := httptest.NewRecorder()
-	switch {
-	case r.Host == "hung":
+	if r.Host == "hung" {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
-	case r.Host == "released" && r.URL.Path == BatchPath:
-		http.NotFound(w, r)
-		return w.Result(), nil
 	}
 
 	time.Sleep(300 * time.Millisecond)
@@ -90,7 +86,6 @@ func TestPodsThatStartTogether(t *testing.T) {
 		"the kubelet's default limit": {masters: []string{"new"}, pods: 110, within: time.Second},
 		"the largest instances":       {masters: []string{"new"}, pods: 737, within: 2 * time.Second},
 		"huge bad tokens":             {masters: []string{"new"}, pods: 110, padding: maxBody / 2, within: 2 * time.Second},
-		"a released master":           {masters: []string{"released"}, pods: 110, within: 20 * time.Second},
 		"the first master hangs":      {masters: []string{"hung", "new"}, pods: 110, within: masterTimeout + time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -120,39 +115,9 @@ func TestPodsThatStartTogether(t *testing.T) {
 	}
 }
 
-// One sender holds all calls in a batch, so the other has ended when a released master refuses it.
-func TestARefusedBatchUsesAllConnections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		transport := &slowMasters{open: map[string]int{}}
-		q := &queue{master: "released", client: func() (*http.Client, error) { return &http.Client{Transport: transport}, nil }}
-		began := time.Now()
-		var calls []*call
-		for range 10 {
-			calls = append(calls, &call{request: []byte(`{"token":"t"}`), deadline: began.Add(time.Minute), done: make(chan result, 1)})
-		}
-
-		q.mu.Lock()
-		q.waiting = append(q.waiting, calls...)
-		q.addSender(t.Context())
-		q.mu.Unlock()
-		for _, c := range calls {
-			if r := <-c.done; r.err != nil {
-				t.Error(r.err)
-			}
-		}
-
-		if took, want := time.Since(began), 10*300*time.Millisecond/connections; took != want {
-			t.Errorf("ten calls took %s, want %s", took, want)
-		}
-	})
-}
-
 // serveJoin puts the master behind a real join server, with its limits on connections, and points the node at it.
-func (c *cluster) serveJoin(t *testing.T, paths ...string) {
-	handlers := map[string]http.Handler{}
-	for _, path := range paths {
-		handlers[path] = c.master
-	}
+func (c *cluster) serveJoin(t *testing.T) {
+	handlers := map[string]http.Handler{Path: c.master, BatchPath: c.master}
 	server, err := join.NewServer(join.ServerOptions{Cluster: "prod", Account: "1", Partition: "aws", Region: "r", Life: time.Hour,
 		STS:           &url.URL{Scheme: "http", Host: "127.0.0.1:1"}, // no node joins
 		Instances:     func(context.Context, []string) (map[string]join.Instance, error) { return nil, nil },
@@ -180,43 +145,39 @@ func (c *cluster) serveJoin(t *testing.T, paths ...string) {
 
 // A real join server answers 110 pods at the first try, and judges each token of a batch by itself.
 func TestPodsThatStartTogetherOnARealServer(t *testing.T) {
-	for name, paths := range map[string][]string{"this release": {Path, BatchPath}, "a5a9b47a": {Path}} {
-		t.Run(name, func(t *testing.T) {
-			c := newCluster(t)
-			var one sync.Mutex
-			assume := c.master.Assume
-			c.master.Assume = func(ctx context.Context, input *sts.AssumeRoleInput, _ ...func(*sts.Options)) (*sts.AssumeRoleOutput, error) {
-				time.Sleep(20 * time.Millisecond)
-				one.Lock()
-				defer one.Unlock()
-				output, err := assume(ctx, input)
-				output.Credentials.SessionToken = input.RoleSessionName
-				return output, err
-			}
-			c.serveJoin(t, paths...)
+	c := newCluster(t)
+	var one sync.Mutex
+	assume := c.master.Assume
+	c.master.Assume = func(ctx context.Context, input *sts.AssumeRoleInput, _ ...func(*sts.Options)) (*sts.AssumeRoleOutput, error) {
+		time.Sleep(20 * time.Millisecond)
+		one.Lock()
+		defer one.Unlock()
+		output, err := assume(ctx, input)
+		output.Credentials.SessionToken = input.RoleSessionName
+		return output, err
+	}
+	c.serveJoin(t)
 
-			var pods sync.WaitGroup
-			for i := range 120 {
-				pods.Go(func() {
-					pod, node := fmt.Sprint("web-", i), "node-1"
-					if i >= 110 {
-						node = "node-2"
-					}
-					got, refusal := c.server.lookup(t.Context(), pod, "reader."+pod+"@"+node)
-					served, refused := got != nil && got.Token == "shop."+pod, refusal != nil && refusal.Code == "AnotherNode"
-					if served != (node == "node-1") || served == refused {
-						t.Errorf("%s on %s got %+v, %v", pod, node, got, refusal)
-					}
-				})
+	var pods sync.WaitGroup
+	for i := range 120 {
+		pods.Go(func() {
+			pod, node := fmt.Sprint("web-", i), "node-1"
+			if i >= 110 {
+				node = "node-2"
 			}
-			pods.Wait()
+			got, refusal := c.server.lookup(t.Context(), pod, "reader."+pod+"@"+node)
+			served, refused := got != nil && got.Token == "shop."+pod, refusal != nil && refusal.Code == "AnotherNode"
+			if served != (node == "node-1") || served == refused {
+				t.Errorf("%s on %s got %+v, %v", pod, node, got, refusal)
+			}
 		})
 	}
+	pods.Wait()
 }
 
 func TestBatchLimits(t *testing.T) {
 	c := newCluster(t)
-	c.serveJoin(t, Path, BatchPath)
+	c.serveJoin(t)
 	masters, _ := c.server.masters(t.Context())
 	post := func(count int) error {
 		client, _ := c.server.client()

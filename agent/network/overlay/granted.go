@@ -6,7 +6,7 @@ import (
 	"rekindle/agent/discovery/grant"
 )
 
-// Granted returns the nodes to which the masters have given pod networks, or nil if claims still count: while a master does not sign, and
+// Granted returns the nodes to which the masters have given pod networks, or nil if claims still count: while no master is known, and
 // until the masters have granted the first network. A node with networks of both sorts is listed twice.
 func Granted(e grant.Evidence) (nodes []Node) {
 	if !e.Strict() {

@@ -23,7 +23,6 @@ func (p *printer) discovery(d *status.Discovery) {
 		line("mode", d.Mode)
 		line("mode", human.When(d.Error != "", "NOT AS CONFIGURED: "+d.Error))
 		line("nodes", human.List(human.Count(d.Nodes, "node", "nodes"), masterCount(d.Masters), human.When(!d.Since.IsZero(), "for "+p.longAge(d.Since))))
-		line("grants", human.When(len(d.Unsigned) > 0, "not required while masters of an earlier release exist: "+strings.Join(d.Unsigned, ", ")))
 		line("grants", human.When(len(d.Unconfirmed) > 0, "no master has confirmed the claims of "+strings.Join(d.Unconfirmed, ", ")))
 		for _, n := range d.Names {
 			line("names", n.Name+" is "+cmp.Or(strings.Join(n.Addresses, ", "), "nothing"))

@@ -1,6 +1,6 @@
 // Package storekey is the layout of a store: the keys that agents and commands use, and the prefixes that IAM policies name.
 //
-// Released agents and printed policies depend on these keys, so none may change. To add a key, put it below a prefix that its writers'
+// Stored data, running agents and printed policies depend on these keys, so none may change. To add a key, put it below a prefix that its writers'
 // policies already allow, add it to Layout, and run `make golden`.
 package storekey
 
@@ -51,8 +51,8 @@ func Publication(id string) string { return Object(id) + ".json" }
 // SignatureOf returns the key of a publication's first signature.
 func SignatureOf(id string) string { return Object(id) + ".minisig" }
 
-// Signer returns where a signing key's signatures are if another key has signed first. The prefix has the layout of a mirror, because
-// that is the only way to show them to a released agent.
+// Signer returns where a signing key's signatures are if another key has signed first. Below the prefix, each has
+// the key of SignatureOf.
 func Signer(keyID string) string { return Objects + "keys/" + keyID + "/" }
 
 // Previous returns the key of the ID of the publication that a bundle has replaced.

@@ -10,12 +10,8 @@ import (
 	"rekindle/agent/aws"
 	"rekindle/agent/etcd"
 	"rekindle/agent/status"
-	"rekindle/internal/sleep"
 	"rekindle/operator/etcd/admin"
 )
-
-// capabilityTimeout is how long a newly joined member may take to report its agent's capabilities.
-const capabilityTimeout = 30 * time.Second
 
 // checkAllAnswer fails if the members would stop and then wait for one that is silent.
 func (c *Command) checkAllAnswer(ctx context.Context) error {
@@ -70,19 +66,5 @@ func (c *Command) checkLocalMember() error {
 			"run it without --store or REKINDLE_STORE on a node that has one, see `rekindle etcd members`", c.Operator.Cluster)
 	}
 	_, err := c.Self()
-	return err
-}
-
-// retryUntilReported retries while a member has not reported its agent's capabilities. A member that has just joined does so soon.
-func (c *Command) retryUntilReported(ctx context.Context, try func() error) error {
-	err := try()
-	if errors.Is(err, etcd.ErrRollbackUnsupported) {
-		c.Printf("waiting up to %s for the agent of a member that may have joined just now", capabilityTimeout)
-	}
-	for deadline := time.Now().Add(capabilityTimeout); errors.Is(err, etcd.ErrRollbackUnsupported) && time.Now().Before(deadline); err = try() {
-		if sleep.For(ctx, time.Second) != nil {
-			break
-		}
-	}
 	return err
 }

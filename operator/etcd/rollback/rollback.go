@@ -117,20 +117,15 @@ func (c *Command) rollBack(ctx context.Context, id string, present func(context.
 			return fmt.Errorf("nothing was done: %w", err)
 		}
 	}
-	return c.retryUntilReported(ctx, func() error {
-		request := func(record *etcd.Lineage) (*etcd.Lineage, error) { return c.withRequest(ctx, record, to) }
-		return c.updateLineage(ctx, request, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
-	})
+	request := func(record *etcd.Lineage) (*etcd.Lineage, error) { return etcd.RollBack(record, to) }
+	return c.updateLineage(ctx, request, "the members stop now; follow them with `rekindle etcd members` and `rekindle status`")
 }
 
 // check fails if the members could not roll back to a backup. It reads the backup last, which can have gigabytes.
 func (c *Command) check(ctx context.Context, to backup.Entry) error {
 	err := c.checkLocalMember()
 	if err == nil {
-		err = c.retryUntilReported(ctx, func() error {
-			_, err := c.withRequest(ctx, c.Record, to)
-			return err
-		})
+		_, err = etcd.RollBack(c.Record, to)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
@@ -150,14 +145,6 @@ func (c *Command) check(ctx context.Context, to backup.Entry) error {
 		return fmt.Errorf("nothing was done: backup %s cannot be used: %w", to.ID, err)
 	}
 	return nil
-}
-
-func (c *Command) withRequest(ctx context.Context, record *etcd.Lineage, to backup.Entry) (*etcd.Lineage, error) {
-	runs, err := versions.Read(ctx, c.Store)
-	if err != nil {
-		return nil, err
-	}
-	return etcd.RollBack(record, to, func(instance string) bool { return runs.Servers[instance].Etcd != "" })
 }
 
 func (c *Command) explain(to, now backup.Entry) {

@@ -9,7 +9,7 @@ import (
 
 // WasStable reports whether a publication has been stable for all nodes. It may have been refused since.
 //
-// Masters of earlier releases do not record that. Before the first publication that is marked, one counts if a role has booted it or
+// Records from before 0.1.0 do not say that. Before the first publication that is marked, one counts if a role has booted it or
 // the masters were healthy with it, unless a role has not come so far.
 func (s State) WasStable(p assets.Publication) bool {
 	at, reached := s.position(p.ID), s.reached()
