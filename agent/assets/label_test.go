@@ -3,7 +3,6 @@ package assets
 import (
 	"bytes"
 	"encoding/json"
-	"slices"
 	"testing"
 
 	"rekindle/agent/store/storekey"
@@ -11,27 +10,27 @@ import (
 
 func labelOf(elements string) string { return objectOf(labelDir+"/"+elements, 0, sha256Of(nil)) }
 
-// A released agent decodes a manifest strictly, and may fetch every object in it.
-func TestReleasedAgentsReadTheLabel(t *testing.T) {
+// Agents of 0.2.0 reject a manifest with any other field than these.
+func TestTheLastReleaseReadsTheManifest(t *testing.T) {
 	target := newTarget(t)
 	publishTo(t, target, nil, version("one"))
 	publishTo(t, target, nil, map[string][]byte{".a": []byte("1"), ".publication.txt": []byte("2"), "z": []byte("3")})
 
 	var released struct {
-		Version int      `json:"version"`
-		Objects []Object `json:"objects"`
+		Version int
+		Objects []struct {
+			Path, SHA256 string
+			Size         int64
+			Chunks       []struct{ SHA256, BLAKE3 string }
+		}
 	}
 	decoder := json.NewDecoder(bytes.NewReader(stored(t, target, storekey.Manifest)))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&released); err != nil {
 		t.Fatal(err)
 	}
-	m := Manifest{Version: released.Version, Objects: released.Objects}
-	if err := m.check(); err != nil || len(m.Objects) != 4 || !slices.IsSortedFunc(m.Objects, byPath) {
-		t.Errorf("got %+v, %v; want three files and the label, sorted", m.Objects, err)
-	}
-	for _, o := range m.Objects {
-		stored(t, target, storekey.Object(o.SHA256))
+	if len(released.Objects) != 4 {
+		t.Errorf("got %+v, want three files and the label", released.Objects)
 	}
 
 	if got := opened(t, Options{Sources: []Source{target}}).State().Objects; got != 3 {

@@ -1,11 +1,9 @@
 package assets
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path"
 	"slices"
@@ -97,20 +95,19 @@ func (m *Manifest) Encode() ([]byte, error) {
 	return append(data, '\n'), nil
 }
 
-// ParseManifest parses a manifest strictly. It rejects unknown fields, inconsistent sizes and digests, and paths that are unclean,
-// duplicated or out of order. The object that carries the label is not among the result's Objects.
+// ParseManifest parses a manifest. It ignores unknown fields, and rejects another format version, inconsistent sizes and digests, and
+// paths that are unclean, duplicated or out of order. The object that carries the label is not among the result's Objects.
+//
+// A publication's ID and signatures cover the stored bytes, so they cover the unknown fields too.
 func ParseManifest(data []byte) (*Manifest, error) {
 	if len(data) > maxManifest {
 		return nil, fmt.Errorf("manifest: %d bytes, more than %d", len(data), maxManifest)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.DisallowUnknownFields()
+
 	m := new(Manifest)
-	if err := decoder.Decode(m); err != nil {
+	err := json.Unmarshal(data, m)
+	if err != nil && m.Version <= manifestVersion { // a later format may have other types, and check names it
 		return nil, fmt.Errorf("manifest: %w", err)
-	}
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("manifest: trailing data")
 	}
 	if err := m.check(); err != nil {
 		return nil, fmt.Errorf("manifest: %w", err)

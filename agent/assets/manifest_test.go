@@ -5,6 +5,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"aead.dev/minisign"
+
+	"rekindle/agent/store/storekey"
 )
 
 var zeros, ones = strings.Repeat("0", 64), strings.Repeat("1", 64)
@@ -46,12 +50,38 @@ func TestParseManifest(t *testing.T) {
 	}
 }
 
+func TestALaterFormatIsNamed(t *testing.T) {
+	_, err := ParseManifest([]byte(`{"objects": {"a": 1}, "version": 2}`))
+	if err == nil || !strings.Contains(err.Error(), "version 2 is not supported") {
+		t.Errorf("got %v, want the version as the reason", err)
+	}
+}
+
+func TestUnknownFieldsAreIgnoredButSigned(t *testing.T) {
+	public, key := newKey(t)
+	target := newTarget(t)
+	publishTo(t, target, nil, version("one"))
+	later := bytes.ReplaceAll(stored(t, target, storekey.Manifest), []byte("{"), []byte(`{"later": 1,`))
+	overwrite(t, target, storekey.Manifest, later)
+	overwrite(t, target, storekey.Signature, minisign.Sign(*key, later))
+	serves(t, opened(t, Options{Sources: []Source{target}, PublicKey: public}), "one", "")
+
+	publishTo(t, target, key, version("one"))
+	if got := stored(t, target, storekey.Manifest); !bytes.Equal(got, later) {
+		t.Errorf("after the same files are published: got %s, want %s", got, later)
+	}
+
+	overwrite(t, target, storekey.Manifest, bytes.ReplaceAll(later, []byte(`"later": 1`), []byte(`"later": 2`)))
+	if _, err := open(t, Options{Sources: []Source{target}, PublicKey: public}); !IsInvalid(err) {
+		t.Errorf("a changed unknown field: got %v, want an invalid signature", err)
+	}
+}
+
 func TestParseManifestRefuses(t *testing.T) {
 	good := objectOf("a", 1, zeros)
 	for name, text := range map[string]string{
 		"no JSON":               "",
 		"another version":       `{"version": 2, "objects": []}`,
-		"an unknown field":      `{"version": 1, "objects": [], "more": 1}`,
 		"data after the end":    manifestOf(good) + "{}",
 		"a path twice":          manifestOf(good, good),
 		"paths out of order":    manifestOf(objectOf("b", 1, zeros), good),

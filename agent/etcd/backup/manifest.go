@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -66,7 +65,7 @@ func readObject(ctx context.Context, blobs store.Blobs, key string, limit int64)
 	return data, nil
 }
 
-// ParseManifest parses a manifest strictly. It rejects unknown fields and inconsistent sizes, offsets and digests.
+// ParseManifest parses a manifest. It ignores unknown fields, and rejects a later format and inconsistent sizes, offsets and digests.
 func ParseManifest(data []byte) (Manifest, error) {
 	if len(data) > maxManifest {
 		return Manifest{}, fmt.Errorf("manifest: %d bytes, more than %d", len(data), maxManifest)
@@ -81,10 +80,8 @@ func ParseManifest(data []byte) (Manifest, error) {
 		return Manifest{}, fmt.Errorf("manifest: version %d, %w: this agent knows version %d: use the agent that took the backup, or a newer one",
 			format.Version, ErrNewer, ManifestVersion)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.DisallowUnknownFields()
 	var m Manifest
-	if err := decoder.Decode(&m); err != nil {
+	if err := json.Unmarshal(data, &m); err != nil {
 		return Manifest{}, fmt.Errorf("manifest: %w", err)
 	}
 	if err := m.check(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"rekindle/agent/store"
+
+	"rekindle/internal/released"
 )
 
 func goodManifest() Manifest {
@@ -84,13 +87,12 @@ func TestParseManifestRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, data := range map[string][]byte{
-		"update":        nil,
-		"unknown field": bytes.Replace(good, []byte(`"uid"`), []byte(`"extra":1,"uid"`), 1),
-		"after top":     append(bytes.Clone(good), "{}"...),
-		"more than":     bytes.Repeat([]byte(" "), maxManifest+1),
-		"version 2":     []byte(`{"version":2,"new":"field"}`),
-		"EOF":           good[:len(good)/2],
-		"cannot":        []byte(`{"version":1,"uid":3}`),
+		"update":    nil,
+		"after top": append(bytes.Clone(good), "{}"...),
+		"more than": bytes.Repeat([]byte(" "), maxManifest+1),
+		"version 2": []byte(`{"version":2,"new":"field"}`),
+		"EOF":       good[:len(good)/2],
+		"cannot":    []byte(`{"version":1,"uid":3}`),
 	} {
 		if want == "update" {
 			data, want = bytes.Replace(good, []byte(`"version":1`), []byte(`"version":9`), 1), "or a newer one"
@@ -100,6 +102,31 @@ func TestParseManifestRefuses(t *testing.T) {
 		}
 		if _, err := ParseManifest(data); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v", want, err)
+		}
+	}
+}
+
+func TestUnknownFieldsAreIgnored(t *testing.T) {
+	want := goodManifest()
+	data, err := want.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got, err := ParseManifest(bytes.ReplaceAll(data, []byte("{"), []byte(`{"later":[1],`)))
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
+
+// Agents of 0.2.0 take a backup for damaged if its manifest has any other field.
+func TestTheLastReleaseReadsTheManifest(t *testing.T) {
+	const known = "version cluster uid generation member taken clusterID members etcdVersion storageVersion revision compactRevision " +
+		"keys size sha256 stored chunks[].offset chunks[].length chunks[].sha256 chunks[].blake3"
+	for _, field := range released.Fields[Manifest]("json") {
+		name, _, _ := strings.Cut(field, " ")
+		if !slices.Contains(strings.Fields(known), name) {
+			t.Errorf("got the field %s, want only %s", name, known)
 		}
 	}
 }

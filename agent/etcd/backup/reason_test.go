@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"slices"
 	"testing"
 	"time"
@@ -21,10 +20,6 @@ func TestReasonIsListedAndRemovedWithItsBackup(t *testing.T) {
 		listed, err := Outline(t.Context(), s, entry.Cluster)
 		if err != nil || len(listed) != 1 || listed[0].Reason != reason {
 			t.Fatalf("got %+v, %v; want one backup with the reason %s", listed, err, reason)
-		}
-		manifest, _, err := s.Get(t.Context(), entry.ManifestKey())
-		if err != nil || bytes.Contains(manifest, []byte(reason)) {
-			t.Errorf("released agents cannot read the manifest %s: %v", manifest, err)
 		}
 
 		_, err = Prune(t.Context(), s, []Removal{{Entry: listed[0]}})

@@ -16,7 +16,8 @@ import (
 // maxMarker limits the size of a marker file. Real markers are far smaller.
 const maxMarker = 64 << 10
 
-// ParseMarker parses a marker strictly: an unknown, missing or duplicate field is an error.
+// ParseMarker parses a marker strictly: an unknown, missing or duplicate field is an error. A marker has no format
+// version, so a new field is the only way to keep an agent away from data that it would misread.
 func ParseMarker(data []byte) (*Marker, error) {
 	var m Marker
 	strictErrs, err := json.UnmarshalStrict(data, &m)
