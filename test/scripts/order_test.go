@@ -19,6 +19,7 @@ func slowestFirst(t *testing.T) []string {
 	if len(files) == 0 {
 		t.Fatalf("%s has no scripts", here)
 	}
+	files = append(files, releasedScripts(t)...)
 
 	weights := map[string]int{}
 	for _, file := range files {

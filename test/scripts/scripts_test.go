@@ -107,7 +107,8 @@
 //
 // $RELEASED is a directory with one archive per release, COMMIT.tgz. It has a master's disk (node) and store (store) as that release left
 // them after the keys "before" and "after" were written to etcd. It belongs to the first instance that a script launches. record.sh in
-// that directory writes the archive of a new release. The CAs in 1dc4a70.tgz expire in December 2036, and those in the others in 2056.
+// that directory writes the archive of a new release, and released_test.go lists them all.
+// The CAs in 1dc4a70.tgz expire in December 2036, and those in the others in 2056.
 //
 // A script may run only the programs that every Debian has: no curl, openssl or pkill. One that needs more, or is slow, begins with
 // `[short] skip`, and `make test-all` runs it.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Records what a release promises, using that release's own source:
 #
-#   record.sh COMMIT names   writes internal/released/testdata/COMMIT.txt: its verbs, flags, fields, ...
+#   record.sh COMMIT names   replaces the list in internal/released/testdata: its verbs, flags, fields, ...
 #   record.sh COMMIT data    writes COMMIT.tgz next to this script: a store and a master's disk
 #
 # It needs the git history; "data" also needs curl, and takes about two minutes. The
@@ -26,6 +26,7 @@ names() {
 
 	REKINDLE_RECORD_RELEASE=$scratch/items go test -count=1 -run '^TestReleased' \
 		$(find ./agent ./cmd ./roles -name 'released*_test.go' -exec dirname {} + | sort -u)
+	rm -f "$top"/internal/released/testdata/*.txt
 	{
 		echo "# What release $commit has. Written by test/scripts/testdata/released/record.sh: do not edit."
 		cat "$scratch"/items/* | LC_ALL=C sort -u
