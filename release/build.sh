@@ -29,7 +29,7 @@ END
   (export GOOS="$os" GOARCH="$arch" GOFIPS140="${fips:+v1.0.0}" && compile "$program")
 
   # The archive has the layout of a clone, so the manual's commands work in both.
-  git archive HEAD CONTRIBUTING.md LICENSE README.md SECURITY.md docs examples packer release/version.sh systemd terraform |
+  git archive HEAD CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md docs examples packer release/version.sh systemd terraform |
     tar -x -C "$work/$name" --exclude='*.go'
   echo "$version" >"$work/$name/VERSION"
   release/notices.sh "$program" >"$work/$name/THIRD-PARTY-NOTICES"

@@ -7,11 +7,13 @@ cd "$(dirname "$0")"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cp -R ../docs "$work/src"
+sed 's|](docs/|](|g' ../CHANGELOG.md >"$work/src/CHANGELOG.md"
 cp book.toml site.css "$work"
 
 # The navigation is the manual's first page: parts, groups, and pages.
 {
   echo '[The manual](README.md)'
+  echo '[Changelog](CHANGELOG.md)'
   awk '/^## /  { indent = ""; print "\n" substr($0, 2) "\n" }
        /^### / { indent = "  "; print "- [" substr($0, 5) "]()" }
        /^- /   { print indent $0 }' ../docs/README.md

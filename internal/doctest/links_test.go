@@ -63,11 +63,6 @@ func resolve(target string) error {
 	return fmt.Errorf("%s has no heading #%s", file, anchor)
 }
 
-// isForward reports whether a page only keeps a path alive that released agents print. The site leaves those out.
-func isForward(page string) bool {
-	return path.Dir(page) == "docs" && path.Ext(page) == ".md" && path.Base(page) != "README.md"
-}
-
 func TestLinks(t *testing.T) {
 	for page, text := range sources(t, ".md") {
 		for _, m := range link.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
@@ -81,8 +76,6 @@ func TestLinks(t *testing.T) {
 			case strings.Contains(m[1], "://"):
 			case err != nil:
 				t.Errorf("%s: %v", page, err)
-			case isForward(target):
-				t.Errorf("%s links to %s, which has moved", page, target)
 			case strings.HasPrefix(page, "docs/") && !strings.HasPrefix(target, "docs/"):
 				t.Errorf("%s links to %s, which neither the site nor the packages have", page, target)
 			}
@@ -108,15 +101,6 @@ func TestPathsInTheCode(t *testing.T) {
 			if err := resolve("docs/" + m[1]); err != nil {
 				t.Errorf("%s: %v", file, err)
 			}
-		}
-	}
-}
-
-func TestPathsThatReleasesPrint(t *testing.T) {
-	const pages = "addons config disaster-recovery discovery encryption etcd iam machines metrics moving-in pki roles scaling troubleshooting upgrades volumes"
-	for page := range strings.FieldsSeq(pages) {
-		if !link.MatchString(Read(t, page+".md")) {
-			t.Errorf("docs/%s.md leads nowhere", page)
 		}
 	}
 }

@@ -10,7 +10,7 @@ binary=$1 described=$2 arch=$3 out=$4
 nfpm=${NFPM:-"go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.1"}
 
 version=$(echo "${described#v}" | sed -E 's/-([0-9]+)-(g[0-9a-f]+)/+\1.\2/; s/-dirty$/+dirty/; s/-/~/g') # also that of `git describe`
-case $version in [0-9]*.*) ;; *) version=0~$version ;; esac # the first releases were named by their hashes
+case $version in [0-9]*.*) ;; *) version=0~$version ;; esac # a package needs a version that begins with a digit
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH
 stage=$(mktemp -d)
@@ -18,6 +18,7 @@ trap 'rm -rf "$stage"' EXIT
 
 cp "$binary" "$stage/rekindle"
 cp -R docs "$stage/docs"
+sed 's|](docs/|](|g' CHANGELOG.md | gzip -9n >"$stage/docs/changelog.gz"
 release/notices.sh "$binary" >"$stage/docs/THIRD-PARTY-NOTICES"
 host=$(go env GOHOSTARCH)
 [ "$arch" = "$host" ] || binary=${COMPLETER:?a rekindle for $host, to write the completions}

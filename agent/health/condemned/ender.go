@@ -120,7 +120,7 @@ func (e *Ender) judge(ctx context.Context, i instance, who suspect, f *file) str
 		at := f.first.at.Add(silentFor).UTC().Format("15:04:05 UTC")
 		return fmt.Sprintf("%s is condemned and silent: this master hurries its end at about %s", i.id, at)
 	case found == unknown && i.isCondemned():
-		return i.id + " is condemned and does not answer, but its agent is too old to show whether it lives: its hook has to time out"
+		return i.id + " is condemned and does not answer, but the store does not show whether it lives: its hook has to time out"
 	case found != dead:
 		return ""
 	}

@@ -10,7 +10,7 @@ import (
 	"rekindle/test/lab/binaries"
 )
 
-// released returns the options of the earlier release's image. It has the same assets.
+// released returns the options of the last release's image. It has the same assets.
 func (o Options) released() Options {
 	o.Assets, o.Dir = o.assets(), filepath.Join(o.Dir, "released")
 	o.Binary = filepath.Join(o.Dir, "rekindle")
