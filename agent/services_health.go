@@ -54,7 +54,7 @@ func (a *Agent) healthService(n *node.Node) service.Service {
 		NodeLost:   a.signals.nodeLost,
 	}
 	if api.Own != "" && len(n.Want.Etcd) > 0 {
-		w.Alone = a.alone(n.Cloud())
+		w.OnlyMaster = a.onlyMaster(n.Cloud())
 	}
 	return service.Service{
 		Settings: withCloud(n, w.Settings, api, anyServer),
@@ -72,9 +72,9 @@ func (a *Agent) healthService(n *node.Node) service.Service {
 // The master tries again at its next checks.
 const saveForSuccessorLimit = 5 * time.Minute
 
-// alone returns what a master needs to repair or replace itself, in case it is the only master.
-func (a *Agent) alone(cloud node.Cloud) *repair.Alone {
-	return &repair.Alone{
+// onlyMaster returns what a master needs to repair or replace itself, in case it is the only master.
+func (a *Agent) onlyMaster(cloud node.Cloud) *repair.OnlyMaster {
+	return &repair.OnlyMaster{
 		Check:     func(ctx context.Context) error { return a.members.On(a.services.Latest()).CheckAlone(ctx) },
 		Busy:      func() bool { return a.IsAside() || a.machine.Applying.Switching() || a.rollouts.Follower.InTurn() },
 		InStandby: func(ctx context.Context) bool { return lifecycle.InStandby(ctx, cloud.Meta) },
@@ -98,7 +98,7 @@ func (a *Agent) alone(cloud node.Cloud) *repair.Alone {
 			defer cancel()
 			return a.members.On(a.services.Latest()).SaveForSuccessor(ctx)
 		},
-		Condemn: func(ctx context.Context, check string) error {
+		MarkUnhealthy: func(ctx context.Context, check string) error {
 			r := &repair.Replacer{Scaling: cloud.Clients.AutoScaling(), Records: cloud.Records, Logger: a.Logger}
 			return r.ReplaceOnlyMaster(ctx, cloud.Instance.ID, check)
 		},
@@ -169,7 +169,7 @@ func (a *Agent) guardService(n *node.Node) service.Service {
 	}
 
 	cloud := n.Cloud()
-	v := &guard.Voucher{Host: a.Host, Logger: a.Logger, Members: members, Status: a.Recorder.Snapshot,
+	v := &guard.Renewer{Host: a.Host, Logger: a.Logger, Members: members, Status: a.Recorder.Snapshot,
 		Check: func(ctx context.Context) error { return a.members.On(a.services.Latest()).CheckReplaceable(ctx) },
 		CheckGroup: func(ctx context.Context) error {
 			return (&repair.Replacer{Scaling: cloud.Clients.AutoScaling()}).CheckGroup(ctx, cloud.Instance.ID)

@@ -13,7 +13,7 @@ import (
 // Kind says what a write did to a key.
 type Kind uint8
 
-// The kinds, as indexes store them.
+// The kinds. Indexes store these numbers.
 const (
 	Changed Kind = iota
 	Created
@@ -35,30 +35,30 @@ type Change struct {
 	Kind Kind
 }
 
-// index has all of a segment but its values and leases.
+// index lists the writes of a segment: their revisions, keys and kinds. The values and leases are in the blocks.
 type index struct {
 	base   int64
 	blocks []block
-	marks  []Point // the end of each settled delta, and of the last
+	marks  []Point // the last revision and the time of each settled delta, and of the last delta
 	keys   []string
 	events []event
 
-	// While the index is built:
-	places map[string]int // in keys
-	behind bool           // the last delta is not settled, so its time says nothing about the later writes
+	// Only add uses these fields.
+	places map[string]int // each key's position in keys
+	behind bool           // the last delta is not settled, so the next delta's mark replaces its mark
 }
 
-// block locates some revisions. Its offset counts from the end of the index.
+// block locates a range of revisions in a segment. The offset counts from the end of the index.
 type block struct{ base, last, offset, length int64 }
 
-// event packs a key's place in index.keys, a Kind, and whether the write is the first of its revision.
+// event is one write. It packs the key's position in index.keys, a Kind, and whether the write is the first of its revision.
 type event uint32
 
 func (e event) key() int     { return int(e >> 3) }
 func (e event) kind() Kind   { return Kind(e >> 1 & 3) }
 func (e event) begins() bool { return e&1 == 1 }
 
-// add appends the delta that follows the last one.
+// add appends a delta to the index. The delta must follow the last delta that was added.
 func (x *index) add(d *delta.Delta) {
 	if x.places == nil {
 		x.places = map[string]int{}
@@ -92,7 +92,7 @@ func kindOf(e *mvccpb.Event) Kind {
 	return Changed
 }
 
-// point returns the time of one of the index's revisions.
+// point returns a revision with the time at which it was stored. The revision must be in the index.
 func (x *index) point(revision int64) Point {
 	i := sort.Search(len(x.marks), func(i int) bool { return x.marks[i].Revision >= revision })
 	return Point{Revision: revision, Stored: x.marks[i].Stored}
@@ -118,7 +118,8 @@ func (x *index) changes(q Query) iter.Seq2[int, Change] {
 	return inOrder(found, q.Backward)
 }
 
-// between returns a delta's revisions after one, up to and including another. Its leases cover each of its revisions.
+// between returns the part of a delta with the revisions above after, up to and including until. The part keeps all of the delta's leases,
+// which are valid for each revision.
 func between(d *delta.Delta, after, until int64) *delta.Delta {
 	beyond := func(revision int64) int {
 		return sort.Search(len(d.Changes), func(i int) bool { return d.Changes[i].Kv.ModRevision > revision })

@@ -23,14 +23,15 @@ const (
 // Member is where a member of etcd has its data.
 type Member struct {
 	DataDir string `json:"dataDir"`
-	Lasts   bool   `json:"lasts"` // it is on a volume that outlives the machine, and that is not mounted early in a boot
+	Lasts   bool   `json:"lasts"` // the data is on a volume that outlives the machine, and that is mounted late in a boot
 }
 
-// consent is the agent's word that the machine may be ended if it does not boot. A trial is a consent that the guard has renewed.
+// consent is the agent's permission to power the machine off if it does not boot. A trial is a consent that the guard has renewed for one
+// boot.
 type consent struct {
-	Covers   time.Time `json:"covers"` // a later write of etcd makes it void
+	Covers   time.Time `json:"covers"` // a later write of etcd makes the consent void
 	Members  []Member  `json:"members"`
-	Watchdog bool      `json:"watchdog"` // the agent had armed it
+	Watchdog bool      `json:"watchdog"` // the agent had armed the watchdog
 }
 
 func (c consent) write(ctx context.Context, h *host.Host, name string) error {
@@ -41,7 +42,7 @@ func (c consent) write(ctx context.Context, h *host.Host, name string) error {
 	return node.WriteDurably(ctx, h, name, data, 0o600)
 }
 
-// take removes a consent or a trial, and returns it with the time of etcd's last write. It returns an error if that is void.
+// take removes a consent or a trial from the disk, and returns it with the time of etcd's last write. A void consent is an error.
 func take(ctx context.Context, h *host.Host, name string) (c consent, written time.Time, err error) {
 	data, err := h.Read(name)
 	if err = errors.Join(err, remove(ctx, h, name)); err != nil {

@@ -15,11 +15,12 @@ import (
 const (
 	// bootLimit is how long a boot may take to start the agent or etcd. It outlasts systemd's waits for the network and for a device.
 	bootLimit = 10 * time.Minute
-	// livesAfter is how long a machine has to outlive that start. The writes of this time are at risk if it hangs again.
+	// livesAfter is how long a machine has to keep running after that start. The writes of this time are at risk if the machine hangs
+	// again.
 	livesAfter = time.Minute
 
 	pollEvery = time.Second
-	// The calls to systemd hold the network up, so they end within the unit's TimeoutStartSec.
+	// The network waits for the calls to systemd, so all attempts fit into the unit's TimeoutStartSec.
 	callAttempts = 4
 	callLimit    = 8 * time.Second
 )
@@ -29,7 +30,7 @@ type Guard struct {
 	Host       *host.Host
 	Logger     *slog.Logger
 	Console    io.Writer // the journal may not get a line out before the power is off
-	StatusPath string    // it exists once an agent has started in this boot
+	StatusPath string    // the file exists once an agent has started in this boot
 
 	Arm      func(context.Context) error // arms the kernel's watchdog
 	Ready    func() error                // lets the boot go on
@@ -60,7 +61,7 @@ func (g *Guard) Run(ctx context.Context) error {
 	}
 
 	if c.Watchdog {
-		if err := insist(ctx, g.Arm); err != nil {
+		if err := retry(ctx, g.Arm); err != nil {
 			g.Logger.Warn("cannot arm the kernel's watchdog before the agent does", "error", err)
 		}
 	}
@@ -72,17 +73,13 @@ func (g *Guard) Run(ctx context.Context) error {
 	return errors.Join(err, remove(ctx, g.Host, trialPath))
 }
 
-// insist repeats a call to systemd, which is busy with the boot.
-func insist(ctx context.Context, call func(context.Context) error) (err error) {
-	for range callAttempts {
-		attempt, cancel := context.WithTimeout(ctx, callLimit)
-		err = call(attempt)
-		cancel()
-		if err == nil || sleep.For(ctx, pollEvery) != nil {
-			break
-		}
-	}
-	return err
+// retry repeats a call to systemd, which is busy with the boot.
+func retry(ctx context.Context, call func(context.Context) error) error {
+	return sleep.Retry{First: pollEvery, Last: pollEvery, Attempts: callAttempts}.Do(ctx, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, callLimit)
+		defer cancel()
+		return call(ctx)
+	})
 }
 
 // isDead waits for the end of the trial, and reports whether the boot has shown no sign of life.
@@ -94,8 +91,8 @@ func (g *Guard) isDead(ctx context.Context, c consent, written time.Time) bool {
 		}
 
 		now, err := c.lastWrite(g.Host)
-		stirs := err != nil || !now.Equal(written) || exists(g.Host, g.StatusPath)
-		if stirs && !started {
+		showsLife := err != nil || !now.Equal(written) || exists(g.Host, g.StatusPath)
+		if showsLife && !started {
 			deadline, started = time.Now().Add(livesAfter), true
 		}
 	}
@@ -107,5 +104,5 @@ func (g *Guard) end(ctx context.Context, why string) error {
 	line := "the only master powers off, so that its group replaces it: " + why
 	g.Logger.Error(line)
 	fmt.Fprintln(g.Console, "rekindle:", line)
-	return errors.Join(remove(ctx, g.Host, trialPath), insist(ctx, g.PowerOff))
+	return errors.Join(remove(ctx, g.Host, trialPath), retry(ctx, g.PowerOff))
 }

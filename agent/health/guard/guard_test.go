@@ -62,8 +62,8 @@ func (m *machine) serve(d time.Duration) {
 	m.touch(walPath)
 }
 
-func (m *machine) voucher() *Voucher {
-	return &Voucher{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), Members: []Member{{DataDir: "/data", Lasts: m.lasts}},
+func (m *machine) voucher() *Renewer {
+	return &Renewer{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), Members: []Member{{DataDir: "/data", Lasts: m.lasts}},
 		Status: func() *status.Status {
 			if !m.stalls {
 				m.status.Etcd[0].Delta = &status.EtcdDelta{Proved: time.Now()}

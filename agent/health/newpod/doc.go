@@ -18,7 +18,8 @@ package newpod
 // State says how a probe has ended.
 type State int
 
-// The states. Pending and Skipped are both unknown. Skipped may last, so only a trial waits for it, and only if the probe ran before.
+// The states. Pending and Skipped both mean that the result is unknown. Skipped may last, so only a trial waits for a skipped probe, and
+// only if the probe ran before.
 const (
 	Pending State = iota // there is no result for the applied plan yet
 	Passed

@@ -34,8 +34,8 @@ const (
 	stuckAfter = 30 * time.Second
 )
 
-// machine is the starter of a node. Like the Prober it is used through an interface, so it must not hold a node.Base: the linker would
-// keep every method of the AWS clients (docs/decisions/005).
+// machine implements starter on a node. Like the Prober, it is used through an interface. So it must not hold a node.Base, or the linker
+// would keep every method of the AWS clients (docs/decisions/005).
 type machine struct {
 	Host    *host.Host
 	OwnNode *latest.Value[*corev1.Node]
@@ -51,7 +51,7 @@ func (m machine) missing(ctx context.Context, c change, on network) string {
 	defer cancel()
 	runtime, err := kubelet.OpenRuntime(m.Host)
 	if err != nil {
-		return "" // start reports it
+		return "" // start reports the error
 	}
 	defer runtime.Close()
 
@@ -115,7 +115,7 @@ func (m machine) hasForeignPlugin(want *plan.Plan) bool {
 	return slices.ContainsFunc(names, precedes) || json.Unmarshal(data, &config) == nil && slices.ContainsFunc(config.Plugins, isChained)
 }
 
-// checkResolvConf does the kubelet's part of a pod's start: it opens this file for each sandbox (pkg/kubelet/network/dns).
+// checkResolvConf fails if the kubelet's resolvConf is missing. The kubelet opens that file for each sandbox (pkg/kubelet/network/dns).
 func (m machine) checkResolvConf() error {
 	var config struct {
 		ResolvConf string `json:"resolvConf"`
@@ -129,7 +129,7 @@ func (m machine) checkResolvConf() error {
 	return nil
 }
 
-// others implements starter. What cannot be read shows nothing.
+// others implements starter. Pods that cannot be read do not count.
 func (m machine) others(ctx context.Context, c change, on network, since time.Time) (o others) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -160,7 +160,8 @@ func hasStuckPod(ctx context.Context, t Target) bool {
 	return err == nil && slices.ContainsFunc(pods, isStuck)
 }
 
-// isStuck reports whether a pod waits for its network. A pod that names a volume or a runtime may be waiting for those instead.
+// isStuck reports whether a pod waits for its network. A pod that names a volume or a runtime class does not count, because it may be
+// waiting for the volume or the runtime.
 func isStuck(p corev1.Pod) bool {
 	mayBeMissing := func(v corev1.Volume) bool { return v.Projected == nil && v.EmptyDir == nil }
 	if p.Spec.HostNetwork || p.Spec.RuntimeClassName != nil || slices.ContainsFunc(p.Spec.Volumes, mayBeMissing) {

@@ -11,8 +11,8 @@ import (
 	"rekindle/agent/kube"
 )
 
-// createMirror creates the pod's object in the API server, and gives the pod its UID. It returns a function that deletes the object,
-// and reports whether it was gone already. The kubelet deletes every mirror pod without a static pod, also after the agent has died.
+// createMirror creates the pod's object in the API server, and gives the pod its UID. The returned function deletes the object, and reports
+// whether the object was gone already. The kubelet deletes every mirror pod that has no static pod, also after the agent has died.
 func (m machine) createMirror(ctx context.Context, t Target, p *pod) (remove func() (gone bool), err error) {
 	own, _, _ := m.OwnNode.Get()
 	if own == nil {

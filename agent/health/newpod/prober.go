@@ -27,14 +27,14 @@ const (
 	idleInterval    = 10 * time.Minute
 	firstRetry      = time.Second
 	lastRetry       = 15 * time.Second
-	// restFactor makes each pause that many times as long as the last pod took, so that the probe does not add to a node's overload.
+	// restFactor is the least ratio of a pause to the time that the last pod took, so that the probe does not add to a node's overload.
 	restFactor = 3
-	// cutShortTries is how many pods in a row may end before they connect, until the next one waits for the interval. With fewer, the
-	// trial of a busy node takes longer.
+	// cutShortTries is how many pods in a row may end before they connect. After that, the next pod waits for the usual interval. With
+	// fewer tries, the trial of a busy node takes longer.
 	cutShortTries = 8
 )
 
-// How often a missing prerequisite is looked for: often in the first minute after a change, so that a boot is soon ready.
+// How often the Prober checks for a missing prerequisite. It polls fast in the first minute after a change, so that a boot is soon ready.
 const (
 	fastPoll = 250 * time.Millisecond
 	slowPoll = 2 * time.Second
@@ -45,7 +45,7 @@ const waitsForUnits = "waiting for the plan's units to start"
 // Target is the node on which pods are started.
 type Target struct {
 	Want      *plan.Plan
-	Registers bool                         // the kubelet has a Node; without one the pod network is not probed
+	Registers bool                         // the kubelet has a Node; without a Node the pod network is not probed
 	Service   netip.AddrPort               // of the Service `kubernetes`
 	Client    func() (*kube.Client, error) // with the kubelet's identity
 }
@@ -98,7 +98,7 @@ func (p *Prober) Results() (Results, <-chan struct{}) {
 	return results, changed
 }
 
-// Placed says that a plan's files are in place. A plan that differs from the last one ends all results.
+// Placed says that a plan's files are in place. A plan that differs from the last plan discards all results.
 func (p *Prober) Placed(t Target) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -198,18 +198,18 @@ func (p *Prober) step(ctx context.Context, on network, h *startHistory) time.Dur
 		return slowPoll
 	}
 
-	p.try(ctx, c, on, h, before.doubtedSince())
+	p.try(ctx, c, on, h, before.refutedSince())
 	return 0
 }
 
-// try starts one pod, and records what it shows and when the next one is due.
-func (p *Prober) try(ctx context.Context, c change, on network, h *startHistory, doubted time.Time) {
+// try starts one pod, records its result, and schedules the next pod.
+func (p *Prober) try(ctx context.Context, c change, on network, h *startHistory, refutedSince time.Time) {
 	began := time.Now()
 	a := p.starter.start(ctx, c, on, func() { p.record(ctx, c, h.pass) })
 	rest := min(restFactor*time.Since(began), watchedInterval)
 	var o others
 	if a.err != nil {
-		o = p.starter.others(ctx, c, on, doubted)
+		o = p.starter.others(ctx, c, on, refutedSince)
 	}
 
 	p.record(ctx, c, func() {
@@ -239,7 +239,7 @@ func (p *Prober) record(ctx context.Context, c change, update func()) {
 
 	was := p.current()
 	update()
-	if c.applied.IsZero() && p.runtime.result.State != Failed { // only a failure counts so early
+	if c.applied.IsZero() && p.runtime.result.State != Failed { // before the units have started, only a failure counts
 		p.runtime.result = Result{Why: waitsForUnits}
 	}
 
@@ -283,7 +283,8 @@ func (c change) interval(retries int) time.Duration {
 }
 
 func (c change) hasPodsOn(on network) bool {
-	return c.Want != nil && node.HasKubelet(c.Want) && (on == hostNetwork || c.Registers)
+	hasKubelet := c.Want != nil && node.HasKubelet(c.Want)
+	return hasKubelet && (on == hostNetwork || c.Registers)
 }
 
 // hasOwnUnits reports whether the plan starts a unit of the operator's. Such a unit may install what the runtime needs.

@@ -15,19 +15,19 @@ import (
 // second. If the sandbox is gone by then, containerd 2.4 panics (internal/cri/nri, StopContainer).
 const removalLag = time.Second
 
-// swept is what stopPods has done.
-type swept struct {
+// stopResult is the result of stopPods.
+type stopResult struct {
 	stopped []string // the sandboxes that wait for their removal
 	failed  int
 	err     error // the last failure
 }
 
-// stopPods stops the probe's pods on a network, also those of an earlier agent. It removes those that have ended long ago.
-func stopPods(ctx context.Context, runtime *kubelet.Runtime, on network) (s swept) {
+// stopPods stops the probe's pods on a network, including the pods of an earlier agent. It removes the pods that ended long ago.
+func stopPods(ctx context.Context, runtime *kubelet.Runtime, on network) (s stopResult) {
 	filter := &cri.PodSandboxFilter{LabelSelector: map[string]string{label: string(on)}}
 	found, err := runtime.ListPodSandbox(ctx, &cri.ListPodSandboxRequest{Filter: filter})
 	if err != nil {
-		return swept{err: err}
+		return stopResult{err: err}
 	}
 
 	for _, sandbox := range found.Items {
@@ -57,7 +57,7 @@ func (m machine) removeLater(ctx context.Context, ids []string) {
 	}
 	m.removals.Go(func() {
 		if sleep.For(ctx, m.removalLag) == nil {
-			m.leave(m.remove(ctx, ids))
+			m.logLeftover(m.remove(ctx, ids))
 		}
 	})
 }
@@ -78,7 +78,7 @@ func (m machine) remove(ctx context.Context, ids []string) error {
 	return err
 }
 
-func (m machine) leave(err error) {
+func (m machine) logLeftover(err error) {
 	if err != nil {
 		m.Logger.Debug("new pod: its removal is left to the next probe, or to the kubelet", "error", err)
 	}

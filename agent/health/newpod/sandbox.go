@@ -34,8 +34,8 @@ const (
 	stopLag = 300 * time.Millisecond
 )
 
-// logDir has the containers' logs. Each needs one: when the kubelet removes a container it deletes all files whose names begin with the
-// log's path (pkg/kubelet/logs, Clean). With an empty path those are the files in /, such as the link /bin.
+// logDir has the containers' logs. Every container needs a log path: when the kubelet removes a container, it deletes all files whose names
+// begin with that path (pkg/kubelet/logs, Clean). With an empty path it deletes the files in /, such as the link /bin.
 const logDir = "/run/rekindle"
 
 // pod is one of the probe's pods.
@@ -55,7 +55,8 @@ func newPod(runtime *kubelet.Runtime, on network, image string) *pod {
 	return &pod{runtime: runtime, on: on, name: namePrefix + uid[:10], uid: uid, image: image}
 }
 
-// labels include the kubelet's own. With them the kubelet lets a running container finish before it stops the sandbox.
+// labels returns the pod's labels. They include the kubelet's own labels, so the kubelet lets a running container finish before it stops
+// the sandbox.
 func (p *pod) labels() map[string]string {
 	return map[string]string{label: string(p.on), "io.kubernetes.pod.name": p.name, "io.kubernetes.pod.namespace": namespace,
 		"io.kubernetes.pod.uid": p.uid}

@@ -15,9 +15,9 @@ const (
 	startTimeout = 45 * time.Second
 	// stopGrace is how long a stopping agent waits for its pod to end and be stopped.
 	stopGrace = 3 * time.Second
-	// maxRaces is how many pods in a row the kubelet may cut short before an attempt makes do with what it has seen.
+	// maxRaces is how many pods in a row the kubelet may cut short. After that, an attempt uses the last pod's result.
 	maxRaces = 4
-	// raceFor ends those tries sooner on a node that is too busy to win the race.
+	// raceFor limits the time of those tries, for a node that is too busy to finish a pod before the kubelet stops it.
 	raceFor = 5 * time.Second
 	// maxLeft is how many pods may wait for their removal. containerd keeps a sandbox while its network plugin fails.
 	maxLeft = 3
@@ -73,7 +73,7 @@ func (m machine) runPod(parent context.Context, t Target, p *pod, started func()
 					a, raced = withoutObject(a, raced)
 				}
 			}()
-		} else { // not every plugin needs it
+		} else { // not every plugin needs the object
 			m.Logger.Debug("new pod: it has no object in the API server", "error", err)
 		}
 	}
@@ -88,7 +88,7 @@ func (m machine) runPod(parent context.Context, t Target, p *pod, started func()
 		started()
 		a.service = p.reach(ctx, t.Service)
 		return a, errors.Is(a.service, errImpossible) && p.wasStopped(ctx)
-	case p.image == "" || lacksImage(ctx, p.runtime, p.image): // the runtime has another sandbox image, so the sandbox must do
+	case p.image == "" || lacksImage(ctx, p.runtime, p.image): // the runtime has another sandbox image, so a running sandbox counts as a pass
 		return a, false
 	}
 
@@ -107,7 +107,8 @@ func withoutObject(a attempt, raced bool) (attempt, bool) {
 	if a.service != nil && !errors.Is(a.service, errImpossible) {
 		a.service = fmt.Errorf("%w: the kubelet has deleted the pod's object: %w", errImpossible, a.service)
 	}
-	return a, raced || a.service != nil || a.err != nil && notAssigned.MatchString(a.err.Error())
+	gotNoAddress := a.err != nil && notAssigned.MatchString(a.err.Error())
+	return a, raced || a.service != nil || gotNoAddress
 }
 
 func (m machine) cleanUp(ctx context.Context, p *pod) {
@@ -115,5 +116,5 @@ func (m machine) cleanUp(ctx context.Context, p *pod) {
 	defer cancel()
 	s := stopPods(ctx, p.runtime, p.on)
 	p.stopped = s.stopped
-	m.leave(errors.Join(s.err, m.Host.Remove(path.Join(logDir, p.logName()))))
+	m.logLeftover(errors.Join(s.err, m.Host.Remove(path.Join(logDir, p.logName()))))
 }

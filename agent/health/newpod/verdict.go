@@ -10,7 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// inARow is how many pods in a row must fail before the probe fails or is skipped. Each one more doubles the time until a fault shows.
+// inARow is how many pods in a row must fail before the probe fails or is skipped. Each additional pod doubles the time until a fault
+// shows.
 const inARow = 3
 
 // errImpossible marks an error that is the probe's own, and says nothing about the node.
@@ -32,21 +33,21 @@ var (
 	podName = regexp.MustCompile(namePrefix + `\w+`)
 )
 
-// attempt is what one pod has shown.
+// attempt is the result of one pod.
 type attempt struct {
-	err     error // why it did not start
-	service error // why it did not reach the Service
+	err     error // why the pod did not start
+	service error // why the pod did not reach the Service
 	foreign bool  // a network plugin other than the agent's took part
 	pulls   bool  // the node did not have the sandbox image
 }
 
-// others is what the kubelet's own pods on the same network show.
+// others describes the kubelet's own pods on the same network.
 type others struct {
-	started bool // one has started while the probe's pods did not
-	waiting bool // one has been waiting for its sandbox
+	started bool // a pod has started while the probe's pods did not
+	waiting bool // a pod has been waiting for its sandbox
 }
 
-// startHistory is what the pods on one network have shown.
+// startHistory has the results of the pods on one network.
 type startHistory struct {
 	result   Result
 	due      time.Time
@@ -54,9 +55,9 @@ type startHistory struct {
 	passed   bool // a pod has started since the change
 
 	failures int       // in a row
-	since    time.Time // of the first of them
-	cause    string    // what brokenProgram matched in the last of them
-	repeats  int       // how many in a row had that cause
+	since    time.Time // of the first failure
+	cause    string    // what brokenProgram matched in the last failure
+	repeats  int       // how many failures in a row had that cause
 }
 
 func (h *startHistory) forget() { *h = startHistory{possible: h.possible} }
@@ -65,8 +66,8 @@ func (h *startHistory) pass() {
 	*h = startHistory{result: Result{State: Passed}, possible: true, passed: true}
 }
 
-// doubtedSince returns since when a pod of the kubelet's would refute a failure. The zero time stands for the change.
-func (h *startHistory) doubtedSince() time.Time {
+// refutedSince returns the time after which a pod that the kubelet starts refutes a failure. The zero time means the time of the change.
+func (h *startHistory) refutedSince() time.Time {
 	switch {
 	case !h.passed:
 		return time.Time{}
@@ -76,7 +77,7 @@ func (h *startHistory) doubtedSince() time.Time {
 	return h.since
 }
 
-// judge takes one more attempt. installed says that no unit is still to install a program.
+// judge adds an attempt to the history. installed says that no pending unit may still install a program.
 func (h *startHistory) judge(a attempt, o others, installed bool) {
 	if a.err == nil {
 		h.pass()
@@ -86,7 +87,8 @@ func (h *startHistory) judge(a attempt, o others, installed bool) {
 	why := explain(a.err)
 	h.count(brokenProgram.FindString(why))
 	broken := h.cause != ""
-	// A foreign plugin may refuse the probe's pod alone. Its error counts if it has taken that pod before, or if other pods wait too.
+	// A foreign plugin may refuse only the probe's pod. The plugin's error counts if it has accepted that pod before, or if other pods wait
+	// too.
 	hasRegressed := h.possible && !podName.MatchString(a.err.Error())
 	confirmed := broken || hasRegressed || o.waiting
 
@@ -127,14 +129,14 @@ func explain(err error) string {
 	return podName.ReplaceAllString(noise.ReplaceAllString(err.Error(), ""), strings.TrimSuffix(namePrefix, "-"))
 }
 
-// serviceHistory is what the pods' connections to the Service have shown.
+// serviceHistory has the results of the pods' connections to the Service.
 type serviceHistory struct {
 	result   Result
-	possible bool // a pod has reached it since the agent started
+	possible bool // a pod has reached the Service since the agent started
 	tries    int  // in a row without success, since the change
 }
 
-// judge takes one more attempt, and the result of its pod's start.
+// judge adds an attempt to the history. pod is the result of the pod's start.
 func (h *serviceHistory) judge(a attempt, pod Result) {
 	switch {
 	case pod.State == Skipped:

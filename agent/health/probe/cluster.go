@@ -66,8 +66,8 @@ func (*Round) kms(ctx context.Context) []Failure {
 	return nil
 }
 
-// node returns why the Node is of no use, if it is not. An open watch can outlast the API server's health, so a node without an
-// API server also heeds what the masters say about themselves.
+// node fails if the Node is not ready or no master serves. An open watch can outlast the API server's health, so a node without an API
+// server also checks the masters' gossip.
 func (r *Round) node(context.Context) []Failure {
 	f, current := Failure{Component: ComponentNode, Shared: true}, r.NodeState
 	others, _, _ := r.Others.Get()

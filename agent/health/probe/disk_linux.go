@@ -49,7 +49,7 @@ func (m *Machine) forEachDataDir(each func(dir string, s unix.Statfs_t) error) e
 	return nil
 }
 
-// disk reports a filesystem that is not writable. The kernel remounts one read-only after errors.
+// disk reports a filesystem that is not writable. The kernel remounts a filesystem read-only after errors.
 func (m *Machine) disk(context.Context) error {
 	err := m.forEachDataDir(func(_ string, s unix.Statfs_t) error {
 		if s.Flags&unix.ST_RDONLY != 0 {

@@ -49,7 +49,7 @@ type probe struct {
 	run  func(*Round, context.Context) []Failure // returns nothing if it passes
 }
 
-// list has all probes. Each comes after those that it depends on.
+// list has all probes. Each probe comes after the probes that it depends on.
 var list = []probe{
 	{name: Disk, when: always, run: single("disk", (*Machine).disk)},
 	{name: DiskSpace, when: always, run: single("disk space", (*Machine).diskSpace)},
@@ -91,10 +91,10 @@ type Machine struct {
 	Address   netip.Addr     // the node's own
 	Service   netip.AddrPort // of the Service `kubernetes`
 	Time      string         // a URL whose Date header is the reference time
-	TimeRoute egress.Route   // the way to it
+	TimeRoute egress.Route   // the route to that URL
 
 	StaticPods *kubelet.StaticPods
-	NewPods    NewPods // only the running agent has it
+	NewPods    NewPods // nil outside the running agent
 }
 
 // NewPods has the results of the pods that are started in the background.

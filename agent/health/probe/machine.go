@@ -165,14 +165,17 @@ func hasDefaultRoute(read func(string) ([]byte, error)) bool {
 	}
 	v6, _ := read("/proc/net/ipv6_route")
 	for line := range strings.Lines(string(v6)) {
-		if f := strings.Fields(line); len(f) > 9 && strings.Trim(f[0], "0") == "" && f[1] == "00" && f[9] != "lo" {
+		f := strings.Fields(line)
+		isDefault := len(f) > 9 && strings.Trim(f[0], "0") == "" && f[1] == "00"
+		if isDefault && f[9] != "lo" {
 			return true
 		}
 	}
 	return false
 }
 
-// certificates reports expired or otherwise invalid certificates. It ignores those that are only due, which the agent renews.
+// certificates reports expired or otherwise invalid certificates. It ignores certificates that are only due for renewal, because the agent
+// renews them.
 func (m *Machine) certificates(context.Context) error {
 	found, err := pki.Scan(m.Host, time.Now())
 	if err != nil {

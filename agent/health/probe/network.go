@@ -17,7 +17,9 @@ func (r *Round) forwarding(context.Context) []Failure {
 	v4, err := r.Host.Read("/proc/sys/net/ipv4/ip_forward")
 	v6, _ := r.Host.Read("/proc/sys/net/ipv6/conf/all/forwarding")
 	ipv4 := r.Want.Network != nil && slices.ContainsFunc(r.Want.Network.Pods, func(p netip.Prefix) bool { return p.Addr().Is4() })
-	if err != nil || !node.HasKubelet(r.Want) || string(v4) != "0\n" || !ipv4 && string(v6) == "1\n" {
+	ipv4IsOff := err == nil && string(v4) == "0\n"
+	ipv6Suffices := !ipv4 && string(v6) == "1\n"
+	if !node.HasKubelet(r.Want) || !ipv4IsOff || ipv6Suffices {
 		return nil
 	}
 	return []Failure{{Component: "forwarding", Why: "net.ipv4.ip_forward is 0, so pods have no network"}}

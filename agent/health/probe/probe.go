@@ -1,7 +1,7 @@
 // Package probe has the one list of what the agent checks on a node. A probe passes, fails or is unknown, and decides nothing.
-// Three policies choose from the list and act on the results: readiness and trials (package readiness), and health (package health).
+// Three policies choose from the list and act on the results: readiness and trials (package readiness), and health checks (package repair).
 //
-// To add a probe, add it to the list in list.go, to the policies that heed it, and to docs/explanations/health.md.
+// To add a probe, add it to the list in list.go, to the policies that use it, and to docs/explanations/health.md.
 package probe
 
 import (
@@ -19,7 +19,7 @@ import (
 type Failure struct {
 	Component string // stable name: "kubelet.service", "pod kube-proxy", "etcd main", "API server", "Node", "Service", or a warning's reason
 	Why       string // the component's own error, one line
-	Shared    bool   // it can fail because of other nodes or an outage
+	Shared    bool   // the component can fail because of other nodes or an outage
 	Unknown   bool   // its probe has no result for the applied plan
 	Skipped   bool   // with Unknown: the probe cannot be carried out; a trial waits for it only if it ran before
 	Certain   bool   // the cause is on this node, and waiting does not end it
@@ -28,7 +28,7 @@ type Failure struct {
 	Extra     bool   // it is a static pod other than etcd and the API server
 	Starts    int    // for a static pod whose container has exited: how often it was started (CRI attempt + 1); otherwise 0
 
-	// MachineFault is set if the machine's disk or memory is in trouble meanwhile. The policy of trials sets it.
+	// MachineFault is set if the machine's disk or memory fails at the same time. The policy of trials sets it.
 	MachineFault bool
 
 	Probe  Name           // the probe that found it
@@ -48,7 +48,7 @@ const (
 // ErrUnknown marks the error of a probe that neither passed nor failed.
 var ErrUnknown = errors.New("not known")
 
-// Round is one look at a machine. Its probes share what they have read.
+// Round is one run of probes on a machine. The probes share what they have read.
 type Round struct {
 	Machine
 
@@ -56,8 +56,8 @@ type Round struct {
 	pods     []kubelet.Pod
 }
 
-// Run runs the named probes that the machine has, all at once, so one that hangs does not delay the others. It returns what has not
-// passed in dependency order, so the first failure is the likely cause.
+// Run runs the named probes that the machine has. They run at once, so a probe that hangs does not delay the others. Run returns the
+// failures in dependency order, so the first failure is the likely cause.
 func (r *Round) Run(ctx context.Context, names ...Name) []Failure {
 	found := make([][]Failure, len(list))
 	var running sync.WaitGroup

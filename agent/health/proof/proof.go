@@ -1,10 +1,10 @@
-// Package proof answers one question for all who end a master: may its disk go?
+// Package proof decides whether a master's disk may be destroyed. Every package that has a master terminated asks here first.
 //
-// A disk may go only if the store is known to have what the disk holds. A missing warning is no such knowledge, because an agent that
-// has not begun its backups does not warn about them. So the answer compares two times: etcd's last write to its log, and the time
-// up to which a delta has proved the store.
+// A disk may go only if the store is known to have what the disk holds. The absence of warnings does not show that, because an agent that
+// has not begun its backups does not warn about them. So the package compares two times: etcd's last write to its log, and the time up to
+// which a delta shows that the store is complete.
 //
-//	who asks                     with the status of      and the log's time from
+//	the caller                   with the status of      and the log's time from
 //	the only master (repair)     its own agent           its disk
 //	its next boot (guard)        its last agent          its disk
 //	another master (repair)      its last bulletin       none: the other members of etcd have its writes
@@ -22,20 +22,21 @@ import (
 	"rekindle/agent/status/reasons"
 )
 
-// Unstored is how much of etcd's last writes the end of an only master may cost. It has to outlast a round of checks and a delta.
+// Unstored is how much of etcd's last writes may be lost when the only master is terminated. It has to outlast a round of checks and a
+// delta.
 const Unstored = time.Minute
 
-// Log is what is known about the log of an etcd member that has no other members beside it.
+// Log describes the write-ahead log of a cluster's only etcd member.
 type Log struct {
 	Written time.Time // the member wrote nothing after this time
 	Covers  time.Time // the writes up to this time may go with the disk; zero if nothing is proved
 }
 
-// MayGo returns nil if a master's disk may be destroyed. Otherwise its error says what would be lost, and what to do. The error's
-// text is stable while its cause lasts. warnings are those of that master's agent.
+// MayGo returns nil if a master's disk may be destroyed. Otherwise the error says what would be lost, and what to do. The error's text is
+// stable while its cause lasts. warnings come from that master's agent.
 func MayGo(warnings []status.Warning, logs ...Log) error {
 	for _, w := range warnings {
-		isOfEvents := strings.HasPrefix(w.Message, "etcd events: ") // the cluster can do without those
+		isOfEvents := strings.HasPrefix(w.Message, "etcd events: ") // the cluster can do without its events
 		switch {
 		case w.Reason == reasons.AuditLogNotUploaded:
 			return fmt.Errorf("the store lacks audit records (%s); save the audit log before you terminate the instance", w.Reason)
@@ -53,7 +54,7 @@ func MayGo(warnings []status.Warning, logs ...Log) error {
 	return nil
 }
 
-// Reported is MayGo for another master, by its last bulletin. alone says that it has etcd's only member.
+// Reported is MayGo for another master, from that master's last bulletin. alone says that the master has etcd's only member.
 func Reported(b bulletin.Bulletin, alone bool) error {
 	if b.Status == nil || alone && len(b.Status.Etcd) == 0 {
 		return errors.New("no report says what its disk holds; save /var/lib/etcd before you terminate the instance")

@@ -11,9 +11,8 @@ import (
 // firstBackup is the name under which readiness waits for a backup.
 const firstBackup probe.Name = "first backup"
 
-// awaitBackup returns an obstacle while the agent waits for the first backup of main's generation.
-// Package member ends that wait in time, and warns if there is no backup. The result is Unknown, so
-// it only holds up a boot.
+// awaitBackup returns an obstacle while the agent waits for the first backup of main's generation. Package member ends that wait after a
+// time limit, and warns if there is no backup. The result is Unknown, so it only delays a boot.
 func (w *Watcher) awaitBackup() []Failure {
 	hasMain := slices.ContainsFunc(w.want.Etcd, func(m plan.Etcd) bool { return m.Name == "main" })
 	isSettled := func(e status.Etcd) bool { return e.Cluster == "main" && e.Restorable != "" }

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// haltExplains is how long after the agent has stopped etcd, for a rollback or a rescue, a stopped etcd is no evidence.
+	// haltExplains is how long a stopped etcd does not count against a publication, after the agent has stopped etcd for a rollback or a
+	// rescue.
 	haltExplains = 2 * time.Hour
-	// etcdTimeout is how long an etcd on other nodes may take to answer. With less, a slow one counts as away.
+	// etcdTimeout is how long an etcd on other nodes may take to answer. With less, a slow etcd counts as unreachable.
 	etcdTimeout = 2 * time.Second
 )
 
@@ -38,7 +39,7 @@ func (t *Tracker) etcdState(ctx context.Context, want *plan.Plan) etcdState {
 	return state
 }
 
-// isShared reports whether a failure may have its cause outside the node. For the control plane that depends on etcd.
+// isShared reports whether a failure may have its cause outside the node. For the control plane, the answer depends on etcd's state.
 func (s etcdState) isShared(want *plan.Plan, f Failure) bool {
 	isEtcdUnit := slices.ContainsFunc(want.Etcd, func(member plan.Etcd) bool { return member.Unit == f.Component })
 	isEtcd := f.Probe == probe.EtcdPods || f.Probe == probe.Etcd || isEtcdUnit

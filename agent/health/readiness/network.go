@@ -5,7 +5,7 @@ import (
 	"rekindle/agent/status/reasons"
 )
 
-// withCause replaces the kubelet's word on a missing pod network with the cause and the remedy, if the agent knows them.
+// withCause replaces the kubelet's message about a missing pod network with the cause and the remedy, if the agent knows them.
 func (t *Tracker) withCause(own status.Node) status.Node {
 	if own.Reason != reasons.NodeNetworkNotReady {
 		return own

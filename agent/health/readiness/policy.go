@@ -74,8 +74,8 @@ func Serves(ctx context.Context, b *node.Base, want *plan.Plan) error {
 // cleared has the probes whose last result did not keep the node from being ready.
 type cleared map[probe.Name]bool
 
-// update is the policy of readiness. It returns the results that keep the node from being ready. While a probe's next result is still to
-// come, its last one holds. So a boot waits for its first pod, and a later change does not make the node unready.
+// update is the policy of readiness. It returns the results that keep the node from being ready. While a probe's next result is pending,
+// its last result counts. So a boot waits for its first pod, and a later change does not make the node unready.
 func (c cleared) update(found []Failure) []Failure {
 	obstacles := slices.DeleteFunc(found, func(f Failure) bool { return f.Skipped || f.Unknown && c[f.Probe] })
 	for _, name := range readinessProbes {
@@ -84,7 +84,7 @@ func (c cleared) update(found []Failure) []Failure {
 	return obstacles
 }
 
-// statusError returns the first obstacle as the status shows it, or nil. A failure says more than a result that is still to come.
+// statusError returns the first obstacle as the status shows it, or nil. A failure takes precedence over a pending result.
 func statusError(obstacles []Failure) error {
 	if len(obstacles) == 0 {
 		return nil

@@ -19,8 +19,8 @@ type conditions struct {
 	applied    time.Time // when the plan's units started; zero during the boot
 	plan       error     // why the last apply was not complete
 	kubernetes error     // why the node is not ready in Kubernetes; nil if ready or not applicable
-	lost       time.Time // when it stopped being ready there
-	outage     bool      // the cluster is down, or has been since lost
+	lost       time.Time // when the node stopped being ready in Kubernetes
+	outage     bool      // the cluster has been down at some time since the time in lost
 	ready      bool      // the node has been ready
 }
 

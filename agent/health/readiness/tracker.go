@@ -168,5 +168,5 @@ func (t *Tracker) notify(state string) {
 	}
 }
 
-// StaticPods returns the tracker's view of the static pods, which knows since when each manifest has been as it is.
+// StaticPods returns the tracker's view of the static pods, which records when each manifest last changed.
 func (t *Tracker) StaticPods() *kubelet.StaticPods { return t.staticPods }

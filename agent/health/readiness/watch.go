@@ -47,7 +47,7 @@ func SettingsOf(n *node.Node) Settings {
 	return Settings{Registers: n.Registers(), Address: n.Facts.Instance.PrivateIPv4}
 }
 
-// Watcher returns a watcher that follows the applied plan, and first until there is one.
+// Watcher returns a watcher that follows the applied plan. Until a plan is applied, the watcher uses first.
 func (t *Tracker) Watcher(s Settings, first *plan.Plan) *Watcher {
 	return &Watcher{Tracker: t, settings: s, want: first}
 }
@@ -64,8 +64,8 @@ type Watcher struct {
 	wait         *progress.Ongoing // set while the node is not ready
 }
 
-// Begin keeps the node from being ready until a watcher finds it so. It is called before Booted, and before anything else sets OwnNode.
-// Only the tracker's first call has an effect.
+// Begin marks the node as not ready until a watcher has probed it. Call Begin before Booted, and before anything else sets OwnNode. Only
+// the tracker's first call has an effect.
 func (w *Watcher) Begin() {
 	w.watched.Do(func() {
 		if w.settings.Registers {

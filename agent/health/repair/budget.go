@@ -13,22 +13,22 @@ import (
 )
 
 const (
-	// version is the record's format version. An agent that finds a newer one replaces nothing.
+	// version is the record's format version. An agent that finds a newer version replaces nothing.
 	version = 1
 	// slotTTL is how long an instance keeps its slot if its group does not replace it.
 	slotTTL = time.Hour
 	// A pool gets at most perDay times its concurrent budget of replacements within the window. Beyond that, new machines are not helping.
 	window = 24 * time.Hour
 	perDay = 3
-	// apart is the least time between two replacements for the same check, in the whole cluster. The failures may have one cause, and
-	// the disks all replicas of some data. Less gives an operator less time to step in, and more delays the end of unrelated failures.
+	// apart is the least time between two replacements for the same check, in the whole cluster. The failures may have one cause, and the
+	// disks may hold all replicas of some data. Less gives an operator less time to step in. More delays the repair of unrelated failures.
 	apart = 10 * time.Minute
 
-	// controlPlane names the masters' pool. It does not wait for other replacements, because its disks go only with proof.
+	// controlPlane names the masters' pool. A master does not wait for other replacements, because package proof protects its disk.
 	controlPlane = "the control plane"
 )
 
-// record is the content of Key.
+// record is the content of storekey.Replacements.
 type record struct {
 	Version int    `json:"version"`
 	Slots   []slot `json:"places"` // of the last day
@@ -97,8 +97,8 @@ func (p pool) checkApart(slots []slot, instance, check string, now time.Time) er
 	return nil
 }
 
-// reserveSlot reserves a slot for an instance if the budget allows. When two masters race, the second write conflicts, so that master decides
-// again and sees the first one's slot.
+// reserveSlot reserves a slot for an instance if the budget allows. When two masters race, the second write conflicts. The second master
+// then decides again, and sees the first master's slot.
 func (p pool) reserveSlot(ctx context.Context, records store.Records, instance, check string) error {
 	return store.Change(ctx, records, storekey.Replacements, func(data []byte) ([]byte, error) {
 		r := record{Version: version}

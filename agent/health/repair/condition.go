@@ -36,10 +36,11 @@ func (w *Watcher) condition(ctx context.Context, all []*checkState) {
 	}
 	was, known := w.currentCondition(ctx)
 	failing := strings.Join(names, " ")
-	if !known || was != nil && was.Status == want.Status && w.reported == failing {
+	sameStatus := was != nil && was.Status == want.Status
+	if !known || sameStatus && w.reported == failing {
 		return
 	}
-	if was != nil && was.Status == want.Status {
+	if sameStatus {
 		want.LastTransitionTime = was.LastTransitionTime
 	}
 	if w.patchCondition(ctx, want) {

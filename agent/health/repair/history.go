@@ -15,31 +15,31 @@ import (
 const (
 	historyPath = node.StateDir + "/health-history.json"
 
-	// resetsCheck fails after maxResets boots within resetWindow that followed no shutdown. It replaces nothing: each reset has cured
-	// the machine, and one cause can reset many.
+	// resetsCheck fails after maxResets boots within resetWindow that followed no shutdown. The check replaces no machine: each reset has
+	// cured the machine, and one cause can reset many machines.
 	resetsCheck = "resets"
 	maxResets   = 3
 	resetWindow = 3 * time.Hour
 )
 
-// history is what the checks have to know after a restart of the agent, or a reboot. Without it, less is replaced.
+// history is what the checks have to know after a restart of the agent, or a reboot. If the history is lost, fewer machines are replaced.
 type history struct {
-	Instance string `json:"instance"` // an image may have been made from another one's disk
+	Instance string `json:"instance"` // an image may have been made from another instance's disk
 	// Passed names the checks that have passed on this machine under Publication.
 	Publication string   `json:"publication"`
 	Passed      []string `json:"passed,omitempty"`
 
-	Watching bool        `json:"watching,omitempty"` // it stays set if the machine is reset
+	Watching bool        `json:"watching,omitempty"` // stays set if the machine is reset
 	Resets   []time.Time `json:"resets,omitempty"`
 
 	// The remaining fields are the only master's.
-	Rebooted time.Time `json:"rebooted,omitzero"` // when it has last rebooted itself
+	Rebooted time.Time `json:"rebooted,omitzero"` // when the master last rebooted itself
 	Failing  time.Time `json:"failing,omitzero"`  // the start of the failure that this reboot has not ended
 
 	Covers map[string]cover `json:"covers,omitempty"` // by etcd cluster
 }
 
-// loadHistory reads the history. It must run before the Subject is saved, whose absence shows a boot.
+// loadHistory reads the history. It must run before the Subject is saved, because a missing Subject shows that the machine has booted.
 func (w *Watcher) loadHistory() {
 	data, err := w.Host.Read(historyPath)
 	if err != nil || json.Unmarshal(data, &w.history) != nil || w.history.Instance != w.Instance {
@@ -65,14 +65,14 @@ func (w *Watcher) loadHistory() {
 	}
 }
 
-// remember notes which checks pass, and gives the others the passes of earlier agents.
+// remember records which checks pass. A check also counts as having passed if it passed under an earlier agent.
 func (w *Watcher) remember(all []*checkState) {
 	h, now := &w.history, w.Recorder.Snapshot()
 	if now.Assets.Manifest != h.Publication {
 		h.Publication, h.Passed, h.Failing = now.Assets.Manifest, nil, time.Time{}
 	}
 
-	// A node that has become ready between two rounds has worked, although both may have found it failing.
+	// A node that has become ready between two rounds has worked, although both rounds may have found it failing.
 	becameReady := !w.lastRound.IsZero() && now.Boot.Ready.After(w.lastRound)
 	w.lastRound = time.Now()
 

@@ -19,7 +19,7 @@ type Subject struct {
 	Want plan.Plan `json:"want"`
 	// Time, if set, is a URL whose Date header is the reference time.
 	Time string `json:"time,omitempty"`
-	// TimeRoute is the way to it.
+	// TimeRoute is the route to that URL.
 	TimeRoute egress.Route `json:"timeRoute,omitzero"`
 }
 
@@ -42,7 +42,7 @@ func subjectOf(want *plan.Plan, time string) Subject {
 	return s
 }
 
-// The checks that the watcher treats specially. apiServer is that of a master's own.
+// The checks that the watcher treats specially. apiServer checks a master's own API server.
 const (
 	apiServer = "api-server"
 	diskCheck = "disk"

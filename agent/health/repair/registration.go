@@ -25,7 +25,8 @@ func (w *Watcher) registered(check func(context.Context) error) func(context.Con
 	}
 }
 
-// registerAgain restarts the kubelet at once, since nobody has deleted its Node on purpose. It needs no turn, because pods keep running.
+// registerAgain restarts the kubelet at once, because the Node was lost and not deleted on purpose. The restart needs no turn, because pods
+// keep running.
 func (w *Watcher) registerAgain(ctx context.Context) {
 	own, _, err := w.OwnNode.Get()
 	isGone := own == nil && err == nil

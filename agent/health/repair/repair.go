@@ -59,7 +59,7 @@ func (q *prober) run(ctx context.Context) error {
 	}
 }
 
-// isIdle waits for a timed-out attempt, drops its result, and reports whether it has ended.
+// isIdle waits for a timed-out attempt, drops its result, and reports whether the attempt has ended.
 func (q *prober) isIdle(ctx context.Context) bool {
 	if q.pending != nil {
 		_ = q.run(ctx) // that result says nothing about the next attempt

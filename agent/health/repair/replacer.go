@@ -31,36 +31,36 @@ const (
 	// not use up the account's API rate limits.
 	decideEvery  = time.Minute
 	maxDecisions = 10
-	// lookEvery is how often it looks for new requests and silent nodes, which costs no request.
+	// lookEvery is how often the leading master checks for new requests and silent nodes. The check sends no request.
 	lookEvery = 5 * time.Second
-	// maxDescribed is how many silent instances its status names.
+	// maxDescribed is how many silent instances the leading master's status names.
 	maxDescribed = 5
 	// decideLimit bounds a decision, so its inputs are still fresh when the instance is marked.
 	decideLimit = 30 * time.Second
 )
 
-// Replacer judges silent nodes, and those that ask, on the master that runs the Node controller. Minions therefore need no IAM permission
-// for it, and cannot have another node replaced.
+// Replacer decides on the replacement of silent nodes, and of nodes that ask for it. It runs on the master that runs the Node controller.
+// So minions need no IAM permission for a replacement, and cannot have another node replaced.
 type Replacer struct {
 	Scaling *autoscaling.Client
 	Records store.Records
 	Client  *kube.Client
 	Logger  *slog.Logger
-	// Masters returns the instances that run an etcd member, or nil if instance is not one of them. why is empty if etcd can tolerate
-	// losing it, and the reason otherwise.
+	// Masters returns the instances that run an etcd member, or nil if instance runs none. why says why etcd cannot spare the instance, and
+	// is empty if it can.
 	Masters func(ctx context.Context, instance string) (members []string, why string, err error)
-	// LastSign returns an instance's newest bulletin, and whether that is recent enough to show that the instance lives.
+	// LastSign returns an instance's newest bulletin, and whether the bulletin is recent enough to show that the instance lives.
 	LastSign func(ctx context.Context, instance string) (sign bulletin.Sign, lives bool, err error)
 	Silence  Silence
 
-	silent     silences
+	silent     silentSince
 	lastOutage time.Time
 }
 
 // Run handles requests and silent nodes until ctx ends. seen returns the Nodes that EC2 has confirmed, by instance ID.
 func (r *Replacer) Run(ctx context.Context, seen func() map[string]*corev1.Node) {
 	defer r.Silence.Warn()
-	r.silent = silences{}
+	r.silent = silentSince{}
 	answers, decisions := map[string]string{}, rate.NewLimiter(rate.Every(decideEvery/maxDecisions), maxDecisions)
 	decided := map[string]time.Time{}
 
@@ -115,7 +115,7 @@ func (r *Replacer) describeSilent(answers map[string]string, outage string) (tex
 	return texts
 }
 
-// answerOf words the result of a decision.
+// answerOf returns the text for the result of a decision.
 func answerOf(logger *slog.Logger, err error, id, check string) string {
 	if err == nil {
 		return "it is marked as unhealthy, and its Auto Scaling group replaces it"
@@ -185,7 +185,7 @@ func (r *Replacer) CheckGroup(ctx context.Context, id string) error {
 	return err
 }
 
-// mark marks an instance unhealthy if its pool can spare it. masters is nil unless it is one of them.
+// mark marks an instance unhealthy if its pool can spare it. masters is nil unless the instance is a master.
 func (r *Replacer) mark(ctx context.Context, id, check string, masters []string, all map[string]*corev1.Node) error {
 	ids := slices.Compact(slices.Sorted(slices.Values(append([]string{id}, masters...))))
 	found, err := r.Scaling.DescribeAutoScalingInstances(ctx, &autoscaling.DescribeAutoScalingInstancesInput{InstanceIds: ids})
@@ -210,7 +210,7 @@ func (r *Replacer) mark(ctx context.Context, id, check string, masters []string,
 		return err
 	}
 	if !isHealthy(own) {
-		return r.hurry(ctx, id, masters != nil)
+		return r.terminateIfMaster(ctx, id, masters != nil)
 	}
 
 	p, err := r.poolOf(group, id, all)
@@ -231,14 +231,14 @@ func (r *Replacer) mark(ctx context.Context, id, check string, masters []string,
 		return err
 	}
 	r.Logger.Warn("health: an instance is marked as unhealthy", "instance", id, "check", check, "group", aws.ToString(group.AutoScalingGroupName))
-	// The group's grace period applies. An instance that it protects is tried again later.
+	// The group's grace period applies. The Replacer tries again later if the grace period protects the instance.
 	_, err = r.Scaling.SetInstanceHealth(ctx, &autoscaling.SetInstanceHealthInput{InstanceId: &id, HealthStatus: aws.String("Unhealthy")})
 	return err
 }
 
-// hurry handles an instance that is marked as unhealthy, and still in service. Its group may be waiting for a successor, and a master's
-// successor waits for that master's end.
-func (r *Replacer) hurry(ctx context.Context, id string, isMaster bool) error {
+// terminateIfMaster handles an instance that is marked as unhealthy, and still in service. The group may be waiting for a successor, while
+// a master's successor waits until the old master is terminated.
+func (r *Replacer) terminateIfMaster(ctx context.Context, id string, isMaster bool) error {
 	if !isMaster {
 		return nil
 	}
@@ -266,7 +266,7 @@ func (r *Replacer) group(ctx context.Context, name string) (g types.AutoScalingG
 func (r *Replacer) poolOf(g types.AutoScalingGroup, id string, all map[string]*corev1.Node) (pool, error) {
 	p := pool{name: "the Auto Scaling group " + aws.ToString(g.AutoScalingGroupName), size: int(aws.ToInt32(g.DesiredCapacity))}
 	_, silent := r.silent[id]
-	if p.size == 1 && silent && len(r.silent) > 1 { // groups of one may hold all replicas of a database, and none has a majority to ask
+	if p.size == 1 && silent && len(r.silent) > 1 { // several groups of one may hold all replicas of a database
 		return p, refusal("it is the only instance of " + p.name + ", and other Nodes are silent too, so the machine may not be the cause")
 	}
 	if p.size > 1 || silent { // a group of one serves nothing with a silent instance

@@ -19,7 +19,8 @@ func (w *Watcher) replaceRequest(all []*checkState) *nodecontroller.ReplaceReque
 	h := w.Health
 	for _, c := range all {
 		incurable := c.fails() && time.Since(c.since) >= h.ReplaceAfter && !w.restartable(c)
-		if incurable && h.Does(config.HealthReplace) && c.Replace && c.hasPassed {
+		newMachineHelps := c.Replace && c.hasPassed
+		if incurable && newMachineHelps && h.Does(config.HealthReplace) {
 			return &nodecontroller.ReplaceRequest{Check: c.Name, Since: c.since.UTC().Truncate(time.Second)}
 		}
 	}
@@ -67,8 +68,7 @@ func (w *Watcher) requestReplacement(ctx context.Context, request *nodecontrolle
 	if own == nil || err != nil {
 		return
 	}
-	was := nodecontroller.ReplaceRequestOf(own)
-	if request == nil && own.Annotations[nodecontroller.AnnotationReplace] == "" || request != nil && was != nil && was.Check == request.Check && was.Since.Equal(request.Since) {
+	if showsRequest(own, request) {
 		return
 	}
 	client, err := w.open()
@@ -78,4 +78,13 @@ func (w *Watcher) requestReplacement(ctx context.Context, request *nodecontrolle
 	if err != nil {
 		w.Logger.Info("health: cannot update this node's replacement request", "error", err)
 	}
+}
+
+// showsRequest reports whether a Node has this request already. A nil request matches a Node without the annotation.
+func showsRequest(own *corev1.Node, request *nodecontroller.ReplaceRequest) bool {
+	if request == nil {
+		return own.Annotations[nodecontroller.AnnotationReplace] == ""
+	}
+	was := nodecontroller.ReplaceRequestOf(own)
+	return was != nil && was.Check == request.Check && was.Since.Equal(request.Since)
 }

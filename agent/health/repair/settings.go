@@ -8,13 +8,13 @@ import (
 	"rekindle/agent/plan"
 )
 
-// Settings are what a Watcher needs to know about the node. A watcher with other settings starts afresh, so it replaces no machine
-// for a check that has failed ever since they changed.
+// Settings are what a Watcher needs to know about the node. New settings start a new watcher. So a check that has failed ever since the
+// settings changed replaces no machine.
 type Settings struct {
 	Health    config.Health
 	Want      plan.Plan // the part that the checks need
 	Registers bool      // the kubelet registers a Node
-	Bucket    string    // the store's, which tells the time; empty if the store is a directory
+	Bucket    string    // the store's bucket, the source of the reference time; empty if the store is a directory
 	Region    string
 }
 

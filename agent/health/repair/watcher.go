@@ -50,7 +50,7 @@ type Watcher struct {
 	StoreRoute egress.Route
 	NewPods    probe.NewPods
 	NodeLost   chan struct{} // the Node has gone without a deletion, as in a restore of etcd
-	Alone      *Alone        // nil unless the node has an API server and etcd
+	OnlyMaster *OnlyMaster   // nil unless the node has an API server and etcd
 
 	apiDown  bool   // this master's API server fails
 	reported string // the checks that the Node's condition names
@@ -62,11 +62,11 @@ type Watcher struct {
 	lastRound time.Time
 
 	// The only master's state.
-	isAlone bool
-	logs    []proof.Log // as of the last round
-	excused time.Time   // when it last had an excuse for a failure
-	due     time.Time   // of its next cure
-	curing  string      // what it does next, for the status
+	isOnlyMaster bool
+	logs         []proof.Log // as of the last round
+	otherCauseAt time.Time   // when a failure last had a possible cause outside the machine
+	due          time.Time   // of the next cure
+	curing       string      // the next cure, for the status
 }
 
 // saveChecks returns this node's checks, and saves their Subject for `rekindle health`.
@@ -114,8 +114,8 @@ type checkState struct {
 	prober
 	err       error
 	lastRun   time.Time
-	since     time.Time   // when it entered its current state
-	hasPassed bool        // it has passed since the agent started, or before with the same publication
+	since     time.Time   // when the check entered its current state
+	hasPassed bool        // the check has passed since the agent started, or before with the same publication
 	restarts  sleep.Pacer // of its unit
 	down      bool        // its unit was not running when a restart was due
 }
@@ -134,7 +134,7 @@ func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Chec
 	defer func() {
 		w.history.Watching = false
 		w.noteStored()
-		_ = w.saveHistory(context.WithoutCancel(ctx)) // it logs the error
+		_ = w.saveHistory(context.WithoutCancel(ctx)) // saveHistory logs the error
 	}()
 
 	var all []*checkState
@@ -162,7 +162,7 @@ func (w *Watcher) watch(ctx context.Context, checks func(context.Context) []Chec
 // rest waits for the next round of checks.
 func (w *Watcher) rest(ctx context.Context, pause time.Duration) {
 	var notes <-chan time.Time
-	if w.mayCondemn() {
+	if w.mayReplaceSelf() {
 		notes = time.Tick(noteEvery)
 	}
 
@@ -181,7 +181,7 @@ func (w *Watcher) rest(ctx context.Context, pause time.Duration) {
 	}
 }
 
-// act draws the consequences from a round of checks.
+// act repairs, reports and asks for a replacement, after a round of checks.
 func (w *Watcher) act(ctx context.Context, all []*checkState) {
 	w.apiDown = slices.ContainsFunc(all, func(c *checkState) bool { return c.Name == apiServer && c.err != nil })
 	w.remember(all)
@@ -190,8 +190,8 @@ func (w *Watcher) act(ctx context.Context, all []*checkState) {
 	}
 
 	w.logs = w.noteLogs(ctx, all)
-	alone := w.cureAlone(ctx, all)
-	_ = w.saveHistory(ctx) // it logs the error
+	alone := w.cureOnlyMaster(ctx, all)
+	_ = w.saveHistory(ctx) // saveHistory logs the error
 	w.repair(ctx, all)
 	w.report(all)
 
@@ -239,8 +239,8 @@ func (c *checkState) failing(now time.Time) (elapsed time.Duration, counts bool)
 	return elapsed, c.fails() && elapsed >= c.Limit
 }
 
-// repair restarts units that are active but unresponsive. An inactive unit is left to systemd and the next resync. That still counts as
-// a restart, because a crash-looping kubelet also needs a new machine. A unit that has never worked is left to the boot.
+// repair restarts units that are active but unresponsive. It leaves an inactive unit to systemd and the next resync. The inactive unit
+// still uses up a restart, because a crash-looping kubelet also needs a new machine. A unit that has never worked is left to the boot.
 func (w *Watcher) repair(ctx context.Context, all []*checkState) {
 	for _, c := range all {
 		if _, counts := c.failing(time.Now()); !counts || !w.restartable(c) || !c.restarts.Due(time.Now()) {
@@ -267,7 +267,8 @@ func (w *Watcher) restart(ctx context.Context, c *checkState) error {
 }
 
 func (w *Watcher) restartable(c *checkState) bool {
-	return c.Unit != "" && c.hasPassed && c.restarts.Count < maxRestarts && w.Health.Does(config.HealthRepair)
+	restartMayHelp := c.Unit != "" && c.hasPassed && c.restarts.Count < maxRestarts
+	return restartMayHelp && w.Health.Does(config.HealthRepair)
 }
 
 // report records the check results in the status.

@@ -1,4 +1,4 @@
-// Package scaling reads what an operator has told an Auto Scaling group, for all who end its instances.
+// Package scaling reads an Auto Scaling group's settings, for the packages that have its instances terminated.
 package scaling
 
 import (
@@ -45,7 +45,8 @@ func Counts(state types.LifecycleState) bool {
 	}, state)
 }
 
-// Terminate has an instance's group terminate and replace it now. Unlike EC2, the group heeds its hooks and its retention policy.
+// Terminate asks an instance's group to terminate and replace the instance now. Unlike EC2, the group obeys its hooks and its retention
+// policy.
 func Terminate(ctx context.Context, client *autoscaling.Client, instance string) error {
 	_, err := client.TerminateInstanceInAutoScalingGroup(ctx, &autoscaling.TerminateInstanceInAutoScalingGroupInput{
 		InstanceId: &instance, ShouldDecrementDesiredCapacity: aws.Bool(false)})

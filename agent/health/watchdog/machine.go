@@ -10,10 +10,10 @@ import (
 	"rekindle/agent/host"
 )
 
-// devices are those that systemd tries.
+// devices are the watchdog devices that systemd tries.
 var devices = []string{"/dev/watchdog0", "/dev/watchdog"}
 
-// HasDevice reports whether the machine has a watchdog device. It does not open it, which would arm it.
+// HasDevice reports whether the machine has a watchdog device. It does not open the device, because opening arms the watchdog.
 func HasDevice(h *host.Host) bool {
 	return slices.ContainsFunc(devices, func(device string) bool {
 		is, err := h.Stat(device)
@@ -27,7 +27,7 @@ func OwnsKernel(h *host.Host) bool {
 	return !h.Simulated() && err == nil && manager == ""
 }
 
-// containerManager returns the name of the program that runs the machine as a container, or "" if it is none. systemd writes the file
+// containerManager returns the name of the program that runs the machine as a container, or "" outside a container. systemd writes the file
 // when it starts (https://systemd.io/CONTAINER_INTERFACE).
 func containerManager(h *host.Host) (string, error) {
 	name, err := h.Read("/run/systemd/container")

@@ -1,8 +1,8 @@
 // Package watchdog has the kernel reset a machine whose user space hangs. A reset keeps the disk, and so loses no write of etcd.
 //
-// systemd feeds the watchdog, never the agent: an agent that stops or restarts resets nothing. The agent only overrides systemd's
-// RuntimeWatchdogSec, which lasts until the next boot. It keeps no record of that. A timeout other than Timeout is the operator's, and
-// withdrawing the override brings back whatever the operator has configured.
+// systemd feeds the watchdog, so an agent that stops or restarts causes no reset. The agent only overrides systemd's RuntimeWatchdogSec
+// until the next boot, and keeps no record of the override. A timeout other than Timeout is the operator's. Without the override, the
+// operator's setting applies again.
 package watchdog
 
 import (
@@ -18,8 +18,8 @@ import (
 	"rekindle/internal/sleep"
 )
 
-// Timeout is how long systemd may not feed the watchdog. systemd feeds it at least every half of that time, so a hang is reset after
-// one to two minutes. Less would reset machines that only stall, for instance on a slow disk.
+// Timeout is how long the watchdog waits for systemd. systemd feeds the watchdog at least twice in that time, so a machine that hangs is
+// reset after one to two minutes. A shorter timeout would reset machines that only stall, for instance on a slow disk.
 const Timeout = 2 * time.Minute
 
 const (
@@ -51,27 +51,20 @@ type Watchdog struct {
 	Logger   *slog.Logger
 }
 
-// Run arms the watchdog if it is wanted, and disarms it if not. It logs failures and tries again, until it succeeds or ctx ends.
-// The watchdog stays as it is when ctx ends.
+// Run arms the watchdog if wanted is set, and otherwise disarms it. Run logs failures and retries until it succeeds or ctx ends. The
+// watchdog stays as it is when ctx ends.
 func (w *Watchdog) Run(ctx context.Context, wanted bool) {
 	change, failure := w.disarm, "cannot disarm the kernel's watchdog"
 	if wanted {
 		change, failure = w.arm, "cannot arm the kernel's watchdog, so the machine is not reset if it hangs"
 	}
 
-	for failures := 0; ; failures++ {
-		attempt, cancel := context.WithTimeout(ctx, attemptLimit)
-		err := change(attempt)
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return
-		}
-
-		w.Logger.Warn(failure, "error", err)
-		if sleep.For(ctx, sleep.Backoff(failures, firstPause, lastPause)) != nil {
-			return
-		}
-	}
+	retry := sleep.Retry{First: firstPause, Last: lastPause, Notify: func(_ int, err error) { w.Logger.Warn(failure, "error", err) }}
+	_ = retry.Do(ctx, func(ctx context.Context) error { // it fails only when ctx ends
+		ctx, cancel := context.WithTimeout(ctx, attemptLimit)
+		defer cancel()
+		return change(ctx)
+	})
 }
 
 // Rearm arms a watchdog that the agent had armed in the last boot. It asks no metadata service, so it works before the network does.
@@ -118,8 +111,8 @@ func (w *Watchdog) armUnless(ctx context.Context, mayHibernate func(context.Cont
 	return nil
 }
 
-// armContainer sets the timeout for the container's manager to read. A device would be the host's, and systemd would also open one
-// that appears later. Only systemd-nspawn is known to give its containers a /dev in which none appears.
+// armContainer sets the timeout for the container's manager to read. A watchdog device would belong to the host, and systemd also opens a
+// device that appears later. Only systemd-nspawn is known to give its containers a /dev in which no such device appears.
 func (w *Watchdog) armContainer(ctx context.Context, manager string) error {
 	if manager != "systemd-nspawn" || HasDevice(w.Host) {
 		w.Logger.Info("the kernel's watchdog is left alone: it belongs to the container's host")
@@ -128,8 +121,8 @@ func (w *Watchdog) armContainer(ctx context.Context, manager string) error {
 	return w.Systemd.OverrideRuntimeWatchdog(ctx, Timeout)
 }
 
-// hibernates reports whether the instance was launched with hibernation. The kernel's timers run while it writes the memory to the
-// disk, which takes minutes, and systemd is frozen meanwhile.
+// hibernates reports whether the instance was launched with hibernation. The kernel takes minutes to write the memory to the disk. Its
+// timers run meanwhile, but systemd is frozen.
 func (w *Watchdog) hibernates(ctx context.Context) (bool, error) {
 	configured, err := w.Metadata.Get(ctx, hibernationKey)
 	if errors.Is(err, aws.ErrNotFound) {

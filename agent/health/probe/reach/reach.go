@@ -11,10 +11,11 @@ import (
 	"rekindle/internal/sleep"
 )
 
-// askTimeout is how long a service may take to answer. With less, a slow one counts as away. With more, one that is away delays each check.
+// askTimeout is how long a service may take to answer. With less, a slow service counts as unreachable. With more, an unreachable service
+// delays each check.
 const askTimeout = 5 * time.Second
 
-// ask tries all services at once, and those that do not answer once more. It returns their errors in the same order.
+// ask tries all services at once, and retries once if a service does not answer. It returns the errors in the order of the services.
 func ask(ctx context.Context, services []Service, clients *aws.Clients) []error {
 	errs := make([]error, len(services))
 	var asking sync.WaitGroup
@@ -45,8 +46,8 @@ func Answering(ctx context.Context, services []Service, clients *aws.Clients) (n
 	return names
 }
 
-// Lost returns an error if a service works with one set of clients, and is silent or denies the request with the next. It asks with the
-// next ones before and after, so that neither the beginning nor the end of an outage looks like that.
+// Lost returns an error if a service works with the clients was, but is silent or denies the request with the clients next. Lost asks with
+// next before and after it asks with was, so the beginning or the end of an outage does not count as a loss.
 func Lost(ctx context.Context, services []Service, was, next *aws.Clients) error {
 	for i, err := range ask(ctx, services, next) {
 		if aws.Answered(err) && !aws.Denied(err) {
@@ -63,17 +64,18 @@ func Lost(ctx context.Context, services []Service, was, next *aws.Clients) error
 }
 
 func isWorse(now, before error) bool {
-	return aws.Answered(before) && !aws.Answered(now) || aws.Denied(now) && aws.Answered(before) && !aws.Denied(before)
+	newlyDenied := aws.Denied(now) && !aws.Denied(before)
+	return aws.Answered(before) && (!aws.Answered(now) || newlyDenied)
 }
 
-// The pauses of a Watch grow from firstPause. Shorter ones notice a change sooner, and send more requests during a long soak.
+// The pauses of a Watch grow from firstPause. Shorter pauses notice a change sooner, and send more requests during a long soak.
 const (
 	firstPause   = 5 * time.Second
 	failingPause = time.Minute
 	passingPause = 10 * time.Minute
 )
 
-// Watch asks the services again and again while a node proves a publication. The zero value is ready. It is not safe for concurrent use.
+// Watch probes the services repeatedly while a node proves a publication. The zero value is ready. It is not safe for concurrent use.
 type Watch struct {
 	clients  *aws.Clients
 	rounds   int // in a row with the same outcome
@@ -81,8 +83,8 @@ type Watch struct {
 	failures []probe.Failure
 }
 
-// Check returns the services that did not answer when they were last asked. Other clients begin a new watch. The node cannot tell an
-// outage from a fault of the publication, so each is a probe that cannot run.
+// Check returns the services that did not answer their last probe. A call with other clients resets the watch. The node cannot tell an
+// outage from a fault of the publication, so each such service counts as a skipped probe.
 func (w *Watch) Check(ctx context.Context, services []Service, clients *aws.Clients) []probe.Failure {
 	if clients != w.clients || len(services) == 0 {
 		*w = Watch{clients: clients}

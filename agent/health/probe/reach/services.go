@@ -1,5 +1,5 @@
-// Package reach finds out whether the AWS services answer that a node's successor will need. A running node rarely calls them, so it
-// would pass its trial without them.
+// Package reach probes the AWS services that a node's successor will need. A running node rarely calls these services, so it would pass its
+// trial without them.
 //
 // Each service gets one request that changes nothing, and that the policy of `rekindle iam` allows. To add a service, add it to
 // Services, and to docs/explanations/rollouts.md.
@@ -29,7 +29,7 @@ type Service struct {
 	Ask     func(context.Context, *aws.Clients) error
 }
 
-// Node is what decides which services a node needs, and may call.
+// Node has the facts that decide which services a node needs, and may call.
 type Node struct {
 	Config   *config.Config
 	Instance string
@@ -71,7 +71,8 @@ func (n Node) ec2() request {
 	once := func(o *ec2.Options) { o.Retryer = awssdk.NopRetryer{} }
 	own := func(name string) []types.Filter { return []types.Filter{{Name: &name, Values: []string{n.Instance}}} }
 	addresses := n.Config.Addresses
-	if !n.Server && !n.Volumes && addresses.ElasticIP == "" && addresses.NetworkInterface == "" {
+	attachesAddress := addresses.ElasticIP != "" || addresses.NetworkInterface != ""
+	if !n.Server && !n.Volumes && !attachesAddress {
 		return nil
 	}
 
@@ -89,7 +90,7 @@ func (n Node) ec2() request {
 	}
 }
 
-// sts is what a master calls for each join. GetCallerIdentity needs no permission.
+// sts probes STS, which a master calls for each join. GetCallerIdentity needs no permission.
 func (n Node) sts() request {
 	if !n.Master {
 		return nil
@@ -99,8 +100,8 @@ func (n Node) sts() request {
 	}
 }
 
-// noHook is the name of a hook that no group has. The policy for hooks allows no request that reads, so the node sends a heartbeat for
-// this one, and Auto Scaling answers that it finds no such action.
+// noHook is the name of a hook that no group has. The IAM policy for hooks allows no read request. So the node sends a heartbeat for this
+// hook, and Auto Scaling answers that it finds no such action.
 const noHook = "rekindle-probe"
 
 func (n Node) autoScaling() request {
@@ -122,7 +123,7 @@ func (n Node) autoScaling() request {
 	return nil
 }
 
-// kms encrypts a word with the key that seals the CAs, or else with one for Secrets.
+// kms encrypts a word with the key that seals the CAs, or else with a key for Secrets.
 func (n Node) kms() request {
 	var keys []string
 	if n.Server && n.Config.PKI.Seal {

@@ -14,15 +14,16 @@ import (
 )
 
 const (
-	// rebootEvery is the least time between two reboots. A failure that returns sooner is not cured by them.
+	// rebootEvery is the least time between two reboots. If a failure returns sooner, reboots do not cure it.
 	rebootEvery = 8 * time.Hour
-	// settleFor is how long a machine gets after its reboot. With less, a slow start of etcd or the API server costs the machine.
+	// settleFor is how long a machine gets after its reboot. With less, a slow start of etcd or the API server has the machine replaced.
 	settleFor = 3 * time.Minute
 )
 
-// Alone is what the only master needs to cure or condemn itself, since no other master can judge it. All fields are required.
-type Alone struct {
-	// Check returns nil if this node has etcd's only member, and the store and EC2 answer. It returns member.ErrNotAlone if there are others.
+// OnlyMaster is what the only master needs to reboot or replace itself, because no other master can judge it. All fields are required.
+type OnlyMaster struct {
+	// Check returns nil if this node has etcd's only member, and the store and EC2 answer. It returns member.ErrNotAlone if etcd has other
+	// members.
 	Check func(context.Context) error
 	// Busy reports whether planned work may be the cause of a failure.
 	Busy func() bool
@@ -31,27 +32,27 @@ type Alone struct {
 	Reboot    func(context.Context) error
 	// StoreFaults returns what would keep a new machine from booting.
 	StoreFaults func(context.Context) ([]string, error)
-	// Save stores what etcd has, and returns nil if a successor could restore that. Where etcd does not answer, it returns member.ErrSilent.
-	Save    func(context.Context) error
-	Condemn func(ctx context.Context, check string) error
+	// Save stores etcd's data, and returns nil if a successor could restore the data. It returns member.ErrSilent if etcd does not answer.
+	Save          func(context.Context) error
+	MarkUnhealthy func(ctx context.Context, check string) error
 }
 
-// causes are the checks whose failure explains that of others, and would return on a new machine.
+// causes are the checks whose failure explains the failure of other checks, and would return on a new machine.
 var causes = []string{"disk-space", "certificates", "encryption", "clock"}
 
-// symptoms is what the only master knows about a failure that it has no excuse for.
+// symptoms describes a failure of the only master that has no known cause outside the machine.
 type symptoms struct {
 	health config.Health
 	check  string
 	now    time.Time
-	since  time.Time // from when this agent has seen it without an excuse
+	since  time.Time // when this agent first saw the failure without another cause
 
-	restartsLeft bool // its unit will be restarted
+	restartsLeft bool // the check's unit will be restarted
 	serves       bool // etcd and the API server work
 	history
 }
 
-// cure is a step of the only master.
+// cure is what the only master does about a failure.
 type cure int
 
 const (
@@ -63,7 +64,8 @@ const (
 // next returns the gentlest cure that is left, and when it is due.
 func (s symptoms) next() (cure, time.Time) {
 	after := s.health.ReplaceAfter
-	// A machine may not boot from a failed disk, and then nobody is left to condemn it. Pods that outlive a broken runtime may not start again.
+	// A reboot is risky in two cases. A machine with a failed disk may not boot, and then no agent is left to ask for its replacement. Pods
+	// that still serve beside a broken runtime may not start again.
 	risky := s.check == diskCheck || s.serves
 	rebootHelps := !risky && s.now.Sub(s.Rebooted) >= rebootEvery
 
@@ -84,10 +86,10 @@ func later(a, b time.Time) time.Time {
 	return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare)
 }
 
-// cureAlone takes the only master's next step, and reports whether this node is the only master and fails.
-func (w *Watcher) cureAlone(ctx context.Context, all []*checkState) (alone bool) {
+// cureOnlyMaster takes the only master's next step. It reports whether this node is the only master and has a failing check.
+func (w *Watcher) cureOnlyMaster(ctx context.Context, all []*checkState) (alone bool) {
 	w.due, w.curing = time.Time{}, ""
-	if w.Alone == nil {
+	if w.OnlyMaster == nil {
 		return false
 	}
 
@@ -98,16 +100,16 @@ func (w *Watcher) cureAlone(ctx context.Context, all []*checkState) (alone bool)
 	}
 
 	asking, cancel := context.WithTimeout(ctx, probeTimeout)
-	err := w.Alone.Check(asking)
+	err := w.OnlyMaster.Check(asking)
 	cancel()
 	if errors.Is(err, member.ErrNotAlone) {
-		w.isAlone = false
+		w.isOnlyMaster = false
 		return false
 	}
-	w.isAlone = w.isAlone || err == nil || errors.Is(err, member.ErrUnsettled)
-	if why := w.excuse(ctx, all, err); why != "" {
-		w.excused, w.curing = time.Now(), human.When(w.isAlone, "the agent neither reboots nor replaces the only master while "+why)
-		return w.isAlone
+	w.isOnlyMaster = w.isOnlyMaster || err == nil || errors.Is(err, member.ErrUnsettled)
+	if why := w.otherCause(ctx, all, err); why != "" {
+		w.otherCauseAt, w.curing = time.Now(), human.When(w.isOnlyMaster, "the agent neither reboots nor replaces the only master while "+why)
+		return w.isOnlyMaster
 	}
 
 	w.curing = w.takeStep(ctx, failed)
@@ -121,8 +123,8 @@ func (w *Watcher) curable(all []*checkState) []*checkState {
 	})
 }
 
-// excuse returns why the machine may not be the cause, or "".
-func (w *Watcher) excuse(ctx context.Context, all []*checkState, unsure error) string {
+// otherCause returns why the machine may not be the cause of a failure, or "".
+func (w *Watcher) otherCause(ctx context.Context, all []*checkState, unsure error) string {
 	for _, c := range all {
 		if c.fails() && slices.Contains(causes, c.Name) {
 			return "the check " + c.Name + " fails"
@@ -132,9 +134,9 @@ func (w *Watcher) excuse(ctx context.Context, all []*checkState, unsure error) s
 	switch {
 	case w.Ending.Load():
 		return "its instance ends"
-	case w.Alone.Busy():
+	case w.OnlyMaster.Busy():
 		return "planned work is under way"
-	case w.Alone.InStandby(ctx):
+	case w.OnlyMaster.InStandby(ctx):
 		return "its instance is in Standby"
 	case errors.Is(unsure, member.ErrUnsettled):
 		return unsure.Error()
@@ -148,13 +150,13 @@ func (w *Watcher) excuse(ctx context.Context, all []*checkState, unsure error) s
 // takeStep carries out the cure that is due first, and says what happens next.
 func (w *Watcher) takeStep(ctx context.Context, failed []*checkState) string {
 	serves := !slices.ContainsFunc(failed, func(c *checkState) bool { return c.Name == etcdCheck || c.Name == apiServer })
-	if at := slices.IndexFunc(failed, func(c *checkState) bool { return c.Name == diskCheck }); at >= 0 { // it explains the others
+	if at := slices.IndexFunc(failed, func(c *checkState) bool { return c.Name == diskCheck }); at >= 0 { // a failed disk explains the other failures
 		failed = failed[at : at+1]
 	}
 
 	step, s := cureNone, symptoms{}
 	for _, c := range failed {
-		one := symptoms{health: w.Health, check: c.Name, now: time.Now(), since: later(c.since, w.excused),
+		one := symptoms{health: w.Health, check: c.Name, now: time.Now(), since: later(c.since, w.otherCauseAt),
 			restartsLeft: w.restartable(c), serves: serves, history: w.history}
 		if next, due := one.next(); next != cureNone && (step == cureNone || due.Before(w.due)) {
 			step, s, w.due = next, one, due
@@ -172,17 +174,17 @@ func (w *Watcher) takeStep(ctx context.Context, failed []*checkState) string {
 		return "this is the only master, and it asks for another machine at " + clock(w.due)
 	}
 
-	answer := answerOf(w.Logger, w.condemn(ctx, s.check), w.Instance, s.check)
+	answer := answerOf(w.Logger, w.replaceSelf(ctx, s.check), w.Instance, s.check)
 	return "this is the only master, and it asks for its replacement: " + answer
 }
 
-// reboot reboots the machine, if the next agent will know of it. Otherwise that one might reboot it again.
+// reboot records the reboot in the history, and then reboots the machine. Without that record the next agent might reboot again.
 func (w *Watcher) reboot(ctx context.Context, s symptoms) string {
 	w.history.Rebooted, w.history.Failing = time.Now().UTC(), s.since.UTC()
 	err := w.saveHistory(ctx)
 	if err == nil {
 		w.Logger.Warn("health: rebooting the only master", "check", s.check, "since", s.since)
-		err = w.Alone.Reboot(ctx)
+		err = w.OnlyMaster.Reboot(ctx)
 	}
 	if err != nil {
 		w.Logger.Warn("health: cannot reboot", "error", err)
@@ -191,9 +193,9 @@ func (w *Watcher) reboot(ctx context.Context, s symptoms) string {
 	return "this is the only master, and it reboots now"
 }
 
-// condemn has this master replaced, unless its disk may have writes that its successor would lack.
-func (w *Watcher) condemn(ctx context.Context, check string) error {
-	faults, err := w.Alone.StoreFaults(ctx)
+// replaceSelf has this master replaced, unless its disk may have writes that its successor would lack.
+func (w *Watcher) replaceSelf(ctx context.Context, check string) error {
+	faults, err := w.OnlyMaster.StoreFaults(ctx)
 	if len(faults) > 0 {
 		return refusal("its successor might not boot: " + faults[0])
 	}
@@ -202,7 +204,7 @@ func (w *Watcher) condemn(ctx context.Context, check string) error {
 	}
 
 	const byHand = "; save /var/lib/etcd before you terminate the instance"
-	err = w.Alone.Save(ctx)
+	err = w.OnlyMaster.Save(ctx)
 	switch {
 	case errors.Is(err, member.ErrUnprotected):
 		return refusal(err.Error() + byHand)
@@ -220,5 +222,5 @@ func (w *Watcher) condemn(ctx context.Context, check string) error {
 	if err := proof.MayGo(w.Recorder.Snapshot().Warnings, unsaved...); err != nil {
 		return refusal(err.Error())
 	}
-	return w.Alone.Condemn(ctx, check)
+	return w.OnlyMaster.MarkUnhealthy(ctx, check)
 }

@@ -75,14 +75,14 @@ func (l *lone) start(publication string) {
 		return nil, errHung
 	}
 	w := &Watcher{Base: b, Instance: "i-1", Settings: Settings{Health: config.Health{Mode: l.mode, ReplaceAfter: 10 * time.Minute}},
-		OwnServer: noServer, AnyServer: noServer, Alone: &Alone{
-			Check:       func(context.Context) error { return l.now().check },
-			Save:        func(context.Context) error { return l.now().save },
-			StoreFaults: func(context.Context) ([]string, error) { return l.now().faults, nil },
-			Busy:        func() bool { return l.now().busy },
-			InStandby:   func(context.Context) bool { return l.now().standby },
-			Reboot:      func(context.Context) error { return l.note("reboot") },
-			Condemn:     func(context.Context, string) error { b.Ending.Store(true); return l.note("replace") },
+		OwnServer: noServer, AnyServer: noServer, OnlyMaster: &OnlyMaster{
+			Check:         func(context.Context) error { return l.now().check },
+			Save:          func(context.Context) error { return l.now().save },
+			StoreFaults:   func(context.Context) ([]string, error) { return l.now().faults, nil },
+			Busy:          func() bool { return l.now().busy },
+			InStandby:     func(context.Context) bool { return l.now().standby },
+			Reboot:        func(context.Context) error { return l.note("reboot") },
+			MarkUnhealthy: func(context.Context, string) error { b.Ending.Store(true); return l.note("replace") },
 		}}
 	w.Want.Etcd = []plan.Etcd{{Name: "main", DataDir: dataDir}}
 

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// noteEvery is how often the stored deltas are noted between two rounds of checks. The status forgets them when etcd fails.
+	// noteEvery is how often the watcher notes the stored deltas between two rounds of checks. The status drops the deltas when etcd fails.
 	noteEvery = 2 * time.Second
-	// failsFor is how long a member that was seen failing counts as taking no writes. It has to outlast the agent's own reboot.
+	// failsFor is how long the watcher assumes that a failing member accepts no writes. It has to outlast the agent's own reboot.
 	failsFor = 10 * time.Minute
 )
 
-// cover says which writes of an etcd member may go with the only master's disk.
+// cover says which writes of an etcd member may be lost with the only master's disk.
 type cover struct {
 	// Stored is the proof.Covers of the last delta.
 	Stored time.Time `json:"stored,omitzero"`
@@ -34,7 +34,7 @@ func (c cover) until() time.Time {
 	return later(c.Stored, c.Failing.Add(failsFor))
 }
 
-// unwatched returns what is left of a cover after a time in which no agent has watched the member.
+// unwatched returns the part of a cover that stays valid after a time in which no agent has watched the member.
 func (c cover) unwatched() cover {
 	if c.Failing.IsZero() {
 		return c
@@ -42,12 +42,15 @@ func (c cover) unwatched() cover {
 	return cover{Stored: later(c.Stored, c.Failing.Add(proof.Unstored))}
 }
 
-// mayCondemn reports whether this node may come to condemn itself. Only then does it keep covers, which cost a disk sync a round.
-func (w *Watcher) mayCondemn() bool { return w.Alone != nil && w.Health.Does(config.HealthReplace) }
+// mayReplaceSelf reports whether this node may ever ask for its own replacement as the only master. Only such a node keeps covers, because
+// they cost a disk sync in each round.
+func (w *Watcher) mayReplaceSelf() bool {
+	return w.OnlyMaster != nil && w.Health.Does(config.HealthReplace)
+}
 
 // noteStored takes the members' newest deltas from the status.
 func (w *Watcher) noteStored() {
-	if !w.mayCondemn() {
+	if !w.mayReplaceSelf() {
 		return
 	}
 	for _, e := range w.Recorder.Snapshot().Etcd {
@@ -59,7 +62,7 @@ func (w *Watcher) noteStored() {
 
 // noteLogs updates the covers after a round of checks, and returns what is known about each member's log.
 func (w *Watcher) noteLogs(ctx context.Context, all []*checkState) (logs []proof.Log) {
-	if !w.mayCondemn() {
+	if !w.mayReplaceSelf() {
 		return nil
 	}
 	w.noteStored()
@@ -72,7 +75,7 @@ func (w *Watcher) noteLogs(ctx context.Context, all []*checkState) (logs []proof
 		}
 
 		log := proof.Log{Written: time.Now(), Covers: c.until()}
-		if fails && proof.MayGo(nil, log) != nil { // only now, because a failed disk may not answer
+		if fails && proof.MayGo(nil, log) != nil { // read the disk only if needed, because a failed disk may not answer
 			log.Written = w.lastWrite(ctx, member)
 		}
 		if fails && proof.MayGo(nil, log) == nil {
@@ -83,7 +86,7 @@ func (w *Watcher) noteLogs(ctx context.Context, all []*checkState) (logs []proof
 	return logs
 }
 
-// lastWrite returns when a member last wrote to its log, or the present time if the disk does not tell.
+// lastWrite returns when a member last wrote to its log, or the present time if the disk does not answer.
 func (w *Watcher) lastWrite(ctx context.Context, member plan.Etcd) time.Time {
 	if !w.reader.isIdle(ctx) {
 		return time.Now()

@@ -18,13 +18,13 @@ const (
 	renewEvery = 30 * time.Second
 	// lookEvery is how often the status is read. The first consent after a boot ends its trial.
 	lookEvery = 2 * time.Second
-	// checkEvery is how long a passed Check holds. Each costs a few requests.
+	// checkEvery is how long a passed Check stays valid. Each Check costs a few requests.
 	checkEvery = 10 * time.Minute
 	checkLimit = 20 * time.Second
 )
 
-// Voucher keeps the consent of a master whose health.mode is replace. All fields are required.
-type Voucher struct {
+// Renewer renews the consent of a master whose health.mode is replace. All fields are required.
+type Renewer struct {
 	Host    *host.Host
 	Logger  *slog.Logger
 	Members []Member
@@ -32,7 +32,7 @@ type Voucher struct {
 	Status func() *status.Status
 	// Check returns nil if this node has etcd's only members, and the store has backups with deltas that are fit to restore.
 	Check func(context.Context) error
-	// CheckGroup returns nil if a group would launch a successor. An operator changes that just before working on the machine.
+	// CheckGroup returns nil if a group would launch a successor. An operator may suspend the group just before working on the machine.
 	CheckGroup func(context.Context) error
 	// Armed reports whether the agent has armed the kernel's watchdog.
 	Armed func(context.Context) bool
@@ -40,68 +40,68 @@ type Voucher struct {
 	renewed, checked time.Time
 	asked            time.Time // when only the group was checked
 	checkErr         error
-	storeBoots       bool // as last known: the status lacks that while the master steps aside
+	storeBoots       bool // the last store check found no fault; the status lacks the check while the master steps aside
 }
 
-// Run renews or withdraws the consent until ctx ends, and then leaves it for the next boot.
-func (v *Voucher) Run(ctx context.Context) {
+// Run renews or withdraws the consent until ctx ends. The last consent stays on the disk for the next boot.
+func (r *Renewer) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		if err := v.step(ctx); err != nil && ctx.Err() == nil {
-			v.Logger.Debug("guard: consent", "error", err) // the check `disk` reports the cause
+		if err := r.step(ctx); err != nil && ctx.Err() == nil {
+			r.Logger.Debug("guard: consent", "error", err) // the check `disk` reports the cause
 		}
 		_ = sleep.For(ctx, lookEvery) // the loop ends with ctx
 	}
 }
 
-func (v *Voucher) step(ctx context.Context) error {
-	s := v.Status()
+func (r *Renewer) step(ctx context.Context) error {
+	s := r.Status()
 	if s.StoreCheck != nil && !s.StoreCheck.At.IsZero() {
-		v.storeBoots = s.StoreCheck.Faults == 0
+		r.storeBoots = s.StoreCheck.Faults == 0
 	}
 
-	if objects(s) {
-		v.renewed = time.Time{}
-		return Withdraw(ctx, v.Host)
+	if forbidsConsent(s) {
+		r.renewed = time.Time{}
+		return Withdraw(ctx, r.Host)
 	}
 
 	covers := coveredUntil(s)
-	renews := v.storeBoots && !covers.IsZero()
+	renews := r.storeBoots && !covers.IsZero()
 	switch {
-	case renews && time.Since(v.renewed) >= renewEvery:
-		v.renewed = time.Now()
-	case !renews && time.Since(v.asked) >= renewEvery && exists(v.Host, consentPath): // it stays valid while etcd is stopped
-		v.asked = time.Now()
+	case renews && time.Since(r.renewed) >= renewEvery:
+		r.renewed = time.Now()
+	case !renews && time.Since(r.asked) >= renewEvery && exists(r.Host, consentPath): // the consent stays valid while etcd is stopped
+		r.asked = time.Now()
 	default:
 		return nil
 	}
 
 	asking, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
-	err := v.CheckGroup(asking)
+	err := r.CheckGroup(asking)
 	if err == nil && renews {
-		err = v.checkStore(asking)
+		err = r.checkStore(asking)
 	}
 
 	switch {
 	case ctx.Err() != nil:
 		return nil
 	case err != nil:
-		return Withdraw(ctx, v.Host)
+		return Withdraw(ctx, r.Host)
 	case !renews:
 		return nil
 	}
-	return consent{Covers: covers, Members: v.Members, Watchdog: v.Armed(asking)}.write(ctx, v.Host, consentPath)
+	return consent{Covers: covers, Members: r.Members, Watchdog: r.Armed(asking)}.write(ctx, r.Host, consentPath)
 }
 
-// checkStore calls Check, unless that has passed recently.
-func (v *Voucher) checkStore(ctx context.Context) error {
-	if v.checkErr != nil || time.Since(v.checked) >= checkEvery {
-		v.checked, v.checkErr = time.Now(), v.Check(ctx)
+// checkStore calls Check, unless Check has passed recently.
+func (r *Renewer) checkStore(ctx context.Context) error {
+	if r.checkErr != nil || time.Since(r.checked) >= checkEvery {
+		r.checked, r.checkErr = time.Now(), r.Check(ctx)
 	}
-	return v.checkErr
+	return r.checkErr
 }
 
-// Withdraw has the next boot keep the machine, whatever happens to it.
+// Withdraw removes the consent, so the guard does not power the machine off at the next boot.
 func Withdraw(ctx context.Context, h *host.Host) error {
 	if err := remove(ctx, h, trialPath); err != nil {
 		return err
@@ -109,8 +109,8 @@ func Withdraw(ctx context.Context, h *host.Host) error {
 	return remove(ctx, h, consentPath)
 }
 
-// objects reports whether a status shows other masters to judge this one, or that its successor would lack something.
-func objects(s *status.Status) bool {
+// forbidsConsent reports whether other masters can judge this master, or its successor would lack something.
+func forbidsConsent(s *status.Status) bool {
 	unfit := []reasons.Reason{reasons.EtcdNoBackup, reasons.EtcdDrillFailed, reasons.StoreIncomplete}
 	return proof.MayGo(s.Warnings) != nil ||
 		slices.ContainsFunc(s.Etcd, func(e status.Etcd) bool { return len(e.Members) > 1 }) ||
