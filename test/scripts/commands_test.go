@@ -72,7 +72,13 @@ func openCloud(s script, args []string) error {
 	}
 	s.site = opened
 	s.Setenv("REGION", args[0])
-	s.Defer(func() { closing.note(s.Name(), opened.Close()) })
+	s.Defer(func() {
+		// After a failure the agents still run. They would start their units again, and those would keep the next script's ports.
+		for _, agent := range s.BackgroundCmds() {
+			_ = agent.Process.Kill() // it may have ended
+		}
+		closing.note(s.Name(), opened.Close())
+	})
 	if opened.S3 != nil {
 		s.Setenv("STORE", opened.Store())
 		s.Setenv("S3", opened.Endpoint())
