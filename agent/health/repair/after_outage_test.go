@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/node"
-	"rekindle/agent/status"
 	"rekindle/agent/store"
 )
 
@@ -44,7 +42,7 @@ func TestMinionThatIsCutOffOutlivesAnOutageOfTheStore(t *testing.T) {
 
 				root := g.TempDir()
 				p := &bulletin.Poster{Base: node.New(root, "test", nil, slog.New(slog.DiscardHandler), false)}
-				p.Recorder = status.NewRecorder(filepath.Join(root, "status.json"), "test", p.Logger)
+				p.Recorder = inMemory(t)
 				p.SetStore(reportsOfFirst{Records: g.records, g: g}, "i-1")
 				p.Recorder.Ready()
 				p.Recorder.Degrade(errors.New("no API server answers"))
@@ -60,9 +58,6 @@ func TestMinionThatIsCutOffOutlivesAnOutageOfTheStore(t *testing.T) {
 
 				stop()
 				p.Background.Wait()
-				if err := p.Recorder.Close(); err != nil {
-					g.Error(err)
-				}
 			})
 		})
 	}

@@ -42,9 +42,6 @@ func TestCondition(t *testing.T) {
 			story(p)
 			stop()
 			p.Background.Wait()
-			if err := p.Recorder.Close(); err != nil {
-				t.Error(err)
-			}
 		}
 		run(config.HealthReport, func(p *patient) {
 			pass(10 * time.Minute)

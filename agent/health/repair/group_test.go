@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +30,7 @@ import (
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
+	"rekindle/internal/latest"
 )
 
 // Realistic AWS timings for a replacement: the old instance terminates, then a new one boots until its Node is Ready.
@@ -222,18 +224,23 @@ func (g *group) lead(ctx context.Context, masters int) {
 		r := &Replacer{Scaling: g.clients.AutoScaling(), Records: g.records, Client: g.client,
 			Logger: slog.New(slog.DiscardHandler), Masters: g.spares,
 			LastSign: g.lastSign, Silence: Silence{After: replaceAfter, Gossips: g.gossips, Posts: g.posts, Warn: g.warn}}
+
+		seen := latest.New[map[string]*corev1.Node]()
+		go kube.FollowAll(ctx, g.client, kube.Nodes, r.Logger, seen.Set)
 		go r.Run(ctx, func() map[string]*corev1.Node {
-			all, err := kube.List[corev1.Node](ctx, g.client, kube.Nodes, "", metav1.ListOptions{})
-			if err != nil {
-				return nil
-			}
-			found := map[string]*corev1.Node{}
-			for i := range all {
-				found[all[i].Name] = &all[i]
-			}
-			return found
+			all, _, _ := seen.Get()
+			return all
 		})
 	}
+}
+
+// inMemory returns a Recorder that writes no further file. Its heartbeats through days of virtual time would cost seconds.
+func inMemory(t *testing.T) *status.Recorder {
+	r := status.NewRecorder(filepath.Join(t.TempDir(), "status.json"), "v1", nil)
+	if err := r.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return r
 }
 
 func (g *group) all() string {
@@ -257,9 +264,6 @@ func three(t *testing.T, story func(g *group, masters []*patient)) {
 		stop()
 		for _, m := range masters {
 			m.Background.Wait()
-			if err := m.Recorder.Close(); err != nil {
-				t.Error(err)
-			}
 		}
 		pass(ends + begins) // let pending replacements finish
 	})

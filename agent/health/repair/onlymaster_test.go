@@ -65,7 +65,7 @@ func alone(t *testing.T, mode string, story func(*lone)) {
 // start starts an agent with a publication.
 func (l *lone) start(publication string) {
 	b := node.New(l.root, "v1", &units{active: "active"}, slog.New(slog.DiscardHandler), false)
-	b.Recorder = status.NewRecorder(filepath.Join(l.TempDir(), "status.json"), "v1", b.Logger)
+	b.Recorder = inMemory(l.T)
 	b.Recorder.SetAssets(status.Assets{Manifest: publication})
 	b.OwnNode.Set(nil, errHung)
 	noServer := func() (*kube.Client, error) {
@@ -94,9 +94,6 @@ func (l *lone) start(publication string) {
 	l.base, l.stop = b, func() {
 		cancel()
 		b.Background.Wait()
-		if err := b.Recorder.Close(); err != nil {
-			l.Error(err)
-		}
 	}
 }
 

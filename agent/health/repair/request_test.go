@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,14 +15,13 @@ import (
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
-	"rekindle/agent/status"
 )
 
 // watched starts a complete Watcher for a node. The test controls the result of its check.
 func (g *group) watched(ctx context.Context, id, mode string, check Check) *patient {
 	p := &patient{units: &units{active: "active"}}
 	b := node.New(g.TempDir(), "v1", p.units, slog.New(slog.DiscardHandler), false)
-	b.Recorder = status.NewRecorder(filepath.Join(g.TempDir(), "status.json"), "v1", b.Logger)
+	b.Recorder = inMemory(g.T)
 	n := &node.Node{Inputs: &node.Inputs{Config: config.Config{Health: config.Health{Mode: mode, ReplaceAfter: 15 * time.Minute}}},
 		Want: &plan.Plan{Node: id, Units: []plan.Unit{{Name: probe.KubeletUnit}}}}
 	p.Watcher = &Watcher{Base: b, Settings: SettingsOf(n), Restart: func(context.Context, string) error { return nil }}
@@ -55,8 +53,5 @@ func TestWishByOthers(t *testing.T) {
 		}
 		stop()
 		p.Background.Wait()
-		if err := p.Recorder.Close(); err != nil {
-			t.Error(err)
-		}
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -76,7 +75,7 @@ func watch(t *testing.T, health config.Health, check Check, story func(*patient)
 		began := time.Now()
 		p := &patient{units: &units{active: "active"}}
 		b := node.New(t.TempDir(), "v1", p.units, slog.New(slog.DiscardHandler), false)
-		b.Recorder = status.NewRecorder(filepath.Join(t.TempDir(), "status.json"), "v1", b.Logger)
+		b.Recorder = inMemory(t)
 		n := &node.Node{Inputs: &node.Inputs{Config: config.Config{Health: health}}, Want: new(plan.Plan)}
 		p.Watcher = &Watcher{Base: b, Settings: SettingsOf(n), NodeLost: make(chan struct{}, 1), Restart: func(context.Context, string) error {
 			p.mu.Lock()
@@ -103,9 +102,6 @@ func watch(t *testing.T, health config.Health, check Check, story func(*patient)
 		story(p)
 		stop()
 		b.Background.Wait()
-		if err := b.Recorder.Close(); err != nil {
-			t.Error(err)
-		}
 	})
 }
 
