@@ -72,7 +72,7 @@ func (d *decision) grantTurns(name string, wave *wave) {
 	role, members := d.Roles[name], d.members[name]
 	asking := slices.DeleteFunc(members.names(), func(node string) bool { return members[node].Request == nil })
 	slices.SortStableFunc(asking, func(a, b string) int {
-		return cmp.Or(rank(members[a])-rank(members[b]), role.Deferred[a].Compare(role.Deferred[b]))
+		return cmp.Or(role.Deferred[a].Compare(role.Deferred[b]), rank(members[a])-rank(members[b])) // a node that has yielded goes last
 	})
 	if len(asking) == 0 {
 		role.Restarted = 0

@@ -355,3 +355,16 @@ func TestNoWayBackAcrossAMoveOfData(t *testing.T) {
 		}
 	})
 }
+
+// A node that is down goes first, but only once: its drain would otherwise take the role's only turn again and again.
+func TestABlockedDrainLetsOthersGoFirst(t *testing.T) {
+	for _, down := range []bool{false, true} {
+		inHerd(t, 1, 3, func(f *herd) {
+			f.nodes[1].blocked, f.nodes[1].notReady, f.newest = true, down, second
+			f.run(30 * time.Minute)
+			if got := f.count(runsSecond); got != 3 {
+				f.Errorf("down: %t: %d nodes run it, want all but the blocked one; %s", down, got, f.says("minion"))
+			}
+		})
+	}
+}

@@ -84,7 +84,11 @@ func (n *simNode) observeApply(p *simPublication, back bool) {
 		n.exempt = true
 	case n.f.Memory.Phase() == memory.PhaseTrying:
 		n.checkRetake(p)
-		n.exempt = !n.works() || n.sick || n.defect() != sound || n.unattended
+		mayAllNeedIt := !isWorker(n) && !n.ready() // no server can tell an outage of the API from a fault that the publication mends
+		n.exempt = !n.works() || n.sick || n.defect() != sound || n.unattended || mayAllNeedIt
+		if n.sick && !n.ready() { // being cut off seems to be why its pod has failed before
+			p.excused[n.role] = true
+		}
 		byHand := p.manual() || n.last.manual() // the operator has chosen the moment
 		if !w.record.Paused.IsZero() || !p.rollout.Open(time.Now()) && !byHand {
 			w.violate(obeysOperator, "%s tries %s", n.name, p.Short())
