@@ -83,12 +83,12 @@ func newAgent(o Options) *Agent {
 // signals are the values that one part of the agent writes and a few others read. They outlive the restart of a service.
 // The list of services hands each service the signals that it needs.
 type signals struct {
-	network  *latest.Value[*plan.Network]          // from each apply to the pod network
-	pods     *latest.Value[podnet.Pods]            // from the pod network to the overlay
-	claim    *latest.Value[peer.Claim]             // from the overlay to discovery
-	evidence *latest.Value[grant.Evidence]         // from discovery to the overlay
-	titles   *latest.Value[map[string]grant.Title] // from the leading master's controller to discovery, by instance
-	leading  condemned.Leading                     // from that controller to the service for condemned machines
+	network      *latest.Value[*plan.Network]                // from each apply to the pod network
+	pods         *latest.Value[podnet.Pods]                  // from the pod network to the overlay
+	claim        *latest.Value[peer.Claim]                   // from the overlay to discovery
+	evidence     *latest.Value[grant.Evidence]               // from discovery to the overlay
+	entitlements *latest.Value[map[string]grant.Entitlement] // from the leading master's controller to discovery, by instance
+	leading      condemned.Leading                           // from that controller to the service for condemned machines
 
 	nodeLost     chan struct{} // from the node watch to health: the Node has gone without a deletion, as in a restore of etcd
 	restartAsked atomic.Bool   // from lifecycle to the resync loop
@@ -96,12 +96,12 @@ type signals struct {
 
 func newSignals() *signals {
 	return &signals{
-		network:  latest.New[*plan.Network](),
-		pods:     latest.New[podnet.Pods](),
-		claim:    latest.New[peer.Claim](),
-		evidence: latest.New[grant.Evidence](),
-		titles:   latest.New[map[string]grant.Title](),
-		nodeLost: make(chan struct{}, 1),
+		network:      latest.New[*plan.Network](),
+		pods:         latest.New[podnet.Pods](),
+		claim:        latest.New[peer.Claim](),
+		evidence:     latest.New[grant.Evidence](),
+		entitlements: latest.New[map[string]grant.Entitlement](),
+		nodeLost:     make(chan struct{}, 1),
 	}
 }
 

@@ -53,7 +53,7 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 	}
 
 	cloud := n.Cloud()
-	signals := nodecontroller.Signals{Observe: a.observeNodes, Titles: a.signals.titles, Memory: &a.members.Memory}
+	signals := nodecontroller.Signals{Observe: a.observeNodes, Entitlements: a.signals.entitlements, Memory: &a.members.Memory}
 	if replaces {
 		signals.Replace = a.replacer(cloud, n.Config.Health.ReplaceAfter)
 	}

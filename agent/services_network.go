@@ -18,12 +18,12 @@ import (
 func (a *Agent) discoveryService(n *node.Node) service.Service {
 	s := finder.SettingsOf(n)
 	signals := finder.Signals{
-		Want:     func() *plan.Plan { return a.services.Latest().Want },
-		Claim:    a.signals.claim,
-		Revision: a.rollouts.Revision,
-		Titles:   a.signals.titles,
-		Evidence: a.signals.evidence,
-		Memory:   &a.members.Memory,
+		Want:         func() *plan.Plan { return a.services.Latest().Want },
+		Claim:        a.signals.claim,
+		Revision:     a.rollouts.Revision,
+		Entitlements: a.signals.entitlements,
+		Evidence:     a.signals.evidence,
+		Memory:       &a.members.Memory,
 	}
 	return service.Service{
 		Settings: withCloud(n, s),

@@ -32,11 +32,7 @@ func Default() *Config {
 				SpoolDir: "/var/lib/rekindle/spool",
 			},
 		},
-		PKI: PKI{
-			KeyAlgorithm:  "ECDSA-P256",
-			Life:          30 * 24 * time.Hour,
-			AuthorityLife: 10 * 365 * 24 * time.Hour,
-		},
+		PKI:       PKI{KeyAlgorithm: "ECDSA-P256", Life: certificateLifetime, AuthorityLife: caLifetime},
 		Network:   Network{Mode: "auto"},
 		Discovery: Discovery{Mode: "auto", Gossip: Gossip{Port: 3987, Members: "all"}},
 		APIProxy:  APIProxy{Mode: "auto"},

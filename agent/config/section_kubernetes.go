@@ -6,16 +6,6 @@ import (
 	"strings"
 )
 
-// The Kubernetes versions that the built-in roles are written and tested for. This is the only list of them.
-//
-// To add a minor: change these, regenerate agent/plan/flags.txt (see flaggen), operator/directory/lint/flags.txt (see flags.sh)
-// and operator/directory/served/kinds.txt (see kinds.sh), and review agent/plan/check_version.go and coreDNSVersion.
-const (
-	OldestMinor, NewestMinor = 34, 38
-	// ExampleVersion is a release of the newest minor that has one, for messages, new directories, and drafts that no node could boot from.
-	ExampleVersion, ExampleMinor = "1.37.2", 37
-)
-
 // Kubernetes holds the settings that all nodes of the cluster share.
 type Kubernetes struct {
 	// Version is the version of Kubernetes, 1.34 to 1.38. Write all three numbers without `v`, such as `1.37.2` or
@@ -70,17 +60,6 @@ type Kubernetes struct {
 	Proxy Component `yaml:"proxy,omitempty"`
 
 	DNS DNS `yaml:"dns,omitempty"`
-}
-
-// nextMinor is the only value of TryMinor that has an effect on this agent.
-var nextMinor = fmt.Sprintf("1.%d", NewestMinor+1)
-
-// Accepts reports whether this agent runs a minor of Kubernetes 1 with these settings.
-func (k Kubernetes) Accepts(minor int) bool {
-	if minor == NewestMinor+1 {
-		return k.TryMinor == nextMinor
-	}
-	return minor >= OldestMinor && minor <= NewestMinor
 }
 
 // DNS configures CoreDNS, a built-in add-on. See docs/reference/addons.md.

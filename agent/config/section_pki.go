@@ -50,9 +50,6 @@ var (
 	kmsKey   = lazyRegexp(`^(arn:aws[a-z-]*:kms:([a-z0-9-]+):[0-9]{12}:(key/` + keyID + `|` + keyAlias + `)|` + keyID + `|` + keyAlias + `)$`)
 )
 
-// minCALifeFactor is the minimum ratio of CA lifetime to certificate lifetime. A CA rotation takes several certificate lifetimes.
-const minCALifeFactor = 4
-
 func (v *validator) pki() {
 	p := v.config.PKI
 	v.seal(p)

@@ -1,5 +1,7 @@
 // Package kubelet reads the kubelet's configuration, checks its static pods, makes it take changed ones, and removes its state files
 // when it would not start with them.
+//
+// The kubelet's default settings, such as its eviction thresholds, are in roles/common/rootfs/var/lib/kubelet/config.yaml.tmpl.
 package kubelet
 
 import (

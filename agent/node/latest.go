@@ -7,26 +7,26 @@ import "sync"
 type Latest struct {
 	mu      sync.Mutex
 	node    *Node
-	doubt   error
+	stale   error
 	changed chan struct{}
 }
 
 // Get returns the node, which callers must not modify, a channel that the next Set closes, and why the node may be out of date.
-func (l *Latest) Get() (n *Node, changed <-chan struct{}, doubt error) {
+func (l *Latest) Get() (n *Node, changed <-chan struct{}, stale error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.changed == nil {
 		l.changed = make(chan struct{})
 	}
-	return l.node, l.changed, l.doubt
+	return l.node, l.changed, l.stale
 }
 
-// Set replaces the node, which may be nil, and the doubt about it.
-func (l *Latest) Set(n *Node, doubt error) {
+// Set replaces the node, which may be nil, and why it may be out of date.
+func (l *Latest) Set(n *Node, stale error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.changed != nil {
 		close(l.changed)
 	}
-	l.node, l.doubt, l.changed = n, doubt, nil
+	l.node, l.stale, l.changed = n, stale, nil
 }

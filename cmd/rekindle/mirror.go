@@ -238,8 +238,8 @@ func (f *mirrorFlags) report(out io.Writer, m *mirror.Mirror, before []mirror.It
 		fmt.Fprintf(out, "note: %d files of earlier runs are not needed any more, such as %s: once no node runs those versions, remove them with --prune\n", len(old), old[0])
 	}
 	state := "complete"
-	if m.Doubts > 0 {
-		state = "gathered, apart from " + human.Count(m.Doubts, "image", "images") + " in the notes,"
+	if m.NotGathered > 0 {
+		state = "gathered, apart from " + human.Count(m.NotGathered, "image", "images") + " in the notes,"
 	}
 	fmt.Fprintf(out, "%s: %s for Kubernetes %s on %s: %d files, of which %d were new (%s) in %s\n", f.Dir, state, m.Config.Kubernetes.Version,
 		strings.Join(m.Arches, " and "), len(before), countFresh(before), human.Bytes(mirror.Bytes(before)), human.Duration(took))

@@ -179,7 +179,7 @@ func (u *undeletion) apply(ctx context.Context, h *historyContext, cluster *unde
 		partial[s.Ref] = true
 		note(s, text)
 	}
-	err := cluster.Apply(ctx, plan, undelete.Report{
+	err := cluster.Apply(ctx, plan, undelete.Progress{
 		Done: func(s undelete.Step) {
 			done++
 			fmt.Fprintf(h.out, "[%d/%d] %s\n", done, total, human.OneLine(s.String()))

@@ -45,7 +45,7 @@ func (m *Mirror) LookUp(ctx context.Context) error {
 			continue
 		}
 		if i.guessed && i.err != nil {
-			m.doubt(fmt.Sprintf("%s is in a custom resource, but is not available (%v): if no pod runs it, list it in images.skip", i.From, i.err))
+			m.noteNotGathered(fmt.Sprintf("%s is in a custom resource, but is not available (%v): if no pod runs it, list it in images.skip", i.From, i.err))
 			continue
 		}
 		required = append(required, i)

@@ -72,12 +72,12 @@ type Mirror struct {
 	*Options
 	Config  *config.Config // loaded from cluster.yaml
 	Notices []string       // notes on the result, for the operator
-	// Doubts counts the images that pods may need and that are not gathered. Each has a notice.
-	Doubts   int
-	lock     *Lock
-	layout   *layout.Layout
-	items    []*item
-	upstream *upstream
+	// NotGathered counts the images that pods may need and that are not gathered. Each has a notice.
+	NotGathered int
+	lock        *Lock
+	layout      *layout.Layout
+	items       []*item
+	upstream    *upstream
 }
 
 // ErrUnavailable means that some items are not available. Each item carries its own error.
@@ -131,11 +131,11 @@ func (m *Mirror) notice(text string) {
 	}
 }
 
-// doubt adds the notice about an image that is not gathered.
-func (m *Mirror) doubt(text string) {
+// noteNotGathered adds the notice about an image that is not gathered.
+func (m *Mirror) noteNotGathered(text string) {
 	before := len(m.Notices)
 	m.notice(text)
-	m.Doubts += len(m.Notices) - before
+	m.NotGathered += len(m.Notices) - before
 }
 
 // Items returns the files that the nodes need, by path.

@@ -84,7 +84,7 @@ func (r *requirements) imageItems() (all []*item, err error) {
 		u := r.images[name]
 		switch {
 		case u.Certainty == imageref.Text:
-			r.doubt(fmt.Sprintf("%s names %s outside of a container: list it in images.extra if a pod runs it, or else in images.skip", u.At, name))
+			r.noteNotGathered(fmt.Sprintf("%s names %s outside of a container: list it in images.extra if a pod runs it, or else in images.skip", u.At, name))
 			continue
 		case strings.Contains(name, unknownRegion):
 			return nil, fmt.Errorf("%s: an image's name depends on the region: give --region, or set aws.region", u.At)

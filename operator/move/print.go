@@ -12,7 +12,7 @@ import (
 const width = 120
 
 // Print writes the report for people.
-func (r Report) Print(w io.Writer) {
+func (r Assessment) Print(w io.Writer) {
 	if len(r.OldMembers)+len(r.NewMembers) > 0 {
 		field(w, "old members", listed(r.OldMembers))
 		field(w, "new members", listed(r.NewMembers))

@@ -32,8 +32,8 @@ type WayBack struct {
 	How  string `json:"how"`
 }
 
-// Report is where a move stands.
-type Report struct {
+// Assessment says how far a move has come.
+type Assessment struct {
 	Next        Step     `json:"next"`
 	WayBack     WayBack  `json:"wayBack"`
 	OldMembers  []string `json:"oldMembers"`
@@ -51,8 +51,8 @@ const (
 )
 
 // Assess says where a move stands.
-func Assess(f Facts) Report {
-	r := Report{OldMembers: []string{}, NewMembers: []string{}, WayBack: wayBack(f.Record)}
+func Assess(f Facts) Assessment {
+	r := Assessment{OldMembers: []string{}, NewMembers: []string{}, WayBack: wayBack(f.Record)}
 	if f.Record != nil {
 		for _, m := range f.Record.Members {
 			if m.IsOurs() {

@@ -99,7 +99,7 @@ func (a *Applier) unblockLease(ctx context.Context, client *kube.Client, cause e
 	}
 
 	a.Logger.Debug("lease", "error", cause)
-	stable, _, doubt := a.Stable.Get()
+	stable, _, stale := a.Stable.Get()
 	if stable == nil || !mayBeByAdmission(cause) {
 		return
 	}
@@ -107,15 +107,15 @@ func (a *Applier) unblockLease(ctx context.Context, client *kube.Client, cause e
 	if isByAdmission(cause) {
 		a.Recorder.SetWarnings(reasons.AddonFailed, "", "no master can apply add-ons: "+cause.Error())
 	}
-	if err := New(client, a.Logger).Unblock(ctx, a.wanted(ctx, stable, doubt), cause); err != nil {
+	if err := New(client, a.Logger).Unblock(ctx, a.wanted(ctx, stable, stale), cause); err != nil {
 		a.Logger.Warn("add-on", "error", err)
 	}
 	_ = sleep.For(ctx, minRetryBackoff) // the campaign ends with ctx
 }
 
 // wanted returns the add-ons of the role and of the stable publication.
-func (a *Applier) wanted(ctx context.Context, stable *node.Node, doubt error) Wanted {
-	want := a.published(ctx, a.sourceOf(stable), doubt)
+func (a *Applier) wanted(ctx context.Context, stable *node.Node, stale error) Wanted {
+	want := a.published(ctx, a.sourceOf(stable), stale)
 	want.Files = append(a.builtinAddons(stable.Want), want.Files...)
 	want.MovedIn = func(ctx context.Context) (bool, error) {
 		record, err := versions.Read(ctx, stable.Records)
@@ -134,12 +134,12 @@ func (a *Applier) applyAddons(ctx context.Context, client *kube.Client) {
 	defer a.Recorder.Resolve(reasons.AddonFailed)
 	reconciler := New(client, a.Logger)
 	for failures := 0; ; {
-		stable, changed, doubt := a.Stable.Get()
+		stable, changed, stale := a.Stable.Get()
 		if stable == nil {
 			return
 		}
 
-		report, err := reconciler.Round(ctx, a.wanted(ctx, stable, doubt))
+		report, err := reconciler.Round(ctx, a.wanted(ctx, stable, stale))
 		if ctx.Err() != nil {
 			return
 		}
@@ -214,11 +214,11 @@ func (a *Applier) sourceOf(n *node.Node) source {
 }
 
 // published returns the add-ons of the stable publication. A store without a manifest has none, so it is listed each time.
-func (a *Applier) published(ctx context.Context, from source, doubt error) Wanted {
+func (a *Applier) published(ctx context.Context, from source, stale error) Wanted {
 	ctx, cancel := context.WithTimeout(ctx, from.timeout)
 	defer cancel()
 
-	store, err := from.objects, doubt
+	store, err := from.objects, stale
 	if err == nil && store.State().Unverified {
 		store, err = from.list(ctx)
 	}

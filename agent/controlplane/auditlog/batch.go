@@ -18,10 +18,10 @@ type batch struct {
 	first, last time.Time
 	more        bool // the log has further lines
 
-	damaged bool      // records may be missing among the lines
-	doubt   time.Time // records may be missing until one that is newer than this
-	torn    bool      // something follows the file's last line
-	unsure  bool      // there are no lines, but that does not prove that the API server is idle
+	damaged   bool      // records may be missing among the lines
+	lostUntil time.Time // records may be missing until one that is newer than this
+	torn      bool      // something follows the file's last line
+	unsure    bool      // there are no lines, but that does not prove that the API server is idle
 }
 
 // read takes lines from up to length bytes.

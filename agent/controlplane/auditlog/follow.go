@@ -72,7 +72,7 @@ func (all logFiles) next(at position, now time.Time) (batch, error) {
 	case all[i].replaces(at):
 		at.Inode = all[i].inode
 		b, err := all[i:].follow(at, now)
-		b.doubt = now
+		b.lostUntil = now
 		return b, err
 	}
 	return all[i:].follow(at, now)
@@ -116,20 +116,20 @@ func (all logFiles) resume(at position, now time.Time) (batch, error) {
 			return !found
 		})
 		if err != nil || !found && f.isCurrent() {
-			return batch{from: from, doubt: now}, err
+			return batch{from: from, lostUntil: now}, err
 		}
 		if !found {
 			continue
 		}
 
 		b, err := f.read(from, toEnd)
-		b.doubt, b.more = now, true
+		b.lostUntil, b.more = now, true
 		if !f.isCurrent() && !f.isCopy() { // the API server has written all the rest of it
-			b.doubt = cmp.Or(at.Newest, now)
+			b.lostUntil = cmp.Or(at.Newest, now)
 		}
 		return b, err
 	}
-	return batch{from: at, doubt: now}, nil
+	return batch{from: at, lostUntil: now}, nil
 }
 
 // begun returns the time of the file's first line, which is zero unless that is a record, and whether it has a line.

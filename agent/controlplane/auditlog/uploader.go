@@ -57,8 +57,8 @@ type state struct {
 	Segment Segment  `json:"segment"`
 	From    position `json:"from"`
 	Length  int64    `json:"length"`
-	// Doubt is set after a break. All segments are marked as Lost until the log has a record that is newer than this.
-	Doubt time.Time `json:"doubt,omitzero"`
+	// LostUntil is set after a break. All segments are marked as Lost until the log has a record that is newer than this.
+	LostUntil time.Time `json:"doubt,omitzero"`
 }
 
 // end returns the position after the segment's lines.
@@ -68,10 +68,10 @@ func (s state) end() position {
 	return at
 }
 
-// doubt extends the Doubt to a time.
-func (s *state) doubt(until time.Time) {
-	if until.After(s.Doubt) {
-		s.Doubt = until
+// markLost extends LostUntil to a time.
+func (s *state) markLost(until time.Time) {
+	if until.After(s.LostUntil) {
+		s.LostUntil = until
 	}
 }
 
@@ -139,7 +139,7 @@ func (u *Uploader) catchUp(ctx context.Context, ending bool) error {
 	for more := true; err == nil && more; {
 		more, err = u.cut(ctx, files, ending)
 	}
-	u.astray = !u.last.Doubt.IsZero() && files.isAstray(u.last.From)
+	u.astray = !u.last.LostUntil.IsZero() && files.isAstray(u.last.From)
 	return err
 }
 
@@ -181,13 +181,13 @@ func (u *Uploader) cut(ctx context.Context, files logFiles, ending bool) (more b
 		return false, nil
 	}
 
-	next := state{From: b.from, Length: b.length, Doubt: u.last.Doubt, Segment: Segment{First: cmp.Or(b.first, now), Last: cmp.Or(b.last, now),
-		Lost: b.damaged || !u.last.Doubt.IsZero(), End: ending && !b.more}}
-	if b.last.After(next.Doubt) {
-		next.Doubt = time.Time{}
+	next := state{From: b.from, Length: b.length, LostUntil: u.last.LostUntil, Segment: Segment{First: cmp.Or(b.first, now), Last: cmp.Or(b.last, now),
+		Lost: b.damaged || !u.last.LostUntil.IsZero(), End: ending && !b.more}}
+	if b.last.After(next.LostUntil) {
+		next.LostUntil = time.Time{}
 	}
 	if b.damaged { // perhaps after its last record
-		next.doubt(slices.MinFunc([]time.Time{next.Segment.Last, now}, time.Time.Compare))
+		next.markLost(slices.MinFunc([]time.Time{next.Segment.Last, now}, time.Time.Compare))
 	}
 
 	if next.Segment.Lost {
@@ -198,9 +198,9 @@ func (u *Uploader) cut(ctx context.Context, files logFiles, ending bool) (more b
 	return b.more, u.send(ctx, next, b.lines)
 }
 
-// weigh adds what a batch shows to the Doubt, and reports whether a segment is due.
+// weigh adds what a batch shows to LostUntil, and reports whether a segment is due.
 func (u *Uploader) weigh(b batch, now time.Time, ending bool) (due bool) {
-	was, wasSure := u.last.Segment, u.last.Doubt.IsZero()
+	was, wasSure := u.last.Segment, u.last.LostUntil.IsZero()
 	silence, unsure := now.Sub(was.Last).Abs(), b.unsure
 	idle := silence >= IdleInterval
 	if b.from.Digest == "" {
@@ -210,11 +210,11 @@ func (u *Uploader) weigh(b batch, now time.Time, ending bool) (due bool) {
 
 	emptyDue := !was.End && (ending || idle)
 	if u.crashed || emptyDue && unsure {
-		u.last.doubt(now)
+		u.last.markLost(now)
 	}
-	u.last.doubt(b.doubt)
+	u.last.markLost(b.lostUntil)
 	u.crashed = false
-	return b.length > 0 || emptyDue || wasSure && !u.last.Doubt.IsZero()
+	return b.length > 0 || emptyDue || wasSure && !u.last.LostUntil.IsZero()
 }
 
 // bridge ends each hour of a gap with an empty segment, because a search lists only its own hours.
@@ -225,7 +225,7 @@ func (u *Uploader) bridge(ctx context.Context, until time.Time) error {
 		if !end.Before(until) {
 			break
 		}
-		empty := state{Segment: Segment{First: end, Last: end, Lost: true}, From: u.last.end(), Doubt: u.last.Doubt}
+		empty := state{Segment: Segment{First: end, Last: end, Lost: true}, From: u.last.end(), LostUntil: u.last.LostUntil}
 		if err := u.send(ctx, empty, nil); err != nil {
 			return err
 		}

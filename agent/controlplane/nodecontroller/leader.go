@@ -31,10 +31,10 @@ type Observing func(ctx context.Context, client *kube.Client, nodes map[string]*
 
 // Signals connect the Controller to the agent's other services.
 type Signals struct {
-	Replace Replacing // may be nil
-	Observe Observing
-	Titles  *latest.Value[map[string]grant.Title] // the Controller sets them
-	Memory  *etcd.Memory                          // how long instances have been missing
+	Replace      Replacing // may be nil
+	Observe      Observing
+	Entitlements *latest.Value[map[string]grant.Entitlement] // the Controller sets them
+	Memory       *etcd.Memory                                // how long instances have been missing
 }
 
 // Lead runs the Controller, and the function also, whenever this master is the leader, until ctx ends.
@@ -45,7 +45,7 @@ func Lead(ctx context.Context, b *node.Base, cloud node.Cloud, api node.API, s S
 	for {
 		client, err := b.Client(api, kube.AdminConfig)
 		if err == nil {
-			c := &Controller{Client: client, Silent: silentInstances(b), Replace: s.Replace, Observe: s.Observe, Titles: s.Titles, Logger: b.Logger, EC2: &EC2{
+			c := &Controller{Client: client, Silent: silentInstances(b), Replace: s.Replace, Observe: s.Observe, Entitlements: s.Entitlements, Logger: b.Logger, EC2: &EC2{
 				Self: cloud.Instance.ID, Region: cloud.Instance.Region, Memory: s.Memory,
 				Describe: func(ctx context.Context, input *ec2.DescribeInstancesInput, options ...func(*ec2.Options)) (*ec2.DescribeInstancesOutput, error) {
 					ctx, cancel := context.WithTimeout(ctx, ec2RequestTimeout)

@@ -36,7 +36,7 @@ const (
 	sweepInterval = 10 * time.Minute
 )
 
-// Controller manages the Nodes. All fields but Replace, Observe and Titles are required.
+// Controller manages the Nodes. All fields but Replace, Observe and Entitlements are required.
 type Controller struct {
 	Client *kube.Client
 	EC2    *EC2
@@ -45,8 +45,8 @@ type Controller struct {
 	Logger  *slog.Logger
 	Replace Replacing
 	Observe Observing
-	// Titles gets what each instance has a right to, and nil when the Controller stops.
-	Titles *latest.Value[map[string]grant.Title]
+	// Entitlements gets what each instance has a right to, and nil when the Controller stops.
+	Entitlements *latest.Value[map[string]grant.Entitlement]
 
 	cloud   cloud
 	queries map[string]*instanceQuery
@@ -72,7 +72,7 @@ func (c *Controller) Run(ctx context.Context) {
 	_, changed, _ := nodes.Get()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	defer c.publishTitles(nil)
+	defer c.publishEntitlements(nil)
 	wg.Go(func() {
 		kube.FollowAll(ctx, c.Client, kube.Nodes, c.Logger, func(all map[string]*corev1.Node, err error) {
 			if err == nil { // stale Nodes are safe: a change applies only to the version that it was decided for
@@ -108,7 +108,7 @@ func (c *Controller) Run(ctx context.Context) {
 // reconcile makes one pass over all Nodes.
 func (c *Controller) reconcile(ctx context.Context, nodes map[string]*corev1.Node) {
 	c.refreshInstances(ctx, nodes)
-	c.publishTitles(c.titles(nodes))
+	c.publishEntitlements(c.entitlements(nodes))
 	initialiser := c.cloud.state(ctx, c.Client, slices.ContainsFunc(slices.Collect(maps.Values(nodes)), uninitialised))
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		seen := Seen{Node: nodes[name], Cloud: initialiser, Now: time.Now()}

@@ -31,12 +31,12 @@ const (
 
 // Signals connect discovery to the agent's other services.
 type Signals struct {
-	Want     func() *plan.Plan                     // the plan by which this node's components are checked; the set of components never changes
-	Claim    *latest.Value[peer.Claim]             // the pod networks to advertise
-	Revision *latest.Value[uint32]                 // the revision of the roll-out record to advertise
-	Titles   *latest.Value[map[string]grant.Title] // what this master may sign, by instance
-	Evidence *latest.Value[grant.Evidence]         // Run sets it before Others
-	Memory   *etcd.Memory                          // Run tells it which agents are alive
+	Want         func() *plan.Plan                           // the plan by which this node's components are checked; the set of components never changes
+	Claim        *latest.Value[peer.Claim]                   // the pod networks to advertise
+	Revision     *latest.Value[uint32]                       // the revision of the roll-out record to advertise
+	Entitlements *latest.Value[map[string]grant.Entitlement] // what this master may sign, by instance
+	Evidence     *latest.Value[grant.Evidence]               // Run sets it before Others
+	Memory       *etcd.Memory                                // Run tells it which agents are alive
 }
 
 // finder finds the other nodes, and updates what depends on them.

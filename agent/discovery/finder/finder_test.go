@@ -176,6 +176,6 @@ func TestHostOf(t *testing.T) {
 }
 
 func newSignals() Signals {
-	return Signals{Claim: latest.New[peer.Claim](), Revision: latest.New[uint32](), Titles: latest.New[map[string]grant.Title](),
+	return Signals{Claim: latest.New[peer.Claim](), Revision: latest.New[uint32](), Entitlements: latest.New[map[string]grant.Entitlement](),
 		Evidence: latest.New[grant.Evidence](), Memory: new(etcd.Memory)}
 }

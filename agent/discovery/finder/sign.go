@@ -15,16 +15,16 @@ func (f *finder) signs() bool {
 	return f.settings.Authority.Key != "" && f.own.API != ""
 }
 
-// signLoop issues the grants that are due, whenever the titles, the peers or the plan's files have changed, until ctx ends.
+// signLoop issues the grants that are due, whenever the entitlements, the peers or the plan's files have changed, until ctx ends.
 func (f *finder) signLoop(ctx context.Context) {
 	for logged := ""; ; {
-		titles, retitled, _ := f.Titles.Get()
+		entitlements, entitlementsChanged, _ := f.Entitlements.Get()
 		_, published, _ := f.Others.Get()
 		_, applied, _ := f.Applied.Get()
 
 		v := f.look()
 		own := grant.Grant{Kind: grant.Server, Instance: f.own.Instance, Addresses: f.own.Addresses, APIPort: f.own.APIPort, Etcd: f.own.Etcd != ""}
-		err := f.issue(append(v.evidence.Due(titles, v.claims), own))
+		err := f.issue(append(v.evidence.Due(entitlements, v.claims), own))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && err.Error() != logged { // the key is missing early in the first boot
 			logged = err.Error()
 			f.Logger.Warn("cannot sign grants", "error", err)
@@ -33,7 +33,7 @@ func (f *finder) signLoop(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-retitled:
+		case <-entitlementsChanged:
 		case <-published:
 		case <-applied:
 		}

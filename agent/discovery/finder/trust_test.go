@@ -32,18 +32,18 @@ import (
 // cluster runs finders and bare gossip members on a simulated network. Node n is i-n at 10.0.0.n, and its pods are in 10.244.n.0/24.
 type cluster struct {
 	*testing.T
-	network   *gossiptest.Network
-	keys      gossip.Keyring
-	authority *pki.Authority
-	records   store.Store
-	titles    map[string]grant.Title
-	stops     map[int]func()
+	network      *gossiptest.Network
+	keys         gossip.Keyring
+	authority    *pki.Authority
+	records      store.Store
+	entitlements map[string]grant.Entitlement
+	stops        map[int]func()
 }
 
 func inCluster(t *testing.T, story func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{T: t, network: &gossiptest.Network{Latency: time.Millisecond}, keys: gossip.NewKeyring(time.Now()),
-			records: store.NewDir(t.TempDir()), titles: map[string]grant.Title{}, stops: map[int]func(){}}
+			records: store.NewDir(t.TempDir()), entitlements: map[string]grant.Entitlement{}, stops: map[int]func(){}}
 		var err error
 		c.authority, err = pki.New(pki.Kubernetes, "ECDSA-P256", time.Hour, time.Now())
 		c.check(err)
@@ -81,7 +81,7 @@ func honest(n int) peer.Peer {
 
 // join starts gossip for node n, and the loops beside it. The node gets a Node, and a seed if it is a master.
 func (c *cluster) join(n int, says peer.Peer, ledger gossip.Ledger, loops func(*gossip.Gossip) []func(context.Context)) {
-	c.titles[says.Instance] = grant.Title{Registered: time.Now(), Addresses: honest(n).Addresses, Pods: podsOf(n)}
+	c.entitlements[says.Instance] = grant.Entitlement{Registered: time.Now(), Addresses: honest(n).Addresses, Pods: podsOf(n)}
 	if n <= 3 {
 		c.check(discovery.Announce(c.Context(), c.records, discovery.Seed{Instance: says.Instance, Addresses: says.Addresses}))
 	}
@@ -147,7 +147,7 @@ func (c *cluster) agent(n int, root string) *finder {
 
 // lead makes a master see all Nodes so far, and gives gossip a few seconds.
 func (c *cluster) lead(master *finder) {
-	master.Titles.Set(maps.Clone(c.titles), nil)
+	master.Entitlements.Set(maps.Clone(c.entitlements), nil)
 	time.Sleep(5 * time.Second)
 }
 
@@ -230,8 +230,8 @@ func TestMissedGrantsAreFetched(t *testing.T) {
 			c.member(n, honest(n))
 			c.lead(master)
 			time.Sleep(5 * time.Second)
-			if granted := granted(minion); len(granted) != len(c.titles) {
-				c.Fatalf("10 s after i-%d came, the minion knows %d networks of %d", n, len(granted), len(c.titles))
+			if granted := granted(minion); len(granted) != len(c.entitlements) {
+				c.Fatalf("10 s after i-%d came, the minion knows %d networks of %d", n, len(granted), len(c.entitlements))
 			}
 		}
 	})

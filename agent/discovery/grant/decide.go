@@ -11,8 +11,8 @@ import (
 	"rekindle/agent/node/peer"
 )
 
-// Title is what an instance has a right to, according to EC2 and its Node. The leading master collects the titles.
-type Title struct {
+// Entitlement is what an instance has a right to, according to EC2 and its Node. The leading master collects the entitlements.
+type Entitlement struct {
 	Terminated bool
 	Registered time.Time      // when its Node was created
 	Addresses  []netip.Addr   // that the Node names and EC2 confirms, best first
@@ -20,12 +20,12 @@ type Title struct {
 	Prefixes   []netip.Prefix // of its interfaces
 }
 
-// Due returns the grants that a master should have issued. titles are by instance, and nil on a master that does not lead. claims are the
+// Due returns the grants that a master should have issued. entitlements are by instance, and nil on a master that does not lead. claims are the
 // peers as gossip reports them, this node among them.
 //
-// An instance gets the networks that it has a title to, once it has claimed them: a node with another CNI plugin has podCIDRs too. Anybody
+// An instance gets the networks that it is entitled to, once it has claimed them: a node with another CNI plugin has podCIDRs too. Anybody
 // can forge a claim, so none ever takes a network away.
-func (e Evidence) Due(titles map[string]Title, claims []peer.Status) (due []Grant) {
+func (e Evidence) Due(entitlements map[string]Entitlement, claims []peer.Status) (due []Grant) {
 	claimed := map[string][]netip.Prefix{}
 	for _, g := range e.Grants {
 		if !g.Revoked {
@@ -37,19 +37,19 @@ func (e Evidence) Due(titles map[string]Title, claims []peer.Status) (due []Gran
 	}
 
 	var owners discovery.Owners
-	for _, instance := range oldestFirst(titles) { // a Node cannot take a network from one that was there before
-		title := titles[instance]
-		if title.Terminated || len(title.Addresses) == 0 {
+	for _, instance := range oldestFirst(entitlements) { // a Node cannot take a network from one that was there before
+		entitlement := entitlements[instance]
+		if entitlement.Terminated || len(entitlement.Addresses) == 0 {
 			continue
 		}
 
-		g := Grant{Kind: Network, Instance: instance, Addresses: title.Addresses}
-		for _, network := range title.Pods {
+		g := Grant{Kind: Network, Instance: instance, Addresses: entitlement.Addresses}
+		for _, network := range entitlement.Pods {
 			if e.forPods(network) && owners.Take(instance, network) == "" && slices.Contains(claimed[instance], network) {
 				g.Pods = append(g.Pods, network)
 			}
 		}
-		for _, network := range title.Prefixes {
+		for _, network := range entitlement.Prefixes {
 			if slices.Contains(claimed[instance], network) {
 				g.Prefixes = append(g.Prefixes, network)
 			}
@@ -59,12 +59,12 @@ func (e Evidence) Due(titles map[string]Title, claims []peer.Status) (due []Gran
 		}
 	}
 
-	return slices.Concat(due, e.etcdNodes(claims, titles != nil), e.Revocations(func(instance string) bool { return titles[instance].Terminated }))
+	return slices.Concat(due, e.etcdNodes(claims, entitlements != nil), e.Revocations(func(instance string) bool { return entitlements[instance].Terminated }))
 }
 
-func oldestFirst(titles map[string]Title) []string {
-	return slices.SortedFunc(maps.Keys(titles), func(a, b string) int {
-		return cmp.Or(titles[a].Registered.Compare(titles[b].Registered), cmp.Compare(a, b))
+func oldestFirst(entitlements map[string]Entitlement) []string {
+	return slices.SortedFunc(maps.Keys(entitlements), func(a, b string) int {
+		return cmp.Or(entitlements[a].Registered.Compare(entitlements[b].Registered), cmp.Compare(a, b))
 	})
 }
 

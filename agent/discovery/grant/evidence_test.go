@@ -135,57 +135,57 @@ func TestSignedClusterTakesOnlyGrantedNetworks(t *testing.T) {
 }
 
 func TestDue(t *testing.T) {
-	title := func(n int, pods ...string) Title {
-		return Title{Registered: now.Add(time.Duration(n) * time.Minute), Addresses: at(n), Pods: cidrs(pods...)}
+	entitlement := func(n int, pods ...string) Entitlement {
+		return Entitlement{Registered: now.Add(time.Duration(n) * time.Minute), Addresses: at(n), Pods: cidrs(pods...)}
 	}
-	withPrefix := title(2, "10.244.2.0/24")
+	withPrefix := entitlement(2, "10.244.2.0/24")
 	withPrefix.Prefixes = cidrs("10.0.3.16/28")
 
 	for name, test := range map[string]struct {
-		held   []Grant
-		titles map[string]Title
-		claims []peer.Status
-		want   []Grant
+		held         []Grant
+		entitlements map[string]Entitlement
+		claims       []peer.Status
+		want         []Grant
 	}{
 		"its own network": {
-			titles: map[string]Title{"i-2": title(2, "10.244.2.0/24")},
-			claims: []peer.Status{claim(2, "10.244.2.0/24", "10.244.3.0/24")},
-			want:   []Grant{owner(2, "10.244.2.0/24")},
+			entitlements: map[string]Entitlement{"i-2": entitlement(2, "10.244.2.0/24")},
+			claims:       []peer.Status{claim(2, "10.244.2.0/24", "10.244.3.0/24")},
+			want:         []Grant{owner(2, "10.244.2.0/24")},
 		},
 		"a node with another plugin claims nothing": {
-			titles: map[string]Title{"i-2": title(2, "10.244.2.0/24")},
-			claims: []peer.Status{claim(2)},
+			entitlements: map[string]Entitlement{"i-2": entitlement(2, "10.244.2.0/24")},
+			claims:       []peer.Status{claim(2)},
 		},
 		"a forged claim takes nothing away": {
-			held:   []Grant{owner(2, "10.244.2.0/24")},
-			titles: map[string]Title{"i-2": title(2, "10.244.2.0/24")},
-			claims: []peer.Status{claim(2)},
-			want:   []Grant{owner(2, "10.244.2.0/24")},
+			held:         []Grant{owner(2, "10.244.2.0/24")},
+			entitlements: map[string]Entitlement{"i-2": entitlement(2, "10.244.2.0/24")},
+			claims:       []peer.Status{claim(2)},
+			want:         []Grant{owner(2, "10.244.2.0/24")},
 		},
 		"a prefix": {
-			titles: map[string]Title{"i-2": withPrefix},
-			claims: []peer.Status{claim(2, "10.0.3.16/28", "10.0.3.32/28")},
-			want:   []Grant{{Kind: Network, Instance: "i-2", Addresses: at(2), Prefixes: cidrs("10.0.3.16/28")}},
+			entitlements: map[string]Entitlement{"i-2": withPrefix},
+			claims:       []peer.Status{claim(2, "10.0.3.16/28", "10.0.3.32/28")},
+			want:         []Grant{{Kind: Network, Instance: "i-2", Addresses: at(2), Prefixes: cidrs("10.0.3.16/28")}},
 		},
 		"a Node that was registered with a part of another's network": {
-			titles: map[string]Title{"i-2": title(2, "10.244.2.0/24"), "i-9": title(9, "10.244.2.128/25")},
-			claims: []peer.Status{claim(9, "10.244.2.128/25")},
+			entitlements: map[string]Entitlement{"i-2": entitlement(2, "10.244.2.0/24"), "i-9": entitlement(9, "10.244.2.128/25")},
+			claims:       []peer.Status{claim(9, "10.244.2.128/25")},
 		},
 		"a Node that was registered with a subnet": {
-			titles: map[string]Title{"i-9": title(9, "10.0.1.0/24")},
-			claims: []peer.Status{claim(9, "10.0.1.0/24")},
+			entitlements: map[string]Entitlement{"i-9": entitlement(9, "10.0.1.0/24")},
+			claims:       []peer.Status{claim(9, "10.0.1.0/24")},
 		},
 		"terminated": {
-			held:   []Grant{master(2), owner(2, "10.244.2.0/24"), owner(3, "10.244.3.0/24")},
-			titles: map[string]Title{"i-2": {Terminated: true}},
-			want:   []Grant{revoked(master(2)), revoked(owner(2))},
+			held:         []Grant{master(2), owner(2, "10.244.2.0/24"), owner(3, "10.244.3.0/24")},
+			entitlements: map[string]Entitlement{"i-2": {Terminated: true}},
+			want:         []Grant{revoked(master(2)), revoked(owner(2))},
 		},
 		"a master that does not lead": {
 			held:   []Grant{owner(2, "10.244.2.0/24")},
 			claims: []peer.Status{claim(2, "10.244.2.0/24"), claim(3, "10.244.3.0/24")},
 		},
 	} {
-		if diff := cmp.Diff(test.want, evidence(test.held...).Due(test.titles, test.claims), byValue); diff != "" {
+		if diff := cmp.Diff(test.want, evidence(test.held...).Due(test.entitlements, test.claims), byValue); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

@@ -9,9 +9,6 @@ import (
 	"rekindle/agent/node/peer"
 )
 
-// recordTTL is how long, in seconds, a resolver may keep returning a dead master. A shorter TTL costs more DNS queries.
-const recordTTL = 10
-
 // key identifies a record set.
 type key struct{ name, kind string }
 

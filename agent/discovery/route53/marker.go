@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// markerTTL is in seconds. Nobody resolves markers.
-const markerTTL = 300
-
 var markerText = regexp.MustCompile(`^"rekindle cluster=([^\s"]+) v=([0-9]{1,9}) serial=(0|[1-9][0-9]{0,17})"$`)
 
 // markerName returns the name of a record set's marker. Each type has its own, so owning an A record does not imply owning the AAAA record.

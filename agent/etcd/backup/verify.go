@@ -23,8 +23,8 @@ const (
 	chunkLimit = 2 * time.Minute        // for one attempt
 )
 
-// Report is what Verify found.
-type Report struct {
+// Verification is what Verify found.
+type Verification struct {
 	Reaches  int64        // the revision that a restore would reach
 	Deltas   int          // number of deltas checked
 	Stranded []DeltaEntry // deltas that cannot be replayed because of an earlier gap
@@ -36,8 +36,8 @@ type Report struct {
 //
 // Verify returns ErrDamaged, with details in the report, if another backup must be used, and store.ErrAbsent if the backup is gone. After
 // any other error the backup's state is unknown.
-func Verify(ctx context.Context, blobs store.Blobs, entry Entry, delta func(context.Context, DeltaEntry) error) (Report, error) {
-	report := Report{Reaches: entry.Reaches()}
+func Verify(ctx context.Context, blobs store.Blobs, entry Entry, delta func(context.Context, DeltaEntry) error) (Verification, error) {
+	report := Verification{Reaches: entry.Reaches()}
 	manifest, err := ReadManifest(ctx, blobs, entry)
 	if err != nil {
 		return report, err
@@ -67,7 +67,7 @@ func summary(damaged []string) error {
 	return damage{errors.New(strings.Join(damaged, "; "))}
 }
 
-func (r *Report) deltas(ctx context.Context, entry Entry, check func(context.Context, DeltaEntry) error) error {
+func (r *Verification) deltas(ctx context.Context, entry Entry, check func(context.Context, DeltaEntry) error) error {
 	reached := entry.Revision
 	for _, d := range entry.Deltas {
 		if d.Base > reached {

@@ -46,7 +46,7 @@ type Maintainer struct {
 
 	tuning  tuning
 	history pastTerms
-	ending  keeper                          // of MakeUp
+	ending  standInState                    // of MakeUp
 	free    func(dir string) (int64, error) // nil: query the file system
 }
 

@@ -36,8 +36,8 @@ const (
 	backupRate = 16 << 20
 )
 
-// keeper is what a node remembers between two comparisons with the store.
-type keeper struct {
+// standInState is what a node remembers between two comparisons with the store.
+type standInState struct {
 	newest   backup.Entry // the backup that reached furthest, without its deltas
 	reaches  int64        // how far, at least
 	gapSince time.Time    // when this node first found that only a full backup can help; zero: there is no gap
@@ -47,7 +47,7 @@ type keeper struct {
 // standIn makes up for the writes that the leader's node does not store, until ctx ends. With the default settings it notices after 10
 // to 30 s, and then stores every 10 s.
 func (c *Maintainer) standIn(ctx context.Context) {
-	var k keeper
+	var state standInState
 	patience := 2*c.Config.Deltas + c.tuning.late
 	for rest := patience; !c.Config.Disabled && sleep.About(ctx, rest) == nil; {
 		rest = patience
@@ -60,7 +60,7 @@ func (c *Maintainer) standIn(ctx context.Context) {
 				return err
 			}
 
-			behind, err := k.makeUp(ctx, l, revision, l.headStart)
+			behind, err := state.makeUp(ctx, l, revision, l.headStart)
 			if behind || err != nil {
 				rest = 0
 			}
@@ -110,46 +110,46 @@ func (c *Maintainer) list(ctx context.Context) ([]backup.Entry, error) {
 }
 
 // makeUp compares a revision with the store's, and reports whether the store was behind.
-func (k *keeper) makeUp(ctx context.Context, l *local, revision int64, headStart func(context.Context) time.Duration) (bool, error) {
-	bases, err := k.behind(ctx, l, revision)
+func (state *standInState) makeUp(ctx context.Context, l *local, revision int64, headStart func(context.Context) time.Duration) (bool, error) {
+	bases, err := state.behind(ctx, l, revision)
 	if err != nil {
 		return false, err
 	}
-	if k.reaches >= revision {
-		k.gapSince = time.Time{}
+	if state.reaches >= revision {
+		state.gapSince = time.Time{}
 		return false, nil
 	}
 
-	l.Logger.Warn("the store lacks writes, so this node stores them", "etcd", l.Member.Name, "stored", k.reaches, "revision", revision)
+	l.Logger.Warn("the store lacks writes, so this node stores them", "etcd", l.Member.Name, "stored", state.reaches, "revision", revision)
 	err = l.addDeltas(ctx, bases, revision)
 	if errors.Is(err, delta.ErrGap) {
-		k.gapSince = cmp.Or(k.gapSince, time.Now())
-		if k.early.Due(time.Now()) && time.Since(k.gapSince) >= headStart(ctx) {
-			l.throttle(&k.early)
+		state.gapSince = cmp.Or(state.gapSince, time.Now())
+		if state.early.Due(time.Now()) && time.Since(state.gapSince) >= headStart(ctx) {
+			l.throttle(&state.early)
 			err = l.backUp(ctx, false)
 		}
 	}
 	if err != nil {
 		return true, fmt.Errorf("%w: %w", err, ErrBehind)
 	}
-	k.gapSince = time.Time{}
+	state.gapSince = time.Time{}
 	return true, nil
 }
 
 // behind updates how far the store reaches. If that is less than revision, it returns the backups that deltas could be added to. The
 // latest comes first, because a restore then replays the fewest.
-func (k *keeper) behind(ctx context.Context, l *local, revision int64) (bases []backup.Entry, err error) {
-	if k.newest.Generation != l.record.Generation {
-		k.newest, k.reaches = backup.Entry{}, 0
+func (state *standInState) behind(ctx context.Context, l *local, revision int64) (bases []backup.Entry, err error) {
+	if state.newest.Generation != l.record.Generation {
+		state.newest, state.reaches = backup.Entry{}, 0
 	}
-	if k.reaches > 0 && k.reaches < revision {
+	if state.reaches > 0 && state.reaches < revision {
 		limited, cancel := context.WithTimeout(ctx, listLimit)
 		defer cancel()
-		if k.reaches, err = backup.Follow(limited, l.Store, k.newest, k.reaches, revision); err != nil {
+		if state.reaches, err = backup.Follow(limited, l.Store, state.newest, state.reaches, revision); err != nil {
 			return nil, err
 		}
 	}
-	if k.reaches >= revision {
+	if state.reaches >= revision {
 		return nil, nil
 	}
 
@@ -159,8 +159,8 @@ func (k *keeper) behind(ctx context.Context, l *local, revision int64) (bases []
 		return nil, err
 	}
 	newest := *backup.Newest(entries, l.record.Generation)
-	k.newest, k.reaches = newest, newest.Reaches()
-	k.newest.Deltas = nil
+	state.newest, state.reaches = newest, newest.Reaches()
+	state.newest.Deltas = nil
 	return slices.CompactFunc([]backup.Entry{*latest, newest}, func(a, b backup.Entry) bool { return a.ID == b.ID }), nil
 }
 

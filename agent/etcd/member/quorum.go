@@ -55,10 +55,10 @@ func (m Local) RecheckQuorum(ctx context.Context) error {
 func (m Local) checkQuorum(
 	ctx context.Context, lineage func(cluster string) (*etcd.Lineage, error), whoLeaves func() (departures, error),
 ) error {
-	var doubt error
+	var unsure error
 	for _, member := range m.settings.Members {
 		if etcd.Healthy(ctx, member) != nil {
-			doubt = etcd.ErrSeemsDown
+			unsure = etcd.ErrSeemsDown
 			continue
 		}
 		record, err := lineage(member.Name)
@@ -76,12 +76,12 @@ func (m Local) checkQuorum(
 		countHealthy := func(others []peers.Endpoint) (int, error) { return m.healthyMembers(ctx, member, others) }
 		switch err := checkSpare(record, m.cloud.Instance.ID, leaving, countHealthy); {
 		case errors.Is(err, etcd.ErrSeemsDown):
-			doubt = err
+			unsure = err
 		case err != nil:
 			return fmt.Errorf("etcd %s: %w", member.Name, err)
 		}
 	}
-	return doubt
+	return unsure
 }
 
 // checkSpare returns an error if a cluster cannot spare the member on one instance. Members that leave do not count as healthy.

@@ -58,11 +58,11 @@ func (m *machine) serve(d time.Duration) {
 	m.touch(statusPath)
 	ctx, cancel := context.WithTimeout(m.Context(), d)
 	defer cancel()
-	m.voucher().Run(ctx)
+	m.renewer().Run(ctx)
 	m.touch(walPath)
 }
 
-func (m *machine) voucher() *Renewer {
+func (m *machine) renewer() *Renewer {
 	return &Renewer{Host: host.New(m.root), Logger: slog.New(slog.DiscardHandler), Members: []Member{{DataDir: "/data", Lasts: m.lasts}},
 		Status: func() *status.Status {
 			if !m.stalls {
@@ -218,7 +218,7 @@ func TestStandbyEndsTheConsent(t *testing.T) {
 				ctx, cancel := context.WithDeadline(m.Context(), standby.Add(renewEvery+2*lookEvery))
 				defer cancel()
 
-				v := m.voucher()
+				v := m.renewer()
 				v.CheckGroup = func(context.Context) error {
 					if time.Now().Before(standby) {
 						m.stalls, m.status.Etcd[0].Delta = stopsEtcd, nil

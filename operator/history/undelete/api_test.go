@@ -112,7 +112,7 @@ func (a *api) plan(skip ...objects.Ref) Plan {
 
 // apply returns what Apply has reported as not returning, one object a line.
 func (a *api) apply(plan Plan) (partial string, err error) {
-	err = a.cluster().Apply(a.t.Context(), plan, Report{
+	err = a.cluster().Apply(a.t.Context(), plan, Progress{
 		Done:    func(Step) {},
 		Note:    func(Step, string) {},
 		Waits:   func(string, time.Duration) {},

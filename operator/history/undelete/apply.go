@@ -28,8 +28,8 @@ const (
 	retryAfter   = time.Second / 2
 )
 
-// Report is told of Apply's progress, by one goroutine at a time.
-type Report struct {
+// Progress is told of Apply's progress, by one goroutine at a time.
+type Progress struct {
 	Done    func(Step)
 	Note    func(Step, string)   // something has turned out differently from the plan
 	Partial func(Step, string)   // the object lacks an owner that should have come
@@ -43,7 +43,7 @@ type applier struct {
 	plan Plan
 
 	mu      sync.Mutex
-	report  Report
+	report  Progress
 	written map[*Object]bool
 	missing map[*Object][]metav1.OwnerReference
 }
@@ -55,7 +55,7 @@ type failure struct {
 }
 
 // Apply carries out a plan. It stops after a stage in which a step has failed.
-func (c *Cluster) Apply(ctx context.Context, plan Plan, report Report) error {
+func (c *Cluster) Apply(ctx context.Context, plan Plan, report Progress) error {
 	a := &applier{Cluster: c, plan: plan, report: report, written: map[*Object]bool{}, missing: map[*Object][]metav1.OwnerReference{}}
 	for now := containers; now <= quotas; now++ {
 		if err := a.settle(ctx, plan.in(now), a.write); err != nil {

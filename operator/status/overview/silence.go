@@ -121,8 +121,8 @@ func (o *Overview) judgeAPI(r Records) (down bool) {
 	if why == "" || r.Partial {
 		return false
 	}
-	if doubt := o.whyItMayServe(r); doubt != "" {
-		o.Problems = slices.Insert(o.Problems, 0, doubt)
+	if why := o.whyItMayServe(r); why != "" {
+		o.Problems = slices.Insert(o.Problems, 0, why)
 		return false
 	}
 

@@ -17,8 +17,8 @@ import (
 	"rekindle/agent/join"
 )
 
-// A kubelet writes its own Node, so a title has only what EC2 confirms.
-func TestTitles(t *testing.T) {
+// A kubelet writes its own Node, so an entitlement has only what EC2 confirms.
+func TestEntitlements(t *testing.T) {
 	own, second, six := netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("10.0.0.19"), netip.MustParseAddr("fd00::9")
 	instance := func(id, state string, addresses ...netip.Addr) *instanceQuery {
 		return &instanceQuery{instance: Instance{Instance: join.Instance{ID: id, State: aws.InstanceState(state),
@@ -42,17 +42,17 @@ func TestTitles(t *testing.T) {
 	register("i-02", "i-02", 1, "10.244.2.0/24")
 	register("i-03", "i-03", 1, "10.244.3.0/24") // EC2 has not answered yet
 
-	want := map[string]grant.Title{
+	want := map[string]grant.Entitlement{
 		"i-09": {Registered: time.Unix(2, 0), Addresses: []netip.Addr{six, own}, Pods: []netip.Prefix{netip.MustParsePrefix("10.244.9.0/24")}},
 		"i-02": {Terminated: true},
 	}
-	if diff := cmp.Diff(want, c.titles(nodes), cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})); diff != "" {
+	if diff := cmp.Diff(want, c.entitlements(nodes), cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
 // An instance with an ended one's address keeps its Node Ready, and gets its pod network.
-func TestTitleOfAnInheritedNode(t *testing.T) {
+func TestEntitlementOfAnInheritedNode(t *testing.T) {
 	const name = "ip-10-0-0-9.cn-north-1.compute.internal"
 	node := newNode(name, true)
 	node.Spec.ProviderID, node.Spec.PodCIDRs = "aws:///cn-north-1a/i-01", []string{"10.244.9.0/24"}
@@ -76,8 +76,8 @@ func TestTitleOfAnInheritedNode(t *testing.T) {
 		}
 
 		c.refreshInstances(t.Context(), nodes)
-		if got := c.titles(nodes); !got["i-01"].Terminated || len(got["i-02"].Pods) != 1 || len(got["i-02"].Addresses) != 1 {
-			t.Errorf("the old instance is %q: got the titles %+v, want the network for i-02", state, got)
+		if got := c.entitlements(nodes); !got["i-01"].Terminated || len(got["i-02"].Pods) != 1 || len(got["i-02"].Addresses) != 1 {
+			t.Errorf("the old instance is %q: got the entitlements %+v, want the network for i-02", state, got)
 		}
 	}
 }

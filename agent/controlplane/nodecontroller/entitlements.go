@@ -13,34 +13,34 @@ import (
 	"rekindle/agent/discovery/grant"
 )
 
-// publishTitles passes the titles on if they have changed.
-func (c *Controller) publishTitles(titles map[string]grant.Title) {
-	if c.Titles == nil {
+// publishEntitlements passes the entitlements on if they have changed.
+func (c *Controller) publishEntitlements(entitlements map[string]grant.Entitlement) {
+	if c.Entitlements == nil {
 		return
 	}
-	if was, _, _ := c.Titles.Get(); !reflect.DeepEqual(was, titles) {
-		c.Titles.Set(titles, nil)
+	if was, _, _ := c.Entitlements.Get(); !reflect.DeepEqual(was, entitlements) {
+		c.Entitlements.Set(entitlements, nil)
 	}
 }
 
-// titles returns what each instance with a Node has a right to. An instance that EC2 has not described has no title yet.
-func (c *Controller) titles(nodes map[string]*corev1.Node) map[string]grant.Title {
-	titles := map[string]grant.Title{}
+// entitlements returns what each instance with a Node has a right to. An instance that EC2 has not described has no entitlement yet.
+func (c *Controller) entitlements(nodes map[string]*corev1.Node) map[string]grant.Entitlement {
+	entitlements := map[string]grant.Entitlement{}
 	for name, node := range nodes {
 		id := c.EC2.instance(node)
 		q := c.queries[id]
 		switch {
 		case q == nil:
 		case q.heir.ID != "" && q.heir.ID != id:
-			titles[id], titles[q.heir.ID] = grant.Title{Terminated: true}, titleOf(node, q.heir)
+			entitlements[id], entitlements[q.heir.ID] = grant.Entitlement{Terminated: true}, entitlementOf(node, q.heir)
 		case q.instance.State.Gone():
-			titles[id] = grant.Title{Terminated: true}
+			entitlements[id] = grant.Entitlement{Terminated: true}
 		case !slices.Contains(q.instance.Names, name): // a kubelet can claim any instance's provider ID
-		case supersedes(node, titles[id], id):
-			titles[id] = titleOf(node, q.instance)
+		case supersedes(node, entitlements[id], id):
+			entitlements[id] = entitlementOf(node, q.instance)
 		}
 	}
-	return titles
+	return entitlements
 }
 
 // findHeir looks for the instance that keeps a Node Ready whose own instance has ended. It has the same address, and so the same name, but
@@ -54,15 +54,15 @@ func (c *Controller) findHeir(ctx context.Context, q *instanceQuery) {
 	}
 }
 
-// supersedes reports whether a Node replaces the title that its instance has so far. An instance has two Nodes after its name has changed.
-func supersedes(node *corev1.Node, so grant.Title, id string) bool {
+// supersedes reports whether a Node replaces the entitlement that its instance has so far. An instance has two Nodes after its name has changed.
+func supersedes(node *corev1.Node, so grant.Entitlement, id string) bool {
 	created := node.CreationTimestamp.Time
 	return created.After(so.Registered) || created.Equal(so.Registered) && node.Name == id
 }
 
-// titleOf lets the Node choose among the instance's addresses, because it knows its IP families and their order.
-func titleOf(node *corev1.Node, i Instance) grant.Title {
-	t := grant.Title{Registered: node.CreationTimestamp.Time, Prefixes: i.Prefixes}
+// entitlementOf lets the Node choose among the instance's addresses, because it knows its IP families and their order.
+func entitlementOf(node *corev1.Node, i Instance) grant.Entitlement {
+	t := grant.Entitlement{Registered: node.CreationTimestamp.Time, Prefixes: i.Prefixes}
 	for _, a := range node.Status.Addresses {
 		address, err := netip.ParseAddr(a.Address)
 		if err != nil || a.Type != corev1.NodeInternalIP || !slices.Contains(i.Addresses, address) {
