@@ -88,7 +88,7 @@ type signals struct {
 	claim        *latest.Value[peer.Claim]                   // from the overlay to discovery
 	evidence     *latest.Value[grant.Evidence]               // from discovery to the overlay
 	entitlements *latest.Value[map[string]grant.Entitlement] // from the leading master's controller to discovery, by instance
-	leading      condemned.Leading                           // from that controller to the service for condemned machines
+	silentNodes  condemned.SilentNodes                       // from that controller to the service for condemned machines
 
 	nodeLost     chan struct{} // from the node watch to health: the Node has gone without a deletion, as in a restore of etcd
 	restartAsked atomic.Bool   // from lifecycle to the resync loop

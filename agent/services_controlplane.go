@@ -79,7 +79,7 @@ func (a *Agent) controllersService(n *node.Node) service.Service {
 // observeNodes implements nodecontroller.Observing.
 func (a *Agent) observeNodes(ctx context.Context, client *kube.Client, all map[string]*corev1.Node, instances map[string]nodecontroller.Identity) {
 	a.rollouts.Observe(ctx, client, all, instances)
-	a.signals.leading.Observe(ctx, all, instances)
+	a.signals.silentNodes.Observe(ctx, all, instances)
 
 	roles := map[string]string{}
 	for name, instance := range instances {

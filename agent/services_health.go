@@ -143,8 +143,8 @@ func (a *Agent) terminatorService(n *node.Node) service.Service {
 	}
 
 	cloud := n.Cloud()
-	e := &condemned.Ender{Base: a.Base, Settings: s, Self: cloud.Instance.ID, Clients: cloud.Clients, Store: cloud.Records,
-		Leading: &a.signals.leading, Answers: condemned.Answers}
+	e := &condemned.Terminator{Base: a.Base, Settings: s, Self: cloud.Instance.ID, Clients: cloud.Clients, Store: cloud.Records,
+		SilentNodes: &a.signals.silentNodes, Answers: condemned.Answers}
 	return service.Service{Settings: withCloud(n, s), Run: e.Run}
 }
 

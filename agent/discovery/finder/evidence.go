@@ -87,12 +87,12 @@ func (f *finder) refreshSeeds(ctx context.Context) ([]discovery.Seed, error) {
 	return seeds, err
 }
 
-// refreshListed reads the seeds, and those of the store's other lists that can settle the doubts.
-func (f *finder) refreshListed(ctx context.Context, doubts []grant.Doubt) error {
+// refreshListed reads the seeds, and those of the store's other lists that can settle the unconfirmed claims.
+func (f *finder) refreshListed(ctx context.Context, unconfirmed []grant.Unconfirmed) error {
 	ctx, cancel := context.WithTimeout(ctx, fallbackInterval/2)
 	defer cancel()
 	about := func(kind grant.Kind) bool {
-		return slices.ContainsFunc(doubts, func(d grant.Doubt) bool { return d.Kind == kind })
+		return slices.ContainsFunc(unconfirmed, func(d grant.Unconfirmed) bool { return d.Kind == kind })
 	}
 
 	_, err := f.refreshSeeds(ctx)

@@ -102,7 +102,7 @@ func hostLines(names map[string][]netip.Addr) []byte {
 func (f *finder) recordPeers(v view, names map[string][]netip.Addr) {
 	all, mode, now := v.peers, v.mode, time.Now().UTC()
 	peers := status.Peers{Written: now, Self: f.own.Instance, Peers: []status.Peer{}}
-	d := status.Discovery{Mode: mode, Names: []status.Name{}, Unconfirmed: doubted(v.doubts)}
+	d := status.Discovery{Mode: mode, Names: []status.Name{}, Unconfirmed: claimants(v.unconfirmed)}
 	for _, p := range all {
 		peers.Peers = append(peers.Peers, status.Peer{Instance: p.Instance, Node: p.Node, Role: p.Role, Zone: p.Zone,
 			Addresses: texts(p.Addresses), State: string(p.State), Since: p.Since, API: string(p.API), Etcd: string(p.Etcd),
@@ -147,12 +147,12 @@ func (f *finder) recordPeers(v view, names map[string][]netip.Addr) {
 	}
 }
 
-// maxShownDoubts limits the status. Any node can make up members.
-const maxShownDoubts = 20
+// maxShownUnconfirmed limits the status. Any node can make up members.
+const maxShownUnconfirmed = 20
 
-// doubted returns the first instances with unconfirmed claims.
-func doubted(doubts []grant.Doubt) (instances []string) {
-	for _, d := range doubts[:min(len(doubts), maxShownDoubts)] {
+// claimants returns the first instances with unconfirmed claims.
+func claimants(unconfirmed []grant.Unconfirmed) (instances []string) {
+	for _, d := range unconfirmed[:min(len(unconfirmed), maxShownUnconfirmed)] {
 		instances = append(instances, d.Instance)
 	}
 	return slices.Compact(instances)

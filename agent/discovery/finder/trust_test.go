@@ -189,7 +189,7 @@ func TestLyingMinionGainsNothing(t *testing.T) {
 		c.wants(minion, "[10.0.0.1]", "10.244.1.0/24>1 10.244.4.0/24>4 10.244.9.0/24>9")
 		c.wants(master, "[10.0.0.1]", "10.244.4.0/24>4 10.244.5.0/24>5 10.244.9.0/24>9")
 		if got := minion.Recorder.Snapshot().Discovery.Unconfirmed; !slices.Equal(got, []string{"i-9"}) {
-			c.Errorf("the status doubts %v, want i-9", got)
+			c.Errorf("the status unconfirmed %v, want i-9", got)
 		}
 	})
 }

@@ -11,11 +11,11 @@ import (
 
 // view is what this node knows about the cluster's nodes at one moment.
 type view struct {
-	mode     string        // how the masters were found
-	claims   []peer.Status // as gossip reports them, this node among them
-	peers    []peer.Status // the same without unconfirmed claims, and with the fallback's masters if gossip has none
-	doubts   []grant.Doubt
-	evidence grant.Evidence
+	mode        string        // how the masters were found
+	claims      []peer.Status // as gossip reports them, this node among them
+	peers       []peer.Status // the same without unconfirmed claims, and with the fallback's masters if gossip has none
+	unconfirmed []grant.Unconfirmed
+	evidence    grant.Evidence
 }
 
 // look returns the current view.
@@ -30,7 +30,7 @@ func (f *finder) look() view {
 		v.mode = "gossip"
 		v.claims = append(v.claims, slices.DeleteFunc(g.Peers(), func(p peer.Status) bool { return p.Instance == self.Instance })...)
 	}
-	v.peers, v.doubts = v.evidence.Confirm(v.claims, f.apiPort())
+	v.peers, v.unconfirmed = v.evidence.Confirm(v.claims, f.apiPort())
 
 	if !slices.ContainsFunc(v.peers, peer.Status.IsLiveMaster) {
 		if len(seeds) > 0 {

@@ -71,11 +71,11 @@ func (d delegate) MergeRemoteState(message []byte, _ bool) { d.NotifyMsg(message
 
 // CatchUp syncs the state with a random member that has a ledger, if there is one. A broadcast can miss a node.
 func (g *Gossip) CatchUp(ctx context.Context) error {
-	keepers := g.members.withLedger()
-	if len(keepers) == 0 {
+	holders := g.members.withLedger()
+	if len(holders) == 0 {
 		return nil
 	}
-	_, err := g.Join(ctx, []Seed{{At: keepers[rand.IntN(len(keepers))]}})
+	_, err := g.Join(ctx, []Seed{{At: holders[rand.IntN(len(holders))]}})
 	return err
 }
 

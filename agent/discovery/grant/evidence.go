@@ -53,15 +53,15 @@ func (e Evidence) Servers(apiPort int) map[string]Grant {
 	return servers
 }
 
-// Doubt is a live node's claim that nothing confirms.
-type Doubt struct {
+// Unconfirmed is a live node's claim that nothing confirms.
+type Unconfirmed struct {
 	Kind     Kind
 	Instance string
 }
 
 // Confirm returns the peers without the claims that the evidence does not confirm, and lists those. apiPort is the port of the cluster's
 // API servers. Only what came by gossip is a claim.
-func (e Evidence) Confirm(peers []peer.Status, apiPort int) (confirmed []peer.Status, doubts []Doubt) {
+func (e Evidence) Confirm(peers []peer.Status, apiPort int) (confirmed []peer.Status, unconfirmed []Unconfirmed) {
 	c := check{Evidence: e, strict: e.Strict(), servers: e.Servers(apiPort), networks: map[string]Grant{}}
 	for _, g := range e.Grants {
 		if g.Kind == Network && !g.Revoked {
@@ -79,13 +79,13 @@ func (e Evidence) Confirm(peers []peer.Status, apiPort int) (confirmed []peer.St
 			continue
 		}
 		if !c.confirmServer(&p.Peer) && p.IsLive() {
-			doubts = append(doubts, Doubt{Kind: Server, Instance: p.Instance})
+			unconfirmed = append(unconfirmed, Unconfirmed{Kind: Server, Instance: p.Instance})
 		}
 		if !c.confirmNetworks(&p.Peer) && p.IsLive() {
-			doubts = append(doubts, Doubt{Kind: Network, Instance: p.Instance})
+			unconfirmed = append(unconfirmed, Unconfirmed{Kind: Network, Instance: p.Instance})
 		}
 	}
-	return confirmed, doubts
+	return confirmed, unconfirmed
 }
 
 // check is Evidence, indexed for one pass over the peers.

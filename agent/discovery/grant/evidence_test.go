@@ -54,10 +54,10 @@ func TestWhoCountsAsMaster(t *testing.T) {
 		"a node of etcd":                     {evidence(Grant{Kind: Server, Instance: "i-2", Addresses: at(2), Etcd: true}), serving(claim(2)), false},
 		"terminated, but still in the store": {evidence(revoked(master(1))), serving(claim(1)), false},
 	} {
-		peers, doubts := test.evidence.Confirm([]peer.Status{test.claim}, 6443)
+		peers, unconfirmed := test.evidence.Confirm([]peer.Status{test.claim}, 6443)
 		named := len(peer.Names("prod", peers)[peer.APIName("prod")]) > 0
-		if named != test.counts || (peers[0].Rollout != 0) != test.counts || (len(doubts) == 0) != test.counts {
-			t.Errorf("%s: got %+v with doubts %v, want it to count: %t", name, peers[0].Peer, doubts, test.counts)
+		if named != test.counts || (peers[0].Rollout != 0) != test.counts || (len(unconfirmed) == 0) != test.counts {
+			t.Errorf("%s: got %+v with unconfirmed %v, want it to count: %t", name, peers[0].Peer, unconfirmed, test.counts)
 		}
 	}
 }
@@ -124,13 +124,13 @@ func TestUnsignedClaimsFromTheFutureLose(t *testing.T) {
 
 func TestSignedClusterTakesOnlyGrantedNetworks(t *testing.T) {
 	claims := []peer.Status{claim(2, "10.244.2.0/24"), claim(9, "10.244.9.0/24", "10.244.2.0/24")}
-	peers, doubts := evidence(owner(2, "10.244.2.0/24"), owner(9, "10.244.9.0/24")).Confirm(claims, 6443)
+	peers, unconfirmed := evidence(owner(2, "10.244.2.0/24"), owner(9, "10.244.9.0/24")).Confirm(claims, 6443)
 
 	if !slices.Equal(peers[0].Pods, cidrs("10.244.2.0/24")) || !slices.Equal(peers[1].Pods, cidrs("10.244.9.0/24")) {
 		t.Errorf("networks %v and %v", peers[0].Pods, peers[1].Pods)
 	}
-	if !slices.Equal(doubts, []Doubt{{Kind: Network, Instance: "i-9"}}) || len(claims[1].Pods) != 2 {
-		t.Errorf("doubts %v; the claim is now %v", doubts, claims[1].Pods)
+	if !slices.Equal(unconfirmed, []Unconfirmed{{Kind: Network, Instance: "i-9"}}) || len(claims[1].Pods) != 2 {
+		t.Errorf("unconfirmed %v; the claim is now %v", unconfirmed, claims[1].Pods)
 	}
 }
 

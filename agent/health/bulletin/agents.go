@@ -21,17 +21,17 @@ func (b Bulletin) Agents() (versions []string) {
 }
 
 func (b Bulletin) groups() []Group {
-	if b.Census == nil {
+	if b.NodeCounts == nil {
 		return nil
 	}
-	return b.Census.Groups
+	return b.NodeCounts.Groups
 }
 
 // UnsupportedAgents returns one message about all nodes whose agent is older than the last release, or "". It takes the servers'
 // bulletins by instance.
 func UnsupportedAgents(servers map[string]Bulletin) string {
 	var found []string
-	namedRoles := map[string]bool{} // a census counts the servers again
+	namedRoles := map[string]bool{} // NodeCounts includes the servers again
 	for instance, b := range servers {
 		if b.Status != nil && released.IsUnsupported(b.Status.Agent.Version) {
 			found = append(found, instance+" runs "+b.Status.Agent.Version)

@@ -10,13 +10,13 @@ import (
 )
 
 func TestUnsupportedAgents(t *testing.T) {
-	master := func(agent string, census *Census) Bulletin {
-		return Bulletin{Status: &status.Status{Agent: status.Agent{Version: agent}, Identity: status.Identity{Role: "master"}}, Census: census}
+	master := func(agent string, counts *NodeCounts) Bulletin {
+		return Bulletin{Status: &status.Status{Agent: status.Agent{Version: agent}, Identity: status.Identity{Role: "master"}}, NodeCounts: counts}
 	}
-	seesMinion := func(agent string) *Census {
+	seesMinion := func(agent string) *NodeCounts {
 		return Count([]peer.Status{{Peer: peer.Peer{Instance: "i-m", Role: "minion", Version: agent}, State: peer.Alive}}, nil)
 	}
-	withoutNames := &Census{Groups: []Group{{Role: "master", Agent: "0.1.0", Count: 2}, {Role: "minion", Agent: "2c20964965fb", Count: 9}}}
+	withoutNames := &NodeCounts{Groups: []Group{{Role: "master", Agent: "0.1.0", Count: 2}, {Role: "minion", Agent: "2c20964965fb", Count: 9}}}
 
 	for want, servers := range map[string]map[string]Bulletin{
 		"but i-m runs a5a9b47af37e: upgrade to " + released.LastVersion + " first": {

@@ -1,7 +1,9 @@
-// Package bulletin puts nodes' states into the store, where an operator can read them while the API is down and after the instance has
-// ended. Servers, the nodes with an API server or etcd, always post theirs. Other nodes post only while something is wrong.
+// Package bulletin writes each node's state to the store, where an operator can read it while the API is down and after the instance is
+// terminated. Servers, the nodes with an API server or etcd, always post a bulletin. Any node also posts a trouble, a bulletin under
+// another key, while something is wrong with it.
 //
-// Package overview presents them. A master reads one only as a sign of life, which keeps it from replacing or ending that machine.
+// Package overview presents the bulletins. A master reads a bulletin only as a sign of life, and then neither replaces nor terminates that
+// machine.
 package bulletin
 
 import (
@@ -18,9 +20,10 @@ import (
 const Version = 1
 
 const (
-	// ServerInterval is how often a server renews an unchanged bulletin. Each renewal is one write. More hides a hang for longer.
+	// ServerInterval is how often a server renews an unchanged bulletin. Each renewal is one write. A longer interval hides a hang for
+	// longer.
 	ServerInterval = 20 * time.Second
-	// TroubleInterval is the same for a node in trouble. It is longer, because all nodes may be in trouble at once.
+	// TroubleInterval is how often a node renews its trouble. It is longer than ServerInterval, because all nodes may fail at once.
 	TroubleInterval = 5 * time.Minute
 
 	// serverLasts allows for one write that times out, and troubleLasts for several.
@@ -33,8 +36,8 @@ type Bulletin struct {
 	Version int            `json:"version"`
 	Status  *status.Status `json:"status"`
 	// API is the health of the node's API server, or "" if it has none.
-	API    peer.Health `json:"api,omitempty"`
-	Census *Census     `json:"census,omitempty"` // on servers
+	API        peer.Health `json:"api,omitempty"`
+	NodeCounts *NodeCounts `json:"census,omitempty"` // on servers
 	// Written is the node's time. Readers of 0.2.0 need it: without it, their masters do not end a hung master early.
 	Written time.Time `json:"written,omitzero"`
 }
@@ -45,14 +48,14 @@ func (b Bulletin) Pulses() bool { return !b.Written.IsZero() }
 
 // Lasts returns how old the bulletin may be before its node counts as silent.
 func (b Bulletin) Lasts() time.Duration {
-	if b.Census != nil {
+	if b.NodeCounts != nil {
 		return serverLasts
 	}
 	return troubleLasts
 }
 
-// TroublePrefix returns where nodes post their troubles on one day, in UTC. A prefix a day keeps listings short. Every node may write
-// there, so these bulletins are claims.
+// TroublePrefix returns where nodes post their troubles on one day, in UTC. One prefix for each day keeps listings short. Every node may
+// write there, so a trouble is only a claim.
 func TroublePrefix(day time.Time) string {
 	return storekey.Troubles(day.UTC().Format(time.DateOnly))
 }
@@ -60,7 +63,7 @@ func TroublePrefix(day time.Time) string {
 // recoveredSuffix ends the key of the bulletin with which a node withdraws its trouble.
 const recoveredSuffix = ".recovered"
 
-// TroubleKey returns the key under which a node posts a trouble or its end.
+// TroubleKey returns the key under which a node posts a trouble or its recovery.
 func TroubleKey(instance string, now time.Time, recovered bool) string {
 	if recovered {
 		instance += recoveredSuffix

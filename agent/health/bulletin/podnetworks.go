@@ -13,7 +13,8 @@ type PodNetworks struct {
 	Waiting  int    `json:"waiting"`  // how many Nodes have no pod network because all parts are taken
 }
 
-// podNetworks returns the zero value if the networks do not limit the cluster. Without the overlay, only a Node that waits shows that they do.
+// podNetworks returns the zero value if the networks do not limit the cluster. Without the overlay, the only sign of that limit is a Node
+// that waits.
 func (nodes *Nodes) podNetworks() PodNetworks {
 	p := PodNetworks{Network: nodes.Capacity.Network.String(), Capacity: nodes.Capacity.Nodes()}
 	for _, n := range nodes.All {

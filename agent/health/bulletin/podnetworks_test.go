@@ -10,7 +10,7 @@ import (
 	"rekindle/agent/config"
 )
 
-func TestCensusComparesNodesWithPodNetworks(t *testing.T) {
+func TestNodeCountsCompareNodesWithPodNetworks(t *testing.T) {
 	const network = "10.42.0.0/23"
 	served := &corev1.Node{Spec: corev1.NodeSpec{PodCIDRs: []string{"10.42.0.0/24"}}}
 	with := func(c corev1.NodeCondition) *corev1.Node {

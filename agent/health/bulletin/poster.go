@@ -24,9 +24,9 @@ const (
 	writeTimeout = 10 * time.Second
 	// firstPause is the least time between two writes. It doubles while the state keeps changing, or writes fail.
 	firstPause = 2 * time.Second
-	// serverPause is where it stops doubling on a server. More hides a master's failure for longer, less costs more during a roll-out.
+	// serverPause is the longest pause on a server. More hides a master's failure for longer. Less costs more writes during a roll-out.
 	serverPause = 15 * time.Second
-	// troublePause is where it stops for troubles, of which there may be one on every node.
+	// troublePause is the longest pause between two troubles. It is long, because every node may post a trouble.
 	troublePause = 5 * time.Minute
 
 	slowBoot     = 5 * time.Minute // a boot that takes longer is a trouble
@@ -56,10 +56,10 @@ type address struct {
 // led is what the leading master knows.
 type led struct {
 	Nodes
-	ended func() error // not nil once it has stopped leading
+	ended func() error // returns an error once this master has stopped leading
 }
 
-// SetStore names the store and the instance. Nothing is posted before.
+// SetStore names the store and the instance. The Poster posts nothing before this call.
 func (p *Poster) SetStore(records store.Records, instance string) {
 	p.address.Store(&address{records: records, instance: instance})
 }
@@ -75,7 +75,7 @@ func (p *Poster) Observe(ctx context.Context, nodes Nodes) {
 	p.led.Store(&led{Nodes: nodes, ended: ctx.Err})
 }
 
-// Arrives reports whether this server's bulletins reach the store. While they do not, no other node's silence there proves anything.
+// Arrives reports whether this server's bulletins reach the store. If they do not, another node's missing bulletins prove nothing.
 func (p *Poster) Arrives() bool {
 	last := p.arrived.Load()
 	return last != nil && time.Since(*last) <= serverLasts
@@ -100,7 +100,7 @@ func (p *Poster) Run(ctx context.Context) {
 			server.offer(b.subject(), func() error { return p.post(ctx, at, storekey.Bulletin(at.instance), b) })
 		}
 
-		if p.Ending.Load() && now.Reason != reasons.APIServerSilent { // only a node that is cut off has to show that it lives
+		if p.Ending.Load() && now.Reason != reasons.APIServerSilent { // during a shutdown, only a node that is cut off has to show that it lives
 			continue
 		}
 		if recovered := posted && now.State == status.StateReady; recovered || inTrouble(now) {
@@ -143,14 +143,14 @@ func (p *Poster) asServer(s *status.Status) Bulletin {
 	if l := p.led.Load(); l != nil && l.ended() == nil {
 		nodes = &l.Nodes
 	}
-	b.Census = Count(peers, nodes)
+	b.NodeCounts = Count(peers, nodes)
 	return b
 }
 
 // subject returns the part of a server's bulletin whose change is worth a write.
 func (b Bulletin) subject() string {
 	s := b.Status
-	parts := []any{s.State, s.Reason, b.API, s.Assets.Manifest, *b.Census}
+	parts := []any{s.State, s.Reason, b.API, s.Assets.Manifest, *b.NodeCounts}
 	for _, w := range s.Warnings {
 		parts = append(parts, w.Reason)
 	}
@@ -166,7 +166,7 @@ func (b Bulletin) subject() string {
 	return fmt.Sprint(parts...)
 }
 
-// postTrouble posts a trouble or its end, and remembers on the disk which it was.
+// postTrouble posts a trouble or a recovery, and notes on the disk whether a trouble is open.
 func (p *Poster) postTrouble(ctx context.Context, at *address, s *status.Status, recovered bool) error {
 	// Minions can read these bulletins, but not the add-ons.
 	s.Addons, s.Warnings = nil, slices.DeleteFunc(s.Warnings, func(w status.Warning) bool { return w.Reason == reasons.AddonFailed })

@@ -177,7 +177,7 @@ func TestWritesAreLimited(t *testing.T) {
 }
 
 // Each minion claims an agent version of its own.
-func TestACensusStaysSmall(t *testing.T) {
+func TestNodeCountsStaySmall(t *testing.T) {
 	nodes := &Nodes{All: map[string]*corev1.Node{}, Roles: map[string]string{}}
 	peers := []peer.Status{{Peer: peer.Peer{Instance: "i-old", API: peer.Healthy}, State: peer.Dead}}
 	for i := range 1000 {
@@ -199,7 +199,7 @@ func TestACensusStaysSmall(t *testing.T) {
 	}
 }
 
-func TestACensusNamesReadyNodesThatRefusePods(t *testing.T) {
+func TestNodeCountsNameReadyNodesThatRefusePods(t *testing.T) {
 	nodes := &Nodes{All: map[string]*corev1.Node{}}
 	for name, condition := range map[string]corev1.NodeCondition{
 		"disk":   {Type: corev1.NodeDiskPressure, Status: corev1.ConditionTrue},

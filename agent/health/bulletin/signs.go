@@ -25,8 +25,8 @@ type Sign struct {
 // Holds reports whether the node was alive at a time of the store's clock.
 func (s Sign) Holds(now time.Time) bool { return !s.At.IsZero() && now.Sub(s.At) <= s.Lasts() }
 
-// Now returns when a server has last written its own bulletin. That time stands still while the store refuses writes, so an outage makes
-// no other bulletin look old.
+// Now returns the store's time of this server's last bulletin. That time stands still while the store refuses writes, so an outage does not
+// make other bulletins look old.
 func Now(ctx context.Context, from Source, self string) (time.Time, error) {
 	found, err := from.Blobs(ctx, storekey.Bulletin(self))
 	if err != nil {
@@ -59,10 +59,10 @@ func LastSign(ctx context.Context, from Source, instance string, now time.Time) 
 	return sign, err
 }
 
-// maxSign is the size in bytes above which a bulletin is not read. Any minion can write a trouble, and a real one has about 10 KB.
+// maxSign is the size in bytes of the largest bulletin that is read. Any minion can write a trouble. A real bulletin has about 10 KB.
 const maxSign = 1 << 20
 
-// openTrouble returns the instance's newest trouble, unless it has withdrawn it.
+// openTrouble returns the instance's newest trouble, unless the instance has recovered since.
 func openTrouble(ctx context.Context, from Source, instance string, now time.Time) ([]store.Blob, error) {
 	days := []string{TroublePrefix(now)}
 	if before := TroublePrefix(now.Add(-troubleLasts)); before != days[0] {

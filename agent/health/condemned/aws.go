@@ -21,39 +21,39 @@ type instance struct {
 	id, group string
 	address   netip.Addr
 	state     rekindleaws.InstanceState
-	standing
+	groupDecision
 }
 
-// condemned returns those of the suspects that are condemned, or may be.
-func (e *Ender) condemned(ctx context.Context, suspects map[string]suspect) (all []instance, err error) {
+// condemned returns the suspects that are condemned, and the suspects whose group this master may not describe.
+func (t *Terminator) condemned(ctx context.Context, suspects map[string]suspect) (all []instance, err error) {
 	ids := slices.Sorted(maps.Keys(suspects))
-	found, _, err := rekindleaws.Instances(ctx, e.Clients.DescribeInstancesLimited, ids)
+	found, _, err := rekindleaws.Instances(ctx, t.Clients.DescribeInstancesLimited, ids)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, id := range ids {
 		if i, there := found[id]; there && !rekindleaws.StateOf(i).Gone() {
-			address, _ := netip.ParseAddr(aws.ToString(i.PrivateIpAddress)) // one that shuts down may have lost it
+			address, _ := netip.ParseAddr(aws.ToString(i.PrivateIpAddress)) // an instance that shuts down may have lost its address
 			all = append(all, instance{id: id, group: groupOf(i), address: address, state: rekindleaws.StateOf(i)})
 		}
 	}
 
-	groups, err := e.groups(ctx, all)
+	groups, err := t.groups(ctx, all)
 	for n, i := range all {
-		all[n].standing = standingIn(groups[i.group], i.id, suspects[i.id].member)
-		all[n].unasked = i.group != "" && rekindleaws.Denied(err)
+		all[n].groupDecision = decisionOf(groups[i.group], i.id, suspects[i.id].member)
+		all[n].groupDenied = i.group != "" && rekindleaws.Denied(err)
 	}
-	return slices.DeleteFunc(all, func(i instance) bool { return !i.isCondemned() && !i.unasked }), err
+	return slices.DeleteFunc(all, func(i instance) bool { return !i.isCondemned() && !i.groupDenied }), err
 }
 
-// isCondemned reports whether EC2 or the group has decided to end an instance.
+// isCondemned reports whether EC2 or the group has decided to terminate an instance.
 func (i instance) isCondemned() bool {
 	return i.state == rekindleaws.ShuttingDown || i.terminating || i.blocksSuccessor
 }
 
 // groups returns the instances' groups by name.
-func (e *Ender) groups(ctx context.Context, instances []instance) (map[string]scalingtypes.AutoScalingGroup, error) {
+func (t *Terminator) groups(ctx context.Context, instances []instance) (map[string]scalingtypes.AutoScalingGroup, error) {
 	var names []string
 	for _, i := range instances {
 		if i.group != "" && !slices.Contains(names, i.group) {
@@ -64,7 +64,7 @@ func (e *Ender) groups(ctx context.Context, instances []instance) (map[string]sc
 		return nil, nil
 	}
 
-	found, err := e.Clients.AutoScaling().DescribeAutoScalingGroups(ctx, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: names})
+	found, err := t.Clients.AutoScaling().DescribeAutoScalingGroups(ctx, &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: names})
 	if err != nil {
 		return nil, fmt.Errorf("autoscaling:DescribeAutoScalingGroups: %w", err)
 	}
@@ -85,8 +85,8 @@ func groupOf(i types.Instance) string {
 }
 
 // terminate cuts the power of an instance that is shutting down.
-func (e *Ender) terminate(ctx context.Context, i instance) error {
-	_, err := e.Clients.EC2().TerminateInstances(ctx, &ec2.TerminateInstancesInput{
+func (t *Terminator) terminate(ctx context.Context, i instance) error {
+	_, err := t.Clients.EC2().TerminateInstances(ctx, &ec2.TerminateInstancesInput{
 		InstanceIds: []string{i.id}, SkipOsShutdown: aws.Bool(true), Force: aws.Bool(true)})
 	if err != nil {
 		return fmt.Errorf("ec2:TerminateInstances: %w", err)
@@ -95,9 +95,9 @@ func (e *Ender) terminate(ctx context.Context, i instance) error {
 }
 
 // completeHook completes the agent's termination hook of an instance. CONTINUE leaves the operator's hooks open; ABANDON would end them.
-func (e *Ender) completeHook(ctx context.Context, i instance) error {
-	_, err := e.Clients.AutoScaling().CompleteLifecycleAction(ctx, &autoscaling.CompleteLifecycleActionInput{
-		AutoScalingGroupName: &i.group, LifecycleHookName: &e.Hook, InstanceId: &i.id, LifecycleActionResult: aws.String("CONTINUE")})
+func (t *Terminator) completeHook(ctx context.Context, i instance) error {
+	_, err := t.Clients.AutoScaling().CompleteLifecycleAction(ctx, &autoscaling.CompleteLifecycleActionInput{
+		AutoScalingGroupName: &i.group, LifecycleHookName: &t.Hook, InstanceId: &i.id, LifecycleActionResult: aws.String("CONTINUE")})
 	if err != nil && !rekindleaws.NoActiveHook(err) {
 		return fmt.Errorf("autoscaling:CompleteLifecycleAction: %w", err)
 	}

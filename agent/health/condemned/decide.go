@@ -7,45 +7,45 @@ import (
 )
 
 const (
-	// silentFor is how long a condemned machine must be silent. It adds to an outage. With less, the restart of an agent behind a wrong
-	// security group could cut its drain short.
+	// silentFor is how long a condemned machine must be silent. This time adds to an outage. With less, an agent that restarts behind a
+	// wrong security group could have its drain cut short.
 	silentFor = 45 * time.Second
-	// storeWorksFor is how far this master's own bulletin must have advanced meanwhile: by two writes.
+	// storeWorksFor is how far this master's own bulletin must advance during that silence: two writes.
 	storeWorksFor = 30 * time.Second
-	// longestGap is the longest pause between two looks, or two of this master's writes, that leaves a silence unbroken. After an outage of
-	// the store, this master may be the first to write again.
+	// longestGap is the longest pause between two observations, or between two writes of this master. After a longer pause the silence
+	// starts again, because this master may be the first node to write after an outage of the store.
 	longestGap = 30 * time.Second
 )
 
-// sight is one complete look at a condemned instance.
-type sight struct {
+// observation describes a condemned instance at one moment.
+type observation struct {
 	at      time.Time // by this master's clock
 	stopped bool      // EC2 says so; the fields below then do not count
 
 	answers  bool // to gossip, or on a port
-	member   bool // it has a member of etcd
+	member   bool // the instance has a member of etcd
 	sign     bulletin.Sign
 	storeNow time.Time // see bulletin.Now
 }
 
-// verdict is what follows from the looks so far.
+// verdict is what the observations so far say about an instance.
 type verdict int
 
 const (
-	alive     verdict = iota // it keeps its grace
+	alive     verdict = iota // the instance keeps its grace period
 	unknown                  // its agent gives no sign of life while it ends, so it keeps its grace too
-	suspected                // it is silent, but not for long enough
+	suspected                // the instance is silent, but not for long enough
 	dead
 )
 
 // watch follows one instance. The zero value has seen no silence.
 type watch struct {
-	first, last sight // of the present silence
+	first, last observation // of the present silence
 }
 
-// see takes a look into account.
-func (w *watch) see(s sight) verdict {
-	isServer := s.member || s.sign.Census != nil
+// see adds an observation, and returns the verdict.
+func (w *watch) see(s observation) verdict {
+	isServer := s.member || s.sign.NodeCounts != nil
 	switch {
 	case s.stopped:
 		return dead
@@ -57,7 +57,7 @@ func (w *watch) see(s sight) verdict {
 		return unknown
 	}
 
-	interrupted := s.at.Sub(w.last.at) > longestGap || s.storeNow.Sub(w.last.storeNow) > longestGap // also at the first look
+	interrupted := s.at.Sub(w.last.at) > longestGap || s.storeNow.Sub(w.last.storeNow) > longestGap // also true at the first observation
 	if interrupted || !s.sign.At.Equal(w.last.sign.At) {
 		w.first = s
 	}

@@ -1,7 +1,9 @@
 /*
-Package condemned ends machines that are condemned and silent. Such a machine cannot drain, complete its termination hook or shut down, so
-it would use up all the time that AWS allows for those. Its etcd member and its StatefulSets wait meanwhile, because only `terminated`
-counts as gone.
+Package condemned speeds up the termination of a machine that no longer answers. A machine is condemned once EC2 or its Auto Scaling
+group has decided to terminate it. A silent machine cannot drain, complete its termination hook or shut down, so it would use up all the
+time that AWS allows for those steps.
+
+The machine's etcd member and its StatefulSets wait meanwhile, because only `terminated` counts as gone.
 
 Once a machine has been silent to gossip, on its ports and in the store for a while, each state has one step:
 
@@ -9,16 +11,17 @@ Once a machine has been silent to gossip, on its ports and in the store for a wh
 	Terminating:Wait                              ──> the agent's own hook is completed
 	shutting-down                                 ──> it is terminated without a shutdown
 
-A master that is not ready watches etcd's members: it may be the successor of one. The leading master watches the silent Nodes. Several
-masters may end the same instance, which does no harm.
+A master that is not ready watches etcd's members, because it may be a member's successor. The leading master watches the silent Nodes.
+Several masters may terminate the same instance, which does no harm.
 
 # Invariants
 
- 1. The package condemns nothing. It only hurries an end that the group or EC2 has decided. Only the group takes an instance
-    from there to shutting-down, so the operator's hooks, retention policy and suspended processes hold.
- 2. A machine that answers anything, or writes to the store, keeps its grace. A wrong security group cuts the first, but not the second.
+ 1. The package condemns nothing. It only speeds up a termination that the group or EC2 has decided. Only the group moves its
+    instance to shutting-down, so the operator's hooks, retention policy and suspended processes hold.
+ 2. A machine that answers anything, or writes to the store, keeps its grace period. A wrong security group blocks the answers,
+    but not the writes.
  3. Silence in the store counts only while this master's own writes arrive there, and by the store's clock.
- 4. A failed request starts the silence anew, and so does a long pause between two looks or writes.
+ 4. A failed request restarts the count of silence. So does a long pause between two observations or writes.
  5. A server whose agent does not write while it ends is never silent. Only its stop counts.
 
 [watch.see] is the pure decision. The lineage needs none of this for its safety: it trusts only what EC2 says afterwards.

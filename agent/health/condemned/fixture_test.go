@@ -53,7 +53,7 @@ type conditions struct {
 // world has a master that is judged, and its waiting successor. Both run the product's Poster.
 type world struct {
 	*testing.T
-	ender      *Ender
+	terminator *Terminator
 	victim     *node.Base
 	stopVictim func()
 
@@ -77,11 +77,11 @@ func play(t *testing.T, story func(*world)) {
 		w.T, w.objects = t, map[string]object{storekey.Lineage("main"): {data: []byte(lineage)}}
 		w.victim, w.stopVictim = w.post(victim)
 		b, stopPosting := w.post(judge)
-		w.ender = &Ender{Base: b, Settings: Settings{Hook: "down", API: "https://own:6443"}, Self: judge, Clients: clients,
-			Store: bucket{world: w, of: judge}, Leading: new(Leading), Answers: w.answer}
+		w.terminator = &Terminator{Base: b, Settings: Settings{Hook: "down", API: "https://own:6443"}, Self: judge, Clients: clients,
+			Store: bucket{world: w, of: judge}, SilentNodes: new(SilentNodes), Answers: w.answer}
 
 		ctx, stop := context.WithCancel(t.Context())
-		b.Background.Go(func() { w.ender.Run(ctx) })
+		b.Background.Go(func() { w.terminator.Run(ctx) })
 		defer func() {
 			stop()
 			b.Background.Wait()
@@ -148,7 +148,7 @@ func (w *world) done() string {
 	return strings.Join(w.calls, ", ")
 }
 
-func (w *world) warnings() string { return fmt.Sprint(w.ender.Recorder.Snapshot().Warnings) }
+func (w *world) warnings() string { return fmt.Sprint(w.terminator.Recorder.Snapshot().Warnings) }
 
 func (w *world) answer(context.Context, []netip.AddrPort) bool {
 	w.mu.Lock()

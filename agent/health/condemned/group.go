@@ -10,26 +10,26 @@ import (
 	"rekindle/agent/health/scaling"
 )
 
-// terminating lists the lifecycle states in which a group is ending an instance.
+// terminating lists the lifecycle states in which a group is terminating an instance.
 var terminating = []types.LifecycleState{
 	types.LifecycleStateTerminating, types.LifecycleStateTerminatingWait, types.LifecycleStateTerminatingProceed,
 }
 
-// standing is what an instance's group has decided about it. The zero value is an instance that the group keeps.
-type standing struct {
+// groupDecision is what a group has decided about an instance. The zero value means that the group keeps the instance.
+type groupDecision struct {
 	terminating bool
 	hooksOpen   bool
 	// keptBy says how the operator has told the group to keep instances that fail their hooks, or is "".
 	keptBy string
-	// blocksSuccessor is set for an unhealthy master whose group ends it only once its successor is in service. That successor waits
-	// for the end of this master.
+	// blocksSuccessor is set for an unhealthy master that its group terminates only once the successor is in service. The successor in turn
+	// waits until this master is terminated.
 	blocksSuccessor bool
 
-	unasked bool // the masters' role may not describe the group
+	groupDenied bool // the masters' role may not describe the group
 }
 
-// standingIn returns an instance's standing in its group. isMember says that the instance has a member of etcd.
-func standingIn(g types.AutoScalingGroup, id string, isMember bool) (s standing) {
+// decisionOf returns a group's decision about an instance. isMember says that the instance has a member of etcd.
+func decisionOf(g types.AutoScalingGroup, id string, isMember bool) (s groupDecision) {
 	at := slices.IndexFunc(g.Instances, func(i types.Instance) bool { return aws.ToString(i.InstanceId) == id })
 	if at < 0 {
 		return s
@@ -47,8 +47,8 @@ func standingIn(g types.AutoScalingGroup, id string, isMember bool) (s standing)
 	return s
 }
 
-// nextToEnd returns one unhealthy instance that a group keeps in service until a successor has launched, or "". It names none while
-// another instance ends.
+// nextToEnd returns an unhealthy instance that a group keeps in service until a successor has launched, or "". It returns "" while the
+// group terminates another instance.
 func nextToEnd(g types.AutoScalingGroup) string {
 	launches := slices.ContainsFunc(g.Instances, func(i types.Instance) bool {
 		return strings.HasPrefix(string(i.LifecycleState), string(types.LifecycleStatePending))
@@ -66,7 +66,7 @@ func nextToEnd(g types.AutoScalingGroup) string {
 	if len(unhealthy) == 0 {
 		return ""
 	}
-	return slices.Min(unhealthy) // all masters choose the same
+	return slices.Min(unhealthy) // all masters choose the same instance
 }
 
 func isTerminating(i types.Instance) bool { return slices.Contains(terminating, i.LifecycleState) }

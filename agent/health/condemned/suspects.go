@@ -19,13 +19,14 @@ import (
 )
 
 const (
-	// maxSuspects is how many instances fit into one request to Auto Scaling. More silent Nodes have a common cause, and are left alone.
+	// maxSuspects is how many instances fit into one request to Auto Scaling. If more Nodes are silent, they have a common cause and are
+	// left alone.
 	maxSuspects = 50
 	kubeletPort = 10250
 )
 
-// Leading is what the leading master knows. It is safe for concurrent use, and outlives an Ender.
-type Leading struct {
+// SilentNodes has the silent Nodes while this master leads. It is safe for concurrent use, and outlives a Terminator.
+type SilentNodes struct {
 	silent atomic.Pointer[silence]
 }
 
@@ -36,40 +37,40 @@ type silence struct {
 }
 
 // Observe takes the Nodes while this master leads, which is until ctx ends.
-func (l *Leading) Observe(ctx context.Context, nodes map[string]*corev1.Node, instances map[string]nodecontroller.Identity) {
+func (n *SilentNodes) Observe(ctx context.Context, nodes map[string]*corev1.Node, instances map[string]nodecontroller.Identity) {
 	s := &silence{ended: ctx.Err}
 	for name, identity := range instances {
 		if nodecontroller.IsSilent(nodes[name]) {
 			s.instances = append(s.instances, identity.Instance)
 		}
 	}
-	l.silent.Store(s)
+	n.silent.Store(s)
 }
 
-func (l *Leading) silentInstances() []string {
-	if s := l.silent.Load(); s != nil && s.ended() == nil {
+func (n *SilentNodes) silentInstances() []string {
+	if s := n.silent.Load(); s != nil && s.ended() == nil {
 		return s.instances
 	}
 	return nil
 }
 
-// suspect is an instance that may hold the cluster up.
+// suspect is a silent instance that the cluster may be waiting for.
 type suspect struct {
 	member bool     // of etcd
 	alone  bool     // no other member has its writes
 	ports  []uint16 // on which its programs speak TLS
 }
 
-// suspects returns them by instance. It costs no request while this master is ready and no Node is silent.
-func (e *Ender) suspects(ctx context.Context) (map[string]suspect, error) {
-	silent, waits := e.Leading.silentInstances(), e.Recorder.Snapshot().State != status.StateReady
+// suspects returns the suspects by instance ID. It sends no request while this master is ready and no Node is silent.
+func (t *Terminator) suspects(ctx context.Context) (map[string]suspect, error) {
+	silent, waits := t.SilentNodes.silentInstances(), t.Recorder.Snapshot().State != status.StateReady
 	if len(silent) == 0 && !waits {
 		return nil, nil
 	}
 
 	all := map[string]suspect{}
 	for _, cluster := range []string{"main", "events"} {
-		record, _, err := etcd.ReadLineage(ctx, e.Store, cluster)
+		record, _, err := etcd.ReadLineage(ctx, t.Store, cluster)
 		if errors.Is(err, store.ErrAbsent) {
 			continue
 		}
@@ -78,7 +79,7 @@ func (e *Ender) suspects(ctx context.Context) (map[string]suspect, error) {
 		}
 		for _, m := range record.Everyone() {
 			if !m.IsForeign() && (waits || slices.Contains(silent, m.Instance)) {
-				ports := append(all[m.Instance].ports, portOf(m.ClientURL), portOf(e.API), kubeletPort)
+				ports := append(all[m.Instance].ports, portOf(m.ClientURL), portOf(t.API), kubeletPort)
 				alone := all[m.Instance].alone || len(record.Members) == 1
 				all[m.Instance] = suspect{member: true, alone: alone, ports: slices.Compact(slices.Sorted(slices.Values(ports)))}
 			}
@@ -88,13 +89,13 @@ func (e *Ender) suspects(ctx context.Context) (map[string]suspect, error) {
 	if len(all)+len(silent) <= maxSuspects {
 		for _, id := range silent {
 			if !all[id].member {
-				all[id] = suspect{ports: []uint16{portOf(e.API), kubeletPort}}
+				all[id] = suspect{ports: []uint16{portOf(t.API), kubeletPort}}
 			}
 		}
 	}
 
-	others, _, _ := e.Others.Get()
-	maps.DeleteFunc(all, func(id string, _ suspect) bool { return id == e.Self || peer.Gossips(others, id) })
+	others, _, _ := t.Others.Get()
+	maps.DeleteFunc(all, func(id string, _ suspect) bool { return id == t.Self || peer.Gossips(others, id) })
 	return all, nil
 }
 

@@ -21,7 +21,7 @@ import (
 // pulse returns the bulletin of a ready master of this release.
 func pulse(instance string, age time.Duration) Posted {
 	p := posted(instance, "master", status.StateReady, age)
-	p.Written, p.Census = p.At, new(bulletin.Census)
+	p.Written, p.NodeCounts = p.At, new(bulletin.NodeCounts)
 	return p
 }
 
@@ -104,9 +104,9 @@ func TestAbsentMasters(t *testing.T) {
 			change: (*Records).addCutOffMinion},
 		"minions get no wrong advice": {silent: time.Minute, want: Down, hides: "security group",
 			change: (*Records).addCutOffMinion},
-		"its census is out of date": {silent: time.Minute, want: Down, shows: "it no longer reports", hides: "not ready: run",
+		"its counts are out of date": {silent: time.Minute, want: Down, shows: "it no longer reports", hides: "not ready: run",
 			change: func(r *Records) {
-				r.setCensus("i-a", bulletin.Census{Groups: []bulletin.Group{{State: bulletin.NotReady, Count: 1}}})
+				r.setNodeCounts("i-a", bulletin.NodeCounts{Groups: []bulletin.Group{{State: bulletin.NotReady, Count: 1}}})
 			}},
 		"another master judges it": {silent: 5 * time.Minute, want: Degraded, shows: "health.replaceAfter, in at most 10 min 00 s",
 			change: func(r *Records) { r.addMaster("i-b", 0); r.Health.Mode = config.HealthReplace }},

@@ -95,9 +95,9 @@ type Etcd struct {
 	Drill *status.EtcdDrill `json:"drill,omitempty"` // the last test restore
 }
 
-// Nodes is the census of one master.
+// Nodes has the node counts of one master.
 type Nodes struct {
-	bulletin.Census
+	bulletin.NodeCounts
 	By   string    `json:"by"`   // the master that counted
 	Seen time.Time `json:"seen"` // when it counted
 	// Outdated is true if that master no longer reports.

@@ -51,9 +51,9 @@ func healthy() Records {
 	}
 }
 
-func (r *Records) setCensus(instance string, c bulletin.Census) {
+func (r *Records) setNodeCounts(instance string, c bulletin.NodeCounts) {
 	p := r.Servers[instance]
-	p.Census = &c
+	p.NodeCounts = &c
 	r.Servers[instance] = p
 }
 
@@ -109,10 +109,10 @@ func TestVerdicts(t *testing.T) {
 			r.Servers, r.Errors, r.Partial = nil, []error{store.ErrDenied}, true
 		}, Degraded, "a record cannot be read: access denied"},
 		"one master has lost the other": {func(r *Records) {
-			r.setCensus("i-a", bulletin.Census{Unreachable: []string{"i-b"}})
+			r.setNodeCounts("i-a", bulletin.NodeCounts{Unreachable: []string{"i-b"}})
 		}, Degraded, "master i-b is unreachable"},
 		"the other has reported since": {func(r *Records) {
-			r.setCensus("i-b", bulletin.Census{Unreachable: []string{"i-a"}})
+			r.setNodeCounts("i-b", bulletin.NodeCounts{Unreachable: []string{"i-a"}})
 		}, Healthy, ""},
 		"a master was replaced": {func(r *Records) {
 			r.Servers["i-old"], r.Machines["i-old"] = posted("i-old", "master", status.StateReady, 0), Machine{State: aws.Terminated}
@@ -123,17 +123,17 @@ func TestVerdicts(t *testing.T) {
 			Degraded, "master i-old is terminated"},
 		"no server says which clusters it runs": {func(r *Records) { r.replaceEventsMember() }, Degraded, "master i-old is terminated"},
 		"Nodes are not ready": {func(r *Records) {
-			r.setCensus("i-a", bulletin.Census{})
-			r.setCensus("i-b", bulletin.Census{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.NotReady, Count: 7, Names: []string{"x"}}}})
+			r.setNodeCounts("i-a", bulletin.NodeCounts{})
+			r.setNodeCounts("i-b", bulletin.NodeCounts{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.NotReady, Count: 7, Names: []string{"x"}}}})
 		}, Degraded, "7 Nodes are not ready"},
 		"the pod networks are just enough": {func(r *Records) {
-			r.setCensus("i-b", bulletin.Census{PodNetworks: bulletin.PodNetworks{Network: "10.42.0.0/23", Capacity: 2, Taken: 2}})
+			r.setNodeCounts("i-b", bulletin.NodeCounts{PodNetworks: bulletin.PodNetworks{Network: "10.42.0.0/23", Capacity: 2, Taken: 2}})
 		}, Healthy, "10.42.0.0/23 has room for 2 nodes, 2 taken, so a new node cannot run pods"},
 		"the pod networks have run out": {func(r *Records) {
-			r.setCensus("i-b", bulletin.Census{PodNetworks: bulletin.PodNetworks{Network: "10.42.0.0/23", Capacity: 2, Taken: 2, Waiting: 3}})
+			r.setNodeCounts("i-b", bulletin.NodeCounts{PodNetworks: bulletin.PodNetworks{Network: "10.42.0.0/23", Capacity: 2, Taken: 2, Waiting: 3}})
 		}, Degraded, "3 Nodes have no pod network, because kubernetes.podCIDRs is full"},
 		"ready Nodes refuse pods": {func(r *Records) {
-			r.setCensus("i-b", bulletin.Census{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.Ready, Count: 6, Pressure: true}}})
+			r.setNodeCounts("i-b", bulletin.NodeCounts{Kubernetes: true, Groups: []bulletin.Group{{State: bulletin.Ready, Count: 6, Pressure: true}}})
 		}, Degraded, "6 Nodes are too short of disk"},
 		"only the etcd nodes live": {func(r *Records) {
 			both(r, func(id string) { r.Servers[id] = posted(id, "etcd", status.StateReady, 0) })

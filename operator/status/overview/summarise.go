@@ -181,7 +181,7 @@ func (o *Overview) addMasters(r Records, now time.Time) {
 // lostAfter reports whether another server has lost this one since its last sign of life.
 func (r Records) lostAfter(id string, seen time.Time) bool {
 	for _, p := range r.Servers {
-		if p.Census != nil && p.At.After(seen) && slices.Contains(p.Census.Unreachable, id) {
+		if p.NodeCounts != nil && p.At.After(seen) && slices.Contains(p.NodeCounts.Unreachable, id) {
 			return true
 		}
 	}
@@ -250,24 +250,24 @@ func (o *Overview) leader(r Records, cluster string) (instance string) {
 	return instance
 }
 
-// addNodes takes the best census: that of a master that reports, then one that knows the Nodes, then the newest. While the
+// addNodes takes the best counts: from a master that reports, then from a master that knows the Nodes, then the newest. While the
 // API is down, the Nodes' states are out of date.
 func (o *Overview) addNodes(r Records, down bool) {
 	best := -1
 	for _, m := range o.Masters {
 		p := r.Servers[m.Instance]
-		if p.Census == nil {
+		if p.NodeCounts == nil {
 			continue
 		}
 		rank := 0
 		if m.reports() {
 			rank += 2
 		}
-		if p.Census.Kubernetes {
+		if p.NodeCounts.Kubernetes {
 			rank++
 		}
 		if rank > best || rank == best && p.At.After(o.Nodes.Seen) {
-			best, o.Nodes = rank, &Nodes{Census: *p.Census, By: m.Instance, Seen: p.At, Outdated: !m.reports()}
+			best, o.Nodes = rank, &Nodes{NodeCounts: *p.NodeCounts, By: m.Instance, Seen: p.At, Outdated: !m.reports()}
 		}
 	}
 	if o.Nodes == nil || down {

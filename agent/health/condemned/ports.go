@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// answerWithin is how long a program may take to answer. It is asked at every look.
+// answerWithin is how long a program may take to answer. Every round probes the ports again.
 const answerWithin = 3 * time.Second
 
-// Answers reports whether a program answers on any of the TLS ports. A connection proves nothing, since the kernel accepts it for a
-// program that hangs. A refusal of the handshake is an answer.
+// Answers reports whether a program answers on any of the TLS ports. A connection proves nothing, because the kernel also accepts
+// connections for a program that hangs. A refused handshake counts as an answer.
 func Answers(ctx context.Context, ports []netip.AddrPort) bool {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -40,7 +40,7 @@ func Answers(ctx context.Context, ports []netip.AddrPort) bool {
 	return heard.Load()
 }
 
-// listening notes whether a connection has brought any byte.
+// listening records whether a connection has received any byte.
 type listening struct {
 	net.Conn
 	heard *atomic.Bool

@@ -13,39 +13,39 @@ import (
 )
 
 const (
-	// doubtPause is the time between two looks at the unconfirmed claims, and how long a claim may be ahead of its grant. A shorter time
+	// inquiryPause is the time between two looks at the unconfirmed claims, and how long a claim may be ahead of its grant. A shorter time
 	// repairs a lost grant sooner, but makes nodes ask for grants that are on their way.
-	doubtPause = time.Second
-	// maxDoubtBackoff is the longest time between two inquiries about a claim that stays unconfirmed.
-	maxDoubtBackoff = 5 * time.Minute
+	inquiryPause = time.Second
+	// maxInquiryBackoff is the longest time between two inquiries about a claim that stays unconfirmed.
+	maxInquiryBackoff = 5 * time.Minute
 	// inquiryTimePerNode lengthens the pause after an inquiry, whose state sync grows with the cluster.
 	inquiryTimePerNode = 20 * time.Millisecond
 	// noMasterInterval is how often a node reads the seeds while it knows no master, to notice the first.
 	noMasterInterval = 10 * time.Minute
-	// storeBurst is how many inquiries may read the store before they are limited to one in fallbackInterval. Any node can cause doubts,
+	// storeBurst is how many inquiries may read the store before they are limited to one in fallbackInterval. Any node can make claims,
 	// and all nodes then inquire.
 	storeBurst = 10
 )
 
 // inquiries schedules the search for evidence.
-type inquiries map[grant.Doubt]sleep.Pacer
+type inquiries map[grant.Unconfirmed]sleep.Pacer
 
-// update takes the current doubts, and returns those that are due. It schedules them again, ever more rarely.
-func (q inquiries) update(doubts []grant.Doubt, now time.Time) (due []grant.Doubt) {
-	current := map[grant.Doubt]bool{}
-	for _, d := range doubts {
+// update takes the current unconfirmed claims, and returns those that are due. It schedules them again, ever more rarely.
+func (q inquiries) update(unconfirmed []grant.Unconfirmed, now time.Time) (due []grant.Unconfirmed) {
+	current := map[grant.Unconfirmed]bool{}
+	for _, d := range unconfirmed {
 		current[d] = true
 		was, known := q[d]
 		switch {
 		case !known:
-			q[d] = sleep.Pacer{Next: now.Add(doubtPause)}
+			q[d] = sleep.Pacer{Next: now.Add(inquiryPause)}
 		case was.Due(now):
-			was.Pause(now, doubtPause, maxDoubtBackoff)
+			was.Pause(now, inquiryPause, maxInquiryBackoff)
 			q[d] = was
 			due = append(due, d)
 		}
 	}
-	maps.DeleteFunc(q, func(d grant.Doubt, _ sleep.Pacer) bool { return !current[d] })
+	maps.DeleteFunc(q, func(d grant.Unconfirmed, _ sleep.Pacer) bool { return !current[d] })
 	return due
 }
 
@@ -60,11 +60,11 @@ func (f *finder) inquireLoop(ctx context.Context) {
 			clear(schedule)
 		}
 
-		doubts := f.relevantDoubts()
-		due := schedule.update(doubts, time.Now())
+		unconfirmed := f.relevantUnconfirmed()
+		due := schedule.update(unconfirmed, time.Now())
 		if len(due) > 0 && hadKey {
 			f.catchUp(ctx)
-			due = slices.DeleteFunc(f.relevantDoubts(), func(d grant.Doubt) bool { return schedule[d].Count == 0 })
+			due = slices.DeleteFunc(f.relevantUnconfirmed(), func(d grant.Unconfirmed) bool { return schedule[d].Count == 0 })
 		}
 		reread := time.Since(lastRead) > noMasterInterval && !f.evidence().Strict()
 		if (len(due) > 0 || reread) && reads.Allow() {
@@ -79,7 +79,7 @@ func (f *finder) inquireLoop(ctx context.Context) {
 		if sleep.About(ctx, f.pauseAfter(len(due) > 0)) != nil {
 			return
 		}
-		if len(doubts) == 0 {
+		if len(unconfirmed) == 0 {
 			select {
 			case <-ctx.Done():
 			case <-changed:
@@ -89,13 +89,13 @@ func (f *finder) inquireLoop(ctx context.Context) {
 	}
 }
 
-// relevantDoubts returns the unconfirmed claims that matter to this node.
-func (f *finder) relevantDoubts() []grant.Doubt {
-	doubts := f.look().doubts
+// relevantUnconfirmed returns the unconfirmed claims that matter to this node.
+func (f *finder) relevantUnconfirmed() []grant.Unconfirmed {
+	unconfirmed := f.look().unconfirmed
 	if !f.settings.Kubelet {
-		return slices.DeleteFunc(doubts, func(d grant.Doubt) bool { return d.Kind == grant.Network })
+		return slices.DeleteFunc(unconfirmed, func(d grant.Unconfirmed) bool { return d.Kind == grant.Network })
 	}
-	return doubts
+	return unconfirmed
 }
 
 // catchUp fetches the grants that a peer has and this node has missed.
@@ -112,7 +112,7 @@ func (f *finder) catchUp(ctx context.Context) {
 func (f *finder) pauseAfter(inquired bool) time.Duration {
 	peers, _, _ := f.Others.Get()
 	if inquired {
-		return max(doubtPause, time.Duration(len(peers))*inquiryTimePerNode)
+		return max(inquiryPause, time.Duration(len(peers))*inquiryTimePerNode)
 	}
-	return doubtPause
+	return inquiryPause
 }

@@ -11,41 +11,41 @@ import (
 	"rekindle/agent/health/scaling"
 )
 
-// end takes the next step towards the end of a dead instance, and describes the outcome. sign is the instance's last bulletin.
-func (e *Ender) end(ctx context.Context, i instance, who suspect, sign bulletin.Sign) string {
-	completes := i.hooksOpen && i.keptBy == "" && e.Hook != ""
+// end takes the next step towards the termination of a dead instance, and describes the outcome. sign is the instance's last bulletin.
+func (t *Terminator) end(ctx context.Context, i instance, who suspect, sign bulletin.Sign) string {
+	completes := i.hooksOpen && i.keptBy == "" && t.Hook != ""
 	is := i.id + " is condemned and silent"
 
 	switch {
 	case i.state == aws.ShuttingDown:
-		err := e.terminate(ctx, i)
+		err := t.terminate(ctx, i)
 		if completes {
-			err = errors.Join(err, e.completeHook(ctx, i))
+			err = errors.Join(err, t.completeHook(ctx, i))
 		}
-		return e.outcome(i, "has terminated it without a shutdown", err)
-	case i.unasked:
+		return t.outcome(i, "has terminated it without a shutdown", err)
+	case i.groupDenied:
 		return i.id + " is silent, and the masters' role lacks autoscaling:DescribeAutoScalingGroups: its hook has to time out"
 	case i.blocksSuccessor:
 		if err := proof.Reported(sign.Bulletin, who.alone); err != nil {
 			return is + ", and its successor waits for its end, but " + err.Error()
 		}
-		return e.outcome(i, "has asked its group to terminate it", scaling.Terminate(ctx, e.Clients.AutoScaling(), i.id))
+		return t.outcome(i, "has asked its group to terminate it", scaling.Terminate(ctx, t.Clients.AutoScaling(), i.id))
 	case i.keptBy != "":
 		return is + ", and its group " + i.keptBy + ": the masters leave it to the group"
 	case completes:
-		return e.outcome(i, "has completed the hook "+e.Hook+"; any other hook still holds it", e.completeHook(ctx, i))
+		return t.outcome(i, "has completed the hook "+t.Hook+"; any other hook still holds it", t.completeHook(ctx, i))
 	}
 	return is + ": the masters wait for its group's load balancers and hooks"
 }
 
 // outcome logs and describes a step.
-func (e *Ender) outcome(i instance, done string, err error) string {
+func (t *Terminator) outcome(i instance, done string, err error) string {
 	if err == nil {
-		e.Logger.Warn("health: an instance is condemned and silent, so this master "+done, "instance", i.id, "state", i.state)
+		t.Logger.Warn("health: an instance is condemned and silent, so this master "+done, "instance", i.id, "state", i.state)
 		return i.id + " was condemned and silent, so this master " + done
 	}
 
-	e.Logger.Warn("health: the end of an instance", "instance", i.id, "error", err)
+	t.Logger.Warn("health: the end of an instance", "instance", i.id, "error", err)
 	if action, _, _ := strings.Cut(err.Error(), ": "); aws.Denied(err) {
 		return i.id + " is condemned and silent, and the masters' role lacks " + action + ": its successor waits longer"
 	}

@@ -143,10 +143,10 @@ func TestNothingElseIsEnded(t *testing.T) {
 		"an outage of EC2":                           {condemn, hang, func(w *world) { w.change(func(c *conditions) { c.awsDown = true }) }},
 		"a judge that is cut off":                    {condemn, wrongGroup, func(w *world) { w.change(func(c *conditions) { c.cutOff = judge }) }},
 		"a machine that gossips": {condemn, hang, func(w *world) {
-			w.ender.Others.Set([]peer.Status{{Peer: peer.Peer{Instance: victim}, State: peer.Suspect, Mode: "gossip"}}, nil)
+			w.terminator.Others.Set([]peer.Status{{Peer: peer.Peer{Instance: victim}, State: peer.Suspect, Mode: "gossip"}}, nil)
 		}},
 		"a bulletin without a time": {condemn, hang, func(w *world) {
-			w.put(storekey.Bulletin(victim), bulletin.Bulletin{Census: new(bulletin.Census)})
+			w.put(storekey.Bulletin(victim), bulletin.Bulletin{NodeCounts: new(bulletin.NodeCounts)})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -220,7 +220,7 @@ func TestFaultsBehindAWrongSecurityGroup(t *testing.T) {
 func TestTheLeaderEndsMinions(t *testing.T) {
 	play(t, func(w *world) {
 		w.hang()
-		w.ender.Recorder.Ready()
+		w.terminator.Recorder.Ready()
 		pass(time.Minute)
 		w.mu.Lock()
 		clear(w.objects)
@@ -235,7 +235,7 @@ func TestTheLeaderEndsMinions(t *testing.T) {
 		})
 
 		silent := &corev1.Node{Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}}}
-		w.ender.Leading.Observe(w.Context(), map[string]*corev1.Node{"n": silent}, map[string]nodecontroller.Identity{"n": {Instance: victim}})
+		w.terminator.SilentNodes.Observe(w.Context(), map[string]*corev1.Node{"n": silent}, map[string]nodecontroller.Identity{"n": {Instance: victim}})
 		for range 3 { // it is cut off, and says so
 			w.put(bulletin.TroubleKey(victim, time.Now().Add(24*time.Hour), false), bulletin.Bulletin{Written: time.Now()})
 			pass(bulletin.TroubleInterval + time.Minute)

@@ -15,15 +15,15 @@ import (
 	"rekindle/internal/released"
 )
 
-// Limits that keep a census small, whatever nodes claim about themselves.
+// These limits keep NodeCounts small, whatever nodes claim about themselves.
 const (
 	maxNames  = 5 // in a group
 	maxGroups = 100
 	maxText   = 63 // bytes
 )
 
-// Census is the cluster's nodes, as one server sees them.
-type Census struct {
+// NodeCounts counts the cluster's nodes, as one server sees them.
+type NodeCounts struct {
 	// Kubernetes is true if the leading master counted the Nodes; other servers know only the nodes that discovery finds.
 	Kubernetes bool    `json:"kubernetes"`
 	Groups     []Group `json:"groups"` // nodes that are alike, by role and then the largest group first
@@ -50,7 +50,7 @@ const (
 	Ready    = "ready"
 	Cordoned = "cordoned"
 	NotReady = "not ready"
-	Alive    = "alive" // it has no Node, or the Nodes are unknown
+	Alive    = "alive" // the node has no Node, or the Nodes are unknown
 )
 
 // Nodes are the Nodes and the roles in their instances' tags, both by name.
@@ -62,9 +62,9 @@ type Nodes struct {
 	Overlay  bool // this master uses the overlay
 }
 
-// Count makes a census. nodes is nil unless this master leads.
-func Count(peers []peer.Status, nodes *Nodes) *Census {
-	c := &Census{Kubernetes: nodes != nil}
+// Count counts the cluster's nodes. nodes is nil unless this master leads.
+func Count(peers []peer.Status, nodes *Nodes) *NodeCounts {
+	c := &NodeCounts{Kubernetes: nodes != nil}
 	byName := map[string]Group{}
 	for _, p := range peers {
 		switch {
@@ -98,7 +98,7 @@ func stateOf(n *corev1.Node) string {
 	return Ready
 }
 
-// refusesPods reports whether a kubelet admits only critical pods. With memory pressure alone, it also admits those that have
+// refusesPods reports whether a kubelet admits only critical pods. With memory pressure alone, the kubelet also admits pods that have
 // requests (Admit in Kubernetes' pkg/kubelet/eviction).
 func refusesPods(n *corev1.Node) bool {
 	return slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
