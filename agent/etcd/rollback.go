@@ -51,6 +51,12 @@ func RollBack(record *Lineage, to backup.Entry) (*Lineage, error) {
 		return nil, fmt.Errorf("backup %s is not complete", to.ID)
 	}
 
+	for _, m := range record.Members {
+		if m.Instance == unknownInstance && m.Lost == "" {
+			return nil, fmt.Errorf("member %s has no agent, and would not stop for it: see `rekindle etcd members`, and remove it first", m.Name)
+		}
+	}
+
 	next := record.clone()
 	next.Rollback = &Rollback{Backup: to.ID, Generation: record.Generation}
 	return next, nil

@@ -127,3 +127,15 @@ func TestRollBackWithoutLineage(t *testing.T) {
 		t.Error("a rollback is cancelled")
 	}
 }
+
+// A member without an agent would never stop, and the others would wait for it with the API down.
+func TestRollBackRefusesAMemberWithoutAnAgent(t *testing.T) {
+	good := backup.Entry{ID: "1/x-5", Generation: 1, Complete: true}
+	for lost, refuses := range map[string]bool{"": true, "operator": false} {
+		record := cluster(1, "a", "b")
+		record.Members[1].Instance, record.Members[1].Lost = unknownInstance, lost
+		if _, err := RollBack(record, good); (err != nil) != refuses {
+			t.Errorf("lost %q: got %v, want a refusal: %t", lost, err, refuses)
+		}
+	}
+}

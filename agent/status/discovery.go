@@ -22,7 +22,7 @@ type Discovery struct {
 	Proxy   *Proxy    `json:"proxy,omitempty"`   // the local proxy to the API servers, on nodes that have one
 	Route53 *Route53  `json:"route53,omitempty"` // the hosted zone, on masters that use Route 53
 
-	// Unsigned are masters of an earlier release; while there are any, claims need no grant.
+	// Unsigned is set only by agents up to 0.2.0: the masters that issue no grants.
 	Unsigned []string `json:"unsigned,omitempty"`
 	// Unconfirmed are up to 20 nodes that claim to be a server or to own a pod network without a grant; this node ignores
 	// those claims.
