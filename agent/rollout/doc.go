@@ -12,15 +12,15 @@ A server is a node with an API server or etcd. Any other node is a worker. A kin
 
 Each package has one owner, and imports only packages from the rows below it.
 
-	rollout                   the Coordinator, which connects all parts to the agent
+	rollout, nextboot         the Coordinator, which connects all parts to the agent; the rehearsal of this node's next boot
 	follower, worker          a node's side: its boot, its trials and its way back; a worker's reports
 	masters, restartlock      the servers' side: gathering reports, draining and answering Nodes; one restart at a time
 	decision, choice          the pure decisions: the next record; the publication that a node boots
 	memory, watch, annotation a node's state on its disk; its health over time; the annotations of a worker's Node
 	record                    the record in the store, and the messages
 
-Package storecheck checks that the store can boot a new node, and package nextboot that this node can boot again. Package sysctl restores
-kernel settings on the way back. Package simulation tests whole clusters.
+Package storecheck checks that the store can boot a new node. Package sysctl restores kernel settings on the way back.
+Package simulation tests whole clusters.
 
 The Follower changes one machine, and saves its memory before each change. Every server calls Decide, so servers need neither an elected
 leader nor an API server to take a correction. Only the master that manages the Nodes knows the workers; the other servers leave the
@@ -42,8 +42,8 @@ the running publication, in the same state. A new trial turns a passed trial int
 
 # A kind's states
 
-The newest publication is the candidate. Servers take it one at a time. Once they have proved it the record is cleared, and workers follow
-in waves. KindEntry.Stable, which new nodes boot, moves forward when the kind's nodes run a publication and one vouches for it. It moves
+The newest publication is the candidate. Servers take it one at a time. Once they have proved it, Record.Cleared is set, and workers
+follow in waves. KindEntry.Stable, which new nodes boot, moves forward when the kind's nodes run a publication and one vouches for it. It moves
 back when nodes have left it and recovered. Role.Stable never moves back, because add-ons follow it and would lose objects.
 
 # Rules of evidence
