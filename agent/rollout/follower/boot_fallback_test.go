@@ -6,7 +6,6 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
-	"rekindle/agent/health/readiness"
 	"rekindle/agent/rollout/choice"
 	"rekindle/agent/rollout/decision"
 	"rekindle/agent/rollout/memory"
@@ -16,6 +15,7 @@ import (
 
 // The stable publication is the second, and does not boot. The master falls back only if the others keep the objects in the same way.
 func TestNoFallbackAcrossAMoveOfData(t *testing.T) {
+	second := numbered(2)
 	for name, differ := range map[string]func(*config.Config){
 		"":     func(*config.Config) {},
 		"etcd": func(c *config.Config) { c.Etcd.Endpoints = []string{"https://old:2379"} },
@@ -44,9 +44,3 @@ func TestNoFallbackAcrossAMoveOfData(t *testing.T) {
 		}
 	}
 }
-
-var (
-	nodeNotReady = &readiness.Failure{Component: readiness.ComponentNode, Why: "not ready"}
-	proxyExits   = &readiness.Failure{Component: "pod kube-proxy", Why: "exits", Extra: true, Starts: 1}
-	second       = numbered(2)
-)
