@@ -53,7 +53,8 @@ func RollBack(record *Lineage, to backup.Entry) (*Lineage, error) {
 
 	for _, m := range record.Members {
 		if m.Instance == unknownInstance && m.Lost == "" {
-			return nil, fmt.Errorf("member %s has no agent, and would not stop for it: see `rekindle etcd members`, and remove it first", m.Name)
+			return nil, fmt.Errorf("member %s has no agent, so it would not stop for the rollback: stop its etcd, "+
+				"find its ID with `etcdctl member list`, and run `etcdctl member remove ID`", m.Name)
 		}
 	}
 

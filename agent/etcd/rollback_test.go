@@ -1,7 +1,9 @@
 package etcd
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -134,8 +136,9 @@ func TestRollBackRefusesAMemberWithoutAnAgent(t *testing.T) {
 	for lost, refuses := range map[string]bool{"": true, "operator": false} {
 		record := cluster(1, "a", "b")
 		record.Members[1].Instance, record.Members[1].Lost = unknownInstance, lost
-		if _, err := RollBack(record, good); (err != nil) != refuses {
-			t.Errorf("lost %q: got %v, want a refusal: %t", lost, err, refuses)
+		_, err := RollBack(record, good)
+		if strings.Contains(fmt.Sprint(err), "etcdctl member remove") != refuses || (err != nil) != refuses {
+			t.Errorf("lost %q: got %v, want a refusal with its remedy: %t", lost, err, refuses)
 		}
 	}
 }

@@ -57,7 +57,7 @@ The JSON has:
                      held (by a pause, the window or rollout.mode), unusable, refused, or empty (no node reports)
     since            when it last made progress
     done, waiting    how many nodes run the candidate, and how many do not
-    released         how many have an agent of an earlier release, which does not say
+    released         how many have not reported: the Node is new, or no agent runs there
     turns[]          node, since and of: a node that has a turn, since when, and for which publication
     next, why        up to ten nodes that wait, and why
   kinds[]
@@ -173,13 +173,12 @@ func printRollout(w io.Writer, s admin.Summary, place string, now time.Time) {
 
 	if len(s.Roles) > 0 {
 		rows := [][]string{{"ROLE", "STATE", "FOR", "STABLE", "CANDIDATE", "DONE", "WAITING"}}
-		released := slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return r.Released > 0 })
-		if released {
-			rows[0] = append(rows[0], "EARLIER RELEASE")
+		if slices.ContainsFunc(s.Roles, func(r admin.Role) bool { return r.Unreported > 0 }) {
+			rows[0] = append(rows[0], "NO REPORT")
 		}
 		for _, r := range s.Roles {
 			row := []string{r.Role, string(r.State), ago(r.Since), r.Stable.String(), human.When(r.Stable != s.Candidate, s.Candidate.String()),
-				fmt.Sprint(r.Done), fmt.Sprint(r.Waiting), fmt.Sprint(r.Released)}
+				fmt.Sprint(r.Done), fmt.Sprint(r.Waiting), fmt.Sprint(r.Unreported)}
 			rows = append(rows, row[:len(rows[0])])
 		}
 		fmt.Fprintln(w)

@@ -47,15 +47,15 @@ type Role struct {
 	Role string `json:"role"` // the role's name
 	// State is `stable`, `waiting` (no node has had a turn), `trying` (the canary has), `rolling`, `held` (by a pause, the
 	// window or `rollout.mode`), `unusable`, `refused` or `empty` (no node reports).
-	State    record.State       `json:"state"`
-	Since    time.Time          `json:"since,omitzero"`  // when it last made progress
-	Stable   assets.Publication `json:"stable,omitzero"` // the last publication that was stable for all its kinds with nodes
-	Done     int                `json:"done"`            // how many nodes run the candidate
-	Waiting  int                `json:"waiting"`         // how many do not
-	Released int                `json:"released"`        // how many have an agent of an earlier release, which does not say
-	Turns    []Turn             `json:"turns"`           // the nodes that may restart now
-	Next     []string           `json:"next"`            // up to ten nodes that wait
-	Why      string             `json:"why,omitempty"`   // why they wait
+	State      record.State       `json:"state"`
+	Since      time.Time          `json:"since,omitzero"`  // when it last made progress
+	Stable     assets.Publication `json:"stable,omitzero"` // the last publication that was stable for all its kinds with nodes
+	Done       int                `json:"done"`            // how many nodes run the candidate
+	Waiting    int                `json:"waiting"`         // how many do not
+	Unreported int                `json:"released"`        // how many have not reported: the Node is new, or no agent runs there
+	Turns      []Turn             `json:"turns"`           // the nodes that may restart now
+	Next       []string           `json:"next"`            // up to ten nodes that wait
+	Why        string             `json:"why,omitempty"`   // why they wait
 }
 
 // Turn names a node that may restart now.
@@ -90,7 +90,7 @@ func (s State) Summarise(now time.Time) Summary {
 	for _, name := range slices.Sorted(maps.Keys(r.Roles)) {
 		from := r.Roles[name]
 		role := Role{Role: human.OneLine(name), State: record.State(human.OneLine(string(from.State))), Since: from.Since,
-			Stable: r.Find(from.Stable).Publication, Done: from.Done, Waiting: from.Waiting, Released: from.Unreported,
+			Stable: r.Find(from.Stable).Publication, Done: from.Done, Waiting: from.Waiting, Unreported: from.Unreported,
 			Turns: []Turn{}, Next: []string{}, Why: human.OneLine(from.Why)}
 		for _, node := range slices.Sorted(maps.Keys(from.Turns)) {
 			role.Turns = append(role.Turns, Turn{Node: human.OneLine(node), Since: from.Turns[node].Since, Publication: human.OneLine(from.Turns[node].Publication)})
