@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"time"
 
 	"aead.dev/minisign"
 	"golang.org/x/sync/errgroup"
@@ -94,11 +95,15 @@ func (b *Bundle) Publish(ctx context.Context, options PublishOptions) (result Re
 	return result, err
 }
 
-// linkTo keeps the store's publication in the history, and bootable.
+// linkTo dates the bundle's arrival. It keeps the store's publication in the history, and bootable.
 func (b *Bundle) linkTo(ctx context.Context, options PublishOptions, before targetState) error {
 	previous := before.publication.ID
-	if previous == "" || previous == b.Publication.ID {
+	if previous == b.Publication.ID {
 		return nil
+	}
+	now := time.Now().UTC().Format(time.RFC3339)
+	if err := replace(ctx, options.Target, storekey.Arrival(b.Publication.ID), []byte(now), always); err != nil || previous == "" {
+		return err
 	}
 
 	warnings, err := carrySignatures(ctx, options, before)

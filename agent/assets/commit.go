@@ -165,7 +165,10 @@ func write(ctx context.Context, options PublishOptions, data []byte, d draft, be
 	if sameCluster { // this also keeps a cluster.yaml that was written to the store directly
 		return nil
 	}
-	return replace(ctx, target, storekey.Cluster, cluster, ifUnchanged(before.cluster))
+	if err := replace(ctx, target, storekey.Cluster, cluster, ifUnchanged(before.cluster)); err != nil {
+		return fmt.Errorf("publication %s is out, and nodes follow it, but the store's copy of its settings is not: %w", result.Publication, err)
+	}
+	return nil
 }
 
 // writeByID stores manifests under their IDs, for nodes that open an earlier publication.

@@ -120,7 +120,7 @@ func (f *failover) failed(i int, err error) error {
 	}
 	logger := f.store.options.Logger.With("source", f.store.sources[i].String(), "path", f.object.Path)
 	switch _, bad := errors.AsType[*corruption](err); {
-	case bad:
+	case bad, errors.Is(err, store.ErrShort):
 		state.corrupt++
 		logger.Warn("asset: corrupt chunk, trying another source", "error", err)
 	case errors.Is(err, store.ErrConflict) && f.object.ETag != "":

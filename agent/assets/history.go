@@ -1,6 +1,7 @@
 package assets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,4 +112,20 @@ func getManifest(ctx context.Context, src Source, id string, timeout time.Durati
 // Cluster returns the publication's cluster.yaml, or nil if it has none.
 func (e Entry) Cluster(ctx context.Context, target Target) ([]byte, error) {
 	return storedCluster(ctx, target, &Manifest{Objects: e.Objects})
+}
+
+// Published returns when the publication reached the store. That is later than its Time if it has come in a bundle.
+func (e Entry) Published(ctx context.Context, src Source) (time.Time, error) {
+	if !e.Bundled {
+		return e.Time, nil
+	}
+
+	text, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
+		return getOnce(ctx, src, storekey.Arrival(e.ID), maxSignature, entryTimeout)
+	})
+	if err != nil && !isNotFound(err) {
+		return time.Time{}, err
+	}
+	arrival, _ := time.Parse(time.RFC3339, string(text)) // 0.2.0 has written none
+	return cmp.Or(arrival, e.Time), nil
 }

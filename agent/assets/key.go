@@ -28,7 +28,7 @@ func SecretKey(path string, password func() (string, error)) (*minisign.PrivateK
 	}
 	secret, err := password()
 	if err != nil {
-		return nil, fmt.Errorf("signing key %s: password: %w", path, err)
+		return nil, fmt.Errorf("the password of signing key %s: %w", path, err)
 	}
 	if *key, err = minisign.DecryptKey(secret, data); err != nil {
 		return nil, fmt.Errorf("signing key %s: %w; is the password right?", path, err)

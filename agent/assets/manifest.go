@@ -204,3 +204,9 @@ func checkPath(path string) error {
 
 // IsDigest reports whether s is a 256-bit digest in lower-case hex.
 func IsDigest(s string) bool { return len(s) == 64 && strings.Trim(s, "0123456789abcdef") == "" }
+
+// MaxFiles is how many files a publication may have. Its label is the manifest's last object.
+const MaxFiles = maxObjects - 1
+
+// CheckPath reports why a publication cannot have a file with this path.
+func CheckPath(path string) error { return checkPath(path) }

@@ -69,6 +69,9 @@ func scan(ctx context.Context, from *sourceDir, report func(Progress)) (*Manifes
 	if err != nil {
 		return nil, err
 	}
+	if len(m.Objects) > MaxFiles { // before they are hashed
+		return nil, fmt.Errorf("%d files, more than %d: put some into an archive", len(m.Objects), MaxFiles)
+	}
 	slices.SortFunc(m.Objects, byPath)
 	if err := hashAll(ctx, from, m.Objects, StartPhase(report, "hash", m.Total())); err != nil {
 		return nil, err
@@ -159,7 +162,7 @@ func hashChunks(ctx context.Context, f *os.File, o *Object, from, to int, report
 
 func hashRange(ctx context.Context, f io.ReaderAt, offset, length int64, hashes ...io.Writer) error {
 	from := &ctxReader{ctx, io.NewSectionReader(f, offset, length)}
-	n, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(hashes...)}, from, make([]byte, bufferSize))
+	n, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(hashes...)}, from, make([]byte, max(1, min(length, bufferSize))))
 	if err == nil && n != length {
 		err = io.ErrUnexpectedEOF
 	}

@@ -61,7 +61,7 @@ func (c *Clients) S3(region string) *s3.Client {
 	}
 	client := s3.NewFromConfig(c.config("s3"), func(o *s3.Options) {
 		o.Region = region
-		o.HTTPClient = &firstContact{next: storeClock{o.HTTPClient, &c.storeAhead}, logger: c.opts.Logger}
+		o.HTTPClient = &storeContact{next: storeClock{o.HTTPClient, &c.storeAhead}, logger: c.opts.Logger}
 		o.UsePathStyle = c.opts.PathStyle
 		if c.opts.FIPS && !fips.HasEndpoints(region) {
 			o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateUnset

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
+
+	"rekindle/internal/secret"
 )
 
 // Problem is one mistake in one layer, with what to do about it.
@@ -143,22 +146,48 @@ func newSource(l Layer) *source {
 	}
 	s := &source{file: cmp.Or(l.file, l.Name), skip: l.skip}
 	text := strings.ReplaceAll(string(l.Data), "\r\n", "\n")
-	s.hasSecret = secretKind(text) != ""
+	s.hasSecret = secret.KeyIn(text) != ""
 	// Count a lone carriage return as a line break, as YAML does.
 	s.lines = strings.Split(strings.ReplaceAll(text, "\r", "\n"), "\n")
 	return s
 }
 
-// at completes a problem with the position (counted in the text) and the source line.
+// at completes a problem with the position (counted in the text) and the source line. A line that may have a secret is not shown, and
+// the problem's texts do not repeat the secret.
 func (s *source) at(line, column int, p Problem) Problem {
 	p.File = s.file
-	if line > 0 {
-		p.Line, p.Column = line+s.skip, max(column, 1)
-		if line <= len(s.lines) && !s.hasSecret && !mayBeSecret(s.lines[line-1]) {
-			p.source = truncate(s.lines[line-1], 160)
+	if line <= 0 {
+		return p
+	}
+	p.Line, p.Column = line+s.skip, max(column, 1)
+	if line > len(s.lines) {
+		return p
+	}
+
+	text := s.lines[line-1]
+	secrets := secret.In(text)
+	for _, word := range strings.FieldsFunc(strings.Join(secrets, " "), isPunctuation) { // the parser repeats only a part, such as an anchor
+		if len(word) >= shortestMasked {
+			p.Message, p.Remedy = strings.ReplaceAll(p.Message, word, secret.Hidden), strings.ReplaceAll(p.Remedy, word, secret.Hidden)
 		}
 	}
+	if !s.hasSecret && len(secrets) == 0 && !mayHaveSecret(text) {
+		p.source = truncate(text, 160)
+	}
 	return p
+}
+
+// shortestMasked is the length from which a part of a secret is masked in a message. Shorter ones would match the message's own words.
+const shortestMasked = 4
+
+func isPunctuation(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+
+var login = lazyRegexp(`(?i)://[^/\s:]*:.+@|(url|proxy)["']?: *\S+:.+@`) // in a URL, also one that is mistyped
+
+// mayHaveSecret reports whether a line has a secret's name or a login. The line has a mistake, so its value may have any form.
+func mayHaveSecret(line string) bool {
+	return slices.ContainsFunc(strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(":={[, ", r) }), secret.IsName) ||
+		login.MatchString(line)
 }
 
 // truncate shortens text that goes into a message.
@@ -171,7 +200,7 @@ func truncate(text string, limit int) string {
 
 // quote shortens and quotes text for an error message. It redacts secrets.
 func quote(text string) string {
-	if secretKind(text) != "" || login.MatchString(text) {
+	if len(secret.In(text)) > 0 || login.MatchString(text) {
 		return "(a secret)"
 	}
 	return strconv.Quote(truncate(text, 60))

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"rekindle/internal/secret"
 )
 
 // Proxy is the HTTP proxy of the agent, containerd, the kubelet and the control plane. Traffic inside the cluster never takes it.
@@ -43,7 +45,7 @@ func (v *validator) proxy() {
 				"write one in each item, such as .corp.example or 198.51.100.0/24")
 		}
 	}
-	if p.CA != "" && secretKind(p.CA) == "" && !areCertificates(p.CA) {
+	if p.CA != "" && secret.KeyIn(p.CA) == "" && !areCertificates(p.CA) {
 		v.fail("proxy.ca", "not certificates in PEM", "paste them from -----BEGIN CERTIFICATE----- to the end, as a block after `ca: |`")
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"aead.dev/minisign"
+
+	"rekindle/internal/secret"
 )
 
 // validator checks the values after all layers are merged. Missing values are not errors here: see Complete.
@@ -135,7 +137,7 @@ func (v *validator) general() {
 	uniqueBy(v, "mirrors", c.Mirrors, func(m string) string { return strings.TrimRight(m, "/") }, "")
 	for name, value := range c.Env {
 		v.singleLine(childPath("env", name), value)
-		if value != "" && SuggestsSecret(name) {
+		if value != "" && secret.IsName(name) {
 			v.warn(childPath("env", name), "the name suggests a secret, and everyone on the node can read the environment",
 				"write a file with `from:` instead")
 		}
@@ -144,7 +146,7 @@ func (v *validator) general() {
 
 func (v *validator) assets() {
 	a := v.config.Assets
-	if a.PublicKey == "" || secretKind(a.PublicKey) != "" {
+	if a.PublicKey == "" || secret.KeyIn(a.PublicKey) != "" {
 		return
 	}
 	var key minisign.PublicKey

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"rekindle/internal/secret"
 )
 
 // stringFormat describes one kind of string value.
@@ -69,7 +71,7 @@ func (v *validator) value(path string, value reflect.Value, tag reflect.StructTa
 	case map[string]*string:
 		v.flags(path, x)
 	case Ref:
-		if x != "" && secretKind(string(x)) == "" && !x.valid() {
+		if x != "" && secret.KeyIn(string(x)) == "" && !x.valid() {
 			v.fail(path, "not a reference: "+quote(string(x)), "write s3:path/in/store, s3://bucket/key, ssm:/parameter or file:/path")
 		}
 	}
@@ -86,7 +88,7 @@ func (v *validator) value(path string, value reflect.Value, tag reflect.StructTa
 }
 
 func (v *validator) text(path, text string, tag reflect.StructTag) {
-	if what := secretKind(text); what != "" {
+	if what := secret.KeyIn(text); what != "" {
 		v.fail(path, "contains "+what, "user-data and the store's cluster.yaml must not contain secrets: put it in SSM or the store and point to it with `from:`")
 	}
 	if words := strings.Fields(tag.Get("oneof")); len(words) > 0 {

@@ -48,6 +48,7 @@ func (l *Loader) resolve(layers ...config.Layer) (*config.Config, error) {
 // resolveFor is like resolve, with the sections for the role that the tags name.
 func (l *Loader) resolveFor(role string, layers ...config.Layer) (*config.Config, error) {
 	result := config.ResolveFor(role, layers...)
+	result.Readable.LearnSecrets()
 	if err := l.reportProblems(result.Problems); err != nil {
 		return result.Readable, err
 	}

@@ -8,7 +8,7 @@ import (
 
 	"rekindle/agent/status/reasons"
 	"rekindle/internal/human"
-	"rekindle/internal/log"
+	"rekindle/internal/secret"
 )
 
 // deltaLagThreshold is how far the stored deltas may lag before a warning is raised. If intervalsMissed delta intervals are longer, they
@@ -43,7 +43,7 @@ func (s *Status) updateEtcdWarnings(e *Etcd) {
 		{reasons.EtcdHistoryFailing, e.HistoryFailed},
 		{reasons.EtcdBackupsLocked, human.When(e.Backup != nil && e.Backup.Locked, "expired backups or deltas cannot be deleted yet")},
 	} {
-		s.updateWarning(w.reason, prefix, "", log.Redact(w.text))
+		s.updateWarning(w.reason, prefix, "", secret.Mask(w.text))
 	}
 }
 

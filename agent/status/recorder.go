@@ -13,7 +13,7 @@ import (
 
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
-	"rekindle/internal/log"
+	"rekindle/internal/secret"
 )
 
 const (
@@ -108,12 +108,12 @@ func (r *Recorder) SetOnce() {
 
 // SetSources records where the configuration layers came from, lowest first.
 func (r *Recorder) SetSources(sources ...Source) {
-	r.update(func(s *Status) { s.Boot.Sources = deepCopy(sources, log.Redact) })
+	r.update(func(s *Status) { s.Boot.Sources = deepCopy(sources, secret.Mask) })
 }
 
 // SetAssets records where the assets came from.
 func (r *Recorder) SetAssets(a Assets) {
-	r.update(func(s *Status) { s.Assets = deepCopy(a, log.Redact) })
+	r.update(func(s *Status) { s.Assets = deepCopy(a, secret.Mask) })
 }
 
 // Fetched records the number of asset bytes downloaded.

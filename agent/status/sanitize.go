@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"rekindle/internal/human"
-	"rekindle/internal/log"
+	"rekindle/internal/secret"
 )
 
 // Length limits for text from other machines, in bytes.
@@ -19,7 +19,7 @@ const (
 
 // sanitize makes text safe for a world-readable file. It removes credentials in URLs and control characters, and limits the length.
 func sanitize(text string, limit int) string {
-	return human.Truncate(human.OneLine(log.Redact(text)), limit)
+	return human.Truncate(human.OneLine(secret.Mask(text)), limit)
 }
 
 // Sanitized returns a deep copy of what other machines have written, with all strings sanitized and nil slices made empty.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"rekindle/agent/status/reasons"
-	"rekindle/internal/log"
+	"rekindle/internal/secret"
 )
 
 // Booting records that the node is booting, possibly again. message names the current stage and may be empty.
@@ -36,7 +36,7 @@ func (r *Recorder) Fail(err error) {
 }
 
 func (r *Recorder) enter(state State, reason reasons.Reason, message, hint string) {
-	message = log.Redact(message)
+	message = secret.Mask(message)
 	r.update(func(s *Status) {
 		if s.State != state || s.Reason != reason {
 			s.Since = time.Now()

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"rekindle/agent/status/reasons"
-	"rekindle/internal/log"
+	"rekindle/internal/secret"
 )
 
 // Warn adds a warning. Repeating a reason and message keeps the original timestamp. An empty hint selects the reason's default.
 func (r *Recorder) Warn(reason reasons.Reason, hint, message string) {
-	message = log.Redact(message)
+	message = secret.Mask(message)
 	r.update(func(s *Status) { s.warn(reason, hint, message) })
 }
 
@@ -28,7 +28,7 @@ func (s *Status) warn(reason reasons.Reason, hint, message string) {
 func (r *Recorder) SetWarnings(reason reasons.Reason, hint string, messages ...string) {
 	redacted := make([]string, 0, len(messages))
 	for _, message := range messages {
-		redacted = append(redacted, log.Redact(message))
+		redacted = append(redacted, secret.Mask(message))
 	}
 	r.update(func(s *Status) {
 		s.Warnings = slices.DeleteFunc(s.Warnings, func(w Warning) bool {

@@ -159,7 +159,7 @@ func (d *Dir) Read(_ context.Context, key string, r Range) (io.ReadCloser, error
 	case r.Version != "" && r.Version != blob.Version:
 		return nil, errors.Join(ErrConflict, file.Close())
 	case r.Offset+r.Length > blob.Size || r.Offset > 0 && r.Offset == blob.Size:
-		err := fmt.Errorf("%w: %d bytes from %d of %d", io.ErrUnexpectedEOF, r.Length, r.Offset, blob.Size)
+		err := fmt.Errorf("%w: %d bytes from %d of %d", ErrShort, r.Length, r.Offset, blob.Size)
 		return nil, errors.Join(err, file.Close())
 	case r.Length == 0:
 		r.Length = blob.Size - r.Offset

@@ -63,7 +63,7 @@ func (s *S3) read(ctx context.Context, key string, r Range) (*responseBody, erro
 func (s *S3) getObject(ctx context.Context, in *s3.GetObjectInput, r Range) (*responseBody, error) {
 	out, err := s.client.GetObject(ctx, in)
 	if status(err) == http.StatusRequestedRangeNotSatisfiable {
-		return nil, fmt.Errorf("%w: it ends before byte %d: %w", io.ErrUnexpectedEOF, r.Offset, err)
+		return nil, fmt.Errorf("%w: it ends before byte %d: %w", ErrShort, r.Offset, err)
 	}
 	if err != nil {
 		return nil, mapS3Error(err)
@@ -108,7 +108,7 @@ func (r Range) CheckContentRange(contentRange string) (int64, error) {
 	case first != r.Offset || size < 1 || last >= total || r.Length > 0 && size > r.Length:
 		return 0, fmt.Errorf("the store returned a different range than requested: %q", contentRange)
 	case r.Length > 0 && size < r.Length:
-		return 0, fmt.Errorf("%w: requested %d bytes at offset %d, got %d", io.ErrUnexpectedEOF, r.Length, r.Offset, size)
+		return 0, fmt.Errorf("%w: requested %d bytes at offset %d, got %d", ErrShort, r.Length, r.Offset, size)
 	case r.Length == 0 && last != total-1:
 		return 0, fmt.Errorf("the store returned only part of the requested range: %q", contentRange)
 	}

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 )
 
 // Errors that callers branch on. After any other error, the object's state is unknown.
@@ -21,6 +23,8 @@ var (
 	ErrAgain = errors.New("rejected although the object does not exist; upload it again")
 	// ErrLocked means that S3 Object Lock or a policy prevents removing the object for now.
 	ErrLocked = errors.New("the object is locked")
+	// ErrShort means that an object ends before the range that was asked for.
+	ErrShort = fmt.Errorf("the object is too short: %w", io.ErrUnexpectedEOF)
 	// ErrArchived means that the object exists, and cannot be read until it is restored or written again.
 	ErrArchived = errors.New("a lifecycle rule has archived the object")
 )

@@ -104,7 +104,7 @@ func (f *bundleFlags) checkInput(d *directory.Directory, stderr io.Writer) (sinc
 		}
 	}
 
-	report, err := checkPublishable(d, stderr)
+	report, err := checkPublishable(ctx, d, stderr)
 	if n := report.Errors(); err == nil && n > 0 && !f.force {
 		err = fmt.Errorf("%s has %s (--force writes it anyway)", d.Name, human.Count(n, "error", "errors"))
 	}

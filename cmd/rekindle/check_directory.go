@@ -21,6 +21,15 @@ func readDirectory(ctx context.Context, stdin io.Reader, dir string, configs []s
 	return directory.Read(ctx, dir, directory.Options{Layers: layers, SigningKeys: signingKeys})
 }
 
+// checkDirectory is check.Directory, but ends with ctx.
+func checkDirectory(ctx context.Context, d *directory.Directory, o check.Options) (check.Report, error) {
+	var report check.Report
+	if err := unlessInterrupted(ctx, func() { report = check.Directory(d, o) }); err != nil {
+		return check.Report{}, err
+	}
+	return report, nil
+}
+
 // checkDirectory prints what is wrong with a directory, and reports whether it has no errors.
 func (f *checkFlags) checkDirectory(ctx context.Context, stdin io.Reader, stdout io.Writer, dir string) (ok bool, err error) {
 	d, err := readDirectory(ctx, stdin, dir, f.configs)
@@ -32,7 +41,10 @@ func (f *checkFlags) checkDirectory(ctx context.Context, stdin io.Reader, stdout
 		d.Facts = &f.facts
 	}
 
-	report := check.Directory(d, check.Options{Role: f.role, Arches: f.arches, NoPrograms: f.noPrograms})
+	report, err := checkDirectory(ctx, d, check.Options{Role: f.role, Arches: f.arches, NoPrograms: f.noPrograms})
+	if err != nil {
+		return false, err
+	}
 	report.Print(stdout)
 	f.results = append(f.results, checkResult{Name: dir, OK: report.Errors() == 0, Findings: report.Entries()})
 	if n := report.Errors(); n > 0 {

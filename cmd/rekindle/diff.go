@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/assets"
 	"rekindle/agent/versions"
 	"rekindle/internal/human"
+	"rekindle/internal/secret"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/check"
 	"rekindle/operator/directory/preview"
@@ -39,7 +40,8 @@ Secrets, which nodes restart or drain, and what cannot be undone.
 
 It only reads, and needs none of the programs that "rekindle mirror" downloads. See docs/guides/review.md.
 
-Exits with 0 if nothing changes, with 3 if something does, and with 2 if "rekindle publish" would refuse DIR.`,
+Exits with 0 if nothing changes, with 3 if something does, with 2 if "rekindle publish" would refuse DIR, and with 1 if a
+part of BASE cannot be read.`,
 		Example: `  rekindle diff prod
   rekindle diff prod ../main/prod -o markdown > comment.md
   rekindle diff prod s3://my-bucket/prod -o json`,
@@ -73,10 +75,15 @@ func (f *diffFlags) run(c *cobra.Command, dir, base string) (err error) {
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
 
-	report := check.Directory(d, check.Options{NoPrograms: d.IsCheckout()}).Lenient()
+	report, err := checkDirectory(c.Context(), d, check.Options{NoPrograms: d.IsCheckout()})
+	if err != nil {
+		return err
+	}
+	report = report.Lenient()
 	r := review{Directory: dir, Base: base, Refusals: []string{}, Findings: withoutSecrets(d, report.Entries())}
 	if err := d.Config("", "").Problems.Err(); err != nil || d.Unrendered { // the changes would be wrong
-		r.Changes, r.Refusals = preview.Compare(directory.Content{}, directory.Content{}), []string{dir + " cannot be read whole"}
+		r.Changes, _ = preview.Compare(directory.Content{}, directory.Content{}) // empty lists
+		r.Refusals = []string{dir + " cannot be read whole"}
 		return f.print(c.OutOrStdout(), r)
 	}
 	if n := report.Errors(); n > 0 {
@@ -156,7 +163,22 @@ func (f *diffFlags) withDirectory(ctx context.Context, d *directory.Directory, r
 	if other.IsCheckout() && !d.IsCheckout() { // what no lock file lists counts as unchanged
 		was = was.WithDownloads(next.Digests).WithDownloads(was.Digests)
 	}
-	r.Changes, r.Refusals = preview.Compare(was, next), append(r.Refusals, preview.Impossible(was, next)...)
+	return r.compare(ctx, was, next, func() []string { return preview.Impossible(was, next) })
+}
+
+// compare adds the changes and the objections. An incomplete preview is an error, so that no rule of a pipeline can pass it.
+func (r *review) compare(ctx context.Context, was, next directory.Content, objections func() []string) error {
+	var unread error
+	if err := unlessInterrupted(ctx, func() {
+		r.Changes, unread = preview.Compare(was, next)
+		r.Refusals = append(r.Refusals, objections()...)
+	}); err != nil {
+		return err
+	}
+	if unread != nil {
+		return fmt.Errorf("cannot compare with %s: %w\nif its templates need user-data, give --config; otherwise review the change by hand, "+
+			"since `rekindle publish` repairs a store", r.Base, unread)
+	}
 	return nil
 }
 
@@ -182,7 +204,9 @@ func (f *diffFlags) withStore(ctx context.Context, d *directory.Directory, r *re
 		return err
 	}
 
-	r.Changes, r.Refusals = preview.Compare(known.Newest, next), append(r.Refusals, known.Objections(next)...)
+	if err := r.compare(ctx, known.Newest, next, func() []string { return known.Objections(next) }); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 	refused, _ := versions.Refused(ctx, f.target, d.Config("", "").Readable) // a reviewer need not be allowed to read what runs
@@ -203,12 +227,17 @@ func (r review) verdict() (text string, code int) {
 }
 
 func (f *diffFlags) print(w io.Writer, r review) error {
-	var findings []string
-	for _, entry := range r.Findings {
-		findings = append(findings, entry.String())
+	var stoppers, warnings []string
+	for i, why := range r.Refusals {
+		r.Refusals[i] = secret.Mask(why)
+		stoppers = append(stoppers, "! "+human.OneLine(r.Refusals[i]))
 	}
-	for _, why := range r.Refusals {
-		findings = append(findings, "! "+human.OneLine(why))
+	for _, entry := range r.Findings {
+		if entry.Severity == "error" {
+			stoppers = append(stoppers, entry.String())
+		} else {
+			warnings = append(warnings, entry.String())
+		}
 	}
 
 	verdict, code := r.verdict()
@@ -216,12 +245,18 @@ func (f *diffFlags) print(w io.Writer, r review) error {
 	return f.format.print(w, r, func() {
 		if f.format == "markdown" {
 			fmt.Fprintf(w, "### rekindle diff: %s\n", verdict)
-			preview.WriteBlock(w, "Compared", append([]string{compared}, findings...), preview.MaxMarkdown/5)
+			preview.WriteBlock(w, "Compared", append([]string{compared}, stoppers...), preview.MaxMarkdown/6)
 			r.Markdown(w)
+			if len(warnings) > 0 {
+				preview.WriteBlock(w, "Warnings", warnings, preview.MaxMarkdown/10)
+			}
 			return
 		}
+		for _, line := range stoppers {
+			fmt.Fprintln(w, line)
+		}
 		r.Print(w, preview.Whole)
-		for _, line := range findings {
+		for _, line := range warnings {
 			fmt.Fprintln(w, line)
 		}
 		fmt.Fprintf(w, "%s: %s\n", compared, human.Paint(w, verdictColors[code], verdict))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"os/signal"
 	"sync"
 	"syscall"
@@ -135,7 +134,7 @@ func (f *historyFlags) keys(ctx context.Context, d *etcdContext) *objects.Keys {
 func (f *historyFlags) formerKeys(ctx context.Context, d *etcdContext) (_ *encryption.File, err error) {
 	var data []byte
 	if f.encryptionConfig != "" {
-		data, err = readInput(os.Stdin, f.encryptionConfig)
+		data, err = readInput(keyboard, f.encryptionConfig)
 	} else {
 		data, err = past.StoredEncryptionConfig(ctx, d.Store)
 	}

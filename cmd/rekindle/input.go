@@ -114,7 +114,7 @@ func confirm(yes bool, want string, out io.Writer) error {
 		return exit{exitUsage, errors.New("nothing was done: there is no terminal to confirm it. In a script, give --yes")}
 	}
 	fmt.Fprintf(out, "Type %s to continue: ", want)
-	line, err := bufio.NewReader(os.Stdin).ReadString('\n')
+	line, err := bufio.NewReader(keyboard).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -122,4 +122,25 @@ func confirm(yes bool, want string, out io.Writer) error {
 		return exit{exitFailed, errors.New("nothing was done: the answer does not match")}
 	}
 	return nil
+}
+
+// askPassword reads a line from the terminal without showing it. Ctrl-C and Ctrl-D end the prompt.
+func askPassword(prompt string) (password string, err error) {
+	before, err := term.MakeRaw(int(os.Stdin.Fd()))
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, term.Restore(int(os.Stdin.Fd()), before)) }()
+
+	password, err = term.NewTerminal(struct {
+		io.Reader
+		io.Writer
+	}{keyboard, os.Stderr}, "").ReadPassword(prompt)
+	switch {
+	case errors.Is(err, io.EOF):
+		return "", errors.New("none was typed")
+	case errors.Is(err, term.ErrPasteIndicator):
+		return password, nil
+	}
+	return password, err
 }

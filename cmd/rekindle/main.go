@@ -13,17 +13,18 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"runtime/debug"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/aws"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/pki"
 	"rekindle/internal/human"
 	"rekindle/internal/log"
+	"rekindle/internal/secret"
 	"rekindle/operator/etcd/access"
 	"rekindle/operator/etcd/failover"
 )
@@ -36,6 +37,8 @@ const (
 	exitFailed = 1
 	exitUsage  = 2 // a bad command line or a bad file
 	exitNotYet = 3 // not yet ready, or degraded
+
+	exitClosedPipe = 128 + 13 // as a shell reports SIGPIPE
 )
 
 // exit is an error with a specific process exit code. err is nil if there is nothing more to print.
@@ -65,10 +68,19 @@ func main() {
 	if info, ok := debug.ReadBuildInfo(); ok && version == "unknown" {
 		version = commit(info.Settings)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	out := &stdout{file: os.Stdout}
-	err := withHidden(root(out, os.Stderr)).ExecuteContext(ctx)
-	stop()
+	ctx, cancel := context.WithCancelCause(withSignals())
+	keyboard = interruptible{ctx: ctx, from: os.Stdin}
+	out := &stdout{file: os.Stdout, closed: cancel}
+	command := withHidden(root(out, os.Stderr))
+	command.SetIn(keyboard)
+
+	ran, err := command.ExecuteContextC(ctx)
+	if errors.Is(out.err, syscall.EPIPE) {
+		os.Exit(exitClosedPipe)
+	}
+	if err != nil && ran.Context() != nil && errors.Is(context.Cause(ran.Context()), aws.ErrGivenUp) {
+		err = context.Cause(ran.Context()) // the command's own error may only say "context canceled"
+	}
 	os.Exit(code(os.Stderr, cmp.Or(out.err, err)))
 }
 
@@ -80,11 +92,11 @@ func code(stderr io.Writer, err error) int {
 	var coded exit
 	if errors.As(err, &coded) {
 		if coded.err != nil {
-			_, _ = fmt.Fprintln(stderr, "rekindle:", human.Message(coded.err.Error()))
+			_, _ = fmt.Fprintln(stderr, "rekindle:", human.Message(secret.Mask(coded.err.Error())))
 		}
 		return coded.code
 	}
-	_, _ = fmt.Fprintln(stderr, "rekindle:", human.Message(err.Error()))
+	_, _ = fmt.Fprintln(stderr, "rekindle:", human.Message(secret.Mask(err.Error())))
 	switch {
 	case errors.Is(err, access.ErrNoStore):
 		return exitUsage
@@ -132,6 +144,9 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 		PersistentPreRun: func(c *cobra.Command, _ []string) {
 			if !c.Hidden && c.Name() != "run" { // units have their own environment
 				adoptAgentEnv(shared.path(agentEnvPath))
+			}
+			if givesUpOnStore(c) {
+				c.SetContext(aws.Impatient(c.Context()))
 			}
 		},
 	}

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -125,7 +124,7 @@ func (f *mirrorFlags) pass(ctx context.Context, layers []config.Layer, stdout, s
 	defer func() { err = errors.Join(err, d.Close()) }()
 	f.Content, f.Charts = d.Content, d.Charts
 	hasCharts := f.OnlyCharts // from the first pass
-	f.OnlyCharts = !hasCharts && slices.ContainsFunc(d.Charts, func(c directory.Chart) bool { return c.Missing })
+	f.OnlyCharts = !hasCharts && f.LacksCharts()
 	if d.Unrendered && !f.OnlyCharts {
 		return 0, exit{exitUsage, d.Problems.Err()}
 	}

@@ -2,12 +2,15 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -19,13 +22,17 @@ import (
 
 // stdout wraps standard output and keeps the first write error for main to report, so that commands need not check each write.
 type stdout struct {
-	file *os.File
-	err  error
+	file   *os.File
+	closed context.CancelCauseFunc // ends the command when the reader has gone, so that it can remove its temporary files
+	err    error
 }
 
 func (s *stdout) Write(data []byte) (int, error) {
 	n, err := s.file.Write(data)
 	s.err = cmp.Or(s.err, err)
+	if errors.Is(err, syscall.EPIPE) {
+		s.closed(err)
+	}
 	return n, err
 }
 

@@ -151,7 +151,7 @@ func (f *pkiImportFlags) read(files fs.FS) (in imports, err error) {
 	}
 
 	if err == nil && f.encryption != "" {
-		in.encryption, err = readInput(os.Stdin, f.encryption)
+		in.encryption, err = readInput(keyboard, f.encryption)
 	}
 	if err == nil && in.encryption != nil {
 		_, err = encryption.Parse(in.encryption)

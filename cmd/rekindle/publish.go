@@ -305,8 +305,5 @@ func (f *publishFlags) password(i int) (string, error) {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return "", errors.New("none given: use --password-file, or REKINDLE_SIGN_PASSWORD")
 	}
-	_, _ = fmt.Fprintf(os.Stderr, "password of the signing key%s: ", human.When(len(f.keys) > 1, " "+f.keys[i]))
-	secret, err := term.ReadPassword(int(os.Stdin.Fd()))
-	_, _ = fmt.Fprintln(os.Stderr)
-	return string(secret), err
+	return askPassword("password of the signing key" + human.When(len(f.keys) > 1, " "+f.keys[i]) + ": ")
 }

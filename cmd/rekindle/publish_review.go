@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 	"rekindle/internal/human"
+	"rekindle/internal/secret"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/check"
 	"rekindle/operator/directory/preview"
@@ -33,7 +35,7 @@ func refusal(format string, args ...any) error {
 
 // check stops a directory that has errors, or that the running cluster cannot follow.
 func (f *publishFlags) check(ctx context.Context, common access.Options, d *directory.Directory, stderr io.Writer) error {
-	report, err := checkPublishable(d, stderr)
+	report, err := checkPublishable(ctx, d, stderr)
 	if err != nil {
 		return refusal("%w", err)
 	}
@@ -50,12 +52,16 @@ func (f *publishFlags) check(ctx context.Context, common access.Options, d *dire
 
 // checkPublishable prints what `rekindle check` finds, and fails on what --force does not excuse. The report's errors are those that
 // no user-data can mend.
-func checkPublishable(d *directory.Directory, stderr io.Writer) (check.Report, error) {
+func checkPublishable(ctx context.Context, d *directory.Directory, stderr io.Writer) (check.Report, error) {
 	if err := d.Config("", "").Problems.Err(); err != nil {
 		return check.Report{}, fmt.Errorf("no node could read its configuration: %w", err)
 	}
 
-	report := check.Directory(d, check.Options{}).Lenient()
+	report, err := checkDirectory(ctx, d, check.Options{})
+	if err != nil {
+		return report, err
+	}
+	report = report.Lenient()
 	report.Print(stderr)
 	switch {
 	case d.ExposesKey:
@@ -81,15 +87,22 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, rollo
 	known := preview.Store{Name: f.at.Store, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(rollouts)}
 	f.readRunning(ctx, &known)
 	var newest assets.Publication
-	if known.Newest, newest, err = readNewest(ctx, f.target, cache); err != nil {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		fmt.Fprintf(out, "warning: cannot compare with the newest publication: %v\n", err) // publishing must be able to repair it
-	}
+	var unopened, unread error
+	known.Newest, newest, unopened = readNewest(ctx, f.target, cache)
 	known.Newest.Overrides = next.Overrides
 
-	objections, changes := known.Objections(next), preview.Compare(known.Newest, next)
+	var objections []string
+	var changes preview.Changes
+	if err := unlessInterrupted(ctx, func() {
+		changes, unread = preview.Compare(known.Newest, next)
+		objections = known.Objections(next)
+	}); err != nil {
+		return err
+	}
+	if err := cmp.Or(unopened, unread); err != nil { // publishing must be able to repair it
+		fmt.Fprintln(out, "warning: cannot compare with the newest publication, so the changes below are incomplete:", secret.Mask(err.Error()))
+	}
+
 	f.outcome.Changes, f.outcome.Unchanged = changes, changes.Empty()
 	if f.dryRun {
 		changes.Print(out, preview.Listed)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"rekindle/agent/aws"
@@ -66,4 +67,14 @@ func openAccess(ctx context.Context, options access.Options, at access.Remote, e
 		return access.AtStore(ctx, options, at)
 	}
 	return access.Node(ctx, options, etcd)
+}
+
+// quickCommands end when S3 keeps failing. The others wait for a cluster, repair one, or report on a store that fails.
+var quickCommands = []string{"audit", "diff", "etcd list", "history", "kubeconfig", "pki check", "pki show", "prune", "publish", "rollout"}
+
+// givesUpOnStore reports whether c is one of the quickCommands or below one, and was not told to wait.
+func givesUpOnStore(c *cobra.Command) bool {
+	_, name, _ := strings.Cut(c.CommandPath()+" ", " ")
+	return !c.Flags().Changed("wait") &&
+		slices.ContainsFunc(quickCommands, func(quick string) bool { return strings.HasPrefix(name, quick+" ") })
 }

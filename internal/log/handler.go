@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"rekindle/internal/secret"
 )
 
 // field is a flattened attribute: its enclosing groups and key, and its value as text.
@@ -75,7 +77,7 @@ func appendFields(fields []field, groups []string, a slog.Attr) []field {
 	}
 	value := redacted
 	if !secretKey(a.Key) && !slices.ContainsFunc(groups, secretKey) {
-		value = Redact(text(a.Value))
+		value = secret.Mask(text(a.Value))
 	}
 	return append(fields, field{path: append(slices.Clip(groups), a.Key), value: value})
 }

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"rekindle/internal/secret"
 )
 
 const hidden = "hunter2"
@@ -46,7 +48,7 @@ func TestSecretsAreNeverLogged(t *testing.T) {
 			t.Run(format+"/"+name, func(t *testing.T) {
 				var buf bytes.Buffer
 				write(logger(t, &buf))
-				if got := buf.String(); strings.Contains(got, hidden) || !strings.Contains(got, redacted) {
+				if got := buf.String(); strings.Contains(got, hidden) || !strings.Contains(got, secret.Hidden) {
 					t.Errorf("got %q", got)
 				}
 			})
@@ -61,7 +63,7 @@ func (valuer) LogValue() slog.Value { return slog.StringValue(hidden) }
 func TestWhatIsNoSecret(t *testing.T) {
 	var buf bytes.Buffer
 	New(Options{Writer: &buf}).Info("fetched", "key", "objects/ab", "url", "https://host:8443/a@b", "path", "/a")
-	if got := buf.String(); strings.Contains(got, redacted) {
+	if got := buf.String(); strings.Contains(got, secret.Hidden) {
 		t.Errorf("got %q", got)
 	}
 }

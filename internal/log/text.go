@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"rekindle/internal/secret"
 )
 
 // textHandler writes lines: time, level, message, key=value. On a terminal the time is short and the level coloured.
@@ -65,7 +67,7 @@ func (h *textHandler) paint(code, s string) string {
 
 // writeLine writes the message and its fields on one line, whatever is in them.
 func writeLine(b *bytes.Buffer, message string, fields []field, paint func(code, s string) string) {
-	b.WriteString(oneLine(Redact(message)))
+	b.WriteString(oneLine(secret.Mask(message)))
 	for _, f := range fields {
 		key := strings.Join(f.path, ".")
 		if key == messageIDKey {

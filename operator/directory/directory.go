@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/addons"
 	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/internal/human"
 	"rekindle/operator/directory/layout"
 )
 
@@ -45,6 +46,8 @@ type Directory struct {
 	shared    map[string]bool // links that leave the directory; generated has their files
 	linkDepth int             // how many of those the walk is below
 	temp      string
+
+	definitions map[string][]string // what definedKinds has found in each file
 }
 
 // Read lists the directory, and runs helm and kubectl for the add-ons that need them.
@@ -56,6 +59,7 @@ func Read(ctx context.Context, dir string, o Options) (*Directory, error) {
 	}
 
 	d := &Directory{files: os.DirFS(dir), omitted: map[string]bool{}, generated: map[string]string{}, shared: map[string]bool{}}
+	d.definitions = map[string][]string{}
 	d.Content = newContent(dir, d.readFile)
 	d.Overrides = o.Layers
 	for _, pattern := range []string{ClusterFile, kubelets} { // charts need the version before the walk reaches these
@@ -120,8 +124,11 @@ func (d *Directory) visit(ctx context.Context, name string, entry fs.DirEntry, k
 			return err
 		}
 	}
-	if !entry.IsDir() && !d.omits(name) && !d.omitTerraform(name) {
-		d.screen(name, keys)
+	if !entry.IsDir() && !d.omits(name) {
+		d.inspect(name, keys)
+	}
+	if len(d.Digests) > assets.MaxFiles {
+		return fmt.Errorf("more than %s files: put some into an archive, or into a hidden directory at the top", human.Thousands(assets.MaxFiles))
 	}
 
 	switch omitted := d.omits(name); {
@@ -134,6 +141,51 @@ func (d *Directory) visit(ctx context.Context, name string, entry fs.DirEntry, k
 		return d.followLink(ctx, name, keys)
 	}
 	return ctx.Err()
+}
+
+// inspect leaves out or reports a file that must not be published. It reads a small file once, for all checks.
+func (d *Directory) inspect(name string, signingKeys []fs.FileInfo) {
+	f := d.peek(name)
+	if d.omitTerraform(f) || f.info == nil { // publishing reports what is no file
+		return
+	}
+	if d.screen(f, signingKeys); !d.omitted[name] {
+		d.reportSpoilt(f)
+	}
+}
+
+// peeked is a file with its first bytes: all of them, up to maxKeyFile. info is nil if it is no regular file.
+type peeked struct {
+	name string
+	info fs.FileInfo
+	head []byte
+}
+
+func (p peeked) isWhole() bool { return p.info != nil && int64(len(p.head)) == p.info.Size() }
+
+func (d *Directory) peek(name string) peeked {
+	info, err := fs.Stat(d.files, name)
+	if err != nil || !info.Mode().IsRegular() {
+		return peeked{name: name}
+	}
+
+	size := info.Size()
+	if size > maxKeyFile {
+		size = 256
+	}
+	return peeked{name: name, info: info, head: d.start(name, size)}
+}
+
+// start returns the first bytes of a regular file, or nil.
+func (d *Directory) start(name string, size int64) []byte {
+	file, err := d.files.Open(name)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	data := make([]byte, size)
+	n, _ := io.ReadFull(file, data) // publishing reports the error
+	return data[:n]
 }
 
 func (d *Directory) report(name string, p config.Problem) {

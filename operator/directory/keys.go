@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"bytes"
 	"io/fs"
 	"os"
 	"path"
@@ -23,17 +24,13 @@ var privateKey = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?--
 
 // screen leaves a file out if it has a private key, since every node can read what is published. A role's file cannot simply be left
 // out, so it is an error. Add-ons may have keys in their Secrets: only masters can read them.
-func (d *Directory) screen(name string, signingKeys []fs.FileInfo) {
-	info, err := fs.Stat(d.files, name)
-	if err != nil || !info.Mode().IsRegular() {
-		return // publishing reports it
-	}
-
+func (d *Directory) screen(f peeked, signingKeys []fs.FileInfo) {
+	name := f.name
 	switch {
-	case slices.ContainsFunc(signingKeys, func(key fs.FileInfo) bool { return os.SameFile(info, key) }):
+	case slices.ContainsFunc(signingKeys, func(key fs.FileInfo) bool { return os.SameFile(f.info, key) }):
 	case strings.HasPrefix(name, catalog.Blobs): // an image would be broken without it
 		return
-	case name == ClusterFile, isBelow(name, addons.StoreDir) && objects.IsManifest(name), !d.hasKey(name, info):
+	case name == ClusterFile, isBelow(name, addons.StoreDir) && objects.IsManifest(name), !d.hasKey(f):
 		return
 	case isBelow(name, RolesDir):
 		d.ExposesKey = true
@@ -45,16 +42,14 @@ func (d *Directory) screen(name string, signingKeys []fs.FileInfo) {
 	d.report(name, config.Problem{Message: "is a private key, so it is not published", Remedy: "keep it outside of this directory", Warning: true})
 }
 
-func (d *Directory) hasKey(name string, info fs.FileInfo) bool {
-	if slices.Contains([]string{".p12", ".pfx"}, strings.ToLower(path.Ext(name))) {
-		data, err := d.readFile(name)
+func (d *Directory) hasKey(f peeked) bool {
+	if slices.Contains([]string{".p12", ".pfx"}, strings.ToLower(path.Ext(f.name))) {
+		data, err := d.readFile(f.name)
 		return err != nil || !isTrustStore(string(data))
 	}
-	if info.Size() > maxKeyFile {
-		return false
-	}
-	data, err := d.readFile(name)
-	return err == nil && privateKey.Match(data)
+
+	has := func(hint string) bool { return bytes.Contains(f.head, []byte(hint)) } // the expression is slow
+	return f.isWhole() && slices.ContainsFunc([]string{"PRIVATE KEY", "RWRTY0Iy", "RWQAAEIy", "client-key-data"}, has) && privateKey.Match(f.head)
 }
 
 // Object identifiers in DER, without their last number (RFC 7292).

@@ -51,8 +51,9 @@ func mayShare(name, target, repository string) bool {
 		return false
 	}
 
-	below, _ := filepath.Rel(repository, target) // sharedTarget has found it there
-	toAddons := slices.Contains(strings.Split(filepath.ToSlash(below), "/"), addons.StoreDir)
+	below, _ := filepath.Rel(repository, target)                            // sharedTarget has found it there
+	outsideRootfs, _, _ := strings.Cut(filepath.ToSlash(below), "/rootfs/") // a role has the built-in add-ons below that
+	toAddons := slices.Contains(strings.Split(outsideRootfs, "/"), addons.StoreDir)
 	return isBelow(name+"/", addons.StoreDir) || isBelow(name+"/", RolesDir) && !toAddons
 }
 

@@ -159,7 +159,7 @@ func (d *Directory) helm(from source, dir, chart string, values []string) (sourc
 		d.report(dir, config.Problem{Message: "is rendered for the Kubernetes version that helm assumes", Warning: true,
 			Remedy: "set kubernetes.version, or give the user-data that does with --config"})
 	}
-	command = append(command, "--api-versions="+strings.Join(append(d.API().Capabilities(), r.APIVersions...), ","))
+	command = append(command, "--api-versions="+strings.Join(slices.Concat(d.API().Capabilities(), d.definedKinds(), r.APIVersions), ","))
 	for _, file := range values {
 		command = append(command, "--values="+file)
 	}

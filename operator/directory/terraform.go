@@ -4,8 +4,6 @@ import (
 	"archive/zip"
 	"bytes"
 	"encoding/json"
-	"io"
-	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -25,8 +23,9 @@ var (
 )
 
 // omitTerraform leaves out Terraform's state, plans and variables, which have secrets in plain text. It reports whether it has.
-func (d *Directory) omitTerraform(name string) bool {
-	isState := stateName.MatchString(path.Base(name)) || d.containsState(name)
+func (d *Directory) omitTerraform(f peeked) bool {
+	name := f.name
+	isState := stateName.MatchString(path.Base(name)) || d.containsState(f)
 	if isState {
 		d.report(name, config.Problem{Message: "is Terraform's state or plan, so it is not published",
 			Remedy: "keep it outside of this directory", Warning: true})
@@ -36,12 +35,19 @@ func (d *Directory) omitTerraform(name string) bool {
 }
 
 // containsState recognises a state or a plan by its content.
-func (d *Directory) containsState(name string) bool {
-	switch start := bytes.TrimSpace(objects.ToUTF8(d.start(name, 256))); {
+func (d *Directory) containsState(f peeked) bool {
+	whole := func() []byte {
+		if f.isWhole() {
+			return f.head
+		}
+		return d.start(f.name, min(f.info.Size(), maxState))
+	}
+
+	switch start := bytes.TrimSpace(objects.ToUTF8(f.head[:min(len(f.head), 256)])); {
 	case bytes.HasPrefix(start, []byte("{")):
-		return hasStateKeys(objects.ToUTF8(d.start(name, maxState)))
+		return hasStateKeys(objects.ToUTF8(whole()))
 	case bytes.HasPrefix(start, []byte("PK")):
-		return isPlanArchive(d.start(name, maxState))
+		return isPlanArchive(whole())
 	}
 	return false
 }
@@ -61,18 +67,4 @@ func hasStateKeys(data []byte) bool {
 func isPlanArchive(data []byte) bool {
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	return err == nil && slices.ContainsFunc(archive.File, func(f *zip.File) bool { return f.Name == "tfplan" })
-}
-
-// start returns the first bytes of a regular file, or nil.
-func (d *Directory) start(name string, limit int64) []byte {
-	if info, err := fs.Stat(d.files, name); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	file, err := d.files.Open(name)
-	if err != nil {
-		return nil
-	}
-	defer file.Close()
-	data, _ := io.ReadAll(io.LimitReader(file, limit)) // publishing reports the error
-	return data
 }

@@ -9,7 +9,7 @@ import (
 
 // Versions are the defaults for programs whose version does not depend on Kubernetes. They are tested on a cluster of each Kubernetes
 // minor version. A run keeps the versions of an earlier run, so that a new release of rekindle does not change a running cluster.
-var Versions = map[string]string{"containerd": "2.4.2", "runc": "1.5.3", "cni-plugins": "1.10.0"}
+var Versions = map[string]string{"containerd": "2.4.4", "runc": "1.5.4", "cni-plugins": "1.10.0"}
 
 // program is a file that nodes fetch from the store, with its upstream location. {version} and {arch} are substituted in its paths and URLs.
 type program struct {

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"go.yaml.in/yaml/v4"
@@ -40,7 +41,7 @@ func chartItems(charts []directory.Chart) (all []*item) {
 // lookUpChart finds a chart's archive. A version that the lock file has must keep its digest.
 func (m *Mirror) lookUpChart(ctx context.Context, i *item) (err error) {
 	known := m.lock.find(i.Path)
-	pinned := known != nil && !m.Update
+	pinned := known != nil && known.From == i.From && !m.Update
 	if pinned && m.present(known) {
 		i.Digest, i.Size, i.SHA256, i.Here = known.Digest, known.Size, known.SHA256, true
 		return nil
@@ -110,7 +111,7 @@ func (u *upstream) chartInIndex(ctx context.Context, c directory.Chart, pinned b
 	if err != nil {
 		return download{}, err
 	}
-	entries, err := u.readIndex(ctx, at, pinned)
+	entries, err := u.index(ctx, at, pinned)
 	if err != nil {
 		return download{}, u.checksumError(at.Host, err)
 	}
@@ -140,6 +141,18 @@ type indexEntry struct {
 	Version string   `yaml:"version"`
 	Digest  string   `yaml:"digest"`
 	URLs    []string `yaml:"urls"`
+}
+
+// index is like readIndex, but reads each index only once, and one at a time: parsing a large one takes half a gigabyte.
+func (u *upstream) index(ctx context.Context, at *url.URL, pinned bool) (map[string][]indexEntry, error) {
+	u.indexTurn.Lock()
+	defer u.indexTurn.Unlock()
+
+	key := fmt.Sprint(at, pinned && u.mirrors[at.Host] != nil) // only a pinned chart may come from a mirror's index
+	if u.indexes[key] == nil {
+		u.indexes[key] = sync.OnceValues(func() (map[string][]indexEntry, error) { return u.readIndex(ctx, at, pinned) })
+	}
+	return u.indexes[key]()
 }
 
 // readIndex returns a repository's charts, by name.

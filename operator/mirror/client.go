@@ -14,6 +14,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"oras.land/oras-go/v2/registry/remote/auth"
@@ -42,6 +43,9 @@ type upstream struct {
 	trust   bool // whether to accept checksums from mirrors
 	client  *auth.Client
 	direct  *auth.Client // does not use mirrors
+
+	indexTurn sync.Mutex
+	indexes   map[string]func() (map[string][]indexEntry, error)
 }
 
 func (o *Options) upstream() (*upstream, error) {
@@ -66,7 +70,9 @@ func (o *Options) upstream() (*upstream, error) {
 	client := func(base http.RoundTripper) *auth.Client {
 		return &auth.Client{Client: &http.Client{Transport: &retry.Transport{Base: base, Policy: func() retry.Policy { return retryPolicy }}}, Cache: auth.NewCache(), Credential: credentials.Credential(logins)}
 	}
-	u := &upstream{mirrors: map[string]*url.URL{}, trust: o.TrustMirrors, direct: client(transport)}
+	paced := &pacer{base: transport}
+	u := &upstream{mirrors: map[string]*url.URL{}, trust: o.TrustMirrors, direct: client(paced)}
+	u.indexes = map[string]func() (map[string][]indexEntry, error){}
 	for host, text := range o.Mirrors {
 		if u.mirrors[host], err = url.Parse(strings.TrimRight(text, "/")); err != nil || u.mirrors[host].Host == "" {
 			return nil, fmt.Errorf("--mirror %s=%s: write HOST=URL, such as dl.k8s.io=https://mirror.example/dl.k8s.io", host, text)
@@ -75,7 +81,7 @@ func (o *Options) upstream() (*upstream, error) {
 	if at := u.mirrors["docker.io"]; at != nil {
 		u.mirrors[dockerHub] = at
 	}
-	u.client = client(mirrorTransport{u.mirrors, transport})
+	u.client = client(mirrorTransport{u.mirrors, paced})
 	return u, nil
 }
 

@@ -38,7 +38,7 @@ func (m *Mirror) Gather(ctx context.Context) (err error) {
 	for _, i := range m.items {
 		entry := i.Item
 		if !i.Here {
-			entry.SHA256 = "" // an older file may remain until the end, and must not look modified
+			entry.SHA256 = "" // until the download is in place
 		}
 		m.lock.put(entry)
 		if name := i.program.name; Versions[name] != "" || m.Use[name] != "" {
@@ -140,6 +140,11 @@ func (m *Mirror) place(i *item) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
+	if i.replaces {
+		if err := m.setAside(i.Path); err != nil {
+			return err
+		}
+	}
 	return osfile.Replace(path, 0o644, filepath.Join(m.Dir, assets.MirrorDir), func(w io.Writer) error {
 		h := sha256.New()
 		if err := m.write(i, io.MultiWriter(w, h)); err != nil {
@@ -148,6 +153,20 @@ func (m *Mirror) place(i *item) error {
 		i.SHA256, i.Here = fmt.Sprintf("%x", h.Sum(nil)), true
 		return nil
 	})
+}
+
+// replacedDir keeps the last file that a download has replaced at each path, because it may be somebody's own build. Git ignores it.
+const replacedDir = ".replaced"
+
+func (m *Mirror) setAside(name string) error {
+	to := filepath.Join(m.Dir, replacedDir, filepath.FromSlash(name))
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(m.Dir, replacedDir, ".gitignore"), []byte("*\n"), 0o644); err != nil {
+		return err
+	}
+	return os.Rename(filepath.Join(m.Dir, filepath.FromSlash(name)), to)
 }
 
 func (m *Mirror) write(i *item, to io.Writer) error {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -14,7 +15,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"oras.land/oras-go/v2/errdef"
+	"oras.land/oras-go/v2/registry/remote/errcode"
 
+	"rekindle/agent/assets"
 	"rekindle/agent/config"
 	"rekindle/internal/human"
 )
@@ -37,8 +40,9 @@ func (m *Mirror) LookUp(ctx context.Context) error {
 	var missing []*item
 	required := m.items[:0]
 	for _, i := range m.items {
-		if i.changed {
-			m.Notices = append(m.Notices, filepath.Join(m.Dir, i.Path)+" was modified after it was downloaded, and is left unchanged. To download it again, delete it")
+		if i.replaces = i.err == nil && !i.Here && m.differs(m.lock.find(i.Path)); i.replaces {
+			m.Notices = append(m.Notices, fmt.Sprintf("%s is not the file that %s names, so it is replaced, and kept in %s. "+
+				"To publish a file of your own, delete its entry from %[2]s", filepath.Join(m.Dir, i.Path), assets.MirrorLock, replacedDir))
 		}
 		if without := m.optionalNotice(i); without != "" {
 			m.Notices = append(m.Notices, without)
@@ -111,10 +115,6 @@ func (m *Mirror) lookUp(ctx context.Context, i *item) error {
 		return m.lookUpServed(ctx, i)
 	}
 	known := m.lock.find(i.Path)
-	if known != nil && m.changed(known) {
-		i.Item, i.Here, i.changed = *known, true, true
-		return nil
-	}
 	if i.chart != nil {
 		return m.lookUpChart(ctx, i)
 	}
@@ -185,8 +185,7 @@ func (m *Mirror) lookUpImage(ctx context.Context, i *item) (err error) {
 		}
 	}
 	if err != nil {
-		_, offline := unreachable(err)
-		return fmt.Errorf("%w%s", err, human.When(offline == nil, imageRemedy(i.From, m.Config)))
+		return fmt.Errorf("%w%s", err, human.When(!mayPass(err), imageRemedy(i.From, m.Config)))
 	}
 	i.Digest, i.Size = i.image.root.Digest.String(), 0
 	for _, part := range i.image.parts {
@@ -194,6 +193,13 @@ func (m *Mirror) lookUpImage(ctx context.Context, i *item) (err error) {
 	}
 	m.compare(i)
 	return nil
+}
+
+// mayPass reports whether an error says nothing about the image: the registry is unreachable, overloaded or broken.
+func mayPass(err error) bool {
+	_, offline := unreachable(err)
+	answer, answered := errors.AsType[*errcode.ErrorResponse](err)
+	return offline != nil || answered && (answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode >= http.StatusInternalServerError)
 }
 
 // etcdsOwnImage returns the etcd project's name for the default image of etcd, and "" for any other image. The project pushes it with
@@ -225,10 +231,14 @@ func (m *Mirror) compare(i *item) {
 	i.Here = m.present(&i.Item)
 }
 
-// changed reports whether a gathered file has since been modified or replaced.
-func (m *Mirror) changed(i *Item) bool {
-	sum, err := fileSHA256(filepath.Join(m.Dir, filepath.FromSlash(i.Path)))
-	return err == nil && i.SHA256 != "" && sum != i.SHA256
+// differs reports whether the directory has another file than a lock's entry, which may be nil. Version control carries the lock and not
+// the downloads, so that happens after each pull.
+func (o *Options) differs(known *Item) bool {
+	if known == nil || known.SHA256 == "" || known.isServed() {
+		return false
+	}
+	sum, err := fileSHA256(filepath.Join(o.Dir, filepath.FromSlash(known.Path)))
+	return err == nil && sum != known.SHA256
 }
 
 // present reports whether the item's file is in the directory and complete.

@@ -63,7 +63,7 @@ type item struct {
 	chart    *directory.Chart
 	archive  download // the chart's
 	guessed  bool     // an image that no pod names, so the run goes on without it
-	changed  bool     // modified since it was gathered
+	replaces bool     // the directory has a file that the lock does not name
 	err      error
 }
 

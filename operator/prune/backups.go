@@ -1,6 +1,7 @@
 package prune
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,13 +15,13 @@ import (
 // One is the publication that was the newest at the time. But a pause or a refusal may have kept the cluster
 // one minor version behind that, and an undo may have left it ahead. So the last publication of each such
 // minor version counts too. This needs no permission to read a backup.
-func neededAt(history []assets.Entry, taken time.Time) []string {
-	at := slices.IndexFunc(history, func(e assets.Entry) bool { return !e.Time.After(taken) })
+func neededAt(history []publication, taken time.Time) []string {
+	at := slices.IndexFunc(history, func(e publication) bool { return !e.Time.After(taken) })
 	if at < 0 { // the backup was imported
 		at = len(history) - 1
 	}
 
-	ids, seen := []string{history[at].ID}, minorsOf(history[at])
+	ids, seen := []string{history[at].ID}, maps.Clone(history[at].minors)
 	lowest := map[string]int{}
 	for m := range seen {
 		if known, ok := lowest[m.program]; !ok || m.number < known {
@@ -29,7 +30,7 @@ func neededAt(history []assets.Entry, taken time.Time) []string {
 	}
 
 	for _, e := range history[at+1:] {
-		for m := range minorsOf(e) {
+		for m := range e.minors {
 			if !seen[m] && m.number >= lowest[m.program]-1 {
 				ids, seen[m] = append(ids, e.ID), true
 			}

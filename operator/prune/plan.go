@@ -43,7 +43,7 @@ const minBulletinAge = 24 * time.Hour
 
 // plan decides what stays. It does no I/O.
 func (c contents) plan(keep Retention, now time.Time) Plan {
-	all := slices.SortedFunc(slices.Values(c.publications), func(a, b assets.Entry) int {
+	all := slices.SortedFunc(slices.Values(c.publications), func(a, b publication) int {
 		return cmp.Or(b.Time.Compare(a.Time), b.Serial-a.Serial, strings.Compare(a.ID, b.ID))
 	})
 	why := c.reasons(all, keep, now)
@@ -54,9 +54,10 @@ func (c contents) plan(keep Retention, now time.Time) Plan {
 		if why[e.ID] != "" {
 			p.Keep = append(p.Keep, Kept{Publication: e.Publication, Why: why[e.ID]})
 		}
-		for _, o := range e.Objects {
-			needed[o.SHA256] = needed[o.SHA256] || why[e.ID] != ""
-			paths[o.SHA256] = cmp.Or(paths[o.SHA256], o.Path)
+		for _, handle := range e.files {
+			f := handle.Value()
+			needed[f.digest] = needed[f.digest] || why[e.ID] != ""
+			paths[f.digest] = cmp.Or(paths[f.digest], f.path)
 		}
 	}
 
@@ -80,7 +81,7 @@ func (c contents) plan(keep Retention, now time.Time) Plan {
 }
 
 // reasons returns why publications are kept, by ID. all has the newest first.
-func (c contents) reasons(all []assets.Entry, keep Retention, now time.Time) map[string]string {
+func (c contents) reasons(all []publication, keep Retention, now time.Time) map[string]string {
 	why := map[string]string{}
 	because := func(id, reason string) { why[id] = cmp.Or(why[id], reason) }
 
@@ -115,16 +116,16 @@ func (c contents) reasons(all []assets.Entry, keep Retention, now time.Time) map
 }
 
 // history returns all without the manifests of publishers that have failed, or not finished yet.
-func (c contents) history(all []assets.Entry) []assets.Entry {
+func (c contents) history(all []publication) []publication {
 	wasNewest := map[string]bool{c.newest.ID: true}
 	for _, e := range all {
-		wasNewest[e.Previous] = true
+		wasNewest[e.previous] = true
 	}
 	replaced := map[string]bool{c.newest.ID: true} // those whose successor is known, or that have none
 	for _, e := range all {
-		if wasNewest[e.ID] && e.Previous != "" {
-			replaced[e.Previous] = true
+		if wasNewest[e.ID] && e.previous != "" {
+			replaced[e.previous] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(e assets.Entry) bool { return !wasNewest[e.ID] && replaced[e.Previous] })
+	return slices.DeleteFunc(slices.Clone(all), func(e publication) bool { return !wasNewest[e.ID] && replaced[e.previous] })
 }

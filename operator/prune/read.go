@@ -1,6 +1,7 @@
 package prune
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ import (
 // contents is what a store has. Every part of it was read: an unknown one is an error.
 type contents struct {
 	newest       assets.Entry
-	publications []assets.Entry // with the newest; each has a Time
+	publications []publication // with the newest; each has a Time
 	objects      map[string]store.Blob
 	record       record.Record
 	backups      []backup.Entry
@@ -51,7 +52,7 @@ func read(ctx context.Context, from Store) (c contents, err error) {
 	}
 
 	for _, need := range storecheck.Needs(c.record, c.newest.Publication) {
-		if !slices.ContainsFunc(c.publications, func(e assets.Entry) bool { return e.ID == need.ID }) {
+		if !slices.ContainsFunc(c.publications, func(e publication) bool { return e.ID == need.ID }) {
 			return c, fmt.Errorf("the files of the %s publication are unknown, because %s.json is missing: restore its older version",
 				need.Why, assets.ObjectKey(need.ID))
 		}
@@ -116,7 +117,7 @@ func (c *contents) readPublications(ctx context.Context, from Store) error {
 		}
 	}
 
-	c.publications = make([]assets.Entry, len(inventory.Manifests))
+	c.publications = make([]publication, len(inventory.Manifests))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for i, id := range slices.Sorted(maps.Keys(inventory.Manifests)) {
@@ -125,10 +126,12 @@ func (c *contents) readPublications(ctx context.Context, from Store) error {
 			if assets.IsInvalid(err) {
 				return fmt.Errorf("publication %.12s: %w; restore that manifest, or delete it if you do not need it", id, err)
 			}
-			if entry.Time.IsZero() {
-				entry.Time = inventory.Manifests[id].Modified
+			if err != nil {
+				return err
 			}
-			c.publications[i] = entry
+			published, err := entry.Published(ctx, from)
+			entry.Time = cmp.Or(published, inventory.Manifests[id].Modified)
+			c.publications[i] = outline(entry)
 			return err
 		})
 	}

@@ -37,7 +37,10 @@ func TestEveryKindOfFileHasAnEffectOrIsNamed(t *testing.T) {
 		"roles/minion/partials/a.tmpl": `{{ define "a" }}a{{ end }}`, "roles/minion/partials/b.tmpl": "b",
 	} {
 		next := open(t, map[string]string{"cluster.yaml": plain, name: text})
-		changes := preview.Compare(was, hashed(t, next))
+		changes, err := preview.Compare(was, hashed(t, next))
+		if err != nil {
+			t.Fatal(err)
+		}
 		if len(changes.Nodes)+len(changes.Addons)+len(check.Directory(next, check.Options{NoPrograms: true}).Findings) == 0 {
 			t.Errorf("%s changes no node and no object, and `check` does not say so", name)
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rekindle/internal/human"
-	"rekindle/internal/log"
+	"rekindle/internal/secret"
 )
 
 // NodeReport is what a node says about itself. A worker's report is only a claim.
@@ -94,7 +94,7 @@ func (r NodeReport) Bounded() NodeReport {
 		if text == "" {
 			return ""
 		}
-		return human.Truncate(human.OneLine(log.Redact(text)), limit)
+		return human.Truncate(human.OneLine(secret.Mask(text)), limit)
 	}
 
 	r.Role, r.Runs, r.Booted, r.Why = clean(r.Role, maxName), clean(r.Runs, maxName), clean(r.Booted, maxName), clean(r.Why, MaxText)

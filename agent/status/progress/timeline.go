@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rekindle/internal/human"
-	"rekindle/internal/log"
+	"rekindle/internal/secret"
 )
 
 // Span is one timed step of a boot. Its JSON form is part of nodes/<instance-id>/boot.json.
@@ -102,7 +102,7 @@ func (s *Span) Done(err error) {
 		}
 		s.End = time.Now()
 		if err != nil {
-			s.Error = log.Redact(err.Error())
+			s.Error = secret.Mask(err.Error())
 		}
 	})
 }

@@ -14,6 +14,7 @@ func Layout() []Entry {
 		{SignatureOf("ID"), "its first signature"},
 		{Signer("KEY"), "signatures that were added with another signing key"},
 		{Previous("ID"), "the publication that a bundle has replaced"},
+		{Arrival("ID"), "when a bundle was published"},
 		{PruneLock, "the lock that `rekindle prune` holds"},
 		{Lineage("NAME"), "the lineage record of the etcd cluster `main` or `events`"},
 		{Backups("NAME") + "GENERATION/TIME-REVISION/", "one backup: `snapshot.zst`, `manifest.json`, `deltas/`, and `reason-*` if it was not scheduled"},

@@ -58,6 +58,9 @@ func Signer(keyID string) string { return Objects + "keys/" + keyID + "/" }
 // Previous returns the key of the ID of the publication that a bundle has replaced.
 func Previous(id string) string { return Object(id) + ".previous" }
 
+// Arrival returns the key of the time at which a bundle was published. Its manifest has the time at which it was made.
+func Arrival(id string) string { return Object(id) + ".arrival" }
+
 // Lineage returns the key of an etcd cluster's lineage.
 func Lineage(cluster string) string { return Etcd + cluster + "/lineage.json" }
 

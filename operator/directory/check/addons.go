@@ -13,7 +13,7 @@ import (
 	"rekindle/operator/directory/offline"
 )
 
-// addons reads the add-ons as a master does, one file at a time.
+// addons reads the add-ons as a master does, one object at a time.
 func (c *checker) addons() {
 	for _, name := range c.Below(addons.StoreDir) {
 		if !objects.IsManifest(name) && !notes.MatchString(path.Base(name)) {
@@ -26,25 +26,32 @@ func (c *checker) addons() {
 	mode, api := c.Config("", "").Readable.Network.Mode, c.API()
 	for _, name := range c.Addons() {
 		text, err := read(name)
-		var all []objects.Object
-		if err == nil {
-			all, err = objects.Read(c.Place(name), []byte(text))
-			c.misread(name, text, all)
-		}
 		if err != nil {
-			for _, one := range offline.Unjoin(err) {
-				c.add(Finding{Problem: positioned(one.Error()), Doubtful: isUndefined(one.Error())})
-			}
+			c.addonError(err)
+			continue
 		}
 
-		for _, o := range all {
+		before := c.Objects
+		for o, err := range objects.All(c.Place(name), []byte(text)) {
+			if err != nil {
+				c.addonError(err)
+				continue
+			}
 			c.refused(o, api)
 			c.object(o, defined, mode)
+			c.encodedPlaceholders(o, text)
+			refs := imageref.In([]objects.Object{o})
+			for _, arch := range c.arches {
+				c.images[arch] = append(c.images[arch], refs...)
+			}
 		}
-		refs := imageref.In(all)
-		for _, arch := range c.arches {
-			c.images[arch] = append(c.images[arch], refs...)
-		}
+		c.misread(name, text, c.Objects > before)
+	}
+}
+
+func (c *checker) addonError(err error) {
+	for _, one := range offline.Unjoin(err) {
+		c.add(Finding{Problem: positioned(one.Error()), Doubtful: isUndefined(one.Error())})
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/addons"
 	"rekindle/internal/human"
+	"rekindle/internal/secret"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/imageref"
 )
@@ -58,6 +59,7 @@ func Directory(d *directory.Directory, o Options) Report {
 		c.unusedFiles()
 	}
 	c.addons()
+	c.staleDownloads()
 	if !o.NoPrograms {
 		c.missingImages()
 		c.programsWithoutFIPS()
@@ -80,6 +82,7 @@ type checker struct {
 
 // add records a finding once, with all kinds of nodes that have it.
 func (c *checker) add(f Finding) {
+	f.Message, f.Remedy = secret.Mask(f.Message), secret.Mask(f.Remedy)
 	at, known := c.seen[f.Problem]
 	if !known {
 		c.seen[f.Problem] = len(c.Findings)
@@ -103,6 +106,7 @@ func (c *checker) configuration() bool {
 			Remedy: "restore it, or write at least `cluster: NAME`"}, Doubtful: true})
 	}
 	r := c.Config("", "")
+	r.Readable.LearnSecrets()
 	for _, p := range r.Problems {
 		c.add(Finding{Problem: p})
 	}

@@ -18,7 +18,7 @@ import (
 var namespaceLine = regexp.MustCompile(`(?mi)^#\s*rekindle/namespace\s*:(.*)`)
 
 // misread reports where masters read a rendered add-on differently than its author would expect.
-func (c *checker) misread(name, raw string, all []objects.Object) {
+func (c *checker) misread(name, raw string, hasObjects bool) {
 	text := string(objects.ToUTF8([]byte(raw)))
 	report := func(line int, p config.Problem) {
 		p.File, p.Line, p.Column = c.Place(name), line, 1
@@ -27,7 +27,7 @@ func (c *checker) misread(name, raw string, all []objects.Object) {
 
 	if strings.Contains(strings.TrimSpace(text), "\r") && !strings.Contains(text, "\n") {
 		report(1, config.Problem{Message: "its lines end in CR alone, so masters see at most its first object",
-			Remedy: "save it with LF or CRLF", Warning: len(all) > 0})
+			Remedy: "save it with LF or CRLF", Warning: hasObjects})
 	}
 	if at := namespaceLine.FindStringSubmatchIndex(text); at != nil {
 		line := 1 + strings.Count(text[:at[0]], "\n")
@@ -53,12 +53,6 @@ func (c *checker) misread(name, raw string, all []objects.Object) {
 		}
 		report(left[variable], p)
 	}
-	for _, o := range all {
-		for _, variable := range encodedPlaceholders(o) {
-			report(o.Line, config.Problem{Message: o.String() + ": %%" + variable + "%% is not filled in, because it is in base64",
-				Remedy: "write the value itself, or use stringData", Warning: true})
-		}
-	}
 }
 
 // unfilled returns the placeholders in a text, with their lines. A variable whose value is its own placeholder keeps that as text.
@@ -71,15 +65,26 @@ func (c *checker) unfilled(text string) map[string]int {
 	return left
 }
 
-func encodedPlaceholders(o objects.Object) (names []string) {
+// encodedPlaceholders warns of the placeholders in a Secret's data. text is the Secret's file.
+func (c *checker) encodedPlaceholders(o objects.Object, text string) {
 	if o.GetKind() != "Secret" {
-		return nil
+		return
 	}
+
+	var names []string
 	data, _, _ := unstructured.NestedStringMap(o.Object, "data")
 	for _, value := range data {
 		plain, _ := base64.StdEncoding.DecodeString(value) // the API server reports the error
 		names = slices.AppendSeq(names, maps.Keys(plan.Placeholders(string(plain))))
 	}
+	if len(names) == 0 || plan.KeepsPlaceholders(text) {
+		return
+	}
+
 	slices.Sort(names)
-	return names
+	for _, variable := range names {
+		c.add(Finding{Problem: config.Problem{File: o.File, Line: o.Line, Column: 1, Warning: true,
+			Message: o.String() + ": %%" + variable + "%% is not filled in, because it is in base64",
+			Remedy:  "write the value itself, or use stringData"}})
+	}
 }

@@ -55,6 +55,7 @@ func (n nodeCheck) report(p config.Problem, doubtful bool) {
 }
 
 func (n nodeCheck) run() {
+	n.settings.Readable.LearnSecrets()
 	for _, p := range n.settings.Problems {
 		n.add(Finding{Problem: p, Kinds: []directory.Kind{n.kind}})
 	}

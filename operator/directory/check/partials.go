@@ -24,7 +24,7 @@ func (c *checker) unusedPartials() {
 	if len(partials) == 0 {
 		return
 	}
-	uses := definition.ReplaceAllString(templatesOf(roles.Builtin())+templatesOf(c.Roles), "")
+	uses := definition.ReplaceAllString(templatesOf(roles.Builtin())+templatesOf(c.Roles)+c.ownTemplates(), "")
 
 	for _, name := range partials {
 		text, _ := fs.ReadFile(c.Roles, name) // nodes reports a broken role
@@ -37,6 +37,18 @@ func (c *checker) unusedPartials() {
 				Remedy:  `write {{ define "NAME" }} here, and {{ template "NAME" . }} in a file that ends in .tmpl`}})
 		}
 	}
+}
+
+// ownTemplates joins the templates outside of the roles: add-ons, and files in cluster.yaml.
+func (c *checker) ownTemplates() string {
+	var all strings.Builder
+	for _, name := range append(c.Addons(), directory.ClusterFile) {
+		if path.Ext(name) == ".tmpl" || name == directory.ClusterFile {
+			text, _ := c.ReadFile(name) // other checks report the error
+			all.Write(text)
+		}
+	}
+	return all.String()
 }
 
 // templatesOf joins all texts of some roles that may use a partial.

@@ -3,13 +3,18 @@ package preview
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"rekindle/agent/controlplane/addons"
 	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/internal/secret"
 	"rekindle/operator/directory"
 )
 
@@ -22,7 +27,7 @@ type survey struct {
 	hooks   map[string][]hook   // by file
 	texts   map[string]string   // the digests of the files' rendered text
 	members map[string][]string // the identities of each file's objects, except those that hooks do not wait for
-	broken  []string
+	broken  []error
 }
 
 type hook struct {
@@ -30,19 +35,22 @@ type hook struct {
 	name string
 }
 
-// addonChanges lists the objects that masters would delete, create and change, and the hooks that they would run.
-func addonChanges(was, next directory.Content) (c Changes) {
+// addonChanges lists the objects that masters would delete, create and change, and the hooks that they would run. The error
+// names the files of was that cannot be read.
+func addonChanges(was, next directory.Content) (c Changes, unread error) {
 	if len(next.Below(addons.StoreDir)) == 0 {
 		if len(was.Addons()) > 0 {
 			c.Addons = []Change{{Action: Notice, Name: "there are none any more,",
 				Note: "so all objects stay; to delete them, publish an empty file such as addons/none.yaml"}}
 		}
-		return c
+		return c, nil
 	}
 
-	// A file with the same digest can only differ if the configuration fills it in.
+	// A file with the same digest can only differ if the configuration fills it in, or if it is a template, which may use any partial.
 	sameConfig := was.Digests[directory.ClusterFile] == next.Digests[directory.ClusterFile]
-	unchanged := func(path string) bool { return sameConfig && was.Digests[path] == next.Digests[path] }
+	unchanged := func(path string) bool {
+		return sameConfig && was.Digests[path] == next.Digests[path] && !strings.HasSuffix(path, ".tmpl")
+	}
 	old, now := surveyOf(was, unchanged), surveyOf(next, unchanged)
 
 	for _, id := range differing(old.digests, now.digests) {
@@ -62,9 +70,6 @@ func addonChanges(was, next directory.Content) (c Changes) {
 		}
 		c.Addons = append(c.Addons, change)
 	}
-	for _, file := range old.broken {
-		c.Addons = append(c.Addons, Change{Action: Notice, Name: "the published " + file, Note: "cannot be read, so its objects are not compared"})
-	}
 
 	for _, file := range differing(old.texts, now.texts) {
 		action, hooks := "upgrade", now.hooks[file]
@@ -81,7 +86,7 @@ func addonChanges(was, next directory.Content) (c Changes) {
 		}
 	}
 	c.Addons = deletionsFirst(c.Addons)
-	return c
+	return c, errors.Join(old.broken...)
 }
 
 // holdsData are the kinds whose deletion can delete a volume.
@@ -107,12 +112,13 @@ func surveyOf(c directory.Content, skip func(path string) bool) survey {
 	read := c.AddonReader(c.Arches()[0])
 	for _, path := range slices.DeleteFunc(c.Addons(), skip) {
 		text, err := read(path)
-		var all []objects.Object
-		if err == nil {
-			all, err = objects.Read(path, []byte(text))
-		}
 		if err != nil {
-			s.broken = append(s.broken, path)
+			s.broken = append(s.broken, err)
+			continue
+		}
+		all, err := objects.Read(path, []byte(text))
+		if err != nil { // the parser's error may repeat a Secret
+			s.broken = append(s.broken, fmt.Errorf("%s has a mistake", c.Place(path)))
 			continue
 		}
 
@@ -127,6 +133,7 @@ func surveyOf(c directory.Content, skip func(path string) bool) survey {
 }
 
 func (s survey) add(o objects.Object) {
+	learnSecrets(o)
 	if h := o.Hook(); h.Exists() {
 		s.hooks[o.File] = append(s.hooks[o.File], hook{h, o.String()})
 		return
@@ -148,3 +155,18 @@ func (s survey) shares(file string, other survey) bool {
 }
 
 func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
+
+// learnSecrets notes the passwords in an object, which a chart often puts into another object too.
+func learnSecrets(o objects.Object) {
+	switch o.GetKind() {
+	case "Secret":
+		data, _, _ := unstructured.NestedStringMap(o.Object, "data")
+		for key, encoded := range data {
+			plain, _ := base64.StdEncoding.DecodeString(encoded) // the API server reports the error
+			secret.Learn(key, string(plain))
+		}
+		secret.Learn("", o.Object["stringData"])
+	case "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod":
+		secret.Learn("", o.Object["spec"])
+	}
+}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/internal/log"
+	"rekindle/internal/secret"
 )
 
 // typed is a number or a boolean, as it was written.
@@ -31,11 +31,6 @@ func (l leaf) String() string {
 	return strings.TrimSpace(quoted.String())
 }
 
-// login matches a URL's user and password. People also write a token alone, or a slash that is not escaped.
-var login = regexp.MustCompile(`(://)(?:[^\s"/@]*|[^\s"/@:]*:[^\s"@]*)@`)
-
-func redact(text string) string { return log.Redact(login.ReplaceAllString(text, "${1}***@")) }
-
 // hidden returns the change without its values.
 func (c Change) hidden() Change { return Change{Action: c.Action, Name: c.Name, Note: "(hidden)"} }
 
@@ -50,16 +45,40 @@ func changedFields(was, next any) (all []Change) {
 		if strings.HasSuffix(path, orderOf) && !isReordered(old[path].text, now[path].text) {
 			continue
 		}
-		from, to := old[path], now[path]
-		if strings.Contains(from.text+to.text, "\n") {
-			change.Lines = changedLines(redact(from.text), redact(to.text))
-		}
-		if change.Lines == nil {
-			change.From, change.To = redact(from.String()), redact(to.String())
-		}
-		all = append(all, change)
+		all = append(all, change.withValues(old[path], now[path]))
 	}
 	return all
+}
+
+// withValues returns the change with its values, but without their secrets.
+func (c Change) withValues(from, to leaf) Change {
+	if isSecretField(c.Name) && (from.isText || to.isText || !isSwitch(from) || !isSwitch(to)) {
+		return c.hidden()
+	}
+	from.text, to.text = secret.Mask(from.text), secret.Mask(to.text)
+	if from == to {
+		return c.hidden()
+	}
+
+	if strings.Contains(from.text+to.text, "\n") {
+		c.Lines = changedLines(from.text, to.text)
+	}
+	if c.Lines == nil {
+		c.From, c.To = from.String(), to.String()
+	}
+	return c
+}
+
+func isSwitch(l leaf) bool {
+	return slices.Contains([]string{"", "true", "false", "null", "{}", "[]"}, l.text)
+}
+
+// lastName matches the last key of a path, or the name of the item that has a value: `env[DB_PASSWORD].value`.
+var lastName = regexp.MustCompile(`\[([^\]]+)\]\.value$|([^.\[\]]+)(?:\[\d+\])*$`)
+
+func isSecretField(path string) bool {
+	match := lastName.FindStringSubmatch(path)
+	return match != nil && !strings.HasSuffix(path, orderOf) && secret.IsName(match[1]+match[2])
 }
 
 // orderOf ends the path of the field that lists the names of a list's items.

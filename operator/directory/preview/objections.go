@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -49,7 +50,7 @@ func (s Store) Objections(next directory.Content) (all []string) {
 	if s.Newest.HasSettings() && !next.HasSettings() {
 		return append(all, "its cluster.yaml is empty, but that of the newest publication is not")
 	}
-	return slices.Concat(all, s.lostCharts(next), s.lostValues(next), s.lostNodes(next), s.againstPods(next))
+	return slices.Concat(all, s.lostDirectories(next), s.lostValues(next), s.lostNodes(next), s.againstPods(next))
 }
 
 // IsForeign reports whether next would be the first publication in a store that is neither its own nor one of its mirrors.
@@ -59,15 +60,37 @@ func (s Store) IsForeign(next directory.Content) bool {
 	return len(s.Newest.Digests) == 0 && settings.Store != "" && !isThis(settings.Store) && !slices.ContainsFunc(settings.Mirrors, isThis)
 }
 
-// lostCharts names the directories that were rendered and still exist, but render nothing, as a submodule does before it is checked out.
-func (s Store) lostCharts(next directory.Content) (all []string) {
-	for _, file := range s.Newest.Addons() {
-		dir, name := path.Split(file)
-		if _, err := os.Stat(next.Place(dir)); err == nil && name == addons.Rendered && !next.Has(file) {
-			all = append(all, fmt.Sprintf("%s has no chart or kustomization any more; to remove its objects, delete the directory", dir))
+// lostDirectories names the add-ons and roles that have lost their files, but still exist. A submodule looks so before it is checked out.
+func (s Store) lostDirectories(next directory.Content) (all []string) {
+	had := map[string]bool{}
+	for file := range s.Newest.Digests {
+		if path.Base(file) == addons.Rendered && !next.Has(file) && exists(next.Place(path.Dir(file))) {
+			all = append(all, path.Dir(file)+"/ has no chart or kustomization any more; to remove its objects, delete the directory")
+			continue
+		}
+		for dir := path.Dir(file); dir != "." && !next.Has(file); dir = path.Dir(dir) {
+			had[dir] = true
 		}
 	}
+
+	for dir := range had {
+		if !mayBeShared.MatchString(dir) {
+			continue
+		}
+		if entries, _ := os.ReadDir(next.Place(dir)); len(entries) == 0 && exists(next.Place(dir)) {
+			all = append(all, dir+"/ has lost all its files: fetch its submodule, or restore its link; to remove its files, delete it")
+		}
+	}
+	slices.Sort(all)
 	return all
+}
+
+// mayBeShared matches the directories that repositories share by links and submodules.
+var mayBeShared = regexp.MustCompile(`^addons/|^roles(/[^/]+(/rootfs)?)?$`)
+
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
 }
 
 // lostNodes names the kinds of nodes that can boot from the newest publication, but not from next.

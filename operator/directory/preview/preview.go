@@ -2,6 +2,7 @@
 package preview
 
 import (
+	"errors"
 	"strings"
 
 	"rekindle/agent/images/catalog"
@@ -21,11 +22,17 @@ type Changes struct {
 	Immutable []string `json:"apiServerWillRefuse"`
 }
 
-// Compare returns the changes from was to next. Both need their digests. No list is nil.
-func Compare(was, next directory.Content) Changes {
-	ofAddons := addonChanges(was, next)
+// Compare returns the changes from was to next. Both need their digests. No list is nil. With an error the changes are incomplete,
+// because a part of was cannot be read.
+func Compare(was, next directory.Content) (Changes, error) {
+	ofSettings := settings(was, next) // first, because it learns the secrets that the add-ons may repeat
+	ofAddons, unread := addonChanges(was, next)
+	if err := was.Config("", "").Problems.Err(); err != nil {
+		unread = errors.Join(err, unread)
+	}
+
 	return Changes{
-		Settings: append([]Change{}, settings(was, next)...),
+		Settings: append([]Change{}, ofSettings...),
 		Files:    append([]Change{}, files(was, next)...),
 		Images:   append([]Change{}, images(was, next)...),
 		Addons:   append([]Change{}, ofAddons.Addons...),
@@ -33,7 +40,7 @@ func Compare(was, next directory.Content) Changes {
 		Final:    append(append([]string{}, finalSettings(was, next)...), ofAddons.Final...),
 
 		Immutable: append([]string{}, ofAddons.Immutable...),
-	}
+	}, unread
 }
 
 // Empty reports whether nothing changes, apart from comments and layout.

@@ -29,6 +29,7 @@ type part struct {
 	lines []string
 }
 
+// parts returns the changes in the order of their weight. Within a part, deletions come first.
 func (c Changes) parts(detail Detail) (all []part) {
 	var effects, final []string
 	for _, e := range c.Nodes {
@@ -44,9 +45,9 @@ func (c Changes) parts(detail Detail) (all []part) {
 	}
 
 	for _, p := range []part{
-		{"settings", linesOf(c.Settings, detail, "")}, {"files", linesOf(c.Files, detail, "")}, {"images", linesOf(c.Images, detail, "")},
-		{"add-ons", linesOf(c.Addons, detail, "")}, {"nodes", effects}, {"cannot be undone", final},
-		{willRefuse, refused},
+		{"cannot be undone", final}, {willRefuse, refused}, {"nodes", effects},
+		{"add-ons", linesOf(c.Addons, detail, "")}, {"settings", linesOf(c.Settings, detail, "")},
+		{"files", linesOf(c.Files, detail, "")}, {"images", linesOf(c.Images, detail, "")},
 	} {
 		if more := len(p.lines) - maxLines; more > 1 && detail == Short {
 			p.lines = append(p.lines[:maxLines], fmt.Sprintf("and %d more, which --dry-run shows", more))
@@ -91,44 +92,4 @@ func splitIndent(line string) (indent, rest string) {
 		rest = strings.TrimPrefix(rest, "    ")
 	}
 	return line[:len(line)-len(rest)], rest
-}
-
-// MaxMarkdown bounds the changes in a comment, in bytes. GitHub takes 65,536 characters, and the findings need some.
-const MaxMarkdown = 50_000
-
-// Markdown writes the changes for a comment on a pull request. What matters most comes first, and the rest is cut at MaxMarkdown.
-func (c Changes) Markdown(w io.Writer) {
-	parts := c.parts(Whole)
-	room := MaxMarkdown
-	for _, first := range []bool{true, false} {
-		for _, p := range parts {
-			if (p.title == "nodes" || p.title == "cannot be undone" || p.title == willRefuse) == first {
-				room -= WriteBlock(w, strings.ToUpper(p.title[:1])+p.title[1:], p.lines, room)
-			}
-		}
-	}
-}
-
-// WriteBlock writes a title and about room bytes of lines as Markdown, and returns how many it has used. Users' text stays text: it is in a
-// fence that none of its lines can close.
-func WriteBlock(w io.Writer, title string, lines []string, room int) int {
-	var body strings.Builder
-	for i, line := range lines {
-		if body.Len()+len(line) > room {
-			fmt.Fprintf(&body, "and %d more lines, which `rekindle diff` shows\n", len(lines)-i)
-			break
-		}
-		indent, rest := splitIndent(line)
-		if indent != "" && rest != "" { // viewers colour a line by its first column
-			line = rest[:1] + indent + rest[1:]
-		}
-		body.WriteString(line + "\n")
-	}
-
-	fence := "```"
-	for strings.Contains(body.String(), fence) {
-		fence += fence
-	}
-	fmt.Fprintf(w, "\n#### %s\n\n%sdiff\n%s%s\n", title, fence, &body, fence)
-	return body.Len()
 }

@@ -6,20 +6,20 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"rekindle/agent/config"
 	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/internal/secret"
 	"rekindle/operator/directory"
 )
 
-// settings lists the settings of cluster.yaml that differ. It hides variables whose names suggest a secret, and files that are private.
+// settings lists the settings of cluster.yaml that differ. It hides the files that are private.
 func settings(was, next directory.Content) []Change {
 	old, now := typedSettings(was), typedSettings(next)
+	secret.Learn("", []any{old, now})
 	changes := changedFields(old, now)
 
 	private := slices.Concat(privateFiles(old), privateFiles(now))
 	for i, c := range changes {
-		_, variable, _ := strings.Cut("."+c.Name, ".env.")
-		if config.SuggestsSecret(variable) || slices.Contains(private, c.Name) {
+		if slices.Contains(private, c.Name) {
 			changes[i] = c.hidden()
 		}
 	}

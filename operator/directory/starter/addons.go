@@ -183,7 +183,7 @@ func (done *Added) write(dir string, a Addon) error {
 	done.Kept = append(done.Kept, used...)
 	if len(used) == 0 {
 		if err := copyDirs(dir, names); err != nil {
-			return fmt.Errorf("%w; delete %s, and try again", err, strings.Join(names, " and "))
+			return err
 		}
 		done.Written = append(done.Written, names...)
 	}
@@ -209,14 +209,32 @@ func isInUse(dir string) bool {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != webhookValues })
 }
 
-func copyDirs(dir string, names []string) error {
+// copyDirs writes all files of the directories, or none. They are complete in a hidden directory before the first one is moved.
+func copyDirs(dir string, names []string) (err error) {
+	staged, err := os.MkdirTemp(dir, ".init-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(staged)) }()
+
 	for _, name := range names {
 		from, err := fs.Sub(files, name)
 		if err == nil {
-			err = os.CopyFS(filepath.Join(dir, name), from)
+			err = os.CopyFS(filepath.Join(staged, name), from)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+
+	for _, name := range names {
+		entries, err := fs.ReadDir(files, name)
+		err = errors.Join(err, os.MkdirAll(filepath.Join(dir, name), 0o755)) // it may have the webhook's values
+		for _, entry := range entries {
+			err = cmp.Or(err, os.Rename(filepath.Join(staged, name, entry.Name()), filepath.Join(dir, name, entry.Name())))
+		}
+		if err != nil {
+			return fmt.Errorf("%w; delete %s, and try again", err, strings.Join(names, " and "))
 		}
 	}
 	return nil

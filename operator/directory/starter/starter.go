@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
+	"rekindle/internal/osfile"
 	"rekindle/operator/directory"
 )
 
@@ -45,6 +46,8 @@ audit:
 
 var gitignore = "# What rekindle mirror downloads. mirror.lock pins it.\n/.mirror/\n/" + strings.Join(directory.DownloadDirs, "/\n/") + "/\n"
 
+const gitattributes = "# Nodes run these files, so a checkout on Windows must not change their lines' ends.\n* text=auto eol=lf\n"
+
 // Write creates the directory's files, and returns their names. It changes no file that exists, and refuses a directory that has a
 // cluster.yaml.
 func Write(dir string, o Options) (written []string, err error) {
@@ -77,7 +80,8 @@ func write(dir string, cluster []byte) (written []string, err error) {
 	for _, f := range []struct {
 		name string
 		data []byte
-	}{{SchemaFile, append(schema, '\n')}, {".gitignore", []byte(gitignore)}, {"addons/.gitkeep", nil}, {"cluster.yaml", cluster}} {
+	}{{SchemaFile, append(schema, '\n')}, {".gitignore", []byte(gitignore)}, {".gitattributes", []byte(gitattributes)},
+		{"addons/.gitkeep", nil}, {"cluster.yaml", cluster}} {
 		err := create(filepath.Join(dir, f.name), f.data)
 		if errors.Is(err, fs.ErrExist) {
 			continue
@@ -90,11 +94,10 @@ func write(dir string, cluster []byte) (written []string, err error) {
 	return written, nil
 }
 
+// create writes a whole file or none. It returns fs.ErrExist if the path is taken.
 func create(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return err
+	if _, err := os.Lstat(path); err == nil {
+		return fs.ErrExist
 	}
-	_, err = f.Write(data)
-	return errors.Join(err, f.Close())
+	return osfile.WriteFile(path, data, 0o644, "")
 }

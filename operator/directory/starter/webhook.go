@@ -2,13 +2,13 @@ package starter
 
 import (
 	"encoding/pem"
-	"os"
 	"time"
 
 	"k8s.io/client-go/util/keyutil"
 	"sigs.k8s.io/yaml"
 
 	"rekindle/agent/pki"
+	"rekindle/internal/osfile"
 )
 
 const webhookValues = "values-webhook.yaml"
@@ -49,5 +49,5 @@ func writeWebhookValues(path, service string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, append([]byte(webhookHeader), values...), 0o600)
+	return osfile.WriteFile(path, append([]byte(webhookHeader), values...), 0o600, "")
 }

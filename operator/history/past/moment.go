@@ -48,8 +48,7 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 		return Moment{Time: now.Add(-age)}, nil
 	}
 
-	clean = strings.Replace(clean, "TODAY", now.Format(time.DateOnly), 1)
-	if _, err := time.Parse(time.DateOnly, clean); err == nil || clean == "YESTERDAY" {
+	if _, err := time.Parse(time.DateOnly, clean); err == nil || clean == "YESTERDAY" || clean == "TODAY" {
 		clean += " 00:00"
 	}
 	t, ok := parseTime(clean, now)
@@ -80,32 +79,41 @@ func parseAge(text string) (age time.Duration, ok bool) {
 	return age, ok
 }
 
-// parseTime knows no zone by name but UTC and that of now, because names such as CST are ambiguous.
+// parseTime knows no zone by name but UTC and that of now, because names such as CST are ambiguous. The name of now's zone stands for its
+// offset, also on a day in the other season.
 func parseTime(text string, now time.Time) (time.Time, bool) {
-	own, _ := now.Zone()
-	text = strings.Replace(strings.TrimSuffix(text, " "+own), "UTC", "Z", 1)
-	text, yesterday := strings.CutPrefix(text, "YESTERDAY ")
+	if own, _ := now.Zone(); strings.HasSuffix(text, " "+own) && own != "UTC" {
+		text = strings.TrimSuffix(text, own) + now.Format("-07:00")
+	}
+	text = strings.Replace(text, "UTC", "Z", 1)
+	day, rest, _ := strings.Cut(text, " ")
+	back, named := map[string]int{"TODAY": 0, "YESTERDAY": 1}[day]
+	if named {
+		text = rest
+	}
 
 	for _, clock := range []string{"15:04:05", "15:04"} {
 		for _, zone := range []string{"", "Z07:00", " Z07:00", "Z0700", " Z0700"} {
 			t, err := time.ParseInLocation("2006-01-02 "+clock+zone, strings.Replace(text, "T", " ", 1), now.Location())
 			if err == nil {
-				return t, !yesterday
+				return t, !named
 			}
-			if t, err = time.ParseInLocation(clock+zone, text, now.Location()); err == nil {
-				return lastAt(t, now, yesterday), true
+			if t, err = time.ParseInLocation(clock+zone, text, now.Location()); err != nil {
+				continue
 			}
+
+			t = onDayOf(t, now)
+			if !named && t.After(now.Add(time.Minute)) {
+				back = 1
+			}
+			return t.AddDate(0, 0, -back), true
 		}
 	}
 	return time.Time{}, false
 }
 
-// lastAt returns the last time at which the clock showed that time of day.
-func lastAt(clock, now time.Time, yesterday bool) time.Time {
+// onDayOf returns a time of day on the date that now has in that time's zone.
+func onDayOf(clock, now time.Time) time.Time {
 	year, month, day := now.In(clock.Location()).Date()
-	t := time.Date(year, month, day, clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), clock.Location())
-	if yesterday || t.After(now.Add(time.Minute)) {
-		return t.AddDate(0, 0, -1)
-	}
-	return t
+	return time.Date(year, month, day, clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), clock.Location())
 }

@@ -45,6 +45,9 @@ func (s State) History(ctx context.Context, limit int) ([]Past, error) {
 	for i, e := range entries[:min(limit, len(entries))] {
 		row := Past{Publication: e.Publication, Missing: e.missing, Stable: []string{}, Refusals: s.refusals(e.Short())}
 		row.WasStable = s.WasStable(e.Publication)
+		if row.Time, err = e.Published(ctx, s.Store); err != nil {
+			return nil, err
+		}
 		if i+1 < len(entries) && !e.missing && !entries[i+1].missing {
 			row.Changed = changedPaths(e.Entry, entries[i+1].Entry)
 		}

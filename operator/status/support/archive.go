@@ -1,5 +1,5 @@
 // Package support writes the archive for a bug report. It collects a fixed list of files, so keys, kubeconfigs, backups and add-ons are
-// never read. All that it collects passes through scrub.
+// never read. All that it collects passes through secret.Mask.
 //
 // To add a file, add it in node.go or store.go, and to docs/guides/troubleshoot.md.
 package support
@@ -18,13 +18,13 @@ import (
 	"time"
 
 	"rekindle/agent/store"
+	"rekindle/internal/secret"
 )
 
 // Archive collects files in memory.
 type Archive struct {
 	files   map[string][]byte
 	missing []string
-	secrets []string // values from the configuration, which no file may contain
 }
 
 // New returns an archive that names the program that made it.
@@ -63,7 +63,7 @@ func (a *Archive) Write(w io.Writer, dir string, now time.Time) error {
 	zipped := gzip.NewWriter(w)
 	archive := tar.NewWriter(zipped)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		text := scrub(string(files[name]), a.secrets)
+		text := secret.Mask(string(files[name]))
 		if err := archive.WriteHeader(&tar.Header{Name: dir + "/" + name, Mode: 0o600, Size: int64(len(text)), ModTime: now}); err != nil {
 			return err
 		}

@@ -110,7 +110,7 @@ func tail(name string) ([]byte, error) {
 	return lastLines(data), err
 }
 
-// lastLines cuts data to maxFile at the start of a line, because scrub would not recognise the rest of a secret.
+// lastLines cuts data to maxFile at the start of a line, because secret.Mask would not recognise the rest of a secret.
 func lastLines(data []byte) []byte {
 	if len(data) <= maxFile {
 		return data

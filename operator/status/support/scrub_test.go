@@ -29,40 +29,6 @@ func contents(t *testing.T, a *Archive) string {
 	return string(text)
 }
 
-func TestSecretsInLogs(t *testing.T) {
-	for _, line := range []string{
-		"-----BEGIN EC PRIVATE KEY-----\nHUSH\n-----END EC PRIVATE KEY-----",
-		`{"key":"-----BEGIN PRIVATE KEY-----\nHUSH`,
-		"client-key-data: LS0tLS1CRUdJTiBHUSH==",
-		"invalid eyJhbGciOiJSUzI1NiJ9.eyJpc3MiOiJrdWJlIn0.HUSH",
-		"k8s-aws-v1.aHR0cHM6HUSH",
-		"ASIAHUSHHUSHHUSHHUSH",
-		"Authorization: Bearer abcdefghijklmnopHUSH",
-		"proxy http://me:HUSH@proxy:3128 refused",
-		"https://sts/?X-Amz-Signature=HUSH&Action=x",
-		`FLAG: --oidc-client-secret="two HUSH"`,
-		`{"message":"{\"SecretAccessKey\": \"HUSH\"}"}`,
-		"AWS_SESSION_TOKEN=HUSH next",
-		"export API_KEY='two HUSH'",
-		"password: HUSH",
-		"aws_secret_access_key = HUSH",
-		"SecretAccessKey: HUSH",
-		"client_secret: HUSH",
-	} {
-		if got := scrub(line, nil); strings.Contains(got, "HUSH") {
-			t.Errorf("%q: got %q, want the secret masked", line, got)
-		}
-	}
-
-	for _, line := range []string{
-		"--token-auth-file=/etc/tokens.csv", "secret: s3:secrets/db: not found", `"tokenFile": "/run/token"`, "refresh credentials: access denied",
-	} {
-		if got := scrub(line, nil); got != line {
-			t.Errorf("got %q, want %q unchanged", got, line)
-		}
-	}
-}
-
 func TestSecretsInTheConfiguration(t *testing.T) {
 	a := New("test")
 	a.Add("journal.txt", []byte("the unit printed HUSH-one to its log"), nil)

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"iter"
 	"path"
 	"slices"
 	"strings"
@@ -47,34 +48,59 @@ func IsManifest(name string) bool {
 
 // Read returns a file's objects in order, expanding Lists in place. It reports all errors at once, as "file:line: message".
 func Read(file string, text []byte) (all []Object, err error) {
-	if len(text) > MaxFile {
-		return nil, fmt.Errorf("%s: %d bytes, more than %d: split it", file, len(text), MaxFile)
-	}
-	text = ToUTF8(text)
-	if !utf8.Valid(text) {
-		return nil, fmt.Errorf("%s: not UTF-8: save it in that encoding", file)
-	}
-
 	var errs []error
-	namespace := defaultNamespace(text)
-	for _, d := range split(text) {
-		content, err := d.decode()
+	for o, err := range All(file, text) {
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s:%w", file, err))
-			continue
-		}
-		found, err := flatten(content)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s:%d: %w", file, d.line, err))
-		}
-		for _, o := range found {
-			if namespace != "" && o.GetNamespace() == "" && !slices.Contains(clusterKinds, o.GetKind()) {
-				o.SetNamespace(namespace)
-			}
-			all = append(all, Object{Unstructured: o, File: file, Line: d.line})
+			errs = append(errs, err)
+		} else {
+			all = append(all, o)
 		}
 	}
 	return all, errors.Join(errs...)
+}
+
+// All is like Read, but decodes one document at a time. It yields each error with the zero Object.
+func All(file string, text []byte) iter.Seq2[Object, error] {
+	return func(yield func(Object, error) bool) {
+		if len(text) > MaxFile {
+			yield(Object{}, fmt.Errorf("%s: %d bytes, more than %d: split it", file, len(text), MaxFile))
+			return
+		}
+		text := ToUTF8(text)
+		if !utf8.Valid(text) {
+			yield(Object{}, fmt.Errorf("%s: not UTF-8: save it in that encoding", file))
+			return
+		}
+
+		namespace := defaultNamespace(text)
+		for _, d := range split(text) {
+			found, err := d.objects()
+			if err != nil && !yield(Object{}, fmt.Errorf("%s:%w", file, err)) {
+				return
+			}
+			for _, o := range found {
+				if namespace != "" && o.GetNamespace() == "" && !slices.Contains(clusterKinds, o.GetKind()) {
+					o.SetNamespace(namespace)
+				}
+				if !yield(Object{Unstructured: o, File: file, Line: d.line}, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// objects returns the document's objects. Errors start with the line number in the file.
+func (d document) objects() ([]*unstructured.Unstructured, error) {
+	content, err := d.decode()
+	if err != nil {
+		return nil, err
+	}
+	found, err := flatten(content)
+	if err != nil {
+		err = fmt.Errorf("%d: %w", d.line, err)
+	}
+	return found, err
 }
 
 // NamespaceLine, followed by a name, is a file's first line that gives its objects a namespace, unless they have one. `helm install`

@@ -1,0 +1,130 @@
+package secret
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// span is the place of a secret in a text, in bytes.
+type span struct{ from, to int }
+
+// finders return the spans of one kind of secret, in order and without overlaps.
+var finders = []func(text string) []span{
+	privateKey.find, accessKey.find, minisignKey.find,
+	formOf(`(LS0tLS1CRUdJTi[A-Za-z0-9+/=]+)`, "LS0tLS1CRUdJTi").find,                           // PEM in base64
+	formOf(`\b(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*)`, "eyJ").find,                                  // a JSON web token
+	formOf(`\b(k8s-aws-v1\.[\w=-]+)`, "k8s-aws-v1.").find,                                      // a token of `rekindle kubeconfig --iam`
+	formOf(`(?:^|[\s"'=])([a-z0-9]{6}\.[a-z0-9]{16})(?:$|[\s"',])`, "oken", "OKEN").find,       // a bootstrap token
+	formOf(`(?i)\b(?:bearer|basic) ([\w.~+/=-]{16,})`, "earer ", "asic ").find,                 // an Authorization header
+	formOf(`(?i)X-Amz-(?:Signature|Security-Token|Credential)=([^&\s"']+)`, "mz-", "MZ-").find, // a presigned URL
+	logins,
+	formOf(`(?:^|[\s"'=])([\w.%@-]+:[^\s"/]+)@[\w.-]+:\d{2,5}\b`, "@").find, // a login without a scheme
+	assignments,
+}
+
+var (
+	privateKey = formOf(`(?s)(-----BEGIN [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----.*?(?:-----END [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----|\z))`,
+		"PRIVATE KEY")
+	accessKey = formOf(`\b((?:AKIA|ASIA)[A-Z2-7]{16})\b`, "AKIA", "ASIA")
+	// minisign's secret keys begin with the algorithms Ed, Sc (scrypt) or none, and B2.
+	minisignKey = formOf(`\b(RW(?:RTY0Iy|QAAEIy)[A-Za-z0-9+/=]{100,})`, "RWRTY0Iy", "RWQAAEIy")
+	minisignTop = formOf(`(untrusted comment: minisign (?:encrypted )?(?:secret|private) key)`, "minisign ")
+
+	// As for net/url, the last @ ends a login. People also write a token alone, or a slash that is not escaped.
+	login       = formOf(`://([^\s"/:]*:[^\s"]*|[^\s"/:@]+)@`, "@")
+	hostAndPath = formOf(`^(\[[^\]]*\]|[^:]*):\d+/`, ":")
+
+	assignedName = formOf(`([A-Za-z][\w-]*)\\?["']?[ \t]*(?:=|:[ \t]|:\\?")`, "")
+	// The groups are a value in quotes, in escaped quotes, in single quotes, and without any.
+	assignedValue = formOf(`^\\?["']?[ \t]*[=:][ \t]*(?:"((?:[^"\\\n]|\\.)+)|\\"([^"\\\n]+)|'([^'\n]+)|([^\s"'\\{\[|>=][^\s"'\\&]*))`, "")
+)
+
+// KeyIn names the kind of key that text contains, or returns "". No configuration may have one.
+func KeyIn(text string) string {
+	switch {
+	case privateKey.MatchString(text):
+		return "a private key"
+	case accessKey.MatchString(text):
+		return "an AWS access key"
+	case minisignKey.MatchString(text), minisignTop.MatchString(text):
+		return "a minisign secret key"
+	}
+	return ""
+}
+
+// form is a regular expression whose first group is a secret. Every line of the log meets it, so it is compiled and run only for a text
+// that contains one of its hints.
+type form struct {
+	hints    []string
+	compiled func() *regexp.Regexp
+}
+
+func formOf(pattern string, hints ...string) form {
+	return form{hints: hints, compiled: sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })}
+}
+
+func (f form) find(text string) (spans []span) {
+	if !containsAny(text, f.hints) {
+		return nil
+	}
+	for _, match := range f.compiled().FindAllStringSubmatchIndex(text, -1) {
+		spans = append(spans, span{match[2], match[3]})
+	}
+	return spans
+}
+
+// MatchString reports whether text has the form.
+func (f form) MatchString(text string) bool { return len(f.find(text)) > 0 }
+
+func containsAny(text string, parts []string) bool {
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
+}
+
+// logins finds the user and the password in URLs. The user may be a token.
+func logins(text string) []span {
+	return slices.DeleteFunc(login.find(text), func(s span) bool {
+		found := text[s.from:s.to]
+		return found == "git" || hostAndPath.MatchString(found) || strings.HasPrefix(text[s.to:], "@sha256:")
+	})
+}
+
+// nameHints are in every secret's name, in lower case.
+var nameHints = []string{"pass", "pw", "secret", "token", "credential", "authorization", "cookie", "key"}
+
+// vagueNames also begin error messages, as in "refresh credentials: access denied".
+var vagueNames = []string{"secret", "secrets", "token", "credential", "credentials", "authorization", "cookie"}
+
+// assignments finds the values in NAME=VALUE and NAME: VALUE, if the name is a secret's.
+func assignments(text string) (spans []span) {
+	if !containsAny(strings.ToLower(text), nameHints) {
+		return nil
+	}
+
+	for _, at := range assignedName.find(text) {
+		name := text[at.from:at.to]
+		if !IsName(name) || len(spans) > 0 && at.from < spans[len(spans)-1].to {
+			continue
+		}
+		match := assignedValue.compiled().FindStringSubmatchIndex(text[at.to:])
+		if match == nil {
+			continue
+		}
+
+		group := 2 + slices.IndexFunc(match[2:], func(index int) bool { return index >= 0 })
+		value := span{at.to + match[group], at.to + match[group+1]}
+		isProse := slices.Contains(vagueNames, strings.ToLower(name)) && strings.HasSuffix(text[:value.from], ": ") &&
+			!isWholeLine(text, span{at.from, value.to})
+		if !isProse && !isStandIn(strings.TrimRight(text[value.from:value.to], ",}")) {
+			spans = append(spans, value)
+		}
+	}
+	return spans
+}
+
+// isWholeLine reports whether a span is all of its line but for YAML's indentation.
+func isWholeLine(text string, s span) bool {
+	before := strings.TrimRight(text[:s.from], " -")
+	return (before == "" || strings.HasSuffix(before, "\n")) && (s.to == len(text) || text[s.to] == '\n' || text[s.to] == '\r')
+}
