@@ -6,6 +6,8 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 LESS_GC := GOGC=400 GOMEMLIMIT=6GiB
 TOOL    := $(GO) tool -modfile=$(CURDIR)/test/tools/pinned/go.mod
 LINT    := $(LESS_GC) $(TOOL) golangci-lint run --allow-parallel-runners -c $(CURDIR)/.golangci.yml
+VULN    := $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0
+NODE_MODULES := github.com/containerd/containerd/v2@v\1 github.com/opencontainers/runc@v\2 github.com/containernetworking/plugins@v\3
 APT     := awscli e2fsprogs fdisk mount openssl spin strace xfsprogs
 # Extra dependencies for building packages and images, and for running machines.
 MACHINES_APT := debootstrap dnsmasq-base dosfstools iproute2 libseccomp-dev lintian mtools openssh-client packer pkg-config qemu-system-x86 \
@@ -187,8 +189,11 @@ lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/pla
 	cd test && $(LINT) --build-tags "$(TAGGED)" ./...
 	cd test/tools/alerts && $(LINT) ./...
 
-vuln: ## look for known vulnerabilities in the code that rekindle calls (needs Go's vulnerability database)
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/rekindle
+vuln: ## look for known vulnerabilities in the code that rekindle calls, and in the nodes' default containerd, runc and CNI plugins (needs Go's vulnerability database)
+	$(VULN) ./cmd/rekindle
+	@modules=$$(sed -nE 's,^var Versions.*"containerd": "([^"]+)"\, "runc": "([^"]+)"\, "cni-plugins": "([^"]+)".*,$(NODE_MODULES),p' operator/mirror/catalog.go); \
+	 [ -n "$$modules" ] && found=$$($(VULN) -mode query -format json $$modules) || exit 1; \
+	 ! echo "$$found" | grep '"id": "GO-' || { echo "raise Versions in operator/mirror/catalog.go: $$modules"; exit 1; }
 
 fuzz: ## run each fuzz test for a while (FOR=30s ONLY=agent/config)
 	@grep -rEo --include='*_test.go' '^func Fuzz\w+' $(or $(ONLY),agent cmd internal operator roles) | while read -r file name; do \
@@ -424,11 +429,12 @@ bench-fleet: build ## count EC2 and Auto Scaling requests from real nodes, and f
 bench-cost: build ## count the S3 requests of an idle cluster for 15 minutes, and price a month of them
 bench-rollout: ## time a harmless change on its way to 1,000 minions, in virtual time, and count its requests
 bench-status: build ## time rekindle status STORE with one master, and with 1,000 minions in trouble
+bench-desk: build ## measure check, diff, mirror and prune on large inputs, and with a store that fails
 bench-history: build ## list one object's history in a day of 100 writes a second
 bench-failover: ## kill masters while a client uses the API proxy (root: black holes need network namespaces)
 
-BENCHMARKS := boot cold assets join restore deltas backup rebuild gossip fleet cost rollout status history failover
-bench-boot bench-rebuild bench-fleet bench-cost bench-status: WITH = --binary ../bin/rekindle
+BENCHMARKS := boot cold assets join restore deltas backup rebuild gossip fleet cost rollout status desk history failover
+bench-boot bench-rebuild bench-fleet bench-cost bench-status bench-desk: WITH = --binary ../bin/rekindle
 $(addprefix bench-,$(BENCHMARKS)): bench-%:
 	cd test && $(GO) run ./bench/$* $(WITH) $(BENCHFLAGS)
 

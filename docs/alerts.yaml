@@ -23,6 +23,16 @@ groups:
         the node has been booting, degraded or failed for 15 minutes.
         What to do: `rekindle status` on the node shows the reason and the remedy.
 
+  - alert: RekindleAuditLogNotUploaded
+    expr: rekindle_warnings{reason="AuditLogNotUploaded"} > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} does not store its audit records"
+      description: >-
+        audit records have not reached the store for 10 minutes, and may be lost.
+        What to do: `rekindle status` on the master shows the remedy.
+
   - alert: RekindleWarning
     expr: rekindle_warnings > 0
     for: 1h

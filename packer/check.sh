@@ -40,7 +40,7 @@ rejected version=a/b 'The version has characters'
 rejected kubernetes_version=v1.37.2 'Write the version like'
 rejected architecture=mips 'Use x86_64 or arm64'
 rejected accelerator=hvf 'Use kvm or tcg'
-rejected ssh_interface=vpn 'Use public_ip or private_ip'
+rejected ssh_interface=vpn 'Use public_ip, private_ip or session_manager'
 rejected volume_size=4 'Less than 8 GiB'
 
 # The manifest must be writable in a fresh clone. The build steps involved run without a machine.

@@ -48,41 +48,10 @@ if [ "${INSTALL:-yes}" = yes ]; then
   fi
 fi
 
-# CNI plugins own their routes, rules and MAC addresses. systemd-networkd would remove the first two when it restarts, and udev would
-# change the third after the plugin has noted it.
-mkdir -p /etc/systemd/networkd.conf.d /etc/systemd/network/99-default.link.d
-printf '[Network]\nManageForeignRoutes=no\nManageForeignRoutingPolicyRules=no\n' >/etc/systemd/networkd.conf.d/80-rekindle.conf
-printf '[Link]\nMACAddressPolicy=none\n' >/etc/systemd/network/99-default.link.d/80-rekindle.conf
-
-# The agent loads softdog through this unit, which heeds the kernel package's blacklist. Ubuntu's lists softdog.
-mkdir -p /etc/systemd/system/modprobe@softdog.service.d
-printf '[Service]\nExecStart=\nExecStart=-/sbin/modprobe -q softdog\n' >/etc/systemd/system/modprobe@softdog.service.d/80-rekindle.conf
-
-# amazon-ec2-net-utils and cloud-init would put the pods' addresses on the host, and take over the plugin's interfaces.
+# The role then leaves further interfaces to the CNI plugin, as it does for node.eniPods.
 if [ "${ENI_PODS:-false}" = true ]; then
-  mkdir -p /etc/udev/rules.d
-  for rules in 99-vpc-policy-routes 90-cloud-init-hook-hotplug 10-cloud-init-hook-hotplug; do
-    ln -sf /dev/null "/etc/udev/rules.d/$rules.rules"
-  done
-  # systemd-networkd would still configure every interface. Which one is the first is known only at boot, from the default route.
-  cat >/etc/systemd/system/rekindle-other-interfaces.service <<'EOF'
-[Unit]
-Description=Leave all network interfaces but the first to the CNI plugin
-Wants=network-online.target
-After=network-online.target
-Before=rekindle.service
-
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/bin/sh -ec 'set -- $$(ip -o route get 169.254.169.254 | sed -n "s/.* dev //p"); test -n "$$1"; mkdir -p /run/systemd/network; \
-  printf "%%s\n" [Match] "Driver=ena ixgbevf vif" "Property=!INTERFACE=$$1" [Link] Unmanaged=yes >/run/systemd/network/01-rekindle.network; \
-  networkctl reload'
-
-[Install]
-WantedBy=multi-user.target
-EOF
-  systemctl enable --quiet rekindle-other-interfaces.service
+  mkdir -p /etc/rekindle
+  echo 'env: {ENI_PODS: "true"}' >/etc/rekindle/20-eni-pods.yaml
 fi
 
 # Stop services that would, at shutdown, recreate files that bake removes.

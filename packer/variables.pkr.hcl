@@ -104,11 +104,11 @@ variable "ssh_from" {
 
 variable "ssh_interface" {
   type        = string
-  description = "The builder's address to connect to. In a closed network use private_ip, and set ssh_from."
+  description = "The builder's address to connect to. In a closed network use session_manager, or private_ip with ssh_from."
   default     = ""
   validation {
-    condition     = contains(["", "public_ip", "private_ip"], var.ssh_interface)
-    error_message = "Use public_ip or private_ip."
+    condition     = contains(["", "public_ip", "private_ip", "session_manager"], var.ssh_interface)
+    error_message = "Use public_ip, private_ip or session_manager."
   }
 }
 

@@ -116,6 +116,7 @@ resource "aws_autoscaling_group" "pool" {
   min_size                  = each.value.min_size
   max_size                  = coalesce(each.value.max_size, each.value.min_size)
   target_group_arns         = each.value.target_group_arns
+  capacity_rebalance        = each.value.capacity_rebalance
   wait_for_capacity_timeout = "0"
   force_delete              = var.force_destroy # the last nodes could not be drained anyway
 

@@ -59,7 +59,7 @@ output "elastic_ips" {
 }
 
 output "user_data" {
-  description = "The user-data, by pool, for `rekindle plan` and `rekindle iam`"
+  description = "The user-data, by pool, for `rekindle diff --user-data` and `rekindle iam`"
   value       = local.user_data
 }
 

@@ -228,6 +228,7 @@ variable "pools" {
     spot                = optional(bool, false)
     spot_max_price      = optional(string)
     spot_strategy       = optional(string, "price-capacity-optimized")
+    capacity_rebalance  = optional(bool, false)
     on_demand_base      = optional(number)
     on_demand_percent   = optional(number, 0)
     autoscaled          = optional(bool, true)

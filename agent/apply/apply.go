@@ -33,6 +33,7 @@ type UnitState struct {
 	Remain  bool   // RemainAfterExit: active after its process ended
 	Skipped bool   // its last start was skipped, since a Condition did not hold
 	File    string // enabled, disabled, static, ...: whether it is started at boot
+	PID     uint32 // of a service's main process; 0 if it has none
 }
 
 // Assets fetches the plan's objects from the store into the node's cache.

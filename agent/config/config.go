@@ -9,6 +9,7 @@
 //
 //	userdata*.go  split user-data into layers: gzip and base64, MIME multipart, KEY=VALUE lines
 //	load.go       merges the layers over defaults.go
+//	layering.go   adds lists up across layers, and warns of a published value that a later layer replaces
 //	sections.go   applies a layer's sections for the node's role and pool
 //	yaml_*.go     parse one layer and decode it into Config, recording where each value was set
 //	validate*.go  check the merged values: struct tags, URLs, and the small sections that config.go declares

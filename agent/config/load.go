@@ -13,6 +13,8 @@ type Layer struct {
 	// Name identifies the layer in messages: "user-data", "/etc/rekindle/10-x.yaml", "store cluster.yaml".
 	Name string
 	Data []byte
+	// OfImage marks a file of the AMI. No publication can change it, so later layers replace its lists, and do not add to them.
+	OfImage bool
 
 	file  string     // the file that positions refer to, if not Name
 	skip  int        // lines of file before Data
@@ -43,8 +45,8 @@ type Result struct {
 	origins map[string]origin
 }
 
-// Load merges the layers over the defaults, in order, and validates the result. Scalars and lists replace, mappings merge by key, and
-// null resets to the default. The Config is nil if any problem is an error.
+// Load merges the layers over the defaults, in order, and validates the result. Mappings merge by key, the summedLists add up, other
+// values replace, and null resets to the default. The Config is nil if any problem is an error.
 //
 // Fields that another source may still provide (cluster, role, store, version) may be unset: see Complete.
 func Load(layers ...Layer) (*Config, Problems) {
@@ -98,8 +100,9 @@ func (r Result) At(path string, p Problem) Problem {
 func merge(layers []Layer, wanted selection) Result {
 	r := Result{origins: map[string]origin{}}
 	c := Default()
-	complete := true
-	for _, l := range layers {
+	complete, adds := true, false
+	var asPublished published
+	for i, l := range layers {
 		s := newSource(l)
 		root, problems := l.root, Problems(nil)
 		if root == nil {
@@ -110,13 +113,26 @@ func merge(layers []Layer, wanted selection) Result {
 			continue
 		}
 		d := decoder{source: s, origins: r.origins, sections: map[string]map[string]*yaml.Node{}}
+		var before inherited
+		if adds {
+			before = inherit(c, r.origins)
+		}
 		d.layer(root, c, wanted)
+		before.addUp(c, r.origins, s)
+		adds = !l.OfImage
+		if s.isPublished() && i < len(layers)-1 {
+			asPublished = valuesOf(c, r.origins)
+		}
+
 		r.Sections.add(&d)
 		r.Problems = append(r.Problems, d.problems...)
 		complete = complete && !d.overLimit
 		if d.set && !slices.Contains(r.Sources, l.Name) {
 			r.Sources = append(r.Sources, l.Name)
 		}
+	}
+	if len(asPublished) > 0 {
+		r.Problems = append(r.Problems, asPublished.overridden(c, r.origins)...)
 	}
 	c.derive()
 	v := validator{config: c, origins: r.origins, decodeProblems: r.Problems}

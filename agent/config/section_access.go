@@ -83,3 +83,29 @@ func (v *validator) access() {
 	uniqueBy(v, "access.pods", v.config.Access.Pods, func(p PodRole) string { return p.ServiceAccount }, ".serviceAccount")
 	uniqueBy(v, "access.iam", v.config.Access.IAM, func(i IAMIdentity) string { return i.ARN }, ".arn")
 }
+
+// ForeignARNs returns the ARNs of another partition than the cluster's. Neither IAM nor KMS reaches across partitions.
+func (c *Config) ForeignARNs(partition string) (found Problems) {
+	check := func(path, arn string) {
+		if parts := strings.SplitN(arn, ":", 3); len(parts) == 3 && parts[0] == "arn" && parts[1] != partition {
+			found = append(found, Problem{Path: path, Message: "is in the partition " + parts[1] + ", and the cluster is in " + partition,
+				Remedy: "begin it with arn:" + partition + ":"})
+		}
+	}
+
+	for i, identity := range c.Access.IAM {
+		check(itemPath("access.iam", i)+".arn", identity.ARN)
+	}
+	for i, pods := range c.Access.Pods {
+		check(itemPath("access.pods", i)+".role", pods.Role)
+	}
+	for i, role := range c.Join.IAMRoles {
+		check(itemPath("join.iamRoles", i), role)
+	}
+	for i, key := range c.Kubernetes.EncryptionKeys {
+		check(itemPath("kubernetes.encryptionKeys", i), key)
+	}
+	check("pki.kmsKey", c.PKI.KMSKey)
+	check("etcd.backup.kmsKey", c.Etcd.Backup.KMSKey)
+	return found
+}

@@ -21,7 +21,7 @@ var sectionKeys = []string{
 	"lifecycle", "addresses", "volumes", "health", "metrics",
 }
 
-// extendedLists are the lists that a section adds to. It replaces all others, as a layer does.
+// extendedLists are the lists that a section adds to. It replaces all others of its own layer.
 var extendedLists = []string{"files", "patches", "units", "modules"}
 
 // selection names the sections that apply to a node.

@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"net"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -181,7 +180,7 @@ func (v *validator) aws() {
 
 // beforeTheStore warns of a setting in cluster.yaml that the agent needs earlier.
 func (v *validator) beforeTheStore(path string) {
-	if v.isSet(path) && filepath.Base(v.origins[path].source.file) == "cluster.yaml" {
+	if v.isSet(path) && v.origins[path].source.isPublished() {
 		v.warn(path, "the agent ignores it in cluster.yaml, because it connects to AWS before it reads the store",
 			"set it in user-data, or in the image's /etc/rekindle")
 	}

@@ -119,3 +119,6 @@ type Route struct {
 	Gateway   netip.Addr `json:"gateway,omitzero"`
 	MTU       int        `json:"mtu"`
 }
+
+// ExampleID is the instance for which commands plan without a node's facts.
+const ExampleID = "i-0123456789abcdef0"

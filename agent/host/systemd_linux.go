@@ -152,6 +152,7 @@ func (s *Systemd) State(ctx context.Context, name string) (apply.UnitState, erro
 		}
 		st.Type = text(p["Type"])
 		st.Remain, _ = p["RemainAfterExit"].(bool)
+		st.PID, _ = p["MainPID"].(uint32)
 		return nil
 	})
 	return st, err

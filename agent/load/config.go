@@ -35,7 +35,7 @@ func (l *Loader) imageLayers() (layers []config.Layer, err error) {
 		if err != nil {
 			return nil, reasons.Fail(reasons.ConfigInvalid, "make the file readable by root", err)
 		}
-		layers = append(layers, config.Layer{Name: name, Data: data})
+		layers = append(layers, config.Layer{Name: name, Data: data, OfImage: true})
 	}
 	return layers, err
 }

@@ -9,13 +9,13 @@ import (
 	"slices"
 
 	"rekindle/agent/apply"
+	"rekindle/agent/host/sysctl"
 	"rekindle/agent/images"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
 	"rekindle/agent/rollout/follower"
-	"rekindle/agent/rollout/sysctl"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
 )

@@ -36,7 +36,7 @@ func checkTunables(p *Plan) (errs []error) {
 	if !protectsKernelDefaults(p) {
 		return nil
 	}
-	files := slices.DeleteFunc(slices.Clone(p.Files), func(f File) bool { return path.Dir(f.Path) != "/etc/sysctl.d" })
+	files := slices.DeleteFunc(slices.Clone(p.Files), func(f File) bool { return !IsSysctlSource(f.Path) })
 	slices.SortFunc(files, byPath)
 	set := map[string]setting{}
 	for _, f := range files {

@@ -46,6 +46,8 @@ type Node struct {
 	Taints     []config.Taint
 	// RestartPause caps the kubelet's crash loop backoff. "" keeps the default of five minutes.
 	RestartPause string
+	// CriticalShutdown is the part of the kubelet's shutdown that is kept for critical pods. It is "" if the kubelet must have no such period.
+	CriticalShutdown string
 	// KubeReserved holds the quantities, by resource, reserved for the kubelet, the runtime and the system.
 	KubeReserved map[string]string
 }

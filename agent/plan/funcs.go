@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"text/template"
@@ -157,7 +158,15 @@ func (r *renderer) args(component, text string) ([]string, error) {
 	if !ok {
 		return nil, fmt.Errorf("there is no component %q: use kubelet or the name of a control plane binary", component)
 	}
-	flags, err := mergeFlags(text, c.ExtraArgs)
+	extra := maps.Clone(c.ExtraArgs)
+	if extra[labelsFlag] != nil && strings.Contains(text, "--"+labelsFlag+"="+joinKeyValues(r.data.Node.Labels)) {
+		delete(extra, labelsFlag) // the node's labels include it
+	}
+	if own := extra[GatesFlag]; own != nil && strings.Contains(text, "--feature-gates=") {
+		extra[GatesFlag] = new(strings.Join(splitLists(r.data.Kubernetes.FeatureGates, *own), ",")) // the later value wins
+	}
+
+	flags, err := mergeFlags(text, extra)
 	flags = withRepeated(flags, c.RepeatedArgs)
 	if component == "kube-apiserver" {
 		flags = withAdmissionPlugins(flags, r.data.Config.Kubernetes.AdmissionPlugins)

@@ -80,6 +80,7 @@ func (m *maker) make() {
 	m.encryptionConfig()
 	m.addOperatorConfig()
 	m.oidcIntoFile()
+	m.sysctlsLast()
 	m.fileInputs()
 	m.units()
 	m.orderUnits()
@@ -161,6 +162,11 @@ func (m *maker) deriveData() {
 	d.Env, d.ProxyEnv = environment(d), proxyEnv(d)
 	if f.Machine.Arch == "" {
 		m.fail(problem("facts.machine.arch", "empty: gather the facts again with `rekindle facts`"))
+	}
+	if f.Instance.ID != facts.ExampleID && d.controlPlane {
+		for _, p := range c.ForeignARNs(f.Instance.Partition) {
+			m.warn("%s: %s: %s", p.Path, p.Message, p.Remedy)
+		}
 	}
 	if c.Hardening == "cis" && !d.Kubernetes.Encrypts && m.plan.Role == "master" {
 		m.warn("hardening: cis: the benchmark also wants Secrets encrypted in etcd (1.2.27): set kubernetes.encryptionKeys")

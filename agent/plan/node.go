@@ -1,9 +1,7 @@
 package plan
 
 import (
-	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +13,9 @@ import (
 	"rekindle/agent/facts"
 	"rekindle/roles"
 )
+
+// labelsFlag adds to the node's labels. Any other flag in extraArgs replaces the role's.
+const labelsFlag = "node-labels"
 
 // node derives the node's template data.
 func (m *maker) node() Node {
@@ -47,11 +48,18 @@ func (m *maker) node() Node {
 	n.Labels["topology.kubernetes.io/region"] = f.Instance.Region
 	n.Labels["topology.kubernetes.io/zone"] = f.Instance.Zone
 	maps.Copy(n.Labels, c.Node.Labels)
+	if flag := c.Kubelet.ExtraArgs[labelsFlag]; flag != nil {
+		for _, pair := range splitLists(*flag) {
+			key, value, _ := strings.Cut(pair, "=")
+			n.Labels[strings.TrimSpace(key)] = strings.TrimSpace(value)
+		}
+	}
 	for _, key := range keys(n.Labels) {
 		m.fail(checkLabel(key, n.Labels[key])...)
 	}
 	n.Taints = taints(m.in.Role.Taints, c.Node.Taints)
 
+	n.CriticalShutdown = criticalShutdown(c)
 	n.MaxPods = m.maxPods(n.PodNetwork)
 	n.KubeReserved = reserved(facts.KubeReserved(n.MaxPods, f.Machine.CPUs, f.Machine.MemoryBytes, f.Machine.StorageBytes))
 	return n
@@ -87,17 +95,10 @@ func (m *maker) maxPods(network string) int {
 	return n
 }
 
-// backOffGateDisabled matches feature gate settings that make the kubelet reject a maximum crash loop backoff.
-var backOffGateDisabled = regexp.MustCompile(`(?i)\b(KubeletCrashLoopBackOffMax|AllBeta)[:=](false|f|0)\b`)
-
 // restartPause returns the maximum crash loop backoff. It is short on masters, so that the API server recovers promptly after an etcd
 // outage. Kubelets before 1.35 do not accept the setting.
 func restartPause(d *Data) string {
-	gates := fmt.Sprint(d.Config.Kubernetes.FeatureGates, d.Config.Kubelet.Config["featureGates"])
-	if flag := d.Config.Kubelet.ExtraArgs["feature-gates"]; flag != nil {
-		gates += " " + *flag
-	}
-	if !d.controlPlane || d.Kubernetes.Minor < 35 || backOffGateDisabled.MatchString(gates) {
+	if !d.controlPlane || d.Kubernetes.Minor < 35 || turnsOff(&d.Config, "KubeletCrashLoopBackOffMax") {
 		return ""
 	}
 	return "10s"

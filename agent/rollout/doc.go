@@ -19,7 +19,7 @@ Each package has one owner, and imports only packages from the rows below it.
 	memory, watch, annotation a node's state on its disk; its health over time; the annotations of a worker's Node
 	record                    the record in the store, and the messages
 
-Package storecheck checks that the store can boot a new node. Package sysctl restores kernel settings on the way back.
+Package storecheck checks that the store can boot a new node.
 Package simulation tests whole clusters.
 
 The Follower changes one machine, and saves its memory before each change. Every server calls Decide, so servers need neither an elected

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -45,7 +46,7 @@ needs no key, no helm and no network but the store. See docs/guides/air-gap.md.`
 }
 
 func (f *bundleFlags) run(c *cobra.Command, dir string) (err error) {
-	d, err := readDirectory(c.Context(), c.InOrStdin(), dir, f.configs, f.keys...)
+	d, err := f.readDirectory(c.Context(), c.InOrStdin(), dir, f.keys...)
 	if err != nil {
 		return err
 	}
@@ -53,7 +54,7 @@ func (f *bundleFlags) run(c *cobra.Command, dir string) (err error) {
 
 	cluster := cmp.Or(d.Config("", "").Readable.Cluster, "rekindle")
 	f.output = cmp.Or(f.output, cluster+time.Now().UTC().Format("-20060102T150405Z")+".bundle")
-	since, err := f.checkInput(d, c.ErrOrStderr())
+	since, err := f.checkInput(c.Context(), d, c.ErrOrStderr())
 	if err != nil {
 		return exit{exitUsage, fmt.Errorf("nothing was written: %w", err)}
 	}
@@ -88,7 +89,7 @@ func (f *bundleFlags) run(c *cobra.Command, dir string) (err error) {
 }
 
 // checkInput checks the flags and the directory, and returns what --since names.
-func (f *bundleFlags) checkInput(d *directory.Directory, stderr io.Writer) (since assets.Base, err error) {
+func (f *bundleFlags) checkInput(ctx context.Context, d *directory.Directory, stderr io.Writer) (since assets.Base, err error) {
 	if f.output == "-" {
 		return since, errors.New("a bundle cannot go to standard output, because the next one needs it for --since: give --output a file, or ./- for that name")
 	}

@@ -20,11 +20,12 @@ import (
 
 type checkFlags struct {
 	role, roles, node string
-	configs, arches   []string
-	facts             facts.Facts
-	noPrograms        bool
-	format            output
-	results           []checkResult
+	arches            []string
+	userDataFlags
+	facts      facts.Facts
+	noPrograms bool
+	format     output
+	results    []checkResult
 }
 
 // checkResult is the verdict on one argument, for programs.
@@ -60,6 +61,7 @@ reads standard input.`,
 	set.StringArrayVar(&flags.configs, "config", nil, "for a DIR: file that overrides cluster.yaml, such as user-data; repeatable")
 	set.StringSliceVar(&flags.arches, "arch", nil, "for a DIR: architectures of the nodes (default: those that it has a kubelet for)")
 	set.BoolVar(&flags.noPrograms, "no-programs", false, "for a DIR: do not look for programs and images, as in a pull request")
+	flags.addGroups(set)
 	flags.format.add(command)
 	return command
 }

@@ -7,18 +7,42 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/spf13/pflag"
+
 	"rekindle/internal/human"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/check"
 )
 
+// userDataFlags name the files that override a directory's cluster.yaml.
+type userDataFlags struct {
+	configs []string
+	groups  string
+}
+
+// addGroups registers --user-data. Each command describes its own --config.
+func (f *userDataFlags) addGroups(set *pflag.FlagSet) {
+	set.StringVar(&f.groups, "user-data", "", "for a DIR: `file` with the output of \"terraform output -json user_data\"; each group gets its own")
+}
+
 // readDirectory reads a cluster's directory, with the files that override its cluster.yaml. The caller closes it.
-func readDirectory(ctx context.Context, stdin io.Reader, dir string, configs []string, signingKeys ...string) (*directory.Directory, error) {
-	layers, problems, err := readLayers(stdin, configs)
+func (f *userDataFlags) readDirectory(ctx context.Context, stdin io.Reader, dir string, signingKeys ...string) (*directory.Directory, error) {
+	layers, problems, err := readLayers(stdin, f.configs)
 	if err = cmp.Or(err, problems.Err()); err != nil {
 		return nil, exit{exitUsage, err}
 	}
-	return directory.Read(ctx, dir, directory.Options{Layers: layers, SigningKeys: signingKeys})
+
+	userData := directory.UserData{Overrides: layers}
+	if f.groups != "" {
+		data, err := readInput(stdin, f.groups)
+		if err == nil {
+			userData.Groups, err = directory.ParseGroups(f.groups, data)
+		}
+		if err != nil {
+			return nil, exit{exitUsage, err}
+		}
+	}
+	return directory.Read(ctx, dir, directory.Options{UserData: userData, SigningKeys: signingKeys})
 }
 
 // checkDirectory is check.Directory, but ends with ctx.
@@ -32,7 +56,7 @@ func checkDirectory(ctx context.Context, d *directory.Directory, o check.Options
 
 // checkDirectory prints what is wrong with a directory, and reports whether it has no errors.
 func (f *checkFlags) checkDirectory(ctx context.Context, stdin io.Reader, stdout io.Writer, dir string) (ok bool, err error) {
-	d, err := readDirectory(ctx, stdin, dir, f.configs)
+	d, err := f.readDirectory(ctx, stdin, dir)
 	if err != nil {
 		return false, err
 	}

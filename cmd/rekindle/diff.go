@@ -53,6 +53,7 @@ part of BASE cannot be read.`,
 	}
 	s3Flags(command.Flags(), &flags.at, "with a store: ")
 	command.Flags().StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml, such as user-data; repeatable")
+	flags.addGroups(command.Flags())
 	flags.format.add(command, "markdown")
 	return command
 }
@@ -69,7 +70,7 @@ type review struct {
 }
 
 func (f *diffFlags) run(c *cobra.Command, dir, base string) (err error) {
-	d, err := readDirectory(c.Context(), c.InOrStdin(), dir, f.configs)
+	d, err := f.readDirectory(c.Context(), c.InOrStdin(), dir)
 	if err != nil {
 		return exit{exitUsage, err}
 	}
@@ -143,7 +144,7 @@ func hashed(ctx context.Context, d *directory.Directory, base directory.Content)
 }
 
 func (f *diffFlags) withDirectory(ctx context.Context, d *directory.Directory, r *review) (err error) {
-	other, err := directory.Read(ctx, r.Base, directory.Options{Layers: d.Overrides})
+	other, err := directory.Read(ctx, r.Base, directory.Options{UserData: d.UserData})
 	if err != nil {
 		return exit{exitUsage, fmt.Errorf("the base: %w; give a directory, s3://BUCKET/PREFIX or dir:///PATH", err)}
 	}
@@ -198,7 +199,7 @@ func (f *diffFlags) withStore(ctx context.Context, d *directory.Directory, r *re
 	if known.Newest, _, err = readNewest(ctx, f.target, cache); err != nil {
 		return fmt.Errorf("%s: the newest publication: %w; see docs/guides/review.md for the permissions", r.Base, err)
 	}
-	known.Newest.Overrides = d.Overrides
+	known.Newest.UserData = d.UserData
 	next, err := hashed(ctx, d, known.Newest)
 	if err != nil {
 		return err

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os/user"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,7 +38,10 @@ func kubeconfigCommand(shared *globalFlags) *cobra.Command {
 It finds a reachable master and prints a kubeconfig, or merges it into the file given with --to. The rest of that file is kept,
 and another cluster's entry of the same name is renamed.
 
-A certificate cannot be revoked: keep its lifetime short, or replace the CA with ` + "`rekindle pki rotate`.",
+Without --user and --group, the certificate is an administrator's. With --user, it has only the groups that you give.
+
+A certificate cannot be revoked, but its user and groups can lose their role bindings. system:masters needs no binding,
+so a certificate has that group for at most 24 hours.`,
 		Example: `  rekindle kubeconfig s3://my-bucket/prod --to ~/.kube/config
   rekindle kubeconfig s3://my-bucket/prod --user alice --group developers --life 30m > alice.conf
   rekindle kubeconfig s3://my-bucket/prod --iam > everybody.conf
@@ -48,12 +53,15 @@ A certificate cannot be revoked: keep its lifetime short, or replace the CA with
 					return exit{exitUsage, fmt.Errorf("--%s describes a certificate, and --iam creates none: set the user and groups in access.iam of cluster.yaml", name)}
 				}
 			}
+			if err := flags.chooseGroups(c); err != nil {
+				return exit{exitUsage, err}
+			}
 			return flags.run(c, args[0])
 		},
 	}
 	set := command.Flags()
 	set.StringVar(&flags.user, "user", "", "name in the certificate, for RBAC and audit logs (default: your name on this machine)")
-	set.StringSliceVar(&flags.groups, "group", []string{"system:masters"}, "groups in the certificate; system:masters may do everything")
+	set.StringSliceVar(&flags.groups, "group", nil, "groups in the certificate; system:masters may do everything (default: that, unless --user is given)")
 	set.DurationVar(&flags.life, "life", 8*time.Hour, "how long the certificate is valid")
 	set.BoolVar(&flags.iam, "iam", false, "create no certificate: kubectl proves the IAM identity of whoever runs it, with aws eks get-token")
 	set.StringVar(&flags.server, "server", "", "the API server's address, used without checking it (default: the first master that answers)")
@@ -61,6 +69,24 @@ A certificate cannot be revoked: keep its lifetime short, or replace the CA with
 	set.StringVar(&flags.config, "config", "", "cluster.yaml, if it names an API endpoint or refers to an authority outside of the store")
 	s3Flags(set, &flags.at, "")
 	return command
+}
+
+const (
+	administrators = "system:masters"
+	// longestUnbound is the longest life of a certificate whose rights no deleted binding can end.
+	longestUnbound = 24 * time.Hour
+)
+
+// chooseGroups gives only the caller an administrator's rights by default.
+func (f *kubeconfigFlags) chooseGroups(c *cobra.Command) error {
+	if !c.Flags().Changed("user") && !c.Flags().Changed("group") {
+		f.groups = []string{administrators}
+	}
+	if f.life > longestUnbound && slices.Contains(f.groups, administrators) {
+		return fmt.Errorf("only a new CA could end a certificate in %s, so it lasts at most 24h: give --group admins instead, and run "+
+			"`kubectl create clusterrolebinding admins --clusterrole cluster-admin --group admins`", administrators)
+	}
+	return nil
 }
 
 func (f *kubeconfigFlags) run(c *cobra.Command, place string) error {
@@ -109,7 +135,7 @@ func (f *kubeconfigFlags) run(c *cobra.Command, place string) error {
 		return err
 	}
 	_, err = fmt.Fprintf(c.ErrOrStderr(), "cluster %s at %s: you are %s, in %s, until %s\n",
-		cluster, entry.Server, f.user, strings.Join(f.groups, " and "), until.UTC().Format("2006-01-02 15:04 MST"))
+		cluster, entry.Server, f.user, cmp.Or(strings.Join(f.groups, " and "), "no group"), until.UTC().Format("2006-01-02 15:04 MST"))
 	return err
 }
 

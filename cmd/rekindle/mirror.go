@@ -78,7 +78,7 @@ registry.k8s.io with the hosts that it redirects to, which may change.`,
 	set.BoolVar(&flags.dryRun, "dry-run", false, "download nothing; print each file's URL, size, checksum and availability")
 	flags.format.add(command)
 	set.BoolVar(&flags.NoImages, "no-images", false, "leave container images out: nodes pull them from registries")
-	set.StringToStringVar(&flags.Use, "use", nil, "versions of programs, such as containerd=2.4.3 (default: those in mirror.lock, then those that rekindle is tested with)")
+	set.StringToStringVar(&flags.Use, "use", nil, "versions of programs, such as containerd=2.4.5 (default: those in mirror.lock, then those that rekindle is tested with)")
 	set.BoolVar(&flags.Update, "update", false, "look up versions and checksums again instead of taking them from mirror.lock")
 	set.BoolVar(&flags.Prune, "prune", false, "remove what earlier runs gathered and this configuration does not need")
 	downloadFlags(set, &flags.Options)
@@ -117,7 +117,7 @@ func (f *mirrorFlags) run(ctx context.Context, stdin io.Reader, stdout, stderr i
 
 // pass gathers the charts if one is missing, and otherwise everything. It returns how many files were new.
 func (f *mirrorFlags) pass(ctx context.Context, layers []config.Layer, stdout, stderr io.Writer) (fresh int, err error) {
-	d, err := directory.Read(ctx, f.Dir, directory.Options{Layers: layers})
+	d, err := directory.Read(ctx, f.Dir, directory.Options{UserData: directory.UserData{Overrides: layers}})
 	if err != nil {
 		return 0, err
 	}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,7 +24,7 @@ import (
 )
 
 type planFlags struct {
-	configs                              []string
+	userDataFlags
 	node, role, roles, manifest, factsTo string
 	dir, diff, pool                      string
 	units                                string
@@ -69,6 +68,7 @@ With --diff, it exits with 3 if something differs.`,
 	set.StringVar(&flags.units, "units", "", "how units are run: systemd or process (default: systemd if it is PID 1)")
 	set.StringVar(&flags.diff, "diff", "", "compare with a printed plan, or with this node if no file is given")
 	set.Lookup("diff").NoOptDefVal = onNode
+	flags.addGroups(set)
 	flags.format.offer(command, "yaml", "json")
 	return command
 }
@@ -151,7 +151,7 @@ func (f *planFlags) offline(ctx context.Context, stdin io.Reader, stderr io.Writ
 
 // ofDirectory makes the plan of a node that boots from the directory. It need not have its programs yet.
 func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, stderr io.Writer, observed facts.Facts) (_ *plan.Plan, err error) {
-	d, err := readDirectory(ctx, stdin, f.dir, f.configs, "")
+	d, err := f.readDirectory(ctx, stdin, f.dir, "")
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +163,10 @@ func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, stderr io.
 	if err := d.Config("", "").Problems.Err(); err != nil && f.pool != "" {
 		return nil, planError(err)
 	}
-	if pools := d.Config("", "").Sections.Pools; f.pool != "" && !slices.Contains(pools, f.pool) {
+	if pools := d.Config("", "").Sections.Pools; !d.HasNodes(directory.Kind{Role: f.role, Pool: f.pool}) {
+		if len(d.Groups) > 0 {
+			return nil, planError(fmt.Errorf("%s has no group with --role %q and --pool %q: name one of its groups", f.groups, f.role, f.pool))
+		}
 		return nil, planError(fmt.Errorf("--pool %s: the pools in %s are: %s", f.pool, f.dir, cmp.Or(strings.Join(pools, ", "), "none")))
 	}
 	in, err := d.Input(directory.Kind{Role: f.role, Pool: f.pool, Arch: observed.Machine.Arch})

@@ -32,8 +32,8 @@ type publishFlags struct {
 	parallel            int
 	force, dryRun       bool
 	undoBundle          bool
-	configs             []string
-	format              output
+	userDataFlags
+	format output
 
 	target        assets.Target // set by open
 	outcome       outcome
@@ -72,6 +72,7 @@ docs/reference/directory.md.`,
 	set.BoolVar(&flags.dryRun, "dry-run", false, "check the directory and print what would change, but write nothing")
 	set.StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml in the checks, such as user-data; repeatable")
 	set.BoolVar(&flags.undoBundle, "undo", false, "take the bundle FILE back: publish again what its --since has named")
+	flags.addGroups(set)
 	flags.addForce(set)
 	flags.format.add(command)
 	return command
@@ -139,7 +140,7 @@ func (f *publishFlags) publish(c *cobra.Command, common access.Options, dir stri
 		return usageError(c, errors.New("--undo takes the file of a bundle; otherwise run `rekindle rollout undo`"))
 	}
 
-	d, err := readDirectory(ctx, c.InOrStdin(), dir, f.configs, f.keys...)
+	d, err := f.readDirectory(ctx, c.InOrStdin(), dir, f.keys...)
 	if err != nil {
 		return err
 	}

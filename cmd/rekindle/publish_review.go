@@ -89,7 +89,7 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, rollo
 	var newest assets.Publication
 	var unopened, unread error
 	known.Newest, newest, unopened = readNewest(ctx, f.target, cache)
-	known.Newest.Overrides = next.Overrides
+	known.Newest.UserData = next.UserData
 
 	var objections []string
 	var changes preview.Changes

@@ -8,7 +8,7 @@ import (
 )
 
 func renderCommand() *cobra.Command {
-	var configs []string
+	var flags userDataFlags
 	command := &cobra.Command{
 		Use:   "render DIR [ADDON]",
 		Short: "print the add-ons as the masters apply them",
@@ -19,7 +19,7 @@ name.`,
   rekindle render prod addons/10-cilium`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) (err error) {
-			d, err := readDirectory(c.Context(), c.InOrStdin(), args[0], configs)
+			d, err := flags.readDirectory(c.Context(), c.InOrStdin(), args[0])
 			if err != nil {
 				return exit{exitUsage, err}
 			}
@@ -37,6 +37,7 @@ name.`,
 			return nil
 		},
 	}
-	command.Flags().StringArrayVar(&configs, "config", nil, "file that overrides cluster.yaml, such as user-data; repeatable")
+	command.Flags().StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml, such as user-data; repeatable")
+	flags.addGroups(command.Flags())
 	return command
 }

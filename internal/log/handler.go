@@ -75,8 +75,8 @@ func appendFields(fields []field, groups []string, a slog.Attr) []field {
 	if a.Equal(slog.Attr{}) {
 		return fields
 	}
-	value := redacted
-	if !secretKey(a.Key) && !slices.ContainsFunc(groups, secretKey) {
+	value := secret.Hidden
+	if !secret.IsName(a.Key) && !slices.ContainsFunc(groups, secret.IsName) {
 		value = secret.Mask(text(a.Value))
 	}
 	return append(fields, field{path: append(slices.Clip(groups), a.Key), value: value})

@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 
 	"rekindle/agent/apply"
+	"rekindle/roles"
 )
 
 const (
@@ -85,6 +86,21 @@ func (b *baker) install(ctx context.Context) error {
 		}
 		for _, link := range links {
 			if err := b.link(f.Path, link); err != nil {
+				return err
+			}
+		}
+	}
+	return b.installNetworkSettings(ctx)
+}
+
+// installNetworkSettings writes the role's files that systemd-networkd and udev read before the agent starts.
+func (b *baker) installNetworkSettings(ctx context.Context) error {
+	for _, p := range b.Plans {
+		for _, f := range p.Files {
+			if !strings.HasPrefix(f.Path, "/etc/systemd/network") || !roles.BuiltinHas(f.Path) || f.From != "" {
+				continue
+			}
+			if err := b.write(ctx, apply.File{Path: f.Path, Mode: f.Mode, Content: []byte(f.Content)}); err != nil {
 				return err
 			}
 		}

@@ -30,13 +30,19 @@ const (
 // Architectures are those that nodes can have.
 var Architectures = []string{"amd64", "arm64"}
 
+// UserData overrides cluster.yaml.
+type UserData struct {
+	Overrides []config.Layer // on all nodes
+	Groups    []Group
+}
+
 // Content is the files of a directory, or of a publication in a store.
 type Content struct {
-	Name      string            // precedes the paths in messages
-	Digests   map[string]string // SHA-256 by path; "" until the file is hashed
-	Roles     fs.FS             // nil without an overlay
-	ReadFile  func(path string) ([]byte, error)
-	Overrides []config.Layer
+	Name     string            // precedes the paths in messages
+	Digests  map[string]string // SHA-256 by path; "" until the file is hashed
+	Roles    fs.FS             // nil without an overlay
+	ReadFile func(path string) ([]byte, error)
+	UserData
 	// Facts describes the node to plan for. The default is an example node in the configuration's region.
 	Facts *facts.Facts
 
@@ -84,8 +90,8 @@ func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
 // Place returns a file's name in messages.
 func (c Content) Place(path string) string { return filepath.Join(c.Name, filepath.FromSlash(path)) }
 
-// layers returns cluster.yaml as nodes read it, the overrides, and the choice of a pool.
-func (c Content) layers(pool string) (all []config.Layer, problems config.Problems) {
+// layers returns cluster.yaml as nodes read it, the user-data, and the choice of a pool.
+func (c Content) layers(role, pool string) (all []config.Layer, problems config.Problems) {
 	if c.Has(ClusterFile) {
 		byPool, err := c.clusterFile()
 		if err != nil {
@@ -97,8 +103,9 @@ func (c Content) layers(pool string) (all []config.Layer, problems config.Proble
 		}
 		all = append(all, layer)
 	}
-	all = append(all, c.Overrides...)
-	if pool != "" {
+	own, isGroup := c.group(role, pool)
+	all = slices.Concat(all, c.Overrides, own)
+	if pool != "" && !isGroup {
 		all = append(all, config.Layer{Name: "--pool", Data: fmt.Appendf(nil, "pool: %q", pool)})
 	}
 	return all, problems
@@ -106,7 +113,7 @@ func (c Content) layers(pool string) (all []config.Layer, problems config.Proble
 
 // Config returns the configuration of a role and a pool. Either may be "".
 func (c Content) Config(role, pool string) config.Result {
-	layers, problems := c.layers(pool)
+	layers, problems := c.layers(role, pool)
 	r := config.ResolveFor(role, layers...)
 	if len(problems) > 0 {
 		r.Config, r.Problems = nil, problems
@@ -116,7 +123,7 @@ func (c Content) Config(role, pool string) config.Result {
 
 // HasSettings reports whether there is a cluster.yaml with more than comments.
 func (c Content) HasSettings() bool {
-	c.Overrides = nil
+	c.UserData = UserData{}
 	r := c.Config("", "")
 	return len(r.Sources)+len(r.Problems)+len(r.Sections.Roles)+len(r.Sections.Pools) > 0
 }
@@ -124,7 +131,7 @@ func (c Content) HasSettings() bool {
 // Kind is a kind of node. All nodes of one kind have the same plan, apart from their facts.
 type Kind struct{ Role, Pool, Arch string }
 
-// Kinds returns every combination of a role, a pool or none, and one of the architectures.
+// Kinds returns every combination of a role, a pool or none, and one of the architectures. It includes the groups.
 func (c Content) Kinds(arches []string) (all []Kind, err error) {
 	names, err := roles.List(roles.Builtin(), c.Roles)
 	pools := append([]string{""}, c.Config("", "").Sections.Pools...)
@@ -132,6 +139,14 @@ func (c Content) Kinds(arches []string) (all []Kind, err error) {
 		for _, pool := range pools {
 			for _, arch := range arches {
 				all = append(all, Kind{Role: role, Pool: pool, Arch: arch})
+			}
+		}
+	}
+
+	for _, g := range c.Groups {
+		for _, arch := range arches {
+			if k := (Kind{Role: g.Role, Pool: g.Pool, Arch: arch}); !slices.Contains(all, k) {
+				all = append(all, k)
 			}
 		}
 	}
@@ -152,9 +167,9 @@ func (c Content) Arches() []string {
 
 // Input returns what a node of one kind makes its plan from.
 func (c Content) Input(k Kind) (plan.Input, error) {
-	layers, problems := c.layers(k.Pool)
+	layers, problems := c.layers(k.Role, k.Pool)
 	node := offline.Example()
-	if region := c.Config("", k.Pool).Readable.AWS.Region; region != "" {
+	if region := c.Config(k.Role, k.Pool).Readable.AWS.Region; region != "" {
 		node = offline.InRegion(node, region)
 	}
 	node = *cmp.Or(c.Facts, &node)

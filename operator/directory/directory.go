@@ -22,8 +22,8 @@ import (
 
 // Options says what else is known about a directory.
 type Options struct {
-	Layers      []config.Layer // override its cluster.yaml, as user-data does
-	SigningKeys []string       // files that are never published
+	UserData
+	SigningKeys []string // files that are never published
 }
 
 // Directory is a cluster's directory. Close removes what was rendered for it.
@@ -61,7 +61,7 @@ func Read(ctx context.Context, dir string, o Options) (*Directory, error) {
 	d := &Directory{files: os.DirFS(dir), omitted: map[string]bool{}, generated: map[string]string{}, shared: map[string]bool{}}
 	d.definitions = map[string][]string{}
 	d.Content = newContent(dir, d.readFile)
-	d.Overrides = o.Layers
+	d.UserData = o.UserData
 	for _, pattern := range []string{ClusterFile, kubelets} { // charts need the version before the walk reaches these
 		names, _ := fs.Glob(d.files, pattern)
 		for _, name := range names {

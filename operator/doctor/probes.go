@@ -35,7 +35,7 @@ func failure(_ any, err error) error { return err }
 
 // probe returns nil if the permission cannot be tried without an effect.
 func (p prober) probe(s iam.Statement, action, resource string) probe {
-	if s.Indirect() {
+	if s.Indirect() || s.OnlyCreates() {
 		return nil
 	}
 	switch service, operation, _ := strings.Cut(action, ":"); service {
@@ -176,7 +176,7 @@ func (p prober) probeOthers(action, resource string) probe {
 			return failure(p.clients.Route53().ListHostedZonesByName(ctx, &route53.ListHostedZonesByNameInput{MaxItems: new(int32(1))}))
 		}
 	}
-	if strings.HasSuffix(resource, "*") {
+	if strings.Contains(resource, "*") {
 		return nil
 	}
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
-	"rekindle/operator/directory/offline"
+	"rekindle/agent/facts"
 )
 
 // Partitions returns the partitions that a configuration's region and ARNs are in.
@@ -18,7 +18,7 @@ func Partitions(c *config.Config) []string {
 
 	var found []string
 	if c.AWS.Region != "" {
-		found = append(found, offline.PartitionOf(c.AWS.Region))
+		found = append(found, facts.PartitionOf(c.AWS.Region))
 	}
 	for _, arn := range arns {
 		if parts := strings.Split(arn, ":"); parts[0] == "arn" && len(parts) > 1 {

@@ -107,3 +107,6 @@ func ForKey(roles []string) Policy {
 		{Effect: "Allow", Principal: aws(roles), Action: []string{"kms:Encrypt", "kms:Decrypt", "kms:GenerateDataKey"}, Resource: all},
 	}}
 }
+
+// OnlyCreates reports whether the statement allows a write only if the request asks that there be no such object.
+func (s Statement) OnlyCreates() bool { return s.Condition["Null"]["s3:if-none-match"] == "false" }

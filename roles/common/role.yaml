@@ -110,8 +110,14 @@ files:
   when: '{{ if .Images }}true{{ end }}'
 - path: /etc/systemd/system/rekindle-images.service
   when: '{{ if .Images }}true{{ end }}'
+- path: /etc/systemd/system/rekindle-other-interfaces.service
+  when: '{{ if or .Config.Node.ENIPods (eq (index .Config.Env "ENI_PODS") "true") }}true{{ end }}'
 
 units:
+# Packer's eni_pods sets the variable, for a plugin that attaches interfaces without node.eniPods.
+- name: rekindle-other-interfaces.service
+  enable: true
+  when: '{{ if or .Config.Node.ENIPods (eq (index .Config.Env "ENI_PODS") "true") }}true{{ end }}'
 - name: containerd.service
   enable: true
   exclusive: true

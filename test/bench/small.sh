@@ -19,6 +19,7 @@ declare -A small=(
   [cost]='--watch 20s'
   [rollout]='--minions 100'
   [status]='--minions 20'
+  [desk]='--divisor 20'
   [history]='--span 1h'
   [failover]='--resets 1 --holes 1 --pairs 1 --connections 200'
 )

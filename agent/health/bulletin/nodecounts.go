@@ -3,6 +3,7 @@ package bulletin
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -40,10 +41,15 @@ type Group struct {
 	Agent   string   `json:"agent,omitempty"`   // their version of rekindle
 	State   string   `json:"state"`             // `ready`, `cordoned`, `not ready`, or `alive` if only discovery knows them
 	Count   int      `json:"count"`             // how many they are
-	Names   []string `json:"names,omitempty"`   // up to five of them, unless they are `alive`, or `ready` without `pressure`
+	Names   []string `json:"names,omitempty"`   // up to five of them, unless they are `alive`, or `ready` and well
 	// Pressure is true if their kubelets are short of disk or process IDs, and refuse new pods.
 	Pressure bool `json:"pressure,omitempty"`
+	// Failing names the health checks that fail on them, such as `settings`.
+	Failing string `json:"failing,omitempty"`
 }
+
+// ConditionProblem is the Node condition whose message begins each failing health check with its name and a colon.
+const ConditionProblem corev1.NodeConditionType = "RekindleProblem"
 
 // The states of a Group.
 const (
@@ -81,7 +87,7 @@ func Count(peers []peer.Status, nodes *Nodes) *NodeCounts {
 		for name, n := range nodes.All {
 			claimed := byName[name]
 			byName[name] = Group{Role: cmp.Or(nodes.Roles[name], claimed.Role), Agent: claimed.Agent,
-				Kubelet: n.Status.NodeInfo.KubeletVersion, State: stateOf(n), Pressure: refusesPods(n)}
+				Kubelet: n.Status.NodeInfo.KubeletVersion, State: stateOf(n), Pressure: refusesPods(n), Failing: failingChecks(n)}
 		}
 	}
 	c.Groups = grouped(byName)
@@ -106,10 +112,26 @@ func refusesPods(n *corev1.Node) bool {
 	})
 }
 
+var checkName = regexp.MustCompile(`(?:^|; )([a-z-]+): `)
+
+// failingChecks returns the names of the health checks that fail on a ready Node.
+func failingChecks(n *corev1.Node) string {
+	var names []string
+	for _, c := range n.Status.Conditions {
+		if c.Type != ConditionProblem || c.Status != corev1.ConditionTrue || stateOf(n) == NotReady {
+			continue
+		}
+		for _, match := range checkName.FindAllStringSubmatch(c.Message, maxNames) {
+			names = append(names, match[1])
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
 // groupKey is what the nodes of a Group have in common.
 type groupKey struct {
-	role, kubelet, agent, state string
-	pressure                    bool
+	role, kubelet, agent, state, failing string
+	pressure                             bool
 }
 
 // grouped merges the nodes that are alike. Beyond maxGroups it tells nodes apart only by their state and pressure.
@@ -119,18 +141,19 @@ func grouped(byName map[string]Group) []Group {
 	index := map[groupKey]int{}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		n := byName[name]
-		key := groupKey{clean(n.Role), clean(n.Kubelet), clean(n.Agent), n.State, n.Pressure}
+		key := groupKey{clean(n.Role), clean(n.Kubelet), clean(n.Agent), n.State, clean(n.Failing), n.Pressure}
 		if _, known := index[key]; !known && len(groups) >= maxGroups {
 			key = groupKey{role: "(other)", state: n.State, pressure: n.Pressure}
 		}
 		if _, known := index[key]; !known {
 			index[key] = len(groups)
-			groups = append(groups, Group{Role: key.role, Kubelet: key.kubelet, Agent: key.agent, State: key.state, Pressure: key.pressure})
+			groups = append(groups, Group{Role: key.role, Kubelet: key.kubelet, Agent: key.agent, State: key.state,
+				Pressure: key.pressure, Failing: key.failing})
 		}
 
 		g := &groups[index[key]]
 		g.Count++
-		well := n.State == Alive || n.State == Ready && !n.Pressure
+		well := n.State == Alive || n.State == Ready && !n.Pressure && n.Failing == ""
 		needsName := !well || released.IsUnsupported(n.Agent)
 		if needsName && len(g.Names) < maxNames {
 			g.Names = append(g.Names, clean(name))

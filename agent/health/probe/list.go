@@ -41,6 +41,7 @@ const (
 	Agent        Name = "agent"
 	Forwarding   Name = "forwarding"
 	Service      Name = "Service"
+	Settings     Name = "settings"
 )
 
 type probe struct {
@@ -73,6 +74,7 @@ var list = []probe{
 	{name: Agent, when: always, run: (*Round).agent},
 	{name: Forwarding, when: always, run: (*Round).forwarding},
 	{name: Service, when: always, run: (*Round).service},
+	{name: Settings, when: always, run: (*Round).settings},
 }
 
 // The units that have probes of their own.

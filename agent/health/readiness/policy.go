@@ -35,7 +35,7 @@ var (
 	machineProbes = []probe.Name{probe.Disk, probe.DiskSpace, probe.Memory}
 
 	readinessProbes = slices.Concat(essential, []probe.Name{probe.Voter, firstBackup})
-	trialProbes     = slices.Concat(essential, []probe.Name{probe.Units, probe.KMS, probe.Agent, probe.Forwarding, probe.Service})
+	trialProbes     = slices.Concat(essential, []probe.Name{probe.Units, probe.KMS, probe.Agent, probe.Forwarding, probe.Service, probe.Settings})
 )
 
 // Failures is Evidence without the probes that cannot be carried out. It is for restarts that prove no publication.

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"rekindle/agent/controlplane/nodecontroller"
+	"rekindle/agent/health/bulletin"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/internal/sleep"
@@ -17,7 +18,7 @@ import (
 
 // ConditionProblem is the Node condition that is True while any check fails. A single condition gives operators one line to read and
 // one name to alert on.
-const ConditionProblem corev1.NodeConditionType = "RekindleProblem"
+const ConditionProblem = bulletin.ConditionProblem
 
 // condition reports failing checks on the Node. It writes only when the set changes, because there may be thousands of nodes.
 func (w *Watcher) condition(ctx context.Context, all []*checkState) {

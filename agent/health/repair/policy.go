@@ -30,12 +30,12 @@ func subjectOf(want *plan.Plan, time string) Subject {
 		s.Want.Units = append(s.Want.Units, plan.Unit{Name: u.Name, State: u.State})
 	}
 
-	// These tell whether the node has an API server, and where.
+	// These tell whether the node has an API server and where, and which files have its settings.
 	for _, c := range want.Certs {
 		s.Want.Certs = append(s.Want.Certs, plan.Cert{Path: c.Path, Kubeconfig: c.Kubeconfig})
 	}
 	for _, f := range want.Files {
-		if strings.HasPrefix(f.Path, kubelet.ManifestDir) {
+		if strings.HasPrefix(f.Path, kubelet.ManifestDir) || plan.IsSysctlSource(f.Path) || kubelet.IsSettingsFile(f.Path) {
 			s.Want.Files = append(s.Want.Files, plan.File{Path: f.Path})
 		}
 	}
@@ -64,6 +64,7 @@ var policy = []Check{
 	{Name: "pod-network", of: probe.PodNetwork, Limit: 2 * time.Minute},
 	{Name: "runtime", of: probe.Runtime, Limit: time.Minute},
 	{Name: "new-pod", of: probe.NewPod, Limit: time.Minute},
+	{Name: "settings", of: probe.Settings, Every: time.Minute},
 }
 
 // checksOf returns the checks whose probes a machine has.

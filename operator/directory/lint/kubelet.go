@@ -6,9 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"sigs.k8s.io/yaml"
-
 	"rekindle/agent/facts"
+	"rekindle/agent/kubelet"
 )
 
 const (
@@ -50,38 +49,22 @@ func (l *linter) kubelet() {
 		}
 	}
 	l.maxPods(l.kubeletSetting(fields, "maxPods", "max-pods"))
+	l.kubeletStarts(fields)
+	if l.config.Kubelet.ExtraArgs["register-with-taints"] != nil && fields["registerWithTaints"] != "" {
+		l.fail("kubelet.extraArgs.register-with-taints", "replaces the taints of the role and of node.taints", "move its taints to node.taints")
+	}
 }
 
 // kubeletFields returns the values of the kubelet's file and its drop-ins, by their dotted paths.
 func (l *linter) kubeletFields() map[string]string {
-	texts := []string{l.file(kubeletConfig)}
+	fields := map[string]string{}
+	kubelet.Fields(fields, []byte(l.file(kubeletConfig)))
 	for _, f := range l.plan.Files { // sorted, as the kubelet reads them
 		if strings.HasPrefix(f.Path, kubeletDropIns+"/") && path.Ext(f.Path) == ".conf" {
-			texts = append(texts, f.Content)
-		}
-	}
-
-	fields := map[string]string{}
-	for _, text := range texts {
-		var document any
-		if yaml.Unmarshal([]byte(text), &document) == nil {
-			flatten(fields, "", document)
+			kubelet.Fields(fields, []byte(f.Content))
 		}
 	}
 	return fields
-}
-
-func flatten(fields map[string]string, name string, value any) {
-	switch value := value.(type) {
-	case map[string]any:
-		for key, below := range value {
-			flatten(fields, strings.TrimPrefix(name+"."+key, "."), below)
-		}
-	case nil: // a drop-in is a merge patch
-		delete(fields, name)
-	default:
-		fields[name] = strings.Trim(fmt.Sprint(value), "[]")
-	}
 }
 
 // kubeletSetting returns the value that counts, and the setting that gives it.

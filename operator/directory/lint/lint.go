@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"rekindle/agent/config"
+	"rekindle/agent/facts"
 	"rekindle/agent/plan"
 )
 
@@ -17,6 +18,7 @@ func Plan(c *config.Config, p *plan.Plan) config.Problems {
 	for _, component := range components(c) {
 		l.flagValues(component)
 		l.pod(component)
+		l.version(component)
 	}
 	l.kubelet()
 	l.idleSettings()
@@ -28,7 +30,20 @@ func Plan(c *config.Config, p *plan.Plan) config.Problems {
 	l.podCapacity()
 	l.issuerBehindProxy()
 	l.replacedNoProxy()
-	return l.problems
+	if c.AWS.Region != "" {
+		l.problems = append(l.problems, c.ForeignARNs(facts.PartitionOf(c.AWS.Region))...)
+	}
+	return distinct(l.problems)
+}
+
+// distinct drops repetitions: a shared setting has the same problem in each component.
+func distinct(all config.Problems) (once config.Problems) {
+	for _, p := range all {
+		if !slices.Contains(once, p) {
+			once = append(once, p)
+		}
+	}
+	return once
 }
 
 type linter struct {

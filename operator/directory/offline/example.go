@@ -8,13 +8,11 @@ import (
 	"rekindle/agent/facts"
 )
 
-const exampleID = "i-0123456789abcdef0"
-
 // Example returns facts that every role renders with. `rekindle check` uses them by default.
 func Example() facts.Facts {
 	return facts.Facts{
 		Instance: facts.Instance{
-			ID: exampleID, Type: "m6i.large", ImageID: "ami-0123456789abcdef0", AccountID: "123456789012",
+			ID: facts.ExampleID, Type: "m6i.large", ImageID: "ami-0123456789abcdef0", AccountID: "123456789012",
 			Region: "cn-north-1", Zone: "cn-north-1a", ZoneID: "cnn1-az1", Partition: "aws-cn", DNSSuffix: "amazonaws.com.cn",
 			PrivateDNSName: "ip-10-0-1-20.cn-north-1.compute.internal", PrivateIPv4: netip.MustParseAddr("10.0.1.20"),
 			IPv6: netip.MustParseAddr("2400:7fc0:1::20"), MAC: "0a:00:00:00:00:01",
@@ -34,7 +32,7 @@ func Example() facts.Facts {
 
 // withPrefixes gives the example node the prefixes that the network mode vpc needs. A real node's facts stay as they are.
 func withPrefixes(f facts.Facts, c *config.Config) facts.Facts {
-	if c.Network.Mode == facts.ModeVPC && f.Instance.ID == exampleID && len(f.Instance.Prefixes) == 0 {
+	if c.Network.Mode == facts.ModeVPC && f.Instance.ID == facts.ExampleID && len(f.Instance.Prefixes) == 0 {
 		f.Instance.Prefixes = []netip.Prefix{netip.MustParsePrefix("10.0.1.32/28"), netip.MustParsePrefix("2400:7fc0:1:0:1::/80")}
 	}
 	return f
@@ -44,25 +42,12 @@ func withPrefixes(f facts.Facts, c *config.Config) facts.Facts {
 func InRegion(f facts.Facts, region string) facts.Facts {
 	i := &f.Instance
 	i.PrivateDNSName = strings.Replace(i.PrivateDNSName, i.Region, region, 1)
-	i.Region, i.Zone, i.Partition = region, region+"a", PartitionOf(region)
+	i.Region, i.Zone, i.Partition = region, region+"a", facts.PartitionOf(region)
 	i.DNSSuffix = "amazonaws.com"
 	if i.Partition == "aws-cn" {
 		i.DNSSuffix += ".cn"
 	}
 	return f
-}
-
-// PartitionOf returns a region's partition, by the patterns in the SDK's partitions.json.
-func PartitionOf(region string) string {
-	for prefix, partition := range map[string]string{
-		"cn-": "aws-cn", "us-gov-": "aws-us-gov", "eusc-": "aws-eusc",
-		"us-iso-": "aws-iso", "us-isob-": "aws-iso-b", "eu-isoe-": "aws-iso-e", "us-isof-": "aws-iso-f",
-	} {
-		if strings.HasPrefix(region, prefix) {
-			return partition
-		}
-	}
-	return "aws"
 }
 
 // fillExampleValues fills in what another layer would give, so that the roles render.

@@ -31,7 +31,7 @@ func OlderAgents(next directory.Content, agents []string, own string) (warnings 
 
 // keysOf returns the fields that cluster.yaml sets, also in its sections.
 func keysOf(c directory.Content) []string {
-	c.Overrides = nil
+	c.UserData = directory.UserData{}
 	top := c.Config("", "")
 	keys := top.Fields()
 	for _, role := range top.Sections.Roles {

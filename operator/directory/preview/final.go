@@ -2,6 +2,7 @@ package preview
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -12,6 +13,8 @@ import (
 	"rekindle/operator/directory"
 )
 
+const minCompatibility = "min-compatibility-version"
+
 // finalSettings names the changes of the masters' settings that the cluster cannot take back. Masters judge them with versions.OneWay.
 func finalSettings(was, next directory.Content) (all []string) {
 	if !was.HasSettings() {
@@ -21,6 +24,10 @@ func finalSettings(was, next directory.Content) (all []string) {
 
 	if isLaterMinor(now.Kubernetes.Version, old.Kubernetes.Version) {
 		all = append(all, "Kubernetes "+now.Kubernetes.Version+" is a new minor version: once all masters run it, going back rolls the data back too")
+	}
+	if oldest := now.Kubernetes.APIServer.ExtraArgs[minCompatibility]; oldest != nil && !isLaterMinor(now.Kubernetes.Version, *oldest) &&
+		!reflect.DeepEqual(oldest, old.Kubernetes.APIServer.ExtraArgs[minCompatibility]) {
+		all = append(all, minCompatibility+" "+*oldest+" lets API servers store what the minor version before it cannot read")
 	}
 	if isLaterMinor(now.Etcd.Version, old.Etcd.Version) {
 		all = append(all, "etcd "+now.Etcd.Version+" is a new minor version: once all members run it, they cannot go back")

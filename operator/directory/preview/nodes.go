@@ -48,10 +48,13 @@ func nodes(was, next directory.Content) (all []Effect) {
 	}
 
 	kinds, _ := next.Kinds(next.Arches()) // a check has reported the error
-	pools, effects := was.Config("", "").Sections.Pools, map[directory.Kind]string{}
+	effects := map[directory.Kind]string{}
 	for _, k := range kinds {
+		if !was.HasNodes(k) {
+			continue
+		}
 		old, now, planned := plans(was, next, k)
-		if !planned || k.Pool != "" && !slices.Contains(pools, k.Pool) {
+		if !planned {
 			continue
 		}
 

@@ -1,12 +1,14 @@
 package preview
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"rekindle/agent/controlplane/addons/objects"
+	"rekindle/internal/human"
 	"rekindle/internal/secret"
 	"rekindle/operator/directory"
 )
@@ -22,9 +24,15 @@ func settings(was, next directory.Content) []Change {
 		if slices.Contains(private, c.Name) {
 			changes[i] = c.hidden()
 		}
+		if atRegistration.MatchString(c.Name) && was.HasSettings() {
+			changes[i].Note = human.Join(" ", changes[i].Note, "(for new Nodes only)")
+		}
 	}
 	return changes
 }
+
+// atRegistration matches the settings that a kubelet applies only when it creates its Node.
+var atRegistration = regexp.MustCompile(`(^|\.)node\.(labels|taints)\b`)
 
 // privateFiles returns the fields with the content of a file that not every user of a node may read.
 func privateFiles(settings any) (fields []string) {

@@ -1,10 +1,11 @@
-// Package served knows the built-in kinds that each supported Kubernetes minor serves.
+// Package served knows the built-in kinds that each supported Kubernetes minor serves, and its feature gates.
 package served
 
 import (
 	"cmp"
 	_ "embed"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,4 +100,27 @@ func (a API) Refuses(k schema.GroupVersionKind) (why, remedy string) {
 		return why, "enable that version in kubernetes.apiServer.extraArgs.runtime-config"
 	}
 	return why, "correct the kind, or remove the object"
+}
+
+// versionsText has a line for each GROUP/VERSION, with the minors that know it. They may no longer serve it. versions.sh prints it.
+//
+//go:embed versions.txt
+var versionsText string
+
+// UnknownSwitches returns the names in --runtime-config for which the API server exits.
+func (a API) UnknownSwitches() (names []string) {
+	known := []string{"", "v1", "/v1", "api/v1", "api/all", "api/ga", "api/beta", "api/alpha", "api/legacy"}
+	for line := range strings.Lines(versionsText) {
+		if fields := strings.Fields(line); slices.Contains(fields[1:], strconv.Itoa(int(a.minor))) {
+			known = append(known, fields[0])
+		}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(a.switches)) {
+		parts := strings.SplitN(name, "/", 3) // the third is a resource
+		if !slices.Contains(known, strings.Join(parts[:min(2, len(parts))], "/")) && parts[0] != "v1" {
+			names = append(names, name)
+		}
+	}
+	return names
 }

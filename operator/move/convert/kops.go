@@ -185,7 +185,7 @@ func (c *converter) kopsAddons(spec *field) {
 
 func (c *converter) kopsTerminationHandler(f *field) {
 	if drains := f.get("enableRebalanceDraining"); drains.isTrue() && !f.get("enabled").isFalse() {
-		c.set(drains, at("lifecycle.drainOnRebalance"), true)
+		c.person(drains, "give each spot pool capacity_rebalance: its group then replaces such a node, which drains it")
 	}
 	c.skipAll(f, "the agent replaces the handler; delete that after the move", "version", "cpuRequest", "memoryRequest", "memoryLimit",
 		"managedASGTag", "enableSQSTerminationDraining", "deleteSQSMsgIfNodeNotFound")

@@ -1,6 +1,9 @@
 package convert
 
-import "cmp"
+import (
+	"cmp"
+	"strings"
+)
 
 const (
 	noVariable = "the module has no variable for it: change its launch template or its group, if you need this"
@@ -12,6 +15,9 @@ func (c *converter) kopsInstances(spec *field, g *group, name string, section pl
 	c.kopsVolume(spec, g, name)
 	g.PublicIP = cmp.Or(g.PublicIP, c.switchVariable(spec.get("associatePublicIp"), name+".public_ip"))
 	g.Monitoring = c.switchVariable(spec.get("detailedInstanceMonitoring"), name+".detailed_monitoring")
+	if rebalances := spec.get("capacityRebalance"); rebalances.isTrue() && strings.HasPrefix(name, "pools.") {
+		g.Rebalances = c.switchVariable(rebalances, name+".capacity_rebalance")
+	}
 	c.listVariable(spec.get("additionalSecurityGroups"), name+".security_group_ids", &g.SecurityGroups)
 	c.listVariable(spec.get("securityGroupOverride"), name+".security_group_ids", &g.SecurityGroups)
 	c.kopsNodeSettings(spec, section)

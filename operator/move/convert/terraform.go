@@ -59,6 +59,7 @@ type group struct {
 	OnDemandPercent *int   `json:"on_demand_percent,omitempty"`
 	SpotPrice       string `json:"spot_max_price,omitempty"`
 	SpotStrategy    string `json:"spot_strategy,omitempty"`
+	Rebalances      *bool  `json:"capacity_rebalance,omitempty"`
 }
 
 type httpProxy struct {

@@ -121,7 +121,7 @@ func (p sections) nodes(n *Nodes) []string {
 	rows := [][]string{{"ROLE", "COUNT", "STATE", "KUBELET", "AGENT", ""}}
 	for _, g := range n.Groups {
 		names := strings.Join(g.Names, " ") + human.When(len(g.Names) > 0 && g.Count > len(g.Names), " ...")
-		state := g.State + human.When(g.Pressure, ", under pressure")
+		state := g.State + human.When(g.Pressure, ", under pressure") + human.When(g.Failing != "", ", fails "+g.Failing)
 		rows = append(rows, []string{cmp.Or(g.Role, "-"), fmt.Sprint(g.Count), state, cmp.Or(g.Kubelet, "-"), cmp.Or(g.Agent, "-"), names})
 	}
 	source := fmt.Sprintf("as %s saw them %s", n.By, p.ago(n.Seen)) + human.When(!n.Kubernetes, ", without Kubernetes") +

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"rekindle/agent/aws"
@@ -31,7 +32,7 @@ const (
 var dataWarnings = []reasons.Reason{
 	reasons.EtcdRecordGone, reasons.EtcdRecordUnknown, reasons.EtcdRecordSuspect, reasons.EtcdNoBackup, reasons.EtcdBackupFailing,
 	reasons.EtcdDeltaLag, reasons.EtcdMembersDiffer, reasons.EtcdAlarm, reasons.EtcdOldStoreUnfenced,
-	reasons.CertificateNotRenewed,
+	reasons.EtcdHistoryFailing, reasons.AuditLogNotUploaded, reasons.CertificateNotRenewed,
 }
 
 // Summarise judges the records. Nodes wrote their texts, so it removes control characters and limits their length.
@@ -280,6 +281,9 @@ func (o *Overview) addNodes(r Records, down bool) {
 			notReady += g.Count
 		} else if g.Pressure {
 			short += g.Count
+		} else if g.Failing != "" {
+			o.problem("%s the health check %s: run `rekindle health` on %s", human.Count(g.Count, "Node fails", "Nodes fail"), g.Failing,
+				strings.Join(g.Names, " or "))
 		}
 	}
 	if notReady > 0 {

@@ -17,3 +17,8 @@ output "kms_key_arns" {
   description = "The variable of that name in the example standby"
   value       = module.cluster.kms_key_arns
 }
+
+output "user_data" {
+  description = "The user-data of each group, for `rekindle diff --user-data`"
+  value       = module.cluster.user_data
+}

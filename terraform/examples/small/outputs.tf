@@ -12,3 +12,8 @@ output "cluster" {
   description = "All outputs of the module"
   value       = module.cluster
 }
+
+output "user_data" {
+  description = "The user-data of each group, for `rekindle diff --user-data`"
+  value       = module.cluster.user_data
+}

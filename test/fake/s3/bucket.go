@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -41,6 +42,8 @@ type Statement struct {
 	Principals []string // ARNs of roles or sessions
 	Actions    []string // s3:GetObject, ...
 	Resources  []string
+	// OnlyCreates is the condition Null s3:if-none-match false. Each resource must be a prefix with a star.
+	OnlyCreates bool
 }
 
 // SetPolicy replaces the policy of a bucket.
@@ -64,6 +67,9 @@ func (s *Server) SetPolicy(ctx context.Context, bucket string, statements ...Sta
 				arn += "/" + resource
 			}
 			allow.Resource = append(allow.Resource, arn)
+			if st.OnlyCreates { // versitygw knows no such condition
+				s.recorder.onlyCreated.Store("/"+bucket+"/"+strings.TrimSuffix(resource, "*"), true)
+			}
 		}
 		policy.Statement = append(policy.Statement, allow)
 	}

@@ -34,7 +34,8 @@ type Request struct {
 
 // recorder is middleware that records requests and injects faults.
 type recorder struct {
-	faults *Faults
+	onlyCreated sync.Map // the beginnings of the paths to which a write needs If-None-Match
+	faults      *Faults
 	// orphan removes the metadata of /bucket/key if there is no such object.
 	orphan func(path string) (removed bool, err error)
 	paths  sync.Map // path -> *sync.RWMutex
@@ -50,6 +51,12 @@ func (r *recorder) serve(c fiber.Ctx) error {
 	if c.Query("partNumber") != "" {
 		return c.Next()
 	}
+	for prefix := range r.onlyCreated.Range {
+		if c.Method() == http.MethodPut && strings.HasPrefix(c.Path(), prefix.(string)) && c.Get("If-None-Match") == "" {
+			return Deny.refuse(c)
+		}
+	}
+
 	held, _ := r.paths.LoadOrStore(strings.Clone(c.Path()), new(sync.RWMutex))
 	path := held.(*sync.RWMutex)
 	if method := c.Method(); method == http.MethodGet || method == http.MethodHead {

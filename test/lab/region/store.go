@@ -68,7 +68,10 @@ func allow(ctx context.Context, c *cloud.Cloud, server *s3.Server, bucket string
 	var all []s3.Statement
 	for role, policy := range policies {
 		var parsed struct {
-			Statement []struct{ Action, Resource oneOrMore }
+			Statement []struct {
+				Action, Resource oneOrMore
+				Condition        struct{ Null map[string]string }
+			}
 		}
 		if err := json.Unmarshal(policy, &parsed); err != nil {
 			return nil, fmt.Errorf("policy of %s: %w", role, err)
@@ -76,6 +79,7 @@ func allow(ctx context.Context, c *cloud.Cloud, server *s3.Server, bucket string
 		for _, s := range parsed.Statement {
 			actions[role] = append(actions[role], s.Action...)
 			out := s3.Statement{Actions: s.Action, Principals: []string{fmt.Sprintf("arn:%s:iam::%s:role/%s", c.Partition(), c.AccountID(), role)}}
+			out.OnlyCreates = s.Condition.Null["s3:if-none-match"] == "false"
 			for _, resource := range s.Resource {
 				if path, ok := strings.CutPrefix(resource, "arn:"+c.Partition()+":s3:::"+bucket); ok {
 					out.Resources = append(out.Resources, strings.TrimPrefix(path, "/"))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
-	"rekindle/operator/directory/offline"
+	"rekindle/agent/facts"
 	"rekindle/operator/directory/starter"
 )
 
@@ -25,7 +25,7 @@ func allAddons() (arguments string) {
 // checkAddonRoles checks that each role has the name that `rekindle init` writes, and that its policy is for this partition.
 func (w *walk) checkAddonRoles() {
 	var got, want []string
-	arn, partition := regexp.MustCompile(`arn:([^:]*):`), offline.PartitionOf(w.machines.region)
+	arn, partition := regexp.MustCompile(`arn:([^:]*):`), facts.PartitionOf(w.machines.region)
 	for _, r := range w.resources(w.T, "aws_iam_role_policy.addon") {
 		role, _ := r.Attributes["role"].(string)
 		policy, _ := r.Attributes["policy"].(string)

@@ -19,7 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"rekindle/operator/directory/offline"
+	"rekindle/agent/facts"
 	"rekindle/operator/iam"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/demo"
@@ -153,7 +153,7 @@ func (w *walk) comparePolicies() {
 		write(w.T, file, userData)
 		_, role, _ := strings.Cut(userData, `"role": "`)
 		role, _, _ = strings.Cut(role, `"`)
-		printed := w.rekindle("iam", filepath.Join(w.assets, "cluster.yaml"), file, "--role", role, "--partition", offline.PartitionOf(w.machines.region))
+		printed := w.rekindle("iam", filepath.Join(w.assets, "cluster.yaml"), file, "--role", role, "--partition", facts.PartitionOf(w.machines.region))
 
 		for _, s := range w.parse(printed).Statement {
 			if !slices.ContainsFunc(granted[role].Statement, func(g iam.Statement) bool { return reflect.DeepEqual(g, s) }) {

@@ -24,7 +24,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
-	"rekindle/operator/directory/offline"
+	"rekindle/agent/facts"
 	"rekindle/test/lab/binaries"
 	"rekindle/test/lab/image"
 	"rekindle/test/lab/labtest"
@@ -161,7 +161,7 @@ var metadataKey = regexp.MustCompile(`^[\w+=,.@:-]{1,255}$`)
 // metadata returns an instance's metadata service, with the user-data, the tags and the role of its launch template.
 func (m *moto) metadata(t *testing.T, i types.Instance) http.Handler {
 	t.Helper()
-	tags, partition := tagsOf(i), offline.PartitionOf(m.region)
+	tags, partition := tagsOf(i), facts.PartitionOf(m.region)
 	template := m.template(t.Context(), t, tags["aws:autoscaling:groupName"])
 	userData, err := base64.StdEncoding.DecodeString(*template.UserData)
 	if err != nil {

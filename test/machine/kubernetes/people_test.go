@@ -42,7 +42,7 @@ func fromNothing(ctx context.Context, w *world, mirrored time.Duration) error {
 // people checks that users outside the cluster can get access from the store alone, with the permissions of their groups.
 func people(ctx context.Context, w *world) error {
 	administrator, alice := filepath.Join(w.TempDir(), "config"), filepath.Join(w.TempDir(), "alice")
-	if err := w.kubeconfig(ctx, "--user", "root", "--to", administrator); err != nil {
+	if err := w.kubeconfig(ctx, "--to", administrator); err != nil {
 		return err
 	}
 	if err := w.kubeconfig(ctx, "--user", "alice", "--group", "developers", "--life", "10m", "--to", alice); err != nil {

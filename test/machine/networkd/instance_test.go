@@ -11,11 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -23,6 +23,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"rekindle/roles"
 	"rekindle/test/fake/cloud"
 	"rekindle/test/fake/vpc"
 	"rekindle/test/machine/nspawn"
@@ -36,16 +37,15 @@ const (
 	patience     = time.Minute
 )
 
-// provision runs the script of the AMI's build, without the agent's part.
+// provision adapts the base to the test.
 const provision = `set -e
 sed -i 's/^Driver=.*/Driver=tun/' /usr/lib/systemd/network/80-ec2.network
 systemctl --quiet enable systemd-networkd.service
 systemctl --quiet mask containerd.service
-touch /etc/cloud/cloud-init.disabled
-mkdir -p /tmp/rekindle
-cp /bin/true /tmp/rekindle/rekindle
-cp /bin/true /usr/bin/rekindle
-ROLES=minion FROM=none INSTALL=no sh /root/provision.sh`
+touch /etc/cloud/cloud-init.disabled`
+
+// networkSettings are the role's files that `rekindle bake` puts into an image.
+var networkSettings = []string{"/etc/systemd/networkd.conf.d/80-rekindle.conf", "/etc/systemd/network/99-default.link.d/80-rekindle.conf"}
 
 // ownInterfaces shows the machine's interfaces in /sys, where systemd-nspawn leaves those of the namespace that started it.
 const ownInterfaces = `set -e
@@ -178,14 +178,18 @@ func (i *instance) tell(mac, key string, value any) {
 }
 
 func (i *instance) boot() {
-	script, err := os.ReadFile(filepath.Join("..", "..", "..", "packer", "provision.sh"))
-	check(i.t, err)
+	files := map[string]string{}
+	for _, name := range networkSettings {
+		text, err := fs.ReadFile(roles.Builtin(), "common/rootfs"+name)
+		check(i.t, err)
+		files[name] = string(text)
+	}
 	dir, err := os.MkdirTemp("/var/tmp", "machine-disk-")
 	check(i.t, err)
 	i.t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	i.machine, err = nspawn.New(nspawn.Options{
 		Name: strings.ToLower(i.t.Name()), Base: os.Getenv(treeVariable), Dir: dir, Namespace: i.Namespace(), NetAdmin: true,
-		Files: map[string]string{"/root/provision.sh": string(script)},
+		Files: files,
 	})
 	check(i.t, err)
 	i.t.Cleanup(func() {
@@ -197,7 +201,7 @@ func (i *instance) boot() {
 	})
 
 	if out, err := exec.CommandContext(i.t.Context(), "chroot", i.machine.Root, "sh", "-c", provision).CombinedOutput(); err != nil {
-		i.t.Fatalf("provision.sh: %v\n%s", err, out)
+		i.t.Fatalf("provision: %v\n%s", err, out)
 	}
 	check(i.t, i.machine.Boot(i.t.Context()))
 	i.run("sh", "-c", ownInterfaces)

@@ -89,6 +89,8 @@ func TestAlerts(t *testing.T) {
 				n.recorder.Ready()
 			}
 		}, 30 * time.Minute, nil},
+		{"audit records are lost", func(n *node) { n.recorder.Warn(reasons.AuditLogNotUploaded, "", "x") }, nil, 12 * time.Minute,
+			[]string{"RekindleAuditLogNotUploaded"}},
 		{"a warning stays", func(n *node) { n.recorder.Warn(reasons.ManifestStale, "", "x") }, nil, 62 * time.Minute, []string{"RekindleWarning"}},
 		{"an add-on fails", func(n *node) {
 			n.recorder.SetAddons([]status.Addon{{File: "addons/web.yaml", Objects: 3, Failed: 1, State: status.AddonFailed}})

@@ -1,5 +1,5 @@
-// Package sysctl restores kernel settings after a node has gone back from a publication. Removing a line from /etc/sysctl.d leaves its
-// value in the kernel until the next boot.
+// Package sysctl compares the kernel's settings with the plan, and restores them after a node has gone back from a publication. Removing
+// a line from /etc/sysctl.d leaves its value in the kernel until the next boot.
 package sysctl
 
 import (
@@ -32,7 +32,7 @@ type settings map[string]string
 // add reads lines in the format of sysctl.d(5).
 func (s settings) add(text string) settings {
 	for line := range strings.Lines(text) {
-		if key, value, ok := strings.Cut(line, "="); ok {
+		if key, value, ok := strings.Cut(line, "="); ok && !strings.ContainsAny(key, "#;") {
 			s[strings.TrimPrefix(strings.TrimSpace(key), "-")] = oneLine(value)
 		}
 	}
