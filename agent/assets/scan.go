@@ -1,6 +1,7 @@
 package assets
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -54,7 +55,10 @@ func scan(ctx context.Context, from *sourceDir, report func(Progress)) (*Manifes
 		if entry.IsDir() {
 			return nil
 		}
-		info, err := from.root.Stat(filepath.FromSlash(path))
+		info, err := entry.Info()
+		if entry.Type()&fs.ModeSymlink != 0 {
+			info, err = from.root.Stat(filepath.FromSlash(path))
+		}
 		switch {
 		case err != nil && entry.Type()&fs.ModeSymlink != 0:
 			return fmt.Errorf("%s: the link is broken or points outside the directory; copy the file instead: %w", path, err)
@@ -115,6 +119,11 @@ func hashAll(ctx context.Context, from *sourceDir, objects []Object, report func
 	}
 	for i := range objects {
 		o := &objects[i]
+		if len(o.Chunks) == 1 { // most files are small, and opening one costs more than hashing it
+			run(o.Path, func(f *os.File) error { return cmp.Or(hashChunks(ctx, f, o, 0, 1, report), hashObject(ctx, f, o)) })
+			continue
+		}
+
 		run(o.Path, func(f *os.File) error { return hashObject(ctx, f, o) })
 		for c := 0; c < len(o.Chunks); c += chunksPerRequest {
 			run(o.Path, func(f *os.File) error {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -25,13 +26,50 @@ const (
 // ErrGivenUp is the cause with which an Impatient context ends.
 var ErrGivenUp = errors.New("gave up on the store")
 
-type giveUpKey struct{}
+type patienceKey struct{}
 
 // Impatient returns a context that ends when its requests to S3 have kept failing: all of them, or those for one object. It is for a
 // command that a person waits for. A node retries for as long as it takes.
 func Impatient(ctx context.Context) context.Context {
 	ctx, giveUp := context.WithCancelCause(ctx)
-	return context.WithValue(ctx, giveUpKey{}, giveUp)
+	return context.WithValue(ctx, patienceKey{}, &streaks{giveUp: giveUp})
+}
+
+// streaks are the current runs of failures: by request, and under "" for all requests.
+type streaks struct {
+	giveUp context.CancelCauseFunc // nil on a node
+
+	mu  sync.Mutex
+	all map[string]streak
+}
+
+type streak struct {
+	since time.Time
+	count int
+}
+
+// fewestFailures keeps two failures of a long upload from counting as a streak that lasts.
+const fewestFailures = 3
+
+func (s streak) lasts() bool { return s.count >= fewestFailures && time.Since(s.since) >= patience }
+
+func (s *streaks) end(request string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.all, "")
+	delete(s.all, request)
+}
+
+func (s *streaks) extend(request string, sent time.Time) (own, all streak) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil || len(s.all) > maxFailing {
+		s.all = map[string]streak{}
+	}
+	for _, key := range []string{"", request} {
+		s.all[key] = streak{since: cmp.Or(s.all[key].since, sent), count: s.all[key].count + 1}
+	}
+	return s.all[request], s.all[""]
 }
 
 // storeContact says once why S3 does not answer, and ends Impatient contexts. The retries above it take minutes.
@@ -39,16 +77,8 @@ type storeContact struct {
 	next   aws.HTTPClient
 	logger *slog.Logger
 
-	mu       sync.Mutex
-	answered bool
-	told     bool
-	failing  map[string]streak // by request, and under "" for all requests
-}
-
-// streak is a run of failures.
-type streak struct {
-	since time.Time
-	count int
+	answered, told atomic.Bool
+	failing        streaks // of the requests whose context is not Impatient
 }
 
 // Do implements aws.HTTPClient.
@@ -65,7 +95,8 @@ func (c *storeContact) Do(request *http.Request) (*http.Response, error) {
 	}
 	switch {
 	case err == nil && (response.StatusCode < http.StatusInternalServerError || response.StatusCode == http.StatusNotImplemented):
-		c.succeeded(request)
+		c.answered.Store(true)
+		c.streaksOf(request).end(requestKey(request))
 	case err == nil:
 		c.failed(request, sent, response.Status)
 	case request.Context().Err() == nil:
@@ -78,43 +109,28 @@ func (c *storeContact) Do(request *http.Request) (*http.Response, error) {
 
 func requestKey(request *http.Request) string { return request.Method + " " + request.URL.RequestURI() }
 
-func (c *storeContact) succeeded(request *http.Request) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.answered = true
-	delete(c.failing, "")
-	delete(c.failing, requestKey(request))
+func (c *storeContact) streaksOf(request *http.Request) *streaks {
+	if own, impatient := request.Context().Value(patienceKey{}).(*streaks); impatient {
+		return own
+	}
+	return &c.failing
 }
 
 func (c *storeContact) failed(request *http.Request, sent time.Time, why string) {
-	c.mu.Lock()
-	if c.failing == nil || len(c.failing) > maxFailing {
-		c.failing = map[string]streak{}
-	}
-	for _, key := range []string{"", requestKey(request)} {
-		c.failing[key] = streak{since: cmp.Or(c.failing[key].since, sent), count: c.failing[key].count + 1}
-	}
-	all, own, answered := c.failing[""], c.failing[requestKey(request)], c.answered
-	c.mu.Unlock()
-
-	if !answered || own.count > 1 { // a single failure is usual for S3
+	failing := c.streaksOf(request)
+	own, all := failing.extend(requestKey(request), sent)
+	if !c.answered.Load() || own.count > 1 { // a single failure is usual for S3
 		c.tell(request, why)
 	}
 
-	const fewest = 3 // so that two failures of a long upload do not count
-	lasts := func(s streak) bool { return s.count >= fewest && time.Since(s.since) >= patience }
-	giveUp, impatient := request.Context().Value(giveUpKey{}).(context.CancelCauseFunc)
-	if impatient && (lasts(all) || lasts(own) || time.Since(sent) >= patience) {
-		giveUp(fmt.Errorf("%w: %s %s%s: %s; check the store's name, the endpoint, the route and the proxy, and run the command again",
+	if failing.giveUp != nil && (all.lasts() || own.lasts() || time.Since(sent) >= patience) {
+		failing.giveUp(fmt.Errorf("%w: %s %s%s: %s; check the store's name, the endpoint, the route and the proxy, and run the command again",
 			ErrGivenUp, request.Method, request.URL.Host, request.URL.Path, why))
 	}
 }
 
 func (c *storeContact) tell(request *http.Request, why string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.told {
-		c.told = true
+	if !c.told.Swap(true) {
 		c.logger.Warn("the store is unreachable, retrying; check the endpoint, the route, the proxy and its CA",
 			"host", request.URL.Host, "error", why)
 	}

@@ -130,7 +130,7 @@ func valuesOf(c *Config, origins map[string]origin) published {
 	all := published{}
 	walk(reflect.ValueOf(*c), "", "", func(path string, v reflect.Value, _ reflect.StructTag) {
 		o, set := origins[path]
-		if !set || o.null || listIndex.MatchString(path) {
+		if !set || o.null || strings.Contains(path, "]") && listIndex.MatchString(path) {
 			return
 		}
 

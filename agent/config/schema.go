@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 type field struct {
@@ -15,6 +16,11 @@ type field struct {
 
 // fieldsOf returns the keys that a struct of the schema accepts.
 func fieldsOf(t reflect.Type) []field {
+	stored, _ := knownFields.Load(t)
+	if fields, known := stored.([]field); known {
+		return fields
+	}
+
 	out := make([]field, 0, t.NumField())
 	for i := range t.NumField() {
 		name, _, _ := strings.Cut(t.Field(i).Tag.Get("yaml"), ",")
@@ -22,8 +28,12 @@ func fieldsOf(t reflect.Type) []field {
 			out = append(out, field{name, i})
 		}
 	}
+	knownFields.Store(t, out)
 	return out
 }
+
+// knownFields has the results of fieldsOf, by type.
+var knownFields sync.Map
 
 // Paths returns the dotted paths of all schema fields; lists are marked "[]" and mappings with free keys ".*":
 // "kubernetes.serviceCIDRs[]", "files[].path", "node.labels.*".

@@ -11,13 +11,15 @@ import (
 
 // Check returns every problem that would keep a plan from working. It checks paths and duplicates, and decodes each Kubernetes object,
 // unit, TOML file and sysctl file at least as strictly as its consumer on the node.
-func Check(p *Plan) []error {
+func Check(p *Plan) []error { return check(p, nil) }
+
+func check(p *Plan, memo *Memo) []error {
 	errs := slices.Concat(checkPaths(p), checkPKI(p), checkInputs(p))
 	var wg sync.WaitGroup
 	found := make([][]error, len(p.Files))
 	for i, f := range p.Files {
 		if f.From == "" { // otherwise the content is unknown until the plan is applied
-			wg.Go(func() { found[i] = checkFile(f) })
+			wg.Go(func() { found[i] = remember(memo, fileKey{f.Path, f.Content}, func() []error { return checkFile(f) }) })
 		}
 	}
 	wg.Wait()

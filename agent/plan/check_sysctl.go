@@ -64,6 +64,9 @@ func protectsKernelDefaults(p *Plan) (enabled bool) {
 	files := slices.SortedFunc(slices.Values(p.Files), byPath)
 	for _, dropIn := range []bool{false, true} {
 		for _, f := range files {
+			if !strings.Contains(f.Content, "protectKernelDefaults") { // the expression is slow
+				continue
+			}
 			if found := protectKernelDefaults.FindStringSubmatch(f.Content); found != nil && (path.Dir(f.Path) == kubeletDropIns) == dropIn {
 				enabled = found[1] == "true"
 			}

@@ -36,6 +36,7 @@ type Input struct {
 	// Manifest maps the store's objects to their sha256, or to "" if none was published. If the map is empty (on a laptop, or for a
 	// bare prefix that cannot be listed), digests stay empty and optional assets are left out.
 	Manifest map[string]string
+	Memo     *Memo // may be nil
 }
 
 // Make computes the desired state of the machine. It is pure: the same Input yields the same Plan. It reports all problems at once, each
@@ -90,7 +91,7 @@ func (m *maker) make() {
 	m.sort()
 	m.checkRevoked()
 	if len(m.errs) == 0 {
-		for _, err := range Check(m.plan) {
+		for _, err := range check(m.plan, m.in.Memo) {
 			m.fail(m.withOrigin(err))
 		}
 		m.errs = append(m.errs, checkVersion(m.data)...)
@@ -147,7 +148,7 @@ func (m *maker) deriveData() {
 		controlPlane: slices.ContainsFunc(role.Files, func(f roles.File) bool { return f.Path == apiServerManifest }),
 	}
 	m.data = d
-	m.render = &renderer{data: d, partials: role.Partials, roleAssets: map[string]bool{}, plannedAssets: map[string]bool{}}
+	m.render = &renderer{data: d, memo: m.in.Memo, partials: role.Partials, roleAssets: map[string]bool{}, plannedAssets: map[string]bool{}}
 
 	d.Node = m.node()
 	m.plan.Node = d.Node.Name

@@ -13,6 +13,7 @@ import (
 // renderer renders a role's templates.
 type renderer struct {
 	data          *Data
+	memo          *Memo
 	partials      []roles.File
 	parsed        *template.Template // the partials, parsed on first use
 	roleAssets    map[string]bool    // assets of the role
@@ -51,23 +52,41 @@ func (r *renderer) template(source, text string) (string, error) {
 	if err := r.parsePartials(); err != nil {
 		return "", r.withPosition(err)
 	}
-	root := template.New(source).Option("missingkey=error").Funcs(r.functions())
-	root.Funcs(template.FuncMap{"include": includeFunc(r.parsed)})
-	if needsOwnSet.MatchString(text) {
-		set, err := r.parsed.Clone()
-		if err != nil {
-			return "", err
-		}
-		root = set.New(source).Funcs(template.FuncMap{"include": includeFunc(set)})
+	if !strings.Contains(text, "{{") {
+		return text, nil
 	}
-	if _, err := root.Parse(text); err != nil {
+	root, err := r.parse(source, text)
+	if err != nil {
 		return "", r.withPosition(err)
 	}
+
 	var out strings.Builder
 	if err := root.Execute(&out, r.data); err != nil {
 		return "", r.withPosition(err)
 	}
 	return out.String(), nil
+}
+
+// parse returns a template that can use the partials.
+func (r *renderer) parse(source, text string) (*template.Template, error) {
+	if remember(r.memo, text, func() bool { return needsOwnSet.MatchString(text) }) {
+		set, err := r.parsed.Clone()
+		if err != nil {
+			return nil, err
+		}
+		return set.New(source).Funcs(template.FuncMap{"include": includeFunc(set)}).Parse(text)
+	}
+
+	parsed := remember(r.memo, templateKey{source, text}, func() parsedTemplate {
+		alone, err := template.New(source).Funcs(r.functions()).Parse(text)
+		if err != nil {
+			return parsedTemplate{err: err}
+		}
+		return parsedTemplate{tree: alone.Tree}
+	})
+	root := r.parsed.New(source) // it has this renderer's functions, and stays out of the set
+	root.Tree = parsed.tree
+	return root, parsed.err
 }
 
 // needsOwnSet matches templates that need a private copy of the partials, because their definitions must stay local and may override a

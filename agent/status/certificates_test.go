@@ -110,7 +110,7 @@ func TestRecorderSetWarnings(t *testing.T) {
 		b.SetWarnings(reasons.CertificateNotRenewed, "", "peer: https://user:hunter2@kms/ says no", "front-proxy: no turn")
 		want := []Warning{
 			{reasons.DriftRepaired, "/etc/hosts", reasons.DriftRepaired.Hint(), began},
-			{reasons.CertificateNotRenewed, "peer: https://user:[redacted]@kms/ says no", reasons.CertificateNotRenewed.Hint(), began},
+			{reasons.CertificateNotRenewed, "peer: https://[redacted]@kms/ says no", reasons.CertificateNotRenewed.Hint(), began},
 			{reasons.CertificateNotRenewed, "front-proxy: no turn", reasons.CertificateNotRenewed.Hint(), began.Add(time.Minute)},
 		}
 		if diff := cmp.Diff(want, b.Snapshot().Warnings); diff != "" {

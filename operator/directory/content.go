@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -17,7 +16,6 @@ import (
 	"rekindle/agent/controlplane/addons/objects"
 	"rekindle/agent/facts"
 	"rekindle/agent/plan"
-	"rekindle/operator/directory/offline"
 	"rekindle/roles"
 )
 
@@ -47,10 +45,11 @@ type Content struct {
 	Facts *facts.Facts
 
 	clusterFile func() (map[string]config.Layer, error) // by pool
+	memo        *sync.Map
 }
 
 func newContent(name string, readFile func(path string) ([]byte, error)) Content {
-	c := Content{Name: name, Digests: map[string]string{}, ReadFile: readFile}
+	c := Content{Name: name, Digests: map[string]string{}, ReadFile: readFile, memo: new(sync.Map)}
 	c.clusterFile = sync.OnceValues(func() (map[string]config.Layer, error) {
 		data, err := readFile(ClusterFile)
 		return config.ByPool(config.Layer{Name: c.Place(ClusterFile), Data: data}), err
@@ -82,10 +81,14 @@ func (c Content) Has(path string) bool {
 
 // Below returns the sorted paths of the files below a directory.
 func (c Content) Below(dir string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.Digests)), func(path string) bool { return !isBelow(path, dir) })
+	paths := slices.DeleteFunc(slices.Collect(maps.Keys(c.Digests)), func(path string) bool { return !isBelow(path, dir) })
+	slices.Sort(paths)
+	return paths
 }
 
-func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
+func isBelow(path, dir string) bool {
+	return len(path) > len(dir) && path[len(dir)] == '/' && path[:len(dir)] == dir
+}
 
 // Place returns a file's name in messages.
 func (c Content) Place(path string) string { return filepath.Join(c.Name, filepath.FromSlash(path)) }
@@ -111,13 +114,16 @@ func (c Content) layers(role, pool string) (all []config.Layer, problems config.
 	return all, problems
 }
 
-// Config returns the configuration of a role and a pool. Either may be "".
+// Config returns the configuration of a role and a pool. Either may be "". The caller must not change it.
 func (c Content) Config(role, pool string) config.Result {
-	layers, problems := c.layers(role, pool)
-	r := config.ResolveFor(role, layers...)
-	if len(problems) > 0 {
-		r.Config, r.Problems = nil, problems
-	}
+	r, _ := remember(c.memo, c.configKey(role, pool), func() (config.Result, error) {
+		layers, problems := c.layers(role, pool)
+		r := config.ResolveFor(role, layers...)
+		if len(problems) > 0 {
+			r.Config, r.Problems = nil, problems
+		}
+		return r, nil
+	})
 	return r
 }
 
@@ -163,33 +169,6 @@ func (c Content) Arches() []string {
 		return Architectures[:1]
 	}
 	return found
-}
-
-// Input returns what a node of one kind makes its plan from.
-func (c Content) Input(k Kind) (plan.Input, error) {
-	layers, problems := c.layers(k.Role, k.Pool)
-	node := offline.Example()
-	if region := c.Config(k.Role, k.Pool).Readable.AWS.Region; region != "" {
-		node = offline.InRegion(node, region)
-	}
-	node = *cmp.Or(c.Facts, &node)
-	node.Machine.Arch = k.Arch
-
-	own, in, err := offline.Files{Layers: layers, Problems: problems, Facts: node, Role: k.Role, Overlay: c.Roles}.Input()
-	if err == nil && own.Kubernetes.Version == "" {
-		in.Config.Kubernetes.Version = cmp.Or(c.kubeletVersion(), in.Config.Kubernetes.Version)
-	}
-	in.Manifest = c.Digests
-	return in, err
-}
-
-// Plan returns the plan of a node of one kind.
-func (c Content) Plan(k Kind) (*plan.Plan, error) {
-	in, err := c.Input(k)
-	if err != nil {
-		return nil, err
-	}
-	return plan.Make(in)
 }
 
 // Addons returns the paths of the files that masters apply, in their order.

@@ -29,7 +29,11 @@ func (c *checker) misread(name, raw string, hasObjects bool) {
 		report(1, config.Problem{Message: "its lines end in CR alone, so masters see at most its first object",
 			Remedy: "save it with LF or CRLF", Warning: hasObjects})
 	}
-	if at := namespaceLine.FindStringSubmatchIndex(text); at != nil {
+	var at []int
+	if strings.Contains(strings.ToLower(text), "rekindle/namespace") { // the expression is slow
+		at = namespaceLine.FindStringSubmatchIndex(text)
+	}
+	if at != nil {
 		line := 1 + strings.Count(text[:at[0]], "\n")
 		switch namespace := strings.TrimSpace(text[at[2]:at[3]]); {
 		case !strings.HasPrefix(text, objects.NamespaceLine):

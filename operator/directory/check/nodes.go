@@ -71,10 +71,10 @@ func (n nodeCheck) run() {
 		n.report(n.settings.At(overlap.Path, overlap), false)
 	}
 
-	p, err := plan.Make(in)
+	p, err := n.Plan(n.kind)
 	if reason, _ := reasons.Of(err); reason == reasons.AssetMissing {
-		in.Manifest = nil // to find the other mistakes too
-		if p, err = plan.Make(in); err == nil && !n.noPrograms {
+		p, err = n.PlanWithoutPrograms(n.kind) // to find the other mistakes too
+		if err == nil && !n.noPrograms {
 			n.missingPrograms(p)
 		}
 	}
@@ -82,6 +82,7 @@ func (n nodeCheck) run() {
 		n.fail(err)
 		return
 	}
+	in.Config.Cluster = p.Cluster
 	n.inspect(&in.Config, p)
 	n.noteUses(p)
 	if n.kind.Role == "master" && p.Network != nil && p.Network.Mode == facts.ModeOverlay {

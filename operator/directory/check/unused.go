@@ -88,7 +88,7 @@ func (c *checker) assetPatterns() (all []string) {
 	}
 
 	for _, name := range names {
-		role, err := roles.Load(roles.Builtin(), c.Roles, name)
+		role, err := c.Role(name)
 		if err != nil {
 			role, err = roles.Load(roles.Builtin(), nil, name)
 		}

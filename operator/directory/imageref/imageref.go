@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"rekindle/agent/controlplane/addons"
@@ -62,15 +63,34 @@ func OfPlan(p *plan.Plan, sandbox string) (refs []Ref, err error) {
 		if !builtin && path.Dir(f.Path) != "/etc/kubernetes/manifests" {
 			continue
 		}
-		all, err := objects.Read(f.Path, []byte(f.Content))
+		found, err := inFile(f.Path, f.Content)
 		if err != nil {
 			return nil, err
 		}
-		for _, ref := range In(all) {
+		for _, ref := range found {
 			ref.AnyRole, ref.Boots = builtin, true
 			refs = append(refs, ref)
 		}
 	}
+	return refs, nil
+}
+
+// searched has the results of inFile. The plans of all pools have the same static pods.
+var searched sync.Map
+
+func inFile(name, text string) ([]Ref, error) {
+	key := [2]string{name, text}
+	stored, _ := searched.Load(key)
+	if refs, known := stored.([]Ref); known {
+		return refs, nil
+	}
+
+	all, err := objects.Read(name, []byte(text))
+	if err != nil {
+		return nil, err
+	}
+	refs := In(all)
+	searched.Store(key, refs)
 	return refs, nil
 }
 
@@ -107,7 +127,7 @@ func find(value any, like Ref) (refs []Ref) {
 	case map[string]any:
 		return findInMap(value, like)
 	case string:
-		if !strings.Contains(value, ":") {
+		if !strings.Contains(value, ":") || !strings.Contains(strings.ReplaceAll(value, "://", ""), "/") && !strings.Contains(value, "image:") {
 			return nil
 		}
 		for _, match := range inText.FindAllStringSubmatch(value, -1) {

@@ -20,6 +20,9 @@ type Files struct {
 	Role     string // overrides the tags
 	Overlay  fs.FS
 	Manifest *assets.Manifest
+
+	// LoadRole, if set, replaces reading a role with Overlay.
+	LoadRole func(name string) (roles.Role, error)
 }
 
 // Plan makes the plan that the node would make.
@@ -50,10 +53,14 @@ func (f Files) Input() (cfg *config.Config, in plan.Input, err error) {
 	if cfg, err = f.read(); err != nil {
 		return nil, in, err
 	}
-	filled := *cfg
-	fillExampleValues(&filled)
-	in, err = f.input(filled)
+	in, err = f.InputOf(*cfg)
 	return cfg, in, err
+}
+
+// InputOf is like Input for a configuration that is resolved already. It ignores Layers.
+func (f Files) InputOf(cfg config.Config) (plan.Input, error) {
+	fillExampleValues(&cfg)
+	return f.input(cfg)
 }
 
 func (f Files) read() (*config.Config, error) {
@@ -72,7 +79,10 @@ func (f Files) input(cfg config.Config) (in plan.Input, err error) {
 	if err != nil {
 		return in, err
 	}
-	role, err := roles.Load(roles.Builtin(), f.Overlay, resolved.Role)
+	if f.LoadRole == nil {
+		f.LoadRole = func(name string) (roles.Role, error) { return roles.Load(roles.Builtin(), f.Overlay, name) }
+	}
+	role, err := f.LoadRole(resolved.Role)
 	if err != nil {
 		return in, err
 	}

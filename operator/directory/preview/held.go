@@ -3,6 +3,7 @@ package preview
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"rekindle/agent/plan"
@@ -47,17 +48,22 @@ func (s Store) againstPods(next directory.Content) (all []string) {
 // heldPlans returns a node's two plans, or nil. The second keeps the first one's fields for the
 // networks, as a node's does, because versions.Refused reports those.
 func heldPlans(was, next directory.Content, k directory.Kind) (old, now *plan.Plan, revoked []string) {
-	before, errBefore := was.Input(k)
-	after, errAfter := next.Input(k)
-	if errBefore != nil || errAfter != nil {
+	old, now, _ = plans(was, next, k)
+	before, after := was.Config(k.Role, k.Pool).Readable.Kubernetes, next.Config(k.Role, k.Pool).Readable.Kubernetes
+	networks := versions.NetworksOf(before)
+	if reflect.DeepEqual(networks, versions.NetworksOf(after)) {
+		return old, now, after.RevokedIssuers
+	}
+
+	in, err := next.Input(k)
+	if err != nil {
 		return nil, nil, nil
 	}
-	versions.NetworksOf(before.Config.Kubernetes).Keep(&after.Config.Kubernetes)
-
-	before.Manifest, after.Manifest = nil, nil // the programs do not matter
-	old, _ = plan.Make(before)
-	now, _ = plan.Make(after)
-	return old, now, after.Config.Kubernetes.RevokedIssuers
+	networks.Keep(&in.Config.Kubernetes)
+	in.Manifest = nil // the programs do not matter
+	old, _ = was.PlanWithoutPrograms(k)
+	now, _ = plan.Make(in)
+	return old, now, after.RevokedIssuers
 }
 
 // finalTokens names what a change of the tokens' issuers and audiences leaves behind, or ends.

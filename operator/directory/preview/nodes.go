@@ -73,19 +73,14 @@ func nodes(was, next directory.Content) (all []Effect) {
 
 // plans returns a node's two plans. If one side lacks its programs, both go by the programs' names.
 func plans(was, next directory.Content, k directory.Kind) (old, now *plan.Plan, ok bool) {
-	before, errBefore := was.Input(k)
-	after, errAfter := next.Input(k)
-	if errBefore != nil || errAfter != nil {
-		return nil, nil, false
-	}
-
-	for range 2 {
-		old, errBefore = plan.Make(before)
-		now, errAfter = plan.Make(after)
+	for _, planOf := range []func(directory.Content, directory.Kind) (*plan.Plan, error){
+		directory.Content.Plan, directory.Content.PlanWithoutPrograms,
+	} {
+		old, errBefore := planOf(was, k)
+		now, errAfter := planOf(next, k)
 		if errBefore == nil && errAfter == nil {
 			return old, now, true
 		}
-		before.Manifest, after.Manifest = nil, nil
 	}
 	return nil, nil, false
 }

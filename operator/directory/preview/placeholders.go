@@ -12,7 +12,7 @@ import (
 
 // lostValues names the placeholders that stay in next, although the newest publication gives them a value.
 func (s Store) lostValues(next directory.Content) (all []string) {
-	lost, now := s.Newest.Config("master", "").Readable.Env, next.Config("master", "").Readable.Env
+	lost, now := maps.Clone(s.Newest.Config("master", "").Readable.Env), next.Config("master", "").Readable.Env
 	maps.DeleteFunc(lost, func(name, value string) bool { return now[name] != "" || strings.Contains(value, "%%") })
 	if len(lost) == 0 {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -74,6 +75,11 @@ func (d desk) command(ctx context.Context, line string) *exec.Cmd {
 
 // measure runs a command, which must end with this exit code. It prints the command's costs, unless name is "".
 func (d desk) measure(ctx context.Context, name string, code int, line string) error {
+	debug.FreeOSMemory() // a child's peak begins at this process's, so reset that: see proc_pid_clear_refs(5)
+	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil {
+		return err
+	}
+
 	cmd := d.command(ctx, line)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != code {

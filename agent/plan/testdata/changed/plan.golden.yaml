@@ -297,6 +297,7 @@ files:
 - path: /etc/containerd/config.toml
   mode: "0644"
   content: |
+    imports = []
     version = 3
 
     [grpc]
@@ -1224,11 +1225,44 @@ files:
     # The operator's.
     net.core.somaxconn = 32768
     vm.max_map_count = 262144
+- path: /etc/sysctl.d/zz-rekindle-planned.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. It repeats the planned files here, so that the image's files do not override them.
+    net.ipv4.ip_forward = 1
+    net.bridge.bridge-nf-call-iptables = 1
+    net.bridge.bridge-nf-call-ip6tables = 1
+    vm.overcommit_memory = 1
+    vm.panic_on_oom = 0
+    kernel.keys.root_maxkeys = 1000000
+    kernel.keys.root_maxbytes = 25000000
+    fs.inotify.max_user_instances = 8192
+    fs.inotify.max_user_watches = 524288
+    net.ipv4.neigh.default.gc_thresh2 = 8192
+    net.ipv4.neigh.default.gc_thresh3 = 16384
+    net.ipv4.neigh.default.gc_thresh1 = 0
+    kernel.panic = 10
+    kernel.panic_on_oops = 1
+    net.core.somaxconn = 32768
+    vm.max_map_count = 262144
 - path: /etc/systemd/logind.conf.d/unattended-upgrades-logind-maxdelay.conf
   mode: "0644"
   content: |
     # Written by rekindle. It replaces the file of the same name in /usr/lib, which comes with Debian's and Ubuntu's unattended-upgrades: its
     # 30 seconds win over those that the kubelet asks for, and then the kubelet ends no pods when the machine shuts down (kubernetes#102818).
+- path: /etc/systemd/network/99-default.link.d/80-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. udev would change the MAC address of a pod's device after the CNI plugin has noted it.
+    [Link]
+    MACAddressPolicy=none
+- path: /etc/systemd/networkd.conf.d/80-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. CNI plugins own their routes and rules, which systemd-networkd would remove when it restarts.
+    [Network]
+    ManageForeignRoutes=no
+    ManageForeignRoutingPolicyRules=no
 - path: /etc/systemd/system/containerd.service
   mode: "0644"
   content: |
@@ -1320,6 +1354,13 @@ files:
     # stepped aside. An ordering cannot replace this: runc waits for the stop job of each container that has exited.
     [Unit]
     DefaultDependencies=no
+- path: /etc/systemd/system/modprobe@softdog.service.d/80-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. The agent loads softdog through this unit, which would heed the kernel package's blacklist. Ubuntu's lists softdog.
+    [Service]
+    ExecStart=
+    ExecStart=-/sbin/modprobe -q softdog
 - path: /etc/systemd/system/prepare.service
   mode: "0644"
   content: |
@@ -1467,6 +1508,7 @@ units:
   inputs:
   - /etc/sysctl.d/80-kubernetes.conf
   - /etc/sysctl.d/90-rekindle.conf
+  - /etc/sysctl.d/zz-rekindle-planned.conf
 - name: containerd.service
   state: started
   enable: true

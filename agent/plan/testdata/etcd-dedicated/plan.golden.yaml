@@ -189,6 +189,12 @@ files:
     # A node that panicked comes back, or is replaced, instead of standing there.
     kernel.panic = 10
     kernel.panic_on_oops = 1
+- path: /etc/sysctl.d/zz-rekindle-planned.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. It repeats the planned files here, so that the image's files do not override them.
+    kernel.panic = 10
+    kernel.panic_on_oops = 1
 - path: /etc/systemd/system/etcd-events.service
   mode: "0644"
   content: |
@@ -267,6 +273,13 @@ files:
 
     [Install]
     WantedBy=multi-user.target
+- path: /etc/systemd/system/modprobe@softdog.service.d/80-rekindle.conf
+  mode: "0644"
+  content: |
+    # Written by rekindle. The agent loads softdog through this unit, which would heed the kernel package's blacklist. Ubuntu's lists softdog.
+    [Service]
+    ExecStart=
+    ExecStart=-/sbin/modprobe -q softdog
 units:
 - name: systemd-modules-load.service
   state: started
@@ -274,6 +287,7 @@ units:
   state: started
   inputs:
   - /etc/sysctl.d/90-rekindle.conf
+  - /etc/sysctl.d/zz-rekindle-planned.conf
 - name: etcd-main.service
   state: started
   inputs:
