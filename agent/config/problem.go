@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"rekindle/internal/secret"
@@ -166,9 +165,13 @@ func (s *source) at(line, column int, p Problem) Problem {
 
 	text := s.lines[line-1]
 	secrets := secret.In(text)
-	for _, word := range strings.FieldsFunc(strings.Join(secrets, " "), isPunctuation) { // the parser repeats only a part, such as an anchor
-		if len(word) >= shortestMasked {
-			p.Message, p.Remedy = strings.ReplaceAll(p.Message, word, secret.Hidden), strings.ReplaceAll(p.Remedy, word, secret.Hidden)
+	for _, value := range secrets {
+		value = strings.TrimLeft(value, "*&!") // the parser takes these for an alias, an anchor and a tag, and repeats the name
+		if end := strings.IndexAny(value, ",]} "); end >= 0 {
+			value = value[:end]
+		}
+		if value = strings.TrimSuffix(truncate(value, 39), "..."); len(value) >= shortestMasked {
+			p.Message, p.Remedy = strings.ReplaceAll(p.Message, value, secret.Hidden), strings.ReplaceAll(p.Remedy, value, secret.Hidden)
 		}
 	}
 	if !s.hasSecret && len(secrets) == 0 && !mayHaveSecret(text) {
@@ -177,10 +180,8 @@ func (s *source) at(line, column int, p Problem) Problem {
 	return p
 }
 
-// shortestMasked is the length from which a part of a secret is masked in a message. Shorter ones would match the message's own words.
+// shortestMasked is the length from which a secret is masked in a message. Shorter ones would match the message's own words.
 const shortestMasked = 4
-
-func isPunctuation(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 
 var login = lazyRegexp(`(?i)://[^/\s:]*:.+@|(url|proxy)["']?: *\S+:.+@`) // in a URL, also one that is mistyped
 

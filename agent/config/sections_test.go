@@ -31,10 +31,10 @@ func TestSections(t *testing.T) {
 		{"", "role: minion", "minion yes [shared minion] 0"},
 		{"master", "role: minion", "all yes [shared] 1"}, // the tag wins
 		{"minion", "pool: gpu", "gpu yes [shared minion nvidia] 0"},
-		{"minion", "{pool: gpu, env: {WHO: own}, modules: [own]}", "own yes [own] 0"},
+		{"minion", "{pool: gpu, env: {WHO: own}, modules: [own]}", "own yes [shared minion nvidia own] 0"},
 	} {
 		r := ResolveFor(test.role, layer("cluster.yaml", withSections), layer("user-data", test.userData))
-		if r.Problems != nil {
+		if r.Problems.Err() != nil {
 			t.Errorf("%+v: %v", test, r.Problems)
 			continue
 		}

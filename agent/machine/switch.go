@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"rekindle/agent/apply"
-	"rekindle/agent/host/sysctl"
 	"rekindle/agent/images"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
+	"rekindle/agent/node/sysctl"
 	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
 	"rekindle/agent/rollout/follower"

@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"rekindle/roles"
 )
 
 // lastSysctls sorts after a hardened image's 99-sysctl.conf, and before the file with which package sysctl restores values.
@@ -14,19 +16,35 @@ func IsSysctlSource(name string) bool {
 	return path.Dir(name) == path.Dir(lastSysctls) && path.Ext(name) == ".conf" && name != lastSysctls
 }
 
-// sysctlsLast repeats all planned kernel settings in the file that systemd reads last. The image's other settings stay in force, and the
-// planned files keep their order among themselves.
+// sysctlsLast repeats the settings of the built-in files in the file that systemd reads last. It leaves out what a later file of the
+// operator's overrides. Such a file is not repeated, so that a node can take it back by deleting it.
 func (m *maker) sysctlsLast() {
-	text := "# Written by rekindle. It repeats the planned files here, so that the image's files do not override them.\n"
+	last := m.find(lastSysctls)
+	if last < 0 {
+		return
+	}
+
+	settings := map[string]string{}
 	for _, f := range slices.SortedFunc(slices.Values(m.plan.Files), byPath) {
-		if !IsSysctlSource(f.Path) || len(checkSysctls(f.Content)) > 0 { // Check reports the file itself
+		if !IsSysctlSource(f.Path) {
 			continue
 		}
 		for _, line := range lines(f.Content) {
-			if line = strings.TrimSpace(line); line[0] != '#' && line[0] != ';' {
-				text += line + "\n"
+			name, _, _ := strings.Cut(line, "=")
+			name = strings.TrimSpace(name)
+			if !sysctlName.MatchString(name) || len(checkSysctls(line)) > 0 { // a comment, or a mistake that Check reports
+				continue
+			}
+
+			key := strings.ReplaceAll(strings.TrimPrefix(name, "-"), "/", ".")
+			delete(settings, key)
+			if roles.BuiltinHas(f.Path) {
+				settings[key] = strings.TrimSpace(line)
 			}
 		}
 	}
-	m.put("sysctls", File{Path: lastSysctls, Mode: 0o644, Content: text})
+
+	for _, key := range keys(settings) {
+		m.plan.Files[last].Content += settings[key] + "\n"
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"rekindle/internal/human"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/check"
+	"rekindle/operator/mirror"
 )
 
 // userDataFlags name the files that override a directory's cluster.yaml.
@@ -45,10 +46,13 @@ func (f *userDataFlags) readDirectory(ctx context.Context, stdin io.Reader, dir 
 	return directory.Read(ctx, dir, directory.Options{UserData: userData, SigningKeys: signingKeys})
 }
 
-// checkDirectory is check.Directory, but ends with ctx.
+// checkDirectory checks a directory and its downloads. It ends with ctx.
 func checkDirectory(ctx context.Context, d *directory.Directory, o check.Options) (check.Report, error) {
 	var report check.Report
-	if err := unlessInterrupted(ctx, func() { report = check.Directory(d, o) }); err != nil {
+	if err := unlessInterrupted(ctx, func() {
+		d.Problems = append(d.Problems, mirror.Check(d)...)
+		report = check.Directory(d, o)
+	}); err != nil {
 		return check.Report{}, err
 	}
 	return report, nil

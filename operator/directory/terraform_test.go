@@ -41,7 +41,7 @@ func TestTerraformFilesAreLeftOut(t *testing.T) {
 		"roles/a/rootfs/a.tfvars":   {"", false},
 	} {
 		d := &Directory{files: fstest.MapFS{name: {Data: []byte(c.content)}}, omitted: map[string]bool{}}
-		if got := d.omitTerraform(name); got != c.omitted {
+		if got := d.omitTerraform(d.peek(name)); got != c.omitted {
 			t.Errorf("%s: left out is %v, want %v", name, got, c.omitted)
 		}
 	}

@@ -176,7 +176,7 @@ func (p prober) probeOthers(action, resource string) probe {
 			return failure(p.clients.Route53().ListHostedZonesByName(ctx, &route53.ListHostedZonesByNameInput{MaxItems: new(int32(1))}))
 		}
 	}
-	if strings.Contains(resource, "*") {
+	if strings.HasSuffix(resource, "*") || action == "sts:AssumeRole" && strings.Contains(resource, "*") {
 		return nil
 	}
 

@@ -37,7 +37,7 @@ func TestInterruptedUpgrade(t *testing.T) {
 	}
 	next := &Mirror{Options: &o, lock: lock}
 	again := &item{Item: Item{Path: path}, programs: []program{p}}
-	if err := next.lookUp(t.Context(), again); err != nil || again.changed || again.Here || again.SHA256 != sum {
+	if err := next.lookUp(t.Context(), again); err != nil || again.Here || again.SHA256 != sum {
 		t.Errorf("%+v, %v", again, err)
 	}
 }

@@ -5,14 +5,30 @@ import (
 	"path/filepath"
 	"slices"
 
+	"rekindle/agent/assets"
+	"rekindle/agent/config"
 	served "rekindle/agent/images/catalog"
+	"rekindle/internal/human"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/layout"
 )
 
-// Stale returns the paths of a directory's downloads that are not what its lock file names, or whose download has not finished. It leaves
-// out the missing ones. A file without an entry is the operator's own.
-func Stale(d *directory.Directory) (paths []string, err error) {
+// Check compares a directory's downloads with its lock file. After a pull they are those of the commit before.
+func Check(d *directory.Directory) (found config.Problems) {
+	paths, err := stale(d)
+	if err != nil {
+		return config.Problems{{File: d.Name, Message: err.Error()}}
+	}
+	for _, path := range paths {
+		found = append(found, config.Problem{File: d.Place(path), Message: "is not the download that " + assets.MirrorLock + " names",
+			Remedy: "run `" + human.Command("mirror", d.Name) + "`; to publish a file of your own, delete its entry from " + assets.MirrorLock})
+	}
+	return found
+}
+
+// stale returns the paths of the downloads that are not what the lock file names, or that have not finished. It leaves out the missing
+// ones. A file without an entry is the operator's own.
+func stale(d *directory.Directory) (paths []string, err error) {
 	o := &Options{Dir: d.Name}
 	lock, err := o.readLock()
 	if err != nil {

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"rekindle/agent/host/sysctl"
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
+	"rekindle/agent/node/sysctl"
 	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
 )

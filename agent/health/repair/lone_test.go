@@ -16,13 +16,11 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/etcd/datadir"
-	"rekindle/agent/etcd/member"
 	"rekindle/agent/health/probe"
 	"rekindle/agent/kube"
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/agent/status"
-	"rekindle/agent/status/reasons"
 	"rekindle/internal/sleep"
 )
 

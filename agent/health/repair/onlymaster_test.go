@@ -1,29 +1,15 @@
 package repair
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"rekindle/agent/config"
-	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/etcd/member"
-	"rekindle/agent/health/probe"
-	"rekindle/agent/kube"
-	"rekindle/agent/node"
-	"rekindle/agent/plan"
-	"rekindle/agent/status"
 	"rekindle/agent/status/reasons"
-	"rekindle/internal/sleep"
 )
 
 func TestOnlyMasterRebootsOnceAndIsReplaced(t *testing.T) {

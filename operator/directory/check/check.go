@@ -59,7 +59,6 @@ func Directory(d *directory.Directory, o Options) Report {
 		c.unusedFiles()
 	}
 	c.addons()
-	c.staleDownloads()
 	if !o.NoPrograms {
 		c.missingImages()
 		c.programsWithoutFIPS()

@@ -148,7 +148,7 @@ files:
 - path: /etc/sysctl.d/zz-rekindle-planned.conf
   mode: "0644"
   content: |
-    # Written by rekindle. It repeats the planned files here, so that the image's files do not override them.
+    # Written by rekindle. It repeats the settings of its other files here, so that the image's files do not override them.
     kernel.panic = 10
     kernel.panic_on_oops = 1
 - path: /etc/systemd/system/etcd-main.service

@@ -362,27 +362,27 @@ files:
 - path: /etc/sysctl.d/zz-rekindle-planned.conf
   mode: "0644"
   content: |
-    # Written by rekindle. It repeats the planned files here, so that the image's files do not override them.
-    net.ipv4.ip_forward = 1
-    net.bridge.bridge-nf-call-iptables = 1
-    net.bridge.bridge-nf-call-ip6tables = 1
-    net.ipv6.conf.all.forwarding = 1
-    net.ipv6.conf.all.accept_ra = 2
-    net.ipv6.conf.default.accept_ra = 2
-    vm.overcommit_memory = 1
-    vm.panic_on_oom = 0
-    kernel.keys.root_maxkeys = 1000000
-    kernel.keys.root_maxbytes = 25000000
+    # Written by rekindle. It repeats the settings of its other files here, so that the image's files do not override them.
     fs.inotify.max_user_instances = 8192
     fs.inotify.max_user_watches = 524288
+    kernel.keys.root_maxbytes = 25000000
+    kernel.keys.root_maxkeys = 1000000
+    kernel.panic = 10
+    kernel.panic_on_oops = 1
+    net.bridge.bridge-nf-call-ip6tables = 1
+    net.bridge.bridge-nf-call-iptables = 1
+    net.ipv4.ip_forward = 1
+    net.ipv4.neigh.default.gc_thresh1 = 0
     net.ipv4.neigh.default.gc_thresh2 = 8192
     net.ipv4.neigh.default.gc_thresh3 = 16384
-    net.ipv4.neigh.default.gc_thresh1 = 0
+    net.ipv6.conf.all.accept_ra = 2
+    net.ipv6.conf.all.forwarding = 1
+    net.ipv6.conf.default.accept_ra = 2
     net.ipv6.neigh.default.gc_thresh1 = 0
     net.ipv6.neigh.default.gc_thresh2 = 8192
     net.ipv6.neigh.default.gc_thresh3 = 16384
-    kernel.panic = 10
-    kernel.panic_on_oops = 1
+    vm.overcommit_memory = 1
+    vm.panic_on_oom = 0
 - path: /etc/systemd/logind.conf.d/unattended-upgrades-logind-maxdelay.conf
   mode: "0644"
   content: |
