@@ -60,7 +60,7 @@ NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB
 # SHARD balances by the minutes after a colon. They were measured on two cores, or are estimates (~), and the first are those of the whole gate.
 # test-long includes test-simulations. The scenarios bring their own minutes, and the targets that run beside them.
 RELEASE     := $(filter-out test-simulations,$(GATE)):~30 test-fresh:4 test-scripts-realistic:~12 test-golden:~2 test-long:15 test-versions:~5 test-bench:~3 test-benchmarks:~8 \
-               $(IN_THE_LAB):33 test-addons:~2 test-containerd:1 test-machine+test-image:4 test-packages+docs+ami-check+test-oci:~4 test-files:42 \
+               $(IN_THE_LAB):33 test-addons:~2 test-starts:2 test-containerd:1 test-machine+test-image:4 test-packages+docs+ami-check+test-oci:~4 test-files:42 \
                test-power-cut:10 test-guest:7 test-minion:10 test-minion-arm64:26 conformance:13 test-closing:~6 test-storms:~12 storm:~36 \
                test-fips:~5 test-terraform:48 test-publications:25 $(SCENARIO_GROUPS) test-rights
 # The release tier repeats these targets only when their inputs change. All others repeat on every commit.
@@ -80,7 +80,7 @@ PURE := agent/config agent/plan agent/rollout/simulation internal/doctest operat
 BENCHFLAGS ?=
 
 .PHONY: help help-all release vuln fuzz demo cluster cluster-down deps deps-machines deps-release build build-fips packages image clean golden test test-all test-gate test-release test-vm \
-        stress test-race test-scripts sick-agent test-simulations $(SCENARIOS) $(foreach group,$(RELEASE),$(subst +, ,$(firstword $(subst :, ,$(group)))))
+        stress test-race test-scripts sick-agent quick-agent test-simulations $(SCENARIOS) $(foreach group,$(RELEASE),$(subst +, ,$(firstword $(subst :, ,$(group)))))
 
 # `make help` shows these.
 COMMON := demo|cluster|cluster-down|build|release|docs|deps|test|lint|golden|test-gate|help-all
@@ -327,6 +327,10 @@ programs: ## build the programs of test-kubernetes ahead of it, unless they are 
 test-addons: ## apply add-ons to a real API server (root)
 	programs=$(PROGRAMS) && cd test && REKINDLE_KUBERNETES=$$programs/kubernetes $(PLAIN) -count=1 -tags kubernetes ./machine/addons
 
+test-starts: ## draw settings, and check that the real kubelet and API server start exactly when `rekindle check` says ok (root; SEED=1 DRAWS=60)
+	programs=$(PROGRAMS) && cd test && REKINDLE_KUBERNETES=$$programs $(GO) test -count=1 -v -timeout 30m -tags kubernetes ./machine/starts \
+	  -args -seed $(or $(SEED),1) -draws $(or $(DRAWS),60)
+
 test-containerd: ## import images into a real containerd (root)
 	programs=$(PROGRAMS) && REKINDLE_PROGRAMS=$$programs $(PLAIN) -count=1 -tags containerd ./agent/images
 
@@ -377,7 +381,7 @@ conformance: build ## run a ten-minute sample of the Kubernetes conformance suit
 	  $(if $(BUDGET),--budget $(BUDGET)) $(if $(FOCUS),--focus '$(FOCUS)') $(CLUSTERFLAGS)
 
 # The options of the scenarios on real Kubernetes. RUN narrows the tests, and WITH are their flags.
-test-kubernetes: WITH = $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
+test-kubernetes: WITH = -binary $(CURDIR)/out/quick/rekindle $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
 test-ecosystem:  WITH = -with '$(ONLY)'
 test-heal:       RUN  = TestHeal/$(if $(ONLY),^($(ONLY))$$)
 test-heal:       WITH = -binary $(CURDIR)/out/sick/rekindle -deaths '$(DEATHS)' $(BENCHFLAGS)
@@ -406,6 +410,10 @@ needs-%:
 # must accept it too, because they read the configuration to check the agents' permissions.
 test-sick test-heal: LINKED := -X rekindle/agent/config.shortestReplaceAfter=1m
 test-sick test-heal: sick-agent
+# The gate's clusters get the agent with short times, as the scripts do. All other scenarios have the real ones.
+test-kubernetes: quick-agent
+quick-agent:
+	$(GO) build -ldflags '$(LDFLAGS) -X rekindle/internal/pace.divisor=4' -o out/quick/rekindle ./cmd/rekindle
 sick-agent:
 	$(GO) build -ldflags '$(LDFLAGS) $(LINKED)' -o out/sick/rekindle ./cmd/rekindle
 

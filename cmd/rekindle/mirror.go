@@ -46,7 +46,7 @@ It looks everything up first. If anything is unavailable, it lists that, downloa
 
 A chart that an add-on's helm.yaml names is downloaded first, into that add-on's directory. Commit it.
 
-A program that you put into DIR stays, and so does a downloaded file that you replaced. When kubernetes.version changes,
+A program that you put into DIR stays, unless mirror.lock has an entry for its path. When kubernetes.version changes,
 the old version's files stay too, because nodes need them until the upgrade is over.
 
 registry.k8s.io has only some versions of etcd. For another one it takes the image from gcr.io/etcd-development/etcd,

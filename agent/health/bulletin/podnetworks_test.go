@@ -39,3 +39,14 @@ func TestNodeCountsCompareNodesWithPodNetworks(t *testing.T) {
 		}
 	}
 }
+
+func TestNodesThatFailAHealthCheckAreNamed(t *testing.T) {
+	n := &corev1.Node{Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{
+		{Type: corev1.NodeReady, Status: corev1.ConditionTrue},
+		{Type: ConditionProblem, Status: corev1.ConditionTrue, Message: "clock: it is off; settings: a is 0, but b sets 1: read this"},
+	}}}
+	got := Count(nil, &Nodes{All: map[string]*corev1.Node{"a": n}}).Groups
+	if len(got) != 1 || got[0].Failing != "clock, settings" || len(got[0].Names) != 1 {
+		t.Errorf("got %+v, want the Node a with its two checks", got)
+	}
+}

@@ -62,9 +62,9 @@ var policy = []Check{
 	{Name: "containerd", of: probe.Containerd, Limit: 2 * time.Minute, Unit: probe.ContainerdUnit, Replace: true},
 	{Name: "kubelet", of: probe.Kubelet, Limit: 2 * time.Minute, Unit: probe.KubeletUnit, Replace: true},
 	{Name: "pod-network", of: probe.PodNetwork, Limit: 2 * time.Minute},
+	{Name: "settings", of: probe.Settings, Every: time.Minute},
 	{Name: "runtime", of: probe.Runtime, Limit: time.Minute},
 	{Name: "new-pod", of: probe.NewPod, Limit: time.Minute},
-	{Name: "settings", of: probe.Settings, Every: time.Minute},
 }
 
 // checksOf returns the checks whose probes a machine has.

@@ -54,7 +54,7 @@ func TestLeft(t *testing.T) {
 		}
 		return all
 	}
-	if got, want := run(), "disk:ok disk-space:ok certificates:ok etcd:ok "; got != want {
+	if got, want := run(), "disk:ok disk-space:ok certificates:ok etcd:ok settings:ok "; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	if err := os.Remove(filepath.Join(b.Host.Root(), node.StateDir, "health.probe")); err != nil {
@@ -64,7 +64,7 @@ func TestLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	server.Close()
-	if got, want := run(), "disk:failed disk-space:ok certificates:ok etcd:failed "; got != want {
+	if got, want := run(), "disk:failed disk-space:ok certificates:ok etcd:failed settings:ok "; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

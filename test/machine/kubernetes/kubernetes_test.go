@@ -53,10 +53,15 @@ func TestKubernetes(t *testing.T) {
 	}
 	t.Log(gathered)
 	o.Bare, o.CloudController = true, false
-	o.Config = "hardening: cis\ntimeouts: {resync: 15s}\n" + access
+	o.Config = "hardening: cis\ntimeouts: {resync: 15s}\n" + access + taint("published")
+	o.Machine = hardenImage
 	var first, second *cloud.Key
 	life(t, o, []step{
-		{"three nodes are Ready", bootLimit, launch(1, 2)},
+		{"three nodes are Ready", bootLimit, func(ctx context.Context, w *world) error {
+			w.UserData += taint("user-data")
+			return launch(1, 2)(ctx, w)
+		}},
+		{"Nodes have the taints of both layers", time.Minute, bothTaints},
 		{"kubectl works from outside", time.Minute, func(ctx context.Context, w *world) error { return fromNothing(ctx, w, took) }},
 		{"images have the digests of their registry", time.Minute, func(ctx context.Context, w *world) error { return digests(ctx, w, o) }},
 		{"a Deployment of six serves", time.Minute, deploy},
@@ -78,6 +83,7 @@ func TestKubernetes(t *testing.T) {
 		{"add-ons follow the store", 2 * time.Minute, follow},
 		{"the agents' pods reach the Service, and leave nothing", probeLimit, probed},
 		{"all health checks pass", time.Minute, healthy},
+		{"a kernel setting that changes is reported", time.Minute, readBack},
 		{"another key is published for Secrets", time.Minute, func(ctx context.Context, w *world) error {
 			second = w.newKey()
 			return w.Change(ctx, encryptWith(o, second, first), setting)

@@ -1,0 +1,33 @@
+package offline
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestCheckKnowsTheVersion(t *testing.T) {
+	for settings, want := range map[string]string{
+		"version: 1.37.3, featureGates: {NodeSwap: true, WatchListClient: false}":                           "",
+		"version: 1.38.0, featureGates: {NodeSwap: true}":                                                   "1.38 has no feature gate NodeSwap",
+		"version: 1.37.3, featureGates: {NodeSwap: false}":                                                  "has locked NodeSwap to true",
+		"version: 1.37.3, featureGates: {GracefulNodeShutdown: false}":                                      "and needs GracefulNodeShutdown",
+		"version: 1.34.3, featureGates: {GracefulNodeShutdown: false}":                                      "",
+		"version: 1.37.3, scheduler: {extraArgs: {feature-gates: Nope=true}}":                               "scheduler.extraArgs.feature-gates",
+		"version: 1.37.3, apiServer: {extraArgs: {runtime-config: 'api/all=true,batch/v2=false'}}":          "has no API batch/v2",
+		"version: 1.38.0, apiServer: {extraArgs: {emulated-version: '1.37'}}":                               "makes kube-apiserver a 1.37",
+		"version: 1.36.8, apiServer: {image: a.example/api:v1.38.0}":                                        "makes kube-apiserver a 1.38",
+		"version: 1.37.3, apiServer: {image: a.example/api:v1.38.0, extraArgs: {emulated-version: '1.37'}}": "",
+		"version: 1.37.3, apiServer: {image: a.example/api:ours}, proxy: {image: a.example/proxy:v1.35.0}":  "",
+		"version: 1.34.3, apiServer: {extraArgs: {min-compatibility-version: '1.34'}}":                      "would not start with it",
+	} {
+		problems, findings := Check("cluster.yaml", []byte("kubernetes: {"+settings+"}"), "master", nil, Example())
+		var errs []error
+		for _, f := range findings {
+			errs = append(errs, f.Errs...)
+		}
+		if problems.Err() != nil || !strings.Contains(fmt.Sprint(errs), want) || (want == "") != (len(errs) == 0) {
+			t.Errorf("%s: got %v %v, want %q", settings, problems, errs, want)
+		}
+	}
+}
