@@ -159,17 +159,20 @@ func write(ctx context.Context, options PublishOptions, data []byte, d draft, be
 	}
 	if !sameSignature {
 		if err := replace(ctx, target, storekey.Signature, signature, always); err != nil {
-			return fmt.Errorf("signature: %w", err)
+			return fmt.Errorf("publication %s %w, but its signature is not: publish again: %w", result.Publication, ErrIsOut, err)
 		}
 	}
 	if sameCluster { // this also keeps a cluster.yaml that was written to the store directly
 		return nil
 	}
 	if err := replace(ctx, target, storekey.Cluster, cluster, ifUnchanged(before.cluster)); err != nil {
-		return fmt.Errorf("publication %s is out, and nodes follow it, but the store's copy of its settings is not: %w", result.Publication, err)
+		return fmt.Errorf("publication %s %w, and nodes follow it, but the store's copy of its settings is not: %w", result.Publication, ErrIsOut, err)
 	}
 	return nil
 }
+
+// ErrIsOut is in the error of a publication that failed after its manifest was replaced.
+var ErrIsOut = errors.New("is out")
 
 // writeByID stores manifests under their IDs, for nodes that open an earlier publication.
 func writeByID(ctx context.Context, target Target, manifests ...[]byte) error {

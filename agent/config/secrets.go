@@ -16,6 +16,11 @@ func (c *Config) LearnSecrets() {
 			secret.Learn(path[strings.LastIndex(path, ".")+1:], v.String())
 		}
 	})
+	for name, value := range c.Env {
+		if secret.IsVariable(name) && !strings.HasPrefix(value, "/") {
+			secret.Learn("password", value)
+		}
+	}
 	for _, pod := range c.StaticPods {
 		secret.Learn("", pod)
 	}

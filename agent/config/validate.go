@@ -136,7 +136,7 @@ func (v *validator) general() {
 	uniqueBy(v, "mirrors", c.Mirrors, func(m string) string { return strings.TrimRight(m, "/") }, "")
 	for name, value := range c.Env {
 		v.singleLine(childPath("env", name), value)
-		if value != "" && secret.IsName(name) {
+		if value != "" && secret.IsVariable(name) {
 			v.warn(childPath("env", name), "the name suggests a secret, and everyone on the node can read the environment",
 				"write a file with `from:` instead")
 		}

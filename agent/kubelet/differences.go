@@ -17,8 +17,10 @@ import (
 // IsSettingsFile reports whether a file gives the kubelet its configuration or its flags.
 func IsSettingsFile(name string) bool {
 	isConfig := name == configPath || path.Dir(name) == dropInDir && path.Ext(name) == ".conf"
-	return isConfig || name == "/var/lib/kubelet/rekindle-flags.env" || strings.HasPrefix(name, "/etc/systemd/system/kubelet.service")
+	return isConfig || name == "/var/lib/kubelet/rekindle-flags.env" || isUnit(name)
 }
+
+func isUnit(name string) bool { return strings.HasPrefix(name, "/etc/systemd/system/kubelet.service") }
 
 // Fields adds the values of a kubelet's file to those of the earlier files, by their dotted paths.
 func Fields(fields map[string]string, text []byte) {
@@ -88,27 +90,39 @@ func Differences(h *host.Host, files []plan.File, pid uint32) map[string]string 
 	return found
 }
 
-func flagDifferences(h *host.Host, files []plan.File, pid uint32, fields map[string]string) map[string]string {
-	var planned strings.Builder
-	for _, f := range files {
-		if IsSettingsFile(f.Path) {
-			text, _ := h.Read(f.Path)
-			planned.Write(text)
+// flagsIn returns the flags in a file. For a unit, that includes the files of variables that it names.
+func flagsIn(h *host.Host, name string) (flags []string) {
+	text, _ := h.Read(name)
+	for word := range strings.FieldsFuncSeq(string(text), func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'\\", r) }) {
+		if file, found := strings.CutPrefix(word, "EnvironmentFile="); found && isUnit(name) && !isUnit(strings.TrimPrefix(file, "-")) {
+			flags = append(flags, flagsIn(h, strings.TrimPrefix(file, "-"))...)
+		}
+		if at := strings.Index(word, "--"); at >= 0 {
+			flags = append(flags, word[at:])
 		}
 	}
-	words := strings.FieldsFunc(planned.String(), func(r rune) bool { return strings.ContainsRune(" \t\n\"'\\", r) })
+	return flags
+}
+
+func flagDifferences(h *host.Host, files []plan.File, pid uint32, fields map[string]string) map[string]string {
+	var flags []string
+	for _, f := range files {
+		if IsSettingsFile(f.Path) {
+			flags = append(flags, flagsIn(h, f.Path)...)
+		}
+	}
 
 	found := map[string]string{}
 	line, _ := h.Read(fmt.Sprintf("/proc/%d/cmdline", pid))
 	for argument := range strings.SplitSeq(string(line), "\x00") {
 		name, value, _ := strings.Cut(argument, "=")
 		isQuoted := strings.ContainsAny(value, " \t\"'\\$`")
-		if !strings.HasPrefix(name, "--") || value == "" || isQuoted || slices.Contains(words, argument) {
+		if !strings.HasPrefix(name, "--") || value == "" || isQuoted || slices.Contains(flags, argument) {
 			continue
 		}
 
 		field, isField := FieldOf(name, fields)
-		replacesFlag := slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, name+"=") && !strings.ContainsAny(word, "$%") })
+		replacesFlag := slices.ContainsFunc(flags, func(word string) bool { return strings.HasPrefix(word, name+"=") && !strings.ContainsAny(word, "$%") })
 		if replacesFlag || isField && fields[field] != value {
 			found[name] = "the kubelet runs with " + argument + ", which overrides the plan: see `systemctl cat kubelet`"
 		}

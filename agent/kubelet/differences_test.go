@@ -15,12 +15,14 @@ import (
 
 func TestDifferences(t *testing.T) {
 	planned := map[string]string{
-		configPath:                            "maxPods: 110\nevictionHard: {memory.available: 100Mi}\n",
-		dropInDir + "/50-operator.conf":       "maxPods: 60\n",
-		"/var/lib/kubelet/rekindle-flags.env": `KUBELET_ARGS="--v=2 --node-ip=10.0.0.1"`,
+		configPath:                                      "maxPods: 110\nevictionHard: {memory.available: 100Mi}\n",
+		dropInDir + "/50-operator.conf":                 "maxPods: 60\n",
+		"/var/lib/kubelet/rekindle-flags.env":           `KUBELET_ARGS="--v=2 --node-ip=10.0.0.1"`,
+		"/etc/systemd/system/kubelet.service.d/50.conf": "Environment=\"EXTRA=--max-pods=50\"\nEnvironmentFile=-/etc/more.env\n",
 	}
 	for name, c := range map[string]struct{ dropIn, text, flags, want string }{
 		"as planned":                  {flags: "--v=2 --node-ip=10.0.0.1"},
+		"planned variables":           {flags: "--max-pods=50 --max-pods=51"},
 		"a later drop-in":             {dropIn: "90.conf", text: "maxPods: 7\nevictionHard: null", want: "evictionHard.memory.available maxPods"},
 		"an earlier drop-in":          {dropIn: "10.conf", text: "maxPods: 7"},
 		"a drop-in with other fields": {dropIn: "90.conf", text: "podsPerCore: 7\nmaxPods: 60"},
@@ -30,6 +32,7 @@ func TestDifferences(t *testing.T) {
 		h := host.New(t.TempDir())
 		onDisk := maps.Clone(planned)
 		onDisk["/proc/9/cmdline"] = strings.ReplaceAll("kubelet "+c.flags, " ", "\x00")
+		onDisk["/etc/more.env"] = "MORE=--max-pods=51"
 		if c.dropIn != "" {
 			onDisk[dropInDir+"/"+c.dropIn] = c.text
 		}

@@ -20,7 +20,7 @@ func IsSysctlSource(name string) bool {
 // operator's overrides. Such a file is not repeated, so that a node can take it back by deleting it.
 func (m *maker) sysctlsLast() {
 	last := m.find(lastSysctls)
-	if last < 0 {
+	if last < 0 || slices.ContainsFunc(m.plan.Files, mayOverrideUnseen) {
 		return
 	}
 
@@ -47,4 +47,10 @@ func (m *maker) sysctlsLast() {
 	for _, key := range keys(settings) {
 		m.plan.Files[last].Content += settings[key] + "\n"
 	}
+}
+
+// mayOverrideUnseen reports whether a file of the operator's may override built-in settings that the plan cannot name. The operator's file
+// must win, so nothing is repeated after it.
+func mayOverrideUnseen(f File) bool {
+	return f.Path == "/etc/sysctl.conf" || IsSysctlSource(f.Path) && f.From != "" && path.Base(f.Path) >= "80"
 }

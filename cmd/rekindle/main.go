@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rekindle/agent/assets"
 	"rekindle/agent/aws"
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/pki"
@@ -79,9 +80,18 @@ func main() {
 		os.Exit(exitClosedPipe)
 	}
 	if err != nil && ran.Context() != nil && errors.Is(context.Cause(ran.Context()), aws.ErrGivenUp) {
-		err = context.Cause(ran.Context()) // the command's own error may only say "context canceled"
+		err = withCause(err, context.Cause(ran.Context()))
 	}
 	os.Exit(code(os.Stderr, cmp.Or(out.err, err)))
+}
+
+// withCause returns why a command was given up. The command's own error may only say "context canceled", and is kept if it tells of a
+// change that was made.
+func withCause(err, cause error) error {
+	if errors.Is(err, assets.ErrIsOut) {
+		return fmt.Errorf("%w; %w", err, cause)
+	}
+	return cause
 }
 
 // code prints err, unless it was already reported, and returns its exit code.

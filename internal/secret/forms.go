@@ -22,6 +22,7 @@ var finders = []func(text string) []span{
 	logins,
 	formOf(`(?:^|[\s"'=])([\w.%@-]+:[^\s"/]+)@[\w.-]+:\d{2,5}\b`, "@").find, // a login without a scheme
 	assignments,
+	blocks,
 }
 
 var (
@@ -116,6 +117,9 @@ func assignments(text string) (spans []span) {
 		value := span{at.to + match[group], at.to + match[group+1]}
 		isProse := slices.Contains(vagueNames, strings.ToLower(name)) && strings.HasSuffix(text[:value.from], ": ") &&
 			!isWholeLine(text, span{at.from, value.to})
+		if isUnquoted := group == len(match)-2; isUnquoted && text[at.to] != '=' && beginsLine(text, at.from) {
+			value.to += len(restOfLine(text[value.to:])) // in YAML and INI files, a value may have spaces
+		}
 		if !isProse && !isStandIn(strings.TrimRight(text[value.from:value.to], ",}")) {
 			spans = append(spans, value)
 		}
@@ -125,6 +129,44 @@ func assignments(text string) (spans []span) {
 
 // isWholeLine reports whether a span is all of its line but for YAML's indentation.
 func isWholeLine(text string, s span) bool {
-	before := strings.TrimRight(text[:s.from], " -")
-	return (before == "" || strings.HasSuffix(before, "\n")) && (s.to == len(text) || text[s.to] == '\n' || text[s.to] == '\r')
+	return beginsLine(text, s.from) && restOfLine(text[s.to:]) == ""
+}
+
+func beginsLine(text string, at int) bool {
+	before := strings.TrimRight(text[:at], " -\t")
+	return before == "" || strings.HasSuffix(before, "\n")
+}
+
+func restOfLine(text string) string {
+	if end := strings.IndexAny(text, "\r\n"); end >= 0 {
+		return text[:end]
+	}
+	return text
+}
+
+// blockName matches a key whose value is a block scalar of YAML.
+var blockName = formOf(`(?m)([\w-]+): +[|>][-+\d]*\r?$`, ": |", ": >")
+
+// blocks finds the lines of a block scalar, if its key is a secret's name.
+func blocks(text string) (spans []span) {
+	for _, at := range blockName.find(text) {
+		if !IsName(text[at.from:at.to]) || len(spans) > 0 && at.from < spans[len(spans)-1].to {
+			continue
+		}
+
+		start := strings.LastIndex(text[:at.from], "\n") + 1
+		depth, next := at.from-start, at.to
+		for line := range strings.Lines(text[at.to:]) {
+			from, value := next+len(line)-len(strings.TrimLeft(line, " ")), strings.TrimSpace(line)
+			isBelow := next > at.to && value != ""
+			if isBelow && from-next <= depth {
+				break
+			}
+			if isBelow {
+				spans = append(spans, span{from, from + len(restOfLine(text[from:]))})
+			}
+			next += len(line)
+		}
+	}
+	return spans
 }

@@ -8,7 +8,7 @@ import (
 
 var (
 	// endings make a word a secret's name, as in PGPASSWORD.
-	endings = []string{"password", "passwd", "passphrase", "secret", "secrets", "token", "credential", "credentials", "authorization",
+	endings = []string{"password", "passwd", "passphrase", "passwords", "secret", "secrets", "token", "credential", "credentials", "authorization",
 		"cookie", "apikey", "accesskey", "privatekey", "secretkey"}
 	// pairs are two words that do so together. "key" alone usually means an object's key.
 	pairs = []string{"private key", "api key", "access key", "session key", "gossip key", "license key", "app key", "key data"}
@@ -35,6 +35,11 @@ func IsName(name string) bool {
 		}
 	}
 	return false
+}
+
+// IsVariable is IsName for the variables of a node's environment, whose names follow no grammar, as SECRETKEYBASE shows.
+func IsVariable(name string) bool {
+	return IsName(name) || containsAny(strings.ToLower(name), []string{"password", "secret", "token", "credential"})
 }
 
 // isAddressName reports whether a name is that of an address, which may begin with a login.

@@ -27,6 +27,7 @@ func TestMaskKnowsSecretsByFormAndName(t *testing.T) {
 		"aws_secret_access_key = HUSH",
 		"SecretAccessKey: HUSH",
 		"client_secret: HUSH",
+		"[db]\npassword = two HUSH\nuser = a", "  password: two HUSH\r\n", "- password: |-\n    HUSH\n\n    HUSH\n  user: a",
 	} {
 		got := Mask(text)
 		if strings.Contains(got, "HUSH") || Mask(got) != got {
@@ -39,6 +40,7 @@ func TestMaskLeavesWhatIsNoSecret(t *testing.T) {
 	for _, text := range []string{
 		"--token-auth-file=/etc/tokens.csv", "secret: s3:secrets/db: not found", `"tokenFile": "/run/token"`,
 		"refresh credentials: access denied", "get token: EOF", "automountServiceAccountToken: false", "password: %%DB_PASSWORD%%",
+		"password: |\nuser: a", "script: |\n  true",
 		"https://host:8443/a@b", "https://[fd00::1]:443/a@b", "ssh://git@host/repo", "oidc:alice@example.com", "key=objects/ab",
 		"registry:5000/web:1@sha256:12ab", "docker://web:1@sha256:12ab", "encryptionKeys: arn:aws:kms:x", "allow kms:Decrypt and sts:GetSessionToken",
 	} {
@@ -74,4 +76,12 @@ func FuzzMask(f *testing.F) {
 			t.Errorf("%q has no secret, but became %q", text, Mask(text))
 		}
 	})
+}
+
+func TestVariablesNeedOnlyContainASecretsName(t *testing.T) {
+	for _, name := range []string{"API_TOKENS", "SECRETKEYBASE", "passwordhash", "DOCKER_CREDENTIALS_CONFIG", "SLACK_SECRET_URL", "DB_PASS"} {
+		if !IsVariable(name) {
+			t.Errorf("got false for %s, want true", name)
+		}
+	}
 }

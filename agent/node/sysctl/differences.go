@@ -20,14 +20,18 @@ const roleFile = "80-kubernetes.conf"
 // Differences says, by key, which settings of the planned files the kernel does not have. It reads the files from the disk, so it needs
 // only their paths.
 func Differences(machine *host.Host, files []plan.File) map[string]string {
-	wanted, from := settings{}, map[string]string{}
+	wanted, from, mayLack := settings{}, map[string]string{}, map[string]bool{}
 	for _, f := range files { // sorted, as systemd reads them
 		if !plan.IsSysctlSource(f.Path) {
 			continue
 		}
 		text, _ := machine.Read(f.Path) // the next resync restores a missing file
-		for key, value := range (settings{}).add(string(text)) {
-			wanted[fileOf(key)], from[fileOf(key)] = value, path.Base(f.Path)
+		for line := range strings.Lines(string(text)) {
+			for key, value := range (settings{}).add(line) {
+				file := fileOf(key)
+				wanted[file], from[file] = value, path.Base(f.Path)
+				mayLack[file] = strings.HasPrefix(strings.TrimSpace(line), "-") || from[file] == roleFile || isOfDevices(file)
+			}
 		}
 	}
 
@@ -35,11 +39,10 @@ func Differences(machine *host.Host, files []plan.File) map[string]string {
 	for _, file := range slices.Sorted(maps.Keys(wanted)) {
 		key := strings.ReplaceAll(strings.TrimPrefix(file, "/proc/sys/"), "/", ".")
 		now, err := machine.Read(file)
-		isRoles := from[file] == roleFile
 		switch {
-		case errors.Is(err, fs.ErrNotExist) && !isRoles && !machine.Simulated() && !isOfDevices(file):
+		case errors.Is(err, fs.ErrNotExist) && !mayLack[file] && !machine.Simulated():
 			found[key] = fmt.Sprintf("%s sets %s, which this kernel does not have: correct the name, or list its module in `modules`", from[file], key)
-		case err == nil && differs(wanted[file], string(now), isRoles && isLimit(key)):
+		case err == nil && differs(wanted[file], string(now), from[file] == roleFile && isLimit(key)):
 			found[key] = fmt.Sprintf("%s is %s, but %s sets %s: read `journalctl -u systemd-sysctl`, and look for a program that changes it",
 				key, oneLine(string(now)), from[file], wanted[file])
 		}

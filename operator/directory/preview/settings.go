@@ -21,7 +21,8 @@ func settings(was, next directory.Content) []Change {
 
 	private := slices.Concat(privateFiles(old), privateFiles(now))
 	for i, c := range changes {
-		if slices.Contains(private, c.Name) {
+		_, variable, _ := strings.Cut("."+c.Name, ".env.")
+		if secret.IsVariable(variable) || slices.Contains(private, c.Name) {
 			changes[i] = c.hidden()
 		}
 		if atRegistration.MatchString(c.Name) && was.HasSettings() {

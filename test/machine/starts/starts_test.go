@@ -99,7 +99,7 @@ func TestKubelet(t *testing.T) {
 		args := []string{"--config=" + dir + "/var/lib/kubelet/config.yaml", "--config-dir=" + dir + "/etc/kubernetes/kubelet.conf.d",
 			"--root-dir=" + dir, "--cert-dir=" + dir, "--fail-cgroupv1=false"}
 		return program(t, "kubelet", append(args, flagsOf(p, "/var/lib/kubelet/rekindle-flags.env", kubeletFlags)...))
-	}, "unable to load client CA file") // its next step after the validation
+	}, "ca.crt: no such file") // its next step after the validation
 }
 
 func TestAPIServer(t *testing.T) {
