@@ -174,7 +174,10 @@ func (s *source) at(line, column int, p Problem) Problem {
 			p.Message, p.Remedy = strings.ReplaceAll(p.Message, value, secret.Hidden), strings.ReplaceAll(p.Remedy, value, secret.Hidden)
 		}
 	}
-	if !s.hasSecret && len(secrets) == 0 && !mayHaveSecret(text) {
+	switch {
+	case len(secrets) == 0 && mayHaveSecret(text):
+		p.Message = quotedText.compiled().ReplaceAllString(p.Message, "got text")
+	case len(secrets) == 0 && !s.hasSecret:
 		p.source = truncate(text, 160)
 	}
 	return p
@@ -183,12 +186,14 @@ func (s *source) at(line, column int, p Problem) Problem {
 // shortestMasked is the length from which a secret is masked in a message. Shorter ones would match the message's own words.
 const shortestMasked = 4
 
+var quotedText = lazyRegexp(`got the text ".*"`)
+
 var login = lazyRegexp(`(?i)://[^/\s:]*:.+@|(url|proxy)["']?: *\S+:.+@`) // in a URL, also one that is mistyped
 
-// mayHaveSecret reports whether a line has a secret's name or a login. The line has a mistake, so its value may have any form.
+// mayHaveSecret reports whether a line has a secret's name, a login or a private file's content. The line has a mistake, so its value may have any form.
 func mayHaveSecret(line string) bool {
-	return slices.ContainsFunc(strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(":={[, ", r) }), secret.IsName) ||
-		login.MatchString(line)
+	return slices.ContainsFunc(strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(":={[, ", r) }), secret.IsVariable) ||
+		login.MatchString(line) || strings.Contains(line, "content:") && strings.Contains(line, `0"`)
 }
 
 // truncate shortens text that goes into a message.

@@ -114,6 +114,9 @@ var fieldPath = regexp.MustCompile(`"([^"]+)"`)
 
 // fieldError adds the line of the field that a strict decoder rejected.
 func fieldError(text, kind string, err error) error {
+	if message := err.Error(); strings.Contains(message, "cannot unmarshal number") && strings.HasSuffix(message, "of type string") {
+		err = fmt.Errorf("%w: quote the number", err)
+	}
 	if m := fieldPath.FindStringSubmatch(err.Error()); m != nil {
 		if line := lineOfField(text, m[1]); line > 0 {
 			return fmt.Errorf("line %d: %s: %w", line, kind, err)

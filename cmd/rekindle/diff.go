@@ -150,12 +150,12 @@ func (f *diffFlags) withDirectory(ctx context.Context, d *directory.Directory, r
 	}
 	defer func() { err = errors.Join(err, other.Close()) }()
 	if other.Unrendered {
-		return exit{exitUsage, fmt.Errorf("the base: %w", other.Problems.Err())}
+		return fmt.Errorf("the base: %w", other.Problems.Err())
 	}
 
 	was, err := hashed(ctx, other, directory.Content{})
 	if err != nil {
-		return err
+		return exit{exitFailed, err}
 	}
 	next, err := hashed(ctx, d, was)
 	if err != nil {
@@ -179,6 +179,10 @@ func (r *review) compare(ctx context.Context, was, next directory.Content, objec
 	if unread != nil {
 		return fmt.Errorf("cannot compare with %s: %w\nif its templates need user-data, give --config; otherwise review the change by hand, "+
 			"since `rekindle publish` repairs a store", r.Base, unread)
+	}
+	if next.HasSettings() && !was.HasSettings() {
+		r.Final = append(r.Final, "the base has no cluster.yaml, so this is a first publication, which fixes the cluster's networks; "+
+			"if the cluster exists, the base is the wrong one")
 	}
 	return nil
 }

@@ -138,6 +138,7 @@ func askPassword(prompt string) (password string, err error) {
 	}{keyboard, os.Stderr}, "").ReadPassword(prompt)
 	switch {
 	case errors.Is(err, io.EOF):
+		fmt.Fprint(os.Stderr, "\r\n")
 		return "", errors.New("none was typed")
 	case errors.Is(err, term.ErrPasteIndicator):
 		return password, nil

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -162,6 +163,9 @@ func (f *planFlags) ofDirectory(ctx context.Context, stdin io.Reader, stderr io.
 
 	if err := d.Config("", "").Problems.Err(); err != nil && f.pool != "" {
 		return nil, planError(err)
+	}
+	if at := slices.IndexFunc(d.Groups, func(g directory.Group) bool { return g.Pool == f.pool }); at >= 0 && f.role == "" && f.pool != "" {
+		f.role = d.Groups[at].Role
 	}
 	if pools := d.Config("", "").Sections.Pools; !d.HasNodes(directory.Kind{Role: f.role, Pool: f.pool}) {
 		if len(d.Groups) > 0 {

@@ -70,6 +70,9 @@ func (f *rolloutFlags) read(ctx context.Context) (admin.State, error) {
 	if errors.Is(err, store.ErrDenied) {
 		err = fmt.Errorf("%w; allow s3:GetObject and s3:ListBucket on the store", err)
 	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("the store gave no answer within %s: check its name, its region and the network: %w", rolloutReadTimeout, err)
+	}
 	return state, err
 }
 

@@ -19,10 +19,16 @@ var finders = []func(text string) []span{
 	formOf(`(?:^|[\s"'=])([a-z0-9]{6}\.[a-z0-9]{16})(?:$|[\s"',])`, "oken", "OKEN").find,       // a bootstrap token
 	formOf(`(?i)\b(?:bearer|basic) ([\w.~+/=-]{16,})`, "earer ", "asic ").find,                 // an Authorization header
 	formOf(`(?i)X-Amz-(?:Signature|Security-Token|Credential)=([^&\s"']+)`, "mz-", "MZ-").find, // a presigned URL
+	formOf(`(?i)\bauthorization\\?"?: *\\?"?(?:bearer|basic|token) ([^\s"'\\]+)`, "uthorization").find,
+	formOf(`\b_?auth\\?"? *[=:] *\\?"([^"\\\n]+)`, "auth").find, // a registry's login
+	formOf(`\blogin\s+\S+\s+password\s+(\S+)`, "password").find, // .netrc
 	logins,
 	formOf(`(?:^|[\s"'=])([\w.%@-]+:[^\s"/]+)@[\w.-]+:\d{2,5}\b`, "@").find, // a login without a scheme
 	assignments,
 	blocks,
+	named(`--([\w-]+)(?: +|", ?"|\n *- )"?([^\s"'\\<\[$-][^\s"\\]*)`, "--"), // a flag and its value as two words
+	named(`<([\w-]+)>([^<\n]+)</`, "</"),
+	named(`name: "?([\w-]+)"?\r?\n\s*value: "?([^"\r\n]+)`, "value: "),
 }
 
 var (
@@ -81,6 +87,22 @@ func (f form) MatchString(text string) bool { return len(f.find(text)) > 0 }
 
 func containsAny(text string, parts []string) bool {
 	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
+}
+
+// named returns a finder for a pattern whose groups are a name and its value.
+func named(pattern, hint string) func(text string) []span {
+	f := formOf(pattern)
+	return func(text string) (spans []span) {
+		if !strings.Contains(text, hint) || !containsAny(strings.ToLower(text), nameHints) {
+			return nil
+		}
+		for _, at := range f.compiled().FindAllStringSubmatchIndex(text, -1) {
+			if IsName(text[at[2]:at[3]]) && !isStandIn(text[at[4]:at[5]]) {
+				spans = append(spans, span{at[4], at[5]})
+			}
+		}
+		return spans
+	}
 }
 
 // logins finds the user and the password in URLs. The user may be a token.

@@ -27,6 +27,8 @@ func TestMaskKnowsSecretsByFormAndName(t *testing.T) {
 		"aws_secret_access_key = HUSH",
 		"SecretAccessKey: HUSH",
 		"client_secret: HUSH",
+		`["--password","HUSH","--v"]`, "ExecStart=/bin/a --verbose --token HUSH", "- --api-key\n- HUSH", "<password>HUSH</password>",
+		"- name: DB_PASSWORD\n  value: HUSH", "Authorization: Bearer HUSH", "machine a login b password HUSH", `auth = "HUSH"`,
 		"[db]\npassword = two HUSH\nuser = a", "  password: two HUSH\r\n", "- password: |-\n    HUSH\n\n    HUSH\n  user: a",
 	} {
 		got := Mask(text)
@@ -40,7 +42,7 @@ func TestMaskLeavesWhatIsNoSecret(t *testing.T) {
 	for _, text := range []string{
 		"--token-auth-file=/etc/tokens.csv", "secret: s3:secrets/db: not found", `"tokenFile": "/run/token"`,
 		"refresh credentials: access denied", "get token: EOF", "automountServiceAccountToken: false", "password: %%DB_PASSWORD%%",
-		"password: |\nuser: a", "script: |\n  true",
+		"password: |\nuser: a", "script: |\n  true", "--token-file /run/a", "--password --v", "--token $TOKEN",
 		"https://host:8443/a@b", "https://[fd00::1]:443/a@b", "ssh://git@host/repo", "oidc:alice@example.com", "key=objects/ab",
 		"registry:5000/web:1@sha256:12ab", "docker://web:1@sha256:12ab", "encryptionKeys: arn:aws:kms:x", "allow kms:Decrypt and sts:GetSessionToken",
 	} {

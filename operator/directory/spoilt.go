@@ -98,7 +98,8 @@ func hasConflict(text []byte) bool {
 // isForShell reports whether a file is a script, or variables that a script may read.
 func isForShell(f peeked) bool {
 	name := strings.TrimSuffix(f.name, ".tmpl")
-	hasShellName := slices.Contains([]string{".sh", ".env"}, path.Ext(name)) || path.Base(name) == "env"
+	hasShellName := slices.Contains([]string{".sh", ".env"}, path.Ext(name)) || path.Base(name) == "env" ||
+		strings.HasSuffix(path.Dir(name), "/etc/default") || strings.HasSuffix(path.Dir(name), "/etc/sysconfig")
 	isScript := bytes.HasPrefix(bytes.TrimPrefix(f.head, byteOrderMark), []byte("#!"))
 	return !isBelow(f.name, addons.StoreDir) && isScript || isBelow(f.name, RolesDir) && hasShellName
 }

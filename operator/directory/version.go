@@ -45,3 +45,10 @@ func (c Content) API() served.API {
 	switches := c.Config("", "").Readable.Kubernetes.APIServer.ExtraArgs["runtime-config"]
 	return served.By(c.Version(), *cmp.Or(switches, new("")))
 }
+
+// IsLaterMinor reports whether both are versions, and next has the higher minor.
+func IsLaterMinor(next, was string) bool {
+	later, errLater := version.ParseGeneric(next)
+	earlier, errEarlier := version.ParseGeneric(was)
+	return errLater == nil && errEarlier == nil && later.Minor() > earlier.Minor()
+}

@@ -56,6 +56,7 @@ func Directory(d *directory.Directory, o Options) Report {
 	if c.configuration() {
 		c.version()
 		c.nodes(o.Role)
+		c.groups()
 		c.unusedFiles()
 	}
 	c.addons()

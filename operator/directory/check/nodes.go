@@ -72,7 +72,7 @@ func (n nodeCheck) run() {
 	}
 
 	p, err := n.Plan(n.kind)
-	if reason, _ := reasons.Of(err); reason == reasons.AssetMissing {
+	if reason, _ := reasons.Of(err); reason == reasons.AssetMissing || err != nil && n.IsCheckout() {
 		p, err = n.PlanWithoutPrograms(n.kind) // to find the other mistakes too
 		if err == nil && !n.noPrograms {
 			n.missingPrograms(p)

@@ -29,6 +29,8 @@ var kubeletFlags = map[string]string{
 	"registryBurst": "registry-burst", "registryPullQPS": "registry-qps", "reservedSystemCPUs": "reserved-cpus",
 	"serializeImagePulls": "serialize-image-pulls", "systemCgroups": "system-cgroups", "systemReservedCgroup": "system-reserved-cgroup",
 	"topologyManagerPolicy": "topology-manager-policy", "topologyManagerScope": "topology-manager-scope",
+	"allowedUnsafeSysctls": "allowed-unsafe-sysctls", "reservedMemory": "reserved-memory", "tlsCipherSuites": "tls-cipher-suites",
+	"tlsMinVersion": "tls-min-version", "cloudProvider": "cloud-provider",
 }
 
 const unbounded = math.MaxInt32
@@ -55,6 +57,7 @@ var kubeletChoices = map[string]string{
 	"imagePullCredentialsVerificationPolicy": "NeverVerify NeverVerifyPreloadedImages NeverVerifyAllowlistedImages AlwaysVerify",
 	"memoryManagerPolicy":                    "None Static", "memorySwap.swapBehavior": "NoSwap LimitedSwap",
 	"topologyManagerPolicy": "none best-effort restricted single-numa-node", "topologyManagerScope": "container pod",
+	"tlsMinVersion": "VersionTLS10 VersionTLS11 VersionTLS12 VersionTLS13", "cloudProvider": "external",
 }
 
 // kubeletGated are fields that need a feature gate, unless they have their usual value.
@@ -80,6 +83,10 @@ type mergedKubelet struct {
 func (k mergedKubelet) text(field string) string {
 	_, value := k.kubeletSetting(k.fields, field, kubeletFlags[field])
 	return value
+}
+
+func (k mergedKubelet) list(field string) []string {
+	return strings.FieldsFunc(k.text(field), func(r rune) bool { return r == ' ' || r == ',' })
 }
 
 func (k mergedKubelet) number(field string, usual int) int {
@@ -109,6 +116,8 @@ func (l *linter) kubeletStarts(fields map[string]string) {
 	k.relations()
 	k.enforcements()
 	k.evictions()
+	k.names()
+	k.managers()
 }
 
 func (k mergedKubelet) singleFields() {
@@ -159,7 +168,7 @@ func (k mergedKubelet) relations() {
 
 func (k mergedKubelet) enforcements() {
 	const field = "enforceNodeAllocatable"
-	all := strings.FieldsFunc(k.text(field), func(r rune) bool { return r == ' ' || r == ',' })
+	all := k.list(field)
 	for _, one := range all {
 		switch owner := strings.TrimSuffix(one, "-compressible"); owner {
 		case "pods":

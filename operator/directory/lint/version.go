@@ -48,6 +48,11 @@ func (l *linter) version(c component) {
 	if c.name != "kube-apiserver" {
 		return
 	}
+	for item := range strings.SplitSeq(c.flag("runtime-config"), ",") {
+		if _, value, _ := strings.Cut(item, "="); strings.TrimSpace(value) != "" && misfit("bool", strings.TrimSpace(value)) != "" {
+			l.fail(c.setting+".extraArgs.runtime-config", "kube-apiserver would not start with "+item, "write true or false")
+		}
+	}
 	for _, name := range served.By(l.config.Kubernetes.Version, c.flag("runtime-config")).UnknownSwitches() {
 		l.versionProblem(c, c.setting+".extraArgs.runtime-config", fmt.Sprintf("Kubernetes 1.%d has no API %s", l.minor(), name), "remove it")
 	}

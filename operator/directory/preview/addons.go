@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -160,13 +161,24 @@ func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) 
 func learnSecrets(o objects.Object) {
 	switch o.GetKind() {
 	case "Secret":
+		values, _, _ := unstructured.NestedStringMap(o.Object, "stringData")
+		for key, value := range values {
+			learnValue(key, value)
+		}
 		data, _, _ := unstructured.NestedStringMap(o.Object, "data")
 		for key, encoded := range data {
 			plain, _ := base64.StdEncoding.DecodeString(encoded) // the API server reports the error
-			secret.Learn(key, string(plain))
+			learnValue(key, string(plain))
 		}
-		secret.Learn("", o.Object["stringData"])
 	case "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod":
 		secret.Learn("", o.Object["spec"])
+	}
+}
+
+// learnValue notes a value of a Secret. Under any key it is a password if it has a digit or a capital: masking "postgres" would hide too much.
+func learnValue(key, value string) {
+	secret.Learn(key, value)
+	if !strings.Contains(value, "\n") && strings.ContainsFunc(value, func(r rune) bool { return unicode.IsDigit(r) || unicode.IsUpper(r) }) {
+		secret.Learn("password", value)
 	}
 }

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"rekindle/agent/config"
 	"rekindle/agent/versions"
 	"rekindle/operator/directory"
@@ -22,14 +20,14 @@ func finalSettings(was, next directory.Content) (all []string) {
 	}
 	old, now := was.Config("master", "").Readable, next.Config("master", "").Readable
 
-	if isLaterMinor(now.Kubernetes.Version, old.Kubernetes.Version) {
+	if directory.IsLaterMinor(now.Kubernetes.Version, old.Kubernetes.Version) {
 		all = append(all, "Kubernetes "+now.Kubernetes.Version+" is a new minor version: once all masters run it, going back rolls the data back too")
 	}
-	if oldest := now.Kubernetes.APIServer.ExtraArgs[minCompatibility]; oldest != nil && !isLaterMinor(now.Kubernetes.Version, *oldest) &&
+	if oldest := now.Kubernetes.APIServer.ExtraArgs[minCompatibility]; oldest != nil && !directory.IsLaterMinor(now.Kubernetes.Version, *oldest) &&
 		!reflect.DeepEqual(oldest, old.Kubernetes.APIServer.ExtraArgs[minCompatibility]) {
 		all = append(all, minCompatibility+" "+*oldest+" lets API servers store what the minor version before it cannot read")
 	}
-	if isLaterMinor(now.Etcd.Version, old.Etcd.Version) {
+	if directory.IsLaterMinor(now.Etcd.Version, old.Etcd.Version) {
 		all = append(all, "etcd "+now.Etcd.Version+" is a new minor version: once all members run it, they cannot go back")
 	}
 	for _, key := range now.Kubernetes.EncryptionKeys {
@@ -60,10 +58,4 @@ func Impossible(was, next directory.Content) (all []string) {
 		all = append(all, why.Error())
 	}
 	return append(all, Store{Newest: was, Running: running, assumed: true}.againstPods(next)...)
-}
-
-func isLaterMinor(next, was string) bool {
-	later, errLater := version.ParseGeneric(next)
-	earlier, errEarlier := version.ParseGeneric(was)
-	return errLater == nil && errEarlier == nil && later.Minor() > earlier.Minor()
 }

@@ -43,13 +43,14 @@ var kubeletFields = map[string]string{
 	"shutdownGracePeriod": "0s 500ms 2s 20s 2m", "shutdownGracePeriodCriticalPods": "0s 10s 100s", "systemCgroups": "/system.slice",
 	"shutdownGracePeriodByPodPriority": "[{priority:_0,shutdownGracePeriodSeconds:_60}]",
 	"topologyManagerPolicy":            "restricted strict", "topologyManagerScope": "pod node",
+	"tlsMinVersion": "VersionTLS13 '1.2'",
 }
 
 var (
 	kubeletFlags   = strings.Fields("image-gc-high-threshold:_60 image-gc-high-threshold:_95 max-pods:_20 serialize-image-pulls:_true node-labels:_a=b")
 	apiServerFlags = strings.Fields(`runtime-config:_resource.k8s.io/v1alpha2=true runtime-config:_resource.k8s.io/v1beta2=true
 		runtime-config:_batch/v1beta1=false runtime-config:_api/all=true runtime-config:_example.com/v1=true runtime-config:_extensions/v1beta1=false
-		emulated-version:_'1.99' min-compatibility-version:_'1.20' min-compatibility-version:_'1.99'`)
+		runtime-config:_batch/v1=yes emulated-version:_'1.99' min-compatibility-version:_'1.20' min-compatibility-version:_'1.99'`)
 )
 
 // drawer writes a part of cluster.yaml. An underscore stands for a space.
