@@ -29,8 +29,8 @@ func kindsDefinedIn(name string, text []byte) (all []string) {
 		return nil
 	}
 
-	for o := range objects.All(name, text) {
-		if o.Unstructured == nil || o.GetKind() != definition {
+	for o, err := range objects.All(name, text) {
+		if err != nil || o.GetKind() != definition {
 			continue
 		}
 		group, _, _ := unstructured.NestedString(o.Object, "spec", "group")
