@@ -61,9 +61,9 @@ func TestServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := s.SetPolicy(t.Context(), "store",
-		Statement{[]string{masterRole, minionRole}, []string{"s3:GetObject"}, []string{"objects/*"}},
-		Statement{[]string{masterRole}, []string{"s3:GetObject", "s3:PutObject"}, []string{"*"}},
-		Statement{[]string{masterRole, minionRole}, []string{"s3:ListBucket"}, []string{""}},
+		Statement{Principals: []string{masterRole, minionRole}, Actions: []string{"s3:GetObject"}, Resources: []string{"objects/*"}},
+		Statement{Principals: []string{masterRole}, Actions: []string{"s3:GetObject", "s3:PutObject"}, Resources: []string{"*"}},
+		Statement{Principals: []string{masterRole, minionRole}, Actions: []string{"s3:ListBucket"}, Resources: []string{""}},
 	)
 	if err != nil {
 		t.Fatal(err)
