@@ -17,12 +17,14 @@ for version in "$@"; do
       for (i = 2; i <= NF; i++) needs[$1] = needs[$1] (i > 2 ? "," : "") (($i in value) ? value[$i] : $i)
     }
 
+    FILENAME !~ /yaml$/ || /^ *- / { # the item before is complete
+      applies = ("version:" in spec) && of(spec["version:"]) <= minor && of(spec["minCompatibilityVersion:"]) < minor
+      if (applies) note(name, spec["preRelease:"], spec["default:"], spec["lockToDefault:"] == "true")
+      delete spec
+    }
     FILENAME ~ /yaml$/ {
       gsub(/"/, ""); sub(/^ *-/, "")
       if ($1 == "name:") name = $2; else spec[$1] = $2
-      if ($1 != "version:") next
-      if (of($2) <= minor && of(spec["minCompatibilityVersion:"]) < minor) note(name, spec["preRelease:"], spec["default:"], spec["lockToDefault:"] == "true")
-      delete spec
     }
 
     FILENAME ~ /known_features/ && /^\t[A-Za-z]+: +\{/ { name = $1; sub(/:/, "", name) }

@@ -21,9 +21,12 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"rekindle/agent/config"
 	"rekindle/agent/plan"
 	"rekindle/operator/directory/offline"
+	"rekindle/operator/directory/served"
 	"rekindle/test/machine/kubernetes/release"
 )
 
@@ -115,6 +118,24 @@ func TestAPIServer(t *testing.T) {
 		wanted := append([]string{"feature-gates:"}, apiServerFlags...)
 		return program(t, "kube-apiserver", append(args, flagsOf(p, "/etc/kubernetes/manifests/kube-apiserver.yaml", wanted)...))
 	}, "127.0.0.1:2379") // it looks for etcd
+}
+
+func TestTheTableHasTheGatesOfTheProgram(t *testing.T) {
+	help, err := program(t, "kube-apiserver", []string{"--help"}).CombinedOutput()
+	listed := regexp.MustCompile(`kube:(\w+)=true\|false \(\w+ - default=(\w+)\)`).FindAllStringSubmatch(string(help), -1)
+	if err != nil || len(listed) == 0 {
+		t.Fatalf("got %d gates and %v", len(listed), err)
+	}
+
+	minor := int(version.MustParseGeneric(release.Default.Kubernetes).Minor())
+	for _, gate := range listed {
+		name, isOn := gate[1], gate[2] == "true"
+		usual, _ := served.GatesOf(minor, nil)
+		set, _ := served.GatesOf(minor, map[string]bool{name: isOn})
+		if name != "AllAlpha" && name != "AllBeta" && (usual.Off(name) == isOn || len(set.Refused()) > 0) {
+			t.Errorf("%s: got off %t and the refusals %v, want the default %t", name, usual.Off(name), set.Refused(), isOn)
+		}
+	}
 }
 
 // compare runs a program for each draw. It has accepted its settings if it prints passed.
