@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"rekindle/internal/heap"
 	"rekindle/internal/human"
 	"rekindle/operator/directory"
 	"rekindle/operator/directory/check"
@@ -28,6 +29,7 @@ func (f *userDataFlags) addGroups(set *pflag.FlagSet) {
 
 // readDirectory reads a cluster's directory, with the files that override its cluster.yaml. The caller closes it.
 func (f *userDataFlags) readDirectory(ctx context.Context, stdin io.Reader, dir string, signingKeys ...string) (*directory.Directory, error) {
+	heap.CollectLessOften()
 	layers, problems, err := readLayers(stdin, f.configs)
 	if err = cmp.Or(err, problems.Err()); err != nil {
 		return nil, exit{exitUsage, err}

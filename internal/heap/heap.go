@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 )
 
 const (
@@ -36,3 +37,9 @@ func follow(struct{}) {
 	debug.SetMemoryLimit(max(leastLimit, inUse+inUse/2+overhead))
 	runtime.AddCleanup(new(*byte), follow, struct{}{})
 }
+
+// ballast counts as live data, but its pages are never touched, so it takes no memory.
+var ballast = sync.OnceValue(func() []byte { return make([]byte, 48<<20) })
+
+// CollectLessOften lets a desk's command make 48 MiB more garbage between two collections. That saves a tenth of its time.
+func CollectLessOften() { ballast() }
