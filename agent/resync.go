@@ -18,6 +18,7 @@ const firstRetry = 15 * time.Second
 
 // resyncLoop resyncs on a timer and on demand, until ctx ends. A failure degrades the node but never stops the agent.
 func (a *Agent) resyncLoop(ctx context.Context) {
+	clockWasSet := sleep.ClockSteps(ctx, time.Now)
 	for failures := 0; ; {
 		pause := a.machine.Current().Config.Timeouts.Resync
 		if failures > 0 {
@@ -28,6 +29,7 @@ func (a *Agent) resyncLoop(ctx context.Context) {
 			return
 		case <-a.again:
 		case <-a.Wake:
+		case <-clockWasSet: // certificates may have expired, or not be valid yet
 		case <-time.After(pause - pause/10 + rand.N(pause/5)): // 10% jitter, so nodes do not resync in lockstep
 		}
 		if a.signals.restartAsked.Load() {
