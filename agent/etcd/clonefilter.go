@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"rekindle/agent/etcd/restore"
+	"rekindle/internal/stored"
 )
 
 // originalsOnly selects the objects that a clone goes without, because they stand for the original's load balancers, volumes and
@@ -29,7 +30,10 @@ var originalsOnly = []restore.Filter{
 }
 
 // isKarpenter knows the controller by a variable that its chart sets. It terminates its cluster's instances that have no NodeClaim.
-func isKarpenter(value []byte) bool { return bytes.Contains(value, []byte("KARPENTER_SERVICE")) }
+// Encrypted workloads stay, or the clone would have none.
+func isKarpenter(value []byte) bool {
+	return !bytes.HasPrefix(value, []byte("k8s:enc:")) && mentions("KARPENTER_SERVICE")(value)
+}
 
 // loadBalancerFinalizers stay on a Service of any type until cloud-provider-aws or the AWS Load Balancer Controller has deleted its balancer.
 var loadBalancerFinalizers = []string{"service.kubernetes.io/load-balancer-cleanup", "service.k8s.aws/resources"}
@@ -49,16 +53,20 @@ func awaitsVolume(value []byte) bool {
 	return decodeObject(value, &claim) != nil || claim.Spec.VolumeName == ""
 }
 
-// mentions selects the objects with one of a controller's finalizers or annotations, in any encoding, and encrypted ones.
+// mentions selects the objects with one of a controller's finalizers or annotations, in any encoding, and those that cannot be read.
 func mentions(names ...string) func([]byte) bool {
 	return func(value []byte) bool {
-		has := func(name string) bool { return bytes.Contains(value, []byte(name)) }
-		return bytes.HasPrefix(value, []byte("k8s:enc:")) || slices.ContainsFunc(names, has)
+		object, err := stored.Object(value)
+		return err != nil || slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(object, []byte(name)) })
 	}
 }
 
 // decodeObject reads an object as the API server stores it: in protobuf, or in JSON.
 func decodeObject(value []byte, into interface{ Unmarshal([]byte) error }) error {
+	value, err := stored.Object(value)
+	if err != nil {
+		return err
+	}
 	wrapped, isProtobuf := bytes.CutPrefix(value, []byte("k8s\x00"))
 	if !isProtobuf {
 		return json.Unmarshal(value, into)

@@ -33,8 +33,9 @@ func TestOnlyACloneGoesWithoutTheOriginalsResources(t *testing.T) {
 		"persistentvolumes/pvc-1":          {goes: true},
 		"persistentvolumeclaims/a/bound":   {value: stored(&corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pvc-1"}})},
 		"persistentvolumeclaims/a/pending": {value: stored(&corev1.PersistentVolumeClaim{}), goes: true},
-		"deployments/a/web":                {value: "PORT"},
-		"deployments/a/karpenter":          {value: "KARPENTER_SERVICE", goes: true},
+		"deployments/a/web":                {value: "k8s\x00PORT"},
+		"deployments/a/karpenter":          {value: "k8s\x00KARPENTER_SERVICE", goes: true},
+		"deployments/a/of-unknown-form":    {value: "\x00k8s\x07", goes: true},
 	} {
 		for prefix, root := range map[string]string{"": "/registry/", "/prod": "/prod/", "/": "/"} {
 			if got := leavesOut(Origin{Generation: 4, Clone: true, Prefix: prefix}, root+key, c.value); got != c.goes {

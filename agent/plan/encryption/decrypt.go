@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"golang.org/x/crypto/nacl/secretbox"
+
+	"rekindle/internal/stored"
 )
 
 // IsEncrypted reports whether an API server has encrypted a value in etcd.
@@ -58,7 +60,7 @@ func unsealCBC(secret, sealed []byte) []byte {
 	cipher.NewCBCDecrypter(block, sealed[:aes.BlockSize]).CryptBlocks(plain, sealed[aes.BlockSize:])
 
 	padding := min(int(plain[len(plain)-1]), aes.BlockSize)
-	for _, begin := range []string{"k8s\x00", `{"kind"`, `{"apiVersion"`} {
+	for _, begin := range []string{"k8s\x00", stored.Frame, `{"kind"`, `{"apiVersion"`} {
 		if bytes.HasPrefix(plain, []byte(begin)) {
 			return plain[:len(plain)-padding]
 		}

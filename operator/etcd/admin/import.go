@@ -11,6 +11,7 @@ import (
 	"rekindle/agent/etcd/backup"
 	"rekindle/agent/etcd/datadir"
 	"rekindle/agent/plan/encryption"
+	"rekindle/internal/stored"
 )
 
 // Snapshot is a checked snapshot that may be imported. It must be closed.
@@ -31,6 +32,10 @@ const plainSecret = "k8s\x00\n\x0c\n\x02v1\x12\x06Secret"
 
 // visit takes each revision of each key, oldest first. A deletion has no value.
 func (s *Snapshot) visit(key, value []byte) {
+	if object, err := stored.Object(value); err == nil {
+		value = object
+	}
+
 	switch {
 	case bytes.HasSuffix(key, []byte("/namespaces/kube-system")):
 		s.isKubernetes = true

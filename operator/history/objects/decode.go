@@ -27,6 +27,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+
+	"rekindle/internal/stored"
 )
 
 // scheme has the stable APIs, which API servers store as protobuf. It is built on first use, so that no boot pays for it.
@@ -45,6 +47,11 @@ var scheme = sync.OnceValue(func() *runtime.Scheme {
 
 // Decode returns the object in a value that is not encrypted. Its errors do not quote the value.
 func Decode(value []byte) (*unstructured.Unstructured, error) {
+	value, err := stored.Object(value)
+	if err != nil {
+		return nil, err
+	}
+
 	o := new(unstructured.Unstructured)
 	if !bytes.HasPrefix(value, []byte("k8s\x00")) {
 		if o.UnmarshalJSON(value) != nil {
