@@ -107,7 +107,10 @@ func (w *world) running() string {
 	w.t.Helper()
 	buffer := make([]byte, 8<<20)
 	all := strings.Split(string(buffer[:runtime.Stack(buffer, true)]), "\n\n")
-	return oursOf(slices.DeleteFunc(all, func(g string) bool { return strings.Contains(g, "testing.") }))
+	return oursOf(slices.DeleteFunc(all, func(g string) bool {
+		hasReturned := strings.Contains(g, "(*world).run") && !strings.Contains(g, "(*Maintainer).Run") // it only has to end
+		return hasReturned || strings.Contains(g, "testing.")
+	}))
 }
 
 func TestIsCurrent(t *testing.T) {
