@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rekindle/agent/health/repair"
+	"rekindle/agent/host"
 	"rekindle/agent/node"
 	"rekindle/agent/status"
 )
@@ -35,7 +36,11 @@ node-problem-detector's custom plugins do. It needs root.`,
   rekindle health --format json | jq -r '.[] | select(.state == "failed") | .name'`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, names []string) error {
-			checks, err := repair.LoadChecks(node.New(shared.root, version, nil, shared.logger(c.ErrOrStderr()), true))
+			logger := shared.logger(c.ErrOrStderr())
+			units := host.NewSystemd(logger) // it connects only when a check of a real machine asks it
+			defer units.Close()
+
+			checks, err := repair.LoadChecks(node.New(shared.root, version, units, logger, true))
 			if errors.Is(err, fs.ErrNotExist) {
 				err = fmt.Errorf("the agent has not applied a plan since this node booted: see rekindle status (%w)", err)
 			}
