@@ -59,7 +59,7 @@ IN_THE_LAB  := test-survival+test-boots+test-clusters
 NO_MACHINES := lint test-thorough test-long test-network test-bench $(IN_THE_LAB)
 # SHARD balances by the minutes after a colon. They were measured on two cores, or are estimates (~), and the first are those of the whole gate.
 # test-long includes test-simulations. The scenarios bring their own minutes, and the targets that run beside them.
-RELEASE     := $(filter-out test-simulations,$(GATE)):~30 test-fresh:4 test-scripts-realistic:~12 test-golden:~2 test-long:15 test-versions:~5 test-bench:~3 test-benchmarks:~8 \
+RELEASE     := $(filter-out test-simulations,$(GATE)):27 test-fresh:4 test-scripts-realistic:~12 test-golden:~2 test-long:15 test-versions:~5 test-bench:~3 test-benchmarks:~8 \
                $(IN_THE_LAB):33 test-addons:~2 test-starts:2 test-containerd:1 test-machine+test-image:4 test-packages+docs+ami-check+test-oci:~4 test-files:42 \
                test-power-cut:10 test-guest:7 test-minion:10 test-minion-arm64:26 conformance:13 test-closing:~6 test-storms:~12 storm:~36 \
                test-fips:~5 test-terraform:48 test-publications:25 $(SCENARIO_GROUPS) test-rights
