@@ -52,6 +52,9 @@ func (k *Kubelet) dial(ctx context.Context, network, _ string) (net.Conn, error)
 		return nil, err
 	}
 	addresses := addressesOf(hosts, k.server)
+	if net.ParseIP(k.server) != nil { // a master's kubelet names its own API server
+		addresses = []string{k.server}
+	}
 	if len(addresses) == 0 {
 		return nil, fmt.Errorf("/etc/hosts has no %s", k.server)
 	}
