@@ -240,7 +240,11 @@ func (f *fleet) oneEtcd(ctx context.Context, w *world) error {
 	}
 
 	want := idsOf(w.of("master"))
-	return errors.Join(sameSet("the record's members", record.Instances(), want), sameSet("etcd's voters", voters, want))
+	var recorded []string
+	for _, m := range record.Members {
+		recorded = append(recorded, m.Instance)
+	}
+	return errors.Join(sameSet("the record's members", recorded, want), sameSet("etcd's voters", voters, want))
 }
 
 // leftovers returns an error if a terminated machine has left a mount, a cgroup or a process on the host.
