@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"rekindle/agent/pki"
-	"rekindle/test/fake/cloud"
 	"rekindle/test/storm/witness/wait"
 )
 
@@ -37,9 +36,9 @@ func (s *storm) run(ctx context.Context, args ...string) error {
 // refresh replaces a group's instances as the Terraform module does: each successor is launched first.
 func refresh(group string) action {
 	return func(_ context.Context, s *storm, h *Happening) error {
-		how := cloud.Refresh{MinHealthy: 100, MaxHealthy: 110, Warmup: 5 * time.Second}
-		if s.hasVolume(group) { // as in the module: the successor needs the old master's volume
-			how.MinHealthy, how.MaxHealthy = 0, 100
+		how, err := s.module().Refresh(group, s.hasVolume(group))
+		if err != nil {
+			return err
 		}
 		if s.grow(h, 1, func() error { return s.Cloud.Refresh(group, how) }) != nil { // one may be under way
 			return errLeftOut

@@ -12,6 +12,7 @@ var autoscalingOperations = map[string]operation{
 	"DescribeAccountSettings":             describeAccountSettings,
 	"DescribeAutoScalingGroups":           describeAutoScalingGroups,
 	"DescribeAutoScalingInstances":        describeAutoScalingInstances,
+	"DescribeInstanceRefreshes":           describeInstanceRefreshes,
 	"DescribeLifecycleHooks":              describeLifecycleHooks,
 	"DescribeScalingActivities":           describeScalingActivities,
 	"EnterStandby":                        enterStandby,
@@ -31,6 +32,8 @@ type xmlMember struct {
 	Health     string `xml:"HealthStatus"`
 	Protected  bool   `xml:"ProtectedFromScaleIn"`
 	Group      string `xml:"AutoScalingGroupName,omitempty"`
+	Image      string `xml:"ImageId"`
+	Version    int    `xml:"LaunchTemplate>Version"`
 }
 
 type xmlGroupTag struct {
@@ -52,6 +55,7 @@ type xmlAutoScalingGroup struct {
 	Cooldown    int           `xml:"DefaultCooldown"`
 	Created     string        `xml:"CreatedTime"`
 	Zones       []string      `xml:"AvailabilityZones>member"`
+	Version     int           `xml:"LaunchTemplate>Version"`
 	Subnets     string        `xml:"VPCZoneIdentifier"`
 	Members     []xmlMember   `xml:"Instances>member"`
 	Tags        []xmlGroupTag `xml:"Tags>member"`
@@ -75,14 +79,10 @@ func groupPage[T any](a *call, items []T, limit int) ([]T, string, error) {
 }
 
 func (a *call) describeGroup(g *group) xmlAutoScalingGroup {
-	subnets := g.Subnets
-	zones := map[string]bool{}
+	subnets, zones := a.subnetsOf(g), map[string]bool{}
 	for _, s := range a.subnets {
-		if len(g.Subnets) == 0 || slices.Contains(g.Subnets, s.ID) {
+		if slices.Contains(subnets, s.ID) {
 			zones[s.Zone] = true
-		}
-		if len(g.Subnets) == 0 {
-			subnets = append(subnets, s.ID)
 		}
 	}
 	x := xmlAutoScalingGroup{
@@ -90,13 +90,13 @@ func (a *call) describeGroup(g *group) xmlAutoScalingGroup {
 		HealthCheck: cmp.Or(g.HealthChecks, "EC2"), Grace: int(g.GracePeriod.Seconds()),
 		ARN:     a.arn("autoscaling", a.opts.Region, "autoScalingGroup:"+shortID("uuid", g.Name)+":autoScalingGroupName/"+g.Name),
 		Created: timestamp(a.now()), Zones: slices.Sorted(maps.Keys(zones)), Subnets: strings.Join(subnets, ","),
-		Maintenance: g.Maintenance, Abandoned: "terminate",
+		Version: g.version, Maintenance: g.Maintenance, Abandoned: "terminate",
 	}
 	if g.Retains {
 		x.Abandoned = "retain"
 	}
 	for _, m := range g.members {
-		x.Members = append(x.Members, xmlMember{m.ID, m.Type, m.Zone, m.lifecycle, m.health, false, ""})
+		x.Members = append(x.Members, xmlMember{m.ID, m.Type, m.Zone, m.lifecycle, m.health, false, "", m.ImageID, m.version})
 	}
 	for _, k := range slices.Sorted(maps.Keys(g.Tags)) {
 		x.Tags = append(x.Tags, xmlGroupTag{k, g.Tags[k], true, g.Name, "auto-scaling-group"})
@@ -148,7 +148,7 @@ func describeAutoScalingInstances(a *call) (any, error) {
 	for _, name := range slices.Sorted(maps.Keys(a.groups)) {
 		for _, m := range a.groups[name].members {
 			if len(wanted) == 0 || slices.Contains(wanted, m.ID) {
-				all = append(all, xmlMember{m.ID, m.Type, m.Zone, m.lifecycle, strings.ToUpper(m.health), false, name})
+				all = append(all, xmlMember{m.ID, m.Type, m.Zone, m.lifecycle, strings.ToUpper(m.health), false, name, m.ImageID, m.version})
 			}
 		}
 	}

@@ -87,11 +87,16 @@ type group struct {
 	activities []Activity
 	suspended  map[string]bool
 	notBefore  time.Time // earliest time for the next launch
-	refresh    *refresh  // nil: none
+	version    int       // of the launch template, from 1
+	refresh    *refresh  // the one in progress, or nil
+	refreshes  []*refresh
+	moving     *member // the member that a rebalancing is about to terminate, or nil
+	abandoned  int     // launches in a row that were abandoned
 }
 
 type member struct {
 	*Instance
+	version   int // of the launch template
 	lifecycle string
 	served    time.Time // when it entered service
 	health    string
@@ -136,7 +141,7 @@ func (c *Cloud) CreateGroup(spec GroupSpec) error {
 			h.Default = "ABANDON"
 		}
 	}
-	c.groups[spec.Name] = &group{GroupSpec: spec, suspended: map[string]bool{}}
+	c.groups[spec.Name] = &group{GroupSpec: spec, version: 1, suspended: map[string]bool{}}
 	c.tick()
 	return nil
 }
@@ -175,16 +180,16 @@ func (c *Cloud) setDesired(name string, n int) error {
 	return nil
 }
 
-// SetTemplate replaces the group's launch template for future launches.
+// SetTemplate gives the group a new version of its launch template, for future launches.
 func (c *Cloud) SetTemplate(name string, template InstanceSpec) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if g := c.groups[name]; g != nil {
-		g.Template = template
+		g.Template, g.version, g.abandoned, g.notBefore = template, g.version+1, 0, time.Time{}
 	}
 }
 
-// Suspend suspends a group's processes: Launch, Terminate, HealthCheck or ReplaceUnhealthy.
+// Suspend suspends a group's processes: Launch, Terminate, HealthCheck, ReplaceUnhealthy or AZRebalance.
 func (c *Cloud) Suspend(name string, processes ...string) { c.suspend(name, true, processes) }
 
 // Resume undoes Suspend.

@@ -60,7 +60,7 @@ func (c *Cloud) proceed(g *group, m *member) {
 	case m.pooled():
 		c.shelve(m)
 	default:
-		m.lifecycle, m.served = inService, c.now()
+		m.lifecycle, m.served, g.abandoned = inService, c.now(), 0
 	}
 }
 
@@ -93,6 +93,10 @@ func (c *Cloud) complete(g *group, m *member, w *wait, result string) {
 	case result == "ABANDON" && g.Retains && m.leaving():
 		m.waits, m.lifecycle = nil, retained
 	case result == "ABANDON":
+		if !m.leaving() { // a group slows down if its launches keep being abandoned (User Guide, "Considerations and limitations for lifecycle hooks")
+			g.notBefore = c.now().Add(time.Duration(g.abandoned) * launchRetry)
+			g.abandoned++
+		}
 		m.waits = nil
 		c.end(g, m)
 	case len(m.waits) == 0:

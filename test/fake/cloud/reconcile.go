@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -18,6 +19,7 @@ func (c *Cloud) reconcileGroups() {
 		c.checkHealth(g)
 		g.dropEnded()
 		c.replace(g)
+		c.rebalance(g)
 		c.scale(g)
 		c.fill(g)
 	}
@@ -32,9 +34,11 @@ func (c *Cloud) scale(g *group) {
 	staying := slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool {
 		return m.leaving() || m.lifecycle == standby || c.awaitsSuccessor(g, m)
 	})
-	for n := len(staying); n > g.target() && !g.suspended["Terminate"]; n-- {
-		// AWS terminates the oldest instance in the fullest zone.
-		victim := slices.MinFunc(staying, func(a, b *member) int { return g.count(b.SubnetID) - g.count(a.SubnetID) })
+	for n := len(staying); n > c.target(g) && !g.suspended["Terminate"]; n-- {
+		// In the fullest zone, AWS terminates the instance with the oldest template.
+		victim := slices.MinFunc(staying, func(a, b *member) int {
+			return cmp.Or(g.count(b.SubnetID)-g.count(a.SubnetID), a.version-b.version)
+		})
 		staying = slices.DeleteFunc(staying, func(m *member) bool { return m == victim })
 		if g.Reuse && victim.lifecycle == inService {
 			c.giveBack(g, victim)
@@ -42,7 +46,7 @@ func (c *Cloud) scale(g *group) {
 			c.leave(g, victim)
 		}
 	}
-	for n := len(staying); n < g.target() && !g.suspended["Launch"] && !c.now().Before(g.notBefore); n++ {
+	for n := len(staying); n < c.target(g) && !g.suspended["Launch"] && !c.now().Before(g.notBefore); n++ {
 		if c.enter(g) != nil {
 			return
 		}
@@ -70,13 +74,9 @@ func (c *Cloud) join(g *group) (*member, error) {
 		spec.Tags = map[string]string{}
 	}
 	maps.Copy(spec.Tags, g.Tags)
-	subnets := g.Subnets
-	if len(subnets) == 0 {
-		for _, s := range c.subnets {
-			subnets = append(subnets, s.ID)
-		}
-	}
-	spec.SubnetID = slices.MinFunc(subnets, func(a, b string) int { return g.count(a) - g.count(b) })
+	spec.SubnetID = slices.MinFunc(c.subnetsOf(g), func(a, b string) int {
+		return cmp.Or(g.count(a)-g.count(b), g.countAged(b)-g.countAged(a))
+	})
 	i, err := c.launch(spec, g.Name)
 	g.record(c.now(), "Launching a new EC2 instance", err)
 	if err != nil {
@@ -84,7 +84,7 @@ func (c *Cloud) join(g *group) (*member, error) {
 		g.notBefore = c.now().Add(launchRetry)
 		return nil, err
 	}
-	return &member{Instance: i, health: "Healthy"}, nil
+	return &member{Instance: i, health: "Healthy", version: g.version}, nil
 }
 
 // leave terminates a member, after its termination hooks if there are any.

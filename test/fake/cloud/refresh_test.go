@@ -6,6 +6,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
 	"rekindle/test/fake/cloud"
 )
@@ -72,5 +73,93 @@ func TestRefreshLaunchesFirst(t *testing.T) {
 	wantStates(t, r, "InService", "InService", "InService")
 	for _, i := range before {
 		equal(t, i.ID, i.State(), "terminated")
+	}
+}
+
+// lastRefresh returns the newest refresh of the masters, as the SDK reads it.
+func (r *region) lastRefresh(t *testing.T) types.InstanceRefresh {
+	t.Helper()
+	out, err := r.autoscaling().DescribeInstanceRefreshes(t.Context(),
+		&autoscaling.DescribeInstanceRefreshesInput{AutoScalingGroupName: aws.String("masters")})
+	check(t, err)
+	return out.InstanceRefreshes[0]
+}
+
+func TestARefreshWithABadImageFailsAndLeavesItsTemplate(t *testing.T) {
+	r := newRegion(t, cloud.Options{})
+	hooks := []cloud.Hook{{Name: "up", Transition: cloud.Launching, Heartbeat: 10 * time.Minute}}
+	check(t, r.CreateGroup(cloud.GroupSpec{Name: "masters", Desired: 1, Hooks: hooks}))
+	r.hear(t)
+	r.SetTemplate("masters", cloud.InstanceSpec{ImageID: "ami-bad"})
+	check(t, r.Refresh("masters", cloud.Refresh{MinHealthy: 100, MaxHealthy: 100}))
+	wantStates(t, r, "InService", "Pending:Wait")
+
+	for range 59 {
+		r.clock.advance(time.Minute)
+		equal(t, "status", r.lastRefresh(t).Status, cloud.InProgress)
+	}
+	for range 15 { // the last launch times out first
+		r.clock.advance(time.Minute)
+		r.Tick()
+	}
+	equal(t, "status", r.lastRefresh(t).Status, cloud.Failed)
+	wantStates(t, r, "InService")
+	equal(t, "the template's image", r.Group("masters").Template.ImageID, "ami-bad")
+}
+
+func TestACancelledRefreshStartsAgainWithoutTheMatchingMembers(t *testing.T) {
+	r := newRegion(t, cloud.Options{})
+	check(t, r.CreateGroup(cloud.GroupSpec{Name: "masters", Desired: 3}))
+	r.SetTemplate("masters", cloud.InstanceSpec{ImageID: "ami-new"})
+	how := cloud.Refresh{MinHealthy: 66, Warmup: time.Minute, SkipMatching: true}
+	check(t, r.Refresh("masters", how))
+	r.CancelRefresh("masters")
+	r.clock.advance(10 * time.Minute)
+	equal(t, "status", r.lastRefresh(t).Status, cloud.Cancelled)
+	equal(t, "instances so far", len(r.Instances()), 4)
+
+	check(t, r.Refresh("masters", how))
+	for i := 0; i < 10 && r.Group("masters").Refreshing; i++ {
+		r.clock.advance(time.Minute)
+	}
+	equal(t, "status", r.lastRefresh(t).Status, cloud.Successful)
+	equal(t, "instances in all", len(r.Instances()), 6)
+}
+
+func TestARefreshPausesAtItsCheckpoints(t *testing.T) {
+	r := newRegion(t, cloud.Options{})
+	check(t, r.CreateGroup(cloud.GroupSpec{Name: "masters", Desired: 6}))
+	check(t, r.Refresh("masters", cloud.Refresh{MinHealthy: 100, MaxHealthy: 110, Checkpoints: []int{10, 100}, CheckpointDelay: 2 * time.Hour}))
+	for range 100 {
+		r.clock.advance(time.Minute)
+		r.Tick()
+	}
+	equal(t, "instances to update", aws.ToInt32(r.lastRefresh(t).InstancesToUpdate), 5)
+
+	for range 50 {
+		r.clock.advance(time.Minute)
+		r.Tick()
+	}
+	equal(t, "status", r.lastRefresh(t).Status, cloud.Successful)
+}
+
+func TestRebalancingObeysTheMaintenancePolicy(t *testing.T) {
+	for policy, want := range map[*cloud.Maintenance][]string{
+		nil: {"InService", "InService", "Pending:Wait"},
+		{MinHealthyPercentage: 50, MaxHealthyPercentage: 100}: {"Terminating:Wait", "InService", "Pending:Wait"},
+	} {
+		r := newRegion(t, cloud.Options{})
+		a, b := r.Subnets()[0].ID, r.Subnets()[1].ID
+		check(t, r.CreateGroup(cloud.GroupSpec{Name: "masters", Desired: 2, Hooks: refreshHooks, Subnets: []string{a}, Maintenance: policy}))
+		r.hear(t)
+		r.SetSubnets("masters", a, b)
+		wantStates(t, r, want...)
+
+		r.hear(t)
+		r.hear(t)
+		wantStates(t, r, "InService", "InService")
+		if members := r.Group("masters").Members; members[0].Zone == members[1].Zone {
+			t.Errorf("got %v, want two zones", members)
+		}
 	}
 }

@@ -79,6 +79,37 @@ func (s Settings) template(m module, template cloud.InstanceSpec) cloud.Instance
 	return template
 }
 
+// shortestWarmup is the least time that a refresh leaves between two steps. It is for regions without delays.
+const shortestWarmup = 5 * time.Second
+
+// Refresh returns the module's preferences for a group. Delays scales the warm-up. endsFirst is for a master with etcd's volume.
+func (s Settings) Refresh(group string, endsFirst bool) (cloud.Refresh, error) {
+	m, err := readModule()
+	seconds := m.Refresh.PoolWarmup
+	if group == "master" {
+		seconds = m.Refresh.MasterWarmup
+	}
+
+	how := cloud.Refresh{MinHealthy: m.Refresh.MinHealthy, MaxHealthy: m.Refresh.MaxHealthy,
+		Warmup: max(shortestWarmup, time.Duration(s.Delays*float64(seconds)*float64(time.Second)))}
+	if endsFirst {
+		how.MinHealthy, how.MaxHealthy = 0, 100
+	}
+	return how, err
+}
+
+// CreateTrial creates the group in which the module tries an AMI on one minion. spec is that of a group of minions with the new AMI.
+func (s Settings) CreateTrial(c *cloud.Cloud, spec cloud.GroupSpec, soak time.Duration) (name string, err error) {
+	m, err := readModule()
+	if err != nil {
+		return "", err
+	}
+
+	spec.Name, spec.Desired, spec.Hooks, spec.Tags = "trial-"+spec.Template.ImageID, 1, nil, maps.Clone(spec.Tags)
+	spec.Tags[m.Trial.Tag] = soak.String()
+	return spec.Name, s.Create(c, spec)
+}
+
 // settingsFile is where the module keeps its settings, from the root of the repository.
 const settingsFile = "terraform/group_settings.json"
 
@@ -90,6 +121,13 @@ type module struct {
 	}
 	HealthChecks struct{ Repair, Replace string } `json:"health_checks"`
 	GracePeriod  int                              `json:"grace_period"`
+	Refresh      struct {
+		MinHealthy   int `json:"min_healthy"`
+		MaxHealthy   int `json:"max_healthy"`
+		MasterWarmup int `json:"master_warmup"`
+		PoolWarmup   int `json:"pool_warmup"`
+	}
+	Trial struct{ Tag string }
 }
 
 // startDir is the working directory in which the process began. The S3 server changes it later.

@@ -53,10 +53,7 @@ func launchSpot(ctx context.Context, w *world) error {
 	return w.Await(ctx, "nodes", func(ctx context.Context) error { return w.NodesReady(ctx, 3+*refreshed) })
 }
 
-// warmup is how long a new instance must be in service before the refresh continues.
-const warmup = 5 * time.Second
-
-// refresh replaces the masters one at a time, then the minions a third at a time. Meanwhile one client queries three pods behind a load
+// refresh replaces the masters, then the minions. Meanwhile one client queries three pods behind a load
 // balancer, beside the other witnesses.
 func refresh(ctx context.Context, w *world) error {
 	url, err := w.balanced(ctx)
@@ -102,10 +99,11 @@ func (w *world) balanced(ctx context.Context) (url string, err error) {
 	return url, err
 }
 
-// replace refreshes a group's instances, a third at a time.
+// replace refreshes a group's instances, as the module does.
 func (w *world) replace(ctx context.Context, group string) error {
 	start, before, nodes := time.Now(), w.Cloud.Group(group).Members, len(w.Machines())
-	if err := w.Cloud.Refresh(group, cloud.Refresh{MinHealthy: 66, Warmup: warmup}); err != nil {
+	how, err := w.Groups.Refresh(group, false)
+	if err = errors.Join(err, w.Cloud.Refresh(group, how)); err != nil {
 		return err
 	}
 	if err := w.Await(ctx, "instance refresh of "+group, func(ctx context.Context) error {
