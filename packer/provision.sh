@@ -48,6 +48,11 @@ if [ "${INSTALL:-yes}" = yes ]; then
   fi
 fi
 
+# With this module, containerd gets a domain of its own, and its pods run unconfined.
+if [ "${INSTALL:-yes}" = yes ] && command -v dnf >/dev/null && [ "$(getenforce 2>/dev/null)" = Enforcing ]; then
+  rpm -q container-selinux >/dev/null || dnf install -y -q ${PROXY_CA:+--setopt=sslcacert=$SSL_CERT_FILE} container-selinux
+fi
+
 # The role then leaves further interfaces to the CNI plugin, as it does for node.eniPods.
 if [ "${ENI_PODS:-false}" = true ]; then
   mkdir -p /etc/rekindle

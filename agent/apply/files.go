@@ -40,6 +40,7 @@ func (a *pass) place(ctx context.Context) error {
 		return err
 	}
 
+	a.relabel(ctx)
 	if a.Placed != nil && !a.dry {
 		a.Placed()
 	}

@@ -40,6 +40,8 @@ type Host interface {
 	Keep(ctx context.Context, path, label string) (kept string, err error)
 	// PutBack atomically makes path the entry that Keep has kept, which stays kept. It does nothing if that is gone.
 	PutBack(ctx context.Context, kept, path string) (changed bool, err error)
+	// Relabel gives entries, and all entries below trees, the labels of SELinux's policy. It skips paths that do not exist.
+	Relabel(ctx context.Context, entries, trees []string) error
 	// Sweep removes the temporary files that Stage or an interrupted Write has left for these paths.
 	Sweep(paths ...string) error
 }

@@ -49,13 +49,15 @@ func Bake(ctx context.Context, options Options) (apply.Report, error) {
 		do   func(context.Context) error
 	}{
 		{"check", b.refuseFormerNode},
+		{"policy", b.namePrograms},
 		{"install", b.install},
 		{"assets", b.installAssets},
 		{"images", b.importImages},
 		{"clean", b.clean},
 		{"record", b.record},
 		{"times", b.clamp},
-		{"software", b.recordSoftware}, // last, so that it records the final file times
+		{"software", b.recordSoftware}, // it records the final file times
+		{"labels", b.relabel},
 	} {
 		if err := step.do(ctx); err != nil {
 			return b.report, fmt.Errorf("bake: %s: %w", step.name, err)

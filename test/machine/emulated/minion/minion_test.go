@@ -70,6 +70,7 @@ func TestMinion(t *testing.T) {
 		do   func()
 	}{
 		{"nothing is overridden", w.inspect},
+		{"SELinux enforces, and the labels stay right", w.enforce},
 		{"the security groups keep it from etcd", w.knock},
 		{"a memory limit ends a container", w.exceedMemory},
 		{"it pulls from ECR", w.pull},
