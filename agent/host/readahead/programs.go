@@ -6,6 +6,7 @@ package readahead
 
 import (
 	"iter"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -82,9 +83,23 @@ func unpacked(h *host.Host, want *plan.Plan) (files []string) {
 	}
 	for _, name := range names {
 		found, _ := filepath.Glob(filepath.Join(h.Root(), layers, name)) // a command that is no valid pattern matches nothing
-		files = append(files, found...)
+		for _, file := range found {
+			if file = programOf(file); !slices.Contains(files, file) {
+				files = append(files, file)
+			}
+		}
 	}
 	return files
+}
+
+// programOf follows a link to a file in the same directory, as an image has it whose commands are all one program. Other links may
+// lead out of the layer.
+func programOf(file string) string {
+	target, err := os.Readlink(file)
+	if err != nil || strings.Contains(target, "/") {
+		return file
+	}
+	return filepath.Join(filepath.Dir(file), target)
 }
 
 // commands returns the programs of the plan's static pods. The plan lists files by name, so etcd comes first, and then the API server.

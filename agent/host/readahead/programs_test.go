@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,5 +36,22 @@ func TestRolesReadTheirOwnPrograms(t *testing.T) {
 		if got := strings.Join(names, " "); got != want {
 			t.Errorf("%s reads\n%s, want\n%s", role, got, want)
 		}
+	}
+}
+
+func TestCommandsThatAreOneProgram(t *testing.T) {
+	h := host.New(t.TempDir())
+	dir := filepath.Join(h.Root(), "var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots/1/fs/usr/local/bin")
+	err := os.MkdirAll(dir, 0o755)
+	for name, target := range map[string]string{"kube-apiserver": "kubernetes", "kube-scheduler": "kubernetes", "kube-proxy": "/dev/sda"} {
+		err = errors.Join(err, os.Symlink(target, filepath.Join(dir, name)))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := strings.Join(slices.Collect(readahead.Programs(h, nodetest.Planned(t, "master", "").Want)), " ")
+	if strings.Count(got, dir+"/kubernetes") != 1 || strings.Contains(got, "/dev/sda") {
+		t.Errorf("got %s, want the one program once, and nothing outside the layer", got)
 	}
 }
