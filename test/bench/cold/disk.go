@@ -56,7 +56,8 @@ func makeSnapshot(ctx context.Context, o cluster.Options) error {
 
 // attach mounts a new volume from the snapshot in dir, and returns the machine's tree on it. Another process serves the volume: one
 // that is killed while it waits for its own file system never ends.
-func attach(ctx context.Context, dir string, firstRead time.Duration) (root string, detach func() error, err error) {
+func attach(ctx context.Context, dir, name string, firstRead time.Duration) (root string, detach func() error, err error) {
+	dir = filepath.Join(dir, "volume-"+name)
 	served, mounted := filepath.Join(dir, "served"), filepath.Join(dir, "mounted")
 	if err := errors.Join(os.MkdirAll(served, 0o755), os.MkdirAll(mounted, 0o755)); err != nil {
 		return "", nil, err

@@ -1,4 +1,4 @@
-// Command cold boots a master of the real Kubernetes from a block device that loads its blocks on first use, as an EBS volume does.
+// Command cold boots a master and a minion of the real Kubernetes from block devices that load their blocks on first use, as EBS does.
 // It compares boots with and without reading ahead, also from a volume whose blocks are loaded. It needs root, FUSE and loop devices.
 package main
 
@@ -27,7 +27,8 @@ var (
 	// AWS publishes neither figure. With this latency one reader gets the 5 MiB/s of github-aws-runners/terraform-aws-github-runner#5165.
 	firstRead = flag.Duration("first-read", 100*time.Millisecond, "how long a block of 512 KiB takes to load")
 	overlap   = flag.Int("overlap", 16, "how many blocks load at a time")
-	serve     = flag.String("serve", "", "internal: serve the volume of this run directory")
+	once      = flag.Bool("once", false, "only boot once from cold volumes, with reading ahead, for the journals in out/bench-cold")
+	serve     = flag.String("serve", "", "internal: serve a volume in this directory, beside the snapshot")
 )
 
 const bootLimit = 10 * time.Minute
@@ -49,7 +50,7 @@ func run() (code int, err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if *serve != "" {
-		return 0, serveVolume(filepath.Join(*serve, "snapshot"), filepath.Join(*serve, "served"), *firstRead, *overlap)
+		return 0, serveVolume(filepath.Join(*serve, "../snapshot"), filepath.Join(*serve, "served"), *firstRead, *overlap)
 	}
 
 	o, err := given.Options()
@@ -64,44 +65,63 @@ func run() (code int, err error) {
 	if err := errors.Join(region.Enter(), makeSnapshot(ctx, o)); err != nil {
 		return 1, err
 	}
+	if *once {
+		took, err := boot(ctx, o, *firstRead, true)
+		bench.Print("cold_master_seconds_with", took.master.Seconds(), "s")
+		bench.Print("cold_minion_seconds_with", took.minion.Seconds(), "s")
+		return 0, err
+	}
 	if err := compare(ctx, o, "cold", *firstRead); err != nil {
 		return 1, err
 	}
 	return 0, compare(ctx, o, "warm", 0)
 }
 
+// times are those from a launch until the Node is Ready.
+type times struct{ master, minion time.Duration }
+
 // compare boots with and without reading ahead in turns, and prints the medians.
 func compare(ctx context.Context, o cluster.Options, kind string, firstRead time.Duration) error {
-	took := map[bool][]time.Duration{}
+	took := map[bool][]times{}
 	for range *runs {
-		for _, ahead := range []bool{false, true} {
-			d, err := boot(ctx, o, firstRead, ahead)
+		for _, ahead := range []bool{true, false} {
+			t, err := boot(ctx, o, firstRead, ahead)
 			if err != nil {
 				return fmt.Errorf("%s boot: %w", kind, err)
 			}
-			fmt.Fprintf(os.Stderr, "%s, reading ahead %t: %.1f s\n", kind, ahead, d.Seconds())
-			took[ahead] = append(took[ahead], d)
+			fmt.Fprintf(os.Stderr, "%s, reading ahead %t: master %.1f s, minion %.1f s\n", kind, ahead, t.master.Seconds(), t.minion.Seconds())
+			took[ahead] = append(took[ahead], t)
 		}
 	}
 
-	without, with := bench.Median(took[false], time.Duration.Seconds), bench.Median(took[true], time.Duration.Seconds)
-	bench.Print(kind+"_ready_seconds_without", without, "s")
-	bench.Print(kind+"_ready_seconds_with", with, "s")
-	bench.Print(kind+"_ratio", with/without, "x")
+	for role, of := range map[string]func(times) float64{
+		"master": func(t times) float64 { return t.master.Seconds() },
+		"minion": func(t times) float64 { return t.minion.Seconds() },
+	} {
+		without, with := bench.Median(took[false], of), bench.Median(took[true], of)
+		bench.Print(kind+"_"+role+"_seconds_without", without, "s")
+		bench.Print(kind+"_"+role+"_seconds_with", with, "s")
+		bench.Print(kind+"_"+role+"_ratio", with/without, "x")
+	}
 	return nil
 }
 
-// boot returns the time from the launch of a cluster's first master until its Node is Ready.
-func boot(ctx context.Context, o cluster.Options, firstRead time.Duration, ahead bool) (took time.Duration, err error) {
-	root, detach, err := attach(ctx, o.Dir, firstRead)
-	if err != nil {
-		return 0, err
+// boot launches a cluster's first master and then a minion, each from a volume of its own.
+func boot(ctx context.Context, o cluster.Options, firstRead time.Duration, ahead bool) (took times, err error) {
+	roots := make(chan string, 2)
+	for _, role := range []string{"master", "minion"} {
+		root, detach, attachErr := attach(ctx, o.Dir, role, firstRead)
+		if attachErr != nil {
+			return took, attachErr
+		}
+		defer func() { err = errors.Join(err, detach()) }()
+		roots <- root
 	}
-	defer func() { err = errors.Join(err, detach()) }()
 
 	o.Bare = true // the volume has containerd's store
 	o.Machine = func(m *nspawn.Options) error {
-		m.Base, m.Containers = root, filepath.Join(root, "var/lib/containerd")
+		m.Base = <-roots
+		m.Containers = filepath.Join(m.Base, "var/lib/containerd")
 		if !ahead {
 			m.Files["/etc/systemd/system/"+readahead.Unit] = "" // an empty unit is masked
 		}
@@ -109,18 +129,23 @@ func boot(ctx context.Context, o cluster.Options, firstRead time.Duration, ahead
 	}
 	c, err := cluster.Open(context.WithoutCancel(ctx), o)
 	if err != nil {
-		return 0, err
+		return took, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 
 	booting, cancel := context.WithTimeout(ctx, bootLimit)
 	defer cancel()
-	start := time.Now()
-	if err := c.Group("master", lab.MasterProfile, 1); err != nil {
-		return 0, err
+	launch := func(role, profile string, nodes int) (time.Duration, error) {
+		start := time.Now()
+		if err := c.Group(role, profile, 1); err != nil {
+			return 0, err
+		}
+		err := c.Await(booting, "the Node of the "+role, func(ctx context.Context) error { return c.NodesReady(ctx, nodes) })
+		return time.Since(start), err
 	}
-	err = c.Await(booting, "the master's Node", func(ctx context.Context) error { return c.NodesReady(ctx, 1) })
-	took = time.Since(start)
+	if took.master, err = launch("master", lab.MasterProfile, 1); err == nil {
+		took.minion, err = launch("minion", lab.NodeProfile, 2)
+	}
 
 	for _, m := range c.Machines() {
 		logs := filepath.Join(given.Out, fmt.Sprintf("first-read-%s-ahead-%t", firstRead, ahead))

@@ -40,13 +40,19 @@ spec:
   containers: [{name: first, image: %q, args: [pause]}]
 `
 
-// bench boots a series of clusters with one master and one minion, and prints median timings. The machines match the setup in docs/tutorials/aws.md:
+// bench boots a series of clusters with one master and one minion, and one of kubeadm after each. It prints median timings.
+// The machines match the setup in docs/tutorials/aws.md:
 // container images are baked in, and pods have VPC addresses.
 func bench(ctx context.Context, o cluster.Options, runs int) error {
 	o.Prefixes = 1
 	all := map[string][]float64{}
 	for i := range runs {
-		took, own, err := once(ctx, o)
+		ours := o
+		ours.Kubeadm = false
+		took, own, err := once(ctx, ours)
+		if err == nil {
+			err = onceByKubeadm(ctx, o, took)
+		}
 		if err != nil {
 			return fmt.Errorf("run %d: %w", i+1, err)
 		}
@@ -59,9 +65,10 @@ func bench(ctx context.Context, o cluster.Options, runs int) error {
 		slices.Sort(all[name])
 		return all[name][len(all[name])/2]
 	}
-	for _, name := range []string{masterReady, minionReady, firstPod, apiBack, masterBack, apiBackHeld} {
+	for _, name := range []string{masterReady, minionReady, firstPod, apiBack, masterBack, apiBackHeld, kubeadmMaster, kubeadmMinion} {
 		fmt.Printf("%s %.1f s\n", name, median(name))
 	}
+	fmt.Printf("ratio_master %.2f x\nratio_minion %.2f x\n", median(masterReady)/median(kubeadmMaster), median(minionReady)/median(kubeadmMinion))
 	fmt.Printf("%s %.1f %%\n", agentShare, median(agentShare))
 	return nil
 }
@@ -132,6 +139,12 @@ func once(ctx context.Context, o cluster.Options) (took map[string]time.Duration
 		}
 		own += ownWork(boot)
 	}
+	for _, m := range c.Machines() {
+		if err := m.Save(ctx, given.Out); err != nil {
+			return nil, 0, err
+		}
+	}
+
 	start = time.Now()
 	err = replaceMaster(ctx, c, master)
 	since(apiBack, start)

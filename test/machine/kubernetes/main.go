@@ -60,6 +60,7 @@ func run(ctx context.Context) (code int, err error) {
 		return 1, errors.New("--delays is negative: write a factor such as 0.1")
 	}
 	o.Groups.Delays, o.Groups.Replace = *delays, *replace
+	o.Kubeadm = *runs > 0 && !*pulls
 	if o.Dir == "" {
 		return cluster.Begin(ctx, o)
 	}

@@ -116,8 +116,9 @@ func (r *removal) balance(w *world, withNew bool) {
 }
 
 func (r *removal) build(ctx context.Context, w *world) error {
+	old := byKubeadm{w.Cluster, options}
 	for i := range 5 {
-		m, err := w.oldMachine(ctx)
+		m, err := old.oldMachine(ctx)
 		if err != nil {
 			return err
 		}
@@ -129,9 +130,9 @@ func (r *removal) build(ctx context.Context, w *world) error {
 		}
 
 		if i == 0 {
-			err = w.initCluster(ctx, m)
+			err = old.initCluster(ctx, m)
 		} else {
-			err = w.joinCluster(ctx, m, i < 3)
+			err = old.joinCluster(ctx, m, i < 3)
 		}
 		if err != nil {
 			return err

@@ -55,7 +55,7 @@ func withNewerAgent(o *cluster.Options) {
 
 func ofKubeadm(o *cluster.Options) {
 	plain(o)
-	o.Kubeadm, o.Name, o.APIPort = true, movedCluster, 443
+	forKubeadm(o)
 }
 
 func forStorm(o *cluster.Options) {

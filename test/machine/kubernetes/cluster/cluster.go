@@ -72,6 +72,9 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 		Prepare: func(m *nspawn.Options) error {
 			image := c.image.Load()
 			m.Base, m.Containers = image.layer()+base, filepath.Join(m.Dir, "containerd")
+			if o.Kubeadm {
+				m.Binds = append(m.Binds, filepath.Join(c.programs, "kubeadm")+":/usr/local/bin/kubeadm")
+			}
 			if o.Machine != nil {
 				if err := o.Machine(m); err != nil {
 					return err

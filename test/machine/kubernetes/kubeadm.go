@@ -1,5 +1,3 @@
-//go:build kubernetes
-
 package main
 
 import (
@@ -12,6 +10,7 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
+	"rekindle/test/machine/kubernetes/cluster"
 	"rekindle/test/machine/region"
 )
 
@@ -142,25 +141,30 @@ spec:
           exec sleep 1000000
 `
 
+// byKubeadm is a cluster whose machines kubeadm sets up.
+type byKubeadm struct {
+	*cluster.Cluster
+	options cluster.Options
+}
+
+// forKubeadm gives a run kubeadm, and the name and the port of its clusters.
+func forKubeadm(o *cluster.Options) { o.Kubeadm, o.Name, o.APIPort = true, movedCluster, 443 }
+
 // nodeName returns the host name that EC2 would give a machine.
 func nodeName(m *region.Machine) string {
 	return "ip-" + strings.ReplaceAll(m.PrivateIP.String(), ".", "-")
 }
 
 // oldMachine launches a machine with containerd, the kubelet and kubeadm.
-func (w *world) oldMachine(ctx context.Context) (*region.Machine, error) {
-	m, err := w.LaunchWithoutAgent()
+func (k byKubeadm) oldMachine(ctx context.Context) (*region.Machine, error) {
+	m, err := k.LaunchWithoutAgent()
 	if err != nil {
 		return nil, err
 	}
-	if err := w.Await(ctx, "its systemd", func(context.Context) error { return m.Up() }); err != nil {
+	if err := k.Await(ctx, "its systemd", func(context.Context) error { return m.Up() }); err != nil {
 		return nil, err
 	}
 
-	program, err := os.ReadFile(filepath.Join(w.Programs(), "kubeadm"))
-	if err = errors.Join(err, os.WriteFile(m.Path("/usr/local/bin/kubeadm"), program, 0o755)); err != nil {
-		return nil, err
-	}
 	sandbox := config.Resolve(config.Layer{Data: []byte("cluster: " + movedCluster)}).Config.Containerd.SandboxImage
 	_, err = m.Run(ctx, "sh", "-c", installRuntime, "sh", sandbox, m.PrivateIP.String(), nodeName(m))
 	return m, err
@@ -175,27 +179,27 @@ func kubeadm(ctx context.Context, m *region.Machine, configuration string, args 
 }
 
 // initCluster makes the first master. From then on the tests use the kubeconfig that kubeadm has written.
-func (w *world) initCluster(ctx context.Context, m *region.Machine) error {
+func (k byKubeadm) initCluster(ctx context.Context, m *region.Machine) error {
 	coreDNS, err := m.Run(ctx, "sh", "-c", "/opt/containerd/bin/ctr -n k8s.io images ls -q 2>&1 | grep -om1 'coredns:v[0-9.]*' | cut -dv -f2")
 	if err != nil {
 		return err
 	}
-	etcdVersion := cmp.Or(options.Versions.Etcd, config.Default().Etcd.Version)
-	configuration := fmt.Sprintf(kubeadmInit, nodeName(m), w.Front(), options.Versions.Kubernetes, etcdVersion, coreDNS)
+	etcdVersion := cmp.Or(k.options.Versions.Etcd, config.Default().Etcd.Version)
+	configuration := fmt.Sprintf(kubeadmInit, nodeName(m), k.Front(), k.options.Versions.Kubernetes, etcdVersion, coreDNS)
 	if err := kubeadm(ctx, m, configuration, "init", "--upload-certs"); err != nil {
 		return err
 	}
 
 	admin, err := os.ReadFile(m.Path("/etc/kubernetes/admin.conf"))
-	if err = errors.Join(err, os.WriteFile(filepath.Join(w.Dir, "kubeconfig"), admin, 0o600)); err != nil {
+	if err = errors.Join(err, os.WriteFile(filepath.Join(k.Dir, "kubeconfig"), admin, 0o600)); err != nil {
 		return err
 	}
-	_, err = w.KubectlInput(ctx, fmt.Sprintf(ownNetwork, w.Agnhost()), "apply", "-f", "-")
+	_, err = k.KubectlInput(ctx, fmt.Sprintf(ownNetwork, k.Agnhost()), "apply", "-f", "-")
 	return err
 }
 
-func (w *world) joinCluster(ctx context.Context, m *region.Machine, master bool) error {
-	configuration := fmt.Sprintf(kubeadmJoin, nodeName(m), w.Front())
+func (k byKubeadm) joinCluster(ctx context.Context, m *region.Machine, master bool) error {
+	configuration := fmt.Sprintf(kubeadmJoin, nodeName(m), k.Front())
 	if master {
 		configuration += "controlPlane: {localAPIEndpoint: {bindPort: 443}, certificateKey: " + certificateKey + "}\n"
 	}
