@@ -91,6 +91,8 @@ func (c *converter) kopsPool(d *field, subnets map[string]*field) {
 	c.kopsSubnets(spec, subnets, g, name)
 	c.person(spec.get("warmPool"), "set "+name+".warm_pool_size")
 	spec.orDefault("rootVolumeSize", number, "128")
+	c.kopsProfile(spec.get("iam.profile"), g, name)
+	c.kopsPace(spec.get("rollingUpdate"), g, name)
 	c.kopsInstances(spec, g, name, at("pools").key(pool))
 }
 

@@ -2,7 +2,12 @@ package convert
 
 import (
 	"cmp"
+	"path"
+	"strconv"
 	"strings"
+	"time"
+
+	"rekindle/internal/human"
 )
 
 const (
@@ -13,6 +18,9 @@ const (
 // kopsInstances converts what masters and pools have in common.
 func (c *converter) kopsInstances(spec *field, g *group, name string, section place) {
 	c.kopsVolume(spec, g, name)
+	c.kopsFurtherVolumes(spec, g, name)
+	c.textVariable(spec.get("tenancy"), name+".tenancy", &g.Tenancy)
+	c.kopsLifetime(spec.get("maxInstanceLifetime"), g, name)
 	g.PublicIP = cmp.Or(g.PublicIP, c.switchVariable(spec.get("associatePublicIp"), name+".public_ip"))
 	g.Monitoring = c.switchVariable(spec.get("detailedInstanceMonitoring"), name+".detailed_monitoring")
 	if rebalances := spec.get("capacityRebalance"); rebalances.isTrue() && strings.HasPrefix(name, "pools.") {
@@ -24,44 +32,65 @@ func (c *converter) kopsInstances(spec *field, g *group, name string, section pl
 	c.kopsKubelet(section, spec.get("kubelet"))
 	c.kopsUpdates(spec)
 
-	c.skip(spec.get("image"), "all nodes have the AMI with the agent")
+	c.skip(spec.get("image"), "nodes need an AMI with the agent: if this image is special, build one on it for "+name+".ami_id")
 	c.skip(spec.get("compressUserData"), "it concerns only kOps")
 	c.skipUsual(spec, usual{"instanceMetadata.httpTokens": "required", "instanceMetadata.httpPutResponseHopLimit": "1"},
 		"the metadata service of new nodes needs tokens, and pods do not reach it: give them roles with access.pods or IRSA")
 	c.person(spec.get("additionalUserData"), "put the scripts into `files` and `units`, or into the AMI")
 	c.person(spec.get("cloudLabels"), "the module has one set of tags for all groups: add those that you need to tags")
-	c.personAll(spec, "the module attaches no further volumes: see docs/guides/volumes.md", "volumes", "volumeMounts")
+	c.personRest(spec.get("iam"), "the module makes the masters' role: name your policies in masters.policy_arns")
 	c.skipUsual(spec, usual{
-		"manager": "CloudGroup", "capacityRebalance": "false", "cpuCredits": "", "iam": "", "instanceInterruptionBehavior": "terminate",
-		"instanceProtection": "false", "maxInstanceLifetime": "0s", "spotDurationInMinutes": "", "suspendProcesses": "", "tenancy": "default",
+		"manager": "CloudGroup", "capacityRebalance": "false", "cpuCredits": "", "instanceInterruptionBehavior": "terminate",
+		"instanceProtection": "false", "spotDurationInMinutes": "", "suspendProcesses": "",
 	}, noVariable)
 }
 
-// What every gp3 volume has. The throughput is in MiB/s.
-const (
-	baseIOPS       = 3000
-	baseThroughput = 125
-)
-
-func (c *converter) kopsVolume(spec *field, g *group, name string) {
-	c.volume(spec.get("rootVolumeSize"), g, name)
-	if n, _ := spec.get("rootVolumeIops").count(); n >= baseIOPS {
-		g.IOPS = c.countVariable(spec.get("rootVolumeIops"), name+".volume_iops")
-	}
-	if n, _ := spec.get("rootVolumeThroughput").count(); n >= baseThroughput {
-		g.Throughput = c.countVariable(spec.get("rootVolumeThroughput"), name+".volume_throughput")
-	}
-	if spec.get("rootVolumeEncryption").isTrue() { // otherwise kOps ignores the key
-		c.textVariable(spec.get("rootVolumeEncryptionKey"), name+".volume_kms_key_arn", &g.VolumeKey)
-	}
-
-	c.skipUsual(spec, usual{
-		"rootVolumeType": "gp3", "rootVolumeEncryption": "true", "rootVolumeOptimization": "false", "rootVolumeDeleteOnTermination": "true",
-		"rootVolumeIops": "", "rootVolumeThroughput": "", "rootVolumeEncryptionKey": "",
-	}, "the root volume is gp3, encrypted, and deleted with its instance: see volume_* in "+name)
+func (c *converter) kopsUpdates(spec *field) {
+	c.personRest(spec.get("rollingUpdate"), "set rollout.wavePercent for publications, and each pool's refresh for new AMIs")
+	c.skipUsual(spec, usual{"updatePolicy": "external"}, "nodes get the system's updates with a new AMI")
 }
 
-func (c *converter) kopsUpdates(spec *field) {
-	c.person(spec.get("rollingUpdate"), "set rollout.wavePercent for publications; a new AMI replaces a tenth of a group at a time")
-	c.skipUsual(spec, usual{"updatePolicy": "external"}, "nodes get the system's updates with a new AMI")
+func (c *converter) kopsLifetime(f *field, g *group, name string) {
+	lifetime, err := time.ParseDuration(f.String())
+	switch {
+	case err == nil && lifetime == 0:
+		c.skip(f, sameHere)
+	case err == nil && lifetime >= 24*time.Hour && lifetime <= 365*24*time.Hour:
+		g.Lifetime = int(lifetime.Seconds())
+		c.variable(f, name+".max_instance_lifetime")
+	default:
+		c.person(f, "it is not a duration from a day to a year: set "+name+".max_instance_lifetime in seconds")
+	}
+}
+
+// kopsProfile converts the ARN of a pool's own instance profile.
+func (c *converter) kopsProfile(f *field, g *group, name string) {
+	c.textVariable(f, name+".instance_profile", &g.Profile)
+	if g.Profile != "" {
+		g.Profile = path.Base(g.Profile)
+		c.todo("IAM", "attach the policy of `rekindle iam --role minion` to the role of the instance profile "+g.Profile)
+	}
+}
+
+// kopsPace converts maxSurge and maxUnavailable. kOps takes counts or percentages, and on AWS surges by one node unless told otherwise.
+func (c *converter) kopsPace(f *field, g *group, name string) {
+	surging, away, size := f.get("maxSurge"), f.get("maxUnavailable"), max(1, *cmp.Or(g.Max, new(1)))
+	more, moreFits := percentOf(cmp.Or(surging, &field{kind: number, text: "1"}), size)
+	less, lessFits := percentOf(cmp.Or(away, &field{kind: number, text: cmp.Or(human.When(more == 0, "1"), "0")}), size)
+	if surging == nil && away == nil || !moreFits || !lessFits {
+		return
+	}
+
+	g.Refresh = &refresh{MinHealthy: 100 - less, MaxHealthy: 100 + min(more, 100-less)} // AWS allows a range of 100
+	c.variable(surging, name+".refresh")
+	c.variable(away, name+".refresh")
+}
+
+// percentOf reads a percentage, or a count of nodes in a group of at most this size. AWS replaces at least one node at a time.
+func percentOf(f *field, size int) (percent int, fits bool) {
+	if n, isCount := f.count(); isCount {
+		return min(100, max(min(n, 1), 100*n/size)), true
+	}
+	n, err := strconv.Atoi(strings.TrimSuffix(f.String(), "%"))
+	return n, err == nil && n >= 0 && n <= 100
 }

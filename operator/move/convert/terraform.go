@@ -60,6 +60,29 @@ type group struct {
 	SpotPrice       string `json:"spot_max_price,omitempty"`
 	SpotStrategy    string `json:"spot_strategy,omitempty"`
 	Rebalances      *bool  `json:"capacity_rebalance,omitempty"`
+
+	VolumeType string   `json:"volume_type,omitempty"`
+	Volumes    []volume `json:"volumes,omitempty"`
+	Tenancy    string   `json:"tenancy,omitempty"`
+	Lifetime   int      `json:"max_instance_lifetime,omitempty"`
+	Profile    string   `json:"instance_profile,omitempty"`
+	Refresh    *refresh `json:"refresh,omitempty"`
+}
+
+type volume struct {
+	Device     string `json:"device"`
+	Size       *int   `json:"size"`
+	Type       string `json:"type,omitempty"`
+	IOPS       *int   `json:"iops,omitempty"`
+	Throughput *int   `json:"throughput,omitempty"`
+	Key        string `json:"kms_key_arn,omitempty"`
+	Path       string `json:"path,omitempty"`
+	FileSystem string `json:"file_system,omitempty"`
+}
+
+type refresh struct {
+	MinHealthy int `json:"min_healthy_percent"`
+	MaxHealthy int `json:"max_healthy_percent"`
 }
 
 type httpProxy struct {
