@@ -382,6 +382,7 @@ conformance: build ## run a ten-minute sample of the Kubernetes conformance suit
 
 # The options of the scenarios on real Kubernetes. RUN narrows the tests, and WITH are their flags.
 test-kubernetes: WITH = -binary $(CURDIR)/out/quick/rekindle $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
+test-amis:       RUN  = TestAMIs/$(ONLY)
 test-ecosystem:  WITH = -with '$(ONLY)'
 test-heal:       RUN  = TestHeal/$(if $(ONLY),^($(ONLY))$$)
 test-heal:       WITH = -binary $(CURDIR)/out/sick/rekindle -deaths '$(DEATHS)' $(BENCHFLAGS)
@@ -420,7 +421,7 @@ sick-agent:
 ##@ Measure it
 
 bench-boot: build ## measure time, requests and memory for the first boot of a baked image
-bench-node: build ## time real Kubernetes from launch to Ready, to the first pod, and to API recovery (root)
+bench-node: build ## time real Kubernetes from launch to Ready against kubeadm, to the first pod, and to API recovery (root)
 bench-heal: ## time the return from every death of a machine, with the writes lost: the figures of test-heal (root; ONLY=minion DEATHS=stopped)
 	@mkdir -p out; $(MAKE) --no-print-directory test-heal >out/heal.log 2>&1; code=$$?; grep '^heal/' out/heal.log; \
 	 [ $$code = 0 ] || { echo "test-heal has failed: read out/heal.log"; exit 1; }

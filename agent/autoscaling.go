@@ -3,9 +3,13 @@ package agent
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"rekindle/agent/etcd/member"
+	"rekindle/agent/health/readiness"
 	"rekindle/agent/lifecycle"
+	"rekindle/agent/load"
 	"rekindle/agent/node"
 	"rekindle/agent/status/progress"
 )
@@ -64,4 +68,32 @@ func (a *Agent) endUnbooted(ctx context.Context) {
 		Logger:   a.Logger,
 	}
 	unbooted.Run(ctx)
+}
+
+// goesLast reports whether a new server has to let the other groups get its AMI first. running says that the machine has booted before.
+func (a *Agent) goesLast(ctx context.Context, n *node.Node, running bool) bool {
+	isNew := !running && a.rollouts.Follower.Accepted() == "" && a.services.Supervised() == nil
+	mayWait := n.Config.Lifecycle.LaunchHook != "" && !a.Once
+	return isNew && mayWait && load.HoldsKeys(n.Role) && a.launch.MayWaitForPools(ctx, n.Cloud())
+}
+
+// succeeds implements member.Candidate.Succeeds. It needs both hooks: with them, the old master serves until this one does, and
+// leaves etcd before it is terminated.
+func (a *Agent) succeeds(ctx context.Context, voter string) bool {
+	n := a.services.Latest()
+	hasHooks := n.Config.Lifecycle.LaunchHook != "" && n.Config.Lifecycle.TerminationHook != ""
+	return hasHooks && n.API().Own != "" && a.launch.Succeeds(ctx, n.Cloud(), voter)
+}
+
+// isProved implements member.Candidate.IsProved. With a launch hook it asks for all that readiness needs, because the group terminates
+// a master that is never ready. A node without an API server has only its member to prove.
+func (a *Agent) isProved(ctx context.Context) bool {
+	n := a.services.Latest()
+	switch {
+	case n.API().Own == "", !a.Recorder.Snapshot().Boot.Ready.IsZero():
+		return true
+	case n.Config.Lifecycle.LaunchHook == "", member.IsSpared(a.Host, n.Want): // events may wait for a master that waits for this one
+		return a.APIHealthy(ctx, n.Want) == nil
+	}
+	return !slices.ContainsFunc(a.machine.Failures(ctx, n), func(f readiness.Failure) bool { return !f.Minor })
 }

@@ -98,6 +98,11 @@ func (a *Agent) boot(ctx context.Context) (n *node.Node, chosen bool, err error)
 		}
 		choice, err = a.chooser.Choose(ctx) // hours may have passed
 	}
+	if err == nil && a.goesLast(ctx, choice.Node, a.chooser.Self.Running) {
+		a.services.Update(choice.Node, machine.StageLoaded) // for the launch hook's heartbeats
+		a.launch.AwaitPools(ctx, choice.Node.Cloud(), choice.Node.Config.Lifecycle.LaunchHook)
+		choice, err = a.chooser.Choose(ctx)
+	}
 	if err != nil {
 		return nil, choice.Chosen, err
 	}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"os"
 	"sync/atomic"
 
@@ -55,8 +56,10 @@ func newAgent(o Options) *Agent {
 	b := node.New(o.Root, o.Version, o.Units, o.Logger, o.Once)
 	a := &Agent{Base: b, again: o.Again, signals: newSignals(), machine: new(machine.Machine), master: &aside.Master{Base: b},
 		newPods: newpod.New(b), members: &member.Members{Base: b}, bulletins: &bulletin.Poster{Base: b}}
-	a.launch = &lifecycle.Launch{Base: b, HoldBack: a.members.Memory.HoldBack}
 	a.readiness = readiness.NewTracker(b, a.newPods, a.members.Memory.HaltedAt, o.Console)
+	a.launch = &lifecycle.Launch{Base: b, HoldBack: a.members.Memory.HoldBack, Degrade: a.readiness.Soaked,
+		Failures: func(ctx context.Context) []readiness.Failure { return a.machine.Failures(ctx, a.services.Latest()) }}
+	a.members.Candidate = &member.Candidate{Succeeds: a.succeeds, IsProved: a.isProved}
 
 	a.rollouts = rollout.New(b, a.machine.ForRollouts())
 	a.rollouts.Members, a.rollouts.Failures, a.rollouts.Evidence = a.members, a.machine.Failures, a.machine.Evidence
@@ -74,7 +77,7 @@ func newAgent(o Options) *Agent {
 	a.members.StepAside, a.members.SuspendAPI, a.members.OthersServe = control.StepAside, control.SuspendAPI, control.OthersServe
 
 	applier := &machine.Applier{Base: b, Volumes: volumes.New(b), Members: a.members, NewPods: a.newPods, Services: a.services,
-		ControlPlane: control, Rehearser: a.rehearser, Network: a.signals.network}
+		ControlPlane: control, Rehearser: a.rehearser, Network: a.signals.network, Started: a.signals.started}
 	*a.machine = machine.Machine{Base: b, Loader: a.loader, Applier: applier, Services: a.services, Rollouts: a.rollouts,
 		Readiness: a.readiness}
 	return a
@@ -84,6 +87,7 @@ func newAgent(o Options) *Agent {
 // The list of services hands each service the signals that it needs.
 type signals struct {
 	network      *latest.Value[*plan.Network]                // from each apply to the pod network
+	started      *latest.Value[*plan.Plan]                   // the same, after its units
 	pods         *latest.Value[podnet.Pods]                  // from the pod network to the overlay
 	claim        *latest.Value[peer.Claim]                   // from the overlay to discovery
 	evidence     *latest.Value[grant.Evidence]               // from discovery to the overlay
@@ -97,6 +101,7 @@ type signals struct {
 func newSignals() *signals {
 	return &signals{
 		network:      latest.New[*plan.Network](),
+		started:      latest.New[*plan.Plan](),
 		pods:         latest.New[podnet.Pods](),
 		claim:        latest.New[peer.Claim](),
 		evidence:     latest.New[grant.Evidence](),

@@ -7,6 +7,7 @@ import (
 	"rekindle/agent/images/preload"
 	"rekindle/agent/images/registry"
 	"rekindle/agent/lifecycle"
+	"rekindle/agent/load"
 	"rekindle/agent/machine"
 	"rekindle/agent/network/addresses"
 	"rekindle/agent/node"
@@ -80,10 +81,10 @@ func (a *Agent) resolving(warnings ...reasons.Reason) func() {
 }
 
 func (a *Agent) launchService(n *node.Node) service.Service {
-	hook, cloud := n.Config.Lifecycle.LaunchHook, n.Cloud() // the boot still changes n
+	hook, cloud, isServer := n.Config.Lifecycle.LaunchHook, n.Cloud(), load.HoldsKeys(n.Role) // the boot still changes n
 	return service.Service{
 		Settings: withCloud(n, hook),
-		Run:      func(ctx context.Context) { a.launch.Run(ctx, cloud, hook) },
+		Run:      func(ctx context.Context) { a.launch.Run(ctx, cloud, hook, isServer) },
 	}
 }
 

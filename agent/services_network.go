@@ -38,7 +38,7 @@ func (a *Agent) podNetworkService(n *node.Node) service.Service {
 	}
 
 	r := &podnet.Reconciler{Node: n.Want.Node, Host: a.Host, Recorder: a.Recorder, Logger: a.Logger,
-		Network: a.signals.network, Own: a.OwnNode, Applied: a.Applied, Pods: a.signals.pods, Configured: a.podCapacity}
+		Network: a.signals.network, Own: a.OwnNode, Applied: a.signals.started, Pods: a.signals.pods, Configured: a.podCapacity}
 	return service.Service{Settings: r.Node, Run: r.Run, Clear: a.resolving(reasons.PodNetworkMissing)}
 }
 

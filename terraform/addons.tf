@@ -45,11 +45,26 @@ resource "aws_iam_role_policy" "addon" {
   })))
 }
 
+# The tags below cannot depend on a trial: Terraform would force create_before_destroy on all that the trial depends on. So they move to a
+# new AMI only in the apply after its trial.
+locals {
+  karpenter_amis = { for architecture, ami in local.ami_ids :
+    architecture => contains(local.tried_amis, ami) ? ami : try(local.applied["master"].default_amis[architecture], ami)
+  }
+}
+
+check "karpenter_has_the_ami" {
+  assert {
+    condition     = !var.tag_amis_for_karpenter || !local.launches || local.karpenter_amis == local.ami_ids
+    error_message = "Karpenter's nodes keep their AMI until the new one has passed its trial. Apply again afterwards."
+  }
+}
+
 # Karpenter finds the pools' AMIs by these tags, so a new ami_id replaces its nodes too. Only this account sees them.
 resource "aws_ec2_tag" "karpenter_ami" {
   for_each = toset(var.tag_amis_for_karpenter && local.launches ? ["x86_64", "arm64"] : [])
 
-  resource_id = local.ami_ids[each.key]
+  resource_id = local.karpenter_amis[each.key]
   key         = "rekindle:karpenter:${local.cluster}:${each.key}"
   value       = "true"
 

@@ -1,7 +1,7 @@
 # Optional ways to the API for clients outside the cluster. Nodes find the masters by gossip.
 
 locals {
-  api_balanced = var.api_load_balancer != null
+  api_balanced = module.settings.api_load_balancer != null
 }
 
 resource "aws_route53_zone" "private" {
@@ -54,8 +54,8 @@ resource "aws_lb" "api" {
 
   name                             = "${var.name}-api"
   load_balancer_type               = "network"
-  internal                         = var.api_load_balancer.internal
-  subnets                          = coalesce(var.api_load_balancer.subnet_ids, var.subnet_ids)
+  internal                         = module.settings.api_load_balancer.internal
+  subnets                          = coalesce(module.settings.api_load_balancer.subnet_ids, var.subnet_ids)
   security_groups                  = [aws_security_group.api[0].id]
   enable_cross_zone_load_balancing = true # a zone may have no master
   tags                             = local.tags

@@ -1,11 +1,11 @@
 # The only master's volume for etcd. The agent finds it by its tag, and attaches it.
 
 locals {
-  has_etcd_volume  = var.etcd_volume != null
+  has_etcd_volume  = module.settings.etcd_volume != null
   etcd_volume_name = join("", [for identity in terraform_data.etcd_volume : "etcd-main-${identity.id}"])
 
-  master_subnet_ids      = coalesce(var.masters.subnet_ids, var.subnet_ids)
-  etcd_volume_subnet_ids = [for subnet in data.aws_subnet.master : subnet.id if subnet.availability_zone == try(var.etcd_volume.zone, "")]
+  master_subnet_ids      = coalesce(module.settings.masters.subnet_ids, var.subnet_ids)
+  etcd_volume_subnet_ids = [for subnet in data.aws_subnet.master : subnet.id if subnet.availability_zone == try(module.settings.etcd_volume.zone, "")]
 }
 
 data "aws_subnet" "master" {
@@ -18,20 +18,20 @@ data "aws_subnet" "master" {
 resource "terraform_data" "etcd_volume" {
   count = local.has_etcd_volume ? 1 : 0
 
-  triggers_replace = [var.etcd_volume.zone, var.etcd_volume.kms_key_arn]
+  triggers_replace = [module.settings.etcd_volume.zone, module.settings.etcd_volume.kms_key_arn]
 }
 
-# Terraform forces create_before_destroy on all that this depends on. So it does not refer to var.masters, which may name your subnets.
+# Terraform forces create_before_destroy on all that this depends on. So it does not refer to module.settings.masters, which may name your subnets.
 resource "aws_ebs_volume" "etcd" {
   count = local.has_etcd_volume ? 1 : 0
 
-  availability_zone = var.etcd_volume.zone
+  availability_zone = module.settings.etcd_volume.zone
   type              = "gp3"
-  size              = var.etcd_volume.size
-  iops              = var.etcd_volume.iops
-  throughput        = var.etcd_volume.throughput
+  size              = module.settings.etcd_volume.size
+  iops              = module.settings.etcd_volume.iops
+  throughput        = module.settings.etcd_volume.throughput
   encrypted         = true
-  kms_key_id        = var.etcd_volume.kms_key_arn
+  kms_key_id        = module.settings.etcd_volume.kms_key_arn
   tags              = merge(local.tags, { Name = "${var.name}-etcd-main", "rekindle:volume" = local.etcd_volume_name })
 
   timeouts {

@@ -1,12 +1,13 @@
 locals {
   group_settings = jsondecode(file("${path.module}/group_settings.json"))
+  refresh        = local.group_settings.refresh
 
-  launched_pools = { for name, pool in var.pools : name => pool if local.launches }
-  address_pools  = { for name, pool in var.pools : name => pool if pool.elastic_ips }
+  launched_pools = { for name, pool in module.settings.pools : name => pool if local.launches }
+  address_pools  = { for name, pool in module.settings.pools : name => pool if pool.elastic_ips }
 
   # The cluster autoscaler finds a group by these tags, and learns what its nodes would look like while it has none. EC2 refuses the keys
   # on instances, so they are not propagated.
-  autoscaler_tags = { for name, pool in var.pools : name => {
+  autoscaler_tags = { for name, pool in module.settings.pools : name => {
     for key, value in merge(
       {
         "enabled"                                            = "true"
@@ -26,10 +27,12 @@ resource "aws_autoscaling_group" "master" {
 
   name                = "${var.name}-master"
   vpc_zone_identifier = local.has_etcd_volume ? local.etcd_volume_subnet_ids : local.master_subnet_ids
-  min_size            = var.masters.count
-  desired_capacity    = var.masters.count
-  max_size            = var.masters.count + 1
-  target_group_arns   = concat(aws_lb_target_group.api[*].arn, var.masters.target_group_arns)
+  min_size            = module.settings.masters.count
+  desired_capacity    = module.settings.masters.count
+  max_size            = module.settings.masters.count + 1
+  target_group_arns   = concat(aws_lb_target_group.api[*].arn, module.settings.masters.target_group_arns)
+
+  max_instance_lifetime = module.settings.masters.max_instance_lifetime
 
   # A load balancer's verdict must not terminate masters: all API servers fail together while etcd waits for a quorum.
   # EC2's status checks always count, and AWS does not list them beside another type.
@@ -43,8 +46,8 @@ resource "aws_autoscaling_group" "master" {
   }
 
   launch_template {
-    id      = aws_launch_template.this["master"].id
-    version = aws_launch_template.this["master"].latest_version
+    id      = module.templates.templates["master"].id
+    version = module.templates.templates["master"].latest_version
   }
 
   dynamic "initial_lifecycle_hook" {
@@ -61,20 +64,24 @@ resource "aws_autoscaling_group" "master" {
   # An unhealthy master ends before its successor is ready, because that successor waits for its end. Without a policy, the account's
   # setting launchBeforeTerminate would reverse that. All masters but one stay, also when the group rebalances its zones.
   instance_maintenance_policy {
-    min_healthy_percentage = floor(100 * max(0, var.masters.count - 1) / max(1, var.masters.count))
+    min_healthy_percentage = floor(100 * max(0, module.settings.masters.count - 1) / max(1, module.settings.masters.count))
     max_healthy_percentage = 100
   }
 
-  # One at a time: 110 % of up to ten instances is one more. The launch hook holds the old master until the new one votes in etcd.
+  # One at a time: 110 % of up to ten instances is one more. The launch hook holds the old master until the new one has proved itself.
   # With etcd's volume the old master ends first, because the new one needs that volume.
-  instance_refresh {
-    strategy = "Rolling"
+  dynamic "instance_refresh" {
+    for_each = local.only_retagged["master"] ? [] : [module.settings.masters.refresh]
 
-    preferences {
-      min_healthy_percentage = local.has_etcd_volume ? 0 : 100
-      max_healthy_percentage = local.has_etcd_volume ? 100 : 110
-      instance_warmup        = 120
-      skip_matching          = true
+    content {
+      strategy = "Rolling"
+
+      preferences {
+        min_healthy_percentage = local.has_etcd_volume ? 0 : local.refresh.min_healthy
+        max_healthy_percentage = local.has_etcd_volume ? 100 : local.refresh.max_healthy
+        instance_warmup        = coalesce(instance_refresh.value.warmup_seconds, local.refresh.master_warmup)
+        skip_matching          = true
+      }
     }
   }
 
@@ -103,6 +110,7 @@ resource "aws_autoscaling_group" "master" {
     aws_iam_role_policy.node,
     aws_s3_bucket_policy.store,
     aws_s3_bucket_versioning.store,
+    aws_ssm_parameter.applied,
     aws_vpc_security_group_egress_rule.nodes,
     aws_vpc_security_group_ingress_rule.between_nodes,
   ]
@@ -117,6 +125,7 @@ resource "aws_autoscaling_group" "pool" {
   max_size                  = coalesce(each.value.max_size, each.value.min_size)
   target_group_arns         = each.value.target_group_arns
   capacity_rebalance        = each.value.capacity_rebalance
+  max_instance_lifetime     = each.value.max_instance_lifetime
   wait_for_capacity_timeout = "0"
   force_delete              = var.force_destroy # the last nodes could not be drained anyway
 
@@ -129,7 +138,7 @@ resource "aws_autoscaling_group" "pool" {
   }
 
   dynamic "launch_template" {
-    for_each = each.value.spot || length(each.value.instance_types) > 1 ? [] : [aws_launch_template.this[each.key]]
+    for_each = each.value.spot || length(each.value.instance_types) > 1 ? [] : [module.templates.templates[each.key]]
 
     content {
       id      = launch_template.value.id
@@ -138,7 +147,7 @@ resource "aws_autoscaling_group" "pool" {
   }
 
   dynamic "mixed_instances_policy" {
-    for_each = each.value.spot || length(each.value.instance_types) > 1 ? [aws_launch_template.this[each.key]] : []
+    for_each = each.value.spot || length(each.value.instance_types) > 1 ? [module.templates.templates[each.key]] : []
 
     content {
       instances_distribution {
@@ -186,14 +195,23 @@ resource "aws_autoscaling_group" "pool" {
     }
   }
 
-  instance_refresh {
-    strategy = "Rolling"
+  dynamic "instance_refresh" {
+    for_each = local.only_retagged[each.key] ? [] : [each.value.refresh]
+    iterator = pace
 
-    preferences {
-      min_healthy_percentage = 100
-      max_healthy_percentage = 110
-      instance_warmup        = length(each.value.target_group_arns) > 0 ? 180 : 30 # a load balancer takes minutes to use a new target
-      skip_matching          = true
+    content {
+      strategy = "Rolling"
+
+      preferences {
+        min_healthy_percentage = coalesce(pace.value.min_healthy_percent, local.refresh.min_healthy)
+        max_healthy_percentage = coalesce(pace.value.max_healthy_percent, coalesce(pace.value.min_healthy_percent, 100) < 100 ? 100 : local.refresh.max_healthy)
+        checkpoint_percentages = pace.value.checkpoints
+        checkpoint_delay       = pace.value.checkpoint_seconds
+        skip_matching          = true
+
+        # A load balancer takes minutes to use a new target.
+        instance_warmup = coalesce(pace.value.warmup_seconds, length(each.value.target_group_arns) > 0 ? 180 : local.refresh.pool_warmup)
+      }
     }
   }
 

@@ -54,7 +54,30 @@ locals {
     ])
   }
 
+  # The IAM roles by the last part of their names, each with the role of its nodes.
+  own_roles = { for name, pool in module.settings.pools : "pool-${name}" => pool.role if pool.policy_arns != null }
+  roles     = merge({ for role in ["master", "minion", "loadbalancer"] : role => role }, local.own_roles)
+  role_of   = { for name, group in local.groups : name => contains(keys(local.own_roles), "pool-${name}") ? "pool-${name}" : group.role }
+
+  # A trial's node has the role minion, whichever pool it is like.
+  mounting_roles = flatten([for name, group in local.groups : [local.role_of[name], group.role] if length(local.mounts[name]) > 0])
+
+  instance_profiles = {
+    for name, group in local.groups : name => coalesce(lookup(group, "instance_profile", null), aws_iam_instance_profile.node[local.role_of[name]].name)
+  }
+
+  joining_roles = distinct(concat(
+    [for role in concat(["minion", "loadbalancer"], keys(local.own_roles)) : aws_iam_role.node[role].name],
+    [for profile in data.aws_iam_instance_profile.given : profile.role_name],
+  ))
+
   ec2_principal = local.partition == "aws-cn" ? "ec2.amazonaws.com.cn" : "ec2.amazonaws.com"
+}
+
+data "aws_iam_instance_profile" "given" {
+  for_each = { for name, pool in module.settings.pools : name => pool.instance_profile if pool.instance_profile != null }
+
+  name = each.value
 }
 
 resource "aws_iam_role" "node" {
@@ -89,13 +112,13 @@ resource "aws_iam_role_policy" "node" {
   role = aws_iam_role.node[each.key].name
   policy = jsonencode({
     Version   = "2012-10-17"
-    Statement = local.statements[each.key]
+    Statement = flatten([local.statements[each.value], [for statement in local.policies.minion.attached : statement if contains(local.mounting_roles, each.key)]])
   })
 }
 
 # AmazonSSMManagedInstanceCore would also let every minion read every parameter, the masters' secrets included.
 resource "aws_iam_role_policy" "session_manager" {
-  for_each = var.session_manager ? local.roles : []
+  for_each = var.session_manager ? local.roles : {}
 
   name = "session-manager"
   role = aws_iam_role.node[each.key].name
@@ -116,9 +139,12 @@ resource "aws_iam_role_policy" "session_manager" {
 }
 
 resource "aws_iam_role_policy_attachment" "additional" {
-  for_each = merge([
-    for role, policies in var.additional_policy_arns : { for name, arn in policies : "${role}/${name}" => { role = role, arn = arn } }
-  ]...)
+  for_each = merge(concat(
+    [for role, policies in var.additional_policy_arns : { for name, arn in policies : "${role}/${name}" => { role = role, arn = arn } }],
+    [for group, settings in local.groups : {
+      for name, arn in coalesce(settings.policy_arns, {}) : "groups/${group}/${name}" => { role = local.role_of[group], arn = arn }
+    }],
+  )...)
 
   role       = aws_iam_role.node[each.value.role].name
   policy_arn = each.value.arn

@@ -1,43 +1,51 @@
 locals {
   launches = var.ami_id != ""
 
-  groups = merge(
-    {
-      master = {
-        role                = "master"
-        instance_types      = tolist([var.masters.instance_type])
-        volume_size         = var.masters.volume_size
-        labels              = tomap({})
-        volume_iops         = var.masters.volume_iops
-        volume_throughput   = var.masters.volume_throughput
-        initialization_rate = var.masters.volume_initialization_rate
-        volume_kms_key_arn  = var.masters.volume_kms_key_arn
-        detailed_monitoring = var.masters.detailed_monitoring
-        public_ip           = var.masters.public_ip
-        security_groups     = concat([aws_security_group.this["nodes"].id, aws_security_group.this["masters"].id], var.masters.security_group_ids)
-      }
-    },
-    {
-      for name, pool in var.pools : name => {
-        role                = pool.role
-        instance_types      = pool.instance_types
-        volume_size         = pool.volume_size
-        labels              = pool.labels
-        volume_iops         = pool.volume_iops
-        volume_throughput   = pool.volume_throughput
-        initialization_rate = pool.volume_initialization_rate
-        volume_kms_key_arn  = pool.volume_kms_key_arn
-        detailed_monitoring = pool.detailed_monitoring
-        public_ip           = pool.elastic_ips ? true : pool.public_ip # to reach EC2 before it has its elastic IP address
-        security_groups     = concat([aws_security_group.this["nodes"].id, aws_security_group.pool[name].id], pool.security_group_ids)
-      }
-    },
-  )
+  # The masters, with the fields of a pool that a launch template needs, and the pools.
+  groups = merge(module.settings.pools, {
+    master = merge(module.settings.masters, {
+      role           = "master"
+      instance_types = tolist([module.settings.masters.instance_type])
+      labels         = tomap({})
+      elastic_ips    = false
+    })
+  })
 
   launched = { for name, group in local.groups : name => group if local.launches }
 
   architectures = { for type, found in data.aws_ec2_instance_type.this : type => contains(found.supported_architectures, "arm64") ? "arm64" : "x86_64" }
   ami_ids       = { x86_64 = var.ami_id, arm64 = var.arm64_ami_id != "" ? var.arm64_ami_id : var.ami_id }
+  group_amis    = { for name, group in local.launched : name => coalesce(group.ami_id, local.ami_ids[local.architectures[group.instance_types[0]]]) }
+
+  # All that a launch template has, but for the variable tags.
+  templates = { for name, group in local.launched : name => {
+    role                 = group.role
+    ami_id               = data.aws_ami.this[name].id
+    instance_type        = group.instance_types[0]
+    instance_profile     = local.instance_profiles[name]
+    user_data            = local.user_data[name]
+    labels               = group.labels
+    detailed_monitoring  = group.detailed_monitoring
+    tenancy              = group.tenancy
+    capacity_reservation = group.capacity_reservation
+    pod_prefixes         = var.pod_prefixes
+    public_ip            = group.elastic_ips ? true : group.public_ip # to reach EC2 before it has its elastic IP address
+
+    security_groups = concat(
+      [aws_security_group.this["nodes"].id, name == "master" ? aws_security_group.this["masters"].id : aws_security_group.pool[name].id],
+      group.security_group_ids,
+    )
+
+    volumes = concat([{
+      device              = data.aws_ami.this[name].root_device_name
+      type                = group.volume_type
+      size                = group.volume_size
+      iops                = group.volume_iops
+      throughput          = group.volume_throughput
+      kms_key_arn         = group.volume_kms_key_arn
+      initialization_rate = group.volume_initialization_rate
+    }], [for volume in group.volumes : volume])
+  } }
 
   group_tags = { for name, group in local.groups : name => merge(local.tags, {
     Name            = "${var.name}-${name}"
@@ -58,86 +66,35 @@ data "aws_ami" "this" {
 
   filter {
     name   = "image-id"
-    values = [local.ami_ids[local.architectures[each.value.instance_types[0]]]]
-  }
-}
-
-resource "aws_launch_template" "this" {
-  for_each = local.launched
-
-  name                   = "${var.name}-${each.key}"
-  image_id               = data.aws_ami.this[each.key].id
-  instance_type          = each.value.instance_types[0]
-  user_data              = base64encode(local.user_data[each.key])
-  update_default_version = true
-  tags                   = local.tags
-
-  iam_instance_profile {
-    name = aws_iam_instance_profile.node[each.value.role].name
-  }
-
-  dynamic "monitoring" {
-    for_each = each.value.detailed_monitoring ? [true] : []
-
-    content {
-      enabled = true
-    }
-  }
-
-  metadata_options {
-    http_endpoint               = "enabled"
-    http_tokens                 = "required"
-    http_put_response_hop_limit = 1 # keeps pods from the node's credentials
-    instance_metadata_tags      = "enabled"
-  }
-
-  network_interfaces {
-    device_index                = 0
-    delete_on_termination       = true
-    security_groups             = each.value.security_groups
-    ipv4_prefix_count           = var.pod_prefixes > 0 ? var.pod_prefixes : null
-    associate_public_ip_address = each.value.public_ip
-  }
-
-  block_device_mappings {
-    device_name = data.aws_ami.this[each.key].root_device_name
-
-    ebs {
-      volume_type           = "gp3"
-      volume_size           = each.value.volume_size
-      iops                  = each.value.volume_iops
-      throughput            = each.value.volume_throughput
-      encrypted             = true
-      kms_key_id            = each.value.volume_kms_key_arn
-      delete_on_termination = true
-
-      volume_initialization_rate = each.value.initialization_rate
-    }
-  }
-
-  tag_specifications {
-    resource_type = "instance"
-    tags = merge(local.group_tags[each.key], {
-      for i, key in keys(each.value.labels) : "rekindle:label:${i}" => "${key}=${each.value.labels[key]}"
-    })
-  }
-
-  tag_specifications {
-    resource_type = "volume"
-    tags          = local.group_tags[each.key]
+    values = [local.group_amis[each.key]]
   }
 
   lifecycle {
-    precondition {
-      condition     = alltrue([for type in each.value.instance_types : local.architectures[type] == data.aws_ami.this[each.key].architecture])
-      error_message = "The AMI of ${each.key} is for ${data.aws_ami.this[each.key].architecture}, and one of its instance types is not. Set arm64_ami_id, and give each pool types of one architecture."
-    }
-
     precondition {
       condition = alltrue([
         for type in each.value.instance_types : data.aws_ec2_instance_type.this[type].maximum_ipv4_addresses_per_interface > var.pod_prefixes
       ])
       error_message = "An instance type of ${each.key} cannot have ${var.pod_prefixes} prefixes: lower pod_prefixes, or take a larger type."
     }
+
+    postcondition {
+      condition     = alltrue([for type in each.value.instance_types : local.architectures[type] == self.architecture])
+      error_message = "The AMI of ${each.key} is for ${self.architecture}, and one of its instance types is not. Set arm64_ami_id or the group's ami_id, and give each pool types of one architecture."
+    }
   }
+}
+
+module "templates" {
+  source = "./modules/templates"
+
+  name      = var.name
+  templates = local.templates
+  tags      = local.tags
+
+  depends_on = [aws_autoscaling_schedule.trial] # nothing changes until a new AMI has passed
+}
+
+moved {
+  from = aws_launch_template.this
+  to   = module.templates.aws_launch_template.this
 }

@@ -9,7 +9,22 @@ locals {
 
   cluster = coalesce(var.cluster_name, var.name)
   tags    = merge(var.tags, { "rekindle:cluster" = local.cluster })
-  roles   = toset(["master", "minion", "loadbalancer"])
+}
+
+module "settings" {
+  source = "./modules/settings"
+
+  ami_trial         = var.ami_trial
+  api_load_balancer = var.api_load_balancer
+  etcd_volume       = var.etcd_volume
+  masters           = var.masters
+  pools             = var.pools
+  proxy             = var.proxy
+
+  as_written = merge(
+    { ami_trial = var.ami_trial, api_load_balancer = var.api_load_balancer, etcd_volume = var.etcd_volume, masters = var.masters, proxy = var.proxy },
+    { for name, pool in var.pools : "pools.${name}" => pool },
+  )
 }
 
 # Destroying begins with this resource, because it depends on all that holds the cluster together. If its command fails, the rest stays.
@@ -26,6 +41,7 @@ resource "terraform_data" "protection" {
     aws_autoscaling_group.master,
     aws_autoscaling_group.pool,
     aws_autoscaling_lifecycle_hook.this,
+    aws_autoscaling_schedule.trial,
     aws_ebs_volume.etcd,
     aws_ec2_tag.karpenter_ami,
     aws_eip.pool,
@@ -43,6 +59,7 @@ resource "terraform_data" "protection" {
     aws_s3_bucket_replication_configuration.store,
     aws_s3_bucket_versioning.store,
     aws_s3_object.no_standby,
+    aws_ssm_parameter.applied,
     aws_vpc_security_group_egress_rule.api,
     aws_vpc_security_group_egress_rule.nodes,
     aws_vpc_security_group_ingress_rule.api,

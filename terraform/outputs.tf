@@ -24,7 +24,7 @@ output "autoscaling_group_names" {
 }
 
 output "iam_role_arns" {
-  description = "The nodes' IAM roles, by role"
+  description = "The nodes' IAM roles, by role. A pool's own is `pool-NAME`"
   value       = { for role, made in aws_iam_role.node : role => made.arn }
 }
 

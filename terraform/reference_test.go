@@ -1,6 +1,7 @@
 package terraform
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -39,6 +40,12 @@ func table(t *testing.T, file string, row func(name string, attribute func(strin
 }
 
 func TestReference(t *testing.T) {
+	objects := map[string]string{} // their types are in a module of their own
+	table(t, "modules/settings/variables.tf", func(name string, attribute func(string) string) string {
+		objects[name] = attribute("type")
+		return ""
+	})
+
 	want := "## Inputs\n\n| name | description | type | default |\n|---|---|---|---|\n"
 	want += table(t, "variables.tf", func(name string, attribute func(string) string) string {
 		if attribute("description") == "" || attribute("type") == "" {
@@ -48,7 +55,7 @@ func TestReference(t *testing.T) {
 		if value == "" {
 			value = "required"
 		}
-		return fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, attribute("description"), attribute("type"), value)
+		return fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, attribute("description"), cmp.Or(objects[name], attribute("type")), value)
 	})
 	want += "\n## Outputs\n\n| name | description |\n|---|---|\n"
 	want += table(t, "outputs.tf", func(name string, attribute func(string) string) string {

@@ -16,12 +16,12 @@ locals {
 
   # The cloud controller needs exactly one group with the cluster's tag on each instance. A cluster that moves in brings its own.
   untagged  = { for key, value in local.tags : key => value if key != "KubernetesCluster" }
-  own_group = length(flatten([var.masters.security_group_ids, [for pool in var.pools : pool.security_group_ids]])) == 0
+  own_group = length(flatten([module.settings.masters.security_group_ids, [for pool in module.settings.pools : pool.security_group_ids]])) == 0
 
   # So does the load balancer controller, on an instance with several groups. It knows only the newer tag.
   nodes_tags = merge(local.tags, var.create_load_balancer_controller_role ? { "kubernetes.io/cluster/${local.cluster}" = "owned" } : {})
 
-  ingress = merge([for name, pool in var.pools : {
+  ingress = merge([for name, pool in module.settings.pools : {
     for rule in pool.ingress : "${name}/${rule.protocol}/${rule.port}/${rule.cidr_block}" => merge(rule, { pool = name })
   }]...)
 }
@@ -90,7 +90,7 @@ resource "aws_vpc_security_group_ingress_rule" "api" {
 
 # Each pool has a group, so that a first rule for it replaces no nodes.
 resource "aws_security_group" "pool" {
-  for_each = var.pools
+  for_each = module.settings.pools
 
   name        = "${var.name}-pool-${each.key}"
   description = "The pool ${each.key} of the cluster ${var.name}"

@@ -4,7 +4,7 @@ locals {
   hooks = { for setting, hook in local.group_settings.hooks : setting => hook.name }
 
   # What the variable leaves empty stays with the AMI and cluster.yaml.
-  proxy_config = { for key, value in { url = var.proxy.url, noProxy = var.proxy.no_proxy, ca = var.proxy.ca } : key => value if length(value) > 0 }
+  proxy_config = { for key, value in { url = module.settings.proxy.url, noProxy = module.settings.proxy.no_proxy, ca = module.settings.proxy.ca } : key => value if length(value) > 0 }
 
   common_config = merge(
     { store = local.store, cluster = local.cluster },
@@ -23,7 +23,7 @@ locals {
     {
       role      = "master"
       lifecycle = local.hooks
-      join      = { iamRoles = [aws_iam_role.node["minion"].name, aws_iam_role.node["loadbalancer"].name] }
+      join      = { iamRoles = local.joining_roles }
       etcd      = merge({ backup = { kmsKey = local.key_arns["store"] } }, local.replica_config)
       pki       = merge({ kmsKey = local.key_arns["store"] }, local.api_balanced ? { names = [lower(aws_lb.api[0].dns_name)] } : {})
     },
@@ -33,25 +33,33 @@ locals {
     local.has_etcd_volume ? { volumes = { ebs = [{ tag = "rekindle:volume=${local.etcd_volume_name}", path = "/var/lib/etcd/main" }] } } : {},
   )
 
-  pool_config = { for name, pool in var.pools : name => merge(
+  pool_config = { for name, pool in module.settings.pools : name => merge(
     local.common_config,
     { role = pool.role, pool = name, lifecycle = local.hooks },
     length(pool.taints) > 0 ? { node = { taints = pool.taints } } : {},
     pool.elastic_ips ? { addresses = { elasticIP = "rekindle:address=${var.name}-${name}" } } : {},
   ) }
 
-  layers = merge(
-    { master = compact([yamlencode(local.master_config), var.masters.config]) },
-    { for name, pool in var.pools : name => compact([yamlencode(local.pool_config[name]), pool.config]) },
-  )
+  group_config = merge(local.pool_config, { master = local.master_config })
+
+  mounts = { for name, group in local.groups : name => [
+    for volume in group.volumes : { device = volume.device, path = volume.path, fileSystem = volume.file_system } if volume.path != null
+  ] }
+
+  layers = { for name, group in local.groups : name => compact([
+    yamlencode(local.group_config[name]),
+    length(local.mounts[name]) > 0 ? yamlencode({ volumes = { attached = local.mounts[name] } }) : "",
+    var.config,
+    group.config,
+  ]) }
 
   # Each part is a layer of the configuration.
-  user_data = { for name, layers in local.layers : name => join("\n", flatten([
-    "MIME-Version: 1.0",
-    "Content-Type: multipart/mixed; boundary=\"LAYER\"",
-    "",
-    [for layer in layers : ["--LAYER", "Content-Type: application/vnd.rekindle+yaml", "", layer]],
-    "--LAYER--",
-    "",
-  ])) }
+  mime_head = ["MIME-Version: 1.0", "Content-Type: multipart/mixed; boundary=\"LAYER\"", ""]
+  mime_part = ["--LAYER", "Content-Type: application/vnd.rekindle+yaml", ""]
+  mime_tail = ["--LAYER--", ""]
+
+  user_data = {
+    for name, layers in local.layers :
+    name => join("\n", concat(local.mime_head, flatten([for layer in layers : [local.mime_part, layer]]), local.mime_tail))
+  }
 }

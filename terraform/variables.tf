@@ -30,7 +30,7 @@ variable "cluster_name" {
 }
 
 variable "ami_id" {
-  description = "AMI of all nodes, built by `packer/build.sh`. Changing it replaces the nodes. With `\"\"` the module launches none, but makes the store and the roles that the build needs"
+  description = "AMI of the groups that have none of their own, built by `packer/build.sh`. Changing it replaces their nodes, after a trial. With `\"\"` the module launches none, but makes the store and the roles that the build needs"
   type        = string
   nullable    = false
 
@@ -53,7 +53,7 @@ variable "arm64_ami_id" {
 }
 
 variable "tags" {
-  description = "Tags for all resources. Changing them replaces the nodes"
+  description = "Tags for all resources. An instance and its volumes keep those of their launch"
   type        = map(string)
   default     = {}
   nullable    = false
@@ -143,11 +143,8 @@ variable "api_port" {
 
 variable "api_load_balancer" {
   description = "A network load balancer for clients of the API. Nodes do not need one. `subnet_ids` defaults to those of the nodes; a public one needs public subnets"
-  type = object({
-    internal   = optional(bool, true)
-    subnet_ids = optional(list(string))
-  })
-  default = null
+  type        = any
+  default     = null
 }
 
 variable "create_private_zone" {
@@ -163,147 +160,36 @@ variable "create_private_zone" {
 
 variable "masters" {
   description = "The masters, which also run etcd. Their fields mean the same as those of [a pool](#pools)"
-  type = object({
-    count               = optional(number, 1)
-    instance_type       = optional(string, "m5.large")
-    volume_size         = optional(number, 60)
-    volume_iops         = optional(number)
-    volume_throughput   = optional(number)
-    volume_kms_key_arn  = optional(string)
-    detailed_monitoring = optional(bool, false)
-    public_ip           = optional(bool)
-    subnet_ids          = optional(list(string))
-    security_group_ids  = optional(list(string), [])
-    target_group_arns   = optional(list(string), [])
-    config              = optional(string, "")
-
-    volume_initialization_rate = optional(number)
-  })
-  default  = {}
-  nullable = false
-
-  validation {
-    condition     = contains([0, 1, 3, 5], var.masters.count)
-    error_message = "Run 1, 3 or 5 masters. With 0 the cluster rests in its backups."
-  }
-
-  validation {
-    condition     = var.etcd_volume == null || var.masters.count <= 1
-    error_message = "The volume is for one master: three or five lose no write when one dies. Remove etcd_volume, or set masters.count to 1."
-  }
-
-  validation {
-    condition     = var.masters.volume_size >= 40
-    error_message = "A master needs 40 GiB: etcd's quota of 8 GiB, 2.2 times that for a test restore, the system, and 10 % for the kubelet."
-  }
-
-  validation {
-    condition     = contains(range(100, 301), coalesce(var.masters.volume_initialization_rate, 100))
-    error_message = "The volume_initialization_rate is a whole number from 100 to 300, in MiB/s."
-  }
+  type        = any
+  default     = {}
+  nullable    = false
 }
 
 variable "etcd_volume" {
   description = "[A volume for the only master's etcd](../docs/guides/volumes.md), so that its death loses no write. It ties the master to `zone`. `size` is in GiB. Setting it, removing it or changing its zone or key replaces the master"
-  type = object({
-    zone        = string
-    size        = optional(number, 30)
-    iops        = optional(number)
-    throughput  = optional(number)
-    kms_key_arn = optional(string)
-  })
-  default = null
-
-  validation {
-    condition     = try(var.etcd_volume.size, 30) >= 30
-    error_message = "The volume needs 30 GiB: etcd's quota of 8 GiB, and 2.2 times that for a test restore."
-  }
+  type        = any
+  default     = null
 }
 
 variable "pools" {
   description = "Groups of other nodes, by name: see [Pools](#pools)"
-  type = map(object({
-    role                = optional(string, "minion")
-    instance_types      = optional(list(string), ["m5.large"])
-    spot                = optional(bool, false)
-    spot_max_price      = optional(string)
-    spot_strategy       = optional(string, "price-capacity-optimized")
-    capacity_rebalance  = optional(bool, false)
-    on_demand_base      = optional(number)
-    on_demand_percent   = optional(number, 0)
-    autoscaled          = optional(bool, true)
-    min_size            = optional(number, 1)
-    max_size            = optional(number)
-    warm_pool_size      = optional(number, 0)
-    volume_size         = optional(number, 40)
-    volume_iops         = optional(number)
-    volume_throughput   = optional(number)
-    volume_kms_key_arn  = optional(string)
-    detailed_monitoring = optional(bool, false)
-    public_ip           = optional(bool)
-    subnet_ids          = optional(list(string))
-    labels              = optional(map(string), {})
-    taints              = optional(list(object({ key = string, value = optional(string, ""), effect = string })), [])
-    elastic_ips         = optional(bool, false)
-    ingress             = optional(list(object({ port = number, protocol = optional(string, "tcp"), cidr_block = optional(string, "0.0.0.0/0") })), [])
-    security_group_ids  = optional(list(string), [])
-    target_group_arns   = optional(list(string), [])
-    config              = optional(string, "")
+  type        = any
+  default     = {}
+  nullable    = false
+}
 
-    volume_initialization_rate = optional(number)
-  }))
-  default  = {}
-  nullable = false
+variable "config" {
+  description = "More user-data for all groups, such as `assets.publicKey`. A group's own `config` overrides it. Changing it replaces all nodes"
+  type        = string
+  default     = ""
+  nullable    = false
+}
 
-  validation {
-    condition     = alltrue([for name in keys(var.pools) : can(regex("^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$", name)) && name != "master"])
-    error_message = "Name a pool with at most 32 lower-case letters, digits and hyphens. The name master is taken."
-  }
-
-  validation {
-    condition     = alltrue([for pool in var.pools : contains(["minion", "loadbalancer"], pool.role)])
-    error_message = "The role of a pool is minion or loadbalancer."
-  }
-
-  validation {
-    condition     = alltrue([for pool in var.pools : pool.min_size >= 0 && coalesce(pool.max_size, pool.min_size) >= pool.min_size])
-    error_message = "A pool's min_size is at least 0, and at most its max_size."
-  }
-
-  validation {
-    condition     = alltrue([for pool in var.pools : length(pool.instance_types) > 0])
-    error_message = "A pool needs at least one instance type."
-  }
-
-  validation {
-    condition     = alltrue([for pool in var.pools : contains(range(100, 301), coalesce(pool.volume_initialization_rate, 100))])
-    error_message = "A pool's volume_initialization_rate is a whole number from 100 to 300, in MiB/s."
-  }
-
-  validation {
-    condition     = alltrue([for pool in var.pools : pool.warm_pool_size == 0 || (!pool.spot && length(pool.instance_types) == 1)])
-    error_message = "A pool with a warm pool needs one instance type, and no spot instances."
-  }
-
-  validation {
-    condition     = alltrue([for pool in var.pools : !pool.elastic_ips || pool.role == "loadbalancer"])
-    error_message = "Only a pool of the role loadbalancer can have elastic IP addresses."
-  }
-
-  validation {
-    condition = alltrue(flatten([for pool in var.pools : [
-      for taint in pool.taints : contains(["NoSchedule", "PreferNoSchedule", "NoExecute"], taint.effect)
-    ]]))
-    error_message = "The effect of a taint is NoSchedule, PreferNoSchedule or NoExecute."
-  }
-
-  validation {
-    condition = alltrue(flatten([for pool in var.pools : [
-      for key, value in pool.labels :
-      can(regex("^([a-z0-9.-]+/)?[A-Za-z0-9]([\\w.-]{0,61}[A-Za-z0-9])?=([A-Za-z0-9]([\\w.-]{0,61}[A-Za-z0-9])?)?$", "${key}=${value}"))
-    ]]))
-    error_message = "Kubernetes would refuse a label. Names and values have at most 63 letters, digits, dots, hyphens and underscores."
-  }
+variable "ami_trial" {
+  description = "[One minion tries a new AMI](../docs/guides/ami.md#the-trial) for `soak_minutes`, before any group gets it"
+  type        = any
+  default     = {}
+  nullable    = false
 }
 
 variable "fips" {
@@ -327,22 +213,9 @@ variable "services_without_fips" {
 
 variable "proxy" {
   description = "The nodes' [HTTP proxy](../docs/guides/proxy.md): its URL, further destinations that bypass it, and the certificates of your own CAs in PEM. Changing it replaces all nodes"
-  type = object({
-    url      = optional(string, "")
-    no_proxy = optional(list(string), [])
-    ca       = optional(string, "")
-  })
-  default  = {}
-  nullable = false
-
-  validation {
-    condition     = can(regex("^(https?://[^/?#\\s]+/?)?$", var.proxy.url))
-    error_message = "Write proxy.url as http://HOST:PORT, and percent-encode a password's special characters."
-  }
-  validation {
-    condition     = var.proxy.ca == "" || (strcontains(var.proxy.ca, "-----BEGIN CERTIFICATE-----") && length(var.proxy.ca) <= 12000)
-    error_message = "Give proxy.ca as certificates in PEM, with file(). User-data has room for 12,000 bytes of them: bake more into the AMI."
-  }
+  type        = any
+  default     = {}
+  nullable    = false
 }
 
 variable "replace_unhealthy_nodes" {

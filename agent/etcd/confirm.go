@@ -12,7 +12,8 @@ import (
 )
 
 // Confirm waits until the member is healthy or ctx ends, then updates the record: a new cluster becomes running, so that it is never
-// created again, and a learner is promoted. It reports whether it changed anything. If so, the caller applies the plan again, which
+// created again, and a learner is promoted, unless Reconciler.Promotion leaves that to Watch.
+// It reports whether it changed anything. If so, the caller applies the plan again, which
 // removes the state "new" from etcd's configuration. If the member must not keep running, Confirm stops it and returns an error, and
 // Prepare decides again.
 func (r *Reconciler) Confirm(ctx context.Context, member plan.Etcd) (changed bool, err error) {
@@ -68,6 +69,9 @@ func (r *Reconciler) confirm(ctx context.Context, member plan.Etcd) (more bool, 
 		done.Fresh = false
 		return true, r.Disk.Mark(ctx, member, done)
 	case mine.Learner:
+		if postponed, err := r.postpones(ctx, member, record, was); postponed {
+			return false, err
+		}
 		return true, r.promote(ctx, member, record, was, *mine)
 	case record.Change != nil && record.Change.Kind != Remove && record.Change.Instance == r.Instance && record.Change.Member == mine.Name:
 		next := record.clone() // this node's own change is complete

@@ -81,6 +81,9 @@ func (c *changer) leave(ctx context.Context, own Member, stepDown func()) error 
 			stepDown()
 		}
 		return c.finish(ctx)
+	case change.Kind == Add: // it may be a learner that stands by
+		c.memory().HoldBack()
+		return c.resolve(ctx)
 	default:
 		return again("this member is still joining")
 	}

@@ -105,14 +105,8 @@ func (r *Reconciler) resetGoneTimers(cluster string, record *Lineage, states Ins
 }
 
 // stuck reports whether the record's membership change has made no progress for stuckAfter. record may be nil.
-func (r *Reconciler) stuck(cluster string, record *Lineage, version store.Version) (stuck bool) {
-	r.memory().of(cluster, func(w *clusterMemory) {
-		if w.version != version {
-			w.version, w.since = version, time.Now()
-		}
-		stuck = record != nil && record.Change != nil && time.Since(w.since) >= stuckAfter
-	})
-	return stuck
+func (r *Reconciler) stuck(cluster string, record *Lineage, version store.Version) bool {
+	return r.unchangedFor(cluster, version) >= stuckAfter && record != nil && record.Change != nil
 }
 
 // recordDataMove records that the member's data is about to be moved.

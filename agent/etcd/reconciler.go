@@ -95,6 +95,8 @@ type Reconciler struct {
 	Hosts func(ctx context.Context, member plan.Etcd, lines []byte) error
 	// HasLeader reports whether the local member has a leader; nil: assume that it does.
 	HasLeader func(ctx context.Context, member plan.Etcd) bool
+	// Promotion is asked before this node's learner becomes the second voter; nil: PromoteNow.
+	Promotion func(ctx context.Context, member plan.Etcd, voter Member) Promotion
 	// WaitHealthy returns once the member is healthy; nil: poll its metrics listener.
 	WaitHealthy func(ctx context.Context, member plan.Etcd) error
 	// OnBuilt, if not nil, is called after a generation's data has been built.

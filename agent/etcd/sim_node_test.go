@@ -62,6 +62,19 @@ func (a *agent) keep() {
 		Path:  func(path string) (string, error) { return path, nil },
 		Halt:  a.haltEtcd, Hosts: a.setHosts, HasLeader: a.leads, WaitHealthy: a.well, Observe: a.observe,
 	}
+
+	if a.n.w.seed%3 == 2 { // its node takes a while to work, and it may then stand by for longer than a change may be stuck
+		began, standsBy := time.Now(), time.Duration(number(a.n.name)%2)*(stuckAfter+time.Minute)
+		a.reconciler.Promotion = func(context.Context, plan.Etcd, Member) Promotion {
+			switch since := time.Since(began); {
+			case since < time.Minute:
+				return Unproved
+			case since < standsBy:
+				return StandBy
+			}
+			return PromoteNow
+		}
+	}
 }
 
 func number(name string) (h uint64) {

@@ -84,7 +84,10 @@ func (w *watch) poll(ctx context.Context) error {
 		return err
 	}
 	if w.unfinished(facts) && w.serves(ctx) {
-		_, err := w.confirm(ctx, w.member)
+		more, err := w.confirm(ctx, w.member)
+		if more && err == nil { // a promotion has two steps, and the only voter may be waiting for both
+			_, err = w.confirm(ctx, w.member)
+		}
 		if errors.Is(err, errAgain) || errors.Is(err, store.ErrConflict) {
 			err = nil
 		}

@@ -23,8 +23,8 @@ import (
 
 // The tags that the agent reads. The rekindle: tags have no slash, so IMDS can serve them. The others support existing clusters.
 const (
-	tagCluster       = "rekindle:cluster"
-	tagRole          = "rekindle:role"
+	TagCluster       = "rekindle:cluster"
+	TagRole          = "rekindle:role"
 	tagLegacyCluster = "KubernetesCluster"
 	tagClusterPrefix = "kubernetes.io/cluster/" // + cluster, = owned or shared
 	tagRolePrefix    = "k8s.io/role/"           // + master, control-plane or node; the value is 1 or anything true
@@ -32,6 +32,9 @@ const (
 
 // TagPool tells the masters the pool that the instance's user-data names.
 const TagPool = "rekindle:pool"
+
+// TagTrial marks an instance that tries a new AMI. Its value is the length of the soak, such as 5m.
+const TagTrial = "rekindle:trial"
 
 // roleOfTag translates the last part of k8s.io/role/*.
 var roleOfTag = map[string]string{"master": "master", "control-plane": "master", "node": "minion"}
@@ -47,9 +50,9 @@ func ParseTags(tags map[string]string) (cluster, role string, err error) {
 		switch {
 		case value == "" && !strings.HasPrefix(key, tagRolePrefix):
 			// An empty value comes from an unset template variable. Ignore it.
-		case key == tagCluster, key == tagLegacyCluster:
+		case key == TagCluster, key == tagLegacyCluster:
 			clusters = append(clusters, claim{key, value})
-		case key == tagRole:
+		case key == TagRole:
 			roles = append(roles, claim{key, value})
 		case strings.HasPrefix(key, tagClusterPrefix):
 			if value == "owned" || value == "shared" {
@@ -81,7 +84,7 @@ func resolveClaims(what string, claims []claim) (string, error) {
 		if c.value == first.value {
 			continue
 		}
-		if first.tag == tagRole && c.tag == tagRolePrefix+"node" && first.value != "master" {
+		if first.tag == TagRole && c.tag == tagRolePrefix+"node" && first.value != "master" {
 			continue
 		}
 		return "", reasons.Fail(reasons.RoleUnknown, "remove the tag that is wrong, from the instance and from its "+

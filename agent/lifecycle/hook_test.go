@@ -66,7 +66,7 @@ func TestRestartsDoNotWaitForTheHook(t *testing.T) {
 		s.actions()
 
 		s.openIn(24 * time.Hour)
-		s.Spawn(func(ctx context.Context) { (&Launch{Base: s.Base}).Run(ctx, s.node.Cloud(), hooks.LaunchHook) })
+		s.Spawn(func(ctx context.Context) { (&Launch{Base: s.Base}).Run(ctx, s.node.Cloud(), hooks.LaunchHook, false) })
 		time.Sleep(time.Hour)
 		s.want("the next agent", s.actions(), "refused")
 	})

@@ -10,6 +10,7 @@ import (
 
 	"rekindle/agent/aws"
 	"rekindle/agent/config"
+	"rekindle/agent/health/probe"
 	"rekindle/agent/node"
 	"rekindle/agent/status"
 	"rekindle/agent/status/progress"
@@ -33,16 +34,22 @@ type Launch struct {
 	*node.Base
 	// HoldBack keeps the node from joining or restoring etcd. Only InWarmPool needs it.
 	HoldBack func()
+	// Failures returns the probes of a trial that do not pass, and Degrade sets or clears the node's cause. Only a soak needs them.
+	Failures func(context.Context) []probe.Failure
+	Degrade  func(error)
 
+	own            ownGroup
+	poolsUntil     time.Time                 // when AwaitPools stops waiting
 	failing        atomic.Pointer[time.Time] // start of the current run of failed boots; nil if the last one succeeded
 	permanentSince time.Time                 // start of the current run of permanent failures; zero if there is none
 	abandonAfter   time.Duration             // how long that run may last before the launch is abandoned
 	awaitedState   bool                      // a boot attempt has waited for the target lifecycle state
 }
 
-// Run completes the named launch hook once the node is ready. Until then the instance is pending and an instance refresh does not
-// continue. Heartbeats stop if the node becomes degraded or fails for too long, so the hook times out and the group replaces the instance.
-func (l *Launch) Run(ctx context.Context, cloud node.Cloud, name string) {
+// Run completes the named launch hook once the node is ready and has passed its soak. Until then the instance is pending, and an
+// instance refresh does not continue. Heartbeats stop if the node becomes degraded or fails for too long, so the hook times out and the
+// group replaces the instance.
+func (l *Launch) Run(ctx context.Context, cloud node.Cloud, name string, isServer bool) {
 	hook := hookOf(l.Base, cloud, name)
 	if hook == nil {
 		return
@@ -59,13 +66,14 @@ func (l *Launch) Run(ctx context.Context, cloud node.Cloud, name string) {
 			return
 		}
 	}
+	if _, err := l.Host.Read(launchedPath); err != nil {
+		hook.opensWithin = launchOpensWithin
+		l.awaitSoak(ctx, l.soakOf(cloud, isServer))
+	}
 	if sleep.About(ctx, rand.N(hook.stagger()+1)) != nil {
 		return
 	}
 	stop()
-	if _, err := l.Host.Read(launchedPath); err != nil {
-		hook.opensWithin = launchOpensWithin
-	}
 	hook.complete(ctx, resultContinue)
 	if ctx.Err() != nil {
 		return

@@ -160,7 +160,7 @@ func playAs(t *testing.T, isServer bool, lifecycle config.Lifecycle, story func(
 			client: func() (*kube.Client, error) { return s.client, nil }}
 		w.RestartAgent, w.Stay = func() { s.restarts.Store(true) }, s.memory.Stay
 		s.node, s.launch = n, &Launch{Base: s.Base, HoldBack: s.memory.HoldBack}
-		s.Spawn(func(ctx context.Context) { s.launch.Run(ctx, n.Cloud(), lifecycle.LaunchHook) })
+		s.Spawn(func(ctx context.Context) { s.launch.Run(ctx, n.Cloud(), lifecycle.LaunchHook, false) })
 		s.Spawn(w.Run)
 		s.Spawn(s.taintWhenCordoned)
 		s.Spawn(func(ctx context.Context) {

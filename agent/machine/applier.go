@@ -31,6 +31,7 @@ type Applier struct {
 	ControlPlane *ControlPlane
 	Rehearser    *Rehearser
 	Network      *latest.Value[*plan.Network] // each apply sets it, for the pod network's service
+	Started      *latest.Value[*plan.Plan]    // the same, once the units have started; Applied follows after the rehearsal
 }
 
 // Boot applies the plan of a boot. The services start as the apply proceeds.
@@ -77,6 +78,7 @@ func (a *Applier) applyWithEngineLock(ctx context.Context, n *node.Node, why occ
 	n.Engine.Ended = func(report apply.Report, err error) {
 		if placed { // before the waits for health and for etcd, which need the result of a new pod
 			a.NewPods.Applied(report, err)
+			a.Started.Set(n.Want, nil)
 		}
 	}
 	if why.cause == causeBoot {

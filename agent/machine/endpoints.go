@@ -18,7 +18,7 @@ func cloudOf(n *node.Node) []reach.Service {
 	_, master := node.OwnServer(n.Want)
 	attaches := func(v config.EBSVolume) bool { return node.NeedsVolume(n.Want, v) }
 	return reach.Services(reach.Node{Config: &n.Config, Instance: n.Facts.Instance.ID, Group: n.Facts.Tags.All[aws.GroupTag],
-		Server: isServer(n), Master: master, Volumes: slices.ContainsFunc(n.Config.Volumes.EBS, attaches)})
+		Server: isServer(n), Master: master, Volumes: len(n.Config.Volumes.Attached) > 0 || slices.ContainsFunc(n.Config.Volumes.EBS, attaches)})
 }
 
 // checkCloud probes the AWS services that answered before the change that is on trial. Outside a trial it sends no request.

@@ -23,6 +23,8 @@ type Etcd struct {
 	Member  string       `json:"member,omitempty"` // the name of this node's member
 	Data    string       `json:"data"`             // its data: `empty`, `sound`, `torn`, or `busy` while etcd runs
 	Members []EtcdMember `json:"members"`          // the members, as the lineage record lists them
+	// StandsBy is true while this node's member is the only voter's successor. It stays a learner until that voter leaves.
+	StandsBy bool `json:"standsBy,omitempty"`
 
 	// Leads is true if this node's member is the leader, so that this agent maintains the cluster.
 	//
@@ -76,11 +78,12 @@ type EtcdMember struct {
 	Quota    int64  `json:"quota,omitempty"`   // bytes at which it rejects writes
 }
 
-// LearnerCluster returns an etcd cluster in which this node's member is still a learner, or "" if the readable lineages show none.
+// LearnerCluster returns an etcd cluster in which this node's member is still a learner and does not stand by. It returns "" if the
+// readable lineages show none.
 func (s *Status) LearnerCluster() string {
 	for _, e := range s.Etcd {
 		for _, m := range e.Members {
-			if m.Name == e.Member && m.Learner {
+			if m.Name == e.Member && m.Learner && !e.StandsBy {
 				return e.Cluster
 			}
 		}

@@ -56,6 +56,11 @@ func (m *Manager) Mount(ctx context.Context, s Settings) error {
 	}
 	m.Recorder.SetWarnings(reasons.VolumeMissing, "", missing...)
 	m.Recorder.SetWarnings(reasons.VolumeUnused, "", unused...)
+	for _, v := range s.Attached {
+		if err := m.attached(ctx, s, v); err != nil {
+			return fmt.Errorf("volume of %s: %w", v.Path, err)
+		}
+	}
 	if len(s.InstanceStore) == 0 {
 		return nil
 	}
@@ -127,6 +132,13 @@ func (m *Manager) start(ctx context.Context, d disk.Disk) error {
 		if err := m.Units.Do(ctx, "start", name); err != nil {
 			return reasons.Fail(reasons.VolumeUnusable, "", fmt.Errorf("%s: %w", d.ID, err))
 		}
+	}
+	entries, trees := []string{d.Path}, []string(nil)
+	if len(d.Dirs) == 0 { // copies keep their labels
+		trees = entries
+	}
+	if err := m.Host.Relabel(ctx, entries, trees); err != nil {
+		m.Logger.Warn("the volume may lack SELinux's labels", "path", d.Path, "error", err)
 	}
 	m.Logger.Info("volume mounted", "volume", d.ID, "path", d.Path)
 	for _, name := range mounts {

@@ -286,3 +286,29 @@ func TestInstanceStore(t *testing.T) {
 		})
 	}
 }
+
+func TestAttachedVolume(t *testing.T) {
+	n := &node.Node{Inputs: &node.Inputs{Config: *config.Default(), Facts: facts.Facts{Instance: facts.Instance{ID: "i-1"}}}}
+	n.Config.Volumes.Attached = []config.AttachedVolume{{Device: "/dev/sdf", Path: "/var/lib/containerd"}}
+	r := new(region)
+	n.Clients = awstest.Clients(t, r)
+	m := New(node.New(t.TempDir(), "v1", r, slog.New(slog.DiscardHandler), false))
+
+	if reason, _ := reasons.Of(m.Mount(t.Context(), SettingsOf(n))); reason != reasons.VolumeMissing || len(r.jobs) > 0 {
+		t.Fatalf("without the volume: got %s and the jobs %q, want VolumeMissing and none", reason, r.jobs)
+	}
+
+	r.volumes = []*volume{{id: "vol-1", instance: "i-1", device: "/dev/sdf"}}
+	for range 2 {
+		if err := m.Mount(t.Context(), SettingsOf(n)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	unit, err := m.Host.Read(unitDir + "/rekindle-volume-var-lib-attached-sdf.service")
+	if want := "--id=vol-1 --device=/dev/sdf --file-system=ext4 --dir=/var/lib/containerd "; !strings.Contains(string(unit), want) {
+		t.Errorf("got %s, %v; want a unit with %s", unit, err, want)
+	}
+	if r.requests != 2 || !slices.Contains(r.jobs, "enable var-lib-containerd.mount") {
+		t.Errorf("got %d requests and the jobs %q, want no request once the directory is mounted", r.requests, r.jobs)
+	}
+}

@@ -47,8 +47,14 @@ func (n Node) allowAutoScaling(p *Policy, serves bool) {
 	if replaces {
 		n.ofCluster(p.allow(n.groups(), "autoscaling:SetInstanceHealth"))
 	}
-	if ends {
+	launches := serves && n.Config.Lifecycle.LaunchHook != ""
+	if ends || launches {
 		p.allow(all, "autoscaling:DescribeAutoScalingGroups")
+	}
+	if launches {
+		p.allow(all, "autoscaling:DescribeInstanceRefreshes")
+	}
+	if ends {
 		n.allowEnding(p)
 	}
 	if replaces || hooks && n.Untagged {
@@ -80,11 +86,13 @@ func (n Node) allowVolumes(p *Policy) {
 			tags = append(tags, v.Tag)
 		}
 	}
+	if len(tags)+len(n.Config.Volumes.Attached) > 0 {
+		p.allow(all, "ec2:DescribeVolumes")
+	}
 	if len(tags) == 0 {
 		return
 	}
 
-	p.allow(all, "ec2:DescribeVolumes")
 	for _, ofCluster := range n.clusterConditions() {
 		ofCluster(p.allow([]string{n.arn("ec2", "instance/*")}, "ec2:AttachVolume"))
 		for _, tag := range tags {

@@ -123,6 +123,11 @@ var settings = []setting{
 		yaml: `volumes: {ebs: [{tag: KEY=VALUE, path: /var/lib/data}]}`,
 	},
 	{
+		title: "`volumes.attached`",
+		why:   "A node asks EC2 which of its volumes has a device name.",
+		yaml:  `volumes: {attached: [{device: /dev/sdf, path: /var/lib/data}]}`,
+	},
+	{
 		title: "References to SSM or S3",
 		why:   "A node reads the files, keys and CAs that its configuration refers to.",
 		yaml:  `files: [{path: /etc/a, from: "ssm:/NAME"}, {path: /etc/b, from: "s3://the-other/KEY"}]`,

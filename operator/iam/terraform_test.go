@@ -39,7 +39,7 @@ var features = map[string]map[string]string{
 		"volume":  `volumes: {ebs: [{tag: "rekindle:volume=the-volume", path: /var/lib/etcd/main}]}`,
 		"pods":    `access: {pods: [{serviceAccount: a/b, role: "arn:aws:iam::123456789012:role/replaced-by-the-module"}]}`,
 	},
-	"minion":       {},
+	"minion":       {"attached": `volumes: {attached: [{device: /dev/sdf, path: /var/lib/containerd}]}`},
 	"loadbalancer": {"address": `addresses: {elasticIP: "rekindle:address=the-address"}`},
 }
 

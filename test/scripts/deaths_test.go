@@ -1,30 +1,80 @@
 package scripts
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"rekindle/agent/health/scaling"
 	"rekindle/test/fake/cloud"
 	"rekindle/test/lab/boots/site"
+	"rekindle/test/lab/groups"
+	"rekindle/test/storm/witness/wait"
 )
 
 // group makes an Auto Scaling group of one instance, with a termination hook.
 func group(s script, args []string) error {
-	if len(args) != 3 {
-		return errors.New("usage: group NAME ROLE USER-DATA")
+	if len(args) < 3 {
+		return errors.New("usage: group NAME ROLE USER-DATA [launch-hook] [TAG=VALUE...]")
 	}
 	if err := s.open(); err != nil {
 		return err
 	}
-	return s.site.Cloud.CreateGroup(cloud.GroupSpec{
+
+	spec := cloud.GroupSpec{
 		Name: args[0], Desired: 1, Tags: map[string]string{"rekindle:role": args[1]},
 		Template: cloud.InstanceSpec{Role: site.Role, UserData: []byte(s.expanded(args[2])), Metadata: cloud.MetadataOptions{Tags: true}},
 		Hooks: []cloud.Hook{
 			{Name: "terminate", Transition: cloud.Terminating, Heartbeat: 10 * time.Minute, Default: "CONTINUE"},
 		},
+	}
+	for _, arg := range args[3:] {
+		if key, value, isTag := strings.Cut(arg, "="); isTag {
+			spec.Tags[key] = value
+		} else {
+			spec.Hooks = append(spec.Hooks, cloud.Hook{Name: "launch", Transition: cloud.Launching})
+		}
+	}
+	return s.site.Cloud.CreateGroup(spec)
+}
+
+// refresh gives a group another AMI, and starts a refresh with the module's preferences. Without an AMI it cancels the refresh.
+func refresh(s script, args []string) error {
+	if len(args) == 0 || s.site == nil {
+		return errors.New("usage: refresh GROUP [AMI], after group")
+	}
+	s.site.Cloud.CancelRefresh(args[0])
+	if len(args) == 1 {
+		return nil
+	}
+
+	template := s.site.Cloud.Group(args[0]).Template
+	template.ImageID = args[1]
+	s.site.Cloud.SetTemplate(args[0], template)
+	how, err := groups.Settings{}.Refresh(args[0], false)
+	return errors.Join(err, s.site.Cloud.Refresh(args[0], how))
+}
+
+// members waits until a group's members have these lifecycle states, oldest first.
+func members(s script, args []string) error {
+	if len(args) == 0 || s.site == nil {
+		return errors.New("usage: members GROUP STATE..., after group")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	defer cancel()
+
+	return wait.For(ctx, "the group's members", func() error {
+		var got []string
+		for _, m := range s.site.Cloud.Group(args[0]).Members {
+			got = append(got, m.State)
+		}
+		if !slices.Equal(got, args[1:]) {
+			return fmt.Errorf("got %v, want %v", got, args[1:])
+		}
+		return nil
 	})
 }
 
@@ -41,9 +91,10 @@ func (s script) machineFor(name, group string, spec cloud.InstanceSpec, config m
 }
 
 func suspend(s script, args []string) error {
-	if len(args) < 2 || s.site == nil {
-		return errors.New("usage: suspend GROUP PROCESS..., after group")
+	if len(args) == 0 || s.site == nil {
+		return errors.New("usage: suspend GROUP [PROCESS...], after group")
 	}
+	s.site.Cloud.Resume(args[0], scaling.Replacing...)
 	s.site.Cloud.Suspend(args[0], args[1:]...)
 	return nil
 }

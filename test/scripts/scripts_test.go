@@ -13,10 +13,14 @@
 //		address, and $AWS_EC2_METADATA_SERVICE_ENDPOINT its metadata service. Its image configures the
 //		endpoints of the region; config=FILE overrides that. Nothing runs on it: use `exec rekindle run --root $ROOT`.
 //		If the instance already exists, it just becomes the current one.
-//	group NAME ROLE USER-DATA
+//	group NAME ROLE USER-DATA [launch-hook] [TAG=VALUE...]
 //		makes an Auto Scaling group of one, with a termination hook. `instance NAME group=GROUP` takes its newest instance.
-//	suspend GROUP PROCESS...
-//		suspends processes of a group.
+//	refresh GROUP [AMI]
+//		gives a group another AMI, and starts a refresh as the module does. Without an AMI it cancels the refresh.
+//	members GROUP STATE...
+//		waits until the group's members have these lifecycle states, oldest first, for at most two minutes.
+//	suspend GROUP [PROCESS...]
+//		suspends these processes of a group, and no others.
 //	impair NAME check|host
 //		fails an instance's status check, or keeps it shutting-down for ever once it is terminated.
 //	freeze NAME
@@ -186,6 +190,8 @@ func TestScripts(t *testing.T) {
 			"freeze":      command(freeze),
 			"thaw":        command(thaw),
 			"group":       command(group),
+			"refresh":     command(refresh),
+			"members":     command(members),
 			"suspend":     command(suspend),
 			"impair":      command(impair),
 			"backdate":    command(backdate),

@@ -60,6 +60,8 @@ func kinds() []kind {
 		{name: "clock-jump", do: jumpClock, delays: true, flickers: true},
 		{name: "closed-webhook", do: closeWebhook, flickers: true},
 		{name: "released-ami", do: releasedAMI, destroys: true},
+		{name: "bad-ami-masters", do: refreshToBadAMI(masters), cards: 2, destroys: true},
+		{name: "bad-ami-minions", do: refreshToBadAMI(minions)},
 
 		{name: "hang-minion", do: hang(minions)},
 		{name: "hang-master", do: hang(masters), destroys: true, mutes: true},

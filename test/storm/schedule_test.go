@@ -18,19 +18,19 @@ func generated(seed uint64, count int) (r Report) {
 }
 
 func TestScheduleIsSeededAndReplays(t *testing.T) {
-	one, again, other := generated(1, 30), generated(1, 30), generated(2, 30)
+	one, again, other := generated(1, 36), generated(1, 36), generated(2, 36)
 	if one.Schedule() != again.Schedule() || one.Schedule() == other.Schedule() {
 		t.Error("the seed does not decide the schedule")
 	}
 	for _, k := range kinds() {
 		if !strings.Contains(one.Schedule(), k.name) {
-			t.Errorf("30 fronts lack %s", k.name)
+			t.Errorf("36 fronts lack %s", k.name)
 		}
 	}
 
 	world, fronts, err := Parse("\ufeff" + strings.ReplaceAll(one.Schedule(), "\n", " \r\n"))
-	if err != nil || len(fronts) != 30 {
-		t.Fatalf("got %d fronts and %v, want 30", len(fronts), err)
+	if err != nil || len(fronts) != 36 {
+		t.Fatalf("got %d fronts and %v, want 36", len(fronts), err)
 	}
 	if !reflect.DeepEqual(world, one.Traits) {
 		t.Errorf("got the world %s, want %s", world, one.Traits)

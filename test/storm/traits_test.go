@@ -34,8 +34,8 @@ func TestSeedsDrawEveryTraitAndOnlyValidWorlds(t *testing.T) {
 
 // A new field that takes a new form of text needs an entry in drawn.texts.
 func TestEveryFieldCanBeDrawn(t *testing.T) {
-	// These take a certificate, or need a second field.
-	needMore := []string{"etcd.replica.region", "pki.seal", "proxy.ca"}
+	// These take a certificate, or need a second field or a device.
+	needMore := []string{"etcd.replica.region", "pki.seal", "proxy.ca", "volumes.attached"}
 	valid := func(one drawn.Setting) bool { return settings{one.Path: one.Value}.areValidOver([]byte(plainConfig)) }
 
 	random := rand.New(rand.NewPCG(1, 1))

@@ -43,22 +43,18 @@ func readDepartures(ctx context.Context, records store.Records) (departures, err
 	return parseDepartures(data), err
 }
 
-// announceDeparture records that an instance leaves, and waits for the end of a restart that is under way. Every later holder of the
-// restart lock sees the record in CheckQuorum, so the lock need not be held until the instance has ended.
-func announceDeparture(ctx context.Context, records store.Records, instance string, logger *slog.Logger) error {
-	ctx, cancel := context.WithTimeout(ctx, restartEndsWithin)
-	defer cancel()
-	defer progress.Waiting(ctx, "etcd: leave", "other members to end their restarts")()
-
-	err := store.Change(ctx, records, storekey.Departures, func(data []byte) ([]byte, error) {
+// recordDeparture records that an instance leaves. Every later holder of the restart lock sees that in CheckQuorum.
+func recordDeparture(ctx context.Context, records store.Records, instance string) error {
+	return store.Change(ctx, records, storekey.Departures, func(data []byte) ([]byte, error) {
 		all := parseDepartures(data)
 		all[instance] = time.Now().UTC().Truncate(time.Second)
 		return json.Marshal(all)
 	})
-	if err != nil {
-		return err
-	}
+}
 
+// awaitRestart waits for the end of a restart that is under way.
+func awaitRestart(ctx context.Context, records store.Records, instance string, logger *slog.Logger) error {
+	defer progress.Waiting(ctx, "etcd: leave", "other members to end their restarts")()
 	release, _, err := store.NewLock(records, storekey.RestartLock, instance, logger).Acquire(ctx)
 	if err != nil {
 		return err

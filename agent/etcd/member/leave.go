@@ -17,17 +17,27 @@ func (m Local) Announce(ctx context.Context) error {
 	if len(m.settings.Members) == 0 {
 		return nil
 	}
-	return announceDeparture(ctx, m.cloud.Records, m.cloud.Instance.ID, m.Logger)
+	ctx, cancel := context.WithTimeout(ctx, restartEndsWithin)
+	defer cancel()
+
+	if !m.hasSuccessor(ctx) { // a successor takes its vote when it sees the record, so Leave writes it as late as possible
+		if err := recordDeparture(ctx, m.cloud.Records, m.cloud.Instance.ID); err != nil {
+			return err
+		}
+	}
+	return awaitRestart(ctx, m.cloud.Records, m.cloud.Instance.ID, m.Logger)
 }
 
 // Leave takes this node's members out of their clusters. A member on an EBS volume stays if the instance is terminated, because its
 // successor continues with the volume.
 func (m Local) Leave(ctx context.Context, terminated bool) error {
-	var errs []error
-	for _, member := range m.settings.Members {
-		if terminated && onVolume(m.volumes, member) {
-			continue
-		}
+	leaving := slices.DeleteFunc(slices.Clone(m.settings.Members), func(e plan.Etcd) bool { return terminated && onVolume(m.volumes, e) })
+	if len(leaving) == 0 {
+		return nil
+	}
+
+	errs := []error{m.handOver(ctx)}
+	for _, member := range leaving {
 		err := m.reconciler.Leave(ctx, member, func() { m.stepDownToLeave(ctx, member) })
 		if !errors.Is(err, etcd.ErrLastMember) {
 			errs = append(errs, err)

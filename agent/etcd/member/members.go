@@ -34,6 +34,8 @@ type Members struct {
 	SuspendAPI func(context.Context)
 	// OthersServe reports whether the API can spare this master. Only Run needs it.
 	OthersServe func(context.Context) bool
+	// Candidate decides when a learner beside a single voter is promoted. Without it, that happens at once.
+	Candidate *Candidate
 	// Memory is what the successive reconcilers keep.
 	Memory etcd.Memory
 
@@ -71,6 +73,9 @@ func (m *Members) Reconciler(in *node.Inputs) *etcd.Reconciler {
 		},
 		Halt:      func(ctx context.Context, member plan.Etcd) error { return m.haltEtcd(ctx, in, member) },
 		HasLeader: etcd.HasLeader,
+		Promotion: func(ctx context.Context, member plan.Etcd, voter etcd.Member) etcd.Promotion {
+			return m.promotion(ctx, in, member, voter)
+		},
 		NoBackups: in.Config.Etcd.Backup.Disabled,
 		Hosts: func(ctx context.Context, member plan.Etcd, lines []byte) error {
 			_, err := m.Host.Block(ctx, "/etc/hosts", "etcd-"+member.Name, lines)

@@ -41,7 +41,7 @@ func TestHolderOfTheLockWaitsOnlyForAFailedMember(t *testing.T) {
 	}
 	m := local(t, records, own.Name, plan.Etcd{Name: "main", Base: map[string]any{"listen-metrics-urls": "http://" + own.Address + ":2379"}})
 	err := store.Change(t.Context(), records, storekey.Lineage("main"), func([]byte) ([]byte, error) { return json.Marshal(record) })
-	if err = errors.Join(err, announceDeparture(t.Context(), records, other.Name, m.Logger)); err != nil {
+	if err = errors.Join(err, recordDeparture(t.Context(), records, other.Name)); err != nil {
 		t.Fatal(err)
 	}
 

@@ -39,7 +39,7 @@ func (m Local) Save(ctx context.Context) error {
 	var errs []error
 	for _, member := range m.settings.Members {
 		saved, err := m.save(ctx, member)
-		if err == nil && saved.isLast && m.IsAside() && hasEnded(ctx, m.apiServer) {
+		if err == nil && saved.isAlone && m.IsAside() && hasEnded(ctx, m.apiServer) {
 			m.recordClosure(ctx, member, saved.revision)
 		}
 		errs = append(errs, err)
@@ -55,7 +55,8 @@ func hasEnded(ctx context.Context, server string) bool {
 // position is where a member stands.
 type position struct {
 	revision int64
-	isLast   bool
+	isLast   bool // the only voter
+	isAlone  bool // without a learner too, whose API server could still write here
 }
 
 func (m Local) save(ctx context.Context, member plan.Etcd) (at position, err error) {
@@ -99,7 +100,8 @@ func (m *Members) position(ctx context.Context, member plan.Etcd) (position, err
 	view, unconfirmed := client.View(ctx) // linearizable, so the member has applied all writes
 	health, err := client.Health(ctx, own)
 	others := slices.ContainsFunc(view.Members, func(other peers.Member) bool { return other.ID != health.ID && !other.Learner })
-	return position{revision: health.Revision, isLast: unconfirmed == nil && !others}, cmp.Or(unconfirmed, err)
+	isLast := unconfirmed == nil && !others
+	return position{revision: health.Revision, isLast: isLast, isAlone: isLast && len(view.Members) == 1}, cmp.Or(unconfirmed, err)
 }
 
 func (m Local) recordClosure(ctx context.Context, member plan.Etcd, revision int64) {
@@ -121,11 +123,11 @@ func (m *Members) reopen(ctx context.Context, reconciler *etcd.Reconciler, membe
 	})
 }
 
-// hasLeft reports whether the lineage is known to have no member on this instance. The error is the store's.
+// hasLeft reports whether the lineage is known to have no member on this instance, or only the learner of a single voter. The error is the store's.
 func (m Local) hasLeft(ctx context.Context, member plan.Etcd) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, savedWithin)
 	defer cancel()
 	record, err := m.reconciler.Lineage(ctx, member.Name)
 	all, _ := membersAndPeers(record, m.cloud.Instance.ID)
-	return err == nil && all == nil, err
+	return err == nil && (all == nil || record.SoleVoterBeside(m.cloud.Instance.ID) != nil), err
 }

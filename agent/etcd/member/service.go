@@ -48,6 +48,9 @@ func (m Local) Run(ctx context.Context, lock Lock) {
 		if member.Name == "main" {
 			loops.Go(func() { m.watchRestorable(running) })
 		}
+		if m.apiServer != "" {
+			loops.Go(func() { m.relayWhileLearner(running, member) })
+		}
 		maintainer := m.maintainer(cloud, reconciler, member, s.Backup)
 		maintainer.AcquireRestartLock = func(ctx context.Context) (func(context.Context, error) error, error) {
 			return lock(ctx, []string{"etcd " + member.Name})

@@ -36,6 +36,9 @@ const (
 	postedPath = node.StateDir + "/trouble-posted"
 )
 
+// PoolsFirst names the wait of a master that gets a new AMI after the other groups. That wait is no trouble, however long it takes.
+const PoolsFirst = "pools"
+
 // Poster posts a node's bulletins. Its methods may be called concurrently with Run.
 type Poster struct {
 	*node.Base
@@ -121,9 +124,9 @@ func inTrouble(s *status.Status) bool {
 	case status.StateFailed:
 		return true
 	case status.StateDegraded:
-		return s.Boot.Ready.IsZero() || time.Since(s.Since) >= degradedLong
+		return s.Boot.Ready.IsZero() || time.Since(s.Since) >= degradedLong || s.Reason == reasons.SoakFailed
 	case status.StateBooting:
-		return time.Since(s.Since) >= slowBoot
+		return time.Since(s.Since) >= slowBoot && !slices.ContainsFunc(s.Waits, func(w status.Pending) bool { return w.Name == PoolsFirst })
 	}
 	return false
 }

@@ -41,7 +41,7 @@ func memberFailures(ctx context.Context, member plan.Etcd) []Failure {
 }
 
 // voter fails while the node's etcd member is a learner. If such a node were ready, an instance refresh would terminate the next master,
-// and etcd would lose its quorum. A boot waits until the member is a voter, unless the store becomes unavailable.
+// and etcd would lose its quorum. The only voter's successor passes, because that voter hands over before it leaves.
 func (r *Round) voter(context.Context) []Failure {
 	cluster := r.Recorder.Snapshot().LearnerCluster()
 	if cluster == "" {

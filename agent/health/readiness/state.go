@@ -18,6 +18,7 @@ const (
 type conditions struct {
 	applied    time.Time // when the plan's units started; zero during the boot
 	plan       error     // why the last apply was not complete
+	soak       error     // what has failed during the soak of a new node
 	kubernetes error     // why the node is not ready in Kubernetes; nil if ready or not applicable
 	lost       time.Time // when the node stopped being ready in Kubernetes
 	outage     bool      // the cluster has been down at some time since the time in lost
@@ -31,6 +32,8 @@ func (c *conditions) evaluate(now time.Time) (status.State, error) {
 		return "", nil
 	case c.plan != nil:
 		return status.StateDegraded, c.plan
+	case c.soak != nil:
+		return status.StateDegraded, c.soak
 	case c.kubernetes == nil:
 		return status.StateReady, nil
 	case c.ready && !c.outage && now.Sub(c.lost) < lostLimit:

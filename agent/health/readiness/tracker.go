@@ -94,6 +94,9 @@ func (t *Tracker) Booted(b Boot, timeline *progress.Timeline, err error) {
 // Resynced records the outcome of a resync. An error degrades the node.
 func (t *Tracker) Resynced(err error) { t.update(func(c *conditions) { c.plan = err }) }
 
+// Soaked records a failure during a new node's soak, which degrades the node. nil clears the failure.
+func (t *Tracker) Soaked(err error) { t.update(func(c *conditions) { c.soak = err }) }
+
 // Started notifies systemd, once, that the agent has started.
 func (t *Tracker) Started(b Boot) {
 	t.started.Do(func() {

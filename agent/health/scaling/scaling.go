@@ -1,4 +1,4 @@
-// Package scaling reads an Auto Scaling group's settings, for the packages that have its instances terminated.
+// Package scaling reads an Auto Scaling group's settings and refreshes, and has its instances terminated.
 package scaling
 
 import (

@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 )
 
 // Hold delays the clients of a local TCP port for a moment. Their packets are dropped, and TCP sends them again, so no connection breaks.
@@ -33,19 +32,10 @@ func (h Hold) Begin(except []netip.Addr, limit time.Duration) error {
 	for _, a := range except {
 		input.Add("from "+a.String()+": accepted", Address(netip.PrefixFrom(a, a.BitLen()), Source), Verdict(expr.VerdictAccept))
 	}
-	input.Add("to a held port: dropped", []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_TCP}},
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
-		&expr.Lookup{SourceRegister: 1, SetName: held.Name, SetID: held.ID},
-	}, Verdict(expr.VerdictDrop))
+	input.Add("to a held port: dropped", toPortIn(held), Verdict(expr.VerdictDrop))
 	AddChains(c, []Chain{input})
 	return c.Flush()
 }
 
 // End ends a hold, if there is one.
-func (h Hold) End() error {
-	c := &nftables.Conn{}
-	c.DelTable(c.AddTable(h.table()))
-	return c.Flush()
-}
+func (h Hold) End() error { return removeTable(h.table()) }

@@ -121,3 +121,20 @@ func Address(p netip.Prefix, of Side) []expr.Any {
 		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: uint32(len(mask)), Mask: mask, Xor: make([]byte, len(mask))},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: p.Masked().Addr().AsSlice()})
 }
+
+// toPortIn matches TCP packets whose destination port is in a set.
+func toPortIn(ports *nftables.Set) []expr.Any {
+	return []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_TCP}},
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+		&expr.Lookup{SourceRegister: 1, SetName: ports.Name, SetID: ports.ID},
+	}
+}
+
+// removeTable removes a table, if it exists.
+func removeTable(table *nftables.Table) error {
+	c := &nftables.Conn{}
+	c.DelTable(c.AddTable(table))
+	return c.Flush()
+}

@@ -43,7 +43,7 @@ type Reconciler struct {
 
 	Network *latest.Value[*plan.Network] // what the plan wants
 	Own     *latest.Value[*corev1.Node]  // the node's Node
-	Applied *latest.Value[*plan.Plan]    // nil until the first boot finishes; preloaded images may be missing until then
+	Applied *latest.Value[*plan.Plan]    // nil until the first boot has started its units; preloaded images may be missing until then
 	Pods    *latest.Value[Pods]          // the resulting networks
 	// Configured returns the capacity by this node's configuration.
 	Configured func() config.PodCapacity

@@ -72,6 +72,8 @@ func All() []Explanation {
 		{NodeNotRegistered, "the kubelet has not registered its Node", "read `journalctl -u kubelet`"},
 		{NodeNetworkNotReady, "the pod network is not ready, so pods get no addresses",
 			"check /etc/cni/net.d and network.mode; with `none`, install a CNI plugin of your choice"},
+		{SoakFailed, "a probe has failed on a new node that has to work for some minutes before it goes into service",
+			"if the node has a new AMI, set the AMI back: docs/guides/ami.md; otherwise follow the message"},
 		{NodeNotReady, "Kubernetes reports the Node as not ready, or etcd, a static pod or a new pod does not work",
 			"read the message, and `journalctl -u kubelet -u containerd`"},
 		{NodeUninitialized, "the Node is not initialised yet, so it takes no pods",

@@ -17,7 +17,7 @@ var recoverableReasons = []Reason{
 	AgentTooOld, UnitFailed, ApplyFailed, DiskFull, // a corrected role or version; a larger volume
 	VolumeMissing, VolumeUnusable, // a new volume, or another instance terminating
 	EtcdBlocked, PKIBlocked, JoinUnreachable, JoinRefused, APIServerSilent, NodeRefused, // the masters, or the store
-	NodeNotRegistered, NodeNetworkNotReady, NodeNotReady, NodeUninitialized,
+	NodeNotRegistered, NodeNetworkNotReady, NodeNotReady, NodeUninitialized, SoakFailed,
 	DeadlineExceeded, Interrupted, Unknown, // the cause is unknown, so keep trying
 
 	// Warnings, some of which also end a boot.

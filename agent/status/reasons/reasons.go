@@ -43,6 +43,7 @@ const (
 	NodeRefused              Reason = "NodeRefused"
 	NodeNotRegistered        Reason = "NodeNotRegistered"
 	NodeNetworkNotReady      Reason = "NodeNetworkNotReady"
+	SoakFailed               Reason = "SoakFailed"
 	NodeNotReady             Reason = "NodeNotReady"
 	NodeUninitialized        Reason = "NodeUninitialized"
 	DeadlineExceeded         Reason = "DeadlineExceeded"

@@ -17,12 +17,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"rekindle/agent/aws"
+	health "rekindle/agent/health/scaling"
 )
 
 const (
 	// cloudTimeout bounds each of the two rounds of requests to EC2 and Auto Scaling.
 	cloudTimeout = 3 * time.Second
-	clusterTag   = "rekindle:cluster"
 	roleTag      = "rekindle:role"
 	terminating  = "autoscaling:EC2_INSTANCE_TERMINATING"
 )
@@ -117,8 +117,7 @@ func (r *reader) investigate(ctx context.Context, clients *aws.Clients, cluster 
 	// A terminated instance loses its tags, so its group can only be found among those of the cluster.
 	which := &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: slices.Sorted(maps.Keys(groups))}
 	if groups[""] {
-		filter := scaling.Filter{Name: new("tag:" + clusterTag), Values: []string{cluster}}
-		which = &autoscaling.DescribeAutoScalingGroupsInput{Filters: []scaling.Filter{filter}}
+		which = health.OfCluster(cluster)
 	}
 
 	var asking sync.WaitGroup

@@ -47,6 +47,8 @@ type Overview struct {
 	Troubles     []Node `json:"troubles"`
 	MoreTroubles int    `json:"moreTroubles"` // how many troubles there are beyond the newest 30
 
+	Refreshes []Refresh `json:"refreshes,omitempty"` // the groups that replace their instances, have stopped halfway, or try an AMI
+
 	Rollout     *rollouts.Summary  `json:"rollout,omitempty"` // the output of `rekindle rollout status --format json`
 	Authorities []status.Authority `json:"authorities"`       // the cluster's CAs
 	Certificate *Certificate       `json:"certificate,omitempty"`

@@ -71,8 +71,9 @@ type Records struct {
 	Listed     time.Time     // when the bulletins were listed, by this machine's clock
 	ClockAhead time.Duration // of the store's clock over this machine's
 
-	Machines map[string]Machine // by instance
-	NoEC2    error              // why Machines is empty
+	Machines  map[string]Machine // by instance
+	NoEC2     error              // why Machines is empty
+	Refreshes []GroupRefresh
 	// These are read only if an instance is absent. What could not be read is in Unasked, and does not change the verdict.
 	Groups   []GroupRecords
 	Health   *config.Health // of cluster.yaml
@@ -325,14 +326,16 @@ func (r *reader) readCloud(ctx context.Context, now time.Time) {
 	clients := r.queryEC2(ctx, slices.Compact(slices.Sorted(slices.Values(ids))))
 
 	absent := r.Summarise(now).Absent
-	if len(absent) == 0 {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, cloudTimeout)
 	defer cancel()
 	var reading sync.WaitGroup
-	reading.Go(func() { r.readHealth(ctx) })
-	if clients != nil {
+	if clients != nil && r.Cloud.Groups && first.Cluster != "" {
+		reading.Go(func() { r.unasked(r.queryRefreshes(ctx, clients, first.Cluster)) })
+	}
+	if len(absent) > 0 {
+		reading.Go(func() { r.readHealth(ctx) })
+	}
+	if len(absent) > 0 && clients != nil {
 		r.investigate(ctx, clients, first.Cluster, absent)
 	}
 	reading.Wait()

@@ -66,6 +66,7 @@ func (r Records) Summarise(now time.Time) Overview {
 	o.addNodes(r, down)
 	o.addUnsupported(r)
 	o.addTroubles(r, now, down)
+	o.addRefreshes(r)
 	o.addRollout(r, now)
 	o.addAddons(r)
 	o.addContents(r)
@@ -311,7 +312,7 @@ func (o *Overview) addUnsupported(r Records) {
 	}
 }
 
-// addTroubles lists the troubles. An instance that has ended is of interest only if it never booted. While the API is down, a
+// addTroubles lists the troubles. An instance that has ended is of interest only if it never went into service. While the API is down, a
 // node that misses it is not to blame.
 func (o *Overview) addTroubles(r Records, now time.Time, down bool) {
 	current := 0
@@ -319,7 +320,7 @@ func (o *Overview) addTroubles(r Records, now time.Time, down bool) {
 		n := r.nodeOf(p, p.At, now, p.Lasts())
 		isMaster := slices.ContainsFunc(o.Masters, func(m Node) bool { return m.Instance == n.Instance })
 		isKnown := isMaster && r.Servers[n.Instance].covers(p)
-		if isKnown || n.Booted && !n.reports() {
+		if served := n.Booted && n.Reason != string(reasons.SoakFailed); isKnown || served && !n.reports() {
 			continue
 		}
 		if down && p.missesMasters() && !isMaster {

@@ -198,7 +198,7 @@ func (f *fleet) minion(ctx context.Context, i *cloud.Instance) (err error) {
 	defer func() { err = errors.Join(err, b.Recorder.Close(), os.Remove(filepath.Join(f.dir, i.ID))) }()
 	cloud := node.Cloud{Clients: clients, Tags: map[string]string{"aws:autoscaling:groupName": i.Group}}
 	cloud.Instance.ID = i.ID
-	b.Background.Go(func() { (&lifecycle.Launch{Base: b}).Run(ctx, cloud, hook) })
+	b.Background.Go(func() { (&lifecycle.Launch{Base: b}).Run(ctx, cloud, hook, false) })
 	at := map[string]*master{}
 	var addresses []string
 	for _, m := range f.masters {

@@ -309,6 +309,8 @@ func (w *walk) changeAMI() {
 	w.machines.endAll(w.T)
 	second := w.machines.register(w.T, "second")
 	w.apply(w.T, map[string]any{"ami_id": second})
+	w.machines.endTrial(w.T, second)
+	w.apply(w.T, nil)
 	w.checkKarpentersAMI(second)
 	w.awaitTag("moto:refresh", "100-110")
 }

@@ -13,9 +13,10 @@ from moto.autoscaling.models import AutoScalingBackend, FakeAutoScalingGroup, Li
 from moto.autoscaling.responses import AutoScalingResponse
 from moto.core.authorization import ActionAuthenticatorMixin
 from moto.core.responses import ActionResult, EmptyResult
+from moto.ec2.models.elastic_block_store import EBSBackend
 from moto.ec2.models.instance_types import INSTANCE_TYPE_OFFERINGS
 from moto.ec2.models.instances import MetadataOptions
-from moto.ec2.models.launch_templates import LaunchTemplateBackend
+from moto.ec2.models.launch_templates import LaunchTemplate, LaunchTemplateBackend
 from moto.ec2.models.security_groups import SecurityGroupRule
 from moto.ec2.models.vpcs import VPCBackend
 from moto.ec2.responses.amis import AmisResponse
@@ -52,6 +53,10 @@ def create_template(original, self, name, description, data, *args):
     return original(self, name, description, data, *args)
 
 
+# A launch template's tags can change.
+LaunchTemplate.tags = property(LaunchTemplate.get_tags, lambda *_: None)
+
+
 # An update without a mixed instances policy keeps the group's.
 @wrap(FakeAutoScalingGroup, "update")
 def update_group(original, self, *args, **options):
@@ -61,12 +66,13 @@ def update_group(original, self, *args, **options):
         self.mixed_instances_policy = before
 
 
-# A group keeps its maintenance policy.
+# A group keeps its maintenance policy and the lifetime of its instances.
 def keep_maintenance_policy(original, self):
     answer = original(self)
-    policy = self._get_param("InstanceMaintenancePolicy")
-    if policy:
-        group_of(self.autoscaling_backend, self._get_param("AutoScalingGroupName")).instance_maintenance_policy = policy
+    group = group_of(self.autoscaling_backend, self._get_param("AutoScalingGroupName"))
+    for parameter, field in {"InstanceMaintenancePolicy": "instance_maintenance_policy", "MaxInstanceLifetime": "max_instance_lifetime"}.items():
+        if self._get_param(parameter):
+            setattr(group, field, self._get_param(parameter))
     return answer
 
 
@@ -83,6 +89,16 @@ def launch(original, self, *args):
     settings = {"metadata_options": MetadataOptions(data["MetadataOptions"]), "security_groups": list(groups)}
     for state in self.instance_states:
         vars(state.instance).update(settings)
+        if self.autoscaling_backend.ec2_backend.amis[state.instance.image_id].name.startswith("bad"):  # its node never completes its hook
+            state.lifecycle_state = "Pending:Wait"
+
+
+# An instance's volumes lack the IOPS of their block device mappings.
+@wrap(EBSBackend, "create_volume")
+def create_volume(original, self, *args, **options):
+    if (options.get("volume_type") or "").startswith("io") and not options.get("iops"):
+        options["iops"] = 100
+    return original(self, *args, **options)
 
 
 # A hook has no role and no target unless it is given them.
@@ -107,6 +123,8 @@ def put_hook(original, self, **hook):
 
 @wrap(AutoScalingBackend, "delete_auto_scaling_group")
 def delete_group(original, self, name):
+    for state in group_of(self, name).instance_states:  # Moto terminates only these
+        state.lifecycle_state = "InService"
     original(self, name)
     self.lifecycle_hooks = {key: hook for key, hook in self.lifecycle_hooks.items() if hook.auto_scaling_group_name != name}
 

@@ -65,8 +65,10 @@ func upgrade(t *testing.T, m *moto, w *workspace) {
 	}
 	before := m.instanceIDs(t)
 
+	w.must(t, "init")
 	w.must(t, "plan", "-refresh-only")
-	allowed := []string{"update aws_iam_role_policy", "update aws_autoscaling_group"}
+	allowed := []string{"update aws_iam_role_policy", "update aws_autoscaling_group",
+		"create terraform_data", "create aws_ssm_parameter", "create aws_launch_template", "create aws_autoscaling_group", "create aws_autoscaling_schedule"}
 	for _, change := range w.plan(t) {
 		if !slices.Contains(allowed, change) {
 			t.Errorf("the plan has %q, want only %q", change, allowed)

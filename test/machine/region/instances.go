@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -81,6 +82,7 @@ func (r *Region) newMachine(i *cloud.Instance) (m *Machine, err error) {
 	if i.Tags()[withoutAgent] != "" {
 		o.Files["/etc/systemd/system/rekindle.service"] = "" // an empty unit is masked
 	}
+	maps.Copy(o.Files, imageFiles[i.ImageID])
 	if r.Prepare != nil {
 		if err := r.Prepare(&o); err != nil {
 			return nil, err

@@ -422,7 +422,7 @@ files:
         startupProbe:
           httpGet:
             host: "127.0.0.10"
-            path: /readyz
+            path: /readyz?exclude=non_learner
             port: 2392
             scheme: HTTP
           initialDelaySeconds: 10
@@ -520,7 +520,7 @@ files:
         startupProbe:
           httpGet:
             host: "127.0.0.10"
-            path: /readyz
+            path: /readyz?exclude=non_learner
             port: 2391
             scheme: HTTP
           initialDelaySeconds: 10

@@ -467,7 +467,7 @@ files:
         startupProbe:
           httpGet:
             host: "127.0.0.1"
-            path: /readyz
+            path: /readyz?exclude=non_learner
             port: 2391
             scheme: HTTP
           initialDelaySeconds: 10

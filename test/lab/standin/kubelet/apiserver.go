@@ -16,11 +16,11 @@ import (
 	"sync"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 	authentication "k8s.io/api/authentication/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"rekindle/agent/kube/kubetest"
 	"rekindle/test/lab/standin/root"
@@ -118,7 +118,8 @@ func (s *apiServer) read(ctx context.Context, server string) error {
 
 // dial returns a client that is closed when ctx ends. Like the real one, it reads its certificate for each connection.
 func (s *apiServer) dial(ctx context.Context, server string) (*clientv3.Client, error) {
-	options := clientv3.Config{Endpoints: []string{server}, Context: ctx, DialTimeout: 3 * time.Second}
+	options := clientv3.Config{Endpoints: []string{server}, Context: ctx, DialTimeout: 3 * time.Second,
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialRedirected)}}
 	if strings.HasPrefix(server, "https:") {
 		roots, err := readPool(s.flags["etcd-cafile"])
 		if err != nil {
@@ -133,6 +134,15 @@ func (s *apiServer) dial(ctx context.Context, server string) (*clientv3.Client, 
 		context.AfterFunc(ctx, func() { _ = client.Close() })
 	}
 	return client, err
+}
+
+// dialRedirected stands in for the packet filter, which simulated nodes share.
+func dialRedirected(ctx context.Context, address string) (net.Conn, error) {
+	host, port, _ := net.SplitHostPort(address) // the dial reports a bad address
+	if to, err := os.ReadFile(root.Path("/run/rekindle/redirect-" + port)); err == nil {
+		address = net.JoinHostPort(host, string(to))
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // whoAmI answers a SelfSubjectReview: the user and groups that the client's certificate stands for

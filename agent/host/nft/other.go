@@ -16,3 +16,12 @@ func (Hold) Begin([]netip.Addr, time.Duration) error { return errors.ErrUnsuppor
 
 // End fails.
 func (Hold) End() error { return errors.ErrUnsupported }
+
+// Redirect needs Linux too.
+type Redirect struct{ Port uint16 }
+
+// Begin fails.
+func (Redirect) Begin(uint16, time.Duration) error { return errors.ErrUnsupported }
+
+// End fails.
+func (Redirect) End() error { return errors.ErrUnsupported }
