@@ -136,7 +136,7 @@ func (r *Reconciler) restore(ctx context.Context, member plan.Etcd, facts Facts,
 	record := facts.Record
 	if s := (&assessment{Facts: facts}); record.State != Restoring || !s.holds() || !s.fresh() {
 		next := r.nextGeneration(member, record, Restoring, member.Member)
-		next.Backup = append(record.rollbackBackup(facts.Backups.Entries), facts.Backups.Entries...)[0].ID
+		next.Backup = record.restoreOrder(facts.Backups.Entries)[0].ID
 		return r.openGeneration(ctx, member, next, was)
 	}
 	entries, err := r.Query.Backups(ctx, member.Name)
@@ -145,7 +145,7 @@ func (r *Reconciler) restore(ctx context.Context, member plan.Etcd, facts Facts,
 	}
 	// This generation has not served yet, so it cannot have valid backups.
 	entries = slices.DeleteFunc(entries, func(e backup.Entry) bool { return e.Generation >= record.Generation })
-	err = r.build(ctx, member, record, Build{Marker: *facts.Found.Marker, Backups: append(record.rollbackBackup(entries), entries...)})
+	err = r.build(ctx, member, record, Build{Marker: *facts.Found.Marker, Backups: record.restoreOrder(entries)})
 	if facts.Expendable && errors.Is(err, ErrNothingToBuild) {
 		r.Logger.Warn("no backup can be restored: events begin empty", "etcd", member.Name)
 		return r.beginEmpty(ctx, member, record, was)

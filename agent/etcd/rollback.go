@@ -36,6 +36,20 @@ func (l *Lineage) rollbackBackup(entries []backup.Entry) []backup.Entry {
 	return nil
 }
 
+// restoreOrder returns the backups in the order in which a restore tries them. If all since a rollback are corrupt, the rollback's backup
+// comes before the newer ones that have the writes which the operator took back.
+func (l *Lineage) restoreOrder(entries []backup.Entry) []backup.Entry {
+	var since, before []backup.Entry
+	for _, e := range entries {
+		if l.Rollback != nil && e.Complete && e.Generation > l.Rollback.Generation {
+			since = append(since, e)
+		} else {
+			before = append(before, e)
+		}
+	}
+	return slices.Concat(since, l.rollbackBackup(before), before)
+}
+
 // RollBack returns the record that rolls the cluster back to a backup.
 func RollBack(record *Lineage, to backup.Entry) (*Lineage, error) {
 	switch {

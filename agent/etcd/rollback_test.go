@@ -142,3 +142,22 @@ func TestRollBackRefusesAMemberWithoutAnAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreTriesTheRollbacksBackupBeforeTheWritesThatWereTakenBack(t *testing.T) {
+	entries := []backup.Entry{
+		{ID: "since", Generation: 3, Complete: true},
+		{ID: "taken back", Generation: 2, Complete: true},
+		{ID: "chosen", Generation: 1, Complete: true},
+	}
+	record := Lineage{Rollback: &Rollback{Backup: "chosen", Generation: 2}}
+
+	for skip, want := range [][]string{{"since", "chosen", "taken back", "chosen"}, {"chosen", "taken back", "chosen"}} {
+		var got []string
+		for _, e := range record.restoreOrder(entries[skip:]) {
+			got = append(got, e.ID)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
