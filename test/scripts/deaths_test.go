@@ -90,11 +90,14 @@ func (s script) machineFor(name, group string, spec cloud.InstanceSpec, config m
 	return s.site.Adopt(name, s.site.Cloud.Instance(members[len(members)-1].InstanceID), config)
 }
 
+// suspend suspends more of a group's processes. Without a process it resumes them all.
 func suspend(s script, args []string) error {
 	if len(args) == 0 || s.site == nil {
 		return errors.New("usage: suspend GROUP [PROCESS...], after group")
 	}
-	s.site.Cloud.Resume(args[0], scaling.Replacing...)
+	if len(args) == 1 {
+		s.site.Cloud.Resume(args[0], scaling.Replacing...)
+	}
 	s.site.Cloud.Suspend(args[0], args[1:]...)
 	return nil
 }

@@ -39,7 +39,7 @@ func TestSaveStoresTheLastWrites(t *testing.T) {
 	must(err)
 
 	at, err := m.save(t.Context(), member)
-	if want := (position{revision: 2, isLast: true}); err != nil || at != want {
+	if want := (position{revision: 2, isLast: true, isAlone: true}); err != nil || at != want {
 		t.Fatalf("got %+v and %v, want %+v", at, err, want)
 	}
 	all, err := backup.List(t.Context(), records, "main")
@@ -56,6 +56,12 @@ func TestSaveStoresTheLastWrites(t *testing.T) {
 	must(m.reconciler.WithdrawClosure(t.Context(), "main"))
 	if !before || closed() {
 		t.Errorf("closed: got %t, and %t once the master serves again; want true and false", before, closed())
+	}
+
+	_, err = own.Client(t).MemberAddAsLearner(t.Context(), []string{own.PeerURL + "0"})
+	must(err)
+	if at, err := m.save(t.Context(), member); err != nil || !at.isLast || at.isAlone {
+		t.Errorf("beside a learner: got %+v and %v, want the last voter, and not alone", at, err)
 	}
 }
 
