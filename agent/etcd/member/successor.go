@@ -75,5 +75,8 @@ func (m Local) handOver(ctx context.Context) error {
 	for m.hasSuccessor(waiting) && sleep.For(waiting, time.Second/2) == nil {
 		m.Logger.Debug("the successor is still a learner")
 	}
+	if waiting.Err() != nil {
+		m.Logger.Warn("the successor has not got its vote, so it takes over only when this instance has ended", "waited", promotedWithin)
+	}
 	return nil
 }
