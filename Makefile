@@ -6,7 +6,7 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 LESS_GC := GOGC=400 GOMEMLIMIT=6GiB
 TOOL    := $(GO) tool -modfile=$(CURDIR)/test/tools/pinned/go.mod
 LINT    := $(LESS_GC) $(TOOL) golangci-lint run --allow-parallel-runners -c $(CURDIR)/.golangci.yml
-VULN    := $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0
+VULN    := $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(if $(VULNDB),-db $(VULNDB))
 NODE_MODULES := github.com/containerd/containerd/v2@v\1 github.com/opencontainers/runc@v\2 github.com/containernetworking/plugins@v\3
 APT     := awscli e2fsprogs fdisk mount openssl spin strace xfsprogs
 # Extra dependencies for building packages and images, and for running machines.
@@ -189,11 +189,16 @@ lint: ## run gofmt and golangci-lint, including go vet (depguard keeps agent/pla
 	cd test && $(LINT) --build-tags "$(TAGGED)" ./...
 	cd test/tools/alerts && $(LINT) ./...
 
-vuln: ## look for known vulnerabilities in the code that rekindle calls, and in the nodes' default containerd, runc and CNI plugins (needs Go's vulnerability database)
+vuln: vuln-nodes ## look for known vulnerabilities in the code that rekindle calls, and in the nodes' default containerd, runc and CNI plugins (VULNDB=file:///DIR)
 	$(VULN) ./cmd/rekindle
+
+# A query also returns the reports that were withdrawn.
+vuln-nodes:
 	@modules=$$(sed -nE 's,^var Versions.*"containerd": "([^"]+)"\, "runc": "([^"]+)"\, "cni-plugins": "([^"]+)".*,$(NODE_MODULES),p' operator/mirror/catalog.go); \
 	 [ -n "$$modules" ] && found=$$($(VULN) -mode query -format json $$modules) || exit 1; \
-	 ! echo "$$found" | grep '"id": "GO-' || { echo "raise Versions in operator/mirror/catalog.go: $$modules"; exit 1; }
+	 ids=$$(echo "$$found" | awk -F'"' '$$2 == "id" {id = $$4; ids[id]} $$2 == "withdrawn" {delete ids[id]} END {for (id in ids) print id}'); \
+	 [ -z "$$ids" ] || { echo $$ids "affect $$modules: raise Versions in operator/mirror/catalog.go"; exit 1; }; \
+	 echo "no known vulnerability in $$modules"
 
 fuzz: ## run each fuzz test for a while (FOR=30s ONLY=agent/config)
 	@grep -rEo --include='*_test.go' '^func Fuzz\w+' $(or $(ONLY),agent cmd internal operator roles) | while read -r file name; do \
