@@ -13,7 +13,7 @@ import (
 )
 
 // Republish makes a new publication with the objects of the publication id, which may be the current
-// one, and those of the loans. It reads only the store, so options.Dir is unused. It restores the store's
+// one, and those of the loans. The files in options.Dir, if that is set, replace those of the publication. It restores the store's
 // cluster.yaml, and follows the rules of Publish for signing and for concurrent publishers.
 //
 // With a key, it refuses a publication that this key did not sign. The error wraps store.ErrAbsent if
@@ -51,6 +51,14 @@ func republish(ctx context.Context, options PublishOptions, id string, loans []L
 		m.Objects = WithVersion(m.Objects, lender.Objects, loan.Version)
 	}
 
+	repeats := sha256Of(data)
+	if options.Dir != "" {
+		repeats = ""
+		if err := replaceFiles(ctx, options, m, before); err != nil {
+			return Result{}, err
+		}
+	}
+
 	if err := CheckStored(ctx, options, m); err != nil {
 		return Result{}, err
 	}
@@ -63,8 +71,28 @@ func republish(ctx context.Context, options PublishOptions, id string, loans []L
 	if result.AddonsExposed, err = readersOf(ctx, options.Target, m.Objects, before).mark(ctx, options); err != nil {
 		return result, err
 	}
-	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster, repeats: sha256Of(data), by: m.label.by}, before, &result)
+	err = commit(ctx, options, draft{objects: m.Objects, cluster: cluster, repeats: repeats, by: m.label.by}, before, &result)
 	return result, err
+}
+
+// replaceFiles uploads the files of options.Dir, and puts them in the place of m's.
+func replaceFiles(ctx context.Context, options PublishOptions, m *Manifest, before targetState) error {
+	from, err := openSourceDir(options)
+	if err != nil {
+		return err
+	}
+	defer from.root.Close()
+	own, err := scan(ctx, from, nil)
+	if err != nil {
+		return err
+	}
+
+	for i, o := range m.Objects {
+		if other, replaced := own.Lookup(o.Path); replaced {
+			m.Objects[i] = other
+		}
+	}
+	return upload(ctx, from.content, options, own, readersOf(ctx, options.Target, m.Objects, before), new(Result))
 }
 
 // checkSigned refuses a manifest that none of the keys has signed. Anybody who can write to the store

@@ -11,6 +11,9 @@ type Kubernetes struct {
 	// Version is the version of Kubernetes, 1.34 to 1.38. Write all three numbers without `v`, such as `1.37.2` or
 	// `1.37.3+fips.1`. Required.
 	Version string `yaml:"version,omitempty"`
+	// NodeVersion is the version on nodes without an API server. It may be one minor version behind `version`, which is the
+	// default. See docs/guides/upgrade-kubernetes.md.
+	NodeVersion string `yaml:"nodeVersion,omitempty"`
 	// TryMinor allows the next minor version, which this agent does not know: `"1.39"`. Any other minor here has no effect.
 	// See docs/guides/upgrade-kubernetes.md.
 	TryMinor string `yaml:"tryMinor,omitempty"`
@@ -157,9 +160,29 @@ func (v *validator) kubernetesVersion(k *Kubernetes) {
 	v.fail("kubernetes.version", fmt.Sprintf("Kubernetes %d.%d is not known to this agent", major, minor), remedy)
 }
 
+func (v *validator) nodeVersion(k *Kubernetes) {
+	if k.NodeVersion == "" {
+		return
+	}
+
+	const path = "kubernetes.nodeVersion"
+	major, minor, ok := v.semver(path, k.NodeVersion, ExampleVersion)
+	masters := MinorOf(k.Version)
+	switch {
+	case !ok:
+	case major != 1 || !k.Accepts(minor):
+		v.fail(path, fmt.Sprintf("Kubernetes %d.%d is not known to this agent", major, minor),
+			fmt.Sprintf("write a version from 1.%d to 1.%d", OldestMinor, NewestMinor))
+	case minor < masters-1:
+		v.fail(path, "is more than one minor version behind kubernetes.version "+k.Version,
+			fmt.Sprintf("give the nodes 1.%d before the masters get 1.%d", masters-1, masters))
+	}
+}
+
 func (v *validator) kubernetes() {
 	k := &v.config.Kubernetes
 	v.kubernetesVersion(k)
+	v.nodeVersion(k)
 	if k.APIEndpoint != "" {
 		v.endpoint("kubernetes.apiEndpoint", k.APIEndpoint, []string{"https"}, false)
 	}

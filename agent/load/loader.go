@@ -17,6 +17,7 @@ import (
 	"rekindle/agent/kubelet"
 	"rekindle/agent/node"
 	"rekindle/agent/pki"
+	"rekindle/agent/plan"
 	"rekindle/agent/rollout"
 	"rekindle/agent/status/progress"
 	"rekindle/agent/status/reasons"
@@ -113,6 +114,7 @@ func (l *Loader) loadFrom(ctx context.Context, o origin, objects *assets.Store) 
 	if in.Role, err = l.loadRole(ctx, in.Objects, in.Config.Role); err != nil {
 		return nil, unreadable(err)
 	}
+	in.Config.Kubernetes = plan.KubernetesFor(in.Role, in.Config.Kubernetes)
 	records.Prefetch(ctx, append(recordKeys(in), storekey.Running)...) // the plan needs the current running versions
 	if err := l.ResolveNetworkMode(ctx, in); err != nil {
 		return nil, err

@@ -13,7 +13,11 @@ import (
 )
 
 // Plan makes the node's plan from its current facts, and notes the plan's versions in n. Only admit writes to the store.
-func (l *Loader) Plan(ctx context.Context, n *node.Node, admit rollout.Admit) (_ *plan.Plan, err error) {
+func (l *Loader) Plan(ctx context.Context, n *node.Node, admit rollout.Admit) (*plan.Plan, error) {
+	return l.plan(ctx, n, admit, false)
+}
+
+func (l *Loader) plan(ctx context.Context, n *node.Node, admit rollout.Admit, inTurn bool) (_ *plan.Plan, err error) {
 	_, span := progress.Step(ctx, "plan")
 	defer func() { span.Done(err) }()
 	want, err := n.Plan(n.Config)
@@ -22,13 +26,13 @@ func (l *Loader) Plan(ctx context.Context, n *node.Node, admit rollout.Admit) (_
 	}
 
 	proposal := rollout.Proposal{Instance: n.Facts.Instance.ID, Config: n.Config, Want: want, Replan: n.Plan,
-		Objects: n.Objects, Records: n.Records, Clients: n.Clients}
+		Objects: n.Objects, Records: n.Records, Clients: n.Clients, InTurn: inTurn}
 	allowed, err := l.Rollouts.Allowed(ctx, proposal, admit)
 	if err != nil {
 		return nil, err
 	}
 	n.Runs, n.Live, n.Version, n.Services = allowed.Runs, allowed.Live, allowed.Version, allowed.Services
-	n.RunsUnknown = allowed.RunsUnknown
+	n.Downgrades, n.RunsUnknown = allowed.Downgrades, allowed.RunsUnknown
 	l.Recorder.SetWarnings(reasons.PlanWarning, "", allowed.Want.Warnings...)
 	return allowed.Want, nil
 }
@@ -42,7 +46,7 @@ func (l *Loader) Planned(ctx context.Context, id string, admit rollout.Admit) (*
 	if n.NetworkUnknown != nil {
 		return nil, n.NetworkUnknown
 	}
-	n.Want, err = l.Plan(ctx, n, admit)
+	n.Want, err = l.plan(ctx, n, admit, true)
 	if record.IsOutage(n.RunsUnknown) { // the trial would prove the publication without what the fallback holds back
 		return nil, fmt.Errorf("what the cluster runs is unknown: %w", n.RunsUnknown)
 	}

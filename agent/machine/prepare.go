@@ -47,6 +47,9 @@ func (m *Machine) prepare(ctx context.Context, id string) (change follower.Chang
 	if err := etcdcheck.CheckMove(ctx, m.Host.Read, now.Want, next.Want); err != nil {
 		return change, err
 	}
+	if err := m.Rollouts.CheckDowngrade(ctx, m.Rollouts.On(now), m.Rollouts.On(next)); err != nil {
+		return change, err
+	}
 	if err := next.Prefetch(ctx, next.Want); err != nil {
 		return change, fmt.Errorf("its assets: %w", err)
 	}

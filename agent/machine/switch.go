@@ -75,6 +75,9 @@ func (m *Machine) goForward(ctx context.Context, was *node.Node, id string) erro
 	if err := sysctl.Remember(ctx, m.Host, next.Want); err != nil {
 		return err
 	}
+	if err := m.Rollouts.BeginDowngrade(ctx, m.Rollouts.On(was), m.Rollouts.On(next)); err != nil {
+		return err
+	}
 	m.previous, m.leaving = was, ""
 	m.Applier.Rehearser.forgetReboot()
 	if err := m.switchTo(ctx, was, next, causeTurn); err != nil {

@@ -77,6 +77,7 @@ type Node struct {
 	Version  string   // the Kubernetes version in the plan
 	Services []string // its networks for Services
 
+	Downgrades  bool  // the plan takes the first master back to an earlier minor version
 	RunsUnknown error // why the plan was made without the record of what the cluster runs
 }
 

@@ -41,6 +41,15 @@ func (p *Plan) commandOf(component string) *command {
 	return c
 }
 
+// APIServerFlag returns the items of a flag of the plan's API server, whichever field, patch or overlay has set it.
+func (p *Plan) APIServerFlag(name string) []string {
+	server := p.commandOf(apiServer)
+	if server == nil {
+		return nil
+	}
+	return splitLists(server.values(name)...)
+}
+
 func manifestOf(component string) string { return path.Join(manifestsDir, component+".yaml") }
 
 // file returns the plan's file at a path, or nil.

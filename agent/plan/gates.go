@@ -30,6 +30,13 @@ func KubeletGates(c *config.Config) map[string]bool {
 	return gates
 }
 
+// APIServerGates returns the feature gates on the command line of the plan's API server.
+func (p *Plan) APIServerGates() map[string]bool {
+	gates := map[string]bool{}
+	addGates(gates, new(strings.Join(p.APIServerFlag(GatesFlag), ",")))
+	return gates
+}
+
 func addGates(gates map[string]bool, flag *string) {
 	if flag == nil {
 		return

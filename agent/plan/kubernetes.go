@@ -12,7 +12,20 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/plan/encryption"
+	"rekindle/roles"
 )
+
+// KubernetesFor returns the settings of Kubernetes that count on a role's nodes.
+func KubernetesFor(role roles.Role, k config.Kubernetes) config.Kubernetes {
+	if hasControlPlane(role) && !k.APIServer.Disabled {
+		return k
+	}
+	return k.OnNodes()
+}
+
+func hasControlPlane(role roles.Role) bool {
+	return slices.ContainsFunc(role.Files, func(f roles.File) bool { return f.Path == apiServerManifest })
+}
 
 // kubernetes derives the cluster's template data.
 func (m *maker) kubernetes() Kubernetes {

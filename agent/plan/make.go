@@ -145,7 +145,7 @@ func (m *maker) deriveData() {
 		Cluster: c.Cluster, Role: role.Name,
 		Instance: f.Instance, Machine: f.Machine, Config: *c,
 		Sysctls: c.Sysctls, Modules: c.Modules,
-		controlPlane: slices.ContainsFunc(role.Files, func(f roles.File) bool { return f.Path == apiServerManifest }),
+		controlPlane: hasControlPlane(role),
 	}
 	m.data = d
 	m.render = &renderer{data: d, memo: m.in.Memo, partials: role.Partials, roleAssets: map[string]bool{}, plannedAssets: map[string]bool{}}

@@ -21,6 +21,7 @@ import (
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/versions"
+	"rekindle/internal/human"
 )
 
 // environmentPath is where the last plan left its versions.
@@ -38,6 +39,7 @@ type Proposal struct {
 	Objects  *assets.Store
 	Records  store.Store
 	Clients  *aws.Clients
+	InTurn   bool // the plan is for a turn, and not for a boot, a resync or a return
 }
 
 // Allowance is what the cluster accepts of a Proposal. Its fields are those of node.Node.
@@ -48,16 +50,17 @@ type Allowance struct {
 	Version  string
 	Services []string
 
+	Downgrades  bool
 	RunsUnknown error
 }
 
-// Allowed returns the plan, restricted to the changes that the cluster can accept. A version change may be deferred or refused. It writes
-// nothing to the store. A caller that goes on to apply the plan passes ReserveKey; others pass nil.
+// Allowed returns the plan, restricted to the changes that the cluster can accept. A version change may be deferred or refused. A caller
+// that goes on to apply the plan passes ReserveKey. Others pass nil, and then nothing is written to the store.
 func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (Allowance, error) {
 	want := p.Want
 	_, api := node.OwnServer(want)
 	ran, ranKeys := r.lastApplied()
-	self := versions.Node{Instance: p.Instance, API: api, Etcd: len(want.Etcd) > 0, Ran: ran}
+	self := versions.Node{Instance: p.Instance, API: api, Etcd: len(want.Etcd) > 0, Ran: ran, InTurn: p.InTurn}
 	running, held, unknown := r.readRecords(ctx, p, ran, ranKeys)
 	if unknown != nil {
 		r.Logger.Info("cannot read the cluster's running versions", "error", unknown)
@@ -118,11 +121,16 @@ func (r *Coordinator) Allowed(ctx context.Context, p Proposal, admit Admit) (All
 		if keys := allowed.Kubernetes.EncryptionKeys; len(keys) > 0 {
 			a.Runs.Encryption = keys[0]
 		}
+		a.Runs.NodeVersion = human.When(a.Version == p.Config.Kubernetes.Version, allowed.Kubernetes.NodeVersion)
+		a.Downgrades = running.Downgrades(a.Version)
 	}
 	if self.Etcd {
 		a.Runs.Etcd = allowed.Etcd.Version
 	}
-	return a, nil
+	if api && admit != nil {
+		err = recordReadable(ctx, p.Records, running, a)
+	}
+	return a, err
 }
 
 func (r *Coordinator) showRefused(refused []error) {

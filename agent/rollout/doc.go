@@ -20,6 +20,7 @@ Each package has one owner, and imports only packages from the rows below it.
 	record                    the record in the store, and the messages
 
 Package storecheck checks that the store can boot a new node.
+Package downgrade checks that the masters can go back one minor version of Kubernetes (docs/decisions/025).
 Package simulation tests whole clusters.
 
 The Follower changes one machine, and saves its memory before each change. Every server calls Decide, so servers need neither an elected

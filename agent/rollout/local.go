@@ -28,6 +28,8 @@ type Local struct {
 	version  string   // of Kubernetes, in the plan
 	revoked  []string // issuers and audiences
 
+	downgrades bool // see node.Node
+
 	// These read the plan, so they are called only when they are needed.
 	members   func() member.Local
 	api       func() node.API
@@ -44,6 +46,7 @@ func (r *Coordinator) On(n *node.Node) Local {
 		instance: n.Facts.Instance.ID, limits: n.Config.Rollout, timeouts: n.Config.Timeouts, backup: n.Config.Etcd.Backup,
 		storage: versions.StorageOf(&n.Config), objects: n.Objects, records: n.Records,
 		want: n.Want, runs: n.Runs, live: n.Live, version: n.Version, revoked: n.Config.Kubernetes.RevokedIssuers,
+		downgrades: n.Downgrades,
 
 		members:   func() member.Local { return r.Members.On(n) },
 		api:       n.API,

@@ -9,7 +9,7 @@ import (
 	"rekindle/agent/config"
 )
 
-// OneWay names a change in a server's configuration that the cluster could not take back, or returns "".
+// OneWay names a change in a server's configuration that the cluster could not take back by itself, or returns "".
 func (r Record) OneWay(c *config.Config) string {
 	switch {
 	case Kubernetes.minorsAhead(c.Kubernetes.Version, r.versions(ofKubernetes)) > 0:
@@ -24,12 +24,12 @@ func (r Record) OneWay(c *config.Config) string {
 	return ""
 }
 
-// maxSkew is by how many minor versions a kubelet may be older than an API server.
-const maxSkew = 3
+// MaxSkew is by how many minor versions a kubelet may be older than an API server.
+const MaxSkew = 3
 
 // HasLeft reports whether a kubelet of this version would be too old for the masters.
 func (r Record) HasLeft(kubernetes string) bool {
-	return Kubernetes.minorsAhead(kubernetes, r.versions(ofKubernetes)) < -maxSkew
+	return Kubernetes.minorsAhead(kubernetes, r.versions(ofKubernetes)) < -MaxSkew
 }
 
 // HoldsKubeletsBack reports whether an instance is a master whose version still limits that of the kubelets.

@@ -42,6 +42,8 @@ type Record struct {
 	Refused map[string]string `json:"refused,omitempty"`
 	// Healthy lists the IDs of the publications that servers were healthy with, oldest first.
 	Healthy []string `json:"editions,omitempty"`
+	// ReadableFrom is the oldest minor version of Kubernetes that can read the cluster's data, or 0 if that is unknown.
+	ReadableFrom int `json:"readableFrom,omitempty"`
 	// WayBack is set by a rollback to the data of the previous minor version.
 	WayBack *WayBack `json:"wayBack,omitempty"`
 
@@ -59,6 +61,8 @@ func Fallback(instance string, ran Server, keys []string) Record {
 type Server struct {
 	Kubernetes string `json:"kubernetes,omitempty"` // of its API server
 	Etcd       string `json:"etcd,omitempty"`
+	// NodeVersion is the kubernetes.nodeVersion of a master that runs its publication's kubernetes.version.
+	NodeVersion string `json:"nodeVersion,omitempty"`
 	// RestoresEtcd is the newest minor version of etcd 3 whose data its agent reads. `publish` refuses an upgrade beyond it, also in 0.2.0.
 	RestoresEtcd uint `json:"restoresEtcd,omitempty"`
 	// Encryption is the KMS key that its API server encrypts Secrets with, or config.Unencrypted. With "" it cannot read encrypted ones.
@@ -235,6 +239,7 @@ type Node struct {
 	Ran       Server // the versions that it ran last, even if it is not a server; "" if it has never run
 	KeyError  error  // why the key that NewKey returns cannot be used
 	Moving    bool   // API servers of another tool may run, which cannot use the agent's KMS provider
+	InTurn    bool   // the change gets a trial, so it may be a downgrade
 }
 
 // Restrict limits c to what the cluster can accept and returns the refused changes. An error means that there is no version to fall
@@ -242,7 +247,7 @@ type Node struct {
 func (r Record) Restrict(c *config.Config, n Node) (refused []error, err error) {
 	check := Kubernetes.CheckKubelet
 	if n.API {
-		check = r.checkAPIServer
+		check = func(wanted string, running []string) error { return r.checkAPIServer(wanted, running, n.InTurn) }
 	}
 	restrict := func(s Software, wanted *string, ran string, running []string, check func(string, []string) error) error {
 		if *wanted == "" { // another layer may set it
@@ -283,7 +288,7 @@ func Refused(ctx context.Context, records store.Records, wanted *config.Config) 
 	if err != nil || len(record.Servers) == 0 {
 		return nil, err
 	}
-	refused, err := record.Restrict(wanted, Node{API: true, Etcd: true})
+	refused, err := record.Restrict(wanted, Node{API: true, Etcd: true, InTurn: true})
 	return append(refused, record.unreadableEtcd(wanted.Etcd.Version)...), err
 }
 
@@ -303,7 +308,7 @@ func Copy(ctx context.Context, from, to store.Records) error {
 
 	return change(ctx, to, func(r *Record) bool {
 		r.Networks, r.EncryptionKeys = original.Networks, original.EncryptionKeys
-		r.EncryptionConfig, r.MovedIn = original.EncryptionConfig, original.MovedIn
+		r.EncryptionConfig, r.MovedIn, r.ReadableFrom = original.EncryptionConfig, original.MovedIn, original.ReadableFrom
 		for instance, s := range original.Servers {
 			s.Restarting = ""
 			r.Servers[instance] = s

@@ -30,8 +30,8 @@ var (
 	Etcd       = Software{Name: "etcd", Setting: "etcd.version", First: map[uint]string{6: "3.5.26", 7: "3.6.11"}}
 )
 
-// ErrDowngrade means that all servers have left the wanted minor version.
-var ErrDowngrade = errors.New("cannot be downgraded to an earlier minor version")
+// ErrDowngrade means that all servers have left the wanted minor version, and cannot go back to it.
+var ErrDowngrade = errors.New("cannot be downgraded")
 
 // CheckServer returns an error if a server may not change to a version, given the versions that all servers run. A new cluster accepts
 // any version. A rollout that has not reached every server can be reverted.
@@ -43,7 +43,7 @@ func (s Software) CheckServer(wanted string, running []string) error {
 	first := s.First[want.Minor()]
 	switch {
 	case want.Minor() < oldest.Minor():
-		return fmt.Errorf("%s %s: the cluster runs %s, and %s %w: set %d.%d again",
+		return fmt.Errorf("%s %s: the cluster runs %s, and %s %w to an earlier minor version: set %d.%d again",
 			s.Setting, wanted, oldest, s.Name, ErrDowngrade, oldest.Major(), oldest.Minor())
 	case want.Minor() > oldest.Minor()+1:
 		return fmt.Errorf("%s %s: the cluster runs %s, and %s must be upgraded one minor version at a time: set %s",

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"rekindle/agent/config"
 	"rekindle/agent/store"
 )
 
@@ -58,17 +59,11 @@ func (r Record) MayReturnTo(kubernetes string) bool {
 	return isOpen && minor(r.WayBack.Kubernetes) == minor(kubernetes) && r.MinorsBehind(kubernetes) == 1
 }
 
-func (r Record) checkAPIServer(wanted string, running []string) error {
-	if r.MayReturnTo(wanted) {
-		return nil
-	}
-	return Kubernetes.CheckServer(wanted, running)
-}
-
 // closeUsedWayBack keeps the way back from outlasting the next upgrade.
 func (r *Record) closeUsedWayBack() {
 	isAhead := func(runs string) bool { return minor(runs) != minor(r.WayBack.Kubernetes) }
 	if r.WayBack != nil && !slices.ContainsFunc(r.versions(ofKubernetes), isAhead) {
+		r.ReadableFrom = config.MinorOf(r.WayBack.Kubernetes) // the later version has written to the restored data too
 		r.WayBack = nil
 	}
 }

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/pflag"
 
+	"rekindle/agent/config"
 	"rekindle/internal/heap"
 	"rekindle/internal/human"
 	"rekindle/operator/directory"
@@ -81,6 +83,8 @@ func (f *checkFlags) checkDirectory(ctx context.Context, stdin io.Reader, stdout
 		fmt.Fprintf(stdout, "%s: %s\n", dir, human.Paint(stdout, human.Red, human.Count(n, "error", "errors")))
 		return false, nil
 	}
-	fmt.Fprintf(stdout, "%s: %s: %s\n", dir, human.Paint(stdout, human.Green, "ok"), report.Scope())
+
+	support := config.Support(d.Config("", "").Readable.Kubernetes.OnNodes().Version, time.Now())
+	fmt.Fprintf(stdout, "%s: %s: %s\n", dir, human.Paint(stdout, human.Green, "ok"), human.Join("; ", report.Scope(), support))
 	return true, nil
 }

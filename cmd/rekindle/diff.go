@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,13 +22,18 @@ import (
 	"rekindle/operator/directory/check"
 	"rekindle/operator/directory/preview"
 	"rekindle/operator/etcd/access"
+	"rekindle/operator/history/audit"
 	"rekindle/operator/mirror"
 )
 
 type diffFlags struct {
 	publishFlags
 	common access.Options
+	since  timeFlag
 }
+
+// auditedFor is how far back the preview of an upgrade reads the audit log. A longer time finds rarer clients, and takes longer.
+const auditedFor = 24 * time.Hour
 
 func diffCommand(shared *globalFlags) *cobra.Command {
 	var flags diffFlags
@@ -36,7 +42,8 @@ func diffCommand(shared *globalFlags) *cobra.Command {
 		Short: "show what publishing a directory would change, for a review",
 		Long: `Checks DIR, and compares it with BASE: a store's newest publication, or another directory. The default is $REKINDLE_STORE, or
 else the store that DIR names. It shows each changed setting, each changed object field by field without the values of
-Secrets, which nodes restart or drain, and what cannot be undone.
+Secrets, which nodes restart or drain, and what cannot be undone. Against a store, a minor upgrade of Kubernetes also gets
+the clients that use deprecated APIs, the kubelets that would be too old, and whether there will be a way back.
 
 It only reads, and needs none of the programs that "rekindle mirror" downloads. See docs/guides/review.md.
 
@@ -53,7 +60,9 @@ part of BASE cannot be read.`,
 	}
 	s3Flags(command.Flags(), &flags.at, "with a store: ")
 	command.Flags().StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml, such as user-data; repeatable")
+	command.Flags().Var(&flags.since, "since", "for a minor upgrade: read the audit log from this time on (default: 24h ago)")
 	flags.addGroups(command.Flags())
+	flags.addDowngrade(command.Flags())
 	flags.format.add(command, "markdown")
 	return command
 }
@@ -198,8 +207,9 @@ func (f *diffFlags) withStore(ctx context.Context, d *directory.Directory, r *re
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(cache)) }()
 
-	known := preview.Store{Name: r.Base, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(f.readRecord(ctx, io.Discard))}
-	f.readRunning(ctx, &known)
+	rollouts := f.readRecord(ctx, io.Discard)
+	known := preview.Store{Name: r.Base, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(rollouts)}
+	f.readRunning(ctx, &known, rollouts)
 	if known.Newest, _, err = readNewest(ctx, f.target, cache); err != nil {
 		return fmt.Errorf("%s: the newest publication: %w; see docs/guides/review.md for the permissions", r.Base, err)
 	}
@@ -212,6 +222,13 @@ func (f *diffFlags) withStore(ctx context.Context, d *directory.Directory, r *re
 	if err := r.compare(ctx, known.Newest, next, func() []string { return known.Objections(next) }); err != nil {
 		return err
 	}
+	if known.Downgrades(next) && !f.downgrade {
+		r.Refusals = append(r.Refusals, unaskedDowngrade(next))
+	}
+	if known.Upgrades(next) {
+		r.Upgrade = append(known.Forecast(next), f.deprecatedAPIs(ctx, next.Version())...)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 	refused, _ := versions.Refused(ctx, f.target, d.Config("", "").Readable) // a reviewer need not be allowed to read what runs
@@ -219,6 +236,20 @@ func (f *diffFlags) withStore(ctx context.Context, d *directory.Directory, r *re
 		r.Refusals = append(r.Refusals, why.Error())
 	}
 	return nil
+}
+
+// deprecatedAPIs says which clients in the stored audit log use an API that is deprecated.
+func (f *diffFlags) deprecatedAPIs(ctx context.Context, kubernetes string) []string {
+	opened, _, err := f.at.Open(ctx, f.at.AWS(f.common))
+	var found audit.Deprecations
+	if err == nil {
+		now := time.Now()
+		found, err = audit.FindDeprecations(ctx, opened, audit.Span{From: cmp.Or(f.since.Time, now.Add(-auditedFor)), To: now})
+	}
+	if err != nil {
+		return []string{"! cannot tell which clients use deprecated APIs: " + err.Error()}
+	}
+	return found.Lines(kubernetes)
 }
 
 func (r review) verdict() (text string, code int) {

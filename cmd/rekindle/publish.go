@@ -32,6 +32,7 @@ type publishFlags struct {
 	parallel            int
 	force, dryRun       bool
 	undoBundle          bool
+	downgrade           bool
 	userDataFlags
 	format output
 
@@ -73,6 +74,7 @@ docs/reference/directory.md.`,
 	set.StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml in the checks, such as user-data; repeatable")
 	set.BoolVar(&flags.undoBundle, "undo", false, "take the bundle FILE back: publish again what its --since has named")
 	flags.addGroups(set)
+	flags.addDowngrade(set)
 	flags.addForce(set)
 	flags.format.add(command)
 	return command
@@ -81,6 +83,10 @@ docs/reference/directory.md.`,
 func (f *publishFlags) addSigning(set *pflag.FlagSet) {
 	set.StringArrayVar(&f.keys, "sign", nil, "minisign secret key that signs the manifest; to change keys, give the old one and then the new one")
 	set.StringArrayVar(&f.passwordFiles, "password-file", nil, "file with the keys' password, or one file for each key (default: $REKINDLE_SIGN_PASSWORD, or a prompt)")
+}
+
+func (f *publishFlags) addDowngrade(set *pflag.FlagSet) {
+	set.BoolVar(&f.downgrade, "downgrade", false, "let the masters go back one minor version of Kubernetes; --force does not")
 }
 
 func (f *publishFlags) addForce(set *pflag.FlagSet) {
@@ -278,9 +284,6 @@ func (f *publishFlags) checkRunning(ctx context.Context, common access.Options, 
 		return nil
 	}
 	refused = slices.DeleteFunc(refused, func(why error) bool { return f.keepsVersions && errors.Is(why, versions.ErrDowngrade) })
-	if errors.Is(errors.Join(refused...), versions.ErrDowngrade) {
-		refused = append(refused, errors.New("to take Kubernetes back together with the cluster's data, see docs/guides/upgrade-kubernetes.md"))
-	}
 	if len(refused) > 0 {
 		return exit{exitUsage, fmt.Errorf("nothing was published: running nodes would not follow %s (--force publishes it anyway): %w",
 			name, errors.Join(refused...))}

@@ -85,7 +85,7 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, rollo
 	defer func() { err = errors.Join(err, os.RemoveAll(cache)) }()
 
 	known := preview.Store{Name: f.at.Store, Cluster: f.authoritiesCluster(ctx), Roles: rolesWithNodes(rollouts)}
-	f.readRunning(ctx, &known)
+	f.readRunning(ctx, &known, rollouts)
 	var newest assets.Publication
 	var unopened, unread error
 	known.Newest, newest, unopened = readNewest(ctx, f.target, cache)
@@ -109,7 +109,10 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, rollo
 	} else if newest.ID != "" {
 		changes.Print(out, preview.Short)
 	}
-	warnOfAgents(next, f.readBulletins(ctx, rollouts), out)
+	warnOfAgents(next, known.Servers, out)
+	if known.Downgrades(next) && !f.downgrade && !f.undoBundle {
+		return refusal("%s", unaskedDowngrade(next))
+	}
 	if len(objections) > 0 && next.IsCheckout() {
 		objections = append(objections, "it has no programs: run `"+human.Command("mirror", next.Name)+"`, or review it without them: `"+human.Command("diff", next.Name)+"`")
 	}
@@ -120,6 +123,11 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, rollo
 		return f.askAboutStore(next, out)
 	}
 	return nil
+}
+
+func unaskedDowngrade(next directory.Content) string {
+	return fmt.Sprintf("%s has Kubernetes %s, which the masters have left, so it may be an old checkout: give --downgrade if you mean that",
+		next.Name, next.Version())
 }
 
 // askAboutStore warns that the first publication goes to a store that it does not name. A person has to confirm that. A script goes on,
@@ -167,7 +175,9 @@ func (f *publishFlags) authoritiesCluster(ctx context.Context) string {
 	return record.Cluster
 }
 
-func (f *publishFlags) readRunning(ctx context.Context, known *preview.Store) {
+func (f *publishFlags) readRunning(ctx context.Context, known *preview.Store, rollouts record.Record) {
+	known.Servers = f.readBulletins(ctx, rollouts)
+
 	ctx, cancel := context.WithTimeout(ctx, rolloutReadTimeout)
 	defer cancel()
 	known.ReadRunning(ctx, f.target)

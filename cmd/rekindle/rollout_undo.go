@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,6 +15,8 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/internal/human"
+	"rekindle/operator/directory"
+	"rekindle/operator/directory/preview"
 	"rekindle/operator/rollout/admin"
 )
 
@@ -23,6 +27,9 @@ func rolloutUndoCommand(flags *rolloutFlags) *cobra.Command {
 		Long: `PUBLICATION is a serial or at least the first 6 digits of an ID. The default is the last publication before the newest
 that was stable and is not refused. Like publish, it prints what changes, and stops if that does not fit the cluster.
 With --sign, one of the keys must have signed the earlier publication.
+
+It can take the masters back by one minor version of Kubernetes, and all writes stay. If other nodes have the later version
+too, it takes only those nodes back, and prints the command for the masters. See docs/guides/upgrade-kubernetes.md.
 
 It does not change your directory, so correct that before you publish it again.
 
@@ -50,12 +57,16 @@ func (f *rolloutFlags) undo(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	if state.Serves(old.Entry) {
+	if state.Serves(old.Result()) && old.NodesFirst {
+		return refusal("the masters cannot go back until all of them run publication %s: see `%s`, and then repeat this command",
+			state.Newest.Publication, human.Command("rollout", "status", "--wait", f.at.Store))
+	}
+	if state.Serves(old.Result()) {
 		fmt.Fprintf(stdout, "nothing was published: the newest publication, %s, already has the files of %s\n", state.Newest.Publication, old.Publication)
 		return nil
 	}
 
-	f.keepsVersions = old.Halfway || old.RolledBack
+	f.keepsVersions, f.downgrade = old.Halfway || old.RolledBack, true
 	if err := f.checkRunning(ctx, f.common, "cluster.yaml of publication "+old.String(), old.Config, stderr); err != nil {
 		return err
 	}
@@ -72,8 +83,12 @@ func (f *rolloutFlags) undo(c *cobra.Command, name string) error {
 		return f.rehearseUndo(c, old)
 	}
 
-	if err := f.republish(c, state, old.Publication, old.Loans...); err != nil {
+	if err := f.republish(c, state, old); err != nil {
 		return err
+	}
+	if old.NodesFirst {
+		fmt.Fprintf(stdout, "the masters keep Kubernetes %s; once the roll-out is done, take them back too with `%s`\n",
+			state.Record.Running.KubernetesVersion(), human.Command("rollout", "undo", f.at.Store, strconv.Itoa(old.Target.Serial)))
 	}
 	fmt.Fprintln(stdout, "your directory is unchanged, so correct it before you publish again")
 	return nil
@@ -118,7 +133,15 @@ func (f *rolloutFlags) reviewUndo(ctx context.Context, state admin.State, old ad
 	}
 
 	next.Name = "publication " + old.String()
-	return f.review(ctx, next.With(&assets.Manifest{Objects: old.Objects}), state.Record, out)
+	next = next.With(&assets.Manifest{Objects: old.Objects})
+	if len(old.Edits) > 0 {
+		next = next.WithClusterFile(old.Config)
+		if err := preview.CheckSettings(next); err != nil && !f.force {
+			return refusal("%s does not work with %s: go back from your directory, as docs/guides/upgrade-kubernetes.md says: %w",
+				next.Name, human.List(old.Edits...), err)
+		}
+	}
+	return f.review(ctx, next, state.Record, out)
 }
 
 func rolloutRetryCommand(flags *rolloutFlags) *cobra.Command {
@@ -141,7 +164,7 @@ func rolloutRetryCommand(flags *rolloutFlags) *cobra.Command {
 		case !state.Failed() && state.Summarise(time.Now()).Result == admin.Done:
 			fmt.Fprintln(c.OutOrStdout(), "nothing was published: all nodes run the newest publication")
 		default:
-			return flags.republish(c, state, state.Newest.Publication)
+			return flags.republish(c, state, admin.Undo{Entry: state.Newest})
 		}
 		return nil
 	}
@@ -149,21 +172,32 @@ func rolloutRetryCommand(flags *rolloutFlags) *cobra.Command {
 	return command
 }
 
-// republish makes a new publication with the files of old and of the loans.
-func (f *rolloutFlags) republish(c *cobra.Command, state admin.State, old assets.Publication, loans ...assets.Loan) error {
+// republish makes a new publication with the files of old and of its loans.
+func (f *rolloutFlags) republish(c *cobra.Command, state admin.State, old admin.Undo) error {
 	options, err := f.options(state.Record, c.ErrOrStderr())
 	if err != nil {
 		return err
 	}
 
-	result, err := assets.Republish(c.Context(), options, old.ID, loans...)
+	if len(old.Edits) > 0 {
+		if options.Dir, err = os.MkdirTemp("", "rekindle-undo-"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(options.Dir)
+		if err := os.WriteFile(filepath.Join(options.Dir, directory.ClusterFile), old.Config, 0o600); err != nil {
+			return err
+		}
+	}
+
+	result, err := assets.Republish(c.Context(), options, old.ID, old.Loans...)
 	if errors.Is(err, assets.ErrUnsigned) && state.Newest.Bundled {
 		return fmt.Errorf("%w: take the last bundle back with `rekindle publish FILE STORE --undo`, bring a new one, or give --sign", assets.ErrUnsigned)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.OutOrStdout(), "%s: publication %s repeats %s\n", f.at.Store, result.Publication, old)
+	fmt.Fprintf(c.OutOrStdout(), "%s: publication %s repeats %s%s\n", f.at.Store, result.Publication, old.Publication,
+		human.When(len(old.Edits) > 0, ", but with "+human.List(old.Edits...)))
 	f.printNext(c.OutOrStdout(), state.Record)
 	return nil
 }

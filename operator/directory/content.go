@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -71,6 +72,19 @@ func (c Content) With(m *assets.Manifest) Content {
 		c.Digests[o.Path] = o.SHA256
 	}
 	return c
+}
+
+// WithClusterFile returns the content with another cluster.yaml.
+func (c Content) WithClusterFile(data []byte) Content {
+	edited := newContent(c.Name, func(path string) ([]byte, error) {
+		if path == ClusterFile {
+			return data, nil
+		}
+		return c.ReadFile(path)
+	})
+	edited.Digests, edited.Roles, edited.UserData = maps.Clone(c.Digests), c.Roles, c.UserData
+	edited.Digests[ClusterFile] = fmt.Sprintf("%x", sha256.Sum256(data))
+	return edited
 }
 
 // Has reports whether there is a file at path.

@@ -7,7 +7,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"rekindle/operator/directory/served"
+	"rekindle/agent/kube/served"
+	"rekindle/agent/plan"
 )
 
 const kubelets = "kubernetes/v*/linux/*/kubelet"
@@ -15,6 +16,12 @@ const kubelets = "kubernetes/v*/linux/*/kubelet"
 // Version returns the Kubernetes version of the settings. If user-data chooses it, that of the kubelet stands in. It is "" without both.
 func (c Content) Version() string {
 	return cmp.Or(c.Config("", "").Readable.Kubernetes.Version, c.kubeletVersion())
+}
+
+// VersionOf returns the Kubernetes version that the settings give one kind of node, or "".
+func (c Content) VersionOf(k Kind) string {
+	role, _ := c.Role(k.Role) // a role that cannot be loaded has no API server
+	return plan.KubernetesFor(role, c.Config(k.Role, k.Pool).Readable.Kubernetes).Version
 }
 
 // kubeletVersion returns the oldest supported version that has a kubelet, because nodes may still run it.

@@ -32,6 +32,7 @@ func (m *Mirror) requiredItems(before *Lock) (all []*item, err error) {
 	if err != nil {
 		return nil, err
 	}
+	versions["kubernetes"] = append(versions["kubernetes"], m.otherVersions()...)
 
 	for _, arch := range m.Arches {
 		r := requirements{Mirror: m, arch: arch, settings: m.Config.Images, content: m.Content, objects: map[string][]program{}, images: map[string]*usage{}}
@@ -52,6 +53,18 @@ func (m *Mirror) requiredItems(before *Lock) (all []*item, err error) {
 		all = append(all, found...)
 	}
 	return all, nil
+}
+
+// otherVersions returns the versions of Kubernetes that some kinds of nodes have in place of kubernetes.version.
+func (m *Mirror) otherVersions() (all []string) {
+	kinds, _ := m.Content.Kinds(m.Arches) // items reports the error
+	for _, k := range kinds {
+		own := m.Content.VersionOf(k)
+		if own != "" && own != m.Config.Kubernetes.Version && !slices.Contains(all, own) {
+			all = append(all, own)
+		}
+	}
+	return all
 }
 
 // node returns the facts that templates are rendered with.

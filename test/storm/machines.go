@@ -133,6 +133,9 @@ var jumpClock = hitting(masters, func(ctx context.Context, s *storm, h *Happenin
 
 // releasedAMI replaces a master and a minion from an image with the last release's agent. That keeps fewer promises, so they go again.
 func releasedAMI(ctx context.Context, s *storm, h *Happening) error {
+	if !s.commitTo(releasedAgents) {
+		return errLeftOut
+	}
 	before := s.Cloud.Instances()
 	s.UseReleased(true)
 	for _, group := range []string{masters, minions} {

@@ -52,7 +52,7 @@ func (s *storm) publish(ctx context.Context, with settings) error {
 	if err != nil {
 		return err
 	}
-	return insist(ctx, "publish", func(ctx context.Context) error { return s.Publish(ctx, s.signing()...) })
+	return insist(ctx, "publish", func(ctx context.Context) error { return s.Publish(ctx, append(s.signing(), "--downgrade")...) })
 }
 
 // change publishes a good change.
@@ -85,27 +85,6 @@ func publishIssuer(ctx context.Context, s *storm, _ *Happening) error {
 		now[path] = issuers
 		return nil
 	})
-}
-
-// upgradeLasts is how long the operator follows a minor upgrade. On two cores, each node's turn takes about two minutes.
-const upgradeLasts = 10 * time.Minute
-
-func upgrade(ctx context.Context, s *storm, _ *Happening) error {
-	err := s.change(ctx, func(now settings) (err error) {
-		if now["kubernetes.version"] != nil {
-			return errLeftOut
-		}
-		now["kubernetes.version"], err = s.AddNext()
-		return err
-	})
-	if err != nil || !s.Real {
-		return err
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, upgradeLasts)
-	defer cancel()
-	_, _ = s.Command(ctx, "rollout", "status", s.store(), "--wait") // awaitWhole judges the result
-	return nil
 }
 
 // rotateSecretsKey puts a new KMS key first. The earlier ones stay, because backups need them.

@@ -29,10 +29,12 @@ type storm struct {
 
 	interrupted func() error // by the user, after which all fails
 
-	publishing sync.Mutex // guards the directory, settings and keys
-	original   []byte     // the world's cluster.yaml
-	settings   settings
-	keys       []signingKey // in use, oldest first
+	publishing  sync.Mutex // guards the directory, settings and keys
+	original    []byte     // the world's cluster.yaml
+	settings    settings
+	keys        []signingKey // in use, oldest first
+	nextVersion string       // of Kubernetes, once the directory has its files
+	committed   atomic.Int32 // see commitTo
 
 	launching sync.Mutex // guards launch, and the room for more machines
 	launch    launchSettings

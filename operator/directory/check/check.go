@@ -55,6 +55,7 @@ func Directory(d *directory.Directory, o Options) Report {
 
 	if c.configuration() {
 		c.version()
+		c.nodeVersion()
 		c.nodes(o.Role)
 		c.groups()
 		c.unusedFiles()
@@ -124,6 +125,20 @@ func (c *checker) version() {
 		Remedy: "set it, or give the user-data that does with --config"}
 	p.Message += human.When(assumed != "", ", so the checks assume "+assumed+", the directory's oldest kubelet")
 	c.add(Finding{Problem: p})
+}
+
+// nodeVersion reports a version for the nodes that is later than the masters', or that was left over from an upgrade.
+func (c *checker) nodeVersion() {
+	masters := c.Config("master", "")
+	k := masters.Readable.Kubernetes
+	if directory.IsLaterMinor(k.NodeVersion, k.Version) {
+		c.add(Finding{Problem: masters.At("kubernetes.nodeVersion", config.Problem{Remedy: "raise kubernetes.version first: no kubelet may be newer",
+			Message: fmt.Sprintf("is %s, but the masters have %s", k.NodeVersion, k.Version)})})
+	}
+	if k.NodeVersion != "" && config.MinorOf(k.NodeVersion) == config.MinorOf(k.Version) {
+		c.add(Finding{Problem: masters.At("kubernetes.nodeVersion", config.Problem{Warning: true, Remedy: "remove it",
+			Message: "has the masters' minor version, and keeps their patch releases from the other nodes"})})
+	}
 }
 
 func (c *checker) noClusterFile() config.Problem {

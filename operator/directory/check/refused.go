@@ -8,7 +8,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/addons/objects"
-	"rekindle/operator/directory/served"
+	"rekindle/agent/kube/served"
 )
 
 // refused warns of an object that the API server would refuse.

@@ -5,22 +5,12 @@ import (
 	"fmt"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
+	"rekindle/agent/config"
+	"rekindle/agent/kube/served"
 	"rekindle/agent/plan"
-	"rekindle/operator/directory/served"
 )
 
-// minorOf returns the minor of a version such as 1.37, v1.37.3 or kube=1.37. It returns 0 for any other text.
-func minorOf(text string) int {
-	v, err := version.ParseGeneric(strings.TrimPrefix(text, "kube="))
-	if err != nil || v.Major() != 1 {
-		return 0
-	}
-	return int(v.Minor())
-}
-
-func (l *linter) minor() int { return minorOf(l.config.Kubernetes.Version) }
+func (l *linter) minor() int { return config.MinorOf(l.config.Kubernetes.Version) }
 
 // flag returns the value of one of the component's extra flags, or "".
 func (c component) flag(name string) string { return *cmp.Or(c.ExtraArgs[name], new("")) }
@@ -31,7 +21,7 @@ func (l *linter) programMinor(c component) int {
 		return l.minor()
 	}
 	name, _, _ := strings.Cut(c.Image, "@")
-	return minorOf(name[strings.LastIndex(name, ":")+1:])
+	return config.MinorOf(name[strings.LastIndex(name, ":")+1:])
 }
 
 // version checks what a component that runs on this node must agree on with its version of Kubernetes.
@@ -61,7 +51,7 @@ func (l *linter) version(c component) {
 // ownVersion checks the image and the flags that give a component another version than kubernetes.version. The agent orders upgrades
 // and guards the way back by that setting alone.
 func (l *linter) ownVersion(c component) {
-	program, emulated := l.programMinor(c), minorOf(c.flag("emulated-version"))
+	program, emulated := l.programMinor(c), config.MinorOf(c.flag("emulated-version"))
 	setting, behaves := c.setting+".image", program
 	if emulated != 0 {
 		setting, behaves = c.setting+".extraArgs.emulated-version", emulated
@@ -78,7 +68,7 @@ func (l *linter) ownVersion(c component) {
 	}
 
 	const flag = "min-compatibility-version"
-	oldest := minorOf(c.flag(flag))
+	oldest := config.MinorOf(c.flag(flag))
 	if oldest != 0 && program != 0 && (program < 35 || oldest > behaves || oldest < program-skew) {
 		l.fail(c.setting+".extraArgs."+flag, fmt.Sprintf("%s 1.%d would not start with it", c.name, program), "remove it")
 	}

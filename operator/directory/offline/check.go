@@ -81,7 +81,7 @@ func renderWith(cfg config.Config, name string, overlay fs.FS, nodeFacts facts.F
 	if err != nil {
 		return nil, []error{err}
 	}
-	cfg.Role = name
+	cfg.Role, cfg.Kubernetes = name, plan.KubernetesFor(role, cfg.Kubernetes)
 	p, err := plan.Make(plan.Input{Config: cfg, Role: role, Facts: withPrefixes(nodeFacts, &cfg)})
 	if err != nil {
 		return nil, Unjoin(err)

@@ -86,6 +86,7 @@ func (f Files) input(cfg config.Config) (in plan.Input, err error) {
 	if err != nil {
 		return in, err
 	}
+	resolved.Kubernetes = plan.KubernetesFor(role, resolved.Kubernetes)
 	in = plan.Input{Config: resolved, Role: role, Facts: withPrefixes(f.Facts, &resolved)}
 	if f.Manifest != nil {
 		in.Manifest = map[string]string{}

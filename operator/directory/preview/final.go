@@ -11,8 +11,6 @@ import (
 	"rekindle/operator/directory"
 )
 
-const minCompatibility = "min-compatibility-version"
-
 // finalSettings names the changes of the masters' settings that the cluster cannot take back. Masters judge them with versions.OneWay.
 func finalSettings(was, next directory.Content) (all []string) {
 	if !was.HasSettings() {
@@ -21,11 +19,13 @@ func finalSettings(was, next directory.Content) (all []string) {
 	old, now := was.Config("master", "").Readable, next.Config("master", "").Readable
 
 	if directory.IsLaterMinor(now.Kubernetes.Version, old.Kubernetes.Version) {
-		all = append(all, "Kubernetes "+now.Kubernetes.Version+" is a new minor version: once all masters run it, going back rolls the data back too")
+		for _, why := range obstacles(next) {
+			all = append(all, "Kubernetes "+now.Kubernetes.Version+" is a new minor version without a way back: "+why)
+		}
 	}
-	if oldest := now.Kubernetes.APIServer.ExtraArgs[minCompatibility]; oldest != nil && !directory.IsLaterMinor(now.Kubernetes.Version, *oldest) &&
-		!reflect.DeepEqual(oldest, old.Kubernetes.APIServer.ExtraArgs[minCompatibility]) {
-		all = append(all, minCompatibility+" "+*oldest+" lets API servers store what the minor version before it cannot read")
+	if oldest := now.Kubernetes.APIServer.ExtraArgs[versions.MinCompatibility]; oldest != nil && !directory.IsLaterMinor(now.Kubernetes.Version, *oldest) &&
+		!reflect.DeepEqual(oldest, old.Kubernetes.APIServer.ExtraArgs[versions.MinCompatibility]) {
+		all = append(all, versions.MinCompatibility+" "+*oldest+" lets API servers store what the minor version before it cannot read")
 	}
 	if directory.IsLaterMinor(now.Etcd.Version, old.Etcd.Version) {
 		all = append(all, "etcd "+now.Etcd.Version+" is a new minor version: once all members run it, they cannot go back")
@@ -52,8 +52,12 @@ func Impossible(was, next directory.Content) (all []string) {
 	}
 
 	networks := versions.NetworksOf(old.Kubernetes)
-	running := versions.Fallback("base", versions.Server{Kubernetes: old.Kubernetes.Version, Etcd: old.Etcd.Version}, nil)
-	refused, _ := versions.Record{Servers: running.Servers, Networks: &networks}.Restrict(now, versions.Node{API: true, Etcd: true})
+	master := versions.Server{Kubernetes: old.Kubernetes.Version, NodeVersion: old.Kubernetes.NodeVersion, Etcd: old.Etcd.Version}
+	running := versions.Record{Servers: versions.Fallback("base", master, nil).Servers, ReadableFrom: config.MinorOf(master.Kubernetes) - 1}
+	limited := running
+	limited.Networks = &networks
+	wanted := *now // Restrict changes it
+	refused, _ := limited.Restrict(&wanted, versions.Node{API: true, Etcd: true, InTurn: true})
 	for _, why := range refused { // the error only adds that there is nothing to fall back to
 		all = append(all, why.Error())
 	}

@@ -87,7 +87,7 @@ func plans(was, next directory.Content, k directory.Kind) (old, now *plan.Plan, 
 
 // changesMinor reports whether a node's kubelet gets another minor version, as rollout.Coordinator.NeedsDrain does.
 func changesMinor(was, next directory.Content, k directory.Kind) bool {
-	old, now := was.Config(k.Role, k.Pool).Readable.Kubernetes.Version, next.Config(k.Role, k.Pool).Readable.Kubernetes.Version
+	old, now := was.VersionOf(k), next.VersionOf(k)
 	return directory.IsLaterMinor(old, now) || directory.IsLaterMinor(now, old)
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rekindle/agent/controlplane/addons"
+	"rekindle/agent/health/bulletin"
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/versions"
 	"rekindle/operator/directory"
@@ -24,7 +25,8 @@ type Store struct {
 
 	Running versions.Record // empty if no cluster is known to run
 	Held    versions.Held
-	assumed bool // there is no store, so the masters count as being of this release
+	Servers map[string]bulletin.Bulletin // by instance
+	assumed bool                         // there is no store, so the masters count as being of this release
 }
 
 // Objections returns the signs that next is another cluster's directory, lacks what this cluster runs, or changes what its pods hold.
@@ -50,7 +52,7 @@ func (s Store) Objections(next directory.Content) (all []string) {
 	if s.Newest.HasSettings() && !next.HasSettings() {
 		return append(all, "its cluster.yaml is empty, but that of the newest publication is not")
 	}
-	return slices.Concat(all, s.lostDirectories(next), s.lostValues(next), s.lostNodes(next), s.againstPods(next))
+	return slices.Concat(all, s.lostDirectories(next), s.lostValues(next), s.lostNodes(next), s.againstPods(next), s.againstDowngrade(next))
 }
 
 // IsForeign reports whether next would be the first publication in a store that is neither its own nor one of its mirrors.

@@ -20,9 +20,11 @@ type Changes struct {
 	Final []string `json:"cannotBeUndone"`
 	// Immutable are the changes of add-ons that the API server will refuse, each with what to do.
 	Immutable []string `json:"apiServerWillRefuse"`
+	// Upgrade says what a minor upgrade of Kubernetes means for the running cluster. What needs attention begins with "!".
+	Upgrade []string `json:"upgrade,omitempty"`
 }
 
-// Compare returns the changes from was to next. Both need their digests. No list is nil. With an error the changes are incomplete,
+// Compare returns the changes from was to next. Both need their digests. Only Upgrade is nil. With an error the changes are incomplete,
 // because a part of was cannot be read.
 func Compare(was, next directory.Content) (Changes, error) {
 	ofSettings := settings(was, next) // first, because it learns the secrets that the add-ons may repeat

@@ -44,8 +44,13 @@ func (c Changes) parts(detail Detail) (all []part) {
 		refused = append(refused, "! "+human.OneLine(text))
 	}
 
+	var upgrade []string
+	for _, text := range c.Upgrade {
+		upgrade = append(upgrade, human.OneLine(text))
+	}
+
 	for _, p := range []part{
-		{"cannot be undone", final}, {willRefuse, refused}, {"nodes", effects},
+		{"cannot be undone", final}, {willRefuse, refused}, {"upgrade", upgrade}, {"nodes", effects},
 		{"add-ons", linesOf(c.Addons, detail, "")}, {"settings", linesOf(c.Settings, detail, "")},
 		{"files", linesOf(c.Files, detail, "")}, {"images", linesOf(c.Images, detail, "")},
 	} {

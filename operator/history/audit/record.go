@@ -13,10 +13,16 @@ import (
 type Record struct {
 	Time             time.Time `json:"stageTimestamp"`
 	Verb, RequestURI string
+	UserAgent        string
 	User             struct{ Username string }
 	ImpersonatedUser struct{ Username string }
-	ObjectRef        struct{ Resource, APIGroup, Namespace, Name, Subresource string }
+	ObjectRef        struct{ Resource, APIGroup, APIVersion, Namespace, Name, Subresource string }
 	ResponseStatus   struct{ Code int }
+	// The API server marks a request for a deprecated API (apiserver, endpoints/metrics/metrics.go).
+	Annotations struct {
+		Deprecated string `json:"k8s.io/deprecated"`
+		RemovedIn  string `json:"k8s.io/removed-release"`
+	}
 
 	Line []byte `json:"-"` // all of it, as the API server wrote it; only with Trail.KeepLines
 	long extent // where a Line is that was not kept

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"rekindle/agent/assets"
-	"rekindle/agent/config"
 	"rekindle/agent/versions"
 )
 
@@ -22,6 +21,12 @@ type Undo struct {
 	Halfway bool
 	// RolledBack is set if etcd has the data of its Kubernetes again, so that the masters go back to that too.
 	RolledBack bool
+	// Edits are the settings in which Config differs from the publication's, such as "etcd.version: 3.7.3".
+	Edits []string
+	// NodesFirst is set if only the nodes without an API server go back to the Kubernetes of Target, the publication that was asked for.
+	// Entry is then the last stable publication. A second undo to Target takes the masters back.
+	NodesFirst bool
+	Target     assets.Publication
 }
 
 // PlanUndo returns the undo to the publication with this serial or ID prefix. "" stands for the last one that was stable.
@@ -38,25 +43,39 @@ func (s State) PlanUndo(ctx context.Context, name string) (u Undo, err error) {
 	if err != nil {
 		return u, err
 	}
-	u.Later = versionsIn(u.Config).LaterMinors(servers)
+	own, runs := versionsIn(u.Config), s.Record.Running
+	u.Target, u.RolledBack = u.Publication, runs.MayReturnTo(own.Kubernetes)
+	downgrades := !u.RolledBack && runs.CanRead(own.Kubernetes)
+	if downgrades && !runs.AreAheadOf(own.Kubernetes) {
+		if err := s.nodesFirst(ctx, &u); err != nil {
+			return u, err
+		}
+	}
+
+	u.Later = own.LaterMinors(servers)
 	for _, version := range u.Later {
 		lender, err := s.lender(ctx, version)
 		if err != nil {
 			return u, err
 		}
-
-		objects := assets.WithVersion(u.Objects, lender.Objects, version)
-		if len(objects) > len(u.Objects) {
-			u.Objects, u.Loans = objects, append(u.Loans, assets.Loan{From: lender.Publication, Version: version})
-		}
+		u.borrow(lender, version)
 	}
 
-	own := versionsIn(u.Config)
-	u.RolledBack = s.Record.Running.MayReturnTo(own.Kubernetes)
-	if u.RolledBack {
-		u.Later = versions.Server{Etcd: own.Etcd}.LaterMinors(servers)
+	if u.RolledBack || downgrades {
+		u.Later = versions.Server{Etcd: versionsIn(u.Config).Etcd}.LaterMinors(servers)
 	}
-	return u, nil
+	if downgrades {
+		err = u.keepEtcd()
+	}
+	return u, err
+}
+
+// borrow adds a publication's assets of one version.
+func (u *Undo) borrow(lender assets.Entry, version string) {
+	objects := assets.WithVersion(u.Objects, lender.Objects, version)
+	if len(objects) > len(u.Objects) {
+		u.Objects, u.Loans = objects, append(u.Loans, assets.Loan{From: lender.Publication, Version: version})
+	}
 }
 
 // undoTarget returns the last publication that was stable and is not refused. If that is the newest, it returns the last such one
@@ -114,15 +133,6 @@ func (s State) serverTries(p assets.Publication) bool {
 		}
 	}
 	return false
-}
-
-// versionsIn returns the versions that a cluster.yaml sets.
-func versionsIn(cluster []byte) versions.Server {
-	c, _ := config.Check("cluster.yaml", cluster) // the command reports the problems
-	if c == nil {
-		return versions.Server{}
-	}
-	return versions.Server{Kubernetes: c.Kubernetes.Version, Etcd: c.Etcd.Version}
 }
 
 // lender returns the best publication with assets of a version, or the zero value.

@@ -52,7 +52,9 @@ func (p *past) listed(serial int) *record.Listed {
 	return &p.record.Publications[serial-1]
 }
 
-func (p *past) undo() Undo {
+func (p *past) undo() Undo { return p.undoTo("") }
+
+func (p *past) undoTo(name string) Undo {
 	p.Helper()
 	for key, record := range map[string]any{storekey.Rollout: p.record, storekey.Running: p.runs} {
 		data, err := json.Marshal(record)
@@ -62,7 +64,7 @@ func (p *past) undo() Undo {
 
 	state, err := Read(p.Context(), p.target)
 	p.must(err)
-	u, err := state.PlanUndo(p.Context(), "")
+	u, err := state.PlanUndo(p.Context(), name)
 	p.must(err)
 	return u
 }

@@ -39,6 +39,8 @@ type Overview struct {
 	Problems []string  `json:"problems"`          // why it is not healthy
 	Notes    []string  `json:"notes"`             // what could not be found out
 
+	Kubernetes *Kubernetes `json:"kubernetes,omitempty"` // the version of the masters
+
 	Masters []Node    `json:"masters"`         // the last known state of each master and etcd node
 	Absent  []Absence `json:"absent"`          // the servers that do not report, and other instances that the masters warn of
 	Etcd    []Etcd    `json:"etcd"`            // the etcd clusters
@@ -52,6 +54,13 @@ type Overview struct {
 	Rollout     *rollouts.Summary  `json:"rollout,omitempty"` // the output of `rekindle rollout status --format json`
 	Authorities []status.Authority `json:"authorities"`       // the cluster's CAs
 	Certificate *Certificate       `json:"certificate,omitempty"`
+}
+
+// Kubernetes is the version that the masters run.
+type Kubernetes struct {
+	Version      string `json:"version"`                // that of the oldest API server
+	SupportEnds  string `json:"supportEnds,omitempty"`  // the last day on which the Kubernetes project patches it, such as 2027-10-28
+	ReadableFrom string `json:"readableFrom,omitempty"` // the earlier minor version that can read the data, such as 1.36
 }
 
 // Node is the last known state of one instance.

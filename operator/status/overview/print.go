@@ -32,6 +32,7 @@ func (o Overview) Print(w io.Writer) {
 	page.Beside("nodes", p.nodes(o.Nodes))
 	page.Beside("trouble", p.troubles(o.Troubles, o.MoreTroubles))
 	page.Beside("groups", p.refreshes(o.Refreshes))
+	page.Beside("Kubernetes", p.kubernetes(o.Kubernetes))
 	page.Beside("roll-out", p.rollout(o))
 	page.Beside("certificates", p.certificates(o))
 	page.Beside("notes", o.Notes)

@@ -18,7 +18,6 @@ import (
 	"rekindle/agent/store"
 	"rekindle/internal/human"
 	"rekindle/internal/released"
-	rollouts "rekindle/operator/rollout/admin"
 )
 
 const (
@@ -67,6 +66,7 @@ func (r Records) Summarise(now time.Time) Overview {
 	o.addUnsupported(r)
 	o.addTroubles(r, now, down)
 	o.addRefreshes(r)
+	o.addKubernetes(r)
 	o.addRollout(r, now)
 	o.addAddons(r)
 	o.addContents(r)
@@ -344,16 +344,6 @@ func (p Posted) missesMasters() bool {
 // trouble, while the bulletin of the agent before it still says ready.
 func (p Posted) covers(trouble Posted) bool {
 	return p.Status != nil && (p.Status.State == trouble.Status.State || !p.At.Before(trouble.At))
-}
-
-func (o *Overview) addRollout(r Records, now time.Time) {
-	if r.Rollout == nil {
-		return
-	}
-	o.Rollout = new(r.Rollout.Summarise(now))
-	if o.Rollout.Result == rollouts.Failed {
-		o.problem("publication %s has failed: run `%s`", o.Rollout.Newest, human.Command("rollout", "status", r.Place))
-	}
 }
 
 // addContents says what the store lacks. The leading master finds more than a listing does, but later.

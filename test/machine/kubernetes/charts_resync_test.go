@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/operator/directory/served"
+	"rekindle/agent/kube/served"
 )
 
 func servesOurKinds(ctx context.Context, w *world) error {

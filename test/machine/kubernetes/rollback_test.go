@@ -153,6 +153,9 @@ func goBackFromUpgrade(ctx context.Context, w *world) error {
 	}
 
 	t.shell(rollBackTo("new-version, Kubernetes "+*from), "Kubernetes "+*from+" wrote that state")
+	if _, err := w.Rollout(ctx, "undo", "1"); err != nil {
+		return errors.Join(t.err, err)
+	}
 	t.await("all run the old Kubernetes", time.Now(), func(ctx context.Context) error {
 		now, _, err := w.versions(ctx)
 		isOld := strings.Contains(now, "kube-apiserver v"+*from) && !strings.Contains(now, options.Next.Kubernetes)

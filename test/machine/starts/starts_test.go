@@ -24,9 +24,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"rekindle/agent/config"
+	"rekindle/agent/kube/served"
 	"rekindle/agent/plan"
 	"rekindle/operator/directory/offline"
-	"rekindle/operator/directory/served"
 	"rekindle/test/machine/kubernetes/release"
 )
 
@@ -63,7 +63,7 @@ type drawer struct {
 }
 
 func newDrawer(t *testing.T) drawer {
-	table, err := os.ReadFile("../../../operator/directory/served/gates.txt")
+	table, err := os.ReadFile("../../../agent/kube/served/gates.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -169,7 +169,7 @@ func (l *lab) witnesses(context.Context) (witness.Options, error) {
 
 // addNext publishes the stand-ins under the next patch version.
 func (l *lab) addNext() (string, error) {
-	const next = "1.37.3"
+	const next = "1.38.0"
 	dir := filepath.Join(l.assets, "kubernetes/v")
 	return next, os.CopyFS(dir+next, os.DirFS(dir+binaries.Default.Kubernetes))
 }

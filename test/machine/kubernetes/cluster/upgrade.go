@@ -50,9 +50,9 @@ func (o Options) AddNext() error {
 }
 
 // Change adds lines to the store's cluster.yaml.
-func (c *Cluster) Change(ctx context.Context, o Options, lines string) error {
+func (c *Cluster) Change(ctx context.Context, o Options, lines string, flags ...string) error {
 	o.Config += lines
-	return errors.Join(o.writeConfig(), c.Publish(ctx))
+	return errors.Join(o.writeConfig(), c.Publish(ctx, flags...))
 }
 
 // WrongAPIFlag is an addition to Options.Kubernetes with which the API server does not start.

@@ -62,6 +62,16 @@ func (g Gates) Off(name string) bool {
 	return !about.on
 }
 
+// Alpha returns the alpha gates that the operator has turned on.
+func (g Gates) Alpha() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(g.set)) {
+		if g.set[name] && (name == "AllAlpha" || g.known[name].stage == "alpha") {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // Refusal is a gate with which a component does not start.
 type Refusal struct{ Gate, Why, Remedy string }
 

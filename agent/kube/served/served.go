@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/version"
 
@@ -68,6 +69,36 @@ func (a API) enabled(k schema.GroupVersionKind) bool {
 		}
 	}
 	return stage == "ga"
+}
+
+// Lacks returns the kinds that a later version may serve, and that this API serves in no version. A kind also needs the feature gate
+// of its name, if there is one.
+func (a API) Lacks(later API, gates Gates) (lacking []schema.GroupKind) {
+	for _, k := range later.kinds {
+		serves := func(own schema.GroupVersionKind) bool {
+			return own.GroupKind() == k.GroupKind() && (a.enabled(own) || a.enablesResource(own)) && !gates.Off(k.Kind)
+		}
+		if !slices.ContainsFunc(a.kinds, serves) && !slices.Contains(lacking, k.GroupKind()) {
+			lacking = append(lacking, k.GroupKind())
+		}
+	}
+	return lacking
+}
+
+// enablesResource reports whether a switch turns on the single resource of a kind.
+func (a API) enablesResource(k schema.GroupVersionKind) bool {
+	resource, _ := meta.UnsafeGuessKindToResource(k) // the guess is right for all built-in kinds that can be switched
+	return a.switches[k.GroupVersion().String()+"/"+resource.Resource]
+}
+
+// AlphaSwitches returns the names in --runtime-config that turn an alpha API on.
+func (a API) AlphaSwitches() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(a.switches)) {
+		if a.switches[name] && (strings.Contains(name, "alpha") || name == "api/all") {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // Capabilities returns each GROUP/VERSION and GROUP/VERSION/Kind, as `helm install` tells them to a chart.
