@@ -26,12 +26,15 @@ caller=$(aws sts get-caller-identity --query Arn --output text)
 partition=$(echo "$caller" | cut -d: -f2)
 region=$(aws ec2 describe-availability-zones --query 'AvailabilityZones[0].RegionName' --output text)
 
-# The kubelet's path has the version. During an upgrade the store has two, and the newer one counts.
 manifest=$(aws s3 cp "$store/manifest.json" -) || fail "$store has no publication: run rekindle publish"
-kubernetes=$(echo "$manifest" | grep -o 'kubernetes/v[-+0-9A-Za-z.]*/linux/' | cut -d/ -f2 | cut -c2- | tr - '~' | sort -uV | tail -n 1 | tr '~' -)
+settings=$(aws s3 cp "$store/cluster.yaml" -) || echo "build.sh: without cluster.yaml, give -var eni_pods=true if you need it" >&2
+
+# The kubelet's path has the version. Around an upgrade the store has two: the one that cluster.yaml names counts, or else the newer.
+kubelets=$(echo "$manifest" | grep -o 'kubernetes/v[-+0-9A-Za-z.]*/linux/' | cut -d/ -f2 | cut -c2- | tr - '~' | sort -uV | tr '~' -)
+named=$(echo "$settings" | sed -nE "s/^[^#]*version[\"']? *: *[\"']?(1\.[-+0-9A-Za-z.]+).*/\1/p")
+kubernetes=$({ echo "$kubelets" | grep -Fx "$named" || echo "$kubelets"; } | tail -n 1)
 [ -n "$kubernetes" ] || fail "$store has no kubelet: run rekindle mirror, and publish again"
 
-settings=$(aws s3 cp "$store/cluster.yaml" -) || echo "build.sh: without cluster.yaml, give -var eni_pods=true if you need it" >&2
 eni_pods=false
 if echo "$settings" | grep -qiE "^[^#]*eniPods[\"']? *: *true"; then eni_pods=true; fi
 
