@@ -3,12 +3,15 @@
 package minion
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
 
-// wrongLabels lists the entries whose labels differ from the policy's, among those that a bake or an apply writes.
-const wrongLabels = "restorecon -nvRi /etc/kubernetes /etc/containerd /etc/rekindle /etc/systemd /etc/sysctl.d /etc/cron.allow " +
+// wrongLabels lists the entries whose labels differ from the policy's, among those that a bake or an apply writes. The kubelet
+// writes its own file for logind, and containerd makes its own directory for libraries.
+const wrongLabels = "restorecon -nvRi -e /etc/systemd/logind.conf.d -e /opt/containerd/lib " +
+	"/etc/kubernetes /etc/containerd /etc/rekindle /etc/systemd /etc/sysctl.d /etc/cron.allow " +
 	"/opt /usr/bin/rekindle /usr/local /var/lib/kubelet/config.yaml /var/lib/kubelet/pki /var/lib/rekindle"
 
 // enforce turns SELinux to enforcing, and changes the node. The policy has a label for /etc/cron.allow that a new file in /etc lacks.
@@ -38,7 +41,7 @@ func (w *world) awaitMaxPods(count int) {
 	w.await("the publication", 8*time.Minute, func() error {
 		got, err := w.ssh(w.Context(), "pgrep -fc '^[^ ]*kubelet .*--max-pods=60' || true")
 		if err != nil || got != fmt.Sprintln(count) {
-			return fmt.Errorf("got %q kubelets with the flag, want %d: %w", got, count, err)
+			return errors.Join(fmt.Errorf("got %q kubelets with the flag, want %d", got, count), err)
 		}
 		_, err = w.cluster.Rollout(w.Context(), "status")
 		return err
