@@ -35,8 +35,11 @@ func (m *maker) assets() {
 		}
 		for _, asset := range found {
 			asset.Mode = mode
-			m.plan.Assets = append(m.plan.Assets, asset)
 			m.render.plannedAssets[a.Key()] = true
+			if m.hasImage(asset) {
+				continue
+			}
+			m.plan.Assets = append(m.plan.Assets, asset)
 			if path.Dir(asset.Path) == ImagesDir {
 				m.data.Images = append(m.data.Images, asset.Path)
 			}
@@ -50,6 +53,13 @@ func (m *maker) assets() {
 	if skipped > 0 {
 		m.warn(NoManifest+": digests are not known, and %d optional assets are left out", skipped)
 	}
+}
+
+// hasImage reports whether the plan has the same archive already. An image moves between the folder for all nodes and a role's when
+// roles change their versions, and both copies stay until `mirror --prune`.
+func (m *maker) hasImage(asset Asset) bool {
+	same := func(other Asset) bool { return other.Path == asset.Path && other.SHA256 == asset.SHA256 }
+	return path.Dir(asset.Path) == ImagesDir && slices.ContainsFunc(m.plan.Assets, same)
 }
 
 // hasManifest reports whether the store's contents are known.

@@ -28,11 +28,14 @@ type requirements struct {
 
 // requiredItems lists the items that the roles need, for each architecture. Programs that the operator added are left alone.
 func (m *Mirror) requiredItems(before *Lock) (all []*item, err error) {
-	versions, err := m.versions(m.Config.Kubernetes.Version, m.Config.Etcd.Version, before)
+	nodes := m.Config.Kubernetes.OnNodes().Version // the programs that all roles share go by the older version
+	versions, err := m.versions(nodes, m.Config.Etcd.Version, before)
 	if err != nil {
 		return nil, err
 	}
-	versions["kubernetes"] = append(versions["kubernetes"], m.otherVersions()...)
+	if nodes != m.Config.Kubernetes.Version {
+		versions["kubernetes"] = append(versions["kubernetes"], m.Config.Kubernetes.Version)
+	}
 
 	for _, arch := range m.Arches {
 		r := requirements{Mirror: m, arch: arch, settings: m.Config.Images, content: m.Content, objects: map[string][]program{}, images: map[string]*usage{}}
@@ -53,18 +56,6 @@ func (m *Mirror) requiredItems(before *Lock) (all []*item, err error) {
 		all = append(all, found...)
 	}
 	return all, nil
-}
-
-// otherVersions returns the versions of Kubernetes that some kinds of nodes have in place of kubernetes.version.
-func (m *Mirror) otherVersions() (all []string) {
-	kinds, _ := m.Content.Kinds(m.Arches) // items reports the error
-	for _, k := range kinds {
-		own := m.Content.VersionOf(k)
-		if own != "" && own != m.Config.Kubernetes.Version && !slices.Contains(all, own) {
-			all = append(all, own)
-		}
-	}
-	return all
 }
 
 // node returns the facts that templates are rendered with.

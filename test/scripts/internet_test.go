@@ -3,8 +3,10 @@ package scripts
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"rekindle/test/fake/internet"
 )
@@ -40,6 +42,14 @@ func openInternet(s script, args []string) error {
 	images := []string{"pause:3.10.1", "etcd:3.6.16-0", "coredns/coredns:v1.14.6"}
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"} {
 		images = append(images, name+":v1.37.3")
+		if slices.Contains(args, "next-minor") {
+			images = append(images, name+":v1.38.0")
+		}
+	}
+	if slices.Contains(args, "next-minor") {
+		next := internet.Releases("1.38.0", "3.6.16", "amd64")
+		maps.DeleteFunc(next, func(object string, _ internet.Release) bool { return !strings.HasPrefix(object, "kubernetes/") })
+		err = errors.Join(err, i.PublishNoise(next))
 	}
 	if slices.Contains(args, "unpromoted-etcd") {
 		i.Registry("gcr.io")
