@@ -53,7 +53,7 @@ func TestWhatAPublicationChanges(t *testing.T) {
 // notTheAgents are the settings that reach a node through its plan alone, or that do not change a node.
 var notTheAgents = strings.Fields(`
 	Environment Hardening Role Pool Kubelet Containerd Rollout Images.Extra Images.Skip Env Files Patches StaticPods Units Sysctls Modules
-	Kubernetes.Version Kubernetes.ServiceCIDRs Kubernetes.ClusterDNS Kubernetes.ClusterDomain Kubernetes.ServiceAccountIssuers
+	Kubernetes.Version Kubernetes.NodeVersion Kubernetes.ServiceCIDRs Kubernetes.ClusterDNS Kubernetes.ClusterDomain Kubernetes.ServiceAccountIssuers
 	Kubernetes.ImageRepository Kubernetes.FeatureGates Kubernetes.AdmissionPlugins Kubernetes.DNS Kubernetes.TryMinor Kubernetes.RevokedIssuers
 	Kubernetes.APIServer Kubernetes.ControllerManager Kubernetes.Scheduler Kubernetes.Proxy`)
 

@@ -11,7 +11,7 @@ import (
 // The Kubernetes versions that the built-in roles are written and tested for. This is the only list of them.
 //
 // To add a minor: change these and supportEnds, regenerate agent/plan/flags.txt (see flaggen), operator/directory/lint/flags.txt (see flags.sh)
-// and the tables in agent/kube/served (see the scripts there), and review agent/plan/check_version.go and coreDNSVersion.
+// and the tables in agent/plan/served (see the scripts there), and review agent/plan/check_version.go and coreDNSVersion.
 const (
 	OldestMinor, NewestMinor = 34, 38
 	// ExampleVersion is a release of the newest minor that has one, for messages, new directories, and drafts that no node could boot from.

@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"rekindle/agent/kube/served"
 	"rekindle/agent/plan"
+	"rekindle/agent/plan/served"
 )
 
 const kubelets = "kubernetes/v*/linux/*/kubelet"

@@ -16,8 +16,8 @@ import (
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/kube"
-	"rekindle/agent/kube/served"
 	"rekindle/agent/plan"
+	"rekindle/agent/plan/served"
 	"rekindle/internal/human"
 )
 

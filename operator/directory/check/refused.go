@@ -8,7 +8,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/addons/objects"
-	"rekindle/agent/kube/served"
+	"rekindle/agent/plan/served"
 )
 
 // refused warns of an object that the API server would refuse.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"rekindle/agent/kube/served"
 	"rekindle/agent/plan"
+	"rekindle/agent/plan/served"
 )
 
 // The rules in this file are those of ValidateKubeletConfiguration and of ParseThresholdConfig in Kubernetes. `make test-starts` holds

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"rekindle/agent/config"
-	"rekindle/agent/kube/served"
 	"rekindle/agent/plan"
+	"rekindle/agent/plan/served"
 )
 
 func (l *linter) minor() int { return config.MinorOf(l.config.Kubernetes.Version) }

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"rekindle/agent/kube/served"
+	"rekindle/agent/plan/served"
 )
 
 func servesOurKinds(ctx context.Context, w *world) error {

@@ -138,7 +138,7 @@ func (w *world) watchSkew(ctx context.Context) error {
 // await waits for the end of a roll-out, and until the Nodes and the API server report these versions.
 func (j *journey) await(ctx context.Context, w *world, masters, minions string) error {
 	start := time.Now()
-	if err := w.settle(ctx); err != nil {
+	if _, err := w.Rollout(ctx, "status", "--wait"); err != nil {
 		return err
 	}
 	w.Logf("measured: the roll-out takes %s", time.Since(start).Round(time.Second))
@@ -149,10 +149,10 @@ func (j *journey) await(ctx context.Context, w *world, masters, minions string) 
 			return errors.Join(err, errors.New(served))
 		}
 		for group, want := range map[string]string{"master": masters, "minion": minions} {
-			for _, m := range w.of(group) {
-				got, err := w.Kubectl(ctx, "get", "node", m.ID, "-o", "jsonpath={.status.nodeInfo.kubeletVersion}{.spec.unschedulable}")
+			for _, m := range slices.DeleteFunc(w.Cloud.Group(group).Members, isWarm) {
+				got, err := w.Kubectl(ctx, "get", "node", m.InstanceID, "-o", "jsonpath={.status.nodeInfo.kubeletVersion}{.spec.unschedulable}")
 				if err != nil || got != "v"+want {
-					return errors.Join(err, fmt.Errorf("%s has %s, want %s", m.ID, got, want))
+					return errors.Join(err, fmt.Errorf("%s has %s, want %s", m.InstanceID, got, want))
 				}
 			}
 		}
@@ -223,6 +223,8 @@ func (j *journey) losingMasters(masters, minions string) func(context.Context, *
 		})
 	}
 }
+
+func isWarm(m cloud.Member) bool { return strings.HasPrefix(m.State, "Warmed:") }
 
 func warmOne(ctx context.Context, w *world) error {
 	w.Cloud.SetWarmPool("minion", 1)

@@ -24,8 +24,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"rekindle/agent/config"
-	"rekindle/agent/kube/served"
 	"rekindle/agent/plan"
+	"rekindle/agent/plan/served"
 	"rekindle/operator/directory/offline"
 	"rekindle/test/machine/kubernetes/release"
 )
@@ -63,7 +63,7 @@ type drawer struct {
 }
 
 func newDrawer(t *testing.T) drawer {
-	table, err := os.ReadFile("../../../agent/kube/served/gates.txt")
+	table, err := os.ReadFile("../../../agent/plan/served/gates.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
