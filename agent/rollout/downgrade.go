@@ -24,7 +24,7 @@ func recordReadable(ctx context.Context, records store.Store, running versions.R
 	defer cancel()
 	err := versions.RecordReadable(ctx, records, a.Version, flag)
 	if err != nil && !aws.Denied(err) {
-		return fmt.Errorf("recording Kubernetes %s in the store: %w", a.Version, err)
+		return fmt.Errorf("recording Kubernetes %s in the store: %w: check the route to the store", a.Version, err)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func BeginDowngrade(ctx context.Context, records store.Records, instance, kubern
 		return refused == nil
 	})
 	if err != nil {
-		return fmt.Errorf("recording Kubernetes %s in the store: %w", kubernetes, err)
+		return fmt.Errorf("recording Kubernetes %s in the store: %w: let masters write discovery/running.json", kubernetes, err)
 	}
 	return refused
 }

@@ -118,7 +118,7 @@ func describe(g bulletin.Group) string {
 func (s Store) Forecast(next directory.Content) (lines []string) {
 	wanted, groups := mastersSettings(next).Version, s.nodeGroups()
 	if groups == nil {
-		lines = append(lines, "! cannot tell whether a kubelet is too old: no master has counted the Nodes, or you may not read that")
+		lines = append(lines, "! cannot tell whether a kubelet is too old: allow s3:GetObject on locks/status/*, and see `rekindle status STORE`")
 	}
 	for _, g := range groups {
 		if minor := config.MinorOf(g.Kubelet); minor != 0 && minor < config.MinorOf(wanted)-versions.MaxSkew {
@@ -148,9 +148,9 @@ func (s Store) wayBack(next directory.Content) string {
 
 	switch {
 	case master.Plan == nil:
-		return "! cannot tell whether there will be a way back: the masters have no plan"
+		return "! cannot tell whether there will be a way back: correct the errors of `rekindle check` first"
 	case s.Running.ReadableAfter(master.Version, strings.Join(master.Plan.APIServerFlag(versions.MinCompatibility), ",")) > from:
-		return none + versions.MinCompatibility + " makes the data unreadable for that version"
+		return none + versions.MinCompatibility + " makes the data unreadable for that version, so leave that flag out"
 	case len(master.Obstacles()) > 0:
 		return none + master.Obstacles()[0]
 	}
