@@ -13,7 +13,7 @@ more=${PACKAGES:-} fs=${FS:-ext4}
 [ "$fs" != xfs ] || more="$more xfsprogs"
 [ "${CLOUD_INIT:-no}" = no ] || more="$more cloud-init cloud-guest-utils"
 security=
-[ "${SELINUX:-no}" = no ] || more="$more selinux-policy-default policycoreutils selinux-utils dbus-broker" security=security=selinux
+[ "${SELINUX:-no}" = no ] || more="$more selinux-policy-default policycoreutils selinux-utils dbus-broker" security="security=selinux loglevel=4"
 
 # The packages' scripts run under emulation. The kernel may keep this registration, as it does when systemd loads that file.
 if [ "$arch" = arm64 ]; then
@@ -108,7 +108,11 @@ if [ -n "$key" ]; then
   install -d -m 0700 "$root/root/.ssh"
   install -m 0600 "$key" "$root/root/.ssh/authorized_keys"
 fi
-[ -z "$security" ] || chroot "$root" setfiles -m -F /etc/selinux/default/contexts/files/file_contexts /
+if [ -n "$security" ]; then
+  # Debian's policy confines containerd, its pods and the kubelet's helpers. Amazon's container-selinux leaves them unconfined.
+  printf '(typepermissive %s)\n' dockerd_t spc_t container_t mount_t iptables_t >"$root/tmp/pods.cil"
+  chroot "$root" sh -c 'semodule -n -i /tmp/pods.cil && rm /tmp/pods.cil && setfiles -m -F /etc/selinux/default/contexts/files/file_contexts /'
+fi
 
 truncate -s "${boot}M" "$disk.boot"
 mkfs.vfat -n BOOT -h $((end * 2048)) "$disk.boot" >/dev/null
@@ -122,7 +126,7 @@ if [ "$arch" = arm64 ]; then
   mcopy -i "$disk.boot" "$root/usr/lib/systemd/boot/efi/systemd-bootaa64.efi" ::EFI/BOOT/BOOTAA64.EFI
 else
   # The CPUs of an emulated machine appear to disagree on the time. Without tsc=reliable, the kernel falls back to the board's clock. That
-  # slows down Go programs, which read the time constantly.
+  # slows down Go programs, which read the time constantly. An emulated CPU does not speculate, so it needs no mitigations.
   cat >"$disk.cfg" <<EOF
 DEFAULT linux
 PROMPT 0
@@ -131,7 +135,7 @@ SERIAL 0 115200
 LABEL linux
   LINUX vmlinuz
   INITRD initrd.img
-  APPEND $kernel console=tty0 console=ttyS0,115200 tsc=reliable
+  APPEND $kernel console=tty0 console=ttyS0,115200 tsc=reliable mitigations=off
 EOF
   mcopy -i "$disk.boot" "$disk.cfg" ::syslinux.cfg
   syslinux --install "$disk.boot"

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -19,6 +20,7 @@ import (
 	"rekindle/internal/sleep"
 	"rekindle/test/fake/cloud"
 	"rekindle/test/machine/kubernetes/cluster"
+	"rekindle/test/machine/kubernetes/conformance/suite"
 )
 
 // journey takes a cluster between two minor versions of Kubernetes. Its first publication has the old one.
@@ -43,13 +45,15 @@ func TestDowngradeOfOne(t *testing.T) {
 		{"two nodes are Ready", bootLimit, j.launch(1)},
 		{"the master goes ahead", limit, j.writing(j.goAhead)},
 		{"its successor is ahead", limit, j.losingMasters(j.new, j.old)},
-		{"the minion follows", limit, j.writing(j.finish)},
+		{"the minion follows, with an alpha feature", limit, j.writing(j.finishWith(alphaFeature))},
 		{"its successor has the new version", limit, j.losingMasters(j.new, j.new)},
 		{"the minion goes back", limit, j.writing(j.undoTo(j.new))},
+		{"the alpha feature keeps the master from going back", limit, j.writing(j.dropAlphaFeature)},
 		{"an old version that does not start is refused", limit, j.writing(j.failToGoBack)},
-		{"the master goes back", limit, j.writing(j.undoTo(j.old))},
+		{"the master goes back once two obstacles are gone", limit, j.writing(j.clearObstacles)},
 		{"its successor has the old version", limit, j.losingMasters(j.old, j.old)},
-		{"both go up again", 2 * limit, j.writing(j.finish)},
+		{"a sample of the conformance suite passes", limit + *sampleBudget, sampleConformance},
+		{"both go up again, and close the way back", 2 * limit, j.writing(j.finishForGood)},
 	})
 }
 
@@ -60,11 +64,12 @@ func TestDowngradeOfThree(t *testing.T) {
 	life(t, j.Options, []step{
 		{"four nodes are Ready", 2 * bootLimit, j.launch(3)},
 		{"the masters go ahead", limit, j.unnoticed(j.goAhead)},
-		{"the minion follows", limit, j.unnoticed(j.finish)},
+		{"the minion follows", limit, j.unnoticed(j.finishWith(""))},
 		{"an instance with the new version is in the warm pool", limit, warmOne},
 		{"the minion goes back", limit, j.unnoticed(j.undoTo(j.new))},
 		{"the masters go back while that instance starts", limit, j.unnoticed(j.undoWithLaunch)},
 		{"the masters go ahead again", limit, j.unnoticed(j.goAhead)},
+		{"all masters are lost halfway back", limit, j.loseMastersHalfway},
 	})
 }
 
@@ -174,11 +179,14 @@ func (j *journey) goAhead(ctx context.Context, w *world) error {
 	return j.await(ctx, w, j.new, j.old)
 }
 
-func (j *journey) finish(ctx context.Context, w *world) error {
-	if err := j.publish(ctx, w, j.new, ""); err != nil {
-		return err
+// finishWith gives all nodes the new version, with more settings of Kubernetes.
+func (j *journey) finishWith(more string) func(context.Context, *world) error {
+	return func(ctx context.Context, w *world) error {
+		if err := j.publish(ctx, w, j.new, more); err != nil {
+			return err
+		}
+		return j.await(ctx, w, j.new, j.new)
 	}
-	return j.await(ctx, w, j.new, j.new)
 }
 
 // undoTo undoes all since the first publication. The masters then have this version.
@@ -191,25 +199,6 @@ func (j *journey) undoTo(masters string) func(context.Context, *world) error {
 		}
 		return j.await(ctx, w, masters, j.old)
 	}
-}
-
-func (j *journey) failToGoBack(ctx context.Context, w *world) error {
-	if err := j.publish(ctx, w, j.old, "", "--force"); err == nil || !strings.Contains(err.Error(), "give --downgrade") {
-		return errors.Join(err, errors.New("an old checkout was not refused"))
-	}
-	if err := j.publish(ctx, w, j.old, cluster.WrongAPIFlag, "--force", "--downgrade"); err != nil {
-		return err
-	}
-	if said, err := w.Rollout(ctx, "status", "--wait"); err == nil || !strings.Contains(said, "refused") {
-		return errors.Join(err, errors.New("the publication was not refused"))
-	}
-	return w.Await(ctx, "the new version", func(ctx context.Context) error {
-		served, err := w.Kubectl(ctx, "get", "--raw", "/version")
-		if err != nil || !strings.Contains(served, j.new) {
-			return errors.Join(err, errors.New(served))
-		}
-		return nil
-	})
 }
 
 // losingMasters ends the masters with their disks. Their successors have all writes, and these versions.
@@ -242,14 +231,62 @@ func (j *journey) undoWithLaunch(ctx context.Context, w *world) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return j.undoTo(j.old)(ctx, w) })
 	group.Go(func() error {
-		err := w.Await(ctx, "the first master's turn", func(context.Context) error {
-			if all := w.minors("master"); !slices.Contains(all, config.MinorOf(j.old)) {
-				return fmt.Errorf("the masters have %v", all)
-			}
-			return nil
-		})
+		err := j.awaitFirstTurn(ctx, w)
 		w.Cloud.SetWarmPool("minion", 0)
 		return errors.Join(err, w.Cloud.SetDesired("minion", 2))
 	})
 	return group.Wait()
+}
+
+func (j *journey) awaitFirstTurn(ctx context.Context, w *world) error {
+	return w.Await(ctx, "the first master's turn", func(context.Context) error {
+		if all := w.minors("master"); !slices.Contains(all, config.MinorOf(j.old)) {
+			return fmt.Errorf("the masters have %v", all)
+		}
+		return nil
+	})
+}
+
+// loseMastersHalfway terminates all masters without warning, while they have both versions. Their successors finish the downgrade.
+func (j *journey) loseMastersHalfway(ctx context.Context, w *world) error {
+	return j.keeping(ctx, w, func(ctx context.Context, w *world) error {
+		if _, err := w.Rollout(ctx, "undo", "1"); err != nil {
+			return err
+		}
+		if err := j.awaitFirstTurn(ctx, w); err != nil {
+			return err
+		}
+
+		w.terminate(w.of("master"))
+		err := w.Await(ctx, "three successors", func(context.Context) error {
+			if all := w.minors("master"); len(all) != 3 {
+				return fmt.Errorf("the masters have %v", all)
+			}
+			return nil
+		})
+		return errors.Join(err, j.await(ctx, w, j.old, j.old))
+	})
+}
+
+var sampleBudget = flag.Duration("budget", 0, "how long conformance tests run on the cluster that has gone back")
+
+// sampleConformance adds a minion, because some tests need two.
+func sampleConformance(ctx context.Context, w *world) error {
+	if *sampleBudget == 0 {
+		w.Skip("-budget is 0")
+	}
+	kubeconfig, err := w.Kubeconfig()
+	err = errors.Join(err, os.MkdirAll(given.Out, 0o755), w.Cloud.SetDesired("minion", 2),
+		w.Await(ctx, "three nodes", func(ctx context.Context) error { return w.NodesReady(ctx, 3) }))
+	if err != nil {
+		return err
+	}
+
+	sample := suite.Suite{Programs: w.Programs(), Kubeconfig: kubeconfig, Out: given.Out, Procs: 8, Seed: time.Now().Unix(), Budget: *sampleBudget}
+	result, err := sample.Run(ctx)
+	result.Print(w.Output())
+	if result.Failed() {
+		return errors.New("conformance tests have failed")
+	}
+	return err
 }

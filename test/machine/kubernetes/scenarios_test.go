@@ -41,6 +41,7 @@ var clusters = map[string]func(*cluster.Options){
 	"newer-agent":      withNewerAgent,
 	"plain":            plain,
 	"storm":            forStorm,
+	"to-downgrade":     toDowngrade,
 	"to-upgrade":       toUpgrade,
 }
 
@@ -70,6 +71,11 @@ func toUpgrade(o *cluster.Options) {
 	o.Next = o.Versions
 	o.Next.Etcd = *toEtcd
 	o.Versions.Kubernetes, o.Versions.Etcd = *from, *fromEtcd
+}
+
+func toDowngrade(o *cluster.Options) {
+	toUpgrade(o)
+	o.Suite = *sampleBudget > 0
 }
 
 var scenarioName = flag.String("scenario", "kubernetes", "the row of scenarios.txt to run; -run can narrow it")

@@ -16,6 +16,7 @@ import (
 // next returns the options for the upgrade's target versions.
 func (o Options) next() Options {
 	o.Dir, o.Versions, o.Next, o.CloudController = filepath.Join(o.Dir, "next"), o.Next, o.Versions, false
+	o.Suite = false
 	return o
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"rekindle/test/machine/kubernetes/cluster"
+	"rekindle/test/machine/kubernetes/conformance/suite"
 	"rekindle/test/machine/region"
 )
 
@@ -69,16 +70,16 @@ func judge(ctx context.Context, o cluster.Options) (code int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	var found result
+	var found suite.Result
 	defer func() {
-		if err != nil || len(found.failed) > 0 {
+		if err != nil || found.Failed() {
 			for _, m := range c.Machines() {
 				err = errors.Join(err, m.Save(context.WithoutCancel(ctx), given.Out))
 			}
 		}
 		err = errors.Join(err, c.Close())
-		if len(found.passed)+len(found.failed) > 0 {
-			found.print(os.Stdout) // now, so that the numbers are the last line
+		if found.Ran() {
+			found.Print(os.Stdout) // now, so that the numbers are the last line
 		}
 	}()
 	start := time.Now()
@@ -96,14 +97,14 @@ func judge(ctx context.Context, o cluster.Options) (code int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	s := suite{programs: c.Programs(), kubeconfig: config, out: given.Out, procs: *procs, seed: *seed, focus: *focus}
-	if s.seed == 0 {
-		s.seed = 1 + rand.Int64N(1_000_000)
+	s := suite.Suite{Programs: c.Programs(), Kubeconfig: config, Out: given.Out, Procs: *procs, Seed: *seed, Focus: *focus}
+	if s.Seed == 0 {
+		s.Seed = 1 + rand.Int64N(1_000_000)
 	}
 	if !*all {
-		s.budget = *budget
+		s.Budget = *budget
 	}
-	if found, err = s.run(ctx); err == nil && len(found.failed) > 0 {
+	if found, err = s.Run(ctx); err == nil && found.Failed() {
 		code = 1
 	}
 	return code, err

@@ -1,4 +1,4 @@
-package main
+package suite
 
 import (
 	"os"
@@ -19,7 +19,7 @@ func TestParse(t *testing.T) {
 		t.Fatal(err)
 	}
 	var printed strings.Builder
-	found.print(&printed)
+	found.Print(&printed)
 	want := `FAILED [sig-node] Pods should be updated [Conformance]
        Timed out after 300.000s. (after 5m1s)
 passed at the second try: [sig-node] Pods should get a host IP [Conformance]
@@ -46,9 +46,9 @@ func TestParseRefuses(t *testing.T) {
 }
 
 func TestArguments(t *testing.T) {
-	s := suite{programs: "/p", kubeconfig: "/k", out: "/o", procs: 4, seed: 7, focus: "Pods", budget: 10 * time.Minute}
+	s := Suite{Programs: "/p", Kubeconfig: "/k", Out: "/o", Procs: 4, Seed: 7, Focus: "Pods", Budget: 10 * time.Minute}
 	sample := s.arguments()
-	s.budget = 0
+	s.Budget = 0
 	whole := s.arguments()
 	for _, c := range []struct {
 		args []string

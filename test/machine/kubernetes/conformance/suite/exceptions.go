@@ -1,4 +1,4 @@
-package main
+package suite
 
 // exceptions lists conformance tests that cannot run here, for reasons unrelated to the agent. test is a regular expression for the name.
 var exceptions = []struct{ test, reason string }{

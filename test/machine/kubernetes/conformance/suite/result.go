@@ -1,4 +1,4 @@
-package main
+package suite
 
 import (
 	"encoding/json"
@@ -39,8 +39,8 @@ func (t test) name() string {
 	return strings.Join(append(slices.DeleteFunc(slices.Clone(t.ContainerHierarchyTexts), func(s string) bool { return s == "" }), t.LeafNodeText), " ")
 }
 
-// result summarises all conformance tests.
-type result struct {
+// Result summarises all conformance tests.
+type Result struct {
 	passed, failed []test
 	cut            []test         // started, but ran out of time
 	excepted       map[string]int // by reason
@@ -48,16 +48,16 @@ type result struct {
 }
 
 // parse reads ginkgo's report. It returns an error if the suite itself failed.
-func parse(report []byte) (result, error) {
+func parse(report []byte) (Result, error) {
 	var suites []struct {
 		StartTime   time.Time
 		SuiteConfig struct{ Timeout time.Duration }
 		SpecReports []test
 	}
 	if err := json.Unmarshal(report, &suites); err != nil {
-		return result{}, fmt.Errorf("report: %w", err)
+		return Result{}, fmt.Errorf("report: %w", err)
 	}
-	r := result{excepted: map[string]int{}}
+	r := Result{excepted: map[string]int{}}
 	for _, suite := range suites {
 		for _, t := range suite.SpecReports {
 			if t.LeafNodeType != "It" {
@@ -80,7 +80,7 @@ func parse(report []byte) (result, error) {
 	return r, nil
 }
 
-func (r *result) add(t test) {
+func (r *Result) add(t test) {
 	switch t.State {
 	case "passed":
 		r.passed = append(r.passed, t)
@@ -99,8 +99,14 @@ func (r *result) add(t test) {
 	}
 }
 
-// print writes the result. Scripts parse the last line.
-func (r result) print(w io.Writer) {
+// Ran reports whether any test has ended.
+func (r *Result) Ran() bool { return len(r.passed)+len(r.failed) > 0 }
+
+// Failed reports whether any test has failed.
+func (r *Result) Failed() bool { return len(r.failed) > 0 }
+
+// Print writes the result. Scripts parse the last line.
+func (r *Result) Print(w io.Writer) {
 	for _, t := range r.failed {
 		fmt.Fprintf(w, "FAILED %s\n       %s (after %s)\n", t.name(), firstLine(t.Failure.Message), t.RunTime.Round(time.Second))
 	}
