@@ -81,12 +81,8 @@ func (a *Agent) observeNodes(ctx context.Context, client *kube.Client, all map[s
 	a.rollouts.Observe(ctx, client, all, instances)
 	a.signals.silentNodes.Observe(ctx, all, instances)
 
-	roles := map[string]string{}
-	for name, instance := range instances {
-		roles[name] = instance.Role
-	}
 	own, _, _ := a.signals.pods.Get()
-	a.bulletins.Observe(ctx, bulletin.Nodes{All: all, Roles: roles, Capacity: a.podCapacity(), Overlay: own.Mode == facts.ModeOverlay})
+	a.bulletins.Observe(ctx, bulletin.Nodes{All: all, Instances: instances, Capacity: a.podCapacity(), Overlay: own.Mode == facts.ModeOverlay})
 }
 
 func (a *Agent) addonsService(n *node.Node) service.Service {
@@ -127,7 +123,7 @@ func (a *Agent) auditLogService(n *node.Node) service.Service {
 	}
 
 	return service.Service{
-		Settings: withCloud(n, file),
+		Settings: withCloud(n, file, n.Config.Audit),
 		Run:      func(ctx context.Context) { a.uploadAuditLog(ctx, n.Cloud(), file) },
 		Clear:    a.resolving(reasons.AuditLogNotUploaded),
 		Busy:     a.Ending.Load, // finishAuditLog holds this uploader

@@ -193,14 +193,14 @@ func TestEnsureFails(t *testing.T) {
 	}{
 		"blocked": {
 			func(i *issuer) {
-				i.err = reasons.Fail(reasons.PKIBlocked, "", errors.New("the store has another authority"))
+				i.err = reasons.Fail(reasons.PKIBlocked, "", errors.New("the store has another CA"))
 			},
-			"another authority", reasons.PKIBlocked,
+			"another CA", reasons.PKIBlocked,
 		},
 		"any": {func(i *issuer) { i.err = errors.New("403") }, "403", reasons.ApplyFailed},
 		"missing": {
 			func(i *issuer) { i.spoil = func(held []apply.IssuedFile) []apply.IssuedFile { return held[1:] } },
-			"authority etcd: the issuer did not return " + caCrt, reasons.PKIBlocked,
+			"CA etcd: the issuer did not return " + caCrt, reasons.PKIBlocked,
 		},
 		"empty": {
 			func(i *issuer) {
@@ -347,7 +347,7 @@ func TestCertPathsAreChecked(t *testing.T) {
 		says   string
 		reason reasons.Reason
 	}{
-		"twice": {func(_ *node, p *plan.Plan) { p.Certs[0].Key = caKey }, "already the path of authority etcd", reasons.PlanInvalid},
+		"twice": {func(_ *node, p *plan.Plan) { p.Certs[0].Key = caKey }, "already the path of CA etcd", reasons.PlanInvalid},
 		"file":  {func(_ *node, p *plan.Plan) { p.Files = []plan.File{{Path: adminConf}} }, "already the path of file", reasons.PlanInvalid},
 		"path":  {func(_ *node, p *plan.Plan) { p.Authorities[0].Signer = "ca.crt" }, `"ca.crt"`, reasons.PlanInvalid},
 		"above": {func(_ *node, p *plan.Plan) { p.Certs[1].Path = serverKey + "/x" }, "to be a directory", reasons.PlanInvalid},

@@ -25,7 +25,7 @@ const (
 	NotFound InstanceState = "not found"
 )
 
-// StuckAfter is how long an instance may be shutting down before the operator is told that EC2 cannot end it. EC2 gives a system that
+// StuckAfter is how long an instance may be shutting down before the operator is told that EC2 cannot terminate it. EC2 gives a system that
 // hangs about five minutes. A faulty host can take hours.
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/TroubleshootingInstancesShuttingDown.html
 const StuckAfter = 6 * time.Minute

@@ -131,7 +131,7 @@ func (v *validator) certName(path, name string) {
 
 func (v *validator) authority(path, name string, refs AuthorityRefs) {
 	if !slices.Contains(authorities, name) {
-		remedy := "the authorities are " + strings.Join(authorities, ", ")
+		remedy := "the CAs are " + strings.Join(authorities, ", ")
 		for _, known := range authorities {
 			if EditDistance(normalizeKey(known), normalizeKey(name)) < 3 {
 				remedy = "did you mean " + known + "?"
@@ -144,11 +144,11 @@ func (v *validator) authority(path, name string, refs AuthorityRefs) {
 	case name == "service-account" && refs.Certificate != "":
 		v.fail(path+".certificate", "service-account is a key pair and has no certificate", "remove it; key is enough")
 	case name != "service-account" && refs.Certificate == "":
-		v.fail(path, "an authority without certificate", "set certificate to a reference, for instance s3:pki/"+name+".crt")
+		v.fail(path, "a CA without certificate", "set certificate to a reference, for instance s3:pki/"+name+".crt")
 	}
 	switch {
 	case refs.Key == "":
-		v.fail(path, "an authority without key", "set key to a reference, for instance ssm:/"+name+"-key: masters sign with it")
+		v.fail(path, "a CA without key", "set key to a reference, for instance ssm:/"+name+"-key: masters sign with it")
 	case refs.Key == refs.Certificate:
 		v.fail(path+".key", "certificate and key are read from the same place", "store the key separately: every node reads the certificate")
 	}

@@ -69,11 +69,11 @@ func (in *Instances) explain(a Action, awaited []string) Action {
 	ending, stopped := by[aws.ShuttingDown], slices.Concat(by[aws.Stopped], by[aws.Stopping])
 	switch {
 	case stuck:
-		a.Hint = fmt.Sprintf("EC2 cannot end %s, and may take hours. Going on without it has a risk: %s. To go on, run",
+		a.Hint = fmt.Sprintf("EC2 cannot terminate %s, and may take hours. Going on without it has a risk: %s. To go on, run",
 			human.List(ending...), ShuttingDownRisk)
 		a.Command = "sudo " + RecoverCommand(ending, "")
 	case len(ending) > 0:
-		a.Hint = fmt.Sprintf("wait: this node goes on once EC2 has ended %s. If that takes over %.0f minutes, a command appears here",
+		a.Hint = fmt.Sprintf("wait: this node continues once EC2 has terminated %s. If that takes over %.0f minutes, a command appears here",
 			human.List(ending...), aws.StuckAfter.Minutes())
 	case len(stopped) > 0:
 		a.Hint = fmt.Sprintf("start %s; if an instance is lost for good, terminate it", human.List(stopped...))

@@ -31,7 +31,7 @@ func TestAWaitNamesTheStateOfWhatItWaitsFor(t *testing.T) {
 		if a.Verdict != Wait || !named || !strings.Contains(a.Hint, c.hint) || a.Command != c.command {
 			t.Errorf("%s: got %+v, want a wait with %q and %q", c.state, a, c.hint, c.command)
 		}
-		if c.state == aws.ShuttingDown && strings.Contains(a.Hint, "terminate") {
+		if c.state == aws.ShuttingDown && strings.Contains(strings.NewReplacer("cannot terminate", "", "has terminated", "").Replace(a.Hint), "terminate") {
 			t.Errorf("%s: the hint %q advises what has been done", c.state, a.Hint)
 		}
 	}

@@ -69,10 +69,10 @@ var noRecord = []Rule{
 		Name: "awaited",
 		When: func(s *assessment) bool { return s.Record == nil && s.trace().Awaited },
 		Then: Stop,
-		Why:  why("the authorities were imported from a cluster that exists, and its data is not here yet"),
+		Why:  why("the CAs were imported from a cluster that exists, and its data is not here yet"),
 		Hint: hintAwaited,
 
-		Means: "the authorities were imported, and the cluster's data is not here yet",
+		Means: "the CAs were imported, and the cluster's data is not here yet",
 		Needs: operatorNow,
 	},
 	{

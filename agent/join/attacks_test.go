@@ -71,7 +71,7 @@ var attacks = []struct {
 		csr := x.body.Requests[0].CSR
 		csr[len(csr)-1] ^= 1
 	}},
-	{"a CSR for an authority", BadCSR, false, func(t *testing.T, x *exchange) {
+	{"a CSR for a CA", BadCSR, false, func(t *testing.T, x *exchange) {
 		x.body.Requests[0].CSR = rawCSR(t, theKey(), nil, &x509.CertificateRequest{
 			Subject:         pkix.Name{CommonName: "system:node:" + theInstance, Organization: []string{"system:nodes"}},
 			ExtraExtensions: []pkix.Extension{{Id: []int{2, 5, 29, 19}, Critical: true, Value: []byte{0x30, 3, 1, 1, 0xff}}},
@@ -239,7 +239,7 @@ var attacks = []struct {
 
 	// Failures of the master's dependencies.
 	{"EC2 away", Unavailable, true, func(_ *testing.T, x *exchange) { x.ec2 = errors.New("ec2: RequestLimitExceeded") }},
-	{"authority away", Unavailable, true, func(_ *testing.T, x *exchange) { x.authority = &pki.Authority{Name: pki.Kubernetes} }},
+	{"CA away", Unavailable, true, func(_ *testing.T, x *exchange) { x.authority = &pki.Authority{Name: pki.Kubernetes} }},
 	{"STS throttles", Unavailable, true, func(_ *testing.T, x *exchange) {
 		x.sts.answer = func(*http.Request) *reply { return stsFailure(400, "Throttling", "Rate exceeded") }
 	}},

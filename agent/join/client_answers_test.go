@@ -145,7 +145,7 @@ func TestClientUntrustedMasters(t *testing.T) {
 	}{
 		"another cluster's name": {"other.example", func(_ *testing.T, s *scene) *pki.Authority { return s.authority },
 			[]string{"join.internal.other.example", "seeds.json"}},
-		"another authority": {clientCluster, func(t *testing.T, _ *scene) *pki.Authority { return freshAuthority(t, time.Now()) },
+		"another CA": {clientCluster, func(t *testing.T, _ *scene) *pki.Authority { return freshAuthority(t, time.Now()) },
 			[]string{"unknown authority", "seeds.json"}},
 		"a clock in the past": {clientCluster, func(t *testing.T, s *scene) *pki.Authority {
 			s.authority = freshAuthority(t, time.Now().Add(10*year))
@@ -206,7 +206,7 @@ func TestClientBadAnswers(t *testing.T) {
 		"another usage": {func(s *scene, _ Body, a *Certificates) {
 			a.Certificates[1] = other(s, func(p *pki.Spec) { p.Usages = []string{pki.Client} })
 		}, "incompatible key usage"},
-		"an authority of their own": {func(s *scene, _ Body, a *Certificates) {
+		"a CA of their own": {func(s *scene, _ Body, a *Certificates) {
 			leaf, _ := x509.ParseCertificate(a.Certificates[0])
 			leaf.IsCA, leaf.BasicConstraintsValid, leaf.KeyUsage = true, true, x509.KeyUsageCertSign
 			der, err := x509.CreateCertificate(rand.Reader, leaf, s.authority.Certificates[0], leaf.PublicKey, s.authority.Key)
@@ -218,7 +218,7 @@ func TestClientBadAnswers(t *testing.T) {
 		"expired": {func(s *scene, _ Body, a *Certificates) {
 			a.Certificates[1] = other(s, func(p *pki.Spec) { p.Life = time.Minute })
 		}, "has expired: this node's clock says"},
-		"the authority itself": {func(s *scene, _ Body, a *Certificates) { a.Certificates[0] = s.authority.Certificates[0].Raw }, "another key"},
+		"the CA itself": {func(s *scene, _ Body, a *Certificates) { a.Certificates[0] = s.authority.Certificates[0].Raw }, "another key"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -172,7 +172,7 @@ func hintFor(err error) (hint string, rank int) {
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	_, other := errors.AsType[x509.HostnameError](err)
 	if unknown || other {
-		return "that address is not a master of this cluster, or the cluster's authority was replaced: look at " +
+		return "that address is not a master of this cluster, or the cluster's CA was replaced: look at " +
 			"discovery/seeds.json and discovery.masters", rankHandshake
 	}
 	return "", 0

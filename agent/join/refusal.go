@@ -37,7 +37,7 @@ var answers = map[Reason]answer{
 	UntaggedRole:     {http.StatusForbidden, "the instance's tags do not name a role in join.roles"},
 	WrongAddress:     {http.StatusForbidden, "the request does not come from an address of the instance"},
 	Busy:             {http.StatusTooManyRequests, "too many requests"},
-	Unavailable:      {http.StatusServiceUnavailable, "the master cannot reach STS, EC2 or its authority"},
+	Unavailable:      {http.StatusServiceUnavailable, "the master cannot reach STS, EC2 or its CA"},
 }
 
 // refusal is the error for a refused request. err goes to the master's log; the node gets the reason's fixed message.

@@ -10,7 +10,7 @@ import (
 
 const (
 	// detachLimit is how long a drained node waits for its volumes to be detached. A volume that is still attached follows its pod only
-	// after EC2 has ended the instance. More delays the end of a node on which a DaemonSet keeps a volume.
+	// after EC2 has terminated the instance. More delays the end of a node on which a DaemonSet keeps a volume.
 	detachLimit = time.Minute
 	detachEvery = time.Second
 )

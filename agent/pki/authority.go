@@ -40,11 +40,11 @@ func (a *Authority) CertificatePEM() []byte {
 // every kubeadm version can read.
 func (a *Authority) KeyPEM() ([]byte, error) {
 	if a.Key == nil {
-		return nil, fmt.Errorf("authority %s: this node does not hold its key", a.Name)
+		return nil, fmt.Errorf("CA %s: this node does not hold its key", a.Name)
 	}
 	data, err := keyutil.MarshalPrivateKeyToPEM(a.Key)
 	if err != nil {
-		return nil, fmt.Errorf("authority %s: %w", a.Name, err)
+		return nil, fmt.Errorf("CA %s: %w", a.Name, err)
 	}
 	return data, nil
 }
@@ -64,7 +64,7 @@ func (a *Authority) Fingerprint() string {
 // now. It ignores the validity periods of the other trusted certificates.
 func (a *Authority) Check(now time.Time) error {
 	if err := a.check(now); err != nil {
-		return fmt.Errorf("authority %s: %w", a.Name, err)
+		return fmt.Errorf("CA %s: %w", a.Name, err)
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func New(name, algorithm string, life time.Duration, now time.Time) (*Authority,
 	}
 	key, err := NewKey(algorithm)
 	if err != nil {
-		return nil, fmt.Errorf("authority %s: %w", name, err)
+		return nil, fmt.Errorf("CA %s: %w", name, err)
 	}
 	return withKey(name, key, life, now)
 }
@@ -222,7 +222,7 @@ func withKey(name string, key crypto.Signer, life time.Duration, now time.Time) 
 	}
 	certificate, err := selfSigned(commonNames[name], key, life, now)
 	if err != nil {
-		return nil, fmt.Errorf("authority %s: %w", name, err)
+		return nil, fmt.Errorf("CA %s: %w", name, err)
 	}
 	a.Certificates = []*x509.Certificate{certificate}
 	return a, nil

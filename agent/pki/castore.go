@@ -105,7 +105,7 @@ func (s *CAStore) Signer(ctx context.Context, name string) (a *Authority, cluste
 	record, err := s.record(ctx, name)
 	if errors.Is(err, ErrAbsent) {
 		return nil, "", reasons.Fail(reasons.PKIBlocked, "launch a master first, or correct the store's address; if pki.authorities refers to an "+
-			"authority elsewhere, give --config with the cluster.yaml that has the reference", err)
+			"CA elsewhere, give --config with the cluster.yaml that has the reference", err)
 	}
 	if err != nil {
 		return nil, "", err
@@ -144,7 +144,7 @@ func (s *CAStore) get(ctx context.Context, name string) (*Record, store.Version,
 	}
 	record, err := parseRecord(data, s.Cluster, name)
 	if err == nil && record.Sealed == nil && s.Seal.seals() {
-		s.warnOnce(name, "the authority's key is unsealed in the store: run `rekindle pki seal STORE`")
+		s.warnOnce(name, "the CA's key is unsealed in the store: run `rekindle pki seal STORE`")
 	}
 	return record, version, err
 }
@@ -161,7 +161,7 @@ func (s *CAStore) put(ctx context.Context, record *Record, version store.Version
 		record, err = s.Seal.seal(ctx, record, before.KMSKey)
 	}
 	if err != nil {
-		return fmt.Errorf("authority %s: %w", name, err)
+		return fmt.Errorf("CA %s: %w", name, err)
 	}
 	data, err := record.encode()
 	if err != nil {
@@ -214,7 +214,7 @@ func (s *CAStore) backoff(ctx context.Context, try int, name string) error {
 	case <-time.After(rand.N(sleep.Backoff(try, 50*time.Millisecond, maxBackoff))):
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("authority %s: %w", name, context.Cause(ctx))
+		return fmt.Errorf("CA %s: %w", name, context.Cause(ctx))
 	}
 }
 
@@ -231,7 +231,7 @@ func (s *CAStore) warnOnce(name, text string) {
 
 // checkValidity rejects an authority that is expired or not yet valid, since its certificates would not be accepted.
 func checkValidity(a *Authority) error {
-	return reasons.Fail(reasons.PKIBlocked, "check the node's clock; an authority that has expired is replaced with "+
+	return reasons.Fail(reasons.PKIBlocked, "check the node's clock; a CA that has expired is replaced with "+
 		"`rekindle pki rotate STORE begin "+a.Name+"`, then promote --force, see docs/guides/replace-ca.md", a.Check(time.Now()))
 }
 

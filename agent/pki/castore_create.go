@@ -66,16 +66,16 @@ func (s *CAStore) logCreated(initial, record *Record) {
 		return
 	}
 	if initial.Writer.Nonce == record.Writer.Nonce {
-		s.Logger.Info("authority created", "authority", record.Name)
+		s.Logger.Info("CA created", "authority", record.Name)
 	} else {
-		s.Logger.Info("authority created by another writer", "authority", record.Name, "instance", record.Writer.Instance)
+		s.Logger.Info("CA created by another writer", "authority", record.Name, "instance", record.Writer.Instance)
 	}
 }
 
 // initialRecord builds the first record, after verifying that the store honours conditional writes.
 func (s *CAStore) initialRecord(ctx context.Context, newAuthority func() (*Authority, error)) (*Record, error) {
 	if s.Cluster == "" {
-		return nil, errors.New("cannot create an authority without the cluster's name")
+		return nil, errors.New("cannot create a CA without the cluster's name")
 	}
 	a, err := newAuthority()
 	if err != nil {
@@ -97,7 +97,7 @@ func (s *CAStore) probe(ctx context.Context) error {
 	s.probed.Store(err == nil)
 	if errors.Is(err, store.ErrUnconditional) {
 		return reasons.Fail(reasons.PKIBlocked, "use a store that honours If-None-Match, such as S3",
-			fmt.Errorf("%w, so two masters could each create an authority", err))
+			fmt.Errorf("%w, so two masters could each create a CA", err))
 	}
 	if err != nil {
 		return fmt.Errorf("self-test of conditional writes: %w", storeError(err))
@@ -106,7 +106,7 @@ func (s *CAStore) probe(ctx context.Context) error {
 }
 
 // errCreatedMeanwhile means that another master created the record during the search for evidence.
-var errCreatedMeanwhile = errors.New("the authority appeared meanwhile")
+var errCreatedMeanwhile = errors.New("the CA appeared meanwhile")
 
 // checkNeverExisted looks for signs that the cluster has, or had, such an authority: a second one would lock every node out.
 func (s *CAStore) checkNeverExisted(ctx context.Context, name string) error {
@@ -124,7 +124,7 @@ func (s *CAStore) checkNeverExisted(ctx context.Context, name string) error {
 	return reasons.Fail(reasons.PKIBlocked, "restore it with `rekindle pki import DIR STORE`, from "+
 		"/etc/kubernetes/pki of a master or an older version of the object; only if it is lost for good, and every node is "+
 		"to be replaced: `rekindle pki init STORE --force`",
-		fmt.Errorf("%s is not in the store, but %s exists: the cluster already has this authority", storekey.Authority(name), why))
+		fmt.Errorf("%s is not in the store, but %s exists: the cluster already has this CA", storekey.Authority(name), why))
 }
 
 // evidence checks all sources of evidence concurrently, because each adds a round trip to the first boot.
@@ -151,7 +151,7 @@ func (s *CAStore) externalEvidence(ctx context.Context, name string) (string, er
 	}
 	place, err := s.Evidence(ctx, name)
 	if err != nil {
-		return "", fmt.Errorf("authority %s: %w", name, err)
+		return "", fmt.Errorf("CA %s: %w", name, err)
 	}
 	return place, nil
 }

@@ -112,7 +112,7 @@ func TestEvidence(t *testing.T) {
 		want    string // "" means the authority is created
 	}{
 		"nothing":              {nil, "", ""},
-		"other authorities":    {map[string]string{storekey.Authority(Kubernetes): "{}", BundleKey(Kubernetes): "x"}, "", ""},
+		"other CAs":            {map[string]string{storekey.Authority(Kubernetes): "{}", BundleKey(Kubernetes): "x"}, "", ""},
 		"etcd being created":   {map[string]string{"etcd/main/lineage.json": `{"state":"creating"}`}, "", ""},
 		"a self-test's rest":   {map[string]string{"etcd/main/selftest-0123": "1"}, "", ""},
 		"its public part":      {map[string]string{BundleKey(Etcd): "x"}, "", "pki/public/etcd.crt exists"},

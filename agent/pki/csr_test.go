@@ -80,7 +80,7 @@ func TestParseCSRRefuses(t *testing.T) {
 		{"mail address", request(&x509.CertificateRequest{EmailAddresses: []string{"a@b"}}, key), "mail"},
 		{"URI", request(&x509.CertificateRequest{URIs: []*url.URL{{Scheme: "spiffe", Host: "a"}}}, key), "URI"},
 		{"country", request(&x509.CertificateRequest{Subject: pkix.Name{CommonName: "a", Country: []string{"CN"}}}, key), "2.5.4.6"},
-		{"to be an authority", request(&x509.CertificateRequest{ExtraExtensions: []pkix.Extension{
+		{"to be a CA", request(&x509.CertificateRequest{ExtraExtensions: []pkix.Extension{
 			{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Critical: true, Value: constraints},
 		}}, key), "2.5.29.19"},
 		{"unknown critical extension", request(&x509.CertificateRequest{ExtraExtensions: []pkix.Extension{

@@ -117,7 +117,7 @@ func TestScanRotation(t *testing.T) {
 		t.Errorf("authorities (-want +got):\n%s", diff)
 	}
 	for _, one := range found.Certificates {
-		if one.Name == "apiserver" && one.state() != "due: the authority signs with a new key" {
+		if one.Name == "apiserver" && one.state() != "due: the CA signs with a new key" {
 			t.Error(one.state())
 		}
 	}

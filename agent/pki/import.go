@@ -71,7 +71,7 @@ func FindImports(dir fs.FS, only []string, now time.Time) (found []Import, notes
 	}
 	if len(found) == 0 {
 		return nil, nil, blocked("name the directory with ca.crt and ca.key (kubeadm), pki/private (kOps), or ca.pem and ca-key.pem (kube-aws)",
-			errors.New("no authority in it"))
+			errors.New("no CA in it"))
 	}
 	return found, notes, nil
 }
@@ -101,7 +101,7 @@ func (l layout) read(dir fs.FS, now time.Time) (*Import, error) {
 	case from == "" && l.keys[0] == "sa.key": // sa.pub is enough to verify tokens, but not to sign them
 		return nil, blocked("add sa.key", errors.New("sa.pub without its private key"))
 	case from == "":
-		return nil, blocked("add "+l.keys[0]+", or leave the authority out with --only",
+		return nil, blocked("add "+l.keys[0]+", or leave the CA out with --only",
 			fmt.Errorf("%s: no key beside it (%s)", files[0], l.keys[0]))
 	case trusted == nil && l.authority != ServiceAccount:
 		return nil, blocked("add "+l.certificates[0], fmt.Errorf("%s: no certificate beside it (%s)", from, l.certificates[0]))
@@ -113,7 +113,7 @@ func (l layout) read(dir fs.FS, now time.Time) (*Import, error) {
 		err = a.check(now)
 	}
 	if err != nil {
-		return nil, blocked("correct the files, or leave the authority out with --only", fmt.Errorf("%s: %v: %w", l.authority, files, err))
+		return nil, blocked("correct the files, or leave the CA out with --only", fmt.Errorf("%s: %v: %w", l.authority, files, err))
 	}
 	return &Import{Authority: a, Files: files}, nil
 }
@@ -167,11 +167,11 @@ func noteEtcd(dir fs.FS, found []Import) ([]string, error) {
 	for _, certificate := range trusted {
 		if at < 0 || !slices.ContainsFunc(found[at].Certificates, certificate.Equal) {
 			return nil, blocked("give its certificate and key as etcd/ca.crt and etcd/ca.key, or leave etcd out with --only",
-				fmt.Errorf("%s: a separate authority whose key kube-aws does not store", kubeAWSEtcd))
+				fmt.Errorf("%s: a separate CA whose key kube-aws does not store", kubeAWSEtcd))
 		}
 	}
 	return []string{kubeAWSEtcd + ": skipped: it is the cluster's CA, so every node's certificate would grant access to etcd; " +
-		"etcd gets an authority of its own"}, nil
+		"etcd gets a CA of its own"}, nil
 }
 
 // CheckImport reports whether the store already holds this authority. It fails if the store holds a different one with that name.
@@ -194,9 +194,9 @@ func (s *CAStore) checkSame(record *Record, a *Authority) error {
 	if stored.Fingerprint() == a.Fingerprint() {
 		return nil
 	}
-	return reasons.Fail(reasons.PKIBlocked, "a second authority would lock the cluster's nodes out: to replace the one in "+
+	return reasons.Fail(reasons.PKIBlocked, "a second CA would lock the cluster's nodes out: to replace the one in "+
 		"the store, `rekindle pki rotate STORE begin "+a.Name+"`; to import another cluster's, use a separate store",
-		fmt.Errorf("authority %s: the store has %s since %s, and this is %s", a.Name, stored.Fingerprint(),
+		fmt.Errorf("CA %s: the store has %s since %s, and this is %s", a.Name, stored.Fingerprint(),
 			record.Created.Format(time.RFC3339), a.Fingerprint()))
 }
 

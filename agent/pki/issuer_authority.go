@@ -70,7 +70,7 @@ func loadAuthority(want plan.Authority, read func(path string) ([]byte, error)) 
 		into *[]byte
 	}{{want.Path, &a.certPEM}, {want.Key, &a.keyPEM}, {want.Signer, &a.signerPEM}} {
 		if *file.into, err = read(file.path); err != nil {
-			return nil, fmt.Errorf("authority %s: %w", want.Name, err)
+			return nil, fmt.Errorf("CA %s: %w", want.Name, err)
 		}
 	}
 	found := &Authority{Name: want.Name}
@@ -93,7 +93,7 @@ func (b *batch) refresh(ctx context.Context, a *authorityState) error {
 	name := "pki: " + a.want.Name
 	fetchCtx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s: timed out after %s: %w", name, limit, context.DeadlineExceeded))
 	defer cancel()
-	wait := progress.WaitingOn(fetchCtx, name, "the authority, from the store")
+	wait := progress.WaitingOn(fetchCtx, name, "the CA, from the store")
 	defer wait.Done()
 	fetched, err := b.read(fetchCtx, a, wait)
 	switch {
@@ -102,10 +102,10 @@ func (b *batch) refresh(ctx context.Context, a *authorityState) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case diskErr != nil:
-		return fmt.Errorf("authority %s: %w", a.want.Name, err)
+		return fmt.Errorf("CA %s: %w", a.want.Name, err)
 	}
 	a.desired = a.disk
-	a.warning = fmt.Sprintf("authority %s: %v; the copy on this node's disk stays in use", a.want.Name, err)
+	a.warning = fmt.Sprintf("CA %s: %v; the copy on this node's disk stays in use", a.want.Name, err)
 	return nil
 }
 
@@ -141,16 +141,16 @@ func (b *batch) read(ctx context.Context, a *authorityState, wait *progress.Ongo
 // a certificate with the disk or lists the disk's fingerprint as retired. A node without the key accepts any authority, with a warning.
 func (a *authorityState) adopt(fetched *Authority) error {
 	if a.want.Key != "" && fetched.Key == nil {
-		return fmt.Errorf("authority %s: the source did not provide its key", a.want.Name)
+		return fmt.Errorf("CA %s: the source did not provide its key", a.want.Name)
 	}
 	if err := fetched.validate(); err != nil {
-		return fmt.Errorf("authority %s: %w", a.want.Name, err)
+		return fmt.Errorf("CA %s: %w", a.want.Name, err)
 	}
 	if a.disk != nil && !related(a.disk, fetched) && !slices.Contains(fetched.Retired, a.disk.Fingerprint()) {
-		err := fmt.Errorf("authority %s: the one in the store (%.16s) differs from %s (%.16s)",
+		err := fmt.Errorf("CA %s: the one in the store (%.16s) differs from %s (%.16s)",
 			a.want.Name, fetched.Fingerprint(), a.want.Path, a.disk.Fingerprint())
 		if a.want.Key != "" {
-			return reasons.Fail(reasons.PKIBlocked, "correct `store`, or put the cluster's authority back; if it was replaced by "+
+			return reasons.Fail(reasons.PKIBlocked, "correct `store`, or put the cluster's CA back; if it was replaced by "+
 				"hand, move "+a.want.Path+" away", err)
 		}
 		a.warning = err.Error() + ": using the one from the store"

@@ -70,7 +70,7 @@ func (s *testSource) Private(ctx context.Context, name string) (*Authority, erro
 	if a != nil || err != nil {
 		return a, err
 	}
-	return nil, errors.New("nobody creates authorities in this test")
+	return nil, errors.New("nobody creates CAs in this test")
 }
 
 func (s *testSource) Public(ctx context.Context, name string) (*Authority, error) {

@@ -118,7 +118,7 @@ func (b *batch) readBack(held []apply.IssuedFile) error {
 			err = reloaded.disk.validate()
 		}
 		if err != nil {
-			return fmt.Errorf("pki: authority %s: read back: %w", a.want.Name, err)
+			return fmt.Errorf("pki: CA %s: read back: %w", a.want.Name, err)
 		}
 	}
 	for _, leaf := range b.leaves {

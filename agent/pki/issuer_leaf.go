@@ -32,12 +32,12 @@ func (b *batch) loadLeaves(wanted []plan.Cert) error {
 		}
 		leaf := &leafState{Cert: want, authority: b.authorities[want.Authority]}
 		if leaf.authority == nil {
-			return fmt.Errorf("pki: certificate %s: this node does not hold authority %q", want.Path, want.Authority)
+			return fmt.Errorf("pki: certificate %s: this node does not hold CA %q", want.Path, want.Authority)
 		}
 		leaf.Spec, leaf.Seed = spec, b.Instance+" "+want.Path
 		b.leaves = append(b.leaves, leaf)
 		if leaf.authority.desired == nil { // only in a dry run
-			leaf.verdict = Verdict{State: Bad, Why: "its authority is not on this node yet"}
+			leaf.verdict = Verdict{State: Bad, Why: "its CA is not on this node yet"}
 			continue
 		}
 		leaf.Trusted = leaf.authority.desired.Certificates
@@ -158,7 +158,7 @@ func (b *batch) warnExpiring() {
 		}
 		if ca := a.desired.Certificates[0]; time.Now().Add(leaf.Spec.Life).After(ca.NotAfter) {
 			warned[a.want.Name] = true
-			b.warn(fmt.Sprintf("authority %s: it expires on %s, and every certificate with it: replace it: rekindle pki rotate STORE begin %[1]s",
+			b.warn(fmt.Sprintf("CA %s: it expires on %s, and every certificate with it: replace it: rekindle pki rotate STORE begin %[1]s",
 				a.want.Name, formatTime(ca.NotAfter)))
 		}
 	}

@@ -99,8 +99,8 @@ func TestHoldRepairs(t *testing.T) {
 		}, map[string]string{"/etc/kubernetes/admin.conf": "kubeconfig: it embeds no certificate, or no key"}},
 		{"kubeconfig was edited", func() { disk["/etc/kubernetes/admin.conf"] = append(disk["/etc/kubernetes/admin.conf"], "# mine\n"...) },
 			map[string]string{"/etc/kubernetes/admin.conf": "its server or CA bundle changed"}},
-		{"authority is damaged", func() { disk[pki+"ca.crt"] = disk[pki+"ca.crt"][:100] }, map[string]string{pki + "ca.crt": "its file is damaged"}},
-		{"authority's key is empty", func() { disk[pki+"ca.key"] = []byte{} }, map[string]string{pki + "ca.key": "its file is empty"}},
+		{"CA is damaged", func() { disk[pki+"ca.crt"] = disk[pki+"ca.crt"][:100] }, map[string]string{pki + "ca.crt": "its file is damaged"}},
+		{"CA's key is empty", func() { disk[pki+"ca.key"] = []byte{} }, map[string]string{pki + "ca.key": "its file is empty"}},
 		{"signer was edited", func() { disk[pki+"signer.crt"] = []byte("x") }, map[string]string{pki + "signer.crt": "it differs from the cluster's"}},
 		{"service account's key is gone", func() { delete(disk, pki+"sa.key") }, map[string]string{pki + "sa.key": "none yet"}},
 	} {
@@ -326,11 +326,11 @@ func whys(held []apply.IssuedFile) (all []string) {
 func TestHoldRefusesPlans(t *testing.T) {
 	source := newSource(t)
 	for want, change := range map[string]func(*plan.Plan){
-		"does not hold authority": func(p *plan.Plan) { p.Certs[0].Authority = Etcd },
-		"life":                    func(p *plan.Plan) { p.Certs[0].Life = "soon" },
-		"has no join client":      func(p *plan.Plan) { p.Certs[0].Join = "kubelet-client" },
-		"cannot sign":             func(p *plan.Plan) { p.Authorities[0].Key = "" },
-		"key algorithm":           func(*plan.Plan) {},
+		"does not hold CA":   func(p *plan.Plan) { p.Certs[0].Authority = Etcd },
+		"life":               func(p *plan.Plan) { p.Certs[0].Life = "soon" },
+		"has no join client": func(p *plan.Plan) { p.Certs[0].Join = "kubelet-client" },
+		"cannot sign":        func(p *plan.Plan) { p.Authorities[0].Key = "" },
+		"key algorithm":      func(*plan.Plan) {},
 	} {
 		disk, p := testDisk{}, masterPlan()
 		change(p)

@@ -33,7 +33,7 @@ const (
 var Names = []string{Kubernetes, Etcd, FrontProxy, ServiceAccount}
 
 // ErrAbsent means that the store is reachable and the authority has not been created yet.
-var ErrAbsent = errors.New("no such authority yet")
+var ErrAbsent = errors.New("no such CA yet")
 
 // Authority is a CA or the service account key pair, limited to the parts that this node may read.
 type Authority struct {
@@ -79,7 +79,7 @@ func blocked(hint string, err error) error {
 
 func validateName(name string) error {
 	if !slices.Contains(Names, name) {
-		return fmt.Errorf("authority %q: must be one of %s", name, strings.Join(Names, ", "))
+		return fmt.Errorf("CA %q: must be one of %s", name, strings.Join(Names, ", "))
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func parseRecord(data []byte, cluster, name string) (*Record, error) {
 	}
 	if err == nil {
 		err = reasons.Fail(reasons.PKIBlocked, "restore an older version of the object, or `rekindle pki import` the "+
-			"authority after moving the object away", r.validate())
+			"CA after moving the object away", r.validate())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", storekey.Authority(name), err)
@@ -123,7 +123,7 @@ func decodeRecord(data []byte) (*Record, error) {
 	if err != nil {
 		// Omit err, because a syntax error could quote a key.
 		return nil, reasons.Fail(reasons.PKIBlocked, "restore an older version of the object",
-			errors.New("not an authority record: invalid JSON or unknown fields"))
+			errors.New("not a CA record: invalid JSON or unknown fields"))
 	}
 	return r, nil
 }
@@ -136,7 +136,7 @@ func (r *Record) checkOwner(cluster, name string) error {
 	}
 	if r.Name != name {
 		return reasons.Fail(reasons.PKIBlocked, "restore an older version of the object",
-			fmt.Errorf("found the record of authority %q", r.Name))
+			fmt.Errorf("found the record of CA %q", r.Name))
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (r *Record) Authority() (*Authority, error) {
 	for i := range r.Generations {
 		one, err := r.generation(i)
 		if err != nil {
-			return nil, fmt.Errorf("authority %s: generation %d: %w", r.Name, i, err)
+			return nil, fmt.Errorf("CA %s: generation %d: %w", r.Name, i, err)
 		}
 		a.Certificates = append(a.Certificates, one.Certificates...)
 		a.Keys = append(a.Keys, one.Keys...)
@@ -208,7 +208,7 @@ func (r *Record) Authority() (*Authority, error) {
 func (r *Record) encode() ([]byte, error) {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("authority %s: record: %w", r.Name, err)
+		return nil, fmt.Errorf("CA %s: record: %w", r.Name, err)
 	}
 	return append(data, '\n'), nil
 }

@@ -76,7 +76,7 @@ func TestRefusedRecords(t *testing.T) {
 	}{
 		"sound":           {func(*Record) {}, "", ""},
 		"another cluster": {func(r *Record) { r.Cluster = "dev" }, `the record of cluster "dev" in the store of "prod"`, "a store of its own"},
-		"another name":    {func(r *Record) { r.Name = Etcd }, `the record of authority "etcd"`, "older version"},
+		"another name":    {func(r *Record) { r.Name = Etcd }, `the record of CA "etcd"`, "older version"},
 		"a newer version": {func(r *Record) { r.Version = 2 }, "a record of version 2; this agent knows 1", "newer one"},
 		"no holder":       {func(r *Record) { r.Writer = Writer{} }, "no holder", "older version"},
 		"no generation":   {func(r *Record) { r.Generations = nil }, "0 generations", "older version"},

@@ -57,13 +57,13 @@ func Evaluate(leaf Leaf, now time.Time) Verdict {
 	case !now.Before(cert.NotAfter):
 		v.State, v.Why = Bad, "it expired on "+formatTime(cert.NotAfter)
 	case issuer == nil:
-		v.State, v.Why = Bad, "none of the authority's certificates signed it"
+		v.State, v.Why = Bad, "none of the CA's certificates signed it"
 	case !now.Before(issuer.NotAfter):
 		v.State, v.Why = Bad, "its issuer expired on "+formatTime(issuer.NotAfter)
 	case now.Before(cert.NotBefore):
 		v.State, v.Why = Due, fmt.Sprintf("it is valid from %s, but this node's clock says %s: one clock is wrong", formatTime(cert.NotBefore), formatTime(now))
 	case !issuer.Equal(leaf.Trusted[0]):
-		v.State, v.Why = Due, "the authority signs with a new key"
+		v.State, v.Why = Due, "the CA signs with a new key"
 	case !now.Before(v.Renew) && cert.NotAfter.Before(issuer.NotAfter): // otherwise a renewal would not extend the validity
 		v.State, v.Why = Due, formatRemaining(cert, now)
 	default:

@@ -78,7 +78,7 @@ func TestJudge(t *testing.T) {
 		{"half a key", of(func(l *Leaf) { l.Key = l.Key[:len(l.Key)/2] }), 0, Bad, "truncated"},
 		{"zeros", of(func(l *Leaf) { l.Key = make([]byte, 200) }), 0, Bad, "private key: "},
 		{"another's key", of(func(l *Leaf) { l.Key = testLeaf(t, authority, spec, testNow).Key }), 0, Bad, "its key does not match"},
-		{"the authority itself", of(func(l *Leaf) { l.Certificate, l.Key = authority.CertificatePEM(), self }), 0, Bad, "a CA certificate"},
+		{"the CA itself", of(func(l *Leaf) { l.Certificate, l.Key = authority.CertificatePEM(), self }), 0, Bad, "a CA certificate"},
 
 		{"another common name", asking(func(s *Spec) { s.CommonName = "b" }), 0, Bad, "its common name changed"},
 		{"another organization", asking(func(s *Spec) { s.Organizations = []string{"b"} }), 0, Bad, "its organizations changed"},
@@ -89,12 +89,12 @@ func TestJudge(t *testing.T) {
 		{"another usage", asking(func(s *Spec) { s.Usages = []string{Client, Server} }), 0, Bad, "its usages changed"},
 		{"any spec", asking(func(s *Spec) { *s = Spec{} }), 0, Good, ""},
 
-		{"nothing is trusted", of(func(l *Leaf) { l.Trusted = nil }), 0, Bad, "none of the authority's certificates"},
-		{"another authority of the same name", of(func(l *Leaf) { l.Trusted = next.Certificates }), 0, Bad, "none of the authority's certificates"},
+		{"nothing is trusted", of(func(l *Leaf) { l.Trusted = nil }), 0, Bad, "none of the CA's certificates"},
+		{"another CA of the same name", of(func(l *Leaf) { l.Trusted = next.Certificates }), 0, Bad, "none of the CA's certificates"},
 		{"a rotation has begun", of(func(l *Leaf) { l.Trusted = both(authority, next) }), 0, Good, ""},
 		{"a rotation is promoted", of(func(l *Leaf) { l.Trusted = both(next, authority) }), 0, Due, "signs with a new key"},
 		{"expired in a rotation", of(func(l *Leaf) { l.Trusted = both(next, authority) }), end.Sub(testNow), Bad, "expired"},
-		{"the authority ends with it", testLeaf(t, ending, spec, testNow), 3*testDay - time.Minute, Good, ""}, // a renewal would not last longer
+		{"the CA ends with it", testLeaf(t, ending, spec, testNow), 3*testDay - time.Minute, Good, ""}, // a renewal would not last longer
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			v := Evaluate(test.leaf, testNow.Add(test.at))

@@ -155,7 +155,7 @@ func (r *Record) wrongStep(step string) error {
 		next = map[string]string{Begun: "promote or abort", Promoted: "finish"}[r.Rotation.Step]
 	}
 	return reasons.Fail(reasons.PKIBlocked, "the next step is "+next,
-		fmt.Errorf("%s authority %s: %s", step, r.Name, state))
+		fmt.Errorf("%s CA %s: %s", step, r.Name, state))
 }
 
 // ErrTooEarly means that a rotation step was refused but will be allowed later.

@@ -172,7 +172,7 @@ func sealError(err error, action, key string) error {
 		hint = "the key is not in this account and region: correct pki.kmsKey, or replicate the key here if it is a multi-Region key; " +
 			"see docs/guides/failover.md"
 	case code == "InvalidCiphertextException", code == "IncorrectKeyException":
-		hint = "the record was sealed for another cluster or authority, or changed: restore an older version of the object"
+		hint = "the record was sealed for another cluster or CA, or changed: restore an older version of the object"
 	default:
 		return aws.Explain(err)
 	}

@@ -128,7 +128,7 @@ func TestTamperedSeal(t *testing.T) {
 	}
 	for name, change := range map[string]func(r *Record){
 		"another cluster":     func(r *Record) { r.Cluster = "dev" },
-		"another authority":   func(r *Record) { r.Name = Kubernetes },
+		"another CA":          func(r *Record) { r.Name = Kubernetes },
 		"another version":     func(r *Record) { r.Version = 2 },
 		"the keys":            func(r *Record) { r.Sealed.Keys[0] ^= 1 },
 		"the nonce":           func(r *Record) { r.Sealed.Nonce[0] ^= 1 },
@@ -164,8 +164,8 @@ func TestSealErrors(t *testing.T) {
 		{&types.DisabledException{}, "aws kms enable-key --key-id " + kmsARN},
 		{&types.KMSInvalidStateException{}, "cancel-key-deletion"},
 		{&types.NotFoundException{}, "pki.kmsKey"},
-		{&types.InvalidCiphertextException{}, "another cluster or authority"},
-		{&types.IncorrectKeyException{}, "another cluster or authority"},
+		{&types.InvalidCiphertextException{}, "another cluster or CA"},
+		{&types.IncorrectKeyException{}, "another cluster or CA"},
 	} {
 		box := newKMS()
 		sealed, err := box.sealer().seal(t.Context(), recordOf(t, Etcd), "alias/pki")

@@ -28,7 +28,7 @@ func Issue(authority *Authority, spec Spec, public crypto.PublicKey, now time.Ti
 		return nil, err
 	}
 	if authority.Key == nil || len(authority.Certificates) == 0 {
-		return nil, fmt.Errorf("authority %s: this node cannot sign with it", authority.Name)
+		return nil, fmt.Errorf("CA %s: this node cannot sign with it", authority.Name)
 	}
 	ca := authority.Certificates[0]
 	if err := checkCATime(authority.Name, ca, now); err != nil {
@@ -57,7 +57,7 @@ func Issue(authority *Authority, spec Spec, public crypto.PublicKey, now time.Ti
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca, public, authority.Key)
 	if err != nil {
-		return nil, fmt.Errorf("authority %s: %w", authority.Name, err)
+		return nil, fmt.Errorf("CA %s: %w", authority.Name, err)
 	}
 	return x509.ParseCertificate(der)
 }
@@ -67,10 +67,10 @@ func checkCATime(name string, ca *x509.Certificate, now time.Time) error {
 	switch {
 	case now.Before(ca.NotBefore.Add(-skew)):
 		return reasons.Fail(reasons.PKIBlocked, "set this node's clock: chronyc tracking",
-			fmt.Errorf("authority %s: valid only from %s, and this node's clock says %s", name, formatTime(ca.NotBefore), formatTime(now)))
+			fmt.Errorf("CA %s: valid only from %s, and this node's clock says %s", name, formatTime(ca.NotBefore), formatTime(now)))
 	case !now.Before(ca.NotAfter):
 		return reasons.Fail(reasons.PKIBlocked, "replace it: rekindle pki rotate STORE begin "+name+", then promote --force",
-			fmt.Errorf("authority %s: it expired on %s", name, formatTime(ca.NotAfter)))
+			fmt.Errorf("CA %s: it expired on %s", name, formatTime(ca.NotAfter)))
 	}
 	return nil
 }

@@ -15,11 +15,11 @@ func checkPKI(p *Plan) (errs []error) {
 	authorities := map[string]Authority{}
 	for _, a := range p.Authorities {
 		if _, duplicate := authorities[a.Name]; duplicate {
-			errs = append(errs, problem("authority "+a.Name, "is defined twice: keep one"))
+			errs = append(errs, problem("CA "+a.Name, "is defined twice: keep one"))
 		}
 		authorities[a.Name] = a
 		if err := (roles.Authority{Name: a.Name, Path: a.Path, Key: a.Key, Signer: a.Signer}).Check(); err != nil {
-			errs = append(errs, problem("authority "+a.Name, "%w", err))
+			errs = append(errs, problem("CA "+a.Name, "%w", err))
 		}
 	}
 	requestedBy := map[string]string{}
@@ -45,9 +45,9 @@ func checkCert(c Cert, authorities map[string]Authority) (errs []error) {
 	}
 	switch a, ok := authorities[c.Authority]; {
 	case !ok:
-		bad("authority %s is not held by the node", c.Authority)
+		bad("CA %s is not held by the node", c.Authority)
 	case a.Key == "" && c.Join == "":
-		bad("cannot be signed: the node does not hold the key of authority %s, and join is not set", c.Authority)
+		bad("cannot be signed: the node does not hold the key of CA %s, and join is not set", c.Authority)
 	}
 	for _, name := range c.Names {
 		if !isCertName(name) {

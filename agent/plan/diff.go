@@ -63,7 +63,7 @@ func items(p *Plan) (all []item) {
 		add("asset "+a.Object+" at "+a.Path, a)
 	}
 	for _, a := range p.Authorities {
-		add("authority "+a.Name, a)
+		add("CA "+a.Name, a)
 	}
 	for _, c := range p.Certs {
 		add("cert "+c.Path, c)

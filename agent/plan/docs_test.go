@@ -63,7 +63,7 @@ func TestDocs(t *testing.T) {
 		for _, a := range role.Authorities {
 			need("authority", "`"+a.Name+"`")
 			for _, file := range []string{a.Path, a.Key, a.Signer} {
-				need("file of an authority", path.Base(file))
+				need("file of a CA", path.Base(file))
 			}
 		}
 		for _, c := range role.Certs {

@@ -77,7 +77,7 @@ func (p *Plan) outputs() (all []output) {
 	for _, a := range p.Authorities {
 		for _, name := range []string{a.Path, a.Key, a.Signer} {
 			if name != "" {
-				all = append(all, output{"authority " + a.Name, name, false})
+				all = append(all, output{"CA " + a.Name, name, false})
 			}
 		}
 	}

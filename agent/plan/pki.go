@@ -14,7 +14,7 @@ import (
 // authorities adds the role's CAs to the plan.
 func (m *maker) authorities() {
 	for _, a := range m.in.Role.Authorities {
-		if m.when("role "+m.in.Role.Name+": authority "+a.Name, a.When) {
+		if m.when("role "+m.in.Role.Name+": CA "+a.Name, a.When) {
 			m.plan.Authorities = append(m.plan.Authorities, Authority{a.Name, a.Path, a.Key, a.Signer})
 		}
 	}
@@ -62,12 +62,12 @@ func (m *maker) certs() {
 func (m *maker) joinRequest(where string, c roles.Cert) (join string) {
 	switch a := m.authority(c.Authority); {
 	case a == nil:
-		m.fail(problem(where, "the node does not hold authority %s: add it to the role's authorities, or remove the certificate", c.Authority))
+		m.fail(problem(where, "the node does not hold CA %s: add it to the role's `authorities`, or remove the certificate", c.Authority))
 	case a.Key != "":
 		return ""
 	case c.Join == "":
-		m.fail(problem(where, "the node does not hold the key of authority %s, and does not request the certificate from a master: set join to one of "+
-			"%s, or give the role the authority's key", c.Authority, strings.Join(roles.Requests, ", ")))
+		m.fail(problem(where, "the node does not hold the key of CA %s, and does not request the certificate from a master: set join to one of "+
+			"%s, or give the role the CA's key", c.Authority, strings.Join(roles.Requests, ", ")))
 	}
 	return c.Join
 }

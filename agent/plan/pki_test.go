@@ -252,8 +252,8 @@ func TestCheckPKI(t *testing.T) {
 		text.WriteString(err.Error() + "\n")
 	}
 	for _, want := range []string{
-		"authority etcd: is defined twice", `authority own: authority "own" is not known`,
-		"cert /a: cannot be signed", "cert /b: authority front-proxy is not held", `cert /b: life "a month"`,
+		"CA etcd: is defined twice", `CA own: authority "own" is not known`,
+		"cert /a: cannot be signed", "cert /b: CA front-proxy is not held", `cert /b: life "a month"`,
 		`cert /c: usage "root"`, `cert /c: life "-1h"`, "cert /d/e: no commonName", "/d/e: is under /d",
 		"/b: is defined twice, as cert and as key of cert /d/e", "/f: has inputs but no placeholder for their digest",
 	} {
@@ -279,7 +279,7 @@ func TestDiffPKI(t *testing.T) {
 	if changed, err := Diff(&out, old, now, false); err != nil || !changed {
 		t.Fatal(changed, err)
 	}
-	for _, want := range []string{"~ authority etcd\n", "+key: /etcd.key\n", "~ cert /a\n", "\n+- b\n", "~ file /f\n", "+# input /a\n", "+# exclusive while kubelet.service runs\n"} {
+	for _, want := range []string{"~ CA etcd\n", "+key: /etcd.key\n", "~ cert /a\n", "\n+- b\n", "~ file /f\n", "+# input /a\n", "+# exclusive while kubelet.service runs\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("lacks %q:\n%s", want, &out)
 		}

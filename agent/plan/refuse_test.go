@@ -216,14 +216,14 @@ func TestMakeRefuses(t *testing.T) {
 			edit: func(in *Input) { in.Config.Etcd.ExtraArgs = map[string]*string{"corrupt-check-time": arg("1 hour")} },
 			want: []string{"etcd.extraArgs.corrupt-check-time", "write it like 5s"},
 		},
-		"certificate of an authority that is not held": {
+		"certificate of a CA that is not held": {
 			role: "minion",
 			edit: func(in *Input) {
 				in.Role.Certs = append(slices.Clone(in.Role.Certs), roles.Cert{
 					Path: "/etc/x.crt", Key: "/etc/x.key", Authority: "etcd", CommonName: "x", Usages: []string{"client"},
 				})
 			},
-			want: []string{"role minion: cert /etc/x.crt", "does not hold authority etcd", "add it to the role's authorities"},
+			want: []string{"role minion: cert /etc/x.crt", "does not hold CA etcd", "add it to the role's `authorities`"},
 		},
 		"certificate that nobody signs": {
 			role: "minion",
@@ -232,7 +232,7 @@ func TestMakeRefuses(t *testing.T) {
 					Path: "/etc/x.crt", Key: "/etc/x.key", Authority: "kubernetes", CommonName: "x", Usages: []string{"client"},
 				})
 			},
-			want: []string{"role minion: cert /etc/x.crt", "does not hold the key of authority kubernetes", "set join to one of kubelet-client"},
+			want: []string{"role minion: cert /etc/x.crt", "does not hold the key of CA kubernetes", "set join to one of kubelet-client"},
 		},
 		"certificate asked for twice": {
 			role: "minion",
@@ -288,7 +288,7 @@ func TestMakeRefuses(t *testing.T) {
 			edit: func(in *Input) {
 				in.Config.Files = []config.File{{Path: "/etc/kubernetes/pki/ca.crt", From: "s3:pki/ca.crt"}, {Path: "/etc/kubernetes/pki/apiserver.key/x", Content: "x"}}
 			},
-			want: []string{"/etc/kubernetes/pki/ca.crt: is defined twice, as file and as authority kubernetes", "is under /etc/kubernetes/pki/apiserver.key"},
+			want: []string{"/etc/kubernetes/pki/ca.crt: is defined twice, as file and as CA kubernetes", "is under /etc/kubernetes/pki/apiserver.key"},
 		},
 		"manifest without the mark of its inputs": {
 			edit: func(in *Input) {

@@ -39,7 +39,7 @@ func etcdCloneCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "clone FROM TO",
 		Short: "make a store for a rehearsal or a test cluster from a backup",
-		Long: `Copies one backup of the store FROM into the unused store TO, as a cluster with another name, new authorities and a new
+		Long: `Copies one backup of the store FROM into the unused store TO, as a cluster with another name, new CAs and a new
 lineage. Its nodes cannot join, or be taken for, those of the original. FROM is only read.
 
 Publish to TO first: the clone's name and its KMS keys are taken from that cluster.yaml, and settings that would lead to the

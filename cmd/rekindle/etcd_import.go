@@ -45,7 +45,7 @@ another. Exits with 2 if the snapshot is damaged.`,
 	set := command.Flags()
 	set.StringVar(&f.scratch, "scratch", os.TempDir(), "directory with room for the unpacked snapshot")
 	set.StringVar(&f.kmsKey, "kms-key", "", "KMS key that encrypts the backup in the bucket (etcd.backup.kmsKey)")
-	set.BoolVar(&f.force, "force", false, "even if the store lacks the authorities, or the keys of the Secrets")
+	set.BoolVar(&f.force, "force", false, "even if the store lacks the CAs, or the keys of the Secrets")
 	set.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	return command
 }
@@ -122,6 +122,6 @@ func (d *etcdContext) describeImport(name string, found *admin.Snapshot) {
 	d.Printf("%s is sound: etcd %s, revision %d, %s.", name, found.Version, found.Revision, human.Bytes(found.Size))
 	d.Printf("Lost: all that the old cluster wrote after it. The old masters must never start again, or there are two clusters.")
 	if d.Record.IsUnclaimed() {
-		d.Printf("warning: if `rekindle pki import --new-cluster` has created any authority, the old cluster's is not trusted: use another store.")
+		d.Printf("warning: if `rekindle pki import --new-cluster` has created any CA, the old cluster's is not trusted: use another store.")
 	}
 }

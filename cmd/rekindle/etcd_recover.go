@@ -58,7 +58,7 @@ again, but its etcd may still run. The command refuses while its agent reports t
 	set := command.Flags()
 	set.StringArrayVar(&opts.lost, "lost", nil, "name or instance of a permanently lost member; repeat for several")
 	set.StringSliceVar(&opts.shuttingDown, "shutting-down", nil,
-		"`instances` that EC2 cannot end, separated by commas; their members are lost, in every etcd cluster unless --etcd names one")
+		"`instances` that EC2 cannot terminate, separated by commas; their members are lost, in every etcd cluster unless --etcd names one")
 	set.BoolVar(&opts.all, "all", false, "all members are lost")
 	set.BoolVar(&opts.force, "force", false,
 		"go on even if a quorum answers, an instance or an old master's member may be running, or there is no data to continue from")

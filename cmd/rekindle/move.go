@@ -39,7 +39,7 @@ func moveCommand(shared *globalFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "move",
 		Short: "follow and steer the move of a living kOps or kubeadm cluster",
-		Long: `These commands talk to etcd and the API server, with certificates that they sign with the store's authorities. Run them
+		Long: `These commands talk to etcd and the API server, with certificates that they sign with the store's CAs. Run them
 where the masters' ports can be reached, such as on an old master. See docs/guides/move-in.md.`,
 	}
 	for _, build := range []func(*moveFlags) *cobra.Command{moveStatusCommand, moveRetireCommand, moveBackCommand} {

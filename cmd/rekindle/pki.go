@@ -136,7 +136,7 @@ func selectCAs(only []string) ([]string, error) {
 	}
 	for _, name := range only {
 		if !slices.Contains(pki.Names, name) {
-			return nil, exit{exitUsage, fmt.Errorf("--only %q: the authorities are %s", name, strings.Join(pki.Names, ", "))}
+			return nil, exit{exitUsage, fmt.Errorf("--only %q: the CAs are %s", name, strings.Join(pki.Names, ", "))}
 		}
 	}
 	return only, nil

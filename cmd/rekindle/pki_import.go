@@ -35,10 +35,10 @@ func pkiImportCommand(flags *pkiFlags) *cobra.Command {
 	f := &pkiImportFlags{pkiFlags: flags}
 	command := &cobra.Command{
 		Use:   "import DIR STORE",
-		Short: "import existing authorities from kubeadm, kOps or kube-aws",
+		Short: "import existing CAs from kubeadm, kOps or kube-aws",
 		Long: `Imports /etc/kubernetes/pki of a kubeadm master (ca.crt, ca.key, etcd/ca.crt, ...), a cluster's directory in kOps' state
 store, or kube-aws's credentials/ (ca.pem, ca-key.pem, ...). Everything is checked before anything is written, and no
-authority in the store is replaced.
+CA in the store is replaced.
 
 Masters then create no cluster in the store, but wait for the existing one: see docs/guides/move-in.md.`,
 		Example: `  rekindle pki import ./pki s3://my-bucket/prod --cluster prod
@@ -49,9 +49,9 @@ Masters then create no cluster in the store, but wait for the existing one: see 
 		RunE:        func(c *cobra.Command, args []string) error { return f.run(c, args[0], args[1]) },
 	}
 	set := command.Flags()
-	set.StringSliceVar(&f.only, "only", nil, "only these authorities; others are neither imported nor created")
+	set.StringSliceVar(&f.only, "only", nil, "only these CAs; others are neither imported nor created")
 	set.StringVar(&f.encryption, "encryption-config", "", "the old API server's EncryptionConfiguration, to keep for kubernetes.encryptionConfig")
-	set.BoolVar(&f.newCluster, "new-cluster", false, "let the first master create an empty cluster under these authorities, and create those that are missing")
+	set.BoolVar(&f.newCluster, "new-cluster", false, "let the first master create an empty cluster under these CAs, and create those that are missing")
 	return command
 }
 

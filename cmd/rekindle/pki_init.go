@@ -11,7 +11,7 @@ func pkiInitCommand(flags *pkiFlags) *cobra.Command {
 	var force bool
 	command := &cobra.Command{
 		Use:   "init STORE",
-		Short: "create the authorities that are missing in the store",
+		Short: "create the CAs that are missing in the store",
 		Long: `Creates the CAs that the first master would otherwise create. Use it to encrypt or seal the keys with permissions that no
 node has, or to have the CA before the first boot. Existing CAs are kept.`,
 		Example: "  rekindle pki init s3://my-bucket/prod --cluster prod --kms-key alias/pki --seal",
@@ -40,7 +40,7 @@ node has, or to have the CA before the first boot. Existing CAs are kept.`,
 			return nil
 		},
 	}
-	command.Flags().StringSliceVar(&only, "only", nil, "only these authorities")
+	command.Flags().StringSliceVar(&only, "only", nil, "only these CAs")
 	command.Flags().BoolVar(&force, "force", false, "create them even if the cluster has or had others; every node must then be replaced")
 	return command
 }

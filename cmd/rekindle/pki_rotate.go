@@ -23,7 +23,7 @@ func pkiRotateCommand(flags *pkiFlags) *cobra.Command {
 	var guard pki.Guard
 	command := &cobra.Command{
 		Use:   "rotate STORE begin|promote|finish|abort AUTHORITY",
-		Short: "rotate an authority without refusing any connection",
+		Short: "rotate a CA without refusing any connection",
 		Long: `begin adds a new generation that all nodes trust, promote makes it the signer, and finish drops the old one. abort
 undoes begin. Nodes need time to pick up each step; a step that is run too early exits with 3.
 
@@ -39,7 +39,7 @@ and --life at least pki.life.`,
 				return exit{exitUsage, fmt.Errorf("step %q: use %s", step, strings.Join(pki.Steps, ", "))}
 			}
 			if !slices.Contains(pki.Names, name) {
-				return exit{exitUsage, fmt.Errorf("authority %q: use one of %s", name, strings.Join(pki.Names, ", "))}
+				return exit{exitUsage, fmt.Errorf("CA %q: use one of %s", name, strings.Join(pki.Names, ", "))}
 			}
 			if guard.DropImported && step != pki.StepFinish {
 				return exit{exitUsage, errors.New("--drop-imported belongs to the step finish")}

@@ -15,7 +15,7 @@ func pkiSealCommand(flags *pkiFlags) *cobra.Command {
 		Use:   "seal STORE",
 		Short: "encrypt the private keys in a store with a KMS key",
 		Long: `Encrypts the unsealed keys in the store. A versioned bucket keeps the older objects: delete those versions, or rotate
-the authorities, if they may have been read.`,
+the CAs, if they may have been read.`,
 		Example: "  rekindle pki seal s3://my-bucket/prod --kms-key alias/pki",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -17,8 +17,8 @@ func pkiShowCommand(flags *pkiFlags) *cobra.Command {
 	var format output
 	command := &cobra.Command{
 		Use:   "show STORE",
-		Short: "show the authorities in a store, without their private keys",
-		Long: `Shows the subject, fingerprint, expiry, rotation and seal of each authority. Exits with 3 if an authority is missing or
+		Short: "show the CAs in a store, without their private keys",
+		Long: `Shows the subject, fingerprint, expiry, rotation and seal of each CA. Exits with 3 if a CA is missing or
 no longer usable.`,
 		Example: `  rekindle pki show s3://my-bucket/prod
   rekindle pki show s3://my-bucket/prod --format json | jq '.[].fingerprint'`,

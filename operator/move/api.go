@@ -52,7 +52,7 @@ func connect(ctx context.Context, a *pki.Authority, addresses []string, port str
 	if errs == nil {
 		return nil, errors.New("no API server runs")
 	}
-	return nil, fmt.Errorf("no API server answers; this machine must reach one, and the store must have the cluster's authority: %w", errs[0])
+	return nil, fmt.Errorf("no API server answers; this machine must reach one, and the store must have the cluster's CA: %w", errs[0])
 }
 
 // get decodes an object, and reports whether it exists.

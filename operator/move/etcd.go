@@ -57,7 +57,7 @@ func (e Etcd) Dial(ctx context.Context, endpoints []peers.Endpoint) (*peers.Clie
 	o := peers.Options{Endpoints: endpoints}
 	if slices.ContainsFunc(endpoints, func(e peers.Endpoint) bool { return strings.HasPrefix(e.URL, "https:") }) {
 		if e.Authority == nil {
-			return nil, errors.New("the store has no authority for etcd: run `rekindle pki import` first")
+			return nil, errors.New("the store has no CA for etcd: run `rekindle pki import` first")
 		}
 		var err error
 		if o.TLS, err = clientTLS(e.Authority); err != nil {
@@ -84,7 +84,7 @@ func (e Etcd) locate(ctx context.Context, name, text string) (string, error) {
 	return slices.MinFunc(found, netip.Addr.Compare).Unmap().String(), nil
 }
 
-const trustHint = "etcd must accept certificates of the store's authority on its client port: for kOps, see docs/guides/move-in.md"
+const trustHint = "etcd must accept certificates of the store's CA on its client port: for kOps, see docs/guides/move-in.md"
 
 // Discover asks one member for the others, and checks that masters could join them all.
 func (e Etcd) Discover(ctx context.Context, endpoint string) ([]etcd.Member, error) {

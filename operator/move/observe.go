@@ -53,7 +53,7 @@ func Observe(ctx context.Context, e Etcd, members []etcd.Member, ours Ours) (*Cl
 	}
 
 	if ours.Authorities[pki.Kubernetes] == nil {
-		return nil, errors.New("the store has no authority for Kubernetes: run `rekindle pki import` first")
+		return nil, errors.New("the store has no CA for Kubernetes: run `rekindle pki import` first")
 	}
 	if o.api, err = connect(ctx, ours.Authorities[pki.Kubernetes], servers, flags.list("secure-port", "6443")[0]); err != nil {
 		return nil, err

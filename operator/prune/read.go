@@ -129,7 +129,7 @@ func (c *contents) readPublications(ctx context.Context, from Store) error {
 			if err != nil {
 				return err
 			}
-			published, err := entry.Published(ctx, from)
+			published, _, err := entry.Published(ctx, from)
 			entry.Time = cmp.Or(published, inventory.Manifests[id].Modified)
 			c.publications[i] = outline(entry)
 			return err

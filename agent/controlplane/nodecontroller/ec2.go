@@ -32,7 +32,7 @@ type EC2 struct {
 // Instance is EC2's description of an instance.
 type Instance struct {
 	join.Instance
-	Type, Zone, Region string
+	Type, Zone, Region, AMI string
 	// Arch is amd64 or arm64.
 	Arch string
 	// PrivateName is its private DNS name.
@@ -91,7 +91,7 @@ func (e *EC2) query(ctx context.Context, ids []string) (map[string]Instance, err
 
 func (e *EC2) describe(i types.Instance) Instance {
 	one := Instance{Instance: join.InstanceOf(i, e.Region), Type: string(i.InstanceType), Region: e.Region, Prefixes: prefixesOf(i)}
-	one.PrivateName = one.Names[1]
+	one.PrivateName, one.AMI = one.Names[1], awssdk.ToString(i.ImageId)
 	one.Arch = strings.Replace(string(i.Architecture), "x86_64", "amd64", 1)
 	if i.Placement != nil {
 		one.Zone = awssdk.ToString(i.Placement.AvailabilityZone)

@@ -13,6 +13,7 @@ type Identity struct {
 	Instance   string
 	Role, Pool string // from its tags
 	Arch, Zone string
+	AMI        string
 	Off        bool // it is stopped or terminated, or on its way there
 }
 
@@ -28,7 +29,7 @@ func (c *Controller) identities(nodes map[string]*corev1.Node) map[string]Identi
 		i := q.instance
 		_, role, _ := facts.ParseTags(i.Tags) // conflicting tags name no role
 		all[name] = Identity{Instance: i.ID, Role: role, Pool: i.Tags[facts.TagPool], Arch: i.Arch, Zone: i.Zone,
-			Off: !i.State.Up()}
+			AMI: i.AMI, Off: !i.State.Up()}
 	}
 	return all
 }

@@ -102,7 +102,7 @@ func TestOnlyTheClustersMastersCanSign(t *testing.T) {
 		message []byte
 		forged  bool
 	}{
-		"another authority":          {message: signedBy("prod", theirs)},
+		"another CA":                 {message: signedBy("prod", theirs)},
 		"another key under our name": {message: signedBy("prod", underOurName), forged: true},
 		"another cluster":            {message: signedBy("test", ours), forged: true},
 		"another instance":           {message: bytes.Replace(signedBy("prod", ours), []byte("i-9"), []byte("i-8"), 1), forged: true},

@@ -35,8 +35,8 @@ func TestParse(t *testing.T) {
 		{
 			Cluster: "main", ID: "2/20261121T120000Z-50", Generation: 2, Taken: at(0), Revision: 50, Complete: true, Stored: 214,
 			Snapshot: 200, Modified: at(1), Deltas: []DeltaEntry{
-				{"etcd/main/backups/2/20261121T120000Z-50/" + delta(50, 55), 50, 55, 3},
-				{"etcd/main/backups/2/20261121T120000Z-50/" + delta(55, 61), 55, 61, 2},
+				{"etcd/main/backups/2/20261121T120000Z-50/" + delta(50, 55), 50, 55, 3, at(8)},
+				{"etcd/main/backups/2/20261121T120000Z-50/" + delta(55, 61), 55, 61, 2, at(9)},
 			},
 		},
 		{
@@ -49,7 +49,7 @@ func TestParse(t *testing.T) {
 		},
 		{
 			Cluster: "main", ID: "10/20261121T115800Z-60", Generation: 10, Taken: at(-2), Revision: 60, Stored: 51, Snapshot: 50,
-			Modified: at(7), Deltas: []DeltaEntry{{"etcd/main/backups/10/20261121T115800Z-60/" + delta(60, 60), 60, 60, 1}},
+			Modified: at(7), Deltas: []DeltaEntry{{"etcd/main/backups/10/20261121T115800Z-60/" + delta(60, 60), 60, 60, 1, at(7)}},
 		},
 	}
 	if diff := cmp.Diff(want, got.Entries); diff != "" {

@@ -141,7 +141,7 @@ func TestVerifyDeltas(t *testing.T) {
 	s, entry, _ := stored(t)
 	r := entry.Revision
 	entry.Deltas = []DeltaEntry{
-		{"a", r, r + 5, 1}, {"b", r, r + 3, 1}, {"c", r + 5, r + 9, 1}, {"d", r + 10, r + 12, 1}, {"e", r + 12, r + 14, 1},
+		{"a", r, r + 5, 1, noon}, {"b", r, r + 3, 1, noon}, {"c", r + 5, r + 9, 1, noon}, {"d", r + 10, r + 12, 1, noon}, {"e", r + 12, r + 14, 1, noon},
 	}
 	var asked []string
 	check := func(answers map[string]error) func(context.Context, DeltaEntry) error {

@@ -76,7 +76,7 @@ func (m Local) handOver(ctx context.Context) error {
 		m.Logger.Debug("the successor is still a learner")
 	}
 	if waiting.Err() != nil {
-		m.Logger.Warn("the successor has not got its vote, so it takes over only when this instance has ended", "waited", promotedWithin)
+		m.Logger.Warn("the successor is still a learner, so it takes over only after this instance is terminated", "waited", promotedWithin)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (t *Terminator) end(ctx context.Context, i instance, who suspect, sign bull
 		return i.id + " is silent, and the masters' role lacks autoscaling:DescribeAutoScalingGroups: its hook has to time out"
 	case i.blocksSuccessor:
 		if err := proof.Reported(sign.Bulletin, who.alone); err != nil {
-			return is + ", and its successor waits for its end, but " + err.Error()
+			return is + ", and its successor waits for its termination, but " + err.Error()
 		}
 		return t.outcome(i, "has asked its group to terminate it", scaling.Terminate(ctx, t.Clients.AutoScaling(), i.id))
 	case i.keptBy != "":
@@ -49,5 +49,5 @@ func (t *Terminator) outcome(i instance, done string, err error) string {
 	if action, _, _ := strings.Cut(err.Error(), ": "); aws.Denied(err) {
 		return i.id + " is condemned and silent, and the masters' role lacks " + action + ": its successor waits longer"
 	}
-	return i.id + " is condemned and silent, and AWS has not accepted its end: this master tries again; its journal says more"
+	return i.id + " is condemned and silent, and AWS has not accepted its termination: this master tries again; its journal says more"
 }

@@ -118,7 +118,7 @@ func (t *Terminator) judge(ctx context.Context, i instance, who suspect, f *trac
 		f.tried, f.triedAs, f.outcome = time.Now(), i, t.end(ctx, i, who, seen.sign)
 	case found == suspected && i.isCondemned():
 		at := f.first.at.Add(silentFor).UTC().Format("15:04:05 UTC")
-		return fmt.Sprintf("%s is condemned and silent: this master hurries its end at about %s", i.id, at)
+		return fmt.Sprintf("%s is condemned and silent: this master speeds up its termination at about %s", i.id, at)
 	case found == unknown && i.isCondemned():
 		return i.id + " is condemned and does not answer, but the store does not show whether it lives: its hook has to time out"
 	case found != dead:

@@ -73,7 +73,7 @@ func (r *Replacer) checkSigns(ctx context.Context, id string, isSilent, isMaster
 	}
 
 	if isSilent && lives {
-		return refusal("it writes to the store, so it lives and is cut off: check its security groups and routes")
+		return refusal("it writes to the store, so the node runs but is cut off: check its security groups and routes")
 	}
 	if err := proof.Reported(sign.Bulletin, false); isMaster && err != nil {
 		return refusal(err.Error())

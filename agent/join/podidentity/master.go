@@ -139,7 +139,7 @@ func (m *Master) node(r *http.Request) (string, *Refusal) {
 	}
 	authorities, err := m.Authorities(r.Context())
 	if err != nil {
-		return "", refuse("Unavailable", "the cluster's authority: %v", err)
+		return "", refuse("Unavailable", "the cluster's CA: %v", err)
 	}
 	roots := x509.NewCertPool()
 	for _, a := range authorities {

@@ -115,7 +115,7 @@ func client(b *node.Base, cluster string) (*http.Client, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(trusted) {
-		return nil, errors.New("the cluster's authority has no certificate")
+		return nil, errors.New("the cluster's CA has no certificate")
 	}
 	return &http.Client{Transport: &http.Transport{
 		DialContext:     (&net.Dialer{Timeout: 2 * time.Second}).DialContext,

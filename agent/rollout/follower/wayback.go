@@ -95,7 +95,7 @@ func (f *Follower) fail(ctx context.Context, why string, certain bool) error {
 		f.release() // the way back may need the same restart, which must wait for a spare member too
 		f.Logger.Warn("this node gives its turn back, and tries the publication again later", "publication", t.String(), "error", why)
 	} else {
-		f.Logger.Error("this node is unhealthy with the publication and is rolling back", "publication", t.String(), "error", why)
+		f.Logger.Error("this node is unhealthy with the publication, and goes back to the previous one", "publication", t.String(), "error", why)
 	}
 
 	local := f.failsLocally(why)
@@ -147,7 +147,7 @@ func (f *Follower) goBack(ctx context.Context, t *memory.Trial) (occupied bool, 
 		}
 		f.returned = f.returning.Record(err, firstRetry, LongestPause(err))
 		if err != nil {
-			f.Logger.Warn("this node cannot roll back yet", "error", err)
+			f.Logger.Warn("this node cannot go back yet", "error", err)
 		}
 		f.check(ctx)
 	}

@@ -29,7 +29,7 @@ var (
 
 // ErrRetired ends a turn, or the wait for a turn. A master that has retired never becomes healthy again, and would hold up the
 // other masters.
-var ErrRetired = errors.New("this master has stepped aside, because its instance is about to end")
+var ErrRetired = errors.New("this master has stepped aside, because its instance is about to shut down")
 
 // Release ends a turn with the restart's outcome: see apply.RestartLock.
 type Release = func(ctx context.Context, failed error) error

@@ -68,7 +68,7 @@ func All() []Explanation {
 		{APIServerSilent, "the API server does not answer this node, so the state of its Node is unknown",
 			"run `rekindle status` on a master, and let its security group admit this node on the API server's port"},
 		{NodeRefused, "the API server rejects the kubelet's certificate",
-			"run `rekindle pki check` on this node, and compare its authority's fingerprint with that of a master (`rekindle status`)"},
+			"run `rekindle pki check` on this node, and compare its CA's fingerprint with that of a master (`rekindle status`)"},
 		{NodeNotRegistered, "the kubelet has not registered its Node", "read `journalctl -u kubelet`"},
 		{NodeNetworkNotReady, "the pod network is not ready, so pods get no addresses",
 			"check /etc/cni/net.d and network.mode; with `none`, install a CNI plugin of your choice"},
@@ -123,7 +123,7 @@ func All() []Explanation {
 
 		{NodePressure, "the kubelet is short of disk, memory or process IDs, and evicts pods",
 			"check `df -h` and `free`; use a larger instance, or set the pods' requests to what they use"},
-		{InstanceEnding, "this instance is about to end, and the agent moves its pods to other nodes",
+		{InstanceEnding, "this instance is about to shut down, and the agent moves its pods to other nodes",
 			"nothing, unless a pod cannot move: the waits name it, and its disruption budget decides"},
 		{ElasticIPMissing, "this node has no elastic IP address with the tag that addresses.elasticIP names; the rest of the node works",
 			"allocate another one with this tag, or disassociate one that is not needed: the node takes it within a minute"},

@@ -54,7 +54,7 @@ func (c *Command) warnOfEnding(members []admin.MemberState) {
 		}
 	}
 	if len(ending) > 0 {
-		c.Printf("warning: all members stop, and may wait until EC2 has ended %s. If it cannot, run `%s`",
+		c.Printf("warning: all members stop, and may wait until EC2 has terminated %s. If it cannot, run `%s`",
 			strings.Join(ending, ", "), etcd.RecoverCommand(ending, ""))
 	}
 }

@@ -64,7 +64,7 @@ func (c *Cluster) checkIdentity(ctx context.Context, f *Facts) error {
 	}
 	theirs, _ := pki.ParseCertificates([]byte(objects.Text(published, "data", "ca.crt"))) // what cannot be read matches nothing
 	if !slices.ContainsFunc(theirs, func(c *x509.Certificate) bool { return slices.ContainsFunc(f.Authorities, c.Equal) }) {
-		return errors.New("it has another authority than the store, so one of the two is a clone")
+		return errors.New("it has another CA than the store, so one of the two is a clone")
 	}
 	return nil
 }

@@ -2,7 +2,7 @@
 // trial without them.
 //
 // Each service gets one request that changes nothing, and that the policy of `rekindle iam` allows. To add a service, add it to
-// Services, and to docs/explanations/rollouts.md.
+// Services, and to docs/reference/rollout-rules.md.
 package reach
 
 import (
