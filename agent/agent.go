@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/rollout/nextboot"
 	"rekindle/agent/status"
 	"rekindle/agent/status/metrics"
+	"rekindle/internal/log"
 )
 
 // Paths on the node that the agent owns.
@@ -35,6 +36,7 @@ type Options struct {
 	Version string
 	Units   apply.Units // the service manager; the agent does not close it
 	Logger  *slog.Logger
+	Tail    *log.Tail        // follows Logger; it may be nil
 	Console io.Writer        // receives one line at the end of a boot; may be nil
 	Again   <-chan os.Signal // each signal triggers a resync (SIGHUP)
 	Once    bool             // exit after the first boot attempt

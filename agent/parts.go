@@ -55,7 +55,7 @@ type Agent struct {
 func newAgent(o Options) *Agent {
 	b := node.New(o.Root, o.Version, o.Units, o.Logger, o.Once)
 	a := &Agent{Base: b, again: o.Again, signals: newSignals(), machine: new(machine.Machine), master: &aside.Master{Base: b},
-		newPods: newpod.New(b), members: &member.Members{Base: b}, bulletins: &bulletin.Poster{Base: b}}
+		newPods: newpod.New(b), members: &member.Members{Base: b}, bulletins: &bulletin.Poster{Base: b, Tail: o.Tail}}
 	a.readiness = readiness.NewTracker(b, a.newPods, a.members.Memory.HaltedAt, o.Console)
 	a.launch = &lifecycle.Launch{Base: b, HoldBack: a.members.Memory.HoldBack, Degrade: a.readiness.Soaked,
 		Failures: func(ctx context.Context) []readiness.Failure { return a.machine.Failures(ctx, a.services.Latest()) }}

@@ -8,6 +8,12 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      # An alert about the whole cluster names the instances of its masters.
+      instance_id: &instance >-
+        {{ $which := `role=~"master|etcd"` }}{{ with $labels.instance }}{{ $which = printf "instance=%q" . }}{{ end }}
+        {{- range $i, $node := printf "rekindle_info{job=%q,%s}" $labels.job $which | query }}{{ if $i }} {{ end }}
+        {{- $node.Labels.exported_instance }}{{ else }}{{ $labels.instance }}{{ end }}
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-node-is-not-ready"
       summary: "the agent on {{ $labels.instance }} cannot be reached"
       description: >-
         Prometheus cannot reach the agent.
@@ -18,6 +24,8 @@ groups:
     for: 15m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-node-is-not-ready"
       summary: "{{ $labels.instance }} is not ready"
       description: >-
         the node has been booting, degraded or failed for 15 minutes.
@@ -28,6 +36,8 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#audit-records-are-not-stored"
       summary: "{{ $labels.instance }} does not store its audit records"
       description: >-
         audit records have not reached the store for 10 minutes, and may be lost.
@@ -38,6 +48,8 @@ groups:
     for: 1h
     labels: {severity: info}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-node-is-not-ready"
       summary: "{{ $labels.instance }} has the warning {{ $labels.reason }}"
       description: >-
         a warning has lasted for an hour.
@@ -48,6 +60,8 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#an-add-on-is-not-applied"
       summary: "{{ $value }} add-on objects could not be applied by {{ $labels.instance }}"
       description: >-
         for 15 minutes, add-on objects could not be applied.
@@ -58,6 +72,8 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-node-is-not-ready"
       summary: "no plan was applied on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
       description: >-
         no plan was applied for an hour.
@@ -68,6 +84,8 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-certificate-expires"
       summary: "{{ $labels.path }} on {{ $labels.instance }} has been due for renewal for {{ $value | humanizeDuration }}"
       description: >-
         a certificate should have been renewed six hours ago.
@@ -78,6 +96,8 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-certificate-expires"
       summary: "{{ $labels.path }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
       description: >-
         a certificate expires in less than seven days.
@@ -89,9 +109,11 @@ groups:
     for: 1h
     labels: {severity: warning}
     annotations:
-      summary: "the authority {{ $labels.authority }} expires in {{ $value | humanizeDuration }}"
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-certificate-expires"
+      summary: "the CA {{ $labels.authority }} expires in {{ $value | humanizeDuration }}"
       description: >-
-        an authority expires in less than 90 days.
+        a CA expires in less than 90 days.
         What to do: rotate it: `rekindle pki rotate`.
 
   # Until EC2 shows a node's instance and tags, which takes a minute or two, the node is refused and retries.
@@ -100,6 +122,8 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#nodes-cannot-join"
       summary: "{{ $labels.instance }} refuses nodes: {{ $labels.reason }}"
       description: >-
         a master has refused nodes for more than ten minutes.
@@ -111,6 +135,8 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#nodes-cannot-join"
       summary: "{{ $labels.instance }} turns nodes away: {{ $labels.reason }}"
       description: >-
         a master turns nodes away because it is overloaded, or cannot reach STS or EC2.
@@ -121,6 +147,8 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#the-store-is-incomplete"
       summary: "the store lacks something that a new node needs"
       description: >-
         the store lacks something that a new node needs.
@@ -131,6 +159,8 @@ groups:
     for: 1h
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#the-store-is-incomplete"
       summary: "it is unknown whether the store can boot a node"
       description: >-
         the store could not be checked for an hour.
@@ -141,6 +171,8 @@ groups:
     expr: max by (job) (rekindle_rollout_state{state="refused"})
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-roll-out-has-stopped"
       summary: "a node went back from the newest publication"
       description: >-
         a node became unhealthy with the newest publication, and went back.
@@ -152,6 +184,8 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-roll-out-has-stopped"
       summary: "nodes of the role {{ $labels.role }} cannot use the newest publication"
       description: >-
         for 15 minutes, a node has been unable to load, plan or fetch the newest publication.
@@ -173,6 +207,8 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-roll-out-has-stopped"
       summary: "the roll-out to the role {{ $labels.role }} has made no progress for {{ $value | humanizeDuration }}"
       description: >-
         a role has made no progress for an hour. A pause, the window and `rollout.mode` do not count, and neither does waiting for
@@ -187,6 +223,8 @@ groups:
     for: 15m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#etcd-is-blocked-or-has-no-leader"
       summary: "etcd on {{ $labels.instance }} is blocked from starting"
       description: >-
         for 15 minutes, a member has not been allowed to start, because this would endanger the cluster's data, or because
@@ -198,6 +236,8 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#etcd-is-blocked-or-has-no-leader"
       summary: "the lineage of etcd {{ $labels.etcd }} is gone from the store"
       description: >-
         etcd runs, but its lineage is missing from the store.
@@ -208,6 +248,8 @@ groups:
     for: 10m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#etcd-is-blocked-or-has-no-leader"
       summary: "no agent maintains etcd {{ $labels.etcd }}: it has no leader, or its agent is down"
       description: >-
         no agent maintains the cluster, so there are no backups.
@@ -220,6 +262,8 @@ groups:
       > min by (job, etcd) (min_over_time(rekindle_etcd_generation[1h]))
     labels: {severity: info}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-member-of-etcd-is-missing"
       summary: "etcd {{ $labels.etcd }} was restored or rescued: it is at generation {{ $value }}"
       description: >-
         within the last hour, the cluster was restored, rescued or taken over.
@@ -234,6 +278,8 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-member-of-etcd-is-missing"
       summary: "etcd {{ $labels.etcd }} lacks a voter"
       description: >-
         for 15 minutes, the cluster has had fewer voters than in the last six hours, or an even number of them, so it can survive
@@ -247,6 +293,8 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#a-member-of-etcd-is-missing"
       summary: "member {{ $labels.member }} of etcd {{ $labels.etcd }} is unhealthy"
       description: >-
         for 10 minutes, a member has not answered, or has reported a problem; or it is lost and was not replaced.
@@ -256,6 +304,8 @@ groups:
     expr: rekindle_etcd_data_equal == 0
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#etcd-is-full-or-damaged"
       summary: "the members of etcd {{ $labels.etcd }} hold different data"
       description: >-
         members have different data.
@@ -266,6 +316,8 @@ groups:
     for: 2m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#etcd-is-full-or-damaged"
       summary: "etcd {{ $labels.etcd }} has raised {{ $labels.alarm }}"
       description: >-
         etcd has raised NOSPACE and accepts no writes, or CORRUPT.
@@ -276,6 +328,8 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#etcd-is-full-or-damaged"
       summary: "the database of {{ $labels.member }} of etcd {{ $labels.etcd }} uses {{ $value | humanizePercentage }} of its quota"
       description: >-
         a database uses more than 80 % of its quota.
@@ -289,6 +343,8 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#backups-fail"
       summary: "the newest backup of etcd {{ $labels.etcd }} is {{ $value | humanizeDuration }} old"
       description: >-
         the newest backup is older than three intervals.
@@ -301,6 +357,8 @@ groups:
     for: 45m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#backups-fail"
       summary: "etcd {{ $labels.etcd }} has no backup of its generation"
       description: >-
         for 45 minutes, there has been no backup of this generation.
@@ -313,6 +371,8 @@ groups:
     for: 2m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#backups-fail"
       summary: "the last {{ $value | humanizeDuration }} of writes to etcd {{ $labels.etcd }} are not in the store"
       description: >-
         writes from the last minute or more are not in the store.
@@ -323,6 +383,8 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#backups-fail"
       summary: "a backup of etcd {{ $labels.etcd }} could not be restored"
       description: >-
         the last test restore of a backup failed.
@@ -333,6 +395,8 @@ groups:
     for: 1h
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#backups-fail"
       summary: "no test restore of etcd {{ $labels.etcd }} has run for {{ $value | humanizeDuration }}"
       description: >-
         there has been no test restore for three days.
@@ -343,6 +407,8 @@ groups:
     for: 1m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#the-api-is-out-of-reach"
       summary: "{{ $labels.instance }} knows of no live master"
       description: >-
         for a minute, a node has known no live master, so nothing on it can reach the API.
@@ -357,6 +423,8 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#nodes-do-not-see-each-other"
       summary: "{{ $labels.instance }} sees {{ $value }} nodes, and others see more"
       description: >-
         for ten minutes, a node has seen fewer than 90 % of the nodes that another one sees: the network between some of them is
@@ -374,6 +442,8 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#nodes-do-not-see-each-other"
       summary: "{{ $value }} nodes died and came back within nine minutes"
       description: >-
         more than three nodes died and returned within nine minutes: probes are lost, or nodes have too little CPU time. If more
@@ -386,6 +456,8 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#nodes-do-not-see-each-other"
       summary: "{{ $labels.instance }} receives gossip from outside this cluster: {{ $labels.reason }}"
       description: >-
         for ten minutes, packets have arrived that are encrypted with an unknown key, or belong to another cluster.
@@ -398,6 +470,8 @@ groups:
     for: 2m
     labels: {severity: critical}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#the-api-is-out-of-reach"
       summary: "no API server is up, as the proxy on {{ $labels.instance }} sees it"
       description: >-
         for two minutes, the API proxy of a node has had no API server that is up.
@@ -408,6 +482,8 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#the-api-is-out-of-reach"
       summary: "the API proxy on {{ $labels.instance }} turns clients away: {{ $labels.reason }}"
       description: >-
         for five minutes, the API proxy of a node has turned clients away: no API server accepts connections, or the machine has
@@ -425,6 +501,8 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#route-53-is-not-updated"
       summary: "Route 53 does not accept writes from {{ $labels.instance }}"
       description: >-
         for 15 minutes, Route 53 has refused, throttled or failed the requests of a master, or has not answered although it did
@@ -437,6 +515,8 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
+      instance_id: *instance
+      runbook_url: "file:///usr/share/doc/rekindle/guides/runbooks.md#route-53-is-not-updated"
       summary: "{{ $value }} names of the cluster belong to somebody else in its zone"
       description: >-
         names of the cluster have records in its zone that rekindle does not own.

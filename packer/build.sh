@@ -1,18 +1,24 @@
 #!/bin/sh
-# build.sh STORE [PACKER-ARGUMENT...]: builds the AMI for the cluster in s3://BUCKET/CLUSTER, and prints its ID as the last line. It takes the
-# partition and the region from your AWS credentials, the Kubernetes version and node.eniPods from the store, and the rest from EC2.
+# build.sh STORE|DIR [PACKER-ARGUMENT...]: builds the AMI for the cluster in s3://BUCKET/CLUSTER, and prints its ID as the last line. A DIR must name
+# that store in its own cluster.yaml. It takes the partition and the region from your AWS credentials, the Kubernetes version and
+# node.eniPods from the store, and the rest from EC2.
 #
 #   ARCHITECTURE  x86_64 or arm64; bin/rekindle must be built for it    BASE_NAME  a pattern for the base AMI (Amazon Linux 2023)
 #   BASE_OWNER    its owner (amazon)                                    INSTANCE_TYPE  the builder's (m6i.large or m7g.large)
+#   TFVARS        a file that then has only Terraform's variable ami_id, such as ami.auto.tfvars
 set -eu
-case ${1:-} in
+store=${1:-} tfvars=${TFVARS:+$(cd "$(dirname "$TFVARS")" && pwd)/${TFVARS##*/}}
+[ ! -f "$store/cluster.yaml" ] || store=$(sed -nE "s|^store: *[\"']?(s3://[^\"'#[:space:]]+).*|\1|p" "$store/cluster.yaml")
+case $store in
 s3://*/*) ;;
-*) sed -n '2,6s/^# \{0,1\}//p' "$0" >&2 && exit 2 ;;
+*) sed -n '2,8s/^# \{0,1\}//p' "$0" >&2 && exit 2 ;;
 esac
-store=${1%/} architecture=${ARCHITECTURE:-x86_64} owner=${BASE_OWNER:-amazon}
+store=${store%/} architecture=${ARCHITECTURE:-x86_64} owner=${BASE_OWNER:-amazon}
 shift
 cd "$(dirname "$0")/.."
 fail() { echo "build.sh: $1" >&2 && exit 1; }
+
+[ ! -s "$tfvars" ] || ! grep -qv '^ami_id *=' "$tfvars" || fail "$tfvars has more than ami_id, and would be overwritten: give TFVARS a file of its own"
 
 case $architecture in
 x86_64) type=${INSTANCE_TYPE:-m6i.large} machine=3e ;;
@@ -44,6 +50,10 @@ group=$(aws ec2 describe-security-groups --output text --query 'SecurityGroups[0
   --filters "Name=tag:rekindle:cluster,Values=$cluster" 'Name=group-name,Values=*-masters') || group=None
 [ "$group" != None ] || group=$cluster-masters
 
+# The examples' VPC tags a subnet for the builder. A later -var subnet_id wins.
+subnet=$(aws ec2 describe-subnets --output text --query 'Subnets[0].SubnetId' --filters "Name=tag:rekindle:builder,Values=${group%-masters}") || subnet=None
+[ "$subnet" = None ] || set -- -var "subnet_id=$subnet" "$@"
+
 base=$(aws ec2 describe-images --owners "$owner" --output text --query 'sort_by(Images, &CreationDate)[-1].[RootDeviceName, Name]' \
   --filters "Name=name,Values=${BASE_NAME:-al2023-ami-2023.*-kernel-6.12-*}" "Name=architecture,Values=$architecture")
 device=$(echo "$base" | cut -f1) name=$(echo "$base" | cut -f2)
@@ -55,4 +65,7 @@ packer build -only="rekindle.amazon-ebs.$partition" -var "version=$(release/vers
   -var "kubernetes_version=$kubernetes" -var "store={\"$partition\"=\"$store\"}" -var "region={\"$partition\"=\"$region\"}" \
   -var "base_name=$name" -var "base_owners=[\"$owner\"]" -var "root_device_name=$device" -var "architecture=$architecture" \
   -var "instance_type=$type" -var "instance_profile=${group%-masters}-minion" -var "eni_pods=$eni_pods" "$@" packer >&2
-grep -o "$region:ami-[0-9a-f]*" out/image/manifest.json | tail -n 1 | cut -d: -f2
+ami=$(grep -o "$region:ami-[0-9a-f]*" out/image/manifest.json | tail -n 1 | cut -d: -f2)
+[ -n "$ami" ] || fail "Packer has named no AMI in out/image/manifest.json"
+echo "$ami"
+[ -z "$tfvars" ] || echo "ami_id = \"$ami\"" >"$tfvars"

@@ -39,9 +39,10 @@ resource "aws_ssm_parameter" "applied" {
   insecure_value = jsonencode({
     amis          = chunklist(distinct(concat([local.group_amis[each.key]], try(local.applied[each.key].amis, []))), 10)[0]
     default_amis  = local.ami_ids
+    longest_lock  = local.longest_lock
     own_role      = contains(keys(local.own_roles), "pool-${each.key}")
     profile       = local.instance_profiles[each.key]
-    serves        = each.key == "master" && module.settings.masters.count > 0
+    serves        = each.key == "master" && local.master_count > 0
     settings      = local.node_settings[each.key]
     tags          = sha256(jsonencode(local.tags))
     only_retagged = local.only_retagged[each.key]

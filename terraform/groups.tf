@@ -27,8 +27,8 @@ resource "aws_autoscaling_group" "master" {
 
   name                = "${var.name}-master"
   vpc_zone_identifier = local.has_etcd_volume ? local.etcd_volume_subnet_ids : local.master_subnet_ids
-  min_size            = module.settings.masters.count
-  desired_capacity    = module.settings.masters.count
+  min_size            = local.master_count
+  desired_capacity    = local.master_count
   max_size            = module.settings.masters.count + 1
   target_group_arns   = concat(aws_lb_target_group.api[*].arn, module.settings.masters.target_group_arns)
 
@@ -108,6 +108,7 @@ resource "aws_autoscaling_group" "master" {
   depends_on = [
     aws_ebs_volume.etcd,
     aws_iam_role_policy.node,
+    aws_s3_bucket_object_lock_configuration.store,
     aws_s3_bucket_policy.store,
     aws_s3_bucket_versioning.store,
     aws_ssm_parameter.applied,
@@ -121,8 +122,8 @@ resource "aws_autoscaling_group" "pool" {
 
   name                      = "${var.name}-${each.key}"
   vpc_zone_identifier       = coalesce(each.value.subnet_ids, var.subnet_ids)
-  min_size                  = each.value.min_size
-  max_size                  = coalesce(each.value.max_size, each.value.min_size)
+  min_size                  = local.pool_sizes[each.key].min
+  max_size                  = local.pool_sizes[each.key].max
   target_group_arns         = each.value.target_group_arns
   capacity_rebalance        = each.value.capacity_rebalance
   max_instance_lifetime     = each.value.max_instance_lifetime

@@ -14,6 +14,8 @@ locals {
     replica     = try(var.replica.bucket_name, "")
     address     = ""
     volume      = ""
+
+    longest_lock = local.longest_lock + 1
   }
 
   policies_file = "${path.module}/generated/policies.json.tftpl"
@@ -31,7 +33,7 @@ locals {
   master_features = compact([
     "base",
     "secrets",
-    "audit",
+    local.longest_lock > 0 ? "lock" : "audit",
     var.create_private_zone ? "zone" : "",
     var.replica != null ? "replica" : "",
     var.replace_unhealthy_nodes ? "replace" : "",

@@ -20,9 +20,11 @@ module "settings" {
   masters           = var.masters
   pools             = var.pools
   proxy             = var.proxy
+  sleep_schedule    = var.sleep_schedule
 
   as_written = merge(
     { ami_trial = var.ami_trial, api_load_balancer = var.api_load_balancer, etcd_volume = var.etcd_volume, masters = var.masters, proxy = var.proxy },
+    { sleep_schedule = var.sleep_schedule },
     { for name, pool in var.pools : "pools.${name}" => pool },
   )
 }
@@ -42,19 +44,25 @@ resource "terraform_data" "protection" {
     aws_autoscaling_group.pool,
     aws_autoscaling_lifecycle_hook.this,
     aws_autoscaling_schedule.trial,
+    aws_autoscaling_schedule.wake,
+    aws_cloudwatch_log_group.nodes,
     aws_ebs_volume.etcd,
     aws_ec2_tag.karpenter_ami,
     aws_eip.pool,
     aws_iam_instance_profile.node,
+    aws_iam_policy.people,
     aws_iam_role_policy.addon,
     aws_iam_role_policy.autoscaler,
+    aws_iam_role_policy.cloudwatch,
     aws_iam_role_policy.node,
     aws_iam_role_policy.session_manager,
     aws_iam_role_policy_attachment.additional,
     aws_kms_alias.this,
     aws_lb_listener.api,
     aws_route53_zone.private,
+    aws_s3_bucket_lifecycle_configuration.access_log,
     aws_s3_bucket_lifecycle_configuration.store,
+    aws_s3_bucket_logging.store,
     aws_s3_bucket_policy.store,
     aws_s3_bucket_replication_configuration.store,
     aws_s3_bucket_versioning.store,

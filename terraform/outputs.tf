@@ -28,6 +28,16 @@ output "iam_role_arns" {
   value       = { for role, made in aws_iam_role.node : role => made.arn }
 }
 
+output "policy_arns" {
+  description = "The IAM policies for [people and pipelines](../docs/guides/people.md): `viewer`, `publisher` and `auditor`"
+  value       = { for job, policy in aws_iam_policy.people : job => policy.arn }
+}
+
+output "access_log_bucket" {
+  description = "The bucket with the store's access log, if there is one"
+  value       = one(aws_s3_bucket.access_log[*].bucket)
+}
+
 output "instance_profile_names" {
   description = "The nodes' instance profiles, by role. The AMI's builder can use that of `minion`"
   value       = { for role, made in aws_iam_instance_profile.node : role => made.name }
@@ -39,7 +49,7 @@ output "security_group_ids" {
 }
 
 output "kms_key_arns" {
-  description = "The KMS keys `store`, for authorities and backups, and `secrets`, by their ARNs in their first region"
+  description = "The KMS keys `store`, for CAs and backups, and `secrets`, by their ARNs in their first region"
   value       = merge(local.key_arns, local.given_keys)
 }
 

@@ -5,6 +5,7 @@ locals {
     ["autoscaling", "ec2", "ecr.api", "ecr.dkr", "s3", "sts"],
     [var.encrypt_secrets ? "kms" : "", var.create_private_zone ? "route53" : ""],
     [var.create_load_balancer_controller_role ? "elasticloadbalancing" : ""],
+    [var.cloudwatch_log_days != null ? "logs" : ""],
     var.session_manager ? ["ssm", "ssmmessages"] : [],
   ))
 

@@ -75,16 +75,20 @@ resource "aws_s3_bucket_lifecycle_configuration" "store" {
     }
   }
 
-  rule {
-    id     = "reports-of-nodes"
-    status = "Enabled"
+  dynamic "rule" {
+    for_each = { reports-of-nodes = "nodes", logs-of-masters = "locks/logs" }
 
-    filter {
-      prefix = "${local.cluster}/nodes/"
-    }
+    content {
+      id     = rule.key
+      status = "Enabled"
 
-    expiration {
-      days = 30
+      filter {
+        prefix = "${local.cluster}/${rule.value}/"
+      }
+
+      expiration {
+        days = 30
+      }
     }
   }
 

@@ -6,7 +6,7 @@ locals {
   soak_minutes = coalesce(module.settings.ami_trial.soak_minutes, local.trial.soak_minutes)
 
   # A trial needs the API, so the first launch has none. Nor has the way back to an AMI that a group has had.
-  has_api    = try(local.applied["master"].serves, false) && module.settings.masters.count > 0
+  has_api    = try(local.applied["master"].serves, false) && local.master_count > 0
   tried_amis = flatten([for group in local.applied : group.amis])
 
   # These follow from the variables alone, so that they are known in every plan.

@@ -29,7 +29,7 @@ locals {
     },
     { discovery = var.create_private_zone ? tomap({ zoneID = aws_route53_zone.private[0].zone_id }) : tomap({ mode = "gossip" }) },
     var.encrypt_secrets ? { kubernetes = { encryptionKeys = [local.secrets_key_arn] } } : {},
-    var.audit_logs ? { audit = { upload = true } } : {},
+    { for name, settings in { audit = local.audit_config } : name => settings if length(settings) > 0 },
     local.has_etcd_volume ? { volumes = { ebs = [{ tag = "rekindle:volume=${local.etcd_volume_name}", path = "/var/lib/etcd/main" }] } } : {},
   )
 

@@ -192,6 +192,35 @@ variable "ami_trial" {
   nullable    = false
 }
 
+variable "sleep" {
+  description = "[Scale to zero](../docs/guides/sleep.md): first `pools`, and then `all`. `none` wakes the cluster"
+  type        = string
+  default     = "none"
+  nullable    = false
+
+  validation {
+    condition     = contains(["none", "pools", "all"], var.sleep)
+    error_message = "Write none, pools or all."
+  }
+}
+
+variable "sleep_schedule" {
+  description = "The cluster [sleeps](../docs/guides/sleep.md#every-night) every day at `sleep_hour`, and wakes at `wake_hour` on the `wake_days`"
+  type        = any
+  default     = null
+
+  validation {
+    condition     = var.sleep_schedule == null || !var.create_karpenter_role
+    error_message = "Karpenter would launch nodes for the drained pods, and those would run all night. Use the variable sleep, after removing Karpenter's nodes."
+  }
+}
+
+variable "cloudwatch_log_days" {
+  description = "Create the log group `/rekindle/NAME`, which keeps [the nodes' logs](../docs/guides/cloudwatch.md) for so many days"
+  type        = number
+  default     = null
+}
+
 variable "fips" {
   description = "Nodes use [approved algorithms and AWS's FIPS endpoints](../docs/guides/fips.md). For regions in the US and Canada. Changing it replaces all nodes"
   type        = bool
@@ -289,7 +318,7 @@ variable "standby" {
 }
 
 variable "standby_backup_days" {
-  description = "Days for which a standby keeps each backup, even the last. Take more than the cluster ever rests, or its region may be down"
+  description = "Days for which a standby keeps each backup, even the last. Set it above the longest sleep or regional outage that you expect"
   type        = number
   default     = 30
   nullable    = false
@@ -310,6 +339,35 @@ variable "audit_log_days" {
   validation {
     condition     = var.audit_log_days == null || can(regex("^[1-9][0-9]*$", var.audit_log_days))
     error_message = "Use a whole number of days, at least 1, or null to keep audit logs for ever."
+  }
+}
+
+variable "audit_log_lock_days" {
+  description = "Days for which [Object Lock](../docs/guides/audit.md#protect-it-from-administrators) protects each new object of the audit log. Nobody can delete the bucket until the last lock ends. Changing it replaces the masters"
+  type        = number
+  default     = null
+
+  validation {
+    condition     = var.audit_log_lock_days == null || try(var.audit_log_lock_days >= 1 && var.audit_log_lock_days <= 3660 && var.audit_log_lock_days % 1 == 0, false)
+    error_message = "Use a whole number of days from 1 to 3660."
+  }
+}
+
+variable "encrypt_audit_logs" {
+  description = "Encrypt new objects of the audit log with the KMS key `store`. Changing it replaces the masters"
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
+variable "access_log_days" {
+  description = "S3 logs each request to the store in a second bucket, which keeps the records for so many days"
+  type        = number
+  default     = null
+
+  validation {
+    condition     = var.access_log_days == null || can(regex("^[1-9][0-9]*$", var.access_log_days))
+    error_message = "Use a whole number of days, at least 1."
   }
 }
 

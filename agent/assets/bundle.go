@@ -155,7 +155,7 @@ func (b *Bundle) use(s signedManifest) (err error) {
 // UseUndo turns the bundle into the publication that takes it back.
 func (b *Bundle) UseUndo() error {
 	if b.header.Undo == nil {
-		return errors.New("it was made without --since, so it knows no way back: make a new bundle of the earlier directory")
+		return errors.New("it was made without --since, so it cannot be undone: make a new bundle of the earlier directory")
 	}
 	return b.use(*b.header.Undo)
 }

@@ -101,8 +101,8 @@ func (b *Bundle) linkTo(ctx context.Context, options PublishOptions, before targ
 	if previous == b.Publication.ID {
 		return nil
 	}
-	now := time.Now().UTC().Format(time.RFC3339)
-	if err := replace(ctx, options.Target, storekey.Arrival(b.Publication.ID), []byte(now), always); err != nil || previous == "" {
+	arrival := time.Now().UTC().Format(time.RFC3339) + " " + options.Origin.Author
+	if err := replace(ctx, options.Target, storekey.Arrival(b.Publication.ID), []byte(arrival), always); err != nil || previous == "" {
 		return err
 	}
 

@@ -119,13 +119,14 @@ func newBundleHeader(options PublishOptions, m *Manifest, since Base) (h bundleH
 	}
 
 	earlier := &Manifest{Version: manifestVersion, Objects: since.manifest.Objects}
+	options.Origin = Origin{Author: options.Origin.Author, Commit: since.manifest.label.origin.Commit}
 	undo, err := labelAndSign(options, earlier, serial+1, since.Publication.ID, since.manifest.label.by)
 	h.Undo = &undo
 	return h, err
 }
 
 func labelAndSign(options PublishOptions, m *Manifest, serial int, repeats, by string) (s signedManifest, err error) {
-	if m.label, err = bundleLabel(serial, repeats, by); err != nil {
+	if m.label, err = bundleLabel(serial, repeats, by, options.Origin); err != nil {
 		return s, err
 	}
 	if s.Manifest, err = m.Encode(); err != nil {

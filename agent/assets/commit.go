@@ -81,7 +81,7 @@ func (t targetState) has(objects []Object) bool {
 
 // commit makes d the store's newest publication, and records the outcome in result.
 func commit(ctx context.Context, options PublishOptions, d draft, before targetState, result *Result) error {
-	data, err := manifestFor(d, before, options.After)
+	data, err := manifestFor(d, before, options)
 	if err != nil {
 		return err
 	}
@@ -112,12 +112,12 @@ func commit(ctx context.Context, options PublishOptions, d draft, before targetS
 
 // manifestFor returns the manifest that publishes d: the store's own if nothing changes, and otherwise
 // one with the next serial.
-func manifestFor(d draft, before targetState, after int) ([]byte, error) {
+func manifestFor(d draft, before targetState, options PublishOptions) ([]byte, error) {
 	if d.repeats == "" && before.has(d.objects) {
 		return before.manifest, nil
 	}
 
-	next, err := newLabel(before.publication, after, d.repeats, d.by)
+	next, err := newLabel(before.publication, options.After, d.repeats, d.by, options.Origin)
 	if err != nil {
 		return nil, fmt.Errorf("manifest: %w", err)
 	}

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
+	"rekindle/internal/human"
 )
 
 // entryTimeout limits one attempt to read a manifest or another small object outside a Store. More
@@ -20,6 +22,7 @@ type Entry struct {
 	Publication
 	Previous string   `json:"previous,omitempty"` // ID of the publication that this one replaced
 	Repeats  string   `json:"repeats,omitempty"`  // ID of the publication that Republish repeated
+	Origin   Origin   `json:"-"`
 	Objects  []Object `json:"-"`
 	Bundled  bool     `json:"-"` // it has come in a bundle
 }
@@ -36,6 +39,7 @@ func ReadEntry(ctx context.Context, src Source, id string) (Entry, error) {
 		Publication: identify(m, data, nil, nil),
 		Previous:    m.label.previous,
 		Repeats:     m.label.repeats,
+		Origin:      m.label.origin,
 		Objects:     m.Objects,
 		Bundled:     m.label.bundled,
 	}, nil
@@ -114,18 +118,19 @@ func (e Entry) Cluster(ctx context.Context, target Target) ([]byte, error) {
 	return storedCluster(ctx, target, &Manifest{Objects: e.Objects})
 }
 
-// Published returns when the publication reached the store. That is later than its Time if it has come in a bundle.
-func (e Entry) Published(ctx context.Context, src Source) (time.Time, error) {
+// Published returns when the publication reached the store, and who put it there. For a bundle, its Time and its Origin are those of its making.
+func (e Entry) Published(ctx context.Context, src Source) (at time.Time, by string, err error) {
 	if !e.Bundled {
-		return e.Time, nil
+		return e.Time, e.Origin.Author, nil
 	}
 
 	text, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
 		return getOnce(ctx, src, storekey.Arrival(e.ID), maxSignature, entryTimeout)
 	})
 	if err != nil && !isNotFound(err) {
-		return time.Time{}, err
+		return time.Time{}, "", err
 	}
-	arrival, _ := time.Parse(time.RFC3339, string(text)) // 0.2.0 has written none
-	return cmp.Or(arrival, e.Time), nil
+	date, by, _ := strings.Cut(string(text), " ")
+	at, _ = time.Parse(time.RFC3339, date) // 0.2.0 has written none
+	return cmp.Or(at, e.Time), human.OneLine(by), nil
 }

@@ -30,11 +30,12 @@ type label struct {
 	repeats  string // ID of the publication that Republish repeated, if any
 	by       string // the version of rekindle that checked the files; labels from before 0.2.0 do not say
 	bundled  bool   // it was made without the store, so previous is in a record beside it
+	origin   Origin
 }
 
 // newLabel returns the label of the publication that follows previous. Its serial is also greater
 // than after.
-func newLabel(previous Publication, after int, repeats, by string) (label, error) {
+func newLabel(previous Publication, after int, repeats, by string, origin Origin) (label, error) {
 	serial := max(previous.Serial, after) + 1
 	now := time.Now()
 	if now.Before(previous.Time) { // the publishers' clocks differ
@@ -45,13 +46,13 @@ func newLabel(previous Publication, after int, repeats, by string) (label, error
 	if previous.ID != "" {
 		path += "/previous=" + previous.ID
 	}
-	return completeLabel(path, repeats, by)
+	return completeLabel(path+origin.elements(), repeats, by)
 }
 
 // bundleLabel returns the label of a bundle's publication. Its maker cannot read the store's serial, so it counts in Unix seconds.
-func bundleLabel(serial int, repeats, by string) (label, error) {
+func bundleLabel(serial int, repeats, by string, origin Origin) (label, error) {
 	path := fmt.Sprintf("%s/serial=%d/time=%s/via=bundle", labelDir, serial, time.Unix(int64(serial), 0).UTC().Format(labelTime))
-	return completeLabel(path, repeats, by)
+	return completeLabel(path+origin.elements(), repeats, by)
 }
 
 // completeLabel appends the keys that all labels may have.
@@ -92,7 +93,7 @@ func parseLabel(path string) (label, error) {
 		}
 	}
 	return label{path: path, serial: serial, time: at, previous: values["previous"], repeats: values["repeats"],
-		by: values["by"], bundled: values["via"] == "bundle"}, nil
+		by: values["by"], bundled: values["via"] == "bundle", origin: originOf(values)}, nil
 }
 
 // object returns the empty object that carries the label.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 
 	"aead.dev/minisign"
@@ -28,6 +27,7 @@ type PublishOptions struct {
 	Progress func(Progress)       // if set, called often, by one goroutine at a time
 	After    int                  // the new serial is greater than this, and greater than the current manifest's
 	By       string               // the version of rekindle, by which an older agent knows that it may be too old
+	Origin   Origin
 
 	// MoreKeys sign after Key, while nodes change from one key to another.
 	MoreKeys []*minisign.PrivateKey
@@ -119,7 +119,7 @@ func publish(ctx context.Context, options PublishOptions) (result Result, err er
 	if err != nil {
 		return result, err
 	}
-	cluster, err := readCluster(from.root, m)
+	cluster, err := readCluster(from, m)
 	if err == nil && options.Approve != nil {
 		err = options.Approve(m)
 	}
@@ -141,13 +141,18 @@ func publish(ctx context.Context, options PublishOptions) (result Result, err er
 }
 
 // readCluster returns the directory's cluster.yaml as m lists it, or nil if m has none.
-func readCluster(root *os.Root, m *Manifest) ([]byte, error) {
+func readCluster(from *sourceDir, m *Manifest) ([]byte, error) {
 	o, ok := m.Lookup(storekey.Cluster)
 	if !ok {
 		return nil, nil
 	}
 
-	data, err := root.ReadFile(storekey.Cluster)
+	file, err := from.open(storekey.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(file)
 	if err == nil && sha256Of(data) != o.SHA256 {
 		err = fmt.Errorf("%s: %w while it was published", storekey.Cluster, store.ErrConflict)
 	}

@@ -52,8 +52,9 @@ func republish(ctx context.Context, options PublishOptions, id string, loans []L
 	}
 
 	repeats := sha256Of(data)
+	options.Origin.Commit = m.label.origin.Commit
 	if options.Dir != "" {
-		repeats = ""
+		repeats, options.Origin.Commit = "", ""
 		if err := replaceFiles(ctx, options, m, before); err != nil {
 			return Result{}, err
 		}

@@ -10,7 +10,10 @@ import (
 // Resolving the settings of all pools then takes time in step with their number.
 func ByPool(l Layer) map[string]Layer {
 	s := newSource(l)
-	root, problems := s.parse(l.Data)
+	root, problems := l.root, l.problems
+	if root == nil {
+		root, problems = s.parse(l.Data)
+	}
 	if root == nil || len(problems) > 0 || root.Kind != yaml.MappingNode {
 		return map[string]Layer{"": l}
 	}

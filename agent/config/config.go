@@ -133,6 +133,11 @@ type Images struct {
 type Audit struct {
 	// Upload makes masters copy the audit log to the store, where it outlives them.
 	Upload bool `yaml:"upload,omitempty"`
+	// KMSKey is the KMS key that encrypts the uploaded log, written like `pki.kmsKey`.
+	KMSKey string `yaml:"kmsKey,omitempty" is:"KMS key"`
+	// LockDays is for how many days S3 Object Lock protects each uploaded object, in compliance mode. Nobody can shorten that time. The
+	// bucket needs Object Lock, or the uploads fail.
+	LockDays int `yaml:"lockDays,omitempty" within:"0 3660"`
 }
 
 // AWS overrides settings that otherwise come from instance metadata, in every partition.
@@ -181,7 +186,8 @@ type Addresses struct {
 type Health struct {
 	// Mode is how far the agent goes. With `off` it runs no checks. With `report`, failing checks show in `rekindle status`
 	// and in the Node. With `repair` it also restarts a kubelet or containerd that does not answer, resets a machine that
-	// hangs, and ends one that is condemned and silent. With `replace`, the Auto Scaling group also replaces a node that stays
+	// hangs, and terminates an instance that Auto Scaling is already removing, if that instance no longer answers.
+	// With `replace`, the Auto Scaling group also replaces a node that stays
 	// unhealthy or silent.
 	Mode string `yaml:"mode,omitempty" oneof:"off report repair replace"`
 	// ReplaceAfter is how long a check must fail, or a node be silent, before it is replaced, 10m to 24h.

@@ -33,6 +33,8 @@ func JSONSchema() map[string]any {
 	} {
 		fields[key] = schemaNode{"type": orNull("object"), "additionalProperties": section, "description": text}
 	}
+	fields[includeKey] = schemaNode{"type": orNull("array", "string"), "items": schemaNode{"type": "string"},
+		"description": "Files of the same repository with more settings, by their paths from this file. This file overrides them."}
 
 	root["$schema"], root["title"] = "http://json-schema.org/draft-07/schema#", "rekindle's configuration"
 	return root

@@ -18,8 +18,10 @@ type Layer struct {
 
 	file  string     // the file that positions refer to, if not Name
 	skip  int        // lines of file before Data
-	root  *yaml.Node // parsed already: KEY=VALUE lines, or by ByPool
-	lines *source    // of Data, if ByPool has split it
+	root  *yaml.Node // parsed already: KEY=VALUE lines, or by ByPool or Include
+	lines *source    // of root, after ByPool or Include
+
+	problems Problems // that Include has found
 }
 
 // origin is where a value was set.
@@ -104,7 +106,7 @@ func merge(layers []Layer, wanted selection) Result {
 	var asPublished published
 	for i, l := range layers {
 		s := newSource(l)
-		root, problems := l.root, Problems(nil)
+		root, problems := l.root, l.problems
 		if root == nil {
 			root, problems = s.parse(l.Data)
 		}

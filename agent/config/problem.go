@@ -137,6 +137,8 @@ type source struct {
 	skip      int // lines of the file before the text
 	lines     []string
 	hasSecret bool // it contains a secret, so no line is shown
+
+	parts []*source // in place of lines: the files that Include has merged, whose lines are counted on
 }
 
 func newSource(l Layer) *source {
@@ -157,6 +159,12 @@ func (s *source) at(line, column int, p Problem) Problem {
 	p.File = s.file
 	if line <= 0 {
 		return p
+	}
+	for _, part := range s.parts {
+		if line <= len(part.lines) {
+			return part.at(line, column, p)
+		}
+		line -= len(part.lines)
 	}
 	p.Line, p.Column = line+s.skip, max(column, 1)
 	if line > len(s.lines) {

@@ -22,6 +22,13 @@ type fieldReference struct {
 	descriptions map[string]string       // by "Type.Field"
 }
 
+// usualFields come first on the page.
+var usualFields = []string{
+	"cluster", "store", "kubernetes.version", "kubernetes.nodeVersion", "etcd.version", "assets.publicKey", "kubernetes.podCIDRs",
+	"kubernetes.serviceCIDRs", "kubernetes.featureGates", "kubelet.config", "node.labels", "images.extra", "rollout.window", "metrics.listen",
+	"audit.upload", "hardening", "sysctls",
+}
+
 // describeFields returns the generated part of fields.md, and the schema's descriptions.
 func describeFields(t *testing.T) (page string, descriptions map[string]string) {
 	r := fieldReference{
@@ -30,6 +37,16 @@ func describeFields(t *testing.T) (page string, descriptions map[string]string) 
 		descriptions: map[string]string{},
 	}
 	page = "## Top level\n\n" + r.fields(reflect.ValueOf(*mustLoad(t)), "", "")
+
+	usual := "## The usual fields\n\nMost clusters need no others.\n\n"
+	for _, name := range usualFields {
+		entry := regexp.MustCompile("(?m)^- \\*\\*`" + regexp.QuoteMeta(name) + "`.*\n").FindString(page)
+		if entry == "" {
+			t.Errorf("there is no field %s", name)
+		}
+		usual, page = usual+entry, strings.Replace(page, entry, "", 1)
+	}
+	page = usual + "\n" + page
 	return doctest.LinkPages(page), r.descriptions
 }
 
@@ -201,7 +218,8 @@ func TestManualExamplesAreValid(t *testing.T) {
 	kinds := map[string]bool{}
 	for _, m := range fence.FindAllStringSubmatch(doctest.Read(t, configurationPage)+doctest.Read(t, "reference/fields.md"), -1) {
 		kinds[m[1]] = true
-		if _, problems := Check(m[1]+" example", []byte(m[2])); problems != nil {
+		text := Include(Layer{Data: []byte(m[2])}, func(_, name string) (Layer, error) { return Layer{Name: name}, nil }).Data
+		if _, problems := Check(m[1]+" example", text); problems != nil {
 			t.Errorf("%v\n%s", problems, m[2])
 		}
 	}

@@ -69,6 +69,10 @@ func Paths() []string {
 // suggest returns the remedy for an unknown key: a similar key at this level, the same key elsewhere in the schema, or else the list of
 // valid keys.
 func suggest(name, path string, fields []field) string {
+	if name == includeKey && path == "" {
+		return "only the cluster.yaml of a directory can include files"
+	}
+
 	best, distance := "", 3
 	for _, f := range fields {
 		if normalizeKey(f.name) == normalizeKey(name) {

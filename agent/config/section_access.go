@@ -105,6 +105,7 @@ func (c *Config) ForeignARNs(partition string) (found Problems) {
 	for i, key := range c.Kubernetes.EncryptionKeys {
 		check(itemPath("kubernetes.encryptionKeys", i), key)
 	}
+	check("audit.kmsKey", c.Audit.KMSKey)
 	check("pki.kmsKey", c.PKI.KMSKey)
 	check("etcd.backup.kmsKey", c.Etcd.Backup.KMSKey)
 	return found

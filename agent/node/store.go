@@ -44,7 +44,7 @@ func (b *Base) StoreOptions(clients *aws.Clients, cfg *config.Config, cacheDir s
 		Logger: b.Logger}, nil
 }
 
-// OpenRecords opens a store's records, which only S3 and directories support. Private keys and etcd backups are encrypted with their
+// OpenRecords opens a store's records, which only S3 and directories support. Private keys, backups and the audit log are encrypted with their
 // configured KMS keys. Without a key the bucket's default applies, so stores without KMS work.
 func OpenRecords(place string, client *s3.Client, cfg *config.Config) (store.Store, error) {
 	if dir, ok := strings.CutPrefix(place, "dir://"); ok {
@@ -66,7 +66,10 @@ func OpenRecords(place string, client *s3.Client, cfg *config.Config) (store.Sto
 			options = append(options, store.EncryptUnder(storekey.Backups(cluster), key), store.EncryptUnder(storekey.History(cluster), key))
 		}
 	}
-	return store.NewS3(client, bucket, prefix, options...), nil
+	if key := cfg.Audit.KMSKey; key != "" {
+		options = append(options, store.EncryptUnder(storekey.Audit, aws.KeyInRegion(key, client.Options().Region)))
+	}
+	return store.NewS3(client, bucket, prefix, append(options, store.LockAuditLog(cfg.Audit.LockDays))...), nil
 }
 
 // StoreLayer returns the publication's cluster.yaml, or no layer if it lists none.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"rekindle/agent/store/storekey"
 )
 
 // S3 keeps records and blobs in a bucket, by conditional writes: If-None-Match: * creates, If-Match: <etag> replaces
@@ -21,6 +23,8 @@ type S3 struct {
 	keys   []prefixKey
 	seen   *seenRecords
 	stall  time.Duration // a transfer is abandoned after this long without progress
+
+	auditLockDays int
 }
 
 // S3Option changes how records are kept in S3.
@@ -29,6 +33,12 @@ type S3Option func(*S3)
 // WithStallTimeout sets how long a blob transfer may make no progress; default one minute. It should exceed the client's response timeout.
 func WithStallTimeout(stall time.Duration) S3Option {
 	return func(s *S3) { s.stall = stall }
+}
+
+// LockAuditLog makes S3 Object Lock protect each new object of the audit log for some days, in compliance mode. 0 locks nothing. A default
+// retention of the bucket would also lock the backups that masters prune.
+func LockAuditLog(days int) S3Option {
+	return func(s *S3) { s.auditLockDays = days }
 }
 
 // NewS3 returns the store at s3://bucket/prefix.
@@ -108,6 +118,9 @@ func (s *S3) putRecord(ctx context.Context, key string, data []byte, was Version
 func (s *S3) put(ctx context.Context, key, digest string, e encryption, in *s3.PutObjectInput) (*s3.PutObjectOutput, error) {
 	in.Bucket, in.Key, in.ChecksumSHA256 = &s.bucket, s.key(key), checksum(digest)
 	in.ServerSideEncryption, in.SSEKMSKeyId, in.BucketKeyEnabled = e.headers()
+	if s.auditLockDays > 0 && strings.HasPrefix(key, storekey.Audit) {
+		in.ObjectLockMode, in.ObjectLockRetainUntilDate = types.ObjectLockModeCompliance, new(time.Now().AddDate(0, 0, s.auditLockDays))
+	}
 	return s.client.PutObject(ctx, in, withPayloadHash(digest))
 }
 

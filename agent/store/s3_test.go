@@ -95,6 +95,31 @@ func TestOnlyAnUnusableKeyIsDroppedFromARecord(t *testing.T) {
 	}
 }
 
+func TestOnlyTheAuditLogIsLocked(t *testing.T) {
+	for _, tc := range []struct {
+		key      string
+		days     int
+		wantMode string
+	}{{"audit/a", 400, "COMPLIANCE"}, {"audit/a", 0, ""}, {"etcd/main/lineage", 400, ""}, {"auditors", 400, ""}} {
+		var sent http.Header
+		records := open(func(r *http.Request) (*http.Response, error) {
+			sent = r.Header
+			return respond(200, http.NoBody, "ETag", "v")(r)
+		}, store.LockAuditLog(tc.days))
+		if _, err := records.Put(t.Context(), tc.key, []byte("line"), ""); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := sent.Get("X-Amz-Object-Lock-Mode"); got != tc.wantMode {
+			t.Errorf("%s, %d days: got mode %q, want %q", tc.key, tc.days, got, tc.wantMode)
+		}
+		until, _ := time.Parse(time.RFC3339, sent.Get("X-Amz-Object-Lock-Retain-Until-Date"))
+		if tc.wantMode != "" && time.Now().AddDate(0, 0, tc.days).Sub(until).Abs() > time.Hour {
+			t.Errorf("%s: got a lock until %s, want %d days", tc.key, until, tc.days)
+		}
+	}
+}
+
 // A response that does not match the request is an error, never a successful short read.
 func TestS3OpenAnswers(t *testing.T) {
 	body := func() io.Reader { return strings.NewReader("0123456789") }

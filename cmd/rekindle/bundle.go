@@ -58,6 +58,7 @@ func (f *bundleFlags) run(c *cobra.Command, dir string) (err error) {
 	if err != nil {
 		return exit{exitUsage, fmt.Errorf("nothing was written: %w", err)}
 	}
+	f.noteCommit(c.Context(), d)
 	options, err := f.options(record.Record{}, c.ErrOrStderr())
 	if err != nil {
 		return err

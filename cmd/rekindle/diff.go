@@ -39,11 +39,14 @@ func diffCommand(shared *globalFlags) *cobra.Command {
 	var flags diffFlags
 	command := &cobra.Command{
 		Use:   "diff DIR [BASE]",
-		Short: "show what publishing a directory would change, for a review",
+		Short: "show what publishing a directory would change, or compare two publications",
 		Long: `Checks DIR, and compares it with BASE: a store's newest publication, or another directory. The default is $REKINDLE_STORE, or
 else the store that DIR names. It shows each changed setting, each changed object field by field without the values of
 Secrets, which nodes restart or drain, and what cannot be undone. Against a store, a minor upgrade of Kubernetes also gets
 the clients that use deprecated APIs, the kubelets that would be too old, and whether there will be a way back.
+
+To look back, write either side as STORE@PUBLICATION, with a serial or the start of an ID. A cluster's directory can stand for
+its store there. The command then only compares.
 
 It only reads, and needs none of the programs that "rekindle mirror" downloads. See docs/guides/review.md.
 
@@ -51,10 +54,14 @@ Exits with 0 if nothing changes, with 3 if something does, with 2 if "rekindle p
 part of BASE cannot be read.`,
 		Example: `  rekindle diff prod
   rekindle diff prod ../main/prod -o markdown > comment.md
-  rekindle diff prod s3://my-bucket/prod -o json`,
+  rekindle diff prod s3://my-bucket/prod -o json
+  rekindle diff prod@7 prod@5   # what has changed from publication 5 to 7`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			flags.common = shared.options(c.ErrOrStderr())
+			if isStore(args[0]) || slices.ContainsFunc(args, namesPublication) {
+				return flags.comparePublications(c, args[0], strings.Join(args[1:], ""))
+			}
 			return flags.run(c, args[0], strings.Join(args[1:], ""))
 		},
 	}
@@ -213,7 +220,7 @@ func (f *diffFlags) withStore(ctx context.Context, d *directory.Directory, r *re
 	if known.Newest, _, err = readNewest(ctx, f.target, cache); err != nil {
 		return fmt.Errorf("%s: the newest publication: %w; see docs/guides/review.md for the permissions", r.Base, err)
 	}
-	known.Newest.UserData = d.UserData
+	known.Newest.UserData, known.Newest.RolesInUse = d.UserData, known.Roles
 	next, err := hashed(ctx, d, known.Newest)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -18,9 +19,9 @@ import (
 )
 
 type iamFlags struct {
-	role, store, partition, roles string
-	bucket, untagged              bool
-	key                           []string
+	role, job, store, partition, roles string
+	bucket, untagged                   bool
+	key                                []string
 }
 
 // roleARN is an IAM role, with or without a path.
@@ -31,12 +32,13 @@ func iamCommand() *cobra.Command {
 	var format output
 	command := &cobra.Command{
 		Use:   "iam DIR|FILE...",
-		Short: "print the least-privilege IAM policy for a role and a configuration",
+		Short: "print the least-privilege IAM policy for a role of nodes, or for people",
 		Long: `Reads cluster.yaml and, after it, the group's user-data, and prints what its instances may do in AWS: what this
 configuration needs, and nothing else. It works offline. "-" reads standard input. It warns if a policy is too large for
 IAM. See docs/reference/permissions.md.`,
 		Example: `  rekindle iam cluster.yaml --store s3://my-bucket/prod --role master > master.json
   aws iam put-role-policy --role-name prod-master --policy-name rekindle --policy-document file://master.json
+  rekindle iam prod --for viewer
   rekindle iam cluster.yaml --store s3://my-bucket/prod --bucket
   rekindle iam cluster.yaml --key arn:aws:iam::123456789012:role/prod-master`,
 		Args: cobra.MinimumNArgs(1),
@@ -51,7 +53,8 @@ IAM. See docs/reference/permissions.md.`,
 	format.offer(command, "json", "yaml")
 	set := command.Flags()
 	set.StringVar(&flags.role, "role", "", "print the policy for instances of this role")
-	set.BoolVar(&flags.bucket, "bucket", false, "print the policy for the store's bucket: TLS only, and no deletion of authorities or lineage records")
+	set.StringVar(&flags.job, "for", "", "print the policy for people or a pipeline: viewer, publisher or auditor")
+	set.BoolVar(&flags.bucket, "bucket", false, "print the policy for the store's bucket: TLS only, and no deletion of CAs or lineage records")
 	set.StringSliceVar(&flags.key, "key", nil, "print the policy for the KMS key that the masters' IAM roles use, given by ARN")
 	set.StringVar(&flags.store, "store", "", "s3://BUCKET/PREFIX (default: the one in the files)")
 	set.StringVar(&flags.partition, "partition", "", "aws, aws-cn (China) or aws-us-gov (GovCloud) (default: that of the files' region and ARNs, or aws)")
@@ -61,8 +64,11 @@ IAM. See docs/reference/permissions.md.`,
 }
 
 func (f *iamFlags) policy(c *cobra.Command, files []string) (policy iam.Policy, err error) {
-	if wanted := map[bool]int{true: 1}; wanted[f.role != ""]+wanted[f.bucket]+wanted[len(f.key) > 0] != 1 {
-		return policy, incomplete("give one of --role, --bucket and --key")
+	if wanted := map[bool]int{true: 1}; wanted[f.role != ""]+wanted[f.job != ""]+wanted[f.bucket]+wanted[len(f.key) > 0] != 1 {
+		return policy, incomplete("give one of --role, --for, --bucket and --key")
+	}
+	if f.job != "" && !slices.Contains(iam.Jobs, f.job) {
+		return policy, fmt.Errorf("--for %q: write viewer, publisher or auditor; for nodes, give --role", f.job)
 	}
 	if f.partition != "" && !regexp.MustCompile(`^aws(-[a-z]+)*$`).MatchString(f.partition) {
 		return policy, fmt.Errorf("--partition %q: write aws, aws-cn or aws-us-gov", f.partition)
@@ -109,10 +115,13 @@ func (f *iamFlags) policy(c *cobra.Command, files []string) (policy iam.Policy, 
 	if node.Config.Store == "" {
 		return policy, errors.New("the files do not say where the store is: give --store s3://BUCKET/PREFIX")
 	}
-	if f.bucket {
+	if f.bucket || f.job != "" {
 		bucket, ok := iam.BucketOf(f.partition, node.Config.Store)
 		if !ok {
 			return policy, fmt.Errorf("store %s is not in S3: give --store s3://BUCKET/PREFIX", node.Config.Store)
+		}
+		if f.job != "" {
+			return iam.ForJob(f.job, f.partition, bucket, node.Config), nil
 		}
 		return iam.ForBucket(bucket), nil
 	}

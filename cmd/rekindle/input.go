@@ -17,6 +17,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/operator/directory"
+	"rekindle/operator/directory/repository"
 )
 
 // maxInput bounds what is read of a configuration, in bytes.
@@ -56,7 +57,7 @@ func readLayers(stdin io.Reader, names []string) (all []config.Layer, problems c
 		if err != nil {
 			return nil, nil, err
 		}
-		layers, _, found := config.Read(name, data)
+		layers, found := repository.Settings(name, data)
 		all, problems = append(all, layers...), append(problems, found...)
 	}
 	return all, problems, nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os/exec"
 	"os/user"
 	"slices"
 	"strings"
@@ -26,7 +27,8 @@ type kubeconfigFlags struct {
 	user, server, file string
 	groups             []string
 	life               time.Duration
-	iam                bool
+	session            []string // the AWS CLI's arguments for a tunnel; set by findServer
+	iam, tunnel        bool
 }
 
 func kubeconfigCommand(shared *globalFlags) *cobra.Command {
@@ -45,7 +47,7 @@ so a certificate has that group for at most 24 hours.`,
 		Example: `  rekindle kubeconfig s3://my-bucket/prod --to ~/.kube/config
   rekindle kubeconfig s3://my-bucket/prod --user alice --group developers --life 30m > alice.conf
   rekindle kubeconfig s3://my-bucket/prod --iam > everybody.conf
-  rekindle kubeconfig s3://my-bucket/prod --server 127.0.0.1:6443 > tunnel.conf`,
+  rekindle kubeconfig s3://my-bucket/prod --tunnel --to ~/.kube/config`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			for _, name := range []string{"user", "group", "life"} {
@@ -56,6 +58,9 @@ so a certificate has that group for at most 24 hours.`,
 			if err := flags.chooseGroups(c); err != nil {
 				return exit{exitUsage, err}
 			}
+			if flags.tunnel && (flags.file == "" || flags.server != "") {
+				return usageError(c, errors.New("--tunnel needs --to, and chooses the server itself"))
+			}
 			return flags.run(c, args[0])
 		},
 	}
@@ -65,8 +70,9 @@ so a certificate has that group for at most 24 hours.`,
 	set.DurationVar(&flags.life, "life", 8*time.Hour, "how long the certificate is valid")
 	set.BoolVar(&flags.iam, "iam", false, "create no certificate: kubectl proves the IAM identity of whoever runs it, with aws eks get-token")
 	set.StringVar(&flags.server, "server", "", "the API server's address, used without checking it (default: the first master that answers)")
+	set.BoolVar(&flags.tunnel, "tunnel", false, "reach a master through Session Manager, and hold that tunnel until Ctrl-C; it needs the AWS CLI")
 	set.StringVar(&flags.file, "to", "", "add it to this kubeconfig instead of printing it, and make it the current context")
-	set.StringVar(&flags.config, "config", "", "cluster.yaml, if it names an API endpoint or refers to an authority outside of the store")
+	set.StringVar(&flags.config, "config", "", "cluster.yaml, if it names an API endpoint or refers to a CA outside of the store")
 	s3Flags(set, &flags.at, "")
 	return command
 }
@@ -83,7 +89,7 @@ func (f *kubeconfigFlags) chooseGroups(c *cobra.Command) error {
 		f.groups = []string{administrators}
 	}
 	if f.life > longestUnbound && slices.Contains(f.groups, administrators) {
-		return fmt.Errorf("only a new CA could end a certificate in %s, so it lasts at most 24h: give --group admins instead, and run "+
+		return fmt.Errorf("a certificate in %s cannot be revoked without a new CA, so it lasts at most 24h: give --group admins instead, and run "+
 			"`kubectl create clusterrolebinding admins --clusterrole cluster-admin --group admins`", administrators)
 	}
 	return nil
@@ -130,13 +136,32 @@ func (f *kubeconfigFlags) run(c *cobra.Command, place string) error {
 	if err != nil {
 		return err
 	}
+
+	who := fmt.Sprintf("you are %s, in %s, until %s", f.user, cmp.Or(strings.Join(f.groups, " and "), "no group"), until.UTC().Format("2006-01-02 15:04 MST"))
 	if f.iam {
-		_, err = fmt.Fprintf(c.ErrOrStderr(), "cluster %s at %s: for everybody whose IAM role or user is in access.iam of cluster.yaml\n", cluster, entry.Server)
-		return err
+		who = "for everybody whose IAM role or user is in access.iam of cluster.yaml"
 	}
-	_, err = fmt.Fprintf(c.ErrOrStderr(), "cluster %s at %s: you are %s, in %s, until %s\n",
-		cluster, entry.Server, f.user, cmp.Or(strings.Join(f.groups, " and "), "no group"), until.UTC().Format("2006-01-02 15:04 MST"))
-	return err
+	fmt.Fprintf(c.ErrOrStderr(), "cluster %s at %s: %s\n", cluster, entry.Server, who)
+	if f.tunnel {
+		return f.holdTunnel(c)
+	}
+	return nil
+}
+
+// holdTunnel runs the AWS CLI until the session ends.
+func (f *kubeconfigFlags) holdTunnel(c *cobra.Command) error {
+	if f.at.Region != "" {
+		f.session = append(f.session, "--region", f.at.Region)
+	}
+	fmt.Fprintln(c.ErrOrStderr(), "use kubectl in another terminal; Ctrl-C closes the tunnel")
+
+	session := exec.CommandContext(c.Context(), "aws", f.session...)
+	session.Stdout, session.Stderr = c.ErrOrStderr(), c.ErrOrStderr()
+	session.Cancel, session.WaitDelay = nil, time.Second // Ctrl-C reaches the session too, which then closes in order
+	if err := session.Run(); err != nil && c.Context().Err() == nil {
+		return fmt.Errorf("aws ssm start-session: %w: install the AWS CLI and its Session Manager plugin, and allow ssm:StartSession", err)
+	}
+	return nil
 }
 
 // useIAM switches the entry to IAM authentication. The certificate was only needed to find the server.
@@ -190,12 +215,16 @@ func (f *kubeconfigFlags) findServer(ctx context.Context, caStore *pki.CAStore, 
 	if len(servers) == 0 {
 		return "", errors.New("no master has announced itself in the store yet: wait until the first one is READY, or give --server")
 	}
+
+	f.session = []string{"ssm", "start-session", "--target", latestInstance(masters), "--document-name", "AWS-StartPortForwardingSession",
+		"--parameters", "portNumber=" + port + ",localPortNumber=6443"}
+	if f.tunnel {
+		return "https://127.0.0.1:6443", nil
+	}
 	server, err := entry.Reach(ctx, servers)
 	if err != nil {
-		return "", fmt.Errorf(`%w
-no master answers from here. Run it where the VPC can be reached, or open a tunnel and give --server 127.0.0.1:6443:
-  aws ssm start-session --target %s --document-name AWS-StartPortForwardingSession --parameters portNumber=%s,localPortNumber=6443`,
-			err, latestInstance(masters), port)
+		return "", fmt.Errorf("%w\nno master answers from here. Run the command where the VPC can be reached, or add --tunnel, which runs:\n  aws %s",
+			err, strings.Join(f.session, " "))
 	}
 	return server, nil
 }

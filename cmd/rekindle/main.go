@@ -168,13 +168,13 @@ func root(stdout, stderr io.Writer) *cobra.Command {
 	flags.StringVar(&shared.root, "root", "/", "root of the node's file system; with a directory, the node is simulated below it")
 	flags.Var(&shared.format, "log-format", "text or json (default: the journal, or text on a terminal)")
 	flags.BoolVarP(&shared.verbose, "verbose", "v", false, "also log debug messages")
-	addGroup(command, "Describe a cluster (start with init, then mirror, check and publish):",
-		initCommand(), convertCommand(shared), mirrorCommand(), imagesCommand(shared), checkCommand(), planCommand(shared), renderCommand(),
-		iamCommand(), diffCommand(shared), publishCommand(shared), bundleCommand(), schemaCommand())
-	addGroup(command, "Operate it:",
-		statusCommand(shared), rolloutCommand(shared), kubeconfigCommand(shared), doctorCommand(shared), supportCommand(shared),
-		historyCommand(shared), auditCommand(shared), undeleteCommand(shared), etcdCommand(shared), pkiCommand(shared),
-		gossipCommand(shared), moveCommand(shared), pruneCommand(shared))
+	addGroup(command, "Everyday work (a new cluster starts with init, then mirror, check and publish):",
+		initCommand(), mirrorCommand(), checkCommand(), diffCommand(shared), publishCommand(shared), rolloutCommand(shared),
+		statusCommand(shared), kubeconfigCommand(shared), doctorCommand(shared), supportCommand(shared), etcdCommand(shared), undeleteCommand(shared))
+	addGroup(command, "More on a cluster's directory:",
+		convertCommand(shared), imagesCommand(shared), planCommand(shared), renderCommand(), iamCommand(), bundleCommand(), schemaCommand())
+	addGroup(command, "More on a running cluster:",
+		historyCommand(shared), auditCommand(shared), pkiCommand(shared), gossipCommand(shared), moveCommand(shared), pruneCommand(shared))
 	addGroup(command, "On a node:", append(nodeCommands(shared), timelineCommand(shared))...)
 	command.AddCommand(versionCommand())
 	return strict(withCompletions(withAnyStore(command)))

@@ -33,10 +33,12 @@ type publishFlags struct {
 	force, dryRun       bool
 	undoBundle          bool
 	downgrade           bool
+	origin              assets.Origin
 	userDataFlags
 	format output
 
 	target        assets.Target // set by open
+	subject       string        // of the commit; set by noteCommit
 	outcome       outcome
 	keepsVersions bool // an undo leaves the servers on the minor versions that they cannot leave
 }
@@ -72,7 +74,7 @@ docs/reference/directory.md.`,
 	set.IntVar(&flags.parallel, "parallel", 4, "number of parallel uploads")
 	set.BoolVar(&flags.dryRun, "dry-run", false, "check the directory and print what would change, but write nothing")
 	set.StringArrayVar(&flags.configs, "config", nil, "file that overrides cluster.yaml in the checks, such as user-data; repeatable")
-	set.BoolVar(&flags.undoBundle, "undo", false, "take the bundle FILE back: publish again what its --since has named")
+	set.BoolVar(&flags.undoBundle, "undo", false, "undo the bundle FILE: return to the publication that it was built on")
 	flags.addGroups(set)
 	flags.addDowngrade(set)
 	flags.addForce(set)
@@ -81,12 +83,13 @@ docs/reference/directory.md.`,
 }
 
 func (f *publishFlags) addSigning(set *pflag.FlagSet) {
+	f.addOrigin(set)
 	set.StringArrayVar(&f.keys, "sign", nil, "minisign secret key that signs the manifest; to change keys, give the old one and then the new one")
 	set.StringArrayVar(&f.passwordFiles, "password-file", nil, "file with the keys' password, or one file for each key (default: $REKINDLE_SIGN_PASSWORD, or a prompt)")
 }
 
 func (f *publishFlags) addDowngrade(set *pflag.FlagSet) {
-	set.BoolVar(&f.downgrade, "downgrade", false, "let the masters go back one minor version of Kubernetes; --force does not")
+	set.BoolVar(&f.downgrade, "downgrade", false, "allow a downgrade by one minor version of Kubernetes; --force alone does not allow it")
 }
 
 func (f *publishFlags) addForce(set *pflag.FlagSet) {
@@ -108,7 +111,12 @@ func (f *publishFlags) open(ctx context.Context, common access.Options) error {
 
 // options returns the options for publishing to f.target. It may ask for the key's password.
 func (f *publishFlags) options(rollouts record.Record, stderr io.Writer) (assets.PublishOptions, error) {
+	origin, err := f.completeOrigin()
+	if err != nil {
+		return assets.PublishOptions{}, err
+	}
 	options := assets.PublishOptions{
+		Origin:   origin,
 		Target:   f.target,
 		Parallel: f.parallel,
 		After:    admin.HighestSerial(rollouts),
@@ -202,6 +210,7 @@ func (f *publishFlags) printRehearsed(w io.Writer, m *assets.Manifest) {
 
 // upload publishes the directory. The changes go to standard error, so that standard output has only the result.
 func (f *publishFlags) upload(ctx context.Context, d *directory.Directory, rollouts record.Record, stdout, stderr io.Writer) error {
+	f.noteCommit(ctx, d)
 	options, err := f.options(rollouts, stderr)
 	if err != nil {
 		return err

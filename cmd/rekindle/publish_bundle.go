@@ -35,6 +35,9 @@ func (f *publishFlags) publishBundle(c *cobra.Command, common access.Options, fi
 	if strings.Join(f.keys, "") != "" {
 		return usageError(c, errors.New("a bundle is signed when it is made: leave out --sign"))
 	}
+	if f.origin.Message != "" {
+		return usageError(c, errors.New("a bundle gets its message when it is made: leave out --message"))
+	}
 	layers, problems, err := readLayers(c.InOrStdin(), f.configs)
 	if err = cmp.Or(err, problems.Err()); err != nil {
 		return exit{exitUsage, err}

@@ -89,7 +89,7 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, rollo
 	var newest assets.Publication
 	var unopened, unread error
 	known.Newest, newest, unopened = readNewest(ctx, f.target, cache)
-	known.Newest.UserData = next.UserData
+	known.Newest.UserData, known.Newest.RolesInUse = next.UserData, known.Roles
 
 	var objections []string
 	var changes preview.Changes
@@ -126,7 +126,7 @@ func (f *publishFlags) review(ctx context.Context, next directory.Content, rollo
 }
 
 func unaskedDowngrade(next directory.Content) string {
-	return fmt.Sprintf("%s has Kubernetes %s, which the masters have left, so it may be an old checkout: give --downgrade if you mean that",
+	return fmt.Sprintf("%s has Kubernetes %s, which is older than the masters' version, so it may be an old checkout: give --downgrade if you mean that",
 		next.Name, next.Version())
 }
 

@@ -38,6 +38,7 @@ publication has "id", "time" and, if it is known, "serial". Later releases only 
 	}
 	for _, build := range []func(*rolloutFlags) *cobra.Command{
 		rolloutStatusCommand, rolloutHistoryCommand, rolloutUndoCommand, rolloutRetryCommand, rolloutPauseCommand, rolloutResumeCommand,
+		rolloutExportCommand,
 	} {
 		flags := new(rolloutFlags)
 		subcommand := build(flags)

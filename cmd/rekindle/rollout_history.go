@@ -18,15 +18,8 @@ func rolloutHistoryCommand(flags *rolloutFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "history STORE",
 		Short: "list the publications, newest first",
-		Long: `Shows which files each publication changed, and whether it was stable. The JSON is a list of publications, which also
-have:
-
-  changed     the paths that differ from the publication before; null if there is none to compare with
-  repeats     the publication that an undo or a retry repeated
-  missing     true if the store no longer has its manifest
-  wasStable   true if it has been stable for all nodes; this is known only for recent publications
-  stable      the roles for which it is stable now
-  refusals    as in "rekindle rollout status"`,
+		Long: `Shows who published each publication, from which commit and with which message, which files it changed, and whether it was
+stable. docs/reference/cluster-status.md has the fields of the JSON.`,
 		Example: `  rekindle rollout history s3://my-bucket/prod --limit 5`,
 	}
 	flags.run = func(c *cobra.Command, _ []string) error {
@@ -50,7 +43,7 @@ have:
 }
 
 func printHistory(w io.Writer, history []admin.Past) {
-	rows := [][]string{{"SERIAL", "ID", "PUBLISHED", "WAS STABLE", "STABLE FOR", "REFUSED FOR", "CHANGES"}}
+	rows := [][]string{{"SERIAL", "ID", "PUBLISHED", "WAS STABLE", "STABLE ON ROLES", "REFUSED ON ROLES", "CHANGES"}}
 	for _, p := range history {
 		var refused []string
 		for _, r := range p.Refusals {
@@ -69,5 +62,17 @@ func printHistory(w io.Writer, history []admin.Past) {
 		rows = append(rows, []string{human.When(p.Serial > 0, fmt.Sprint(p.Serial)), p.Short(), human.When(!p.Time.IsZero(), human.Time(p.Time)),
 			human.When(p.WasStable, "yes"), human.List(p.Stable...), human.List(refused...), changes})
 	}
-	printTable(w, rows)
+
+	for i, line := range human.Align(rows) {
+		fmt.Fprintln(w, line)
+		if i > 0 && describeOrigin(history[i-1]) != "" {
+			fmt.Fprintln(w, "        "+describeOrigin(history[i-1]))
+		}
+	}
+}
+
+func describeOrigin(p admin.Past) string {
+	bundle := "in a bundle made at " + human.Time(p.Made) + human.When(p.Author != "", " by "+p.Author)
+	who := human.List(human.When(p.Publisher != "", "by "+p.Publisher), human.When(!p.Made.IsZero(), bundle), human.When(p.Commit != "", "commit "+p.Commit))
+	return human.Join(": ", who, p.Message)
 }

@@ -18,6 +18,7 @@ import (
 	"rekindle/agent/host/fakesystemd"
 	"rekindle/agent/status/display"
 	"rekindle/internal/heap"
+	"rekindle/internal/log"
 )
 
 func runCommand(shared *globalFlags) *cobra.Command {
@@ -45,6 +46,8 @@ the process keeps running.`,
 
 func run(ctx context.Context, shared *globalFlags, kind string, once bool, stderr io.Writer) error {
 	options := shared.agentOptions(stderr)
+	options.Tail = new(log.Tail)
+	options.Logger = options.Tail.Follow(options.Logger)
 	closeUnits, err := openUnits(&options, kind)
 	if err != nil {
 		return err

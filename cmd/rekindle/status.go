@@ -21,15 +21,17 @@ func statusCommand(shared *globalFlags) *cobra.Command {
 	var peers peersFlags
 	var cluster clusterFlags
 	command := &cobra.Command{
-		Use:   "status [STORE]",
+		Use:   "status [STORE...]",
 		Short: "show the state of this node or, given a store, of the whole cluster",
 		Long: `Exits with 0 when the node is ready, 1 when it failed, and 3 when it is not ready yet or degraded. With --peers it shows
 the cluster's other nodes instead, and exits with 3 if that list is missing or stale. With a store it exits with 0 when
-the cluster is healthy, 1 when it is down, and 3 when it is degraded or the store is unreadable.
+the cluster is healthy or asleep, 1 when it is down, and 3 when it is degraded or the store is unreadable. Several stores get
+one line each, and the exit code of the worst.
 
 See docs/reference/status.md for the fields.`,
 		Example: `  rekindle status
   rekindle status s3://my-bucket/prod
+  rekindle status staging prod
   rekindle status --wait --timeout 10m && echo ready
   rekindle status --format json | jq .reason
   rekindle status --peers --role master
@@ -38,12 +40,18 @@ See docs/reference/status.md for the fields.`,
 			if err := peers.check(c); err != nil {
 				return err
 			}
+			if len(args) > 1 {
+				return cluster.printSeveral(c, args, shared, format)
+			}
 			whole, err := cluster.choose(c, args, shared)
 			if err != nil {
 				return err
 			}
+			if whole && !wait {
+				timeout = 0
+			}
 			if whole {
-				return cluster.printStatus(c, shared, format)
+				return cluster.printStatus(c, shared, format, timeout)
 			}
 			if peers.on {
 				return peers.print(c, shared.path(peersPath), format)
@@ -57,11 +65,12 @@ See docs/reference/status.md for the fields.`,
 		},
 	}
 	flags := command.Flags()
-	flags.BoolVar(&wait, "wait", false, "wait until the node is ready or failed")
+	flags.BoolVar(&wait, "wait", false, "wait until the node is ready or failed, or until the cluster is healthy")
 	flags.DurationVar(&timeout, "timeout", 15*time.Minute, "how long to wait")
 	format.add(command)
 	peers.add(command)
 	cluster.add(command)
+	command.Args = cobra.ArbitraryArgs
 	return command
 }
 

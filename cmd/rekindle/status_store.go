@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path"
 	"strings"
@@ -11,9 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"golang.org/x/sync/errgroup"
 	"rekindle/agent/assets"
 	"rekindle/agent/node"
 	"rekindle/agent/store"
+	"rekindle/internal/pace"
+	"rekindle/internal/sleep"
 	"rekindle/operator/etcd/access"
 	"rekindle/operator/status/overview"
 )
@@ -90,18 +94,70 @@ func (f *clusterFlags) read(ctx context.Context, options access.Options) (overvi
 	return source, records, err
 }
 
-// printStatus prints the cluster's overview.
-func (f *clusterFlags) printStatus(c *cobra.Command, shared *globalFlags, format output) error {
-	for _, name := range []string{"wait", "timeout", "peers"} {
-		if c.Flag(name).Changed {
-			return usageError(c, errors.New("--"+name+" is for this node, and cannot be used with a store or "+storeVariable))
-		}
-	}
-	_, records, err := f.read(c.Context(), shared.options(c.ErrOrStderr()))
-	if err != nil {
-		return err
+// statusInterval is the pause between two looks of `status STORE --wait`.
+const statusInterval = 5 * time.Second
+
+// printStatus prints the cluster's overview. It waits so long for the cluster to be healthy.
+func (f *clusterFlags) printStatus(c *cobra.Command, shared *globalFlags, format output, wait time.Duration) error {
+	if c.Flag("peers").Changed {
+		return usageError(c, errors.New("--peers is for this node, and cannot be used with a store or "+storeVariable))
 	}
 
-	out, o := c.OutOrStdout(), records.Summarise(time.Now())
-	return format.print(out, o, func() { o.Print(out) }, o.State.ExitCode())
+	said := ""
+	for end := time.Now().Add(wait); ; {
+		_, records, err := f.read(c.Context(), shared.options(c.ErrOrStderr()))
+		if err != nil {
+			return err
+		}
+		out, o := c.OutOrStdout(), records.Summarise(time.Now())
+		if o.State == overview.Healthy || time.Now().After(end) {
+			return format.print(out, o, func() { o.Print(out) }, cmp.Or(o.State.ExitCode(), exitCodeUnless(wait == 0 || o.State == overview.Healthy, exitNotYet)))
+		}
+
+		if now := append(o.Problems, "the cluster is asleep")[0]; now != said {
+			said = now
+			fmt.Fprintln(c.ErrOrStderr(), "waiting:", said)
+		}
+		if err := sleep.For(c.Context(), pace.Scaled(statusInterval)); err != nil {
+			return err
+		}
+	}
 }
+
+// printSeveral prints one line for each store.
+func (f *clusterFlags) printSeveral(c *cobra.Command, places []string, shared *globalFlags, format output) error {
+	for _, name := range []string{"wait", "peers", "store"} {
+		if c.Flag(name).Changed {
+			return usageError(c, errors.New("--"+name+" cannot be used with several stores"))
+		}
+	}
+
+	given, clusters := f.at, make([]clusterFlags, len(places))
+	for i := range places {
+		f.at = given // a directory sets its bucket's region
+		if _, err := f.choose(c, places[i:i+1], shared); err != nil {
+			return err
+		}
+		clusters[i] = *f
+	}
+
+	all := make([]overview.Overview, len(places))
+	var reading errgroup.Group
+	reading.SetLimit(clustersAtOnce)
+	for i := range clusters {
+		reading.Go(func() error {
+			_, records, err := clusters[i].read(c.Context(), shared.options(c.ErrOrStderr()))
+			if all[i] = records.Summarise(time.Now()); err != nil {
+				all[i] = overview.Unread(clusters[i].at.Store, err)
+			}
+			return c.Context().Err()
+		})
+	}
+	if err := reading.Wait(); err != nil {
+		return err
+	}
+	return format.print(c.OutOrStdout(), all, func() { overview.PrintLines(c.OutOrStdout(), all) }, overview.ExitCode(all))
+}
+
+// clustersAtOnce limits how many stores are read side by side. With more, Auto Scaling throttles their account.
+const clustersAtOnce = 8

@@ -135,10 +135,26 @@ func usageError(c *cobra.Command, err error) error {
 	return exit{exitUsage, fmt.Errorf("%w; see `%s --help`", err, c.CommandPath())}
 }
 
-// withSuggestion adds the subcommands that a misspelt one is close to.
+// tasks says which command does what people type in place of a command.
+var tasks = map[string]string{
+	"apply":    "`rekindle publish` brings a directory to the cluster",
+	"sleep":    "the Terraform module scales a cluster to zero: see docs/guides/sleep.md",
+	"wake":     "the Terraform module wakes a cluster: see docs/guides/sleep.md",
+	"upgrade":  "change the version in cluster.yaml, and run `rekindle publish`: see docs/guides/upgrade-kubernetes.md",
+	"backup":   "`rekindle etcd snapshot` takes a backup, and `rekindle etcd list` lists the backups",
+	"restore":  "masters restore etcd by themselves; `rekindle undelete` brings an object back, and `rekindle etcd rollback` rolls all data back",
+	"rollback": "`rekindle rollout undo` undoes a publication, and `rekindle etcd rollback` rolls all data back",
+	"undo":     "`rekindle rollout undo` undoes a publication",
+	"validate": "`rekindle check` validates a directory, and `rekindle status` shows the running cluster",
+}
+
+// withSuggestion adds the commands that do a task, or the subcommands that a misspelt one is close to.
 func withSuggestion(c *cobra.Command, args []string, err error) error {
 	if len(args) == 0 {
 		return err
+	}
+	if advice := tasks[args[0]]; advice != "" && !c.HasParent() {
+		return fmt.Errorf("%w: %s", err, advice)
 	}
 	c.SuggestionsMinimumDistance = 2
 	if near := c.SuggestionsFor(args[0]); len(near) > 0 {

@@ -9,7 +9,7 @@ import (
 
 // A script or a test on real Kubernetes runs each of rekindle's commands in the guides and tutorials.
 func TestEveryCommandIsFollowed(t *testing.T) {
-	follows := regexp.MustCompile(`(?m)^(?:\[\S+\] )*follow (\S+) '((?:[^'\n]|'')*)'|\.follow\("([^"]+)", "([^"]+)"`)
+	follows := regexp.MustCompile(`(?m)^(?:\[\S+\] )*follow (\S+) '((?:[^'\n]|'')*)'|\.follow(?:On)?\((?:\w+, )?"([^"]+)", "([^"]+)"`)
 	followed := map[[2]string]bool{}
 	for file, text := range sources(t, ".txtar", ".go") {
 		for _, m := range follows.FindAllStringSubmatch(text, -1) {

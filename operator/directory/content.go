@@ -42,6 +42,8 @@ type Content struct {
 	Roles    fs.FS             // nil without an overlay
 	ReadFile func(path string) ([]byte, error)
 	UserData
+	// RolesInUse are the roles that have nodes, if the masters have recorded that.
+	RolesInUse []string
 	// Facts describes the node to plan for. The default is an example node in the configuration's region.
 	Facts *facts.Facts
 

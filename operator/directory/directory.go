@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,11 +40,13 @@ type Directory struct {
 	Images map[string]layout.Image
 	// Charts are those that a helm.yaml names.
 	Charts []Chart
+	// Shared are the real paths of the files that are included or linked.
+	Shared []string
 
 	files     fs.FS
 	omitted   map[string]bool
 	generated map[string]string
-	shared    map[string]bool // links that leave the directory; generated has their files
+	shared    map[string]bool // links that leave the directory, and a cluster.yaml that includes files; generated has their files
 	linkDepth int             // how many of those the walk is below
 	temp      string
 
@@ -76,7 +79,11 @@ func Read(ctx context.Context, dir string, o Options) (*Directory, error) {
 		}
 	}
 
-	if err := d.walk(ctx, ".", keys); err != nil {
+	err := d.mergeIncluded()
+	if err == nil {
+		err = cmp.Or(d.walk(ctx, ".", keys), d.keepChartNotes())
+	}
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), d.Close())
 	}
 	d.nameImages()

@@ -6,5 +6,6 @@
 //   - offline plans its nodes from files
 //   - check checks it as a whole, with lint and served
 //   - preview says what publishing it would change
+//   - repository finds what clusters share, and the commit
 //   - imageref finds its images, and layout keeps them
 package directory

@@ -53,3 +53,20 @@ func (c Content) HasNodes(k Kind) bool {
 	}
 	return k.Pool == "" || slices.Contains(c.Config("", "").Sections.Pools, k.Pool)
 }
+
+// HasRole reports whether the cluster has nodes of a role. If neither the groups nor the masters tell, the built-in roles without a kubelet
+// count only if the content mentions them.
+func (c Content) HasRole(role string) bool {
+	switch {
+	case len(c.Groups) > 0:
+		return slices.ContainsFunc(c.Groups, func(g Group) bool { return g.Role == role })
+	case c.RolesInUse != nil:
+		return slices.Contains(c.RolesInUse, role)
+	case role != "etcd" && role != "loadbalancer":
+		return true
+	}
+
+	settings := c.Config("", "")
+	hasOwnEtcd := role == "etcd" && len(settings.Readable.Etcd.Endpoints) > 0
+	return hasOwnEtcd || slices.Contains(settings.Sections.Roles, role) || len(c.Below(RolesDir+"/"+role)) > 0
+}

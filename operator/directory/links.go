@@ -10,6 +10,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/controlplane/addons"
+	"rekindle/operator/directory/repository"
 )
 
 // maxLinkDepth bounds links to directories within linked directories, and so ends a loop.
@@ -25,12 +26,16 @@ func (d *Directory) followLink(ctx context.Context, name string, keys []fs.FileI
 
 	target, info := d.sharedTarget(name)
 	switch {
-	case info != nil && !mayShare(name, target, repositoryOf(realPath(d.Name))):
+	case name == ClusterFile:
 		d.Digests[name] = ""
-		d.report(name, config.Problem{Message: "is a link that could show every node what is not meant for it",
+		d.report(name, config.Problem{Message: "may not be a symbolic link", Remedy: "write a file with `include: [PATH]`"})
+	case info != nil && !mayShare(name, target, repository.Of(d.Name)):
+		d.Digests[name] = ""
+		d.report(name, config.Problem{Message: "may not be a symbolic link, because every node could read its target",
 			Remedy: "link only from addons/ and roles/, and neither to Terraform's files nor from roles/ to add-ons"})
 	case info != nil && info.Mode().IsRegular():
 		d.generated[name], d.Digests[name], d.shared[name] = target, "", true
+		d.Shared = append(d.Shared, target)
 	case info != nil && info.IsDir() && d.linkDepth < maxLinkDepth:
 		d.shared[name] = true
 		d.linkDepth++
@@ -45,13 +50,13 @@ func (d *Directory) followLink(ctx context.Context, name string, keys []fs.FileI
 }
 
 // mayShare reports whether a link keeps to the rules of what is published. Only masters can read addons/.
-func mayShare(name, target, repository string) bool {
+func mayShare(name, target, top string) bool {
 	base := filepath.Base(target)
 	if stateName.MatchString(base) || variablesName.MatchString(base) {
 		return false
 	}
 
-	below, _ := filepath.Rel(repository, target)                            // sharedTarget has found it there
+	below, _ := filepath.Rel(top, target)                                   // sharedTarget has found it there
 	outsideRootfs, _, _ := strings.Cut(filepath.ToSlash(below), "/rootfs/") // a role has the built-in add-ons below that
 	toAddons := slices.Contains(strings.Split(outsideRootfs, "/"), addons.StoreDir)
 	return isBelow(name+"/", addons.StoreDir) || isBelow(name+"/", RolesDir) && !toAddons
@@ -68,51 +73,13 @@ func (d *Directory) isOwnFile(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// sharedTarget returns what a path leads to, if that is in the directory's repository and does not contain the link. Hidden files do not
-// count: a pull request must not publish .git/config or .env.
+// sharedTarget returns what a path leads to, if that is in the directory's repository and does not contain the link.
 func (d *Directory) sharedTarget(name string) (string, fs.FileInfo) {
 	link := filepath.Join(d.Name, filepath.FromSlash(name))
-	target, parent, repository := realPath(link), realPath(filepath.Dir(link)), repositoryOf(realPath(d.Name))
-	below, err := filepath.Rel(repository, target)
-	if repository == "" || target == "" || err != nil || strings.HasPrefix(parent+string(filepath.Separator), target+string(filepath.Separator)) {
+	target, info, err := repository.Resolve(repository.Of(d.Name), link)
+	parent := repository.RealPath(filepath.Dir(link))
+	if err != nil || strings.HasPrefix(parent+string(filepath.Separator), target+string(filepath.Separator)) {
 		return "", nil
 	}
-
-	steps := strings.Split(filepath.ToSlash(below), "/")
-	if slices.ContainsFunc(steps, func(step string) bool { return strings.HasPrefix(step, ".") }) {
-		return "", nil
-	}
-	return target, statOf(target)
-}
-
-func statOf(path string) fs.FileInfo {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil
-	}
-	return info
-}
-
-// realPath returns an absolute path without links, or "".
-func realPath(path string) string {
-	path, err := filepath.Abs(path)
-	if err == nil {
-		path, err = filepath.EvalSymlinks(path)
-	}
-	if err != nil {
-		return ""
-	}
-	return path
-}
-
-// repositoryOf returns the top of the working copy that has a directory, or "".
-func repositoryOf(dir string) string {
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		for _, marker := range []string{".git", ".hg", ".svn"} {
-			if statOf(filepath.Join(dir, marker)) != nil {
-				return dir
-			}
-		}
-	}
-	return ""
+	return target, info
 }

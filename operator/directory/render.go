@@ -164,7 +164,7 @@ func (d *Directory) helm(from source, dir, chart string, values []string) (sourc
 		command = append(command, "--values="+file)
 	}
 	from.command, from.header = append(command, "--", r.Name, chart), objects.NamespaceLine+r.Namespace+"\n"
-	return from, nil
+	return from, d.noteChart(dir, chart)
 }
 
 // run returns what a command prints in dir.

@@ -78,7 +78,7 @@ func (b bucket) checkVersioning(ctx context.Context) []Finding {
 	}
 	if found.Status != types.BucketVersioningStatusEnabled {
 		return problem(Warning, "aws s3api put-bucket-versioning --bucket "+b.name+" --versioning-configuration Status=Enabled",
-			"the bucket keeps no versions, so an authority or a record that is overwritten is lost")
+			"the bucket keeps no versions, so a CA or a record that is overwritten is lost")
 	}
 	return passed("the bucket keeps versions")
 }

@@ -3,6 +3,7 @@ package iam
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"rekindle/agent/aws"
@@ -54,6 +55,11 @@ func (n Node) Policy() Policy {
 		}
 		if serves && n.Config.Audit.Upload { // only new objects: see "Enforce conditional writes" in S3's user guide
 			p.allow(bucket.objects(storekey.Audit+"*"), "s3:PutObject").when("Null", "s3:if-none-match", "false")
+			if days := n.Config.Audit.LockDays; days > 0 { // the day more allows for the clocks
+				p.allow(bucket.objects(storekey.Audit+"*"), "s3:PutObjectRetention").
+					when("NumericLessThanEquals", "s3:object-lock-remaining-retention-days", strconv.Itoa(days+1))
+			}
+			n.allowKMSKey(&p, n.Config.Audit.KMSKey, false)
 		}
 		if len(n.Plan.Etcd) > 0 {
 			p.allow(bucket.objects(storekey.Etcd+"*"), "s3:AbortMultipartUpload")
@@ -169,14 +175,19 @@ func (n Node) allowReferences(p *Policy) {
 	}
 }
 
-// allowKMSKey allows a KMS key, given as an ARN, an ID or an alias.
+// allowKMSKey lets S3 use a KMS key for the node.
 func (n Node) allowKMSKey(p *Policy, name string, seals bool) {
-	if name == "" {
-		return
-	}
 	actions := []string{"kms:Decrypt", "kms:GenerateDataKey"}
 	if seals {
 		actions = append(actions, "kms:Encrypt")
+	}
+	n.allowKey(p, name, actions...)
+}
+
+// allowKey allows actions with a KMS key, given as an ARN, an ID or an alias. The name may be "".
+func (n Node) allowKey(p *Policy, name string, actions ...string) {
+	if name == "" {
+		return
 	}
 	name = aws.KeyInRegion(name, "*")
 	prefix, id := n.arn("kms", ""), name

@@ -114,7 +114,7 @@ func TestRightsEndAtTheRole(t *testing.T) {
 		{"an add-on", "s3:GetObject", store + "objects/ab", addon, "master"},
 		{"an add-on in a mirror", "s3:GetObject", "arn:aws:s3:::mirror/prod/objects/ab", addon, "master"},
 		{"an unverified add-on", "s3:GetObject", store + "addons/secret.yaml", nil, "master"},
-		{"an authority's key", "s3:GetObject", store + "pki/private/kubernetes.json", nil, "master"},
+		{"a CA's key", "s3:GetObject", store + "pki/private/kubernetes.json", nil, "master"},
 		{"a backup", "s3:GetObject", store + "etcd/main/backups/1/x/snapshot.zst", nil, "master"},
 		{"the seeds", "s3:PutObject", store + "discovery/seeds.json", nil, "master"},
 		{"new audit records", "s3:PutObject", store + "audit/2027/x", tags{"s3:if-none-match": "*"}, "master"},

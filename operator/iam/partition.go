@@ -11,7 +11,7 @@ import (
 
 // Partitions returns the partitions that a configuration's region and ARNs are in.
 func Partitions(c *config.Config) []string {
-	arns := slices.Concat(c.Kubernetes.EncryptionKeys, c.Join.IAMRoles, []string{c.PKI.KMSKey, c.Etcd.Backup.KMSKey})
+	arns := slices.Concat(c.Kubernetes.EncryptionKeys, c.Join.IAMRoles, []string{c.PKI.KMSKey, c.Etcd.Backup.KMSKey, c.Audit.KMSKey})
 	for _, pod := range c.Access.Pods {
 		arns = append(arns, pod.Role)
 	}

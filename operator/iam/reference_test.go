@@ -19,19 +19,19 @@ var purposes = map[string]string{
 	"s3:ListBucket BUCKET":         "without it, S3 answers 403 for missing objects; versions show masters that a lineage record or CA was deleted",
 	"s3:GetObject BUCKET/PREFIX/*": "publications, CAs, lineage records and backups",
 	"s3:PutObject discovery/*":     "seeds, gossip keys, lineage records, backups, locks, reports and CAs",
-	"s3:PutObject nodes/*":         "the timeline of each boot, and reports of trouble",
+	"s3:PutObject nodes/*":         "the timeline of each boot, reports of trouble, and the last lines of the log",
 	"s3:GetObject objects/*":       "published files, except the add-ons, which `publish` tags",
 	"s3:GetObject cluster.yaml":    "configuration, CA certificates, the masters' addresses, and gossip keys; whoever reads those can join gossip",
 
 	"s3:AbortMultipartUpload etcd/*":          "to clean up failed uploads",
 	"s3:GetObjectVersion etcd/*/lineage.json": "to put back a lineage record that replication has overwritten",
 	"s3:DeleteObject etcd/*/backups/*":        "to remove expired backups and leftover test objects",
-	"ec2:DescribeInstances *":                 "to find masters, and to learn which instances have ended and which may join",
-	"ec2:TerminateInstances instance/*":       "to end a condemned instance that hangs; without it, its successor waits minutes longer",
+	"ec2:DescribeInstances *":                 "to find masters, and to learn which instances are terminated and which may join",
+	"ec2:TerminateInstances instance/*":       "to terminate an instance that hangs while its group removes it; without it, its successor waits minutes longer",
 	"autoscaling:DescribeAutoScalingGroups *": "to learn which instances their groups have condemned, and which they are to keep",
 	"ecr:GetAuthorizationToken *":             "to pull images from ECR",
 
-	"autoscaling:TerminateInstanceInAutoScalingGroup autoScalingGroupName/*": "to end an unhealthy master " +
+	"autoscaling:TerminateInstanceInAutoScalingGroup autoScalingGroupName/*": "to terminate an unhealthy master " +
 		"whose group waits for its successor",
 }
 
@@ -67,6 +67,11 @@ var settings = []setting{
 		title: "`audit.upload`",
 		why:   "Masters add to the audit log, and cannot overwrite it.",
 		yaml:  `audit: {upload: true}`,
+	},
+	{
+		title: "`audit.lockDays` and `audit.kmsKey`",
+		why:   "Masters lock what they upload, here for 365 days, and S3 encrypts it with the key.",
+		yaml:  `audit: {upload: true, lockDays: 365, kmsKey: "` + storeKey + `"}`,
 	},
 	{
 		title: "`discovery.zoneID`",
@@ -158,7 +163,7 @@ type row struct{ actions, on, key string }
 
 var comparisons = map[string]string{
 	"StringEquals": "is `%s`", "Bool": "is `%s`", "StringNotEquals": "is not `%s`", "StringLike": "matches `%s`",
-	"StringEqualsIfExists": "is `%s` or absent",
+	"StringEqualsIfExists": "is `%s` or absent", "NumericLessThanEquals": "is at most %s",
 }
 
 func rowOf(s Statement) row {
@@ -236,7 +241,7 @@ func TestReference(t *testing.T) {
 		fmt.Fprintf(&text, "### %s\n\n%s\n\n%s\n", s.title, s.why, &table)
 	}
 
-	text.WriteString(resourcePolicies())
+	text.WriteString(resourcePolicies() + jobPolicies())
 	wantEveryAction(t, text.String())
 	doctest.Generated(t, "reference/permissions.md", "operator/iam", text.String(), *update)
 }
@@ -254,6 +259,24 @@ func resourcePolicies() string {
 	}
 	return fmt.Sprintf("## The bucket and the key\n\n`--bucket` prints the bucket's policy. Enable versioning too. No policy stops lifecycle rules,\n"+
 		"so keep those that expire or archive objects away from `pki/*` and `etcd/*`.\n\n%s\n`--key` prints the KMS key's policy.\n\n%s", &denied, &allowed)
+}
+
+func jobPolicies() string {
+	bucket, _ := BucketOf("aws", "s3://the-bucket/the-cluster")
+	table := doctest.Table{{"for", "actions", "on"}}
+	var ofViewer []row
+	for _, job := range Jobs {
+		for _, s := range ForJob(job, "aws", bucket, config.Config{Audit: config.Audit{KMSKey: storeKey}}).Statement {
+			r := rowOf(s)
+			if job == Viewer {
+				ofViewer = append(ofViewer, r)
+				table.Add("all three", r.actions, r.on)
+			} else if !slices.Contains(ofViewer, r) {
+				table.Add(job, r.actions, r.on)
+			}
+		}
+	}
+	return "\n## Viewers, publishers and auditors\n\n`--for` prints their policies. [The guide](../guides/people.md) says what each can do.\n\n" + table.String()
 }
 
 // wantEveryAction fails if the package can print an action that no entry of settings brings out.

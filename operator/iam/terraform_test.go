@@ -26,7 +26,7 @@ const (
 
 var toTemplate = strings.NewReplacer(storeKey, "${store_key}", secretsKey, "${secrets_key}", "aws-xx", "${partition}", "111111111111", "${account}",
 	"the-bucket", "${bucket}", "the-cluster", "${cluster}", "ZTHEZONE", "${zone}", "the-address", "${address}", "the-master", "${master}",
-	"the-replica", "${replica}", "the-volume", "${volume}")
+	"the-replica", "${replica}", "the-volume", "${volume}", "3001", "${longest_lock}")
 
 // features has the settings that the module's variables add to user-data, by role.
 var features = map[string]map[string]string{
@@ -35,6 +35,7 @@ var features = map[string]map[string]string{
 		"zone":    `discovery: {zoneID: ZTHEZONE}`,
 		"replica": `etcd: {replica: {store: "s3://the-replica/the-cluster"}}`,
 		"audit":   `audit: {upload: true}`,
+		"lock":    `audit: {upload: true, lockDays: 3000}`,
 		"replace": `health: {mode: replace}`,
 		"volume":  `volumes: {ebs: [{tag: "rekindle:volume=the-volume", path: /var/lib/etcd/main}]}`,
 		"pods":    `access: {pods: [{serviceAccount: a/b, role: "arn:aws:iam::123456789012:role/replaced-by-the-module"}]}`,
@@ -58,6 +59,9 @@ func statements(t *testing.T, role, settings string) []Statement {
 func TestTerraformHasThePolicies(t *testing.T) {
 	bucket, _ := BucketOf("aws-xx", "s3://the-bucket/the-cluster")
 	all := map[string]any{"bucket": ForBucket(bucket)}
+	for _, job := range Jobs {
+		all[job] = ForJob(job, "aws-xx", bucket, config.Config{Audit: config.Audit{KMSKey: storeKey}})
+	}
 	for role, settings := range features {
 		base := statements(t, role, "")
 		byFeature := map[string][]Statement{"base": base}

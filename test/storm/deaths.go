@@ -97,7 +97,7 @@ func endSlowly(group string) action {
 	})
 }
 
-// badHost terminates a master that EC2 cannot end, and types the command that the status prints. The host recovers only when etcd has
+// badHost terminates a master that EC2 cannot terminate, and types the command that the status prints. The host recovers only when etcd has
 // gone on without the master.
 var badHost = dying(masters, func(ctx context.Context, s *storm, h *Happening, i *cloud.Instance) error {
 	s.Cloud.Impair(i.ID, cloud.Impairment{BadHost: true})
@@ -115,8 +115,8 @@ var badHost = dying(masters, func(ctx context.Context, s *storm, h *Happening, i
 		}
 
 		said, _ := s.Command(ctx, "status", s.store()) // it fails, since the cluster is not healthy
-		if !strings.Contains(said, "EC2 cannot end it, and may take hours") {
-			return fmt.Errorf("the status does not say that EC2 cannot end it:\n%s", said)
+		if !strings.Contains(said, "EC2 cannot terminate it, and may take hours") {
+			return fmt.Errorf("the status does not say that EC2 cannot terminate it:\n%s", said)
 		}
 		command, err := s.typeRemedy(ctx)
 		if err != nil { // other faults may be in its way

@@ -90,6 +90,8 @@ type DeltaEntry struct {
 	Base   int64
 	Last   int64
 	Stored int64
+	// Modified is when it was stored, by the store's clock.
+	Modified time.Time
 }
 
 // The names of a backup's objects.

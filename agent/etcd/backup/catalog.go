@@ -96,7 +96,7 @@ func (d *draft) add(name string, blob store.Blob) bool {
 	case parseReason(name) != "":
 		d.Reason = parseReason(name)
 	case isDelta:
-		delta.Key, delta.Stored = blob.Key, blob.Size
+		delta.Key, delta.Stored, delta.Modified = blob.Key, blob.Size, blob.Modified
 		d.Deltas = append(d.Deltas, delta)
 	default:
 		return false

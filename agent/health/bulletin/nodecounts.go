@@ -32,6 +32,8 @@ type NodeCounts struct {
 	Unreachable []string `json:"unreachable,omitempty"`
 	// PodNetworks is present if the leading master uses the overlay, or if a Node waits for a part of `kubernetes.podCIDRs`.
 	PodNetworks PodNetworks `json:"podNetworks,omitzero"`
+	// Inventory counts the nodes that run the same software, by pool. Only the leading master has it.
+	Inventory []Software `json:"inventory,omitempty"`
 }
 
 // Group counts the nodes that are alike.
@@ -59,10 +61,10 @@ const (
 	Alive    = "alive" // the node has no Node, or the Nodes are unknown
 )
 
-// Nodes are the Nodes and the roles in their instances' tags, both by name.
+// Nodes are the Nodes and what EC2 says of their instances, both by name.
 type Nodes struct {
-	All   map[string]*corev1.Node
-	Roles map[string]string
+	All       map[string]*corev1.Node
+	Instances map[string]nodecontroller.Identity
 
 	Capacity config.PodCapacity
 	Overlay  bool // this master uses the overlay
@@ -86,9 +88,10 @@ func Count(peers []peer.Status, nodes *Nodes) *NodeCounts {
 		c.PodNetworks = nodes.podNetworks()
 		for name, n := range nodes.All {
 			claimed := byName[name]
-			byName[name] = Group{Role: cmp.Or(nodes.Roles[name], claimed.Role), Agent: claimed.Agent,
+			byName[name] = Group{Role: cmp.Or(nodes.Instances[name].Role, claimed.Role), Agent: claimed.Agent,
 				Kubelet: n.Status.NodeInfo.KubeletVersion, State: stateOf(n), Pressure: refusesPods(n), Failing: failingChecks(n)}
 		}
+		c.Inventory = nodes.inventory(byName)
 	}
 	c.Groups = grouped(byName)
 	return c
@@ -134,9 +137,10 @@ type groupKey struct {
 	pressure                             bool
 }
 
+func clean(claim string) string { return human.Truncate(human.OneLine(claim), maxText) }
+
 // grouped merges the nodes that are alike. Beyond maxGroups it tells nodes apart only by their state and pressure.
 func grouped(byName map[string]Group) []Group {
-	clean := func(text string) string { return human.Truncate(human.OneLine(text), maxText) }
 	groups := []Group{}
 	index := map[groupKey]int{}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {

@@ -16,6 +16,7 @@ import (
 	"rekindle/agent/status/reasons"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
+	"rekindle/internal/log"
 	"rekindle/internal/sleep"
 )
 
@@ -42,6 +43,7 @@ const PoolsFirst = "pools"
 // Poster posts a node's bulletins. Its methods may be called concurrently with Run.
 type Poster struct {
 	*node.Base
+	Tail *log.Tail // of the agent's log; it may be nil
 
 	address atomic.Pointer[address]
 	server  atomic.Bool
@@ -88,6 +90,7 @@ func (p *Poster) Arrives() bool {
 func (p *Poster) Run(ctx context.Context) {
 	server := pacer{renew: ServerInterval, longest: serverPause}
 	trouble := pacer{renew: TroubleInterval, longest: troublePause}
+	lines := lastLines{pacer: pacer{longest: troublePause}}
 	_, err := p.Host.Read(postedPath)
 	posted := err == nil
 
@@ -97,6 +100,9 @@ func (p *Poster) Run(ctx context.Context) {
 			continue
 		}
 		now.Identity.Instance = at.instance
+		if lines.seesReturn(now) {
+			lines.text = p.collectLog()
+		}
 
 		if p.server.Load() && server.open() {
 			b := p.asServer(now)
@@ -112,9 +118,13 @@ func (p *Poster) Run(ctx context.Context) {
 				if err == nil {
 					posted = !recovered
 				}
+				if err == nil && !recovered && now.Boot.Ready.IsZero() && lines.text == "" {
+					lines.text = p.collectLog()
+				}
 				return err
 			})
 		}
+		p.postLog(ctx, at, now.Identity.Role, &lines)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"rekindle/agent/controlplane/nodecontroller"
 	"rekindle/agent/node"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/status"
@@ -178,11 +179,11 @@ func TestWritesAreLimited(t *testing.T) {
 
 // Each minion claims an agent version of its own.
 func TestNodeCountsStaySmall(t *testing.T) {
-	nodes := &Nodes{All: map[string]*corev1.Node{}, Roles: map[string]string{}}
+	nodes := &Nodes{All: map[string]*corev1.Node{}, Instances: map[string]nodecontroller.Identity{}}
 	peers := []peer.Status{{Peer: peer.Peer{Instance: "i-old", API: peer.Healthy}, State: peer.Dead}}
 	for i := range 1000 {
 		name := fmt.Sprint("node-", i)
-		nodes.All[name], nodes.Roles[name] = new(corev1.Node), "minion"
+		nodes.All[name], nodes.Instances[name] = new(corev1.Node), nodecontroller.Identity{Role: "minion"}
 		peers = append(peers, peer.Status{Peer: peer.Peer{Node: name, Role: "master", Version: name}, State: peer.Alive})
 	}
 

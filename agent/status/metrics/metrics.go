@@ -171,7 +171,7 @@ func collectNode(out metricSink, s *status.Status) {
 		out.gauge("certificate_renew_timestamp_seconds", "When the certificate is due for renewal, after two thirds of its life.", c.RenewAfter, "path", c.Path)
 	}
 	for _, authority := range s.Authorities {
-		out.gauge("authority_expiry_timestamp_seconds", "When the authority expires.", authority.NotAfter, "authority", authority.Name)
+		out.gauge("authority_expiry_timestamp_seconds", "When the CA expires.", authority.NotAfter, "authority", authority.Name)
 	}
 }
 

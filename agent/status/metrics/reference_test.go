@@ -65,6 +65,7 @@ func TestReferenceOfAlerts(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	runbooks := doctest.Read(t, "guides/runbooks.md")
 	table := doctest.Table{{"alert", "severity", "what happened", "what to do"}}
 	for _, group := range file.Groups {
 		for _, r := range group.Rules {
@@ -72,7 +73,11 @@ func TestReferenceOfAlerts(t *testing.T) {
 			if !found {
 				t.Errorf(`the description of %s lacks ". What to do: "`, r.Alert)
 			}
-			table.Add("`"+r.Alert+"`", r.Labels["severity"], happened, strings.TrimSuffix(remedy, "."))
+			_, runbook, _ := strings.Cut(r.Annotations["runbook_url"], "/doc/rekindle/")
+			if r.Annotations["instance_id"] == "" || !strings.Contains(runbooks, "`"+r.Alert+"`") {
+				t.Errorf("%s lacks instance_id, or docs/guides/runbooks.md does not name it", r.Alert)
+			}
+			table.Add("[`"+r.Alert+"`](../"+runbook+")", r.Labels["severity"], happened, strings.TrimSuffix(remedy, "."))
 		}
 	}
 	doctest.Generated(t, "reference/metrics.md", "docs/alerts.yaml", table.String(), *metrics.Update)

@@ -86,6 +86,12 @@ const Bulletins = Locks + "status/"
 // Bulletin returns the key of a server's bulletin.
 func Bulletin(instance string) string { return Bulletins + instance + ".json" }
 
+// ServerLog returns the key of a server's last log lines. Minions may not read them.
+func ServerLog(instance string) string { return Locks + "logs/" + instance + ".txt" }
+
+// NodeLog returns the key of the last log lines of any other node.
+func NodeLog(instance string) string { return Nodes + instance + "/log.txt" }
+
 // Troubles returns the prefix of the troubles that nodes post on a date, such as 2026-12-31.
 func Troubles(date string) string { return Nodes + "trouble/" + date + "/" }
 

@@ -70,7 +70,8 @@ func (c *checker) unusedFiles() {
 }
 
 func (c *checker) isUsed(name string, patterns []string) bool {
-	if name == directory.ClusterFile || strings.HasPrefix(name, addons.StoreDir+"/") || roleFile.MatchString(name) {
+	if name == directory.ClusterFile || strings.HasPrefix(name, addons.StoreDir+"/") || strings.HasPrefix(name, directory.ChartsDir) ||
+		roleFile.MatchString(name) {
 		return true
 	}
 	return c.used[name] || strings.HasPrefix(name, catalog.Dir+"/") || slices.ContainsFunc(patterns, func(pattern string) bool {

@@ -55,7 +55,7 @@ var flagProtections = map[string][]protection{
 		{name: "enable-admission-plugins", holds: lists("NodeRestriction"), loss: "without NodeRestriction, one node can change all Nodes and pods"},
 		{name: "disable-admission-plugins", holds: lacks("PodSecurity"), loss: "namespaces' Pod Security labels have no effect"},
 		{name: "kubelet-certificate-authority", holds: isSet, loss: "the API server believes anybody who answers at a kubelet's address"},
-		{name: "requestheader-allowed-names", holds: isSet, loss: "every certificate of the front proxy's authority can act as any user"},
+		{name: "requestheader-allowed-names", holds: isSet, loss: "every certificate of the front proxy's CA can act as any user"},
 		{name: "audit-policy-file", holds: isSet, loss: "nothing is audited"},
 		{name: "audit-log-path", holds: isSet, loss: "there is no audit log on the node"},
 		{name: "token-auth-file", holds: isUnset, loss: "static tokens never expire"},

@@ -14,6 +14,7 @@ import (
 	"rekindle/agent/node"
 	"rekindle/agent/plan"
 	"rekindle/operator/directory/lint"
+	"rekindle/operator/directory/repository"
 	"rekindle/roles"
 )
 
@@ -27,8 +28,9 @@ type Finding struct {
 // Check validates a user-data file and then renders the given role, the file's own role, or all roles. It makes no requests:
 // nodeFacts describes the node to render for. Settings that the file may leave to other layers get example values.
 func Check(name string, data []byte, role string, overlay fs.FS, nodeFacts facts.Facts) (config.Problems, []Finding) {
-	cfg, problems := config.Check(name, data)
-	if cfg == nil {
+	layers, problems := repository.Settings(name, data)
+	cfg, more := config.Load(layers...)
+	if problems = append(problems, more...); problems.Err() != nil {
 		return problems, nil
 	}
 	fillExampleValues(cfg)
@@ -44,7 +46,6 @@ func Check(name string, data []byte, role string, overlay fs.FS, nodeFacts facts
 			return problems, []Finding{{Role: "*", Errs: []error{err}}}
 		}
 	}
-	layers, _, _ := config.Read(name, data)
 	for _, name := range names {
 		if warnings, errs := render(layers, name, overlay, nodeFacts); len(errs)+len(warnings) > 0 {
 			findings = append(findings, Finding{name, errs, warnings})

@@ -49,8 +49,12 @@ func nodes(was, next directory.Content) (all []Effect) {
 
 	kinds, _ := next.Kinds(next.Arches()) // a check has reported the error
 	effects := map[directory.Kind]string{}
+	hasRole := map[string]bool{}
 	for _, k := range kinds {
-		if !was.HasNodes(k) {
+		if _, known := hasRole[k.Role]; !known {
+			hasRole[k.Role] = was.HasRole(k.Role) || was.RolesInUse == nil && next.HasRole(k.Role)
+		}
+		if !hasRole[k.Role] || !was.HasNodes(k) {
 			continue
 		}
 		old, now, planned := plans(was, next, k)

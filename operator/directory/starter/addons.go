@@ -14,6 +14,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/operator/directory"
+	"rekindle/operator/directory/repository"
 )
 
 //go:embed addons
@@ -102,7 +103,8 @@ func Add(dir, cluster string, addons []Addon) (Added, error) {
 	if err != nil {
 		return done, err
 	}
-	settings := config.Resolve(config.Layer{Name: file, Data: before})
+	merged, _ := repository.Include(config.Layer{Name: file, Data: before})
+	settings := config.Resolve(merged)
 	if err := settings.Problems.Err(); err != nil {
 		return done, err
 	}

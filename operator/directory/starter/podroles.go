@@ -95,12 +95,12 @@ func valueOf(mapping *yaml.Node, key string) *yaml.Node {
 
 // onlyAdds reports whether the roles are the only difference that a node would see.
 func onlyAdds(before, after []byte, roles []config.PodRole) bool {
-	was, now := config.Resolve(config.Layer{Data: before}), config.Resolve(config.Layer{Data: after})
-	if was.Config == nil || now.Config == nil {
-		return false
+	alone := func(data []byte) config.Result { // the included files do not change
+		return config.Resolve(config.Include(config.Layer{Data: data}, func(_, name string) (config.Layer, error) { return config.Layer{Name: name}, nil }))
 	}
-	was.Config.Access.Pods = slices.Concat(roles, was.Config.Access.Pods)
-	return reflect.DeepEqual(was.Config, now.Config)
+	was, now := alone(before), alone(after)
+	was.Readable.Access.Pods = slices.Concat(roles, was.Readable.Access.Pods)
+	return len(now.Problems.Errors()) <= len(was.Problems.Errors()) && reflect.DeepEqual(was.Readable, now.Readable)
 }
 
 // replace rewrites a file in one step. It keeps its mode, and a link to it.

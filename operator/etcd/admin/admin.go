@@ -100,8 +100,8 @@ type Reach struct {
 	Deltas   int       `json:"deltas"`   // the number of deltas up to Revision
 }
 
-// Reach returns the point up to which a backup contains all writes. The time comes from the last delta. If that cannot be read, it is
-// the time of the full backup, which may be too early but is never too late.
+// Reach returns the point up to which a backup contains all writes. The time comes from the last delta. A viewer may not read that, and gets
+// the time at which it was stored. After any other error it is the time of the full backup, which may be too early but is never too late.
 func (o *Operator) Reach(ctx context.Context, entry backup.Entry) Reach {
 	r := Reach{Backup: entry.ID, Revision: entry.Revision, Until: entry.Taken}
 	var last *backup.DeltaEntry
@@ -114,8 +114,13 @@ func (o *Operator) Reach(ctx context.Context, entry backup.Entry) Reach {
 	if last == nil {
 		return r
 	}
-	if d, err := o.delta(ctx, *last); err == nil && d.Taken.After(r.Until) {
+
+	d, err := o.delta(ctx, *last)
+	switch {
+	case err == nil && d.Taken.After(r.Until):
 		r.Until = d.Taken
+	case errors.Is(err, store.ErrDenied) && last.Modified.After(r.Until):
+		r.Until = last.Modified
 	}
 	return r
 }

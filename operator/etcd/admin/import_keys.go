@@ -45,7 +45,7 @@ func (s *Snapshot) againstAuthority(a *pki.Authority) []Objection {
 	const harm = ", so the old nodes, kubeconfigs and tokens would not be valid"
 	if a == nil {
 		return []Objection{{
-			Why:    "the store has no authorities" + harm,
+			Why:    "the store has no CAs" + harm,
 			Remedy: "run `rekindle pki import` first. If pki.authorities names them, or they are lost, go on",
 		}}
 	}
@@ -57,7 +57,7 @@ func (s *Snapshot) againstAuthority(a *pki.Authority) []Objection {
 		return nil
 	}
 	return []Objection{{
-		Why:    "the snapshot's cluster has another authority than the store" + harm,
+		Why:    "the snapshot's cluster has another CA than the store" + harm,
 		Remedy: "check that it is the right snapshot, or run `rekindle pki import` with its keys into an unused store",
 	}}
 }

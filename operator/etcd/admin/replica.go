@@ -46,7 +46,7 @@ func Shortcomings(ctx context.Context, replica store.Store, published *config.Co
 		record, err := (&pki.CAStore{Records: replica}).Record(ctx, name)
 		switch {
 		case err == nil && record.Sealed != nil:
-			needsKey("the authority "+name, record.Sealed.KMSKey)
+			needsKey("the CA "+name, record.Sealed.KMSKey)
 		case errors.Is(err, pki.ErrAbsent):
 			_, external := published.PKI.Authorities[name]
 			needed := name == pki.Etcd && !published.Etcd.Plaintext || name != pki.Etcd && hasMasters

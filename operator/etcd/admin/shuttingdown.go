@@ -69,7 +69,7 @@ func (e Evidence) againstInstances(lost []etcd.Member) (all []Objection) {
 	if len(ending) > 0 {
 		all = append(all, Objection{
 			Why: fmt.Sprintf("EC2 says that %s is shutting-down: %s", strings.Join(ending, ", "), etcd.ShuttingDownRisk),
-			Remedy: "wait until EC2 has ended it; the masters then go on by themselves. To accept the risk, give --shutting-down " +
+			Remedy: "wait until EC2 has terminated it; the masters then go on by themselves. To accept the risk, give --shutting-down " +
 				strings.Join(ending, ",") + " in place of --lost or --all",
 		})
 	}

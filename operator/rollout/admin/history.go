@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"rekindle/agent/assets"
 	"rekindle/agent/images/catalog"
@@ -26,12 +27,15 @@ var ErrUnknown = errors.New("`rekindle rollout history` lists the publications")
 // only ever added.
 type Past struct {
 	assets.Publication
-	Repeats   assets.Publication `json:"repeats,omitzero"`  // the publication that `undo` or `retry` repeated
-	Changed   []string           `json:"changed"`           // the paths that differ from the one before; null without one
-	Missing   bool               `json:"missing,omitempty"` // the store no longer has its manifest
-	Stable    []string           `json:"stable"`            // the roles for which it is stable now
-	WasStable bool               `json:"wasStable"`         // it has been stable for all nodes; known only for recent ones
-	Refusals  []Refusal          `json:"refusals"`          // why nodes went back from it
+	assets.Origin
+	Publisher string             `json:"publisher,omitempty"` // who has put it into the store; for a bundle, that may be another than `author`
+	Made      time.Time          `json:"made,omitzero"`       // when its bundle was made; absent if it has come without one
+	Repeats   assets.Publication `json:"repeats,omitzero"`    // the publication that `undo` or `retry` repeated
+	Changed   []string           `json:"changed"`             // the paths that differ from the one before; null without one
+	Missing   bool               `json:"missing,omitempty"`   // the store no longer has its manifest
+	Stable    []string           `json:"stable"`              // the roles for which it is stable now
+	WasStable bool               `json:"wasStable"`           // it has been stable for all nodes; known only for recent ones
+	Refusals  []Refusal          `json:"refusals"`            // why nodes went back from it
 }
 
 // History returns up to limit publications, newest first.
@@ -43,9 +47,12 @@ func (s State) History(ctx context.Context, limit int) ([]Past, error) {
 
 	rows := []Past{}
 	for i, e := range entries[:min(limit, len(entries))] {
-		row := Past{Publication: e.Publication, Missing: e.missing, Stable: []string{}, Refusals: s.refusals(e.Short())}
+		row := Past{Publication: e.Publication, Origin: e.Origin, Missing: e.missing, Stable: []string{}, Refusals: s.refusals(e.Short())}
 		row.WasStable = s.WasStable(e.Publication)
-		if row.Time, err = e.Published(ctx, s.Store); err != nil {
+		if e.Bundled {
+			row.Made = e.Time
+		}
+		if row.Time, row.Publisher, err = e.Published(ctx, s.Store); err != nil {
 			return nil, err
 		}
 		if i+1 < len(entries) && !e.missing && !entries[i+1].missing {
@@ -68,8 +75,8 @@ func (s State) History(ctx context.Context, limit int) ([]Past, error) {
 	return rows, nil
 }
 
-// find returns the publication with this serial or ID prefix. For "" it returns the one that an undo goes back to.
-func (s State) find(ctx context.Context, name string) (assets.Entry, error) {
+// Find returns the publication with this serial or ID prefix. For "" it returns the one that an undo goes back to.
+func (s State) Find(ctx context.Context, name string) (assets.Entry, error) {
 	if name == "" {
 		return s.undoTarget(ctx)
 	}

@@ -31,7 +31,7 @@ type Undo struct {
 
 // PlanUndo returns the undo to the publication with this serial or ID prefix. "" stands for the last one that was stable.
 func (s State) PlanUndo(ctx context.Context, name string) (u Undo, err error) {
-	if u.Entry, err = s.find(ctx, name); err != nil {
+	if u.Entry, err = s.Find(ctx, name); err != nil {
 		return u, err
 	}
 	if u.Config, err = u.Cluster(ctx, s.Store); err != nil {

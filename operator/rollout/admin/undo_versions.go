@@ -22,7 +22,7 @@ import (
 func (s State) nodesFirst(ctx context.Context, u *Undo) (err error) {
 	target, earlier := u.Entry, versionsIn(u.Config).Kubernetes
 	if stable := s.proved(); len(stable) > 0 && stable[0] != target.ID {
-		if u.Entry, err = s.find(ctx, stable[0]); err != nil {
+		if u.Entry, err = s.Find(ctx, stable[0]); err != nil {
 			return err
 		}
 		if u.Config, err = u.Cluster(ctx, s.Store); err != nil {

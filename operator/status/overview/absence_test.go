@@ -104,14 +104,14 @@ func TestAbsentMasters(t *testing.T) {
 			change: (*Records).addCutOffMinion},
 		"minions get no wrong advice": {silent: time.Minute, want: Down, hides: "security group",
 			change: (*Records).addCutOffMinion},
-		"its counts are out of date": {silent: time.Minute, want: Down, shows: "it no longer reports", hides: "not ready: run",
+		"its counts are out of date": {silent: time.Minute, want: Down, shows: "that master no longer reports", hides: "not ready: run",
 			change: func(r *Records) {
 				r.setNodeCounts("i-a", bulletin.NodeCounts{Groups: []bulletin.Group{{State: bulletin.NotReady, Count: 1}}})
 			}},
 		"another master judges it": {silent: 5 * time.Minute, want: Degraded, shows: "health.replaceAfter, in at most 10 min 00 s",
 			change: func(r *Records) { r.addMaster("i-b", 0); r.Health.Mode = config.HealthReplace }},
 		"it is condemned": {silent: time.Minute, want: Down, hides: "aws ec2", change: (*Records).condemn,
-			shows: "ends it after a minute of silence. Otherwise the hook end holds it for up to 180 s"},
+			shows: "terminates it within about a minute of silence. Otherwise the hook end holds it for up to 180 s"},
 		"it is in Standby": {silent: time.Minute, want: Down, shows: "nothing replaces it, because it is in Standby",
 			change: func(r *Records) { r.condemn(); r.Groups[0].Instances[0].LifecycleState = "Standby" }},
 		"nobody ends it": {silent: 4 * time.Minute, want: Down, shows: "aws ec2 terminate-instances", change: (*Records).condemn},

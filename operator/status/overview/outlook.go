@@ -46,7 +46,7 @@ func (o *Overview) outlook(r Records, a *Absence) {
 	case f.machine.State.Leaving():
 		f.stopped()
 	case f.machine.State == aws.NotFound:
-		a.Next = "EC2 does not find it: it has ended, or your credentials are of another account"
+		a.Next = "EC2 does not find the instance: it was terminated, or your credentials belong to another account"
 	case a.EC2 == nil && advised != nil: // only the waiting node may ask EC2
 		a.Next, a.Hint, a.Command = advised.Why, advised.Hint+" this on "+a.Waiting[0].Instance, advised.Command
 	case a.Group.condemned():
@@ -104,35 +104,35 @@ func (f forecast) shuttingDown() {
 		f.successor()
 		return
 	case f.r.fresh(f.posted, f.o.At):
-		f.Next = "it still reports, and stores its last writes. The masters go on once EC2 has ended it"
+		f.Next = "it still reports, and stores its last writes. The masters go on once EC2 has terminated it"
 		return
 	case since.IsZero():
-		f.Next = "the masters go on once EC2 has ended it"
-		f.Hint = fmt.Sprintf("if it is still shutting down %.0f minutes after it began to, EC2 cannot end it. ", aws.StuckAfter.Minutes())
+		f.Next = "the masters go on once EC2 has terminated it"
+		f.Hint = fmt.Sprintf("if it is still shutting down %.0f minutes after the shutdown began, EC2 cannot terminate it. ", aws.StuckAfter.Minutes())
 	case f.o.At.Sub(since) < aws.StuckAfter:
-		f.Next, f.Until = "the masters go on once EC2 has ended it; if EC2 cannot, a command appears here", since.Add(aws.StuckAfter)
+		f.Next, f.Until = "the masters go on once EC2 has terminated it; if EC2 cannot, a command appears here", since.Add(aws.StuckAfter)
 		return
 	default:
-		f.Next = "EC2 cannot end it, and may take hours; the masters wait for that"
+		f.Next = "EC2 cannot terminate it, and may take hours; the masters wait for that"
 	}
 
 	f.Hint += "Going on without it has a risk: " + etcd.ShuttingDownRisk + ". To go on, run"
 	f.Command = human.Join(" && ", append(detach, f.recoverCommand())...)
 }
 
-// minionShuttingDown is for a silent Node. Kubernetes keeps its StatefulSets' pods and volumes there until EC2 has ended it.
+// minionShuttingDown is for a silent Node. Kubernetes keeps its StatefulSets' pods and volumes there until EC2 has terminated it.
 // https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
 func (f forecast) minionShuttingDown() {
 	stuckAt := f.machine.Since.Add(aws.StuckAfter)
-	f.Next = "the pods of its StatefulSets start elsewhere once EC2 has ended it"
+	f.Next = "the pods of its StatefulSets start elsewhere once EC2 has terminated it"
 	switch {
 	case f.machine.Since.IsZero():
-		f.Hint = fmt.Sprintf("if it is still shutting down %.0f minutes after it began to, EC2 cannot end it. ", aws.StuckAfter.Minutes())
+		f.Hint = fmt.Sprintf("if it is still shutting down %.0f minutes after the shutdown began, EC2 cannot terminate it. ", aws.StuckAfter.Minutes())
 	case f.o.At.Before(stuckAt):
 		f.Next, f.Until = f.Next+"; if EC2 cannot, a command appears here", stuckAt
 		return
 	default:
-		f.Next = "EC2 cannot end it, and may take hours; the pods of its StatefulSets wait for that"
+		f.Next = "EC2 cannot terminate it, and may take hours; the pods of its StatefulSets wait for that"
 	}
 
 	name := f.Instance
@@ -190,10 +190,10 @@ func (f forecast) condemned() {
 	}
 	f.Next = hook
 	if f.does(config.HealthRepair) {
-		f.Next = "a master or its successor ends it after a minute of silence. Otherwise " + hook
+		f.Next = "a master or its successor terminates it within about a minute of silence. Otherwise " + hook
 	}
 	if !f.does(config.HealthRepair) || f.o.At.Sub(f.Seen) > endedWithin {
-		f.Hint, f.Command = "to end it without that wait, run", f.aws("ec2", "terminate-instances", "--instance-ids", f.Instance)
+		f.Hint, f.Command = "to terminate it without that wait, run", f.aws("ec2", "terminate-instances", "--instance-ids", f.Instance)
 	}
 }
 

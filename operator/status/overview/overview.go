@@ -9,6 +9,7 @@ import (
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/node/peer"
 	"rekindle/agent/status"
+	"rekindle/operator/directory"
 	"rekindle/operator/etcd/admin"
 	rollouts "rekindle/operator/rollout/admin"
 )
@@ -24,6 +25,7 @@ const (
 	Healthy  State = "healthy"
 	Degraded State = "degraded" // it serves, or may serve, and Problems says what needs an operator
 	Down     State = "down"     // no master serves
+	Asleep   State = "asleep"   // it is scaled to zero, and can wake
 )
 
 // ExitCode returns the exit code of `rekindle status STORE`.
@@ -34,12 +36,14 @@ type Overview struct {
 	Version  int       `json:"version"`           // the version of this format: 1
 	Cluster  string    `json:"cluster,omitempty"` // the cluster's name
 	Store    string    `json:"store"`             // its store
-	State    State     `json:"state"`             // `healthy`, `degraded` or `down`
+	State    State     `json:"state"`             // `healthy`, `degraded`, `down` or `asleep`
 	At       time.Time `json:"at"`                // when it was read, by the store's clock
 	Problems []string  `json:"problems"`          // why it is not healthy
 	Notes    []string  `json:"notes"`             // what could not be found out
 
-	Kubernetes *Kubernetes `json:"kubernetes,omitempty"` // the version of the masters
+	Kubernetes *Kubernetes                `json:"kubernetes,omitempty"` // the version of the masters
+	Sleep      *Sleep                     `json:"sleep,omitempty"`
+	Charts     []directory.PublishedChart `json:"charts,omitempty"` // the charts of the add-ons that the masters apply
 
 	Masters []Node    `json:"masters"`         // the last known state of each master and etcd node
 	Absent  []Absence `json:"absent"`          // the servers that do not report, and other instances that the masters warn of
@@ -47,7 +51,8 @@ type Overview struct {
 	Nodes   *Nodes    `json:"nodes,omitempty"` // all nodes, as one master counted them
 	// Troubles are the nodes whose boot failed or that are degraded, newest first.
 	Troubles     []Node `json:"troubles"`
-	MoreTroubles int    `json:"moreTroubles"` // how many troubles there are beyond the newest 30
+	MoreTroubles int    `json:"moreTroubles"`   // how many troubles there are beyond the newest 30
+	Logs         []Log  `json:"logs,omitempty"` // the last lines of up to three nodes that have gone back, or have not booted
 
 	Refreshes []Refresh `json:"refreshes,omitempty"` // the groups that replace their instances, have stopped halfway, or try an AMI
 
@@ -69,6 +74,7 @@ type Node struct {
 	Role     string `json:"role,omitempty"`  // its role
 	Zone     string `json:"zone,omitempty"`  // its availability zone
 	Agent    string `json:"agent,omitempty"` // its version of rekindle
+	Etcd     string `json:"etcd,omitempty"`  // its version of etcd, if it is a server
 	// State is the node's own state, `silent` (its reports have stopped), `unreachable` (from another master), `unknown` (it
 	// has never reported), `launched` (by its group, and it has not reported yet), or EC2's `stopping`, `stopped`,
 	// `shutting-down` or `terminated`.

@@ -151,9 +151,9 @@ func TestVerdicts(t *testing.T) {
 		"backups fail": {func(r *Records) {
 			r.Servers["i-a"].Status.Warnings = []status.Warning{{Reason: reasons.EtcdBackupFailing}}
 		}, Degraded, "i-a warns of EtcdBackupFailing"},
-		"an authority ends": {func(r *Records) {
+		"a CA ends": {func(r *Records) {
 			r.Servers["i-a"].Status.Authorities = []status.Authority{{Name: "etcd", NotAfter: now.AddDate(0, 0, 9)}}
-		}, Degraded, "authority etcd is valid only until 2026-03-20"},
+		}, Degraded, "CA etcd is valid only until 2026-03-20"},
 		"boots fail": {func(r *Records) {
 			r.Troubles = []Posted{posted("i-m", "minion", status.StateFailed, 0), posted("i-n", "minion", status.StateFailed, 0)}
 		}, Degraded, "and 1 more like it: UnitFailed: kubelet.service"},
@@ -219,8 +219,9 @@ func TestManyTroubles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(from.opened) != maxTroubles || len(r.Troubles)+r.More != 500 || r.Troubles[0].Instance != "i-00000000000000001" {
-		t.Errorf("read %d objects, for %d troubles and %d more; want %d, for 500 in all", len(from.opened), len(r.Troubles), r.More, maxTroubles)
+	const wantOpened = maxTroubles + 2 // one log is looked for in two places
+	if len(from.opened) != wantOpened || len(r.Troubles)+r.More != 500 || r.Troubles[0].Instance != "i-00000000000000001" {
+		t.Errorf("read %d objects, for %d troubles and %d more; want %d, for 500 in all", len(from.opened), len(r.Troubles), r.More, wantOpened)
 	}
 	if o := r.Summarise(now); o.State != Down {
 		t.Errorf("got %s, want %s: a minion's garbage must not hide that no master runs", o.State, Down)

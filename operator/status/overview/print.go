@@ -23,16 +23,19 @@ type sections struct{ now time.Time }
 // Print writes the overview for people.
 func (o Overview) Print(w io.Writer) {
 	p, page := sections{o.At}, &human.Page{Color: human.Colors(w)}
-	color := map[State]string{Healthy: human.Green, Degraded: human.Yellow, Down: human.Red}[o.State]
+	color := map[State]string{Healthy: human.Green, Degraded: human.Yellow, Down: human.Red, Asleep: human.Green}[o.State]
 	fmt.Fprintf(page, "%s: %s\n", page.Paint(human.Bold+";"+color, strings.ToUpper(string(o.State))), human.Join(" in ", o.Cluster, o.Store))
 	page.Beside("problems", o.Problems)
+	page.Beside("asleep", p.sleep(o.Sleep))
 	page.Beside("masters", p.masters(o.Masters))
 	page.Beside("absent", p.absent(o.Absent))
 	page.Beside("etcd", p.etcd(o.Etcd))
 	page.Beside("nodes", p.nodes(o.Nodes))
 	page.Beside("trouble", p.troubles(o.Troubles, o.MoreTroubles))
+	page.Beside("logs", p.logs(o))
 	page.Beside("groups", p.refreshes(o.Refreshes))
 	page.Beside("Kubernetes", p.kubernetes(o.Kubernetes))
+	page.Beside("inventory", p.inventory(o))
 	page.Beside("roll-out", p.rollout(o))
 	page.Beside("certificates", p.certificates(o))
 	page.Beside("notes", o.Notes)
@@ -126,8 +129,8 @@ func (p sections) nodes(n *Nodes) []string {
 		state := g.State + human.When(g.Pressure, ", under pressure") + human.When(g.Failing != "", ", fails "+g.Failing)
 		rows = append(rows, []string{cmp.Or(g.Role, "-"), fmt.Sprint(g.Count), state, cmp.Or(g.Kubelet, "-"), cmp.Or(g.Agent, "-"), names})
 	}
-	source := fmt.Sprintf("as %s saw them %s", n.By, p.ago(n.Seen)) + human.When(!n.Kubernetes, ", without Kubernetes") +
-		human.When(n.Outdated, "; it no longer reports")
+	source := fmt.Sprintf("counted by %s %s", n.By, p.ago(n.Seen)) + human.When(!n.Kubernetes, " from gossip, not from the list of Nodes") +
+		human.When(n.Outdated, "; that master no longer reports")
 	lines := human.Align(rows)
 	if pods := n.PodNetworks; pods.Capacity > 0 {
 		lines = append(lines, fmt.Sprintf("kubernetes.podCIDRs: %s has room for %s, %d taken%s", pods.Network,
@@ -194,7 +197,7 @@ func (p sections) certificates(o Overview) (lines []string) {
 		}
 	}
 	if len(authorities) > 0 {
-		lines = append(lines, "authorities: "+human.List(authorities...))
+		lines = append(lines, "CAs: "+human.List(authorities...))
 	}
 	if c := o.Certificate; c != nil {
 		lines = append(lines, fmt.Sprintf("the masters' first to expire: %s on %s, until %s", c.Path, c.Instance, c.NotAfter.UTC().Format(time.DateOnly)))

@@ -18,11 +18,13 @@ import (
 
 	"rekindle/agent/assets"
 	"rekindle/agent/config"
+	"rekindle/agent/etcd"
 	"rekindle/agent/health/bulletin"
 	"rekindle/agent/rollout/storecheck"
 	"rekindle/agent/status"
 	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
+	"rekindle/operator/directory"
 	"rekindle/operator/etcd/access"
 	"rekindle/operator/etcd/admin"
 	rollouts "rekindle/operator/rollout/admin"
@@ -65,6 +67,8 @@ type Records struct {
 	Servers  map[string]Posted // by instance; the zero value for a server without a bulletin
 	Troubles []Posted          // newest first
 	More     int               // troubles beyond those
+	Charts   []directory.PublishedChart
+	Logs     []Log
 	Errors   []error
 	Partial  bool // an error may have hidden a master
 
@@ -77,7 +81,8 @@ type Records struct {
 	// These are read only if an instance is absent. What could not be read is in Unasked, and does not change the verdict.
 	Groups   []GroupRecords
 	Health   *config.Health // of cluster.yaml
-	NodeName string         // its node.name
+	Closure  etcd.Closure
+	NodeName string // its node.name
 	Unasked  []error
 }
 
@@ -133,11 +138,13 @@ func Read(ctx context.Context, from Source, now time.Time) (Records, error) {
 	var contents storecheck.Result
 	var checking sync.WaitGroup
 	checking.Go(func() { contents = (&storecheck.Auditor{Store: r.Publish, ListOnly: true}).Check(ctx) })
+	reading.Go(func() { r.readCharts(ctx) })
 	for _, id := range r.serverIDs(now.Add(r.Records.ClockAhead)) {
 		reading.Go(func() { r.readServer(ctx, id) })
 	}
 	reading.Wait()
 	r.readCloud(ctx, now)
+	r.readLogs(ctx, r.Summarise(now))
 	checking.Wait()
 	r.Contents = contents
 	return r.Records, nil
@@ -334,6 +341,7 @@ func (r *reader) readCloud(ctx context.Context, now time.Time) {
 	}
 	if len(absent) > 0 {
 		reading.Go(func() { r.readHealth(ctx) })
+		reading.Go(func() { r.readClosure(ctx) })
 	}
 	if len(absent) > 0 && clients != nil {
 		r.investigate(ctx, clients, first.Cluster, absent)
@@ -343,6 +351,9 @@ func (r *reader) readCloud(ctx context.Context, now time.Time) {
 
 func (r *reader) readHealth(ctx context.Context) {
 	cfg, err := access.PublishedConfig(ctx, r.Store)
+	if errors.Is(err, store.ErrDenied) { // a viewer has it from the masters' reports
+		return
+	}
 	if err != nil {
 		r.unasked(fmt.Errorf("health.mode is unknown: %w", err))
 		return

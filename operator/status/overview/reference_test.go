@@ -31,7 +31,7 @@ func TestKeyReference(t *testing.T) {
 }
 
 func TestManualHasTheExitCodes(t *testing.T) {
-	for _, state := range []State{Healthy, Degraded, Down} {
+	for _, state := range []State{Healthy, Degraded, Down, Asleep} {
 		row := fmt.Sprintf("| `%s` | %d |", state, state.ExitCode())
 		if !strings.Contains(doctest.Read(t, referencePage), row) {
 			t.Errorf("docs/%s lacks the row %s", referencePage, row)

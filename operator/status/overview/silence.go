@@ -133,6 +133,9 @@ func (o *Overview) judgeAPI(r Records) (down bool) {
 	case len(o.silentMasters()) > 0:
 		first = append(first, "a silent master may still serve, if only its agent or its route to the store has failed: try kubectl")
 	}
+	if at := r.closed(); !at.IsZero() && len(r.Refreshes) == 0 {
+		o.Notes = append(o.Notes, "the last master stopped in order at "+human.Time(at)+", so the cluster may be asleep; only Auto Scaling can tell")
+	}
 	o.Problems = slices.Concat(first, o.Problems)
 	return true
 }

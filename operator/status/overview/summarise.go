@@ -37,12 +37,12 @@ var dataWarnings = []reasons.Reason{
 // Summarise judges the records. Nodes wrote their texts, so it removes control characters and limits their length.
 func (r Records) Summarise(now time.Time) Overview {
 	now = now.Add(r.ClockAhead)
-	o := Overview{Version: Version, Store: r.Place, At: now.UTC().Truncate(time.Second), MoreTroubles: r.More}
+	o := Overview{Version: Version, Store: r.Place, At: now.UTC().Truncate(time.Second), MoreTroubles: r.More, Logs: r.Logs}
 	for _, err := range r.Errors {
 		o.problem("a record cannot be read: %s; check your permissions (docs/reference/permissions.md), or restore its older version", err)
 	}
 	if r.NoEC2 != nil {
-		o.Notes = append(o.Notes, "EC2 was not asked, so an instance that has ended may still be listed as running: "+reasons.Message(r.NoEC2))
+		o.Notes = append(o.Notes, "EC2 was not asked, so a terminated instance may still be listed as running: "+reasons.Message(r.NoEC2))
 	}
 
 	for _, err := range r.Unasked {
@@ -59,6 +59,13 @@ func (r Records) Summarise(now time.Time) Overview {
 	}
 
 	o.addMasters(r, now)
+	if o.Sleep = r.sleepOf(o.Masters); o.Sleep != nil {
+		o.summariseSleep(r, now)
+		return status.Sanitized(o)
+	}
+
+	o.judgeMasters(r)
+	o.addVersions(r)
 	down := o.judgeAPI(r)
 	o.addAbsent(r)
 	o.addEtcd(r, now)
@@ -157,7 +164,9 @@ func (o *Overview) addMasters(r Records, now time.Time) {
 		outlived := n.State == Terminated && n.Seen.Before(lastSeen[n.Role])
 		return (reporting[n.Role] || outlived) && !n.reports() && !member
 	})
+}
 
+func (o *Overview) judgeMasters(r Records) {
 	for _, n := range o.Masters {
 		if n.State != string(status.StateReady) {
 			o.problem("%s %s is %s", cmp.Or(n.Role, "master"), n.Instance, n.State)
@@ -205,7 +214,7 @@ func (o *Overview) addEtcd(r Records, now time.Time) {
 		} else {
 			o.problem("etcd %s has no complete backup: a loss of all masters would lose everything; run `rekindle etcd snapshot` on a master", e.Cluster)
 		}
-		if e.Reach != nil && e.Leader == "" && now.Sub(e.Reach.Until) > oldData {
+		if e.Reach != nil && e.Leader == "" && o.Sleep == nil && now.Sub(e.Reach.Until) > oldData {
 			o.problem("no master backs etcd %s up, and its writes are stored only up to %s; run `rekindle status` on a master",
 				e.Cluster, human.Time(e.Reach.Until))
 		}
@@ -385,7 +394,7 @@ func (o *Overview) addCertificates(r Records, now time.Time) {
 
 	for _, a := range o.Authorities {
 		if !a.NotAfter.IsZero() && a.NotAfter.Sub(now) < authorityNotice {
-			o.problem("authority %s is valid only until %s: see `rekindle pki rotate --help`", a.Name, a.NotAfter.UTC().Format(time.DateOnly))
+			o.problem("CA %s is valid only until %s: see `rekindle pki rotate --help`", a.Name, a.NotAfter.UTC().Format(time.DateOnly))
 		}
 	}
 }

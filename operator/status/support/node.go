@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -19,6 +17,7 @@ import (
 
 	"rekindle/agent/config"
 	"rekindle/agent/host"
+	"rekindle/internal/osfile"
 )
 
 const (
@@ -51,7 +50,7 @@ var commands = map[string]string{
 // AddNode adds the files of the node whose file system is at root. It runs programs only on the real machine.
 func (a *Archive) AddNode(ctx context.Context, root string) {
 	for _, name := range nodeFiles {
-		data, err := tail(filepath.Join(root, name))
+		data, err := osfile.Tail(filepath.Join(root, name), maxFile)
 		a.Add(path.Base(name), data, err)
 	}
 	a.addPodLogs(filepath.Join(root, "/var/log/pods"))
@@ -86,37 +85,11 @@ func (a *Archive) addPodLogs(dir string) {
 			logs, _ := filepath.Glob(filepath.Join(container, "*.log"))
 			slices.SortFunc(logs, func(x, y string) int { return cmp.Or(len(y)-len(x), strings.Compare(y, x)) })
 			for _, file := range logs[:min(len(logs), logsOfAPod)] {
-				data, err := tail(file)
+				data, err := osfile.Tail(file, maxFile)
 				a.Add("pods/"+filepath.Base(filepath.Dir(container))+"/"+filepath.Base(file), data, err)
 			}
 		}
 	}
-}
-
-// tail reads the end of a file.
-func tail(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-
-	if info, err := f.Stat(); err == nil && info.Size() > maxFile {
-		if _, err := f.Seek(-maxFile-1, io.SeekEnd); err != nil {
-			return nil, err
-		}
-	}
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	return lastLines(data), err
-}
-
-// lastLines cuts data to maxFile at the start of a line, because secret.Mask would not recognise the rest of a secret.
-func lastLines(data []byte) []byte {
-	if len(data) <= maxFile {
-		return data
-	}
-	_, rest, _ := bytes.Cut(data[len(data)-maxFile:], []byte("\n"))
-	return rest
 }
 
 func run(ctx context.Context, args []string) ([]byte, error) {
@@ -129,5 +102,5 @@ func run(ctx context.Context, args []string) ([]byte, error) {
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("%s: %w: %s", args[0], err, bytes.TrimSpace(failed.Stderr))
 	}
-	return lastLines(data), err
+	return osfile.LastLines(data, maxFile), err
 }

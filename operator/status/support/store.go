@@ -3,10 +3,14 @@ package support
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net/url"
+	"slices"
 	"time"
 
 	"rekindle/agent/node"
+	"rekindle/agent/rollout/record"
+	"rekindle/agent/store"
 	"rekindle/agent/store/storekey"
 	"rekindle/operator/status/overview"
 )
@@ -39,6 +43,8 @@ func (a *Archive) AddStore(ctx context.Context, from overview.Source, records ov
 		a.addJSON("trouble/"+url.PathEscape(p.Instance)+".json", p.Bulletin)
 	}
 
+	a.addLogs(ctx, from, records, slices.Concat(o.Masters, o.Troubles))
+
 	data, _, err := from.Store.Get(ctx, node.ClusterFile) // a prefix without a manifest has only this one
 	if records.Rollout != nil && records.Rollout.Newest.ID != "" {
 		data, err = records.Rollout.Newest.Cluster(ctx, from.Publish)
@@ -48,6 +54,19 @@ func (a *Archive) AddStore(ctx context.Context, from overview.Source, records ov
 		return
 	}
 	a.addConfig(node.ClusterFile, data)
+}
+
+// addLogs adds the logs that these nodes have stored, and those of the nodes that have gone back from a recent publication.
+func (a *Archive) addLogs(ctx context.Context, from overview.Source, records overview.Records, nodes []overview.Node) {
+	var publications []record.Listed
+	if records.Rollout != nil {
+		publications = records.Rollout.Record.Publications
+	}
+	for _, id := range overview.Logged(publications, nodes) {
+		if data, err := overview.ReadLog(ctx, from.Store, id); !errors.Is(err, store.ErrAbsent) {
+			a.Add("logs/"+id+".txt", data, err)
+		}
+	}
 }
 
 // listedBackup names a backup without its thousands of deltas.

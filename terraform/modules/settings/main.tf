@@ -4,7 +4,7 @@
 locals {
   groups = merge({ masters = var.masters }, { for name, pool in var.pools : "pools.${name}" => pool })
 
-  typed = merge(local.groups, { ami_trial = var.ami_trial, api_load_balancer = var.api_load_balancer, etcd_volume = var.etcd_volume, proxy = var.proxy })
+  typed = merge(local.groups, { ami_trial = var.ami_trial, api_load_balancer = var.api_load_balancer, etcd_volume = var.etcd_volume, proxy = var.proxy, sleep_schedule = var.sleep_schedule })
 }
 
 variable "as_written" {
@@ -80,4 +80,8 @@ output "pools" {
 
 output "proxy" {
   value = var.proxy
+}
+
+output "sleep_schedule" {
+  value = var.sleep_schedule
 }

@@ -250,3 +250,23 @@ variable "ami_trial" {
     error_message = "The soak_minutes are a whole number from 1 to 120."
   }
 }
+
+variable "sleep_schedule" {
+  type = object({
+    sleep_hour = number
+    wake_hour  = number
+    wake_days  = optional(string, "MON-FRI")
+    time_zone  = optional(string, "UTC")
+  })
+  default = null
+
+  validation {
+    condition     = var.sleep_schedule == null || try(length(setintersection(range(24), [var.sleep_schedule.sleep_hour, var.sleep_schedule.wake_hour])) == 2, false)
+    error_message = "The sleep_hour and the wake_hour are two different whole numbers from 0 to 23."
+  }
+
+  validation {
+    condition     = var.sleep_schedule == null || can(regex("^(\\*|(MON|TUE|WED|THU|FRI|SAT|SUN)([-,](MON|TUE|WED|THU|FRI|SAT|SUN))*)$", var.sleep_schedule.wake_days))
+    error_message = "Write the wake_days like MON-FRI or MON,WED, or * for every day."
+  }
+}

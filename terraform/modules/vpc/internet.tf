@@ -12,7 +12,7 @@ resource "aws_subnet" "public" {
   availability_zone       = aws_subnet.private[count.index].availability_zone
   cidr_block              = cidrsubnet(cidrsubnet(var.cidr_block, 2, 3), 4, count.index)
   map_public_ip_on_launch = true # for the AMI's builder
-  tags                    = { Name = "${var.name}-public", "kubernetes.io/role/elb" = "1" }
+  tags                    = merge({ Name = "${var.name}-public", "kubernetes.io/role/elb" = "1" }, local.for_builder)
 }
 
 resource "aws_route_table" "public" {

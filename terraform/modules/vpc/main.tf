@@ -13,6 +13,7 @@ locals {
   zones        = slice(sort(data.aws_availability_zones.this.names), 0, var.zones)
   public_zones = var.nat_gateways > 0 ? var.zones : 0
   tags         = { Name = var.name }
+  for_builder  = { "rekindle:builder" = var.name } # packer/build.sh looks for it
 }
 
 resource "aws_vpc" "this" {
@@ -27,7 +28,7 @@ resource "aws_subnet" "private" {
   vpc_id            = aws_vpc.this.id
   availability_zone = local.zones[count.index]
   cidr_block        = cidrsubnet(var.cidr_block, 2, count.index)
-  tags              = { Name = "${var.name}-private", "kubernetes.io/role/internal-elb" = "1" }
+  tags              = merge({ Name = "${var.name}-private", "kubernetes.io/role/internal-elb" = "1" }, local.public_zones == 0 ? local.for_builder : {})
 
   lifecycle {
     ignore_changes = [availability_zone] # a change in the region's zones must not replace a subnet

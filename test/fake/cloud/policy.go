@@ -32,6 +32,9 @@ var operators = map[string]func(have, want []string) bool{
 	"StringEquals": func(have, want []string) bool { return len(have) == 1 && slices.Contains(want, have[0]) },
 	"StringLike":   func(have, want []string) bool { return len(have) == 1 && filter{values: want}.matches(have...) },
 	"Null":         func(have, want []string) bool { return slices.Contains(want, fmt.Sprint(len(have) == 0)) },
+	"ForAnyValue:StringEquals": func(have, want []string) bool {
+		return slices.ContainsFunc(have, func(value string) bool { return slices.Contains(want, value) })
+	},
 	"ForAllValues:StringEquals": func(have, want []string) bool {
 		return !slices.ContainsFunc(have, func(value string) bool { return !slices.Contains(want, value) })
 	},

@@ -77,7 +77,7 @@ func TestTrialScript(t *testing.T) {
 	built, err := os.ReadFile(strings.Join(logs, ""))
 	for _, want := range []string{
 		"-only=rekindle.amazon-ebs.aws-cn", "root_device_name=/dev/sda1", "kubernetes_version=" + binaries.Default.Kubernetes,
-		"instance_profile=trial-minion", "eni_pods=false", "instance_type=m6i.large",
+		"instance_profile=trial-minion", "eni_pods=false", "instance_type=m6i.large", "subnet_id=subnet-",
 	} {
 		if !strings.Contains(string(built), want) {
 			t.Errorf("Packer does not get %s: %v\n%s", want, err, built)

@@ -113,6 +113,20 @@ func TestEtcdOfTwo(t *testing.T) {
 	})
 }
 
+// Discovery drops the instances of a cluster that sleeps, and Prometheus marks their series stale.
+func TestSleepFiresNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, p := newCluster(t), newPrometheus(readRules(t))
+		c.live(t, p, time.Hour, nil)
+		for _, n := range c.nodes {
+			p.end(n)
+		}
+		c.nodes = nil
+		c.live(t, p, 10*time.Hour, nil)
+		p.check(t, 10*time.Hour, nil)
+	})
+}
+
 // TestEtcdAlerts runs three healthy masters, injects a fault, and checks that the expected alerts fire and that none fires early.
 func TestEtcdAlerts(t *testing.T) {
 	rules := readRules(t)

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -131,7 +133,8 @@ func (p *prometheus) evaluate(t *testing.T) {
 			}
 			still[key] = since
 			if time.Since(since) >= time.Duration(rule.For) {
-				p.fired[rule.Alert] = expand(t, rule.Annotations["summary"], sample)
+				p.fired[rule.Alert] = p.expand(t, rule.Annotations["summary"], sample)
+				p.checkInstance(t, rule, sample)
 			}
 		}
 		query.Close()
@@ -174,15 +177,38 @@ type list struct {
 func (l *list) Next() bool         { l.at++; return l.at <= len(l.series) }
 func (l *list) At() storage.Series { return l.series[l.at-1] }
 
-func expand(t *testing.T, text string, sample promql.Sample) string {
+func (p *prometheus) expand(t *testing.T, text string, sample promql.Sample) string {
 	t.Helper()
+	missing := "missingkey=error"
+	if strings.Contains(text, "with $labels") {
+		missing = "missingkey=zero" // as Prometheus has it
+	}
 	const defs = "{{$labels := .Labels}}{{$value := .Value}}"
 	data := template.AlertTemplateData(sample.Metric.Map(), nil, "", sample)
 	out, err := template.NewTemplateExpander(t.Context(), defs+text, "summary", data, model.Now(),
-		func(context.Context, string, time.Time) (promql.Vector, error) { return nil, nil }, new(url.URL),
-		[]string{"missingkey=error"}).Expand()
+		p.query, new(url.URL),
+		[]string{missing}).Expand()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return out
+}
+
+func (p *prometheus) query(ctx context.Context, text string, _ time.Time) (promql.Vector, error) {
+	query, err := p.engine.NewInstantQuery(ctx, p.storage(), nil, text, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	defer query.Close()
+	result, err := query.Exec(ctx).Vector()
+	return slices.Clone(result), err
+}
+
+// checkInstance wants instance IDs in an alert. Only the target's name is known of an agent that is down.
+func (p *prometheus) checkInstance(t *testing.T, rule rulefmt.Rule, sample promql.Sample) {
+	t.Helper()
+	got := p.expand(t, rule.Annotations["instance_id"], sample)
+	if !regexp.MustCompile(`^i-\w+( i-\w+)*$`).MatchString(got) && (rule.Alert != "RekindleDown" || got != sample.Metric.Get("instance")) {
+		t.Errorf("%s has the instance_id %q, want IDs", rule.Alert, got)
+	}
 }

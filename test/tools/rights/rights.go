@@ -60,6 +60,9 @@ func (a *Audit) add(p publication) {
 // A node whose metadata has no tags yet also asks EC2 for them.
 var optional = []string{"route53:ListHostedZonesByName", "ec2:DescribeTags"}
 
+// Desk is the tag of an instance that lends its credentials to a person, and runs no agent.
+const Desk = "desk"
+
 // Check returns an error for every agent request that none of its instance's configurations allows, and adds the allowed ones to the
 // ledger. roots holds the root directories of instances whose image affects their policy.
 func (a *Audit) Check(c *cloud.Cloud, stored []s3.Request, roots map[string]string) error {
@@ -68,6 +71,9 @@ func (a *Audit) Check(c *cloud.Cloud, stored []s3.Request, roots map[string]stri
 	var errs []error
 	used, calls := map[string]bool{}, agentCalls(c, stored)
 	for _, i := range c.Instances() {
+		if i.Tags()[Desk] != "" {
+			continue
+		}
 		left, planned := calls[i.ID], false
 		for _, p := range append(slices.Clone(a.published), publication{}) {
 			if len(left) == 0 {
@@ -91,7 +97,7 @@ func (a *Audit) Check(c *cloud.Cloud, stored []s3.Request, roots map[string]stri
 		}
 		for one := range left {
 			// There is no policy for an invalid configuration. The agent has to read the store to find that out, and then reports it.
-			reports := one.action == "s3:PutObject" && strings.Contains(one.resource, "/nodes/trouble/")
+			reports := one.action == "s3:PutObject" && (strings.Contains(one.resource, "/nodes/") || strings.Contains(one.resource, "/locks/logs/"))
 			reads := !planned && (one.action == "s3:GetObject" || one.action == "s3:ListBucket" || reports)
 			// The test region answered a zone lookup that the policy would deny. Under the policy, no Route 53 request would follow.
 			unnamedZone := left[call{action: "route53:ListHostedZonesByName"}] && strings.HasPrefix(one.action, "route53:")

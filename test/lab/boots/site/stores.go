@@ -41,12 +41,13 @@ func (s *Stores) open(ctx context.Context, c *cloud.Cloud) (bucket string, err e
 	if err := s.CreateBucket(ctx, bucket); err != nil {
 		return "", err
 	}
-	return bucket, s.allow(ctx, c, bucket, []string{"s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:ListBucket"})
+	return bucket, s.allow(ctx, c, bucket, usualActions)
 }
 
-func (s *Stores) allow(ctx context.Context, c *cloud.Cloud, bucket string, actions []string) error {
+var usualActions = []string{"s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:ListBucket"}
+
+func (s *Stores) allow(ctx context.Context, c *cloud.Cloud, bucket string, actions []string, statements ...s3.Statement) error {
 	role := []string{fmt.Sprintf("arn:%s:iam::%s:role/%s", c.Partition(), c.AccountID(), Role)}
-	var statements []s3.Statement
 	if slices.Contains(actions, "s3:ListBucket") {
 		statements = append(statements, s3.Statement{Principals: role, Actions: []string{"s3:ListBucket", "s3:ListBucketVersions"}, Resources: []string{""}})
 	}
