@@ -44,8 +44,8 @@ func TestOwnUnit(t *testing.T) {
 			}
 
 			publish(mistake)
-			await("the node goes back", func() bool { return strings.Contains(m.journal("-t", "rekindle"), "is rolling back") })
-			t.Log(m.run("journalctl", "-t", "rekindle", "-o", "cat", "--output-fields=ERROR", "--grep", "is rolling back"))
+			await("the node goes back", func() bool { return strings.Contains(m.journal("-t", "rekindle"), "goes back to the previous") })
+			t.Log(m.run("journalctl", "-t", "rekindle", "-o", "cat", "--output-fields=ERROR", "--grep", "goes back to the previous"))
 
 			publish(nice)
 			await("the agent runs with the correction", func() bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -153,4 +154,15 @@ func (s script) typed(command string) error {
 		shell = slices.Concat(s.site.Publisher(), env, shell)
 	}
 	return s.Exec("env", shell...)
+}
+
+func scale(s script, args []string) error {
+	if len(args) != 2 || s.site == nil {
+		return errors.New("usage: scale GROUP SIZE, after group")
+	}
+	size, err := strconv.Atoi(args[1])
+	if err != nil {
+		return err
+	}
+	return s.site.Cloud.SetDesired(args[0], size)
 }

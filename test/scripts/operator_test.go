@@ -31,8 +31,12 @@ func (s script) exitCode(args []string) (int, error) {
 
 // asAdministrator runs rekindle with an administrator's keys, and the region's endpoints.
 func (s script) asAdministrator(args []string) (int, error) {
+	return s.withKeys(s.site.Publisher(), args)
+}
+
+func (s script) withKeys(env, args []string) (int, error) {
 	endpoints := []string{"AWS_ENDPOINT_URL_EC2=" + s.site.API.URL, "AWS_ENDPOINT_URL_AUTO_SCALING=" + s.site.API.URL}
-	for _, variable := range append(s.site.Publisher(), endpoints...) {
+	for _, variable := range append(env, endpoints...) {
 		key, value, _ := strings.Cut(variable, "=")
 		defer s.Setenv(key, s.Getenv(key))
 		s.Setenv(key, value)

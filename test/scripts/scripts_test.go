@@ -19,6 +19,8 @@
 //		gives a group another AMI, and starts a refresh as the module does. Without an AMI it cancels the refresh.
 //	members GROUP STATE...
 //		waits until the group's members have these lifecycle states, oldest first, for at most two minutes.
+//	scale GROUP SIZE
+//		sets a group's desired capacity.
 //	suspend GROUP [PROCESS...]
 //		suspends these processes of a group, and no others.
 //	impair NAME check|host
@@ -51,6 +53,10 @@
 //		runs `rekindle etcd VERB --store $STORE` with the keys of an administrator, and checks its exit code.
 //	operator [EXIT CODE] ARG...
 //		runs rekindle with the keys of an administrator.
+//	as JOB [EXIT CODE] ARG...
+//		runs rekindle with the keys of a person whose IAM policy is in JOB.json. The bucket and the region enforce that policy.
+//	readable JOB
+//		prints the store's keys whose objects that person can read.
 //	overview [EXIT CODE] TEXT [FLAG...]
 //		runs `rekindle status $STORE` as an administrator until it has that exit code and prints TEXT, for at most two minutes.
 //	follow PAGE TEXT [EXIT CODE,...]
@@ -205,6 +211,9 @@ func TestScripts(t *testing.T) {
 			"pki":         pki,
 			"etcd":        command(etcdVerb),
 			"operator":    command(func(s script, args []string) error { return s.administer(cutExitCode(args)) }),
+			"as":          command(as),
+			"readable":    command(readable),
+			"scale":       command(scale),
 			"overview":    command(overview),
 			"follow":      command(follow),
 			"kms":         command(serveKMS),

@@ -178,14 +178,19 @@ func kubeadm(ctx context.Context, m *region.Machine, configuration string, args 
 	return err
 }
 
+// initConfiguration returns kubeadm's configuration for the first master.
+func (k byKubeadm) initConfiguration(ctx context.Context, m *region.Machine) (string, error) {
+	coreDNS, err := m.Run(ctx, "sh", "-c", "/opt/containerd/bin/ctr -n k8s.io images ls -q 2>&1 | grep -om1 'coredns:v[0-9.]*' | cut -dv -f2")
+	etcdVersion := cmp.Or(k.options.Versions.Etcd, config.Default().Etcd.Version)
+	return fmt.Sprintf(kubeadmInit, nodeName(m), k.Front(), k.options.Versions.Kubernetes, etcdVersion, coreDNS), err
+}
+
 // initCluster makes the first master. From then on the tests use the kubeconfig that kubeadm has written.
 func (k byKubeadm) initCluster(ctx context.Context, m *region.Machine) error {
-	coreDNS, err := m.Run(ctx, "sh", "-c", "/opt/containerd/bin/ctr -n k8s.io images ls -q 2>&1 | grep -om1 'coredns:v[0-9.]*' | cut -dv -f2")
+	configuration, err := k.initConfiguration(ctx, m)
 	if err != nil {
 		return err
 	}
-	etcdVersion := cmp.Or(k.options.Versions.Etcd, config.Default().Etcd.Version)
-	configuration := fmt.Sprintf(kubeadmInit, nodeName(m), k.Front(), k.options.Versions.Kubernetes, etcdVersion, coreDNS)
 	if err := kubeadm(ctx, m, configuration, "init", "--upload-certs"); err != nil {
 		return err
 	}
