@@ -39,8 +39,11 @@ func Include(cluster config.Layer) (merged config.Layer, included []string) {
 		if err != nil {
 			return config.Layer{}, err
 		}
-		if !info.Mode().IsRegular() {
+		switch {
+		case !info.Mode().IsRegular():
 			return config.Layer{}, errors.New("is not a file")
+		case info.Size() == 0: // as a failed generator leaves it, and all clusters would lose its settings
+			return config.Layer{}, errors.New("is empty: restore it, or write a comment in it")
 		}
 
 		if names[target] == "" {
