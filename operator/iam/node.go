@@ -142,7 +142,7 @@ var templateAction = regexp.MustCompile(`\{\{.*?\}\}`)
 // allowReferences allows the secrets and files that the configuration refers to.
 func (n Node) allowReferences(p *Policy) {
 	refs := []config.Ref{n.Config.Discovery.Gossip.Keyring}
-	for _, file := range n.Config.Files {
+	for _, file := range n.Plan.Files {
 		refs = append(refs, file.From)
 	}
 	if slices.ContainsFunc(n.Plan.Files, func(f plan.File) bool { return f.Path == plan.EncryptionConfigPath }) {
