@@ -5,8 +5,6 @@ import (
 	"errors"
 	"os/exec"
 	"strings"
-
-	"rekindle/internal/human"
 )
 
 // Commit returns the commit that is checked out in a directory, and its subject. Both are "" without git. The commit ends in "-dirty" if a
@@ -29,5 +27,8 @@ func Commit(ctx context.Context, dir string, shared []string) (commit, subject s
 	}
 
 	commit, subject, _ = strings.Cut(last, " ")
-	return commit + human.When(tracked+own != "" || err != nil, "-dirty"), subject
+	if tracked+own != "" || err != nil {
+		return commit + "-dirty", "" // the subject is about another change
+	}
+	return commit, subject
 }
