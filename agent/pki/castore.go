@@ -104,7 +104,7 @@ func (s *CAStore) Public(ctx context.Context, name string) (*Authority, error) {
 func (s *CAStore) Signer(ctx context.Context, name string) (a *Authority, cluster string, err error) {
 	record, err := s.record(ctx, name)
 	if errors.Is(err, ErrAbsent) {
-		return nil, "", reasons.Fail(reasons.PKIBlocked, "launch a master first, or correct the store's address; if pki.authorities refers to an "+
+		return nil, "", reasons.Fail(reasons.PKIBlocked, "launch a master first, or correct the store's address; if pki.authorities refers to a "+
 			"CA elsewhere, give --config with the cluster.yaml that has the reference", err)
 	}
 	if err != nil {

@@ -118,7 +118,7 @@ func describe(g bulletin.Group) string {
 func (s Store) Forecast(next directory.Content) (lines []string) {
 	wanted, groups := mastersSettings(next).Version, s.nodeGroups()
 	if groups == nil {
-		lines = append(lines, "! cannot tell whether a kubelet is too old: allow s3:GetObject on locks/status/*, and see `rekindle status STORE`")
+		lines = append(lines, "! cannot tell whether a kubelet is too old: no report of a master lists the nodes, or none can be read; see `rekindle status STORE`")
 	}
 	for _, g := range groups {
 		if minor := config.MinorOf(g.Kubelet); minor != 0 && minor < config.MinorOf(wanted)-versions.MaxSkew {

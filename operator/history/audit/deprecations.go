@@ -36,7 +36,7 @@ func FindDeprecations(ctx context.Context, from store.Store, span Span) (Depreca
 		return d, err
 	}
 	if len(t.within(span)) == 0 {
-		return d, errors.New("the store has no audit log since " + Stamp(span.From) + ": publish `audit: {upload: true}`, and wait a day")
+		return d, errors.New("the store has no audit log since " + Stamp(span.From) + ": wait until masters have run for a day with `audit: {upload: true}`")
 	}
 
 	unread, err := t.Search(ctx, Record.usesDeprecatedAPI, func(r Record) error {
