@@ -59,7 +59,7 @@ var notTheAgents = strings.Fields(`
 
 // A setting that no service and no apply names would be taken without a turn, or not at all.
 func TestEverySettingNeedsATurn(t *testing.T) {
-	a, was := idleAgent(t), nodetest.Planned(t, "master", "images: {onDemand: true}")
+	a, was := idleAgent(t), nodetest.Planned(t, "master", "images: {onDemand: true}\naudit: {upload: true}")
 	next := was.Copy()
 
 	var visit func(name string, v reflect.Value)

@@ -24,7 +24,7 @@ type certFile struct {
 func certFiles(p *plan.Plan) []certFile {
 	var files []certFile
 	for _, authority := range p.Authorities {
-		owner := "authority " + authority.Name
+		owner := "CA " + authority.Name
 		if authority.Key != "" {
 			files = append(files, certFile{path: authority.Key, owner: owner, secret: true})
 		}

@@ -123,14 +123,18 @@ func printJSON(w io.Writer, value any) error {
 
 // printTable prints a table whose first row is the header.
 func printTable(w io.Writer, rows [][]string) {
+	for _, line := range tableLines(rows) {
+		fmt.Fprintln(w, line)
+	}
+}
+
+func tableLines(rows [][]string) []string {
 	for _, row := range rows {
 		for i, cell := range row {
 			row[i] = cmp.Or(cell, "-")
 		}
 	}
-	for _, line := range human.Align(rows) {
-		fmt.Fprintln(w, line)
-	}
+	return human.Align(rows)
 }
 
 // terminal reports whether w is a terminal, and its width in columns.

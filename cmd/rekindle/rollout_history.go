@@ -63,7 +63,7 @@ func printHistory(w io.Writer, history []admin.Past) {
 			human.When(p.WasStable, "yes"), human.List(p.Stable...), human.List(refused...), changes})
 	}
 
-	for i, line := range human.Align(rows) {
+	for i, line := range tableLines(rows) {
 		fmt.Fprintln(w, line)
 		if i > 0 && describeOrigin(history[i-1]) != "" {
 			fmt.Fprintln(w, "        "+describeOrigin(history[i-1]))
