@@ -18,7 +18,7 @@ locals {
 resource "aws_autoscaling_schedule" "sleep" {
   for_each = { for name in keys(local.launched) : name => name == "master" if local.has_schedule }
 
-  scheduled_action_name  = "sleep-${local.schedule_id}"
+  scheduled_action_name  = "${each.key}-sleep-${local.schedule_id}"
   autoscaling_group_name = each.value ? aws_autoscaling_group.master[0].name : aws_autoscaling_group.pool[each.key].name
   recurrence             = "${each.value ? 30 : 0} ${local.schedule.sleep_hour} * * *"
   time_zone              = local.schedule.time_zone
@@ -31,7 +31,7 @@ resource "aws_autoscaling_schedule" "sleep" {
 resource "aws_autoscaling_schedule" "wake" {
   for_each = aws_autoscaling_schedule.sleep
 
-  scheduled_action_name  = "wake-${local.schedule_id}"
+  scheduled_action_name  = "${each.key}-wake-${local.schedule_id}"
   autoscaling_group_name = each.value.autoscaling_group_name
   recurrence             = "${each.key == "master" ? 0 : 5} ${local.schedule.wake_hour} * * ${local.schedule.wake_days}"
   time_zone              = local.schedule.time_zone
