@@ -21,6 +21,7 @@ from moto.ec2.models.security_groups import SecurityGroupRule
 from moto.ec2.models.vpcs import VPCBackend
 from moto.ec2.responses.amis import AmisResponse
 from moto.ec2.responses.settings import Settings
+from moto.ec2.utils import parse_user_data
 from moto.iam.access_control import IAMPolicyStatement, IAMRequestBase, PermissionResult
 from moto.kms.responses import KmsResponse
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication
@@ -51,6 +52,14 @@ def filter_services(original, _, names, filters, services):
 def create_template(original, self, name, description, data, *args):
     data["TagSpecifications"] = [s for s in data.get("TagSpecifications", []) if s["ResourceType"] != "launch-template"]
     return original(self, name, description, data, *args)
+
+
+# A group cannot launch from a later version of a template that has user-data.
+@wrap(LaunchTemplate, "create_version")
+def create_version(original, self, data, description):
+    if isinstance(data.get("UserData"), str):
+        data["UserData"] = parse_user_data(data["UserData"])
+    return original(self, data, description)
 
 
 # A launch template's tags can change.

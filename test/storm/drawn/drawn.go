@@ -77,7 +77,7 @@ func Field(random *rand.Rand, path string, valid func(Setting) bool) (Setting, b
 	return Setting{}, false
 }
 
-// Fields returns the schemas of all fields that are not sections, by their paths. Roles and pools only repeat them.
+// Fields returns the schemas of all fields that are not sections, by their paths. Roles, pools and included files only repeat them.
 func Fields() map[string]schema {
 	all := map[string]schema{}
 	var walk func(prefix string, of schema)
@@ -92,7 +92,7 @@ func Fields() map[string]schema {
 	}
 	walk("", config.JSONSchema())
 
-	maps.DeleteFunc(all, func(path string, _ schema) bool { return path == "roles" || path == "pools" })
+	maps.DeleteFunc(all, func(path string, _ schema) bool { return path == "roles" || path == "pools" || path == "include" })
 	return all
 }
 
