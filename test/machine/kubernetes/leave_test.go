@@ -28,6 +28,7 @@ func TestMoveOut(t *testing.T) {
 	d := new(departure)
 	o := options
 	o.Prefixes = 1
+	o.Config = "lifecycle: {drain: 30s}\n" // CoreDNS's disruption budget holds the last node for all of that time
 	life(t, o, []step{
 		{"two nodes are Ready", bootLimit, func(ctx context.Context, w *world) error { return errors.Join(w.Publish(ctx), launch(1, 1)(ctx, w)) }},
 		{"it has a shop", 2 * time.Minute, d.openShop},
