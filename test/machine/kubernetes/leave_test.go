@@ -104,7 +104,8 @@ func (t *typist) followOn(m *region.Machine, page, text string) {
 		return
 	}
 
-	command = strings.Replace(command, "DirAvailable--var-lib-etcd", "all", 1) // machines fail other checks, and kubeadm takes no name beside "all"
+	// Machines fail other checks too, and kubeadm takes no name beside "all".
+	command = strings.Replace(command, "DirAvailable--var-lib-etcd", "all", 1)
 
 	admin := t.Cloud.AdminCredentials()
 	env := fmt.Sprintf("export STORE=%s NAME=%s IP=%s AWS_REGION=%s AWS_ENDPOINT_URL_S3=https://%s AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s; ",
